@@ -30,6 +30,16 @@ func TestEtcdThatIsDownIsNotAsked(t *testing.T) {
 		},
 		"Failed": {
 			stage: "booting", service: "Failed",
+			look:   []string{"BootID", "Config", "EtcdService", "Image", "Status", "System", "Version"},
+			survey: []string{"BootID", "EtcdService", "Nodename", "Status", "System", "Version"},
+		},
+		"Waiting": { // Its member was removed, so its etcd ends as soon as it is started.
+			stage: "booting", service: "Waiting",
+			look:   []string{"BootID", "Config", "EtcdService", "Image", "Status", "System", "Version"},
+			survey: []string{"BootID", "EtcdService", "Nodename", "Status", "System", "Version"},
+		},
+		"Running": {
+			stage: "booting", service: "Running",
 			look:   []string{"BootID", "Config", "EtcdService", "EtcdStatus", "Image", "Status", "System", "Version"},
 			survey: []string{"BootID", "EtcdAlarms", "EtcdMembers", "EtcdService", "EtcdStatus", "Nodename", "Status", "System", "Version"},
 		},

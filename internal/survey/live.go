@@ -177,10 +177,10 @@ func lookEtcd(ctx context.Context, talosAPI Machine, s *sight, live *facts.Live)
 	_ = g.Wait() // As above.
 }
 
-// isDown reports whether an etcd service in this state runs no etcd: one that waits for etcd to be begun or joined prepares,
-// one that has left it is finished. Such a one answers nothing, not even that it does not, until the deadline of each
-// question has passed.
-func isDown(state string) bool { return state == statePreparing || state == "Finished" }
+// isDown reports whether an etcd service in this state runs no etcd: one that waits for etcd to be begun or joined prepares, one whose etcd
+// ends again and again, as that of a removed member does, waits to start it once more, and one that has left it is finished. Such a one
+// answers nothing, not even that it does not, until the deadline of each question has passed.
+func isDown(state string) bool { return state != "Running" && state != "Stopping" }
 
 func whyDown(state string) string {
 	return fmt.Sprintf("its etcd does not run: it is in state %q", state)
