@@ -81,12 +81,12 @@ type Info struct {
 
 // Of returns what is told of one who has the lock, alone or with others; nil if h has not.
 func (i *Info) Of(h Holder) *Info {
-	if i == nil {
-		return nil
+	if i == nil || i.Holder.Is(h) {
+		return i
 	}
-	for _, o := range append([]Info{*i}, i.Others...) {
-		if o.Holder.Is(h) {
-			return &o
+	for o := range i.Others {
+		if i.Others[o].Holder.Is(h) {
+			return &i.Others[o]
 		}
 	}
 	return nil
@@ -120,8 +120,7 @@ type Locks struct {
 
 	mu       sync.Mutex
 	sessions map[place]*session
-	// writing has a place for whoever writes a lock: others of this process would only race with him.
-	writing map[types.NamespacedName]chan struct{}
+	edits    map[types.NamespacedName]*edits
 	// seen is when this process first saw each version of a slot, by its own monotonic clock.
 	seen map[types.NamespacedName]map[string]time.Time
 }
@@ -155,7 +154,7 @@ func New(c client.Client, uncached client.Reader, clk clock.WithTicker, opts ...
 		reader:   uncached,
 		clock:    clk,
 		sessions: map[place]*session{},
-		writing:  map[types.NamespacedName]chan struct{}{},
+		edits:    map[types.NamespacedName]*edits{},
 		seen:     map[types.NamespacedName]map[string]time.Time{},
 	}
 	for _, o := range opts {

@@ -169,42 +169,6 @@ func (l *Locks) judge(key types.NamespacedName, s State, lasts time.Duration) {
 	}
 }
 
-// change writes what how makes of a lock, and tries again if another write comes in between. Nothing is written if that is
-// nil. The error is that of how, or says why it was not written.
-func (l *Locks) change(
-	ctx context.Context, key types.NamespacedName, how func(*coordinationv1.Lease, State) (*State, error),
-) (*coordinationv1.Lease, error) {
-	l.mu.Lock()
-	if l.writing[key] == nil {
-		l.writing[key] = make(chan struct{}, 1)
-	}
-	writing := l.writing[key]
-	l.mu.Unlock()
-	select {
-	case writing <- struct{}{}:
-		defer func() { <-writing }()
-	case <-ctx.Done():
-		return nil, fmt.Errorf("cannot write Lease %q: %w", key.Name, ctx.Err())
-	}
-	for range maxRaces {
-		lease, now, err := l.read(ctx, key)
-		if err != nil {
-			return nil, err
-		}
-		next, outcome := how(lease, now)
-		if next == nil {
-			return lease, outcome
-		}
-		if err = l.write(ctx, key, lease, *next); err == nil {
-			return lease, outcome
-		}
-		if !errors.Is(err, errRace) {
-			return nil, err
-		}
-	}
-	return nil, fmt.Errorf("cannot write Lease %q: %w", key.Name, errRace)
-}
-
 // write puts a state into a Lease, which is created if it has no version yet, and deleted if nobody is left in it. The
 // error is errRace if the Lease has been written, created or deleted since it was read.
 func (l *Locks) write(ctx context.Context, key types.NamespacedName, lease *coordinationv1.Lease, s State) error {

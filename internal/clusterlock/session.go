@@ -32,9 +32,10 @@ type session struct {
 	unsure bool
 }
 
-// written notes what a write of this session, sent then, has left in the Lease.
+// written notes what a write of this session, sent then, has left in the Lease. The same write may have given its place to another session:
+// that is not noted, so that this one finds out.
 func (s *session) written(lease *coordinationv1.Lease, sent time.Time) {
-	if mine := s.mine(decode(lease)); mine != nil {
+	if mine := s.mine(decode(lease)); mine != nil && mine.Session == s.slot.Session {
 		s.slot = *mine
 	}
 	s.uid, s.unsure = lease.GetUID(), false

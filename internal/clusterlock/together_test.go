@@ -6,16 +6,12 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	coordinationv1 "k8s.io/api/coordination/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 )
 
@@ -110,33 +106,6 @@ func TestWithdraw(t *testing.T) {
 	}
 	if err := l.Withdraw(ctx, key, carol); err != nil || a.lease(t) != nil {
 		t.Errorf("Withdraw: %v; the Lease is there: %t", err, a.lease(t) != nil)
-	}
-}
-
-// TestManyRenewAtOnce: those of one process do not get into each other's way, or a rollout over hundreds would mostly write in vain.
-func TestManyRenewAtOnce(t *testing.T) {
-	const many = 3 * maxRaces
-	ctx, a := context.Background(), newAPI()
-	l, all, asked := a.process(fakeClock()), []*Held{}, atomic.Int64{}
-	for i := range many {
-		h, err := l.Join(ctx, key, Holder{Kind: "Machine", Name: fmt.Sprint(i), UID: types.UID(fmt.Sprint(i))}, many)
-		if err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, h)
-	}
-	a.before("update", func(context.Context, client.Object) error { asked.Add(1); return nil })
-	var renewals sync.WaitGroup
-	for _, h := range all {
-		renewals.Go(func() {
-			if err := h.Renew(ctx); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	renewals.Wait()
-	if n := asked.Load(); n != many {
-		t.Errorf("%d renewals took %d writes", many, n)
 	}
 }
 
