@@ -25,6 +25,9 @@ type ours struct {
 
 // Node returns a Node as it is declared, and whether that differs from what it is.
 func Node(m *v1alpha1.TalosMachine, n *corev1.Node) (*corev1.Node, bool) {
+	if d := m.Spec.ForProvider.Node; len(d.Labels)+len(d.Taints) == 0 && n.GetAnnotations()[v1alpha1.AnnotationNodeOwned] == "" {
+		return n, false // Most Nodes are so, and each decision looks at all of them.
+	}
 	var want, had ours
 	// What nobody can read was not written here, and nothing is taken away for it.
 	_ = json.Unmarshal([]byte(n.GetAnnotations()[v1alpha1.AnnotationNodeOwned]), &had)

@@ -15,6 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/address"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/fresh"
 	"github.com/maesh/provider-ichor/internal/versions"
 )
 
@@ -70,11 +71,24 @@ type objects struct {
 	machines []facts.Machine
 	// others are the other TalosMachines, of any cluster, that may be the same machine under another name.
 	others []*v1alpha1.TalosMachine
+	// claims of those that are declared, and then of the others.
+	claims []claim
 }
 
-// objects are read afresh.
+// objects are read afresh, and looked through once for all who ask before that begins: in a rollout over thousands, a hundred do. Each gets
+// facts of his own, to write into them what machines and Nodes tell.
 func (s *Surveyor) objects(ctx context.Context, name types.NamespacedName) (*objects, error) {
-	return s.objectsBy(ctx, s.reader, name)
+	reads, _ := s.reads.LoadOrStore(name, &fresh.Reads[*objects]{})
+	//nolint:forcetypeassert // Nothing else is stored.
+	all, err := reads.(*fresh.Reads[*objects]).Next(ctx, func(ctx context.Context) (*objects, error) {
+		return s.objectsBy(ctx, s.reader, name)
+	})
+	if err != nil {
+		return nil, err
+	}
+	own := *all
+	own.machines = slices.Clone(all.machines)
+	return &own, nil
 }
 
 func (s *Surveyor) objectsBy(ctx context.Context, r client.Reader, name types.NamespacedName) (*objects, error) {
@@ -122,6 +136,10 @@ func (o *objects) add(machines []v1alpha1.TalosMachine) error {
 			return err
 		}
 		o.machines = append(o.machines, f)
+	}
+	o.claims = make([]claim, 0, len(machines))
+	for _, m := range slices.Concat(o.declared, o.others) {
+		o.claims = append(o.claims, claimOf(m))
 	}
 	return nil
 }
@@ -273,16 +291,11 @@ func holdsOf(m *v1alpha1.TalosMachine) []facts.Hold {
 // markDuplicates names, for each machine, the other TalosMachines that claim to be the same machine. Those whose removal
 // was completed claim nothing any more, so that the hardware can be declared anew.
 func (o *objects) markDuplicates() {
-	claims := make([]claim, 0, len(o.declared)+len(o.others))
-	for i, m := range o.declared {
-		c := claimOf(m)
+	claims := slices.Clone(o.claims)
+	for i := range o.machines {
 		if live, ok := o.machines[i].Live.Get(); ok && o.machines[i].UUID == "" {
-			c.uuid = live.UUID
+			claims[i].uuid = live.UUID
 		}
-		claims = append(claims, c)
-	}
-	for _, m := range o.others {
-		claims = append(claims, claimOf(m))
 	}
 	byAddress, byUUID := map[string][]claim{}, map[string][]claim{}
 	for _, c := range claims {

@@ -3,12 +3,14 @@ package survey
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
 	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	kubefake "k8s.io/client-go/kubernetes/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
@@ -485,4 +487,36 @@ func TestEarlier(t *testing.T) {
 			t.Errorf("runs %q after %q: %v, got %q, want %q", tc.runs, tc.earlier, err, got, tc.want)
 		}
 	}
+}
+
+// TestManyDecideAtOnce: they share what was read, and none may find in it what another one has learnt.
+func TestManyDecideAtOnce(t *testing.T) {
+	s, _ := surveyor(t, &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}, controlPlanes()...)
+	decide := func(target string) facts.Cluster {
+		f, err := s.Cluster(t.Context(), home, facts.MachineID(target))
+		if err != nil {
+			t.Error(err)
+		}
+		return f
+	}
+	alone := map[string]facts.Cluster{}
+	for _, target := range []string{"uid-cp-1", "uid-cp-2", "uid-cp-3", ""} {
+		alone[target] = decide(target)
+	}
+	var all sync.WaitGroup
+	for range 10 {
+		for target, want := range alone {
+			all.Go(func() {
+				if diff := cmp.Diff(want, decide(target), sameFacts); diff != "" {
+					t.Errorf("%s: -alone, +together:\n%s", target, diff)
+				}
+			})
+			all.Go(func() {
+				if f, err := s.Objects(t.Context(), home); err != nil || f.Machines[0].Live.IsKnown() {
+					t.Errorf("%v; who asked for the objects only knows how a machine is: %v", err, f.Machines[0].Live)
+				}
+			})
+		}
+	}
+	all.Wait()
 }

@@ -88,6 +88,8 @@ type Surveyor struct {
 	images    images
 	// lists of the Nodes of each cluster: *fresh.Reads[cache.Indexer] by its UID. Another cluster may get its name.
 	lists sync.Map
+	// reads of the objects of each cluster: *fresh.Reads[*objects] by its name.
+	reads sync.Map
 	// namespace is the only one whose machines are read; empty if all are, to find those that are declared twice.
 	namespace string
 }
