@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/singleflight"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -30,21 +31,27 @@ const whyNotAsked = "the machine was not asked"
 // never be decided on. Workers are not asked and have an unknown Live. Callers must not change what they get.
 //
 // Objects are at most ten seconds old. So is what control planes and Nodes tell, unless the cluster is at rest: then it may
-// be as old as rest says, so that a poll of all machines asks for it once. At rest means that every control plane runs, is
-// ready and is a healthy voter, and that nothing is cordoned or on its way out. A survey for a decision ends the rest.
+// be as old as rest says, so that a poll of all machines asks for it once, and the objects of many machines half a minute. At
+// rest means that every control plane runs, is ready and is a healthy voter, and that nothing is cordoned or on its way out. A
+// survey for a decision ends the rest.
 func (s *Surveyor) Overview(ctx context.Context, cluster types.NamespacedName, rest time.Duration) (facts.Cluster, error) {
 	v, err := s.overview(ctx, cluster, rest)
 	return v.facts, err
 }
 
 // About is an overview without the other workers, but for those that are on their way out or went back from a change: for the status of one
-// worker. In a cluster of thousands nearly all work would otherwise be to copy and to search the others.
+// worker. In a cluster of thousands nearly all work would otherwise be to copy and to search the others. Nor does anybody wait there for
+// the next overview while it is made: what is done to another machine shows here a moment later.
 func (s *Surveyor) About(
 	ctx context.Context, cluster types.NamespacedName, machine facts.MachineID, rest time.Duration,
 ) (facts.Cluster, error) {
-	v, err := s.overview(ctx, cluster, rest)
-	if err != nil {
-		return facts.Cluster{}, err
+	v, now := s.overviews.of(cluster).latest(), s.clock.Now()
+	if !v.shows(machine, now) {
+		v, err := s.overview(ctx, cluster, rest)
+		return v.of(machine), err
+	}
+	if !v.fresh(now, rest) && now.Sub(v.made) > v.moment() {
+		s.next(ctx, cluster, rest)
 	}
 	return v.of(machine), nil
 }
@@ -78,16 +85,32 @@ func (s *Surveyor) Snapshot(ctx context.Context, cluster types.NamespacedName, t
 
 // overview returns the last overview of a cluster if it is fresh, else a new one, made once for all who want one.
 func (s *Surveyor) overview(ctx context.Context, cluster types.NamespacedName, rest time.Duration) (overview, error) {
-	kept := s.overviews.of(cluster)
-	if v := kept.get(); v.fresh(s.clock.Now(), rest) {
+	if v := s.overviews.of(cluster).get(); v.fresh(s.clock.Now(), rest) {
 		return v, nil
 	}
+	select {
+	case <-ctx.Done():
+		return overview{}, ctx.Err()
+	case r := <-s.next(ctx, cluster, rest):
+		v, _ := r.Val.(overview)
+		return v, r.Err
+	}
+}
+
+// next begins a new overview, unless one is being made that will do.
+func (s *Surveyor) next(ctx context.Context, cluster types.NamespacedName, rest time.Duration) <-chan singleflight.Result {
+	kept := s.overviews.of(cluster)
 	// The survey goes on when the caller that happened to be first gives up: the others still want it.
 	shared := context.WithoutCancel(ctx)
 	// Whoever comes after something was changed has another place, and does not share what began before that.
-	done := s.overviews.flight.DoChan(fmt.Sprintf("%s %s %p", cluster, rest, kept), func() (any, error) {
+	return s.overviews.flight.DoChan(fmt.Sprintf("%s %s %p", cluster, rest, kept), func() (any, error) {
+		if kept.isLarge() {
+			kept.making <- struct{}{}
+			defer func() { <-kept.making }()
+		}
 		ctx, cancel := context.WithTimeout(shared, overviewBudget)
 		defer cancel()
+		kept := s.overviews.of(cluster) // Something may have been done while another one was made.
 		decided, last := kept.begin(), kept.get()
 		if last.fresh(s.clock.Now(), rest) {
 			return last, nil // Another one has ended since this was found to be needed.
@@ -99,13 +122,6 @@ func (s *Surveyor) overview(ctx context.Context, cluster types.NamespacedName, r
 		}
 		return v, err
 	})
-	select {
-	case <-ctx.Done():
-		return overview{}, ctx.Err()
-	case r := <-done:
-		v, _ := r.Val.(overview)
-		return v, r.Err
-	}
 }
 
 // look makes an overview, from what was answered last if that is fresh and the same machines would be asked again.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -49,6 +50,15 @@ func gated() *gatedOpener {
 	o := &gatedOpener{arrived: make(chan struct{}), gate: make(chan struct{})}
 	o.configured, o.kube = threeMembers(), kubefake.NewClientset()
 	return o
+}
+
+// manyMachines are so many that an overview is shown for longer.
+func manyMachines() []client.Object {
+	machines := controlPlanes()
+	for i := range many {
+		machines = append(machines, machineObject(fmt.Sprintf("w-%d", i), worker))
+	}
+	return machines
 }
 
 func TestOverviewIsShared(t *testing.T) {
@@ -356,11 +366,7 @@ func TestOverviewAfterADecision(t *testing.T) {
 // TestOverviewOfManyAfterADecision: with hundreds of machines somebody decides all the time, and nobody may wait for a new overview each time.
 func TestOverviewOfManyAfterADecision(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}
-	machines := controlPlanes()
-	for i := range many {
-		machines = append(machines, machineObject(fmt.Sprintf("w-%d", i), worker))
-	}
-	c := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(machines...).Build()
+	c := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(manyMachines()...).Build()
 	clk := clocktesting.NewFakePassiveClock(start)
 	s := NewWith(c, a, clk)
 	knows := func(name string) bool {
@@ -390,9 +396,164 @@ func TestOverviewOfManyAfterADecision(t *testing.T) {
 	if err := c.Delete(t.Context(), machineObject("new", worker)); err != nil {
 		t.Fatal(err)
 	}
-	if s.Changed(home); knows("new") {
-		t.Error("what was seen before something was done to a machine is still shown")
+	shows := func(name string) bool {
+		t.Helper()
+		f, err := s.About(t.Context(), home, facts.MachineID("uid-"+name), time.Hour)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, shown := f.Machine(facts.MachineID("uid-" + name))
+		return shown
 	}
+	if s.Changed(home); !shows("new") {
+		t.Error("a status waits for a new overview whenever something is done to a machine")
+	}
+	if knows("new") {
+		t.Error("what was seen before something was done to a machine is still decided on")
+	}
+	if shows("new") {
+		t.Error("a status shows what was seen before something was done, though there is a new overview")
+	}
+}
+
+// TestOverviewOfManyAtRest: to go through thousands of objects is most of what they cost at rest.
+func TestOverviewOfManyAtRest(t *testing.T) {
+	c := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(manyMachines()...).Build()
+	for name, tc := range map[string]struct {
+		age, rest time.Duration
+		open      Opener
+		knows     bool
+	}{
+		"Status":         {age: freshOfMany, rest: time.Hour},
+		"StatusLater":    {age: freshOfMany + time.Second, rest: time.Hour, knows: true},
+		"WorthALock":     {age: freshFor},
+		"WorthALockThen": {age: freshFor + time.Second, knows: true},
+		"NobodyAnswers":  {age: freshFor + time.Second, open: closed{}, knows: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			clk := clocktesting.NewFakePassiveClock(start)
+			if tc.open == nil {
+				tc.open = &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}
+			}
+			s := NewWith(c, tc.open, clk)
+			if _, err := s.Overview(t.Context(), home, tc.rest); err != nil {
+				t.Fatal(err)
+			}
+			added := machineObject("new", worker)
+			if err := c.Create(t.Context(), added); err != nil {
+				t.Fatal(err)
+			}
+			defer func() {
+				if err := c.Delete(context.Background(), added); err != nil {
+					t.Error(err)
+				}
+			}()
+			clk.SetTime(start.Add(tc.age))
+			f, err := s.Overview(t.Context(), home, tc.rest)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, known := f.Machine("uid-new"); known != tc.knows {
+				t.Errorf("knows a machine that was declared %s ago: %t, want %t", tc.age, known, tc.knows)
+			}
+		})
+	}
+}
+
+// TestOverviewsOfManyOneByOne: in a rollout over thousands something is done while an overview is made, again and again.
+func TestOverviewsOfManyOneByOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := gated()
+		s, _ := surveyor(t, o, manyMachines()...)
+		look := func() {
+			if _, err := s.Overview(t.Context(), home, 0); err != nil {
+				t.Error(err)
+			}
+		}
+		close(o.gate)
+		look()
+		before := o.opened.Load()
+		o.gate = make(chan struct{})
+		for range 10 {
+			s.Changed(home)
+			go look()
+			synctest.Wait()
+		}
+		if n := o.opened.Load() - before; n != 1 {
+			t.Errorf("%d overviews are made at a time, want one", n)
+		}
+		close(o.gate)
+		synctest.Wait()
+		if n := o.opened.Load() - before; n != 2 {
+			t.Errorf("%d overviews were made for ten who came while one was made, want one more", n-1)
+		}
+	})
+}
+
+// TestOverviewsOfFewSideBySide: one machine that hangs makes an overview take ten seconds. Whoever needs a newer one does not wait for it first.
+func TestOverviewsOfFewSideBySide(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := gated()
+		s, _ := surveyor(t, o, controlPlanes()...)
+		for _, rest := range []time.Duration{time.Hour, 0} {
+			go func() {
+				if _, err := s.Overview(t.Context(), home, rest); err != nil {
+					t.Error(err)
+				}
+			}()
+			synctest.Wait()
+		}
+		if n := o.opened.Load(); n != 2 {
+			t.Errorf("%d overviews are made at a time, want 2", n)
+		}
+		close(o.gate)
+		synctest.Wait()
+	})
+}
+
+// TestStatusOfManyDoesNotWait for an overview: with thousands of machines it takes seconds, every ten seconds.
+func TestStatusOfManyDoesNotWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := gated()
+		s, clk := surveyor(t, o, manyMachines()...)
+		waits := func(name string) bool {
+			done := make(chan error, 1)
+			go func() {
+				_, err := s.About(t.Context(), home, facts.MachineID("uid-"+name), 0)
+				done <- err
+			}()
+			synctest.Wait()
+			select {
+			case err := <-done:
+				if err != nil {
+					t.Error(err)
+				}
+				return false
+			default:
+				return true
+			}
+		}
+		close(o.gate)
+		if waits("w-1") {
+			t.Fatal("there is no overview")
+		}
+		before := o.opened.Load()
+		o.gate = make(chan struct{})
+		if clk.SetTime(start.Add(2 * freshFor)); waits("w-1") {
+			t.Error("the status of a worker waits for an overview")
+		}
+		if o.opened.Load() == before {
+			t.Error("nobody makes the next overview")
+		}
+		if !waits("new") {
+			t.Error("the status of a worker that the overview does not know does not wait for the next one")
+		}
+		if clk.SetTime(start.Add(2 * shownFor)); !waits("w-1") {
+			t.Error("an overview is shown for ever")
+		}
+		close(o.gate)
+		synctest.Wait()
+	})
 }
 
 // Workers are asked only by those who want to know about just that one. Whether they are declared twice their objects tell.

@@ -34,6 +34,13 @@ const (
 	// everybody would wait for an overview all the time. An outdated one is shown for perMachine for each of them, with 5,000 for ten seconds.
 	many       = 500
 	perMachine = 2 * time.Millisecond
+
+	// freshOfMany is how old the objects of so many may be in a status while nothing is done to any of them. At rest, to go through them all
+	// is most of what they cost.
+	freshOfMany = 30 * time.Second
+
+	// shownFor is how old the overview of so many may be in the status of a worker, while the next one is made.
+	shownFor = time.Minute
 )
 
 // overviewOf facts that are complete.
@@ -68,10 +75,22 @@ func (v overview) of(machine facts.MachineID) facts.Cluster {
 // fresh reports whether an overview is young enough.
 func (v overview) fresh(now time.Time, rest time.Duration) bool {
 	limit := freshFor
-	if v.outdated {
-		limit = min(limit, time.Duration(len(v.facts.Machines))*perMachine)
+	switch {
+	case v.outdated:
+		limit = min(limit, v.moment())
+	case rest > 0 && len(v.facts.Machines) >= many:
+		limit = freshOfMany
 	}
 	return !v.made.IsZero() && now.Sub(v.made) <= limit && (v.answers == nil || v.answers.fresh(now, rest))
+}
+
+// moment is for how long an outdated overview is still shown.
+func (v overview) moment() time.Duration { return time.Duration(len(v.facts.Machines)) * perMachine }
+
+// shows reports whether the status of a worker can do with the overview, fresh or not.
+func (v overview) shows(machine facts.MachineID, now time.Time) bool {
+	_, known := v.at[machine]
+	return known && len(v.facts.Machines) >= many && now.Sub(v.made) <= shownFor
 }
 
 // answers are what machines and the Kubernetes API of a cluster told. They never change.
@@ -172,7 +191,7 @@ func (o *overviews) of(cluster types.NamespacedName) *keptOverview {
 		o.last = map[types.NamespacedName]*keptOverview{}
 	}
 	if o.last[cluster] == nil {
-		o.last[cluster] = &keptOverview{}
+		o.last[cluster] = newKeptOverview(overview{})
 	}
 	return o.last[cluster]
 }
@@ -184,16 +203,13 @@ func (o *overviews) wake(cluster types.NamespacedName) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	kept := o.last[cluster]
-	if kept == nil {
+	if kept == nil || kept.outdate() {
 		return
 	}
-	last := kept.get()
-	if last.answers == nil {
+	if last := kept.get(); last.answers != nil {
+		o.last[cluster] = newKeptOverview(overview{answers: last.awake().answers})
+	} else {
 		delete(o.last, cluster)
-		return
-	}
-	if !kept.outdate() {
-		o.last[cluster] = &keptOverview{v: overview{answers: last.awake().answers}}
 	}
 }
 
@@ -201,7 +217,11 @@ func (o *overviews) wake(cluster types.NamespacedName) {
 func (o *overviews) forget(cluster types.NamespacedName) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	delete(o.last, cluster)
+	if kept := o.last[cluster]; kept != nil && kept.isLarge() {
+		o.last[cluster] = &keptOverview{making: kept.making, before: kept.latest().awake()}
+	} else {
+		delete(o.last, cluster)
+	}
 }
 
 // sweep drops overviews that nobody asks for any more, so that clusters that are gone take no room.
@@ -209,7 +229,7 @@ func (o *overviews) sweep(now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for cluster, kept := range o.last {
-		if v := kept.get(); v.answers != nil && now.Sub(v.answers.at) > keptFor || !v.made.IsZero() && now.Sub(v.made) > keptFor {
+		if v := kept.latest(); v.answers != nil && now.Sub(v.answers.at) > keptFor || !v.made.IsZero() && now.Sub(v.made) > keptFor {
 			delete(o.last, cluster)
 		}
 	}
@@ -217,10 +237,20 @@ func (o *overviews) sweep(now time.Time) {
 
 // A keptOverview is the place of one cluster's overview.
 type keptOverview struct {
+	// making has room for one who makes an overview of a large cluster. In a rollout over thousands something is done every second: each
+	// time another one would begin, beside all those that are of no use any more. In a small one nobody waits for those either.
+	making chan struct{}
+
 	mu sync.Mutex
 	v  overview
+	// before is from before something was done to a machine. With many machines it is still shown for a moment, but only in a status.
+	before overview
 	// decided counts the decisions after which it was still shown.
 	decided int
+}
+
+func newKeptOverview(v overview) *keptOverview {
+	return &keptOverview{making: make(chan struct{}, 1), v: v}
 }
 
 func (k *keptOverview) get() overview {
@@ -229,13 +259,26 @@ func (k *keptOverview) get() overview {
 	return k.v
 }
 
-// outdate an overview that is shown for a moment more, and report whether it is: see many.
-func (k *keptOverview) outdate() bool {
+// latest is the last overview that there was, also from before something was done.
+func (k *keptOverview) latest() overview {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if len(k.v.facts.Machines) < many {
+	if k.v.made.IsZero() && !k.before.made.IsZero() {
+		return k.before
+	}
+	return k.v
+}
+
+// isLarge reports whether the cluster has so many machines that an outdated overview is shown for a moment: see many.
+func (k *keptOverview) isLarge() bool { return len(k.latest().facts.Machines) >= many }
+
+// outdate an overview that is shown for a moment more, or one that is being made, and report whether it is.
+func (k *keptOverview) outdate() bool {
+	if !k.isLarge() {
 		return false
 	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	k.v, k.decided = k.v.awake(), k.decided+1
 	return true
 }

@@ -130,7 +130,7 @@ func (e *external) observe(ctx context.Context, mg *v1alpha1.TalosMachine) (mana
 		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, err.Error())
 		return managed.ExternalObservation{}, err
 	}
-	f, err := e.overview(ctx, mg, o.Live.Mode)
+	f, err := e.overview(ctx, mg, o.Live.Mode, first)
 	if err != nil {
 		return managed.ExternalObservation{}, err
 	}
@@ -161,11 +161,15 @@ func (e *external) observe(ctx context.Context, mg *v1alpha1.TalosMachine) (mana
 	return seen, err
 }
 
-// overview of what concerns the machine. That of a worker which runs is little.
-func (e *external) overview(ctx context.Context, mg *v1alpha1.TalosMachine, mode facts.Mode) (f facts.Cluster, err error) {
-	if mg.Spec.ForProvider.Role == v1alpha1.RoleWorker && mode == facts.Configured {
+// overview of what concerns the machine. That of a worker which runs is little. A new machine may have been declared a moment ago, and one
+// that was made at rest would not know it.
+func (e *external) overview(ctx context.Context, mg *v1alpha1.TalosMachine, mode facts.Mode, first bool) (f facts.Cluster, err error) {
+	switch {
+	case first, mode != facts.Configured:
+		f, err = e.survey.Overview(ctx, clusterOf(mg), 0)
+	case mg.Spec.ForProvider.Role == v1alpha1.RoleWorker:
 		f, err = e.survey.About(ctx, clusterOf(mg), idOf(mg), e.rest)
-	} else {
+	default:
 		f, err = e.survey.Overview(ctx, clusterOf(mg), e.rest)
 	}
 	return f, errors.Wrap(err, "cannot survey the cluster")
