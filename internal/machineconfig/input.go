@@ -1,6 +1,11 @@
 package machineconfig
 
-import "fmt"
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"weak"
+)
 
 // Roles of a machine.
 const (
@@ -50,6 +55,21 @@ type Input struct {
 	// Given that was declared when the machine was last changed: from that it goes back within a minor version.
 	Running []byte
 	Given   string
+}
+
+// A Digest stands for an Input, and shows nothing of it. Inputs with the same one render the same configuration.
+type Digest struct {
+	bundle weak.Pointer[Bundle]
+	rest   [sha256.Size]byte
+}
+
+// Digest of the input.
+func (in *Input) Digest() (Digest, error) {
+	data, err := json.Marshal(in) // A Bundle has no field that it would write.
+	if err != nil {
+		return Digest{}, fmt.Errorf("cannot tell what the configuration of %q is made from: %w", in.Hostname, err)
+	}
+	return Digest{bundle: weak.Make(in.Bundle), rest: sha256.Sum256(data)}, nil
 }
 
 // A DiskSelector is what is known of a disk: every field that is set must match.

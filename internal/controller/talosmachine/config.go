@@ -18,10 +18,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/versions"
 )
 
-// render returns the configuration that is declared for a machine that runs the given version of Talos, and the given
-// configuration; nil for one that is blank.
-func (e *external) render(ctx context.Context, mg *v1alpha1.TalosMachine, version facts.Known[string], running []byte) ([]byte, error) {
-	in, err := e.input(ctx, mg, version, running)
+// render returns the first configuration of a machine that runs the given version of Talos.
+func (e *external) render(ctx context.Context, mg *v1alpha1.TalosMachine, version facts.Known[string]) ([]byte, error) {
+	in, err := e.input(ctx, mg, version, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -29,7 +28,7 @@ func (e *external) render(ctx context.Context, mg *v1alpha1.TalosMachine, versio
 	return config, errors.Wrapf(err, "cannot render the configuration of %q", mg.GetName())
 }
 
-// input is all that the configuration of a machine is made from.
+// input is all that the configuration of a machine is made from. One that is blank runs none.
 func (e *external) input(
 	ctx context.Context,
 	mg *v1alpha1.TalosMachine,
@@ -131,13 +130,9 @@ func (e *external) compare(ctx context.Context, mg *v1alpha1.TalosMachine) error
 		e.seen.config = base
 		return err
 	}
-	desired, err := e.render(ctx, mg, e.seen.Live.TalosVersion, actual.Active)
+	desired, active, err := e.compareActive(ctx, mg, actual.Active)
 	if err != nil {
 		return err
-	}
-	active, err := machineconfig.Compare(desired, actual.Active)
-	if err != nil {
-		return errors.Wrap(err, "cannot compare the running configuration")
 	}
 	e.seen.desired = desired
 	e.seen.config = base
@@ -158,6 +153,34 @@ func (e *external) compare(ctx context.Context, mg *v1alpha1.TalosMachine) error
 	}
 	e.seen.config.Persistent = facts.Of(persistent.Equal)
 	return e.lookForTry(mg, actual)
+}
+
+// compareActive says what the machine should run, and how that compares to what it runs. To find that out is most of what a machine costs
+// at rest. So where both agreed, nothing is rendered until one of them moves: what runs is what should.
+func (e *external) compareActive(
+	ctx context.Context, mg *v1alpha1.TalosMachine, running []byte,
+) (desired []byte, c machineconfig.Comparison, err error) {
+	in, err := e.input(ctx, mg, e.seen.Live.TalosVersion, running)
+	if err != nil {
+		return nil, c, err
+	}
+	digest, err := in.Digest()
+	if err != nil {
+		return nil, c, err
+	}
+	// Both agree whatever image installs Talos. An upgrade has to have the declared one.
+	if agreed, _ := e.agreed.Load(mg.GetUID()); agreed == digest && !e.upgradeDue() {
+		desired = running
+	} else if desired, err = machineconfig.Render(in); err != nil {
+		return nil, c, errors.Wrapf(err, "cannot render the configuration of %q", mg.GetName())
+	}
+	if c, err = machineconfig.Compare(desired, running); err != nil {
+		return nil, c, errors.Wrap(err, "cannot compare the running configuration")
+	}
+	if c.Equal {
+		e.agreed.Store(mg.GetUID(), digest)
+	}
+	return desired, c, nil
 }
 
 // lookForTry finds out whether the machine runs what it was given to try, and not what it would boot with.

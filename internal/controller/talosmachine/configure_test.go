@@ -49,7 +49,7 @@ func (b *bench) rendered(name string) []byte {
 	e, err := b.conn.open(context.Background(), m)
 	b.must(err)
 	e.seen.Image = facts.Of(talos.Image{})
-	config, err := e.render(context.Background(), m, facts.Of("v1.13.9"), nil)
+	config, err := e.render(context.Background(), m, facts.Of("v1.13.9"))
 	b.must(err)
 	return config
 }

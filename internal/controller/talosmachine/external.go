@@ -4,6 +4,7 @@ package talosmachine
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
@@ -77,6 +78,8 @@ type parts struct {
 	marker *marker
 	// watches of machines, which save most polls.
 	watches *machineWatches
+	// agreed holds, by the UID of its object, from what each machine's configuration was last rendered that was found to run.
+	agreed *sync.Map
 	// rest is how old an overview of a cluster at rest may be: a bit more than a poll, so that it is the cluster's own
 	// poll that makes one for all of its machines.
 	rest time.Duration

@@ -58,6 +58,7 @@ func (f *finalizer) RemoveFinalizer(ctx context.Context, obj resource.Object) er
 	}
 	f.survey.Forget(mg.GetUID())
 	f.watches.Forget(mg.GetUID())
+	f.agreed.Delete(mg.GetUID())
 	return f.api.RemoveFinalizer(ctx, mg)
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -296,6 +297,7 @@ func (b *bench) newProcess() process {
 			hints:   hints,
 			marker:  &marker{record: event.NewNopRecorder(), clock: b.clock},
 			watches: newMachineWatches(b.clock),
+			agreed:  &sync.Map{},
 			settle:  2 * pass,
 			tryFor:  tryPasses * pass,
 		},

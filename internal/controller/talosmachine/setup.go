@@ -1,6 +1,7 @@
 package talosmachine
 
 import (
+	"sync"
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/controller"
@@ -71,6 +72,7 @@ func Setup(mgr ctrl.Manager, o Options) error {
 	find := newFinder(mgr.GetClient(), mgr.GetFieldIndexer())
 	nodes, machines := newNodeWatches(find, o.Survey), newMachineWatches(o.Clock)
 	secrets := newPatchSecrets(mgr.GetClient(), mgr.GetAPIReader(), machines, o.Clock, o.PollInterval)
+	agreed := &sync.Map{}
 	for _, r := range []manager.Runnable{background, nodes, machines, secrets} {
 		if err := mgr.Add(r); err != nil {
 			return errors.Wrap(err, "cannot add a runnable of the TalosMachine controller")
@@ -82,6 +84,7 @@ func Setup(mgr ctrl.Manager, o Options) error {
 			nodes.Forget(clusterOf(m))
 			machines.Forget(m.GetUID())
 			o.Survey.Forget(m.GetUID())
+			agreed.Delete(m.GetUID())
 		}
 		return background.Leave(string(of.GetUID()))
 	})
@@ -102,6 +105,7 @@ func Setup(mgr ctrl.Manager, o Options) error {
 			hints:   hints,
 			marker:  &marker{record: record, clock: o.Clock},
 			watches: machines,
+			agreed:  agreed,
 			rest:    o.PollInterval + o.PollInterval/4,
 			settle:  settlePasses * hints.Interval(),
 			tryFor:  tryPasses * hints.Interval(),
