@@ -59,6 +59,7 @@ func run(args []string) error {
 		Enums(bench.Parts()...)
 	settle := measure.Flag("settle", "How long nothing is measured after the last machine became ready.").Default("2m").Duration()
 	window := measure.Flag("window", "How long is measured at each size.").Default("2m").Duration()
+	rollout := measure.Flag("rollout", "How long a rollout is watched at most. One over thousands takes an hour.").Default("10m").Duration()
 	ask := app.Command("ask", "Ask machines for their versions once a minute, as bench has it done beside the provider.").Hidden()
 	campaign := app.Command("soak", "Run random campaigns of requests and faults while a monitor looks on. Run it from the root of the "+
 		"source tree.")
@@ -113,7 +114,9 @@ func run(args []string) error {
 	case end.FullCommand():
 		return runE2E(ctx, e2e.Part(*part))
 	case measure.FullCommand():
-		return runBench(ctx, *sizes, bench.Options{Parts: *parts, Settle: *settle, Window: *window, Scale: benchScale, Out: os.Stdout})
+		return runBench(ctx, *sizes, bench.Options{
+			Parts: *parts, Settle: *settle, Window: *window, Rollout: *rollout, Scale: benchScale, Out: os.Stdout,
+		})
 	case ask.FullCommand():
 		return bench.Ask(ctx, os.Stdin, os.Stdout)
 	case proof.FullCommand():

@@ -51,6 +51,9 @@ type Options struct {
 	Sizes []int
 	// Settle is how long nothing is measured after the last machine became ready, and Window how long is measured then.
 	Settle, Window time.Duration
+	// Rollout is how long a rollout is watched at most. Each machine is watched by the provider for a minute after its turn, so thousands take
+	// an hour. What it cost until then, and how far it got, is printed all the same.
+	Rollout time.Duration
 	// Parts are what is measured; none is all of Parts().
 	Parts []string
 	// Scale is the factor that divides the waits of the simulated machines, for the heading.

@@ -20,9 +20,6 @@ const (
 	together       = "10%"
 	togetherOfMany = "2%"
 	many           = 500
-	// rolloutPatience is how long a rollout is watched. Each machine is watched for a minute after its turn, so thousands take an hour;
-	// what it cost until then, and how far it got, is printed all the same.
-	rolloutPatience = 10 * time.Minute
 )
 
 // A rollout is what it cost to bring a changed declaration to all workers, each of which has one turn.
@@ -66,7 +63,7 @@ func (b *bench) measureRollout(ctx context.Context) error {
 		return err
 	}
 	b.progressf("a change of the declaration goes to %d workers, %s at a time", r.workers, r.together)
-	err = b.await(ctx, rolloutPatience, func(ctx context.Context) error { return b.follow(ctx, r, &before.seq, generation) })
+	err = b.await(ctx, b.o.Rollout, func(ctx context.Context) error { return b.follow(ctx, r, &before.seq, generation) })
 	if err != nil {
 		b.progressf("the rollout is not over: %v", err)
 	}

@@ -46,7 +46,7 @@ func (b *bench) measureUpgrade(ctx context.Context) error {
 	b.progressf("Talos %s goes to %d machines, %s of the workers at a time", nextTalos, b.upgrade.machines, together)
 	began := time.Now()
 	last := began
-	err = wait.PollUntilContextTimeout(ctx, upgradeLook, rolloutPatience, true, func(ctx context.Context) (bool, error) {
+	err = wait.PollUntilContextTimeout(ctx, upgradeLook, b.o.Rollout, true, func(ctx context.Context) (bool, error) {
 		busy, left, err := b.upgrading(ctx, &seq)
 		now := time.Now()
 		if busy {
