@@ -151,7 +151,7 @@ func newManager(cfg *rest.Config, f *flags, watched shard.Shard) (ctrl.Manager, 
 	if err != nil {
 		return nil, errors.Wrap(err, "cannot create the manager")
 	}
-	return fresh.Manager(mgr), nil
+	return fresh.Manager(mgr)
 }
 
 func controllerOptions(f *flags, log logging.Logger) (controller.Options, error) {

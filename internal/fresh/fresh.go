@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
@@ -16,8 +15,14 @@ import (
 )
 
 // Manager returns a manager whose uncached reader shares its reads of all TalosMachines.
-func Manager(mgr manager.Manager) manager.Manager {
-	return sharing{Manager: mgr, reader: &reader{Reader: mgr.GetAPIReader(), cached: synced(mgr.GetCache())}}
+func Manager(mgr manager.Manager) (manager.Manager, error) {
+	server, err := client.NewWithWatch(mgr.GetConfig(), client.Options{
+		HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper(),
+	})
+	if err != nil {
+		return nil, fmt.Errorf("cannot make a client without a cache: %w", err)
+	}
+	return sharing{Manager: mgr, reader: newReader(server, synced(mgr.GetCache()))}, nil
 }
 
 type sharing struct {
@@ -33,9 +38,13 @@ func (m sharing) GetAPIReader() client.Reader { return m.reader }
 type reader struct {
 	client.Reader
 
-	machines Reads[v1alpha1.TalosMachineList]
-	// cached returns a cache that has all TalosMachines, or nil as long as there is none.
-	cached func(context.Context) client.Reader
+	source machines
+	reads  Reads[struct{}, v1alpha1.TalosMachineList]
+	lists  Lists[struct{}, *v1alpha1.TalosMachine]
+}
+
+func newReader(server client.WithWatch, cached func(context.Context) client.Reader) *reader {
+	return &reader{Reader: server, source: machines{server: server, cached: cached}}
 }
 
 func synced(c cache.Cache) func(context.Context) client.Reader {
@@ -55,7 +64,7 @@ func (r *reader) List(ctx context.Context, list client.ObjectList, opts ...clien
 	if !ok || o.LabelSelector != nil || o.FieldSelector != nil || o.Limit > 0 || o.Continue != "" || o.Raw != nil {
 		return r.Reader.List(ctx, list, opts...)
 	}
-	all, err := r.machines.Next(ctx, r.all)
+	all, err := r.reads.Next(ctx, struct{}{}, r.all)
 	if err != nil {
 		return err
 	}
@@ -75,58 +84,13 @@ func (r *reader) List(ctx context.Context, list client.ObjectList, opts ...clien
 	return nil
 }
 
-// mostUnknown is how many machines are read one by one before all are.
-const mostUnknown = 50
-
-// all TalosMachines as they are at one moment. The API server is asked for their versions. An object of the same version is the same, so
-// whatever the cache has in it need not be sent again: ten thousand machines are 60 MB of JSON, and took ten seconds.
+// all TalosMachines as they are at one moment.
 func (r *reader) all(ctx context.Context) (v1alpha1.TalosMachineList, error) {
-	var out v1alpha1.TalosMachineList
-	cached := r.cached(ctx)
-	if cached == nil {
-		err := r.Reader.List(ctx, &out)
-		return out, err
+	all, version, err := r.lists.Read(ctx, struct{}{}, r.source)
+	out := v1alpha1.TalosMachineList{Items: make([]v1alpha1.TalosMachine, len(all))}
+	out.ResourceVersion = version
+	for i, m := range all {
+		out.Items[i] = *m
 	}
-	now := &metav1.PartialObjectMetadataList{}
-	now.SetGroupVersionKind(v1alpha1.TalosMachineGroupVersionKind.GroupVersion().WithKind("TalosMachineList"))
-	if err := r.Reader.List(ctx, now); err != nil {
-		return out, err
-	}
-	out.ListMeta = now.ListMeta
-	out.Items = make([]v1alpha1.TalosMachine, len(now.Items))
-	var unknown []int
-	for i := range now.Items {
-		is, m := &now.Items[i], &out.Items[i]
-		err := cached.Get(ctx, client.ObjectKeyFromObject(is), m, client.UnsafeDisableDeepCopy)
-		if err != nil || m.GetUID() != is.GetUID() || m.GetResourceVersion() != is.GetResourceVersion() {
-			unknown = append(unknown, i)
-		}
-	}
-	if len(unknown) > mostUnknown {
-		out = v1alpha1.TalosMachineList{}
-		err := r.Reader.List(ctx, &out)
-		return out, err
-	}
-	for _, i := range unknown {
-		m, err := r.at(ctx, now.ResourceVersion, &now.Items[i])
-		if err != nil {
-			return out, err
-		}
-		out.Items[i] = m
-	}
-	return out, nil
-}
-
-// at reads one machine as it was at the moment of a list: what is decided on must have been true at the same time.
-func (r *reader) at(ctx context.Context, moment string, is client.Object) (v1alpha1.TalosMachine, error) {
-	l := &v1alpha1.TalosMachineList{}
-	err := r.Reader.List(ctx, l, client.InNamespace(is.GetNamespace()), client.MatchingFields{"metadata.name": is.GetName()},
-		&client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: moment, ResourceVersionMatch: metav1.ResourceVersionMatchExact}})
-	if err != nil {
-		return v1alpha1.TalosMachine{}, err
-	}
-	if len(l.Items) != 1 || l.Items[0].GetResourceVersion() != is.GetResourceVersion() {
-		return v1alpha1.TalosMachine{}, fmt.Errorf("cannot read TalosMachine %q as it was at version %s", is.GetName(), moment)
-	}
-	return l.Items[0], nil
+	return out, err
 }

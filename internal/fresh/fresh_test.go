@@ -23,7 +23,7 @@ import (
 
 // server has one machine in each of two namespaces, whose hostnames say how often it was written.
 type server struct {
-	client.Reader
+	client.WithWatch
 
 	mu             sync.Mutex
 	writes, reads  int
@@ -72,7 +72,7 @@ func (s *server) List(ctx context.Context, l client.ObjectList, opts ...client.L
 func TestNothingIsOlderThanTheQuestion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
-		r := &reader{Reader: s, cached: none}
+		r := newReader(s, none)
 		ask := func(atLeast int) {
 			go func() {
 				l := &v1alpha1.TalosMachineList{}
@@ -90,13 +90,8 @@ func TestNothingIsOlderThanTheQuestion(t *testing.T) {
 		synctest.Wait()
 		close(s.goesOn)
 		synctest.Wait()
-		if s.reads != 2 || r.machines.next != nil || r.machines.reading {
-			t.Errorf(
-				"21 questions took %d reads, want 2; one more is wanted: %v, or under way: %v",
-				s.reads,
-				r.machines.next != nil,
-				r.machines.reading,
-			)
+		if s.reads != 2 || len(r.reads.next) > 0 {
+			t.Errorf("21 questions took %d reads, want 2; still under way: %v", s.reads, r.reads.next)
 		}
 	})
 }
@@ -105,7 +100,7 @@ func TestNothingIsOlderThanTheQuestion(t *testing.T) {
 func TestWhatIsShared(t *testing.T) {
 	s := newServer()
 	close(s.goesOn)
-	r := &reader{Reader: s, cached: none}
+	r := newReader(s, none)
 	l := &v1alpha1.TalosMachineList{}
 	if err := r.List(t.Context(), l, client.InNamespace("b")); err != nil || len(l.Items) != 1 || l.Items[0].GetNamespace() != "b" {
 		t.Fatalf("%v; got %+v", err, l.Items)
@@ -122,7 +117,7 @@ func TestWhatIsShared(t *testing.T) {
 // TestAFailedReadIsEverybodys, and a caller that gives up ends nobody else's.
 func TestAFailedReadIsEverybodys(t *testing.T) {
 	s := newServer()
-	r := &reader{Reader: s, cached: none}
+	r := newReader(s, none)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := r.List(ctx, &v1alpha1.TalosMachineList{}); !errors.Is(err, context.Canceled) {
@@ -205,7 +200,7 @@ func TestAsTheyAreNow(t *testing.T) {
 				t.Fatal(err)
 			}
 			one, whole = 0, 0
-			r, got := &reader{Reader: server, cached: func(context.Context) client.Reader { return cached }}, &v1alpha1.TalosMachineList{}
+			r, got := newReader(server, func(context.Context) client.Reader { return cached }), &v1alpha1.TalosMachineList{}
 			if err := r.List(t.Context(), got); err != nil {
 				t.Fatal(err)
 			}
@@ -223,11 +218,65 @@ func TestAsTheyAreNow(t *testing.T) {
 	}
 }
 
+// TestCacheRunsAhead: thousands of versions take seconds to list, and the cache hears of dozens of writes meanwhile.
+func TestCacheRunsAhead(t *testing.T) {
+	var all []client.Object
+	for i := range 2 * mostUnknown {
+		all = append(all, machine(fmt.Sprint("w-", i), fmt.Sprint("uid-", i)))
+	}
+	cached := newAPI(t, interceptor.Funcs{}, all...)
+	slow := func(ctx context.Context, c client.WithWatch, l client.ObjectList, opts ...client.ListOption) error {
+		if _, full := l.(*v1alpha1.TalosMachineList); full {
+			return errors.New("machines are sent again that the cache had")
+		}
+		err := c.List(ctx, l, opts...)
+		for _, m := range all {
+			m.SetLabels(map[string]string{"written": "later"})
+			err = errors.Join(err, c.Update(ctx, m))
+		}
+		return err
+	}
+	r := newReader(interceptor.NewClient(cached, interceptor.Funcs{List: slow}), func(context.Context) client.Reader { return cached })
+	got := &v1alpha1.TalosMachineList{}
+	if err := r.List(t.Context(), got); err != nil || len(got.Items) != len(all) || len(got.Items[0].Labels) > 0 {
+		t.Errorf("%v; got %d machines, want %d as they were listed", err, len(got.Items), len(all))
+	}
+}
+
+// TestKeysAreApart: nobody gets the keys or the lock of another cluster, or waits for them.
+func TestKeysAreApart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r Reads[string, string]
+		begun, goOn := make(chan string, 4), make(chan struct{})
+		for _, key := range []string{"a", "a", "b", "b"} {
+			go func() {
+				got, _ := r.Next(t.Context(), key, func(context.Context) (string, error) { begun <- key; <-goOn; return key, nil })
+				if got != key {
+					t.Errorf("who asked for %q got %q", key, got)
+				}
+			}()
+			synctest.Wait()
+		}
+		if len(begun) != 2 {
+			t.Errorf("%d reads are under way, want one for each key", len(begun))
+		}
+		close(goOn)
+		synctest.Wait()
+	})
+}
+
+func TestPanicIsAnError(t *testing.T) {
+	var r Reads[string, string]
+	if _, err := r.Next(t.Context(), "", func(context.Context) (string, error) { panic("boom") }); err == nil {
+		t.Error("a read that panicked has succeeded")
+	}
+}
+
 func machine(name, uid string) *v1alpha1.TalosMachine {
 	return &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: name, UID: types.UID(uid)}}
 }
 
-func newAPI(t *testing.T, f interceptor.Funcs, objects ...client.Object) client.Client {
+func newAPI(t *testing.T, f interceptor.Funcs, objects ...client.Object) client.WithWatch {
 	t.Helper()
 	s := runtime.NewScheme()
 	if err := v1alpha1.SchemeBuilder.AddToScheme(s); err != nil {

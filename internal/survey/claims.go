@@ -95,11 +95,16 @@ func keysOf(o client.Object) []string {
 func clusterKey(name string) string { return "cluster " + name }
 func planesKey(name string) string  { return "control planes of " + name }
 
-// around returns the TalosMachines of a cluster, and those of any other that claim to be one of them, perhaps more than once.
+// around returns the TalosMachines of a cluster, and at least those of any other that claim to be one of them, perhaps more than once.
 func (i *Indexed) around(ctx context.Context, cluster types.NamespacedName) ([]v1alpha1.TalosMachine, error) {
 	all, err := i.with(ctx, clusterKey(cluster.Name), client.InNamespace(cluster.Namespace))
 	if err != nil {
 		return nil, err
+	}
+	if len(all) >= many { // To look up thousands takes longer than to go through all.
+		l := &v1alpha1.TalosMachineList{}
+		err := i.List(ctx, l, client.UnsafeDisableDeepCopy)
+		return l.Items, err
 	}
 	for n := range all[:len(all):len(all)] {
 		for _, key := range claimOf(&all[n]).keys() {

@@ -17,7 +17,6 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/declared"
-	"github.com/maesh/provider-ichor/internal/fresh"
 )
 
 // A nodeReader holds the Nodes of a cluster, or why they are not known.
@@ -83,7 +82,7 @@ func nodesIn(objects []any) []*corev1.Node {
 type nodeSource struct {
 	// watched is an index with NodeIndexers that a watch keeps up to date; nil if there is none, or if it does not count.
 	watched cache.Indexer
-	lists   *fresh.Reads[cache.Indexer]
+	lists   *nodeLists
 }
 
 // readNodes lists the Nodes of the cluster, and finds out whether the checks of its rollout hold. Whoever only shows them may have those
@@ -107,33 +106,12 @@ func readNodes(ctx context.Context, a Access, c *v1alpha1.TalosCluster, from nod
 		}
 	}
 	if r.index == nil {
-		r.index, err = from.lists.Next(ctx, func(ctx context.Context) (cache.Indexer, error) {
-			l, err := kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
-			if err != nil {
-				return nil, err
-			}
-			return indexOf(l.Items), nil
-		})
-		if err != nil {
+		if r.index, err = from.lists.read(ctx, c.GetUID(), kube.CoreV1().Nodes()); err != nil {
 			return nodeReader{why: "cannot list the Nodes of the cluster: " + steady(err)}
 		}
 	}
 	r.unmet = unmet(ctx, a, kube, c.Spec.ForProvider.Rollout.Checks)
 	return r
-}
-
-func indexOf(nodes []corev1.Node) cache.Indexer {
-	index := cache.NewIndexer(cache.MetaNamespaceKeyFunc, NodeIndexers())
-	for i := range nodes {
-		_ = index.Add(Lighten(&nodes[i])) // Each has a name.
-	}
-	return index
-}
-
-// Lighten drops most of a Node: nothing looks at its images, and at who wrote which field.
-func Lighten(n *corev1.Node) *corev1.Node {
-	n.ManagedFields, n.Status.Images = nil, nil
-	return n
 }
 
 // steady is the text of an error without what client-go met when it tried again by itself: that ends in another way each time,

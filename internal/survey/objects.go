@@ -15,7 +15,6 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/address"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/fresh"
 	"github.com/maesh/provider-ichor/internal/versions"
 )
 
@@ -78,11 +77,7 @@ type objects struct {
 // objects are read afresh, and looked through once for all who ask before that begins: in a rollout over thousands, a hundred do. Each gets
 // facts of his own, to write into them what machines and Nodes tell.
 func (s *Surveyor) objects(ctx context.Context, name types.NamespacedName) (*objects, error) {
-	reads, _ := s.reads.LoadOrStore(name, &fresh.Reads[*objects]{})
-	//nolint:forcetypeassert // Nothing else is stored.
-	all, err := reads.(*fresh.Reads[*objects]).Next(ctx, func(ctx context.Context) (*objects, error) {
-		return s.objectsBy(ctx, s.reader, name)
-	})
+	all, err := s.reads.Next(ctx, name, func(ctx context.Context) (*objects, error) { return s.objectsBy(ctx, s.reader, name) })
 	if err != nil {
 		return nil, err
 	}

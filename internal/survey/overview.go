@@ -144,7 +144,7 @@ func (s *Surveyor) look(ctx context.Context, cluster types.NamespacedName, last 
 	}
 	a := last
 	if a == nil || !a.fresh(now, rest) || !a.of(asked) {
-		a = askAll(ctx, access, o.cluster, asked, nodeSource{s.nodes(cluster), s.nodeLists(o.cluster.GetUID())}, now)
+		a = askAll(ctx, access, o.cluster, asked, nodeSource{s.nodes(cluster), &s.nodeLists}, now)
 	}
 	return overviewOf(now, a.facts(ctx, o), a, access), nil
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -86,10 +85,9 @@ type Surveyor struct {
 	clock     clock.PassiveClock
 	overviews overviews
 	images    images
-	// lists of the Nodes of each cluster: *fresh.Reads[cache.Indexer] by its UID. Another cluster may get its name.
-	lists sync.Map
-	// reads of the objects of each cluster: *fresh.Reads[*objects] by its name.
-	reads sync.Map
+	nodeLists nodeLists
+	// reads of the objects of each cluster.
+	reads fresh.Reads[types.NamespacedName, *objects]
 	// namespace is the only one whose machines are read; empty if all are, to find those that are declared twice.
 	namespace string
 }
@@ -120,11 +118,6 @@ func (s *Surveyor) nodes(cluster types.NamespacedName) cache.Indexer {
 	return nil
 }
 
-func (s *Surveyor) nodeLists(cluster types.UID) *fresh.Reads[cache.Indexer] {
-	r, _ := s.lists.LoadOrStore(cluster, &fresh.Reads[cache.Indexer]{})
-	return r.(*fresh.Reads[cache.Indexer]) //nolint:forcetypeassert // Nothing else is stored.
-}
-
 // Cluster surveys a cluster: everything afresh, objects first, then machines and Nodes at the same time. What does not
 // answer is unknown in the facts, with why; only a management API that does not answer is an error. Pods and volumes are
 // read for the target only; an empty target reads none. Not all others are asked: see asked and doubtful.
@@ -147,7 +140,7 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	var g errgroup.Group
 	g.Go(func() error { seen = ask(ctx, access, asked); return nil })
 	g.Go(func() error {
-		nodes = readNodes(ctx, access, o.cluster, nodeSource{lists: s.nodeLists(o.cluster.GetUID())})
+		nodes = readNodes(ctx, access, o.cluster, nodeSource{lists: &s.nodeLists})
 		return nil
 	})
 	_ = g.Wait() // Neither of the two fails: what they could not read is unknown.

@@ -61,7 +61,9 @@ func Manager(t *testing.T, api *rest.Config, change ...func(*ctrl.Options)) ctrl
 	}
 	mgr, err := ctrl.NewManager(api, o)
 	must(t, err)
-	return fresh.Manager(mgr)
+	mgr, err = fresh.Manager(mgr)
+	must(t, err)
+	return mgr
 }
 
 // Start the controllers, and the webhooks if there is a place for them, until they are stopped.
