@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/fresh"
 	"github.com/maesh/provider-ichor/internal/machineconfig"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -55,6 +56,7 @@ type Connector struct {
 	reader client.Reader
 	pool   *talos.Pool
 	clock  clock.PassiveClock
+	reads  fresh.Reads[opening, *Access]
 
 	mu     sync.Mutex
 	opened map[types.UID]*Access
@@ -78,7 +80,21 @@ func (c *Connector) ForRemoval(ctx context.Context, cluster *v1alpha1.TalosClust
 	return c.open(ctx, cluster, true)
 }
 
+// An opening is the same for all who open one version of a cluster in the same way.
+type opening struct {
+	cluster types.NamespacedName
+	version string
+	lenient bool
+}
+
+// open a cluster by what its ProviderConfig and its PKI are now. Every pass does, so those of the same moment share the reads.
 func (c *Connector) open(ctx context.Context, cluster *v1alpha1.TalosCluster, lenient bool) (*Access, error) {
+	cluster = cluster.DeepCopy() // The read may outlast its caller.
+	key := opening{cluster: client.ObjectKeyFromObject(cluster), version: cluster.GetResourceVersion(), lenient: lenient}
+	return c.reads.Next(ctx, key, func(ctx context.Context) (*Access, error) { return c.read(ctx, cluster, lenient) })
+}
+
+func (c *Connector) read(ctx context.Context, cluster *v1alpha1.TalosCluster, lenient bool) (*Access, error) {
 	site, err := c.site(ctx, cluster, lenient)
 	if err != nil {
 		return nil, err

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
@@ -516,4 +518,33 @@ func TestNoKubernetesWithoutPKI(t *testing.T) {
 	if a.Bundle() != nil {
 		t.Error("there is a bundle from nowhere")
 	}
+}
+
+// TestOpenedAtOnce: passes of the same moment share their reads, but not what only a removal may do without a ProviderConfig.
+func TestOpenedAtOnce(t *testing.T) {
+	pki, _ := pkiSecret(t)
+	synctest.Test(t, func(t *testing.T) {
+		w, goOn, reads := newWorld(t, pki), make(chan struct{}), atomic.Int64{}
+		w.connector.reader = interceptor.NewClient(w.kube.(client.WithWatch), interceptor.Funcs{
+			Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, _ ...client.GetOption) error {
+				<-goOn
+				reads.Add(1)
+				return c.Get(ctx, key, o)
+			},
+		})
+		var passes sync.WaitGroup
+		for i := range 30 {
+			passes.Go(func() {
+				removal := i%2 == 0
+				if _, err := w.connector.open(t.Context(), cluster(), removal); (err == nil) != removal {
+					t.Errorf("for a removal: %t; got %v", removal, err)
+				}
+			})
+			synctest.Wait()
+		}
+		close(goOn)
+		if passes.Wait(); reads.Load() != 6 { // Twice the ProviderConfig for each way, and twice the PKI.
+			t.Errorf("30 passes took %d reads, want 6", reads.Load())
+		}
+	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/maesh/provider-ichor/internal/clusterlock"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
+	"github.com/maesh/provider-ichor/internal/fresh"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
@@ -51,6 +52,7 @@ type Locks interface {
 type Locker struct {
 	locks  Locks
 	reader client.Reader
+	peeks  fresh.Reads[types.NamespacedName, *clusterlock.Info]
 }
 
 // NewLocker returns a Locker. The reader must be uncached: a stale count can only err toward more control planes, which is
@@ -107,9 +109,10 @@ func (l *Locker) AcquireDisruptiveLock(
 	return lock, err
 }
 
-// Peek tells who holds the lock of a cluster; nil if nobody does.
+// Peek tells who holds the lock of a cluster; nil if nobody does. Every pass asks, so those of the same moment share the answer, and must
+// not change it.
 func (l *Locker) Peek(ctx context.Context, cluster types.NamespacedName) (*clusterlock.Info, error) {
-	return l.locks.Peek(ctx, key(cluster))
+	return l.peeks.Next(ctx, cluster, func(ctx context.Context) (*clusterlock.Info, error) { return l.locks.Peek(ctx, key(cluster)) })
 }
 
 // Withdraw takes h out of the line for the lock of a cluster. Who stays there without need keeps everybody else waiting for five minutes.

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -232,4 +234,36 @@ func TestReleaseThatFailsIsTold(t *testing.T) {
 	if err := g.Release(ctx, cluster, mine); !errors.Is(err, errDown) {
 		t.Errorf("Release: %v", err)
 	}
+}
+
+// slowLocks tell who holds them when they are let.
+type slowLocks struct {
+	Locks
+	peeks chan struct{}
+}
+
+func (s slowLocks) Peek(context.Context, types.NamespacedName) (*clusterlock.Info, error) {
+	s.peeks <- struct{}{}
+	return nil, nil
+}
+
+// TestPeeksAreShared by all who come while one is under way. That one may be too old for them.
+func TestPeeksAreShared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		locks := slowLocks{peeks: make(chan struct{})}
+		l := NewLocker(locks, nil)
+		var passes sync.WaitGroup
+		for range 30 {
+			passes.Go(func() { _, _ = l.Peek(t.Context(), cluster) })
+			synctest.Wait()
+		}
+		go func() { passes.Wait(); close(locks.peeks) }()
+		n := 0
+		for range locks.peeks {
+			n++
+		}
+		if n != 2 {
+			t.Errorf("30 passes read the lock %d times, want 2", n)
+		}
+	})
 }

@@ -129,6 +129,7 @@ var layout = map[string]layer{
 			"internal/decide/etcd",
 			"internal/decide/facts",
 			"internal/decide/step",
+			"internal/fresh",
 			"internal/survey",
 			"internal/talos",
 		},
@@ -146,7 +147,7 @@ var layout = map[string]layer{
 		never:   both(noTalosAPI, noReconcile),
 	},
 	"internal/connect": {
-		imports: []string{"apis/v1alpha1", "internal/address", "internal/machineconfig", "internal/snapshot", "internal/talos"},
+		imports: []string{"apis/v1alpha1", "internal/address", "internal/fresh", "internal/machineconfig", "internal/snapshot", "internal/talos"},
 		never:   both(noTalosAPI, noReconcile),
 	},
 	"internal/snapshot": {never: both(noTalosAPI, noKubernetes)},
@@ -386,8 +387,8 @@ var layout = map[string]layer{
 		imports: []string{"internal/commandline", "internal/test/lab/kubernetes", "internal/test/simulator", "internal/test/simulator/control"},
 		never:   noTalosAPI,
 	},
-	// Its yardstick is a client of its own: what the provider costs is compared to one that is as plain as can be.
-	"internal/test/bench": {imports: []string{"apis/v1alpha1", "internal/test/lab", "internal/test/lab/probe"}, never: noReconcile},
+	// Its yardstick is a provider of its own: what ours costs is compared to one that is as plain as can be.
+	"internal/test/bench": {imports: []string{"apis/v1alpha1", "internal/test/lab", "internal/test/lab/probe"}},
 
 	// The composition function writes documents. What may go is decided by the provider that reads them.
 	"apis/topology/v1alpha1": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
