@@ -94,13 +94,18 @@ func (p *Pace) reserve() time.Duration {
 		p.begun = now
 	}
 	if p.given == 0 {
-		objects := 0
-		for _, requests := range p.due {
-			objects += len(requests)
-		}
-		p.limit.SetLimitAt(now, perSecond(objects, p.poll, now.Sub(p.begun)))
+		p.limit.SetLimitAt(now, perSecond(p.objects(), p.poll, now.Sub(p.begun)))
 	}
 	return p.limit.ReserveN(now, 1).DelayFrom(now)
+}
+
+// objects is how many there are of all kinds. The caller holds the lock.
+func (p *Pace) objects() int {
+	n := 0
+	for _, due := range p.due {
+		n += len(due)
+	}
+	return n
 }
 
 // perSecond is how many passes may begin each second, so long after the first one.

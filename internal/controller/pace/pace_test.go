@@ -255,3 +255,28 @@ func TestWorkersEndAtOnce(t *testing.T) {
 		}
 	})
 }
+
+// TestGathered: of thousands one always changes. Whoever counts them is neither woken each time nor put off for ever.
+func TestGathered(t *testing.T) {
+	for objects, want := range map[int]int{10: 600, 10_000: 12} {
+		synctest.Test(t, func(t *testing.T) {
+			p := New(clock.RealClock{}, poll, 0)
+			counted, q := machines(objects).start(t.Context(), p), newQueue(p, "clusters", nil, machines(0), &v1alpha1.TalosMachine{})
+			defer counted.ShutDown()
+			defer q.ShutDown()
+			passes := 0
+			for range 600 {
+				p.Gathered(&handler.EnqueueRequestForObject{}).Create(t.Context(), event.CreateEvent{Object: &v1alpha1.TalosCluster{}}, q)
+				<-time.After(100 * time.Millisecond)
+				if synctest.Wait(); q.Len() > 0 {
+					r, _ := q.Get()
+					q.Done(r)
+					passes++
+				}
+			}
+			if passes < want-1 || passes > want {
+				t.Errorf("with %d objects, 600 events in a minute took %d passes, want %d", objects, passes, want)
+			}
+		})
+	}
+}

@@ -46,7 +46,7 @@ func Setup(mgr ctrl.Manager, o controller.Options, p *pace.Pace) error {
 			Named(name).
 			WithOptions(p.Options(mgr.GetClient(), k.config, o.ForControllerRuntime())).
 			For(k.config).
-			Watches(&v1alpha1.ProviderConfigUsage{}, &resource.EnqueueRequestForProviderConfig{Kind: k.gvk.Kind}).
+			Watches(&v1alpha1.ProviderConfigUsage{}, p.Gathered(&resource.EnqueueRequestForProviderConfig{Kind: k.gvk.Kind})).
 			Complete(r)
 		if err != nil {
 			return fmt.Errorf("cannot set up the controller of %s: %w", k.gvk.Kind, err)

@@ -109,13 +109,18 @@ func newer(f facts.Cluster, c *v1alpha1.TalosCluster) string {
 // lastTurns are the three machines that were changed last, with how long that took.
 func lastTurns(f facts.Cluster) []string {
 	const most = 3
-	var all []string
-	for _, m := range slices.SortedFunc(slices.Values(f.Machines), func(a, b facts.Machine) int {
-		return cmp.Or(b.Config.Changed.Compare(a.Config.Changed), cmp.Compare(a.Name, b.Name))
-	}) {
-		if !m.Config.Changed.IsZero() && len(all) < most {
-			all = append(all, fmt.Sprintf("%s: %s", m.Name, m.Config.Took))
+	var changed []*facts.Machine // There are thousands, and each is large.
+	for i := range f.Machines {
+		if m := &f.Machines[i]; !m.Config.Changed.IsZero() {
+			changed = append(changed, m)
 		}
+	}
+	slices.SortFunc(changed, func(a, b *facts.Machine) int {
+		return cmp.Or(b.Config.Changed.Compare(a.Config.Changed), cmp.Compare(a.Name, b.Name))
+	})
+	var all []string
+	for _, m := range changed[:min(most, len(changed))] {
+		all = append(all, fmt.Sprintf("%s: %s", m.Name, m.Config.Took))
 	}
 	return all
 }

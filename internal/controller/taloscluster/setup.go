@@ -89,11 +89,12 @@ func Setup(mgr ctrl.Manager, o Options) error {
 	if err := states.Count(mgr, o.Options, o.Shard, &v1alpha1.TalosClusterList{}); err != nil {
 		return err
 	}
+	ofMachines := o.Pace.Gathered(handler.EnqueueRequestsFromMapFunc(clusterOfMachine))
 	err := ctrl.NewControllerManagedBy(mgr).
 		Named(controllerName).
 		WithOptions(o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosCluster{}, o.ForControllerRuntime())).
 		For(&v1alpha1.TalosCluster{}, builder.WithPredicates(resource.DesiredStateChanged())).
-		Watches(&v1alpha1.TalosMachine{}, handler.EnqueueRequestsFromMapFunc(clusterOfMachine), builder.WithPredicates(pace.Later())).
+		Watches(&v1alpha1.TalosMachine{}, ofMachines, builder.WithPredicates(pace.Later())).
 		Watches(&coordinationv1.Lease{}, handler.EnqueueRequestsFromMapFunc(clusterOfLabel), builder.WithPredicates(holderChanged())).
 		// Metadata only: no key ever gets into a cache.
 		WatchesMetadata(&corev1.Secret{}, handler.EnqueueRequestsFromMapFunc(clusterOfLabel)).
