@@ -137,7 +137,7 @@ func ReplacesKubelet(desired, running []byte) bool {
 }
 
 // rememberedImages bounds how many configurations are remembered: two for each machine of a large estate.
-const rememberedImages = 4096
+const rememberedImages = 32768
 
 // known are the images in configurations that were asked about before, by the hash of those. Each pass over a machine asks half a dozen
 // questions about the same two, and to read them is most of its work.

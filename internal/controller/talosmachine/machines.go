@@ -2,6 +2,7 @@ package talosmachine
 
 import (
 	"context"
+	"hash/crc32"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/flowcontrol"
 	"k8s.io/utils/clock"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -88,12 +90,23 @@ func (w *machineWatches) pollInterval(mg resource.Managed, poll time.Duration) t
 	if ok && m.Spec.ForProvider.Role == v1alpha1.RoleWorker && w.Has(m.GetUID()) {
 		switch c := m.GetCondition(v1alpha1.TypeConfigApplied); {
 		case c.Status == corev1.ConditionTrue:
-			poll *= restPolls
+			return untilSlot(m.GetUID(), poll*restPolls, w.clock.Now())
 		case c.Reason == reasons.WaitingForTurn:
 			poll *= time.Duration(min(1+w.number(clusterOf(m))/mayQueue, restPolls))
 		}
 	}
 	return poll + time.Duration((rand.Float64()*2-1)*pollJitter*float64(poll))
+}
+
+// slots is into how many moments the polls at rest are divided. With ten thousand machines some thirty have the same one, and share what
+// they read at the management API.
+const slots = 300
+
+// untilSlot is how long it is until a machine's own moment in each period. After a start or a changed cluster all machines have a pass within
+// two minutes. If each counted from that, they would come as a herd for ever.
+func untilSlot(machine types.UID, period time.Duration, now time.Time) time.Duration {
+	own := period / slots * time.Duration(crc32.ChecksumIEEE([]byte(machine))%slots)
+	return now.Add(-own).Truncate(period).Add(own + period).Sub(now)
 }
 
 // A watcher tells how the machine at an address is, and each change, until the context or the connection ends.
@@ -119,12 +132,12 @@ func (w *machineWatches) Ensure(mg *v1alpha1.TalosMachine, seen talos.Glimpse, w
 	is := &machineWatch{cluster: clusterOf(mg), address: address, stop: stop, began: now, last: seen}
 	w.watches[id] = is
 	// The machine is woken by its name. Nothing else of it is kept.
-	woken := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: mg.GetNamespace(), Name: mg.GetName(), UID: id}}
+	woken := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: mg.GetNamespace(), Name: mg.GetName(), UID: id}}
 	go w.run(ctx, w.base, woken, is, watch)
 }
 
 // run a watch to its end. Then the machine is looked at at once, if the process lives: mostly it has begun to reboot.
-func (w *machineWatches) run(ctx, life context.Context, mg *v1alpha1.TalosMachine, is *machineWatch, watch watcher) {
+func (w *machineWatches) run(ctx, life context.Context, mg client.Object, is *machineWatch, watch watcher) {
 	_ = watch(ctx, is.address, func(g talos.Glimpse) { // Why it ends does not matter: the pass that follows finds out how the machine is.
 		if w.news(is, g) {
 			w.wake(ctx, mg)
@@ -153,7 +166,7 @@ func (w *machineWatches) news(is *machineWatch, g talos.Glimpse) bool {
 	return was != g
 }
 
-func (w *machineWatches) wake(ctx context.Context, mg *v1alpha1.TalosMachine) {
+func (w *machineWatches) wake(ctx context.Context, mg client.Object) {
 	select {
 	case w.events <- event.GenericEvent{Object: mg}:
 	case <-ctx.Done():

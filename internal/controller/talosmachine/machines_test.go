@@ -143,6 +143,7 @@ func TestRestPolls(t *testing.T) {
 			t.Errorf("one that nobody watches is looked at again after %s", got)
 		}
 		w.Ensure(mg, 7, m.watch)
+		<-time.After(w.pollInterval(mg, time.Minute)) // Its first poll comes at any time.
 		for name, tc := range map[string]struct {
 			change func(*v1alpha1.TalosMachine)
 			rarely bool
@@ -171,4 +172,23 @@ func TestRestPolls(t *testing.T) {
 			t.Errorf("one of thousands that wait for their turn is looked at again after %s", got)
 		}
 	})
+}
+
+// TestNoHerdAtRest: machines that all had a pass at the same moment have their polls evenly over the period, and then once in each.
+func TestNoHerdAtRest(t *testing.T) {
+	const period, pass = 10 * time.Minute, 3 * time.Second
+	now, minutes := time.Date(2026, 1, 1, 12, 34, 56, 0, time.UTC), [10]int{}
+	for i := range 10_000 {
+		id := types.UID(strconv.Itoa(i))
+		first := untilSlot(id, period, now)
+		if second := untilSlot(id, period, now.Add(first+pass)); first <= 0 || first > period || second != period-pass {
+			t.Fatalf("machine %s is polled after %s, and %s after that pass", id, first, second)
+		}
+		minutes[(first-1)/time.Minute]++
+	}
+	for minute, n := range minutes {
+		if n < 850 || n > 1150 {
+			t.Errorf("%d of 10,000 machines are polled in minute %d", n, minute)
+		}
+	}
 }

@@ -164,13 +164,14 @@ func (e *external) observe(ctx context.Context, mg *v1alpha1.TalosMachine) (mana
 // overview of what concerns the machine. That of a worker which runs is little. A new machine may have been declared a moment ago, and one
 // that was made at rest would not know it.
 func (e *external) overview(ctx context.Context, mg *v1alpha1.TalosMachine, mode facts.Mode, first bool) (f facts.Cluster, err error) {
-	switch {
-	case first, mode != facts.Configured:
-		f, err = e.survey.Overview(ctx, clusterOf(mg), 0)
-	case mg.Spec.ForProvider.Role == v1alpha1.RoleWorker:
-		f, err = e.survey.About(ctx, clusterOf(mg), idOf(mg), e.rest)
-	default:
-		f, err = e.survey.Overview(ctx, clusterOf(mg), e.rest)
+	rest := e.rest
+	if first || mode != facts.Configured {
+		rest = 0
+	}
+	if mg.Spec.ForProvider.Role == v1alpha1.RoleWorker && mode == facts.Configured {
+		f, err = e.survey.About(ctx, clusterOf(mg), idOf(mg), rest)
+	} else {
+		f, err = e.survey.Overview(ctx, clusterOf(mg), rest)
 	}
 	return f, errors.Wrap(err, "cannot survey the cluster")
 }

@@ -347,9 +347,9 @@ type Alarm struct {
 
 // Machine returns the machine with the given ID.
 func (c Cluster) Machine(id MachineID) (Machine, bool) {
-	for _, m := range c.Machines {
-		if m.ID == id {
-			return m, true
+	for i := range c.Machines { // There are thousands, and each is large.
+		if c.Machines[i].ID == id {
+			return c.Machines[i], true
 		}
 	}
 	return Machine{}, false
