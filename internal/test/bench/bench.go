@@ -37,13 +37,17 @@ const (
 	Removals = "removals"
 	Upgrade  = "upgrade"
 	Rollout  = "rollout"
+	// BringUp is how long a thousand blank machines take that are approved at once, on the way to the first size that has room for them.
+	BringUp = "bringup"
 	// Throttled is how soon the provider acts when the management API lets few of its requests in.
 	Throttled = "throttled"
 	Replicas  = "replicas"
 )
 
 // Parts are all that is measured, in its order. A rollout may go on for longer than it is watched, so nothing is measured after it.
-func Parts() []string { return []string{Upgrade, Rest, Removals, Throttled, Replicas, Rollout} }
+func Parts() []string {
+	return []string{Upgrade, Rest, Removals, BringUp, Throttled, Replicas, Rollout}
+}
 
 // Options of a run.
 type Options struct {
@@ -92,7 +96,13 @@ func (o Options) blank() int {
 }
 
 // Machines is how many blank machines a run needs: two more for those that are removed, and two that begin each of two other clusters.
-func (o Options) Machines() int { return min(slices.Max(o.Sizes), o.blank()) + 6 }
+func (o Options) Machines() int {
+	n := min(slices.Max(o.Sizes), o.blank()) + 6
+	if o.does(BringUp) && slices.Max(o.Sizes) > approvedAtOnce {
+		n += approvedAtOnce
+	}
+	return n
+}
 
 // A bench is one run.
 type bench struct {
@@ -111,6 +121,7 @@ type bench struct {
 	planes    map[string]string
 	samples   []sample
 	removals  []removal
+	bringUp   *bringUp
 	throttled *throttled
 	replicas  *replicas
 	rollout   *rollout
@@ -203,6 +214,14 @@ func (b *bench) run(ctx context.Context) error {
 // measureAt has n machines, and measures all that depends on how many there are.
 func (b *bench) measureAt(ctx context.Context, n int, first bool) error {
 	began := time.Now()
+	if there := max(controlPlanes+len(b.workers), b.o.blank()); b.o.does(BringUp) && b.bringUp == nil && there+approvedAtOnce <= n {
+		if _, err := b.grow(ctx, there); err != nil {
+			return err
+		}
+		if err := b.measureBringUp(ctx); err != nil {
+			return fmt.Errorf("cannot measure a bring-up: %w", err)
+		}
+	}
 	declaring, err := b.grow(ctx, n)
 	if err != nil {
 		return err

@@ -120,7 +120,7 @@ func TestTablesAreByTheMinute(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, tables, _ := strings.Cut(out.String(), "At rest")
-	want := `, a minute; beside it a process that only asks each worker for its version once a minute:
+	want := `, a minute; beside it a provider that only asks each machine for its version once a minute:
          machines  RSS MiB  CPU s  calls  KiB  connections  object reads  writes  changes  events    asks: RSS MiB  CPU s
                10       64    0.5     65   10           10             0       0      0.0     0.0               20    0.1
                20       65    1.0    115   20           20             0      20      0.5     0.0               21    0.2

@@ -34,12 +34,11 @@ type look struct {
 type eyes struct {
 	mu       sync.Mutex
 	machines map[string]look
-	changed  chan struct{}
 }
 
 // open eyes, until ctx ends.
 func open(ctx context.Context, config *rest.Config, scheme *runtime.Scheme) (*eyes, error) {
-	e := &eyes{machines: map[string]look{}, changed: make(chan struct{})}
+	e := &eyes{machines: map[string]look{}}
 	c, err := cache.New(config, cache.Options{
 		Scheme: scheme, DefaultNamespaces: map[string]cache.Config{namespace: {}}, DefaultTransform: cache.TransformStripManagedFields(),
 	})
@@ -82,7 +81,6 @@ func (e *eyes) see(object any) {
 		now.since = was.since
 	}
 	e.machines[m.GetName()] = now
-	e.wake()
 }
 
 func (e *eyes) miss(object any) {
@@ -93,14 +91,7 @@ func (e *eyes) miss(object any) {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		delete(e.machines, m.GetName())
-		e.wake()
 	}
-}
-
-// wake those who wait. The caller holds the lock.
-func (e *eyes) wake() {
-	close(e.changed)
-	e.changed = make(chan struct{})
 }
 
 // seen is what all machines say now.
@@ -110,21 +101,14 @@ func (e *eyes) seen() map[string]look {
 	return maps.Clone(e.machines)
 }
 
+// blink is how often all machines are looked through. To do that after each change of one of thousands would take a core from the provider.
+const blink = 100 * time.Millisecond
+
 // until waits until what is seen is no error, or returns the last one.
 func (e *eyes) until(ctx context.Context, limit time.Duration, ask func(map[string]look) error) error {
-	within, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	for {
+	return poll(ctx, blink, limit, func(context.Context) error {
 		e.mu.Lock()
-		changed, err := e.changed, ask(e.machines)
-		e.mu.Unlock()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-changed:
-		case <-within.Done():
-			return fmt.Errorf("waited %s in vain: %w", limit, err)
-		}
-	}
+		defer e.mu.Unlock()
+		return ask(e.machines)
+	})
 }

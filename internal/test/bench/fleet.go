@@ -7,7 +7,6 @@ import (
 	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
-	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -114,14 +113,13 @@ func (b *bench) adopt(
 	if err != nil {
 		return nil, 0, err
 	}
-	began := time.Now()
-	g, declaring := errgroup.WithContext(ctx)
-	g.SetLimit(declarers)
 	for _, m := range machines {
 		workers = append(workers, worker{name: m.Name, simulated: m.Name, address: m.Address})
-		g.Go(func() error { return b.declare(declaring, cluster, m.Name, m.Address, v1alpha1.RoleWorker) })
 	}
-	err = g.Wait()
+	began := time.Now()
+	err = each(ctx, workers, func(ctx context.Context, w worker) error {
+		return b.declare(ctx, cluster, w.name, w.address, v1alpha1.RoleWorker)
+	})
 	return workers, time.Since(began), err
 }
 
@@ -144,17 +142,23 @@ func (b *bench) declareBlank(ctx context.Context, cluster, name string, role v1a
 
 // declare an approved machine.
 func (b *bench) declare(ctx context.Context, cluster, name, address string, role v1alpha1.MachineRole) error {
+	m := unapproved(cluster, name, address, role)
+	m.Spec.ForProvider.Approved = true
+	if err := b.kube.Create(ctx, m); err != nil {
+		return fmt.Errorf("cannot declare machine %q: %w", name, err)
+	}
+	return nil
+}
+
+func unapproved(cluster, name, address string, role v1alpha1.MachineRole) *v1alpha1.TalosMachine {
 	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{
 		Namespace: namespace, Name: name, Annotations: map[string]string{v1alpha1.AnnotationAllowDelete: "true"},
 	}}
 	p := &m.Spec.ForProvider
 	p.ClusterRef = &v1alpha1.ClusterReference{Name: cluster}
-	p.Role, p.Approved, p.Address = role, true, address
+	p.Role, p.Address = role, address
 	p.Install.Disk = "/dev/sda"
-	if err := b.kube.Create(ctx, m); err != nil {
-		return fmt.Errorf("cannot declare machine %q: %w", name, err)
-	}
-	return nil
+	return m
 }
 
 // allReady waits until n machines and their clusters are ready.
@@ -193,8 +197,12 @@ func (b *bench) allReady(ctx context.Context, n int) error {
 
 // await asks until the answer is no error, or says the last one.
 func (b *bench) await(ctx context.Context, limit time.Duration, ask func(context.Context) error) error {
+	return poll(ctx, lookEvery, limit, ask)
+}
+
+func poll(ctx context.Context, every, limit time.Duration, ask func(context.Context) error) error {
 	var last error
-	err := wait.PollUntilContextTimeout(ctx, lookEvery, limit, true, func(ctx context.Context) (bool, error) {
+	err := wait.PollUntilContextTimeout(ctx, every, limit, true, func(ctx context.Context) (bool, error) {
 		last = ask(ctx)
 		return last == nil, nil
 	})

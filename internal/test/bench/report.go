@@ -35,6 +35,9 @@ func (b *bench) report() error {
 	if b.upgrade != nil {
 		b.printUpgrade()
 	}
+	if b.bringUp != nil {
+		b.bringUp.print(b.o.Out)
+	}
 	if b.throttled != nil {
 		b.throttled.print(b.o.Out)
 	}
@@ -50,7 +53,7 @@ func (b *bench) report() error {
 
 // printRest prints what the provider costs while nothing happens, and what each machine more does. The yardstick stands beside it.
 func (b *bench) printRest(w io.Writer) {
-	fmt.Fprintln(w, "\nAt rest, a minute; beside it a process that only asks each worker for its version once a minute:")
+	fmt.Fprintln(w, "\nAt rest, a minute; beside it a provider that only asks each machine for its version once a minute:")
 	fmt.Fprintln(w, "machines\tRSS MiB\tCPU s\tcalls\tKiB\tconnections\tobject reads\twrites\tchanges\tevents\t\tasks: RSS MiB\tCPU s\t")
 	for _, s := range b.samples {
 		fmt.Fprintf(w, "%d\t%d\t%.1f\t%.0f\t%.0f\t%d\t%.0f\t%.0f\t%.1f\t%.1f\t\t%d\t%.1f\t\n", s.machines, s.resident>>20, s.perMinute(s.cpu),

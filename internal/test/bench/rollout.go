@@ -110,11 +110,15 @@ func (b *bench) follow(ctx context.Context, r *rollout, seq *uint64, generation 
 	}
 	r.resident = max(r.resident, st.ResidentMemory())
 
+	before := r.changed
 	r.changed = 0
 	for _, is := range b.eyes.seen() {
 		if is.worker && is.generation >= generation {
 			r.changed++
 		}
+	}
+	if 10*r.changed/r.workers > 10*before/r.workers {
+		b.progressf("%d workers have it", r.changed)
 	}
 	if r.changed < r.workers {
 		return fmt.Errorf("%d of %d workers have it", r.changed, r.workers)
