@@ -8,18 +8,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// etcdOf puts together what the members of etcd say, each asked by itself.
-func etcdOf(machines []facts.Machine, seen []sight) facts.Etcd {
-	var e facts.Etcd
-	for i, s := range seen {
-		if v, ok := viewOf(machines[i], s); ok {
-			e.Views = append(e.Views, v)
-		}
-	}
-	e.Alarms = alarmsOf(seen)
-	return e
-}
-
 // viewOf is what one machine's member says. A member that does not say who it is has no view: it counts as one whose
 // health is not known, through the lists of the others.
 func viewOf(m facts.Machine, s sight) (facts.View, bool) {

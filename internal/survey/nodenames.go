@@ -14,9 +14,9 @@ import (
 // the UUID of the one and now that of the other: to cordon, drain or delete it for the one would hit the other, and not to
 // find it means nothing. Nobody's Node is known then.
 func (o *objects) matchNodenames() {
-	running := map[string][]int{}
-	for i, m := range o.machines {
-		if m.Nodename != "" && o.runs(i) {
+	running := make(map[string][]int, len(o.machines))
+	for i := range o.machines {
+		if m := &o.machines[i]; m.Nodename != "" && o.runs(i) {
 			running[m.Nodename] = append(running[m.Nodename], i)
 		}
 	}
@@ -26,7 +26,7 @@ func (o *objects) matchNodenames() {
 			continue // Nothing of it writes to a Node any more, and none is found that could be hit.
 		}
 		for _, k := range running[m.Nodename] {
-			if uuidOf(o.machines[k], o.declared[k]) != uuidOf(*m, o.declared[i]) { // One that is declared twice is no two.
+			if k != i && uuidOf(&o.machines[k], o.declared[k]) != uuidOf(m, o.declared[i]) { // One that is declared twice is no two.
 				m.SameNodename = append(m.SameNodename, o.machines[k].Name)
 			}
 		}
@@ -39,8 +39,8 @@ func (o *objects) matchNodenames() {
 
 // uuidOf is the SMBIOS UUID of a machine as it is pinned, else as it answers; empty if neither is known. One that was not asked has that of
 // its last answer.
-func uuidOf(m facts.Machine, declares *v1alpha1.TalosMachine) string {
-	if m.Live.Why() == whyNotAsked {
+func uuidOf(m *facts.Machine, declares *v1alpha1.TalosMachine) string {
+	if m.UUID == "" && m.Live.Why() == whyNotAsked {
 		return declares.ClaimedUUID()
 	}
 	live, _ := m.Live.Get()
@@ -70,7 +70,7 @@ func (o *objects) markHostnames() {
 // runs reports whether the kubelet of a machine may write to a Node: whether it has a configuration and answers, now if it
 // was asked now, else when it last was. A dead machine's replacement may have its hostname.
 func (o *objects) runs(i int) bool {
-	m := o.machines[i]
+	m := &o.machines[i]
 	live, answers := m.Live.Get()
 	switch {
 	case m.Removed:

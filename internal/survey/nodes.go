@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -129,7 +130,7 @@ func (o *objects) matchNodes(ctx context.Context, r nodeReader, target facts.Mac
 	if o.unmet = r.unmet; r.why != "" {
 		o.unchecked(r.why)
 	}
-	uuids := o.uuids()
+	uuids := sync.OnceValue(o.uuids)
 	for i := range o.machines {
 		o.machines[i].Node = r.nodeOf(&o.machines[i], o.declared[i])
 		o.matchUntouched(r, i, uuids)
@@ -158,7 +159,7 @@ func (r nodeReader) nodeOf(m *facts.Machine, declares *v1alpha1.TalosMachine) fa
 	if r.why != "" {
 		return facts.Unknown[facts.Node](r.why)
 	}
-	uuid := uuidOf(*m, declares)
+	uuid := uuidOf(m, declares)
 	found := r.withUUID(uuid)
 	if n := r.named(recorded); n != nil && n.Status.NodeInfo.SystemUUID == "" {
 		found = append(found, n)

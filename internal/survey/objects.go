@@ -136,6 +136,8 @@ func (o *objects) add(machines []v1alpha1.TalosMachine) error {
 	for _, m := range slices.Concat(o.declared, o.others) {
 		o.claims = append(o.claims, claimOf(m))
 	}
+	o.markDuplicates(o.claims)
+	o.markHostnames()
 	return nil
 }
 
@@ -153,8 +155,7 @@ func (s *Surveyor) machinesBy(ctx context.Context, r client.Reader, cluster type
 
 // facts puts together what is known so far.
 func (o *objects) facts() facts.Cluster {
-	o.markDuplicates()
-	o.markHostnames()
+	o.claimAnswers()
 	f := facts.Cluster{
 		Name:     o.name.Name,
 		TakenAt:  o.takenAt,
@@ -283,16 +284,24 @@ func holdsOf(m *v1alpha1.TalosMachine) []facts.Hold {
 	return holds
 }
 
-// markDuplicates names, for each machine, the other TalosMachines that claim to be the same machine. Those whose removal
-// was completed claim nothing any more, so that the hardware can be declared anew.
-func (o *objects) markDuplicates() {
+// claimAnswers has each machine that is not pinned claim the UUID that it has answered with, if that is another one than its object says.
+func (o *objects) claimAnswers() {
 	claims := slices.Clone(o.claims)
 	for i := range o.machines {
-		if live, ok := o.machines[i].Live.Get(); ok && o.machines[i].UUID == "" {
+		if m := &o.machines[i]; m.UUID == "" && m.Live.IsKnown() {
+			live, _ := m.Live.Get()
 			claims[i].uuid = live.UUID
 		}
 	}
-	byAddress, byUUID := map[string][]claim{}, map[string][]claim{}
+	if !slices.Equal(claims, o.claims) {
+		o.markDuplicates(claims)
+	}
+}
+
+// markDuplicates names, for each machine, the other TalosMachines that claim to be the same machine. Those whose removal
+// was completed claim nothing any more, so that the hardware can be declared anew.
+func (o *objects) markDuplicates(claims []claim) {
+	byAddress, byUUID := make(map[string][]claim, len(claims)), make(map[string][]claim, len(claims))
 	for _, c := range claims {
 		if completed(c.object) {
 			continue

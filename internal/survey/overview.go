@@ -74,11 +74,17 @@ func (s *Surveyor) Snapshot(ctx context.Context, cluster types.NamespacedName, t
 		return v.facts, err
 	}
 	f := v.facts
-	i := slices.IndexFunc(f.Machines, func(m facts.Machine) bool { return m.ID == target })
-	if i < 0 || f.Machines[i].Live.Why() != whyNotAsked {
+	i, known := v.at[target]
+	switch {
+	case !known || f.Machines[i].Live.Why() != whyNotAsked:
 		return f, nil
+	case len(f.Machines) >= many && f.Machines[i].Config.Given:
+		// A worker that has its turn waits for no other one. A hundred are watched at a time, and each would copy thousands.
+		f = v.of(target)
+		i = slices.IndexFunc(f.Machines, func(m facts.Machine) bool { return m.ID == target })
+	default:
+		f.Machines = slices.Clone(f.Machines)
 	}
-	f.Machines = slices.Clone(f.Machines)
 	f.Machines[i].Live = askOne(ctx, v.access, f.Machines[i]).live
 	return f, nil
 }

@@ -588,6 +588,24 @@ func TestWorkersInAnOverview(t *testing.T) {
 	}
 }
 
+// TestSnapshotOfMany: whose turn it is depends on all workers. Only one that has its turn already does without the others.
+func TestSnapshotOfMany(t *testing.T) {
+	given := machineObject("given", worker, func(m *v1alpha1.TalosMachine) { _ = m.SetChangeRecord(v1alpha1.ChangeRecord{Change: "c"}) })
+	twin := machineObject("given", worker, func(m *v1alpha1.TalosMachine) { m.Namespace, m.UID = "elsewhere", "uid-twin" })
+	c := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(append(manyMachines(), given, twin)...).
+		WithIndex(&v1alpha1.TalosMachine{}, claimed, keysOf).Build()
+	a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}
+	s := NewWith(c, a, clocktesting.NewFakePassiveClock(start)).WithCache(Index(c, made{}))
+	for name, want := range map[string]struct{ machines, twins int }{"w-1": {many + 4, 0}, "given": {4, 1}} {
+		a.configured["addr-"+name] = &fakeMachine{uuid: "uuid-" + name, bootID: "b", version: "v1.13.9", stage: "running"}
+		f, err := s.Snapshot(t.Context(), home, facts.MachineID("uid-"+name))
+		m, _ := f.Machine(facts.MachineID("uid-" + name))
+		if err != nil || len(f.Machines) != want.machines || len(m.SameMachine) != want.twins || !m.Live.IsKnown() {
+			t.Errorf("%s: %v; %d machines, twins %q, asked: %t; want %+v", name, err, len(f.Machines), m.SameMachine, m.Live.IsKnown(), want)
+		}
+	}
+}
+
 // TestAbout: a worker is shown with whoever matters to it, in the same order as ever.
 func TestAbout(t *testing.T) {
 	going := machineObject("w-3", worker, func(m *v1alpha1.TalosMachine) {

@@ -167,11 +167,11 @@ func rests(m facts.Machine, s sight) bool {
 
 // facts puts the answers together with what is declared.
 func (a *answers) facts(ctx context.Context, o *objects) facts.Cluster {
-	seen := o.hear(a.asked, a.seen)
+	etcd := o.hear(a.asked, a.seen)
 	o.matchNodes(ctx, a.nodes, "")
 	f := o.facts()
 	f.TakenAt, f.Overview = a.at, true
-	f.Etcd = etcdOf(o.machines, seen)
+	f.Etcd = etcd
 	return f
 }
 

@@ -146,12 +146,12 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	_ = g.Wait() // Neither of the two fails: what they could not read is unknown.
 
 	doubtful := o.doubtful(nodes, asked, target)
-	seen = o.hear(slices.Concat(asked, doubtful), append(seen, ask(ctx, access, doubtful)...))
+	etcd := o.hear(slices.Concat(asked, doubtful), append(seen, ask(ctx, access, doubtful)...))
 	o.matchNodes(ctx, nodes, target)
 	o.matchControlPlane(ctx, access, nodes, target)
 	f := o.facts()
 	f.Pace.Blocked = o.blocked(ctx, access, nodes.all(), target)
-	f.Etcd = etcdOf(o.machines, seen)
+	f.Etcd = etcd
 	return f, nil
 }
 
@@ -169,9 +169,13 @@ func (o *objects) asked(target facts.MachineID) []facts.Machine {
 		return o.machines
 	}
 	begun := o.machines[i].Config.Given && !goes(o.machines[i])
-	return slices.DeleteFunc(slices.Clone(o.machines), func(m facts.Machine) bool {
-		return m.ID != target && m.Role != facts.ControlPlane && (begun || !m.Config.Given)
-	})
+	var asked []facts.Machine
+	for i := range o.machines {
+		if m := &o.machines[i]; m.ID == target || m.Role == facts.ControlPlane || (m.Config.Given && !begun) {
+			asked = append(asked, *m)
+		}
+	}
+	return asked
 }
 
 // goes reports whether a machine is removed.
@@ -199,21 +203,26 @@ func (o *objects) doubtful(r nodeReader, asked []facts.Machine, target facts.Mac
 	return found
 }
 
-// hear writes down what machines answered, and returns it in the order of all machines. The others were not asked.
-func (o *objects) hear(asked []facts.Machine, answers []sight) []sight {
-	seen := make([]sight, len(o.machines))
-	by := make(map[facts.MachineID]sight, len(asked))
+// hear writes down what machines answered, and returns what they say of etcd. The others were not asked.
+func (o *objects) hear(asked []facts.Machine, answers []sight) facts.Etcd {
+	by := make(map[facts.MachineID]*sight, len(asked))
 	for i, m := range asked {
-		by[m.ID] = answers[i]
+		by[m.ID] = &answers[i]
 	}
+	e := facts.Etcd{Alarms: alarmsOf(answers)}
 	for i := range o.machines {
-		var told bool
-		if seen[i], told = by[o.machines[i].ID]; !told {
-			seen[i] = sight{live: facts.Unknown[facts.Live](whyNotAsked)}
+		m := &o.machines[i]
+		seen := by[m.ID]
+		if seen == nil {
+			m.Live = facts.Unknown[facts.Live](whyNotAsked)
+			continue
 		}
-		o.machines[i].Live = seen[i].live
+		m.Live = seen.live
+		if v, ok := viewOf(*m, *seen); ok {
+			e.Views = append(e.Views, v)
+		}
 	}
-	return seen
+	return e
 }
 
 // Objects reads the objects of the management cluster only: what admission can know. Machines and Nodes are unknown.

@@ -24,7 +24,7 @@ func untouched(m *v1alpha1.TalosMachine) bool {
 // matchUntouched has what was seen of a machine count against what its object says. One that has a configuration or a Node was
 // given that for another object: this one may have been created anew. A Node by its hostname that is of no other machine may be
 // its own as well. The UUIDs are those of all machines.
-func (o *objects) matchUntouched(r nodeReader, i int, uuids map[string]bool) {
+func (o *objects) matchUntouched(r nodeReader, i int, uuids func() map[string]bool) {
 	m := &o.machines[i]
 	live, _ := m.Live.Get()
 	node, known := m.Node.Get()
@@ -35,7 +35,7 @@ func (o *objects) matchUntouched(r nodeReader, i int, uuids map[string]bool) {
 		return
 	}
 	name := o.declared[i].Hostname()
-	if n := r.named(name); n != nil && !uuids[strings.ToLower(n.Status.NodeInfo.SystemUUID)] {
+	if n := r.named(name); n != nil && !uuids()[strings.ToLower(n.Status.NodeInfo.SystemUUID)] {
 		m.LeftoverNodes = []string{name}
 		m.Node = facts.Unknown[facts.Node](fmt.Sprintf("Node %s has its hostname and is of no other machine, so it may be from before this "+
 			"TalosMachine was created", name))
@@ -46,7 +46,7 @@ func (o *objects) matchUntouched(r nodeReader, i int, uuids map[string]bool) {
 func (o *objects) uuids() map[string]bool {
 	all := make(map[string]bool, len(o.machines))
 	for i := range o.machines {
-		all[strings.ToLower(uuidOf(o.machines[i], o.declared[i]))] = true
+		all[strings.ToLower(uuidOf(&o.machines[i], o.declared[i]))] = true
 	}
 	delete(all, "")
 	return all

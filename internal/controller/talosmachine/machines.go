@@ -40,6 +40,8 @@ type machineWatches struct {
 	mu      sync.Mutex
 	base    context.Context //nolint:containedctx // It is the life of the manager, which begins after this is made.
 	watches map[types.UID]*machineWatch
+	// numbers of watches by cluster.
+	numbers map[types.NamespacedName]int
 	// polled are the machines that could not be watched, for now.
 	polled map[types.UID]bool
 }
@@ -60,7 +62,7 @@ func newMachineWatches(c clock.Clock) *machineWatches {
 	tries.Clock = c
 	return &machineWatches{
 		events: make(chan event.GenericEvent), clock: c, tries: tries,
-		watches: map[types.UID]*machineWatch{}, polled: map[types.UID]bool{},
+		watches: map[types.UID]*machineWatch{}, numbers: map[types.NamespacedName]int{}, polled: map[types.UID]bool{},
 	}
 }
 
@@ -131,6 +133,7 @@ func (w *machineWatches) Ensure(mg *v1alpha1.TalosMachine, seen talos.Glimpse, w
 	ctx, stop := context.WithCancel(w.base)
 	is := &machineWatch{cluster: clusterOf(mg), address: address, stop: stop, began: now, last: seen}
 	w.watches[id] = is
+	w.numbers[is.cluster]++
 	// The machine is woken by its name. Nothing else of it is kept.
 	woken := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: mg.GetNamespace(), Name: mg.GetName(), UID: id}}
 	go w.run(ctx, w.base, woken, is, watch)
@@ -184,13 +187,7 @@ func (w *machineWatches) Has(id types.UID) bool {
 func (w *machineWatches) number(cluster types.NamespacedName) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	n := 0
-	for _, is := range w.watches {
-		if is.cluster == cluster {
-			n++
-		}
-	}
-	return n
+	return w.numbers[cluster]
 }
 
 // Forget ends the watch of a machine that is gone, or is not looked after any more.
@@ -209,5 +206,8 @@ func (w *machineWatches) forget(id types.UID) {
 	if is := w.watches[id]; is != nil {
 		is.stop()
 		delete(w.watches, id)
+		if w.numbers[is.cluster]--; w.numbers[is.cluster] == 0 {
+			delete(w.numbers, is.cluster)
+		}
 	}
 }

@@ -166,10 +166,17 @@ func TestRestPolls(t *testing.T) {
 			t.Errorf("one of a few that wait for their turn is looked at again after %s", got)
 		}
 		for i := range 5000 {
-			w.watches[types.UID(strconv.Itoa(i))] = &machineWatch{cluster: clusterOf(waits), stop: func() {}}
+			other := rests(func(m *v1alpha1.TalosMachine) { m.UID = types.UID(strconv.Itoa(i)) })
+			w.Ensure(other, 7, func(ctx context.Context, _ string, _ func(talos.Glimpse)) error { <-ctx.Done(); return nil })
 		}
 		if got := w.pollInterval(waits, time.Minute); got < 5*time.Minute {
 			t.Errorf("one of thousands that wait for their turn is looked at again after %s", got)
+		}
+		for i := range 5000 {
+			w.Forget(types.UID(strconv.Itoa(i)))
+		}
+		if got := w.pollInterval(waits, time.Minute); got > 2*time.Minute {
+			t.Errorf("the one that is left of thousands is looked at again after %s", got)
 		}
 	})
 }

@@ -106,7 +106,7 @@ func conditionOf(f facts.Cluster, e facts.Member) Condition {
 	if m, ok := Owner(f, e.ID); ok {
 		c.Machine = m.Name
 	}
-	for _, m := range those(f, func(m facts.Machine) bool { return c.Unstarted && isAt(m, e) }) {
+	for _, m := range those(f, func(m *facts.Machine) bool { return c.Unstarted && isAt(*m, e) }) {
 		c.AddedFor = m.Name
 	}
 	for _, v := range f.Etcd.Views {

@@ -273,7 +273,7 @@ func Running(m facts.Machine) facts.MemberID {
 func Owner(f facts.Cluster, id facts.MemberID) (facts.Machine, bool) {
 	found := runners(f, id)
 	if len(found) == 0 {
-		found = those(f, func(m facts.Machine) bool { return Running(m) == 0 && slices.Contains(IDs(m), id) })
+		found = those(f, func(m *facts.Machine) bool { return Running(*m) == 0 && slices.Contains(IDs(*m), id) })
 	}
 	if len(found) != 1 {
 		return facts.Machine{}, false
@@ -286,15 +286,15 @@ func Contested(f facts.Cluster, id facts.MemberID) bool { return len(runners(f, 
 
 // runners are the machines that say to run a member.
 func runners(f facts.Cluster, id facts.MemberID) []facts.Machine {
-	return those(f, func(m facts.Machine) bool { return Running(m) == id })
+	return those(f, func(m *facts.Machine) bool { return (id == 0 || m.Live.IsKnown()) && Running(*m) == id }) // Thousands were not asked.
 }
 
 // those are the machines of the cluster of which something is true.
-func those(f facts.Cluster, is func(facts.Machine) bool) []facts.Machine {
+func those(f facts.Cluster, is func(*facts.Machine) bool) []facts.Machine {
 	var found []facts.Machine
-	for _, m := range f.Machines {
-		if !m.Removed && is(m) {
-			found = append(found, m)
+	for i := range f.Machines {
+		if m := &f.Machines[i]; !m.Removed && is(m) {
+			found = append(found, *m)
 		}
 	}
 	return found

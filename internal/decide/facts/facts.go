@@ -381,8 +381,8 @@ func (c Cluster) APIServers() []Machine {
 // would stay even because of it.
 func (c Cluster) ApprovedControlPlanes() int {
 	n := 0
-	for _, m := range c.Machines {
-		if m.IsApprovedControlPlane() && !m.IsKeptOut() {
+	for i := range c.Machines {
+		if m := &c.Machines[i]; m.Role == ControlPlane && m.IsApprovedControlPlane() && !m.IsKeptOut() { // No worker is copied.
 			n++
 		}
 	}

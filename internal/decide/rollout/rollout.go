@@ -21,7 +21,7 @@ import (
 
 // Turn says why a change may not begin on a machine now, or is nil. Machines that change in the same way have the same change.
 func Turn(t step.Target, change string) step.Decision {
-	r := turn{Target: t, change: change, leaders: leaders(t.Cluster), proven: proven(t.Cluster, t.Machine, change)}
+	r := &turn{Target: t, change: change, leaders: leaders(t.Cluster), proven: proven(t.Cluster, t.Machine, change)}
 	return step.First(t.Unpaused, r.held, r.closed, r.unmet, r.blocked, r.stopped, r.order)
 }
 
@@ -57,11 +57,11 @@ type turn struct {
 	proven  bool
 }
 
-func (r turn) held() step.Decision {
+func (r *turn) held() step.Decision {
 	return r.Unheld(r.Machine.Name, "Its configuration is not changed")
 }
 
-func (r turn) closed() step.Decision {
+func (r *turn) closed() step.Decision {
 	if r.Cluster.Pace.Closed == "" {
 		return nil
 	}
@@ -70,7 +70,7 @@ func (r turn) closed() step.Decision {
 		r.Cluster.Name, r.Cluster.Pace.Closed)
 }
 
-func (r turn) unmet() step.Decision {
+func (r *turn) unmet() step.Decision {
 	if r.Cluster.Pace.Unmet == "" {
 		return nil
 	}
@@ -80,7 +80,7 @@ func (r turn) unmet() step.Decision {
 }
 
 // blocked waits until nothing is in the way of other versions. A machine that does not start is too late to tell.
-func (r turn) blocked() step.Decision {
+func (r *turn) blocked() step.Decision {
 	if r.Cluster.Pace.Blocked == "" {
 		return nil
 	}
@@ -90,7 +90,7 @@ func (r turn) blocked() step.Decision {
 }
 
 // stopped keeps a declaration from all others once one machine did not work with it, or has been silent since it was given it.
-func (r turn) stopped() step.Decision {
+func (r *turn) stopped() step.Decision {
 	for i := range r.Cluster.Machines { // There are thousands, and each is large.
 		o := &r.Cluster.Machines[i]
 		switch {
@@ -108,20 +108,19 @@ func (r turn) stopped() step.Decision {
 
 // failed reports whether a machine did not work with this change, whatever became of it since, or with what was declared when it was last
 // compared. Nobody waits for one that is not there to be compared again.
-func (r turn) failed(o *facts.Machine) bool {
+func (r *turn) failed(o *facts.Machine) bool {
 	return (r.change != "" && o.Config.Failed == r.change) || (o.Config.Reverted && r.isThere(o))
 }
 
 // order waits for the machines that go before this one. Workers do not wait for each other once one of them works with the same change.
-func (r turn) order() step.Decision {
+func (r *turn) order() step.Decision {
 	var first *facts.Machine
 	ahead := 0
 	for i := range r.Cluster.Machines {
 		o := &r.Cluster.Machines[i]
 		owes := o.Config.Pending || o.Config.Given || o.Config.Compared != r.Cluster.Generation
 		held := len(o.Holds) > 0 && !o.Config.Given // For as long as somebody likes.
-		if !owes || held || !r.counts(o) || !r.isThere(o) || r.compare(o, &r.Machine) > 0 ||
-			(o.Role == facts.Worker && r.proven) {
+		if (o.Role == facts.Worker && r.proven) || !owes || held || !r.counts(o) || !r.isThere(o) || r.compare(o, &r.Machine) > 0 {
 			continue
 		}
 		ahead++
@@ -138,13 +137,13 @@ func (r turn) order() step.Decision {
 }
 
 // counts reports whether another machine is to run what is declared. One that goes, or is left as it is, is not.
-func (r turn) counts(o *facts.Machine) bool {
+func (r *turn) counts(o *facts.Machine) bool {
 	return o.ID != r.Machine.ID && o.Approved && !o.Deleting && !o.Removed && !o.Config.Frozen
 }
 
 // isThere reports whether a machine can be changed. Nobody waits for one that was not there before it was given anything. Workers are only
 // asked themselves if they were given a change, and not for an overview.
-func (r turn) isThere(o *facts.Machine) bool {
+func (r *turn) isThere(o *facts.Machine) bool {
 	node, _ := o.Node.Get()
 	switch {
 	case o.Role == facts.Worker && !o.Config.Given:
@@ -159,7 +158,7 @@ func (r turn) isThere(o *facts.Machine) bool {
 // compare says which of two machines is changed first. One that was given a change is finished before all others, whoever leads etcd by
 // then and whoever is back: if its lock was lost, nothing else keeps the change from a second machine. One that could not be drained is
 // tried again after those that were not tried since.
-func (r turn) compare(a, b *facts.Machine) int {
+func (r *turn) compare(a, b *facts.Machine) int {
 	return cmp.Or(
 		cmp.Compare(waits(a), waits(b)), cmp.Compare(a.Role, b.Role), a.Config.Postponed.Compare(b.Config.Postponed),
 		cmp.Compare(r.leads(a), r.leads(b)), cmp.Compare(a.Name, b.Name),
@@ -175,7 +174,7 @@ func waits(m *facts.Machine) int {
 }
 
 // leads is 1 for the machine whose member of etcd is the leader.
-func (r turn) leads(m *facts.Machine) int {
+func (r *turn) leads(m *facts.Machine) int {
 	if slices.Contains(r.leaders, m.ID) {
 		return 1
 	}
