@@ -47,6 +47,16 @@ func mark(mg *v1alpha1.TalosMachine, t xpv2.ConditionType, s corev1.ConditionSta
 	})
 }
 
+// keepSince gives each condition that says the same as before its time back. Observe says that a machine differs, and Update what it waits
+// for. If that counted as a transition, thousands that wait would be written in every pass, and nobody could tell since when they do.
+func keepSince(mg *v1alpha1.TalosMachine, before []xpv2.Condition) {
+	for i, c := range mg.Status.Conditions {
+		if same := slices.IndexFunc(before, c.Equal); same >= 0 {
+			mg.Status.Conditions[i].LastTransitionTime = before[same].LastTransitionTime
+		}
+	}
+}
+
 // waiting shows a removal that waits, at a step or before one.
 func (m *marker) waiting(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, xpv2.ConditionReason(o.Reason), o.Message)

@@ -4,6 +4,7 @@ package talosmachine
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -101,6 +102,8 @@ type external struct {
 	// shut says why there are no clients.
 	shut error
 
+	// said are the conditions from before this pass.
+	said []xpv2.Condition
 	// seen is what Observe found in this pass.
 	seen sight
 }
@@ -108,6 +111,7 @@ type external struct {
 // Observe tells what the machine is. It never changes anything, and a machine that does not answer is an error: it is
 // never taken for one that does not exist.
 func (e *external) Observe(ctx context.Context, mg *v1alpha1.TalosMachine) (managed.ExternalObservation, error) {
+	e.said = slices.Clone(mg.Status.Conditions)
 	record, err := mg.RemovalRecord()
 	if err != nil {
 		return managed.ExternalObservation{}, err
@@ -147,6 +151,7 @@ func (e *external) install(ctx context.Context, mg *v1alpha1.TalosMachine) error
 
 // Update takes the machine one step closer to what is declared: to its configuration, or away with its cluster.
 func (e *external) Update(ctx context.Context, mg *v1alpha1.TalosMachine) (managed.ExternalUpdate, error) {
+	defer keepSince(mg, e.said)
 	record, err := mg.RemovalRecord()
 	switch {
 	case err != nil:

@@ -5,8 +5,11 @@ import (
 	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/clock"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
@@ -39,5 +42,26 @@ func TestMachinesAreNotPolledAtOnePace(t *testing.T) {
 	b.change("cp-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Approved = false })
 	if after := b.pass("cp-1").RequeueAfter; after != unreadyPoll {
 		t.Errorf("a machine that a person has yet to approve is looked at again after %s, want %s", after, unreadyPoll)
+	}
+}
+
+// TestWhoWaitsIsNotWritten: thousands wait for their turn for an hour, and have nothing new to say.
+func TestWhoWaitsIsNotWritten(t *testing.T) {
+	b := newConfigured(t, four[:1], []string{"w-1", "w-2"})
+	b.needReboot("w-1")
+	b.needReboot("w-2")
+	b.pass("w-1")
+	for range 3 {
+		b.pass("w-2")
+	}
+	b.wantReason("w-2", v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.WaitingForTurn)
+	m := b.get("w-2")
+	for i := range m.Status.Conditions {
+		m.Status.Conditions[i].LastTransitionTime = metav1.Unix(1000, 0)
+	}
+	b.must(b.mgmt.Status().Update(t.Context(), m))
+	b.pass("w-2")
+	if since := b.condition("w-2", v1alpha1.TypeConfigApplied).LastTransitionTime; since.Unix() != 1000 {
+		t.Errorf("it waits for the same, and says that it does since %s", since)
 	}
 }
