@@ -75,6 +75,7 @@ func TestWhatIsUnderWayGoesFirst(t *testing.T) {
 		now := metav1.Now()
 		f.machines["m-09999"].SetDeletionTimestamp(&now)
 		f.machines["m-05000"].SetConditions(xpv2.Creating())
+		f.machines["m-06000"].Status.AtProvider.Config.State = v1alpha1.ConfigTrying
 		if err := f.machines["m-07000"].SetRemovalRecord(v1alpha1.RemovalRecord{UUID: "u"}); err != nil {
 			t.Fatalf("SetRemovalRecord(...): %v", err)
 		}
@@ -90,7 +91,7 @@ func TestWhatIsUnderWayGoesFirst(t *testing.T) {
 			order, times = append(order, r.Name), append(times, time.Now())
 			q.Done(r)
 		}
-		if got, want := order[:4], []string{"m-05000", "m-07000", "m-08000", "m-09999"}; !slices.Equal(got, want) {
+		if got, want := order[:5], []string{"m-05000", "m-06000", "m-07000", "m-08000", "m-09999"}; !slices.Equal(got, want) {
 			t.Errorf("first came %q, want %q", got, want)
 		}
 		if took := time.Since(begun); took > 3*time.Minute {

@@ -36,6 +36,9 @@ func machineUnderway(m *v1alpha1.TalosMachine) bool {
 	if err != nil || change.Change != "" && change.Outcome == "" {
 		return true
 	}
+	if m.Status.AtProvider.Config.State == v1alpha1.ConfigTrying { // Also one that has kept its change, until it gives the lock back.
+		return true
+	}
 	return m.Spec.ForProvider.Approved && m.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue &&
 		m.GetCondition(v1alpha1.TypeReachable).Status != corev1.ConditionFalse
 }
