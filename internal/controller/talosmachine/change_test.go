@@ -20,6 +20,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 )
 
@@ -276,6 +277,22 @@ func TestAChangedMachineIsWatched(t *testing.T) {
 	if h := b.lockHolder(); h != nil {
 		t.Errorf("the machine works, and the lock is still held: %v", h)
 	}
+}
+
+// TestWatchedFromTheTry: a machine that had the lock long before it was changed is watched for as long as any other.
+func TestWatchedFromTheTry(t *testing.T) {
+	b := newConfigured(t, four[:1], []string{"w-1"})
+	b.change("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Node.Labels = map[string]string{"rack": "r1"} })
+	m := b.get("w-1")
+	_, err := b.conn.locks.AcquireDisruptiveLock(t.Context(), clusterOf(m), holderOf(m, purposeConfig), disruption.NotExempt, 0)
+	b.must(err)
+	b.clock.Step(b.conn.settle)
+	b.passUntil("w-1", func() bool { return len(b.sent()) > 0 })
+	b.pass("w-1")
+	if r, err := b.get("w-1").ChangeRecord(); err != nil || r.Outcome != "" {
+		t.Errorf("the change was kept at the first look: %+v (%v)", r, err)
+	}
+	b.inSync("w-1")
 }
 
 // TestChangeSurvivesCrashes kills the provider after each write of a change that needs no reboot, and of one that breaks the machine.
