@@ -55,8 +55,9 @@ type Work struct {
 	Watched bool
 	// Turn, if set, says why others go first. It is asked before the machine itself is, since thousands may wait.
 	Turn func(facts.Cluster) step.Decision
-	// Allowed, if set, returns an error if the machine may be sent nothing. It is asked once there may be something to send.
-	Allowed func(context.Context) error
+	// Allowed, if set, returns an error if the machine may be sent nothing. It is asked once there may be something to send, and
+	// says what is left of Together: that may be from before a person has lowered it.
+	Allowed func(context.Context) (together int, err error)
 	// Install gives a blank machine its first configuration, where a step says so.
 	Install func(context.Context) error
 	// Snapshot of etcd that the cluster is taken back to, where a step says so.
@@ -97,6 +98,8 @@ type Runner struct {
 	locks  *Locker
 	survey Surveyor
 	actor  *act.Actor
+
+	applicants applicants
 }
 
 // NewRunner returns a Runner.
@@ -119,21 +122,11 @@ func (r *Runner) Run(ctx context.Context, w Work, v Verb) (step.Outcome, error) 
 		return failed(fmt.Errorf("cannot read the lock of cluster %q: %w", w.Cluster.Name, err))
 	}
 	mine := now.Of(w.By)
-	held, irreversible := mine != nil, mine != nil && mine.Irreversible
+	held := mine != nil
 	w.shares = w.Together > 0 || (held && mine.Together)
-	if !held {
-		if o, err := r.before(ctx, w, v, now); o.Result != 0 || err != nil {
-			return o, err
-		}
-	}
-	if w.Allowed != nil {
-		if err := w.Allowed(ctx); err != nil {
-			return failed(err)
-		}
-	}
-	lock, err := r.locks.AcquireDisruptiveLock(ctx, w.Cluster, w.By, v.Exempt(irreversible), together(mine, w.Together))
-	if err != nil {
-		return r.withoutLock(ctx, w, held, err)
+	lock, o, err := r.lock(ctx, w, v, now)
+	if lock == nil {
+		return o, err
 	}
 	if f, d := r.watch(ctx, w, v); d != nil {
 		return r.next(ctx, w, lock, held, f, d)
@@ -143,6 +136,33 @@ func (r *Runner) Run(ctx context.Context, w Work, v Verb) (step.Outcome, error) 
 		return failed(fmt.Errorf("cannot survey the cluster: %w", err))
 	}
 	return r.next(ctx, w, lock, held || begun(f, w.target()), f, v.Next(f))
+}
+
+// lock takes the lock, or renews it. If there is none, the outcome and the error say why.
+func (r *Runner) lock(ctx context.Context, w Work, v Verb, now *clusterlock.Info) (lock *clusterlock.Held, o step.Outcome, err error) {
+	mine := now.Of(w.By)
+	if mine == nil {
+		if o, err = r.turn(ctx, w); o.Result != 0 {
+			return nil, o, err
+		}
+		leave, full := r.applicants.admit(w.Cluster, now, w.Together)
+		defer leave()
+		if o, err = r.before(ctx, w, v, full); o.Result != 0 || err != nil {
+			return nil, o, err
+		}
+	}
+	if w.Allowed != nil {
+		if w.Together, err = w.Allowed(ctx); err != nil {
+			o, err = failed(err)
+			return nil, o, err
+		}
+	}
+	lock, err = r.locks.AcquireDisruptiveLock(ctx, w.Cluster, w.By, v.Exempt(mine != nil && mine.Irreversible), together(mine, w.Together))
+	if err != nil {
+		o, err = r.withoutLock(ctx, w, mine != nil, err)
+		return nil, o, err
+	}
+	return lock, step.Outcome{}, nil
 }
 
 // together is how many may have the lock: as it was taken, if it was.
@@ -163,20 +183,25 @@ func begun(f facts.Cluster, id facts.MachineID) bool {
 	return node.Ours || m.Record != nil
 }
 
+// turn tells who has to let others go first. The outcome has no result if nobody does.
+func (r *Runner) turn(ctx context.Context, w Work) (step.Outcome, error) {
+	if w.Turn == nil {
+		return step.Outcome{}, nil
+	}
+	f, err := r.survey.Overview(ctx, w.Cluster, 0)
+	if err != nil {
+		return failed(fmt.Errorf("cannot survey the cluster: %w", err))
+	}
+	if d, ok := w.Turn(f).(step.Wait); ok {
+		return waits(f, d), nil
+	}
+	return step.Outcome{}, nil
+}
+
 // before tells who has no place to come to anyway, without asking for the lock. Hundreds may wait, and none of them has to read all
 // machines to be told so. The outcome has no result if there may be one.
-func (r *Runner) before(ctx context.Context, w Work, v Verb, now *clusterlock.Info) (step.Outcome, error) {
-	if w.Turn != nil {
-		f, err := r.survey.Overview(ctx, w.Cluster, 0)
-		if err != nil {
-			return failed(fmt.Errorf("cannot survey the cluster: %w", err))
-		}
-		if d, ok := w.Turn(f).(step.Wait); ok {
-			return waits(f, d), nil
-		}
-	}
-	full := now.Full(w.Together)
-	if w.Together == 0 || full == nil {
+func (r *Runner) before(ctx context.Context, w Work, v Verb, full *clusterlock.HeldError) (step.Outcome, error) {
+	if full == nil {
 		return r.ahead(ctx, w, v)
 	}
 	if w.Turn == nil { // There may be more to say than that it is somebody else's turn.

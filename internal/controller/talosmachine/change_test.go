@@ -114,6 +114,32 @@ func TestWorkersAreChangedTogether(t *testing.T) {
 	}
 }
 
+// TestFewerTogetherFromNowOn: a lower maxUnavailable counts at once, also for a pass that has seen the higher one.
+func TestFewerTogetherFromNowOn(t *testing.T) {
+	b := newConfigured(t, four[:1], []string{"w-1", "w-2", "w-3"})
+	limit := func(n int32) {
+		b.editCluster(func(c *v1alpha1.TalosCluster) {
+			c.Spec.ForProvider.Rollout.MaxUnavailable = ptr.To(intstr.FromInt32(n))
+		})
+	}
+	limit(3)
+	b.patchAll("17")
+	b.inSync("cp-1")
+	b.inSync("w-1")
+	b.passUntil("w-2", func() bool { return b.lockHolder() != nil })
+	m := b.get("w-3")
+	e, err := b.conn.open(t.Context(), m)
+	b.must(err)
+	_, err = e.Observe(t.Context(), m)
+	b.must(err)
+	limit(1)
+	b.pass("cp-1") // Nobody waits for it.
+	_, err = e.Update(t.Context(), m)
+	if has := b.has("17"); err != nil || e.seen.together != 3 || slices.Contains(has, "w-3") {
+		t.Errorf("%v; it saw a limit of %d, and changed are %q", err, e.seen.together, has)
+	}
+}
+
 // TestLooksAreShared: a change of many workers asks the control planes before each of them is changed and before it keeps that, and all who
 // wait or watch share what they see. Otherwise hundreds would keep them busy.
 func TestLooksAreShared(t *testing.T) {

@@ -38,7 +38,7 @@ func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) e
 	if s := configure.Verdict(e.seen.config); s == configure.Drifted || s == configure.NeedsReboot {
 		w.Turn = func(f facts.Cluster) step.Decision { return configure.Turn(f, idOf(mg), e.seen.config) }
 	}
-	w.Allowed = func(ctx context.Context) error { return e.mayReconfigure(ctx, mg) }
+	w.Allowed = func(ctx context.Context) (int, error) { return e.mayReconfigure(ctx, mg) }
 	runs, _ := e.seen.Config.Get()
 	w.Change = act.Change{
 		Talos: e.seen.talos, Config: e.seen.desired, Before: e.seen.before, Runs: runs.Active, TryFor: e.tryFor,
@@ -51,22 +51,23 @@ func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) e
 	return e.run(ctx, mg, w, configuring{e, mg})
 }
 
-// mayReconfigure returns an error unless the machine may be given what is declared. What it has on its disk already is finished.
-func (e *external) mayReconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) error {
+// mayReconfigure returns an error unless the machine may be given what is declared. What it has on its disk already is finished. It also
+// returns how many may be changed at the same time, by what the cluster declares at this moment.
+func (e *external) mayReconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) (together int, err error) {
 	v := configure.Verdict(e.seen.config)
 	if v == configure.Drifted || v == configure.NeedsReboot {
 		if err := e.mayReceive(ctx, mg); err != nil {
-			return err
+			return 0, err
 		}
 	}
 	if e.seen.ours || v == configure.InSync {
-		return nil
+		return e.seen.together, nil
 	}
 	f, err := e.survey.Objects(ctx, clusterOf(mg))
 	if err != nil {
-		return errors.Wrap(err, "cannot read the machines of the cluster")
+		return 0, errors.Wrap(err, "cannot read the machines of the cluster")
 	}
-	return namesake(mg, f)
+	return min(e.seen.together, max(f.Pace.Together, 1)), namesake(mg, f)
 }
 
 // configuring is the verb of a machine that is given another configuration.
