@@ -14,7 +14,8 @@ const budget = 30 * time.Second
 // many at a time.
 type Reads[K comparable, T any] struct {
 	mu sync.Mutex
-	// next has a key for as long as that is being read. Its read has not begun yet, so that whoever comes may share it; nil if nobody wants one.
+	// next has a key for as long as that is being read. Its read has not begun yet, so that whoever comes may share it.
+	// It is nil if nobody wants one.
 	next map[K]*read[T]
 }
 

@@ -28,8 +28,8 @@ type queue struct {
 	pace    *Pace
 	name    string
 	backoff workqueue.TypedRateLimiter[reconcile.Request]
-	// urgent reports whether something is under way with an object.
-	urgent func(reconcile.Request) bool
+	kube    client.Client
+	kind    client.Object
 
 	// turn is taken by the worker that has the next pass. If all had one in reserve, idle ones would keep many.
 	turn chan struct{}
@@ -43,17 +43,17 @@ func newQueue(
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.due[name] = map[reconcile.Request]time.Time{}
-	done := make(chan struct{})
-	ctx := wait.ContextForChannel(done)
 	return &queue{
 		PriorityQueue: priorityqueue.New(name, func(o *priorityqueue.Opts[reconcile.Request]) { o.RateLimiter = backoff }),
-		pace:          p, name: name, backoff: backoff,
-		urgent: func(r reconcile.Request) bool {
-			o, ok := kind.DeepCopyObject().(client.Object)
-			return ok && kube.Get(ctx, r.NamespacedName, o, client.UnsafeDisableDeepCopy) == nil && underway(o)
-		},
-		turn: make(chan struct{}, 1), done: done,
+		pace:          p, name: name, backoff: backoff, kube: kube, kind: kind,
+		turn: make(chan struct{}, 1), done: make(chan struct{}),
 	}
+}
+
+// urgent reports whether something is under way with an object.
+func (q *queue) urgent(r reconcile.Request) bool {
+	o, ok := q.kind.DeepCopyObject().(client.Object)
+	return ok && q.kube.Get(wait.ContextForChannel(q.done), r.NamespacedName, o, client.UnsafeDisableDeepCopy) == nil && underway(o)
 }
 
 // GetWithPriority waits until one more pass may begin, and only then for an object that is due.

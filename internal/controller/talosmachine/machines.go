@@ -104,8 +104,8 @@ func (w *machineWatches) pollInterval(mg resource.Managed, poll time.Duration) t
 // they read at the management API.
 const slots = 300
 
-// untilSlot is how long it is until a machine's own moment in each period. After a start or a changed cluster all machines have a pass within
-// two minutes. If each counted from that, they would come as a herd for ever.
+// untilSlot is how long it is until a machine's own moment in each period. After a start or a changed cluster all machines have a pass
+// within two minutes. If each counted from that, they would come as a herd for ever.
 func untilSlot(machine types.UID, period time.Duration, now time.Time) time.Duration {
 	own := period / slots * time.Duration(crc32.ChecksumIEEE([]byte(machine))%slots)
 	return now.Add(-own).Truncate(period).Add(own + period).Sub(now)

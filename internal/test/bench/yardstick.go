@@ -55,7 +55,7 @@ func (b *bench) measureYardstick(ctx context.Context) (y yardstick, err error) {
 	if err != nil {
 		return y, err
 	}
-	defer func() { err = errors.Join(err, back()) }()
+	defer back()
 	p, err := procfs.NewProc(in)
 	if err != nil {
 		return y, fmt.Errorf("cannot look at the yardstick: %w", err)
@@ -75,7 +75,7 @@ func (b *bench) measureYardstick(ctx context.Context) (y yardstick, err error) {
 }
 
 // askInBackground starts the yardstick and returns its process ID once it has asked everybody, and what ends it.
-func (b *bench) askInBackground(ctx context.Context, errand Errand) (pid int, end func() error, err error) {
+func (b *bench) askInBackground(ctx context.Context, errand Errand) (pid int, end func(), err error) {
 	cmd := exec.CommandContext(ctx, b.lab.Program("lab"), "ask")
 	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe()
@@ -89,17 +89,18 @@ func (b *bench) askInBackground(ctx context.Context, errand Errand) (pid int, en
 	if err := cmd.Start(); err != nil {
 		return 0, nil, fmt.Errorf("cannot start the yardstick: %w", err)
 	}
-	end = func() error {
+	end = func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait() // It was killed.
-		return nil
 	}
 	if err := errors.Join(json.NewEncoder(in).Encode(errand), in.Close()); err != nil {
-		return 0, nil, errors.Join(fmt.Errorf("cannot tell the yardstick whom to ask: %w", err), end())
+		end()
+		return 0, nil, fmt.Errorf("cannot tell the yardstick whom to ask: %w", err)
 	}
 	defer time.AfterFunc(patience, func() { _ = cmd.Process.Kill() }).Stop()
 	if _, err := out.Read(make([]byte, 1)); err != nil {
-		return 0, nil, errors.Join(fmt.Errorf("the yardstick was not answered: %w", err), end())
+		end()
+		return 0, nil, fmt.Errorf("the yardstick was not answered: %w", err)
 	}
 	return cmd.Process.Pid, end, nil
 }
