@@ -308,7 +308,10 @@ func TestAChangedMachineIsWatched(t *testing.T) {
 // TestWatchedFromTheTry: a machine that had the lock long before it was changed is watched for as long as any other.
 func TestWatchedFromTheTry(t *testing.T) {
 	b := newConfigured(t, four[:1], []string{"w-1"})
-	b.change("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Node.Labels = map[string]string{"rack": "r1"} })
+	b.inSync("w-1")
+	b.patchAll("17")
+	b.inSync("cp-1") // Or the worker would give the lock back.
+	b.forget()
 	m := b.get("w-1")
 	_, err := b.conn.locks.AcquireDisruptiveLock(t.Context(), clusterOf(m), holderOf(m, purposeConfig), disruption.NotExempt, 0)
 	b.must(err)
