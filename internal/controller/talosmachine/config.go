@@ -110,7 +110,7 @@ func (e *external) compare(ctx context.Context, mg *v1alpha1.TalosMachine) error
 		return err
 	}
 	base.BootID, base.Underway, base.Saves = e.seen.Live.BootID, e.seen.ours, e.clients.KeepsSnapshots()
-	base.Recent = e.recent(mg, base.Last)
+	base.Recent = e.seen.ours && base.Last.Open() && e.marker.clock.Since(e.seen.since) < e.settle
 	switch unknown := base; {
 	case !ok:
 		unknown.Active = facts.Unknown[bool](e.seen.Config.Why())
@@ -158,16 +158,6 @@ func (e *external) compare(ctx context.Context, mg *v1alpha1.TalosMachine) error
 	}
 	e.seen.config.Persistent = facts.Of(persistent.Equal)
 	return e.lookForTry(mg, actual)
-}
-
-// recent reports whether the machine is still watched after its change. That counts from the try: a drain or a slow API server may have
-// taken longer than the whole watch since the lock was taken.
-func (e *external) recent(mg *v1alpha1.TalosMachine, last configure.Last) bool {
-	since := e.seen.since
-	if r, err := mg.ChangeRecord(); err == nil && r.Tried && r.At.After(since) {
-		since = r.At.Time
-	}
-	return e.seen.ours && last.Open() && e.marker.clock.Since(since) < e.settle
 }
 
 // compareActive says what the machine should run, and how that compares to what it runs. To find that out is most of what a machine costs
