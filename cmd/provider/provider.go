@@ -96,7 +96,7 @@ func shardOf(f *flags) (shard.Shard, error) {
 }
 
 // restConfig leaves it to the API server how many requests it takes, which knows what else it has to do. Those of the provider follow from
-// its passes. With a limit on this side, the renewals of the locks of a thousand clusters would wait for each other.
+// its passes. With a fixed limit on this side, the renewals of the locks of a thousand clusters would wait for each other.
 func restConfig(f *flags) (*rest.Config, error) {
 	cfg, err := ctrl.GetConfig()
 	if f.kubeconfig != "" {
@@ -106,6 +106,7 @@ func restConfig(f *flags) (*rest.Config, error) {
 		return nil, err
 	}
 	cfg.QPS = -1
+	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return pace.Throttled(next, clock.RealClock{}) })
 	// To compress a list of thousands of objects takes the API server longer than to make it, and it is next door.
 	cfg.DisableCompression = true
 	return cfg, nil

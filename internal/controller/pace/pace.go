@@ -1,4 +1,5 @@
-// Package pace says when the next pass may begin, and over which object. It must never know what a pass does.
+// Package pace says when the next pass may begin, over which object, and how many requests the management API gets at a time. It must
+// never know what a pass does.
 //
 // A limit that is asked by a pass that has begun can only put it off: thousands of objects at rest, all of them due when the provider
 // starts, would have every place of the next minutes before the one machine whose removal is under way. So the limit is asked first
