@@ -123,7 +123,7 @@ type bench struct {
 	removals  []removal
 	bringUp   *bringUp
 	throttled *throttled
-	replicas  *replicas
+	replicas  []replicas
 	rollout   *rollout
 	upgrade   *upgrade
 }

@@ -48,7 +48,7 @@ func (b *bench) measureChanges(ctx context.Context, workers []worker) (seen, err
 			}
 		}
 		// Whoever was not seen in time is counted.
-		_ = b.eyes.until(ctx, longestUnseen, func(all map[string]look) error {
+		_ = b.until(ctx, longestUnseen, func(all map[string]look) error {
 			for name := range changed {
 				if all[name].ready == unsynced {
 					return fmt.Errorf("the change of %q is not seen", name)
@@ -56,12 +56,13 @@ func (b *bench) measureChanges(ctx context.Context, workers []worker) (seen, err
 			}
 			return nil
 		})
-		if ctx.Err() != nil {
-			return out, ctx.Err()
+		if err := errors.Join(ctx.Err(), b.lab.Err()); err != nil {
+			return out, err
 		}
+		all := b.eyes.seen()
 		for name, at := range changed {
 			out.changes++
-			if is := b.eyes.seen()[name]; is.ready == unsynced {
+			if is := all[name]; is.ready == unsynced {
 				out.missed++
 				took = append(took, longestUnseen)
 			} else {

@@ -105,10 +105,10 @@ func (e *eyes) seen() map[string]look {
 const blink = 100 * time.Millisecond
 
 // until waits until what is seen is no error, or returns the last one.
-func (e *eyes) until(ctx context.Context, limit time.Duration, ask func(map[string]look) error) error {
-	return poll(ctx, blink, limit, func(context.Context) error {
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		return ask(e.machines)
+func (b *bench) until(ctx context.Context, limit time.Duration, ask func(map[string]look) error) error {
+	return b.poll(ctx, blink, limit, func(context.Context) error {
+		b.eyes.mu.Lock()
+		defer b.eyes.mu.Unlock()
+		return ask(b.eyes.machines)
 	})
 }

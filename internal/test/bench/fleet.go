@@ -164,7 +164,7 @@ func unapproved(cluster, name, address string, role v1alpha1.MachineRole) *v1alp
 // allReady waits until n machines and their clusters are ready.
 func (b *bench) allReady(ctx context.Context, n int) error {
 	limit := patience + time.Duration(n)*perMachine
-	err := b.eyes.until(ctx, limit, func(all map[string]look) error {
+	err := b.until(ctx, limit, func(all map[string]look) error {
 		ready, last := 0, ""
 		for name, is := range all {
 			if is.ready {
@@ -197,17 +197,18 @@ func (b *bench) allReady(ctx context.Context, n int) error {
 
 // await asks until the answer is no error, or says the last one.
 func (b *bench) await(ctx context.Context, limit time.Duration, ask func(context.Context) error) error {
-	return poll(ctx, lookEvery, limit, ask)
+	return b.poll(ctx, lookEvery, limit, ask)
 }
 
-func poll(ctx context.Context, every, limit time.Duration, ask func(context.Context) error) error {
+// poll ends as soon as a process of the lab has: with thousands of machines the limit is hours.
+func (b *bench) poll(ctx context.Context, every, limit time.Duration, ask func(context.Context) error) error {
 	var last error
 	err := wait.PollUntilContextTimeout(ctx, every, limit, true, func(ctx context.Context) (bool, error) {
 		last = ask(ctx)
-		return last == nil, nil
+		return last == nil, b.lab.Err()
 	})
-	if err != nil {
+	if wait.Interrupted(err) {
 		return fmt.Errorf("waited %s in vain: %w", limit, last)
 	}
-	return nil
+	return err
 }

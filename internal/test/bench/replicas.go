@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/prometheus/procfs"
@@ -16,8 +17,8 @@ import (
 // shardLabel has the name of the replica that works on a cluster. The first one has all without it.
 const shardLabel = "shard"
 
-// others is how many workers each of the clusters has that the other replicas work on.
-const others = 50
+// others is the most workers that each of the clusters has that the other replicas work on.
+const others = 500
 
 // A share is what one replica works on, and what that takes.
 type share struct {
@@ -38,14 +39,14 @@ type replicas struct {
 	restart time.Duration
 }
 
-// measureReplicas divides the clusters between three replicas, and kills the first.
+// measureReplicas divides the clusters between two replicas and then between three, and kills the first each time.
 func (b *bench) measureReplicas(ctx context.Context) (err error) {
-	r := &replicas{shares: []share{{workers: b.workers, machines: controlPlanes + len(b.workers)}}}
+	r := replicas{shares: []share{{workers: b.workers, machines: controlPlanes + len(b.workers)}}}
 	if err := b.lab.KillProvider(); err != nil {
 		return err
 	}
 	b.lab.WatchOnly("!" + shardLabel)
-	if err := b.lab.StartProvider(ctx); err != nil {
+	if _, err := b.measureRestart(ctx); err != nil {
 		return err
 	}
 	for i, name := range []string{"second", "third"} {
@@ -53,25 +54,38 @@ func (b *bench) measureReplicas(ctx context.Context) (err error) {
 		if err != nil {
 			return fmt.Errorf("cannot have a %s replica: %w", name, err)
 		}
-		r.shares = append(r.shares, s)
+		r.shares = append(slices.Clone(r.shares), s)
+		if err := b.killFirst(ctx, &r); err != nil {
+			return fmt.Errorf("cannot do without the first of %d replicas: %w", len(r.shares), err)
+		}
+		b.replicas = append(b.replicas, r)
 	}
-	if err := lab.Pause(ctx, b.o.Settle); err != nil {
+	for _, s := range r.shares[1:] {
+		err = errors.Join(err, s.replica.Stop())
+	}
+	return err
+}
+
+// killFirst measures the others while the first replica is gone, and how long that takes to be back.
+func (b *bench) killFirst(ctx context.Context, r *replicas) (err error) {
+	if err := errors.Join(lab.Pause(ctx, b.o.Settle), b.weigh(r.shares)); err != nil {
 		return err
 	}
-	if err := b.weigh(r.shares); err != nil {
+	b.progressf("the first of %d replicas is killed, and machines of the others change", len(r.shares))
+	if err := errors.Join(r.shares[1].replica.Ask(ctx), b.lab.KillProvider()); err != nil {
 		return err
 	}
-	b.progressf("the first of three replicas is killed, and machines of the others change")
-	second, third := r.shares[1], r.shares[2]
-	if err := errors.Join(second.replica.Ask(ctx), b.lab.KillProvider()); err != nil {
+	var workers []worker
+	for _, s := range r.shares[1:] {
+		workers = append(workers, s.workers...)
+	}
+	if r.seen, err = b.measureChanges(ctx, workers); err != nil {
 		return err
 	}
-	if r.seen, err = b.measureChanges(ctx, append(third.workers, second.workers...)); err != nil {
+	if r.restart, err = b.measureRestart(ctx); err != nil {
 		return err
 	}
-	r.restart, err = b.measureRestart(ctx)
-	b.replicas = r
-	return errors.Join(err, b.lab.AskProvider(ctx), second.replica.Stop(), third.replica.Stop())
+	return b.lab.AskProvider(ctx)
 }
 
 // share starts another replica, and brings up a cluster for it. There are so many machines already.
@@ -93,7 +107,7 @@ func (b *bench) share(ctx context.Context, there int, name, endpoint string) (s 
 	if err := b.allReady(ctx, there+2); err != nil {
 		return s, err
 	}
-	more, _, err := b.adopt(ctx, name, first, name+"-", 2, others)
+	more, _, err := b.adopt(ctx, name, first, name+"-", 2, min(others, len(b.workers)+1))
 	if err != nil {
 		return s, err
 	}
@@ -136,6 +150,6 @@ func (r *replicas) print(out io.Writer) {
 	for i, s := range r.shares {
 		fmt.Fprintf(out, "  replica %d has %d machines and takes %d MiB\n", i+1, s.machines, s.resident>>20)
 	}
-	fmt.Fprintf(out, "The first was killed: the others saw half of the changes of their machines in %s, and 99%% in %s. "+
-		"It was back after %s, with all machines asked\n", short(r.seen.p50), short(r.seen.p99), short(r.restart))
+	fmt.Fprintf(out, "The first was killed: the others saw half of the changes of their machines in %s, and 99%% in %s (%d of %d not at all). "+
+		"It was back after %s, with all machines asked\n", short(r.seen.p50), short(r.seen.p99), r.seen.missed, r.seen.changes, short(r.restart))
 }

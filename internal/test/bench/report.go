@@ -41,8 +41,8 @@ func (b *bench) report() error {
 	if b.throttled != nil {
 		b.throttled.print(b.o.Out)
 	}
-	if b.replicas != nil {
-		b.replicas.print(b.o.Out)
+	for _, r := range b.replicas {
+		r.print(b.o.Out)
 	}
 	if b.rollout == nil {
 		return nil
