@@ -144,7 +144,7 @@ func (w *nodeWatches) wake(ctx context.Context, cluster types.NamespacedName, o 
 	}
 }
 
-// matters reports whether a Node changed in a way that a machine may wait for: heartbeats and images do not.
+// matters reports whether a Node changed in a way that a machine shows or may wait for: heartbeats and images do not.
 func matters(was, is any) bool {
 	a, ok := was.(*corev1.Node)
 	b, also := is.(*corev1.Node)
@@ -154,7 +154,7 @@ func matters(was, is any) bool {
 	// Whoever changes labels and taints by hand changes what is declared, perhaps.
 	return a.GetUID() != b.GetUID() || !maps.Equal(a.Labels, b.Labels) || !equality.Semantic.DeepEqual(a.Spec.Taints, b.Spec.Taints) ||
 		a.Spec.Unschedulable != b.Spec.Unschedulable || survey.IsReady(a) != survey.IsReady(b) ||
-		!slices.Equal(a.Status.VolumesAttached, b.Status.VolumesAttached)
+		!slices.Equal(a.Status.VolumesAttached, b.Status.VolumesAttached) || !slices.Equal(a.Status.Addresses, b.Status.Addresses)
 }
 
 // lighten drops what nothing looks at: a Node is mostly a list of images.

@@ -67,6 +67,12 @@ func TestNodeChangesWakeTheirMachine(t *testing.T) {
 	default:
 	}
 
+	n.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.7"}}
+	update(t, api, n)
+	if got := woken(t, w); got != "cp-2" {
+		t.Errorf("%s was woken up", got)
+	}
+
 	b.must(api.CoreV1().Nodes().Delete(ctx, n.Name, metav1.DeleteOptions{}))
 	if got := woken(t, w); got != "cp-2" {
 		t.Errorf("%s was woken up", got)
