@@ -41,8 +41,18 @@ type sentFlag = atomic.Bool
 
 // read makes a call that changes nothing.
 func (c *Client) read(ctx context.Context, op string, f func(context.Context, *conn) error) error {
-	return c.call(ctx, op, attempt{timeout: c.request}, f)
+	return c.call(ctx, op, attempt{timeout: c.request}, func(ctx context.Context, n *conn) error {
+		return f(privateDeadline{ctx}, n) //nolint:contextcheck // It ends with ctx.
+	})
 }
+
+// A privateDeadline ends a call in time without telling the machine when. gRPC would send that as a header with a new value each time, and
+// HTTP/2 remembers headers: after some polls they take 10 KiB of each connection. A write does tell it, so that it is not begun late.
+type privateDeadline struct {
+	context.Context //nolint:containedctx // It is one.
+}
+
+func (privateDeadline) Deadline() (time.Time, bool) { return time.Time{}, false }
 
 // write makes a call that changes something, and is never repeated.
 func (c *Client) write(ctx context.Context, op string, f func(context.Context, *conn) error) error {

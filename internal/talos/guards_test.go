@@ -58,6 +58,32 @@ func TestDeadlines(t *testing.T) {
 	}
 }
 
+// TestReadsKeepTheirDeadline to themselves. The machine learns all the same that a read was given up.
+func TestReadsKeepTheirDeadline(t *testing.T) {
+	m, c := running(t)
+	told := make(chan bool, 1)
+	m.unary = func(ctx context.Context, _ string, _ any) (any, error) {
+		<-ctx.Done()
+		_, ok := ctx.Deadline()
+		told <- ok
+		return nil, ctx.Err()
+	}
+	if _, err := c.System(t.Context()); err != nil { // The handshake has its usual time.
+		t.Fatal(err)
+	}
+	if _, err := c.WithTimeouts(2*time.Second, 0).Version(t.Context()); ClassOf(err) != Timeout {
+		t.Fatalf("got %v, want a timeout", err)
+	}
+	select {
+	case ok := <-told:
+		if ok {
+			t.Error("the machine was sent the deadline of a read")
+		}
+	case <-time.After(20 * time.Second):
+		t.Error("the machine goes on with a read that was given up")
+	}
+}
+
 // TestOneMachineAnswers: a reply of several machines is of none, since nobody can tell which of them is the one that was asked.
 func TestOneMachineAnswers(t *testing.T) {
 	m, c := running(t)
