@@ -97,7 +97,7 @@ func planesKey(name string) string  { return "control planes of " + name }
 
 // around returns the TalosMachines of a cluster, and at least those of any other that claim to be one of them, perhaps more than once.
 func (i *Indexed) around(ctx context.Context, cluster types.NamespacedName) ([]v1alpha1.TalosMachine, error) {
-	all, err := i.with(ctx, clusterKey(cluster.Name), client.InNamespace(cluster.Namespace))
+	all, err := i.with(ctx, clusterKey(cluster.Name), client.InNamespace(cluster.Namespace), client.Limit(many))
 	if err != nil {
 		return nil, err
 	}

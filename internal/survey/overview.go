@@ -31,7 +31,7 @@ const whyNotAsked = "the machine was not asked"
 // never be decided on. Workers are not asked and have an unknown Live. Callers must not change what they get.
 //
 // Objects are at most ten seconds old. So is what control planes and Nodes tell, unless the cluster is at rest: then it may
-// be as old as rest says, so that a poll of all machines asks for it once, and the objects of many machines half a minute. At
+// be as old as rest says, so that a poll of all machines asks for it once, and so may the objects of many machines. At
 // rest means that every control plane runs, is ready and is a healthy voter, and that nothing is cordoned or on its way out. A
 // survey for a decision ends the rest.
 func (s *Surveyor) Overview(ctx context.Context, cluster types.NamespacedName, rest time.Duration) (facts.Cluster, error) {
@@ -40,7 +40,7 @@ func (s *Surveyor) Overview(ctx context.Context, cluster types.NamespacedName, r
 }
 
 // About is an overview without the other workers, but for those that are on their way out or went back from a change: for the status of one
-// worker. In a cluster of thousands nearly all work would otherwise be to copy and to search the others. Nor does anybody wait there for
+// machine. In a cluster of thousands nearly all work would otherwise be to copy and to search the others. Nor does a worker wait there for
 // the next overview while it is made: what is done to another machine shows here a moment later.
 func (s *Surveyor) About(
 	ctx context.Context, cluster types.NamespacedName, machine facts.MachineID, rest time.Duration,

@@ -424,8 +424,8 @@ func TestOverviewOfManyAtRest(t *testing.T) {
 		open      Opener
 		knows     bool
 	}{
-		"Status":         {age: freshOfMany, rest: time.Hour},
-		"StatusLater":    {age: freshOfMany + time.Second, rest: time.Hour, knows: true},
+		"Status":         {age: time.Minute, rest: time.Minute},
+		"StatusLater":    {age: time.Minute + time.Second, rest: time.Minute, knows: true},
 		"WorthALock":     {age: freshFor},
 		"WorthALockThen": {age: freshFor + time.Second, knows: true},
 		"NobodyAnswers":  {age: freshFor + time.Second, open: closed{}, knows: true},
@@ -544,6 +544,9 @@ func TestStatusOfManyDoesNotWait(t *testing.T) {
 		}
 		if o.opened.Load() == before {
 			t.Error("nobody makes the next overview")
+		}
+		if !waits("cp-1") {
+			t.Error("a control plane shows what etcd said some time ago")
 		}
 		if !waits("new") {
 			t.Error("the status of a worker that the overview does not know does not wait for the next one")

@@ -35,10 +35,6 @@ const (
 	many       = 500
 	perMachine = 2 * time.Millisecond
 
-	// freshOfMany is how old the objects of so many may be in a status while nothing is done to any of them. At rest, to go through them all
-	// is most of what they cost.
-	freshOfMany = 30 * time.Second
-
 	// shownFor is how old the overview of so many may be in the status of a worker, while the next one is made.
 	shownFor = time.Minute
 )
@@ -78,8 +74,8 @@ func (v overview) fresh(now time.Time, rest time.Duration) bool {
 	switch {
 	case v.outdated:
 		limit = min(limit, v.moment())
-	case rest > 0 && len(v.facts.Machines) >= many:
-		limit = freshOfMany
+	case len(v.facts.Machines) >= many: // At rest, to go through them all is most of what they cost. The cluster's own pass does.
+		limit = max(limit, rest)
 	}
 	return !v.made.IsZero() && now.Sub(v.made) <= limit && (v.answers == nil || v.answers.fresh(now, rest))
 }
@@ -89,8 +85,8 @@ func (v overview) moment() time.Duration { return time.Duration(len(v.facts.Mach
 
 // shows reports whether the status of a worker can do with the overview, fresh or not.
 func (v overview) shows(machine facts.MachineID, now time.Time) bool {
-	_, known := v.at[machine]
-	return known && len(v.facts.Machines) >= many && now.Sub(v.made) <= shownFor
+	i, known := v.at[machine]
+	return known && v.facts.Machines[i].Role == facts.Worker && len(v.facts.Machines) >= many && now.Sub(v.made) <= shownFor
 }
 
 // answers are what machines and the Kubernetes API of a cluster told. They never change.

@@ -125,7 +125,7 @@ func CheckStep(runs []string, declared string) error {
 
 // Newer reports whether a is a newer version than b. What is no version is not newer than anything, and nothing is newer than it.
 func Newer(a, b string) bool {
-	if a == b { // As for nearly all of thousands of machines.
+	if a == b || b == "" { // As for nearly all of thousands of machines.
 		return false
 	}
 	_, va := bounds([]string{a})

@@ -83,7 +83,9 @@ func (r *rollout) count(m facts.Machine, behind bool, generation int64, lock *cl
 
 // newer says what to declare if machines run newer versions: somebody has upgraded them by hand, and that is not turned back.
 func newer(f facts.Cluster, c *v1alpha1.TalosCluster) string {
-	f.Machines = slices.DeleteFunc(slices.Clone(f.Machines), func(m facts.Machine) bool { return !runsWhatIsDeclared(m) })
+	if other := func(m facts.Machine) bool { return !runsWhatIsDeclared(m) }; slices.ContainsFunc(f.Machines, other) {
+		f.Machines = slices.DeleteFunc(slices.Clone(f.Machines), other)
+	}
 	declared, runs := c.Spec.ForProvider.Versions, versionsOf(f)
 	var lines []string
 	for _, v := range []struct {

@@ -32,7 +32,7 @@ type Surveyor interface {
 	Cluster(ctx context.Context, cluster types.NamespacedName, target facts.MachineID) (facts.Cluster, error)
 	// Overview is shared and asks control planes only: for status. See survey.Surveyor.
 	Overview(ctx context.Context, cluster types.NamespacedName, rest time.Duration) (facts.Cluster, error)
-	// About is an overview as it concerns one worker, for its status.
+	// About is an overview as it concerns one machine, for its status.
 	About(ctx context.Context, cluster types.NamespacedName, machine facts.MachineID, rest time.Duration) (facts.Cluster, error)
 	// NodeNow brings what an overview tells of the Node of a machine up to date, for status.
 	NodeNow(cluster types.NamespacedName, overview facts.Cluster, m *facts.Machine, declares *v1alpha1.TalosMachine)

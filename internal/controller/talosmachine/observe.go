@@ -161,14 +161,14 @@ func (e *external) observe(ctx context.Context, mg *v1alpha1.TalosMachine) (mana
 	return seen, err
 }
 
-// overview of what concerns the machine. That of a worker which runs is little. A new machine may have been declared a moment ago, and one
+// overview of what concerns the machine. That of one which runs is little. A new machine may have been declared a moment ago, and one
 // that was made at rest would not know it.
 func (e *external) overview(ctx context.Context, mg *v1alpha1.TalosMachine, mode facts.Mode, first bool) (f facts.Cluster, err error) {
 	rest := e.rest
 	if first || mode != facts.Configured {
 		rest = 0
 	}
-	if mg.Spec.ForProvider.Role == v1alpha1.RoleWorker && mode == facts.Configured {
+	if mode == facts.Configured {
 		f, err = e.survey.About(ctx, clusterOf(mg), idOf(mg), rest)
 	} else {
 		f, err = e.survey.Overview(ctx, clusterOf(mg), rest)
