@@ -10,9 +10,9 @@ import (
 
 // How much garbage may pile up, in percent of what is in use. At rest there is little new, and most of what is in use is for connections to
 // machines: with Go's own 100 %, ten thousand machines would have a gigabyte of garbage all the time. In a rollout over thousands the same
-// 25 % would have the provider collect every second, for half of its CPU.
+// 15 % would have the provider collect every second, for half of its CPU.
 const (
-	garbageAtRest = 25
+	garbageAtRest = 15
 	garbageBusy   = 100
 )
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -45,4 +46,16 @@ func (i *initializer) Initialize(ctx context.Context, obj resource.Managed) erro
 		return err // Repeated silently.
 	}
 	return errors.Wrap(err, "cannot make the TalosCluster an owner of the TalosMachine")
+}
+
+// resolveOnce leaves a machine alone that has its cluster. Crossplane's resolver compares the whole object to find out that nothing has
+// changed, which is a fifth of a pass at rest.
+func resolveOnce(kube client.Client) managed.ReferenceResolverFn {
+	resolver := managed.NewAPISimpleReferenceResolver(kube)
+	return func(ctx context.Context, obj resource.Managed) error {
+		if mg, ok := obj.(*v1alpha1.TalosMachine); ok && mg.ClusterName() != "" {
+			return nil
+		}
+		return resolver.ResolveReferences(ctx, obj)
+	}
 }

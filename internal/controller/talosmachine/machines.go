@@ -79,6 +79,9 @@ func (w *machineWatches) Start(ctx context.Context) error {
 // told, is as old as that at most. Control planes are few, and their etcd cannot be watched.
 const restPolls = 10
 
+// From crowd machines on those polls are twice as rare, and from twice as many three times: they are most of what thousands cost.
+const crowd, rarest = 2000, 3
+
 // mayQueue is how many machines of a cluster may look at every poll whether it is their turn to be changed. If thousands did, those that
 // have their turn would have no time left. Whoever begins, or is done, wakes the next.
 const mayQueue = 500
@@ -92,7 +95,7 @@ func (w *machineWatches) pollInterval(mg resource.Managed, poll time.Duration) t
 	if ok && m.Spec.ForProvider.Role == v1alpha1.RoleWorker && w.Has(m.GetUID()) {
 		switch c := m.GetCondition(v1alpha1.TypeConfigApplied); {
 		case c.Status == corev1.ConditionTrue:
-			return untilSlot(m.GetUID(), poll*restPolls, w.clock.Now())
+			return untilSlot(m.GetUID(), poll*restPolls*time.Duration(min(1+w.total()/crowd, rarest)), w.clock.Now())
 		case c.Reason == reasons.WaitingForTurn:
 			poll *= time.Duration(min(1+w.number(clusterOf(m))/mayQueue, restPolls))
 		}
@@ -181,6 +184,13 @@ func (w *machineWatches) Has(id types.UID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.watches[id] != nil
+}
+
+// total number of machines that are watched.
+func (w *machineWatches) total() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.watches)
 }
 
 // number of machines of a cluster that are watched.

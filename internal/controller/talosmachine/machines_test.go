@@ -172,6 +172,10 @@ func TestRestPolls(t *testing.T) {
 		if got := w.pollInterval(waits, time.Minute); got < 5*time.Minute {
 			t.Errorf("one of thousands that wait for their turn is looked at again after %s", got)
 		}
+		<-time.After(w.pollInterval(mg, time.Minute))
+		if got := w.pollInterval(mg, time.Minute); got != 30*time.Minute {
+			t.Errorf("one of thousands at rest is looked at again after %s", got)
+		}
 		for i := range 5000 {
 			w.Forget(types.UID(strconv.Itoa(i)))
 		}

@@ -142,6 +142,7 @@ func reconcilerOptions(mgr ctrl.Manager, o Options, name string, c *connector, r
 	opts := []managed.ReconcilerOption{
 		managed.WithTypedExternalConnector[*v1alpha1.TalosMachine](c),
 		managed.WithFinalizer(f),
+		managed.WithReferenceResolver(resolveOnce(mgr.GetClient())),
 		managed.WithInitializers(&initializer{kube: mgr.GetClient()}),
 		// A machine is known by its UUID and adopted by its configuration, so a pass that ended in the middle of Create
 		// leaves nothing behind that the next one would not find.
