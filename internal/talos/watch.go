@@ -74,75 +74,87 @@ var (
 )
 
 // Watch tells how the machine is, and again whenever it has changed, until the context ends or the connection breaks. With a reboot it
-// always breaks. It shares the connection with all calls to the machine.
-func (c *Client) Watch(ctx context.Context, tell func(Glimpse)) error {
+// always breaks. It returns once the watch is set up, and calls ended exactly once. It shares the connection with all calls to the machine.
+func (c *Client) Watch(ctx context.Context, tell func(Glimpse), ended func(error)) {
 	const op = "watch the machine"
 	if c.unusable != nil {
-		return c.fail(op, Rejected, c.unusable)
+		ended(c.fail(op, Rejected, c.unusable))
+		return
 	}
 	used, err := c.pool.acquire(c)
 	if err != nil {
-		return c.fail(op, Canceled, err)
+		ended(c.fail(op, Canceled, err))
+		return
 	}
-	defer c.pool.release(c, used, false)
-
-	ctx, end := context.WithCancelCause(ctx)
-	defer end(nil)
-	defer context.AfterFunc(used.life, func() { end(errReplaced) })() //nolint:contextcheck // It is that of the connection.
-	silent := time.AfterFunc(c.request, func() { end(errSilent) })    //nolint:forbidigo // As the deadline of any other call.
-	defer silent.Stop()
-
 	var sent sentFlag
-	err = c.reach(ctx, used)
-	if err == nil {
-		err = follow(context.WithValue(ctx, attemptKey{}, &sent), used, func(g Glimpse) { silent.Stop(); tell(g) })
+	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, attemptKey{}, &sent))
+	detach := context.AfterFunc(used.life, func() { cancel(errReplaced) }) //nolint:contextcheck // It is that of the connection.
+	silent := time.AfterFunc(c.request, func() { cancel(errSilent) })      //nolint:forbidigo // As the deadline of any other call.
+
+	f := &follower{view: view{active: digest64(nil), persistent: digest64(nil), status: digestOf(Status{})}, untold: len(watched)}
+	f.tell = func(g Glimpse) { silent.Stop(); tell(g) }
+	f.ended = func(err error) {
+		class, cause := Canceled, context.Cause(ctx)
+		if cause == nil {
+			class, cause = classify(err, attempt{timeout: c.request, sent: sent.Load(), proven: true})
+		}
+		silent.Stop()
+		detach()
+		cancel(nil)
+		c.pool.release(c, used, false)
+		ended(c.fail(op, class, cause))
 	}
-	if cause := context.Cause(ctx); cause != nil {
-		return c.fail(op, Canceled, cause)
+	if err := c.reach(ctx, used); err != nil {
+		f.end(err)
+		return
 	}
-	class, cause := classify(err, attempt{timeout: c.request, sent: sent.Load(), proven: true})
-	return c.fail(op, class, cause)
+	f.start(ctx, cosiv1alpha1.NewStateClient(used.grpc))
 }
 
-// A follower follows one machine. Its two watches take two goroutines, and no more: with thousands of machines, most of the memory that the
-// provider takes is the stacks of those that wait for one to say something.
+// watched kinds show whatever Observe looks at and can change without a reboot. MachineStatus also tells of services that fail.
+var watched = []struct{ namespace, kind string }{
+	{config.NamespaceName, config.MachineConfigType}, {runtime.NamespaceName, runtime.MachineStatusType},
+}
+
+// A follower follows one machine, with a stream for each kind that is watched. The first stream that ends takes the others with it.
 type follower struct {
-	tell func(Glimpse)
+	tell  func(Glimpse)
+	ended func(error)
+	once  sync.Once
 
 	mu sync.Mutex
 	view
-	// untold is how many of the watches have not told everything that there is.
+	// untold is how many of the streams have not told everything that there is.
 	untold int
 }
 
-// follow until a watch ends, and never return nil. The two kinds show whatever Observe looks at and can change without a reboot.
-// MachineStatus also tells of services that fail.
-func follow(ctx context.Context, n *conn, tell func(Glimpse)) error {
-	f := &follower{tell: tell, view: view{active: digest64(nil), persistent: digest64(nil), status: digestOf(Status{})}, untold: 2}
-	ctx, end := context.WithCancelCause(ctx)
-	machines := cosiv1alpha1.NewStateClient(n.grpc)
-	other := make(chan struct{})
-	go func() {
-		defer close(other)
-		end(f.listen(ctx, machines, config.NamespaceName, config.MachineConfigType))
-	}()
-	end(f.listen(ctx, machines, runtime.NamespaceName, runtime.MachineStatusType))
-	<-other
-	return context.Cause(ctx)
+func (f *follower) end(err error) { f.once.Do(func() { f.ended(err) }) }
+
+func (f *follower) start(ctx context.Context, machine cosiv1alpha1.StateClient) {
+	for _, w := range watched {
+		events, err := machine.Watch(ctx, &cosiv1alpha1.WatchRequest{
+			Namespace: w.namespace, Type: w.kind, Options: &cosiv1alpha1.WatchOptions{BootstrapContents: true}, ApiVersion: 1,
+		})
+		if err != nil {
+			f.end(err)
+			return
+		}
+		go f.listen(events)
+	}
 }
 
-// listen to one kind of resources until that ends, and never return nil.
-func (f *follower) listen(ctx context.Context, machine cosiv1alpha1.StateClient, namespace, kind string) error {
-	events, err := machine.Watch(ctx, &cosiv1alpha1.WatchRequest{
-		Namespace: namespace, Type: kind, Options: &cosiv1alpha1.WatchOptions{BootstrapContents: true}, ApiVersion: 1,
-	})
-	for err == nil {
-		var next *cosiv1alpha1.WatchResponse
-		if next, err = events.Recv(); err == nil {
-			err = f.hearAll(next.GetEvent())
-		}
+// listen for one message, and leave the next to a new goroutine. Decoding doubles a stack, and the runtime never shrinks one that waits
+// this deep in gRPC: with ten thousand machines a loop would take 80 MB more.
+func (f *follower) listen(events cosiv1alpha1.State_WatchClient) {
+	next, err := events.Recv()
+	if err == nil {
+		err = f.hearAll(next.GetEvent())
 	}
-	return err
+	if err != nil {
+		f.end(err)
+		return
+	}
+	go f.listen(events)
 }
 
 func (f *follower) hearAll(events []*cosiv1alpha1.Event) error {

@@ -23,14 +23,13 @@ func watchOf(t *testing.T, c *Client) watching {
 	ctx, stop := context.WithCancel(t.Context())
 	w := watching{told: make(chan Glimpse), ended: make(chan error, 1), stop: stop}
 	t.Cleanup(stop)
-	go func() {
-		w.ended <- c.Watch(ctx, func(g Glimpse) {
-			select {
-			case w.told <- g:
-			case <-ctx.Done():
-			}
-		})
-	}()
+	tell := func(g Glimpse) {
+		select {
+		case w.told <- g:
+		case <-ctx.Done():
+		}
+	}
+	c.Watch(ctx, tell, func(err error) { w.ended <- err; close(w.ended) }) // A second end would panic.
 	return w
 }
 

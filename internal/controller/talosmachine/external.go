@@ -52,7 +52,7 @@ type Clients interface {
 	// Look asks one machine what it is and what it runs.
 	Look(ctx context.Context, mg *v1alpha1.TalosMachine) (survey.Observation, error)
 	// Watch tells how the machine at an address is, and each change, until the context or the connection ends.
-	Watch(ctx context.Context, address string, tell func(talos.Glimpse)) error
+	Watch(ctx context.Context, address string, tell func(talos.Glimpse), ended func(error))
 	// Bundle is the PKI of the cluster; nil if the provider does not have it.
 	Bundle() *machineconfig.Bundle
 	// GivenCredentials reports whether machines are reached with credentials that a person gave.

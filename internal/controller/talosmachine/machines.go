@@ -115,7 +115,7 @@ func untilSlot(machine types.UID, period time.Duration, now time.Time) time.Dura
 }
 
 // A watcher tells how the machine at an address is, and each change, until the context or the connection ends.
-type watcher func(ctx context.Context, address string, tell func(talos.Glimpse)) error
+type watcher func(ctx context.Context, address string, tell func(talos.Glimpse), ended func(error))
 
 // Ensure that a machine is watched. What a pass has just seen of it is no news. One that could not be watched is tried again after a while.
 func (w *machineWatches) Ensure(mg *v1alpha1.TalosMachine, seen talos.Glimpse, watch watcher) {
@@ -139,16 +139,17 @@ func (w *machineWatches) Ensure(mg *v1alpha1.TalosMachine, seen talos.Glimpse, w
 	w.numbers[is.cluster]++
 	// The machine is woken by its name. Nothing else of it is kept.
 	woken := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: mg.GetNamespace(), Name: mg.GetName(), UID: id}}
-	go w.run(ctx, w.base, woken, is, watch)
+	tell := func(g talos.Glimpse) {
+		if w.news(is, g) {
+			w.wake(ctx, woken)
+		}
+	}
+	life := w.base
+	go watch(ctx, address, tell, func(error) { w.ended(ctx, life, woken, is) }) // The pass that follows finds out how the machine is.
 }
 
-// run a watch to its end. Then the machine is looked at at once, if the process lives: mostly it has begun to reboot.
-func (w *machineWatches) run(ctx, life context.Context, mg client.Object, is *machineWatch, watch watcher) {
-	_ = watch(ctx, is.address, func(g talos.Glimpse) { // Why it ends does not matter: the pass that follows finds out how the machine is.
-		if w.news(is, g) {
-			w.wake(ctx, mg)
-		}
-	})
+// ended has a machine looked at at once whose watch has broken, if the process lives: mostly it has begun to reboot.
+func (w *machineWatches) ended(ctx, life context.Context, mg client.Object, is *machineWatch) {
 	if ctx.Err() != nil {
 		return
 	}

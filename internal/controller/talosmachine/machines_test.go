@@ -35,7 +35,7 @@ type watchedMachine struct {
 	begun []string
 }
 
-func (m *watchedMachine) watch(ctx context.Context, address string, tell func(talos.Glimpse)) error {
+func (m *watchedMachine) watch(ctx context.Context, address string, tell func(talos.Glimpse), ended func(error)) {
 	m.mu.Lock()
 	m.begun = append(m.begun, address)
 	m.mu.Unlock()
@@ -44,9 +44,11 @@ func (m *watchedMachine) watch(ctx context.Context, address string, tell func(ta
 		case g := <-m.moves:
 			tell(g)
 		case <-m.breaks:
-			return errors.New("the connection broke")
+			ended(errors.New("the connection broke"))
+			return
 		case <-ctx.Done():
-			return ctx.Err()
+			ended(ctx.Err())
+			return
 		}
 	}
 }
@@ -167,7 +169,7 @@ func TestRestPolls(t *testing.T) {
 		}
 		for i := range 5000 {
 			other := rests(func(m *v1alpha1.TalosMachine) { m.UID = types.UID(strconv.Itoa(i)) })
-			w.Ensure(other, 7, func(ctx context.Context, _ string, _ func(talos.Glimpse)) error { <-ctx.Done(); return nil })
+			w.Ensure(other, 7, func(context.Context, string, func(talos.Glimpse), func(error)) {})
 		}
 		if got := w.pollInterval(waits, time.Minute); got < 5*time.Minute {
 			t.Errorf("one of thousands that wait for their turn is looked at again after %s", got)

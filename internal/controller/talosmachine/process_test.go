@@ -233,8 +233,8 @@ func (d clusterClients) Kubernetes() (kubernetes.Interface, error) { return d.b.
 
 func (d clusterClients) Bundle() *machineconfig.Bundle { return d.b.bundle }
 
-func (clusterClients) Watch(context.Context, string, func(talos.Glimpse)) error {
-	return errors.New("machines of this test are polled")
+func (clusterClients) Watch(_ context.Context, _ string, _ func(talos.Glimpse), ended func(error)) {
+	ended(errors.New("machines of this test are polled"))
 }
 
 func (d clusterClients) Drain() v1alpha1.MachineDrain { return d.b.site }
