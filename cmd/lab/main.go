@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
+	"k8s.io/client-go/rest"
 
 	"github.com/maesh/provider-ichor/internal/commandline"
 	"github.com/maesh/provider-ichor/internal/test/bench"
@@ -232,10 +233,12 @@ func runBench(ctx context.Context, sizes string, o bench.Options) (err error) {
 	if err != nil {
 		return fmt.Errorf("cannot find my own directory: %w", err)
 	}
+	o.Link = &bench.Link{}
 	l, err := lab.Start(ctx, lab.Options{
 		Root: ".", Bin: filepath.Dir(self), Machines: o.Machines(), Subnet: netip.MustParsePrefix(bench.Subnet), Scale: o.Scale,
 		SharedAPIServer: true, Light: true, // they would take the CPUs from what is measured
 		Poll: bench.Poll, Out: os.Stdout,
+		Front: func(to *rest.Config) (*rest.Config, error) { return o.Link.Open(ctx, to) },
 	})
 	if err != nil {
 		return err

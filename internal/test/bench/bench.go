@@ -41,12 +41,14 @@ const (
 	BringUp = "bringup"
 	// Throttled is how soon the provider acts when the management API lets few of its requests in.
 	Throttled = "throttled"
-	Replicas  = "replicas"
+	// Slow is the same when it answers each of them late.
+	Slow     = "slow"
+	Replicas = "replicas"
 )
 
 // Parts are all that is measured, in its order. A rollout may go on for longer than it is watched, so nothing is measured after it.
 func Parts() []string {
-	return []string{Upgrade, Rest, Removals, BringUp, Throttled, Replicas, Rollout}
+	return []string{Upgrade, Rest, Removals, BringUp, Throttled, Slow, Replicas, Rollout}
 }
 
 // Options of a run.
@@ -62,6 +64,8 @@ type Options struct {
 	Parts []string
 	// Scale is the factor that divides the waits of the simulated machines, for the heading.
 	Scale int
+	// Link is the one by which the provider of the lab reaches the management API.
+	Link *Link
 	// Out gets progress and tables.
 	Out io.Writer
 }
@@ -123,6 +127,7 @@ type bench struct {
 	removals  []removal
 	bringUp   *bringUp
 	throttled *throttled
+	slow      *slow
 	replicas  []replicas
 	rollout   *rollout
 	upgrade   *upgrade
@@ -193,19 +198,20 @@ func (b *bench) run(ctx context.Context) error {
 			return fmt.Errorf("cannot measure at %d machines: %w", n, err)
 		}
 	}
-	if b.o.does(Throttled) {
-		if err := b.measureThrottled(ctx); err != nil {
-			return fmt.Errorf("cannot measure with a management API that throttles: %w", err)
+	return b.measureAtLargest(ctx)
+}
+
+// measureAtLargest measures the parts that are only measured once all machines are there.
+func (b *bench) measureAtLargest(ctx context.Context) error {
+	for _, part := range []struct {
+		name    string
+		measure func(context.Context) error
+	}{{Throttled, b.measureThrottled}, {Slow, b.measureSlow}, {Replicas, b.measureReplicas}, {Rollout, b.measureRollout}} {
+		if !b.o.does(part.name) {
+			continue
 		}
-	}
-	if b.o.does(Replicas) {
-		if err := b.measureReplicas(ctx); err != nil {
-			return fmt.Errorf("cannot measure more replicas: %w", err)
-		}
-	}
-	if b.o.does(Rollout) {
-		if err := b.measureRollout(ctx); err != nil {
-			return fmt.Errorf("cannot measure a rollout: %w", err)
+		if err := part.measure(ctx); err != nil {
+			return fmt.Errorf("cannot measure the part %q: %w", part.name, err)
 		}
 	}
 	return nil

@@ -29,6 +29,11 @@ type seen struct {
 	p50, p99        time.Duration
 }
 
+func (s seen) String() string {
+	return fmt.Sprintf("half of the changes were seen in %s, and 99%% in %s (%d of %d not at all)",
+		short(s.p50), short(s.p99), s.missed, s.changes)
+}
+
 // measureChanges has random workers change, and waits until that is seen.
 func (b *bench) measureChanges(ctx context.Context, workers []worker) (seen, error) {
 	workers = slices.Clone(workers)

@@ -150,6 +150,5 @@ func (r *replicas) print(out io.Writer) {
 	for i, s := range r.shares {
 		fmt.Fprintf(out, "  replica %d has %d machines and takes %d MiB\n", i+1, s.machines, s.resident>>20)
 	}
-	fmt.Fprintf(out, "The first was killed: the others saw half of the changes of their machines in %s, and 99%% in %s (%d of %d not at all). "+
-		"It was back after %s, with all machines asked\n", short(r.seen.p50), short(r.seen.p99), r.seen.missed, r.seen.changes, short(r.restart))
+	fmt.Fprintf(out, "The first was killed. At the others %s. It was back after %s, with all machines asked\n", r.seen, short(r.restart))
 }

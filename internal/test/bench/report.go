@@ -41,6 +41,9 @@ func (b *bench) report() error {
 	if b.throttled != nil {
 		b.throttled.print(b.o.Out)
 	}
+	if b.slow != nil {
+		b.slow.print(b.o.Out)
+	}
 	for _, r := range b.replicas {
 		r.print(b.o.Out)
 	}

@@ -81,6 +81,5 @@ func throttle() (*flowcontrolv1.PriorityLevelConfiguration, *flowcontrolv1.FlowS
 
 func (t *throttled) print(out io.Writer) {
 	fmt.Fprintf(out, "\nWith %d machines and a management API that lets a few requests of the provider in at a time, and refused %.0f:\n"+
-		"half of the changes were seen in %s, and 99%% in %s (%d of %d not at all); a delete had its first effect after %s\n",
-		t.machines, t.refused, short(t.seen.p50), short(t.seen.p99), t.seen.missed, t.seen.changes, short(t.act))
+		"%s; a delete had its first effect after %s\n", t.machines, t.refused, t.seen, short(t.act))
 }
