@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 	"k8s.io/utils/clock"
+	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 )
 
 const (
@@ -33,7 +34,7 @@ func Throttled(next http.RoundTripper, c clock.WithDelayedExecution) http.RoundT
 type throttled struct {
 	next  http.RoundTripper
 	clock clock.WithDelayedExecution
-	// Reads never wait behind writes: a write may wait for our own webhook, which reads.
+	// Reads never wait behind writes: a write may wait for our own webhook, and that for a read which it shares with passes.
 	reads, writes line
 
 	mu       sync.Mutex
@@ -43,9 +44,10 @@ type throttled struct {
 	accepted int
 }
 
-// RoundTrip sends a request when it is its turn. Those for Leases never wait: a lock that is renewed late is lost.
+// RoundTrip sends a request when it is its turn. Those for Leases never wait: a lock that is renewed late is lost. Nor do those of
+// a webhook: a person waits for it, and the API server only for ten seconds.
 func (t *throttled) RoundTrip(r *http.Request) (*http.Response, error) {
-	if strings.Contains(r.URL.Path, "/apis/coordination.k8s.io/") {
+	if _, err := admission.RequestFromContext(r.Context()); err == nil || strings.Contains(r.URL.Path, "/apis/coordination.k8s.io/") {
 		return t.send(r)
 	}
 	l := t.writes
@@ -94,7 +96,9 @@ func (t *throttled) send(r *http.Request) (*http.Response, error) {
 // A line is a semaphore whose limit changes: the lower that is, the more of the room each request takes.
 type line struct{ front, room *semaphore.Weighted }
 
-func newLine() line { return line{front: semaphore.NewWeighted(1), room: semaphore.NewWeighted(unlimited)} }
+func newLine() line {
+	return line{front: semaphore.NewWeighted(1), room: semaphore.NewWeighted(unlimited)}
+}
 
 // enter asks for the limit only at the front of the line. It may have fallen while the request waited.
 func (l line) enter(ctx context.Context, limit func() int64) (leave func(), err error) {

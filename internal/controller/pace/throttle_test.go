@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"k8s.io/utils/clock"
+	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 )
 
 const (
@@ -110,9 +111,9 @@ func TestBehindAWriteThatHangs(t *testing.T) {
 		method, path string
 		waits        time.Duration
 	}{
-		"Renewal":       {http.MethodPut, leasePath, 0},
-		"ReadOfWebhook": {http.MethodGet, machinePath, 0},
-		"Write":         {http.MethodPut, machinePath, longestTurn},
+		"Renewal": {http.MethodPut, leasePath, 0},
+		"Read":    {http.MethodGet, machinePath, 0},
+		"Write":   {http.MethodPut, machinePath, longestTurn},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -139,6 +140,21 @@ func TestGivenUpInLine(t *testing.T) {
 		defer cancel()
 		if err := request(ctx, api, http.MethodPut, machinePath); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v, want the error of the context", err)
+		}
+	})
+}
+
+func TestWebhookDoesNotQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api := refusedOnce(t.Context())
+		for range AtOnce {
+			go func() { _ = request(t.Context(), api, http.MethodGet, hangingPath) }()
+		}
+		synctest.Wait()
+		began := time.Now()
+		err := request(admission.NewContextWithRequest(t.Context(), admission.Request{}), api, http.MethodGet, machinePath)
+		if took := time.Since(began); err != nil || took != answerTakes {
+			t.Errorf("took %s with error %v, want %s and none", took, err, answerTakes)
 		}
 	})
 }
