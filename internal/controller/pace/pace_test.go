@@ -21,6 +21,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
@@ -75,7 +76,10 @@ func TestWhatIsUnderWayGoesFirst(t *testing.T) {
 		now := metav1.Now()
 		f.machines["m-09999"].SetDeletionTimestamp(&now)
 		f.machines["m-05000"].SetConditions(xpv2.Creating())
-		f.machines["m-06000"].Status.AtProvider.Config.State = v1alpha1.ConfigTrying
+		for name, why := range map[string]xpv2.ConditionReason{"m-06000": reasons.Verifying, "m-04000": reasons.WaitingForLock} {
+			f.machines[name].Status.AtProvider.Config.State = v1alpha1.ConfigTrying
+			f.machines[name].SetConditions(xpv2.Condition{Type: v1alpha1.TypeConfigApplied, Reason: why})
+		}
 		if err := f.machines["m-07000"].SetRemovalRecord(v1alpha1.RemovalRecord{UUID: "u"}); err != nil {
 			t.Fatalf("SetRemovalRecord(...): %v", err)
 		}

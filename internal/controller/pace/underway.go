@@ -1,10 +1,13 @@
 package pace
 
 import (
+	"slices"
+
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
@@ -25,6 +28,9 @@ func underway(o client.Object) bool {
 	return false
 }
 
+// begun are the reasons of a machine that has its turn.
+var begun = []xpv2.ConditionReason{reasons.Verifying, reasons.Rebooting, reasons.Upgrading}
+
 // machineUnderway: a machine that merely does not answer is no more urgent than those that do. A whole site of them keeps each pass for as
 // long as a connection may take, and would have everybody else wait.
 func machineUnderway(m *v1alpha1.TalosMachine) bool {
@@ -36,7 +42,8 @@ func machineUnderway(m *v1alpha1.TalosMachine) bool {
 	if err != nil || change.Change != "" && change.Outcome == "" {
 		return true
 	}
-	if m.Status.AtProvider.Config.State == v1alpha1.ConfigTrying { // Also one that has kept its change, until it gives the lock back.
+	// Also one that has kept its change, until it gives the lock back. Thousands may wait in the same state for new labels of their Nodes.
+	if m.Status.AtProvider.Config.State == v1alpha1.ConfigTrying && slices.Contains(begun, m.GetCondition(v1alpha1.TypeConfigApplied).Reason) {
 		return true
 	}
 	return m.Spec.ForProvider.Approved && m.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue &&
