@@ -28,8 +28,8 @@ type nodeReader struct {
 	why   string
 	// unmet says which check of the cluster's rollout does not hold, or is empty.
 	unmet string
-	// signers are the machines whose objects may have signed a cordon.
-	signers facts.Cluster
+	// signs reports whether a cordon with this signature is the machine's own.
+	signs func(id facts.MachineID, signature string) bool
 }
 
 // byUUID finds Nodes by the SMBIOS UUID that their kubelet saw, in lower case. One that never reported has none.
@@ -126,7 +126,7 @@ func steady(err error) string {
 func (o *objects) matchNodes(ctx context.Context, r nodeReader, target facts.MachineID) {
 	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 	defer cancel()
-	r.signers.Machines = o.machines
+	r.signs = facts.Cluster{Machines: o.machines}.Signs
 	if o.unmet = r.unmet; r.why != "" {
 		o.unchecked(r.why)
 	}
@@ -196,7 +196,7 @@ func (r nodeReader) nodeFacts(n *corev1.Node, declares *v1alpha1.TalosMachine) f
 		Name:           n.GetName(),
 		KubeletVersion: n.Status.NodeInfo.KubeletVersion,
 		Cordoned:       n.Spec.Unschedulable,
-		Ours:           r.signers.Signs(facts.MachineID(declares.GetUID()), n.GetAnnotations()[v1alpha1.AnnotationCordonedBy]),
+		Ours:           r.signs(facts.MachineID(declares.GetUID()), n.GetAnnotations()[v1alpha1.AnnotationCordonedBy]),
 	}
 	_, f.Outdated = declared.Node(declares, n)
 	for _, a := range n.Status.Addresses {

@@ -58,12 +58,17 @@ func (s *Surveyor) About(
 
 // NodeNow brings what an overview tells of the Node of a machine up to date, if a watch knows it: an overview may be older than what woke
 // the machine. It is for status only, as the overview is.
-func (s *Surveyor) NodeNow(cluster types.NamespacedName, overview facts.Cluster, m *facts.Machine, declares *v1alpha1.TalosMachine) {
+func (s *Surveyor) NodeNow(cluster types.NamespacedName, m *facts.Machine, declares *v1alpha1.TalosMachine) {
 	index := s.nodes(cluster)
 	if index == nil || !m.Node.IsKnown() || len(m.SameNodename) > 0 {
 		return
 	}
-	m.Node = nodeReader{index: index, signers: overview}.nodeOf(m, declares)
+	was, _ := m.Node.Get()
+	signs := func(id facts.MachineID, signature string) bool { // Only the overview knows whether another signer is gone.
+		signer := facts.SignerOf(signature)
+		return signer == id || (signer != "" && was.Ours)
+	}
+	m.Node = nodeReader{index: index, signs: signs}.nodeOf(m, declares)
 }
 
 // Snapshot is an overview that is at most ten seconds old, with what the target itself says: to find out whether it is

@@ -9,6 +9,7 @@ import (
 	kubetesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
@@ -53,11 +54,11 @@ func TestWatchedNodes(t *testing.T) {
 
 	// What woke the machine is newer than the overview that its pass gets.
 	m := f.Machines[0]
-	if s.NodeNow(home, f, &m, machine); isReady(facts.Cluster{Machines: []facts.Machine{m}}, nil) {
+	if s.NodeNow(home, &m, machine); isReady(facts.Cluster{Machines: []facts.Machine{m}}, nil) {
 		t.Error("a pass does not see the change that woke it")
 	}
 	m.Node = facts.Unknown[facts.Node]("the API is down")
-	if s.NodeNow(home, f, &m, machine); m.Node.IsKnown() {
+	if s.NodeNow(home, &m, machine); m.Node.IsKnown() {
 		t.Error("the Node of a cluster that does not answer is said to be known")
 	}
 
@@ -67,4 +68,28 @@ func TestWatchedNodes(t *testing.T) {
 		}
 	}
 	t.Error("nobody asked whether the API answers")
+}
+
+// TestWhoseCordonItIsNow: the status of a machine is made without the other workers, which does not mean that they are gone.
+func TestWhoseCordonItIsNow(t *testing.T) {
+	for signer, want := range map[string]bool{"uid-cp-1": true, "uid-w-1": false, "uid-gone": true} {
+		n, machine := node("k-1", "uuid-cp-1"), machineObject("cp-1")
+		n.Annotations = map[string]string{v1alpha1.AnnotationCordonedBy: signer}
+		a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset(n)}
+		s, _ := surveyor(t, a, cluster(), machine, machineObject("w-1", worker))
+		index := cache.NewIndexer(cache.MetaNamespaceKeyFunc, NodeIndexers())
+		if err := index.Add(n); err != nil {
+			t.Fatal(err)
+		}
+		s.WithNodes(func(types.NamespacedName) cache.Indexer { return index })
+		f, err := s.About(t.Context(), home, "uid-cp-1", 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		m, _ := f.Machine("uid-cp-1")
+		s.NodeNow(home, &m, machine)
+		if is, _ := m.Node.Get(); is.Ours != want {
+			t.Errorf("a cordon of %s is the machine's own: %t, want %t", signer, is.Ours, want)
+		}
+	}
 }

@@ -35,7 +35,7 @@ type Surveyor interface {
 	// About is an overview as it concerns one machine, for its status.
 	About(ctx context.Context, cluster types.NamespacedName, machine facts.MachineID, rest time.Duration) (facts.Cluster, error)
 	// NodeNow brings what an overview tells of the Node of a machine up to date, for status.
-	NodeNow(cluster types.NamespacedName, overview facts.Cluster, m *facts.Machine, declares *v1alpha1.TalosMachine)
+	NodeNow(cluster types.NamespacedName, m *facts.Machine, declares *v1alpha1.TalosMachine)
 	// Snapshot is at most some seconds old: for not asking for a lock in vain.
 	Snapshot(ctx context.Context, cluster types.NamespacedName, target facts.MachineID) (facts.Cluster, error)
 	// Objects reads objects only, afresh.

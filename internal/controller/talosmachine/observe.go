@@ -173,6 +173,9 @@ func (e *external) overview(ctx context.Context, mg *v1alpha1.TalosMachine, mode
 	} else {
 		f, err = e.survey.Overview(ctx, clusterOf(mg), rest)
 	}
+	if err == nil && f.Generation < e.cluster.GetGeneration() {
+		e.wait(mg) // Or the status would tell of the declaration before this one until the next poll, which is rare.
+	}
 	return f, errors.Wrap(err, "cannot survey the cluster")
 }
 

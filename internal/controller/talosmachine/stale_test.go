@@ -9,7 +9,9 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/controller/requeue"
 )
 
 // TestCacheBehindAPerson has a person change their mind between any two passes, in a way that forbids what was asked for, and the
@@ -120,4 +122,33 @@ func (b *bench) cluster() *v1alpha1.TalosCluster {
 	c := &v1alpha1.TalosCluster{}
 	b.must(b.mgmt.Get(context.Background(), types.NamespacedName{Namespace: namespace, Name: clusterName}, c))
 	return c
+}
+
+// TestOverviewBehindAPerson: an edit wakes a worker at once, and the overview that its status is made from is older. Its next poll may be
+// half an hour away.
+func TestOverviewBehindAPerson(t *testing.T) {
+	b := newConfigured(t, four[:3], []string{"w-1"})
+	removable := func() xpv2.ConditionReason { return b.get("w-1").GetCondition(v1alpha1.TypeRemovable).Reason }
+	justBefore := func() {
+		_, err := b.survey.Overview(t.Context(), cluster, 0)
+		b.must(err)
+	}
+	b.passUntil("w-1", func() bool { return removable() == reasons.NotAllowed })
+
+	justBefore()
+	b.annotate("w-1", v1alpha1.AnnotationAllowDelete, "true")
+	if next := b.pass("w-1").RequeueAfter; removable() != reasons.Removable || next <= requeue.Interval {
+		t.Errorf("after the delete was allowed Removable says %s, and the next pass is in %s", removable(), next)
+	}
+
+	justBefore()
+	c := b.cluster()
+	c.Spec.ForProvider.Rollout.Paused, c.Generation = "audit", c.Generation+1
+	b.must(b.mgmt.Update(t.Context(), c))
+	if next := b.pass("w-1").RequeueAfter; next > requeue.Interval {
+		t.Errorf("after a pause Removable says %s for %s", removable(), next)
+	}
+	if next := b.pass("w-1").RequeueAfter; removable() != reasons.RolloutPaused || next <= requeue.Interval {
+		t.Errorf("a pass later Removable says %s, and the next pass is in %s", removable(), next)
+	}
 }

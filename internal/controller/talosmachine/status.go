@@ -150,7 +150,8 @@ func markRemovable(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) 
 		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(paused.Reason), paused.Message)
 		return
 	}
-	if r := deleteguard.CheckDelete(v1alpha1.TalosMachineKind, m.Name, m.AllowDelete); r != nil {
+	allow := mg.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true" // The overview may be from before it was set.
+	if r := deleteguard.CheckDelete(v1alpha1.TalosMachineKind, m.Name, allow); r != nil {
 		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), r.Error())
 		return
 	}
@@ -173,7 +174,7 @@ func (e *external) now(f facts.Cluster, mg *v1alpha1.TalosMachine, live facts.Li
 			}
 		}
 		m.Live = facts.Of(live)
-		e.survey.NodeNow(clusterOf(mg), f, m, mg)
+		e.survey.NodeNow(clusterOf(mg), m, mg)
 	})
 }
 
