@@ -47,7 +47,7 @@ func (c *Client) read(ctx context.Context, op string, f func(context.Context, *c
 }
 
 // A privateDeadline ends a call in time without telling the machine when. gRPC would send that as a header with a new value each time, and
-// HTTP/2 remembers headers: after some polls they take 10 KiB of each connection. A write does tell it, so that it is not begun late.
+// HTTP/2 remembers headers: after some polls they fill the table of each connection. A write does tell it, so that it is not begun late.
 type privateDeadline struct {
 	context.Context //nolint:containedctx // It is one.
 }

@@ -2,7 +2,6 @@ package pace
 
 import (
 	"context"
-	"math"
 	"net/http"
 	"strings"
 	"sync"
@@ -45,7 +44,7 @@ type throttled struct {
 }
 
 // RoundTrip sends a request when it is its turn. Those for Leases never wait: a lock that is renewed late is lost. Nor do those of
-// a webhook: a person waits for it, and the API server only for ten seconds.
+// a webhook: a person waits for it, and the API server only for ten seconds. A read that it shares with passes does wait.
 func (t *throttled) RoundTrip(r *http.Request) (*http.Response, error) {
 	if _, err := admission.RequestFromContext(r.Context()); err == nil || strings.Contains(r.URL.Path, "/apis/coordination.k8s.io/") {
 		return t.send(r)
@@ -74,7 +73,7 @@ func (t *throttled) limit() int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	calm := float64(t.clock.Since(t.refused)) / float64(probeAfter)
-	return int64(math.Min(float64(max(t.accepted/2, 1))+calm*calm*calm, unlimited))
+	return int64(min(float64(max(t.accepted/2, 1))+calm*calm*calm, unlimited))
 }
 
 func (t *throttled) send(r *http.Request) (*http.Response, error) {

@@ -75,12 +75,14 @@ func (w *machineWatches) Start(ctx context.Context) error {
 	return nil
 }
 
-// restPolls is how many times rarer a worker is polled that is watched and at rest. What no watch tells, such as what a removal would be
-// told, is as old as that at most. Control planes are few, and their etcd cannot be watched.
-const restPolls = 10
-
-// From crowd machines on those polls are twice as rare, and from twice as many three times: they are most of what thousands cost.
-const crowd, rarest = 2000, 3
+// A worker that is watched and at rest is polled rarely. What no watch tells, such as what a removal would be told, is as old as its last
+// poll. Control planes are few, and their etcd cannot be watched.
+const (
+	// restPolls is how many times rarer that is. As many are added for each restStep machines, up to mostRestPolls.
+	restPolls     = 10
+	restStep      = 2000
+	mostRestPolls = 30
+)
 
 // mayQueue is how many machines of a cluster may look at every poll whether it is their turn to be changed. If thousands did, those that
 // have their turn would have no time left. Whoever begins, or is done, wakes the next.
@@ -95,7 +97,7 @@ func (w *machineWatches) pollInterval(mg resource.Managed, poll time.Duration) t
 	if ok && m.Spec.ForProvider.Role == v1alpha1.RoleWorker && w.Has(m.GetUID()) {
 		switch c := m.GetCondition(v1alpha1.TypeConfigApplied); {
 		case c.Status == corev1.ConditionTrue:
-			return untilSlot(m.GetUID(), poll*restPolls*time.Duration(min(1+w.total()/crowd, rarest)), w.clock.Now())
+			return untilSlot(m.GetUID(), poll*time.Duration(min(restPolls*(1+w.total()/restStep), mostRestPolls)), w.clock.Now())
 		case c.Reason == reasons.WaitingForTurn:
 			poll *= time.Duration(min(1+w.number(clusterOf(m))/mayQueue, restPolls))
 		}
