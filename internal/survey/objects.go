@@ -210,6 +210,9 @@ var roles = map[v1alpha1.MachineRole]facts.Role{
 	v1alpha1.RoleWorker:       facts.Worker,
 }
 
+// RoleOf is the role that is declared for a machine.
+func RoleOf(m *v1alpha1.TalosMachine) facts.Role { return roles[m.Spec.ForProvider.Role] }
+
 // calledOff reports whether a person has thought better of a deletion. A process whose cache does not show that yet must not go on with it.
 // No policies at all only pause it.
 func calledOff(m *v1alpha1.TalosMachine) bool {
@@ -223,7 +226,7 @@ func factsOf(m *v1alpha1.TalosMachine) (facts.Machine, error) {
 	f := facts.Machine{
 		ID:                facts.MachineID(m.GetUID()),
 		Name:              m.GetName(),
-		Role:              roles[p.Role],
+		Role:              RoleOf(m),
 		Address:           address.Normal(p.Address),
 		Approved:          p.Approved,
 		Deleting:          m.GetDeletionTimestamp() != nil,

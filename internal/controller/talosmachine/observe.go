@@ -173,8 +173,8 @@ func (e *external) overview(ctx context.Context, mg *v1alpha1.TalosMachine, mode
 	} else {
 		f, err = e.survey.Overview(ctx, clusterOf(mg), rest)
 	}
-	if err == nil && f.Generation < e.cluster.GetGeneration() {
-		e.wait(mg) // Or the status would tell of the declaration before this one until the next poll, which is rare.
+	if _, known := f.Machine(idOf(mg)); err == nil && (!known || f.Generation < e.cluster.GetGeneration()) {
+		e.wait(mg) // The overview is older than the declaration. The status would stay behind until the next poll, which is rare.
 	}
 	return f, errors.Wrap(err, "cannot survey the cluster")
 }
@@ -213,7 +213,7 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 	if err != nil {
 		return managed.ExternalObservation{}, err
 	}
-	late = noteJoined(mg, f) || late
+	late = noteJoined(mg, f, e.seen.Live) || late
 	if err := e.compareAll(ctx, mg, f); err != nil {
 		mark(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.ConfigRejected, sentence(err))
 		markReady(mg, e.seen.Observation, f)

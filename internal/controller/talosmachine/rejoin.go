@@ -20,6 +20,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/rejoin"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
+	"github.com/maesh/provider-ichor/internal/survey"
 )
 
 const purposeRejoin = "return to the cluster"
@@ -121,7 +122,10 @@ func withNotes(f facts.Cluster, mg *v1alpha1.TalosMachine) facts.Cluster {
 
 // noteJoined has Crossplane's late initialization write down that a machine runs as a member of its cluster. It tells whether
 // that is news.
-func noteJoined(mg *v1alpha1.TalosMachine, f facts.Cluster) bool {
+func noteJoined(mg *v1alpha1.TalosMachine, f facts.Cluster, live facts.Live) bool {
+	if _, known := f.Machine(idOf(mg)); !known { // It was declared a moment ago. If it were wiped now, it would count as new.
+		f.Machines = []facts.Machine{{ID: idOf(mg), Role: survey.RoleOf(mg), UUID: mg.PinnedUUID(), Live: facts.Of(live)}}
+	}
 	m, _ := withNotes(f, mg).Machine(idOf(mg))
 	return note(mg, rejoin.Note(m))
 }

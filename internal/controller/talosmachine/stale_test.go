@@ -152,3 +152,29 @@ func TestOverviewBehindAPerson(t *testing.T) {
 		t.Errorf("a pass later Removable says %s, and the next pass is in %s", removable(), next)
 	}
 }
+
+// TestOverviewBehindAnAdoption: a worker that runs already is declared a moment after the overview was made. If it is not noted at once as
+// a member, it counts as new once it is wiped, and is installed again without anybody being asked.
+func TestOverviewBehindAnAdoption(t *testing.T) {
+	b := newConfigured(t, four[:3], nil)
+	x := b.Join("w-1", false)
+	_, err := b.survey.Overview(t.Context(), cluster, 0)
+	b.must(err)
+	b.declare(x, v1alpha1.RoleWorker)
+	b.change("w-1", func(m *v1alpha1.TalosMachine) { m.SetAnnotations(nil) })
+	x.Active = b.rendered("w-1")
+	x.Persistent = x.Active
+
+	next := b.pass("w-1").RequeueAfter
+	if joined := b.get("w-1").GetAnnotations()[v1alpha1.AnnotationJoined]; joined != x.UUID || next > requeue.Interval {
+		t.Errorf("after the first pass it has joined as %q, and the next pass is in %s", joined, next)
+	}
+	next = b.pass("w-1").RequeueAfter
+	m := b.get("w-1")
+	if why := m.GetCondition(v1alpha1.TypeRemovable).Reason; why != reasons.NotAllowed || m.Status.AtProvider.NodeName != "w-1" {
+		t.Errorf("a pass later Removable says %q, and its Node is %q", why, m.Status.AtProvider.NodeName)
+	}
+	if next <= requeue.Interval {
+		t.Errorf("it does not come to rest: the next pass is in %s", next)
+	}
+}
