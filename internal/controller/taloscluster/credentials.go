@@ -46,9 +46,8 @@ type wanted struct {
 
 // published is what is known of the credentials in a connection Secret.
 type published struct {
-	notBefore, notAfter time.Time                 // Of whichever expires first.
-	problem             string                    // Why they cannot be used or lead elsewhere; empty if they are as wanted.
-	details             managed.ConnectionDetails // Everything in the Secret.
+	notBefore, notAfter time.Time // Of whichever expires first.
+	problem             string    // Why they cannot be used or lead elsewhere; empty if they are as wanted.
 }
 
 // talosEndpoints are the addresses that a talosconfig should name.
@@ -67,7 +66,7 @@ func talosEndpoints(f facts.Cluster) []string {
 func inspect(s *corev1.Secret, w wanted) published {
 	kube, kubeProblem := inspectKubeconfig(s.Data[keyKubeconfig], w)
 	talos, talosProblem := inspectTalosconfig(s.Data[keyTalosconfig], w)
-	p := published{details: s.Data}
+	p := published{}
 	switch {
 	case kubeProblem != "":
 		p.problem = kubeProblem

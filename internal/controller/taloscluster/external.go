@@ -46,11 +46,8 @@ type external struct {
 
 	// What Observe found, for the rest of the same pass.
 	todo task
-	// details are what is published already. Whoever observes without them has the managed reconciler write the
-	// connection Secret anew in every pass.
-	details managed.ConnectionDetails
-	pki     *pki
-	left    []facts.Machine
+	pki  *pki
+	left []facts.Machine
 }
 
 var _ managed.TypedExternalClient[*v1alpha1.TalosCluster] = &external{}
@@ -108,7 +105,7 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	if e.todo, err = e.next(ctx, c, f, p, d, lock); err != nil {
 		return managed.ExternalObservation{}, err
 	}
-	return managed.ExternalObservation{ResourceExists: true, ResourceUpToDate: e.todo == nil, ConnectionDetails: e.details}, nil
+	return managed.ExternalObservation{ResourceExists: true, ResourceUpToDate: e.todo == nil}, nil
 }
 
 // next picks the one thing to do now, or nothing. What keeps the PKI comes before anything that relies on it.
@@ -189,7 +186,6 @@ func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster
 	if pub == nil {
 		return nil, nil
 	}
-	e.details = pub.details
 	if !pub.notAfter.IsZero() {
 		at := metav1.NewTime(pub.notAfter).Rfc3339Copy()
 		c.Status.AtProvider.CredentialsExpireAt = &at

@@ -82,10 +82,7 @@ func Setup(mgr ctrl.Manager, o Options) error {
 		}
 		return true
 	})
-	r := managed.NewReconciler(
-		noticing,
-		resource.ManagedKind(v1alpha1.TalosClusterGroupVersionKind),
-		reconcilerOptions(noticing.GetClient(), o, conn, record)...)
+	r := newReconciler(noticing, o, conn, record)
 	if err := states.Count(mgr, o.Options, o.Shard, &v1alpha1.TalosClusterList{}); err != nil {
 		return err
 	}
@@ -102,10 +99,10 @@ func Setup(mgr ctrl.Manager, o Options) error {
 	return errors.Wrap(err, "cannot set up the controller of TalosClusters")
 }
 
-func reconcilerOptions(kube client.Client, o Options, conn *connector, record event.Recorder) []managed.ReconcilerOption {
+func newReconciler(mgr ctrl.Manager, o Options, conn *connector, record event.Recorder) *managed.Reconciler {
 	opts := []managed.ReconcilerOption{
 		managed.WithTypedExternalConnector[*v1alpha1.TalosCluster](conn),
-		managed.WithFinalizer(resource.NewAPIFinalizer(kube, v1alpha1.FinalizerCluster)),
+		managed.WithFinalizer(resource.NewAPIFinalizer(mgr.GetClient(), v1alpha1.FinalizerCluster)),
 		// The external name is the ID of the cluster, which the PKI decides. A create that died half-way finds its PKI
 		// again, so that it never has to be asked what became of it.
 		managed.WithInitializers(),
@@ -123,7 +120,7 @@ func reconcilerOptions(kube client.Client, o Options, conn *connector, record ev
 	if o.MetricOptions != nil && o.MetricOptions.MRMetrics != nil {
 		opts = append(opts, managed.WithMetricRecorder(o.MetricOptions.MRMetrics))
 	}
-	return opts
+	return managed.NewReconciler(publishing{mgr}, resource.ManagedKind(v1alpha1.TalosClusterGroupVersionKind), opts...)
 }
 
 // clusterOfMachine maps a TalosMachine to the TalosCluster that it belongs to.

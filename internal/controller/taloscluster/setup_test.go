@@ -80,3 +80,39 @@ func TestClusterDeletedRightAfterItWasMade(t *testing.T) {
 		t.Errorf("it is still there: %v, %+v", err, c.Status.Conditions)
 	}
 }
+
+// TestPublishing: the connection Secret is written when credentials are issued, and never at rest. What others have put there stays.
+func TestPublishing(t *testing.T) {
+	data, _ := bundle(t, 0)
+	w, s := newWorld(t, importedCluster()), secret("prod-connection", "", nil)
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(w.api.Create(t.Context(), secret("import", "secrets.yaml", data)))
+	w.converge(func(*world) {})
+	r := w.reconciler()
+	pass := func() (version string) {
+		t.Helper()
+		_, err := w.pass(r)
+		must(err)
+		must(w.api.Get(t.Context(), client.ObjectKeyFromObject(s), s))
+		return s.ResourceVersion
+	}
+	if before, after := pass(), pass(); before != after {
+		t.Errorf("the Secret went from version %s to %s at rest", before, after)
+	}
+
+	s.Data[keyKubeconfig], s.Data["theirs"] = nil, []byte("kept")
+	must(w.api.Update(t.Context(), s))
+	if pass(); len(s.Data[keyKubeconfig]) == 0 || string(s.Data["theirs"]) != "kept" {
+		t.Errorf("the mended Secret has a kubeconfig of %d bytes, and %q of others", len(s.Data[keyKubeconfig]), s.Data["theirs"])
+	}
+
+	must(w.api.Delete(t.Context(), s))
+	if pass(); len(s.Data[keyKubeconfig]) == 0 {
+		t.Error("a Secret that was deleted comes back without a kubeconfig")
+	}
+}

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
 	xpfake "github.com/crossplane/crossplane-runtime/v2/pkg/resource/fake"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -128,8 +127,7 @@ func (w *world) reconciler() reconcile.Reconciler {
 	}
 	o := Options{Options: kit.Controllers(poll)}
 	mgr := &xpfake.Manager{Client: cached, Scheme: w.api.Scheme()}
-	return requeue.Wrap(managed.NewReconciler(mgr, resource.ManagedKind(v1alpha1.TalosClusterGroupVersionKind),
-		reconcilerOptions(cached, o, conn, record)...), hints)
+	return requeue.Wrap(newReconciler(mgr, o, conn, record), hints)
 }
 
 // Open gives access to the machines.
