@@ -210,39 +210,37 @@ var roles = map[v1alpha1.MachineRole]facts.Role{
 	v1alpha1.RoleWorker:       facts.Worker,
 }
 
-// RoleOf is the role that is declared for a machine.
-func RoleOf(m *v1alpha1.TalosMachine) facts.Role { return roles[m.Spec.ForProvider.Role] }
-
 // calledOff reports whether a person has thought better of a deletion. A process whose cache does not show that yet must not go on with it.
 // No policies at all only pause it.
 func calledOff(m *v1alpha1.TalosMachine) bool {
 	return m.GetDeletionTimestamp() != nil && len(m.GetManagementPolicies()) > 0 && m.LeftAlone()
 }
 
+// Declare writes into the facts of a machine what its spec and its annotations declare.
+func Declare(f *facts.Machine, m *v1alpha1.TalosMachine) {
+	p, notes := m.Spec.ForProvider, m.GetAnnotations()
+	f.ID, f.Name, f.Role = facts.MachineID(m.GetUID()), m.GetName(), roles[p.Role]
+	f.Address, f.UUID = address.Normal(p.Address), m.PinnedUUID()
+	f.Hostname, f.Disk = m.Hostname(), diskOf(p.Install)
+	f.Approved = p.Approved
+	f.AllowDelete = notes[v1alpha1.AnnotationAllowDelete] == "true" && !calledOff(m)
+	f.Holds = holdsOf(m)
+	f.RemoveUnreachable = p.Unreachable.Policy == v1alpha1.UnreachableRemoveMember
+	f.AcceptedUnwiped = strings.ToLower(notes[v1alpha1.AnnotationAcceptUnwipedDisk])
+	f.Rejoin = strings.ToLower(notes[v1alpha1.AnnotationRejoin])
+}
+
 // factsOf is what a TalosMachine itself says. What the provider wrote into it and cannot read any more is an error: it
 // must not be taken for nothing.
 func factsOf(m *v1alpha1.TalosMachine) (facts.Machine, error) {
-	p := m.Spec.ForProvider
 	f := facts.Machine{
-		ID:                facts.MachineID(m.GetUID()),
-		Name:              m.GetName(),
-		Role:              RoleOf(m),
-		Address:           address.Normal(p.Address),
-		Approved:          p.Approved,
-		Deleting:          m.GetDeletionTimestamp() != nil,
-		AllowDelete:       m.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true" && !calledOff(m),
-		UUID:              m.PinnedUUID(),
-		Untouched:         untouched(m),
-		Holds:             holdsOf(m),
-		LastVersion:       m.Status.AtProvider.TalosVersion,
-		RemoveUnreachable: p.Unreachable.Policy == v1alpha1.UnreachableRemoveMember,
-		AcceptedUnwiped:   strings.ToLower(m.GetAnnotations()[v1alpha1.AnnotationAcceptUnwipedDisk]),
-		Voteless:          m.IsVoteless(),
-		Hostname:          m.Hostname(),
-		Disk:              diskOf(p.Install),
-		Joined:            joinedAs(m),
-		Rejoin:            strings.ToLower(m.GetAnnotations()[v1alpha1.AnnotationRejoin]),
+		Deleting:    m.GetDeletionTimestamp() != nil,
+		Untouched:   untouched(m),
+		LastVersion: m.Status.AtProvider.TalosVersion,
+		Voteless:    m.IsVoteless(),
+		Joined:      joinedAs(m),
 	}
+	Declare(&f, m)
 	// Once a machine was rolled back the other one is newer: the same operation, created once more, would upgrade it.
 	if at := m.Status.AtProvider; versions.Newer(at.TalosVersion, at.EarlierTalosVersion) {
 		f.Earlier.Talos, f.Earlier.Etcd = at.EarlierTalosVersion, versions.Etcd(at.EarlierTalosVersion)

@@ -173,7 +173,7 @@ func (e *external) overview(ctx context.Context, mg *v1alpha1.TalosMachine, mode
 	} else {
 		f, err = e.survey.Overview(ctx, clusterOf(mg), rest)
 	}
-	if _, known := f.Machine(idOf(mg)); err == nil && (!known || f.Generation < e.cluster.GetGeneration()) {
+	if m, known := f.Machine(idOf(mg)); err == nil && (!known || m.UUID != mg.PinnedUUID() || f.Generation < e.cluster.GetGeneration()) {
 		e.wait(mg) // The overview is older than the declaration. The status would stay behind until the next poll, which is rare.
 	}
 	return f, errors.Wrap(err, "cannot survey the cluster")

@@ -124,7 +124,8 @@ func withNotes(f facts.Cluster, mg *v1alpha1.TalosMachine) facts.Cluster {
 // that is news.
 func noteJoined(mg *v1alpha1.TalosMachine, f facts.Cluster, live facts.Live) bool {
 	if _, known := f.Machine(idOf(mg)); !known { // It was declared a moment ago. If it were wiped now, it would count as new.
-		f.Machines = []facts.Machine{{ID: idOf(mg), Role: survey.RoleOf(mg), UUID: mg.PinnedUUID(), Live: facts.Of(live)}}
+		f.Machines = []facts.Machine{{Live: facts.Of(live)}}
+		survey.Declare(&f.Machines[0], mg)
 	}
 	m, _ := withNotes(f, mg).Machine(idOf(mg))
 	return note(mg, rejoin.Note(m))

@@ -178,3 +178,20 @@ func TestOverviewBehindAnAdoption(t *testing.T) {
 		t.Errorf("it does not come to rest: the next pass is in %s", next)
 	}
 }
+
+// TestOverviewBehindThePin: the pass that adopts a worker pins its UUID, which wakes the next one at once.
+func TestOverviewBehindThePin(t *testing.T) {
+	b := newConfigured(t, four[:3], []string{"w-1"})
+	pinned := b.get("w-1").GetAnnotations()
+	b.change("w-1", func(m *v1alpha1.TalosMachine) { m.SetAnnotations(nil) })
+	_, err := b.survey.Overview(t.Context(), cluster, 0)
+	b.must(err)
+	b.change("w-1", func(m *v1alpha1.TalosMachine) { m.SetAnnotations(pinned) })
+	next, m := b.pass("w-1").RequeueAfter, b.get("w-1")
+	if c := m.GetCondition(v1alpha1.TypeRemovable); c.Reason != reasons.NotAllowed {
+		t.Errorf("Removable says %s: %s", c.Reason, c.Message)
+	}
+	if next > requeue.Interval {
+		t.Errorf("its Node cannot be found without the UUID, and is looked for again in %s", next)
+	}
+}

@@ -53,6 +53,7 @@ func showEarlier(at *v1alpha1.TalosMachineObservation, l facts.Live) {
 
 // showFacts writes what a survey of the cluster tells of this machine into the status.
 func (e *external) showFacts(mg *v1alpha1.TalosMachine, f facts.Cluster) {
+	f = with(f, idOf(mg), func(m *facts.Machine) { survey.Declare(m, mg) }) // An overview may be older than the edit that woke this pass.
 	m, ok := f.Machine(idOf(mg))
 	if !ok {
 		return
@@ -150,8 +151,7 @@ func markRemovable(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) 
 		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(paused.Reason), paused.Message)
 		return
 	}
-	allow := mg.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true" // The overview may be from before it was set.
-	if r := deleteguard.CheckDelete(v1alpha1.TalosMachineKind, m.Name, allow); r != nil {
+	if r := deleteguard.CheckDelete(v1alpha1.TalosMachineKind, m.Name, m.AllowDelete); r != nil {
 		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), r.Error())
 		return
 	}
