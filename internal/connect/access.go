@@ -49,8 +49,8 @@ func (a *Access) Machine(address string) *talos.Client {
 }
 
 // Watch tells how the machine at an address is, and each change, until the context or the connection ends.
-func (a *Access) Watch(ctx context.Context, address string, tell func(talos.Glimpse), ended func(error)) {
-	a.Machine(address).Watch(ctx, tell, ended)
+func (a *Access) Watch(ctx context.Context, address string, kinds talos.Kinds, tell func(talos.Glimpse), ended func(error)) {
+	a.Machine(address).Watch(ctx, kinds, tell, ended)
 }
 
 // Maintenance opens the Talos API of a blank machine. The fingerprint pins its certificate unless it is empty.

@@ -299,7 +299,8 @@ func TestWatchOfASimulatedMachine(t *testing.T) {
 				t.Fatal(err)
 			}
 			sim, told, ended := l.fleet.Machine("worker"), make(chan talos.Glimpse, 100), make(chan error, 1)
-			go a.Watch(t.Context(), sim.Address().String(), func(g talos.Glimpse) { told <- g }, func(err error) { ended <- err })
+			go a.Watch(t.Context(), sim.Address().String(), talos.ControlPlaneKinds(),
+				func(g talos.Glimpse) { told <- g }, func(err error) { ended <- err })
 			declares := machineObject("worker", worker, func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Address = sim.Address().String() })
 			timeout := time.After(simulatorTimeout)
 			for same := false; !same; {

@@ -355,6 +355,9 @@ type Service struct {
 	Says string
 }
 
+// etcdService is the name of that service in Talos.
+const etcdService = "etcd"
+
 // EtcdService reads the state of the machine's etcd service. A machine without one, such as a worker, answers with the class
 // NotFound.
 func (c *Client) EtcdService(ctx context.Context) (Service, error) {
@@ -365,7 +368,7 @@ func (c *Client) EtcdService(ctx context.Context) (Service, error) {
 			return err
 		}
 		for _, s := range m.GetServices() {
-			if s.GetId() == "etcd" {
+			if s.GetId() == etcdService {
 				out.State = s.GetState()
 				if events := s.GetEvents().GetEvents(); len(events) > 0 {
 					out.Says = tidy(scrub(events[len(events)-1].GetMsg()))

@@ -11,7 +11,9 @@ import (
 	cosiv1alpha1 "github.com/cosi-project/runtime/api/v1alpha1"
 	"github.com/cosi-project/runtime/pkg/resource/protobuf"
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
+	"github.com/siderolabs/talos/pkg/machinery/resources/etcd"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
+	"github.com/siderolabs/talos/pkg/machinery/resources/v1alpha1"
 )
 
 // A Glimpse is a digest of what a machine runs and of how far it is. While it is the same there is nothing new to see.
@@ -23,7 +25,11 @@ func GlimpseOf(c Config, s Status) Glimpse {
 }
 
 // A view is what a watch has heard so far, as digests: the configuration itself is large and full of keys.
-type view struct{ active, persistent, status uint64 }
+type view struct {
+	active, persistent, status uint64
+	// etcd counts how often its service or its member has changed since the watch began.
+	etcd uint64
+}
 
 var seed = maphash.MakeSeed()
 
@@ -35,14 +41,20 @@ func digestOf(s Status) uint64 {
 
 func (v *view) glimpse() Glimpse { return Glimpse(maphash.Comparable(seed, *v)) }
 
-// hear of one resource, as it is now.
-func (v *view) hear(e *cosiv1alpha1.Event) error {
+// hear of one resource, as it is now. It has changed unless it is among those that the watch begins with.
+func (v *view) hear(e *cosiv1alpha1.Event, changed bool) error {
 	r, err := protobuf.Unmarshal(e.GetResource())
 	if err != nil {
 		return err
 	}
 	md := r.Metadata()
-	if md.Type() == runtime.MachineStatusType {
+	switch md.Type() {
+	case v1alpha1.ServiceType, etcd.MemberType:
+		if changed && (md.ID() == etcdService || md.Type() == etcd.MemberType) {
+			v.etcd++
+		}
+		return nil
+	case runtime.MachineStatusType:
 		r, err := protobuf.UnmarshalResource(r)
 		if err != nil {
 			return err
@@ -75,7 +87,7 @@ var (
 
 // Watch tells how the machine is, and again whenever it has changed, until the context ends or the connection breaks. With a reboot it
 // always breaks. It returns once the watch is set up, and calls ended exactly once. It shares the connection with all calls to the machine.
-func (c *Client) Watch(ctx context.Context, tell func(Glimpse), ended func(error)) {
+func (c *Client) Watch(ctx context.Context, watched Kinds, tell func(Glimpse), ended func(error)) {
 	const op = "watch the machine"
 	if c.unusable != nil {
 		ended(c.fail(op, Rejected, c.unusable))
@@ -108,12 +120,22 @@ func (c *Client) Watch(ctx context.Context, tell func(Glimpse), ended func(error
 		f.end(err)
 		return
 	}
-	f.start(ctx, cosiv1alpha1.NewStateClient(used.grpc))
+	f.start(ctx, cosiv1alpha1.NewStateClient(used.grpc), watched)
 }
 
-// watched kinds show whatever Observe looks at and can change without a reboot. MachineStatus also tells of services that fail.
-var watched = []struct{ namespace, kind string }{
-	{config.NamespaceName, config.MachineConfigType}, {runtime.NamespaceName, runtime.MachineStatusType},
+// Kinds of resources that are watched. Each takes a stream.
+type Kinds []kind
+
+type kind struct{ namespace, name string }
+
+// WorkerKinds show whatever Observe looks at and can change without a reboot. MachineStatus also tells of services that fail.
+func WorkerKinds() Kinds {
+	return Kinds{{config.NamespaceName, config.MachineConfigType}, {runtime.NamespaceName, runtime.MachineStatusType}}
+}
+
+// ControlPlaneKinds also show the etcd service and its member. No resource tells of the leader, of alarms or of the other members.
+func ControlPlaneKinds() Kinds {
+	return append(WorkerKinds(), kind{v1alpha1.NamespaceName, v1alpha1.ServiceType}, kind{etcd.NamespaceName, etcd.MemberType})
 }
 
 // A follower follows one machine, with a stream for each kind that is watched. The first stream that ends takes the others with it.
@@ -126,14 +148,15 @@ type follower struct {
 	view
 	// untold is how many of the streams have not told everything that there is.
 	untold int
+	told   Glimpse
 }
 
 func (f *follower) end(err error) { f.once.Do(func() { f.ended(err) }) }
 
-func (f *follower) start(ctx context.Context, machine cosiv1alpha1.StateClient) {
+func (f *follower) start(ctx context.Context, machine cosiv1alpha1.StateClient, watched Kinds) {
 	for _, w := range watched {
 		events, err := machine.Watch(ctx, &cosiv1alpha1.WatchRequest{
-			Namespace: w.namespace, Type: w.kind, Options: &cosiv1alpha1.WatchOptions{BootstrapContents: true}, ApiVersion: 1,
+			Namespace: w.namespace, Type: w.name, Options: &cosiv1alpha1.WatchOptions{BootstrapContents: true}, ApiVersion: 1,
 		})
 		if err != nil {
 			f.end(err)
@@ -163,7 +186,7 @@ func (f *follower) hearAll(events []*cosiv1alpha1.Event) error {
 	for _, e := range events {
 		switch e.GetEventType() {
 		case cosiv1alpha1.EventType_CREATED, cosiv1alpha1.EventType_UPDATED, cosiv1alpha1.EventType_DESTROYED:
-			if err := f.hear(e); err != nil {
+			if err := f.hear(e, f.untold == 0); err != nil {
 				return err
 			}
 		case cosiv1alpha1.EventType_BOOTSTRAPPED:
@@ -172,8 +195,9 @@ func (f *follower) hearAll(events []*cosiv1alpha1.Event) error {
 			return answer(Other, "the machine ends the watch: "+e.GetError())
 		case cosiv1alpha1.EventType_NOOP:
 		}
-		if f.untold == 0 {
-			f.tell(f.glimpse())
+		if g := f.glimpse(); f.untold == 0 && g != f.told {
+			f.told = g
+			f.tell(g)
 		}
 	}
 	return nil

@@ -42,6 +42,8 @@ type Surveyor interface {
 	Objects(ctx context.Context, cluster types.NamespacedName) (facts.Cluster, error)
 	// Twins are the other TalosMachines that are the same machine: for status.
 	Twins(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error)
+	// Stir ends the rest of a cluster, because one of its control planes has changed.
+	Stir(cluster types.NamespacedName)
 	// Forget drops what is remembered of a machine whose object is gone.
 	Forget(machine types.UID)
 }
@@ -52,7 +54,7 @@ type Clients interface {
 	// Look asks one machine what it is and what it runs.
 	Look(ctx context.Context, mg *v1alpha1.TalosMachine) (survey.Observation, error)
 	// Watch tells how the machine at an address is, and each change, until the context or the connection ends.
-	Watch(ctx context.Context, address string, tell func(talos.Glimpse), ended func(error))
+	Watch(ctx context.Context, address string, kinds talos.Kinds, tell func(talos.Glimpse), ended func(error))
 	// Bundle is the PKI of the cluster; nil if the provider does not have it.
 	Bundle() *machineconfig.Bundle
 	// GivenCredentials reports whether machines are reached with credentials that a person gave.

@@ -119,6 +119,20 @@ func untilSlot(machine types.UID, period time.Duration, now time.Time) time.Dura
 // A watcher tells how the machine at an address is, and each change, until the context or the connection ends.
 type watcher func(ctx context.Context, address string, tell func(talos.Glimpse), ended func(error))
 
+// watcherOf a machine. What happens to a control plane concerns etcd, so the pass that it wakes must not get an overview from before.
+func watcherOf(mg *v1alpha1.TalosMachine, c Clients, s Surveyor) watcher {
+	cluster, role := clusterOf(mg), mg.Spec.ForProvider.Role
+	return func(ctx context.Context, address string, tell func(talos.Glimpse), ended func(error)) {
+		if role == v1alpha1.RoleWorker {
+			c.Watch(ctx, address, talos.WorkerKinds(), tell, ended)
+			return
+		}
+		c.Watch(ctx, address, talos.ControlPlaneKinds(),
+			func(g talos.Glimpse) { s.Stir(cluster); tell(g) },
+			func(err error) { s.Stir(cluster); ended(err) })
+	}
+}
+
 // Ensure that a machine is watched. What a pass has just seen of it is no news. One that could not be watched is tried again after a while.
 func (w *machineWatches) Ensure(mg *v1alpha1.TalosMachine, seen talos.Glimpse, watch watcher) {
 	w.mu.Lock()

@@ -3,6 +3,7 @@ package talosmachine
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -202,6 +203,49 @@ func TestNoHerdAtRest(t *testing.T) {
 	for minute, n := range minutes {
 		if n < 850 || n > 1150 {
 			t.Errorf("%d of 10,000 machines are polled in minute %d", n, minute)
+		}
+	}
+}
+
+// tellingClients hand out what a watch tells and ends by.
+type tellingClients struct {
+	Clients
+
+	kinds talos.Kinds
+	tell  func(talos.Glimpse)
+	ended func(error)
+}
+
+func (c *tellingClients) Watch(_ context.Context, _ string, kinds talos.Kinds, tell func(talos.Glimpse), ended func(error)) {
+	c.kinds, c.tell, c.ended = kinds, tell, ended
+}
+
+type stirred struct {
+	Surveyor
+
+	times int
+}
+
+func (s *stirred) Stir(types.NamespacedName) { s.times++ }
+
+// TestControlPlanesStir: the overview is dropped before a control plane is woken. Thousands of workers must not drop it.
+func TestControlPlanesStir(t *testing.T) {
+	for role, want := range map[v1alpha1.MachineRole]struct {
+		kinds talos.Kinds
+		times []int
+	}{
+		v1alpha1.RoleWorker:       {talos.WorkerKinds(), []int{0, 0}},
+		v1alpha1.RoleControlPlane: {talos.ControlPlaneKinds(), []int{1, 2}},
+	} {
+		mg, c, s := workerAt("192.0.2.9"), &tellingClients{}, &stirred{}
+		mg.Spec.ForProvider.Role = role
+		var times []int
+		wake := func() { times = append(times, s.times) }
+		watcherOf(mg, c, s)(t.Context(), "", func(talos.Glimpse) { wake() }, func(error) { wake() })
+		c.tell(8)
+		c.ended(errors.New("the connection broke"))
+		if !slices.Equal(times, want.times) || !slices.Equal(c.kinds, want.kinds) {
+			t.Errorf("a %s is watched for %v, and is woken after %v stirs; want %v", role, c.kinds, times, want)
 		}
 	}
 }

@@ -195,7 +195,7 @@ func (e *external) watch(mg *v1alpha1.TalosMachine, o survey.Observation) {
 		return
 	}
 	is := talos.GlimpseOf(config, talos.Status{Stage: o.Live.Stage, Ready: o.Live.Ready, Unmet: o.Unmet})
-	e.watches.Ensure(mg, is, e.clients.Watch)
+	e.watches.Ensure(mg, is, watcherOf(mg, e.clients, e.survey))
 }
 
 // firstSight ends the first pass that saw a blank machine: its UUID goes into the status, where every other TalosMachine that sees

@@ -233,7 +233,7 @@ func (d clusterClients) Kubernetes() (kubernetes.Interface, error) { return d.b.
 
 func (d clusterClients) Bundle() *machineconfig.Bundle { return d.b.bundle }
 
-func (clusterClients) Watch(_ context.Context, _ string, _ func(talos.Glimpse), ended func(error)) {
+func (clusterClients) Watch(_ context.Context, _ string, _ talos.Kinds, _ func(talos.Glimpse), ended func(error)) {
 	ended(errors.New("machines of this test are polled"))
 }
 
