@@ -151,6 +151,11 @@ func (b *bench) wakesMachines() {
 		c := b.cluster()
 		b.change(c, func() { meta.AddLabels(c, map[string]string{"changed": "true"}) })
 	})
+	b.wakesWorker("its provider config changes", func() {
+		pc := &v1alpha1.ClusterProviderConfig{}
+		b.find(pc, "", "default")
+		b.change(pc, func() { pc.Spec.ImageFactory = "factory.example.org" })
+	})
 
 	b.change(m, func() {
 		m.SetManagementPolicies(xpv2.ManagementPolicies{xpv2.ManagementActionObserve, xpv2.ManagementActionCreate, xpv2.ManagementActionUpdate})

@@ -126,6 +126,8 @@ func Setup(mgr ctrl.Manager, o Options) error {
 		WithOptions(o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosMachine{}, o.ForControllerRuntime())).
 		For(&v1alpha1.TalosMachine{}, builder.WithPredicates(resource.DesiredStateChanged())).
 		Watches(&v1alpha1.TalosCluster{}, find.ofCluster(), builder.WithPredicates(resource.DesiredStateChanged(), pace.Later())).
+		Watches(&v1alpha1.ProviderConfig{}, find.ofConfig(v1alpha1.ProviderConfigKind)).
+		Watches(&v1alpha1.ClusterProviderConfig{}, find.ofConfig(v1alpha1.ClusterProviderConfigKind)).
 		Watches(&v1alpha1.TalosMachine{}, find.nextInTurn(), builder.WithPredicates(movesOn())).
 		Watches(&coordinationv1.Lease{}, find.waitingForLock(), builder.WithPredicates(released())).
 		WatchesRawSource(source.Channel(nodes.events, &handler.EnqueueRequestForObject{})).

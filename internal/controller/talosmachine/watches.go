@@ -25,28 +25,47 @@ import (
 // A queue of machines that are due.
 type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
-// ofCluster wakes up every machine of a TalosCluster that changed. Control planes come first, as they do in a rollout. Thousands of workers
-// take minutes: they come in the order of their turns, and after whatever else happens.
+// wakeCluster wakes up every machine of a TalosCluster. Control planes come first, as they do in a rollout. Thousands of workers take
+// minutes: they come in the order of their turns, and after whatever else happens.
+func (f finder) wakeCluster(ctx context.Context, cluster client.Object, q queue) {
+	planes, workers := byRole(f.find(ctx, client.ObjectKeyFromObject(cluster), all))
+	for _, r := range planes {
+		q.Add(r)
+	}
+	if pq, ok := q.(priorityqueue.PriorityQueue[reconcile.Request]); ok {
+		// With the priority that their next poll has they would keep the order of that.
+		pq.AddWithOpts(priorityqueue.AddOpts{Priority: ptr.To(handler.LowPriority + 1)}, workers...)
+		return
+	}
+	for _, r := range workers {
+		q.Add(r)
+	}
+}
+
+// ofCluster wakes up the machines of a TalosCluster that changed.
 func (f finder) ofCluster() handler.EventHandler {
-	wake := func(ctx context.Context, o client.Object, q queue) {
-		planes, workers := byRole(f.find(ctx, client.ObjectKeyFromObject(o), all))
-		for _, r := range planes {
-			q.Add(r)
-		}
-		if pq, ok := q.(priorityqueue.PriorityQueue[reconcile.Request]); ok {
-			// With the priority that their next poll has they would keep the order of that.
-			pq.AddWithOpts(priorityqueue.AddOpts{Priority: ptr.To(handler.LowPriority + 1)}, workers...)
+	return handler.Funcs{
+		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) { f.wakeCluster(ctx, e.Object, q) },
+		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) { f.wakeCluster(ctx, e.ObjectNew, q) },
+		DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) { f.wakeCluster(ctx, e.Object, q) },
+	}
+}
+
+// ofConfig wakes up the machines of the clusters that use a provider config of this kind, when its spec has changed. Its image factory is
+// in their configuration.
+func (f finder) ofConfig(kind string) handler.EventHandler {
+	return handler.Funcs{UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) {
+		config, l := e.ObjectNew, &v1alpha1.TalosClusterList{}
+		if config.GetGeneration() == e.ObjectOld.GetGeneration() {
 			return
 		}
-		for _, r := range workers {
-			q.Add(r)
+		_ = f.cached.List(ctx, l, client.InNamespace(config.GetNamespace())) // Whoever is not found is seen by the next poll.
+		for i := range l.Items {
+			if ref := l.Items[i].GetProviderConfigReference(); ref != nil && ref.Kind == kind && ref.Name == config.GetName() {
+				f.wakeCluster(ctx, &l.Items[i], q)
+			}
 		}
-	}
-	return handler.Funcs{
-		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) { wake(ctx, e.Object, q) },
-		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) { wake(ctx, e.ObjectNew, q) },
-		DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) { wake(ctx, e.Object, q) },
-	}
+	}}
 }
 
 // byRole are the requests for machines of each role, by name.
