@@ -54,6 +54,8 @@ type machineWatch struct {
 	began   time.Time
 	// last is how the machine was when somebody was last told: at first the pass that began the watch.
 	last talos.Glimpse
+	// missesNode is true if the last pass could not tell how the machine's Node is.
+	missesNode bool
 }
 
 func newMachineWatches(c clock.Clock) *machineWatches {
@@ -75,18 +77,17 @@ func (w *machineWatches) Start(ctx context.Context) error {
 	return nil
 }
 
-// A worker that is watched and at rest is polled rarely. What no watch tells, such as what a removal would be told, is as old as its last
-// poll. Control planes are few, and their etcd cannot be watched.
-const (
-	// restPolls is how many times rarer that is. As many are added for each restStep machines, up to mostRestPolls.
-	restPolls     = 10
-	restStep      = 2000
-	mostRestPolls = 30
-)
+// restPolls is how many times rarer a worker is polled that is watched and at rest. Control planes are few, and most of what their etcd
+// does cannot be watched.
+const restPolls = 30
 
-// mayQueue is how many machines of a cluster may look at every poll whether it is their turn to be changed. If thousands did, those that
-// have their turn would have no time left. Whoever begins, or is done, wakes the next.
-const mayQueue = 500
+const (
+	// mayQueue is how many workers of a cluster may look at every poll whether it is their turn, or whether their Node can be read. If
+	// thousands did, those that have their turn would have no time left. Whoever begins, or is done, wakes the next.
+	mayQueue = 500
+	// queuePolls is how many times rarer they look at most.
+	queuePolls = 10
+)
 
 // pollInterval is how long after this pass a machine is looked at again if nothing wakes it.
 func (w *machineWatches) pollInterval(mg resource.Managed, poll time.Duration) time.Duration {
@@ -96,10 +97,10 @@ func (w *machineWatches) pollInterval(mg resource.Managed, poll time.Duration) t
 	m, ok := mg.(*v1alpha1.TalosMachine)
 	if ok && m.Spec.ForProvider.Role == v1alpha1.RoleWorker && w.Has(m.GetUID()) {
 		switch c := m.GetCondition(v1alpha1.TypeConfigApplied); {
-		case c.Status == corev1.ConditionTrue:
-			return untilSlot(m.GetUID(), poll*time.Duration(min(restPolls*(1+w.total()/restStep), mostRestPolls)), w.clock.Now())
-		case c.Reason == reasons.WaitingForTurn:
-			poll *= time.Duration(min(1+w.number(clusterOf(m))/mayQueue, restPolls))
+		case c.Status == corev1.ConditionTrue && !w.missesNode(m.GetUID()):
+			return untilSlot(m.GetUID(), poll*restPolls, w.clock.Now())
+		case c.Status == corev1.ConditionTrue || c.Reason == reasons.WaitingForTurn:
+			poll *= time.Duration(min(1+w.number(clusterOf(m))/mayQueue, queuePolls))
 		}
 	}
 	return poll + time.Duration((rand.Float64()*2-1)*pollJitter*float64(poll))
@@ -203,11 +204,20 @@ func (w *machineWatches) Has(id types.UID) bool {
 	return w.watches[id] != nil
 }
 
-// total number of machines that are watched.
-func (w *machineWatches) total() int {
+// SawNode notes whether a pass could tell how the Node of a machine is. Nothing wakes a machine when the Kubernetes API answers again, and
+// its Node may lack labels that were declared meanwhile.
+func (w *machineWatches) SawNode(id types.UID, saw bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.watches)
+	if is := w.watches[id]; is != nil {
+		is.missesNode = !saw
+	}
+}
+
+func (w *machineWatches) missesNode(id types.UID) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.watches[id] != nil && w.watches[id].missesNode
 }
 
 // number of machines of a cluster that are watched.

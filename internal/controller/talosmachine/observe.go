@@ -222,7 +222,8 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 	markReady(mg, e.seen.Observation, f)
 	// A Node that we cordoned or that lacks something, or a lock that we hold, is a change that is not finished.
 	m, _ := f.Machine(idOf(mg))
-	node, _ := m.Node.Get()
+	node, known := m.Node.Get()
+	e.watches.SawNode(mg.GetUID(), known)
 	e.seen.cordoned, mg.Status.AtProvider.Cordoned = node.Ours, node.Ours
 	unfinished := node.Ours || node.Outdated || e.seen.ours || e.seen.config.Last.Open()
 	if e.seen.together, err = e.together(ctx, mg, m); err != nil {

@@ -2,9 +2,11 @@ package talosmachine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"k8s.io/apimachinery/pkg/types"
@@ -12,6 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/controller/requeue"
+	"github.com/maesh/provider-ichor/internal/talos"
 )
 
 // TestCacheBehindAPerson has a person change their mind between any two passes, in a way that forbids what was asked for, and the
@@ -193,5 +196,28 @@ func TestOverviewBehindThePin(t *testing.T) {
 	}
 	if next > requeue.Interval {
 		t.Errorf("its Node cannot be found without the UUID, and is looked for again in %s", next)
+	}
+}
+
+// TestNoRestWithoutTheNode: a worker whose Node cannot be read looks again with the next poll, and rests once it could.
+func TestNoRestWithoutTheNode(t *testing.T) {
+	b := newConfigured(t, four[:3], []string{"w-1"})
+	m, w := b.get("w-1"), b.conn.watches
+	w.base = t.Context()
+	w.Ensure(m, 0, func(context.Context, string, func(talos.Glimpse), func(error)) {})
+	longest := func() (d time.Duration) {
+		for range 10 { // Its poll at rest may be just ahead.
+			b.pass("w-1")
+			d = max(d, w.pollInterval(b.get("w-1"), time.Minute))
+		}
+		return d
+	}
+	b.KubeErr = errors.New("connection refused")
+	if d := longest(); d > 2*time.Minute {
+		t.Errorf("without its Node it is looked at again after %s", d)
+	}
+	b.KubeErr = nil
+	if d := longest(); d <= 2*time.Minute {
+		t.Errorf("with its Node it is looked at again after %s", d)
 	}
 }
