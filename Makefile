@@ -22,7 +22,7 @@ TEST_PARALLEL ?= 2
 ONE_BY_ONE     = advice|model
 # Packages whose tests take a quarter of an hour. They begin first: at the end, one core would have nothing to do beside them.
 LONGEST        = ./internal/test/misuse ./internal/controller/talosmachine
-BENCH_SIZES   ?= $(if $(SHORT),100$(comma)1000,100$(comma)1000$(comma)5000$(comma)10000)
+BENCH_SIZES   ?= $(if $(SHORT),500,100$(comma)1000$(comma)5000$(comma)10000)
 comma         := ,
 SEED          ?= 0
 MINUTES       ?= 10
@@ -51,7 +51,7 @@ test: tools ## Run everything that must always pass, with the race detector
 
 .PHONY: bench
 bench: build tools ## Measure what the provider costs and how soon it acts, at up to 10,000 machines: two hours; SHORT=1 the main figures in 5 minutes
-	@bin/lab bench --sizes=$(BENCH_SIZES) $(if $(SHORT),--part=rest --settle=15s --window=30s) $(BENCH_FLAGS)
+	@bin/lab bench --sizes=$(BENCH_SIZES) $(if $(SHORT),--part=rest --settle=30s --window=1m) $(BENCH_FLAGS)
 	@$(if $(SHORT),,bin/lab e2e --part=times)
 
 .PHONY: soak

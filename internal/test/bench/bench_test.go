@@ -121,10 +121,10 @@ func TestTablesAreByTheMinute(t *testing.T) {
 	}
 	_, tables, _ := strings.Cut(out.String(), "At rest")
 	want := `, a minute; beside it a provider that only asks each machine for its version once a minute:
-         machines  RSS MiB  CPU s  calls  KiB  connections  object reads  writes  changes  events    asks: RSS MiB  CPU s
-               10       64    0.5     65   10           10             0       0      0.0     0.0               20    0.1
-               20       65    1.0    115   20           20             0      20      0.5     0.0               21    0.2
-  each of 10 more  102 KiB  0.050   5.00  1.0          1.0          0.00    2.00     0.05    0.00          102 KiB  0.010
+         machines  RSS MiB    CPU s  calls  KiB  connections  object reads  writes  changes  events    asks: RSS MiB    CPU s
+               10       64     0.50     65   10           10             0       0      0.0     0.0               20     0.10
+               20       65     1.00    115   20           20             0      20      0.5     0.0               21     0.20
+  each of 10 more  102 KiB  0.05000   5.00  1.0          1.0          0.00    2.00     0.05    0.00          102 KiB  0.01000
 
 Calls to machines (a pass is one Observe; an overview is read once for a whole cluster):
   machines  per worker and pass  per control plane and pass  overviews a minute  connections a machine  that change one

@@ -59,14 +59,14 @@ func (b *bench) printRest(w io.Writer) {
 	fmt.Fprintln(w, "\nAt rest, a minute; beside it a provider that only asks each machine for its version once a minute:")
 	fmt.Fprintln(w, "machines\tRSS MiB\tCPU s\tcalls\tKiB\tconnections\tobject reads\twrites\tchanges\tevents\t\tasks: RSS MiB\tCPU s\t")
 	for _, s := range b.samples {
-		fmt.Fprintf(w, "%d\t%d\t%.1f\t%.0f\t%.0f\t%d\t%.0f\t%.0f\t%.1f\t%.1f\t\t%d\t%.1f\t\n", s.machines, s.resident>>20, s.perMinute(s.cpu),
+		fmt.Fprintf(w, "%d\t%d\t%.2f\t%.0f\t%.0f\t%d\t%.0f\t%.0f\t%.1f\t%.1f\t\t%d\t%.2f\t\n", s.machines, s.resident>>20, s.perMinute(s.cpu),
 			s.perMinute(s.calls()), s.perMinute(float64(s.bytes)/1024), s.connections, s.perMinute(s.reads), s.perMinute(s.writes),
 			s.perMinute(float64(s.changes)), s.perMinute(s.events), s.yardstick.resident>>20, s.yardstick.cpu)
 	}
 	for i := 1; i < len(b.samples); i++ {
 		a, c := b.samples[i-1], b.samples[i]
 		each := func(of func(sample) float64) float64 { return (of(c) - of(a)) / float64(c.machines-a.machines) }
-		fmt.Fprintf(w, "each of %d more\t%.0f KiB\t%.3f\t%.2f\t%.1f\t%.1f\t%.2f\t%.2f\t%.2f\t%.2f\t\t%.0f KiB\t%.3f\t\n", c.machines-a.machines,
+		fmt.Fprintf(w, "each of %d more\t%.0f KiB\t%.5f\t%.2f\t%.1f\t%.1f\t%.2f\t%.2f\t%.2f\t%.2f\t\t%.0f KiB\t%.5f\t\n", c.machines-a.machines,
 			each(func(s sample) float64 { return float64(s.resident) / 1024 }), each(func(s sample) float64 { return s.perMinute(s.cpu) }),
 			each(func(s sample) float64 { return s.perMinute(s.calls()) }),
 			each(func(s sample) float64 { return s.perMinute(float64(s.bytes) / 1024) }),

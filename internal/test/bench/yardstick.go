@@ -44,7 +44,7 @@ func clientTLS(talosconfig []byte) (*tls.Config, error) {
 	return &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots, Certificates: []tls.Certificate{pair}}, nil
 }
 
-// measureYardstick runs that provider for one poll. Ours must not run: its connections would be too many beside these.
+// measureYardstick runs that provider for a window. Ours must not run: its connections would be too many beside these.
 func (b *bench) measureYardstick(ctx context.Context) (y yardstick, err error) {
 	s := &corev1.Secret{}
 	if err := b.kube.Get(ctx, client.ObjectKey{Namespace: namespace, Name: clusterName + "-connection"}, s); err != nil {
@@ -64,14 +64,15 @@ func (b *bench) measureYardstick(ctx context.Context) (y yardstick, err error) {
 	if err != nil {
 		return y, fmt.Errorf("cannot look at the yardstick: %w", err)
 	}
-	if err := lab.Pause(ctx, Poll); err != nil {
+	window := max(b.o.Window.Truncate(Poll), Poll) // It asks all machines at about the same time, so only whole polls count.
+	if err := lab.Pause(ctx, window); err != nil {
 		return y, err
 	}
 	after, err := p.Stat()
 	if err != nil {
 		return y, fmt.Errorf("cannot look at the yardstick: %w", err)
 	}
-	return yardstick{resident: after.ResidentMemory(), cpu: (after.CPUTime() - before.CPUTime()) / Poll.Minutes()}, nil
+	return yardstick{resident: after.ResidentMemory(), cpu: (after.CPUTime() - before.CPUTime()) / window.Minutes()}, nil
 }
 
 // askInBackground starts the yardstick and returns its process ID once it has asked everybody, and what ends it.
