@@ -10,10 +10,11 @@ import (
 
 // How much garbage may pile up, in percent of what is in use. At rest there is little new, and most of what is in use is for connections to
 // machines: with Go's own 100 %, ten thousand machines would have a gigabyte of garbage all the time. In a rollout over thousands the same
-// 15 % would have the provider collect every second, for half of its CPU.
+// 15 % would have the provider collect every second, for half of its CPU. With 100 % then, connections that are made meanwhile lie
+// scattered over a heap that never shrinks again.
 const (
 	garbageAtRest = 15
-	garbageBusy   = 100
+	garbageBusy   = 50
 )
 
 // garbageLook is how often it is looked how much there is to do.

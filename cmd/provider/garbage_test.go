@@ -9,7 +9,7 @@ func TestGarbage(t *testing.T) {
 		want            int
 	}{
 		"Rest":  {allocated: 30 << 20, live: 500 << 20, want: garbageAtRest},
-		"More":  {allocated: 300 << 20, live: 500 << 20, want: 60},
+		"More":  {allocated: 200 << 20, live: 500 << 20, want: 40},
 		"Busy":  {allocated: 700 << 20, live: 500 << 20, want: garbageBusy},
 		"Start": {allocated: 10 << 20, live: 0, want: garbageBusy},
 	} {

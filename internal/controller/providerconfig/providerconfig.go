@@ -21,6 +21,7 @@ import (
 // namespace of the managed resource: a controller that watched anything else would count no users and let a
 // configuration go that is in use.
 func Setup(mgr ctrl.Manager, o controller.Options, p *pace.Pace) error {
+	o.MaxConcurrentReconciles = 1 // These passes wait for no machine, and each idle worker keeps a stack.
 	kinds := []struct {
 		config client.Object
 		gvk    schema.GroupVersionKind

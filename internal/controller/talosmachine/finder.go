@@ -2,6 +2,7 @@ package talosmachine
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 
@@ -43,8 +44,12 @@ func newFinder(cached client.Reader, indexer client.FieldIndexer) finder {
 // A trait is what machines of a cluster are found by.
 type trait string
 
-// all machines of a cluster.
-const all trait = ""
+const (
+	// all machines of a cluster.
+	all trait = ""
+	// secretPatch is a patch of the machine's own that is in a Secret.
+	secretPatch trait = "patch in a Secret"
+)
 
 func waiting(why xpv2.ConditionReason) trait { return trait("waits " + string(why)) }
 func nodeName(name string) trait             { return trait("node " + name) }
@@ -64,6 +69,9 @@ func concernsOf(o client.Object) []string {
 	}
 	if uuid := m.PinnedUUID(); uuid != "" {
 		traits = append(traits, systemUUID(uuid))
+	}
+	if slices.ContainsFunc(m.Spec.ForProvider.ConfigPatches, inSecret) {
+		traits = append(traits, secretPatch)
 	}
 	removal, change := m.GetCondition(v1alpha1.TypeRemoval).Reason, m.GetCondition(v1alpha1.TypeConfigApplied).Reason
 	if removal == reasons.WaitingForLock || change == reasons.WaitingForLock {

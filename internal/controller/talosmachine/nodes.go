@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/informers"
+	coreinformers "k8s.io/client-go/informers/core/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/event"
@@ -68,7 +68,8 @@ func (w *nodeWatches) Ensure(cluster types.NamespacedName, api kubernetes.Interf
 	}
 	w.forget(cluster)
 	ctx, stop := context.WithCancel(w.base)
-	nodes := informers.NewSharedInformerFactoryWithOptions(api, 0, informers.WithTransform(lighten)).Core().V1().Nodes().Informer()
+	nodes := coreinformers.NewNodeInformer(api, 0, survey.NodeIndexers())
+	_ = nodes.SetTransform(lighten) // It only fails once the informer runs.
 	w.watches[cluster] = nodeWatch{api: api, nodes: nodes, stop: stop}
 	go w.run(ctx, cluster, nodes)
 }
@@ -115,7 +116,7 @@ func (w *nodeWatches) run(ctx context.Context, cluster types.NamespacedName, nod
 		},
 		DeleteFunc: func(o any) { w.wake(ctx, cluster, o) },
 	})
-	if err != nil || nodes.AddIndexers(survey.NodeIndexers()) != nil {
+	if err != nil {
 		return
 	}
 	nodes.RunWithContext(ctx)

@@ -2,6 +2,7 @@ package talosmachine
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -18,7 +19,7 @@ import (
 // patchSecrets wake machines up whose patches are in a Secret that has changed. Those Secrets are anybody's, so they are not cached: once a
 // poll each of them is asked for its version, however many machines use it.
 type patchSecrets struct {
-	kube     client.Reader // cached
+	finder   finder
 	reader   client.Reader // uncached
 	machines *machineWatches
 	clock    clock.WithTicker
@@ -28,8 +29,8 @@ type patchSecrets struct {
 	versions map[types.NamespacedName]string
 }
 
-func newPatchSecrets(cached, reader client.Reader, w *machineWatches, c clock.WithTicker, poll time.Duration) *patchSecrets {
-	return &patchSecrets{kube: cached, reader: reader, machines: w, clock: c, poll: poll}
+func newPatchSecrets(f finder, reader client.Reader, w *machineWatches, c clock.WithTicker, poll time.Duration) *patchSecrets {
+	return &patchSecrets{finder: f, reader: reader, machines: w, clock: c, poll: poll}
 }
 
 // Start looks once a poll until ctx is done: it makes patchSecrets a runnable of a manager.
@@ -79,29 +80,28 @@ func (s *patchSecrets) version(ctx context.Context, secret types.NamespacedName)
 
 // users are the machines with patches in each Secret. One that is not watched is polled, and sees for itself.
 func (s *patchSecrets) users(ctx context.Context) map[types.NamespacedName][]*v1alpha1.TalosMachine {
-	machines, clusters := &v1alpha1.TalosMachineList{}, &v1alpha1.TalosClusterList{}
-	for _, l := range []client.ObjectList{machines, clusters} {
-		if err := s.kube.List(ctx, l, client.UnsafeDisableDeepCopy); err != nil {
-			return nil
-		}
-	}
-	byName := make(map[types.NamespacedName]*v1alpha1.TalosCluster, len(clusters.Items))
-	for i := range clusters.Items {
-		byName[client.ObjectKeyFromObject(&clusters.Items[i])] = &clusters.Items[i]
+	clusters := &v1alpha1.TalosClusterList{}
+	if err := s.finder.cached.List(ctx, clusters, client.UnsafeDisableDeepCopy); err != nil {
+		return nil
 	}
 	users := map[types.NamespacedName][]*v1alpha1.TalosMachine{}
-	for i := range machines.Items {
-		m := &machines.Items[i]
-		c := byName[clusterOf(m)]
-		if c == nil || !s.machines.Has(m.GetUID()) {
-			continue
+	for i := range clusters.Items {
+		c, which := &clusters.Items[i], secretPatch
+		if slices.ContainsFunc(c.Spec.ForProvider.ConfigPatches, func(p v1alpha1.ClusterConfigPatch) bool { return inSecret(p.ConfigPatch) }) {
+			which = all
 		}
-		for _, p := range declared.Patches(c, m) {
-			if p.SecretKeyRef != nil {
-				nn := types.NamespacedName{Namespace: m.GetNamespace(), Name: p.SecretKeyRef.Name}
-				users[nn] = append(users[nn], m)
+		machines := s.finder.find(ctx, client.ObjectKeyFromObject(c), which)
+		for k := range machines {
+			m := &machines[k]
+			for _, p := range declared.Patches(c, m) {
+				if inSecret(p.ConfigPatch) && s.machines.Has(m.GetUID()) {
+					nn := types.NamespacedName{Namespace: m.GetNamespace(), Name: p.SecretKeyRef.Name}
+					users[nn] = append(users[nn], m)
+				}
 			}
 		}
 	}
 	return users
 }
+
+func inSecret(p v1alpha1.ConfigPatch) bool { return p.SecretKeyRef != nil }

@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -25,7 +24,7 @@ func TestPatchSecrets(t *testing.T) {
 			{SecretKeyRef: &xpv2.LocalSecretKeySelector{LocalSecretReference: xpv2.LocalSecretReference{Name: secret}, Key: "p"}},
 		}
 	}
-	kube := kit.FakeManagement(t, interceptor.Funcs{})
+	kube := kit.FakeIndexed(t)
 	cluster := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterName}}
 	cluster.Spec.ForProvider.ConfigPatches = []v1alpha1.ClusterConfigPatch{{ConfigPatch: patched("all")[0]}}
 	shared := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "all"}}
@@ -49,7 +48,7 @@ func TestPatchSecrets(t *testing.T) {
 		for _, o := range objects[3:] {
 			w.Ensure(o.(*v1alpha1.TalosMachine), talos.Glimpse(7), m.watch) //nolint:forcetypeassert // A test may panic.
 		}
-		s := newPatchSecrets(kube, kube, w, clock.RealClock{}, time.Minute)
+		s := newPatchSecrets(newFinder(kube, fakeIndexer{kube}), kube, w, clock.RealClock{}, time.Minute)
 		var got []int
 		for _, change := range []func() error{
 			func() error { return nil },
@@ -62,6 +61,13 @@ func TestPatchSecrets(t *testing.T) {
 				return kube.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "own"}})
 			},
 			func() error { return kube.Delete(t.Context(), shared) },
+			func() error {
+				cluster.Spec.ForProvider.ConfigPatches = nil
+				return kube.Update(t.Context(), cluster)
+			},
+			func() error {
+				return kube.Delete(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "own"}})
+			},
 		} {
 			if err := change(); err != nil {
 				t.Fatal(err)
@@ -69,7 +75,7 @@ func TestPatchSecrets(t *testing.T) {
 			s.look(t.Context())
 			got = append(got, wakes())
 		}
-		if want := []int{0, 0, 2, 1, 2}; !slices.Equal(got, want) {
+		if want := []int{0, 0, 2, 1, 2, 0, 1}; !slices.Equal(got, want) {
 			t.Errorf("machines were woken %v times, want %v", got, want)
 		}
 	})

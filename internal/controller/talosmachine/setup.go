@@ -71,7 +71,7 @@ func Setup(mgr ctrl.Manager, o Options) error {
 	background := act.NewBackground()
 	find := newFinder(mgr.GetClient(), mgr.GetFieldIndexer())
 	nodes, machines := newNodeWatches(find, o.Survey), newMachineWatches(o.Clock)
-	secrets := newPatchSecrets(mgr.GetClient(), mgr.GetAPIReader(), machines, o.Clock, o.PollInterval)
+	secrets := newPatchSecrets(find, mgr.GetAPIReader(), machines, o.Clock, o.PollInterval)
 	agreed := &sync.Map{}
 	for _, r := range []manager.Runnable{background, nodes, machines, secrets} {
 		if err := mgr.Add(r); err != nil {

@@ -14,14 +14,13 @@ const clientPackage = "sigs.k8s.io/controller-runtime/pkg/client"
 
 // cached are the functions that are given a cached reader, and why that is right.
 var cached = map[string]string{
-	"internal/survey.Surveyor.WithCache":               "overviews are for status only, and each looks at every TalosMachine there is",
-	"internal/survey.Index":                            "it finds twins for status, and for a first judgement at admission",
-	"internal/webhook.atFirst":                         "what it refuses is judged again, and controllers look before they send anything",
-	"internal/survey.Told":                             "people are told in advance what they would be told, and nothing is done",
-	"internal/view.Read":                               "people look at it, and nothing is decided on it",
-	"internal/controller/talosmachine.newFinder":       "it tells which machines an event wakes, and each looks for itself",
-	"internal/controller/talosmachine.newPatchSecrets": "it tells whose patches are in a Secret, to wake passes that look for themselves",
-	"internal/view.Objects.ReadEvents":                 "it shows people what happened, and decides nothing",
+	"internal/survey.Surveyor.WithCache":         "overviews are for status only, and each looks at every TalosMachine there is",
+	"internal/survey.Index":                      "it finds twins for status, and for a first judgement at admission",
+	"internal/webhook.atFirst":                   "what it refuses is judged again, and controllers look before they send anything",
+	"internal/survey.Told":                       "people are told in advance what they would be told, and nothing is done",
+	"internal/view.Read":                         "people look at it, and nothing is decided on it",
+	"internal/controller/talosmachine.newFinder": "it tells which machines an event wakes, and each looks for itself",
+	"internal/view.Objects.ReadEvents":           "it shows people what happened, and decides nothing",
 }
 
 // wrongReaders finds values that become a client.Reader in the product and do not come from GetAPIReader. The type is the
