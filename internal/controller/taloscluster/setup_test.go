@@ -2,8 +2,12 @@ package taloscluster
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"testing"
 
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -107,6 +111,15 @@ func TestPublishing(t *testing.T) {
 
 	s.Data[keyKubeconfig], s.Data["theirs"] = nil, []byte("kept")
 	must(w.api.Update(t.Context(), s))
+	allowed := w.api.before
+	w.api.before = func(int) error {
+		w.api.before = allowed
+		return kerrors.NewForbidden(corev1.Resource("secrets"), s.Name, errors.New("denied by a policy"))
+	}
+	pass()
+	if c := w.cluster(t.Context()).GetCondition(xpv2.TypeSynced); !strings.Contains(c.Message, "denied by a policy") {
+		t.Errorf("after a write that was refused Synced says %s: %s", c.Reason, c.Message)
+	}
 	if pass(); len(s.Data[keyKubeconfig]) == 0 || string(s.Data["theirs"]) != "kept" {
 		t.Errorf("the mended Secret has a kubeconfig of %d bytes, and %q of others", len(s.Data[keyKubeconfig]), s.Data["theirs"])
 	}
