@@ -129,6 +129,7 @@ func Setup(mgr ctrl.Manager, o Options) error {
 		Watches(&v1alpha1.ProviderConfig{}, find.ofConfig(v1alpha1.ProviderConfigKind)).
 		Watches(&v1alpha1.ClusterProviderConfig{}, find.ofConfig(v1alpha1.ClusterProviderConfigKind)).
 		Watches(&v1alpha1.TalosMachine{}, find.nextInTurn(), builder.WithPredicates(movesOn())).
+		Watches(&v1alpha1.TalosMachine{}, ofTwin(o.Survey)).
 		Watches(&coordinationv1.Lease{}, find.waitingForLock(), builder.WithPredicates(released())).
 		WatchesRawSource(source.Channel(nodes.events, &handler.EnqueueRequestForObject{})).
 		WatchesRawSource(source.Channel(machines.events, &handler.EnqueueRequestForObject{})).

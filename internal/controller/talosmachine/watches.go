@@ -5,6 +5,7 @@ import (
 	"hash/fnv"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -27,29 +28,32 @@ type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
 // wakeCluster wakes up every machine of a TalosCluster. Control planes come first, as they do in a rollout. Thousands of workers take
 // minutes: they come in the order of their turns, and after whatever else happens.
-func (f finder) wakeCluster(ctx context.Context, cluster client.Object, q queue) {
+func (f finder) wakeCluster(ctx context.Context, cluster client.Object, q queue, workersAfter time.Duration) {
 	planes, workers := byRole(f.find(ctx, client.ObjectKeyFromObject(cluster), all))
 	for _, r := range planes {
 		q.Add(r)
 	}
 	if pq, ok := q.(priorityqueue.PriorityQueue[reconcile.Request]); ok {
 		// With the priority that their next poll has they would keep the order of that.
-		pq.AddWithOpts(priorityqueue.AddOpts{Priority: ptr.To(handler.LowPriority + 1)}, workers...)
+		pq.AddWithOpts(priorityqueue.AddOpts{After: workersAfter, Priority: ptr.To(handler.LowPriority + 1)}, workers...)
 		return
 	}
 	for _, r := range workers {
-		q.Add(r)
+		q.AddAfter(r, workersAfter)
 	}
 }
 
 // ofCluster wakes up the machines of a TalosCluster that changed.
 func (f finder) ofCluster() handler.EventHandler {
 	return handler.Funcs{
-		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) { f.wakeCluster(ctx, e.Object, q) },
-		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) { f.wakeCluster(ctx, e.ObjectNew, q) },
-		DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) { f.wakeCluster(ctx, e.Object, q) },
+		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) { f.wakeCluster(ctx, e.Object, q, 0) },
+		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) { f.wakeCluster(ctx, e.ObjectNew, q, 0) },
+		DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) { f.wakeCluster(ctx, e.Object, q, 0) },
 	}
 }
+
+// headStart is how long control planes have to show that a change is due. No generation of the cluster tells workers to wait for them.
+const headStart = 5 * time.Second
 
 // ofConfig wakes up the machines of the clusters that use a provider config of this kind, when its spec has changed. Its image factory is
 // in their configuration.
@@ -62,8 +66,28 @@ func (f finder) ofConfig(kind string) handler.EventHandler {
 		_ = f.cached.List(ctx, l, client.InNamespace(config.GetNamespace())) // Whoever is not found is seen by the next poll.
 		for i := range l.Items {
 			if ref := l.Items[i].GetProviderConfigReference(); ref != nil && ref.Kind == kind && ref.Name == config.GetName() {
-				f.wakeCluster(ctx, &l.Items[i], q)
+				f.wakeCluster(ctx, &l.Items[i], q, headStart)
 			}
+		}
+	}}
+}
+
+// ofTwin wakes up the other TalosMachines when one has found that they are the same machine. One that is at rest would go on saying that it
+// is ready and can be removed.
+func ofTwin(s Surveyor) handler.EventHandler {
+	blocked := func(o client.Object) bool {
+		m, ok := o.(*v1alpha1.TalosMachine)
+		return ok && m.GetCondition(v1alpha1.TypeReachable).Reason == reasons.DuplicateUUID
+	}
+	return handler.Funcs{UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) {
+		m, ok := e.ObjectNew.(*v1alpha1.TalosMachine)
+		if !ok || !blocked(m) || blocked(e.ObjectOld) {
+			return
+		}
+		twins, _ := s.Twins(ctx, m) // Whoever is not found is seen by the next poll.
+		for _, twin := range twins {
+			namespace, name, _ := strings.Cut(twin, "/")
+			q.Add(reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: name}})
 		}
 	}}
 }

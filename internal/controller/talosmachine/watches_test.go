@@ -220,3 +220,18 @@ func TestNextInTurn(t *testing.T) {
 		t.Errorf("a machine that waits on wakes %q, who wait as well", woken)
 	}
 }
+
+// TestWhoIsWokenByATwin: the machine that was there first, once. Both are blocked from then on, and would wake each other for ever.
+func TestWhoIsWokenByATwin(t *testing.T) {
+	b := newConfigured(t, four[:1], []string{"w-1", "w-2"})
+	fine := b.get("w-1")
+	fine.Name = "twin"
+	blocked := fine.DeepCopy()
+	_ = singular(blocked, []string{"w-1"})
+	if got := wakes(ofTwin(b.survey), predicate.Funcs{}, fine, blocked); !slices.Equal(got, []string{"w-1"}) {
+		t.Errorf("a twin that was found wakes %q", got)
+	}
+	if got := wakes(ofTwin(b.survey), predicate.Funcs{}, blocked, blocked); len(got) > 0 {
+		t.Errorf("a twin that was known wakes %q", got)
+	}
+}
