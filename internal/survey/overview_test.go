@@ -286,13 +286,7 @@ func TestTheRestOfAnOverviewEnds(t *testing.T) {
 				t.Fatal(err)
 			}
 		}, freshFor, rest, 2},
-		"a control plane stirs": {func(_ *testing.T, s *Surveyor, _ client.Client) { s.Stir(home) }, 0, rest, 2},
-		"it stirs after a decision": {func(t *testing.T, s *Surveyor, _ client.Client) {
-			if _, err := s.Cluster(t.Context(), home, ""); err != nil {
-				t.Fatal(err)
-			}
-			s.Stir(home)
-		}, 0, rest, 2},
+		"a change": {func(_ *testing.T, s *Surveyor, _ client.Client) { s.Changed(home) }, 0, rest, 2},
 		"another control plane": {func(t *testing.T, _ *Surveyor, c client.Client) {
 			if err := c.Create(t.Context(), machineObject("cp-4")); err != nil {
 				t.Fatal(err)

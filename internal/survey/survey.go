@@ -155,17 +155,10 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	return f, nil
 }
 
-// Changed says that something was done to a machine of a cluster. What was seen before that is shown to nobody any more: a machine that is
-// done, and looks as if it were not, would ask for the lock once more, and everybody would wait for it.
+// Changed says that something was done to a machine of a cluster, or that a control plane has changed by itself. What was seen before that
+// is shown to nobody any more: a machine that is done, and looks as if it were not, would ask for the lock once more, and everybody would
+// wait for it.
 func (s *Surveyor) Changed(cluster types.NamespacedName) { s.overviews.forget(cluster) }
-
-// Stir says that a control plane has changed by itself. An overview that saw the cluster at rest is dropped. Any other is only seconds
-// old, and stays: a machine that boots changes dozens of times.
-func (s *Surveyor) Stir(cluster types.NamespacedName) {
-	if a := s.overviews.of(cluster).get().answers; a != nil && a.atRest {
-		s.overviews.forget(cluster)
-	}
-}
 
 // asked are the machines that are asked for a decision on the target: those that speak for the cluster, and itself. Unless the target was
 // given a change already, also those that were given one and are not known yet to work with it: whether it has its turn depends on them.

@@ -41,7 +41,7 @@ func digestOf(s Status) uint64 {
 
 func (v *view) glimpse() Glimpse { return Glimpse(maphash.Comparable(seed, *v)) }
 
-// hear of one resource, as it is now. It has changed unless it is among those that the watch begins with.
+// hear of one resource, as it is now. Changes of etcd count once all streams have told what there is. The next poll sees earlier ones.
 func (v *view) hear(e *cosiv1alpha1.Event, changed bool) error {
 	r, err := protobuf.Unmarshal(e.GetResource())
 	if err != nil {

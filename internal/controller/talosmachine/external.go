@@ -42,8 +42,8 @@ type Surveyor interface {
 	Objects(ctx context.Context, cluster types.NamespacedName) (facts.Cluster, error)
 	// Twins are the other TalosMachines that are the same machine: for status.
 	Twins(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error)
-	// Stir ends the rest of a cluster, because one of its control planes has changed.
-	Stir(cluster types.NamespacedName)
+	// Changed drops the overview of a cluster, also one that is being made.
+	Changed(cluster types.NamespacedName)
 	// Forget drops what is remembered of a machine whose object is gone.
 	Forget(machine types.UID)
 }

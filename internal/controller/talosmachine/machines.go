@@ -77,15 +77,15 @@ func (w *machineWatches) Start(ctx context.Context) error {
 	return nil
 }
 
-// restPolls is how many times rarer a worker is polled that is watched and at rest. Control planes are few, and most of what their etcd
-// does cannot be watched.
+// restPolls is how many times rarer a worker is polled that is watched and at rest. A pass costs about ten times as much as one call:
+// with fewer, these polls would be most of the cost at rest. Control planes are few, and most of what their etcd does cannot be watched.
 const restPolls = 30
 
 const (
 	// mayQueue is how many workers of a cluster may look at every poll whether it is their turn, or whether their Node can be read. If
-	// thousands did, those that have their turn would have no time left. Whoever begins, or is done, wakes the next.
+	// thousands did, those that have their turn would have no time left. In a rollout, whoever begins or is done wakes the next.
 	mayQueue = 500
-	// queuePolls is how many times rarer they look at most.
+	// queuePolls is how many times rarer they look at most. It bounds how long a rollout stalls when a wake-up is lost.
 	queuePolls = 10
 )
 
@@ -129,8 +129,8 @@ func watcherOf(mg *v1alpha1.TalosMachine, c Clients, s Surveyor) watcher {
 			return
 		}
 		c.Watch(ctx, address, talos.ControlPlaneKinds(),
-			func(g talos.Glimpse) { s.Stir(cluster); tell(g) },
-			func(err error) { s.Stir(cluster); ended(err) })
+			func(g talos.Glimpse) { s.Changed(cluster); tell(g) },
+			func(err error) { s.Changed(cluster); ended(err) })
 	}
 }
 

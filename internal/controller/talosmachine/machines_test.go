@@ -220,16 +220,16 @@ func (c *tellingClients) Watch(_ context.Context, _ string, kinds talos.Kinds, t
 	c.kinds, c.tell, c.ended = kinds, tell, ended
 }
 
-type stirred struct {
+type dropping struct {
 	Surveyor
 
 	times int
 }
 
-func (s *stirred) Stir(types.NamespacedName) { s.times++ }
+func (s *dropping) Changed(types.NamespacedName) { s.times++ }
 
-// TestControlPlanesStir: the overview is dropped before a control plane is woken. Thousands of workers must not drop it.
-func TestControlPlanesStir(t *testing.T) {
+// TestWatcherOf: the overview is dropped before a control plane is woken. Thousands of workers must not drop it.
+func TestWatcherOf(t *testing.T) {
 	for role, want := range map[v1alpha1.MachineRole]struct {
 		kinds talos.Kinds
 		times []int
@@ -237,7 +237,7 @@ func TestControlPlanesStir(t *testing.T) {
 		v1alpha1.RoleWorker:       {talos.WorkerKinds(), []int{0, 0}},
 		v1alpha1.RoleControlPlane: {talos.ControlPlaneKinds(), []int{1, 2}},
 	} {
-		mg, c, s := workerAt("192.0.2.9"), &tellingClients{}, &stirred{}
+		mg, c, s := workerAt("192.0.2.9"), &tellingClients{}, &dropping{}
 		mg.Spec.ForProvider.Role = role
 		var times []int
 		wake := func() { times = append(times, s.times) }
@@ -245,7 +245,7 @@ func TestControlPlanesStir(t *testing.T) {
 		c.tell(8)
 		c.ended(errors.New("the connection broke"))
 		if !slices.Equal(times, want.times) || !slices.Equal(c.kinds, want.kinds) {
-			t.Errorf("a %s is watched for %v, and is woken after %v stirs; want %v", role, c.kinds, times, want)
+			t.Errorf("a %s is watched for %v, and is woken after %v dropped overviews; want %v", role, c.kinds, times, want)
 		}
 	}
 }
