@@ -116,10 +116,11 @@ func readNodes(ctx context.Context, a Access, c *v1alpha1.TalosCluster, from nod
 }
 
 // steady is the text of an error without what client-go met when it tried again by itself: that ends in another way each time,
-// with a port that is another one each time.
+// with a port that is another one each time. Nor does it tell the list of an overview from that of a decision: a condition that has now
+// the one and now the other would change for nothing.
 func steady(err error) string {
 	text, _, _ := strings.Cut(err.Error(), " - error from a previous attempt: ")
-	return text
+	return strings.Replace(text, "?limit=1", "", 1)
 }
 
 // matchNodes tells for each machine what is known of its Node, and for the target what is still on it.

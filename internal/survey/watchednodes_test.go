@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"net/url"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -91,5 +92,15 @@ func TestWhoseCordonItIsNow(t *testing.T) {
 		if is, _ := m.Node.Get(); is.Ours != want {
 			t.Errorf("a cordon of %s is the machine's own: %t, want %t", signer, is.Ours, want)
 		}
+	}
+}
+
+// TestSteady: an API that is down reads the same in an overview and in a survey for a decision.
+func TestSteady(t *testing.T) {
+	says := func(query string) string {
+		return steady(&url.Error{Op: "Get", URL: "https://192.0.2.1/api/v1/nodes" + query, Err: errNoKube})
+	}
+	if overview, decision := says("?limit=1"), says(""); overview != decision {
+		t.Errorf("an overview says %q, and a decision %q", overview, decision)
 	}
 }
