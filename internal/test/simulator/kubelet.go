@@ -35,6 +35,8 @@ var kubeletArgs = mergePolicy{denied: []string{
 type kubelet struct {
 	s    *system
 	wake chan struct{} // has a token when there may be a reason to start it anew
+	// telling is held from a look at its state until Kubernetes knows it, or an older state could arrive last.
+	telling sync.Mutex
 
 	mu      sync.Mutex
 	stop    func() // ends the service; nil before it was started
@@ -323,6 +325,8 @@ func (s *system) startKubelet() {
 
 // updateKubelet tells the cluster's Kubernetes whether the machine's kubelet runs, and what there is to say of its node.
 func (s *system) updateKubelet() {
+	s.kubelet.telling.Lock()
+	defer s.kubelet.telling.Unlock()
 	cfg := s.activeConfig()
 	if cfg == nil || !cfg.CompleteForBoot() {
 		return

@@ -81,6 +81,7 @@ type Cluster struct {
 
 	mu        sync.Mutex
 	nodes     map[string]kubelet    // running ones, by the UUID of the machine: two machines may have one name
+	starts    int                   // of kubelets
 	servers   map[string]*apiServer // by name
 	frontends frontends
 	lost      context.CancelFunc // ends the session with the last API server; nil if there is none
@@ -162,9 +163,12 @@ func (c *Cluster) SetNode(n Node) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k, running := c.nodes[n.UUID]
-	c.nodes[n.UUID] = kubelet{
-		node: n, registered: running && k.node.BootID == n.BootID && k.node.Name == n.Name && k.registered, version: k.version + 1,
+	if !running || k.node.BootID != n.BootID || k.node.Name != n.Name {
+		c.starts++
+		k = kubelet{start: c.starts}
 	}
+	k.node, k.version, k.told = n, k.version+1, false
+	c.nodes[n.UUID] = k
 	if c.session != nil {
 		c.session.poke(n.Name)
 	}
@@ -256,12 +260,12 @@ func (c *Cluster) kubelet(node string) (kubelet, bool) {
 }
 
 // markRegistered records that this start of a kubelet has registered its Node.
-func (c *Cluster) markRegistered(n Node) {
+func (c *Cluster) markRegistered(is kubelet) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if k, running := c.nodes[n.UUID]; running && k.node.BootID == n.BootID && k.node.Name == n.Name {
+	if k, running := c.nodes[is.node.UUID]; running && k.start == is.start {
 		k.registered = true
-		c.nodes[n.UUID] = k
+		c.nodes[is.node.UUID] = k
 	}
 }
 
@@ -269,7 +273,7 @@ func (c *Cluster) markRegistered(n Node) {
 func (c *Cluster) markTold(is kubelet) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if k, running := c.nodes[is.node.UUID]; running && k.version == is.version {
+	if k, running := c.nodes[is.node.UUID]; running && k.start == is.start && k.version == is.version {
 		k.told = true
 		c.nodes[is.node.UUID] = k
 	}

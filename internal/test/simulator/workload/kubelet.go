@@ -19,6 +19,8 @@ import (
 // A kubelet stands for the one on a machine.
 type kubelet struct {
 	node Node
+	// start tells it from the kubelet before it in the same boot, whose last heartbeat may still be under way.
+	start int
 
 	// registered says that it has made or taken over its Node since it started.
 	registered bool
@@ -50,7 +52,7 @@ func (s *session) attend(ctx context.Context, k kubelet) error {
 		}
 	}
 	if !k.registered {
-		s.c.markRegistered(k.node)
+		s.c.markRegistered(k)
 		s.enqueueNode(k.node.Name)
 	}
 	if err := s.renewLease(ctx, node); err != nil {

@@ -254,3 +254,17 @@ func TestClockIsNeverTooFast(t *testing.T) {
 		})
 	}
 }
+
+// TestLateHeartbeat: a kubelet restarts while a heartbeat is under way. The new one still has to register: its Node may be gone by now.
+func TestLateHeartbeat(t *testing.T) {
+	c, n := &Cluster{nodes: map[string]kubelet{}}, Node{Name: "w-1", UUID: "1", BootID: "1"}
+	c.SetNode(n)
+	before := c.nodes[n.UUID]
+	c.RemoveNode(n.UUID)
+	c.SetNode(n)
+	c.markRegistered(before)
+	c.markTold(before)
+	if k := c.nodes[n.UUID]; k.registered || k.told {
+		t.Errorf("the new kubelet counts as registered: %t, and as told: %t", k.registered, k.told)
+	}
+}
