@@ -132,9 +132,13 @@ func (d *Demo) goesOn(ctx context.Context) error {
 			return fmt.Errorf("%s was sent to %s, which nobody asked for", c.Method, c.Machine)
 		}
 	}
+	all, err := d.declared(ctx) // An earlier chapter may have removed a worker.
+	if err != nil {
+		return err
+	}
 	order, err := probe.InTurns(slices.DeleteFunc(sent, func(c lab.RPC) bool { return c.Machine == r.Before.Name }), probe.CallApply)
-	if err == nil && len(order) != declaredMachines {
-		err = fmt.Errorf("%d machines were changed, want %d", len(order), declaredMachines)
+	if err == nil && len(order) != len(all) {
+		err = fmt.Errorf("%d machines were changed, want %d", len(order), len(all))
 	}
 	return errors.Join(err, d.watchAgain(ctx))
 }

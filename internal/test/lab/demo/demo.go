@@ -48,6 +48,8 @@ type Demo struct {
 	// second is the removal of the second control plane, and quiet that of the machine that stops answering: each takes
 	// more than one check.
 	second, quiet *probe.Removal
+	// stayed is the removal that was refused, of two at once.
+	stayed *probe.Removal
 	// lost is the control plane that loses its disk.
 	lost *probe.Removal
 	// store keeps snapshots, and gone are the control planes that are lost with their disks.

@@ -80,14 +80,19 @@ func (d *Demo) declare(ctx context.Context, name string, role v1alpha1.MachineRo
 	return d.apply(ctx, strings.NewReplacer("NAME", name, "ROLE", string(role), "ADDRESS", free.Address).Replace(manifest))
 }
 
-// anotherJoins adds a control plane under the next name that is free.
+// declareControlPlane under the next name that is free.
+func (d *Demo) declareControlPlane(ctx context.Context) error {
+	d.joined++
+	return d.declare(ctx, fmt.Sprintf("cp-%d", firstReplacement+d.joined), v1alpha1.RoleControlPlane)
+}
+
+// anotherJoins adds a control plane, and waits until it serves.
 func (d *Demo) anotherJoins(ctx context.Context) error {
 	names, err := d.controlPlanes(ctx)
 	if err != nil {
 		return err
 	}
-	d.joined++
-	if err := d.declare(ctx, fmt.Sprintf("cp-%d", firstReplacement+d.joined), v1alpha1.RoleControlPlane); err != nil {
+	if err := d.declareControlPlane(ctx); err != nil {
 		return err
 	}
 	return d.serve(ctx, len(names)+1)

@@ -65,6 +65,7 @@ func (d *Demo) story() []chapter {
 		{name: "two", checks: []probe.Check{
 			{Says: "another control plane joins, on a machine that is blank", Hold: d.anotherJoins},
 			{Says: "of two control planes deleted at once one goes; the other says why it stays and what to do", Hold: d.twoAtOnce},
+			{Says: "a replacement is approved, as it says, and it goes by itself", Hold: d.replacementApproved},
 		}},
 		{name: "silence", checks: []probe.Check{
 			{Says: "of a machine that stops answering nothing is forgotten, and its finalizer stays", Hold: d.silent},

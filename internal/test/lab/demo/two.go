@@ -56,7 +56,20 @@ func (d *Demo) twoAtOnce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	d.stayed = stays
 	return d.untouched(ctx, stays)
+}
+
+// replacementApproved does what the control plane that stayed says. The chapters that follow count on three control planes, none of them
+// deleted.
+func (d *Demo) replacementApproved(ctx context.Context) error {
+	if err := d.declareControlPlane(ctx); err != nil {
+		return err
+	}
+	if err := d.ends(ctx, d.stayed); err != nil {
+		return err
+	}
+	return d.serve(ctx, 3)
 }
 
 // untouched wants a machine whose delete was asked for to be what it was before: nothing was sent to it.
