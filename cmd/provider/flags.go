@@ -19,6 +19,7 @@ type flags struct {
 
 	leaderElection   bool
 	watched          string
+	namespaceShard   string
 	ring             string
 	maxReconcileRate int
 	sync             time.Duration
@@ -75,6 +76,13 @@ func parse(args []string, lookup func(string) string) (*flags, error) {
 			"the others: '!shard'. Without it, all.",
 	).StringVar(
 		&f.watched,
+	)
+	app.Flag(
+		"watch-namespace-shard",
+		"Part of all namespaces that this replica works on, by a hash of their names: 2/3 is the second of three. Other replicas have to take "+
+			"1/3 and 3/3. It takes the place of --watch-label-selector.",
+	).StringVar(
+		&f.namespaceShard,
 	)
 	app.Flag(
 		"controller-ring",

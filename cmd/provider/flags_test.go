@@ -84,7 +84,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// TestShardOf: a replica has its clusters from its labels or from its ring, and never from both.
+// TestShardOf: a replica has its clusters from its labels, its namespaces or its ring, and never from two of them.
 func TestShardOf(t *testing.T) {
 	for name, tc := range map[string]struct {
 		flags   flags
@@ -97,6 +97,13 @@ func TestShardOf(t *testing.T) {
 		"NoSelector":  {flags: flags{watched: "=a"}, wantErr: "--watch-label-selector"},
 		"Both":        {flags: flags{watched: "shard=a", ring: "ichor", namespace: "crossplane-system"}, wantErr: "--watch-label-selector"},
 		"NoNamespace": {flags: flags{ring: "ichor"}, wantErr: "--namespace"},
+
+		"Namespaces":          {flags: flags{namespaceShard: "2/3"}},
+		"NoSuchPart":          {flags: flags{namespaceShard: "4/3"}, wantErr: "--watch-namespace-shard"},
+		"CountedFromZero":     {flags: flags{namespaceShard: "0/3"}, wantErr: "1/n"},
+		"OfHowMany":           {flags: flags{namespaceShard: "2"}, wantErr: "2/3"},
+		"NamespacesAndLabels": {flags: flags{namespaceShard: "2/3", watched: "shard=a"}, wantErr: "--watch-label-selector"},
+		"NamespacesAndRing":   {flags: flags{namespaceShard: "2/3", ring: "ichor", namespace: "default"}, wantErr: "--controller-ring"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, err := shardOf(&tc.flags)

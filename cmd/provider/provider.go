@@ -81,6 +81,13 @@ func newProvider(ctx context.Context, f *flags, log logging.Logger, failed conte
 
 // shardOf is the clusters that this replica works on.
 func shardOf(f *flags) (shard.Shard, error) {
+	if f.namespaceShard != "" {
+		if f.watched != "" || f.ring != "" {
+			return shard.Shard{}, errors.New("--watch-namespace-shard goes without --watch-label-selector and --controller-ring")
+		}
+		s, err := shard.OfNamespaces(f.namespaceShard)
+		return s, errors.Wrapf(err, "cannot read --watch-namespace-shard=%q", f.namespaceShard)
+	}
 	if f.ring == "" {
 		s, err := shard.Parse(f.watched)
 		return s, errors.Wrapf(err, "cannot read --watch-label-selector=%q", f.watched)
@@ -119,6 +126,9 @@ func newManager(cfg *rest.Config, f *flags, watched shard.Shard) (ctrl.Manager, 
 	}
 	caches, err := controller.CacheOptions(&f.sync)
 	if err != nil {
+		return nil, err
+	}
+	if err := watched.Narrow(cfg, &caches); err != nil {
 		return nil, err
 	}
 	lease, renew := leaseDuration, renewDeadline

@@ -27,7 +27,9 @@ type part struct {
 	selector labels.Selector
 	// ring says who assigns clusters; nil if people do.
 	ring *ring
-	work work
+	// namespaces take the place of labels, unless they are nil.
+	namespaces *hashRange
+	work       work
 }
 
 // Parse a selector of the labels of TalosClusters; empty selects all.
@@ -45,7 +47,11 @@ func (s Shard) Suffix() string {
 		return ""
 	}
 	const enough = 4 // bytes
-	sum := sha256.Sum256([]byte(s.selector.String()))
+	picks := s.selector.String()
+	if s.namespaces != nil {
+		picks = s.namespaces.selector()
+	}
+	sum := sha256.Sum256([]byte(picks))
 	return "-" + hex.EncodeToString(sum[:enough])
 }
 
@@ -95,6 +101,9 @@ func (s Shard) Has(ctx context.Context, kube client.Client, o client.Object) (bo
 func (s Shard) has(ctx context.Context, kube client.Client, o client.Object, first func() (bool, error)) (bool, error) {
 	if s.part == nil {
 		return true, nil
+	}
+	if s.namespaces != nil {
+		return s.namespaces.has(o.GetNamespace()), nil
 	}
 	c, isCluster := o.(*v1alpha1.TalosCluster)
 	if key := clusterOf(o); !isCluster && key.Name != "" {
