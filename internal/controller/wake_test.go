@@ -156,6 +156,8 @@ func (b *bench) wakesMachines() {
 		b.find(pc, "", "default")
 		b.change(pc, func() { pc.Spec.ImageFactory = "factory.example.org" })
 	})
+	b.wakesForNewConfig()
+	b.wakesForTwin(m)
 
 	b.change(m, func() {
 		m.SetManagementPolicies(xpv2.ManagementPolicies{xpv2.ManagementActionObserve, xpv2.ManagementActionCreate, xpv2.ManagementActionUpdate})
@@ -166,6 +168,41 @@ func (b *bench) wakesMachines() {
 		}
 		return ""
 	})
+}
+
+// wakesForNewConfig deletes the provider config although it is in use, and creates it again, as the restore of a backup does.
+func (b *bench) wakesForNewConfig() {
+	b.t.Helper()
+	pc := &v1alpha1.ClusterProviderConfig{}
+	b.find(pc, "", "default")
+	again := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}, Spec: pc.Spec}
+	before := b.passes(v1alpha1.TalosMachineKind, worker)
+	if err := b.Delete(b.ctx, pc); err != nil {
+		b.t.Fatalf("cannot delete the provider config: %v", err)
+	}
+	b.awaitPass("its provider config is deleted", before) // It comes late, and must not count for what follows.
+	b.change(pc, func() { pc.SetFinalizers(nil) })
+	b.wakesWorker("its provider config is created anew", func() { b.create(again) })
+}
+
+// wakesForTwin has another object say that it is the same machine as the worker. It is paused, so that it says nothing else.
+func (b *bench) wakesForTwin(m *v1alpha1.TalosMachine) {
+	b.t.Helper()
+	twin := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "twin"}, Spec: m.Spec}
+	meta.AddAnnotations(twin, map[string]string{meta.AnnotationKeyReconciliationPaused: "true"})
+	b.create(twin)
+	b.wakesWorker("its twin is found", func() {
+		blocked := twin.DeepCopy()
+		blocked.SetConditions(xpv2.Condition{
+			Type: v1alpha1.TypeReachable, Status: corev1.ConditionFalse, Reason: reasons.DuplicateUUID, LastTransitionTime: metav1.Now(),
+		})
+		if err := b.Status().Patch(b.ctx, blocked, client.MergeFrom(twin)); err != nil {
+			b.t.Fatalf("cannot write the status of the twin: %v", err)
+		}
+	})
+	if err := b.Delete(b.ctx, twin); err != nil {
+		b.t.Fatalf("cannot delete the twin: %v", err)
+	}
 }
 
 // removesWorker declares a worker whose removal has begun: it takes the lock without asking the machine first.
@@ -257,6 +294,12 @@ func (b *bench) wakesWorker(what string, happen func()) {
 	b.t.Helper()
 	before := b.comesToRest(v1alpha1.TalosMachineKind, worker)
 	happen()
+	b.awaitPass(what, before)
+}
+
+// awaitPass waits until the worker has had more passes than before.
+func (b *bench) awaitPass(what string, before int) {
+	b.t.Helper()
 	b.eventually("a machine is looked at when "+what, func() string {
 		if b.passes(v1alpha1.TalosMachineKind, worker) == before {
 			return "there was no pass"

@@ -55,21 +55,30 @@ func (f finder) ofCluster() handler.EventHandler {
 // headStart is how long control planes have to show that a change is due. No generation of the cluster tells workers to wait for them.
 const headStart = 5 * time.Second
 
-// ofConfig wakes up the machines of the clusters that use a provider config of this kind, when its spec has changed. Its image factory is
-// in their configuration.
+// ofConfig wakes up the machines of the clusters that use a provider config of this kind, when it is created or its spec has changed. Its
+// image factory is in their configuration.
 func (f finder) ofConfig(kind string) handler.EventHandler {
-	return handler.Funcs{UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) {
-		config, l := e.ObjectNew, &v1alpha1.TalosClusterList{}
-		if config.GetGeneration() == e.ObjectOld.GetGeneration() {
-			return
-		}
+	wake := func(ctx context.Context, config client.Object, q queue) {
+		l := &v1alpha1.TalosClusterList{}
 		_ = f.cached.List(ctx, l, client.InNamespace(config.GetNamespace())) // Whoever is not found is seen by the next poll.
 		for i := range l.Items {
 			if ref := l.Items[i].GetProviderConfigReference(); ref != nil && ref.Kind == kind && ref.Name == config.GetName() {
 				f.wakeCluster(ctx, &l.Items[i], q, headStart)
 			}
 		}
-	}}
+	}
+	return handler.Funcs{
+		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) {
+			if !e.IsInInitialList { // At the start all have their first look anyway.
+				wake(ctx, e.Object, q)
+			}
+		},
+		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) {
+			if e.ObjectNew.GetGeneration() != e.ObjectOld.GetGeneration() {
+				wake(ctx, e.ObjectNew, q)
+			}
+		},
+	}
 }
 
 // ofTwin wakes up the other TalosMachines when one has found that they are the same machine. One that is at rest would go on saying that it
