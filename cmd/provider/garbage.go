@@ -17,6 +17,10 @@ const (
 	garbageBusy   = 50
 )
 
+// garbageLeast is how many bytes of garbage may pile up at rest however small the heap is, as long as that is not above garbageBusy. With a
+// hundred machines 15 % are two megabytes, and to collect them four times a minute took half of the CPU.
+const garbageLeast = 8 << 20
+
 // garbageLook is how often it is looked how much there is to do.
 const garbageLook = 10 * time.Second
 
@@ -43,5 +47,5 @@ func paceGarbage(ctx context.Context) {
 
 // garbage that may pile up after so many bytes were allocated between two looks, with so many in use: what comes until the next look.
 func garbage(allocated, live uint64) int {
-	return int(min(max(100*allocated/max(live, 1), garbageAtRest), garbageBusy)) //nolint:gosec // It is a percentage.
+	return int(min(max(100*max(allocated, garbageLeast)/max(live, 1), garbageAtRest), garbageBusy)) //nolint:gosec // It is a percentage.
 }

@@ -9,6 +9,7 @@ func TestGarbage(t *testing.T) {
 		want            int
 	}{
 		"Rest":  {allocated: 30 << 20, live: 500 << 20, want: garbageAtRest},
+		"Small": {allocated: 1 << 20, live: 20 << 20, want: 40},
 		"More":  {allocated: 200 << 20, live: 500 << 20, want: 40},
 		"Busy":  {allocated: 700 << 20, live: 500 << 20, want: garbageBusy},
 		"Start": {allocated: 10 << 20, live: 0, want: garbageBusy},
