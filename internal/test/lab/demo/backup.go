@@ -18,6 +18,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
+// afterBackup is a patch for all machines that no other chapter gives them.
+const afterBackup = "machine: {sysctls: {vm.dirty_ratio: '17'}}"
+
 // managementLost loses the management cluster while a change goes out and a worker is being removed, and restores it from a backup. All
 // objects have other UIDs then and no status, nobody deletes them any more, and the lock is gone.
 func (d *Demo) managementLost(ctx context.Context) (err error) {
@@ -30,7 +33,7 @@ func (d *Demo) managementLost(ctx context.Context) (err error) {
 	if err := d.remove(ctx, lastWorker); err != nil {
 		return err
 	}
-	if err := d.declarePatches(ctx, probe.Harmless()[:1]); err != nil {
+	if err := d.addPatch(ctx, afterBackup); err != nil {
 		return err
 	}
 	err = d.await(ctx, lastWorker+" is being removed", func(ctx context.Context) error {

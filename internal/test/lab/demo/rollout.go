@@ -106,6 +106,16 @@ func (d *Demo) declarePatches(ctx context.Context, patches []v1alpha1.ClusterCon
 	return err
 }
 
+// addPatch leaves the patches of earlier chapters as they are: to take one away would be another change.
+func (d *Demo) addPatch(ctx context.Context, inline string) error {
+	c, err := d.cluster(ctx)
+	if err != nil {
+		return err
+	}
+	patch := v1alpha1.ClusterConfigPatch{ConfigPatch: v1alpha1.ConfigPatch{Inline: inline}}
+	return d.declarePatches(ctx, append(c.Spec.ForProvider.ConfigPatches, patch))
+}
+
 // rolledOut wants the cluster to say this of the declaration that it has now.
 func (d *Demo) rolledOut(ctx context.Context, want corev1.ConditionStatus, reason string) error {
 	c, err := d.cluster(ctx)
