@@ -41,7 +41,6 @@ func run(args []string) error {
 	build := app.Command("tools", "Build the external binaries that tests and the demo need, once.")
 	demo := app.Command("demo", "Show the main job and check each step of it. Run it from the root of the source tree.")
 	keep := demo.Flag("keep", "Leave everything running after the demo, until Ctrl-C.").Bool()
-	subnet := demo.Flag("subnet", "A /24 of loopback; the examples are written for the default.").Default("127.10.0.0/24").String()
 	scale := demo.Flag("scale", "Factor that divides the waits of simulated machines.").Default("40").Int()
 	short := demo.Flag("short", "Show the main road only: up, refusals, one replacement, down.").Bool()
 	only := demo.Flag(
@@ -159,7 +158,7 @@ func run(args []string) error {
 		*only = append(*only, story.Short()...)
 	}
 	// The main road is not about one API server. The upgrades are: nobody may notice that each of them restarts.
-	return runDemo(ctx, lab.Options{Machines: story.Machines, Scale: *scale, SharedAPIServer: *short}, *subnet,
+	return runDemo(ctx, lab.Options{Machines: story.Machines, Scale: *scale, SharedAPIServer: *short},
 		story.Options{Only: *only, Keep: *keep, Out: os.Stdout})
 }
 
@@ -171,12 +170,13 @@ func buildTools(ctx context.Context) error {
 	return err
 }
 
+// demoSubnet is where the examples say that the machines are.
+const demoSubnet = "127.10.0.0/24"
+
 // runDemo shows each chapter as soon as the programs are there that it needs. The whole demo ends with real Crossplane, which takes the
 // longest to build.
-func runDemo(ctx context.Context, o lab.Options, subnet string, tells story.Options) (err error) {
-	if o.Subnet, err = netip.ParsePrefix(subnet); err != nil {
-		return fmt.Errorf("cannot read --subnet: %w", err)
-	}
+func runDemo(ctx context.Context, o lab.Options, tells story.Options) (err error) {
+	o.Subnet = netip.MustParsePrefix(demoSubnet)
 	needs := slices.Concat(lab.Programs(), story.Needs(tells.Only))
 	whole := len(tells.Only) == 0 && !tells.Keep
 	if whole {
