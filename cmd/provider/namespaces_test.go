@@ -96,7 +96,10 @@ func startReplica(ctx context.Context, t *testing.T, api *rest.Config, part stri
 // ofClusters are kinds that only the replica of a cluster needs.
 func ofClusters() []client.ObjectList {
 	secrets := &metav1.PartialObjectMetadataList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "SecretList"}}
-	return []client.ObjectList{&v1alpha1.TalosClusterList{}, &coordinationv1.LeaseList{}, secrets}
+	return []client.ObjectList{
+		&v1alpha1.TalosClusterList{}, &v1alpha1.TalosOperationList{}, &v1alpha1.TalosInventoryList{}, &v1alpha1.ProviderConfigList{},
+		&coordinationv1.LeaseList{}, secrets,
+	}
 }
 
 // ofEverybody are kinds that each replica needs all of.
@@ -151,7 +154,12 @@ func populate(ctx context.Context, t *testing.T, kube client.Client, namespace s
 	usage := &v1alpha1.ProviderConfigUsage{}
 	usage.SetProviderConfigReference(xpv2.ProviderConfigReference{Kind: v1alpha1.ClusterProviderConfigKind, Name: "default"})
 	usage.SetResourceReference(xpv2.TypedReference{APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: "TalosCluster", Name: "prod"})
-	for _, o := range append(undeletable()[1:], usage, &coordinationv1.Lease{}, &corev1.Secret{}) {
+	operation, inventory, config := &v1alpha1.TalosOperation{}, &v1alpha1.TalosInventory{}, &v1alpha1.ProviderConfig{}
+	operation.Spec.Kind, operation.Spec.ClusterRef.Name = v1alpha1.OperationDefragment, "prod"
+	operation.Spec.Targets.Machines = []string{"prod"}
+	inventory.Spec.Machines = []v1alpha1.InventoryMachine{{Name: "spare", Address: "192.0.2.1"}}
+	config.Spec.Credentials.Source = xpv2.CredentialsSourceNone
+	for _, o := range append(undeletable()[1:], usage, operation, inventory, config, &coordinationv1.Lease{}, &corev1.Secret{}) {
 		o.SetNamespace(namespace)
 		o.SetName("prod")
 		o.SetLabels(map[string]string{v1alpha1.LabelCluster: "prod"})

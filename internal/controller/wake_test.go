@@ -176,11 +176,12 @@ func (b *bench) wakesForNewConfig() {
 	pc := &v1alpha1.ClusterProviderConfig{}
 	b.find(pc, "", "default")
 	again := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}, Spec: pc.Spec}
-	before := b.passes(v1alpha1.TalosMachineKind, worker)
-	if err := b.Delete(b.ctx, pc); err != nil {
-		b.t.Fatalf("cannot delete the provider config: %v", err)
-	}
-	b.awaitPass("its provider config is deleted", before) // It comes late, and must not count for what follows.
+	b.wakesWorker("its provider config is deleted", func() { // That pass comes late, and must not count for what follows.
+		if err := b.Delete(b.ctx, pc); err != nil {
+			b.t.Fatalf("cannot delete the provider config: %v", err)
+		}
+	})
+	b.comesToRest(v1alpha1.TalosMachineKind, worker)
 	b.change(pc, func() { pc.SetFinalizers(nil) })
 	b.wakesWorker("its provider config is created anew", func() { b.create(again) })
 }
@@ -294,12 +295,6 @@ func (b *bench) wakesWorker(what string, happen func()) {
 	b.t.Helper()
 	before := b.comesToRest(v1alpha1.TalosMachineKind, worker)
 	happen()
-	b.awaitPass(what, before)
-}
-
-// awaitPass waits until the worker has had more passes than before.
-func (b *bench) awaitPass(what string, before int) {
-	b.t.Helper()
 	b.eventually("a machine is looked at when "+what, func() string {
 		if b.passes(v1alpha1.TalosMachineKind, worker) == before {
 			return "there was no pass"

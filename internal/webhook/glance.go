@@ -11,7 +11,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// A glance judges what is written by the cache first. That asks the API server for nothing, and costs the same however many machines there
+// A glance judges what is written by the cache first. That asks the API server for no list, and costs the same however many machines there
 // are. Whatever it finds fault with is judged again by what the API server says now: nobody is refused for what was mended a moment ago.
 //
 // A cache that is behind can let through a machine that was declared elsewhere a moment ago, or that a policy forbids since a moment ago.
@@ -63,7 +63,7 @@ func (g *glance) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMa
 	return g.Validator.ValidateUpdate(ctx, before, m)
 }
 
-// late reads from a cache, and from the API server what is not in there yet.
+// late reads from a cache, and from the API server what is not in there: what is new, and clusters in the namespaces of other replicas.
 type late struct {
 	*survey.Indexed
 

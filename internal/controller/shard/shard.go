@@ -92,7 +92,7 @@ func (s Shard) letGo(o client.Object) reconcile.Result {
 }
 
 // Has reports whether an object belongs to a cluster of the shard. Somebody has to work on what belongs to none, such as a machine whose
-// cluster is gone: its own labels count then, and in a ring the first replica takes it.
+// cluster is gone: its own labels or its namespace count then, and in a ring the first replica takes it.
 func (s Shard) Has(ctx context.Context, kube client.Client, o client.Object) (bool, error) {
 	return s.has(ctx, kube, o, func() (bool, error) { return s.ring.isFirst(ctx, kube) })
 }
