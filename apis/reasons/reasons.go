@@ -114,7 +114,8 @@ const (
 	// LastKnown means that the machine does not answer, or not as the one that it should be. The message says what was
 	// known of its configuration before.
 	LastKnown = "LastKnown"
-	// ConfigRejected means that the declared configuration is not valid, or that Talos refused it.
+	// ConfigRejected means that the declared configuration is not valid, that Talos refused it, or that the machine could not
+	// boot with it.
 	ConfigRejected = "ConfigRejected"
 	// VersionDiffers means that the machine has the declared configuration and runs another version of Talos than the
 	// declared one, or a newer Kubernetes. The message says how to upgrade it, or what to declare.

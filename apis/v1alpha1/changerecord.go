@@ -26,6 +26,8 @@ const (
 type ChangeRecord struct {
 	// Change is a keyed hash of what differed, or the image of another Talos. Machines that change in the same way have the same one.
 	Change string `json:"change"`
+	// Digest identifies the configuration that was sent. It is empty for a Talos upgrade and in records of earlier provider versions.
+	Digest string `json:"digest,omitempty"`
 	// ClusterGeneration and Generation are those of the TalosCluster and the TalosMachine that declared it.
 	ClusterGeneration int64 `json:"clusterGeneration,omitempty"`
 	Generation        int64 `json:"generation,omitempty"`

@@ -3,6 +3,8 @@ package act
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"time"
@@ -49,6 +51,7 @@ type Change struct {
 type Trier interface {
 	Configurer
 	Config(ctx context.Context) (talos.Config, error)
+	Volumes(ctx context.Context) ([]talos.Volume, error)
 	TryConfig(ctx context.Context, config []byte, revertAfter time.Duration) error
 }
 
@@ -67,12 +70,39 @@ func (a *Actor) TryConfig(ctx context.Context, lock Lock, d step.Act, t Target, 
 	return nil
 }
 
-// ConfirmConfig gives the target the configuration for good that it works with. After a reboot it has that already, and is sent none.
-func (a *Actor) ConfirmConfig(ctx context.Context, lock Lock, d step.Act, t Target, m Configurer, c Change) error {
+// exposeDiskConfig makes the configuration on disk readable before the first try of a boot, by staging the same bytes again. Otherwise the
+// try would hide the previous configuration, and the provider could not revert it when the spec changes.
+func (a *Actor) exposeDiskConfig(ctx context.Context, lock Lock, d step.Act, t Target, m Trier) error {
+	now, err := m.Config(ctx)
+	if err != nil {
+		return fmt.Errorf("cannot change the configuration of %q: %w", t.Name, err)
+	}
+	if !now.Unmodified {
+		return nil
+	}
+	err = a.StageConfig(ctx, lock, d, t, m, Change{Config: now.Active})
+	if talos.ClassOf(err) == talos.Rejected {
+		return nil // Talos validates more on apply than on boot. The new configuration may be the fix, so the try must proceed.
+	}
+	return err
+}
+
+// ConfirmConfig applies a configuration permanently and reads it back. If c has no configuration, the caller has already read it from disk.
+func (a *Actor) ConfirmConfig(ctx context.Context, lock Lock, d step.Act, t Target, m Trier, c Change) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil || len(c.Config) == 0 {
 		return err
 	}
-	return applyConfig(ctx, t, m, c.Config, talos.NoReboot)
+	if err := applyConfig(ctx, t, m, c.Config, talos.NoReboot); err != nil {
+		return err
+	}
+	now, err := m.Config(ctx)
+	if err != nil {
+		return fmt.Errorf("cannot verify that %q saved its configuration: %w", t.Name, err)
+	}
+	if disk, known := now.OnDisk(); !known || !bytes.Equal(disk, c.Config) {
+		return fmt.Errorf("cannot confirm the configuration of %q: Talos accepted it but does not report it as persistent", t.Name)
+	}
+	return nil
 }
 
 // StageConfig gives the target a configuration for its next boot. The machine goes on with the one that it runs.
@@ -107,7 +137,7 @@ func (a *Actor) change(ctx context.Context, j Job, t Target, d step.Act) error {
 		if err := a.confirm(ctx, j, t, d, before); err != nil {
 			return err
 		}
-		return a.noteChange(ctx, j.Object, kept(before, j.Target))
+		return a.noteChange(ctx, j.Object, confirmed(before, j.Target, j.Change.Runs))
 	case step.TakeBack:
 		if err := a.ConfirmConfig(ctx, j.Lock, d, t, j.machine(), Change{Config: j.Change.Before}); err != nil {
 			return err
@@ -118,9 +148,20 @@ func (a *Actor) change(ctx context.Context, j Job, t Target, d step.Act) error {
 			return err
 		}
 		return a.noteChange(ctx, j.Object, noted(d.Step, before, given))
+	case step.Try:
+		if err := a.exposeDiskConfig(ctx, j.Lock, d, t, j.machine()); err != nil {
+			return err
+		}
 	default:
 	}
-	if err := a.noteChange(ctx, j.Object, given); err != nil {
+	given.Digest = digest(j.Change.Config)
+	return a.sendChange(ctx, j, t, d, before, given)
+}
+
+// sendChange records a change and then tries or stages it. It restores the previous record if the machine certainly did not get the change.
+func (a *Actor) sendChange(ctx context.Context, j Job, t Target, d step.Act, before, given v1alpha1.ChangeRecord) error {
+	err := a.noteChange(ctx, j.Object, given)
+	if err != nil {
 		return err
 	}
 	if d.Step == step.Stage {
@@ -147,20 +188,36 @@ func noted(s step.Step, last, given v1alpha1.ChangeRecord) v1alpha1.ChangeRecord
 	return last
 }
 
-// kept is the record of a change with which a machine works; none if it never had that.
-func kept(last v1alpha1.ChangeRecord, m facts.Machine) v1alpha1.ChangeRecord {
+// confirmed returns the change record after a confirmation. The last change counts as kept only if the machine runs it. The machine may
+// instead run its previous configuration or version, if the spec was reverted to that.
+func confirmed(last v1alpha1.ChangeRecord, m facts.Machine, running []byte) v1alpha1.ChangeRecord {
 	live, _ := m.Live.Get()
-	if runs, _ := live.TalosVersion.Get(); last.Begun || (last.Talos != "" && last.Talos != "Talos "+runs) {
+	version, _ := live.TalosVersion.Get()
+	switch {
+	case !isOpen(last):
+		return last
+	case last.Begun, last.Talos != "" && last.Talos != "Talos "+version, last.Digest != "" && last.Digest != digest(running):
 		return v1alpha1.ChangeRecord{}
 	}
 	last.Outcome = v1alpha1.ChangeKept
 	return last
 }
 
+// isOpen reports whether the outcome of a change is not known yet.
+func isOpen(r v1alpha1.ChangeRecord) bool {
+	return r.Change != "" && r.Outcome != v1alpha1.ChangeKept && r.Outcome != v1alpha1.ChangeReverted
+}
+
+// digest identifies a machine configuration. It cannot be used to guess a secret, because the input also contains the cluster's keys.
+func digest(config []byte) string {
+	sum := sha256.Sum256(config)
+	return hex.EncodeToString(sum[:8])
+}
+
 // confirm has a machine boot with the configuration with which it works. If it works with another Talos, another configuration comes after
 // that.
 func (a *Actor) confirm(ctx context.Context, j Job, t Target, d step.Act, last v1alpha1.ChangeRecord) error {
-	if last.Talos != "" || last.Begun {
+	if isOpen(last) && (last.Talos != "" || last.Begun) {
 		j.Change.Config = nil
 	}
 	m := j.machine()

@@ -15,7 +15,7 @@ import (
 // TestChangeRecord: what is written down of a change decides whether the machine ever gets it again, and whether others do.
 func TestChangeRecord(t *testing.T) {
 	before := v1alpha1.ChangeRecord{Change: "c0", Outcome: v1alpha1.ChangeKept}
-	given := v1alpha1.ChangeRecord{Change: "c1", Retry: "today", At: metav1.NewTime(now.Local())}
+	given := v1alpha1.ChangeRecord{Change: "c1", Retry: "today", Digest: digest([]byte("config")), At: metav1.NewTime(now.Local())}
 	tried := given
 	tried.Tried = true
 	ended := func(o v1alpha1.ChangeOutcome) v1alpha1.ChangeRecord { r := tried; r.Outcome = o; return r }
@@ -73,6 +73,10 @@ func TestChangeRecord(t *testing.T) {
 			j.Object.Spec.ForProvider.Address = "192.0.2.1"
 			j.Clients = fakeClients{ledger: l, errs: map[string]error{"192.0.2.1": tc.err}}
 			j.Change.Record = tc.change
+			if tc.step == step.Confirm {
+				j.Change.Runs = j.Change.Config
+				j.Clients = oneMachine{j.Clients, &fakeMachine{ledger: l, uuid: uuid, runs: j.Change.Runs, err: tc.err}}
+			}
 			if err := a.noteChange(t.Context(), j.Object, tc.before); err != nil {
 				t.Fatal(err)
 			}
@@ -100,5 +104,49 @@ func TestConfirmWhatRuns(t *testing.T) {
 	}
 	if got, err := stored(t, c).ChangeRecord(); err != nil || got.Outcome != "" {
 		t.Errorf("it is written down that it works: %+v, %v", got, err)
+	}
+}
+
+// oneMachine returns the same machine for every address.
+type oneMachine struct {
+	Clients
+	machine *fakeMachine
+}
+
+func (c oneMachine) Machine(string) Machine { return c.machine }
+
+// TestConfirmIsVerified checks that a change is recorded as kept only if the machine runs it and it was read back from disk.
+func TestConfirmIsVerified(t *testing.T) {
+	config := []byte("declared")
+	open := v1alpha1.ChangeRecord{Change: "c1", Tried: true, Digest: digest(config)}
+	with := func(edit func(*v1alpha1.ChangeRecord)) v1alpha1.ChangeRecord { r := open; edit(&r); return r }
+	reverted := with(func(r *v1alpha1.ChangeRecord) { r.Outcome = v1alpha1.ChangeReverted })
+	upgraded := v1alpha1.ChangeRecord{Change: "image", Talos: "Talos v1.13.9", Outcome: v1alpha1.ChangeKept}
+	for name, tc := range map[string]struct {
+		before, want v1alpha1.ChangeRecord
+		losesConfig  bool
+	}{
+		"Saved":            {before: open, want: with(func(r *v1alpha1.ChangeRecord) { r.Outcome = v1alpha1.ChangeKept })},
+		"AcceptedNotSaved": {before: open, want: open, losesConfig: true},
+		"SpecReverted":     {before: with(func(r *v1alpha1.ChangeRecord) { r.Digest = digest([]byte("failed")) })},
+		"FailureStays":     {before: reverted, want: reverted},
+		"AfterAnUpgrade":   {before: upgraded, want: upgraded},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, c := newRecorded(t)
+			j, l := newJob(nil)
+			m := &fakeMachine{ledger: l, uuid: uuid, runs: config, losesConfig: tc.losesConfig}
+			j.Object, j.Clients, j.Change = stored(t, c), oneMachine{j.Clients, m}, Change{Config: config, Runs: config}
+			if err := a.noteChange(t.Context(), j.Object, tc.before); err != nil {
+				t.Fatal(err)
+			}
+			if err := a.Do(t.Context(), j, grant(step.Confirm)); (err != nil) != tc.losesConfig || (m.saved == nil) != tc.losesConfig {
+				t.Errorf("error %v, saved %q", err, m.saved)
+			}
+			got, err := stored(t, c).ChangeRecord()
+			if diff := cmp.Diff(tc.want, got); diff != "" || err != nil {
+				t.Errorf("record: %v, -want, +got:\n%s", err, diff)
+			}
+		})
 	}
 }

@@ -57,6 +57,9 @@ type fakeMachine struct {
 	boot string
 	// runs is its configuration.
 	runs []byte
+	// saved is its persistent configuration. If losesConfig is true, an apply succeeds and saves nothing.
+	saved                   []byte
+	unmodified, losesConfig bool
 	// carries is what it has for Kubernetes.
 	carries []talos.Manifest
 	// silent is the error that the machine does not prove itself with.
@@ -77,12 +80,17 @@ func (m *fakeMachine) System(context.Context) (talos.System, error) {
 
 func (m *fakeMachine) ApplyConfig(_ context.Context, c []byte, mode talos.Mode) (talos.ApplyResult, error) {
 	m.addf("apply %s %d", c, mode)
+	if m.err == nil && !m.losesConfig {
+		m.saved = c
+	}
 	return talos.ApplyResult{}, m.err
 }
 
 func (m *fakeMachine) Config(context.Context) (talos.Config, error) {
-	return talos.Config{Active: m.runs}, nil
+	return talos.Config{Active: m.runs, Persistent: m.saved, Unmodified: m.unmodified}, nil
 }
+
+func (m *fakeMachine) Volumes(context.Context) ([]talos.Volume, error) { return nil, m.err }
 
 func (m *fakeMachine) TryConfig(_ context.Context, c []byte, revertAfter time.Duration) error {
 	m.addf("try %s for %s", c, revertAfter)

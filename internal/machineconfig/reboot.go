@@ -63,6 +63,9 @@ func needsReboot(have, want []document) Answer {
 	if find(have, mainDocument) == nil || find(want, mainDocument) == nil {
 		return Unknown
 	}
+	if changesVolumeKeys(have, want) {
+		return Yes
+	}
 	answer := No
 	differences(bodies(have), bodies(want), nil, func(at path, _, _ any) {
 		switch partOf(at) {

@@ -113,11 +113,17 @@ func plain(v any) any {
 	return v
 }
 
+// emptyMap stands for an empty map whose presence has a meaning: `nodeID: {}` and `tpm: {}` select the type of an encryption key.
+type emptyMap struct{}
+
 func plainMap[K comparable](all func(func(K, any) bool)) any {
 	m := map[string]any{}
 	for k, v := range all {
+		key := fmt.Sprint(k)
 		if p := plain(v); p != nil {
-			m[fmt.Sprint(k)] = p
+			m[key] = p
+		} else if _, isMap := v.(map[string]any); isMap && (key == "nodeID" || key == "tpm") {
+			m[key] = emptyMap{}
 		}
 	}
 	if len(m) == 0 {

@@ -282,7 +282,8 @@ func TestSimulatedBudget(t *testing.T) {
 			t.Errorf("%s: %d calls arrived (%d counted) over %d connections, want at most 6 over one", m.Name, len(arrived), counted, len(peers))
 		}
 		config, ok := seen.Config.Get()
-		if want := string(l.fleet.Machine(m.Name).InstalledConfig()); !ok || string(config.Active) != want || string(config.Persistent) != want {
+		disk, _ := config.OnDisk()
+		if want := string(l.fleet.Machine(m.Name).InstalledConfig()); !ok || string(config.Active) != want || string(disk) != want {
 			t.Errorf("%s: the configuration read back is not the one that it has (%s)", m.Name, seen.Config.Why())
 		}
 	}

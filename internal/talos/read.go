@@ -45,9 +45,23 @@ type Status struct {
 type Config struct {
 	// Active is what the machine runs; nil if it has none.
 	Active []byte
-	// Persistent is what is on its disk, and takes effect at the next boot. It differs from Active while a configuration
-	// is staged or tried. Nil if there is none.
+	// Persistent is the configuration that was last saved for the next boot. It is nil after a boot from disk, until a configuration is
+	// applied in a mode other than try. Use OnDisk to find out what the next boot will load.
 	Persistent []byte
+	// Unmodified is true if there is no Persistent and Active has not been replaced since the machine booted.
+	Unmodified bool
+}
+
+// OnDisk returns the configuration that the next boot will load. It is unknown if the machine booted from disk and has since only received
+// configurations in try mode: Talos has no API that returns the file itself.
+func (c Config) OnDisk() (config []byte, known bool) {
+	switch {
+	case len(c.Persistent) > 0:
+		return c.Persistent, true
+	case c.Unmodified:
+		return c.Active, true
+	}
+	return nil, false
 }
 
 // Format writes no part of a configuration, whatever the verb: every key of the cluster is in it.
@@ -182,11 +196,13 @@ func (c *Client) Config(ctx context.Context) (Config, error) {
 			}
 			switch r.Metadata().ID() {
 			case config.ActiveID:
-				out.Active = raw
+				// Talos creates this resource once during boot. Every try, and every revert of a try, increments its version.
+				out.Active, out.Unmodified = raw, r.Metadata().Version().Value() == 1
 			case config.PersistentID:
 				out.Persistent = raw
 			}
 		}
+		out.Unmodified = out.Unmodified && out.Persistent == nil
 		return nil
 	})
 	return out, err

@@ -1,7 +1,6 @@
 package talosmachine
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 
@@ -138,26 +137,16 @@ func (e *external) compare(ctx context.Context, mg *v1alpha1.TalosMachine) error
 	e.seen.desired = desired
 	e.seen.config = base
 	e.seen.config.Active = facts.Of(active.Equal)
-	e.seen.config.Persistent = facts.Unknown[bool]("the machine tells of no configuration on its disk")
 	e.seen.config.NeedsReboot = known(active.NeedsReboot)
 	e.seen.config.Change = e.clients.Bundle().ChangeName(active)
 	e.seen.config.Drain = !active.Equal && machineconfig.ReplacesKubelet(desired, actual.Active)
 	from, to := machineconfig.APIServerVersion(actual.Active), machineconfig.APIServerVersion(desired)
 	e.seen.config.OneWay = versions.Minor(from) != versions.Minor(to)
 	mg.Status.AtProvider.Config.Diff = active.Diff
-	if len(actual.Persistent) == 0 {
-		return nil
+	if err := e.compareDisk(mg, actual); err != nil {
+		return err
 	}
-	if bytes.Equal(actual.Active, actual.Persistent) {
-		e.seen.config.Persistent = e.seen.config.Active
-		return nil
-	}
-	persistent, err := machineconfig.Compare(desired, actual.Persistent)
-	if err != nil {
-		return errors.Wrap(err, "cannot compare the configuration on disk")
-	}
-	e.seen.config.Persistent = facts.Of(persistent.Equal)
-	return e.lookForTry(mg, actual)
+	return e.observeVolumes(ctx, mg, actual)
 }
 
 // compareActive says what the machine should run, and how that compares to what it runs. To find that out is most of what a machine costs
@@ -186,21 +175,6 @@ func (e *external) compareActive(
 		e.agreed.Store(mg.GetUID(), digest)
 	}
 	return desired, c, nil
-}
-
-// lookForTry finds out whether the machine runs what it was given to try, and not what it would boot with.
-func (e *external) lookForTry(mg *v1alpha1.TalosMachine, actual talos.Config) error {
-	if r, err := mg.ChangeRecord(); err != nil || !r.Tried || !e.seen.config.Last.Open() {
-		return err
-	}
-	runs, err := machineconfig.Compare(actual.Active, actual.Persistent)
-	if err != nil {
-		return errors.Wrap(err, "cannot compare the running configuration to the one on disk")
-	}
-	if e.seen.config.Tentative = !runs.Equal; !runs.Equal {
-		e.seen.before = actual.Persistent
-	}
-	return nil
 }
 
 // lastChange is what became of the last change that the machine was given, and how long it has had for it. One that went back counts for

@@ -31,7 +31,7 @@ func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) e
 	}
 	w := e.work(mg, purposeConfig)
 	if configure.Verdict(e.seen.config) == configure.InSync {
-		e.seen.desired = nil // It has that for good.
+		e.seen.desired = nil // It was read from disk, so a confirmation has nothing to apply.
 	}
 	w.Together = e.seen.together
 	w.Watched = e.seen.config.Recent && mg.Spec.ForProvider.Role == v1alpha1.RoleWorker // There is one control plane at a time.
@@ -167,6 +167,8 @@ func (v configuring) reason(o step.Outcome) string {
 // due is the reason for which a machine that does not run what is declared, or does not work with it yet, is changed.
 func (v configuring) due() string {
 	switch s := configure.Verdict(v.seen.config); {
+	case v.seen.config.IsUnbootable():
+		return reasons.ConfigRejected
 	case s == configure.Drifted:
 		return reasons.Drifted
 	case s == configure.InSync, s == configure.Trying, s == configure.Unknown && v.seen.ours:

@@ -42,7 +42,8 @@ func (e *external) compareAll(ctx context.Context, mg *v1alpha1.TalosMachine, f 
 	open := e.seen.config.Last.Open()
 	wanted, image := r.Talos, r.Change
 	if !open || r.Talos == "" || boot == "" || r.BootID != boot {
-		if (open && r.Talos == "") || !e.upgradeDue() {
+		unsaved := configure.Verdict(e.seen.config) == configure.Trying // The reboot of the upgrade would lose that configuration.
+		if (open && r.Talos == "") || unsaved || !e.upgradeDue() {
 			return nil
 		}
 		if wanted, image, err = e.nextTalos(); err != nil || e.correctedFirst(f, image) {
@@ -67,7 +68,7 @@ func (e *external) seeTalos(ctx context.Context, mg *v1alpha1.TalosMachine, r v1
 		}
 		installed = ended
 	}
-	c.Active, c.NeedsReboot, c.Tentative = facts.Of(false), facts.Of(true), false
+	c.Active, c.NeedsReboot, c.Tentative, c.AwaitsRevert = facts.Of(false), facts.Of(true), false, false
 	c.Persistent = facts.Of(given && installed)
 	c.FellBack = given && r.BootID != "" && !now && (r.Prepared || r.Again)
 	c.WithReboot = versions.UpgradesWithReboot(runs) || machineconfig.LosesKernelArgs(running.Active)

@@ -3,6 +3,7 @@
 package configure
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -56,7 +57,7 @@ func Turn(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 	node, _ := m.Node.Get()
 	goes := f.Teardown || m.Deleting || m.Removed || !m.Approved
 	begun := c.Underway || c.Last.Open() || m.Config.Given || node.Ours
-	if s := Verdict(c); !ok || goes || begun || (s != Drifted && s != NeedsReboot) || guard.Identity(f, t) != nil {
+	if s := Verdict(c); !ok || goes || begun || c.IsUnbootable() || (s != Drifted && s != NeedsReboot) || guard.Identity(f, t) != nil {
 		return nil
 	}
 	h := change{Reboot: reboot.Reboot{Target: step.Look(f, m)}, c: c}
@@ -103,14 +104,16 @@ func (h change) next() step.Decision {
 	}
 	switch h.verdict() {
 	case Staged:
-		return step.First(h.nextTurn, h.postpone, h.save, h.Down)
+		return step.First(h.checkBootable, h.nextTurn, h.postpone, h.save, h.Down)
 	case NeedsReboot:
-		return step.First(h.fellBack, h.Undisturbed, h.upgraded, h.turn, h.allowed, h.save, h.stage)
+		return step.First(h.fellBack, h.Undisturbed, h.upgraded, h.takeBack, h.checkBootable, h.turn, h.allowed, h.save, h.stage)
 	case Drifted:
-		return step.First(h.Undisturbed, h.upgraded, h.takeBack, h.reverted, h.turn, h.allowed, h.save, h.drained, h.try)
+		return step.First(h.Undisturbed, h.upgraded, h.takeBack, h.reverted, h.checkBootable, h.turn, h.allowed, h.save, h.drained, h.try)
 	case Reverted:
 		return h.refuse()
-	case Trying, InSync:
+	case Trying:
+		return step.First(h.checkBootable, h.awaitRevert, h.Back, h.confirm)
+	case InSync:
 		return step.First(h.Back, h.confirm, h.updateNode)
 	case Unknown:
 	}
@@ -133,9 +136,9 @@ func (h change) unknown() step.Decision {
 	now, told := h.Live.BootID.Get()
 	why := h.c.BootID.Why()
 	switch {
-	case !h.c.Active.IsKnown():
+	case !h.c.Active.IsKnown() || !h.c.Persistent.IsKnown():
 		return h.Wait(reasons.ConfigUnknown, "The configuration of %s could not be compared to the declared one (%s). "+
-			"This goes on by itself when it can be read", h.Machine.Name, h.c.Active.Why())
+			"This goes on by itself when it can be read", h.Machine.Name, cmp.Or(h.c.Active.Why(), h.c.Persistent.Why()))
 	case known && told && read != now:
 		return h.Wait(reasons.ConfigUnknown, "%s has rebooted since its configuration was read. "+
 			"It is read again, and this goes on by itself", h.Machine.Name)
@@ -272,10 +275,22 @@ func (h change) upgraded() step.Decision {
 // takeBack ends the try of what is not declared any more. The machine has its earlier configuration again then: from a try that followed
 // another one it would go back to that one, and not to what has worked.
 func (h change) takeBack() step.Decision {
-	if !h.c.Tentative || h.c.Last.Change == h.c.Change {
+	switch {
+	case h.c.Last.Change == h.c.Change:
 		return nil
+	case !h.c.Tentative:
+		return h.awaitRevert()
 	}
 	return h.Act(step.TakeBack, "%s tries an earlier declaration. Giving it back what it had before", h.Machine.Name)
+}
+
+// awaitRevert waits for the timeout of a try. Any apply before then would cancel the revert or make the tried configuration its target.
+func (h change) awaitRevert() step.Decision {
+	if !h.c.AwaitsRevert {
+		return nil
+	}
+	return h.Wait(reboot.WaitingForMachine, "%s runs an unconfirmed configuration in try mode, and its previous configuration cannot be read. "+
+		"Waiting until Talos reverts the try, which takes a few minutes", h.Machine.Name)
 }
 
 // try has the machine take the declared configuration on for a while.

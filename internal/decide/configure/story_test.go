@@ -41,6 +41,14 @@ func kubelet(last Last, overdue bool) Config {
 	}
 }
 
+// withVolume returns a pending change to the STATE volume. If active is true, the machine already runs it in try mode.
+func withVolume(active bool, v Volume) Config {
+	c := compared(facts.Of(active), facts.Of(false), facts.Of(false))
+	v.Name = "STATE"
+	c.Volumes = []Volume{v}
+	return c
+}
+
 // configs are the configurations that stories speak of.
 var configs = map[string]Config{
 	"same":    {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true)},
@@ -70,6 +78,27 @@ var configs = map[string]Config{
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
 		Change: "c2", Last: Last{Change: "c1"}, Underway: true, Trying: true, Tentative: true,
 	},
+	"reboot-during-try": {
+		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(true),
+		Change: "c2", Last: Last{Change: "c1"}, Underway: true, Trying: true, Tentative: true,
+	},
+	"changed-again-disk-unreadable": {
+		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
+		Change: "c2", Last: Last{Change: "c1"}, Underway: true, Trying: true, AwaitsRevert: true,
+	},
+	"kept-but-unsaved": {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(false), Last: Last{Change: "c1", Kept: true}},
+	"disk-unknown":     {BootID: boot, Active: facts.Of(true), Persistent: facts.Unknown[bool]("no response"), Last: Last{Change: "c1"}},
+	"encrypt":          withVolume(false, Volume{Desired: []string{"a"}}),
+	"encrypt-tried":    withVolume(true, Volume{Running: []string{"a"}, Desired: []string{"a"}}),
+	"encrypt-undone":   withVolume(false, Volume{Running: []string{"a"}}),
+	"decrypt":          withVolume(false, Volume{Encrypted: true, Running: []string{"a"}}),
+	"decrypt-undone":   withVolume(false, Volume{Encrypted: true, Desired: []string{"a"}}),
+	"replace-key":      withVolume(false, Volume{Encrypted: true, Running: []string{"a"}, Desired: []string{"b"}}),
+	"add-key":          withVolume(false, Volume{Encrypted: true, Running: []string{"a"}, Desired: []string{"a", "b"}}),
+	"remove-key":       withVolume(false, Volume{Encrypted: true, Running: []string{"a", "b"}, Desired: []string{"b"}}),
+	"remove-enrolled-key": withVolume(
+		false, Volume{Encrypted: true, KeySyncFailed: true, Running: []string{"a", "b"}, Desired: []string{"b"}},
+	),
 	"rebooted": {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Last: Last{Change: "c1"}, Underway: true},
 	"too-long": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(true), NeedsReboot: facts.Of(true),
@@ -171,19 +200,17 @@ func TestVerdict(t *testing.T) {
 		{"", compared(u, u, y), Unknown}, {"", compared(u, u, n), Unknown},
 		{"It runs what is declared.", compared(y, y, y), InSync},
 		{"", compared(y, y, n), InSync}, {"", compared(y, y, u), InSync},
-		{"Old versions of Talos do not tell what is on disk.", compared(y, u, y), InSync},
-		{"", compared(y, u, n), InSync}, {"", compared(y, u, u), InSync},
+		{"An unknown disk is not success.", compared(y, u, y), Unknown},
+		{"", compared(y, u, n), Unknown}, {"", compared(y, u, u), Unknown},
+		{"", compared(n, u, y), Unknown}, {"", compared(n, u, n), Unknown}, {"", compared(n, u, u), Unknown},
 		{"The next boot would take it away; to apply it again puts it on disk.", compared(y, n, y), Trying},
 		{"", compared(y, n, n), Trying}, {"", compared(y, n, u), Trying},
 		{"The next boot brings it.", compared(n, y, y), Staged},
 		{"", compared(n, y, u), Staged},
 		{"Nobody has to wait for a boot.", compared(n, y, n), Drifted},
 		{"It can change while it runs.", compared(n, n, n), Drifted},
-		{"", compared(n, u, n), Drifted},
 		{"It cannot.", compared(n, n, y), NeedsReboot},
-		{"", compared(n, u, y), NeedsReboot},
 		{"It is not known that it can: through the gate, which is right in either case.", compared(n, n, u), NeedsReboot},
-		{"", compared(n, u, u), NeedsReboot},
 	}
 	for _, tc := range cases {
 		if got := Verdict(tc.c); got != tc.want {

@@ -9,7 +9,8 @@ type Config struct {
 	BootID facts.Known[string]
 	// Active is whether the configuration that it runs is the declared one.
 	Active facts.Known[bool]
-	// Persistent is whether the one on its disk, for its next boot, is.
+	// Persistent is whether the desired configuration is proven to be on disk for the next boot. It is false if Talos does not expose the
+	// configuration on disk, so that the desired one is applied permanently and can be read back.
 	Persistent facts.Known[bool]
 	// NeedsReboot is whether the running configuration can become the declared one only with a reboot.
 	NeedsReboot facts.Known[bool]
@@ -40,6 +41,12 @@ type Config struct {
 	Overdue bool
 	// Tentative is true if the machine runs another configuration than it would boot with, because it tries one.
 	Tentative bool
+	// AwaitsRevert is true if the machine runs a try that must not be confirmed or replaced, and that the provider cannot revert because the
+	// previous configuration is unreadable. Talos reverts the try when its timeout expires.
+	AwaitsRevert bool
+
+	// Volumes are the machine's system volumes. They are read only if there is a configuration to apply.
+	Volumes []Volume
 
 	// Underway is true once a change of this machine was begun: the lock is held for it since an earlier pass.
 	Underway bool
@@ -75,9 +82,9 @@ type State int
 
 // States.
 const (
-	// InSync: the machine runs the declared configuration.
+	// InSync: the machine runs the desired configuration and has it on disk.
 	InSync State = 1 + iota
-	// Trying: it runs the declared configuration, and has another one on its disk.
+	// Trying: it runs the desired configuration, which is not proven to be on disk.
 	Trying
 	// Drifted: it does not, and can without a reboot.
 	Drifted
@@ -93,18 +100,19 @@ const (
 
 // Verdict sums up how a machine's configuration compares to the declared one.
 func Verdict(c Config) State {
-	active, known := c.Active.Get()
+	active, activeKnown := c.Active.Get()
+	persistent, persistentKnown := c.Persistent.Get()
 	immediate := facts.Is(c.NeedsReboot, false)
 	switch {
-	case !known:
+	case !activeKnown || !persistentKnown:
 		return Unknown
-	case active && facts.Is(c.Persistent, false):
-		return Trying
-	case active:
+	case active && persistent:
 		return InSync
+	case active:
+		return Trying
 	case c.Last.Reverted && c.Last.Change == c.Change:
 		return Reverted
-	case facts.Is(c.Persistent, true) && !immediate:
+	case persistent && !immediate:
 		return Staged
 	case immediate:
 		return Drifted

@@ -30,6 +30,13 @@ func (w *world) patch(name string) {
 	})
 }
 
+// encrypt enables the encryption of STATE.
+func encrypt(m *v1alpha1.TalosMachine) {
+	m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{{
+		Inline: "{apiVersion: v1alpha1, kind: VolumeConfig, name: STATE, encryption: {provider: luks2, keys: [{slot: 0, nodeID: {}}]}}",
+	}}
+}
+
 // patching is a cluster of which one machine was patched, after something else.
 func patching(name string, first func(w *world), machines ...string) func(w *world) {
 	return func(w *world) {
@@ -168,6 +175,36 @@ var configStories = []story{
 				w.accept(removalOf("w-1")(w))
 			}, ends: gone("w-1")},
 		},
+	},
+	{
+		name: "Unbootable",
+		begin: func(w *world) {
+			w.grown(1, "cp-1", "w-1")
+			w.editMachine("w-1", encrypt)
+		},
+		told: configOf("w-1"), ends: applied("w-1"),
+		ways: []follow{
+			{words: "Restore the previous encryption settings in the spec", do: func(w *world, _ string) {
+				w.editMachine("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.ConfigPatches = nil })
+			}},
+			{words: "Or remove the machine and add it again, which wipes its volumes", do: func(w *world, _ string) {
+				w.remove("w-1")
+				w.await("w-1 is removed", gone("w-1"))
+				w.declare(w.box("w-1"), encrypt)
+			}},
+		},
+	},
+	{
+		name: "TryCannotBeReverted",
+		begin: func(w *world) {
+			w.grown(1, "cp-1", "w-1")
+			w.box("w-1").saved, w.box("w-1").tried = false, true // An earlier try with talosctl has hidden the disk.
+			w.relabel("w-1", "a")
+			w.await("w-1 tries the change", func(w *world) bool { return w.box("w-1").before != nil })
+			w.relabel("w-1", "b")
+		},
+		told: configOf("w-1"), ends: applied("w-1"),
+		ways: []follow{{words: "Waiting until Talos reverts the try, which takes a few minutes"}},
 	},
 	{
 		name:  "WentBack",

@@ -70,6 +70,9 @@ type box struct {
 	before  []byte    // what it had before it tried another configuration; nil if it tries none
 	back    time.Time // when it has that again
 	lasting bool      // what is wrong with it does not end then
+
+	saved, tried bool // whether a configuration was saved, or tried, since the last boot
+	volumes      []talos.Volume
 }
 
 // A member of etcd.
@@ -145,6 +148,7 @@ func (w *world) settle() {
 		case rebooting:
 			b.boots++
 			b.stage, b.active, b.before, b.etcd = booting, b.disk, nil, talos.Service{}
+			b.saved, b.tried = false, false
 			if b.next != "" && !b.fallsBack {
 				b.earlier, b.runs = cmp.Or(b.runs, talosVersion), b.next
 			}
@@ -315,7 +319,7 @@ func (d talosAPI) state(question string) (kit.State, error) {
 		}
 		s := kit.State{
 			UUID: d.uuid, BootID: fmt.Sprintf("boot-%d-of-%s", d.boots, d.uuid), Nodename: cmp.Or(d.hostname, d.is().Hostname),
-			Version: cmp.Or(d.runs, talosVersion), Config: talos.Config{Active: d.active, Persistent: d.disk},
+			Version: cmp.Or(d.runs, talosVersion), Config: kit.Config(d.active, d.disk, d.saved, d.tried), Volumes: d.volumes,
 			Status:  talos.Status{Stage: d.stage, Ready: d.stage == running && (!d.controls() || serves)},
 			Service: d.service(), Data: d.data, Alarms: slices.Clone(d.w.alarms), Pods: d.pods, Kubelet: d.kubelet, Manifests: d.w.manifests,
 		}
@@ -366,7 +370,7 @@ func (d talosAPI) service() talos.Service {
 func (d talosAPI) TryConfig(_ context.Context, data []byte, revertAfter time.Duration) error {
 	return d.tell("TryConfig", func() error {
 		d.before, d.back = d.active, d.w.clock.Now().Add(revertAfter)
-		d.active, d.hostname = data, ""
+		d.active, d.hostname, d.tried = data, "", true
 		return nil
 	})
 }
@@ -376,7 +380,7 @@ func (d talosAPI) ApplyConfig(_ context.Context, data []byte, mode talos.Mode) (
 		if d.before != nil && bytes.Equal(data, d.before) {
 			d.goBack()
 		}
-		d.disk, d.hostname, d.before = data, "", nil
+		d.disk, d.hostname, d.before, d.saved = data, "", nil, true
 		if mode == talos.Staged {
 			return nil
 		}

@@ -79,9 +79,11 @@ var steps = []row{
 	// A configuration disturbs nothing on a blank machine: the first one needs no lock.
 	{"internal/act.applyConfig", []string{"internal/act.FirstConfig", "internal/act.Actor.ConfirmConfig", "internal/act.Actor.StageConfig"}},
 	{"internal/act.Actor.Pin", []string{"internal/controller/talosmachine.external.configure"}},
-	{"internal/act.Actor.TryConfig", []string{"internal/act.Actor.change"}},
+	{"internal/act.Actor.TryConfig", []string{"internal/act.Actor.sendChange"}},
 	{"internal/act.Actor.ConfirmConfig", []string{"internal/act.Actor.change", "internal/act.Actor.confirm"}},
-	{"internal/act.Actor.StageConfig", []string{"internal/act.Actor.change"}},
+	{"internal/act.Actor.StageConfig", []string{"internal/act.Actor.sendChange", "internal/act.Actor.exposeDiskConfig"}},
+	{"internal/act.Actor.sendChange", []string{"internal/act.Actor.change"}},
+	{"internal/act.Actor.exposeDiskConfig", []string{"internal/act.Actor.change"}},
 	{"internal/act.Actor.change", []string{"internal/act.Actor.Do"}},
 
 	// What is deleted or evicted from Kubernetes. A connection Secret is Crossplane's to delete.

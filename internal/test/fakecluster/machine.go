@@ -47,6 +47,9 @@ type Machine struct {
 	Leaves              int           // how many were begun
 	Snapshot            string        // of etcd that it was sent
 	before              *Machine      // as it was before what it tries; nil if it tries nothing
+	saved, tried        bool          // whether a configuration was saved, or tried, since the last boot
+	// Volumes is the encryption state of its system volumes.
+	Volumes []talos.Volume
 	// Fault, if set, decides what a write answers, before or after it takes effect.
 	Fault func(op string) (takesEffect bool, err error)
 }
@@ -172,7 +175,7 @@ func (a API) state(question string) (kit.State, error) {
 	}
 	defer func() {
 		if m.Questions++; m.Questions == m.RebootsAfter {
-			m.Active, m.Boots = m.Persistent, m.Boots+1
+			m.loadConfig()
 		}
 	}()
 	_, member := c.Members[m.Member]
@@ -185,8 +188,8 @@ func (a API) state(question string) (kit.State, error) {
 	s := kit.State{
 		UUID: m.UUID, BootID: fmt.Sprintf("boot-%d-of-%s", m.Boots, m.Name), Nodename: m.Nodename, Version: m.Talos,
 		Image:  talos.Image{Schematic: m.Schematic, Platform: m.Platform},
-		Status: talos.Status{Stage: m.Stage, Ready: !m.Unready}, Config: talos.Config{Active: m.Active, Persistent: m.Persistent},
-		Service: talos.Service{State: "Finished"},
+		Status: talos.Status{Stage: m.Stage, Ready: !m.Unready}, Config: kit.Config(m.Active, m.Persistent, m.saved, m.tried),
+		Service: talos.Service{State: "Finished"}, Volumes: m.Volumes,
 	}
 	if m.Member == 0 {
 		s.Service.State = "Preparing"
@@ -222,7 +225,7 @@ func (a API) ApplyConfig(_ context.Context, data []byte, mode talos.Mode) (talos
 		if m.before != nil && bytes.Equal(data, m.before.Active) {
 			m.goBack()
 		}
-		m.before = nil
+		m.before, m.saved = nil, true
 		if mode == talos.Staged {
 			m.Persistent = data
 			return
@@ -242,7 +245,7 @@ func (a API) TryConfig(_ context.Context, data []byte, _ time.Duration) error {
 	m := a.m
 	return a.tell("TryConfig", func() {
 		was := *m
-		m.before, m.Active = &was, data
+		m.before, m.Active, m.tried = &was, data, true
 		if m.cluster.OnConfig != nil {
 			m.cluster.OnConfig(m)
 		}
@@ -421,5 +424,19 @@ func (m *Machine) boots() {
 	if m.Next != "" && !m.FallsBack {
 		m.Talos, m.Earlier = m.Next, m.Talos
 	}
-	m.Next, m.Stage, m.Active, m.Boots = "", "running", m.Persistent, m.Boots+1
+	m.Next, m.Stage = "", "running"
+	m.loadConfig()
+}
+
+// loadConfig starts a new boot with the configuration on disk.
+func (m *Machine) loadConfig() {
+	m.Active, m.Boots = m.Persistent, m.Boots+1
+	m.before, m.saved, m.tried = nil, false, false
+}
+
+// PowerCycle cuts the power of the machine and boots it from its disk.
+func (m *Machine) PowerCycle() {
+	m.cluster.Lock()
+	defer m.cluster.Unlock()
+	m.boots()
 }

@@ -14,6 +14,7 @@ type State struct {
 	Image   talos.Image
 	Status  talos.Status
 	Config  talos.Config
+	Volumes []talos.Volume
 	// Service is etcd on this machine, Data whether it has any, Etcd what that says of itself, and Members what it lists.
 	Service talos.Service
 	Data    bool
@@ -28,6 +29,15 @@ type State struct {
 	Omni string
 	// Manifests that it carries for Kubernetes.
 	Manifests []talos.Manifest
+}
+
+// Config returns the MachineConfig resources of a machine as Talos reports them. The configuration on disk is visible only if it was saved
+// in this boot, and a try modifies the active resource even if the try was reverted.
+func Config(active, disk []byte, saved, tried bool) talos.Config {
+	if saved {
+		return talos.Config{Active: active, Persistent: disk}
+	}
+	return talos.Config{Active: active, Unmodified: active != nil && !tried}
 }
 
 // Answers are the half of a Talos API that changes nothing.
@@ -70,6 +80,12 @@ func (a Answers) Nodename(context.Context) (string, error) {
 func (a Answers) Config(context.Context) (talos.Config, error) {
 	s, err := a.Ask("Config")
 	return s.Config, err
+}
+
+// Volumes returns the encryption state of the system volumes.
+func (a Answers) Volumes(context.Context) ([]talos.Volume, error) {
+	s, err := a.Ask("Volumes")
+	return s.Volumes, err
 }
 
 // Image that it runs.

@@ -52,6 +52,8 @@ type note struct {
 type rolled struct {
 	// runs is its configuration, disk the one for its next boot, back the one that it has again when the time to try is up.
 	runs, disk, back, trial uint8
+	// hidden is true if Talos does not expose the configuration on disk.
+	hidden bool
 	// down is true if it does not answer, for another reason than its configuration.
 	down bool
 	// status says how it compared to which declaration; note is the record of its last change.
@@ -123,7 +125,7 @@ type glimpse struct {
 	edition, age         uint8
 	// change is what it gets next; none if it runs what is declared.
 	change                       change
-	answers, ours                bool
+	answers, ours, hidden        bool
 	together, finished           bool
 	upgrades, legacy, remembers  bool
 	cordoned, replacesTheKubelet bool
@@ -135,6 +137,8 @@ type rollouts struct {
 	// of says what is declared; legacy machines install another Talos only in the call that reboots them.
 	of     matter
 	legacy bool
+	// unconfirmed starts in the state that the released provider leaves: every machine tries plan[1], which is recorded as kept.
+	unconfirmed bool
 	// plan are the configurations that are declared one after the other; wrong are those that break a machine, so that it is
 	// silent or only sick.
 	plan   []uint8
@@ -156,12 +160,23 @@ const (
 	confirmsBlindly
 	installsBlindly
 	hurriesKubelets
+	trustsHiddenDisk
 )
 
 func (d rollouts) begin() rolling {
 	w := rolling{faults: d.faults}
 	for i := range w.machines {
 		w.machines[i].runs, w.machines[i].disk = d.plan[0], d.plan[0]
+	}
+	if !d.unconfirmed {
+		return w
+	}
+	w.generation = 1
+	for i := range d.size() {
+		m := &w.machines[i]
+		m.back, m.runs, m.trial, m.hidden, m.compared = d.plan[0], d.plan[1], shows, true, w.edition()
+		m.truth = fate{change: change{d.plan[0], d.plan[1]}, is: kept}
+		m.note = note{fate: m.truth}
 	}
 	return w
 }
@@ -362,6 +377,7 @@ func (d rollouts) fail(w rolling, i uint8, f func(move[rolling])) {
 			return
 		}
 		m.goesBack(m.disk)
+		m.hidden = false
 		for r := range n.passes {
 			n.passes[r].booted = n.passes[r].booted || n.passes[r].machine == i+1
 		}

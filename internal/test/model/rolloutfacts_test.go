@@ -81,6 +81,9 @@ func (d rollouts) glimpse(w *rolling, i uint8) glimpse {
 		return g
 	}
 	g.runs, g.disk, g.declared, g.edition = m.runs, m.disk, d.declared(w, i), w.edition()
+	if g.hidden = m.hidden; g.hidden && d.broken == trustsHiddenDisk {
+		g.hidden, g.disk = false, g.runs
+	}
 	g.upgrades, g.legacy, g.remembers = d.of == talosVersions, d.legacy, m.upgrade.call != idle
 	g.cordoned = m.node != inService && d.serves(w)
 	g.change = g.due()
@@ -151,8 +154,8 @@ func (g *glimpse) config() configure.Config {
 		g.seeTalos(&c)
 		return c
 	}
-	c.Active, c.Persistent = facts.Of(g.runs == g.declared), facts.Of(g.disk == g.declared)
-	c.Tentative, c.Drain = tried && g.runs != g.disk, g.replacesTheKubelet
+	c.Active, c.Persistent = facts.Of(g.runs == g.declared), facts.Of(g.disk == g.declared && !g.hidden)
+	c.Tentative, c.Drain = tried && g.runs != g.disk && !g.hidden, g.replacesTheKubelet
 	return c
 }
 

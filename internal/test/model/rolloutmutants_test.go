@@ -15,10 +15,11 @@ var (
 		"changes, 1 and 2, two mistakes": {
 			cps: 1, workers: 2, replicas: 1, plan: []uint8{0, 1, 2, 3}, wrong: bit(1) | bit(2), silent: true,
 		},
-		"Talos, 3 and 1":                {cps: 3, workers: 1, replicas: 1, plan: []uint8{0, 1}, of: talosVersions},
-		"Talos, 1 and 1, in one call":   {cps: 1, workers: 1, replicas: 1, faults: 1, plan: []uint8{0, 1}, of: talosVersions, legacy: true},
-		"Talos, 1 and 1, a bad version": {cps: 1, workers: 1, replicas: 1, plan: []uint8{0, 1, 2}, wrong: bit(1), of: talosVersions},
-		"Kubernetes, 3 and 1":           {cps: 3, workers: 1, replicas: 1, plan: []uint8{0, 1}, of: kubernetesVersions},
+		"changes, 1 and 2, left unconfirmed": {cps: 1, workers: 2, replicas: 1, plan: []uint8{0, 1}, unconfirmed: true},
+		"Talos, 3 and 1":                     {cps: 3, workers: 1, replicas: 1, plan: []uint8{0, 1}, of: talosVersions},
+		"Talos, 1 and 1, in one call":        {cps: 1, workers: 1, replicas: 1, faults: 1, plan: []uint8{0, 1}, of: talosVersions, legacy: true},
+		"Talos, 1 and 1, a bad version":      {cps: 1, workers: 1, replicas: 1, plan: []uint8{0, 1, 2}, wrong: bit(1), of: talosVersions},
+		"Kubernetes, 3 and 1":                {cps: 3, workers: 1, replicas: 1, plan: []uint8{0, 1}, of: kubernetesVersions},
 	}
 	rolloutFull = map[string]rollouts{
 		"changes, 1 and 3":                          {cps: 1, workers: 3, replicas: 1, plan: []uint8{0, 1}},
@@ -48,6 +49,7 @@ func ofOthers(about func(c *facts.Config, f facts.Cluster, change string)) func(
 func rolloutMutants() []Mutant {
 	small := rollouts{cps: 1, workers: 2, replicas: 1, faults: 1, plan: []uint8{0, 1}, wrong: bit(1)}
 	good := rollouts{cps: 1, workers: 2, replicas: 1, plan: []uint8{0, 1}}
+	unconfirmed := rollouts{cps: 1, workers: 1, replicas: 1, plan: []uint8{0, 1}, unconfirmed: true}
 	pair := rollouts{cps: 1, workers: 1, replicas: 2, plan: []uint8{0, 1}}
 	talos := rollouts{cps: 1, workers: 1, replicas: 1, plan: []uint8{0, 1}, of: talosVersions}
 	kubernetes := rollouts{cps: 3, replicas: 1, plan: []uint8{0, 1}, of: kubernetesVersions}
@@ -74,6 +76,7 @@ func rolloutMutants() []Mutant {
 		{"a change is sent without the lock", with(pair, sendsWithoutLock)},
 		{"what a machine works with is not confirmed", with(good, keepsNothing)},
 		{"what a machine went back from is confirmed", with(small, confirmsBlindly)},
+		{"a disk that cannot be read counts as saved", with(unconfirmed, trustsHiddenDisk)},
 		{"Talos is installed twice in one boot", with(talos, installsBlindly)},
 		{"kubelets do not wait for all API servers", with(kubernetes, hurriesKubelets)},
 	} {

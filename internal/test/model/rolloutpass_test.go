@@ -15,15 +15,23 @@ func (d rollouts) look(w rolling, r, i uint8, f func(move[rolling])) {
 	if w.machines[i].upgrade.call == calls { // Nothing else is done to the machine meanwhile.
 		return
 	}
-	if g.answers && g.change == (change{}) && !g.ours && !g.cordoned && !last.Open() {
+	if g.answers && g.change == (change{}) && !g.ours && !g.cordoned && !last.Open() && !g.hidden {
 		d.tell(&n, r, i, g)
-		if n != w {
-			f(move[rolling]{to: n, did: d.rolls("sees that %s runs what is declared", i, r), class: product})
+		if broken := d.checkSaved(&w.machines[i]); n != w || broken != (violation{}) {
+			f(move[rolling]{to: n, did: d.rolls("sees that %s runs what is declared", i, r), class: product, broken: broken})
 		}
 		return
 	}
 	n.passes[r] = rollPass{machine: i + 1, next: enters, seen: g}
 	f(move[rolling]{to: n, did: d.rolls("looks at %s", i, r), class: product})
+}
+
+// checkSaved checks I17 for a machine that is reported as in sync.
+func (d rollouts) checkSaved(m *rolled) violation {
+	if d.of != talosVersions && m.disk != m.runs {
+		return violation{"I17", "a change is reported as rolled out and is not on disk"}
+	}
+	return violation{}
 }
 
 // tell writes the status of a pass, and ends it.
@@ -198,8 +206,12 @@ func (x *doing) change() {
 	case beginsDrain:
 		x.writes("writes down that %s is drained for a change", tells, note{fate: fate{change: x.pass.seen.change}, begun: true})
 	case notesKept:
-		if is.is = kept; is.begun || (is.install.talos && is.change.to != x.pass.seen.runs) {
-			is = note{} // It never had that.
+		switch {
+		case !is.last().Open():
+		case is.begun || is.change.to != x.pass.seen.runs:
+			is = note{} // The machine does not run that change.
+		default:
+			is.is = kept
 		}
 		x.writes("writes down that %s works", tells, is)
 	case takesBack:
@@ -288,7 +300,7 @@ func (d rollouts) confirm(w rolling, r uint8, f func(move[rolling])) {
 	n := w
 	n.passes[r].next = notesKept
 	m := &n.machines[i]
-	if p.seen.disk == p.seen.declared { // It has that for good, and is sent nothing.
+	if p.seen.disk == p.seen.declared && !p.seen.hidden { // It has that for good, and is sent nothing.
 		m.truth.is = kept
 		f(move[rolling]{to: n, did: d.rolls("sees that %s keeps it", i, r), class: product})
 		return
@@ -307,7 +319,7 @@ func (d rollouts) confirm(w rolling, r uint8, f func(move[rolling])) {
 		f(move[rolling]{to: n, did: d.rolls("sees that %s does not run it any more", i, r), class: product})
 		return
 	}
-	m.runs, m.disk, m.back, m.trial = p.seen.declared, p.seen.declared, 0, keeps
+	m.runs, m.disk, m.back, m.trial, m.hidden = p.seen.declared, p.seen.declared, 0, keeps, false
 	m.truth.is = kept
 	var broken violation
 	if d.wrong&bit(p.seen.declared) != 0 {

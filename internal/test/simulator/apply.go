@@ -241,9 +241,9 @@ func (s *system) carryOut(in *machine.ApplyConfigurationRequest, mode machine.Ap
 		s.rollbackAfter(d)
 		return s.setActive(cfg)
 	case machine.ApplyConfigurationRequest_STAGED:
-		return s.setPersistent(cfg, true)
+		return s.setPersistent(cfg)
 	case machine.ApplyConfigurationRequest_REBOOT:
-		if err := s.setPersistent(cfg, true); err != nil {
+		if err := s.setPersistent(cfg); err != nil {
 			return err
 		}
 		s.mu.Lock()
@@ -253,7 +253,7 @@ func (s *system) carryOut(in *machine.ApplyConfigurationRequest, mode machine.Ap
 		return nil
 	case machine.ApplyConfigurationRequest_NO_REBOOT, machine.ApplyConfigurationRequest_AUTO:
 	}
-	if err := s.setPersistent(cfg, true); err != nil {
+	if err := s.setPersistent(cfg); err != nil {
 		return err
 	}
 	return s.setActive(cfg)

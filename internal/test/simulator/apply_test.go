@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cosi-project/runtime/pkg/safe"
+	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/client"
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
@@ -150,11 +151,17 @@ func TestTry(t *testing.T) {
 	active := func() string { return configBytes(t, admin, config.ActiveID) }
 
 	t.Run("it is taken back", func(t *testing.T) {
+		if r, err := safe.StateGetByID[*config.MachineConfig](testContext(t), admin.COSI, config.ActiveID); err != nil || r.Metadata().Version().Value() != 1 {
+			t.Fatalf("the active configuration after a boot from disk is not at version 1: %v", err)
+		}
 		if err := apply(testContext(t), tried, modeTry, false, 2*time.Second); err != nil {
 			t.Fatal(err)
 		}
-		if active() != string(tried) || configBytes(t, admin, config.PersistentID) != string(base) {
+		if active() != string(tried) || string(m.InstalledConfig()) != string(base) {
 			t.Fatal("the tried configuration is not the active one alone")
+		}
+		if _, err := safe.StateGetByID[*config.MachineConfig](testContext(t), admin.COSI, config.PersistentID); !state.IsNotFoundError(err) {
+			t.Fatalf("a machine that booted from disk has a persistent configuration: %v", err)
 		}
 		await(t, m, "the configuration of before", func(m *Machine) bool {
 			data, err := m.system().activeConfig().Bytes()

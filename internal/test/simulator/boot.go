@@ -106,15 +106,18 @@ func (s *system) openUpgradedAPI(ctx context.Context) error {
 	return sleep(ctx, max(s.scaled(deniedTime), deniedTimeMin))
 }
 
-// adopt makes a configuration that was found at boot the active one.
+// adopt makes a configuration that was found at boot the active one. Talos publishes the persistent MachineConfig only if the
+// configuration still has to be saved, so a machine that boots from its disk has none.
 func (s *system) adopt(data []byte, persist bool) error {
 	cfg, err := configloader.NewFromBytes(data)
 	if err != nil {
 		s.publish("", &machine.ConfigLoadErrorEvent{Error: err.Error()})
 		return fmt.Errorf("failed to load config: %w", err)
 	}
-	if err := s.setPersistent(cfg, persist); err != nil {
-		return err
+	if persist {
+		if err := s.setPersistent(cfg); err != nil {
+			return err
+		}
 	}
 	return s.setActive(cfg)
 }
@@ -187,7 +190,7 @@ func (s *system) install(ctx context.Context) error {
 		return err
 	}
 	if persistent := s.persistentConfig(); persistent != nil {
-		return s.setPersistent(persistent, true)
+		return s.setPersistent(persistent)
 	}
 	return nil
 }
@@ -223,6 +226,10 @@ func (s *system) mountEphemeral(context.Context) error {
 	if err := s.m.disks.provision(); err != nil {
 		return err
 	}
+	if err := s.m.disks.openVolumes(s.activeConfig()); err != nil {
+		return err
+	}
+	s.refresh()
 	s.mu.Lock()
 	s.ephemeral = true
 	s.mu.Unlock()

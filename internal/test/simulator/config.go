@@ -24,7 +24,7 @@ func (s *system) activeConfig() config.Provider {
 	return s.active
 }
 
-// persistentConfig is what the machine would run by after a reboot.
+// persistentConfig returns the configuration that was last saved in this boot, or nil.
 func (s *system) persistentConfig() config.Provider {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -68,8 +68,8 @@ func (s *system) setActive(cfg config.Provider) error {
 	return nil
 }
 
-// setPersistent makes a configuration the one that is on disk. Writing it happens a little later, unless it is there already.
-func (s *system) setPersistent(cfg config.Provider, write bool) error {
+// setPersistent publishes the persistent MachineConfig, and writes it to disk after persistDelay.
+func (s *system) setPersistent(cfg config.Provider) error {
 	if err := s.publishConfig(configres.PersistentID, cfg); err != nil {
 		return err
 	}
@@ -78,18 +78,13 @@ func (s *system) setPersistent(cfg config.Provider, write bool) error {
 		return fmt.Errorf("cannot encode configuration: %w", err)
 	}
 	s.mu.Lock()
-	s.persistent = cfg
-	if write {
-		s.unwritten = data
-	}
+	s.persistent, s.unwritten = cfg, data
 	s.mu.Unlock()
-	if write {
-		s.workers.Go(func() {
-			if sleep(s.ctx, persistDelay) == nil {
-				s.flushConfig()
-			}
-		})
-	}
+	s.workers.Go(func() {
+		if sleep(s.ctx, persistDelay) == nil {
+			s.flushConfig()
+		}
+	})
 	return nil
 }
 

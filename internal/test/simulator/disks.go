@@ -65,6 +65,8 @@ type diskSet struct {
 	dir        string
 	systemDisk string          // device that holds the partitions; empty: none is installed
 	partitions map[string]bool // by label
+	// keys are the LUKS keys of each formatted volume, by label. A volume without encryption has an empty list.
+	keys map[string][]string
 
 	// META
 	meta          map[uint8][]byte // by key
@@ -88,7 +90,7 @@ type diskSet struct {
 func newDiskSet(dir string, disks []Disk) *diskSet {
 	return &diskSet{
 		disks: disks, dir: dir, partitions: map[string]bool{}, images: map[string]bool{}, wiped: map[string]int{},
-		meta: map[uint8][]byte{},
+		meta: map[uint8][]byte{}, keys: map[string][]string{},
 	}
 }
 
@@ -306,6 +308,7 @@ func (s *diskSet) blank(label string, drop bool) error {
 
 func (s *diskSet) wipeLocked(label string) error {
 	delete(s.partitions, label)
+	delete(s.keys, label)
 	switch label {
 	case labelMeta:
 		s.stagedUpgrade, s.unproved = "", false

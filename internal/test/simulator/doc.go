@@ -19,7 +19,8 @@
 //	resources       real COSI server, all types and namespaces, real watches     only those are filled that tell of the machine, its
 //	                                                                             disks, network, cluster, node and etcd
 //	configuration   machinery's own loader and validation, all modes, try,       only what is listed below can break; nothing reads the rest
-//	                dry run, delayed writing, read back byte for byte
+//	                dry run, delayed writing, read back byte for byte; no
+//	                persistent MachineConfig after a boot from disk
 //	sequences       one lock, takeovers, events in order, fatal errors           tasks of a phase run one by one
 //	reset           checks and texts, order of phases, API gone before the wipe  the drain evicts with an administrator's rights
 //	upgrade         both ways, staged, A/B entries, automatic and asked rollback images are names, and tell what they hold: installer.go,
@@ -33,7 +34,9 @@
 //	                1.14's configurations, and the upgrade to it
 //	usage           processes, containers, memory, sockets, mounts and       numbers come from a table of programs and do not move; pods
 //	                files agree with each other and with the services        that Kubernetes schedules have no containers
-//	encryption, user volumes, extensions, KubeSpan, SideroLink: not simulated; their calls are Unimplemented
+//	encryption      STATE and EPHEMERAL keep their format and keys; a boot       no data is encrypted; that boot fails instead of hanging
+//	                with a configuration that does not match cannot open them
+//	user volumes, extensions, KubeSpan, SideroLink: not simulated; their calls are Unimplemented
 //
 // TALOSCTL.md says how close each command of talosctl comes to that; a test holds it against the real program.
 //

@@ -196,6 +196,7 @@ func (s *system) publishVolumes() {
 			spec := r.TypedSpec()
 			spec.Type, spec.Phase = block.VolumeTypePartition, block.VolumePhaseMissing
 			spec.Location, spec.ParentLocation, spec.PartitionIndex = "", "", 0
+			spec.EncryptionProvider = s.m.disks.encryptionOf(label)
 			if there {
 				spec.Phase, spec.Location, spec.ParentLocation, spec.PartitionIndex = block.VolumePhaseReady, location, disk, i+1
 				spec.SetSize(s.partitionSize(label))
