@@ -39,6 +39,9 @@ type ChangeRecord struct {
 	Begun bool `json:"begun,omitempty"`
 	// At is when the machine was given it, or when it was postponed.
 	At metav1.Time `json:"at,omitzero"`
+	// NodeBefore is the state of the Node before the change: Ready, NotReady or Unreachable. The change fails only if the Node ends up in a
+	// worse state. If it is empty, the Node must be Ready.
+	NodeBefore string `json:"nodeBefore,omitempty"`
 	// Outcome of the change; empty as long as it is not known.
 	Outcome ChangeOutcome `json:"outcome,omitempty"`
 	// Retry is what AnnotationRetry said when the change was sent.

@@ -223,6 +223,10 @@ type OperationTurn struct {
 	// Talos that the machine ran then.
 	// +optional
 	Talos string `json:"talos,omitempty"`
+	// NodeBefore is the state of the machine's Node before the operation: Ready, NotReady or Unreachable. The operation waits until the
+	// Node is at least in that state again. If it is empty, the Node must be Ready.
+	// +optional
+	NodeBefore string `json:"nodeBefore,omitempty"`
 	// Began is when its turn did.
 	Began metav1.Time `json:"began"`
 	// Ended is when the machine was seen to work again, or to be off; empty before.

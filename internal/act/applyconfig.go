@@ -132,6 +132,7 @@ func (a *Actor) change(ctx context.Context, j Job, t Target, d step.Act) error {
 	}
 	given := j.Change.Record
 	given.Tried, given.Begun, given.At = d.Step == step.Try, d.Step == step.Begin, metav1.NewTime(a.clock.Now())
+	given.NodeBefore = string(d.NodeBefore)
 	switch d.Step {
 	case step.Confirm:
 		if err := a.confirm(ctx, j, t, d, before); err != nil {
@@ -142,7 +143,8 @@ func (a *Actor) change(ctx context.Context, j Job, t Target, d step.Act) error {
 		if err := a.ConfirmConfig(ctx, j.Lock, d, t, j.machine(), Change{Config: j.Change.Before}); err != nil {
 			return err
 		}
-		return a.noteChange(ctx, j.Object, v1alpha1.ChangeRecord{}) // It never showed whether it works with that.
+		// The change has no outcome. Only the baseline is kept, because the Node may still be affected when the next change starts.
+		return a.noteChange(ctx, j.Object, v1alpha1.ChangeRecord{NodeBefore: given.NodeBefore, At: given.At})
 	case step.Begin, step.GiveUp, step.Postpone:
 		if err := a.permitted(ctx, j.Lock, d, t); err != nil {
 			return err

@@ -51,7 +51,7 @@ func TestChangeRecord(t *testing.T) {
 		},
 		"TakenBack": {
 			reason: "The machine never showed whether it works with what it tried.",
-			before: tried, step: step.TakeBack, change: v1alpha1.ChangeRecord{Change: "c2"}, want: v1alpha1.ChangeRecord{},
+			before: tried, step: step.TakeBack, change: v1alpha1.ChangeRecord{Change: "c2"}, want: v1alpha1.ChangeRecord{At: given.At},
 		},
 		"NotKept": {
 			reason: "A machine that did not take it for good may lose it.",

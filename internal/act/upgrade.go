@@ -60,7 +60,7 @@ func (a *Actor) InstallTalos(ctx context.Context, j Job, d step.Act, t Target, m
 		return err
 	}
 	record := j.Change.Record
-	record.At = metav1.NewTime(a.clock.Now())
+	record.At, record.NodeBefore = metav1.NewTime(a.clock.Now()), string(d.NodeBefore)
 	if before.Change == record.Change && before.Prepared && (before.BootID == "" || before.BootID == t.BootID) {
 		record.Prepared, record.BootID = true, before.BootID // It was given back and has its next turn.
 		return a.noteChange(ctx, j.Object, record)

@@ -91,7 +91,7 @@ func isThere(m facts.Machine) bool {
 		return !m.IsKeptOut() && !m.Untouched
 	}
 	node, _ := m.Node.Get()
-	return m.Approved && !m.Removed && !m.Deleting && node.Ready
+	return m.Approved && !m.Removed && !m.Deleting && (node.Ready || (node.ReportsNotReady && !m.Config.Away))
 }
 
 // kubernetesUpgrade says what has to be changed before machines may go from one version of Kubernetes to another: one sentence for each

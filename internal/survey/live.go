@@ -147,7 +147,7 @@ func lookConfigured(ctx context.Context, id identity, role facts.Role) sight {
 		s.live = facts.Unknown[facts.Live](status.Why())
 		return s
 	}
-	live.Stage, live.Ready = st.Stage, st.Ready
+	live.Stage, live.Ready, live.AwaitsNode = st.Stage, st.Ready, st.AwaitsNode()
 	if role == facts.ControlPlane {
 		live.Member = memberOf(s.status)
 	}

@@ -205,14 +205,19 @@ func (r nodeReader) nodeFacts(n *corev1.Node, declares *v1alpha1.TalosMachine) f
 	}
 	slices.Sort(f.Addresses)
 	f.Addresses = slices.Compact(f.Addresses)
-	f.Ready = IsReady(n)
+	f.Ready, f.ReportsNotReady = IsReady(n), ReportsNotReady(n)
 	return f
 }
 
 // IsReady reports whether a Node is ready.
-func IsReady(n *corev1.Node) bool {
+func IsReady(n *corev1.Node) bool { return hasReadyStatus(n, corev1.ConditionTrue) }
+
+// ReportsNotReady reports whether the kubelet has set the Ready condition to False. The condition is Unknown if the kubelet is unreachable.
+func ReportsNotReady(n *corev1.Node) bool { return hasReadyStatus(n, corev1.ConditionFalse) }
+
+func hasReadyStatus(n *corev1.Node, status corev1.ConditionStatus) bool {
 	return slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
-		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+		return c.Type == corev1.NodeReady && c.Status == status
 	})
 }
 

@@ -79,7 +79,7 @@ func (s *Surveyor) Look(ctx context.Context, m *v1alpha1.TalosMachine, a Access)
 		return Observation{}, err
 	}
 	o.Live.Stage, o.Live.Ready, o.Unmet = status.Stage, status.Ready, status.Unmet
-	o.Live.Member = memberOf(o.Etcd)
+	o.Live.Member, o.Live.AwaitsNode = memberOf(o.Etcd), status.AwaitsNode()
 	o.Image = s.images.of(ctx, m.GetUID(), o.Live, id.talosAPI)
 	return o, nil
 }

@@ -65,7 +65,7 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 	}
 	switch record.Outcome {
 	case v1alpha1.ChangeKept:
-		f.Kept = record.Change
+		f.Kept, f.KeptUnready = record.Change, record.NodeBefore != "" && facts.Readiness(record.NodeBefore) != facts.NodeReady
 	case v1alpha1.ChangeReverted:
 		if record.Retry == m.GetAnnotations()[v1alpha1.AnnotationRetry] {
 			f.Failed = record.Change

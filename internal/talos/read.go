@@ -41,6 +41,11 @@ type Status struct {
 	Unmet []string
 }
 
+// AwaitsNode reports whether the Node's Ready condition is the only unmet condition.
+func (s Status) AwaitsNode() bool {
+	return len(s.Unmet) == 1 && strings.HasPrefix(s.Unmet[0], "nodeReady: ")
+}
+
 // Config holds a machine's configuration as bytes, exactly as they were once sent, with every key in them.
 type Config struct {
 	// Active is what the machine runs; nil if it has none.

@@ -66,7 +66,8 @@ func rolloutOf(f facts.Cluster, c *v1alpha1.TalosCluster, lock *clusterlock.Info
 func (r *rollout) count(m facts.Machine, behind bool, generation int64, lock *clusterlock.Info) {
 	r.total++
 	node, _ := m.Node.Get()
-	late := m.Config.Compared != 0 && m.Config.Compared != generation && node.Ready // It is about to find out.
+	up := node.Ready || node.ReportsNotReady
+	late := m.Config.Compared != 0 && m.Config.Compared != generation && up // It is about to find out.
 	r.busy = r.busy || late || ((m.Config.Pending || behind) && !m.Config.Reverted)
 	switch {
 	case m.Config.Reverted:
@@ -76,7 +77,7 @@ func (r *rollout) count(m facts.Machine, behind bool, generation int64, lock *cl
 		r.changing = append(r.changing, m.Name)
 	case !m.Config.Pending && !behind && m.Config.Compared == generation:
 		r.updated++
-	case m.Role == facts.Worker && !node.Ready:
+	case m.Role == facts.Worker && !up:
 		r.away++
 	}
 }

@@ -193,7 +193,7 @@ func TestABrokenChangeReachesOneMachine(t *testing.T) {
 		},
 		"NodeNotReady": {
 			reason: "Kubernetes has not heard of the kubelet since.",
-			breaks: func(b *bench, x *fakecluster.Machine) { b.nodeReady(x.Name, corev1.ConditionFalse) },
+			breaks: func(b *bench, x *fakecluster.Machine) { b.SetNodeReady(x.Name, corev1.ConditionFalse) },
 		},
 		"CutOff": {
 			reason: "It does not answer any more, and its lock does not expire.",
@@ -232,7 +232,7 @@ func TestABrokenChangeReachesOneMachine(t *testing.T) {
 				}
 			}
 			b.Machine(broken).GoBack()
-			b.nodeReady(broken, corev1.ConditionTrue)
+			b.SetNodeReady(broken, corev1.ConditionTrue)
 			b.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.Rollout.AcceptDowntime = true }) // Corrects nothing.
 			for range 3 {
 				for _, name := range all {
@@ -272,20 +272,70 @@ func TestABrokenChangeReachesOneMachine(t *testing.T) {
 	}
 }
 
-func (b *bench) nodeReady(name string, s corev1.ConditionStatus) {
-	n, err := b.Kube.Tracker().Get(corev1.SchemeGroupVersion.WithResource("nodes"), "", name)
-	if err != nil {
-		b.t.Error(err)
-		return
+// TestChangesWithoutACNI checks that a Node which was NotReady before a change does not fail the change.
+func TestChangesWithoutACNI(t *testing.T) {
+	all := append(slices.Clone(four[:3]), "w-1")
+	for name, change := range map[string]func(b *bench){
+		"WithoutReboot": func(b *bench) { b.patchAll("17") },
+		"WithReboot":    func(b *bench) { b.needReboot("cp-2"); b.needReboot("w-1") },
+		"NodeLabel":     func(b *bench) { b.setWorkerRole("w-1") },
+		"TalosUpgrade":  func(b *bench) { b.declareVersions("v1.13.10", "v1.35.4") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newConfigured(t, four[:3], all[3:])
+			for _, name := range all {
+				b.SetNodeReady(name, corev1.ConditionFalse)
+			}
+			change(b)
+			b.passAll(all, func() bool { return len(b.sent()) > 0 && b.allApplied(all) })
+			if !b.allApplied(all) || len(b.sent()) == 0 {
+				t.Errorf("the change does not finish; sent: %q", b.sent())
+			}
+		})
 	}
-	node, ok := n.DeepCopyObject().(*corev1.Node)
-	if !ok {
-		b.t.Errorf("%T is no Node", n)
-		return
-	}
-	node.Status.Conditions[0].Status = s
-	if err := b.Kube.Tracker().Update(corev1.SchemeGroupVersion.WithResource("nodes"), node, ""); err != nil {
-		b.t.Error(err)
+}
+
+// setWorkerRole adds a label that the provider sets on the Node, because the kubelet may not.
+func (b *bench) setWorkerRole(name string) {
+	b.change(name, func(m *v1alpha1.TalosMachine) {
+		m.Spec.ForProvider.Node.Labels = map[string]string{"node-role.kubernetes.io/worker": ""}
+	})
+}
+
+func (b *bench) allApplied(names []string) bool {
+	return b.lockHolder() == nil && !slices.ContainsFunc(names, func(name string) bool {
+		return b.condition(name, v1alpha1.TypeConfigApplied).Status != corev1.ConditionTrue
+	})
+}
+
+// TestHealthMustNotGetWorse checks the changes that must fail although the Node was NotReady when they were sent.
+func TestHealthMustNotGetWorse(t *testing.T) {
+	noCNI := func(b *bench) { b.SetNodeReady("w-1", corev1.ConditionFalse) }
+	for name, tc := range map[string]struct {
+		before func(b *bench)
+		breaks func(b *bench, x *fakecluster.Machine)
+	}{
+		"KubeletFails":       {noCNI, func(_ *bench, x *fakecluster.Machine) { x.Unready = true }},
+		"KubeletUnreachable": {noCNI, func(b *bench, x *fakecluster.Machine) { b.SetNodeReady(x.Name, corev1.ConditionUnknown) }},
+		"CorrectionDoesNotHelp": {func(b *bench) {
+			b.OnConfig = func(*fakecluster.Machine) { noCNI(b) }
+			b.patchMachine("w-1", "machine: {sysctls: {vm.swappiness: \"1\"}}")
+			b.passUntil("w-1", func() bool { return len(b.has("1")) > 0 })
+		}, func(*bench, *fakecluster.Machine) {}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newConfigured(t, four[:1], []string{"w-1"})
+			b.pass("cp-1")
+			tc.before(b)
+			b.OnConfig = func(x *fakecluster.Machine) { tc.breaks(b, x) }
+			b.patchMachine("w-1", "machine: {sysctls: {vm.swappiness: \"2\"}}")
+			for range 10 {
+				b.pass("w-1")
+			}
+			if r, err := b.get("w-1").ChangeRecord(); err != nil || len(b.has("2")) != 1 || r.Outcome != "" {
+				t.Errorf("the change must be tried and not confirmed: %+v, %v; sent: %q", r, err, b.sent())
+			}
+		})
 	}
 }
 

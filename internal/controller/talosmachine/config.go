@@ -177,18 +177,26 @@ func (e *external) compareActive(
 	return desired, c, nil
 }
 
+// recoveryTries is how long, in try timeouts, a Node may stay affected after the start of a change that was reverted.
+const recoveryTries = 3
+
 // lastChange is what became of the last change that the machine was given, and how long it has had for it. One that went back counts for
 // nothing once a person wants it to be tried again.
 func (e *external) lastChange(mg *v1alpha1.TalosMachine) (configure.Config, error) {
 	r, err := mg.ChangeRecord()
-	if err != nil || (r.Outcome == v1alpha1.ChangeReverted && r.Retry != mg.GetAnnotations()[v1alpha1.AnnotationRetry]) {
+	if err != nil {
 		return configure.Config{}, err
 	}
 	since := e.marker.clock.Since(r.At.Time)
+	before, recovering := facts.Readiness(r.NodeBefore), r.Outcome != v1alpha1.ChangeKept && since < recoveryTries*e.tryFor
+	if r.Outcome == v1alpha1.ChangeReverted && r.Retry != mg.GetAnnotations()[v1alpha1.AnnotationRetry] {
+		return configure.Config{Last: configure.Last{NodeBefore: before, Recovering: recovering}}, nil
+	}
 	return configure.Config{
 		Last: configure.Last{
 			Change: r.Change, Kept: r.Outcome == v1alpha1.ChangeKept, Reverted: r.Outcome == v1alpha1.ChangeReverted,
 			Postponed: r.Outcome == v1alpha1.ChangePostponed, Talos: r.Talos, Why: r.Why, Begun: r.Begun, With: r.With(),
+			NodeBefore: before, Recovering: recovering,
 		},
 		Trying:  r.Outcome == "" && r.Tried && since < e.tryFor,
 		Overdue: r.Change != "" && r.Outcome == "" && !r.Tried && since > e.drainTimeout(mg),

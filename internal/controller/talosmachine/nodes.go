@@ -155,6 +155,7 @@ func matters(was, is any) bool {
 	// Whoever changes labels and taints by hand changes what is declared, perhaps.
 	return a.GetUID() != b.GetUID() || !maps.Equal(a.Labels, b.Labels) || !equality.Semantic.DeepEqual(a.Spec.Taints, b.Spec.Taints) ||
 		a.Spec.Unschedulable != b.Spec.Unschedulable || survey.IsReady(a) != survey.IsReady(b) ||
+		survey.ReportsNotReady(a) != survey.ReportsNotReady(b) ||
 		!slices.Equal(a.Status.VolumesAttached, b.Status.VolumesAttached) || !slices.Equal(a.Status.Addresses, b.Status.Addresses)
 }
 

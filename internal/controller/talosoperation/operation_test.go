@@ -330,6 +330,16 @@ func TestReboot(t *testing.T) {
 	}
 }
 
+// TestRebootWithoutACNI checks that a reboot does not wait for a Node that was NotReady before.
+func TestRebootWithoutACNI(t *testing.T) {
+	w := newWorld(t, 3, everybody(v1alpha1.OperationReboot))
+	for _, m := range w.Machines {
+		w.SetNodeReady(m.Name, corev1.ConditionFalse)
+	}
+	w.until("it is over", w.is(v1alpha1.OperationSucceeded))
+	w.wantBoots("cp-1 1, cp-2 1, cp-3 1, w-1 1")
+}
+
 // TestTogether: of many workers one has its turn first, and then as many at a time as a rollout may change.
 func TestTogether(t *testing.T) {
 	spec := v1alpha1.TalosOperationSpec{Kind: v1alpha1.OperationReboot, Targets: v1alpha1.OperationTargets{Role: v1alpha1.RoleWorker}}

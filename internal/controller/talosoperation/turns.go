@@ -139,7 +139,7 @@ func (p *pass) ask(ctx context.Context, f facts.Cluster) (late bool, err error) 
 		p.machines[id] = m
 		p.asked.Targets = append(p.asked.Targets, id)
 		if t := p.record.Turn(m.GetName()); t != nil {
-			p.asked.Turns[id] = operation.Turn{BootID: t.BootID, Talos: t.Talos, Done: t.Ended != nil}
+			p.asked.Turns[id] = operation.Turn{BootID: t.BootID, Talos: t.Talos, NodeBefore: facts.Readiness(t.NodeBefore), Done: t.Ended != nil}
 		}
 	}
 	if len(p.record.Turns) == 0 { // One that is missing later was removed since.
@@ -205,7 +205,7 @@ func (p *pass) begin(ctx context.Context, m facts.Machine) error {
 	boot, _ := live.BootID.Get()
 	talos, _ := live.TalosVersion.Get()
 	p.record.Turns = append(p.record.Turns, v1alpha1.OperationTurn{
-		Machine: m.Name, BootID: boot, Talos: talos, Began: metav1.NewTime(p.clock.Now()),
+		Machine: m.Name, BootID: boot, Talos: talos, NodeBefore: string(m.Readiness()), Began: metav1.NewTime(p.clock.Now()),
 	})
 	return p.write(ctx, func() { meta.AddFinalizer(p.op, v1alpha1.FinalizerOperation) })
 }

@@ -35,6 +35,7 @@ func Next(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 		return step.Refuse{Refusal: guard.Identity(f, t), Lock: step.GiveBack}
 	}
 	h := change{Reboot: reboot.Reboot{Target: step.Look(f, m), For: " for its new configuration", Recent: c.Recent}, c: c}
+	h.NodeBefore = c.requiredReadiness()
 	if c.Talos != "" {
 		h.For = " into " + c.Talos
 	}
@@ -44,10 +45,20 @@ func Next(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 	if c.Underway {
 		h.Correct = c.correct(m.Role)
 	}
-	if d := h.next(); d != nil {
+	return h.decide()
+}
+
+// decide returns the next step, with the baseline to record or with what happens to the lock.
+func (h change) decide() step.Decision {
+	switch d := h.next().(type) {
+	case nil:
+		return step.Done{}
+	case step.Act:
+		d.NodeBefore = h.nextBaseline()
+		return d
+	default:
 		return h.Settle(d, h.c.Underway, h.givenBack())
 	}
-	return step.Done{}
 }
 
 // Turn says why others are changed before machine t, as Next would; nil if there is something else to say. It needs no word of the machine

@@ -86,6 +86,14 @@ var configs = map[string]Config{
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
 		Change: "c2", Last: Last{Change: "c1"}, Underway: true, Trying: true, AwaitsRevert: true,
 	},
+	"tried-without-cni": {
+		BootID: boot, Active: facts.Of(true), Persistent: facts.Of(false), Underway: true, Trying: true,
+		Last: Last{Change: "c1", NodeBefore: facts.NodeNotReady},
+	},
+	"corrected-after-ready": {
+		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
+		Change: "c2", Last: Last{Change: "c1", Reverted: true, Recovering: true, NodeBefore: facts.NodeReady},
+	},
 	"kept-but-unsaved": {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(false), Last: Last{Change: "c1", Kept: true}},
 	"disk-unknown":     {BootID: boot, Active: facts.Of(true), Persistent: facts.Unknown[bool]("no response"), Last: Last{Change: "c1"}},
 	"encrypt":          withVolume(false, Volume{Desired: []string{"a"}}),
@@ -167,7 +175,11 @@ func TestStories(t *testing.T) {
 		if err := act.Permit.Check(target, act.Step, f.TakenAt); err != nil {
 			t.Errorf("the permit of %s is not good: %v", act.Step, err)
 		}
-		return fmt.Sprintf("act %s\n  %s\n", act.Step, act.Message)
+		baseline := ""
+		if m, _ := f.Machine(target); m.Readiness() == facts.NodeNotReady && act.Step == step.Try {
+			baseline = fmt.Sprintf("  baseline: %s\n", act.NodeBefore)
+		}
+		return fmt.Sprintf("act %s\n  %s\n%s", act.Step, act.Message, baseline)
 	})
 }
 

@@ -70,6 +70,10 @@ type Last struct {
 	Talos string
 	// With is what the machine was given by it, and which revision of that, for people.
 	With string
+	// NodeBefore is the state of the Node before the change.
+	NodeBefore facts.Readiness
+	// Recovering is true for some minutes after a change that was reverted. The Node may still be affected by that change.
+	Recovering bool
 	// Why the machine did not take it, in its own words, or empty.
 	Why string
 }

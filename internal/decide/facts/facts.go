@@ -201,6 +201,8 @@ type Config struct {
 	Given bool
 	// Kept is the last change that the machine was given and works with.
 	Kept string
+	// KeptUnready is true if the Node was not Ready before that change, so that the change is not proven to keep a Node Ready.
+	KeptUnready bool
 	// Upgraded is true if the last change that the machine was given was another Talos: its configuration is the one from before.
 	Upgraded bool
 	// Failed is the last change that it was given, if it did not work with it. That is written down before Reverted can be seen.
@@ -260,6 +262,8 @@ type Live struct {
 	Stage string
 	// Ready is Talos's own readiness; only meaningful in stage running.
 	Ready bool
+	// AwaitsNode is true if the Node's Ready condition is the only readiness check of Talos that fails.
+	AwaitsNode bool
 	// TalosVersion that runs, with the leading v. Unknown in the maintenance mode of 1.12.
 	TalosVersion Known[string]
 	// Nodename is the name under which the machine's kubelet runs, the hostname as a rule. Unknown for blank machines and
@@ -283,6 +287,8 @@ type Node struct {
 	Exists bool
 	Name   string
 	Ready  bool
+	// ReportsNotReady is true if the kubelet itself set the Ready condition to False, for example because no CNI is installed.
+	ReportsNotReady bool
 	// KubeletVersion that runs, with the leading v.
 	KubeletVersion string
 	// Addresses of the Node as the kubelet reports them, each once, in order. For status; not deciding.

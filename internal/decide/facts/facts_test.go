@@ -1,6 +1,9 @@
 package facts
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 func TestKnown(t *testing.T) {
 	var zero Known[bool]
@@ -76,5 +79,25 @@ func TestApprovedControlPlanes(t *testing.T) {
 	}}
 	if got := c.ApprovedControlPlanes(); got != 2 {
 		t.Errorf("ApprovedControlPlanes() = %d, want 2: one that is being deleted counts until it is gone", got)
+	}
+}
+
+func TestReadiness(t *testing.T) {
+	nodes := map[Readiness]Known[Node]{
+		NodeReady: Of(Node{Exists: true, Ready: true}), NodeNotReady: Of(Node{Exists: true, ReportsNotReady: true}),
+		NodeUnreachable: Of(Node{Exists: true}), "": Unknown[Node]("no response"),
+	}
+	meets := map[Readiness][]Readiness{
+		NodeReady: {NodeReady, NodeNotReady, NodeUnreachable, ""}, NodeNotReady: {NodeNotReady, NodeUnreachable}, NodeUnreachable: {NodeUnreachable},
+	}
+	for want, node := range nodes {
+		if got := (Machine{Node: node}).Readiness(); got != want {
+			t.Errorf("Readiness() of %+v = %q, want %q", node, got, want)
+		}
+		for baseline := range nodes {
+			if got := want.Meets(baseline); got != slices.Contains(meets[want], baseline) {
+				t.Errorf("%q.Meets(%q) = %t", want, baseline, got)
+			}
+		}
 	}
 }

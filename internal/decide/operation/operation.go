@@ -34,6 +34,8 @@ type Turn struct {
 	BootID string
 	// Talos that the machine ran then.
 	Talos string
+	// NodeBefore is the state of its Node at that time.
+	NodeBefore facts.Readiness
 	// Done is true once it was seen to end.
 	Done bool
 }

@@ -68,7 +68,7 @@ func Take(f facts.Cluster, t facts.MachineID, o Operation) step.Decision {
 		return step.Done{}
 	}
 	h := turn{
-		Reboot: reboot.Reboot{Target: step.Look(f, m), For: ", as was asked for", By: o.Down},
+		Reboot: reboot.Reboot{Target: step.Look(f, m), For: ", as was asked for", By: o.Down, NodeBefore: o.Turns[t].NodeBefore},
 		o:      o, begun: o.Turns[t].BootID,
 	}
 	if o.Down == step.Rollback {

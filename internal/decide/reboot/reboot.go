@@ -29,6 +29,8 @@ type Reboot struct {
 	By step.Step
 	// Recent is true for a moment after the machine was disturbed: what it tells, and what others tell of it, may still be from before.
 	Recent bool
+	// NodeBefore is the state of the Node before the disruption. The Node must return to at least that state; the default is Ready.
+	NodeBefore facts.Readiness
 	// Correct says what a person can do if the machine does not work any more, as the end of a sentence, or is empty.
 	Correct string
 }
@@ -89,7 +91,9 @@ func (r Reboot) reboot() step.Decision {
 }
 
 func (r Reboot) running() step.Decision {
-	if r.Live.Stage == "running" && r.Live.Ready {
+	// Talos is not ready while its Node is not. That case is left to nodeReady, which knows the state before the disruption.
+	node, _ := r.Machine.Node.Get()
+	if r.Live.Stage == "running" && (r.Live.Ready || (r.Live.AwaitsNode && node.Exists && !node.Ready)) {
 		return nil
 	}
 	return r.Wait(WaitingForMachine, "%s is in stage %q and not ready. Waiting until it is. "+
@@ -124,7 +128,7 @@ func (r Reboot) nodeReady() step.Decision {
 		return nil
 	case !known:
 		return r.NodeKnown()
-	case node.Exists && !node.Ready:
+	case node.Exists && !r.Machine.Readiness().Meets(r.NodeBefore):
 		return r.Wait(WaitingForMachine, "Waiting until Node %s is Ready. If it stays NotReady, see its kubelet%s", node.Name, r.Correct)
 	case r.Recent:
 		return r.Wait(WaitingForMachine, "%s has its new configuration. Waiting a moment to see whether it still works. "+

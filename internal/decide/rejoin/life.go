@@ -46,7 +46,8 @@ func runs(m facts.Machine) bool {
 	if m.Role == facts.ControlPlane {
 		return etcd.Running(m) != 0
 	}
-	return live.Mode == facts.Configured && live.Stage == stageRunning && live.Ready
+	node, _ := m.Node.Get()
+	return live.Mode == facts.Configured && live.Stage == stageRunning && (live.Ready || (live.AwaitsNode && node.ReportsNotReady))
 }
 
 // uuidOf is the UUID that the machine has to prove, else the one that it tells.

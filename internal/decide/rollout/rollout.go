@@ -34,11 +34,12 @@ func Together(f facts.Cluster, m facts.Machine, change string) int {
 	return max(f.Pace.Together, 1)
 }
 
-// proven reports whether another worker works with the same change.
+// proven reports whether another worker works with the same change. A worker whose Node was not Ready proves nothing for one that is.
 func proven(f facts.Cluster, m facts.Machine, change string) bool {
 	for i := range f.Machines {
 		o := &f.Machines[i]
-		if change != "" && o.Config.Kept == change && o.Role == facts.Worker && o.ID != m.ID {
+		if change != "" && o.Config.Kept == change && o.Role == facts.Worker && o.ID != m.ID &&
+			(!o.Config.KeptUnready || m.Readiness() == facts.NodeNotReady) {
 			return true
 		}
 	}
@@ -147,7 +148,7 @@ func (r *turn) isThere(o *facts.Machine) bool {
 	node, _ := o.Node.Get()
 	switch {
 	case o.Role == facts.Worker && !o.Config.Given:
-		return node.Ready && !o.Config.Away
+		return (node.Ready || node.ReportsNotReady) && !o.Config.Away
 	case o.Role == facts.Worker && r.Cluster.Overview:
 		return !o.Config.Away // Its kubelet may just start anew: of dozens one always does.
 	}

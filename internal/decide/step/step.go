@@ -98,6 +98,8 @@ type Act struct {
 	Record facts.Record
 	// Member to take out, of a LeaveEtcd, RemoveMember or RemoveLostMember.
 	Member facts.MemberID
+	// NodeBefore is the baseline for the health check after a change. A step that records the change also records the baseline.
+	NodeBefore facts.Readiness
 	// Irreversible is true once there is only forward, this step included.
 	Irreversible bool
 	// Free is true if the step disturbs nobody, so that it waits for no lock.

@@ -188,7 +188,7 @@ func (a API) state(question string) (kit.State, error) {
 	s := kit.State{
 		UUID: m.UUID, BootID: fmt.Sprintf("boot-%d-of-%s", m.Boots, m.Name), Nodename: m.Nodename, Version: m.Talos,
 		Image:  talos.Image{Schematic: m.Schematic, Platform: m.Platform},
-		Status: talos.Status{Stage: m.Stage, Ready: !m.Unready}, Config: kit.Config(m.Active, m.Persistent, m.saved, m.tried),
+		Status: m.status(), Config: kit.Config(m.Active, m.Persistent, m.saved, m.tried),
 		Service: talos.Service{State: "Finished"}, Volumes: m.Volumes,
 	}
 	if m.Member == 0 {

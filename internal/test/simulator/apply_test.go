@@ -201,3 +201,32 @@ func TestPowerCutLosesWhatIsNotWritten(t *testing.T) {
 		t.Errorf("after a power cut the disk has %q", got)
 	}
 }
+
+// TestInstalledFromConfiguration covers settings whose effect depends on the configuration that a machine was installed with.
+func TestInstalledFromConfiguration(t *testing.T) {
+	const encryption = "---\napiVersion: v1alpha1\nkind: VolumeConfig\nname: STATE\nencryption: {provider: luks2, keys: [{slot: 0, nodeID: {}}]}\n"
+	f := newTestFleet(t, Options{})
+	useFakeEtcd(f)
+	c := newTestCluster(t, endpointOf(f))
+	m := bootstrapped(t, f, c, "cp")
+	base := m.InstalledConfig()
+
+	t.Run("a Node is NotReady without a CNI", func(t *testing.T) {
+		f.cluster(m.system().clusterID()).flannel.Store(false)
+		m.system().refreshStatus()
+		if unmet := m.system().unmetConditions(); len(unmet) != 1 || unmet[0].Name != "nodeReady" {
+			t.Errorf("unmet conditions: %v", unmet)
+		}
+		f.InstallCNI()
+		await(t, m, "readiness", (*Machine).Ready)
+	})
+	t.Run("an existing volume does not open with encryption", func(t *testing.T) {
+		apply(t, c.client(t, m), append(base, encryption...))
+		if !m.Ready() {
+			t.Error("the change affects the running machine")
+		}
+		if err := m.disks.openVolumes(m.system().activeConfig()); err == nil {
+			t.Error("the next boot opens STATE")
+		}
+	})
+}

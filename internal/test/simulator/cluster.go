@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/siderolabs/crypto/x509"
@@ -45,6 +46,7 @@ type workloadCluster struct {
 	members []netip.AddrPort     // healthy ones of etcd, as long as any control plane runs an API server
 	servers []workload.APIServer // those that run
 	upgrade sync.Mutex           // stands for the mutex in etcd that serialises the checks of upgrades
+	flannel atomic.Bool          // a control plane has deployed Flannel
 }
 
 func (f *Fleet) cluster(id string) *workloadCluster {

@@ -54,6 +54,7 @@ func (s *system) setActive(cfg config.Provider) error {
 	}
 	s.mu.Unlock()
 	s.m.fleet.follow(s)
+	s.m.fleet.noteCNI(cfg)
 	if cfg != nil {
 		if data, err := cfg.Bytes(); err == nil && cfg.CompleteForBoot() {
 			s.m.rememberConfig(data)

@@ -55,6 +55,7 @@
 //	                hears of it up to 15 s later, and an API server answers 15 s after its pod is ready. Its
 //	                flags reach the real program, except for files, so that a value that it refuses breaks it too.
 //	etcd            cluster.etcd.extraArgs with an unknown flag: nothing happens until the next boot, in which etcd does not run.
+//	the CNI         without Flannel, every Node is NotReady, and Talos with it, until Fleet.InstallCNI is called.
 //	the Node        machine.nodeLabels of a worker with one that NodeRestriction refuses (such as node-role.kubernetes.io/worker), or
 //	                machine.nodeTaints on a worker: Talos writes all in one call, so nothing of it comes, nor of nodeAnnotations. Taints in
 //	                the kubelet's registerWithTaints come only with a Node that it creates.

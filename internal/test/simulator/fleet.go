@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -63,6 +64,7 @@ type Fleet struct {
 	newEtcd   func(*system) (etcdService, error)
 
 	otherCluster *authority // of the fault of that name
+	cniInstalled atomic.Bool
 
 	mu       sync.Mutex
 	machines []*Machine

@@ -355,6 +355,7 @@ func (s *system) updateKubelet() {
 		BootID:         s.bootID,
 		Leaving:        s.isLeaving(),
 		CutOff:         s.isCutOff(),
+		NoCNI:          !s.hasCNI(),
 		StaticPods:     s.pods.mirrored(),
 		Manifests:      s.manifests(),
 	})
@@ -405,6 +406,6 @@ func (s *system) nodeReady() (ready, known bool) {
 		return false, false
 	default:
 		_, runs := s.kubelet.state()
-		return runs && members > 0, members > 0
+		return runs && members > 0 && s.hasCNI(), members > 0
 	}
 }

@@ -43,6 +43,9 @@ type Node struct {
 	// Leaving says that the machine shuts down, upgrades or is reset, so that Talos has it cordoned.
 	Leaving bool
 
+	// NoCNI is true while no CNI is installed. The kubelet then reports the Node as NotReady.
+	NoCNI bool
+
 	// CutOff says that the machine reaches nobody: its kubelet runs on and can tell the API server nothing.
 	CutOff bool
 
@@ -207,6 +210,10 @@ func (n Node) shapeStatus(status *corev1.NodeStatus, now time.Time) {
 	setCondition(status, corev1.NodeMemoryPressure, corev1.ConditionFalse, "KubeletHasSufficientMemory", now)
 	setCondition(status, corev1.NodeDiskPressure, corev1.ConditionFalse, "KubeletHasNoDiskPressure", now)
 	setCondition(status, corev1.NodePIDPressure, corev1.ConditionFalse, "KubeletHasSufficientPID", now)
+	if n.NoCNI {
+		setCondition(status, corev1.NodeReady, corev1.ConditionFalse, "KubeletNotReady", now)
+		return
+	}
 	setCondition(status, corev1.NodeReady, corev1.ConditionTrue, "KubeletReady", now)
 }
 

@@ -1,0 +1,22 @@
+package configure
+
+import "github.com/maesh/provider-ichor/internal/decide/facts"
+
+// requiredReadiness returns the state that the Node must be in before the machine counts as healthy. If there is no change to verify, a
+// Node that reports NotReady, for example without a CNI, does not block the remaining steps.
+func (c Config) requiredReadiness() facts.Readiness {
+	if Verdict(c) == InSync && !c.Last.Open() && c.Last.NodeBefore != facts.NodeUnreachable {
+		return facts.NodeNotReady
+	}
+	return c.Last.NodeBefore
+}
+
+// nextBaseline returns the state of the Node to record with a change. A change that follows a failed or unfinished one keeps the earlier
+// baseline if the Node is now worse. Otherwise a correction that leaves the Node broken would count as healthy and reach other machines.
+func (h change) nextBaseline() facts.Readiness {
+	now, last := h.Machine.Readiness(), h.c.Last
+	if (last.Open() || last.Recovering) && last.NodeBefore != "" && !now.Meets(last.NodeBefore) {
+		return last.NodeBefore
+	}
+	return now
+}

@@ -1,0 +1,44 @@
+package fakecluster
+
+import (
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/talos"
+)
+
+var nodes = corev1.SchemeGroupVersion.WithResource("nodes")
+
+// status returns the machine's MachineStatus. As in Talos, a machine is not ready while its Node is not.
+func (m *Machine) status() talos.Status {
+	s := talos.Status{Stage: m.Stage}
+	if m.Unready {
+		s.Unmet = append(s.Unmet, "services: kubelet not healthy")
+	}
+	if node := m.cluster.node(m.Name); node != nil && !survey.IsReady(node) && m.Stage == "running" {
+		s.Unmet = append(s.Unmet, fmt.Sprintf("nodeReady: node %q is not ready", m.Name))
+	}
+	s.Ready = len(s.Unmet) == 0
+	return s
+}
+
+func (c *Cluster) node(name string) *corev1.Node {
+	object, _ := c.Kube.Tracker().Get(nodes, "", name) // A missing Node is nil.
+	node, _ := object.(*corev1.Node)
+	return node
+}
+
+// SetNodeReady sets the status of a Node's Ready condition.
+func (c *Cluster) SetNodeReady(name string, status corev1.ConditionStatus) {
+	node := c.node(name)
+	if node == nil {
+		c.t.Errorf("there is no Node %q", name)
+		return
+	}
+	node.Status.Conditions[0].Status = status
+	if err := c.Kube.Tracker().Update(nodes, node, ""); err != nil {
+		c.t.Error(err)
+	}
+}
