@@ -67,6 +67,8 @@ type fakeMachine struct {
 	err    error
 	// missing is what a pull of an image answers.
 	missing error
+	// duringUpgrade, if set, is called with the context of an upgrade.
+	duringUpgrade func(context.Context)
 }
 
 func (m *fakeMachine) BootID(context.Context) (string, error) {
@@ -144,7 +146,10 @@ func (m *fakeMachine) InstallTalos(_ context.Context, image string) error {
 
 func (m *fakeMachine) InstallerRuns(context.Context) (bool, error) { return false, m.err }
 
-func (m *fakeMachine) UpgradeTalos(_ context.Context, image string) error {
+func (m *fakeMachine) UpgradeTalos(ctx context.Context, image string) error {
+	if m.duringUpgrade != nil {
+		m.duringUpgrade(ctx)
+	}
 	m.addf("upgrade %s", image)
 	return m.err
 }

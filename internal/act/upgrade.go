@@ -144,27 +144,27 @@ func (a *Actor) installed(ctx context.Context, j Job, t Target, record v1alpha1.
 	return errors.Join(err, a.noteEnd(ctx, j, t.By.String(), record))
 }
 
-// UpgradeTalos has the target install another version of Talos and reboot into it. That it was told so is written down first: one that
-// went back looks like one that never was.
+// UpgradeTalos makes the target install another Talos version and reboot into it. The boot ID is recorded first, because a machine that
+// rolled back looks like one that was never upgraded. Talos downloads the installer before it responds, so the call runs in the background
+// and a later reconcile reports its failure.
 func (a *Actor) UpgradeTalos(ctx context.Context, j Job, d step.Act, t Target, m Upgrader) error {
-	before, err := j.Object.ChangeRecord()
+	record, err := j.Object.ChangeRecord()
 	if err != nil {
 		return err
 	}
-	told := before
-	told.BootID = t.BootID
-	if err := a.noteChange(ctx, j.Object, told); err != nil {
+	call := Call{Step: d.Step}
+	if last, failure := a.background.Last(t.By.String()); last == call {
+		if class := talos.ClassOf(failure); class != 0 && class != talos.Ambiguous {
+			record.BootID = "" // The upgrade did not start, so a later boot is not a rollback.
+		}
+		return errors.Join(fmt.Errorf("cannot upgrade %q: %w", t.Name, failure), a.noteEnd(ctx, j, t.By.String(), record))
+	}
+	record.BootID = t.BootID
+	if err := a.noteChange(ctx, j.Object, record); err != nil {
 		return err
 	}
 	if err := a.mayReboot(ctx, j.Lock, d, t, m); err != nil {
 		return err
 	}
-	if err = m.UpgradeTalos(ctx, j.Change.Talos.Image); err == nil {
-		return nil
-	}
-	err = fmt.Errorf("cannot upgrade %q: %w", t.Name, err)
-	if class := talos.ClassOf(err); class == 0 || class == talos.Ambiguous {
-		return err
-	}
-	return errors.Join(err, a.noteChange(ctx, j.Object, before)) // It never got there.
+	return a.inBackground(j.Lock, t, call, func(ctx context.Context) error { return m.UpgradeTalos(ctx, j.Change.Talos.Image) })
 }

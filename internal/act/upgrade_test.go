@@ -1,6 +1,7 @@
 package act
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -173,7 +174,18 @@ func TestUpgradeWithReboot(t *testing.T) {
 			if err := a.noteChange(t.Context(), j.Object, ready); err != nil {
 				t.Fatal(err)
 			}
-			err := a.UpgradeTalos(t.Context(), j, grant(step.UpgradeTalos), target, &fakeMachine{ledger: l, uuid: uuid, boot: tc.boot, err: tc.err})
+			m := &fakeMachine{ledger: l, uuid: uuid, boot: tc.boot, err: tc.err}
+			reconcile, end := context.WithCancel(t.Context())
+			m.duringUpgrade = func(ctx context.Context) {
+				if end(); ctx.Err() != nil {
+					t.Error("the end of the reconcile cancels the download of the installer")
+				}
+			}
+			err := a.UpgradeTalos(reconcile, j, grant(step.UpgradeTalos), target, m)
+			a.background.calls.Wait()
+			if end(); tc.err != nil { // The next reconcile reports the failure.
+				err = a.UpgradeTalos(t.Context(), j, grant(step.UpgradeTalos), target, m)
+			}
 			if (err != nil) != (name != "Told") {
 				t.Errorf("%s: %v", tc.reason, err)
 			}

@@ -1,6 +1,7 @@
 package talos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -35,16 +36,23 @@ const pullTimeout = 10 * time.Minute
 // PullImage has the machine fetch an image, which can take minutes; one that it has is not fetched again. It disturbs nothing that
 // runs. An image that its registry does not have is Rejected, in the registry's words.
 func (c *Client) PullImage(ctx context.Context, image string, store ImageStore) error {
+	_, err := c.pullImage(ctx, image, store)
+	return err
+}
+
+// pullImage pulls an image and returns the name under which the machine stores it.
+func (c *Client) pullImage(ctx context.Context, image string, store ImageStore) (string, error) {
 	op := "pull the image " + image
 	namespace, ok := imageNamespaces[store]
 	if !ok || image == "" {
-		return c.fail(op, Rejected, errors.New("no image is named, or it is not said for whom it is"))
+		return "", c.fail(op, Rejected, errors.New("no image is named, or it is not said for whom it is"))
 	}
-	err := c.call(ctx, op, attempt{timeout: max(pullTimeout, c.request)}, func(ctx context.Context, n *conn) error {
-		err := n.pull(ctx, image, namespace)
-		if status.Code(err) != codes.Unimplemented {
+	var name string
+	err := c.call(ctx, op, attempt{timeout: max(pullTimeout, c.request)}, func(ctx context.Context, n *conn) (err error) {
+		if name, err = n.pull(ctx, image, namespace); status.Code(err) != codes.Unimplemented {
 			return err
 		}
+		name = image
 		// Talos 1.12 has no such service.
 		//nolint:staticcheck // See above.
 		_, err = only(n.machine.ImagePull(ctx, &machineapi.ImagePullRequest{Namespace: namespace, Reference: image}))
@@ -53,28 +61,28 @@ func (c *Client) PullImage(ctx context.Context, image string, store ImageStore) 
 	if e := (*Error)(nil); errors.As(err, &e) && e.Class == NotFound {
 		e.Class = Rejected
 	}
-	return err
+	return name, err
 }
 
-// pull asks the service that newer machines have for images. What it tells on the way is for people who look on.
-func (c *conn) pull(ctx context.Context, image string, namespace common.ContainerdNamespace) error {
+// pull calls the image service of Talos 1.13 and later, and returns the stored name. It ignores the progress messages.
+func (c *conn) pull(ctx context.Context, image string, namespace common.ContainerdNamespace) (string, error) {
 	stream, err := c.images.Pull(ctx, &machineapi.ImageServicePullRequest{
 		Containerd: &common.ContainerdInstance{Driver: common.ContainerDriver_CRI, Namespace: namespace}, ImageRef: image,
 	})
 	if err != nil {
-		return err
+		return "", err
 	}
-	pulled := false
+	name := ""
 	for {
 		r, err := stream.Recv()
 		switch {
-		case errors.Is(err, io.EOF) && pulled:
-			return nil
+		case errors.Is(err, io.EOF) && name != "":
+			return name, nil
 		case errors.Is(err, io.EOF):
-			return answer(Other, "the machine stopped before it had the image")
+			return "", answer(Other, "the machine stopped before it had the image")
 		case err != nil:
-			return err
+			return "", err
 		}
-		pulled = pulled || r.GetName() != ""
+		name = cmp.Or(r.GetName(), name)
 	}
 }

@@ -22,11 +22,17 @@ const installTimeout = 20 * time.Minute
 // InstallTalos runs an installer image that was pulled: it installs its version beside the one that runs, which goes on. Any reboot boots
 // the new one. What the installer refuses has the class Rejected, with its last words.
 func (c *Client) InstallTalos(ctx context.Context, image string) error {
+	// Talos looks the installer up by its exact stored name, which differs from a reference with both a tag and a digest. A pull returns
+	// that name, and downloads nothing if the machine has the image.
+	name, err := c.pullImage(ctx, image, SystemImages)
+	if err != nil {
+		return err
+	}
 	a := attempt{timeout: max(installTimeout, c.request), write: true}
 	return c.call(ctx, "install another version of Talos", a, func(ctx context.Context, n *conn) error {
 		stream, err := machineapi.NewLifecycleServiceClient(n.grpc).Upgrade(ctx, &machineapi.LifecycleServiceUpgradeRequest{
 			Containerd: &common.ContainerdInstance{Driver: common.ContainerDriver_CRI, Namespace: common.ContainerdNamespace_NS_SYSTEM},
-			Source:     &machineapi.InstallArtifactsSource{ImageName: image},
+			Source:     &machineapi.InstallArtifactsSource{ImageName: name},
 		})
 		if err != nil {
 			return err
@@ -36,6 +42,9 @@ func (c *Client) InstallTalos(ctx context.Context, image string) error {
 			r, err := stream.Recv()
 			if errors.Is(err, io.EOF) {
 				return answer(Ambiguous, "the installer gave no exit code")
+			}
+			if strings.Contains(status.Convert(err).Message(), "not found in containerd store") {
+				return answer(NotReady, tidy(scrub(status.Convert(err).Message()))) // The code is Internal, but the installer never started.
 			}
 			if err != nil {
 				return err
@@ -90,10 +99,11 @@ func exited(code int32, said string) error {
 	return answer(Rejected, ended+": "+tidy(scrub(last)))
 }
 
-// UpgradeTalos has the machine install another version of Talos and reboot into it. It answers before it has begun. Talos drains the
-// machine itself once more, and refuses while a member of etcd is not healthy.
+// UpgradeTalos has the machine install another version of Talos and reboot into it. Talos downloads the installer again before it
+// responds, which can take minutes, and starts the upgrade afterwards. It drains the Node itself, and refuses while an etcd member is
+// unhealthy.
 func (c *Client) UpgradeTalos(ctx context.Context, image string) error {
-	a := attempt{timeout: max(validateTimeout, c.request), write: true}
+	a := attempt{timeout: max(pullTimeout+validateTimeout, c.request), write: true}
 	return c.call(ctx, "upgrade Talos", a, func(ctx context.Context, n *conn) error {
 		//nolint:staticcheck // The way that replaces it loses kernel arguments, and Talos 1.12 does not have it.
 		_, err := n.machine.Upgrade(ctx, &machineapi.UpgradeRequest{Image: image})
@@ -104,7 +114,7 @@ func (c *Client) UpgradeTalos(ctx context.Context, image string) error {
 	})
 }
 
-// validateTimeout covers what Talos does before it answers: it runs the image once, and asks all members of etcd.
+// validateTimeout covers the checks after the download: Talos runs the image once and queries all etcd members.
 const validateTimeout = 2 * time.Minute
 
 // Says is what the machine said to a call that failed, without what was tried and where.

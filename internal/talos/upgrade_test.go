@@ -67,10 +67,19 @@ func TestInstallTalos(t *testing.T) {
 			fails: status.Error(codes.FailedPrecondition, "another installation/upgrade is already in progress"),
 			words: "already in progress",
 		},
+		"ImageGone": {
+			reason: "The installer never started, so the outcome is not ambiguous.", want: NotReady,
+			fails: status.Error(codes.Internal, `upgrade failed: installer image "x" not found in containerd store: not found`),
+			words: "not found",
+		},
 	}
+	const stored = "factory.talos.dev/metal-installer/1@sha256:0123"
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			m, c := running(t)
+			m.pull = func(s machineapi.ImageService_PullServer) error {
+				return s.Send(&machineapi.ImageServicePullResponse{Response: &machineapi.ImageServicePullResponse_Name{Name: stored}})
+			}
 			m.install = func(s machineapi.LifecycleService_UpgradeServer) error {
 				for _, p := range tc.says {
 					if err := s.Send(&machineapi.LifecycleServiceUpgradeResponse{Progress: p}); err != nil {
@@ -83,10 +92,11 @@ func TestInstallTalos(t *testing.T) {
 			if ClassOf(err) != tc.want || (err != nil && !strings.HasSuffix(Says(err), tc.words)) {
 				t.Errorf("\n%s\ngot class %v, want %v, ending in %q: %v", tc.reason, ClassOf(err), tc.want, tc.words, err)
 			}
-			want := []any{&machineapi.LifecycleServiceUpgradeRequest{
-				Containerd: &common.ContainerdInstance{Driver: common.ContainerDriver_CRI, Namespace: common.ContainerdNamespace_NS_SYSTEM},
-				Source:     &machineapi.InstallArtifactsSource{ImageName: installer},
-			}}
+			store := &common.ContainerdInstance{Driver: common.ContainerDriver_CRI, Namespace: common.ContainerdNamespace_NS_SYSTEM}
+			want := []any{
+				&machineapi.ImageServicePullRequest{Containerd: store, ImageRef: installer},
+				&machineapi.LifecycleServiceUpgradeRequest{Containerd: store, Source: &machineapi.InstallArtifactsSource{ImageName: stored}},
+			}
 			if diff := cmp.Diff(want, m.asked(), protocmp.Transform()); diff != "" {
 				t.Errorf("\n%s\nrequests: -want +got:\n%s", tc.reason, diff)
 			}

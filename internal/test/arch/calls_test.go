@@ -36,7 +36,7 @@ var reads = []row{
 
 	// An image that a machine fetches disturbs nothing that runs.
 	{machinery + "/api/machine.ImageServiceClient.Pull", []string{"internal/talos.conn.pull"}},
-	{rpc + "ImagePull", []string{"internal/talos.Client.PullImage"}},
+	{rpc + "ImagePull", []string{"internal/talos.Client.pullImage"}},
 }
 
 // writes are the calls to a Talos machine that disturb or destroy. The methods of the client that make them are guarded by

@@ -67,7 +67,11 @@ func pullError(err error) error {
 
 // pull returns the pinned reference of an image that is there then. Before it waits for a registry, it calls begun.
 func (s *system) pull(ctx context.Context, in *common.ContainerdInstance, ref string, begun func() error) (string, error) {
-	if s.m.disks.hasImage(imageKey(in, ref)) {
+	stored := ref
+	if strings.Contains(ref, "@") { // Talos drops the tag from a reference that also has a digest.
+		stored = pinned(ref)
+	}
+	if s.m.disks.hasImage(imageKey(in, stored)) {
 		return pinned(ref), nil
 	}
 	registry := s.m.fleet.registry
@@ -80,7 +84,7 @@ func (s *system) pull(ctx context.Context, in *common.ContainerdInstance, ref st
 	if err := registry.pull(ctx, ref, s.scaled(pullTime)); err != nil {
 		return "", err
 	}
-	s.m.disks.addImages(imageKey(in, ref), imageKey(in, pinned(ref)))
+	s.m.disks.addImages(imageKey(in, stored), imageKey(in, pinned(ref)))
 	return pinned(ref), nil
 }
 
