@@ -88,6 +88,33 @@ func TestKubernetesUpgrade(t *testing.T) {
 	}
 }
 
+// TestUpgradeWithOtherChanges checks that a Kubernetes upgrade completes together with each other kind of change to a worker.
+func TestUpgradeWithOtherChanges(t *testing.T) {
+	all := []string{"cp-1", "w-1"}
+	for name, change := range map[string]func(b *bench){
+		"NodeLabel":     func(b *bench) { b.setWorkerRole("w-1") },
+		"WithoutReboot": func(b *bench) { b.patchAll("17") },
+		"WithReboot":    func(b *bench) { b.needReboot("w-1") },
+		"TalosAndLabel": func(b *bench) { b.declareVersions("v1.13.10", "v1.35.5"); b.setWorkerRole("w-1") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newConfigured(t, all[:1], all[1:])
+			b.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.Rollout.AcceptDowntime = true })
+			b.passAll(all, func() bool { return b.allApplied(all) })
+			b.releaseKubelets()
+			b.declareVersions("v1.13.9", "v1.35.5")
+			change(b)
+			done := func() bool {
+				b.releaseKubelets()
+				return machineconfig.KubeletVersion(b.Machine("w-1").Active) == "v1.35.5" && b.allApplied(all)
+			}
+			if b.passAll(all, done); !done() {
+				t.Errorf("cp-1: %s\nw-1: %s", b.condition("cp-1", v1alpha1.TypeConfigApplied).Message, b.condition("w-1", v1alpha1.TypeConfigApplied).Message)
+			}
+		})
+	}
+}
+
 // TestImagesFirst: a registry that one worker cannot reach stops an upgrade before anything has changed, and not half way.
 func TestImagesFirst(t *testing.T) {
 	all := append(slices.Clone(four[:3]), "w-1")

@@ -231,7 +231,7 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 	}
 	e.seen.held = e.heldKubelet(f)
 	state := e.markConfig(mg, unfinished)
-	if !unfinished { // What was begun comes first.
+	if configure.CanPrefetch(e.seen.config, node) {
 		if e.seen.images, err = e.imagesDue(mg); err != nil {
 			return managed.ExternalObservation{}, err
 		}

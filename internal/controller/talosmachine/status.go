@@ -228,7 +228,7 @@ func (e *external) markConfig(mg *v1alpha1.TalosMachine, unfinished bool) config
 		v.reason, v.message = e.talosDue()
 	}
 	if unfinished && s == configure.InSync {
-		v.state = v1alpha1.ConfigTrying // Others wait for it to work.
+		v.state = e.unfinishedState()
 	}
 	mg.Status.AtProvider.Config.State = v.state
 	if unfinished && s == configure.InSync && mg.GetCondition(v1alpha1.TypeConfigApplied).Status == corev1.ConditionFalse {
@@ -239,6 +239,14 @@ func (e *external) markConfig(mg *v1alpha1.TalosMachine, unfinished bool) config
 	}
 	mark(mg, v1alpha1.TypeConfigApplied, v.status, v.reason, v.message)
 	return s
+}
+
+// unfinishedState returns the state of a machine that has the desired configuration and is not done yet. Other machines wait for it.
+func (e *external) unfinishedState() v1alpha1.ConfigState {
+	if e.seen.ours || e.seen.cordoned || e.seen.config.Last.Open() {
+		return v1alpha1.ConfigTrying
+	}
+	return v1alpha1.ConfigDrifted // Only the labels or taints of its Node differ, and nothing was sent yet.
 }
 
 // inSync is how a machine is shown that has the declared configuration. One that runs other versions is never shown as in sync.

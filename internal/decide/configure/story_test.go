@@ -230,3 +230,24 @@ func TestVerdict(t *testing.T) {
 		}
 	}
 }
+
+func TestCanPrefetch(t *testing.T) {
+	for _, tc := range []struct {
+		config string
+		node   facts.Node
+		want   bool
+	}{
+		{"same", facts.Node{Outdated: true}, true},
+		{"drifted", facts.Node{}, true},
+		{"not-drained", facts.Node{}, true},
+		{"draining", facts.Node{}, false},
+		{"kept-but-unsaved", facts.Node{}, false},
+		{"same", facts.Node{Ours: true}, false},
+	} {
+		c := configs[tc.config]
+		c.Underway = false
+		if got := CanPrefetch(c, tc.node); got != tc.want {
+			t.Errorf("CanPrefetch(%s, %+v) = %t, want %t", tc.config, tc.node, got, tc.want)
+		}
+	}
+}

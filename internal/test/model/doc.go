@@ -41,6 +41,9 @@
 // goes on when nobody listens any more and whose machine may boot the earlier version again, or another Kubernetes, whose kubelets wait for
 // all API servers.
 //
+// The liveness model (liveness_test.go) combines all kinds of change on machines that never fail. The changes are requested in every
+// order and at any time, and every state must lead to a completed rollout without help from a user.
+//
 // Operations that people ask for are known in all kinds. A Reboot of one machine and a Reinstall are moves in the cluster above, beside
 // everything else; EtcdSnapshot and RenewCredentials disturb nobody, and are in no model. The others are explored by themselves
 // (operations_test.go), each with its record, and each write and call as one move:

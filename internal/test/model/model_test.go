@@ -30,6 +30,7 @@ var rulesChecked = []string{
 	"I12",
 	"I13",
 	"I14",
+	"I17",
 	"2",
 	"4.1",
 	"4.2",
@@ -286,11 +287,16 @@ func TestModel(t *testing.T) {
 		d.known = map[rollQuestion]answer{}
 		r.Rows = append(r.Rows, explored(t, name, d))
 	}
+	r.Rows = append(r.Rows, explored(t, "all changes combined, 1 and 1", combinations{cps: 1, workers: 1, slowDrains: 1}))
+	if *depth == "full" {
+		r.Rows = append(r.Rows, explored(t, "all changes combined, 3 and 1", combinations{cps: 3, workers: 1}),
+			explored(t, "all changes combined, 1 and 2", combinations{cps: 1, workers: 2, slowDrains: 1}))
+	}
 	r.Rows = append(r.Rows, asked.explored(t)...)
 	for _, m := range mutants() {
 		r.Mutants = append(r.Mutants, m.hunt())
 	}
-	r.Mutants = slices.Concat(r.Mutants, lockMutants(), rolloutMutants(), operationMutants())
+	r.Mutants = slices.Concat(r.Mutants, lockMutants(), rolloutMutants(), livenessMutants(), operationMutants())
 	for _, m := range r.Mutants {
 		t.Logf("%s: %s\n\t%s", m.Name, m.Rule, strings.Join(m.Story, "\n\t"))
 		if m.Rule == "" {
