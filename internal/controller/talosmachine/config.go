@@ -119,6 +119,10 @@ func (e *external) compare(ctx context.Context, mg *v1alpha1.TalosMachine) error
 		unknown.Active = facts.Unknown[bool]("what image it runs is not known: " + e.seen.Image.Why())
 		e.seen.config = unknown
 		return nil
+	case !e.seen.Live.TalosVersion.IsKnown(): // A pending or failed upgrade would look complete.
+		unknown.Active = facts.Unknown[bool]("its Talos version is unknown: " + e.seen.Live.TalosVersion.Why())
+		e.seen.config = unknown
+		return nil
 	case e.clients.Bundle() == nil:
 		unknown.Active = facts.Unknown[bool](fmt.Sprintf("the provider does not have the PKI of TalosCluster %q", e.cluster.GetName()))
 		e.seen.config = unknown

@@ -224,8 +224,11 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 	m, _ := f.Machine(idOf(mg))
 	node, known := m.Node.Get()
 	e.watches.SawNode(mg.GetUID(), known)
-	e.seen.cordoned, mg.Status.AtProvider.Cordoned = node.Ours, node.Ours
-	unfinished := node.Ours || node.Outdated || e.seen.ours || e.seen.config.Last.Open()
+	if known { // Otherwise the status keeps the last observation, which the finalizer needs to uncordon the Node.
+		mg.Status.AtProvider.Cordoned = node.Ours
+	}
+	e.seen.cordoned = mg.Status.AtProvider.Cordoned
+	unfinished := e.seen.cordoned || node.Outdated || e.seen.ours || e.seen.config.Last.Open()
 	if e.seen.together, err = e.together(ctx, mg, m); err != nil {
 		return managed.ExternalObservation{}, err
 	}

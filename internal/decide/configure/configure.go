@@ -148,8 +148,7 @@ func (h change) unknown() step.Decision {
 	why := h.c.BootID.Why()
 	switch {
 	case !h.c.Active.IsKnown() || !h.c.Persistent.IsKnown():
-		return h.Wait(reasons.ConfigUnknown, "The configuration of %s could not be compared to the declared one (%s). "+
-			"This goes on by itself when it can be read", h.Machine.Name, cmp.Or(h.c.Active.Why(), h.c.Persistent.Why()))
+		return h.waitForComparison(cmp.Or(h.c.Active.Why(), h.c.Persistent.Why()))
 	case known && told && read != now:
 		return h.Wait(reasons.ConfigUnknown, "%s has rebooted since its configuration was read. "+
 			"It is read again, and this goes on by itself", h.Machine.Name)
@@ -159,6 +158,11 @@ func (h change) unknown() step.Decision {
 	return h.Wait(reasons.ConfigUnknown, "The boot ID of %s cannot be read (%s), so nothing is changed on it. "+
 		"This goes on by itself when it can be read. For that %s must answer, and the provider "+
 		"needs the Talos role os:admin", h.Machine.Name, why, h.Machine.Name)
+}
+
+func (h change) waitForComparison(cause string) step.Decision {
+	return h.Wait(reasons.ConfigUnknown, "The configuration of %s could not be compared to the declared one (%s). "+
+		"This goes on by itself when it can be read", h.Machine.Name, cause)
 }
 
 // silent is a machine that does not answer: one that we rebooted, one that a change has cut off, or any other.
@@ -366,6 +370,9 @@ func (h change) confirm() step.Decision {
 		return nil
 	}
 	if h.c.Last.Talos != "" && h.c.Last.Open() {
+		if !h.Live.TalosVersion.IsKnown() {
+			return h.waitForComparison("its Talos version is unknown: " + h.Live.TalosVersion.Why())
+		}
 		return h.Act(step.Confirm, "%s runs %s and works", h.Machine.Name, h.c.Last.Talos)
 	}
 	return h.Act(step.Confirm, "%s works with the declared configuration. Keeping it", h.Machine.Name)

@@ -206,6 +206,7 @@ func (d rollouts) facts(w *rolling) facts.Cluster {
 			Live: facts.Unknown[facts.Live]("no answer"),
 		}
 		live := facts.Live{Mode: facts.Configured, UUID: uuids[i], BootID: facts.Of(firstBoot), Stage: "running", Ready: d.works(m)}
+		live.TalosVersion = facts.Of(newerTalos) // The decisions only need it to be known.
 		switch {
 		case o.Role == facts.Worker:
 		case d.works(m):
