@@ -150,10 +150,6 @@ func (a *Actor) change(ctx context.Context, j Job, t Target, d step.Act) error {
 			return err
 		}
 		return a.noteChange(ctx, j.Object, noted(d.Step, before, given))
-	case step.Try:
-		if err := a.exposeDiskConfig(ctx, j.Lock, d, t, j.machine()); err != nil {
-			return err
-		}
 	default:
 	}
 	given.Digest = digest(j.Change.Config)
@@ -162,14 +158,20 @@ func (a *Actor) change(ctx context.Context, j Job, t Target, d step.Act) error {
 
 // sendChange records a change and then tries or stages it. It restores the previous record if the machine certainly did not get the change.
 func (a *Actor) sendChange(ctx context.Context, j Job, t Target, d step.Act, before, given v1alpha1.ChangeRecord) error {
+	m := j.machine()
+	if d.Step == step.Try {
+		if err := a.exposeDiskConfig(ctx, j.Lock, d, t, m); err != nil {
+			return err
+		}
+	}
 	err := a.noteChange(ctx, j.Object, given)
 	if err != nil {
 		return err
 	}
 	if d.Step == step.Stage {
-		err = a.StageConfig(ctx, j.Lock, d, t, j.machine(), j.Change)
+		err = a.StageConfig(ctx, j.Lock, d, t, m, j.Change)
 	} else {
-		err = a.TryConfig(ctx, j.Lock, d, t, j.machine(), j.Change)
+		err = a.TryConfig(ctx, j.Lock, d, t, m, j.Change)
 	}
 	if class := talos.ClassOf(err); class == 0 || class == talos.Ambiguous {
 		return err // Without the lock, too: another process may be about to send the same, and has written the same.

@@ -513,7 +513,7 @@ func TestChangeWithoutReboot(t *testing.T) {
 	for range 4 {
 		b.pass("w-1")
 	}
-	if diff := cmp.Diff([]string{"w-1: TryConfig", "w-1: ApplyConfig(2)"}, b.sent()); diff != "" {
+	if diff := cmp.Diff([]string{"w-1: ApplyConfig(3)", "w-1: TryConfig", "w-1: ApplyConfig(2)"}, b.sent()); diff != "" {
 		t.Errorf("a change without a reboot: -want, +got:\n%s", diff)
 	}
 	b.wantReason("w-1", v1alpha1.TypeConfigApplied, corev1.ConditionTrue, reasons.InSync)

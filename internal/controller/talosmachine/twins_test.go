@@ -90,7 +90,7 @@ func TestNamesakes(t *testing.T) {
 	}
 	b.change("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Hostname = "w-9" })
 	b.pass("w-1")
-	if sent := b.sent(); len(sent) != 1 {
+	if sent := b.sent(); count(sent, "TryConfig") != 1 {
 		t.Errorf("a hostname that nobody has was sent: %q", sent)
 	}
 }

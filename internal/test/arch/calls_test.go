@@ -83,7 +83,7 @@ var steps = []row{
 	{"internal/act.Actor.ConfirmConfig", []string{"internal/act.Actor.change", "internal/act.Actor.confirm"}},
 	{"internal/act.Actor.StageConfig", []string{"internal/act.Actor.sendChange", "internal/act.Actor.exposeDiskConfig"}},
 	{"internal/act.Actor.sendChange", []string{"internal/act.Actor.change"}},
-	{"internal/act.Actor.exposeDiskConfig", []string{"internal/act.Actor.change"}},
+	{"internal/act.Actor.exposeDiskConfig", []string{"internal/act.Actor.sendChange"}},
 	{"internal/act.Actor.change", []string{"internal/act.Actor.Do"}},
 
 	// What is deleted or evicted from Kubernetes. A connection Secret is Crossplane's to delete.

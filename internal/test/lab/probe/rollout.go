@@ -116,6 +116,7 @@ func (r *Rollout) Stop() {
 // Sent wants so many calls to have been sent that begin a turn.
 func (r *Rollout) Sent(ctx context.Context, want int) error {
 	sent, err := r.fleet.RPCs(ctx, r.from)
+	sent = slices.DeleteFunc(sent, func(c lab.RPC) bool { return c.Method == CallApply && c.Detail == "STAGED" }) // It precedes a try.
 	if n := Count(sent, r.call); err == nil && n < want {
 		err = fmt.Errorf("%s was sent %d times", r.call, n)
 	}
@@ -227,8 +228,10 @@ func triedOnce(calls []lab.RPC) (string, error) {
 			sent = append(sent, c.Machine+" "+c.Detail)
 		}
 	}
-	if len(sent) == 1 {
-		if machine, ok := strings.CutSuffix(sent[0], " TRY"); ok {
+	if len(sent) > 0 {
+		// Before the first try of a boot, the provider stages the running configuration.
+		machine, ok := strings.CutSuffix(sent[len(sent)-1], " TRY")
+		if ok && !slices.ContainsFunc(sent[:len(sent)-1], func(s string) bool { return s != machine+" STAGED" }) {
 			return machine, nil
 		}
 	}

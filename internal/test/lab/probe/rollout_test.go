@@ -94,6 +94,7 @@ func TestTriedOnce(t *testing.T) {
 		want  string
 	}{
 		"Once":     {calls: []lab.RPC{{Method: CallReboot, Machine: "b"}, try}},
+		"Staged":   {calls: []lab.RPC{{Method: CallApply, Machine: "a", Detail: "STAGED"}, try}},
 		"Never":    {want: "one machine was to try it"},
 		"Again":    {calls: []lab.RPC{try, try}, want: `["a TRY" "a TRY"]`},
 		"SentBack": {calls: []lab.RPC{try, keep}, want: `["a TRY" "a NO_REBOOT"]`},
