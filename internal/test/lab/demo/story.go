@@ -23,6 +23,7 @@ func (d *Demo) story() []chapter {
 		{name: "rollout", checks: []probe.Check{
 			{Says: "a change reaches one of six machines after the other, each when the one before serves; the Kubernetes API answers all " +
 				"the while, and the provider is killed", Hold: d.goesOutOneByOne},
+			{Says: "after a power cut of all machines, each one boots with that change and needs no further call", Hold: d.survivesPowerCut},
 			{Says: "a change that cuts a machine off reaches one, which goes back by itself; the cluster says so, although one " +
 				"of two providers is killed", Hold: d.breaksOne},
 			{Says: "taken back, it leaves a cluster in which everything serves", Hold: d.takenBack},
