@@ -48,6 +48,24 @@ type Snapshot struct {
 	Encrypted bool `json:"encrypted,omitempty"`
 	// Rotates is true if it may be deleted once there are enough younger ones.
 	Rotates bool `json:"rotates,omitempty"`
+	// Copy is set if a restore saved the snapshot before it wiped the machine.
+	Copy Copy `json:"copy,omitzero"`
+}
+
+// A Copy describes etcd data that a restore saved before it wiped a machine.
+type Copy struct {
+	// SavedBy identifies the restore. It is a prefix of the snapshot name.
+	SavedBy string `json:"savedBy"`
+	// BootID, Responds and Index record the state of the etcd member before the copy started.
+	BootID   string `json:"bootID"`
+	Responds bool   `json:"responds,omitempty"`
+	Index    uint64 `json:"index,omitempty"`
+	// Covers lists the member IDs of the etcd cluster if that cluster was serving.
+	Covers []uint64 `json:"covers,omitempty"`
+	// Damage describes why etcd cannot be recovered from the copy. It is empty for an intact copy.
+	Damage string `json:"damage,omitempty"`
+	// Foreign is true if the data belongs to another etcd cluster.
+	Foreign bool `json:"foreign,omitempty"`
 }
 
 // A Keeper keeps the snapshots of one cluster.
@@ -143,7 +161,15 @@ func (k *Keeper) Get(ctx context.Context, name string) (Snapshot, error) {
 }
 
 // List all snapshots of the cluster, the youngest first.
-func (k *Keeper) List(ctx context.Context) ([]Snapshot, error) {
+func (k *Keeper) List(ctx context.Context) ([]Snapshot, error) { return k.list(ctx, "") }
+
+// Copies returns the copies that one restore has saved, the latest first.
+func (k *Keeper) Copies(ctx context.Context, savedBy string) ([]Snapshot, error) {
+	all, err := k.list(ctx, savedBy)
+	return slices.DeleteFunc(all, func(s Snapshot) bool { return s.Copy.SavedBy != savedBy }), err
+}
+
+func (k *Keeper) list(ctx context.Context, prefix string) ([]Snapshot, error) {
 	names, err := k.store.List(ctx, k.folder)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the snapshots: %w", err)
@@ -151,7 +177,7 @@ func (k *Keeper) List(ctx context.Context) ([]Snapshot, error) {
 	var all []Snapshot
 	for _, n := range names {
 		name, ok := strings.CutSuffix(path.Base(n), descriptionSuffix)
-		if !ok {
+		if !ok || !strings.HasPrefix(name, prefix) {
 			continue
 		}
 		s, err := k.Get(ctx, name)
