@@ -27,6 +27,10 @@ type Machine interface {
 	Recoverer
 	// Snapshot writes the database of the machine's own member of etcd, with its hash behind. It changes nothing.
 	Snapshot(ctx context.Context, to io.Writer) error
+	// EtcdDatabase streams the database file of the machine's etcd member. It changes nothing.
+	EtcdDatabase(ctx context.Context, to io.Writer) error
+	// HasEtcdData reports whether the etcd data directory has any entries.
+	HasEtcdData(ctx context.Context) (bool, error)
 }
 
 // Clients open the machines and the Kubernetes API of one cluster.

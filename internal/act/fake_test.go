@@ -123,6 +123,10 @@ func (m *fakeMachine) Defragment(context.Context) error { m.addf("defragment"); 
 
 func (m *fakeMachine) Snapshot(context.Context, io.Writer) error { return m.err }
 
+func (m *fakeMachine) EtcdDatabase(context.Context, io.Writer) error { return m.err }
+
+func (m *fakeMachine) HasEtcdData(context.Context) (bool, error) { return false, m.err }
+
 func (m *fakeMachine) SendSnapshot(_ context.Context, read func(to io.Writer) error) error {
 	m.addf("send snapshot")
 	return errors.Join(read(io.Discard), m.err)

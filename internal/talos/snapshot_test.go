@@ -43,3 +43,12 @@ func TestSnapshot(t *testing.T) {
 		t.Errorf("the machine cannot: %v", err)
 	}
 }
+
+func TestEtcdDatabase(t *testing.T) {
+	m, c := running(t)
+	m.read = []string{"all ", "pages"}
+	var got strings.Builder
+	if err := c.EtcdDatabase(t.Context(), &got); err != nil || got.String() != "all pages" {
+		t.Errorf("got %q, %v", got.String(), err)
+	}
+}

@@ -62,6 +62,7 @@ type box struct {
 	refuses     string // what an installer says
 	beginsNot   string // state of an etcd that was told to begin
 	data        bool   // its etcd has some while it prepares
+	corrupt     bool   // its etcd database file is unusable
 	// after, if set, is called with each question that was answered and each order that was carried out, until it says that it is done.
 	after func(op string) bool
 	keeps bool // its configuration, in a reset
@@ -323,6 +324,9 @@ func (d talosAPI) state(question string) (kit.State, error) {
 			Status:  talos.Status{Stage: d.stage, Ready: d.stage == running && (!d.controls() || serves)},
 			Service: d.service(), Data: d.data, Alarms: slices.Clone(d.w.alarms), Pods: d.pods, Kubelet: d.kubelet, Manifests: d.w.manifests,
 		}
+		if d.etcd.State == "Failed" {
+			s.Data = d.member != 0
+		}
 		if d.controls() && d.pods == nil {
 			s.Pods = []talos.StaticPod{kit.APIServer()}
 		}
@@ -462,7 +466,40 @@ func (d talosAPI) Defragment(context.Context) error {
 }
 
 func (d talosAPI) Snapshot(_ context.Context, to io.Writer) error {
-	_, err := to.Write(kit.EtcdSnapshot(d.name))
+	return d.tell("Snapshot", func() error {
+		if !d.w.serves(d.box) {
+			return errors.New("etcd does not run")
+		}
+		return send(to, d.database().Snapshot)
+	})
+}
+
+func (d talosAPI) EtcdDatabase(_ context.Context, to io.Writer) error {
+	return d.tell("EtcdDatabase", func() error {
+		if d.member == 0 {
+			return errors.New("no such file or directory")
+		}
+		if d.corrupt {
+			_, err := io.WriteString(to, "not a database")
+			return err
+		}
+		return send(to, d.database().File)
+	})
+}
+
+func (d talosAPI) database() kit.EtcdDatabase {
+	members := map[uint64]string{d.member: d.is().Hostname}
+	for _, m := range d.w.members {
+		members[m.id] = m.name
+	}
+	return kit.EtcdDatabase{Content: d.name, Members: members}
+}
+
+func send(to io.Writer, encode func() ([]byte, error)) error {
+	data, err := encode()
+	if err == nil {
+		_, err = to.Write(data)
+	}
 	return err
 }
 

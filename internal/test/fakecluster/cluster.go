@@ -61,6 +61,7 @@ type Cluster struct {
 func New(t *testing.T) *Cluster {
 	c := &Cluster{t: t, Members: map[uint64]string{}, Kube: kubefake.NewClientset()}
 	c.Kube.PrependReactor("list", "pods", c.podsOf)
+	c.Kube.PrependReactor("list", "namespaces", c.listRevision)
 	c.Kube.PrependReactor("*", "*", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		c.Lock()
 		defer c.Unlock()
@@ -212,11 +213,15 @@ func (c *Cluster) Settle() {
 			m.Stage, m.Active, m.Persistent, m.Boots = "maintenance", nil, nil, m.Boots+1
 		case "wiping":
 			m.Stage, m.Member, m.Snapshot, m.Boots = "booting", 0, "", m.Boots+1
+			m.Database = Database{Revision: m.Database.Revision}
 		case "rebooting":
 			m.boots()
 		case "booting":
 			m.joins()
 		}
+	}
+	for _, m := range c.Machines {
+		m.respondsToClients()
 	}
 }
 

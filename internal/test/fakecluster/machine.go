@@ -46,6 +46,7 @@ type Machine struct {
 	LeavesLate          bool          // a leave that nobody waits for any more happens all the same
 	Leaves              int           // how many were begun
 	Snapshot            string        // of etcd that it was sent
+	Database            Database      // of its etcd member
 	before              *Machine      // as it was before what it tries; nil if it tries nothing
 	saved, tried        bool          // whether a configuration was saved, or tried, since the last boot
 	// Volumes is the encryption state of its system volumes.
@@ -118,7 +119,7 @@ func (m *Machine) joins() {
 	c.Members[m.Member] = m.Name
 }
 
-func (m *Machine) up() bool { return !m.Unreachable && m.Stage == "running" }
+func (m *Machine) up() bool { return !m.Unreachable && m.Stage == "running" && !m.Database.Failed }
 
 // An API is one way to call a machine. It is whatever the product wants of a client.
 type API struct {
@@ -182,7 +183,7 @@ func (a API) state(question string) (kit.State, error) {
 	switch {
 	case m.Bootless && question == "BootID", m.Secretive && question == "Config", m.Imageless && question == "Image":
 		return kit.State{}, a.fail(question, talos.Denied, "not authorized")
-	case !member && (question == "EtcdStatus" || question == "EtcdMembers"):
+	case (!member || !m.respondsToClients()) && (question == "EtcdStatus" || question == "EtcdMembers"):
 		return kit.State{}, a.fail(question, talos.Other, "etcd does not run")
 	}
 	s := kit.State{
@@ -194,6 +195,9 @@ func (a API) state(question string) (kit.State, error) {
 	if m.Member == 0 {
 		s.Service.State = "Preparing"
 	}
+	if m.Database.Failed {
+		s.Service.State, s.Data, member = "Failed", m.Member != 0, false
+	}
 	if m.ControlPlane {
 		s.Pods = []talos.StaticPod{kit.APIServer()}
 	}
@@ -201,12 +205,13 @@ func (a API) state(question string) (kit.State, error) {
 		return s, nil
 	}
 	s.Service.State, s.Etcd = "Running", talos.EtcdStatus{
-		Member:  m.Member,
-		Leader:  c.Leader,
-		Term:    7,
-		Storage: "3.6.0",
-		Size:    1000 + m.Unused,
-		InUse:   1000,
+		Member:    m.Member,
+		Leader:    c.Leader,
+		Term:      7,
+		RaftIndex: m.Database.Revision,
+		Storage:   "3.6.0",
+		Size:      1000 + m.Unused,
+		InUse:     1000,
 	}
 	if !c.serves() {
 		s.Etcd.Leader, s.Etcd.Errors = 0, []string{"etcdserver: no leader"}
@@ -341,19 +346,6 @@ func (a API) Defragment(context.Context) error {
 	return a.tell("Defragment", func() { a.m.Unused = 0 })
 }
 
-// Snapshot sends the database of the machine's member of etcd, if it has one.
-func (a API) Snapshot(_ context.Context, to io.Writer) error {
-	if a.m.Member == 0 || a.m.Unreachable {
-		return a.fail("Snapshot", talos.Unreachable, "connection refused")
-	}
-	data := kit.EtcdSnapshot(fmt.Sprintf("the database of %s", a.m.Name))
-	if a.m.CutsOff {
-		data = data[:100]
-	}
-	_, err := to.Write(data)
-	return err
-}
-
 // SendSnapshot keeps what is sent.
 func (a API) SendSnapshot(_ context.Context, read func(to io.Writer) error) error {
 	var data bytes.Buffer
@@ -426,6 +418,7 @@ func (m *Machine) boots() {
 	}
 	m.Next, m.Stage = "", "running"
 	m.loadConfig()
+	m.Database.unpublished = !m.cluster.serves()
 }
 
 // loadConfig starts a new boot with the configuration on disk.

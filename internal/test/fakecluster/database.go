@@ -1,0 +1,104 @@
+package fakecluster
+
+import (
+	"context"
+	"io"
+	"maps"
+	"strconv"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	clienttesting "k8s.io/client-go/testing"
+
+	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/test/kit"
+)
+
+// A Database is the etcd data on a machine.
+type Database struct {
+	// Revision is also reported as the raft index.
+	Revision uint64
+	// Foreign is true if the data belongs to another etcd cluster.
+	Foreign bool
+	// OnRead, if set, replaces the result of reading the database file.
+	OnRead func(file []byte) ([]byte, error)
+	// Failed is true if the etcd service has failed.
+	Failed bool
+
+	// unpublished is true from a restart until the member has had a quorum. etcd serves no client until then.
+	unpublished bool
+}
+
+// PowerCycle restarts the machine immediately.
+func (m *Machine) PowerCycle() {
+	m.cluster.Lock()
+	defer m.cluster.Unlock()
+	m.boots()
+}
+
+// respondsToClients reports whether the etcd member of the machine accepts requests.
+func (m *Machine) respondsToClients() bool {
+	m.Database.unpublished = m.Database.unpublished && !m.cluster.serves()
+	return !m.Database.unpublished && !m.Database.Failed
+}
+
+func (m *Machine) database() kit.EtcdDatabase {
+	members := maps.Clone(m.cluster.Members)
+	if members[m.Member] = m.Name; m.Database.Foreign {
+		members = map[uint64]string{0xf1: "other-1"}
+	}
+	return kit.EtcdDatabase{Content: "the database of " + m.Name, Revision: m.Database.Revision, Members: members}
+}
+
+// Snapshot streams the database with its checksum, if the etcd member accepts requests.
+func (a API) Snapshot(_ context.Context, to io.Writer) error {
+	a.m.cluster.Lock()
+	defer a.m.cluster.Unlock()
+	if a.m.Member == 0 || a.m.Unreachable || !a.m.respondsToClients() {
+		return a.fail("Snapshot", talos.Unreachable, "connection refused")
+	}
+	data, err := a.m.database().Snapshot()
+	if err != nil {
+		return err
+	}
+	if a.m.CutsOff {
+		data = data[:100]
+	}
+	_, err = to.Write(data)
+	return err
+}
+
+// EtcdDatabase streams the database file in any state of the etcd member.
+func (a API) EtcdDatabase(_ context.Context, to io.Writer) error {
+	a.m.cluster.Lock()
+	defer a.m.cluster.Unlock()
+	if err := a.reach("EtcdDatabase"); err != nil {
+		return err
+	}
+	if a.m.Member == 0 {
+		return a.fail("EtcdDatabase", talos.NotFound, "no such file or directory")
+	}
+	data, err := a.m.database().File()
+	if err == nil && a.m.Database.OnRead != nil {
+		data, err = a.m.Database.OnRead(data)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = to.Write(data)
+	return err
+}
+
+// listRevision returns the highest revision of any machine as the resource version of a list. It leaves the request to the tracker if no
+// machine has a revision.
+func (c *Cluster) listRevision(clienttesting.Action) (bool, runtime.Object, error) {
+	c.Lock()
+	defer c.Unlock()
+	var revision uint64
+	for _, m := range c.Machines {
+		revision = max(revision, m.Database.Revision)
+	}
+	l := &corev1.NamespaceList{}
+	l.ResourceVersion = strconv.FormatUint(revision, 10)
+	return revision > 0, l, nil
+}
