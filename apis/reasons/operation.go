@@ -42,6 +42,8 @@ const (
 	RotatingCA = "RotatingCA"
 	// RestoringEtcd means that a machine, or etcd, is on its way.
 	RestoringEtcd = "RestoringEtcd"
+	// SavingEtcdData means that the restore copies the etcd data of a control plane to the snapshot store before it wipes that machine.
+	SavingEtcdData = "SavingEtcdData"
 	// RestoreFailed means that etcd does not begin with the snapshot.
 	RestoreFailed = "RestoreFailed"
 )

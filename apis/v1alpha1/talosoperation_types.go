@@ -149,8 +149,8 @@ type RestoreParameters struct {
 	// +kubebuilder:validation:MaxLength=128
 	ClusterID string `json:"clusterID"`
 
-	// Snapshot by its name in the store. Default: one that is taken first, of the control plane that has heard the most. If none has data
-	// any more, the youngest that was kept.
+	// Snapshot is the name of a snapshot in the store. The provider always copies the etcd data of the control planes to the store before it
+	// wipes them. Default: the copy with the highest revision, or the latest stored snapshot if that is more recent or no copy is usable.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	Snapshot string `json:"snapshot,omitempty"`

@@ -11,4 +11,4 @@ spec:
   restore:
     clusterID: CHANGE-ME             # kubectl get taloscluster demo -o jsonpath='{.status.atProvider.clusterID}'
     lost: [cp-2, cp-3]
-    # snapshot: 20260102T030405Z-nightly    # default: one that is taken first, of whoever has heard the most
+    # snapshot: 20260102T030405Z-nightly    # default: the most recent data on the control planes or in the store

@@ -172,7 +172,7 @@ func keepingSnapshot(t *testing.T) ordeal {
 	}}
 }
 
-// Etcd begins once, and never beside a machine that has data of the old one.
+// Etcd begins once, and never beside a machine that has data of the old one. The survivor with the most recent data does not respond.
 func restoringEtcd(t *testing.T) ordeal {
 	lost := []string{"cp-3", "cp-4", "cp-5"}
 	w := newWorld(t, 5, toRestore(lost...))
@@ -180,7 +180,11 @@ func restoringEtcd(t *testing.T) ordeal {
 	for _, name := range lost {
 		w.Machine(name).Unreachable = true
 	}
+	w.Machine("cp-1").Database.Revision, w.Machine("cp-2").Database.Revision = 20, 30
+	w.Machine("cp-2").PowerCycle()
+	w.requireCopiesBeforeWipes()
 	return ordeal{world: w, holds: func() {
+		w.wantRecoveredFrom("the database of cp-2")
 		told := slices.DeleteFunc(w.sent(), func(call string) bool { return !strings.HasSuffix(call, ": Recover") })
 		if len(told) != 1 || len(w.Members) != 2 {
 			t.Errorf("etcd began %d times, and has %d members", len(told), len(w.Members))

@@ -49,6 +49,8 @@ type pass struct {
 	asked    operation.Operation
 	// steps that are taken, for people.
 	steps []string
+	// copyRuns is true if etcd data was being copied when the snapshot store was listed.
+	copyRuns bool
 }
 
 // Reconcile takes one operation one step further.

@@ -208,7 +208,8 @@ func (w *world) quiet() {
 	defer cancel()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for running(step.Defragment) || running(step.Snapshot) || running(step.Step(v1alpha1.OperationRestore)) || running(verifying) {
+	for running(step.Defragment) || running(step.Snapshot) || running(step.Step(v1alpha1.OperationRestore)) || running(verifying) ||
+		running(copying) {
 		select {
 		case <-ctx.Done():
 			w.t.Fatal("what was begun in the background does not end")

@@ -19,7 +19,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/controller/requeue"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
-	"github.com/maesh/provider-ichor/internal/decide/operation"
 	"github.com/maesh/provider-ichor/internal/decide/restore"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
@@ -47,10 +46,37 @@ func (p *pass) restore(ctx context.Context, cluster *v1alpha1.TalosCluster, f fa
 	if err != nil {
 		return p.stuck(err), nil
 	}
-	if r.Snapshot == "" {
-		return p.choose(ctx, cluster, f, keeper)
+	return p.advanceRestore(ctx, cluster, f, keeper, r, machines)
+}
+
+// advanceRestore selects the snapshot, or performs the next step once the snapshot is selected.
+func (p *pass) advanceRestore(
+	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper Keeper, r restore.Restore,
+	machines map[facts.MachineID]*v1alpha1.TalosMachine,
+) (reconcile.Result, error) {
+	clients, err := p.open(ctx, cluster)
+	if err != nil {
+		return reconcile.Result{}, err
 	}
-	return p.runRestore(ctx, cluster, f, keeper, r, machines)
+	if err := p.observeCopies(ctx, clients, f, keeper, &r); err != nil {
+		return p.stuck(err), nil
+	}
+	if r.Snapshot != "" {
+		return p.runRestore(ctx, cluster, clients, f, keeper, r, machines)
+	}
+	// The default snapshot depends on the copies. Copying changes no machine, so it does not need the lock.
+	switch _, unsaved := restore.Unsaved(f, r); {
+	case r.Named != "", !unsaved && !p.copyRuns:
+		return p.choose(ctx, cluster, f, keeper)
+	case !unsaved: // A more recent survey has started another copy.
+		return reconcile.Result{RequeueAfter: p.wait}, nil
+	}
+	d, _ := restore.Next(f, r).(step.Wait)
+	if d.Reason == reasons.SavingEtcdData {
+		return p.saveNext(ctx, cluster, clients, f, keeper, r, d.Message)
+	}
+	p.running(d.Message)
+	return reconcile.Result{RequeueAfter: p.wait}, nil
 }
 
 // holdsRestore is holds for a restore that has not begun.
@@ -111,22 +137,15 @@ func (p *pass) restoring(
 	return r, machines, nil
 }
 
-// choose the snapshot: the one that a person has named, or one that is taken now of whoever has heard the most, or else the youngest that
-// was kept. It is read to its end before it counts.
+// choose selects the snapshot, verifies its checksum and records it.
 func (p *pass) choose(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper Keeper) (reconcile.Result, error) {
-	name := p.op.Spec.Restore.Snapshot
-	if name == "" {
-		if _, nobody := operation.Source(f); nobody == nil {
-			s, result, err := p.taken(ctx, cluster, f, keeper)
-			if s == nil {
-				return result, err
-			}
-			name = s.Name
-		}
-	}
-	s, err := find(ctx, keeper, name)
+	s, err := p.findSnapshot(ctx, f, keeper)
 	if err != nil {
 		return p.stuck(err), nil
+	}
+	if s.Copy.Damage != "" {
+		return p.stuck(fmt.Errorf("snapshot %q is a copy of a damaged database: %s. Set spec.cancel of this operation to true, and create "+
+			"an operation that names another snapshot", s.Name, s.Copy.Damage)), nil
 	}
 	if id := meta.GetExternalName(cluster); s.ClusterID != id {
 		return p.stuck(fmt.Errorf("snapshot %q is of the cluster with ID %q, and the keys of this one (%q) do not fit what is in it",
@@ -165,30 +184,11 @@ func (p *pass) verified(keeper Keeper, s snapshot.Snapshot) (bool, error) {
 // verifying is the purpose of what reads a snapshot before it counts.
 const verifying = "verification"
 
-// find a snapshot by its name, or else the youngest.
-func find(ctx context.Context, keeper Keeper, name string) (snapshot.Snapshot, error) {
-	if name != "" {
-		return keeper.Get(ctx, name)
-	}
-	all, err := keeper.List(ctx)
-	if err == nil && len(all) == 0 {
-		err = errors.New("no control plane has data of etcd, and no snapshot of it was ever kept")
-	}
-	if err != nil {
-		return snapshot.Snapshot{}, err
-	}
-	return all[0], nil
-}
-
 // runRestore takes the restore one step further, by the engine.
 func (p *pass) runRestore(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper Keeper, r restore.Restore,
+	ctx context.Context, cluster *v1alpha1.TalosCluster, clients Clients, f facts.Cluster, keeper Keeper, r restore.Restore,
 	machines map[facts.MachineID]*v1alpha1.TalosMachine,
 ) (reconcile.Result, error) {
-	clients, err := p.open(ctx, cluster)
-	if err != nil {
-		return reconcile.Result{}, err
-	}
 	if r.Founder != "" {
 		r.Behind = behind(revision(ctx, clients), p.record.Restore.Revision)
 	}
@@ -211,6 +211,9 @@ func (p *pass) runRestore(
 		},
 	}
 	o, err := p.runner.Run(ctx, w, restores{r, id, restore.QuorumLost(f)})
+	if o.Reason == reasons.SavingEtcdData && err == nil {
+		return p.saveNext(ctx, cluster, clients, o.Seen, keeper, r, o.Message)
+	}
 	if o.Result == step.Finished && err == nil {
 		if r.Stopped {
 			return reconcile.Result{}, p.stop(ctx)

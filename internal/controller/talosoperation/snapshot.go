@@ -28,6 +28,7 @@ type Keeper interface {
 	Take(ctx context.Context, s snapshot.Snapshot, read func(ctx context.Context, to io.Writer) error) (snapshot.Snapshot, error)
 	Get(ctx context.Context, name string) (snapshot.Snapshot, error)
 	List(ctx context.Context) ([]snapshot.Snapshot, error)
+	Copies(ctx context.Context, savedBy string) ([]snapshot.Snapshot, error)
 	Read(ctx context.Context, s snapshot.Snapshot, to io.Writer) error
 	Prune(ctx context.Context, keep int) error
 }

@@ -2,6 +2,7 @@
 // is wiped before the first member of the new one begins, and that one is chosen once.
 //
 //	guard     who is there, who is lost by a person's word, and what is lost with them
+//	save      copy the etcd data of each control plane to the snapshot store, whether or not its member serves
 //	wipe      each control plane that may have data: note the boot, reset what etcd and pods keep, wait for its etcd service to prepare
 //	recover   one of them gets the snapshot and begins a new etcd with it; it is written down first that it is told so
 //	join      the others join by themselves, and vote
@@ -43,6 +44,10 @@ type Restore struct {
 	Revision int64
 	// Lost are control planes that are destroyed, or turned off for good, by a person's word.
 	Lost []facts.MachineID
+	// Copies are the copies of etcd data that this restore has saved.
+	Copies []Copy
+	// Empty maps each machine whose stopped etcd service has an empty data directory to the boot in which that was observed.
+	Empty map[facts.MachineID]string
 	// Wiped are machines whose data was told to go, by the boot in which that was.
 	Wiped map[facts.MachineID]string
 	// Since is when the first of them was written down; zero before.
@@ -76,7 +81,7 @@ func Steps(f facts.Cluster, r Restore) []string {
 	for _, m := range r.planes(f) {
 		wiped = append(wiped, m.Name)
 	}
-	from := "a snapshot is taken of whoever has heard the most; if nobody has any data, the youngest one is used that was kept"
+	from := "select the most recent data among those copies and the stored snapshots"
 	if r.Snapshot != "" {
 		from = "verify snapshot " + r.Snapshot
 	}
@@ -88,6 +93,7 @@ func Steps(f facts.Cluster, r Restore) []string {
 		since += fmt.Sprintf(" (revision %d)", r.Revision)
 	}
 	return []string{
+		"copy the etcd data of " + strings.Join(wiped, ", ") + " to the snapshot store",
 		from, "acquire the lock", "wipe the data of etcd and pods on " + strings.Join(wiped, ", "),
 		"begin a new etcd on one of them with the snapshot: what was written since " + since + " is lost", "the others join, and vote",
 	}
@@ -182,10 +188,11 @@ func Next(f facts.Cluster, r Restore) step.Decision {
 	}
 	planes := r.planes(f)
 	if r.Founder == "" {
-		for _, m := range planes {
-			if d := r.wipe(f, m); d != nil {
-				return d
-			}
+		if d := r.save(f); d != nil {
+			return d
+		}
+		if d := r.wipeNext(f, planes); d != nil {
+			return d
 		}
 	}
 	if d := r.recover(f, planes); d != nil {
@@ -222,8 +229,7 @@ func mayServe(f facts.Cluster) bool {
 	up := 0
 	for _, m := range f.Machines {
 		live, answers := m.Live.Get()
-		stopped := facts.Is(live.EtcdService, "Failed") || facts.Is(live.EtcdService, "Finished") // No etcd runs again there before a reboot.
-		if m.IsApprovedControlPlane() && !m.IsKeptOut() && answers && etcd.MayHaveData(live) && !stopped {
+		if m.IsApprovedControlPlane() && !m.IsKeptOut() && answers && etcd.MayHaveData(live) && !hasEnded(live) {
 			up++
 		}
 	}
@@ -272,7 +278,11 @@ func (r Restore) withoutFounder(f facts.Cluster) step.Decision {
 }
 
 // QuorumLost reports whether nobody gets any further in the cluster before it has an etcd again.
-func QuorumLost(f facts.Cluster) bool { return etcd.HealthOf(f).Verdict == etcd.QuorumLost }
+// A member that was restarted without a quorum does not respond, so there may be no member left to report the loss.
+func QuorumLost(f facts.Cluster) bool {
+	verdict := etcd.HealthOf(f).Verdict
+	return verdict == etcd.QuorumLost || (verdict == etcd.Untold && len(f.Etcd.Views) == 0 && !mayServe(f))
+}
 
 // wait keeps the lock: nothing else may meet a cluster without its etcd.
 func wait(format string, args ...any) step.Decision {
@@ -295,6 +305,51 @@ func ready(t step.Target) step.Decision {
 	return nil
 }
 
+// wipeNext returns the next step of the wipe phase, or nil once no control plane has etcd data.
+//
+// A wiped machine rejoins the old etcd cluster if that cluster still has a quorum when the machine boots. While that is possible, the
+// restore records all boots first and then sends the wipes without waiting for the reboots.
+func (r Restore) wipeNext(f facts.Cluster, planes []facts.Machine) step.Decision {
+	var first, refusal, note, wipe step.Decision
+	holders := 0
+	for _, m := range planes {
+		d := r.wipe(f, m)
+		first = earliest(first, d)
+		switch d := d.(type) {
+		case step.Act:
+			if etcd.MayHaveData(step.Look(f, m).Live) {
+				holders++
+			}
+			if d.Step == step.Note {
+				note = earliest(note, d)
+			} else {
+				wipe = earliest(wipe, d)
+			}
+		case step.Refuse:
+			refusal = earliest(refusal, d)
+		case step.Wait, step.Done:
+		}
+	}
+	serves := len(etcd.Healthy(etcd.Voters(f, ""))) > 0
+	switch {
+	case (!serves && !r.isNamed(f)) || !etcd.HasQuorum(holders, f.ApprovedControlPlanes()):
+		return first
+	case holders == len(planes):
+		return earliest(note, wipe)
+	}
+	return earliest(refusal, wipe, note)
+}
+
+// earliest returns the first decision that is not nil.
+func earliest(all ...step.Decision) step.Decision {
+	for _, d := range all {
+		if d != nil {
+			return d
+		}
+	}
+	return nil
+}
+
 // wipe is nil once a control plane has no data of etcd. A reset that did not help is noted anew, with the boot that it left.
 func (r Restore) wipe(f facts.Cluster, m facts.Machine) step.Decision {
 	t := step.Look(f, m)
@@ -313,7 +368,7 @@ func (r Restore) wipe(f facts.Cluster, m facts.Machine) step.Decision {
 		a := t.Act(step.WipeData, "Wiping the data of etcd and pods on %s", m.Name)
 		a.Irreversible = true
 		return a
-	case told == "" || etcd.Running(m) != 0 || facts.Is(t.Live.EtcdService, "Failed"):
+	case told == "" || etcd.Running(m) != 0 || facts.Is(t.Live.EtcdService, "Running") || facts.Is(t.Live.EtcdService, "Failed"):
 		return t.Act(step.Note, "It is the turn of %s", m.Name)
 	}
 	state, _ := t.Live.EtcdService.Get()

@@ -17,10 +17,14 @@ import (
 // what changed and want it.
 //
 //	next [unknown] [named] [lost=cp-2] [wiped=cp-1:boot-1] [founder=cp-1:boot-2] [minutes=20] [behind]
+//	     [copies=(cp-1,cp-2:earlier-boot,cp-3:earlier-index,cp-1:60s)] [empty=cp-1:boot-1]
 //	steps [known]
+//
+// Without the argument copies, every machine has a current copy. A duration is the age of a copy of the serving cluster.
 func TestStories(t *testing.T) {
 	fixture.Stories(t, func(t *testing.T, d *datadriven.TestData, f facts.Cluster, _ facts.MachineID) string {
 		r := read(d)
+		r.Copies = readCopies(d, f)
 		if d.HasArg("known") {
 			r.TakenAt, r.Revision = fixture.TakenAt.Add(-time.Hour), 4711
 		}
@@ -48,6 +52,33 @@ func TestStories(t *testing.T) {
 		}
 		return "done\n"
 	})
+}
+
+func readCopies(d *datadriven.TestData, f facts.Cluster) (all []Copy) {
+	var copies []string
+	for _, m := range f.Machines {
+		copies = append(copies, m.Name)
+	}
+	for _, a := range d.CmdArgs {
+		if a.Key == "copies" {
+			copies = a.Vals
+		}
+	}
+	for _, v := range copies {
+		name, kind, _ := strings.Cut(v, ":")
+		m, _ := f.Machine(facts.MachineID("id-" + name))
+		c := Copy{Machine: name, Position: SourceOf(f, m).Position}
+		if kind == "earlier-boot" {
+			c.Position.BootID = "boot-0"
+		} else if kind != "" {
+			c.Position.Index--
+		}
+		if age, err := time.ParseDuration(kind); err == nil {
+			c.TakenAt, c.Covers = f.TakenAt.Add(-age), []facts.MemberID{0xa1, 0xa2, 0xa3}
+		}
+		all = append(all, c)
+	}
+	return all
 }
 
 func TestTurn(t *testing.T) {
@@ -86,6 +117,8 @@ func read(d *datadriven.TestData) Restore {
 			switch a.Key {
 			case "lost":
 				r.Lost = append(r.Lost, id)
+			case "empty":
+				r.Empty = map[facts.MachineID]string{id: boot}
 			case "wiped":
 				r.Wiped[id] = boot
 			case "since":
@@ -108,6 +141,9 @@ func TestQuorumLost(t *testing.T) {
 	for story, want := range map[string]bool{
 		"prod declared=3\ncp-1 voter sick\ncp-2 silent\ncp-3 silent":  true,
 		"prod declared=3\ncp-1 voter leader\ncp-2 voter\ncp-3 silent": false,
+
+		"prod declared=3\ncp-1 voter etcd-down service=Running\ncp-2 silent\ncp-3 silent": true,
+		"prod declared=1\ncp-1 voter etcd-down service=Running":                           false,
 	} {
 		f, err := fixture.Parse(story)
 		if err != nil {

@@ -2,6 +2,7 @@ package advice
 
 import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -226,6 +227,58 @@ var restoreStories = []story{
 		ways: []follow{{words: "remove the annotation ichor.maesh.dev/restored from the TalosCluster", do: func(w *world, _ string) {
 			w.editCluster(func(c *v1alpha1.TalosCluster) { meta.RemoveAnnotations(c, v1alpha1.AnnotationRestored) })
 		}}},
+	},
+	{
+		name: "UnreadableDatabase", begin: broken(func(_ *world, b *box) { b.mute = "EtcdDatabase" }),
+		told: saidBy("restore"), ends: succeeded("restore"),
+		ways: []follow{
+			{words: "Repair the cause", do: on(func(b *box) { b.mute = "" })},
+			{words: "run: talosctl -n", do: on(func(b *box) { b.stage, b.keeps = resetting, true })},
+		},
+	},
+	{
+		name:  "UnknownWhetherThereIsData",
+		begin: broken(func(_ *world, b *box) { b.member, b.etcd = 0, talos.Service{State: "Waiting"} }),
+		told:  saidBy("restore"), ends: succeeded("restore"),
+		ways: []follow{{words: "reboot the machine", do: on(func(b *box) { b.stage = rebooting })}},
+	},
+	{
+		name:  "RestoreWithoutStore",
+		begin: broken(func(w *world, _ *box) { w.keepSnapshots("") }),
+		told:  saidBy("restore"), ends: succeeded("restore"),
+		ways: []follow{{words: "set spec.snapshots of the ProviderConfig", do: func(w *world, _ string) { w.keepSnapshots(w.t.TempDir()) }}},
+	},
+	{
+		name: "NoUsableData",
+		begin: broken(func(w *world, b *box) {
+			site := &v1alpha1.ClusterProviderConfig{}
+			w.must(w.Get(w.t.Context(), client.ObjectKey{Name: "default"}, site))
+			w.backup, b.corrupt = site, true
+			w.keepSnapshots(w.t.TempDir())
+		}),
+		told: saidBy("restore"), ends: succeeded("restore"),
+		ways: []follow{{words: "Set spec.snapshots of the ProviderConfig to a store that has a snapshot", do: func(w *world, _ string) {
+			w.keepSnapshots(w.backup.(*v1alpha1.ClusterProviderConfig).Spec.Snapshots.Directory)
+		}}},
+	},
+	{
+		name: "NamesDamagedCopy",
+		begin: func(w *world) {
+			broken(func(_ *world, b *box) { b.corrupt = true })(w)
+			w.await("the first restore has succeeded", succeeded("restore"))
+			damaged := w.operation("restore").GetCreationTimestamp().UTC().Format("20060102T150405Z") + "-restore-1-cp-1"
+			w.restore("damaged", func(r *v1alpha1.RestoreParameters) { r.Snapshot = damaged })
+		},
+		told: saidBy("damaged"), ends: succeeded("again"),
+		ways: []follow{{
+			words: "Set spec.cancel of this operation to true, and create an operation that names another snapshot",
+			do: func(w *world, _ string) {
+				w.box("cp-1").corrupt, w.box("cp-1").etcd = false, talos.Service{State: "Failed"}
+				w.editOperation("damaged", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
+				name := w.operation("nightly").Status.Snapshot.Name
+				w.restore("again", func(r *v1alpha1.RestoreParameters) { r.Snapshot = name })
+			},
+		}},
 	},
 	{
 		name: "HangsInItsWipe", begin: broken(func(_ *world, b *box) { b.stays = resetting }),

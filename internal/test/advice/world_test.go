@@ -355,6 +355,7 @@ func (w *world) turn() {
 	w.must(w.List(ctx, operations))
 	for i := range operations.Items {
 		w.pass("talosoperation", &operations.Items[i])
+		w.quiet(facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(operations.Items[i].GetUID()), Purpose: "copy"})
 	}
 	for i := range clusters.Items {
 		w.pass("taloscluster", &clusters.Items[i])

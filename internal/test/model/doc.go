@@ -51,7 +51,8 @@
 //   - an errand (errand_test.go) takes one machine after the other out of service: Reboot, Shutdown, Rollback, Reset and EtcdDefragment.
 //     The machines' own controller is there, too, and finds their Nodes cordoned;
 //   - a rescue (restore_test.go) is an EtcdRestore, of a cluster that has lost its quorum or of one that serves. Who was told to begin an
-//     etcd may forget that, or fail; who is wiped may keep its data; who has no data joins whatever etcd serves;
+//     etcd may forget that, or fail; who is wiped may keep its data; who has no data joins whatever etcd serves. A member that was
+//     restarted without a quorum does not respond. No etcd data may be wiped unless the snapshot store has it;
 //   - a turnover (rotation_test.go) is a RotateCA. In each world all machines trust each other, and those the provider and whoever has the
 //     published credentials.
 //

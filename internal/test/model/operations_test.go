@@ -145,10 +145,12 @@ func rescueMutants() (all []Mutant) {
 		{"an etcd that serves is given up", wipesWhatServes},
 		{"a restore ends before etcd serves", endsAtOnce},
 		{"who has just booted with data counts as wiped", takesPreparingForEmpty},
+		{"a member that does not respond is wiped without a copy", skipsUnresponsiveMember},
 	} {
 		all = append(all, seen(m.name, explore(rescues{replicas: 1, faults: 1, broken: m.broken}).found))
 	}
-	return all
+	outdated := rescues{replicas: 1, faults: 2, broken: trustsOutdatedCopy}
+	return append(all, seen("a copy from before later writes counts as current", explore(outdated).found))
 }
 
 func turnoverMutants() (all []Mutant) {

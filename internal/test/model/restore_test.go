@@ -29,7 +29,15 @@ type survivor struct {
 	wakes bool
 	// noted is the boot in which its data was told to go.
 	noted uint8
+	// unpublished is true from a boot until the member has accepted writes. It responds only while it has a quorum.
+	unpublished bool
+	// saved is true if the snapshot store has all etcd data of the machine. copy is what the product knows of its last copy.
+	saved bool
+	copy  copyRecord
 }
+
+// A copyRecord describes the last copy of a machine relative to the current state of that machine.
+type copyRecord struct{ exists, responded, earlierBoot, earlierIndex bool }
 
 // runs reports whether the etcd of a machine does, with or without a quorum.
 func (m *survivor) runs() bool { return m.power == isOn && m.data != noData && !m.sick && !m.wakes }
@@ -47,7 +55,9 @@ type rescue struct {
 	// members of the new etcd.
 	members                    uint8
 	cancelled, ended, restored bool
-	faults                     uint8
+	// covered is true while the store has a recent copy of the serving etcd cluster.
+	covered bool
+	faults  uint8
 }
 
 // A rescuePass is what a replica is about to do with which machine.
@@ -78,6 +88,8 @@ const (
 	wipesWhatServes
 	endsAtOnce
 	takesPreparingForEmpty
+	skipsUnresponsiveMember
+	trustsOutdatedCopy
 )
 
 func (d rescues) begin() rescue {
@@ -86,7 +98,7 @@ func (d rescues) begin() rescue {
 		w.machines[i].data = oldData
 	}
 	if !d.named { // It has lost its quorum.
-		w.machines[1].sick = true
+		w.machines[0].unpublished, w.machines[1].sick = true, true
 		w.machines[2].dead, w.machines[2].power = true, isOff
 	}
 	return w
@@ -127,8 +139,35 @@ func (d rescues) moves(w rescue, f func(move[rescue])) bool {
 		n.slow()
 		f(move[rescue]{to: n, did: d.tells("a quarter of an hour passes", 0, nobody), class: settle})
 	}
+	if w.faults > 0 && w.serving() == oldData {
+		d.acceptWrites(w, f)
+	}
 	d.people(w, f)
 	return d.over(&w)
+}
+
+// acceptWrites outdates the copies of all running members.
+func (d rescues) acceptWrites(w rescue, f func(move[rescue])) {
+	w.faults, w.covered = w.faults-1, false
+	for i := range w.machines {
+		if m := &w.machines[i]; m.runs() && m.data == oldData {
+			m.saved, m.unpublished, m.copy.earlierIndex = false, false, m.copy.exists
+		}
+	}
+	w.slow()
+	f(move[rescue]{to: w, did: d.tells("etcd accepts writes for some minutes", 0, nobody), class: fault})
+}
+
+// responds reports whether the etcd member of a machine accepts requests.
+func (w *rescue) responds(i uint8) bool {
+	m := &w.machines[i]
+	return m.runs() && (!m.unpublished || m.data == w.serving())
+}
+
+// isSaved reports whether a wipe of the machine loses no data.
+func (w *rescue) isSaved(i uint8) bool {
+	m := &w.machines[i]
+	return m.data == noData || m.saved || (w.covered && m.runs() && m.data == w.serving())
 }
 
 // over reports whether etcd serves and nothing is under way. A restore that was never begun is not needed then.
@@ -206,6 +245,7 @@ func (d rescues) people(w rescue, f func(move[rescue])) {
 			n.founder, n.told, n.waited, n.cancelled, n.ended = 0, noBoot, false, false, false
 			for i := range n.machines {
 				n.machines[i].noted, n.machines[i].lost = noBoot, false
+				n.machines[i].saved, n.machines[i].copy = false, copyRecord{}
 			}
 		})
 	}
@@ -241,6 +281,7 @@ func (d rescues) settle(w rescue, i uint8, f func(move[rescue])) {
 		emit("%s is wiped and boots", settle, func(n *rescue, m *survivor) {
 			n.boots(i)
 			m.data, m.sick, m.wakes = noData, false, false
+			m.saved, m.unpublished, m.copy = false, false, copyRecord{}
 			n.members &^= bit(i)
 		})
 		if w.faults > 0 {
@@ -276,13 +317,16 @@ func (w *rescue) founds(i uint8) {
 			w.machines[k].data = oldData
 		}
 	}
-	w.machines[i].data, w.machines[i].told, w.members = newData, false, bit(i)
+	w.machines[i].data, w.machines[i].told, w.members, w.covered = newData, false, bit(i), false
 }
 
 // boots has a machine forget what it was told.
 func (w *rescue) boots(i uint8) {
 	m := &w.machines[i]
 	m.power, m.told, m.stuck, m.wakes = goingUp, false, false, m.data != noData && !m.sick
+	if m.unpublished = m.data != noData; m.copy.exists {
+		m.copy = copyRecord{exists: true, earlierBoot: true}
+	}
 	if m.sick = m.sick && m.data != noData; m.noted != noBoot {
 		m.noted = earlierBoot
 	}

@@ -3,6 +3,7 @@ package model
 import (
 	"time"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/restore"
 	decision "github.com/maesh/provider-ichor/internal/decide/step"
@@ -22,7 +23,7 @@ func (d rescues) ask(w *rescue) (facts.Cluster, restore.Restore) {
 	f := d.facts(w)
 	r := restore.Restore{
 		Acknowledged: true, Snapshot: snapshotName, Wiped: map[facts.MachineID]string{}, Told: bootNamed(w.told), At: fixture.TakenAt,
-		Stopped: w.cancelled,
+		Stopped: w.cancelled, Empty: map[facts.MachineID]string{},
 	}
 	if d.named {
 		r.Named = snapshotName
@@ -35,14 +36,62 @@ func (d rescues) ask(w *rescue) (facts.Cluster, restore.Restore) {
 		if m.lost || (d.broken == takesSilentForLost && !f.Machines[i].Live.IsKnown()) {
 			r.Lost = append(r.Lost, id)
 		}
+		if m.data == noData {
+			r.Empty[id] = firstBoot
+		}
 		if m.noted != noBoot {
 			r.Wiped[id] = bootNamed(m.noted)
 		}
 	}
+	r.Copies = d.copies(w)
 	if w.founder != 0 && d.broken != forgetsTheFounder {
 		r.Founder = facts.MachineID(ids[w.founder-1])
 	}
 	return f, r
+}
+
+// currentIndex is the raft index that every member reports.
+const currentIndex = 2
+
+// copies returns the copies that the product finds in the snapshot store.
+func (d rescues) copies(w *rescue) (all []restore.Copy) {
+	for i := range uint8(founders) {
+		c := w.machines[i].copy
+		if d.broken == skipsUnresponsiveMember && !w.responds(i) {
+			c = copyRecord{exists: true}
+		}
+		if d.broken == trustsOutdatedCopy {
+			c = copyRecord{exists: c.exists, responded: w.responds(i)}
+		}
+		at := restore.Position{BootID: firstBoot, Responds: c.responded}
+		if c.earlierBoot {
+			at.BootID = bootNamed(earlierBoot)
+		}
+		if c.responded && !c.earlierIndex {
+			at.Index = currentIndex
+		}
+		if c.exists {
+			all = append(all, restore.Copy{Machine: names[i], Position: at})
+		}
+	}
+	if w.covered {
+		all = append(all, restore.Copy{
+			TakenAt: fixture.TakenAt, Covers: []facts.MemberID{memberID(0, oldData), memberID(1, oldData), memberID(2, oldData)},
+		})
+	}
+	return all
+}
+
+// save copies the etcd data of one machine to the snapshot store.
+func (d rescues) save(w rescue, s restore.Source, r uint8, f func(move[rescue])) {
+	i := place(s.Machine.ID)
+	m := &w.machines[i]
+	if m.data == noData { // There is no file to read.
+		return
+	}
+	m.saved, m.copy = true, copyRecord{exists: true, responded: s.Position.Responds}
+	w.covered = w.covered || (s.Serves && m.data == oldData)
+	f(move[rescue]{to: w, did: d.tells("copies the etcd data of %s", i, r), class: product})
 }
 
 // facts are what a survey finds.
@@ -62,11 +111,11 @@ func (d rescues) facts(w *rescue) facts.Cluster {
 			UUID: uuids[i], Joined: uuids[i], LastMember: memberID(i, max(m.data, oldData)), Live: facts.Unknown[facts.Live]("no answer"),
 		}
 		if m.power == isOn || m.power == goingDown {
-			o.Live = facts.Of(d.live(m, i))
+			o.Live = facts.Of(d.live(m, i, w.responds(i)))
 		}
-		if m.runs() {
+		if w.responds(i) {
 			v := facts.View{
-				Machine: o.ID, Self: memberID(i, m.data), Healthy: facts.Of(m.data == serving), Term: uint64(m.data),
+				Machine: o.ID, Self: memberID(i, m.data), Healthy: facts.Of(m.data == serving), Term: uint64(m.data), Index: currentIndex,
 				Members: facts.Unknown[[]facts.Member]("etcdserver: no leader"),
 			}
 			if m.data == serving {
@@ -99,10 +148,10 @@ func (w *rescue) leader(serving uint8) facts.MemberID {
 	return 0
 }
 
-func (d rescues) live(m *survivor, i uint8) facts.Live {
+func (d rescues) live(m *survivor, i uint8, responds bool) facts.Live {
 	l := facts.Live{
 		Mode: facts.Configured, UUID: uuids[i], BootID: facts.Of(firstBoot), Stage: "running", EtcdService: facts.Of("Preparing"),
-		EtcdData: facts.Of(m.data != noData),
+		EtcdData: facts.Of(m.data != noData), TalosVersion: facts.Of("v1.13.9"),
 	}
 	if d.broken == takesPreparingForEmpty {
 		l.EtcdData = facts.Of(false)
@@ -114,7 +163,9 @@ func (d rescues) live(m *survivor, i uint8) facts.Live {
 	case m.sick:
 		l.EtcdService = facts.Of("Failed")
 	case m.runs() && (d.broken != wipesOneOnly || i == 0):
-		l.EtcdService, l.Member = facts.Of("Running"), facts.Of(memberID(i, m.data))
+		if l.EtcdService = facts.Of("Running"); responds {
+			l.Member = facts.Of(memberID(i, m.data))
+		}
 	}
 	return l
 }
@@ -153,6 +204,10 @@ func (d rescues) look(w rescue, r uint8, f func(move[rescue])) {
 		n.passes[r] = rescuePass{machine: i + 1, step: s.Step}
 		f(move[rescue]{to: n, did: d.tells("decides for %s: "+string(s.Step), i, r), class: product, broken: d.judge(&w, i, s.Step)})
 	case decision.Wait, decision.Refuse:
+		if wait, _ := s.(decision.Wait); wait.Reason == reasons.SavingEtcdData {
+			source, _ := restore.Unsaved(seen, asked)
+			d.save(w, source, r, f)
+		}
 		if d.broken == endsAtOnce && w.founder != 0 {
 			n.ended, n.lock = true, lease{}
 			f(move[rescue]{to: n, did: d.tells("does not wait any longer", 0, r), class: product, broken: d.judgeEnd(&w)})
@@ -187,6 +242,9 @@ func (d rescues) judgeEnd(w *rescue) violation {
 func (d rescues) judge(w *rescue, i uint8, s decision.Step) violation {
 	if s == decision.WipeData && w.machines[i].data == newData && w.serving() == newData {
 		return violation{"I1", "the data of the new etcd is wiped, which serves"}
+	}
+	if s == decision.WipeData && !w.isSaved(i) {
+		return violation{"6", "etcd data is wiped that the snapshot store does not have"}
 	}
 	if (s == decision.Note || s == decision.WipeData) && w.untouched() && w.serving() != noData && !d.named {
 		return violation{"I1", "an etcd is given up that serves, and nobody has asked for that"}

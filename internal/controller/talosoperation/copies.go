@@ -1,0 +1,181 @@
+package talosoperation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/controller/requeue"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/restore"
+	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/snapshot"
+)
+
+// copying is the purpose of the background call that copies etcd data.
+const copying = "copy"
+
+func (p *pass) copyKey() string {
+	return facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(p.op.GetUID()), Purpose: copying}.String()
+}
+
+// observeCopies adds the copies that this restore has saved, and the stopped members that have no data. The store is the only record of the
+// copies, so a crash cannot make the restore count a copy that does not exist.
+func (p *pass) observeCopies(ctx context.Context, clients Clients, f facts.Cluster, keeper Keeper, r *restore.Restore) error {
+	// A copy that ends after the store was listed would otherwise be made twice.
+	p.copyRuns = p.background.Running(p.copyKey())
+	saved, err := keeper.Copies(ctx, snapshotName(p.op))
+	if err != nil {
+		return err
+	}
+	for _, s := range saved {
+		c := restore.Copy{
+			Machine: s.Machine, TakenAt: s.TakenAt,
+			Position: restore.Position{BootID: s.Copy.BootID, Responds: s.Copy.Responds, Index: s.Copy.Index},
+		}
+		for _, id := range s.Copy.Covers {
+			c.Covers = append(c.Covers, facts.MemberID(id))
+		}
+		r.Copies = append(r.Copies, c)
+	}
+	r.Empty = map[facts.MachineID]string{}
+	for _, m := range f.Machines {
+		if !m.IsApprovedControlPlane() || !restore.CanProveEmpty(m) {
+			continue
+		}
+		// After an error the machine may have data. The attempt to copy that data reports the cause.
+		if has, err := clients.Machine(m.Address).HasEtcdData(ctx); err == nil && !has {
+			live, _ := m.Live.Get()
+			r.Empty[m.ID], _ = live.BootID.Get()
+		}
+	}
+	return nil
+}
+
+// saveNext starts to copy the etcd data of the next unsaved machine in the background, and reports the previous failure if there is one.
+func (p *pass) saveNext(
+	ctx context.Context, cluster *v1alpha1.TalosCluster, clients Clients, f facts.Cluster, keeper Keeper, r restore.Restore, message string,
+) (reconcile.Result, error) {
+	if r.Named == "" && r.Snapshot != "" && !r.Begun(f) { // The new copy may be more recent than the selected snapshot.
+		p.record.Restore = v1alpha1.RestoreRecord{}
+		if err := p.write(ctx, func() {}); err != nil {
+			return reconcile.Result{}, err
+		}
+	}
+	source, _ := restore.Unsaved(f, r)
+	call := act.Call{Step: step.Snapshot, With: source.Machine.Name}
+	last, failure := p.background.Last(p.copyKey())
+	if !p.copyRuns {
+		s := p.describeCopy(cluster, source, len(r.Copies)+1)
+		p.background.Go(p.copyKey(), call, func(ctx context.Context) error {
+			return saveCopy(ctx, keeper, clients.Machine(source.Machine.Address), source, s)
+		})
+	}
+	if failure != nil && last == call {
+		return p.stuck(failure), p.giveBack(ctx)
+	}
+	p.planned(nil)
+	p.running(message)
+	if p.copyRuns {
+		return reconcile.Result{RequeueAfter: p.wait}, nil
+	}
+	return reconcile.Result{RequeueAfter: min(requeue.Soon, p.wait)}, nil
+}
+
+// describeCopy returns the description of the nth copy, without the fields that depend on its content.
+func (p *pass) describeCopy(cluster *v1alpha1.TalosCluster, source restore.Source, n int) snapshot.Snapshot {
+	live, _ := source.Machine.Live.Get()
+	version, _ := live.TalosVersion.Get()
+	at := source.Position
+	return snapshot.Snapshot{
+		Name: fmt.Sprintf("%s-%d-%s", snapshotName(p.op), n, source.Machine.Name), ClusterID: meta.GetExternalName(cluster),
+		TakenAt: p.clock.Now().UTC(), Machine: source.Machine.Name, TalosVersion: version,
+		Copy: snapshot.Copy{SavedBy: snapshotName(p.op), BootID: at.BootID, Responds: at.Responds, Index: at.Index},
+	}
+}
+
+// saveCopy stores the etcd data of a machine. A damaged or foreign database is stored too, because the restore is about to wipe it.
+func saveCopy(ctx context.Context, keeper Keeper, m act.Machine, source restore.Source, s snapshot.Snapshot) error {
+	db, err := fetchDatabase(ctx, m, source)
+	if err != nil {
+		live, _ := source.Machine.Live.Get()
+		return fmt.Errorf("cannot copy the etcd data of %s, so the machine is not wiped: %w. Repair the cause; the provider retries "+
+			"automatically. If etcd is not running there, reboot the machine. To discard its data instead, run: talosctl -n %s reset "+
+			"--graceful=false --reboot --system-labels-to-wipe=%s",
+			source.Machine.Name, err, source.Machine.Address, strings.Join(act.DataLabels(live.TalosVersion), ","))
+	}
+	defer db.Close()
+	members := make([]facts.Member, 0, len(db.Members))
+	for _, e := range db.Members {
+		members = append(members, facts.Member{ID: facts.MemberID(e.ID), Name: e.Name})
+		if source.Serves {
+			s.Copy.Covers = append(s.Copy.Covers, e.ID)
+		}
+	}
+	s.Revision, s.Copy.Damage, s.Copy.Foreign = db.Revision, db.Damage, db.Damage == "" && restore.IsForeign(source.Machine, members)
+	_, err = keeper.Take(ctx, s, db.WriteSnapshot)
+	return err
+}
+
+// fetchDatabase prefers a snapshot, and reads the database file if the member cannot stream a snapshot.
+func fetchDatabase(ctx context.Context, m act.Machine, source restore.Source) (*snapshot.Database, error) {
+	if !source.Snapshots {
+		return snapshot.FetchFile(ctx, m.EtcdDatabase)
+	}
+	db, snapshotErr := snapshot.FetchSnapshot(ctx, m.Snapshot)
+	if snapshotErr == nil {
+		return db, nil
+	}
+	db, err := snapshot.FetchFile(ctx, m.EtcdDatabase)
+	if err != nil {
+		return nil, fmt.Errorf("%w; %w", snapshotErr, err)
+	}
+	return db, nil
+}
+
+// findSnapshot returns the snapshot that the operation names, or else the snapshot with the most recent data.
+func (p *pass) findSnapshot(ctx context.Context, f facts.Cluster, keeper Keeper) (snapshot.Snapshot, error) {
+	if name := p.op.Spec.Restore.Snapshot; name != "" {
+		return keeper.Get(ctx, name)
+	}
+	all, err := keeper.List(ctx)
+	if err != nil {
+		return snapshot.Snapshot{}, err
+	}
+	candidates := make([]restore.Candidate, 0, len(all))
+	for _, s := range all {
+		candidates = append(candidates, restore.Candidate{
+			Name: s.Name, Revision: s.Revision, SavedBy: s.Copy.SavedBy, Unusable: s.Copy.Damage != "" || s.Copy.Foreign,
+		})
+	}
+	if name := restore.Select(f, snapshotName(p.op), candidates); name != "" {
+		return keeper.Get(ctx, name)
+	}
+	return snapshot.Snapshot{}, errors.New("the snapshot store has no usable snapshot, and the reachable control planes have no usable " +
+		"etcd data" + describeUnusable(all, snapshotName(p.op)) + ". Set spec.snapshots of the ProviderConfig to a store that has a " +
+		"snapshot of this cluster")
+}
+
+// describeUnusable lists the copies of a restore that cannot be selected, in parentheses. It is empty if there are none.
+func describeUnusable(all []snapshot.Snapshot, savedBy string) string {
+	var found []string
+	for _, s := range all {
+		switch {
+		case s.Copy.SavedBy != savedBy:
+		case s.Copy.Damage != "":
+			found = append(found, fmt.Sprintf("the database of %s, saved as %s, is damaged: %s", s.Machine, s.Name, s.Copy.Damage))
+		case s.Copy.Foreign:
+			found = append(found, fmt.Sprintf("the database of %s, saved as %s, belongs to another etcd cluster", s.Machine, s.Name))
+		}
+	}
+	if len(found) == 0 {
+		return ""
+	}
+	return " (" + strings.Join(found, "; ") + ")"
+}

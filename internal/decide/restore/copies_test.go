@@ -1,0 +1,76 @@
+package restore
+
+import (
+	"testing"
+
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+)
+
+func TestSelect(t *testing.T) {
+	own := func(name string, revision int64) Candidate {
+		return Candidate{Name: name, Revision: revision, SavedBy: "own"}
+	}
+	nightly, weekly := Candidate{Name: "nightly", Revision: 50}, Candidate{Name: "weekly", Revision: 60}
+	damaged := Candidate{Name: "damaged", Revision: 99, SavedBy: "own", Unusable: true}
+	earlier := []Candidate{{Name: "lagging", Revision: 70, SavedBy: "earlier"}, {Name: "ahead", Revision: 80, SavedBy: "earlier"}, nightly}
+	for name, tc := range map[string]struct {
+		restored   string
+		candidates []Candidate
+		want       string
+	}{
+		"EmptyStore":             {},
+		"OnlyUnusable":           {candidates: []Candidate{damaged}},
+		"LatestRegular":          {candidates: []Candidate{damaged, nightly, weekly}, want: "nightly"},
+		"HighestRevision":        {candidates: []Candidate{own("cp-2", 70), own("cp-1", 80), nightly}, want: "cp-1"},
+		"StaleSurvivor":          {candidates: []Candidate{own("cp-1", 10), nightly}, want: "nightly"},
+		"EqualRevision":          {candidates: []Candidate{own("cp-1", 50), nightly}, want: "cp-1"},
+		"RevisionWasReset":       {restored: "weekly", candidates: []Candidate{own("cp-1", 10), nightly}, want: "cp-1"},
+		"OwnCopyBeforeEarlier":   {candidates: append([]Candidate{own("cp-1", 55)}, earlier...), want: "cp-1"},
+		"CopiesOfEarlierRestore": {candidates: earlier, want: "ahead"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if got := Select(facts.Cluster{Restored: tc.restored}, "own", tc.candidates); got != tc.want {
+				t.Errorf("Select() = %q, want %q", got, tc.want)
+			}
+		})
+	}
+}
+
+func TestIsForeign(t *testing.T) {
+	for name, tc := range map[string]struct {
+		last   facts.MemberID
+		listed facts.Member
+		want   bool
+	}{
+		"KnownID":            {last: 1, listed: facts.Member{ID: 1, Name: "renamed"}},
+		"SameNameOtherID":    {last: 1, listed: facts.Member{ID: 2, Name: "cp-1"}, want: true},
+		"UnknownIDSameName":  {listed: facts.Member{ID: 2, Name: "cp-1"}},
+		"UnknownIDOtherName": {listed: facts.Member{ID: 2, Name: "other-1"}, want: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if got := IsForeign(facts.Machine{Hostname: "cp-1", LastMember: tc.last}, []facts.Member{tc.listed}); got != tc.want {
+				t.Errorf("IsForeign() = %t, want %t", got, tc.want)
+			}
+		})
+	}
+}
+
+func TestCanProveEmpty(t *testing.T) {
+	for name, tc := range map[string]struct {
+		service string
+		version facts.Known[string]
+		want    bool
+	}{
+		"Failed":           {service: "Failed", version: facts.Of("v1.13.9"), want: true},
+		"WaitingForVolume": {service: "Waiting", version: facts.Of("v1.13.9")},
+		"DedicatedVolume":  {service: "Failed", version: facts.Of("v1.14.1")},
+		"UnknownVersion":   {service: "Failed", version: facts.Unknown[string]("timeout")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := facts.Machine{Live: facts.Of(facts.Live{EtcdService: facts.Of(tc.service), TalosVersion: tc.version})}
+			if got := CanProveEmpty(m); got != tc.want {
+				t.Errorf("CanProveEmpty() = %t, want %t", got, tc.want)
+			}
+		})
+	}
+}
