@@ -319,6 +319,8 @@ func (r removal) serves() (facts.MemberID, bool) {
 // finish takes a machine that runs no member, or whose member does not matter any more, to its end.
 func (r removal) finish() step.Decision {
 	switch {
+	case r.triesAgain() && r.hasUnknownMemberList(): // That voter may still list the recorded member.
+		return refuse(guard.Leave(r.Cluster, r.Machine.ID))
 	case r.Etcd.State == etcd.Vanishing:
 		return r.Wait(reasons.WaitingForAbsence, "Etcd has removed member %x of %s. Waiting until it is not listed any more by %s. "+
 			"If that takes more than ten minutes, see the etcd of %[3]s",
@@ -333,59 +335,8 @@ func (r removal) finish() step.Decision {
 		return r.waitForStage(reasons.WaitingForReset)
 	case r.Busy():
 		return r.waitForStage(reasons.MachineBusy)
-	case r.isHopeless():
-		return recording(r.irreversibly(step.Record, "Writing down that %s is not reset again: "+
-			"it still has its configuration after %d resets", r.Machine.Name, r.Machine.Record.Resets), r.keepingOut())
-	case !r.resetSent():
-		return recording(r.irreversibly(step.Record, "Writing down that %s will be reset%s", r.Machine.Name, r.anyway), r.resetting())
-	case r.isBack():
-		return recording(r.irreversibly(step.Record, "Writing down that %s will be reset again%s: "+
-			"it has rebooted and still has its configuration, so it was not wiped", r.Machine.Name, r.anyway), r.resetting())
 	}
-	if r.Machine.Record.Resets > 1 {
-		return r.irreversibly(step.Reset,
-			"Resetting %s again%s: it has rebooted and still has its configuration, so it was not wiped. "+
-				"If that happens again, see its console: its disk may fail, or its platform gives the configuration back. Wipe it by hand. "+
-				"Or shut it down. %s",
-			r.Machine.Name, r.anyway, r.accept())
-	}
-	return r.irreversibly(step.Reset, "Resetting %s%s", r.Machine.Name, r.anyway)
-}
-
-// mostResets is how often a control plane is reset that comes back as it was. Once may be chance. After the second time the next one
-// would end in the same way, and each costs etcd a member that joins and is removed, and everybody else the lock.
-const mostResets = 2
-
-// isHopeless reports whether a machine came back from its last reset, and was reset often enough. To try it again with a worker
-// costs nobody anything.
-func (r removal) isHopeless() bool {
-	return r.Machine.Role == facts.ControlPlane && r.isBack() && r.Machine.Record.Resets >= mostResets
-}
-
-// isBack reports whether the machine has booted since its last reset was written down, and still has its configuration.
-func (r removal) isBack() bool {
-	boot, known := r.Live.BootID.Get()
-	return known && r.Machine.Record != nil && r.Machine.Record.Resets > 0 && r.Machine.Record.BootID != "" && boot != r.Machine.Record.BootID
-}
-
-// resetting is the record of a machine that is about to be reset. Which member it was is kept. A reset that was written down in
-// this very boot never began, or etcd had the machine again before it was sent: it is the same one.
-func (r removal) resetting() facts.Record {
-	record := r.noted(true)
-	if r.Machine.Record != nil {
-		record.Member = r.Machine.Record.Member
-	}
-	if record.Resets == 0 || r.isBack() {
-		record.Resets++
-	}
-	return record
-}
-
-// keepingOut is the record of a machine that is not reset any more.
-func (r removal) keepingOut() facts.Record {
-	record := *r.Machine.Record
-	record.Reset, record.KeptOut = true, true
-	return record
+	return r.reset()
 }
 
 // keptOut says, after something else, that a machine is only kept out, why, and what a person does about it; or nothing.

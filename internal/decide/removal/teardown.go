@@ -42,7 +42,7 @@ func (r removal) leaveFirst() step.Decision {
 	switch {
 	case !r.Answers && !r.Machine.RemoveUnreachable && !r.accepted:
 		return r.unreachable()
-	case r.unrecorded():
+	case r.unrecorded() && r.Etcd.State != etcd.Unknown: // An unknown member must not overwrite the recorded member ID.
 		return r.record()
 	}
 	if refusal := guard.Teardown(r.Cluster, r.Machine.ID); refusal != nil {

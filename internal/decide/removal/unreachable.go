@@ -2,8 +2,11 @@ package removal
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/internal/decide/etcd"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
@@ -41,4 +44,9 @@ func (r removal) unreachable() step.Decision {
 func (r removal) accept() string {
 	return fmt.Sprintf("If its disk is gone or must not be wiped, "+
 		"set the annotation ichor.maesh.dev/accept-unwiped-disk: %q", guard.Pinned(r.Machine))
+}
+
+// hasUnknownMemberList reports whether another voter responded without its member list.
+func (r removal) hasUnknownMemberList() bool {
+	return slices.ContainsFunc(etcd.Voters(r.Cluster, r.Machine.ID), func(v facts.View) bool { return !v.Members.IsKnown() })
 }

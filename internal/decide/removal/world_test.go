@@ -171,12 +171,13 @@ func (w *world) live(b *box) facts.Known[facts.Live] {
 		return facts.Of(facts.Live{Mode: facts.Maintenance, UUID: "uuid-" + b.name, Stage: "maintenance"})
 	}
 	l := facts.Live{
-		Mode:        facts.Configured,
-		UUID:        "uuid-" + b.name,
-		BootID:      facts.Of(fmt.Sprint(b.boots)),
-		Stage:       "running",
-		Ready:       true,
-		EtcdService: facts.Of("Finished"),
+		Mode:         facts.Configured,
+		UUID:         "uuid-" + b.name,
+		BootID:       facts.Of(fmt.Sprint(b.boots)),
+		Stage:        "running",
+		Ready:        true,
+		EtcdService:  facts.Of("Finished"),
+		TalosVersion: facts.Of("v1.13.9"),
 	}
 	switch {
 	case b.dies && b.member == 0:

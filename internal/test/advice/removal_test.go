@@ -167,6 +167,15 @@ var removalStories = []story{
 		},
 	},
 	{
+		name:  "UnknownTalosVersion",
+		begin: worker(func(w *world) { w.box("w-1").mute = "Version" }),
+		told:  removalOf("w-1"), ends: gone("w-1"),
+		ways: []follow{
+			{words: "Resumes automatically when the value can be read. If the error persists, reboot the machine",
+				do: func(w *world, _ string) { w.reboot("w-1"); w.box("w-1").mute = "" }},
+		},
+	},
+	{
 		name:  "NotBackFromReset",
 		begin: func(w *world) { worker(nil)(w); w.dies("w-1", resetting) },
 		told:  removalOf("w-1"), ends: gone("w-1"),

@@ -141,7 +141,9 @@ func liveOf(m *machine, i uint8) facts.Known[facts.Live] {
 	case m.blank:
 		return facts.Of(facts.Live{Mode: facts.Maintenance, UUID: uuids[i], Stage: "maintenance"})
 	}
-	l := facts.Live{Mode: facts.Configured, UUID: uuids[i], BootID: facts.Of(firstBoot), Stage: "running", Ready: true}
+	l := facts.Live{
+		Mode: facts.Configured, UUID: uuids[i], BootID: facts.Of(firstBoot), TalosVersion: facts.Of(newerTalos), Stage: "running", Ready: true,
+	}
 	if m.rebooted {
 		l.BootID = facts.Of("another boot")
 	}
