@@ -15,9 +15,17 @@ import (
 func Took(f facts.Cluster, t facts.MachineID, o Operation) bool {
 	m, _ := f.Machine(t)
 	live, answers := m.Live.Get()
-	boot, _ := live.BootID.Get()
-	begun := o.Turns[t].BootID
-	return !o.Stopped || (begun != "" && (!answers || boot != begun))
+	boot, known := live.BootID.Get()
+	switch begun := o.Turns[t].BootID; {
+	case !o.Stopped:
+		return true
+	case begun == "", o.Down == step.Defragment: // A stopped defragmentation is not verified, so it is checked again when it resumes.
+		return false
+	case !answers:
+		return o.Down == step.Shutdown
+	default:
+		return live.Mode == facts.Maintenance || (known && boot != begun)
+	}
 }
 
 // Failure says why a machine that had its turn did not end up as it was to; it is empty if it did.
@@ -105,15 +113,15 @@ func (h turn) next() step.Decision {
 	case h.begun == "":
 		return step.First(h.stopped, h.Undisturbed, h.unpaused, h.held, h.allowed, h.tellsTalos, h.note)
 	case h.begun == boot:
-		return step.First(h.Undisturbed, h.stopped, h.allowed, h.Down)
+		return step.First(h.Undisturbed, h.stopped, h.allowed, h.tellsTalos, h.Down)
 	}
 	return step.First(h.Back, h.tellsTalos)
 }
 
-// tellsTalos waits until a machine that is rolled back says which Talos it runs. Otherwise nobody could tell whether it went back: it may
-// have booted the same one again.
+// tellsTalos waits for the Talos version if the operation depends on it. A rollback is verified by the version, and the version determines
+// which volumes a reset wipes.
 func (h turn) tellsTalos() step.Decision {
-	if talos := h.Live.TalosVersion; h.o.Down == step.Rollback && !talos.IsKnown() {
+	if talos := h.Live.TalosVersion; (h.o.Down == step.Rollback || h.o.Down == step.Reset) && !talos.IsKnown() {
 		return h.Wait(reboot.WaitingForMachine, "%s does not tell which Talos it runs (%s). Waiting until it does. "+
 			"If it does not, see its console", h.Machine.Name, talos.Why())
 	}
