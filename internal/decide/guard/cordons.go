@@ -10,7 +10,10 @@ import (
 
 // Cordons keeps a control plane in service while another one is out of it by our hand: a disruption that lost the lock after
 // it had cordoned, as when nobody renewed it for minutes, is finished or undone before another one begins. One that is kept out
-// of etcd has no vote to lose and may stay cordoned for ever. Where Nodes are not known, nothing is cordoned or rebooted anyway.
+// of etcd has no vote to lose and may stay cordoned for ever.
+//
+// Another control plane whose Node is unknown counts as cordoned. If the target's own Node is unknown too, the Kubernetes API is usually
+// down. No Node can be drained then, and a configuration change may be the repair, so Cordons does not refuse.
 func Cordons(f facts.Cluster, t facts.MachineID) *Refusal {
 	m, ok := f.Machine(t)
 	if !ok {
@@ -20,12 +23,25 @@ func Cordons(f facts.Cluster, t facts.MachineID) *Refusal {
 		return nil
 	}
 	for _, o := range f.Machines {
-		if node, _ := o.Node.Get(); node.Ours && node.Cordoned && o.ID != t && o.Role == facts.ControlPlane && !o.Removed && !o.IsKeptOut() {
+		if o.ID == t || o.Role != facts.ControlPlane || o.Removed || o.IsKeptOut() {
+			continue
+		}
+		switch node, known := o.Node.Get(); {
+		case !known && m.Node.IsKnown() && mayBeCordoned(o):
+			return Refuse(reasons.OtherMachineCordoned, nodeRemediation(o),
+				"%s may be cordoned for a removal or a reboot, and its Node is unknown: %s", o.Name, o.Node.Why())
+		case node.Ours && node.Cordoned:
 			return Refuse(reasons.OtherMachineCordoned, afterThat(f, m, o, node.Name),
 				"%s is cordoned for a removal or a reboot that is not finished. Only one control plane may be out of service", o.Name)
 		}
 	}
 	return nil
+}
+
+// mayBeCordoned reports whether a machine with an unknown Node blocks other control planes. A machine that was never configured has no
+// Node. A machine with a duplicate hostname needs a configuration change, which may be waiting for the other control planes.
+func mayBeCordoned(m facts.Machine) bool {
+	return m.Approved && !m.Untouched && Pinned(m) != "" && len(m.SameNodename) == 0
 }
 
 // afterThat says what a person can do about the machine that is out of service. One that has left etcd, or may have, is

@@ -10,6 +10,11 @@ import (
 // NodeUnknown says why the Node of a machine is not known, and what a person can do about that. Kubernetes may not answer;
 // or it does, and has a Node that nobody may touch for this machine alone.
 func NodeUnknown(m facts.Machine) string {
+	return fmt.Sprintf("The Node of %s is not known: %s. %s", m.Name, m.Node.Why(), nodeRemediation(m))
+}
+
+// nodeRemediation returns the next step for a machine whose Node is unknown.
+func nodeRemediation(m facts.Machine) string {
 	wayOut := "Bring the Kubernetes API of the cluster back. This goes on by itself then"
 	switch {
 	case len(m.SameNodename) > 0:
@@ -23,5 +28,5 @@ func NodeUnknown(m facts.Machine) string {
 		wayOut = fmt.Sprintf("If it stays like that, see which Node is left over (%s). This goes on by itself when you delete it: "+
 			"kubectl delete node <name>", strings.Join(m.LeftoverNodes, ", "))
 	}
-	return fmt.Sprintf("The Node of %s is not known: %s. %s", m.Name, m.Node.Why(), wayOut)
+	return wayOut
 }

@@ -409,6 +409,12 @@ var cordonStories = []story{
 		},
 	},
 	{
+		name:  "OtherNodeUnknown",
+		begin: func(w *world) { w.grown(3, five...); w.addNode("earlier", w.box("cp-4").uuid) },
+		told:  removableOf("cp-5"), ends: removable("cp-5"),
+		ways: []follow{{words: "see which Node is left over (cp-4, earlier)", do: func(w *world, _ string) { w.deleteNode("earlier") }}},
+	},
+	{
 		name: "OtherHasLeft",
 		begin: func(w *world) {
 			w.grown(3, five...)
