@@ -8,8 +8,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// Next permits it for the first control plane by name that is there. Without one there is nothing to do: the cluster says itself that it is
-// down.
+// Next permits the update from the first reachable, configured control plane by name, and waits if there is none. The wait has no reason
+// because the Ready condition of the TalosCluster already reports the outage.
 func Next(f facts.Cluster) step.Decision {
 	for _, m := range f.Machines {
 		live, answers := m.Live.Get()
@@ -17,5 +17,5 @@ func Next(f facts.Cluster) step.Decision {
 			return step.Look(f, m).Act(step.SyncManifests, "Bringing what %s carries for Kubernetes up to date", m.Name)
 		}
 	}
-	return step.Done{}
+	return step.Wait{Message: "No configured control plane is reachable", Lock: step.GiveBack}
 }

@@ -27,7 +27,12 @@ import (
 // Next returns the one thing to do now for machine t, if it is blank. An installation that is free needs no lock.
 func Next(f facts.Cluster, t facts.MachineID) step.Decision {
 	m, ok := f.Machine(t)
-	if live, _ := m.Live.Get(); ok && live.Mode != facts.Maintenance {
+	switch live, known := m.Live.Get(); {
+	case ok && !known: // The lock is kept because the machine may be rebooting after its installation.
+		return step.Wait{
+			Reason: reasons.DiskLost, Lock: step.Keep, Message: fmt.Sprintf("%s stopped responding (%s); retrying", m.Name, m.Live.Why()),
+		}
+	case ok && live.Mode != facts.Maintenance:
 		return step.Done{}
 	}
 	if refusal := guard.Identity(f, t); refusal != nil {
