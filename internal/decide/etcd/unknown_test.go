@@ -1,0 +1,78 @@
+package etcd_test
+
+import (
+	"testing"
+
+	"github.com/maesh/provider-ichor/internal/decide/etcd"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/test/fixture"
+)
+
+type input = fixture.Input[struct{}]
+
+// TestUnknown checks that an unknown fact never allows a step and never counts as success.
+func TestUnknown(t *testing.T) {
+	fixture.UnknownProperty[struct{}]{
+		Decisions: map[string]func(input) fixture.Result{
+			"HealthOf is Well": func(in input) fixture.Result {
+				return fixture.AllowedIf(etcd.HealthOf(in.Cluster).Verdict == etcd.Well)
+			},
+			"HealthOf serves": func(in input) fixture.Result {
+				v := etcd.HealthOf(in.Cluster).Verdict
+				return fixture.AllowedIf(v == etcd.Well || v == etcd.Degraded)
+			},
+			"Find is Absent": func(in input) fixture.Result {
+				return fixture.AllowedIf(etcd.Find(in.Cluster, in.Machine()).State == etcd.Absent)
+			},
+			"NeverBegun":      func(in input) fixture.Result { return fixture.AllowedIf(etcd.NeverBegun(in.Cluster)) },
+			"Begun":           func(in input) fixture.Result { return fixture.AllowedIf(etcd.Begun(in.Cluster)) },
+			"AwaitsBootstrap": func(in input) fixture.Result { return fixture.AllowedIf(etcd.AwaitsBootstrap(in.Cluster)) },
+			"Fails":           func(in input) fixture.Result { return fixture.AllowedIf(etcd.Fails(in.Cluster, in.Machine())) },
+		},
+		Exceptions: unknownExceptions,
+	}.Check(t)
+}
+
+var unknownExceptions = []fixture.Exception[struct{}]{
+	{
+		Reason: "etcd must stay operable while a minority is down. A member that is not known to be healthy cannot contradict the " +
+			"healthy voters.",
+		Decisions: []string{"Find is Absent", "HealthOf is Well"},
+		Facts:     []string{fixture.EtcdStatus},
+		From:      []string{"refuse"},
+		To:        []string{"allow"},
+		When:      fixture.HasHealthyVoter[struct{}],
+	},
+	{
+		Reason: "A healthy voter has a leader and returns a linearizable member list, so one list is enough for a status. Guards " +
+			"require every list.",
+		Decisions: []string{"HealthOf is Well"},
+		Facts:     []string{"View.Members"},
+		From:      []string{"refuse"},
+		To:        []string{"allow"},
+		When:      fixture.HasHealthyVoter[struct{}],
+	},
+	{
+		Reason: "Without a healthy voter that returns its list, the recorded members are used. A member that still follows a leader " +
+			"shows that etcd may serve, which only prevents a restore.",
+		Decisions: []string{"HealthOf serves"},
+		Facts:     []string{fixture.EtcdStatus},
+		From:      []string{"refuse"},
+		To:        []string{"allow"},
+		When: func(in input, _ facts.Machine) bool {
+			h := etcd.HealthOf(in.Cluster)
+			return h.Verdict == etcd.Degraded && h.Leader != 0
+		},
+	},
+	{
+		Reason: "Before any etcd member was observed, no machine can become healthy, and waiting for one would keep the lock from " +
+			"Bootstrap. Bootstrap itself waits for unreachable control planes.",
+		Decisions: []string{"AwaitsBootstrap"},
+		Facts:     []string{"Machine.Live"},
+		From:      []string{"refuse"},
+		To:        []string{"allow"},
+		When: func(in input, _ facts.Machine) bool {
+			return !etcd.Begun(in.Cluster)
+		},
+	},
+}

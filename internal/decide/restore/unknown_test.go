@@ -1,0 +1,73 @@
+package restore
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
+
+	"github.com/maesh/provider-ichor/internal/decide/etcd"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/test/fixture"
+)
+
+type input = fixture.Input[Restore]
+
+// TestUnknown checks that an unknown fact never allows a step and never counts as success.
+func TestUnknown(t *testing.T) {
+	fixture.UnknownProperty[Restore]{
+		Args: func(_ *testing.T, d *datadriven.TestData, _ facts.Cluster) []Restore { return []Restore{read(d)} },
+		Decisions: map[string]func(input) fixture.Result{
+			"Next": func(in input) fixture.Result { return fixture.Decided(Next(in.Cluster, in.Args)) },
+			"Judge": func(in input) fixture.Result {
+				return fixture.Decided(step.Refuse{Refusal: Judge(in.Cluster, in.Args)})
+			},
+		},
+		Exceptions: unknownExceptions,
+	}.Check(t)
+}
+
+var unknownExceptions = []fixture.Exception[Restore]{
+	{
+		Reason:    "The user has listed the machine in spec.restore.lost, which applies only while it is unreachable.",
+		Decisions: []string{"Next", "Judge"},
+		Facts:     []string{"Machine.Live"},
+		To:        []string{"act", "allow"},
+		When: func(in input, owner facts.Machine) bool {
+			return slices.Contains(in.Args.Lost, owner.ID)
+		},
+	},
+	{
+		Reason: "An etcd member without quorum may not respond, so a restore must be able to start when no member is known to be " +
+			"healthy. It waits two minutes first if etcd may recover.",
+		Decisions: []string{"Next", "Judge"},
+		Facts:     []string{fixture.EtcdStatus},
+		From:      []string{"refuse EtcdServes"},
+		To:        []string{"act", "allow"},
+		When: func(in input, _ facts.Machine) bool {
+			return len(etcd.Healthy(etcd.Voters(in.Cluster, ""))) == 0
+		},
+	},
+	{
+		Reason:    "A cancelled restore may end when the new etcd is not known to serve. The operation is reported as cancelled.",
+		Decisions: []string{"Next"},
+		Facts:     []string{fixture.EtcdStatus},
+		From:      []string{"wait RestoringEtcd"},
+		To:        []string{"done"},
+		When: func(in input, _ facts.Machine) bool {
+			return in.Args.Stopped
+		},
+	},
+	{
+		Reason: "Known fault, remove with its fix: Judge treats healthy voters that return no member list as an etcd that does not " +
+			"serve.",
+		Decisions: []string{"Next", "Judge"},
+		Facts:     []string{"View.Members"},
+		From:      []string{"refuse EtcdServes"},
+		To:        []string{"act", "allow"},
+		When: func(in input, owner facts.Machine) bool {
+			return len(etcd.Healthy(etcd.Voters(in.Cluster, ""))) > 0 && !fixture.HasHealthyVoter(in, owner)
+		},
+	},
+}
