@@ -28,8 +28,7 @@ func (o *objects) blocked(ctx context.Context, a Access, nodes []*corev1.Node, t
 		return ""
 	}
 	m, to := o.machines[i], o.cluster.Spec.ForProvider.Versions.Kubernetes
-	node, _ := m.Node.Get()
-	from := cmp.Or(m.Config.APIServer, node.KubeletVersion)
+	from := o.kubernetesVersion(m)
 	if !versions.Newer(to, from) && !o.upgradesTalos(i) {
 		return ""
 	}
@@ -51,6 +50,16 @@ func (o *objects) blocked(ctx context.Context, a Access, nodes []*corev1.Node, t
 		return found[0]
 	}
 	return ""
+}
+
+// kubernetesVersion returns the Kubernetes version that a machine runs. If its Node is unknown, the oldest version in the cluster is
+// assumed, so that the upgrade checks are not skipped.
+func (o *objects) kubernetesVersion(m facts.Machine) string {
+	node, known := m.Node.Get()
+	if !known {
+		return cmp.Or(m.Config.APIServer, versions.Oldest(o.cluster.Status.AtProvider.Versions.Kubernetes))
+	}
+	return cmp.Or(m.Config.APIServer, node.KubeletVersion)
 }
 
 // managedBy says who else upgrades the machines, or why nobody knows; empty if nobody does. It need not be known where a person accepts
@@ -85,13 +94,15 @@ func withoutImages(machines []facts.Machine, version string) string {
 	return ""
 }
 
-// isThere reports whether a machine has a say in what its cluster can run. A worker that is down is not waited for.
+// isThere reports whether a machine has a say in what its cluster can run. A worker that is down is not waited for. An unknown Node
+// does not show that a worker is down.
 func isThere(m facts.Machine) bool {
 	if m.IsApprovedControlPlane() {
 		return !m.IsKeptOut() && !m.Untouched
 	}
-	node, _ := m.Node.Get()
-	return m.Approved && !m.Removed && !m.Deleting && (node.Ready || (node.ReportsNotReady && !m.Config.Away))
+	node, known := m.Node.Get()
+	mayBeUp := node.ReportsNotReady || (!known && !m.Untouched)
+	return m.Approved && !m.Removed && !m.Deleting && (node.Ready || (mayBeUp && !m.Config.Away))
 }
 
 // kubernetesUpgrade says what has to be changed before machines may go from one version of Kubernetes to another: one sentence for each

@@ -139,23 +139,26 @@ func TestBlocked(t *testing.T) {
 		talos            string
 		gate             string
 		silent           bool
+		unknownNode      string
 		omni, clusterAPI string
 		others           []runtime.Object
 		images           string
 		want             string
 	}{
-		"Free":        {target: "cp-1", declares: "v1.36.1"},
-		"Gate":        {target: "cp-1", declares: "v1.36.1", gate: removedGate, want: known},
-		"Patch":       {target: "cp-1", declares: "v1.35.6", gate: removedGate},
-		"Worker":      {target: "w-1", declares: "v1.36.1", gate: removedGate},
-		"Silent":      {target: "cp-1", declares: "v1.36.1", silent: true, want: "cannot tell what w-1 has"},
-		"NobodysTurn": {declares: "v1.36.1", gate: removedGate},
-		"NoImages":    {target: "cp-1", declares: "v1.36.1", images: "v1.35.6", want: "has not fetched the images of Kubernetes v1.36.1"},
-		"Omni":        {target: "w-1", declares: "v1.36.1", omni: "omni.example.org", want: "Omni manages the machine"},
-		"ClusterAPI":  {target: "cp-1", declares: "v1.35.4", talos: "v1.14.1", clusterAPI: "x", want: "Cluster API manages Node w-1"},
-		"Tuppr":       {target: "w-1", declares: "v1.35.4", talos: "v1.14.1", others: []runtime.Object{tuppr}, want: "tuppr upgrades the machines, too"},
-		"Plan":        {target: "w-1", declares: "v1.35.4", talos: "v1.14.1", others: []runtime.Object{plan}, want: "system-upgrade-controller"},
-		"NoUpgrade":   {target: "w-1", declares: "v1.35.4", others: []runtime.Object{tuppr}, omni: "omni.example.org"},
+		"Free":              {target: "cp-1", declares: "v1.36.1"},
+		"Gate":              {target: "cp-1", declares: "v1.36.1", gate: removedGate, want: known},
+		"Patch":             {target: "cp-1", declares: "v1.35.6", gate: removedGate},
+		"Worker":            {target: "w-1", declares: "v1.36.1", gate: removedGate},
+		"Silent":            {target: "cp-1", declares: "v1.36.1", silent: true, want: "cannot tell what w-1 has"},
+		"NobodysTurn":       {declares: "v1.36.1", gate: removedGate},
+		"NoImages":          {target: "cp-1", declares: "v1.36.1", images: "v1.35.6", want: "has not fetched the images of Kubernetes v1.36.1"},
+		"Omni":              {target: "w-1", declares: "v1.36.1", omni: "omni.example.org", want: "Omni manages the machine"},
+		"ClusterAPI":        {target: "cp-1", declares: "v1.35.4", talos: "v1.14.1", clusterAPI: "x", want: "Cluster API manages Node w-1"},
+		"Tuppr":             {target: "w-1", declares: "v1.35.4", talos: "v1.14.1", others: []runtime.Object{tuppr}, want: "tuppr upgrades the machines, too"},
+		"Plan":              {target: "w-1", declares: "v1.35.4", talos: "v1.14.1", others: []runtime.Object{plan}, want: "system-upgrade-controller"},
+		"UnknownOwnNode":    {target: "cp-1", declares: "v1.36.1", gate: removedGate, unknownNode: "cp-1", want: known},
+		"UnknownWorkerNode": {target: "cp-1", declares: "v1.36.1", gate: removedGate, unknownNode: "w-1", want: known},
+		"NoUpgrade":         {target: "w-1", declares: "v1.35.4", others: []runtime.Object{tuppr}, omni: "omni.example.org"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			machines := threeMembers()
@@ -170,15 +173,16 @@ func TestBlocked(t *testing.T) {
 				configured: machines, objects: kit.Objects(runtime.NewScheme(), tc.others...),
 				kube: kubefake.NewClientset(node("cp-1", "uuid-cp-1"), node("w-1", "uuid-w-1", func(n *corev1.Node) {
 					n.SetAnnotations(map[string]string{annotationClusterAPI: tc.clusterAPI})
-				})),
+				}), node("leftover", "uuid-"+tc.unknownNode)),
 			}
 			for _, m := range machines {
 				m.omni = tc.omni
 			}
 			c := cluster()
 			c.Spec.ForProvider.Versions = v1alpha1.ClusterVersions{Talos: stdcmp.Or(tc.talos, "v1.13.9"), Kubernetes: tc.declares}
+			c.Status.AtProvider.Versions.Kubernetes = []string{"v1.35.4"}
 			runs := func(m *v1alpha1.TalosMachine) {
-				m.Status.AtProvider.TalosVersion = "v1.13.9"
+				m.Status.AtProvider.TalosVersion, m.Status.AtProvider.BootID = "v1.13.9", "boot-1"
 				m.Status.AtProvider.Config.Images = stdcmp.Or(tc.images, tc.declares)
 			}
 			s, _ := surveyor(t, a, c, machineObject("cp-1", runs), machineObject("cp-2", runs), machineObject("cp-3", runs),
