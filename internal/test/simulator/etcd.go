@@ -3,6 +3,7 @@ package simulator
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
@@ -28,6 +29,7 @@ type etcdState struct {
 type etcdService interface {
 	Start()
 	Stop()
+	Halt()
 	Bootstrap(recoverEtcd, skipHashCheck bool) error
 	Leave(ctx context.Context) error
 	state() etcdState
@@ -123,7 +125,7 @@ func withEtcd[In, Out any](
 }
 
 // Bootstrap starts a new etcd cluster on this machine. It knows nothing of any other machine: a second one splits the brain.
-func (s *system) Bootstrap(_ context.Context, in *machine.BootstrapRequest) (*machine.BootstrapResponse, error) {
+func (s *system) Bootstrap(ctx context.Context, in *machine.BootstrapRequest) (*machine.BootstrapResponse, error) {
 	if svc, ok := s.services.get("cri"); !ok || !svc.up() {
 		return nil, status.Error(codes.FailedPrecondition, "bootstrap is not available yet")
 	}
@@ -145,10 +147,23 @@ func (s *system) Bootstrap(_ context.Context, in *machine.BootstrapRequest) (*ma
 	if etcd == nil {
 		return nil, status.Error(codes.FailedPrecondition, "bootstrap is not available yet")
 	}
+	if err := s.stopEtcdForBootstrap(ctx, etcd); err != nil {
+		return nil, fmt.Errorf("failed to stop etcd: %w", err)
+	}
 	if err := etcd.Bootstrap(in.GetRecoverEtcd(), in.GetRecoverSkipHashCheck()); err != nil {
 		return nil, err
 	}
 	return &machine.BootstrapResponse{Messages: []*machine.Bootstrap{{}}}, nil
+}
+
+// stopEtcdForBootstrap stops the etcd service and waits for it under the caller's context, as Talos does. If that context ends first,
+// the service stays stopped.
+func (s *system) stopEtcdForBootstrap(ctx context.Context, etcd etcdService) error {
+	etcd.Halt()
+	if err := s.m.faults.pass(ctx, FaultEtcdStopHangs); err != nil {
+		return err
+	}
+	return ctx.Err()
 }
 
 // EtcdRecover stores a snapshot on EPHEMERAL, whatever it holds and whatever etcd does.

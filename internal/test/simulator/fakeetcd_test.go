@@ -39,6 +39,8 @@ func (e *fakeEtcd) Stop() {
 	e.running, e.waiting = false, false
 }
 
+func (e *fakeEtcd) Halt() { e.Stop() }
+
 func (e *fakeEtcd) Bootstrap(bool, bool) error {
 	if err := os.MkdirAll(e.dir(), 0o700); err != nil {
 		return err

@@ -145,6 +145,36 @@ func TestFaultsOfIdentity(t *testing.T) {
 	}
 }
 
+// TestCanceledBootstrap checks that a Bootstrap call that ends while the etcd service stops leaves the service stopped and without data.
+func TestCanceledBootstrap(t *testing.T) {
+	f := newTestFleet(t, Options{})
+	useFakeEtcd(f)
+	c := newTestCluster(t, endpointOf(f))
+	cp := configured(t, f, c, "cp", machinetype.TypeControlPlane)
+	isIn := func(want string) func() bool {
+		return func() bool { state, _ := cp.EtcdState(); return state == want }
+	}
+	eventually(t, "etcd waits for Bootstrap", isIn(svcPreparing))
+	if err := cp.SetFault(FaultEtcdStopHangs, true); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(testContext(t))
+	defer cancel()
+	result := make(chan error, 1)
+	go func() {
+		_, err := cp.system().Bootstrap(ctx, &machine.BootstrapRequest{})
+		result <- err
+	}()
+	eventually(t, "the etcd service stops", isIn(svcFinished))
+	cancel()
+	if err := <-result; !errors.Is(err, context.Canceled) {
+		t.Errorf("Bootstrap(...): got %v, want %v", err, context.Canceled)
+	}
+	if !isIn(svcFinished)() {
+		t.Error("the etcd service started although Bootstrap was canceled")
+	}
+}
+
 func TestFaultsOfBootstrap(t *testing.T) {
 	f := newTestFleet(t, Options{})
 	useFakeEtcd(f)

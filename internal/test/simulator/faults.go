@@ -44,6 +44,7 @@ const (
 	FaultEtcdSnapshotTruncate = "etcd-snapshot-truncated"
 	FaultEtcdJoinInterrupted  = "etcd-join-interrupted"
 	FaultEtcdBootstrapFails   = "etcd-bootstrap-fails"
+	FaultEtcdStopHangs        = "etcd-stop-hangs"
 	FaultEtcdStopped          = "etcd-stopped"
 	FaultEtcdMembersDiffer    = "etcd-members-differ"
 )
@@ -94,6 +95,7 @@ var faults = []Fault{
 	{FaultEtcdSnapshotTruncate, "A snapshot ends early, with OK."},
 	{FaultEtcdJoinInterrupted, "The join dies between MemberAdd and the start of etcd, which leaves a member without a name."},
 	{FaultEtcdBootstrapFails, "Bootstrap answers OK, and then the etcd service fails."},
+	{FaultEtcdStopHangs, "Bootstrap waits for the etcd service to stop until this fault is off. If the caller cancels, etcd stays stopped."},
 	{FaultEtcdStopped, "The etcd process is stopped; the service says so, the member stays in the list."},
 	{FaultEtcdMembersDiffer, "The list of members that the machine tells lacks the last one by name, besides its own."},
 }

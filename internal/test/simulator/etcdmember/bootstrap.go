@@ -14,6 +14,14 @@ import (
 // A bootstrap says how a new cluster begins.
 type bootstrap struct{ recover, skipHashCheck bool }
 
+// Halt stops the service. Unlike Stop, it allows Bootstrap to start the service again in the same boot.
+func (s *Service) Halt() {
+	s.turn.Lock()
+	defer s.turn.Unlock()
+	s.halt()
+	s.set(func(st *Status) { *st = Status{State: StateFinished, LastMessage: "Service finished successfully"} })
+}
+
 // Bootstrap starts a new cluster of this one member, restored from the stored snapshot if asked. It knows of no other machine,
 // and returns before etcd runs: what goes wrong after that shows in the state of the service only. It fails if there is data.
 func (s *Service) Bootstrap(recoverEtcd, skipHashCheck bool) error {
