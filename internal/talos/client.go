@@ -59,6 +59,11 @@ func (c *Client) write(ctx context.Context, op string, f func(context.Context, *
 	return c.call(ctx, op, attempt{timeout: c.request, write: true}, f)
 }
 
+// slowWrite is write with a deadline of at least the given duration.
+func (c *Client) slowWrite(ctx context.Context, op string, atLeast time.Duration, f func(context.Context, *conn) error) error {
+	return c.call(ctx, op, attempt{timeout: max(atLeast, c.request), write: true}, f)
+}
+
 // call is the one way out of this package: it sets the deadline, finds the connection, and gives the error its class.
 func (c *Client) call(ctx context.Context, op string, a attempt, f func(context.Context, *conn) error) error {
 	if c.unusable != nil {

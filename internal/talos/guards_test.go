@@ -31,6 +31,30 @@ func TestDeadlines(t *testing.T) {
 			atLeast:    2*leaveTimeout - slack,
 			noMoreThan: 2 * leaveTimeout,
 		},
+		"Bootstrap": {
+			request:    DefaultRequestTimeout,
+			call:       func(ctx context.Context, c *Client) error { return c.Bootstrap(ctx) },
+			atLeast:    4 * time.Minute,
+			noMoreThan: 5 * time.Minute,
+		},
+		"RemoveMember": {
+			request:    DefaultRequestTimeout,
+			call:       func(ctx context.Context, c *Client) error { return c.RemoveMember(ctx, 1) },
+			atLeast:    DefaultRequestTimeout,
+			noMoreThan: 30 * time.Second,
+		},
+		"ForfeitLeadership": {
+			request:    DefaultRequestTimeout,
+			call:       func(ctx context.Context, c *Client) error { return c.ForfeitLeadership(ctx) },
+			atLeast:    DefaultRequestTimeout,
+			noMoreThan: 30 * time.Second,
+		},
+		"Rollback": {
+			request:    DefaultRequestTimeout,
+			call:       func(ctx context.Context, c *Client) error { return c.Rollback(ctx) },
+			atLeast:    DefaultRequestTimeout,
+			noMoreThan: 30 * time.Second,
+		},
 		"Reset": {
 			request:    30 * time.Second,
 			call:       func(ctx context.Context, c *Client) error { return c.Reset(ctx, ResetOptions{Wipe: []string{"STATE"}}) },

@@ -33,7 +33,7 @@ const (
 
 // Options of a Pool. Zero values mean the defaults.
 type Options struct {
-	// RequestTimeout is the deadline of each call but LeaveEtcd and PullImage.
+	// RequestTimeout is the deadline of each call. Slow calls, such as Bootstrap and LeaveEtcd, have a longer minimum.
 	RequestTimeout time.Duration
 	// DialTimeout is the deadline for a connection, TLS included.
 	DialTimeout time.Duration

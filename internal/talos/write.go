@@ -74,10 +74,14 @@ func (c *Client) TryConfig(ctx context.Context, data []byte, revertAfter time.Du
 	})
 }
 
+// bootstrapTimeout covers the restart of the etcd service on a slow machine. Talos stops the service under the caller's context and
+// starts it only afterwards, so a call that ends early leaves etcd stopped until the next boot.
+const bootstrapTimeout = 5 * time.Minute
+
 // Bootstrap makes the machine the first member of a new etcd cluster. The machine only checks that its own data directory
 // is empty (else the class is AlreadyExists), and answers before etcd is up.
 func (c *Client) Bootstrap(ctx context.Context) error {
-	return c.write(ctx, "bootstrap etcd", func(ctx context.Context, n *conn) error {
+	return c.slowWrite(ctx, "bootstrap etcd", bootstrapTimeout, func(ctx context.Context, n *conn) error {
 		_, err := n.machine.Bootstrap(ctx, &machineapi.BootstrapRequest{})
 		return err
 	})
@@ -86,7 +90,7 @@ func (c *Client) Bootstrap(ctx context.Context) error {
 // LeaveEtcd makes the machine leave etcd, which can take nine minutes. It is not idempotent: a second call after a success
 // waits three minutes and fails. Its outcome is in the member list of the others, not in its answer.
 func (c *Client) LeaveEtcd(ctx context.Context) error {
-	return c.call(ctx, "leave etcd", attempt{timeout: max(leaveTimeout, c.request), write: true}, func(ctx context.Context, n *conn) error {
+	return c.slowWrite(ctx, "leave etcd", leaveTimeout, func(ctx context.Context, n *conn) error {
 		_, err := n.machine.EtcdLeaveCluster(ctx, &machineapi.EtcdLeaveClusterRequest{})
 		return err
 	})
@@ -97,17 +101,20 @@ const defragTimeout = 10 * time.Minute
 
 // Defragment has the machine's own member of etcd write its database anew. It serves nobody meanwhile.
 func (c *Client) Defragment(ctx context.Context) error {
-	a := attempt{timeout: max(defragTimeout, c.request), write: true}
-	return c.call(ctx, "defragment etcd", a, func(ctx context.Context, n *conn) error {
+	return c.slowWrite(ctx, "defragment etcd", defragTimeout, func(ctx context.Context, n *conn) error {
 		_, err := n.machine.EtcdDefragment(ctx, &emptypb.Empty{})
 		return err
 	})
 }
 
+// commitTimeout applies to calls that wait for an etcd commit or election, or that rewrite the boot loader. etcd itself allows a request
+// five seconds plus two election timeouts. These calls run inside a reconcile, so the deadline must stay well below one minute.
+const commitTimeout = 30 * time.Second
+
 // RemoveMember has this machine remove the member with the given ID from etcd. The member's own machine is not told and
 // keeps its data. A member that is gone already has the class NotFound.
 func (c *Client) RemoveMember(ctx context.Context, id uint64) error {
-	return c.write(ctx, "remove an etcd member", func(ctx context.Context, n *conn) error {
+	return c.slowWrite(ctx, "remove an etcd member", commitTimeout, func(ctx context.Context, n *conn) error {
 		_, err := n.machine.EtcdRemoveMemberByID(ctx, &machineapi.EtcdRemoveMemberByIDRequest{MemberId: id})
 		return err
 	})
@@ -115,7 +122,7 @@ func (c *Client) RemoveMember(ctx context.Context, id uint64) error {
 
 // ForfeitLeadership has the machine's member hand leadership to another one. It does nothing if it does not lead.
 func (c *Client) ForfeitLeadership(ctx context.Context) error {
-	return c.write(ctx, "hand over etcd leadership", func(ctx context.Context, n *conn) error {
+	return c.slowWrite(ctx, "hand over etcd leadership", commitTimeout, func(ctx context.Context, n *conn) error {
 		_, err := n.machine.EtcdForfeitLeadership(ctx, &machineapi.EtcdForfeitLeadershipRequest{})
 		return err
 	})
@@ -157,7 +164,7 @@ func (c *Client) Reboot(ctx context.Context) error {
 // Rollback has the machine boot what it ran before the last upgrade. Talos answers before it has begun to reboot, and neither compares
 // versions nor looks at etcd.
 func (c *Client) Rollback(ctx context.Context) error {
-	return c.write(ctx, "roll the machine back", func(ctx context.Context, n *conn) error {
+	return c.slowWrite(ctx, "roll the machine back", commitTimeout, func(ctx context.Context, n *conn) error {
 		_, err := n.machine.Rollback(ctx, &machineapi.RollbackRequest{})
 		return err
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
@@ -29,6 +30,9 @@ import (
 
 // purposeBootstrap is what the lock is held for.
 const purposeBootstrap = "bootstrap"
+
+// cleanupTimeout bounds each write that follows a Bootstrap call. The call may take longer than the reconcile's own timeout.
+const cleanupTimeout = 10 * time.Second
 
 // holderOf is the holder of the lock for the bootstrap of a cluster.
 func holderOf(c *v1alpha1.TalosCluster) clusterlock.Holder {
@@ -100,6 +104,8 @@ func (e *external) bootstrap(ctx context.Context, c *v1alpha1.TalosCluster) (man
 		return managed.ExternalUpdate{}, e.withoutLock(c, err)
 	}
 	err = e.bootstrapStep(ctx, c, lock)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	defer cancel()
 	return managed.ExternalUpdate{}, errors.Join(err, errors.Wrap(lock.Release(ctx), "cannot give back the lock of the cluster"))
 }
 
@@ -183,6 +189,8 @@ func (e *external) sendBootstrap(ctx context.Context, c *v1alpha1.TalosCluster, 
 	if err != nil {
 		return nil //nolint:nilerr // a call that had no effect, perhaps, is not to be taken for one that had
 	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	defer cancel()
 	return e.recordAnswer(ctx, c, m)
 }
 

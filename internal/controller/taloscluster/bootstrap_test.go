@@ -7,11 +7,13 @@ import (
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	"github.com/google/go-cmp/cmp"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -248,5 +250,25 @@ func TestBootstrapRepeated(t *testing.T) {
 	}
 	if got := lease(t, w); got != nil {
 		t.Errorf("the lock was left behind: %v", got.Annotations)
+	}
+}
+
+// TestBootstrapOutlivesReconcile checks that the end of the reconcile's context cancels neither Bootstrap nor the writes after it.
+func TestBootstrapOutlivesReconcile(t *testing.T) {
+	w := startedWorld(t, annotated(v1alpha1.AnnotationBootstrapped, "00000000-0000-4000-8000-000000000001"))
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	w.duringBootstrap = cancel
+	req := reconcile.Request{NamespacedName: types.NamespacedName{Namespace: testNamespace, Name: testCluster}}
+	_, _ = w.reconciler().Reconcile(ctx, req) // The status update fails after the context has ended.
+
+	type result struct {
+		Members  int
+		Boot     string
+		IsLocked bool
+	}
+	got := result{len(w.Members), w.cluster(t.Context()).GetAnnotations()[v1alpha1.AnnotationBootstrapBoot], lease(t, w) != nil}
+	if diff := cmp.Diff(result{Members: 1, Boot: "boot-0-of-cp-1"}, got); diff != "" {
+		t.Errorf("after Reconcile(...): -want, +got:\n%s", diff)
 	}
 }

@@ -166,6 +166,9 @@ func newAPI(t *testing.T, objs ...client.Object) *writes {
 	t.Helper()
 	w := &writes{history: lagging.NewHistory()}
 	write := func(ctx context.Context, verb string, server client.Reader, o client.Object, do func() error) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		n := len(w.log)
 		if w.before != nil {
 			if err := w.before(n); err != nil {

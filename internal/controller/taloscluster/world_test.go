@@ -50,6 +50,8 @@ type world struct {
 	answerless bool
 	// slow is true while an etcd that is begun does not get any further than to prepare.
 	slow bool
+	// duringBootstrap, if set, runs while Talos stops the etcd service for a Bootstrap call.
+	duringBootstrap func()
 	// meanwhile, if set, happens once, right after an overview was made.
 	meanwhile func()
 	// behind is true if processes that begin have a cache that is one write behind: what was written in the last pass, before
@@ -138,7 +140,23 @@ func (w *world) Machine(address string) Machine {
 	if w.imposter != "" {
 		w.Machines[0].UUID = w.imposter
 	}
-	return w.API(address, false)
+	return contextBound{w.API(address, false), w}
+}
+
+// contextBound is a machine that abandons Bootstrap when the caller's context ends, as Talos does.
+type contextBound struct {
+	fakecluster.API
+	w *world
+}
+
+func (m contextBound) Bootstrap(ctx context.Context) error {
+	if m.w.duringBootstrap != nil {
+		m.w.duringBootstrap()
+	}
+	if err := ctx.Err(); err != nil {
+		return &talos.Error{Op: "bootstrap etcd", Class: talos.Ambiguous, Err: err}
+	}
+	return m.API.Bootstrap(ctx)
 }
 
 // Kubernetes of the cluster.
