@@ -32,17 +32,20 @@ const (
 	// AwaitingControlPlanes means that fewer control planes are approved and blank-or-configured than declared,
 	// so that the cluster cannot be bootstrapped yet.
 	AwaitingControlPlanes = "AwaitingControlPlanes"
-	// Bootstrapping means that bootstrap was sent and that etcd is not up yet.
+	// Bootstrapping means that Bootstrap was sent and that etcd or the Kubernetes API is still starting. It is also a reason of EtcdHealthy.
 	Bootstrapping = "Bootstrapping"
 	// AwaitingApproval means that nothing is sent to the machine before spec.forProvider.approved is true.
 	AwaitingApproval = "AwaitingApproval"
-	// AwaitingCluster means that the machine's TalosCluster or its PKI does not exist yet.
+	// AwaitingCluster means that the machine's TalosCluster or its PKI does not exist yet, or that the cluster is still starting.
 	AwaitingCluster = "AwaitingCluster"
 	// RemovalResumed means that the removal of the machine had begun before its object was restored from a backup, and
 	// goes on.
 	RemovalResumed = "RemovalResumed"
-	// Booting means that the machine installs, boots or joins.
+	// Booting means that the machine is installing Talos, booting or joining. No action is needed. It is also a reason of Reachable.
 	Booting = "Booting"
+	// InstallStalled means that a phase of the machine's install is overdue, or that the install restarts repeatedly. The message names
+	// the phase and the next step.
+	InstallStalled = "InstallStalled"
 	// AwaitingMembers means that fewer voters of etcd are healthy than its quorum needs, or known to be.
 	AwaitingMembers = "AwaitingMembers"
 	// DiskLost means that the machine was a member of its cluster and is blank now: its disk was wiped or replaced, or it
@@ -130,7 +133,7 @@ const (
 	// RolledBack means that the machine did not work with the declared version of Talos and runs the earlier one again, or that it did not
 	// install it. No other machine is upgraded before a person has looked.
 	RolledBack = "RolledBack"
-	// NotApplied means that no configuration was sent to the machine yet.
+	// NotApplied means that the machine has not received its first configuration, or has not booted with it yet.
 	NotApplied = "NotApplied"
 	// Rebooting means that the machine was drained and is being rebooted for its new configuration.
 	Rebooting = "Rebooting"

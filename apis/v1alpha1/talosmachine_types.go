@@ -257,6 +257,9 @@ type TalosMachineObservation struct {
 	// unknown while it does not answer.
 	// +optional
 	Stage string `json:"stage,omitempty"`
+	// Install is the progress of the machine from its first configuration until it has joined the cluster. It is unset at other times.
+	// +optional
+	Install *MachineInstallObservation `json:"install,omitempty"`
 	// NodeName is the name under which the machine's kubelet runs: that of its Kubernetes Node.
 	// +optional
 	NodeName string `json:"nodeName,omitempty"`

@@ -92,13 +92,18 @@ func identify(ctx context.Context, a Access, address, fingerprint string) (ident
 	st, merr := talosAPI.Status(ctx)
 	switch {
 	case talos.ClassOf(merr) == talos.CertificateRequired:
+		// The machine may have loaded its configuration between the two calls.
+		configured := a.Machine(address)
+		if sys, err := configured.System(ctx); err == nil {
+			return identity{mode: facts.Configured, uuid: sys.UUID, talosAPI: configured}, nil
+		}
 		return identity{}, &talos.Error{Op: "recognise the machine", Address: address, Class: talos.WrongCluster,
 			Err: errors.New("it is configured with the PKI of another cluster")}
 	case merr != nil:
 		return identity{}, merr
 	case st.Stage != stageMaintenance:
-		return identity{}, &talos.Error{Op: "recognise the machine", Address: address, Class: talos.NotReady,
-			Err: fmt.Errorf("it has no configuration and is in stage %q", st.Stage)}
+		return identity{}, &talos.Error{Op: "query the machine", Address: address, Class: talos.NotReady,
+			Err: fmt.Errorf("it is in stage %q and has not loaded a configuration yet", st.Stage)}
 	}
 	if sys, err = talosAPI.System(ctx); err != nil {
 		return identity{}, err

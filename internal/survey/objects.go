@@ -130,6 +130,7 @@ func (o *objects) add(machines []v1alpha1.TalosMachine) error {
 		if err != nil {
 			return err
 		}
+		f.Install = installOf(m, &f, o.takenAt)
 		o.machines = append(o.machines, f)
 	}
 	o.claims = make([]claim, 0, len(machines))
@@ -239,6 +240,7 @@ func factsOf(m *v1alpha1.TalosMachine) (facts.Machine, error) {
 		LastVersion: m.Status.AtProvider.TalosVersion,
 		Voteless:    m.IsVoteless(),
 		Joined:      joinedAs(m),
+		ClaimedUUID: m.ClaimedUUID(),
 	}
 	Declare(&f, m)
 	// Once a machine was rolled back the other one is newer: the same operation, created once more, would upgrade it.

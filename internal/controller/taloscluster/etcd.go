@@ -12,6 +12,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/install"
 )
 
 // unknown is what status shows for whatever is not known.
@@ -34,6 +35,13 @@ type etcdHealth struct {
 func healthOf(f facts.Cluster) etcdHealth {
 	is := etcd.HealthOf(f)
 	h := etcdHealth{voters: unknownCount, healthy: unknownCount}
+	if (is.Verdict == etcd.Untold || is.Verdict == etcd.QuorumLost) && install.IsClusterStarting(f) {
+		if f.Bootstrapped != "" || etcd.Begun(f) {
+			h.reason, h.message = reasons.Bootstrapping, "etcd is starting"
+			return h
+		}
+		is.Verdict = etcd.NotBegun
+	}
 	switch is.Verdict {
 	case etcd.NotBegun:
 		h.reason, h.message = reasons.EtcdNotBootstrapped, "Etcd is not bootstrapped yet"
@@ -112,6 +120,9 @@ func troublesOf(f facts.Cluster, h etcd.Health) []string {
 // seconds while it joins. Talos before 1.14 does not go on with one that was left behind, etcd takes one learner at a time, and
 // removing one that is just starting breaks its machine: so a person decides, after a while.
 func unstartedLearner(f facts.Cluster, m etcd.Condition) string {
+	if slices.ContainsFunc(f.Machines, func(o facts.Machine) bool { return o.Name == m.AddedFor && install.Check(f, o).IsNormal() }) {
+		return m.AddedFor + " is joining as a learner"
+	}
 	by, ask := "", "<a control plane that runs etcd>"
 	if m.AddedFor != "" {
 		by = " for " + m.AddedFor

@@ -40,12 +40,15 @@ type rollout struct {
 	took []string
 	// busy is true while machines are on their way to what is declared.
 	busy bool
+	// isNew is true while the cluster has no approved machine.
+	isNew bool
 }
 
 // rolloutOf what a cluster declares now. The facts may be from before that, when all machines ran what was declared then. Another version
 // of Kubernetes reaches machines in two parts: kubelets follow when all API servers run it.
 func rolloutOf(f facts.Cluster, c *v1alpha1.TalosCluster, lock *clusterlock.Info) rollout {
 	r, old, kubernetes := rollout{waits: waits(f.Pace), took: lastTurns(f), newer: newer(f, c)}, false, c.Spec.ForProvider.Versions.Kubernetes
+	r.isNew = !slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Approved })
 	for _, m := range f.Machines {
 		if !runsWhatIsDeclared(m) {
 			continue
@@ -75,11 +78,16 @@ func (r *rollout) count(m facts.Machine, behind bool, generation int64, lock *cl
 		r.failed = append(r.failed, m.Name)
 	case lock.Of(clusterlock.Holder{Kind: v1alpha1.TalosMachineKind, UID: types.UID(m.ID)}) != nil:
 		r.changing = append(r.changing, m.Name)
-	case !m.Config.Pending && !behind && m.Config.Compared == generation:
+	case isUpdated(m, generation) && !behind:
 		r.updated++
 	case m.Role == facts.Worker && !up:
 		r.away++
 	}
+}
+
+// isUpdated reports whether a machine runs the spec of this generation. A machine does not count before its install has finished.
+func isUpdated(m facts.Machine, generation int64) bool {
+	return !m.Config.Pending && m.Config.Compared == generation && m.Install.Phase == ""
 }
 
 // newer says what to declare if machines run newer versions: somebody has upgraded them by hand, and that is not turned back.
@@ -202,6 +210,8 @@ func (r rollout) condition() xpv2.Condition {
 		}
 		return condition(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.Reverted, fmt.Sprintf("%s. %s, and no other machine is "+
 			"given it. See the condition ConfigApplied of that TalosMachine%s", progress, r.failure, others))
+	case r.isNew:
+		progress = "No machine is approved yet"
 	case r.updated == r.total && r.newer != "":
 		return condition(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.VersionDiffers, r.newer)
 	case r.updated == r.total:

@@ -16,6 +16,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/clusterlock"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/install"
 	"github.com/maesh/provider-ichor/internal/metrics"
 )
 
@@ -142,8 +143,8 @@ func ready(f facts.Cluster, h etcdHealth) xpv2.Condition {
 		return condition(xpv2.TypeReady, corev1.ConditionFalse, r, message)
 	}
 	switch {
-	case h.reason == reasons.QuorumLost:
-		return no(reasons.QuorumLost, h.message)
+	case h.reason == reasons.QuorumLost, h.reason == reasons.Bootstrapping:
+		return no(h.reason, h.message)
 	case h.voters == unknownCount:
 		return no(reasons.EtcdUnknown, h.message)
 	case !etcd.HasQuorum(h.healthy, h.voters):
@@ -151,6 +152,8 @@ func ready(f facts.Cluster, h etcdHealth) xpv2.Condition {
 			reasons.AwaitingMembers,
 			fmt.Sprintf("%d of %d voters in etcd are healthy, and %d are needed", h.healthy, h.voters, etcd.Majority(h.voters)),
 		)
+	case !apiAnswers(f) && install.IsClusterStarting(f):
+		return no(reasons.Bootstrapping, "etcd is up, and the Kubernetes API is starting")
 	case !apiAnswers(f):
 		return no(reasons.APIUnavailable, "The Kubernetes API of the cluster does not answer"+whyNoNodes(f))
 	}
@@ -185,9 +188,12 @@ func (e *external) mark(c *v1alpha1.TalosCluster, conditions ...xpv2.Condition) 
 	}
 }
 
-// eventType of a condition: a transition is what its owner wanted, everything else that is not as it should be warns.
+// progressReasons are the reasons of conditions that are false during a normal bring-up or rollout.
+var progressReasons = []xpv2.ConditionReason{reasons.AwaitingControlPlanes, reasons.Bootstrapping, reasons.EtcdNotBootstrapped, reasons.RollingOut}
+
+// eventType returns Warning for a condition that is not true, unless the condition reports progress.
 func eventType(c xpv2.Condition) event.Type {
-	if c.Status == corev1.ConditionTrue || c.Type == v1alpha1.TypeTransitioning {
+	if c.Status == corev1.ConditionTrue || c.Type == v1alpha1.TypeTransitioning || slices.Contains(progressReasons, c.Reason) {
 		return event.TypeNormal
 	}
 	return event.TypeWarning

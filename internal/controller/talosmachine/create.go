@@ -46,7 +46,11 @@ func (e *external) configure(ctx context.Context, mg *v1alpha1.TalosMachine) err
 	if err := e.actor.Pin(ctx, mg, uuid); err != nil {
 		return err
 	}
-	return act.FirstConfig(ctx, target, e.clients.Maintenance(p.Address, p.MaintenanceFingerprint), config)
+	if err := act.FirstConfig(ctx, target, e.clients.Maintenance(p.Address, p.MaintenanceFingerprint), config); err != nil {
+		return err
+	}
+	e.startInstall(mg)
+	return nil
 }
 
 // mayConfigure returns an error unless the machine may be given its first configuration now.

@@ -4,6 +4,7 @@ package talosmachine
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -167,7 +168,10 @@ func (e *external) Update(ctx context.Context, mg *v1alpha1.TalosMachine) (manag
 	case e.seen.idle:
 		return managed.ExternalUpdate{}, e.locks.Withdraw(ctx, clusterOf(mg), holderOf(mg, purposeConfig))
 	case e.seen.install:
-		return managed.ExternalUpdate{}, e.install(ctx, mg)
+		if err := e.install(ctx, mg); !errors.Is(err, errClusterStarting) {
+			return managed.ExternalUpdate{}, err
+		}
+		return managed.ExternalUpdate{}, nil
 	case e.seen.lost:
 		return managed.ExternalUpdate{}, e.rejoin(ctx, mg)
 	case e.seen.images.For != "":

@@ -108,13 +108,12 @@ func (e *external) observe(ctx context.Context, mg *v1alpha1.TalosMachine) (mana
 		e.wait(mg) // A disruption of our own is looked after at its own pace, above all while the machine reboots.
 	}
 	o, err := e.clients.Look(ctx, mg)
+	e.recoverInstallRecord(mg, o)
 	if err != nil {
-		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, sentence(err))
-		// Whether it can be removed is for the other machines to say, and asked above all of one that is dead.
-		if f, surveyErr := e.survey.Overview(ctx, clusterOf(mg), 0); surveyErr == nil {
-			e.showFacts(mg, f)
+		f, _ := e.survey.Overview(ctx, clusterOf(mg), 0) // The machine's own error matters more.
+		if e.showUnreachable(mg, f, err) && !ours {
+			return upToDate, nil
 		}
-		markUnreachable(mg, err) // Last: the overview may have been made while it still answered.
 		if ours {
 			// What was begun with it may be why. Update keeps the lock, so that no other machine is changed meanwhile.
 			config, err := e.lastChange(mg)
@@ -134,7 +133,7 @@ func (e *external) observe(ctx context.Context, mg *v1alpha1.TalosMachine) (mana
 	if err != nil {
 		return managed.ExternalObservation{}, err
 	}
-	f = e.now(f, mg, o.Live)
+	f = e.trackInstall(mg, e.now(f, mg, o.Live))
 	e.showFacts(mg, f)
 	twins, err := e.twins(ctx, mg, f)
 	if err != nil {

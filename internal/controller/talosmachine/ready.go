@@ -25,7 +25,9 @@ func markReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster)
 	live := o.Live
 	m, _ := f.Machine(idOf(mg))
 	trouble := etcdTrouble(mg, f, m)
-	switch {
+	switch report := installReport(mg, f); {
+	case report.Phase != "" && trouble == "":
+		markInstall(mg, report, unmetDetail(o))
 	case live.Stage == "booting" || live.Stage == "installing":
 		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, fmt.Sprintf("The machine is in stage %q", live.Stage)+trouble)
 	case live.Stage != stageRunning:
@@ -47,16 +49,26 @@ func markReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster)
 	}
 }
 
+// unmetDetail returns a sentence with the readiness checks of Talos that fail, or an empty string.
+func unmetDetail(o survey.Observation) string {
+	if len(o.Unmet) == 0 {
+		return ""
+	}
+	return ". Talos reports: " + strings.Join(o.Unmet, "; ")
+}
+
 // etcdTrouble says of a control plane that is not ready what its etcd lacks, if Talos does not say it.
 func etcdTrouble(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) string {
 	if old := oldData(mg); old != "" {
 		return old
 	}
-	if rejoin.AwaitsRestore(f, m) {
+	live, _ := m.Live.Get()
+	// The state of the etcd service comes from the overview, and may be from before etcd started on this machine.
+	hasStarted := live.Member.IsKnown() || (f.BootstrapBoot != "" && facts.Is(live.BootID, f.BootstrapBoot))
+	if !hasStarted && rejoin.AwaitsRestore(f, m) {
 		return ". The data of etcd is lost. Create a TalosOperation of kind EtcdRestore, which takes the youngest snapshot that was kept. Or " +
 			"restore it from one of your own, on one control plane: talosctl bootstrap --recover-from=<snapshot>"
 	}
-	live, _ := m.Live.Get()
 	if m.Role != facts.ControlPlane || !facts.Is(live.EtcdService, "Failed") {
 		return ""
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/install"
 	"github.com/maesh/provider-ichor/internal/decide/rejoin"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
@@ -45,7 +46,7 @@ func (e *external) observeBlank(ctx context.Context, mg *v1alpha1.TalosMachine, 
 	exists, lost := true, rejoin.Lost(f, idOf(mg))
 	e.seen.lost = e.seen.ours // What waits holds nothing.
 	d := rejoin.Next(f, idOf(mg))
-	install, ok := d.(step.Act)
+	send, ok := d.(step.Act)
 	switch {
 	case ok && !lost:
 		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonCreating, "The machine waits for its configuration")
@@ -53,10 +54,10 @@ func (e *external) observeBlank(ctx context.Context, mg *v1alpha1.TalosMachine, 
 		e.seen.install = changes(mg.GetManagementPolicies())
 		return managed.ExternalObservation{ResourceExists: e.seen.install}, nil
 	case ok:
-		markLost(mg, install.Message)
-		exists, e.seen.lost = !install.Free, !install.Free
+		markLost(mg, send.Message)
+		exists, e.seen.lost = !send.Free, !send.Free
 	default:
-		if e.showWait(mg, d, lost); !lost {
+		if e.showWait(mg, f, d); !lost {
 			return managed.ExternalObservation{ResourceExists: true, ResourceUpToDate: !e.seen.lost}, nil
 		}
 	}
@@ -69,13 +70,23 @@ func (e *external) observeBlank(ctx context.Context, mg *v1alpha1.TalosMachine, 
 
 // surely reads everything afresh if a blank machine seems to have been a member, and nobody has written that down yet: it would be for
 // good. A machine that is declared anew right after its removal may still have a Node as far as a watch knows.
+// It does the same if the overview refuses the machine and is older than the TalosMachine or its first observation.
 func (e *external) surely(ctx context.Context, mg *v1alpha1.TalosMachine, f facts.Cluster) (facts.Cluster, error) {
 	noted, _, _ := strings.Cut(mg.GetAnnotations()[v1alpha1.AnnotationJoined], "/")
-	if strings.EqualFold(noted, mg.ClaimedUUID()) || !mayNote(mg) || !rejoin.Lost(withNotes(f, mg), idOf(mg)) {
+	seemsLost := !strings.EqualFold(noted, mg.ClaimedUUID()) && mayNote(mg) && rejoin.Lost(withNotes(f, mg), idOf(mg))
+	if !seemsLost && !isRefusedByStaleFacts(mg, f) {
 		return f, nil
 	}
 	f, err := e.survey.Cluster(ctx, clusterOf(mg), idOf(mg))
 	return f, errors.Wrap(err, "cannot survey the cluster")
+}
+
+func isRefusedByStaleFacts(mg *v1alpha1.TalosMachine, f facts.Cluster) bool {
+	if m, known := f.Machine(idOf(mg)); known && m.ClaimedUUID == mg.ClaimedUUID() {
+		return false
+	}
+	_, refused := rejoin.Next(f, idOf(mg)).(step.Refuse)
+	return refused
 }
 
 // changes reports whether the policies let Update do what Create would.
@@ -85,7 +96,7 @@ func changes(p xpv2.ManagementPolicies) bool {
 }
 
 // showWait shows why a blank machine gets nothing now.
-func (e *external) showWait(mg *v1alpha1.TalosMachine, d step.Decision, lost bool) {
+func (e *external) showWait(mg *v1alpha1.TalosMachine, f facts.Cluster, d step.Decision) {
 	e.wait(mg)
 	message := ""
 	switch d := d.(type) {
@@ -96,11 +107,24 @@ func (e *external) showWait(mg *v1alpha1.TalosMachine, d step.Decision, lost boo
 	case step.Act, step.Done:
 		return
 	}
-	if lost {
+	switch {
+	case rejoin.Lost(f, idOf(mg)):
 		markLost(mg, message)
-		return
+	case waitsForClusterStart(mg, f, d):
+		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.AwaitingCluster,
+			"The machine receives its configuration when the cluster has started")
+	default:
+		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.MembershipUnknown, message)
 	}
-	mark(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.MembershipUnknown, message)
+}
+
+// errClusterStarting means that a machine was not configured because etcd or the Kubernetes API of a new cluster is still starting.
+var errClusterStarting = errors.New("cannot configure the machine: the cluster is still starting")
+
+// waitsForClusterStart reports whether a new machine is refused only because etcd or the Kubernetes API is still starting.
+func waitsForClusterStart(mg *v1alpha1.TalosMachine, f facts.Cluster, d step.Decision) bool {
+	r, refused := d.(step.Refuse)
+	return refused && slices.Contains(etcdStartReasons, r.Refusal.Reason) && !rejoin.Lost(f, idOf(mg)) && install.IsClusterStarting(f)
 }
 
 // markLost says of a machine that was a member that it is blank now, and how it goes on.
@@ -160,10 +184,12 @@ func (e *external) mayInstall(ctx context.Context, mg *v1alpha1.TalosMachine) er
 		return errors.Wrap(err, "cannot survey the cluster")
 	}
 	d := rejoin.Next(f, idOf(mg))
-	if install, ok := d.(step.Act); ok && install.Free {
+	if send, ok := d.(step.Act); ok && send.Free {
 		return nil
 	}
-	e.showWait(mg, d, rejoin.Lost(f, idOf(mg)))
+	if e.showWait(mg, f, d); waitsForClusterStart(mg, f, d) {
+		return errClusterStarting
+	}
 	return fmt.Errorf("TalosMachine %q is not what it was a moment ago: nothing is sent to it, and it is looked at again", mg.GetName())
 }
 

@@ -17,6 +17,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/deleteguard"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/guard"
+	"github.com/maesh/provider-ichor/internal/decide/install"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/machineconfig"
 	"github.com/maesh/provider-ichor/internal/survey"
@@ -93,7 +95,7 @@ func showEtcd(mg *v1alpha1.TalosMachine, m facts.Machine, f facts.Cluster, now t
 		state, _ := live.EtcdService.Get()
 		tried := was != nil &&
 			(was.State == v1alpha1.EtcdRemoved || (was.State == is.State && was.Since != nil && now.Sub(was.Since.Time) > absentFor))
-		if state == "Running" || state == "Failed" || (state == "Waiting" && tried) {
+		if state == "Running" || state == "Failed" || (state == "Waiting" && tried && !install.Check(f, m).IsNormal()) {
 			is.State = v1alpha1.EtcdRemoved
 		}
 	}
@@ -144,7 +146,7 @@ func markRemovable(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) 
 		return
 	}
 	if r := deleteguard.CheckRemoval(allowed(f, m.ID), m.ID); r != nil {
-		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), r.Error())
+		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), removalMessage(f, r))
 		return
 	}
 	if paused, ok := step.Look(f, m).Unpaused().(step.Wait); ok {
@@ -156,6 +158,20 @@ func markRemovable(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) 
 		return
 	}
 	mark(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.Removable, "Every guard would let a removal through now")
+}
+
+// etcdStartReasons are the reasons for which the guards refuse a removal while etcd members are starting or joining.
+var etcdStartReasons = []reasons.Reason{
+	reasons.UnknownMembers, reasons.NoLeader, reasons.MembersDisagree, reasons.LearnerPresent, reasons.OtherMemberUnhealthy,
+	reasons.MemberUnmapped,
+}
+
+// removalMessage returns the message of a refusal for the Removable condition. It omits the recovery advice if installs explain the refusal.
+func removalMessage(f facts.Cluster, r *guard.Refusal) string {
+	if slices.Contains(etcdStartReasons, r.Reason) && install.IsClusterStarting(f) {
+		return "The etcd checks cannot pass while the cluster is starting"
+	}
+	return r.Error()
 }
 
 // allowed returns the facts as they would be if a person had allowed the removal.
@@ -236,6 +252,10 @@ func (e *external) markConfig(mg *v1alpha1.TalosMachine, unfinished bool) config
 	}
 	if config, _ := e.seen.Config.Get(); s == configure.InSync && !unfinished {
 		mg.Status.AtProvider.Config.APIServer = machineconfig.APIServerVersion(config.Active)
+	}
+	if v.status == corev1.ConditionTrue && isBeforeFirstBoot(mg) {
+		markNotInstalled(mg)
+		return s
 	}
 	mark(mg, v1alpha1.TypeConfigApplied, v.status, v.reason, v.message)
 	return s

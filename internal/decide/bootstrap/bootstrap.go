@@ -11,11 +11,11 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
+	"github.com/maesh/provider-ichor/internal/decide/install"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// AwaitingEtcd means that the etcd of a control plane may have data, or is just coming up, and does not answer yet. Ready of the cluster
-// shows more simply that it is on its way.
+// AwaitingEtcd means that the etcd of a control plane does not respond yet. The Ready condition of the cluster uses a more general reason.
 const AwaitingEtcd reasons.Reason = "AwaitingEtcd"
 
 // Next returns the one thing to do now: Bootstrap for one machine, after it was written down that it is sent to this one, or nothing.
@@ -50,36 +50,51 @@ func blocks(f facts.Cluster, m facts.Machine) step.Decision {
 		return step.Refuse{Refusal: refusal}
 	}
 	live, answered := m.Live.Get()
-	switch {
-	case !answered:
-		return wait(reasons.AwaitingControlPlanes, "%s does not answer (%s), so it may have data of etcd. Bring it back. "+
-			"If it was never configured, take Delete out of spec.managementPolicies of its TalosMachine and delete it", m.Name, m.Live.Why())
-	case etcd.MayHaveData(live):
-		return mayHaveData(f, m, live)
+	if answered && !etcd.MayHaveData(live) {
+		return nil
 	}
-	return nil
+	// The control plane blocks Bootstrap. The rest only selects the message.
+	if d := awaitInstall(f, m, live); d != nil {
+		return d
+	}
+	if !answered {
+		return wait(reasons.AwaitingControlPlanes, "%s is unreachable (%s), and Bootstrap requires every control plane. Bring it back. "+
+			"If it was never configured, take Delete out of spec.managementPolicies of its TalosMachine and delete it", m.Name, m.Live.Why())
+	}
+	return awaitEtcdService(f, m, live)
 }
 
-// mayHaveData waits for a control plane whose etcd does not answer, and whose etcd service is not known to wait for its begin.
-func mayHaveData(f facts.Cluster, m facts.Machine, live facts.Live) step.Decision {
+// awaitInstall waits for a control plane whose install explains its state. It returns nil if the etcd service needs attention instead.
+func awaitInstall(f facts.Cluster, m facts.Machine, live facts.Live) step.Decision {
+	r := install.Check(f, m)
+	isUnexpected := facts.Is(live.EtcdService, "Failed") || (facts.Is(live.EtcdData, true) && !strings.EqualFold(m.UUID, f.Bootstrapped))
+	// WaitingForBootstrap has no time limit, and a machine in that phase that blocks Bootstrap would wait for itself.
+	if r.Phase == "" || r.Phase == facts.WaitingForBootstrap || isUnexpected || (r.Stalled && r.Phase == facts.WaitingForEtcd) {
+		return nil
+	}
+	return wait(AwaitingEtcd, "Waiting until etcd is up: %s %s", m.Name, r.Text)
+}
+
+// awaitEtcdService waits for a control plane whose etcd does not respond, and that is not known to be without etcd data.
+func awaitEtcdService(f facts.Cluster, m facts.Machine, live facts.Live) step.Decision {
 	state, known := live.EtcdService.Get()
+	problem := fmt.Sprintf("is in state %q", state) // The last event is omitted because it changes with each restart of the service.
 	switch {
 	case !known:
-		state = "unknown: " + live.EtcdService.Why()
+		problem = fmt.Sprintf("cannot be read (%s)", live.EtcdService.Why())
 	case state == "Failed" && strings.EqualFold(m.UUID, f.Bootstrapped):
 		return wait(AwaitingEtcd, "The etcd service of %s has failed during Bootstrap%s. Talos does not start it again before a reboot. "+
 			"See talosctl service etcd and talosctl dmesg, correct the cause, and reboot the machine. "+
 			"If it has no data then, Bootstrap is sent again", m.Name, says(live))
-	}
-	why := "" // What a service that is started again and again says is another thing each time.
-	switch {
 	case state == "Failed":
-		why = says(live)
-	case state == "Preparing" && !live.EtcdData.IsKnown():
-		why = fmt.Sprintf(" (%s)", live.EtcdData.Why())
+		problem = fmt.Sprintf("has failed%s, as it does after waiting 30 minutes for Bootstrap", says(live))
+	case facts.Is(live.EtcdData, true):
+		problem = "has data and has not started yet"
+	case state == "Preparing":
+		problem = fmt.Sprintf("has a data directory that cannot be read (%s)", live.EtcdData.Why())
 	}
-	return wait(AwaitingEtcd, "The etcd of %s is in state %q%s and does not answer yet, so it may have data. "+
-		"If it stays like that, reboot the machine", m.Name, state, why)
+	return wait(AwaitingEtcd, "The etcd service of %s %s. Bootstrap requires an empty, waiting etcd service on every control plane. "+
+		"If it stays like that, reboot the machine", m.Name, problem)
 }
 
 // says is what the etcd service of a machine said last, to be put behind what it is about.
@@ -134,6 +149,9 @@ func answered(f facts.Cluster, m facts.Machine, live facts.Live) step.Decision {
 		return wait(AwaitingEtcd, "%s has answered Bootstrap, but its etcd is not up and its boot ID cannot be read (%s). "+
 			"This goes on when its etcd is up or its boot ID can be read", m.Name, live.BootID.Why())
 	case boot == f.BootstrapBoot:
+		if d := awaitInstall(f, m, live); d != nil {
+			return d
+		}
 		return wait(AwaitingEtcd, "%s has answered Bootstrap, and its etcd service is still in state Preparing%s. "+
 			"If it stays like that, see talosctl service etcd and talosctl dmesg, and reboot the machine. "+
 			"Bootstrap is sent again then", m.Name, says(live))

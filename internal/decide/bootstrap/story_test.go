@@ -34,6 +34,7 @@ func TestOnceAndForAll(t *testing.T) {
 		"blank", "blank unpinned", "service=Preparing", "service=Failed", "service=Running", "silent", "", "voter", "voter sick",
 		"voter silent", "service=Preparing last=b1", "service=Preparing deleting", "service=Preparing uuid=x", "blank removed",
 		"service=Preparing same=y", "service=Preparing unapproved", "service=Preparing data", "service=Preparing data=?",
+		"silent install=Rebooting", "stage=installing install=Installing",
 	}
 	sent := 0
 	for _, record := range []string{"", "uuid-cp-2", "uuid-cp-2 answered=boot-1", "uuid-cp-2 answered=boot-0", "uuid-gone"} {

@@ -168,6 +168,12 @@ type Machine struct {
 	// LastVersion of Talos that this machine was last seen to run, or empty. It is shown, and never decided on.
 	LastVersion string
 
+	// ClaimedUUID is the pinned SMBIOS UUID, or else the UUID in the status. It is not proof of identity.
+	ClaimedUUID string
+
+	// Install is the install progress in the status.
+	Install Install
+
 	// Config is what the object says of the machine's configuration.
 	Config Config
 
@@ -277,6 +283,8 @@ type Live struct {
 	EtcdData Known[bool]
 	// EtcdSays is what that service said last, in Talos's words, or empty. It is shown, and never decided on.
 	EtcdSays string
+	// InstallError is the error that keeps Talos 1.14 or later from installing, or empty. It is only displayed.
+	InstallError string
 	// Member is the ID of the machine's own etcd member as its etcd says; unknown if its etcd does not answer.
 	Member Known[MemberID]
 }

@@ -1,6 +1,8 @@
 package advice
 
 import (
+	"slices"
+
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 
@@ -209,7 +211,7 @@ func young(count int, then func(w *world), names ...string) func(w *world) {
 }
 
 // bootstrapStories follow what a cluster says that is not begun yet.
-var bootstrapStories = []story{
+var bootstrapStories = slices.Concat(installStories, []story{
 	{
 		name:  "TooFew",
 		begin: young(3, func(*world) {}, "cp-1"),
@@ -309,7 +311,7 @@ var bootstrapStories = []story{
 				do: func(w *world, _ string) { w.reboot("cp-1"); w.box("cp-1").mute = "" }},
 		},
 	},
-}
+})
 
 // evenStories follow what is said of an even number of control planes.
 var evenStories = []story{
