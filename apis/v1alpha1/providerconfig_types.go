@@ -47,7 +47,8 @@ type ProviderCredentials struct {
 
 // Timeouts of calls to machines.
 type Timeouts struct {
-	// Request is the deadline of one call that reads or changes something quickly. Default: 10s.
+	// Request is the deadline of one call that reads or changes something quickly. Default: 10s. All reads from one machine in a
+	// reconcile share at most 45s, so a longer value has no further effect on reads. Slow calls, such as Bootstrap, have longer deadlines.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$') && duration(self) > duration('0s')",message="must be a positive time, such as 10m or 1h30m"
 	Request *metav1.Duration `json:"request,omitempty"`

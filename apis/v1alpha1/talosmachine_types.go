@@ -63,8 +63,9 @@ type TalosMachineParameters struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$') && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')",message="must be the SMBIOS UUID of one machine, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that its maker set no UUID"
 	UUID string `json:"uuid,omitempty"`
 
-	// MaintenanceFingerprint pins the certificate that the machine shows in maintenance mode: the SPKI fingerprint that
-	// Talos prints on its console. It changes with every boot.
+	// MaintenanceFingerprint pins the certificate that the machine serves in maintenance mode. Use the SPKI fingerprint in the last
+	// "server certificate issued" line on the console. Talos replaces the certificate during each boot, usually just after it has
+	// printed an example talosctl command, so the fingerprint in that command is outdated.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9A-Za-z+/]{43}=$')",message="must be the fingerprint that Talos prints on the machine's console: the base64 of a SHA-256, 44 characters"
@@ -76,7 +77,8 @@ type TalosMachineParameters struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-z]([-0-9a-z]{0,61}[0-9a-z])?$')",message="must be one label of a host name: at most 63 lower-case letters, digits and hyphens, without dots"
 	Hostname string `json:"hostname,omitempty"`
 
-	// Install says where Talos is installed.
+	// Install selects the disk that the Talos installer overwrites. Required. It has no effect on a machine that already has Talos on
+	// a disk, which includes a machine after a reset or removal: Talos skips the installer there.
 	// +optional
 	Install MachineInstall `json:"install"`
 
@@ -203,6 +205,7 @@ type MachineDrain struct {
 type MachineReset struct {
 	// Wipe lists further volumes to wipe besides STATE and EPHEMERAL, by the labels that Talos gives them, such as META
 	// or u-data. STATE and EPHEMERAL are always wiped: a machine that keeps one of them keeps old etcd data or keys.
+	// User volumes that are not listed here keep their data, and Talos stays installed.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=32

@@ -18,7 +18,8 @@ func (c *Call) approve() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "approve <machine>...",
 		Short: "Let machines join their cluster",
-		Long: "Let machines join their cluster. An approved machine is installed, which wipes its disk, and gets the keys of the cluster.\n" +
+		Long: "Let machines join their cluster. An approved machine receives the keys of the cluster.\n" +
+			"Its install disk is overwritten unless Talos is already installed on the machine.\n" +
 			"That cannot be taken back: to be rid of the machine, remove it.",
 		Example:           fmt.Sprintf("  %[1]s approve cp-4\n  %[1]s approve w-1 w-2 --yes", c.Name),
 		Args:              cobra.MinimumNArgs(1),

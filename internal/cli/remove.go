@@ -116,6 +116,7 @@ func (p *paper) removal(m *v1alpha1.TalosMachine) {
 
 // stepsOfRemoval are what becomes of a machine, in their order.
 func stepsOfRemoval(m *v1alpha1.TalosMachine) []string {
+	const wipe = "its system volumes are wiped (user volumes only if reset.wipe lists them)"
 	switch {
 	case m.LeftAlone():
 		return []string{"only the object is deleted: managementPolicies say that the machine is left as it is"}
@@ -123,10 +124,10 @@ func stepsOfRemoval(m *v1alpha1.TalosMachine) []string {
 		return []string{"only the object is deleted: nothing was ever sent to the machine"}
 	case m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane:
 		return []string{
-			"its Node is cordoned and drained", "it leaves etcd: from here there is no way back", "it is wiped", "its Node is deleted",
+			"its Node is cordoned and drained", "it leaves etcd: from here there is no way back", wipe, "its Node is deleted",
 		}
 	}
-	return []string{"its Node is cordoned and drained", "it is wiped: from here there is no way back", "its Node is deleted"}
+	return []string{"its Node is cordoned and drained", wipe + ": from here there is no way back", "its Node is deleted"}
 }
 
 // allowAndDelete gives the permission and deletes the object. If that is refused, the permission is taken back, or Git could use it later.

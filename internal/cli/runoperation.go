@@ -108,7 +108,7 @@ func (c *Call) begin(ctx context.Context, a *asked) error {
 		return err
 	}
 	if lost := map[v1alpha1.OperationKind]string{
-		v1alpha1.OperationReset:   "This wipes machines of cluster %s. What is only on them is lost.",
+		v1alpha1.OperationReset:   "This erases the system volumes of machines in cluster %s, and the user volumes that reset.wipe lists.",
 		v1alpha1.OperationRestore: "This takes etcd of cluster %s back to a snapshot. What is younger than that is lost.",
 	}[k]; lost != "" {
 		question := fmt.Sprintf(lost+" Type the name of the cluster to go on: ", of.GetName())

@@ -26,7 +26,7 @@ func (b box) Status(context.Context) (talos.Status, error) {
 }
 func (b box) System(context.Context) (talos.System, error) { return talos.System{UUID: b.uuid}, nil }
 func (b box) Version(context.Context) (string, error) {
-	return "", errors.New("Talos 1.12 does not tell")
+	return "", errors.New("the version cannot be read")
 }
 func (b box) Disks(context.Context) ([]talos.Disk, error) { return b.disks, nil }
 
@@ -134,5 +134,22 @@ func TestTopology(t *testing.T) {
 			}
 			kit.CheckSchemas(t, data)
 		})
+	}
+}
+
+// TestDefaultVersionsSuitAllMedia checks that each machine accepts the default Kubernetes version while it runs from its boot medium.
+func TestDefaultVersionsSuitAllMedia(t *testing.T) {
+	var found []Machine
+	for i, medium := range []string{"v1.14.1", "v1.12.11"} {
+		found = append(found, Machine{
+			Address: fmt.Sprintf("192.0.2.%d", i+1), UUID: fmt.Sprintf("00000000-0000-4000-8000-%012d", i+1), Talos: medium, Disks: []talos.Disk{disk},
+		})
+	}
+	got, err := Topology(Wish{Name: "prod", Namespace: "metal"}, found)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if v := got.Spec.Versions; v.Talos != "v1.14.1" || v.Kubernetes != "v1.35.0" {
+		t.Errorf("Topology(...): got Talos %s and Kubernetes %s, want v1.14.1 and v1.35.0", v.Talos, v.Kubernetes)
 	}
 }

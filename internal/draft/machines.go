@@ -33,7 +33,7 @@ type API interface {
 // A Machine that waits for its configuration.
 type Machine struct {
 	Address, UUID string
-	// Talos that it runs now; empty if it does not tell, as Talos 1.12.
+	// Talos is the version of its boot medium, or empty if it cannot be read.
 	Talos string
 	Disks []talos.Disk
 }
@@ -84,7 +84,7 @@ func ask(ctx context.Context, api API, at string) (m Machine, why string) {
 	case status.Stage != stageMaintenance:
 		return m, fmt.Sprintf("it is in stage %q. Wait until it is in maintenance mode", status.Stage)
 	}
-	m.Talos, _ = api.Version(ctx) // Talos 1.12 does not tell.
+	m.Talos, _ = api.Version(ctx) // The version only selects defaults.
 	if m.Disks, err = api.Disks(ctx); err != nil {
 		return m, err.Error()
 	}

@@ -59,7 +59,7 @@ func Topology(w Wish, found []Machine) (*topology.TalosTopology, error) {
 	}
 	t.Spec.Endpoint = cmp.Or(w.Endpoint, "https://"+net.JoinHostPort(address.Host(found[0].Address), "6443"))
 	t.Spec.Versions.Talos = cmp.Or(w.Talos, runs(found))
-	t.Spec.Versions.Kubernetes = cmp.Or(w.Kubernetes, versions.NewestKubernetes(t.Spec.Versions.Talos))
+	t.Spec.Versions.Kubernetes = cmp.Or(w.Kubernetes, versions.NewestKubernetes(oldestTalos(t.Spec.Versions.Talos, found)))
 	t.Spec.ControlPlanes = topology.ControlPlanes{Count: count, Machines: listed("cp", found[:count])}
 	if workers := found[count:]; len(workers) > 0 {
 		t.Spec.Pools = []topology.Pool{{Name: "default", Machines: listed("worker", workers)}}
@@ -79,6 +79,18 @@ func runs(found []Machine) string {
 		newest, _ = versions.Newest()
 	}
 	return newest
+}
+
+// oldestTalos returns the oldest supported version among the desired one and the boot media. A machine validates its first
+// configuration against the Talos version of its medium.
+func oldestTalos(desired string, found []Machine) string {
+	oldest := desired
+	for _, m := range found {
+		if versions.CheckTalos(m.Talos) == nil && versions.Newer(oldest, m.Talos) {
+			oldest = m.Talos
+		}
+	}
+	return oldest
 }
 
 func listed(name string, found []Machine) []topology.Machine {

@@ -51,7 +51,7 @@ func askOne(ctx context.Context, a Access, m facts.Machine) sight {
 	if m.Removed {
 		return sight{live: facts.Unknown[facts.Live]("its removal was completed, so it is not asked any more")}
 	}
-	ctx, cancel := context.WithTimeout(ctx, machineBudget)
+	ctx, cancel := context.WithTimeout(ctx, budgetOf(a.Machine(m.Address)))
 	defer cancel()
 
 	// No fingerprint: it changes with every boot, so a pin for the first configuration says nothing after a reset.
@@ -111,9 +111,9 @@ func identify(ctx context.Context, a Access, address, fingerprint string) (ident
 	return identity{mode: facts.Maintenance, uuid: sys.UUID, status: st, talosAPI: talosAPI}, nil
 }
 
-// lookBlank asks a blank machine what else it tells: its version, from Talos 1.13 on.
+// lookBlank reads the Talos version of a machine in maintenance mode, which serves few other calls.
 func lookBlank(ctx context.Context, id identity) facts.Live {
-	const why = "a blank machine does not tell it"
+	const why = "the machine is in maintenance mode"
 	return facts.Live{
 		Mode: facts.Maintenance, UUID: id.uuid, Stage: id.status.Stage, Ready: id.status.Ready,
 		BootID:       facts.Unknown[string](why),
@@ -152,7 +152,7 @@ func lookConfigured(ctx context.Context, id identity, role facts.Role) sight {
 		s.live = facts.Unknown[facts.Live](status.Why())
 		return s
 	}
-	live.Stage, live.Ready, live.AwaitsNode = st.Stage, st.Ready, st.AwaitsNode()
+	live.Stage, live.Ready, live.AwaitsNode, live.InstallError = st.Stage, st.Ready, st.AwaitsNode(), st.InstallError
 	if role == facts.ControlPlane {
 		live.Member = memberOf(s.status)
 	}

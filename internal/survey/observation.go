@@ -30,10 +30,10 @@ type Observation struct {
 	Image facts.Known[talos.Image]
 }
 
-// Look asks one machine what it is and what it runs, in at most six calls, and one more after each boot and while it boots. A machine that
-// does not answer is an error of package talos, with its class; it is never "does not exist".
+// Look asks one machine what it is and what it runs, in at most six calls, one more after each boot and two more while it boots. A machine
+// that does not answer is an error of package talos, with its class; it is never "does not exist".
 func (s *Surveyor) Look(ctx context.Context, m *v1alpha1.TalosMachine, a Access) (Observation, error) {
-	ctx, cancel := context.WithTimeout(ctx, machineBudget)
+	ctx, cancel := context.WithTimeout(ctx, budgetOf(a.Machine(m.Spec.ForProvider.Address)))
 	defer cancel()
 	id, err := identify(ctx, a, m.Spec.ForProvider.Address, pin(m))
 	if err != nil {
@@ -79,7 +79,7 @@ func (s *Surveyor) Look(ctx context.Context, m *v1alpha1.TalosMachine, a Access)
 		return Observation{}, err
 	}
 	o.Live.Stage, o.Live.Ready, o.Unmet = status.Stage, status.Ready, status.Unmet
-	o.Live.Member, o.Live.AwaitsNode = memberOf(o.Etcd), status.AwaitsNode()
+	o.Live.Member, o.Live.AwaitsNode, o.Live.InstallError = memberOf(o.Etcd), status.AwaitsNode(), status.InstallError
 	o.Image = s.images.of(ctx, m.GetUID(), o.Live, id.talosAPI)
 	return o, nil
 }

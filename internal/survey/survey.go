@@ -67,13 +67,27 @@ const (
 	// askedAtOnce bounds how many machines are asked at the same time.
 	askedAtOnce = 16
 
-	// machineBudget bounds how long one machine is asked. It covers a connection and two rounds of questions, and leaves
-	// time to act in the minute that a reconcile has.
+	// machineBudget bounds the queries to one machine with the default timeouts. It covers a connection and two rounds of queries.
 	machineBudget = 25 * time.Second
+
+	// maxMachineBudget bounds them with longer timeouts. It leaves time to act before a reconcile ends after one minute.
+	maxMachineBudget = 45 * time.Second
 
 	// nodeBudget bounds how long the Kubernetes API of the cluster is asked.
 	nodeBudget = 10 * time.Second
 )
+
+// budgetOf returns the time for all queries to one machine, from the timeouts of its client.
+func budgetOf(m Machine) time.Duration {
+	c, ok := m.(interface {
+		Timeouts() (request, dial time.Duration)
+	})
+	if !ok {
+		return machineBudget
+	}
+	request, dial := c.Timeouts()
+	return min(max(dial+2*request, machineBudget), maxMachineBudget)
+}
 
 // A Surveyor surveys clusters. It is safe for concurrent use.
 type Surveyor struct {

@@ -324,8 +324,8 @@ func TestBlankMachine(t *testing.T) {
 		fail    map[string]error
 		known   bool
 	}{
-		"1.13": {reason: "It tells its version.", version: "v1.13.9", known: true},
-		"1.12": {reason: "It does not know the call.", fail: map[string]error{"Version": failed(talos.Unimplemented)}},
+		"Readable":   {reason: "The version is known.", version: "v1.13.9", known: true},
+		"Unreadable": {reason: "A failed read is unknown.", fail: map[string]error{"Version": failed(talos.Timeout)}},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -150,6 +150,7 @@ var replies = map[string]any{
 	"EtcdForfeitLeadership": &machineapi.EtcdForfeitLeadershipResponse{},
 	"Reset":                 &machineapi.ResetResponse{},
 	"Reboot":                &machineapi.RebootResponse{},
+	"Rollback":              &machineapi.RollbackResponse{},
 	"Shutdown":              &machineapi.ShutdownResponse{},
 	"ImagePull":             &machineapi.ImagePullResponse{Messages: []*machineapi.ImagePull{{}}},
 }
@@ -220,8 +221,12 @@ func TestReads(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if calls != 1 && name != "Image" { // Observe has a budget of calls. The image is asked for once in a boot.
-				t.Errorf("calls: got %d, want 1", calls)
+			want := 1
+			if name == "Status" { // This machine is booting, so the install status is read too.
+				want = 2
+			}
+			if calls != want && name != "Image" { // Observe has a budget of calls. The image is asked for once in a boot.
+				t.Errorf("calls: got %d, want %d", calls, want)
 			}
 			if diff := cmp.Diff(tc.want, got); diff != "" {
 				t.Errorf("-want +got:\n%s", diff)
@@ -451,5 +456,36 @@ func TestParseTalosconfig(t *testing.T) {
 				t.Errorf("\n%s\nerror: got %v, want one that says %q and no secret", tc.reason, err, tc.problem)
 			}
 		})
+	}
+}
+
+// TestVersionInMaintenanceMode covers Talos 1.12, which implements the Version call only after it has a configuration.
+func TestVersionInMaintenanceMode(t *testing.T) {
+	m := start(t, newAuthority(t).blank(t))
+	c := pool(t, Options{}).Maintenance(m.address(), "")
+	if _, err := c.Version(t.Context()); ClassOf(err) != NotFound {
+		t.Errorf("Version() without the resource: got %v, want class %v", err, NotFound)
+	}
+	v := runtime.NewVersion()
+	v.TypedSpec().Version = "v1.12.11"
+	m.create(t, v)
+	if got, err := c.Version(t.Context()); got != "v1.12.11" || err != nil {
+		t.Errorf("Version(): got %q, %v, want v1.12.11", got, err)
+	}
+}
+
+// TestStatusReportsInstallError covers Talos 1.14, which stays in stage booting while it waits for the install disk.
+func TestStatusReportsInstallError(t *testing.T) {
+	m, c := running(t)
+	install := runtime.NewUnattendedInstallStatus()
+	install.TypedSpec().Error = "no disk matches the selector"
+	m.create(t, install)
+	got, err := c.Status(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := Status{Stage: "booting", Unmet: []string{"services: etcd not running"}, InstallError: "no disk matches the selector"}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("Status(): -want, +got:\n%s", diff)
 	}
 }

@@ -37,6 +37,9 @@ func (c *Client) WithTimeouts(request, dial time.Duration) *Client {
 	return &d
 }
 
+// Timeouts returns the deadlines of a call and of a connection.
+func (c *Client) Timeouts() (request, dial time.Duration) { return c.request, c.dial }
+
 type sentFlag = atomic.Bool
 
 // read makes a call that changes nothing.

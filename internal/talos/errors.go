@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -156,6 +157,9 @@ func classify(err error, a attempt) (Class, error) {
 	}
 	if !a.proven || !a.sent {
 		return class, fmt.Errorf("what answers there has not shown that it is a Talos API, so its words are not repeated; they mean %s", class)
+	}
+	if strings.Contains(text, "dial unix "+constants.MachineSocketPath) { // apid starts before machined and stops after it.
+		return class, errors.New("the machine is shutting down or starting")
 	}
 	return class, errors.New(tidy(scrub(text)))
 }

@@ -341,3 +341,14 @@ func TestTidyDropsWhatChanges(t *testing.T) {
 		})
 	}
 }
+
+// TestMachinedIsDown covers the time during a shutdown or boot in which apid responds and machined does not.
+func TestMachinedIsDown(t *testing.T) {
+	const dial = `connection error: desc = "transport: Error while dialing: dial unix /system/run/machined/machine.sock: connect: `
+	for _, cause := range []string{"no such file or directory", "connection refused"} {
+		class, err := classify(status.Error(codes.Unavailable, dial+cause+`"`), attempt{sent: true, proven: true})
+		if want := "the machine is shutting down or starting"; class != Unreachable || err.Error() != want {
+			t.Errorf("classify(%q): got %v, %q, want %v, %q", cause, class, err, Unreachable, want)
+		}
+	}
+}

@@ -21,6 +21,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"github.com/siderolabs/talos/pkg/machinery/resources/siderolink"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 )
@@ -39,6 +41,8 @@ type Status struct {
 	Ready bool
 	// Unmet are the conditions that keep it from being ready, as "name: reason".
 	Unmet []string
+	// InstallError is the error that keeps Talos 1.14 or later from installing, such as a missing disk, or empty.
+	InstallError string
 }
 
 // AwaitsNode reports whether the Node's Ready condition is the only unmet condition.
@@ -98,9 +102,24 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 			return err
 		}
 		out = statusOf(r)
+		if stage := r.TypedSpec().Stage; stage == runtime.MachineStageBooting || stage == runtime.MachineStageInstalling {
+			out.InstallError = installError(ctx, n)
+		}
 		return nil
 	})
 	return out, err
+}
+
+// installError reads the error of an unattended install. A failed read is ignored: Talos before 1.14 does not have the resource, and
+// the result is only displayed.
+func installError(ctx context.Context, n *conn) string {
+	r, err := get[*runtime.UnattendedInstallStatus](
+		ctx, n, runtime.NamespaceName, runtime.UnattendedInstallStatusType, runtime.UnattendedInstallStatusID,
+	)
+	if err != nil {
+		return ""
+	}
+	return tidy(scrub(r.TypedSpec().Error))
 }
 
 func statusOf(r *runtime.MachineStatus) Status {
@@ -128,21 +147,33 @@ func (c *Client) Nodename(ctx context.Context) (string, error) {
 	return out, err
 }
 
-// Version reads the version of Talos that runs, with its leading v. Blank machines of Talos 1.12 do not tell it: their
-// answer has the class Unimplemented.
+// Version reads the running Talos version, with its leading v. It also works in maintenance mode.
 func (c *Client) Version(ctx context.Context) (string, error) {
 	var out string
 	err := c.read(ctx, "read the Talos version", func(ctx context.Context, n *conn) error {
 		m, err := only(n.machine.Version(ctx, &emptypb.Empty{}))
+		out = m.GetVersion().GetTag()
+		if status.Code(err) == codes.Unimplemented { // Talos 1.12 has only the resource in maintenance mode.
+			out, err = versionResource(ctx, n)
+		}
 		if err != nil {
 			return err
 		}
-		if out = m.GetVersion().GetTag(); out == "" {
+		if out == "" {
 			return answer(Other, "the machine gave no version")
 		}
 		return nil
 	})
 	return out, err
+}
+
+func versionResource(ctx context.Context, n *conn) (string, error) {
+	md := runtime.NewVersion().Metadata()
+	r, err := get[*runtime.Version](ctx, n, md.Namespace(), md.Type(), md.ID())
+	if err != nil {
+		return "", err
+	}
+	return r.TypedSpec().Version, nil
 }
 
 // bootIDPath is where the kernel tells its boot ID. One larger than maxBootID is none.

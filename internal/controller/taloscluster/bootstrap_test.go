@@ -114,13 +114,13 @@ func TestBootstrapNotSent(t *testing.T) {
 			reason:   "If one control plane does not answer, it may have an etcd, and nobody is sent anything.",
 			clusters: nil,
 			change:   func(_ *testing.T, w *world) { w.Machines[2].Unreachable = true },
-			ready:    reasons.AwaitingControlPlanes, message: "cp-3 does not answer", synced: true,
+			ready:    reasons.AwaitingControlPlanes, message: "cp-3 is unreachable", synced: true,
 		},
 		"OneSilentMeanwhile": {
 			reason:   "What counts is what is seen under the lock, and that is what is told.",
 			clusters: []func(*v1alpha1.TalosCluster){recorded(first)},
 			change:   func(_ *testing.T, w *world) { w.meanwhile = func() { w.Machines[2].Unreachable = true } },
-			ready:    reasons.Bootstrapping, message: "cp-3 does not answer", synced: true,
+			ready:    reasons.Bootstrapping, message: "cp-3 is unreachable", synced: true,
 		},
 		"OneBegun": {
 			reason: "If one control plane has an etcd already, no other one is begun.",

@@ -1,6 +1,7 @@
 package taloscluster
 
 import (
+	"cmp"
 	"fmt"
 	"math/bits"
 	"slices"
@@ -47,7 +48,7 @@ func healthOf(f facts.Cluster) etcdHealth {
 		h.reason, h.message = reasons.EtcdNotBootstrapped, "Etcd is not bootstrapped yet"
 		return h
 	case etcd.Untold:
-		h.reason, h.message = reasons.EtcdUnknown, "No control plane tells the members of etcd"+whySilent(f)
+		h.reason, h.message = reasons.EtcdUnknown, "No control plane returns the etcd member list"+whyNoMemberList(f)
 		return h
 	case etcd.QuorumLost, etcd.Degraded, etcd.Well:
 	}
@@ -156,12 +157,21 @@ func troublesOfMember(m etcd.Condition) []string {
 	return ts
 }
 
-// whySilent says why the approved control planes did not answer, if they did not.
-func whySilent(f facts.Cluster) string {
+// whyNoMemberList returns, for each approved control plane, why it did not return the etcd member list.
+func whyNoMemberList(f facts.Cluster) string {
 	var why []string
 	for _, m := range f.Machines {
-		if m.IsApprovedControlPlane() && !m.Live.IsKnown() {
-			why = append(why, m.Name+": "+m.Live.Why())
+		if !m.IsApprovedControlPlane() {
+			continue
+		}
+		live, _ := m.Live.Get()
+		id, isMember := live.Member.Get()
+		cause := cmp.Or(m.Live.Why(), live.Member.Why())
+		if isMember {
+			cause = viewOf(f, id).Members.Why()
+		}
+		if cause != "" {
+			why = append(why, m.Name+": "+cause)
 		}
 	}
 	if len(why) == 0 {

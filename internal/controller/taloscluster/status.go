@@ -189,7 +189,9 @@ func (e *external) mark(c *v1alpha1.TalosCluster, conditions ...xpv2.Condition) 
 }
 
 // progressReasons are the reasons of conditions that are false during a normal bring-up or rollout.
-var progressReasons = []xpv2.ConditionReason{reasons.AwaitingControlPlanes, reasons.Bootstrapping, reasons.EtcdNotBootstrapped, reasons.RollingOut}
+var progressReasons = []xpv2.ConditionReason{
+	reasons.AwaitingControlPlanes, reasons.Bootstrapping, reasons.EtcdNotBootstrapped, reasons.RollingOut,
+}
 
 // eventType returns Warning for a condition that is not true, unless the condition reports progress.
 func eventType(c xpv2.Condition) event.Type {

@@ -128,7 +128,7 @@ func TestConditions(t *testing.T) {
 			facts:  controlPlanes(3, silent(0), silent(1), silent(2)),
 			want: want{
 				Ready: reasons.EtcdUnknown, EtcdHealthy: reasons.EtcdUnknown, Transitioning: reasons.StableControlPlaneCount,
-				Message: "No control plane tells the members of etcd: cp-1: connection refused; cp-2: connection refused; cp-3: connection refused",
+				Message: "No control plane returns the etcd member list: cp-1: connection refused; cp-2: connection refused; cp-3: connection refused",
 				Voters:  -1, Healthy: -1,
 			},
 		},
@@ -137,7 +137,7 @@ func TestConditions(t *testing.T) {
 			facts:  controlPlanes(3, silent(0), silent(1), silent(2), func(f *facts.Cluster) { f.Bootstrapped = "" }),
 			want: want{
 				Ready: reasons.EtcdUnknown, EtcdHealthy: reasons.EtcdUnknown, Transitioning: reasons.StableControlPlaneCount,
-				Message: "No control plane tells the members of etcd: cp-1: connection refused; cp-2: connection refused; cp-3: connection refused",
+				Message: "No control plane returns the etcd member list: cp-1: connection refused; cp-2: connection refused; cp-3: connection refused",
 				Voters:  -1, Healthy: -1,
 			},
 		},
@@ -208,10 +208,23 @@ func TestConditions(t *testing.T) {
 		},
 		"ComingUp": {
 			reason: "After Bootstrap was sent, etcd is not said to be none.",
-			facts:  controlPlanes(3, func(f *facts.Cluster) { f.Etcd.Views = nil }),
+			facts: controlPlanes(1, func(f *facts.Cluster) {
+				f.Etcd.Views = nil
+				f.Machines[0].Live = facts.Of(facts.Live{Mode: facts.Configured, Member: facts.Unknown[facts.MemberID]("no answer within 10s")})
+			}),
 			want: want{
 				Ready: reasons.EtcdUnknown, EtcdHealthy: reasons.EtcdUnknown, Transitioning: reasons.StableControlPlaneCount,
-				Message: "No control plane tells the members of etcd", Voters: -1, Healthy: -1,
+				Message: "No control plane returns the etcd member list: cp-1: no answer within 10s", Voters: -1, Healthy: -1,
+			},
+		},
+		"SlowMemberList": {
+			reason: "If a member responds and its member list times out, the message gives that cause.",
+			facts: controlPlanes(1, func(f *facts.Cluster) {
+				f.Etcd.Views[0].Members = facts.Unknown[[]facts.Member]("no answer within 10s")
+			}),
+			want: want{
+				Ready: reasons.EtcdUnknown, EtcdHealthy: reasons.EtcdUnknown, Transitioning: reasons.StableControlPlaneCount,
+				Message: "No control plane returns the etcd member list: cp-1: no answer within 10s", Voters: -1, Healthy: -1,
 			},
 		},
 		"NothingApproved": {

@@ -96,7 +96,7 @@ func ask(ctx context.Context, d talosAPI, m v1alpha1.InventoryMachine, claims su
 	if s.State != v1alpha1.InventoryFree && s.State != v1alpha1.InventoryNotApproved {
 		return
 	}
-	// Neither decides anything, and Talos 1.12 does not tell its version.
+	// Both values are only displayed, so a failed read is ignored.
 	s.TalosVersion, _ = d.Version(ctx)
 	disks, _ := d.Disks(ctx)
 	for _, d := range disks[:min(len(disks), maxDisks)] {

@@ -37,7 +37,7 @@ func (e *external) configure(ctx context.Context, mg *v1alpha1.TalosMachine) err
 	if pinned := mg.PinnedUUID(); pinned != "" {
 		uuid = pinned
 	}
-	config, err := e.render(ctx, mg, e.seen.Live.TalosVersion)
+	config, err := e.renderForMedium(ctx, mg)
 	if err != nil {
 		return err
 	}

@@ -44,8 +44,9 @@ func markUnreachable(mg *v1alpha1.TalosMachine, err error) {
 var wayBack = map[xpv2.ConditionReason]string{
 	reasons.ForeignCluster: ". Nothing is sent to it. Correct spec.forProvider.address. " +
 		"Or, to let the machine join this cluster, reset it",
-	reasons.FingerprintMismatch: ". Nothing is sent to it. The fingerprint changes with each boot, and the console shows it. " +
-		"If it is the right machine, correct spec.forProvider.maintenanceFingerprint",
+	reasons.FingerprintMismatch: ". Nothing is sent to it. Talos replaces this certificate during each boot, " +
+		"so the fingerprint in the talosctl command on the console is usually outdated. If it is the right machine, " +
+		"set spec.forProvider.maintenanceFingerprint to the value in the last \"server certificate issued\" line on the console",
 	reasons.ClockSkew: ". The clock of the machine and that of the provider differ. Set the one that is wrong",
 }
 

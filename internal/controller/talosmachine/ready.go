@@ -26,7 +26,7 @@ func markReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster)
 	m, _ := f.Machine(idOf(mg))
 	trouble := etcdTrouble(mg, f, m)
 	switch report := installReport(mg, f); {
-	case report.Phase != "" && trouble == "":
+	case report.Phase != "" && trouble == "" && (live.Stage != stageRunning || !live.Ready):
 		markInstall(mg, report, unmetDetail(o))
 	case live.Stage == "booting" || live.Stage == "installing":
 		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, fmt.Sprintf("The machine is in stage %q", live.Stage)+trouble)

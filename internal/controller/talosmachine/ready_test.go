@@ -187,3 +187,33 @@ func TestEtcdServiceOfTheOverview(t *testing.T) {
 		t.Error("now(...) changed the facts that others have")
 	}
 }
+
+// TestReadyAfterBootstrap combines a machine that has just joined with an overview from before its etcd started.
+func TestReadyAfterBootstrap(t *testing.T) {
+	cases := map[string]struct {
+		member   facts.Known[facts.MemberID]
+		boot     string
+		wantLost bool
+	}{
+		"MemberResponds": {member: facts.Of[facts.MemberID](0xa1), boot: "boot-2"},
+		"SameBoot":       {boot: "boot-1"},
+		"WipedLater":     {boot: "boot-2", wantLost: true},
+	}
+	for name, tc := range cases {
+		t.Run(name, func(t *testing.T) {
+			mg := &v1alpha1.TalosMachine{}
+			mg.SetUID("uid-cp-1")
+			live := facts.Live{
+				Mode: facts.Configured, UUID: "uuid", Stage: "booting", BootID: facts.Of(tc.boot), Member: tc.member,
+				EtcdService: facts.Of("Preparing"), EtcdData: facts.Of(false),
+			}
+			markReady(mg, survey.Observation{Live: live}, facts.Cluster{
+				Bootstrapped: "uuid", BootstrapBoot: "boot-1",
+				Machines: []facts.Machine{{ID: "uid-cp-1", Role: facts.ControlPlane, Approved: true, UUID: "uuid", Joined: "uuid", Live: facts.Of(live)}},
+			})
+			if got := mg.GetCondition(xpv2.TypeReady).Message; strings.Contains(got, "is lost") != tc.wantLost {
+				t.Errorf("Ready: got %q, want a report of lost data: %t", got, tc.wantLost)
+			}
+		})
+	}
+}

@@ -166,7 +166,7 @@ var etcdStartReasons = []reasons.Reason{
 	reasons.MemberUnmapped,
 }
 
-// removalMessage returns the message of a refusal for the Removable condition. It omits the recovery advice if installs explain the refusal.
+// removalMessage returns the message of a refusal for the Removable condition. It omits recovery advice while the cluster starts.
 func removalMessage(f facts.Cluster, r *guard.Refusal) string {
 	if slices.Contains(etcdStartReasons, r.Reason) && install.IsClusterStarting(f) {
 		return "The etcd checks cannot pass while the cluster is starting"

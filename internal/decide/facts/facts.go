@@ -270,7 +270,7 @@ type Live struct {
 	Ready bool
 	// AwaitsNode is true if the Node's Ready condition is the only readiness check of Talos that fails.
 	AwaitsNode bool
-	// TalosVersion that runs, with the leading v. Unknown in the maintenance mode of 1.12.
+	// TalosVersion that runs, with the leading v.
 	TalosVersion Known[string]
 	// Nodename is the name under which the machine's kubelet runs, the hostname as a rule. Unknown for blank machines and
 	// where it was not asked for.

@@ -45,13 +45,12 @@ func Advance(f facts.Cluster, m facts.Machine) facts.Install {
 func phaseOf(f facts.Cluster, m facts.Machine) facts.InstallPhase {
 	before := m.Install.Phase
 	live, reachable := m.Live.Get()
-	node, _ := m.Node.Get()
 	switch {
 	case live.Stage == stageInstalling && (before != "" || m.Joined == ""): // A staged upgrade of a member has the same stage.
 		return facts.Installing
 	case before == "" || live.Mode == facts.Maintenance:
 		return before
-	case live.Stage == stageRunning && (live.Ready || node.Exists):
+	case live.Stage == stageRunning && hasJoined(f, m, live):
 		return ""
 	case m.Role == facts.Worker && !isBootstrapped(f):
 		return facts.WaitingForBootstrap // A worker is unreachable until a control plane issues its API certificate.
@@ -61,6 +60,15 @@ func phaseOf(f facts.Cluster, m facts.Machine) facts.InstallPhase {
 		return phaseWhileBooting(f, m, live)
 	}
 	return phaseWhileDown(m, reachable)
+}
+
+// hasJoined reports whether a running machine has finished its install. A Node counts even if it is not ready, as without a CNI.
+func hasJoined(f facts.Cluster, m facts.Machine, live facts.Live) bool {
+	node, known := m.Node.Get()
+	// A load balancer may route to the first API server only some time after its control plane is ready.
+	awaitsEndpoint := m.Role == facts.ControlPlane && !known &&
+		(m.Install.Phase != facts.Joining || f.TakenAt.Sub(m.Install.Since) <= bootLimit)
+	return node.Exists || (live.Ready && !awaitsEndpoint)
 }
 
 // phaseWhileBooting returns the phase of a machine in stage booting. Talos reports that stage before the installer, after the reboot, and

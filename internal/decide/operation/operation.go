@@ -51,7 +51,7 @@ func (o Operation) Steps(f facts.Cluster) []string {
 	case step.Shutdown:
 		return append(down, "shut down", "verify that it is off")
 	case step.Reset:
-		return append(down[:4], "wipe", "verify that it is blank")
+		return append(down[:4], "wipe STATE, EPHEMERAL and the volumes in reset.wipe", "verify that it is blank")
 	case step.Rollback:
 		for _, m := range f.Machines {
 			if slices.Contains(o.Targets, m.ID) && !o.Turns[m.ID].Done && m.Earlier.Talos != "" {
@@ -67,7 +67,8 @@ func (o Operation) Steps(f facts.Cluster) []string {
 		steps := []string{"its old member of etcd is removed, if it has one"}
 		for _, m := range f.Machines {
 			if slices.Contains(o.Targets, m.ID) && !o.Turns[m.ID].Done {
-				steps = append(steps, fmt.Sprintf("install %s on %s, which is written anew", m.Name, m.Disk))
+				steps = append(steps,
+					fmt.Sprintf("configure %s (this overwrites %s unless Talos is still installed, as after a reset)", m.Name, m.Disk))
 			}
 		}
 		return append(steps, "verify that it works")

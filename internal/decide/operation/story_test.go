@@ -133,12 +133,12 @@ func TestSteps(t *testing.T) {
 	for down, want := range map[step.Step]string{
 		step.Reboot:     "reboot, verify that it works, uncordon",
 		step.Defragment: "keeps its quorum, defragment, verify that nothing is left to give back",
-		step.Reset:      "drain, wipe, verify that it is blank",
+		step.Reset:      "drain, wipe STATE, EPHEMERAL and the volumes in reset.wipe, verify that it is blank",
 		step.Rollback: "boot Talos v1.13.9 on cp-2, which was given another configuration since it ran that, " +
 			"boot Talos v1.13.9 on cp-3, verify that it runs that and works, uncordon",
 		step.Snapshot: "verify that all of it is there",
 		step.Shutdown: "shut down, verify that it is off",
-		step.Install:  "if it has one, install cp-2 on disk /dev/sdb, which is written anew, verify that it works",
+		step.Install:  "configure cp-2 (this overwrites disk /dev/sdb unless Talos is still installed, as after a reset), verify that it works",
 	} {
 		o := Operation{Down: down, Targets: []facts.MachineID{"1", "2"}, Turns: map[facts.MachineID]Turn{"1": {Done: true}}}
 		if down == step.Rollback {

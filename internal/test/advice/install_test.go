@@ -8,8 +8,10 @@ import (
 	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	"github.com/go-logr/logr"
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -170,6 +172,7 @@ func (u *bringUp) checkConditions() {
 
 // TestBringUpReadsAsNormal walks machines through all phases of a first install, and checks every condition after each reconcile.
 func TestBringUpReadsAsNormal(t *testing.T) {
+	log.SetLogger(logr.Discard())
 	const (
 		starting   = "The machine has received its configuration and is starting"
 		installs   = "The machine is installing Talos"
@@ -209,6 +212,7 @@ func TestBringUpReadsAsNormal(t *testing.T) {
 			} else {
 				u.declareCluster(min(len(tc.approved), 3))
 				u.kubeDown = "connection refused"
+				u.await("the cluster has a status", synced)
 				u.turn()
 			}
 			phases, rolledOut := u.run(tc.approved, tc.late, tc.existing == nil)

@@ -26,6 +26,16 @@ func declared(matter func(w *world, b *box, m *v1alpha1.TalosMachine)) func(w *w
 	}
 }
 
+// bootNewerMedium boots a machine from a medium with the Talos version of the cluster. The machine must not have been configured.
+func bootNewerMedium(name string) func(w *world, told string) {
+	return func(w *world, _ string) {
+		if w.box(name).disk != nil {
+			w.t.Errorf("%s received a configuration that its medium rejects", name)
+		}
+		w.box(name).runs = ""
+	}
+}
+
 // machineStories follow what a machine says that does not come up, or does not answer as itself.
 var machineStories = []story{
 	{
@@ -75,9 +85,35 @@ var machineStories = []story{
 			b.fingerprint, m.Spec.ForProvider.MaintenanceFingerprint = "of-this-boot", "of-the-last-one"
 		}),
 		told: reachableOf("w-2"), ends: ready("w-2"),
-		ways: []follow{{words: "correct spec.forProvider.maintenanceFingerprint", do: func(w *world, _ string) {
+		ways: []follow{{words: `set spec.forProvider.maintenanceFingerprint to the value in the last "server certificate issued" line`, do: func(w *world, _ string) {
 			w.editMachine("w-2", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.MaintenanceFingerprint = w.box("w-2").fingerprint })
 		}}},
+	},
+	{
+		name: "MediumTooOldForKubernetes",
+		begin: func(w *world) {
+			w.declareCluster(1)
+			w.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.Versions.Kubernetes = "v1.36.1" })
+			w.add("cp-1")
+			w.box("cp-1").runs = "v1.12.11"
+		},
+		told: configOf("cp-1"), ends: ready("cp-1"),
+		ways: []follow{{words: "Talos 1.12 runs Kubernetes 1.30 to 1.35. Boot it from a Talos v1.13.9 medium", do: bootNewerMedium("cp-1")}},
+	},
+	{
+		name: "MediumTooOldForDocument",
+		begin: declared(func(_ *world, b *box, m *v1alpha1.TalosMachine) {
+			b.runs = "v1.12.11"
+			m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{{Inline: "apiVersion: v1alpha1\nkind: EnvironmentConfig\nvariables: {A: b}\n"}}
+		}),
+		told: configOf("w-2"), ends: ready("w-2"),
+		ways: []follow{{words: "Boot it from a Talos v1.13.9 medium", do: bootNewerMedium("w-2")}},
+	},
+	{
+		name:  "MediumUnknown",
+		begin: declared(func(_ *world, b *box, _ *v1alpha1.TalosMachine) { b.mute = "Version" }),
+		told:  syncedOf("w-2"), ends: ready("w-2"),
+		ways: []follow{{words: "its Talos version is unknown", do: func(w *world, _ string) { w.box("w-2").mute = "" }}},
 	},
 	{
 		name:  "ClockSkew",
