@@ -100,7 +100,7 @@ func TestFactsOfObjects(t *testing.T) {
 		Etcd:          facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("no member of etcd was asked")},
 		Machines: []facts.Machine{{
 			ID: "uid-cp-1", Name: "cp-1", Role: facts.ControlPlane, Address: "addr-cp-1",
-			Approved: true, Deleting: true, AllowDelete: true, UUID: "uuid-cp-1",
+			Approved: true, Deleting: true, AllowDelete: true, UUID: "uuid-cp-1", ClaimedUUID: "uuid-cp-1",
 			Holds:             []facts.Hold{{Who: "backup", Why: "runs"}, {Who: "rook", Why: "osd.3 moves"}},
 			RemoveUnreachable: true, AcceptedUnwiped: "uuid-cp-1", LastMember: 0xff, Voteless: true,
 			Hostname: "cp-1", Disk: "the disk that its configuration names", Joined: "uuid-cp-1",

@@ -75,15 +75,16 @@ func TestClusterThatAnswers(t *testing.T) {
 			}
 		}
 		want.Machines = append(want.Machines, facts.Machine{
-			ID:       id,
-			Name:     name,
-			Role:     facts.ControlPlane,
-			Address:  "addr-" + name,
-			Approved: true,
-			UUID:     "uuid-" + name,
-			Nodename: fmt.Sprintf("k-%d", i+1),
-			Hostname: name,
-			Disk:     "the disk that its configuration names",
+			ID:          id,
+			Name:        name,
+			Role:        facts.ControlPlane,
+			Address:     "addr-" + name,
+			Approved:    true,
+			UUID:        "uuid-" + name,
+			ClaimedUUID: "uuid-" + name,
+			Nodename:    fmt.Sprintf("k-%d", i+1),
+			Hostname:    name,
+			Disk:        "the disk that its configuration names",
 			Live: facts.Of(facts.Live{
 				Mode:   facts.Configured,
 				UUID:   "uuid-" + name,

@@ -2,6 +2,7 @@ package advice
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
@@ -300,9 +301,10 @@ var bootstrapStories = slices.Concat(installStories, []story{
 	{
 		name: "MayHaveData",
 		begin: young(3, func(w *world) {
-			w.await("cp-2 has its configuration", func(w *world) bool { return w.box("cp-2").stage == booting })
-			w.box("cp-2").etcd = talos.Service{State: "Waiting"}
-		}, three...),
+			w.await("cp-2 waits for Bootstrap", func(w *world) bool { return strings.Contains(readyOf("cp-2")(w), "to be bootstrapped") })
+			w.box("cp-2").stays, w.box("cp-2").etcd = booting, talos.Service{State: "Waiting"}
+			w.add("cp-3")
+		}, "cp-1", "cp-2"),
 		told: ofCluster(xpv2.TypeReady), ends: ready(three...),
 		ways: []follow{{words: "If it stays like that, reboot the machine", do: func(w *world, _ string) { w.reboot("cp-2") }}},
 	},
