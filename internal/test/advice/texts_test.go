@@ -25,6 +25,7 @@ var speakers = []string{
 	"decide/deleteguard",
 	"decide/etcd",
 	"decide/guard",
+	"decide/install",
 	"decide/operation",
 	"decide/reboot",
 	"decide/rejoin",

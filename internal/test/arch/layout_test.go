@@ -76,8 +76,12 @@ var layout = map[string]layer{
 		imports: []string{"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard"},
 	},
 	"internal/decide/bootstrap": {
-		imports: []string{"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/step"},
+		imports: []string{
+			"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/install",
+			"internal/decide/step",
+		},
 	},
+	"internal/decide/install":   {imports: []string{"internal/decide/etcd", "internal/decide/facts"}},
 	"internal/decide/manifests": {imports: []string{"internal/decide/facts", "internal/decide/guard", "internal/decide/step"}},
 	"internal/decide/rejoin": {
 		imports: []string{"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/step"},
@@ -246,6 +250,7 @@ var layout = map[string]layer{
 			"internal/decide/deleteguard",
 			"internal/decide/etcd",
 			"internal/decide/facts",
+			"internal/decide/install",
 			"internal/decide/manifests",
 			"internal/decide/rollout",
 			"internal/decide/step",
@@ -275,6 +280,7 @@ var layout = map[string]layer{
 			"internal/decide/etcd",
 			"internal/decide/facts",
 			"internal/decide/guard",
+			"internal/decide/install",
 			"internal/decide/rejoin",
 			"internal/decide/removal",
 			"internal/decide/rollout",
