@@ -115,7 +115,8 @@ func (e *external) compare(ctx context.Context, mg *v1alpha1.TalosMachine) error
 		unknown.Active = facts.Unknown[bool](e.seen.Config.Why())
 		e.seen.config = unknown
 		return nil
-	case e.seen.Live.BootID.IsKnown() && !e.seen.Image.IsKnown(): // Another installer would take its extensions, or not boot at all.
+	case !e.seen.Image.IsKnown() && (e.seen.Live.BootID.IsKnown() || e.installer().MadeFrom() != ""):
+		// The wrong installer would remove extensions or not boot, and a pending schematic change would go unnoticed.
 		unknown.Active = facts.Unknown[bool]("what image it runs is not known: " + e.seen.Image.Why())
 		e.seen.config = unknown
 		return nil

@@ -120,7 +120,9 @@ func Judge(f facts.Cluster, r Restore) *guard.Refusal {
 			"The cluster ID that was given is not that of TalosCluster %s", f.Name)
 	}
 	h := etcd.HealthOf(f)
-	switch serves := h.Verdict == etcd.Well || h.Verdict == etcd.Degraded; {
+	// Without a member list there is no verdict. A healthy voter follows a leader, so etcd serves then too.
+	switch serves := h.Verdict == etcd.Well || h.Verdict == etcd.Degraded ||
+		(h.Verdict == etcd.Untold && len(etcd.Healthy(etcd.Voters(f, ""))) > 0); {
 	case serves && r.Named == "":
 		return guard.Refuse(reasons.EtcdServes,
 			"Repair or replace what does not work. To take a cluster that works back to an earlier time, create another operation that names the "+
@@ -299,10 +301,16 @@ func ready(t step.Target) step.Decision {
 	case t.Busy():
 		return wait("%s is in stage %q. Waiting until that is over. If it hangs, see its console", t.Machine.Name, t.Live.Stage)
 	case !boot.IsKnown():
-		return wait("The boot ID of %s cannot be read (%s), so nothing is sent to it. This goes on by itself when it can be read",
-			t.Machine.Name, boot.Why())
+		return waitForFact(t, "boot ID", boot.Why())
+	case t.Live.Mode == facts.Configured && !t.Live.TalosVersion.IsKnown(): // The version determines which volumes hold the etcd data.
+		return waitForFact(t, "Talos version", t.Live.TalosVersion.Why())
 	}
 	return nil
+}
+
+func waitForFact(t step.Target, name, cause string) step.Decision {
+	return wait("The %s of %s cannot be read (%s), so nothing is sent to it. This goes on by itself when it can be read",
+		name, t.Machine.Name, cause)
 }
 
 // wipeNext returns the next step of the wipe phase, or nil once no control plane has etcd data.

@@ -59,15 +59,4 @@ var unknownExceptions = []fixture.Exception[Restore]{
 			return in.Args.Stopped
 		},
 	},
-	{
-		Reason: "Known fault, remove with its fix: Judge treats healthy voters that return no member list as an etcd that does not " +
-			"serve.",
-		Decisions: []string{"Next", "Judge"},
-		Facts:     []string{"View.Members"},
-		From:      []string{"refuse EtcdServes"},
-		To:        []string{"act", "allow"},
-		When: func(in input, owner facts.Machine) bool {
-			return len(etcd.Healthy(etcd.Voters(in.Cluster, ""))) > 0 && !fixture.HasHealthyVoter(in, owner)
-		},
-	},
 }

@@ -29,13 +29,6 @@ type Database struct {
 	unpublished bool
 }
 
-// PowerCycle restarts the machine immediately.
-func (m *Machine) PowerCycle() {
-	m.cluster.Lock()
-	defer m.cluster.Unlock()
-	m.boots()
-}
-
 // respondsToClients reports whether the etcd member of the machine accepts requests.
 func (m *Machine) respondsToClients() bool {
 	m.Database.unpublished = m.Database.unpublished && !m.cluster.serves()
