@@ -132,7 +132,10 @@ func (m *fakeMachine) SendSnapshot(_ context.Context, read func(to io.Writer) er
 	return errors.Join(read(io.Discard), m.err)
 }
 
-func (m *fakeMachine) Recover(context.Context) error { m.addf("recover"); return m.err }
+func (m *fakeMachine) Recover(ctx context.Context) error {
+	m.addf("recover")
+	return cmp.Or(ctx.Err(), m.err)
+}
 
 func (m *fakeMachine) Shutdown(context.Context) error { m.addf("shutdown"); return m.err }
 

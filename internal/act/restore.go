@@ -48,7 +48,8 @@ func (a *Actor) Recover(ctx context.Context, j Job, d step.Act, t Target, m Reco
 	if err := j.Snapshot.Told(ctx, j.Target); err != nil {
 		return err // It has to be sent once more, which disturbs nothing.
 	}
-	if err := m.Recover(ctx); err != nil {
+	// The call outlives the reconcile, because Talos leaves etcd stopped if it is canceled.
+	if err := j.Lock.RenewWhile(context.WithoutCancel(ctx), m.Recover); err != nil {
 		return fmt.Errorf("cannot have %q begin etcd with snapshot %q: %w", t.Name, j.Snapshot.Name, err)
 	}
 	return nil

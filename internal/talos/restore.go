@@ -49,7 +49,7 @@ func (c *chunks) Write(p []byte) (n int, err error) {
 // Recover begins a new cluster of etcd on the machine from the snapshot that it was sent. It answers before etcd is up, and also if the
 // snapshot is of no use.
 func (c *Client) Recover(ctx context.Context) error {
-	return c.write(ctx, "recover etcd", func(ctx context.Context, n *conn) error {
+	return c.slowWrite(ctx, "recover etcd", bootstrapTimeout, func(ctx context.Context, n *conn) error {
 		_, err := n.machine.Bootstrap(ctx, &machineapi.BootstrapRequest{RecoverEtcd: true})
 		return err
 	})
