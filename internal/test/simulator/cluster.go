@@ -47,6 +47,9 @@ type workloadCluster struct {
 	servers []workload.APIServer // those that run
 	upgrade sync.Mutex           // stands for the mutex in etcd that serialises the checks of upgrades
 	flannel atomic.Bool          // a control plane has deployed Flannel
+
+	// trust has the distinct CA settings of the API servers that ran most recently.
+	trust []apiServerTrust
 }
 
 func (f *Fleet) cluster(id string) *workloadCluster {
@@ -99,6 +102,7 @@ func (f *Fleet) etcdChanged(s *system) {
 	systems := f.systems(id)
 	members, servers := f.serving(systems)
 	c := f.cluster(id)
+	c.updateTrust(systems)
 	c.mu.Lock()
 	same := slices.Equal(c.members, members)
 	if !reflect.DeepEqual(c.servers, servers) && c.kube != nil {
@@ -199,11 +203,15 @@ func (f *Fleet) lockUpgrade(clusterID string) (release func(), ok bool) {
 }
 
 // trustd returns the CA of a running control plane that would issue a certificate to a worker with this configuration: it must
-// have the same token and the same CA. nil if no such machine answers.
+// have the same token, and a CA that the worker trusts. It returns nil if no such machine is reachable.
 func (f *Fleet) trustd(cfg config.Config) *x509.PEMEncodedCertificateAndKey {
 	want := cfg.Machine().Security()
 	if want.IssuingCA() == nil {
 		return nil
+	}
+	trusted := slices.Clone(want.IssuingCA().Crt)
+	for _, ca := range want.AcceptedCAs() {
+		trusted = append(trusted, ca.Crt...)
 	}
 	for _, s := range f.controlPlanes(clusterIDOf(cfg)) {
 		svc, ok := s.services.get("trustd")
@@ -212,8 +220,7 @@ func (f *Fleet) trustd(cfg config.Config) *x509.PEMEncodedCertificateAndKey {
 		}
 		have := s.activeConfig().Machine().Security()
 		ca := have.IssuingCA()
-		if have.Token() == want.Token() && ca != nil && len(ca.Key) > 0 &&
-			bytes.Equal(bytes.TrimSpace(ca.Crt), bytes.TrimSpace(want.IssuingCA().Crt)) {
+		if have.Token() == want.Token() && ca != nil && len(ca.Key) > 0 && bytes.Contains(trusted, bytes.TrimSpace(ca.Crt)) {
 			return ca
 		}
 	}

@@ -83,6 +83,8 @@ type diskSet struct {
 
 	// EPHEMERAL, beside the directory
 	images map[string]bool // by instance and reference
+	// kubeletIssuer is the CA, in PEM, of the kubelet's client certificate. It is empty if the kubelet has no certificate.
+	kubeletIssuer string
 
 	wiped map[string]int // how often each user disk was wiped, by device
 }
@@ -319,7 +321,7 @@ func (s *diskSet) wipeLocked(label string) error {
 		s.config, s.nodeID = nil, ""
 		delete(s.meta, metaOfState)
 	case labelEphemeral:
-		s.images = map[string]bool{}
+		s.images, s.kubeletIssuer = map[string]bool{}, ""
 		if err := os.RemoveAll(s.dir); err != nil {
 			return fmt.Errorf("cannot wipe EPHEMERAL: %w", err)
 		}

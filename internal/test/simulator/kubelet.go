@@ -354,7 +354,7 @@ func (s *system) updateKubelet() {
 		UUID:           s.m.spec.UUID,
 		BootID:         s.bootID,
 		Leaving:        s.isLeaving(),
-		CutOff:         s.isCutOff(),
+		CutOff:         s.isCutOff() || !s.kubelet.authenticate(),
 		NoCNI:          !s.hasCNI(),
 		StaticPods:     s.pods.mirrored(),
 		Manifests:      s.manifests(),
@@ -406,6 +406,6 @@ func (s *system) nodeReady() (ready, known bool) {
 		return false, false
 	default:
 		_, runs := s.kubelet.state()
-		return runs && members > 0 && s.hasCNI(), members > 0
+		return runs && members > 0 && s.hasCNI() && s.kubelet.authenticate(), members > 0
 	}
 }
