@@ -128,7 +128,10 @@ func (c *Connector) issue(cluster *v1alpha1.TalosCluster, s site, pki *corev1.Se
 		a.credentials, err = talos.ParseTalosconfig(s.talosconfig)
 		return a, err
 	}
-	a.credentials, err = talosCredentials(a.bundle, now)
+	if a.credentials, err = talosCredentials(a.bundle, now); err != nil {
+		return nil, err
+	}
+	a.credentials.Cert, err = withCrossCertificate(a.credentials.Cert, a.bundle, machineconfig.AuthorityTalos, now)
 	return a, err
 }
 
@@ -153,6 +156,9 @@ func (a *Access) openKubernetes(cluster *v1alpha1.TalosCluster, now time.Time) e
 	}
 	cfg, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
 	if err != nil {
+		return err
+	}
+	if cfg.CertData, err = withCrossCertificate(cfg.CertData, a.bundle, machineconfig.AuthorityKubernetes, now); err != nil {
 		return err
 	}
 	cfg.QPS, cfg.Burst = kubeQPS, kubeBurst

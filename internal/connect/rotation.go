@@ -19,6 +19,10 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
+// KubernetesDrop is the label of the only rotation phase in which workers go first. A kubelet keeps its client certificate of the old CA
+// until its own machine drops that CA, and an API server that has dropped the CA rejects the certificate.
+const KubernetesDrop = string(machineconfig.AuthorityKubernetes) + "/" + string(machineconfig.RotationDrop)
+
 // errRefused means that a machine does not accept the authority of a client.
 var errRefused = errors.New("it does not accept the client")
 
@@ -134,15 +138,9 @@ func greetKubernetes(ctx context.Context, at string, as *witness) error {
 // Advance the rotation in a PKI Secret by one phase, or begin one. After the last phase the new authority is the only one. Judged are the
 // secrets whose phase every machine was seen to have taken on: from any other phase, machines that have not would be lost.
 func Advance(pki map[string][]byte, judged *machineconfig.Bundle, of machineconfig.Authority) error {
-	b, err := machineconfig.ParseBundle(pki[PKISecretKey])
-	if err == nil {
-		b, err = b.Rotating(pki[PKIRotationKey])
-	}
+	b, err := unchangedBundle(pki, judged)
 	if err != nil {
 		return err
-	}
-	if !samePhase(b, judged) {
-		return errors.New("the rotation has gone on since the machines were asked, so they are asked again")
 	}
 	r := b.Rotation()
 	switch {
@@ -155,10 +153,51 @@ func Advance(pki map[string][]byte, judged *machineconfig.Bundle, of machineconf
 		pki[PKISecretKey], err = b.Rotated().Marshal()
 		return err
 	default:
-		r.Phase = r.Next()
+		r.Phase, r.Verified = r.Next(), true
 	}
 	pki[PKIRotationKey], err = r.Marshal()
 	return err
+}
+
+// RepeatAccept returns an unverified rotation in a PKI Secret to phase Accept, and keeps both CAs. It fails if the Secret is no longer in
+// the phase of checked, the bundle that the machines were compared with.
+func RepeatAccept(pki map[string][]byte, checked *machineconfig.Bundle) error {
+	b, err := unchangedBundle(pki, checked)
+	if err != nil {
+		return err
+	}
+	r := b.Rotation()
+	if r == nil || !r.IsUnverified() {
+		return errors.New("cannot repeat phase Accept: every machine has already persisted it")
+	}
+	r.Phase, r.Verified = machineconfig.RotationAccept, true
+	pki[PKIRotationKey], err = r.Marshal()
+	return err
+}
+
+// unchangedBundle parses a PKI Secret, and returns an error if another process has changed its phase since checked was read.
+func unchangedBundle(pki map[string][]byte, checked *machineconfig.Bundle) (*machineconfig.Bundle, error) {
+	b, err := machineconfig.ParseBundle(pki[PKISecretKey])
+	if err == nil {
+		b, err = b.Rotating(pki[PKIRotationKey])
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !samePhase(b, checked) {
+		return nil, errors.New("cannot record the rotation phase: it changed after the machines were checked")
+	}
+	return b, nil
+}
+
+// withCrossCertificate appends the cross certificate of an unverified rotation to a client certificate of the provider, so that machines
+// that have booted with only the old CA accept the provider too.
+func withCrossCertificate(crt []byte, b *machineconfig.Bundle, of machineconfig.Authority, now time.Time) ([]byte, error) {
+	if r := b.Rotation(); r == nil || r.Of != of || !r.IsUnverified() {
+		return crt, nil
+	}
+	cross, err := b.CrossCertificate(CredentialsTTL, now)
+	return slices.Concat(crt, cross), err
 }
 
 // samePhase reports whether two PKIs trust the same authorities, in the same phase of a rotation.

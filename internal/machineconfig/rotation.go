@@ -42,10 +42,24 @@ type Rotation struct {
 	Phase RotationPhase `yaml:"phase"`
 	// CA is the new authority.
 	CA *cryptox509.PEMEncodedCertificateAndKey `yaml:"ca"`
+	// Verified is true if the phase started only after every machine had the previous phase on its disk. Provider versions that checked
+	// only the running configuration did not write this field.
+	Verified bool `yaml:"verified,omitempty"`
 }
+
+// IsUnverified reports whether a machine may still boot with a configuration that does not trust the CA that now issues certificates.
+func (r *Rotation) IsUnverified() bool { return !r.Verified && r.Phase != RotationAccept }
 
 // String tells the phase.
 func (r *Rotation) String() string { return fmt.Sprintf("rotation of %s in phase %q", r.Of, r.Phase) }
+
+// Label returns the CA and the phase as the rotation annotation of a TalosCluster shows them. It is empty for a nil rotation.
+func (r *Rotation) Label() string {
+	if r == nil {
+		return ""
+	}
+	return string(r.Of) + "/" + string(r.Phase)
+}
 
 // GoString is String.
 func (r *Rotation) GoString() string { return r.String() }
@@ -74,10 +88,13 @@ func (b *Bundle) NewRotation(of Authority) (*Rotation, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot make an authority of the %s API: %w", of, err)
 	}
-	return &Rotation{Of: of, Phase: RotationAccept, CA: cryptox509.NewCertificateAndKeyFromCertificateAuthority(ca)}, nil
+	return &Rotation{Of: of, Phase: RotationAccept, CA: cryptox509.NewCertificateAndKeyFromCertificateAuthority(ca), Verified: true}, nil
 }
 
 // Rotating returns the same secrets in a rotation, as Marshal has written it. Without data there is none.
+//
+// A stored phase that is not verified is read as the previous phase, because the disks may not have that phase yet. Adjacent phases trust
+// each other, so machines that already run the stored phase keep working.
 func (b *Bundle) Rotating(data []byte) (*Bundle, error) {
 	if len(data) == 0 {
 		return b, nil
@@ -92,6 +109,9 @@ func (b *Bundle) Rotating(data []byte) (*Bundle, error) {
 	}
 	if err := checkAuthority(r.CA); err != nil {
 		return nil, fmt.Errorf("the new authority of the %s API cannot be used: %w", r.Of, err)
+	}
+	if r.IsUnverified() {
+		r.Phase = map[RotationPhase]RotationPhase{RotationSwap: RotationAccept, RotationDrop: RotationSwap}[r.Phase]
 	}
 	rotating := *b
 	rotating.rotation = r

@@ -168,3 +168,83 @@ func TestRotated(t *testing.T) {
 		}
 	}
 }
+
+// TestPhaseOf renders each phase for each role and configuration format, and reads the phase back.
+func TestPhaseOf(t *testing.T) {
+	for _, of := range []Authority{AuthorityTalos, AuthorityKubernetes} {
+		b := rotating(t, of, RotationDrop)
+		for want, from := range map[RotationPhase]*Bundle{
+			"": testBundle(t), RotationAccept: b.in(RotationAccept), RotationSwap: b.in(RotationSwap), RotationDrop: b,
+		} {
+			for _, role := range []string{RoleControlPlane, RoleWorker} {
+				for _, contract := range []string{"v1.13.9", "v1.14.1"} {
+					got, err := b.PhaseOf(render(t, func(in *Input) {
+						in.Bundle, in.Role, in.TalosVersion, in.ContractVersion = from.BeganWith(contract), role, contract, contract
+					}))
+					if got != want || err != nil {
+						t.Errorf("%s CA, %s of Talos %s: PhaseOf(...) = %q, %v, want %q", of, role, contract, got, err, want)
+					}
+				}
+			}
+		}
+		foreign := render(t, func(in *Input) { in.Bundle = rotating(t, of, RotationDrop).BeganWith("v1.13.9") })
+		for name, data := range map[string][]byte{"empty": nil, "invalid": []byte("["), "partial": []byte("version: v1alpha1"), "foreign": foreign} {
+			if got, err := b.PhaseOf(data); err == nil {
+				t.Errorf("%s CA, %s configuration: PhaseOf(...) = %q, want an error", of, name, got)
+			}
+		}
+	}
+}
+
+// TestUnverifiedPhases checks how a rotation is read that was stored without the field verified.
+func TestUnverifiedPhases(t *testing.T) {
+	for stored, want := range map[RotationPhase]string{RotationAccept: "Accept", RotationSwap: "Accept", RotationDrop: "Swap, unverified"} {
+		data, err := rotating(t, AuthorityTalos, stored).Rotation().Marshal()
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, err := testBundle(t).Rotating(bytes.Replace(data, []byte("verified: true\n"), nil, 1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := string(b.Rotation().Phase)
+		if b.Rotation().IsUnverified() {
+			got += ", unverified"
+		}
+		if got != want {
+			t.Errorf("stored phase %s is read as %q, want %q", stored, got, want)
+		}
+	}
+}
+
+// TestCrossCertificate verifies a client certificate of the new CA against each CA alone, as the Talos API and the API server do.
+func TestCrossCertificate(t *testing.T) {
+	for _, of := range []Authority{AuthorityTalos, AuthorityKubernetes} {
+		b := rotating(t, of, RotationSwap)
+		cross, err := b.CrossCertificate(time.Hour, time.Now())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, crt := clientOf(t, b, of)
+		block, _ := pem.Decode(crt)
+		client, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for name, tc := range map[string]struct {
+			root, intermediate []byte
+			want               bool
+		}{
+			"old CA":                           {root: b.began(of).Crt, intermediate: cross, want: true},
+			"new CA":                           {root: b.Rotation().CA.Crt, intermediate: cross, want: true},
+			"old CA without cross certificate": {root: b.began(of).Crt},
+		} {
+			o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), KeyUsages: client.ExtKeyUsage}
+			o.Roots.AppendCertsFromPEM(tc.root)
+			o.Intermediates.AppendCertsFromPEM(tc.intermediate)
+			if _, err := client.Verify(o); (err == nil) != tc.want {
+				t.Errorf("%s, %s: Verify(...) = %v, want success: %t", of, name, err, tc.want)
+			}
+		}
+	}
+}

@@ -3,9 +3,11 @@ package survey
 import (
 	"bytes"
 	"maps"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -49,6 +51,16 @@ func TestRotation(t *testing.T) {
 		}
 		return a
 	}
+	original, err := l.connect.Cluster(t.Context(), l.cluster)
+	if err != nil {
+		t.Fatal(err)
+	}
+	copies := map[string]*machineconfig.Bundle{"original": original.Bundle()}
+	working := map[machineconfig.RotationPhase][]string{
+		machineconfig.RotationAccept: {"Accept", "original"},
+		machineconfig.RotationSwap:   {"Accept", "Swap"},
+		machineconfig.RotationDrop:   {"Drop", "Swap"},
+	}
 	for _, want := range []machineconfig.RotationPhase{machineconfig.RotationAccept, machineconfig.RotationSwap, machineconfig.RotationDrop} {
 		a := advance()
 		if r := a.Bundle().Rotation(); r.Phase != want {
@@ -70,10 +82,67 @@ func TestRotation(t *testing.T) {
 			}
 		}
 		tick.Stop()
+		copies[string(want)] = a.Bundle()
+		if diff := cmp.Diff(working[want], workingCopies(t, copies, address)); diff != "" {
+			t.Errorf("%s: talosconfigs that work, by the phase in which they were copied: -want, +got:\n%s", want, diff)
+		}
 	}
 	if a := advance(); a.Bundle().Rotation() != nil {
 		t.Errorf("after its end the PKI is in a %v", a.Bundle().Rotation())
 	} else if _, err := a.Machine(address).System(t.Context()); err != nil {
 		t.Errorf("it does not answer clients of the new authority: %v", err)
+	}
+}
+
+// workingCopies returns the names of the bundles whose talosconfig can open a new connection to a machine.
+func workingCopies(t *testing.T, copies map[string]*machineconfig.Bundle, address string) (names []string) {
+	t.Helper()
+	pool := talos.NewPool(talos.Options{})
+	defer pool.Close()
+	for _, name := range slices.Sorted(maps.Keys(copies)) {
+		ca, crt, key, err := copies[name].TalosClient([]string{"os:admin"}, time.Hour, time.Now())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := pool.Machine(address, talos.Credentials{CA: ca, Cert: crt, Key: key}).System(t.Context()); err == nil {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// TestUnverifiedRotationReachesOriginalConfig checks that the provider can read a machine that has never received the new CA, whichever
+// phase a provider version without disk checks has stored.
+func TestUnverifiedRotationReachesOriginalConfig(t *testing.T) {
+	l := newLab(t, "v1.13.9")
+	l.settled(t)
+	a, err := l.connect.Cluster(t.Context(), l.cluster)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := a.Bundle().NewRotation(machineconfig.AuthorityTalos)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pki := &corev1.Secret{}
+	if err := l.kube.Get(t.Context(), types.NamespacedName{Namespace: home.Namespace, Name: connect.PKISecretName(home.Name)}, pki); err != nil {
+		t.Fatal(err)
+	}
+	for _, stored := range []machineconfig.RotationPhase{machineconfig.RotationAccept, machineconfig.RotationSwap, machineconfig.RotationDrop} {
+		r.Phase, r.Verified = stored, false
+		if pki.Data[connect.PKIRotationKey], err = r.Marshal(); err != nil {
+			t.Fatal(err)
+		}
+		if err := l.kube.Update(t.Context(), pki); err != nil {
+			t.Fatal(err)
+		}
+		if a, err = l.connect.Cluster(t.Context(), l.cluster); err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range []string{"cp", "worker"} {
+			if _, err := a.Machine(l.fleet.Machine(name).Address().String()).Config(t.Context()); err != nil {
+				t.Errorf("stored phase %s: cannot read %s: %v", stored, name, err)
+			}
+		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	corev1 "k8s.io/api/core/v1"
@@ -64,7 +63,8 @@ func (p *pass) rotate(ctx context.Context, cluster *v1alpha1.TalosCluster, f fac
 
 // rotation is how far it is.
 func (p *pass) rotation(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, c Clients) rotation.Rotation {
-	r := rotation.Rotation{Of: string(p.op.Spec.Authority), Stopped: p.over(), Missing: p.missing(ctx, f, c), Given: c.GivenCredentials()}
+	r := rotation.Rotation{Of: string(p.op.Spec.Authority), Stopped: p.over(), Given: c.GivenCredentials()}
+	r.Missing, r.Progress = probeMachines(ctx, f, c)
 	switch is := c.Bundle().Rotation(); {
 	case is == nil:
 		r.Ended = p.record.Replaces != "" && p.record.Replaces != fingerprint(c.Bundle(), p.op.Spec.Authority)
@@ -72,6 +72,7 @@ func (p *pass) rotation(ctx context.Context, cluster *v1alpha1.TalosCluster, f f
 		r.Other = string(is.Of)
 	default:
 		r.Phase, r.Unpublished = string(is.Phase), p.unpublished(ctx, cluster, c.Bundle())
+		r.Unverified = is.IsUnverified()
 	}
 	return r
 }
@@ -84,35 +85,6 @@ func fingerprint(b *machineconfig.Bundle, of v1alpha1.Authority) string {
 	}
 	sum := sha256.Sum256(trusted)
 	return hex.EncodeToString(sum[:8])
-}
-
-// probes is how many machines are asked at once.
-const probes = 32
-
-// missing are the machines that do not answer as in the phase that is written down. Before the first one it is who does not answer at all.
-func (*pass) missing(ctx context.Context, f facts.Cluster, c Clients) map[facts.MachineID]string {
-	var mu sync.Mutex
-	var all sync.WaitGroup
-	out, slots := map[facts.MachineID]string{}, make(chan struct{}, probes)
-	for _, m := range rotation.Targets(f) {
-		all.Go(func() {
-			slots <- struct{}{}
-			defer func() { <-slots }()
-			var err error
-			if c.Bundle().Rotation() == nil {
-				_, err = c.Machine(m.Address).System(ctx)
-			} else {
-				err = c.TakenOn(ctx, m.Address)
-			}
-			if err != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				out[m.ID] = err.Error()
-			}
-		})
-	}
-	all.Wait()
-	return out
 }
 
 // unpublished says why the connection Secret does not have the credentials of this phase, or is empty.
@@ -134,10 +106,7 @@ func (p *pass) unpublished(ctx context.Context, cluster *v1alpha1.TalosCluster, 
 
 // notePhase has machines compare their configurations anew, and reports whether they were told before.
 func (p *pass) notePhase(ctx context.Context, cluster *v1alpha1.TalosCluster, r *machineconfig.Rotation) (bool, error) {
-	phase := ""
-	if r != nil {
-		phase = string(r.Of) + "/" + string(r.Phase)
-	}
+	phase := r.Label()
 	if cluster.GetAnnotations()[v1alpha1.AnnotationRotation] == phase {
 		return true, nil
 	}
@@ -159,10 +128,13 @@ func (p *pass) runRotation(
 	if err := p.kube.List(ctx, machines, client.InNamespace(p.op.GetNamespace())); err != nil {
 		return reconcile.Result{}, fmt.Errorf("cannot list the TalosMachines of namespace %q: %w", p.op.GetNamespace(), err)
 	}
+	verb := &rotates{r: r}
 	w := disruption.Work{
 		Cluster: clusterOf(p.op), Clients: clients,
-		Rotate: func(ctx context.Context) error { return p.nextPhase(ctx, cluster, clients.Bundle()) },
-		By:     p.holder(string(p.op.Spec.Kind)),
+		Rotate: func(ctx context.Context) error {
+			return p.nextPhase(ctx, cluster, clients.Bundle(), verb.repeatsAccept)
+		},
+		By: p.holder(string(p.op.Spec.Kind)),
 	}
 	for i := range machines.Items {
 		if len(all) > 0 && facts.MachineID(machines.Items[i].GetUID()) == all[0].ID {
@@ -172,7 +144,7 @@ func (p *pass) runRotation(
 	if w.Object == nil {
 		return p.stuck(errors.New("the cluster has no machine")), nil
 	}
-	o, err := p.runner.Run(ctx, w, rotates{r})
+	o, err := p.runner.Run(ctx, w, verb)
 	if o.Result == step.Finished && err == nil {
 		if !r.Ended {
 			return reconcile.Result{}, p.stop(ctx)
@@ -184,14 +156,20 @@ func (p *pass) runRotation(
 
 // nextPhase writes the next phase into the PKI Secret, from where all configurations are made. The new authority is there before any
 // machine hears of it. Judged is the PKI that the machines were asked about: another process may have written the next phase since.
-func (p *pass) nextPhase(ctx context.Context, cluster *v1alpha1.TalosCluster, judged *machineconfig.Bundle) error {
+func (p *pass) nextPhase(ctx context.Context, cluster *v1alpha1.TalosCluster, judged *machineconfig.Bundle, repeatAccept bool) error {
 	s := &corev1.Secret{}
 	nn := types.NamespacedName{Namespace: cluster.GetNamespace(), Name: connect.PKISecretName(cluster.GetName())}
 	if err := p.reader.Get(ctx, nn, s); err != nil {
 		return fmt.Errorf("cannot read the PKI Secret %q: %w", nn.Name, err)
 	}
 	after := s.DeepCopy()
-	if err := connect.Advance(after.Data, judged, machineconfig.Authority(p.op.Spec.Authority)); err != nil {
+	var err error
+	if repeatAccept {
+		err = connect.RepeatAccept(after.Data, judged)
+	} else {
+		err = connect.Advance(after.Data, judged, machineconfig.Authority(p.op.Spec.Authority))
+	}
+	if err != nil {
 		return err
 	}
 	if err := p.kube.Patch(ctx, after, client.MergeFromWithOptions(s, client.MergeFromWithOptimisticLock{})); err != nil {
@@ -201,10 +179,14 @@ func (p *pass) nextPhase(ctx context.Context, cluster *v1alpha1.TalosCluster, ju
 }
 
 // rotates is the verb of a rotation.
-type rotates struct{ r rotation.Rotation }
+type rotates struct {
+	r rotation.Rotation
+	// repeatsAccept is true if the latest decision returns the rotation to phase Accept.
+	repeatsAccept bool
+}
 
 // Exempt is a rotation that has begun.
-func (v rotates) Exempt(bool) disruption.Exemption {
+func (v *rotates) Exempt(bool) disruption.Exemption {
 	if v.r.Phase != "" {
 		return disruption.Underway
 	}
@@ -212,4 +194,7 @@ func (v rotates) Exempt(bool) disruption.Exemption {
 }
 
 // Next step of the rotation.
-func (v rotates) Next(f facts.Cluster) step.Decision { return rotation.Next(f, v.r) }
+func (v *rotates) Next(f facts.Cluster) step.Decision {
+	_, v.repeatsAccept = rotation.NeedsAcceptAgain(f, v.r)
+	return rotation.Next(f, v.r)
+}

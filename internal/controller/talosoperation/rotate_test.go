@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -14,6 +16,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/machineconfig"
+	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 )
 
 func rotatesCA(of v1alpha1.Authority) v1alpha1.TalosOperationSpec {
@@ -49,10 +52,25 @@ func (w *world) takeOn() {
 	for _, m := range w.declared() {
 		if is := &m.Status.AtProvider.Config; is.Rotation != c.GetAnnotations()[v1alpha1.AnnotationRotation] {
 			is.Rotation = c.GetAnnotations()[v1alpha1.AnnotationRotation]
+			data := w.render(clients{w}.Bundle(), m.GetName())
+			w.Machine(m.GetName()).Active, w.Machine(m.GetName()).Persistent = data, data
 			w.elsewhere(func() { w.must(w.mgmt.Status().Update(context.Background(), &m)) })
 			return
 		}
 	}
+}
+
+// render returns a machine configuration with the CAs of a bundle.
+func (w *world) render(b *machineconfig.Bundle, name string) []byte {
+	w.t.Helper()
+	const version = "v1.13.9"
+	data, err := machineconfig.Render(machineconfig.Input{
+		Bundle: b.BeganWith(version), ClusterName: clusterName, Endpoint: "https://192.0.2.10:6443", KubernetesVersion: "v1.35.4",
+		TalosVersion: version, Role: machineconfig.RoleWorker, Hostname: name, InstallDisk: "/dev/sda",
+		InstallImage: machineconfig.Installer{Version: version}.Ref(),
+	})
+	w.must(err)
+	return data
 }
 
 // rotated passes until the rotation is over, and returns the phases that it had.
@@ -107,4 +125,96 @@ func TestRotationGoesOn(t *testing.T) {
 	if b := (clients{w}).Bundle(); bytes.Equal(b.OSCA(), before) || b.Rotation() != nil {
 		t.Errorf("it ended as %v", b.Rotation())
 	}
+}
+
+// reachPhase runs a rotation until the PKI is in a phase, and then gives that phase to every machine.
+func (w *world) reachPhase(phase machineconfig.RotationPhase) {
+	w.t.Helper()
+	w.until("phase "+string(phase)+" has started", func(*v1alpha1.TalosOperation) bool {
+		if strings.HasSuffix(w.cluster().GetAnnotations()[v1alpha1.AnnotationRotation], "/"+string(phase)) {
+			return true
+		}
+		w.takeOn()
+		return false
+	})
+	for range w.Machines {
+		w.takeOn()
+	}
+}
+
+// TestRotationWaitsForEveryDisk checks that no phase ends, and the old CA stays in the PKI, while one disk is not proven to have the phase.
+// The status of every TalosMachine reports the phase as applied.
+func TestRotationWaitsForEveryDisk(t *testing.T) {
+	cases := map[string]struct {
+		change func(m *fakecluster.Machine, original []byte)
+		want   string
+	}{
+		"NotReported":  {change: func(m *fakecluster.Machine, _ []byte) { m.Persistent = nil }, want: "on its disk is unknown"},
+		"OriginalDisk": {change: func(m *fakecluster.Machine, original []byte) { m.Persistent = original }, want: "its disk has a config"},
+		"Reverted":     {change: func(m *fakecluster.Machine, original []byte) { m.Active = original }, want: "it runs a config"},
+		"OtherMachine": {change: func(m *fakecluster.Machine, _ []byte) { m.UUID = "other" }, want: "has UUID other"},
+	}
+	for name, tc := range cases {
+		for _, phase := range []machineconfig.RotationPhase{machineconfig.RotationAccept, machineconfig.RotationSwap, machineconfig.RotationDrop} {
+			t.Run(name+"/"+string(phase), func(t *testing.T) {
+				w := newWorld(t, 1, rotatesCA("Talos"))
+				oldCA, _ := withPKI(t, w)
+				original := w.render(clients{w}.Bundle(), "w-1")
+				w.reachPhase(phase)
+				m := w.Machine("w-1")
+				applied, uuid := m.Active, m.UUID
+				tc.change(m, original)
+				for range 5 {
+					w.pass()
+				}
+				b, message := clients{w}.Bundle(), w.operation().Status.Message
+				if b.Rotation().Label() != "Talos/"+string(phase) || !bytes.Contains(b.OSCA(), oldCA) || !strings.Contains(message, tc.want) {
+					t.Fatalf("the PKI is in %q and the message is %q, want phase %s and %q", b.Rotation().Label(), message, phase, tc.want)
+				}
+				m.Active, m.Persistent, m.UUID = applied, applied, uuid
+				w.rotated()
+			})
+		}
+	}
+}
+
+// inheritsDrop is a rotation that a provider version without disk checks left in phase Drop, after a power cut has restored the original
+// configuration on every machine. The rotation must go through all phases again.
+func inheritsDrop(t *testing.T) ordeal {
+	t.Helper()
+	w := newWorld(t, 1, rotatesCA("Talos"))
+	withPKI(t, w)
+	original := w.render(clients{w}.Bundle(), "w-1")
+	w.reachPhase(machineconfig.RotationDrop)
+	pki := &corev1.Secret{}
+	w.must(w.mgmt.Get(t.Context(), types.NamespacedName{Namespace: namespace, Name: connect.PKISecretName(clusterName)}, pki))
+	pki.Data[connect.PKIRotationKey] = bytes.Replace(pki.Data[connect.PKIRotationKey], []byte("verified: true\n"), nil, 1)
+	w.must(w.mgmt.Update(t.Context(), pki))
+	for _, m := range w.Machines {
+		m.Active, m.Persistent = original, nil
+	}
+	newCA := clients{w}.Bundle().Rotation().CA.Crt
+	w.Writes = nil
+
+	var phases []string
+	follow := func() {
+		r := clients{w}.Bundle().Rotation()
+		phases = slices.Compact(append(phases, r.Label()))
+		if r != nil && !r.IsUnverified() {
+			w.takeOn()
+		}
+	}
+	return ordeal{world: w, besides: follow, holds: func() {
+		if diff := cmp.Diff([]string{"Talos/Swap", "Talos/Accept", "Talos/Swap", "Talos/Drop", ""}, phases); diff != "" {
+			t.Errorf("phases: -want, +got:\n%s", diff)
+		}
+		if !bytes.Equal(clients{w}.Bundle().OSCA(), newCA) {
+			t.Error("the rotation did not end with the CA that it started with")
+		}
+	}}
+}
+
+// TestInheritedRotationSurvivesCrashes ends the process after each write of an inherited rotation.
+func TestInheritedRotationSurvivesCrashes(t *testing.T) {
+	survives(t, inheritsDrop)
 }

@@ -5,10 +5,12 @@
 //	swap    machines show certificates of the new one, and accept clients of both
 //	drop    machines forget the old one
 //
-// Each phase reaches the machines as any changed configuration does, one after the other. The lock is held only to write down the next one.
+// Each phase is rolled out like any configuration change, and is complete when every machine runs it and has it on its disk. The lock is
+// held only to record the next phase.
 package rotation
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -33,22 +35,30 @@ type Rotation struct {
 	Ended bool
 	// Missing are the machines that do not answer as in this phase, each with why.
 	Missing map[facts.MachineID]string
+	// Progress has the phases that were read from each machine. A machine without an entry counts as unknown.
+	Progress map[facts.MachineID]Progress
+	// Unverified is true if the phase started without proof that every disk has the previous phase.
+	Unverified bool
 	// Unpublished says why clients have no credentials of the new authority yet, or is empty.
 	Unpublished string
 	// Stopped is true if a person has called it off. That counts before the first phase.
 	Stopped bool
 }
 
-// Steps that are taken, for people.
+// Steps lists the phases for the plan, and what users of copied credentials need to do in each phase.
 func (r Rotation) Steps() []string {
-	lost := "have every machine forget the old one: talosconfigs from before are of no use then"
+	credentials, pods := "talosconfig", ""
 	if r.Of == "Kubernetes" {
-		lost = "have every machine forget the old one: kubeconfigs from before are of no use then. Pods that read the authority only when " +
-			"they start have to be restarted"
+		credentials, pods = "kubeconfig", " Pods that read the CA only at startup need a restart at the end of this phase."
 	}
 	return []string{
-		"make another authority, and keep it", "have every machine accept it", "have every machine show certificates of it",
-		"publish credentials of it", lost,
+		"generate and store a new CA",
+		fmt.Sprintf("phase Accept: every machine trusts both CAs.%s Replace each copied %s from the connection Secret in this phase, "+
+			"because earlier copies stop working in phase Swap", pods, credentials),
+		fmt.Sprintf("phase Swap: every machine serves certificates of the new CA. Replace each copied %s again in this phase, "+
+			"because copies from phase Accept stop working in phase Drop", credentials),
+		"phase Drop: every machine stops trusting the old CA",
+		"discard the old CA after every machine has phase Drop on its disk",
 	}
 }
 
@@ -117,14 +127,12 @@ func Next(f facts.Cluster, r Rotation) step.Decision {
 			return step.Refuse{Refusal: refusal, Lock: step.GiveBack}
 		}
 	}
+	if m, repeats := NeedsAcceptAgain(f, r); repeats {
+		return step.Look(f, all[0]).Act(step.Rotate, "%s may have booted without the new CA. Repeating phase Accept", m.Name)
+	}
 	for _, m := range all {
-		why, missing := r.Missing[m.ID]
-		if behind(f, m) {
-			why, missing = "it does not run what is declared yet", true
-		}
-		if missing {
-			return waits("Phase %s: waiting until %s has taken it on (%s). If it does not, see the condition ConfigApplied of its TalosMachine",
-				r.Phase, m.Name, why)
+		if d := r.awaitMachine(f, m); d != nil {
+			return d
 		}
 	}
 	if r.Phase != "" && r.Unpublished != "" { // Who does not trust the new authority yet would not trust the machines in the next one.
@@ -132,6 +140,34 @@ func Next(f facts.Cluster, r Rotation) step.Decision {
 			"If it does not get them, see the conditions of TalosCluster %s", r.Phase, r.Unpublished, f.Name)
 	}
 	return step.Look(f, all[0]).Act(step.Rotate, "Every machine is ready for the next phase of the rotation")
+}
+
+// awaitMachine waits until a machine runs the current phase and has it on its disk.
+func (r Rotation) awaitMachine(f facts.Cluster, m facts.Machine) step.Decision {
+	why := r.lacks(f, m)
+	switch {
+	case why == "":
+		return nil
+	case m.Config.Frozen:
+		return waits("Phase %s: %s has not completed this phase (%s), and the provider may not change it. "+
+			"Add Update to its spec.managementPolicies, and remove the annotation crossplane.io/paused", r.Phase, m.Name, why)
+	}
+	return waits("Phase %s: waiting until %s runs this phase and has it on its disk (%s). "+
+		"If it does not, see the condition ConfigApplied of its TalosMachine", r.Phase, m.Name, why)
+}
+
+// lacks returns why a machine has not completed the current phase, or an empty string.
+func (r Rotation) lacks(f facts.Cluster, m facts.Machine) string {
+	if r.Phase == "" {
+		return "" // Judge has checked the machines.
+	}
+	if behind(f, m) {
+		return "it does not run the desired configuration yet"
+	}
+	if why, missing := r.Missing[m.ID]; missing {
+		return cmp.Or(why, "it is unreachable")
+	}
+	return r.Progress[m.ID].lacks(r.Phase)
 }
 
 func waits(format string, args ...any) step.Decision {

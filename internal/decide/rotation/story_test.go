@@ -2,10 +2,12 @@ package rotation
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -16,7 +18,10 @@ import (
 // understand what changed and want it.
 //
 //	judge begins beside a reboot, with the same arguments
-//	next [of=Etcd] [other=Talos] [phase=Swap] [missing=cp-2] [unpublished] [given] [ended] [stopped]
+//	next [of=Etcd] [other=Talos] [phase=Swap] [missing=cp-2] [unpublished] [given] [ended] [stopped] [unverified]
+//	     [runs=w-1:Accept] [disk=(w-1:Old, cp-1:?)] [unread=w-1] [away=w-1]
+//
+// Machines run the phase and have it on their disks, unless runs or disk specifies another phase, Old (no new CA) or ? (unknown).
 func TestStories(t *testing.T) {
 	fixture.Stories(t, func(t *testing.T, d *datadriven.TestData, f facts.Cluster, _ facts.MachineID) string {
 		r := Rotation{Of: "Talos", Missing: map[facts.MachineID]string{}}
@@ -34,11 +39,14 @@ func TestStories(t *testing.T) {
 					r.Other = v
 				case "phase":
 					r.Phase = v
-				default:
+				case "missing":
 					r.Missing[facts.MachineID("id-"+v)] = "connection refused"
+				case "away":
+					f.Machines[slices.IndexFunc(f.Machines, func(m facts.Machine) bool { return m.Name == v })].Config.Away = true
 				}
 			}
 		}
+		r.Unverified, r.Progress = d.HasArg("unverified"), progressOf(d, f, r.Phase)
 		if d.Cmd == "judge" {
 			return Judge(f, r, []facts.Operation{{Name: "weekly", Kind: "Reboot", Phase: "Running"}}).Error() + "\n"
 		}
@@ -56,9 +64,51 @@ func TestStories(t *testing.T) {
 		}
 		return "done\n"
 	})
-	for of, credentials := range map[string]string{"Talos": "talosconfigs", "Kubernetes": "kubeconfigs"} {
-		if s := strings.Join(Rotation{Of: of}.Steps(), ", "); !strings.Contains(s, credentials) {
-			t.Errorf("for %s it takes the steps %s", of, s)
+}
+
+// TestSteps checks that the plan asks for new copies of the right credentials in phases Accept and Swap, and for pod restarts in Accept.
+func TestSteps(t *testing.T) {
+	for of, want := range map[string][]string{
+		"Talos":      {"phase Accept: talosconfig", "phase Swap: talosconfig"},
+		"Kubernetes": {"phase Accept: kubeconfig", "phase Accept: restart", "phase Swap: kubeconfig"},
+	} {
+		var got []string
+		for _, s := range (Rotation{Of: of}).Steps() {
+			phase, _, _ := strings.Cut(s, ":")
+			for _, word := range []string{"talosconfig", "kubeconfig", "restart"} {
+				if strings.Contains(s, word) {
+					got = append(got, phase+": "+word)
+				}
+			}
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("Steps() for %s: -want, +got:\n%s", of, diff)
 		}
 	}
+}
+
+// progressOf builds the phases of all machines from the arguments of a story.
+func progressOf(d *datadriven.TestData, f facts.Cluster, phase string) map[facts.MachineID]Progress {
+	all := map[facts.MachineID]Progress{}
+	for _, m := range f.Machines {
+		all[m.ID] = Progress{Running: facts.Of(phase), Disk: facts.Of(phase)}
+	}
+	for _, a := range d.CmdArgs {
+		for _, v := range a.Vals {
+			name, value, _ := strings.Cut(v, ":")
+			id, is := facts.MachineID("id-"+name), facts.Of(strings.TrimPrefix(value, "Old"))
+			if value == "?" {
+				is = facts.Unknown[string]("not reported")
+			}
+			switch a.Key {
+			case "runs":
+				all[id] = Progress{Running: is, Disk: all[id].Disk}
+			case "disk":
+				all[id] = Progress{Running: all[id].Running, Disk: is}
+			case "unread", "missing":
+				delete(all, id)
+			}
+		}
+	}
+	return all
 }
