@@ -7,6 +7,7 @@ import (
 
 // A Rollout says when and how fast a changed declaration reaches the machines of a cluster. It reaches control planes first, one at a time,
 // then one worker alone, then the other workers. It stops at the first machine that does not work with it.
+// In phase Drop of a Kubernetes CA rotation, all workers are updated before the control planes.
 type Rollout struct {
 	// Paused says why no machine may be disturbed now, such as "no changes before Monday". While it is set no change, reboot or removal
 	// begins; what has begun is finished. Default: not paused.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/declared"
 )
@@ -26,6 +27,7 @@ func paceOf(c *v1alpha1.TalosCluster, machines []facts.Machine, now time.Time) f
 		}
 	}
 	p := facts.Pace{Paused: r.Paused, AcceptDowntime: r.AcceptDowntime, Together: 1}
+	p.WorkersFirst = c.GetAnnotations()[v1alpha1.AnnotationRotation] == connect.KubernetesDrop
 	if r.MaxUnavailable != nil {
 		// What cannot be read is refused at admission. One at a time is never too many.
 		n, _ := intstr.GetScaledValueFromIntOrPercent(r.MaxUnavailable, workers, false)
@@ -59,6 +61,9 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 		Upgraded: record.Talos != "",
 		Frozen: meta.IsPaused(m) ||
 			(!slices.Contains(policies, xpv2.ManagementActionAll) && !slices.Contains(policies, xpv2.ManagementActionUpdate)),
+	}
+	if is.Rotation != "" && is.State == v1alpha1.ConfigUnknown {
+		f.Pending = true // The machine may still need the CA that other machines are about to drop.
 	}
 	if is.Changed != nil && is.Took != nil {
 		f.Changed, f.Took = is.Changed.Time, is.Took.Duration

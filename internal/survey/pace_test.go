@@ -24,13 +24,17 @@ func TestPace(t *testing.T) {
 	now := time.Date(2026, 3, 6, 12, 0, 0, 0, time.UTC)
 	cases := map[string]struct {
 		declared v1alpha1.Rollout
+		rotation string
 		want     facts.Pace
 	}{
-		"Default":     {want: facts.Pace{Together: 1}},
-		"Number":      {declared: v1alpha1.Rollout{MaxUnavailable: at("3")}, want: facts.Pace{Together: 3}},
-		"Percentage":  {declared: v1alpha1.Rollout{MaxUnavailable: at("10%")}, want: facts.Pace{Together: 2}},
-		"LessThanOne": {declared: v1alpha1.Rollout{MaxUnavailable: at("1%")}, want: facts.Pace{Together: 1}},
-		"Unreadable":  {declared: v1alpha1.Rollout{MaxUnavailable: at("many")}, want: facts.Pace{Together: 1}},
+		"Default":        {want: facts.Pace{Together: 1}},
+		"Number":         {declared: v1alpha1.Rollout{MaxUnavailable: at("3")}, want: facts.Pace{Together: 3}},
+		"Percentage":     {declared: v1alpha1.Rollout{MaxUnavailable: at("10%")}, want: facts.Pace{Together: 2}},
+		"LessThanOne":    {declared: v1alpha1.Rollout{MaxUnavailable: at("1%")}, want: facts.Pace{Together: 1}},
+		"Unreadable":     {declared: v1alpha1.Rollout{MaxUnavailable: at("many")}, want: facts.Pace{Together: 1}},
+		"KubernetesDrop": {rotation: "Kubernetes/Drop", want: facts.Pace{Together: 1, WorkersFirst: true}},
+		"KubernetesSwap": {rotation: "Kubernetes/Swap", want: facts.Pace{Together: 1}},
+		"TalosDrop":      {rotation: "Talos/Drop", want: facts.Pace{Together: 1}},
 		"Paused": {
 			declared: v1alpha1.Rollout{Paused: "fair", AcceptDowntime: true}, want: facts.Pace{Paused: "fair", AcceptDowntime: true, Together: 1},
 		},
@@ -47,6 +51,7 @@ func TestPace(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := &v1alpha1.TalosCluster{}
 			c.Spec.ForProvider.Rollout = tc.declared
+			c.SetAnnotations(map[string]string{v1alpha1.AnnotationRotation: tc.rotation})
 			if diff := cmp.Diff(tc.want, paceOf(c, workers, now)); diff != "" {
 				t.Errorf("paceOf(...): -want, +got:\n%s", diff)
 			}
@@ -66,5 +71,14 @@ func TestFailedChange(t *testing.T) {
 	m.Annotations[v1alpha1.AnnotationRetry] = "today"
 	if c, err := configOf(m); err != nil || c.Failed != "" {
 		t.Errorf("tried again: configOf(...) = %+v, %v", c, err)
+	}
+}
+
+// TestUnknownConfigIsPendingInRotation checks that a machine whose configuration cannot be compared does not count as updated.
+func TestUnknownConfigIsPendingInRotation(t *testing.T) {
+	m := &v1alpha1.TalosMachine{}
+	m.Status.AtProvider.Config = v1alpha1.MachineConfigObservation{State: v1alpha1.ConfigUnknown, Rotation: "Kubernetes/Drop"}
+	if c, err := configOf(m); err != nil || !c.Pending {
+		t.Errorf("configOf(...) = %+v, %v, want Pending", c, err)
 	}
 }

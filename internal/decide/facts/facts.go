@@ -80,6 +80,8 @@ type Pace struct {
 	Together int
 	// AcceptDowntime lets the only control plane be rebooted, or get another minor version of Kubernetes.
 	AcceptDowntime bool
+	// WorkersFirst is true if every worker must have the desired configuration before a control plane is changed.
+	WorkersFirst bool
 }
 
 // A Machine is what is known of one TalosMachine and of the machine behind it.

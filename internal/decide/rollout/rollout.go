@@ -5,6 +5,8 @@
 //	stopped    no machine has gone back to its earlier configuration
 //	order      control planes one at a time, the leader of etcd last; then one worker alone; then the other workers
 //
+// With facts.Pace.WorkersFirst the workers go first, and the control planes wait for all of them.
+//
 // What machines run is known from their objects. One whose object was not compared to this declaration yet may have to go first.
 package rollout
 
@@ -22,7 +24,7 @@ import (
 // Turn says why a change may not begin on a machine now, or is nil. Machines that change in the same way have the same change.
 func Turn(t step.Target, change string) step.Decision {
 	r := &turn{Target: t, change: change, leaders: leaders(t.Cluster), proven: proven(t.Cluster, t.Machine, change)}
-	return step.First(t.Unpaused, r.held, r.closed, r.unmet, r.blocked, r.stopped, r.order)
+	return step.First(t.Unpaused, r.held, r.closed, r.unmet, r.blocked, r.stopped, r.awaitWorkers, r.order)
 }
 
 // Together is how many workers may be changed at the same time as this machine, itself included; zero if it has to be changed alone. Each
@@ -113,15 +115,35 @@ func (r *turn) failed(o *facts.Machine) bool {
 	return (r.change != "" && o.Config.Failed == r.change) || (o.Config.Reverted && r.isThere(o))
 }
 
+// awaitWorkers blocks a control plane until every worker has the desired configuration, if workers go first. Unlike order, it also waits
+// for workers that are held, paused, unreachable or being removed, because changing a control plane would disconnect their kubelets.
+func (r *turn) awaitWorkers() step.Decision {
+	if !r.Cluster.Pace.WorkersFirst || r.Machine.Role != facts.ControlPlane || r.Machine.Config.Given {
+		return nil
+	}
+	for i := range r.Cluster.Machines {
+		o := &r.Cluster.Machines[i]
+		if o.Role == facts.Worker && o.Approved && !o.Removed && !o.IsKeptOut() && r.needsChange(o) {
+			return r.Wait(reasons.WaitingForTurn, "Worker %s is changed first, because its kubelet needs a certificate of the new "+
+				"Kubernetes CA before the API servers stop trusting the old CA. See the conditions of TalosMachine %[1]s", o.Name)
+		}
+	}
+	return nil
+}
+
+// needsChange reports whether a machine is not known to be healthy with the desired configuration.
+func (r *turn) needsChange(o *facts.Machine) bool {
+	return o.Config.Pending || o.Config.Given || o.Config.Compared != r.Cluster.Generation
+}
+
 // order waits for the machines that go before this one. Workers do not wait for each other once one of them works with the same change.
 func (r *turn) order() step.Decision {
 	var first *facts.Machine
 	ahead := 0
 	for i := range r.Cluster.Machines {
 		o := &r.Cluster.Machines[i]
-		owes := o.Config.Pending || o.Config.Given || o.Config.Compared != r.Cluster.Generation
 		held := len(o.Holds) > 0 && !o.Config.Given // For as long as somebody likes.
-		if (o.Role == facts.Worker && r.proven) || !owes || held || !r.counts(o) || !r.isThere(o) || r.compare(o, &r.Machine) > 0 {
+		if (o.Role == facts.Worker && r.proven) || !r.needsChange(o) || held || !r.counts(o) || !r.isThere(o) || r.compare(o, &r.Machine) > 0 {
 			continue
 		}
 		ahead++
@@ -161,9 +183,17 @@ func (r *turn) isThere(o *facts.Machine) bool {
 // tried again after those that were not tried since.
 func (r *turn) compare(a, b *facts.Machine) int {
 	return cmp.Or(
-		cmp.Compare(waits(a), waits(b)), cmp.Compare(a.Role, b.Role), a.Config.Postponed.Compare(b.Config.Postponed),
+		cmp.Compare(waits(a), waits(b)), r.compareRoles(a, b), a.Config.Postponed.Compare(b.Config.Postponed),
 		cmp.Compare(r.leads(a), r.leads(b)), cmp.Compare(a.Name, b.Name),
 	)
+}
+
+// compareRoles puts control planes before workers, unless workers go first.
+func (r *turn) compareRoles(a, b *facts.Machine) int {
+	if r.Cluster.Pace.WorkersFirst {
+		return cmp.Compare(b.Role, a.Role)
+	}
+	return cmp.Compare(a.Role, b.Role)
 }
 
 // waits is 0 for a machine that was given a change and is not known yet to work with it.

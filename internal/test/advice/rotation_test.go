@@ -1,16 +1,13 @@
 package advice
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"slices"
+	"strings"
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
-	cryptox509 "github.com/siderolabs/crypto/x509"
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -26,19 +23,11 @@ func (a machineClients) TakenOn(_ context.Context, machine string) error {
 	if err != nil {
 		return err
 	}
-	c, err := configloader.NewFromBytes(active)
+	phase, err := a.Bundle().PhaseOf(active)
 	if err != nil {
 		return err
 	}
-	r, m := a.Bundle().Rotation(), c.RawV1Alpha1().MachineConfig
-	accepts := slices.ContainsFunc(
-		m.MachineAcceptedCAs,
-		func(ca *cryptox509.PEMEncodedCertificate) bool { return bytes.Equal(ca.Crt, r.CA.Crt) },
-	)
-	shows, others := bytes.Equal(m.MachineCA.Crt, r.CA.Crt), len(m.MachineAcceptedCAs) > 0
-	if taken := map[machineconfig.RotationPhase]bool{
-		machineconfig.RotationAccept: accepts || shows, machineconfig.RotationSwap: shows, machineconfig.RotationDrop: shows && !others,
-	}[r.Phase]; !taken {
+	if r := a.Bundle().Rotation(); r.Of == machineconfig.AuthorityTalos && phase != r.Phase {
 		return errors.New("certificate signed by unknown authority")
 	}
 	return nil
@@ -89,6 +78,23 @@ func half(w *world) {
 	edit(w, w.operation("authority"), func(op *v1alpha1.TalosOperation) { op.SetFinalizers(nil) })
 	w.must(w.Delete(w.t.Context(), w.operation("authority")))
 	w.rotates("authority", "Kubernetes")
+}
+
+// isInPhase reports whether the TalosCluster shows a rotation phase, such as Talos/Swap.
+func isInPhase(label string) func(w *world) bool {
+	return func(w *world) bool { return w.cluster().GetAnnotations()[v1alpha1.AnnotationRotation] == label }
+}
+
+// holdWorkerInDrop starts a Kubernetes CA rotation, and puts a hold on the worker when the PKI enters phase Drop.
+func holdWorkerInDrop(w *world) {
+	w.grown(1, "cp-1", "w-1")
+	w.rotates("authority", "Kubernetes")
+	w.await("phase Swap has started", isInPhase("Kubernetes/Swap"))
+	w.await("the PKI is in phase Drop", func(w *world) bool {
+		w.pass("talosoperation", w.operation("authority"))
+		return strings.Contains(string(w.pki().Data["rotation.yaml"]), "phase: Drop")
+	})
+	w.annotate("w-1", v1alpha1.AnnotationHoldPrefix+"backup", "it runs")
 }
 
 // rotationStories follow what people are told who replace an authority.
@@ -176,9 +182,34 @@ var rotationStories = []story{
 		},
 		told: saidBy("authority"), ends: succeeded("authority"),
 		ways: []follow{
-			{words: "waiting until w-1 has taken it on", do: func(w *world, _ string) { w.box("w-1").off = "" }},
+			{words: "waiting until w-1 runs this phase and has it on its disk", do: func(w *world, _ string) { w.box("w-1").off = "" }},
 			{words: "If it does not, see the condition ConfigApplied of its TalosMachine", do: func(w *world, _ string) { w.box("w-1").off = "" }},
 		},
+	},
+	{
+		name: "MachinePausedDuringRotation",
+		begin: func(w *world) {
+			rotating(func(*world) {})(w)
+			w.await("phase Accept has started", isInPhase("Talos/Accept"))
+			w.annotate("w-1", meta.AnnotationKeyReconciliationPaused, "true")
+		},
+		told: saidBy("authority"), ends: succeeded("authority"),
+		ways: []follow{{
+			words: "Add Update to its spec.managementPolicies, and remove the annotation crossplane.io/paused",
+			do: func(w *world, _ string) {
+				w.editMachine("w-1", func(m *v1alpha1.TalosMachine) { meta.RemoveAnnotations(m, meta.AnnotationKeyReconciliationPaused) })
+			},
+		}},
+	},
+	{
+		name: "HeldWorkerInPhaseDrop", begin: holdWorkerInDrop,
+		told: condition("cp-1", v1alpha1.TypeConfigApplied), ends: succeeded("authority"),
+		ways: []follow{{words: "See the conditions of TalosMachine w-1", do: func(w *world, _ string) {
+			w.await("w-1 names its hold", func(w *world) bool {
+				return strings.Contains(condition("w-1", v1alpha1.TypeConfigApplied)(w), "w-1 is on hold")
+			})
+			w.editMachine("w-1", func(m *v1alpha1.TalosMachine) { meta.RemoveAnnotations(m, v1alpha1.AnnotationHoldPrefix+"backup") })
+		}}},
 	},
 	{
 		name: "UnpublishedCredentials",

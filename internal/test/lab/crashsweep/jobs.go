@@ -92,11 +92,11 @@ func (s *sweep) jobs() map[string]job {
 		},
 		talosCA: {
 			prepare: s.up, ask: s.clusterWide(v1alpha1.OperationRotateCA, "Talos"), ended: s.rotated, holds: s.replaced(s.askTalos),
-			longer: rotationEnds,
+			longer: rotationEnds, mend: s.survivePowerCut,
 		},
 		kubernetesCA: {
-			prepare: s.up, ask: s.clusterWide(v1alpha1.OperationRotateCA, "Kubernetes"), ended: s.rotated, holds: s.replaced(s.askKubernetes),
-			longer: rotationEnds, mend: s.lookAnew,
+			prepare: s.up, ask: s.clusterWide(v1alpha1.OperationRotateCA, "Kubernetes"), ended: s.rotated, holds: s.checkKubernetesRotation,
+			longer: rotationEnds, mend: s.survivePowerCut,
 		},
 		"teardown": {prepare: s.up, ask: s.tearDown, ended: nothing, holds: s.tornDown},
 		"bringup":  {prepare: s.down, ask: s.bringUp, ended: rests, holds: s.broughtUp},

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -139,6 +140,65 @@ func (s *sweep) replaced(ask func(context.Context, map[string][]byte) error) fun
 		}
 		return nil
 	}
+}
+
+// checkKubernetesRotation checks the result of a Kubernetes CA rotation, and that every worker completed the last phase before any control
+// plane did.
+func (s *sweep) checkKubernetesRotation(ctx context.Context, a asked) error {
+	if err := s.replaced(s.askKubernetes)(ctx, a); err != nil {
+		return err
+	}
+	all, err := s.machines(ctx)
+	if err != nil {
+		return err
+	}
+	lastWorker, firstPlane := uint64(0), uint64(math.MaxUint64)
+	for i := range all {
+		m, err := s.lab.Fleet.At(ctx, all[i].Spec.ForProvider.Address)
+		if err != nil {
+			return err
+		}
+		sent, err := s.lab.Fleet.Changes(ctx, m.Name, a.From)
+		if err != nil {
+			return err
+		}
+		if len(sent) == 0 {
+			return fmt.Errorf("%s received no configuration", m.Name)
+		}
+		if last := sent[len(sent)-1].Seq; all[i].Spec.ForProvider.Role == v1alpha1.RoleWorker {
+			lastWorker = max(lastWorker, last)
+		} else {
+			firstPlane = min(firstPlane, last)
+		}
+	}
+	if firstPlane < lastWorker {
+		return errors.New("a control plane dropped the old CA before the last worker")
+	}
+	return nil
+}
+
+// survivePowerCut boots every machine from its disk, and waits until the published credentials work again. It stops the watch first,
+// because the power cut takes etcd down.
+func (s *sweep) survivePowerCut(ctx context.Context) error {
+	if err := s.lookAnew(ctx); err != nil {
+		return err
+	}
+	all, err := s.machines(ctx)
+	if err != nil {
+		return err
+	}
+	for _, on := range []bool{false, true} {
+		for i := range all {
+			m, err := s.lab.Fleet.At(ctx, all[i].Spec.ForProvider.Address)
+			if err != nil {
+				return err
+			}
+			if err := s.lab.Fleet.SetPower(ctx, m.Name, on); err != nil {
+				return err
+			}
+		}
+	}
+	return s.await(ctx, "the published credentials work after a power cut", s.answered)
 }
 
 // lookAnew has the next job begin another watch: this one has credentials from before.
