@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/rollout"
 	"github.com/maesh/provider-ichor/internal/decide/rotation"
 	decision "github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/test/fixture"
@@ -28,6 +29,12 @@ type rotator struct {
 	// runs is the phase whose configuration it has now, and disk the one that it has again after a boot, unless it keeps that.
 	runs, disk uint8
 	down       bool
+	// reportsDisk is true if Talos has a persistent configuration resource, which it does not after a boot from disk.
+	reportsDisk bool
+	// needsCertificate is true if a worker has booted and has not received the certificate of its Talos API from the control plane yet.
+	needsCertificate bool
+	// hasNewKubeletCertificate is true if the kubelet has replaced its client certificate of the old Kubernetes CA.
+	hasNewKubeletCertificate bool
 	// compared is the phase plus one that its configuration was last compared in, and differs is what that found. Given is true as long as
 	// it is written down that it was given another one.
 	compared       uint8
@@ -43,6 +50,8 @@ type turnover struct {
 	lock                            lease
 	passes                          [2]turnoverPass
 	asks, faults                    uint8
+	// inherited is true until a rotation that started without disk checks has advanced once. Unverified is as in rotation.Rotation.
+	inherited, unverified bool
 }
 
 // A turnoverPass is what a replica has found out before it took the lock, and whether it writes the next phase down now.
@@ -51,6 +60,11 @@ type turnoverPass struct {
 	phase, missing uint8
 	unpublished    bool
 	stopped        bool
+	// unread has the machines whose configurations could not be read, and hidesDisk those without a persistent configuration.
+	unread, hidesDisk uint8
+	runs, disk        [maxRotators]uint8
+	// unverified is as in rotation.Rotation, and repeats is true if the decision returns to phase Accept.
+	unverified, repeats bool
 }
 
 // turnovers is the system of such clusters.
@@ -58,8 +72,10 @@ type turnovers struct {
 	replicas, faults, asks uint8
 	// hidden is true if only control planes show how far they are, as with the authority of Kubernetes.
 	hidden bool
-	broken turnoverBlunder
-	show   func(f facts.Cluster, r rotation.Rotation) (facts.Cluster, rotation.Rotation)
+	// inherits is the phase in which a provider version without disk checks left the rotation, with the original configuration on all disks.
+	inherits uint8
+	broken   turnoverBlunder
+	show     func(f facts.Cluster, r rotation.Rotation) (facts.Cluster, rotation.Rotation)
 }
 
 // A turnoverBlunder is one rule of a rotation that is not kept.
@@ -68,9 +84,27 @@ type turnoverBlunder uint8
 const (
 	advancesBlindly turnoverBlunder = 1 + iota
 	tellsNobody
+	neverRequiresPersistent
+	ignoresUnrecordedDrop
+	keepsInheritedPhase
 )
 
-func (d turnovers) begin() turnover { return turnover{faults: d.faults, asks: d.asks} }
+func (d turnovers) begin() turnover {
+	w := turnover{faults: d.faults, asks: d.asks}
+	if d.inherits == knowsOld {
+		return w
+	}
+	// The provider reads an inherited phase as the previous phase.
+	w.pki, w.noted, w.published = max(d.inherits-1, acceptsNew), d.inherits, d.inherits
+	w.begun, w.inherited, w.unverified = true, true, d.inherits == forgetsOld
+	if d.broken == keepsInheritedPhase {
+		w.pki, w.unverified = d.inherits, false
+	}
+	for i := range w.machines {
+		w.machines[i] = rotator{runs: d.inherits, compared: d.inherits + 1, hasNewKubeletCertificate: d.hidden && d.inherits == forgetsOld}
+	}
+	return w
+}
 
 // canon is the world itself.
 func (d turnovers) canon(w turnover) turnover { return w }
@@ -104,7 +138,18 @@ func meet(a, b uint8, client bool) bool {
 
 // judge holds that everybody reaches everybody: machines each other, the provider all of them, and so do those who have the credentials that
 // are published.
-func (w *turnover) judge() violation {
+func (d turnovers) judge(w *turnover) violation {
+	for _, m := range w.machines {
+		if m.disk+1 < w.pki && !w.unverified {
+			return violation{"I10", "a phase has started, or the old CA was discarded, before every disk had the previous phase"}
+		}
+	}
+	if w.inherited { // Machines that revert to the original configuration lose contact until the rotation has converged.
+		return violation{}
+	}
+	if d.hidden && w.machines[0].runs == forgetsOld && !w.machines[1].hasNewKubeletCertificate {
+		return violation{"6", "the API server rejects the client certificate of a kubelet"}
+	}
 	for i := range w.machines {
 		m := w.machines[i].runs
 		switch {
@@ -137,7 +182,7 @@ func (d turnovers) moves(w turnover, f func(move[turnover])) bool {
 			n.asks--
 		default:
 		}
-		f(move[turnover]{to: n, did: d.tells(what, i, r), class: class, broken: n.judge()})
+		f(move[turnover]{to: n, did: d.tells(what, i, r), class: class, broken: d.judge(&n)})
 	}
 	for r := range d.replicas {
 		d.pass(&w, r, emit)
@@ -149,6 +194,14 @@ func (d turnovers) moves(w turnover, f func(move[turnover])) bool {
 	}
 	for i := range uint8(maxRotators) {
 		d.take(&w, i, emit)
+		d.disrupt(&w, i, emit)
+	}
+	if w.faults > 0 {
+		emit("a power cut reboots all machines", 0, nobody, fault, func(n *turnover) {
+			for i := range uint8(maxRotators) {
+				d.boot(n, i)
+			}
+		})
 	}
 	emit("the credentials of this phase are published", 0, nobody, settle, func(n *turnover) { n.published = n.pki })
 	if w.lock.holder != 0 && (w.lock.session == 0 || w.faults > 0) {
@@ -174,41 +227,133 @@ type telling func(what string, i, r uint8, class class, how func(n *turnover))
 // take is what a machine and its own controller do: it is given what is declared, keeps that, and says so.
 func (d turnovers) take(w *turnover, i uint8, emit telling) {
 	m, want := w.machines[i], min(w.pki, forgetsOld)
-	if m.down {
-		emit("%s is back", i, nobody, heal, func(n *turnover) { n.machines[i].down = false })
+	if !d.isReachable(w, i) {
+		d.recoverMachine(w, i, emit)
 		return
 	}
 	emit("it is seen what %s runs", i, nobody, settle, func(n *turnover) {
 		o := &n.machines[i]
-		o.compared, o.differs, o.given = n.noted+1, o.runs != want || o.disk != want, o.runs != o.disk
+		o.compared, o.given = n.noted+1, o.reportsDisk && o.runs != o.disk
+		o.differs = o.runs != want || o.given
 	})
-	if m.runs != want && w.lock.holder == 0 {
-		emit("%s tries the configuration of this phase", i, nobody, settle, func(n *turnover) {
-			n.machines[i].runs, n.machines[i].given = want, true
-		})
-	}
-	if m.runs != m.disk {
+	isRequired := w.pki != knowsOld && w.pki != rotated && d.broken != neverRequiresPersistent
+	switch {
+	case m.reportsDisk && m.runs != m.disk:
 		emit("%s keeps what it tries", i, nobody, settle, func(n *turnover) { n.machines[i].disk = m.runs })
-	}
-	if w.faults > 0 {
-		emit("%s reboots, and has its earlier configuration again", i, nobody, fault, func(n *turnover) { n.machines[i].runs = m.disk })
-		emit("%s does not answer any more", i, nobody, fault, func(n *turnover) {
-			n.machines[i].down, n.machines[i].runs = true, m.disk
+	case w.lock.holder != 0:
+	case !m.reportsDisk && (isRequired || m.runs != want):
+		emit("%s persists its running configuration", i, nobody, settle, func(n *turnover) {
+			n.machines[i].disk, n.machines[i].reportsDisk = m.runs, true
+		})
+	case m.runs != want && d.isNext(w, i):
+		emit("%s tries the configuration of this phase", i, nobody, settle, func(n *turnover) {
+			d.run(n, i, want)
+			n.machines[i].given = true
 		})
 	}
 }
 
+// isNext reports whether the rollout order lets a machine start its change. Only the order of a Kubernetes CA rotation is modeled.
+func (d turnovers) isNext(w *turnover, i uint8) bool {
+	if !d.hidden || i != 0 {
+		return true
+	}
+	if w.pki == forgetsOld && w.noted != forgetsOld && d.broken != ignoresUnrecordedDrop {
+		return false
+	}
+	f, _ := d.ask(w, turnoverPass{})
+	return rollout.Turn(decision.Look(f, f.Machines[i]), phaseNames[w.pki]) == nil
+}
+
+// isReachable reports whether the provider can use the Talos API of a machine. In an unverified phase it has a cross certificate.
+func (d turnovers) isReachable(w *turnover, i uint8) bool {
+	m := w.machines[i]
+	return !m.down && !m.needsCertificate && (d.hidden || w.unverified || meet(w.pki, m.runs, true))
+}
+
+// recoverMachine has the moves of an unreachable machine.
+func (d turnovers) recoverMachine(w *turnover, i uint8, emit telling) {
+	switch m, plane := w.machines[i], w.machines[0]; {
+	case m.down:
+		emit("%s is back", i, nobody, heal, func(n *turnover) { n.machines[i].down = false })
+	case i != 0 && w.inherited && w.pki == acceptsNew && m.disk == forgetsOld:
+		// The worker had persisted phase Drop and was off when the rotation returned to phase Accept.
+		emit("a user reinstalls %s", i, nobody, help, func(n *turnover) { d.install(n, i) })
+	case m.needsCertificate && !plane.down && issuer(plane.runs)&trusts(m.runs) != 0:
+		emit("%s receives a certificate", i, nobody, settle, func(n *turnover) { n.machines[i].needsCertificate = false })
+	}
+}
+
+// disrupt has the faults of one machine.
+func (d turnovers) disrupt(w *turnover, i uint8, emit telling) {
+	m := w.machines[i]
+	if w.faults == 0 || m.down {
+		return
+	}
+	emit("%s reboots from its disk", i, nobody, fault, func(n *turnover) { d.boot(n, i) })
+	emit("%s does not answer any more", i, nobody, fault, func(n *turnover) {
+		d.boot(n, i)
+		n.machines[i].down = true
+	})
+	if !m.reportsDisk && m.runs == d.inherits && m.runs > m.disk {
+		emit("the unconfirmed try of %s expires", i, nobody, fault, func(n *turnover) { n.machines[i].runs-- })
+	}
+	if i != 0 {
+		emit("%s is replaced by a machine that joins now", i, nobody, fault, func(n *turnover) { d.install(n, i) })
+	}
+}
+
+func (d turnovers) run(w *turnover, i, phase uint8) {
+	m := &w.machines[i]
+	m.runs = phase
+	if d.hidden && i != 0 && phase == forgetsOld {
+		m.hasNewKubeletCertificate = true
+	}
+}
+
+func (d turnovers) boot(w *turnover, i uint8) {
+	m := &w.machines[i]
+	d.run(w, i, m.disk)
+	m.reportsDisk, m.needsCertificate = false, !d.hidden && i != 0
+}
+
+func (d turnovers) install(w *turnover, i uint8) {
+	w.machines[i] = rotator{disk: min(w.pki, forgetsOld)}
+	d.boot(w, i)
+}
+
 // look is what a pass finds out before it takes the lock.
 func (d turnovers) look(w *turnover) turnoverPass {
-	p := turnoverPass{looked: true, phase: w.pki, stopped: w.cancelled, unpublished: w.pki != knowsOld && w.published != w.pki}
+	p := turnoverPass{
+		looked: true, phase: w.pki, stopped: w.cancelled, unpublished: w.pki != knowsOld && w.published != w.pki, unverified: w.unverified,
+	}
 	for i := range uint8(maxRotators) {
 		m := &w.machines[i]
-		shows := !d.hidden || i == 0
-		if m.down || (w.pki != rotated && m.runs < w.pki && shows) {
+		if !d.isReachable(w, i) {
+			p.missing, p.unread = p.missing|bit(i), p.unread|bit(i)
+			continue
+		}
+		if shows := !d.hidden || i == 0; w.pki != rotated && m.runs < w.pki && shows {
 			p.missing |= bit(i)
+		}
+		if p.runs[i] = m.runs; m.reportsDisk {
+			p.disk[i] = m.disk
+		} else {
+			p.hidesDisk |= bit(i)
 		}
 	}
 	return p
+}
+
+// progress returns the phases that were read from a machine.
+func (p turnoverPass) progress(i uint8) (is rotation.Progress) {
+	if p.unread&bit(i) == 0 {
+		is.Running = facts.Of(phaseNames[p.runs[i]])
+	}
+	if (p.unread|p.hidesDisk)&bit(i) == 0 {
+		is.Disk = facts.Of(phaseNames[p.disk[i]])
+	}
+	return is
 }
 
 // ask is what the product gets to see.
@@ -216,13 +361,18 @@ func (d turnovers) ask(w *turnover, p turnoverPass) (facts.Cluster, rotation.Rot
 	f := facts.Cluster{Name: "prod", TakenAt: fixture.TakenAt, Declared: facts.Of(1), Generation: 1}
 	r := rotation.Rotation{
 		Of: "Talos", Phase: phaseNames[p.phase], Ended: p.phase == rotated, Missing: map[facts.MachineID]string{}, Stopped: p.stopped,
+		Unverified: p.unverified, Progress: map[facts.MachineID]rotation.Progress{},
+	}
+	if d.hidden {
+		r.Of, f.Pace.WorkersFirst = "Kubernetes", w.noted == forgetsOld
 	}
 	if p.unpublished {
 		r.Unpublished = "it has those of the earlier one"
 	}
 	for i := range uint8(maxRotators) {
 		m, id := &w.machines[i], facts.MachineID(ids[i])
-		c := facts.Config{Pending: m.differs, Given: m.given}
+		c := facts.Config{Pending: m.differs, Given: m.given, Away: !d.isReachable(w, i)}
+		r.Progress[id] = p.progress(i)
 		if m.compared == w.noted+1 {
 			c.Compared = f.Generation
 		}
@@ -249,7 +399,7 @@ func (d turnovers) pass(w *turnover, r uint8, emit telling) {
 		emit("writes the next phase down", 0, r, product, func(n *turnover) {
 			holds := w.lock.holder != 0 && w.lock.session == r+1
 			if d.broken == advancesBlindly || (holds && p.phase == w.pki) {
-				n.pki = min(n.pki+1, rotated)
+				n.recordPhase(p.repeats)
 			}
 			if n.passes[r] = (turnoverPass{}); holds {
 				n.lock = lease{}
@@ -267,9 +417,29 @@ func (d turnovers) pass(w *turnover, r uint8, emit telling) {
 		if rotation.Judge(f, asked, nil) == nil {
 			emit("writes down that the rotation has begun", 0, r, product, func(n *turnover) { n.begun = true })
 		}
-	default:
+	case d.canAct(w, seen):
 		emit("asks all machines how far they are", 0, r, product, func(n *turnover) { n.passes[r] = seen })
 	}
+}
+
+// canAct reports whether the observations of a reconcile can lead to anything but a wait, whatever the TalosMachines report later. A
+// reconcile that can only wait changes nothing, and is omitted to keep the state space small.
+func (d turnovers) canAct(w *turnover, p turnoverPass) bool {
+	f, asked := d.ask(w, p)
+	for i := range f.Machines {
+		f.Machines[i].Config = facts.Config{Compared: f.Generation, Away: true}
+	}
+	_, waits := rotation.Next(f, asked).(decision.Wait)
+	return !waits
+}
+
+// recordPhase writes the next phase to the PKI, or phase Accept if the rotation repeats it.
+func (w *turnover) recordPhase(repeats bool) {
+	if w.unverified = false; repeats {
+		w.pki = acceptsNew
+		return
+	}
+	w.pki, w.inherited = min(w.pki+1, rotated), false
 }
 
 // decide takes the lock, looks at the cluster once more, and decides.
@@ -279,6 +449,7 @@ func (d turnovers) decide(w *turnover, r uint8, p turnoverPass, emit telling) {
 	case decision.Act:
 		emit("has the lock, and decides that it is time for the next phase", 0, r, product, func(n *turnover) {
 			n.lock, n.passes[r].writes = lease{holder: 1, session: r + 1}, true
+			_, n.passes[r].repeats = rotation.NeedsAcceptAgain(f, asked)
 		})
 	case decision.Done:
 		emit("writes down that the rotation is over", 0, r, product, func(n *turnover) {
@@ -291,4 +462,57 @@ func (d turnovers) decide(w *turnover, r uint8, p turnoverPass, emit telling) {
 
 func (d turnovers) tells(what string, i, r uint8) action {
 	return action{verb: rollsOut, machine: rollouts{cps: 1}.number(i), replica: r, reason: what}
+}
+
+// rotationMutants breaks each rule of a rotation in turn.
+func rotationMutants() (all []Mutant) {
+	lying := func(d turnovers, about func(f *facts.Cluster, r *rotation.Rotation)) turnovers {
+		d.replicas = 1
+		d.show = func(f facts.Cluster, r rotation.Rotation) (facts.Cluster, rotation.Rotation) {
+			about(&f, &r)
+			return f, r
+		}
+		return d
+	}
+	trustRunning := func(r *rotation.Rotation) {
+		for id, p := range r.Progress {
+			r.Progress[id] = rotation.Progress{Running: p.Running, Disk: p.Running}
+		}
+	}
+	for _, m := range []struct {
+		name string
+		in   turnovers
+	}{
+		{"a phase is recorded from the observations of another phase", turnovers{replicas: 2, broken: advancesBlindly}},
+		{"the phase is not recorded on the TalosCluster", turnovers{replicas: 1, hidden: true, broken: tellsNobody}},
+		{"a phase starts before every machine has the previous phase", lying(turnovers{}, func(f *facts.Cluster, r *rotation.Rotation) {
+			r.Missing = nil
+			for i, m := range f.Machines {
+				f.Machines[i].Config = facts.Config{Compared: f.Generation}
+				r.Progress[m.ID] = rotation.Progress{Running: facts.Of(r.Phase), Disk: facts.Of(r.Phase)}
+			}
+		})},
+		{"a tried phase counts as complete", lying(turnovers{}, func(f *facts.Cluster, r *rotation.Rotation) {
+			trustRunning(r)
+			for i := range f.Machines {
+				f.Machines[i].Config.Given, f.Machines[i].Config.Pending = false, false
+			}
+		})},
+		{"the running phase counts as proof of the disk", lying(turnovers{inherits: acceptsNew}, func(_ *facts.Cluster, r *rotation.Rotation) {
+			trustRunning(r)
+		})},
+		{"the connection Secret is not checked", lying(turnovers{}, func(_ *facts.Cluster, r *rotation.Rotation) { r.Unpublished = "" })},
+		{"a rebooted machine never reports its disk", turnovers{replicas: 1, faults: 1, broken: neverRequiresPersistent}},
+		{"an inherited phase is trusted", turnovers{replicas: 1, faults: 1, inherits: forgetsOld, broken: keepsInheritedPhase}},
+		{"phase Accept is never repeated", lying(turnovers{faults: 1, inherits: forgetsOld}, func(_ *facts.Cluster, r *rotation.Rotation) {
+			r.Unverified = false
+		})},
+		{"control planes drop the Kubernetes CA first", lying(turnovers{hidden: true}, func(f *facts.Cluster, _ *rotation.Rotation) {
+			f.Pace.WorkersFirst = false
+		})},
+		{"a control plane starts phase Drop before it is recorded", turnovers{replicas: 1, hidden: true, broken: ignoresUnrecordedDrop}},
+	} {
+		all = append(all, seen(m.name, explore(m.in).found))
+	}
+	return all
 }
