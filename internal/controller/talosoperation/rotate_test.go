@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
@@ -16,6 +17,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 )
 
@@ -24,7 +26,7 @@ func rotatesCA(of v1alpha1.Authority) v1alpha1.TalosOperationSpec {
 }
 
 // withPKI gives the cluster one, made as for an old Talos, which takes no time. It returns the authorities of both APIs.
-func withPKI(t *testing.T, w *world) (talos, kubernetes []byte) {
+func withPKI(t *testing.T, w *world) (talosCA, kubernetesCA []byte) {
 	t.Helper()
 	b, err := machineconfig.Sample()
 	w.must(err)
@@ -145,14 +147,27 @@ func (w *world) reachPhase(phase machineconfig.RotationPhase) {
 // TestRotationWaitsForEveryDisk checks that no phase ends, and the old CA stays in the PKI, while one disk is not proven to have the phase.
 // The status of every TalosMachine reports the phase as applied.
 func TestRotationWaitsForEveryDisk(t *testing.T) {
+	bootFrom := func(m *fakecluster.Machine, config []byte) {
+		m.Persistent = config
+		m.PowerCycle()
+	}
 	cases := map[string]struct {
-		change func(m *fakecluster.Machine, original []byte)
+		change func(w *world, m *fakecluster.Machine, original []byte)
 		want   string
 	}{
-		"NotReported":  {change: func(m *fakecluster.Machine, _ []byte) { m.Persistent = nil }, want: "on its disk is unknown"},
-		"OriginalDisk": {change: func(m *fakecluster.Machine, original []byte) { m.Persistent = original }, want: "its disk has a config"},
-		"Reverted":     {change: func(m *fakecluster.Machine, original []byte) { m.Active = original }, want: "it runs a config"},
-		"OtherMachine": {change: func(m *fakecluster.Machine, _ []byte) { m.UUID = "other" }, want: "has UUID other"},
+		"UnconfirmedTry": {want: "on its disk is unknown", change: func(w *world, m *fakecluster.Machine, original []byte) {
+			tried := m.Active
+			bootFrom(m, original)
+			w.must(w.API(m.Address, false).TryConfig(w.t.Context(), tried, time.Minute))
+		}},
+		"OriginalOnDisk": {want: "its disk has a configuration without", change: func(w *world, m *fakecluster.Machine, original []byte) {
+			_, err := w.API(m.Address, false).ApplyConfig(w.t.Context(), original, talos.Staged)
+			w.must(err)
+		}},
+		"BootedWithOriginal": {want: "it runs a configuration without", change: func(_ *world, m *fakecluster.Machine, original []byte) {
+			bootFrom(m, original)
+		}},
+		"OtherMachine": {want: "has UUID other", change: func(_ *world, m *fakecluster.Machine, _ []byte) { m.UUID = "other" }},
 	}
 	for name, tc := range cases {
 		for _, phase := range []machineconfig.RotationPhase{machineconfig.RotationAccept, machineconfig.RotationSwap, machineconfig.RotationDrop} {
@@ -163,7 +178,7 @@ func TestRotationWaitsForEveryDisk(t *testing.T) {
 				w.reachPhase(phase)
 				m := w.Machine("w-1")
 				applied, uuid := m.Active, m.UUID
-				tc.change(m, original)
+				tc.change(w, m, original)
 				for range 5 {
 					w.pass()
 				}
@@ -171,7 +186,8 @@ func TestRotationWaitsForEveryDisk(t *testing.T) {
 				if b.Rotation().Label() != "Talos/"+string(phase) || !bytes.Contains(b.OSCA(), oldCA) || !strings.Contains(message, tc.want) {
 					t.Fatalf("the PKI is in %q and the message is %q, want phase %s and %q", b.Rotation().Label(), message, phase, tc.want)
 				}
-				m.Active, m.Persistent, m.UUID = applied, applied, uuid
+				m.UUID = uuid
+				bootFrom(m, applied) // An unmodified boot proves the disk, although Talos reports no persistent configuration.
 				w.rotated()
 			})
 		}
@@ -191,7 +207,8 @@ func inheritsDrop(t *testing.T) ordeal {
 	pki.Data[connect.PKIRotationKey] = bytes.Replace(pki.Data[connect.PKIRotationKey], []byte("verified: true\n"), nil, 1)
 	w.must(w.mgmt.Update(t.Context(), pki))
 	for _, m := range w.Machines {
-		m.Active, m.Persistent = original, nil
+		m.Persistent = original
+		m.PowerCycle()
 	}
 	newCA := clients{w}.Bundle().Rotation().CA.Crt
 	w.Writes = nil

@@ -59,13 +59,13 @@ func probeMachine(ctx context.Context, c Clients, b *machineconfig.Bundle, m fac
 
 func progressOf(b *machineconfig.Bundle, config talos.Config) rotation.Progress {
 	p := rotation.Progress{Running: phaseOf(b, config.Active)}
-	switch {
-	case len(config.Persistent) == 0:
-		p.Disk = facts.Unknown[string]("Talos has not reported a persistent configuration since the last boot")
-	case bytes.Equal(config.Persistent, config.Active):
+	switch disk, known := config.OnDisk(); {
+	case !known:
+		p.Disk = facts.Unknown[string]("the machine has only received configurations in try mode since it booted")
+	case bytes.Equal(disk, config.Active):
 		p.Disk = p.Running
 	default:
-		p.Disk = phaseOf(b, config.Persistent)
+		p.Disk = phaseOf(b, disk)
 	}
 	return p
 }

@@ -10,8 +10,8 @@ import (
 type Progress struct {
 	// Running is the phase of the active configuration.
 	Running facts.Known[string]
-	// Disk is the phase of the persistent configuration. It is unknown after a boot from disk until a configuration is applied in a mode
-	// other than try. The active configuration proves nothing about the disk then, because it may come from a try.
+	// Disk is the phase of the configuration that the next boot will load. It is unknown if the machine has only received configurations in
+	// try mode since it booted from disk.
 	Disk facts.Known[string]
 }
 

@@ -29,8 +29,8 @@ type rotator struct {
 	// runs is the phase whose configuration it has now, and disk the one that it has again after a boot, unless it keeps that.
 	runs, disk uint8
 	down       bool
-	// reportsDisk is true if Talos has a persistent configuration resource, which it does not after a boot from disk.
-	reportsDisk bool
+	// hidesDisk is true if the machine has only received configurations in try mode since it booted, so that its disk cannot be read.
+	hidesDisk bool
 	// needsCertificate is true if a worker has booted and has not received the certificate of its Talos API from the control plane yet.
 	needsCertificate bool
 	// hasNewKubeletCertificate is true if the kubelet has replaced its client certificate of the old Kubernetes CA.
@@ -60,7 +60,7 @@ type turnoverPass struct {
 	phase, missing uint8
 	unpublished    bool
 	stopped        bool
-	// unread has the machines whose configurations could not be read, and hidesDisk those without a persistent configuration.
+	// unread has the machines whose configurations could not be read, and hidesDisk those whose disks are unknown.
 	unread, hidesDisk uint8
 	runs, disk        [maxRotators]uint8
 	// unverified is as in rotation.Rotation, and repeats is true if the decision returns to phase Accept.
@@ -84,7 +84,6 @@ type turnoverBlunder uint8
 const (
 	advancesBlindly turnoverBlunder = 1 + iota
 	tellsNobody
-	neverRequiresPersistent
 	ignoresUnrecordedDrop
 	keepsInheritedPhase
 )
@@ -100,8 +99,9 @@ func (d turnovers) begin() turnover {
 	if d.broken == keepsInheritedPhase {
 		w.pki, w.unverified = d.inherits, false
 	}
-	for i := range w.machines {
-		w.machines[i] = rotator{runs: d.inherits, compared: d.inherits + 1, hasNewKubeletCertificate: d.hidden && d.inherits == forgetsOld}
+	for i := range uint8(maxRotators) {
+		w.machines[i] = rotator{hidesDisk: true, compared: d.inherits + 1}
+		d.run(&w, i, d.inherits)
 	}
 	return w
 }
@@ -233,19 +233,12 @@ func (d turnovers) take(w *turnover, i uint8, emit telling) {
 	}
 	emit("it is seen what %s runs", i, nobody, settle, func(n *turnover) {
 		o := &n.machines[i]
-		o.compared, o.given = n.noted+1, o.reportsDisk && o.runs != o.disk
-		o.differs = o.runs != want || o.given
+		o.compared, o.differs, o.given = n.noted+1, o.runs != want || o.disk != want || o.hidesDisk, o.runs == want && o.disk != want
 	})
-	isRequired := w.pki != knowsOld && w.pki != rotated && d.broken != neverRequiresPersistent
 	switch {
-	case m.reportsDisk && m.runs != m.disk:
-		emit("%s keeps what it tries", i, nobody, settle, func(n *turnover) { n.machines[i].disk = m.runs })
-	case w.lock.holder != 0:
-	case !m.reportsDisk && (isRequired || m.runs != want):
-		emit("%s persists its running configuration", i, nobody, settle, func(n *turnover) {
-			n.machines[i].disk, n.machines[i].reportsDisk = m.runs, true
-		})
-	case m.runs != want && d.isNext(w, i):
+	case m.runs == want && (m.disk != want || m.hidesDisk):
+		emit("%s keeps what it tries", i, nobody, settle, func(n *turnover) { n.machines[i].disk, n.machines[i].hidesDisk = m.runs, false })
+	case m.runs != want && w.lock.holder == 0 && d.isNext(w, i):
 		emit("%s tries the configuration of this phase", i, nobody, settle, func(n *turnover) {
 			d.run(n, i, want)
 			n.machines[i].given = true
@@ -276,9 +269,6 @@ func (d turnovers) recoverMachine(w *turnover, i uint8, emit telling) {
 	switch m, plane := w.machines[i], w.machines[0]; {
 	case m.down:
 		emit("%s is back", i, nobody, heal, func(n *turnover) { n.machines[i].down = false })
-	case i != 0 && w.inherited && w.pki == acceptsNew && m.disk == forgetsOld:
-		// The worker had persisted phase Drop and was off when the rotation returned to phase Accept.
-		emit("a user reinstalls %s", i, nobody, help, func(n *turnover) { d.install(n, i) })
 	case m.needsCertificate && !plane.down && issuer(plane.runs)&trusts(m.runs) != 0:
 		emit("%s receives a certificate", i, nobody, settle, func(n *turnover) { n.machines[i].needsCertificate = false })
 	}
@@ -295,7 +285,7 @@ func (d turnovers) disrupt(w *turnover, i uint8, emit telling) {
 		d.boot(n, i)
 		n.machines[i].down = true
 	})
-	if !m.reportsDisk && m.runs == d.inherits && m.runs > m.disk {
+	if m.hidesDisk && m.runs == d.inherits && m.runs > m.disk {
 		emit("the unconfirmed try of %s expires", i, nobody, fault, func(n *turnover) { n.machines[i].runs-- })
 	}
 	if i != 0 {
@@ -314,7 +304,7 @@ func (d turnovers) run(w *turnover, i, phase uint8) {
 func (d turnovers) boot(w *turnover, i uint8) {
 	m := &w.machines[i]
 	d.run(w, i, m.disk)
-	m.reportsDisk, m.needsCertificate = false, !d.hidden && i != 0
+	m.hidesDisk, m.needsCertificate = false, !d.hidden && i != 0
 }
 
 func (d turnovers) install(w *turnover, i uint8) {
@@ -336,10 +326,10 @@ func (d turnovers) look(w *turnover) turnoverPass {
 		if shows := !d.hidden || i == 0; w.pki != rotated && m.runs < w.pki && shows {
 			p.missing |= bit(i)
 		}
-		if p.runs[i] = m.runs; m.reportsDisk {
-			p.disk[i] = m.disk
-		} else {
+		if p.runs[i] = m.runs; m.hidesDisk {
 			p.hidesDisk |= bit(i)
+		} else {
+			p.disk[i] = m.disk
 		}
 	}
 	return p
@@ -502,7 +492,6 @@ func rotationMutants() (all []Mutant) {
 			trustRunning(r)
 		})},
 		{"the connection Secret is not checked", lying(turnovers{}, func(_ *facts.Cluster, r *rotation.Rotation) { r.Unpublished = "" })},
-		{"a rebooted machine never reports its disk", turnovers{replicas: 1, faults: 1, broken: neverRequiresPersistent}},
 		{"an inherited phase is trusted", turnovers{replicas: 1, faults: 1, inherits: forgetsOld, broken: keepsInheritedPhase}},
 		{"phase Accept is never repeated", lying(turnovers{faults: 1, inherits: forgetsOld}, func(_ *facts.Cluster, r *rotation.Rotation) {
 			r.Unverified = false
