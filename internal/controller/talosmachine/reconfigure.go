@@ -59,6 +59,9 @@ func (e *external) mayReconfigure(ctx context.Context, mg *v1alpha1.TalosMachine
 		if err := e.mayReceive(ctx, mg); err != nil {
 			return 0, err
 		}
+		if err := e.checkDropIsRecorded(mg); err != nil {
+			return 0, err
+		}
 	}
 	if e.seen.ours || v == configure.InSync {
 		return e.seen.together, nil

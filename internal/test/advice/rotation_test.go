@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"strings"
@@ -95,6 +96,14 @@ func holdWorkerInDrop(w *world) {
 		return strings.Contains(string(w.pki().Data["rotation.yaml"]), "phase: Drop")
 	})
 	w.annotate("w-1", v1alpha1.AnnotationHoldPrefix+"backup", "it runs")
+
+	// The TalosCluster still shows phase Swap, as it does after a crash between the two writes. The lock of the operation expires.
+	before := w.box("cp-1").active
+	w.clock.Step(10 * time.Minute)
+	w.pass("talosmachine", w.machine("cp-1"))
+	if !bytes.Equal(w.box("cp-1").active, before) {
+		w.t.Fatal("the control plane dropped the old CA before the worker")
+	}
 }
 
 // rotationStories follow what people are told who replace an authority.
