@@ -188,7 +188,9 @@ func TestPhaseOf(t *testing.T) {
 			}
 		}
 		foreign := render(t, func(in *Input) { in.Bundle = rotating(t, of, RotationDrop).BeganWith("v1.13.9") })
-		for name, data := range map[string][]byte{"empty": nil, "invalid": []byte("["), "partial": []byte("version: v1alpha1"), "foreign": foreign} {
+		for name, data := range map[string][]byte{
+			"empty": nil, "invalid": []byte("["), "partial": []byte("version: v1alpha1"), "foreign": foreign,
+		} {
 			if got, err := b.PhaseOf(data); err == nil {
 				t.Errorf("%s CA, %s configuration: PhaseOf(...) = %q, want an error", of, name, got)
 			}

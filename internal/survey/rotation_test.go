@@ -125,10 +125,12 @@ func TestUnverifiedRotationReachesOriginalConfig(t *testing.T) {
 		t.Fatal(err)
 	}
 	pki := &corev1.Secret{}
-	if err := l.kube.Get(t.Context(), types.NamespacedName{Namespace: home.Namespace, Name: connect.PKISecretName(home.Name)}, pki); err != nil {
+	key := types.NamespacedName{Namespace: home.Namespace, Name: connect.PKISecretName(home.Name)}
+	if err := l.kube.Get(t.Context(), key, pki); err != nil {
 		t.Fatal(err)
 	}
-	for _, stored := range []machineconfig.RotationPhase{machineconfig.RotationAccept, machineconfig.RotationSwap, machineconfig.RotationDrop} {
+	phases := []machineconfig.RotationPhase{machineconfig.RotationAccept, machineconfig.RotationSwap, machineconfig.RotationDrop}
+	for _, stored := range phases {
 		r.Phase, r.Verified = stored, false
 		if pki.Data[connect.PKIRotationKey], err = r.Marshal(); err != nil {
 			t.Fatal(err)

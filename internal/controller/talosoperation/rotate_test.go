@@ -169,8 +169,9 @@ func TestRotationWaitsForEveryDisk(t *testing.T) {
 		}},
 		"OtherMachine": {want: "has UUID other", change: func(_ *world, m *fakecluster.Machine, _ []byte) { m.UUID = "other" }},
 	}
+	phases := []machineconfig.RotationPhase{machineconfig.RotationAccept, machineconfig.RotationSwap, machineconfig.RotationDrop}
 	for name, tc := range cases {
-		for _, phase := range []machineconfig.RotationPhase{machineconfig.RotationAccept, machineconfig.RotationSwap, machineconfig.RotationDrop} {
+		for _, phase := range phases {
 			t.Run(name+"/"+string(phase), func(t *testing.T) {
 				w := newWorld(t, 1, rotatesCA("Talos"))
 				oldCA, _ := withPKI(t, w)

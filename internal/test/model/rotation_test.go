@@ -136,8 +136,8 @@ func meet(a, b uint8, client bool) bool {
 	return issuer(a)&trusts(b) != 0 && issuer(b)&of != 0
 }
 
-// judge holds that everybody reaches everybody: machines each other, the provider all of them, and so do those who have the credentials that
-// are published.
+// judge holds that everybody reaches everybody: machines each other, the provider all of them, and so do those who have the credentials
+// that are published.
 func (d turnovers) judge(w *turnover) violation {
 	for _, m := range w.machines {
 		if m.disk+1 < w.pki && !w.unverified {
