@@ -28,8 +28,8 @@ const (
 	OperationReinstall OperationKind = "Reinstall"
 	// OperationRenewCredentials issues the published kubeconfig and talosconfig anew. Earlier ones stay valid until they expire.
 	OperationRenewCredentials OperationKind = "RenewCredentials"
-	// OperationRotateCA replaces the authority by which the machines and the clients of an API know each other. Both work all the while.
-	// Credentials from before are of no use afterwards; those in the connection Secret are replaced in its midst.
+	// OperationRotateCA replaces the CA of the Talos API or the Kubernetes API in three phases: Accept, Swap and Drop. The credentials in
+	// the connection Secret work in every phase. Copies must be replaced in phase Accept and again in phase Swap.
 	OperationRotateCA OperationKind = "RotateCA"
 	// OperationDefragment has the member of etcd of each control plane give back the disk space that it does not use. It does not serve
 	// meanwhile.
@@ -98,7 +98,10 @@ type TalosOperationSpec struct {
 	// +optional
 	Restore *RestoreParameters `json:"restore,omitempty"`
 
-	// Authority that is replaced, for RotateCA: that of the Talos API, or that of the Kubernetes API. Talos cannot replace that of Etcd.
+	// Authority is the CA that RotateCA replaces: Talos or Kubernetes. Talos cannot replace the Etcd CA. Required for RotateCA only.
+	// Credentials copied before the rotation stop working in phase Swap, and copies from phase Accept stop working in phase Drop. To
+	// replace them without an outage, set paused in phase Accept and again in phase Swap, and copy the connection Secret each time.
+	// For Kubernetes, restart pods that read the CA only at startup after every machine has phase Accept.
 	// +optional
 	Authority Authority `json:"authority,omitempty"`
 

@@ -54,7 +54,7 @@
 //     etcd may forget that, or fail; who is wiped may keep its data; who has no data joins whatever etcd serves. A member that was
 //     restarted without a quorum does not respond. No etcd data may be wiped unless the snapshot store has it;
 //   - a turnover (rotation_test.go) is a RotateCA. In each world all machines trust each other, and those the provider and whoever has the
-//     published credentials.
+//     published credentials. No phase starts before every disk has the previous phase, despite reboots and power cuts.
 //
 // That the end can be reached from every world by moves that are nobody's fault is checked backwards over the whole graph. So
 // a state that only kubectl edit gets out of is found, unless its own text says so. One end is only named: etcd that has

@@ -7,7 +7,6 @@ import (
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/operation"
-	"github.com/maesh/provider-ichor/internal/decide/rotation"
 	decision "github.com/maesh/provider-ichor/internal/decide/step"
 )
 
@@ -31,6 +30,11 @@ var (
 		turnovers: map[string]turnovers{
 			"RotateCA of Talos":      {replicas: 1, faults: 1, asks: 1},
 			"RotateCA of Kubernetes": {replicas: 1, faults: 1, asks: 1, hidden: true},
+
+			"RotateCA of Talos, inherited in Accept":    {replicas: 1, faults: 1, inherits: acceptsNew},
+			"RotateCA of Talos, inherited in Swap":      {replicas: 1, faults: 1, inherits: showsNew},
+			"RotateCA of Talos, inherited in Drop":      {replicas: 1, faults: 1, inherits: forgetsOld},
+			"RotateCA of Kubernetes, inherited in Drop": {replicas: 1, faults: 1, inherits: forgetsOld, hidden: true},
 		},
 	}
 	operationsFull = operations{
@@ -50,6 +54,10 @@ var (
 		turnovers: map[string]turnovers{
 			"RotateCA of Talos, two replicas":      {replicas: 2, faults: 1},
 			"RotateCA of Kubernetes, three faults": {replicas: 1, faults: 3, asks: 1, hidden: true},
+
+			"RotateCA of Talos, inherited in Drop, two faults":      {replicas: 1, faults: 2, inherits: forgetsOld},
+			"RotateCA of Kubernetes, inherited in Swap, two faults": {replicas: 1, faults: 2, inherits: showsNew, hidden: true},
+			"RotateCA of Kubernetes, inherited in Drop, two faults": {replicas: 1, faults: 2, inherits: forgetsOld, hidden: true},
 		},
 	}
 )
@@ -77,7 +85,7 @@ func exploredAll[S comparable, T system[S]](t *testing.T, all map[string]T) (row
 
 // operationMutants are the rules of operations, each broken in turn.
 func operationMutants() []Mutant {
-	return slices.Concat(errandMutants(), rescueMutants(), turnoverMutants())
+	return slices.Concat(errandMutants(), rescueMutants(), rotationMutants())
 }
 
 func errandMutants() (all []Mutant) {
@@ -151,38 +159,4 @@ func rescueMutants() (all []Mutant) {
 	}
 	outdated := rescues{replicas: 1, faults: 2, broken: trustsOutdatedCopy}
 	return append(all, seen("a copy from before later writes counts as current", explore(outdated).found))
-}
-
-func turnoverMutants() (all []Mutant) {
-	good := turnovers{replicas: 1, faults: 1}
-	lying := func(about func(f facts.Cluster, r *rotation.Rotation)) turnovers {
-		d := good
-		d.show = func(f facts.Cluster, r rotation.Rotation) (facts.Cluster, rotation.Rotation) {
-			about(f, &r)
-			return f, r
-		}
-		return d
-	}
-	for _, m := range []struct {
-		name string
-		in   turnovers
-	}{
-		{"a phase is written down by what was seen in another", turnovers{replicas: 2, broken: advancesBlindly}},
-		{"machines are not told to compare anew", turnovers{replicas: 1, hidden: true, broken: tellsNobody}},
-		{"a phase begins before all have taken the last one on", lying(func(f facts.Cluster, r *rotation.Rotation) {
-			r.Missing = nil
-			for i := range f.Machines {
-				f.Machines[i].Config = facts.Config{Compared: f.Generation}
-			}
-		})},
-		{"who only tries a phase counts as having taken it on", lying(func(f facts.Cluster, _ *rotation.Rotation) {
-			for i := range f.Machines {
-				f.Machines[i].Config.Given, f.Machines[i].Config.Pending = false, false
-			}
-		})},
-		{"it is not looked what clients have", lying(func(_ facts.Cluster, r *rotation.Rotation) { r.Unpublished = "" })},
-	} {
-		all = append(all, seen(m.name, explore(m.in).found))
-	}
-	return all
 }
