@@ -80,7 +80,7 @@ func (r *rollout) count(m facts.Machine, behind bool, generation int64, lock *cl
 		r.changing = append(r.changing, m.Name)
 	case isUpdated(m, generation) && !behind:
 		r.updated++
-	case m.Role == facts.Worker && !up:
+	case m.Role == facts.Worker && !up && (m.Node.IsKnown() || m.Config.Away): // An unknown Node does not show that a worker is down.
 		r.away++
 	}
 }

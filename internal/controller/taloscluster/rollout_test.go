@@ -221,3 +221,17 @@ func TestRolloutOfOlderVersions(t *testing.T) {
 		t.Errorf("%s: %s", got.Reason, got.Message)
 	}
 }
+
+// TestUnknownNodeIsNotAnAbsentWorker checks that a worker still counts while the Kubernetes API is down.
+func TestUnknownNodeIsNotAnAbsentWorker(t *testing.T) {
+	f := facts.Cluster{Machines: []facts.Machine{{
+		Name: "w-1", Role: facts.Worker, Approved: true, LastVersion: "v1.13.2", Config: facts.Config{Pending: true},
+		Node: facts.Unknown[facts.Node]("the API server is unreachable"),
+	}}}
+	if r := rolloutOf(f, newCluster(), nil); r.total != 1 || r.away != 0 {
+		t.Errorf("%d of %d workers count as absent", r.away, r.total)
+	}
+	if got := versionsOf(f).Talos; len(got) != 1 {
+		t.Errorf("Talos versions: %q", got)
+	}
+}

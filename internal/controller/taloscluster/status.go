@@ -1,6 +1,7 @@
 package taloscluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -106,8 +107,8 @@ func versionOf(m facts.Machine, node facts.Node) string {
 	switch {
 	case answered && live.Mode == facts.Configured:
 		version, _ := live.TalosVersion.Get()
-		return version
-	case !answered && node.Exists:
+		return cmp.Or(version, m.LastVersion)
+	case !answered && (node.Exists || (!m.Node.IsKnown() && m.Approved && !m.Removed && !m.Untouched)):
 		return m.LastVersion
 	}
 	return ""

@@ -120,9 +120,12 @@ func Judge(f facts.Cluster, r Restore) *guard.Refusal {
 			"The cluster ID that was given is not that of TalosCluster %s", f.Name)
 	}
 	h := etcd.HealthOf(f)
+	serves := h.Verdict == etcd.Well || h.Verdict == etcd.Degraded
 	// Without a member list there is no verdict. A healthy voter follows a leader, so etcd serves then too.
-	switch serves := h.Verdict == etcd.Well || h.Verdict == etcd.Degraded ||
-		(h.Verdict == etcd.Untold && len(etcd.Healthy(etcd.Voters(f, ""))) > 0); {
+	if healthy := len(etcd.Healthy(etcd.Voters(f, ""))); h.Verdict == etcd.Untold && healthy > 0 {
+		serves, h.Serving, h.Voters = true, healthy, f.ApprovedControlPlanes()
+	}
+	switch {
 	case serves && r.Named == "":
 		return guard.Refuse(reasons.EtcdServes,
 			"Repair or replace what does not work. To take a cluster that works back to an earlier time, create another operation that names the "+

@@ -41,12 +41,23 @@ var unknownExceptions = []fixture.Exception[Restore]{
 	{
 		Reason: "An etcd member without quorum may not respond, so a restore must be able to start when no member is known to be " +
 			"healthy. It waits two minutes first if etcd may recover.",
-		Decisions: []string{"Next", "Judge"},
+		Decisions: []string{"Judge"},
 		Facts:     []string{fixture.EtcdStatus},
 		From:      []string{"refuse EtcdServes"},
-		To:        []string{"act", "allow"},
+		To:        []string{"allow"},
 		When: func(in input, _ facts.Machine) bool {
 			return len(etcd.Healthy(etcd.Voters(in.Cluster, ""))) == 0
+		},
+	},
+	{
+		Reason: "Once the wipes have started, the boot ID of another machine is recorded while one machine reboots. That changes no " +
+			"machine, and each wipe still requires a copy of its own machine's data.",
+		Decisions: []string{"Next"},
+		Facts:     []string{"Machine.Live", "Live.BootID"},
+		From:      []string{"wait RestoringEtcd", "wait SavingEtcdData"},
+		To:        []string{"act Note"},
+		When: func(in input, owner facts.Machine) bool {
+			return in.Args.Wiped[owner.ID] != ""
 		},
 	},
 	{

@@ -167,10 +167,10 @@ func (r *turn) counts(o *facts.Machine) bool {
 // isThere reports whether a machine can be changed. Nobody waits for one that was not there before it was given anything. Workers are only
 // asked themselves if they were given a change, and not for an overview.
 func (r *turn) isThere(o *facts.Machine) bool {
-	node, _ := o.Node.Get()
+	node, known := o.Node.Get()
 	switch {
-	case o.Role == facts.Worker && !o.Config.Given:
-		return (node.Ready || node.ReportsNotReady) && !o.Config.Away
+	case o.Role == facts.Worker && !o.Config.Given: // A failed change keeps stopping the rollout while the Node is unknown.
+		return (node.Ready || node.ReportsNotReady || (!known && o.Config.Reverted)) && !o.Config.Away
 	case o.Role == facts.Worker && r.Cluster.Overview:
 		return !o.Config.Away // Its kubelet may just start anew: of dozens one always does.
 	}

@@ -33,7 +33,7 @@ var unknownExceptions = []fixture.Exception[string]{
 		From:      []string{"wait WaitingForTurn"},
 		To:        []string{"allow"},
 		When: func(_ input, owner facts.Machine) bool {
-			return !owner.Config.Given
+			return !owner.Config.Given && (!owner.Config.Reverted || owner.Role == facts.ControlPlane)
 		},
 	},
 	{

@@ -15,10 +15,17 @@ type input = fixture.Input[Rotation]
 // TestUnknown checks that an unknown fact never allows a step and never counts as success.
 func TestUnknown(t *testing.T) {
 	fixture.UnknownProperty[Rotation]{
-		Args: func(*testing.T, *datadriven.TestData, facts.Cluster) []Rotation {
+		Args: func(_ *testing.T, _ *datadriven.TestData, f facts.Cluster) []Rotation {
 			var all []Rotation
 			for _, phase := range []string{"", "Accept", "Swap", "Drop"} {
-				all = append(all, Rotation{Of: "Talos", Phase: phase}, Rotation{Of: "Kubernetes", Phase: phase})
+				for _, disk := range []string{"", phase} {
+					progress := map[facts.MachineID]Progress{}
+					for _, m := range f.Machines {
+						progress[m.ID] = Progress{Running: facts.Of(phase), Disk: facts.Of(disk)}
+					}
+					all = append(all, Rotation{Of: "Talos", Phase: phase, Progress: progress})
+				}
+				all = append(all, Rotation{Of: "Kubernetes", Phase: phase})
 			}
 			return all
 		},
