@@ -19,6 +19,7 @@ const (
 	kubernetesUpgrade // On a machine, this is the version of its API server.
 	nodeLabel
 	kubeletUpgrade // The TalosCluster requests it when every API server is upgraded.
+	outdated       // It marks a status that was compared with an earlier spec.
 
 	configChanges = liveChange | rebootChange | kubernetesUpgrade | kubeletUpgrade
 )
@@ -64,6 +65,8 @@ type healthyCluster struct {
 // held, so every state must lead to a completed rollout without help from a user.
 type combinations struct {
 	cps, workers, slowDrains uint8
+	// oneEdit restricts the requests to a single edit with any combination of changes, which keeps larger clusters tractable.
+	oneEdit bool
 	// prefetches, if set, replaces configure.CanPrefetch in a mutant.
 	prefetches func(configure.Config, facts.Node) bool
 }
@@ -72,7 +75,15 @@ func (d combinations) layout() rollouts { return rollouts{cps: d.cps, workers: d
 
 func (d combinations) begin() healthyCluster { return healthyCluster{slowDrains: d.slowDrains} }
 
-func (combinations) canon(w healthyCluster) healthyCluster { return w }
+// canon merges all outdated statuses. The spec only grows, so an outdated status never becomes current again.
+func (combinations) canon(w healthyCluster) healthyCluster {
+	for i := range w.machines {
+		if m := &w.machines[i]; m.compared != w.spec {
+			m.compared = outdated
+		}
+	}
+	return w
+}
 
 func (d combinations) why(w healthyCluster) []string {
 	var lines []string
@@ -89,11 +100,7 @@ func (d combinations) moves(w healthyCluster, f func(move[healthyCluster])) bool
 			f(move[healthyCluster]{to: n, did: d.layout().rolls(what, i, nobody), class: class})
 		}
 	}
-	for _, c := range changeKinds {
-		n := w
-		n.spec |= c.kind
-		emit(n, ask, "the user requests "+c.name, 0)
-	}
+	d.request(w, emit)
 	done, upgraded := w.holder == 0, true
 	for i := range d.layout().size() {
 		n := w
@@ -112,6 +119,21 @@ func (d combinations) moves(w healthyCluster, f func(move[healthyCluster])) bool
 		emit(n, product, "the TalosCluster requests the kubelet upgrade", 0)
 	}
 	return done && (w.spec&kubernetesUpgrade == 0 || w.spec&kubeletUpgrade != 0)
+}
+
+// request emits the edits that the user can make.
+func (d combinations) request(w healthyCluster, emit func(n healthyCluster, class class, what string, i uint8)) {
+	switch n := w; {
+	case !d.oneEdit:
+		for _, c := range changeKinds {
+			n.spec = w.spec | c.kind
+			emit(n, ask, "the user requests "+c.name, 0)
+		}
+	case w.spec == 0:
+		for n.spec = range kubeletUpgrade {
+			emit(n, ask, fmt.Sprintf("the user requests the changes %05b", n.spec), 0)
+		}
+	}
 }
 
 func (d combinations) desired(w *healthyCluster, i uint8) changeSet {

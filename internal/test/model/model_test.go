@@ -289,8 +289,8 @@ func TestModel(t *testing.T) {
 	}
 	r.Rows = append(r.Rows, explored(t, "all changes combined, 1 and 1", combinations{cps: 1, workers: 1, slowDrains: 1}))
 	if *depth == "full" {
-		r.Rows = append(r.Rows, explored(t, "all changes combined, 3 and 1", combinations{cps: 3, workers: 1}),
-			explored(t, "all changes combined, 1 and 2", combinations{cps: 1, workers: 2, slowDrains: 1}))
+		r.Rows = append(r.Rows, explored(t, "all changes in one edit, 3 and 1", combinations{cps: 3, workers: 1, oneEdit: true}),
+			explored(t, "all changes in one edit, 1 and 2", combinations{cps: 1, workers: 2, slowDrains: 1, oneEdit: true}))
 	}
 	r.Rows = append(r.Rows, asked.explored(t)...)
 	for _, m := range mutants() {
