@@ -94,6 +94,16 @@ func (c *Connector) open(ctx context.Context, cluster *v1alpha1.TalosCluster, le
 	return c.reads.Next(ctx, key, func(ctx context.Context) (*Access, error) { return c.read(ctx, cluster, lenient) })
 }
 
+// missingPKI returns the error for a cluster without a PKI Secret. That state is normal for a new cluster, so it gets no recovery advice.
+func missingPKI(cluster *v1alpha1.TalosCluster) error {
+	name := PKISecretName(cluster.GetName())
+	message := fmt.Sprintf("its PKI Secret %q does not exist; if it was deleted, restore it from a backup", name)
+	if meta.GetExternalName(cluster) == "" {
+		message = fmt.Sprintf("its PKI Secret %q does not exist yet", name)
+	}
+	return &NotReadyError{Cluster: cluster.GetName(), Message: message}
+}
+
 func (c *Connector) read(ctx context.Context, cluster *v1alpha1.TalosCluster, lenient bool) (*Access, error) {
 	site, err := c.site(ctx, cluster, lenient)
 	if err != nil {
@@ -104,9 +114,7 @@ func (c *Connector) read(ctx context.Context, cluster *v1alpha1.TalosCluster, le
 		return nil, err
 	}
 	if pki == nil && site.talosconfig == nil {
-		return nil, &NotReadyError{Cluster: cluster.GetName(),
-			Message: fmt.Sprintf("its PKI Secret %q does not exist; if it was "+
-				"deleted, restore it from a backup", PKISecretName(cluster.GetName()))}
+		return nil, missingPKI(cluster)
 	}
 	of := source{site: site.version, endpoint: cluster.Spec.ForProvider.Endpoint}
 	if ref := cluster.Spec.ForProvider.SecretsRef; ref != nil {
