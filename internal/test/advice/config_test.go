@@ -311,7 +311,7 @@ var configStories = []story{
 	},
 	{
 		name:  "SilentMeanwhile",
-		begin: patching("w-1", func(w *world) { once(w, "w-1", "Image", silence) }, "cp-1", "w-1"),
+		begin: patching("w-1", func(w *world) { once(w, "w-1", "Volumes", silence) }, "cp-1", "w-1"),
 		told:  configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{{words: "Bring it back", do: func(w *world, _ string) { w.box("w-1").off = "" }}},
 	},
@@ -358,6 +358,7 @@ var configStories = []story{
 		name: "NodeNotReady",
 		begin: func(w *world) {
 			changed(func(*box) {})(w)
+			w.await("w-1 tries the change", func(w *world) bool { return w.box("w-1").before != nil })
 			w.nodeReady("w-1", corev1.ConditionFalse)
 		},
 		told: configOf("w-1"), ends: applied("w-1"),
