@@ -281,8 +281,9 @@ spec:
                       rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$')
                         && duration(self) > duration('0s')
                   request:
-                    description: 'Request is the deadline of one call that reads or
-                      changes something quickly. Default: 10s.'
+                    description: |-
+                      Request is the deadline of one call that reads or changes something quickly. Default: 10s. All reads from one machine in a
+                      reconcile share at most 45s, so a longer value has no further effect on reads. Slow calls, such as Bootstrap, have longer deadlines.
                     type: string
                     x-kubernetes-validations:
                     - message: must be a positive time, such as 10m or 1h30m

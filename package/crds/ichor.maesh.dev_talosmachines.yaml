@@ -239,7 +239,9 @@ spec:
                         letters, digits and hyphens, without dots'
                       rule: self.matches('^[0-9a-z]([-0-9a-z]{0,61}[0-9a-z])?$')
                   install:
-                    description: Install says where Talos is installed.
+                    description: |-
+                      Install selects the disk that the Talos installer overwrites. Required. It has no effect on a machine that already has Talos on
+                      a disk, which includes a machine after a reset or removal: Talos skips the installer there.
                     properties:
                       disk:
                         description: Disk is the device path, such as /dev/sda.
@@ -317,8 +319,9 @@ spec:
                       rule: has(self.disk) != has(self.diskSelector)
                   maintenanceFingerprint:
                     description: |-
-                      MaintenanceFingerprint pins the certificate that the machine shows in maintenance mode: the SPKI fingerprint that
-                      Talos prints on its console. It changes with every boot.
+                      MaintenanceFingerprint pins the certificate that the machine serves in maintenance mode. Use the SPKI fingerprint in the last
+                      "server certificate issued" line on the console. Talos replaces the certificate during each boot, usually just after it has
+                      printed an example talosctl command, so the fingerprint in that command is outdated.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
@@ -386,6 +389,7 @@ spec:
                         description: |-
                           Wipe lists further volumes to wipe besides STATE and EPHEMERAL, by the labels that Talos gives them, such as META
                           or u-data. STATE and EPHEMERAL are always wiped: a machine that keeps one of them keeps old etcd data or keys.
+                          User volumes that are not listed here keep their data, and Talos stays installed.
                         items:
                           maxLength: 253
                           type: string
@@ -625,6 +629,27 @@ spec:
                         type: boolean
                     required:
                     - healthy
+                    type: object
+                  install:
+                    description: Install is the progress of the machine from its first
+                      configuration until it has joined the cluster. It is unset at
+                      other times.
+                    properties:
+                      phase:
+                        description: |-
+                          Phase is the current phase: Starting (the machine has its configuration, and the installer was not observed), Installing,
+                          Rebooting, Booting, WaitingForBootstrap, WaitingForEtcd or Joining.
+                        type: string
+                      restarts:
+                        description: Restarts is how often the machine has returned
+                          to an earlier phase, for example because the installer failed.
+                        type: integer
+                      since:
+                        description: |-
+                          Since is when the provider first observed this phase. Starting and Installing may take 20 minutes, WaitingForBootstrap has
+                          no limit, and each other phase may take 10 minutes. After that, the Ready condition reports InstallStalled with a next step.
+                        format: date-time
+                        type: string
                     type: object
                   nodeName:
                     description: 'NodeName is the name under which the machine''s

@@ -76,9 +76,11 @@ spec:
                 minimum: 1
                 type: integer
               authority:
-                description: 'Authority that is replaced, for RotateCA: that of the
-                  Talos API, or that of the Kubernetes API. Talos cannot replace that
-                  of Etcd.'
+                description: |-
+                  Authority is the CA that RotateCA replaces: Talos or Kubernetes. Talos cannot replace the Etcd CA. Required for RotateCA only.
+                  Credentials copied before the rotation stop working in phase Swap, and copies from phase Accept stop working in phase Drop. To
+                  replace them without an outage, set paused in phase Accept and again in phase Swap, and copy the connection Secret each time.
+                  For Kubernetes, restart pods that read the CA only at startup after every machine has phase Accept.
                 enum:
                 - Talos
                 - Kubernetes
@@ -144,8 +146,8 @@ spec:
                     x-kubernetes-list-type: set
                   snapshot:
                     description: |-
-                      Snapshot by its name in the store. Default: one that is taken first, of the control plane that has heard the most. If none has data
-                      any more, the youngest that was kept.
+                      Snapshot is the name of a snapshot in the store. The provider always copies the etcd data of the control planes to the store before it
+                      wipes them. Default: the copy with the highest revision, or the latest stored snapshot if that is more recent or no copy is usable.
                     maxLength: 253
                     type: string
                 type: object
@@ -433,6 +435,11 @@ spec:
                       type: string
                     machine:
                       description: Machine by the name of its TalosMachine.
+                      type: string
+                    nodeBefore:
+                      description: |-
+                        NodeBefore is the state of the machine's Node before the operation: Ready, NotReady or Unreachable. The operation waits until the
+                        Node is at least in that state again. If it is empty, the Node must be Ready.
                       type: string
                     talos:
                       description: Talos that the machine ran then.

@@ -495,6 +495,7 @@ spec:
                               description: |-
                                 Wipe lists further volumes to wipe besides STATE and EPHEMERAL, by the labels that Talos gives them, such as META
                                 or u-data. STATE and EPHEMERAL are always wiped: a machine that keeps one of them keeps old etcd data or keys.
+                                User volumes that are not listed here keep their data, and Talos stays installed.
                               items:
                                 maxLength: 253
                                 type: string
@@ -607,6 +608,7 @@ spec:
                         description: |-
                           Wipe lists further volumes to wipe besides STATE and EPHEMERAL, by the labels that Talos gives them, such as META
                           or u-data. STATE and EPHEMERAL are always wiped: a machine that keeps one of them keeps old etcd data or keys.
+                          User volumes that are not listed here keep their data, and Talos stays installed.
                         items:
                           maxLength: 253
                           type: string
@@ -1051,6 +1053,7 @@ spec:
                                 description: |-
                                   Wipe lists further volumes to wipe besides STATE and EPHEMERAL, by the labels that Talos gives them, such as META
                                   or u-data. STATE and EPHEMERAL are always wiped: a machine that keeps one of them keeps old etcd data or keys.
+                                  User volumes that are not listed here keep their data, and Talos stays installed.
                                 items:
                                   maxLength: 253
                                   type: string
@@ -1154,6 +1157,7 @@ spec:
                           description: |-
                             Wipe lists further volumes to wipe besides STATE and EPHEMERAL, by the labels that Talos gives them, such as META
                             or u-data. STATE and EPHEMERAL are always wiped: a machine that keeps one of them keeps old etcd data or keys.
+                            User volumes that are not listed here keep their data, and Talos stays installed.
                           items:
                             maxLength: 253
                             type: string

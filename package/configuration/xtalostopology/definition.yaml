@@ -507,6 +507,7 @@ spec:
                               description: |-
                                 Wipe lists further volumes to wipe besides STATE and EPHEMERAL, by the labels that Talos gives them, such as META
                                 or u-data. STATE and EPHEMERAL are always wiped: a machine that keeps one of them keeps old etcd data or keys.
+                                User volumes that are not listed here keep their data, and Talos stays installed.
                               items:
                                 maxLength: 253
                                 type: string
@@ -619,6 +620,7 @@ spec:
                         description: |-
                           Wipe lists further volumes to wipe besides STATE and EPHEMERAL, by the labels that Talos gives them, such as META
                           or u-data. STATE and EPHEMERAL are always wiped: a machine that keeps one of them keeps old etcd data or keys.
+                          User volumes that are not listed here keep their data, and Talos stays installed.
                         items:
                           maxLength: 253
                           type: string
@@ -1063,6 +1065,7 @@ spec:
                                 description: |-
                                   Wipe lists further volumes to wipe besides STATE and EPHEMERAL, by the labels that Talos gives them, such as META
                                   or u-data. STATE and EPHEMERAL are always wiped: a machine that keeps one of them keeps old etcd data or keys.
+                                  User volumes that are not listed here keep their data, and Talos stays installed.
                                 items:
                                   maxLength: 253
                                   type: string
@@ -1166,6 +1169,7 @@ spec:
                           description: |-
                             Wipe lists further volumes to wipe besides STATE and EPHEMERAL, by the labels that Talos gives them, such as META
                             or u-data. STATE and EPHEMERAL are always wiped: a machine that keeps one of them keeps old etcd data or keys.
+                            User volumes that are not listed here keep their data, and Talos stays installed.
                           items:
                             maxLength: 253
                             type: string
