@@ -91,7 +91,11 @@ func (b builder) pins(t Tool) (version string, flags []string, err error) {
 			ld = append(ld, t.LDFlags(version)...)
 		}
 	}
-	return version, []string{"-trimpath", "-ldflags", strings.Join(ld, " ")}, nil
+	flags = []string{"-trimpath", "-ldflags", strings.Join(ld, " ")}
+	if t.Tags != "" {
+		flags = append(flags, "-tags", t.Tags)
+	}
+	return version, flags, nil
 }
 
 // key names the directory of one build: everything that decides what the binary does is part of it.

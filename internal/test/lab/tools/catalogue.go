@@ -20,6 +20,9 @@ type Tool struct {
 	// LDFlags for the linker, given the version. Nil means none beyond stripping.
 	LDFlags func(version string) []string
 
+	// Tags are build tags, separated by commas.
+	Tags string
+
 	// Program is what others call it, and Asks the arguments with which it tells its version. One without them is always built.
 	Program string
 	Asks    []string
