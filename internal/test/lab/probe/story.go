@@ -37,7 +37,7 @@ func Tell(ctx context.Context, name string, checks []Check, out io.Writer) error
 		held++
 		Sayf(out, "ok    %s (%s)\n", c.Says, since(from))
 	}
-	Sayf(out, "%s: %d of %d checks held in %s\n", name, held, len(checks), since(began))
+	Sayf(out, "%s: %d of %d checks passed in %s\n", name, held, len(checks), since(began))
 	return failed
 }
 

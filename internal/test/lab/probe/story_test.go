@@ -13,7 +13,7 @@ func TestTell(t *testing.T) {
 	good := Check{Says: "it stands", Hold: func(context.Context) error { return nil }}
 	bad := Check{Says: "it flies", Hold: func(context.Context) error { return errors.Join(errors.New("it fell"), errors.New("twice")) }}
 	var out strings.Builder
-	if err := Tell(t.Context(), "demo", []Check{good, good}, &out); err != nil || !strings.Contains(out.String(), "demo: 2 of 2 checks held") {
+	if err := Tell(t.Context(), "demo", []Check{good, good}, &out); err != nil || !strings.Contains(out.String(), "demo: 2 of 2 checks passed") {
 		t.Errorf("error %v, output:\n%s", err, &out)
 	}
 
@@ -23,7 +23,7 @@ func TestTell(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 	if text := out.String(); !strings.Contains(text, "FAIL  it flies: it fell; twice\n") ||
-		!strings.Contains(text, "demo: 1 of 3 checks held") ||
+		!strings.Contains(text, "demo: 1 of 3 checks passed") ||
 		strings.Count(text, "ok ") != 1 {
 		t.Errorf("output:\n%s", text)
 	}
