@@ -1,0 +1,33 @@
+//go:build linux
+
+// Command agent is the only program of this project that runs inside a guest. Its file name selects its role: the kernel module
+// loader in the initramfs, the pause container, or the stand-in for a control plane program.
+package main
+
+import (
+	"context"
+	"log"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+)
+
+func main() {
+	if err := run(filepath.Base(os.Args[0])); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(role string) error {
+	if role == "init" {
+		return boot()
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
+	defer stop()
+	if role == "pause" {
+		<-ctx.Done()
+		return nil
+	}
+	return standIn(ctx, role, os.Args[1:])
+}

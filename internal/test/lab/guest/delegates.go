@@ -1,0 +1,179 @@
+package guest
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/maesh/provider-ichor/internal/test/lab/guest/delegation"
+	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
+)
+
+const (
+	apiServer         = "kube-apiserver"
+	controllerManager = "kube-controller-manager"
+
+	// restartDelay replaces the kubelet's crash backoff, which does not apply to a program on the host.
+	restartDelay = 3 * time.Second
+)
+
+// delegatedPrograms are the programs that a static pod may delegate.
+var delegatedPrograms = []string{apiServer, controllerManager}
+
+// hostFlags override Talos's flags. They allow for a slow etcd and reduce its load.
+var hostFlags = map[string][]string{
+	apiServer: {
+		"--audit-log-path=", "--endpoint-reconciler-type=none", "--etcd-healthcheck-timeout=15s", "--etcd-readycheck-timeout=15s",
+		"--etcd-count-metric-poll-period=0", "--etcd-db-metric-poll-interval=0", "--feature-gates=SizeBasedListCostEstimate=false",
+	},
+	controllerManager: {"--leader-elect=false"},
+}
+
+// kubeconfigServer matches the server of a kubeconfig that points to the guest's loopback address.
+var kubeconfigServer = regexp.MustCompile(`server: https://(localhost|127\.0\.0\.1):\d+`)
+
+// delegates runs the control plane programs that static pods delegate to the host.
+type delegates struct {
+	dir string
+	// binaries maps a Kubernetes version to the directory of its programs.
+	binaries map[string]string
+
+	mu sync.Mutex
+	// sessions maps the port of a program to the function that stops the program and waits for it.
+	sessions map[int]func()
+}
+
+func newDelegates(dir string, binaries map[string]string) *delegates {
+	return &delegates{dir: dir, binaries: binaries, sessions: map[int]func(){}}
+}
+
+// delegatedPort returns the host port of a guest's program.
+func delegatedPort(guest netip.Addr, program string) int {
+	return 20000 + 10*int(guest.As4()[3]) + slices.Index(delegatedPrograms, program)
+}
+
+func (d *delegates) serve(listener net.Listener) {
+	for {
+		conn, err := listener.Accept()
+		if err != nil {
+			return
+		}
+		go func() {
+			defer conn.Close() //nolint:errcheck // The session is over.
+			if err := d.handle(conn); err != nil {
+				fmt.Fprintf(os.Stderr, "cannot run a control plane program for %s: %v\n", conn.RemoteAddr(), err)
+			}
+		}()
+	}
+}
+
+// handle runs the requested program until the connection ends.
+func (d *delegates) handle(conn net.Conn) error {
+	peer, err := netip.ParseAddrPort(conn.RemoteAddr().String())
+	if err != nil {
+		return err
+	}
+	var request delegation.Request
+	if err := json.NewDecoder(conn).Decode(&request); err != nil {
+		return err
+	}
+	if !slices.Contains(delegatedPrograms, request.Program) || d.binaries[request.Version] == "" {
+		return fmt.Errorf("the lab has no %s %s", request.Program, request.Version)
+	}
+	port := delegatedPort(peer.Addr(), request.Program)
+	done := make(chan struct{})
+	defer close(done)
+	d.replace(port, func() { _ = conn.Close(); <-done })
+
+	dir := filepath.Join(d.dir, peer.Addr().String()+"-"+request.Program)
+	if err := writeFiles(dir, peer.Addr(), request.Files); err != nil {
+		return err
+	}
+	if err := json.NewEncoder(conn).Encode(delegation.Reply{Address: HostPort(port)}); err != nil {
+		return err
+	}
+	closed := make(chan struct{})
+	go func() {
+		_, _ = io.Copy(io.Discard, conn) // Any result means that the pod is gone.
+		close(closed)
+	}()
+	return supervise(closed, labkube.Command{
+		Name: request.Program, Path: filepath.Join(d.binaries[request.Version], request.Program), Log: dir + ".log",
+		Args: hostArgs(request, peer.Addr(), dir),
+	})
+}
+
+// replace ends the session that uses a port, and records the new one.
+func (d *delegates) replace(port int, end func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if previous := d.sessions[port]; previous != nil {
+		previous()
+	}
+	d.sessions[port] = end
+}
+
+// endAll stops all programs of a guest.
+func (d *delegates) endAll(guest netip.Addr) {
+	for _, program := range delegatedPrograms {
+		d.replace(delegatedPort(guest, program), nil)
+	}
+}
+
+// supervise keeps a program running until stop closes.
+func supervise(stop <-chan struct{}, command labkube.Command) error {
+	for {
+		process, err := labkube.StartProcess(command)
+		if err != nil {
+			return err
+		}
+		select {
+		case <-stop:
+			return process.Kill()
+		case <-process.Died():
+		}
+		select {
+		case <-stop:
+			return nil
+		case <-time.After(restartDelay):
+		}
+	}
+}
+
+// hostArgs adapts the arguments of a static pod: files are below dir, and etcd is reached at the guest's address.
+func hostArgs(request delegation.Request, guest netip.Addr, dir string) []string {
+	var args []string
+	for _, arg := range request.Args {
+		if strings.HasPrefix(arg, "--etcd-servers=") {
+			arg = "--etcd-servers=https://" + net.JoinHostPort(guest.String(), "2379")
+		}
+		if strings.HasPrefix(arg, "--controllers=") {
+			arg = "--controllers=csrapproving,csrsigning,nodelifecycle,namespace,serviceaccount,podgc"
+		}
+		args = append(args, strings.Replace(arg, "=/system/", "="+dir+"/system/", 1))
+	}
+	listen := []string{"--bind-address=0.0.0.0", "--secure-port=" + strconv.Itoa(delegatedPort(guest, request.Program))}
+	return slices.Concat(args, listen, hostFlags[request.Program])
+}
+
+// writeFiles stores the files of a static pod below dir. Kubeconfigs are redirected to the guest's API server on the host.
+func writeFiles(dir string, guest netip.Addr, files map[string][]byte) error {
+	server := fmt.Appendf(nil, "server: https://localhost:%d", delegatedPort(guest, apiServer))
+	var errs []error
+	for name, content := range files {
+		path := filepath.Join(dir, filepath.Clean("/"+name))
+		errs = append(errs, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, kubeconfigServer.ReplaceAll(content, server), 0o600))
+	}
+	return errors.Join(errs...)
+}

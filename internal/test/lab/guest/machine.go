@@ -1,0 +1,158 @@
+package guest
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"sync"
+
+	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
+)
+
+const (
+	// Disk is the device path of a machine's only disk.
+	Disk = "/dev/vda"
+	// DirectBootArgument is on the kernel command line only if QEMU loaded the kernel, as a network boot would.
+	DirectBootArgument = "lab.direct_boot=1"
+
+	diskSize = 12 << 30
+)
+
+// A Machine is a QEMU guest with one CPU and one disk.
+type Machine struct {
+	// Name identifies the machine in file names and messages.
+	Name string
+	// Address is assigned by DHCP.
+	Address netip.Addr
+	// UUID is the SMBIOS UUID.
+	UUID string
+
+	network        *Network
+	mac, tap, disk string
+
+	mu sync.Mutex
+	// qemu is nil while the machine is off.
+	qemu *labkube.Process
+	// restartErr is the error of an automatic restart.
+	restartErr error
+}
+
+func newMachine(n *Network, number int) *Machine {
+	address := Host.As4()
+	address[3] = byte(10 + number)
+	name := fmt.Sprintf("guest-%d", number)
+	return &Machine{
+		Name: name, Address: netip.AddrFrom4(address), UUID: fmt.Sprintf("1c402000-0000-4000-8000-%012d", number),
+		network: n, mac: fmt.Sprintf("52:54:00:00:00:%02x", number), tap: fmt.Sprintf("tap%d", number),
+		disk: filepath.Join(n.dir, name+".disk"),
+	}
+}
+
+// PowerOn boots the machine from its disk. If the disk has no boot loader, QEMU loads the kernel directly.
+func (m *Machine) PowerOn() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.qemu != nil {
+		return fmt.Errorf("cannot power on %s: it is already running", m.Name)
+	}
+	return m.start()
+}
+
+// PowerOff cuts the power. Data that the guest has not written to its disk is lost.
+func (m *Machine) PowerOff() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.qemu == nil {
+		return nil
+	}
+	err := m.qemu.Kill()
+	m.qemu = nil
+	m.network.delegates.endAll(m.Address)
+	return err
+}
+
+func (m *Machine) exitError() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.qemu == nil || m.qemu.Succeeded() {
+		return m.restartErr
+	}
+	return m.qemu.Err()
+}
+
+func (m *Machine) start() error {
+	installed, err := prepareDisk(m.disk)
+	if err != nil {
+		return fmt.Errorf("cannot prepare the disk of %s: %w", m.Name, err)
+	}
+	command := m.network.artifacts.Debian.Command("usr/bin/qemu-system-x86_64", m.qemuArgs(installed, hasKVM())...)
+	qemu, err := labkube.StartProcess(labkube.Command{
+		Name: m.Name, Path: command[0], Args: command[1:], Log: filepath.Join(m.network.dir, m.Name+"-console.log"),
+		Env: []string{"QEMU_MODULE_DIR=" + m.network.artifacts.Debian.Path("usr/lib/x86_64-linux-gnu/qemu")},
+	})
+	if err != nil {
+		return err
+	}
+	m.qemu = qemu
+	if !installed {
+		go m.restartAfter(qemu)
+	}
+	return nil
+}
+
+// restartAfter handles the firmware reboot of a directly booted guest. QEMU exits then, so that the next boot can use the disk.
+func (m *Machine) restartAfter(qemu *labkube.Process) {
+	<-qemu.Died()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.qemu == qemu && qemu.Succeeded() {
+		m.restartErr = m.start()
+	}
+}
+
+func (m *Machine) qemuArgs(installed, kvm bool) []string {
+	a := m.network.artifacts
+	args := []string{
+		"-machine", "q35,smm=off,sata=off", "-m", "2560", "-uuid", m.UUID, "-nodefaults", "-no-user-config", "-display", "none",
+		"-L", a.Debian.Path("usr/share/seabios"), "-L", a.Debian.Path("usr/share/qemu"), "-serial", "stdio",
+		// The host does not lose power, so its page cache is as durable as a disk for the guest.
+		"-drive", "if=none,id=disk,format=raw,cache=unsafe,discard=unmap,file=" + m.disk,
+		"-device", "virtio-blk-pci,drive=disk,serial=" + m.Name,
+		"-netdev", "tap,id=net,script=no,downscript=no,ifname=" + m.tap,
+		"-device", "virtio-net-pci,netdev=net,romfile=,mac=" + m.mac,
+		"-device", "virtio-rng-pci",
+	}
+	if kvm {
+		args = append(args, "-accel", "kvm", "-cpu", "host")
+	} else {
+		// Talos needs x86-64-v2. A smaller translation cache overflows before the kubelet starts.
+		args = append(args, "-accel", "tcg,tb-size=1536", "-cpu", "Westmere")
+	}
+	if !installed {
+		args = append(args, "-no-reboot", "-kernel", a.Kernel, "-initrd", a.Initramfs, "-append", a.Cmdline+" "+DirectBootArgument)
+	}
+	return args
+}
+
+func hasKVM() bool {
+	device, err := os.OpenFile("/dev/kvm", os.O_RDWR, 0)
+	return err == nil && device.Close() == nil
+}
+
+// prepareDisk creates a sparse disk if it is missing, and reports whether GRUB is in its boot sector.
+func prepareDisk(path string) (installed bool, err error) {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	if err := f.Truncate(diskSize); err != nil {
+		return false, err
+	}
+	sector := make([]byte, 512)
+	_, err = f.ReadAt(sector, 0)
+	return bytes.Contains(sector, []byte("GRUB")), err
+}

@@ -1,0 +1,176 @@
+// Package guest runs Talos machines in QEMU, and the network services that they need.
+//
+// Everything runs in a private network namespace that has no route out. The package must never start a guest or open a port in
+// any other namespace.
+package guest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/maesh/provider-ichor/internal/test/lab/guest/delegation"
+	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
+	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
+)
+
+// Host is the address of the lab on the guests' network.
+var Host = netip.MustParseAddrPort(delegation.Server).Addr()
+
+// Ports of the lab's services on Host.
+const (
+	RegistryPort = 5000
+	// EndpointPort is the load balancer in front of the Kubernetes API servers.
+	EndpointPort = 6443
+
+	ntpPort = 123
+)
+
+const bridge = "lab0"
+
+// A Network is a bridge with machines and the services that they need.
+type Network struct {
+	// Machines are powered off at first.
+	Machines []*Machine
+
+	dir       string
+	artifacts *talosimage.Artifacts
+	dnsmasq   *labkube.Process
+	delegates *delegates
+	undo      []func() error
+}
+
+// Start creates the network and its machines. dir holds disks and logs; existing disks are reused.
+func (ns *Namespace) Start(ctx context.Context, dir string, machines int) (*Network, error) {
+	artifacts := ns.artifacts
+	n := &Network{dir: dir, artifacts: artifacts, delegates: newDelegates(dir, artifacts.Kubernetes)}
+	for i := range machines {
+		n.Machines = append(n.Machines, newMachine(n, i+1))
+	}
+	for _, step := range []func(context.Context) error{n.createLinks, n.startDnsmasq, n.serveNTP, n.serveRegistry, n.serveControlPlane} {
+		if err := step(ctx); err != nil {
+			return nil, errors.Join(fmt.Errorf("cannot start the guest network: %w", err), n.Stop())
+		}
+	}
+	return n, nil
+}
+
+// Stop powers off the machines and stops the services. The links disappear with the namespace.
+func (n *Network) Stop() error {
+	var errs []error
+	for _, m := range n.Machines {
+		errs = append(errs, m.PowerOff())
+	}
+	for _, undo := range slices.Backward(n.undo) {
+		errs = append(errs, undo())
+	}
+	n.undo = nil
+	return errors.Join(errs...)
+}
+
+// Err reports a guest or service that exited unexpectedly.
+func (n *Network) Err() error {
+	errs := []error{n.dnsmasq.Err()}
+	for _, m := range n.Machines {
+		errs = append(errs, m.exitError())
+	}
+	return errors.Join(errs...)
+}
+
+// HostPort returns the address of a service of the lab.
+func HostPort(port int) string { return net.JoinHostPort(Host.String(), strconv.Itoa(port)) }
+
+func (n *Network) createLinks(ctx context.Context) error {
+	commands := [][]string{
+		// Without a fixed MAC address, the bridge changes its address when a port is added.
+		{"link", "add", bridge, "address", "52:54:00:00:00:fe", "up", "type", "bridge"},
+		{"address", "add", Host.String() + "/24", "dev", bridge},
+	}
+	for _, m := range n.Machines {
+		commands = append(commands, []string{"tuntap", "add", m.tap, "mode", "tap"}, []string{"link", "set", m.tap, "master", bridge, "up"})
+	}
+	for _, args := range commands {
+		if err := n.artifacts.Debian.Run(ctx, "usr/bin/ip", args...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// startDnsmasq serves DHCP without a gateway, and DNS without an upstream server.
+func (n *Network) startDnsmasq(context.Context) (err error) {
+	args := []string{
+		"--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--local=/#/", "--interface=" + bridge, "--leasefile-ro",
+		"--dhcp-authoritative", "--dhcp-range=" + Host.String() + ",static,255.255.255.0,24h",
+		"--dhcp-option=option:router", "--dhcp-option=option:ntp-server," + Host.String(),
+	}
+	for _, m := range n.Machines {
+		args = append(args, "--dhcp-host="+m.mac+","+m.Address.String())
+	}
+	command := n.artifacts.Debian.Command("usr/sbin/dnsmasq", args...)
+	n.dnsmasq, err = labkube.StartProcess(labkube.Command{
+		Name: "dnsmasq", Path: command[0], Args: command[1:], Log: filepath.Join(n.dir, "dnsmasq.log"),
+	})
+	if err != nil {
+		return err
+	}
+	n.undo = append(n.undo, n.dnsmasq.Stop)
+	return nil
+}
+
+func (n *Network) serveNTP(ctx context.Context) error {
+	conn, err := (&net.ListenConfig{}).ListenPacket(ctx, "udp", HostPort(ntpPort))
+	if err != nil {
+		return err
+	}
+	n.undo = append(n.undo, conn.Close)
+	go serveSNTP(conn)
+	return nil
+}
+
+func (n *Network) serveRegistry(ctx context.Context) error {
+	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", HostPort(RegistryPort))
+	if err != nil {
+		return err
+	}
+	server := &http.Server{Handler: newRegistry(n.artifacts.Images), ReadHeaderTimeout: time.Minute}
+	n.undo = append(n.undo, server.Close)
+	go server.Serve(listener) //nolint:errcheck // Serve returns when Stop closes the server.
+	return nil
+}
+
+func (n *Network) serveControlPlane(ctx context.Context) error {
+	// Keepalive probes end the session of a guest that lost its network or rebooted without closing the connection.
+	keepAlive := net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 4}
+	config := &net.ListenConfig{KeepAliveConfig: keepAlive}
+	sessions, err := config.Listen(ctx, "tcp", delegation.Server)
+	if err != nil {
+		return err
+	}
+	n.undo = append(n.undo, sessions.Close)
+	go n.delegates.serve(sessions)
+	endpoint, err := config.Listen(ctx, "tcp", HostPort(EndpointPort))
+	if err != nil {
+		return err
+	}
+	n.undo = append(n.undo, endpoint.Close)
+	go delegation.Relay(endpoint, func() (net.Conn, error) { return n.dialAPIServer(ctx) })
+	return nil
+}
+
+// dialAPIServer connects to the first API server that accepts connections.
+func (n *Network) dialAPIServer(ctx context.Context) (net.Conn, error) {
+	for _, m := range n.Machines {
+		if conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", HostPort(delegatedPort(m.Address, apiServer))); err == nil {
+			return conn, nil
+		}
+	}
+	return nil, errors.New("no API server is running")
+}

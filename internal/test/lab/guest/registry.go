@@ -1,0 +1,77 @@
+package guest
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"path"
+	"time"
+
+	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
+)
+
+const manifestType = "application/vnd.oci.image.manifest.v1+json"
+
+// A registry is a read-only OCI registry. It mirrors every upstream registry, so it identifies a repository by its last element.
+type registry struct {
+	// tags maps "<name>:<tag>" to the digest of a manifest.
+	tags map[string]string
+	// documents maps digests to manifests and image configurations, and layers maps digests to files.
+	documents map[string][]byte
+	layers    map[string]string
+}
+
+func newRegistry(images map[string]talosimage.Image) *registry {
+	r := &registry{tags: map[string]string{}, documents: map[string][]byte{}, layers: map[string]string{}}
+	type object = map[string]any
+	for name, image := range images {
+		r.layers[image.Digest] = image.Layer
+		config := r.addDocument(object{
+			"architecture": "amd64", "os": "linux",
+			"config": object{"Entrypoint": image.Entrypoint, "Env": []string{"PATH=/usr/local/bin:/usr/bin"}},
+			"rootfs": object{"type": "layers", "diff_ids": []string{image.Digest}},
+		})
+		r.tags[name] = r.addDocument(object{
+			"schemaVersion": 2, "mediaType": manifestType,
+			"config": object{"mediaType": "application/vnd.oci.image.config.v1+json", "digest": config, "size": len(r.documents[config])},
+			"layers": []object{{"mediaType": "application/vnd.oci.image.layer.v1.tar", "digest": image.Digest, "size": image.Size}},
+		})
+	}
+	return r
+}
+
+// addDocument stores a JSON document and returns its digest.
+func (r *registry) addDocument(document map[string]any) string {
+	content, _ := json.Marshal(document) // The documents contain only strings, numbers, lists and maps.
+	digest := fmt.Sprintf("sha256:%x", sha256.Sum256(content))
+	r.documents[digest] = content
+	return digest
+}
+
+// ServeHTTP serves /v2/<repository>/manifests/<reference> and /v2/<repository>/blobs/<digest>.
+func (r *registry) ServeHTTP(w http.ResponseWriter, request *http.Request) {
+	if request.Method != http.MethodGet && request.Method != http.MethodHead {
+		http.Error(w, "the registry is read-only", http.StatusMethodNotAllowed)
+		return
+	}
+	collection, reference := path.Dir(request.URL.Path), path.Base(request.URL.Path)
+	if digest, ok := r.tags[path.Base(path.Dir(collection))+":"+reference]; ok {
+		reference = digest
+	}
+	if layer, ok := r.layers[reference]; ok {
+		http.ServeFile(w, request, layer)
+		return
+	}
+	document, ok := r.documents[reference]
+	if !ok {
+		http.NotFound(w, request)
+		return
+	}
+	if path.Base(collection) == "manifests" {
+		w.Header().Set("Content-Type", manifestType)
+	}
+	w.Header().Set("Docker-Content-Digest", reference)
+	http.ServeContent(w, request, "", time.Time{}, bytes.NewReader(document))
+}

@@ -1,0 +1,149 @@
+// Package talosimage builds the boot files and container images that run real Talos in a QEMU guest.
+//
+// The Talos programs are compiled without changes from the pinned Go module. The kernel and the userland come from Debian, and
+// Kubernetes and runc come from conda-forge. Results are stored in the tools cache. The package must never run a Talos program or
+// install a package on the host.
+package talosimage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/maesh/provider-ichor/internal/test/lab/tools"
+)
+
+// Artifacts are the results of Build. All paths are absolute.
+type Artifacts struct {
+	// Talos is the pinned Talos version. NextTalos is the same code, linked with the next patch version.
+	Talos, NextTalos string
+	// Kernel, Initramfs and Cmdline boot a machine that has an empty disk.
+	Kernel, Initramfs, Cmdline string
+	// Images maps "<last element of the repository>:<tag>" to a container image.
+	Images map[string]Image
+	// Debian provides the host programs, such as QEMU.
+	Debian Sysroot
+	// Kubernetes maps a Kubernetes version to the directory of its programs.
+	Kubernetes map[string]string
+	// Etcd is the path of the etcd binary.
+	Etcd string
+}
+
+// A builder holds the inputs of one Build.
+type builder struct {
+	dir      string
+	progress io.Writer
+	host     netip.Addr
+
+	debian      Sysroot
+	kubernetes  map[string]string
+	programs    map[string]string
+	talosSource string
+	// agent is the content of the guest agent. Its file is linked again on every run, so its timestamp is not a usable cache key.
+	agent []byte
+}
+
+// Build downloads and builds the artifacts that are not cached yet. Guests use host as their DNS and NTP server.
+func Build(ctx context.Context, progress io.Writer, host netip.Addr) (*Artifacts, error) {
+	dir, unlock, err := tools.LockCache(ctx, "talos-lab", func() { fmt.Fprintln(progress, "waiting for another build of the Talos lab") })
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	b := &builder{dir: dir, progress: progress, host: host}
+	for _, step := range []func(context.Context) error{b.fetchConda, b.fetchDebian, b.compile} {
+		if err := step(ctx); err != nil {
+			return nil, err
+		}
+	}
+	a := &Artifacts{Debian: b.debian, Kubernetes: b.kubernetes, Etcd: b.programs[tools.Etcd.Name], Cmdline: cmdline(host)}
+	if a.Talos, err = tools.Version(machined); err != nil {
+		return nil, err
+	}
+	a.NextTalos = nextPatch(a.Talos)
+	return a, b.assemble(ctx, a)
+}
+
+// assemble builds the boot files and all images.
+func (b *builder) assemble(ctx context.Context, a *Artifacts) error {
+	release, err := b.debian.kernelRelease()
+	if err != nil {
+		return err
+	}
+	a.Kernel = b.debian.Path("boot/vmlinuz-" + release)
+	layers := b.kubernetesLayers()
+	for version, suffix := range map[string]string{a.Talos: "", a.NextTalos: nextSuffix} {
+		initramfs, err := b.initramfs(ctx, release, version, suffix)
+		if err != nil {
+			return err
+		}
+		if version == a.Talos {
+			a.Initramfs = initramfs
+		}
+		if layers["installer:"+version], err = b.installerLayer(a.Kernel, initramfs, suffix); err != nil {
+			return err
+		}
+	}
+	a.Images = make(map[string]Image, len(layers))
+	for name, layer := range layers {
+		if a.Images[name], err = b.image(name, layer); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// cached returns the path of a file or directory in the cache, and calls create if it is missing. The result appears atomically.
+func (b *builder) cached(name, description string, create func(path string) error) (string, error) {
+	path := filepath.Join(b.dir, name)
+	if _, err := os.Stat(path); err == nil {
+		return path, nil
+	}
+	partial := path + ".partial"
+	if err := os.RemoveAll(partial); err != nil {
+		return "", err
+	}
+	fmt.Fprintf(b.progress, "preparing %s (once) ...", description)
+	start := time.Now()
+	if err := create(partial); err != nil {
+		fmt.Fprintln(b.progress, " failed")
+		return "", errors.Join(fmt.Errorf("cannot prepare %s: %w", description, err), os.RemoveAll(partial))
+	}
+	fmt.Fprintf(b.progress, " %d s\n", int(time.Since(start).Seconds()))
+	return path, os.Rename(partial, path)
+}
+
+// cachedArchive returns the path of a cached file that is derived from a tree.
+func (b *builder) cachedArchive(kind, description string, t *tree, write func(io.Writer) error) (string, error) {
+	key, err := t.key()
+	if err != nil {
+		return "", fmt.Errorf("cannot prepare %s: %w", description, err)
+	}
+	return b.cached(key+"."+kind, description, func(path string) error {
+		f, err := os.Create(path)
+		if err != nil {
+			return err
+		}
+		return errors.Join(write(f), f.Close())
+	})
+}
+
+// output runs a command and returns its standard output. An error includes the standard error.
+func output(ctx context.Context, dir string, command ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	cmd.Dir = dir
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w: %s", filepath.Base(command[0]), err, strings.TrimSpace(stderr.String()))
+	}
+	return string(out), nil
+}

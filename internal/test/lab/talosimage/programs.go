@@ -1,0 +1,69 @@
+package talosimage
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/maesh/provider-ichor/internal/test/lab/tools"
+)
+
+// nextSuffix ends the name of a Talos program that reports the next patch version.
+const nextSuffix = "-next"
+
+var (
+	machined   = talosProgram("internal/app/machined", "about 13 minutes of CPU")
+	talosInit  = talosProgram("internal/app/init", "a few seconds")
+	installer  = talosProgram("cmd/installer", "about 1 minute")
+	containerd = containerdProgram("containerd", "about 2 minutes")
+	shim       = containerdProgram("containerd-shim-runc-v2", "a few seconds")
+	agent      = tools.Tool{Name: "guest-agent", Dir: ".", Package: "./internal/test/lab/guest/agent"}
+)
+
+func talosProgram(pkg, size string) tools.Tool {
+	t := tools.Talosctl
+	t.Name, t.Package, t.Tags, t.Size = "talos-"+path.Base(pkg), t.Module+"/"+pkg, "tcell_minimal,grpcnotrace", size
+	return t
+}
+
+func containerdProgram(name, size string) tools.Tool {
+	const module = "github.com/containerd/containerd/v2"
+	return tools.Tool{
+		Name: name, Dir: "hack/tools/containerd", Package: module + "/cmd/" + name, Module: module, Size: size,
+		// With grpcnotrace, containerd reuses the gRPC packages that were compiled for Talos.
+		Tags: "no_btrfs,no_devmapper,no_zfs,no_aufs,no_tracing,grpcnotrace",
+	}
+}
+
+// relinked returns a Talos program that differs only in its version string.
+func relinked(t tools.Tool) tools.Tool {
+	t.Name, t.Size = t.Name+nextSuffix, "a few seconds"
+	t.LDFlags = func(version string) []string {
+		return []string{"-X " + t.Module + "/pkg/machinery/gendata.VersionTag=" + nextPatch(version)}
+	}
+	return t
+}
+
+// nextPatch increments the last number of a release version.
+func nextPatch(version string) string {
+	dot := strings.LastIndex(version, ".")
+	patch, _ := strconv.Atoi(version[dot+1:]) // The pin is a release, so its last element is a number.
+	return version[:dot+1] + strconv.Itoa(patch+1)
+}
+
+// compile builds the Go programs.
+func (b *builder) compile(ctx context.Context) (err error) {
+	b.programs, err = tools.Ensure(ctx, b.progress,
+		machined, relinked(machined), talosInit, installer, relinked(installer), containerd, shim, tools.Etcd, agent)
+	if err != nil {
+		return err
+	}
+	if b.agent, err = os.ReadFile(b.programs[agent.Name]); err != nil {
+		return fmt.Errorf("cannot read the guest agent: %w", err)
+	}
+	b.talosSource, err = tools.ModuleDir(ctx, machined)
+	return err
+}
