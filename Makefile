@@ -39,6 +39,10 @@ demo: build ## Show the main job on embedded parts, each promise a check; SHORT=
 e2e: build tools ## Go a user's way on real Crossplane: install the packages, write a claim, edit it, delete it; each step a check
 	@bin/lab e2e
 
+.PHONY: e2e-talos
+e2e-talos: build ## Test the provider against real Talos in QEMU; needs root; SCENARIOS="a b" selects scenarios
+	@bin/lab e2e-talos $(addprefix --scenario=,$(SCENARIOS)) $(E2E_TALOS_FLAGS)
+
 .PHONY: test
 test: tools ## Run everything that must always pass, with the race detector
 	@# Tests remove what they make. The directory is for those that are killed: by Ctrl-C, or when their time is up. The race detector

@@ -101,6 +101,7 @@ func run(args []string) error {
 	proof := app.Command("prove", "Run what proves the product, and print one table. Run it from the root of the source tree.")
 	depth := proof.Flag("depth", "How far the model check goes: full takes minutes and 4 GiB.").Default("full").Enum("short", "full")
 	sweeping := proof.Flag("sweep", "About how long the crash sweep on real parts may take.").Default("6m").Duration()
+	talos := newTalosCommand(app)
 	commandline.NameFlags(app)
 	command, err := app.Parse(args)
 	if err != nil {
@@ -113,6 +114,8 @@ func run(args []string) error {
 		return buildTools(ctx)
 	case end.FullCommand():
 		return runE2E(ctx, e2e.Part(*part))
+	case talos.FullCommand():
+		return talos.run(ctx, args)
 	case measure.FullCommand():
 		return runBench(ctx, *sizes, bench.Options{
 			Parts: *parts, Settle: *settle, Window: *window, Rollout: *rollout, Scale: benchScale, Out: os.Stdout,

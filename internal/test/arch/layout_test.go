@@ -374,6 +374,26 @@ var layout = map[string]layer{
 	// It asks machines as those do who have a talosconfig, and there is one client to them.
 	"internal/test/lab/probe": {imports: []string{"apis/reasons", "apis/v1alpha1", "internal/talos", "internal/test/lab"}, never: noTalosAPI},
 	"internal/test/lab/tools": {never: both(noTalosAPI, noKubernetes)},
+
+	// The real Talos lab. Its scenarios have their own Talos client, so a fault in the product's client cannot hide itself.
+	"internal/test/lab/e2etalos": {
+		imports: []string{
+			"apis/v1alpha1",
+			"internal/test/lab",
+			"internal/test/lab/guest",
+			"internal/test/lab/kubernetes",
+			"internal/test/lab/probe",
+			"internal/test/lab/talosimage",
+		},
+	},
+	"internal/test/lab/guest": {
+		imports: []string{"internal/test/lab/guest/delegation", "internal/test/lab/kubernetes", "internal/test/lab/talosimage"},
+		never:   noTalosAPI,
+	},
+	"internal/test/lab/guest/agent":      {imports: []string{"internal/test/lab/guest/delegation"}, never: both(noTalosAPI, noKubernetes)},
+	"internal/test/lab/guest/delegation": {never: both(noTalosAPI, noKubernetes)},
+	"internal/test/lab/talosimage":       {imports: []string{"internal/test/lab/tools"}, never: both(noTalosAPI, noKubernetes)},
+
 	"cmd/lab": {
 		imports: []string{
 			"internal/test/bench",
@@ -383,8 +403,11 @@ var layout = map[string]layer{
 			"internal/test/lab/crashsweep",
 			"internal/test/lab/demo",
 			"internal/test/lab/e2e",
+			"internal/test/lab/e2etalos",
+			"internal/test/lab/guest",
 			"internal/test/lab/prove",
 			"internal/test/lab/soak",
+			"internal/test/lab/talosimage",
 			"internal/test/lab/tools",
 		},
 		never: noTalosAPI,

@@ -171,7 +171,10 @@ func (l *Lab) ManagementEtcd() string { return l.cp.EtcdEndpoint() }
 
 // Err says which part of the lab has ended by itself, if one has: then nothing can be waited for any more.
 func (l *Lab) Err() error {
-	err := l.fleet.Err()
+	var err error
+	if l.fleet != nil {
+		err = l.fleet.Err()
+	}
 	if l.cp != nil {
 		err = errors.Join(l.cp.Err(), err)
 	}

@@ -1,0 +1,116 @@
+package e2etalos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/lab"
+	"github.com/maesh/provider-ichor/internal/test/lab/probe"
+)
+
+const (
+	// pollInterval is long because every query takes CPU time from an emulated guest.
+	pollInterval = 5 * time.Second
+	queryTimeout = time.Minute
+
+	// bootLimit bounds one boot, and rolloutLimit bounds a job that involves both machines. Both allow for emulation on a busy host.
+	bootLimit    = 10 * time.Minute
+	rolloutLimit = 30 * time.Minute
+)
+
+// A condition returns nil if it is met.
+type condition func(context.Context) error
+
+// await polls until the condition is met. It fails early if a process of the lab exits.
+func (s *suite) await(ctx context.Context, limit time.Duration, c condition) error {
+	deadline := time.Now().Add(limit)
+	for {
+		if err := errors.Join(s.lab.Err(), s.network.Err()); err != nil {
+			return err
+		}
+		err := s.query(ctx, c)
+		if err == nil {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("timed out after %s: %w", limit, err)
+		}
+		if err := lab.Pause(ctx, pollInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// pause waits and keeps printing progress.
+func (s *suite) pause(ctx context.Context, d time.Duration) error {
+	end := time.Now().Add(d)
+	return s.await(ctx, d+queryTimeout, func(context.Context) error {
+		if time.Now().Before(end) {
+			return errors.New("the pause is not over")
+		}
+		return nil
+	})
+}
+
+// eventually returns a check function that awaits each condition in turn.
+func (s *suite) eventually(limit time.Duration, conditions ...condition) func(context.Context) error {
+	return func(ctx context.Context) error {
+		for _, c := range conditions {
+			if err := s.await(ctx, limit, c); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// steps returns a check function that runs each step once, and stops at the first error.
+func steps(all ...func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		for _, step := range all {
+			if err := step(ctx); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+func (s *suite) query(ctx context.Context, c condition) error {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	s.printProgress(ctx)
+	return c(ctx)
+}
+
+// printProgress prints the conditions whose status or reason changed. It skips objects that it cannot read.
+func (s *suite) printProgress(ctx context.Context) {
+	if c, err := s.cluster(ctx); err == nil {
+		s.printConditions(c.Name, c.Status.Conditions)
+	}
+	machines, operations := &v1alpha1.TalosMachineList{}, &v1alpha1.TalosOperationList{}
+	if s.kube.List(ctx, machines) != nil || s.kube.List(ctx, operations) != nil {
+		return
+	}
+	for _, m := range machines.Items {
+		s.printConditions(m.Name, m.Status.Conditions)
+	}
+	for _, o := range operations.Items {
+		s.printConditions(o.Name, []xpv2.Condition{{Type: "Phase", Reason: xpv2.ConditionReason(o.Status.Phase), Message: o.Status.Message}})
+	}
+}
+
+func (s *suite) printConditions(object string, conditions []xpv2.Condition) {
+	for _, c := range conditions {
+		key, state := object+" "+string(c.Type), string(c.Status)+" "+string(c.Reason)
+		if s.reported[key] != state {
+			s.reported[key] = state
+			probe.Sayf(s.out, "        %s %s=%s %s\n", time.Now().Format(time.TimeOnly), key, state, c.Message)
+		}
+	}
+}

@@ -1,0 +1,208 @@
+package e2etalos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/retry"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/lab/guest"
+	"github.com/maesh/provider-ichor/internal/test/lab/probe"
+	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
+)
+
+const (
+	namespace        = "default"
+	clusterName      = "real"
+	connectionSecret = "real-connection"
+	controlPlaneName = "cp-1"
+	workerName       = "worker-1"
+)
+
+// isolationPatch points every machine to the lab's services. Its arguments are the host and the registry address.
+// Without a default route, Talos reports network connectivity only if a probe succeeds.
+const isolationPatch = `machine:
+  sysctls:
+    kernel.panic_on_oops: "1" # The kubelet rejects the default of Debian's kernel.
+  kubelet:
+    extraConfig:
+      makeIPTablesUtilChains: false
+cluster:
+  discovery:
+    enabled: false
+---
+apiVersion: v1alpha1
+kind: RegistryMirrorConfig
+name: "*"
+endpoints:
+  - url: http://%[2]s
+skipFallback: true
+---
+apiVersion: v1alpha1
+kind: ResolverConfig
+nameservers:
+  - address: %[1]s
+---
+apiVersion: v1alpha1
+kind: TimeSyncConfig
+ntp:
+  servers: [%[1]s]
+---
+apiVersion: v1alpha1
+kind: TCPProbeConfig
+name: registry
+endpoint: %[2]s
+interval: 5s
+failureThreshold: 3
+`
+
+// controlPlanePatch disables the components that the lab does not run, and allows for a slow etcd.
+const controlPlanePatch = `machine:
+  controlPlane:
+    scheduler:
+      disabled: true
+cluster:
+  proxy:
+    disabled: true
+  coreDNS:
+    disabled: true
+  etcd:
+    extraArgs:
+      heartbeat-interval: "500"
+      election-timeout: "5000"
+`
+
+func objectMeta(name string) metav1.ObjectMeta {
+	return metav1.ObjectMeta{Namespace: namespace, Name: name}
+}
+
+func objectKey(name string) client.ObjectKey {
+	return client.ObjectKey{Namespace: namespace, Name: name}
+}
+
+// controlPlane returns the guest of the first control plane node.
+func (s *suite) controlPlane() *guest.Machine { return s.network.Machines[0] }
+
+// worker returns the guest of the worker.
+func (s *suite) worker() *guest.Machine { return s.network.Machines[1] }
+
+// createCluster creates the provider configuration, the TalosCluster and both TalosMachines.
+func (s *suite) createCluster(ctx context.Context) error {
+	config := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
+	config.Spec.Credentials.Source = xpv2.CredentialsSourceNone
+	config.Spec.Timeouts = v1alpha1.Timeouts{
+		Request: &metav1.Duration{Duration: 40 * time.Second}, Dial: &metav1.Duration{Duration: 20 * time.Second},
+	}
+	config.Spec.Snapshots = &v1alpha1.SnapshotStore{Directory: filepath.Join(s.lab.Dir, "snapshots")}
+
+	cluster := &v1alpha1.TalosCluster{ObjectMeta: objectMeta(clusterName)}
+	cluster.Spec.WriteConnectionSecretToReference = &xpv2.LocalSecretReference{Name: connectionSecret}
+	cluster.Spec.ForProvider = v1alpha1.TalosClusterParameters{
+		Endpoint:     "https://" + guest.HostPort(guest.EndpointPort),
+		ControlPlane: v1alpha1.ControlPlaneParameters{Count: 1},
+		Versions:     v1alpha1.ClusterVersions{Talos: s.artifacts.Talos, Kubernetes: talosimage.Kubernetes},
+		Network:      &v1alpha1.ClusterNetwork{CNI: "none"},
+		Rollout:      v1alpha1.Rollout{AcceptDowntime: true},
+		ConfigPatches: []v1alpha1.ClusterConfigPatch{
+			{ConfigPatch: v1alpha1.ConfigPatch{Inline: fmt.Sprintf(isolationPatch, guest.Host, guest.HostPort(guest.RegistryPort))}},
+			{Scope: v1alpha1.PatchScopeControlPlane, ConfigPatch: v1alpha1.ConfigPatch{Inline: controlPlanePatch}},
+		},
+	}
+	for _, object := range []client.Object{
+		config, cluster,
+		newMachine(controlPlaneName, v1alpha1.RoleControlPlane, s.controlPlane()), newMachine(workerName, v1alpha1.RoleWorker, s.worker()),
+	} {
+		if err := client.IgnoreAlreadyExists(s.kube.Create(ctx, object)); err != nil {
+			return fmt.Errorf("cannot create %s: %w", object.GetName(), err)
+		}
+	}
+	return nil
+}
+
+func newMachine(name string, role v1alpha1.MachineRole, g *guest.Machine) *v1alpha1.TalosMachine {
+	m := &v1alpha1.TalosMachine{ObjectMeta: objectMeta(name)}
+	m.Spec.ForProvider = v1alpha1.TalosMachineParameters{
+		ClusterRef: &v1alpha1.ClusterReference{Name: clusterName}, Role: role, Approved: true,
+		Address: g.Address.String(), UUID: g.UUID, Install: v1alpha1.MachineInstall{Disk: guest.Disk},
+	}
+	return m
+}
+
+func (s *suite) cluster(ctx context.Context) (*v1alpha1.TalosCluster, error) {
+	c := &v1alpha1.TalosCluster{}
+	return c, s.kube.Get(ctx, objectKey(clusterName), c)
+}
+
+// credential returns one key of the connection Secret.
+func (s *suite) credential(ctx context.Context, key string) ([]byte, error) {
+	secret := &corev1.Secret{}
+	if err := s.kube.Get(ctx, objectKey(connectionSecret), secret); err != nil {
+		return nil, err
+	}
+	if len(secret.Data[key]) == 0 {
+		return nil, fmt.Errorf("the connection Secret has no %s", key)
+	}
+	return secret.Data[key], nil
+}
+
+// edit returns a step that changes the spec of the TalosCluster.
+func (s *suite) edit(change func(*v1alpha1.TalosClusterParameters)) func(context.Context) error {
+	return func(ctx context.Context) error {
+		return retry.RetryOnConflict(retry.DefaultBackoff, func() error {
+			c, err := s.cluster(ctx)
+			if err != nil {
+				return err
+			}
+			change(&c.Spec.ForProvider)
+			return s.kube.Update(ctx, c)
+		})
+	}
+}
+
+// setPatch returns a step that adds or replaces a named configuration patch. An empty patch removes it.
+func (s *suite) setPatch(name string, scope v1alpha1.PatchScope, patch string) func(context.Context) error {
+	header := "# " + name + "\n"
+	return s.edit(func(p *v1alpha1.TalosClusterParameters) {
+		p.ConfigPatches = slices.DeleteFunc(p.ConfigPatches, func(c v1alpha1.ClusterConfigPatch) bool {
+			return strings.HasPrefix(c.Inline, header)
+		})
+		if patch != "" {
+			added := v1alpha1.ClusterConfigPatch{Scope: scope, ConfigPatch: v1alpha1.ConfigPatch{Inline: header + patch}}
+			p.ConfigPatches = append(p.ConfigPatches, added)
+		}
+	})
+}
+
+// settled is met when the provider reports that all machines run the current spec and that no disruption is in progress.
+func (s *suite) settled(ctx context.Context) error {
+	c, err := s.cluster(ctx)
+	if err != nil {
+		return err
+	}
+	machines := &v1alpha1.TalosMachineList{}
+	if err := s.kube.List(ctx, machines); err != nil {
+		return err
+	}
+	errs := []error{probe.True(c, xpv2.TypeReady), probe.True(c, v1alpha1.TypeRolledOut)}
+	if d := c.Status.AtProvider.Disruption; d != nil {
+		errs = append(errs, fmt.Errorf("%s holds the cluster lock", d.Holder))
+	}
+	for i := range machines.Items {
+		m := &machines.Items[i]
+		errs = append(errs, probe.True(m, xpv2.TypeReady), probe.True(m, v1alpha1.TypeConfigApplied))
+		if m.Status.AtProvider.Config.ClusterGeneration != c.Generation {
+			errs = append(errs, fmt.Errorf("%s has not observed generation %d of the cluster", m.Name, c.Generation))
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,120 @@
+// Package e2etalos runs the provider against real Talos in QEMU guests.
+//
+// Scenarios change the cluster as a user does, and verify each result on the machines through their own Talos client. A scenario
+// must never pass on the provider's status alone.
+package e2etalos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/maesh/provider-ichor/internal/test/lab"
+	"github.com/maesh/provider-ichor/internal/test/lab/guest"
+	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
+	"github.com/maesh/provider-ichor/internal/test/lab/probe"
+	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
+)
+
+const (
+	// guests is the number of machines. More than two busy guests do not fit on two cores.
+	guests = 2
+	// providerPoll is the provider's default poll interval.
+	providerPoll = time.Minute
+)
+
+// Options configure Run.
+type Options struct {
+	Artifacts *talosimage.Artifacts
+	// Root is the root of the source tree, and Bin is the directory of the provider binary.
+	Root, Bin string
+	// Logs is the directory that receives the logs of the run.
+	Logs string
+	// StateDir keeps the disks and the management cluster for a later run. If it is empty, nothing is kept.
+	StateDir string
+	// Scenarios selects scenarios by name. If it is empty, all scenarios run.
+	Scenarios []string
+	Out       io.Writer
+}
+
+// A suite is the environment of the scenarios.
+type suite struct {
+	artifacts *talosimage.Artifacts
+	lab       *lab.Lab
+	network   *guest.Network
+	// kube is a client of the management cluster.
+	kube client.Client
+	out  io.Writer
+	// reported is the last printed state of each condition.
+	reported map[string]string
+}
+
+// Run starts the lab, runs the selected scenarios and stops the lab. The process must have been started by guest.RunIsolated.
+func Run(ctx context.Context, o Options) (err error) {
+	s := &suite{artifacts: o.Artifacts, out: o.Out, reported: map[string]string{}}
+	private, err := guest.ClaimNamespace(ctx, o.Artifacts)
+	if err != nil {
+		return err
+	}
+	programs := o.Artifacts.Kubernetes[talosimage.NextKubernetes]
+	s.lab, err = lab.StartWithoutFleet(ctx, lab.Options{Root: o.Root, Bin: o.Bin, Logs: o.Logs, Poll: providerPoll, Out: o.Out},
+		labkube.Binaries{
+			Etcd:              o.Artifacts.Etcd,
+			APIServer:         filepath.Join(programs, "kube-apiserver"),
+			ControllerManager: filepath.Join(programs, "kube-controller-manager"),
+		}, o.StateDir)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.lab.Stop()) }()
+	if s.kube, err = probe.Client(s.lab.Config()); err != nil {
+		return err
+	}
+	if s.network, err = private.Start(ctx, s.lab.Dir, guests); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.network.Stop()) }()
+
+	first := install
+	if _, err := s.cluster(ctx); err == nil {
+		first = resume
+	}
+	err = s.run(ctx, slices.Concat([]scenario{first}, selectScenarios(o.Scenarios)))
+	if err != nil && ctx.Err() == nil {
+		s.saveMachineLogs(ctx)
+		dir, keepErr := s.lab.KeepLogs(func(text string) string { return text })
+		return errors.Join(fmt.Errorf("%w; the logs are in %s", err, dir), keepErr)
+	}
+	return err
+}
+
+// run runs scenarios until one fails, and prints the total.
+func (s *suite) run(ctx context.Context, scenarios []scenario) (err error) {
+	start, passed, total := time.Now(), 0, 0
+	for _, scenario := range scenarios {
+		checks := scenario.checks(s)
+		total += len(checks)
+		if err != nil {
+			continue
+		}
+		for i, check := range checks {
+			checks[i].Hold = func(ctx context.Context) error {
+				err := check.Hold(ctx)
+				if err == nil {
+					passed++
+				}
+				return err
+			}
+		}
+		probe.Sayf(s.out, "\nscenario %s\n", scenario.name)
+		err = probe.Tell(ctx, scenario.name, checks, s.out)
+	}
+	probe.Sayf(s.out, "\ne2e-talos took %s: %d of %d checks passed\n", time.Since(start).Round(time.Second), passed, total)
+	return err
+}

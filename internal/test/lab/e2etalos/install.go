@@ -1,0 +1,73 @@
+package e2etalos
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
+
+	"github.com/maesh/provider-ichor/internal/test/lab/guest"
+	"github.com/maesh/provider-ichor/internal/test/lab/probe"
+)
+
+// install creates the cluster that all other scenarios use.
+var install = scenario{name: "install", checks: func(s *suite) []probe.Check {
+	var controlPlane, worker revision
+	return []probe.Check{
+		{
+			Says: "two machines with empty disks boot into maintenance mode",
+			Hold: steps(s.powerOn, s.eventually(bootLimit, inMaintenance(s.controlPlane()), inMaintenance(s.worker()))),
+		},
+		{
+			Says: "the provider installs Talos, and both machines boot the installed system",
+			Hold: steps(s.createCluster, s.eventually(rolloutLimit, s.onAll(bootedFromDisk))),
+		},
+		{Says: "the provider bootstraps etcd", Hold: s.eventually(bootLimit, s.on(s.controlPlane(), hasVoters(1)))},
+		{Says: "the published kubeconfig works, and both Nodes are Ready", Hold: s.healthy()},
+		{
+			Says: "the provider finds no drift and changes no machine for two poll intervals",
+			Hold: steps(
+				s.eventually(queryTimeout, s.on(s.controlPlane(), controlPlane.read), s.on(s.worker(), worker.read)),
+				func(ctx context.Context) error { return s.pause(ctx, 2*providerPoll) },
+				s.eventually(queryTimeout, s.settled, s.on(s.controlPlane(), controlPlane.isCurrent), s.on(s.worker(), worker.isCurrent)),
+			),
+		},
+	}
+}}
+
+// resume replaces install if the state directory already holds a cluster.
+var resume = scenario{name: "resume", checks: func(s *suite) []probe.Check {
+	return []probe.Check{{Says: "the cluster from the state directory boots and is healthy", Hold: steps(s.powerOn, s.healthy())}}
+}}
+
+// healthy returns a step that waits until Talos, Kubernetes and the provider all report a healthy cluster.
+func (s *suite) healthy() func(context.Context) error {
+	return s.eventually(bootLimit, s.onAll(isReady), s.hasNodes(controlPlaneName, workerName), s.settled)
+}
+
+func (s *suite) powerOn(context.Context) error {
+	return errors.Join(s.controlPlane().PowerOn(), s.worker().PowerOn())
+}
+
+// afterPowerCut returns a step that power-cycles both machines and runs checks on them. The provider is stopped until the checks
+// pass, so it cannot repair a change that the disks lost.
+func (s *suite) afterPowerCut(checks ...machineCheck) func(context.Context) error {
+	return steps(
+		func(context.Context) error {
+			return errors.Join(s.lab.KillProvider(), s.controlPlane().PowerOff(), s.worker().PowerOff())
+		},
+		s.powerOn,
+		s.eventually(bootLimit, s.onAll(checks...)),
+		s.lab.StartProvider,
+		s.lab.AwaitProvider,
+	)
+}
+
+func bootedFromDisk(ctx context.Context, c *talosclient.Client) error {
+	cmdline, err := readFile(ctx, c, "/proc/cmdline")
+	if err == nil && strings.Contains(cmdline, guest.DirectBootArgument) {
+		return errors.New("the machine still runs the kernel that QEMU loaded")
+	}
+	return err
+}

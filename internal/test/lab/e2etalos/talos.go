@@ -1,0 +1,200 @@
+package e2etalos
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/cosi-project/runtime/pkg/safe"
+	"github.com/siderolabs/talos/pkg/machinery/api/common"
+	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
+	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"github.com/siderolabs/talos/pkg/machinery/resources/config"
+	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
+
+	"github.com/maesh/provider-ichor/internal/test/lab/guest"
+)
+
+// A machineCheck inspects one machine through the Talos API.
+type machineCheck func(context.Context, *talosclient.Client) error
+
+// on returns a condition that runs checks on a machine, with the published talosconfig and a new connection.
+func (s *suite) on(m *guest.Machine, checks ...machineCheck) condition {
+	return func(ctx context.Context) error {
+		talosconfig, err := s.credential(ctx, "talosconfig")
+		if err != nil {
+			return err
+		}
+		return withTalosconfig(ctx, m, talosconfig, checks...)
+	}
+}
+
+// onAll returns a condition that runs checks on every machine.
+func (s *suite) onAll(checks ...machineCheck) condition {
+	return func(ctx context.Context) error {
+		for _, m := range s.network.Machines {
+			if err := s.on(m, checks...)(ctx); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+func withTalosconfig(ctx context.Context, m *guest.Machine, talosconfig []byte, checks ...machineCheck) error {
+	parsed, err := clientconfig.FromBytes(talosconfig)
+	if err != nil {
+		return fmt.Errorf("cannot parse the talosconfig: %w", err)
+	}
+	return connect(ctx, m, talosclient.WithConfig(parsed), checks...)
+}
+
+func connect(ctx context.Context, m *guest.Machine, credentials talosclient.OptionFunc, checks ...machineCheck) error {
+	c, err := talosclient.New(ctx, credentials, talosclient.WithEndpoints(m.Address.String()))
+	if err != nil {
+		return fmt.Errorf("%s: %w", m.Name, err)
+	}
+	defer c.Close() //nolint:errcheck // All calls have returned.
+	for _, check := range checks {
+		if err := check(ctx, c); err != nil {
+			return fmt.Errorf("%s: %w", m.Name, err)
+		}
+	}
+	return nil
+}
+
+// inMaintenance is met when a machine reports maintenance mode to a client without credentials.
+func inMaintenance(m *guest.Machine) condition {
+	return func(ctx context.Context) error {
+		// In maintenance mode, Talos serves a self-signed certificate.
+		return connect(ctx, m, talosclient.WithTLSConfig(&tls.Config{InsecureSkipVerify: true}), inStage(runtime.MachineStageMaintenance))
+	}
+}
+
+func inStage(want runtime.MachineStage) machineCheck {
+	return func(ctx context.Context, c *talosclient.Client) error {
+		status, err := safe.StateGetByID[*runtime.MachineStatus](ctx, c.COSI, runtime.MachineStatusID)
+		if err != nil {
+			return err
+		}
+		return expect("the stage", status.TypedSpec().Stage, want)
+	}
+}
+
+// isReady checks that Talos is running and reports no unmet condition.
+func isReady(ctx context.Context, c *talosclient.Client) error {
+	status, err := safe.StateGetByID[*runtime.MachineStatus](ctx, c.COSI, runtime.MachineStatusID)
+	if err != nil {
+		return err
+	}
+	if spec := status.TypedSpec(); spec.Stage != runtime.MachineStageRunning || !spec.Status.Ready {
+		return fmt.Errorf("the stage is %s, with the unmet conditions %v", spec.Stage, spec.Status.UnmetConditions)
+	}
+	return nil
+}
+
+func readFile(ctx context.Context, c *talosclient.Client, path string) (string, error) {
+	r, err := c.Read(ctx, path)
+	if err != nil {
+		return "", fmt.Errorf("cannot read %s: %w", path, err)
+	}
+	content, err := io.ReadAll(r)
+	return strings.TrimSpace(string(content)), errors.Join(err, r.Close())
+}
+
+func hasFile(path, want string) machineCheck {
+	return func(ctx context.Context, c *talosclient.Client) error {
+		content, err := readFile(ctx, c, path)
+		if err != nil {
+			return err
+		}
+		return expect(path, content, want)
+	}
+}
+
+func hasVoters(want int) machineCheck {
+	return func(ctx context.Context, c *talosclient.Client) error {
+		reply, err := c.EtcdMemberList(ctx, &machineapi.EtcdMemberListRequest{})
+		if err != nil {
+			return err
+		}
+		voters := 0
+		for _, message := range reply.GetMessages() {
+			for _, member := range message.GetMembers() {
+				if member.GetIsLearner() {
+					return fmt.Errorf("etcd member %s is a learner", member.GetHostname())
+				}
+				voters++
+			}
+		}
+		return expect("the number of etcd voters", voters, want)
+	}
+}
+
+// A revision identifies a boot of a machine and the active configuration within that boot.
+type revision struct {
+	bootID string
+	// configVersion increases with every apply, try and revert.
+	configVersion string
+}
+
+// read is a machineCheck that stores the current revision.
+func (r *revision) read(ctx context.Context, c *talosclient.Client) (err error) {
+	active, err := safe.StateGetByID[*config.MachineConfig](ctx, c.COSI, config.ActiveID)
+	if err != nil {
+		return err
+	}
+	r.configVersion = active.Metadata().Version().String()
+	r.bootID, err = readFile(ctx, c, "/proc/sys/kernel/random/boot_id")
+	return err
+}
+
+// isCurrent checks that the machine has neither rebooted nor changed its configuration since read.
+func (r *revision) isCurrent(ctx context.Context, c *talosclient.Client) error {
+	var now revision
+	if err := now.read(ctx, c); err != nil {
+		return err
+	}
+	return errors.Join(expect("the boot ID", now.bootID, r.bootID), expect("the configuration version", now.configVersion, r.configVersion))
+}
+
+// isSameBoot checks that the machine has not rebooted since read.
+func (r *revision) isSameBoot(ctx context.Context, c *talosclient.Client) error {
+	return hasFile("/proc/sys/kernel/random/boot_id", r.bootID)(ctx, c)
+}
+
+func expect[T comparable](subject string, got, want T) error {
+	if got != want {
+		return fmt.Errorf("%s is %v, want %v", subject, got, want)
+	}
+	return nil
+}
+
+// saveMachineLogs stores the service logs of each machine beside the lab's logs. It skips logs that are unavailable.
+func (s *suite) saveMachineLogs(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	for _, m := range s.network.Machines {
+		for _, service := range []string{"controller-runtime", "kubelet", "cri", "etcd"} {
+			_ = s.on(m, func(ctx context.Context, c *talosclient.Client) error {
+				stream, err := c.Logs(ctx, constants.SystemContainerdNamespace, common.ContainerDriver_CONTAINERD, service, false, -1)
+				if err != nil {
+					return err
+				}
+				r, err := talosclient.ReadStream(stream)
+				if err != nil {
+					return err
+				}
+				content, err := io.ReadAll(r)
+				return errors.Join(err, r.Close(), os.WriteFile(filepath.Join(s.lab.Dir, m.Name+"-"+service+".log"), content, 0o600))
+			})(ctx)
+		}
+	}
+}
