@@ -32,9 +32,10 @@ const (
 var delegatedPrograms = []string{apiServer, controllerManager}
 
 // hostFlags override Talos's flags. They allow for a slow etcd and reduce its load.
+// The endpoint reconciler must stay enabled, because workers find trustd through the EndpointSlice of the API servers.
 var hostFlags = map[string][]string{
 	apiServer: {
-		"--audit-log-path=", "--endpoint-reconciler-type=none", "--etcd-healthcheck-timeout=15s", "--etcd-readycheck-timeout=15s",
+		"--audit-log-path=", "--etcd-healthcheck-timeout=15s", "--etcd-readycheck-timeout=15s",
 		"--etcd-count-metric-poll-period=0", "--etcd-db-metric-poll-interval=0", "--feature-gates=SizeBasedListCostEstimate=false",
 	},
 	controllerManager: {"--leader-elect=false"},
