@@ -21,7 +21,7 @@ var install = scenario{name: "install", checks: func(s *suite) []probe.Check {
 		},
 		{
 			Says: "the provider installs Talos, and both machines boot the installed system",
-			Hold: steps(s.createCluster, s.eventually(rolloutLimit, s.onAll(bootedFromDisk))),
+			Hold: steps(s.createCluster, s.eventually(rolloutLimit, s.onAll(bootedFromDisk, hasConfigFromDisk))),
 		},
 		{Says: "the provider bootstraps etcd", Hold: s.eventually(bootLimit, s.on(s.controlPlane(), hasVoters(1)))},
 		{Says: "the published kubeconfig works, and both Nodes are Ready", Hold: s.healthy()},

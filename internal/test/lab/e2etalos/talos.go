@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/cosi-project/runtime/pkg/safe"
+	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
@@ -168,6 +169,23 @@ func (r *revision) isCurrent(ctx context.Context, c *talosclient.Client) error {
 // isSameBoot checks that the machine has not rebooted since read.
 func (r *revision) isSameBoot(ctx context.Context, c *talosclient.Client) error {
 	return hasFile("/proc/sys/kernel/random/boot_id", r.bootID)(ctx, c)
+}
+
+// hasConfigFromDisk checks the state of Talos after a boot from disk: the active configuration is at version 1, and the persistent
+// resource does not exist. The provider relies on this state to infer the content of the disk.
+func hasConfigFromDisk(ctx context.Context, c *talosclient.Client) error {
+	var now revision
+	if err := now.read(ctx, c); err != nil {
+		return err
+	}
+	_, err := safe.StateGetByID[*config.MachineConfig](ctx, c.COSI, config.PersistentID)
+	if err != nil && !state.IsNotFoundError(err) {
+		return err
+	}
+	return errors.Join(
+		expect("the configuration version", now.configVersion, "1"),
+		expect("the existence of the persistent configuration", err == nil, false),
+	)
 }
 
 func expect[T comparable](subject string, got, want T) error {
