@@ -35,7 +35,7 @@ func cmdline(host netip.Addr) string {
 // initramfs returns the path of the initramfs of a Talos version. Its first program is the guest agent, which loads the
 // kernel modules in the order of their file names and then executes Talos's init.
 func (b *builder) initramfs(ctx context.Context, release, version, suffix string) (string, error) {
-	rootfs, err := b.rootfs(ctx, version, suffix)
+	rootfs, err := b.rootfs(ctx, release, version, suffix)
 	if err != nil {
 		return "", err
 	}

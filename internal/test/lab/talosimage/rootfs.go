@@ -14,10 +14,12 @@ import (
 const bridgeCNI = `{"cniVersion": "1.0.0", "name": "lab", "plugins": [{"type": "bridge", "bridge": "cni0"}]}`
 
 // rootfs returns the path of the squashfs root file system of a Talos version.
-func (b *builder) rootfs(ctx context.Context, version, suffix string) (string, error) {
+func (b *builder) rootfs(ctx context.Context, release, version, suffix string) (string, error) {
 	t := newUserland(b.debian)
 	b.addSkeleton(t, version)
 	b.addPrograms(t, suffix)
+	// The initramfs loads all modules. Talos's module controller only needs the index to exist.
+	t.text("usr/lib/modules/"+release+"/modules.dep", "")
 	return b.cachedArchive("sqsh", "the root file system of Talos "+version, t, func(w io.Writer) error {
 		return b.writeSquashfs(ctx, t, w)
 	})
@@ -26,7 +28,7 @@ func (b *builder) rootfs(ctx context.Context, version, suffix string) (string, e
 // addSkeleton adds the mount points and configuration files that Talos expects on its read-only root.
 func (b *builder) addSkeleton(t *tree, version string) {
 	t.dirs("boot/EFI", "mnt", "system", "root", ".extra", "opt/containerd/bin", "opt/containerd/lib", "opt/cni/bin",
-		"etc/cri/conf.d/hosts", "etc/kubernetes/manifests", "usr/etc", "usr/lib/firmware", "usr/lib/modules",
+		"etc/cri/conf.d/hosts", "etc/kubernetes/manifests", "usr/etc", "usr/lib/firmware", "usr/share/spdx",
 		"usr/libexec/kubernetes", "usr/local/lib/kubelet/credentialproviders")
 	for _, name := range []string{
 		"extensions.yaml", "resolv.conf", "hosts", "machine-id", "ssl/certs/ca-certificates.crt",
