@@ -7,6 +7,7 @@ import (
 
 	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
 
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab/guest"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
@@ -43,7 +44,22 @@ var resume = scenario{name: "resume", checks: func(s *suite) []probe.Check {
 
 // healthy returns a step that waits until Talos, Kubernetes and the provider all report a healthy cluster.
 func (s *suite) healthy() func(context.Context) error {
-	return s.eventually(bootLimit, s.onAll(isReady), s.hasNodes(controlPlaneName, workerName), s.settled)
+	return s.eventually(bootLimit, s.onAll(isReady), s.hasNodes(controlPlaneName, workerName), s.observedCurrentBoots, s.settled)
+}
+
+// observedCurrentBoots is met when the provider reports the current boot ID of each machine, so its status is not from before a reboot.
+func (s *suite) observedCurrentBoots(ctx context.Context) error {
+	for name, g := range map[string]*guest.Machine{controlPlaneName: s.controlPlane(), workerName: s.worker()} {
+		m := &v1alpha1.TalosMachine{}
+		if err := s.kube.Get(ctx, objectKey(name), m); err != nil {
+			return err
+		}
+		reported := revision{bootID: m.Status.AtProvider.BootID}
+		if err := s.on(g, reported.isSameBoot)(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *suite) powerOn(context.Context) error {

@@ -38,7 +38,10 @@ var liveChange = scenario{name: "live-change", checks: func(s *suite) []probe.Ch
 				s.eventually(queryTimeout, s.on(s.controlPlane(), applied, controlPlane.isCurrent), s.on(s.worker(), applied, worker.isCurrent)),
 			),
 		},
-		{Says: "both machines have the change after a power cut, while the provider is stopped", Hold: s.afterPowerCut(applied, hasConfigFromDisk)},
+		{
+			Says: "both machines have the change after a power cut, while the provider is stopped",
+			Hold: s.afterPowerCut(applied, hasConfigFromDisk),
+		},
 		{Says: "the cluster recovers from the power cut", Hold: s.healthy()},
 	}
 }}
