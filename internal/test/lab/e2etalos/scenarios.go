@@ -17,6 +17,7 @@ type scenario struct {
 // control plane node and one worker. All but the last one must leave such a cluster.
 var optional = []scenario{
 	liveChange,
+	networkCut,
 }
 
 // Scenarios returns the names of all scenarios.
