@@ -18,6 +18,7 @@ type scenario struct {
 var optional = []scenario{
 	liveChange,
 	networkCut,
+	reboot,
 }
 
 // Scenarios returns the names of all scenarios.

@@ -1,0 +1,59 @@
+package e2etalos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/lab/probe"
+)
+
+// reboot verifies a change that needs a reboot, and the Reboot operation.
+var reboot = scenario{name: "reboot", checks: func(s *suite) []probe.Check {
+	// Talos writes machine.files only while it boots.
+	const path = "/var/lab-marker"
+	content := time.Now().Format("run-150405")
+	patch := fmt.Sprintf("machine: {files: [{op: create, path: %s, permissions: 0o644, content: %s}]}", path, content)
+	var controlPlane, worker revision
+	record := s.eventually(queryTimeout, s.on(s.controlPlane(), controlPlane.read), s.on(s.worker(), worker.read))
+	return []probe.Check{
+		{
+			Says: "a worker patch that needs a reboot takes effect, and only the worker reboots",
+			Hold: steps(
+				record,
+				s.setPatch("file", v1alpha1.PatchScopeWorker, patch),
+				s.eventually(rolloutLimit, s.settled),
+				s.eventually(queryTimeout, s.on(s.worker(), hasFile(path, content), worker.hasRebooted)),
+				s.eventually(queryTimeout, s.on(s.controlPlane(), controlPlane.isCurrent)),
+				s.healthy(),
+			),
+		},
+		{
+			Says: "a Reboot operation reboots only the control plane node, and its Node is uncordoned",
+			Hold: steps(
+				record,
+				s.operation(v1alpha1.TalosOperationSpec{
+					Kind: v1alpha1.OperationReboot, Targets: v1alpha1.OperationTargets{Role: v1alpha1.RoleControlPlane},
+				}),
+				s.eventually(queryTimeout, s.on(s.controlPlane(), controlPlane.hasRebooted, hasVoters(1)), s.on(s.worker(), worker.isCurrent)),
+				s.healthy(),
+			),
+		},
+	}
+}}
+
+// hasRebooted checks that the boot ID changed since read.
+func (r *revision) hasRebooted(ctx context.Context, c *talosclient.Client) error {
+	var now revision
+	if err := now.read(ctx, c); err != nil {
+		return err
+	}
+	if now.bootID == r.bootID {
+		return errors.New("the machine has not rebooted")
+	}
+	return nil
+}
