@@ -19,6 +19,7 @@ var optional = []scenario{
 	liveChange,
 	networkCut,
 	reboot,
+	removal,
 }
 
 // Scenarios returns the names of all scenarios.
