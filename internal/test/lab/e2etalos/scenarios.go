@@ -19,6 +19,7 @@ var optional = []scenario{
 	liveChange,
 	networkCut,
 	reboot,
+	rotateCA,
 	removal,
 }
 
