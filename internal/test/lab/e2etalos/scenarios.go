@@ -20,6 +20,7 @@ var optional = []scenario{
 	networkCut,
 	reboot,
 	rotateCA,
+	restore,
 	removal,
 }
 
