@@ -21,6 +21,7 @@ var optional = []scenario{
 	reboot,
 	rotateCA,
 	restore,
+	kubernetesUpgrade,
 	removal,
 }
 

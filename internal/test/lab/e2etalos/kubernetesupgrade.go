@@ -1,0 +1,70 @@
+package e2etalos
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/cosi-project/runtime/pkg/safe"
+	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
+	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/lab/probe"
+	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
+)
+
+// kubernetesUpgrade verifies that a Kubernetes patch upgrade is permanent.
+var kubernetesUpgrade = scenario{name: "kubernetes-upgrade", checks: func(s *suite) []probe.Check {
+	const version = talosimage.NextKubernetes
+	return []probe.Check{
+		{
+			Says: "the API server and both kubelets run Kubernetes " + version + " after the upgrade",
+			Hold: steps(
+				s.edit(func(p *v1alpha1.TalosClusterParameters) { p.Versions.Kubernetes = version }),
+				s.eventually(rolloutLimit, s.settled),
+				s.eventually(queryTimeout, s.runsKubernetes(version)),
+			),
+		},
+		{
+			Says: "both machines select the new kubelet after a power cut, while the provider is stopped",
+			Hold: s.afterPowerCut(hasKubeletImage(version), isReady),
+		},
+		{Says: "the cluster is healthy with the new version", Hold: steps(s.healthy(), s.eventually(queryTimeout, s.runsKubernetes(version)))},
+	}
+}}
+
+// runsKubernetes is met when the API server and all kubelets report a version.
+func (s *suite) runsKubernetes(want string) condition {
+	return func(ctx context.Context) error {
+		c, err := s.workload(ctx)
+		if err != nil {
+			return err
+		}
+		server, err := c.ServerVersion()
+		if err != nil {
+			return err
+		}
+		nodes, err := c.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return err
+		}
+		errs := []error{expect("the API server version", server.GitVersion, want), expect("the number of Nodes", len(nodes.Items), guests)}
+		for _, node := range nodes.Items {
+			errs = append(errs, expect("the kubelet version of "+node.Name, node.Status.NodeInfo.KubeletVersion, want))
+		}
+		return errors.Join(errs...)
+	}
+}
+
+func hasKubeletImage(version string) machineCheck {
+	return func(ctx context.Context, c *talosclient.Client) error {
+		spec, err := safe.StateGetByID[*k8s.KubeletSpec](ctx, c.COSI, k8s.KubeletID)
+		if err != nil {
+			return err
+		}
+		_, tag, _ := strings.Cut(spec.TypedSpec().Image, ":")
+		return expect("the tag of the kubelet image", tag, version)
+	}
+}
