@@ -22,6 +22,7 @@ var optional = []scenario{
 	rotateCA,
 	restore,
 	kubernetesUpgrade,
+	talosUpgrade,
 	removal,
 }
 
