@@ -23,6 +23,7 @@ var optional = []scenario{
 	restore,
 	kubernetesUpgrade,
 	talosUpgrade,
+	restoreSurvivor,
 	removal,
 }
 

@@ -1,0 +1,50 @@
+package e2etalos
+
+import (
+	"context"
+	"errors"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/lab/probe"
+)
+
+// restoreSurvivor verifies a restore from an etcd member that has data but does not serve, because it started without quorum.
+var restoreSurvivor = scenario{name: "restore-survivor", checks: func(s *suite) []probe.Check {
+	survivor, lost := s.controlPlane(), s.worker()
+	var latest marker
+	return []probe.Check{
+		{Says: "the worker is replaced with a second control plane node", Hold: steps(s.removeWorker(), s.addControlPlane())},
+		{
+			Says: "one control plane node is destroyed, and the other one boots without quorum",
+			Hold: steps(
+				s.createMarker(&latest),
+				func(context.Context) error {
+					return errors.Join(lost.Destroy(), survivor.PowerOff(), survivor.PowerOn())
+				},
+				s.eventually(bootLimit, s.on(survivor, bootedFromDisk)),
+			),
+		},
+		{
+			Says: "an EtcdRestore operation recovers a ConfigMap that only the survivor's database has",
+			Hold: steps(
+				func(ctx context.Context) error {
+					return s.restoreEtcd(ctx, v1alpha1.RestoreParameters{Lost: []string{secondControlPlaneName}})
+				},
+				s.eventually(bootLimit, s.on(survivor, hasVoters(1)), s.markerExists(&latest, true)),
+			),
+		},
+		{
+			Says: "the destroyed machine returns with an empty disk and joins as a worker",
+			Hold: steps(
+				func(context.Context) error { return lost.PowerOn() },
+				s.eventually(bootLimit, inMaintenance(lost)),
+				s.remove(&v1alpha1.TalosMachine{ObjectMeta: objectMeta(secondControlPlaneName)}),
+				func(ctx context.Context) error {
+					return s.kube.Create(ctx, newMachine(workerName, v1alpha1.RoleWorker, lost))
+				},
+				s.eventually(rolloutLimit, s.on(lost, bootedFromDisk)),
+				s.healthy(),
+			),
+		},
+	}
+}}
