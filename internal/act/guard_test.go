@@ -222,7 +222,7 @@ func TestLockIsReadLast(t *testing.T) {
 		default:
 			continue
 		}
-		if name == "LeaveEtcd" {
+		if name == "LeaveEtcd" || name == "Bootstrap" {
 			want = append(want, "renew while")
 		}
 		if diff := cmp.Diff(append(want, s.call), slices.Compact(l.calls)); diff != "" {

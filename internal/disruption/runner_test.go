@@ -422,7 +422,7 @@ func TestRun(t *testing.T) {
 		"OneOfMany": {
 			reason: "The configuration of one of many workers changes nothing that is seen of the cluster, which all others look at, too.",
 			before: func(w *world) { w.work.Together = 2 }, verb: says{then: acts(step.Try)},
-			want: end{Result: step.Acted, Holder: "cp-1", Calls: 1},
+			want: end{Result: step.Acted, Holder: "cp-1", Calls: 2}, // The running configuration is staged before the try.
 		},
 		"ManyAreDone": {
 			reason: "Who has nothing left to do gives his place back, and needs no look of his own for that.",

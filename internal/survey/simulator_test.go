@@ -278,8 +278,12 @@ func TestSimulatedBudget(t *testing.T) {
 				t.Errorf("%s: an Observe sent %s, which may change the machine", m.Name, r.Method)
 			}
 		}
-		if len(arrived) > 6 || counted != len(arrived) || len(peers) != 1 {
-			t.Errorf("%s: %d calls arrived (%d counted) over %d connections, want at most 6 over one", m.Name, len(arrived), counted, len(peers))
+		budget := 6
+		if seen.Live.Stage == stageBooting {
+			budget++ // The status of the installer is read too.
+		}
+		if len(arrived) > budget || counted != len(arrived) || len(peers) != 1 {
+			t.Errorf("%s: %d calls arrived (%d counted) over %d connections, want at most %d over one", m.Name, len(arrived), counted, len(peers), budget)
 		}
 		config, ok := seen.Config.Get()
 		disk, _ := config.OnDisk()

@@ -618,7 +618,7 @@ func reinstalls(t *testing.T, dies, calledOff bool) {
 	}
 	op = w.until("the word is given", func(*v1alpha1.TalosOperation) bool { return mg().GetAnnotations()[v1alpha1.AnnotationRejoin] != "" })
 	word, steps := mg().GetAnnotations()[v1alpha1.AnnotationRejoin], strings.Join(op.Status.Plan.Steps, " ")
-	if word != w.Machine("cp-3").UUID || !strings.Contains(steps, "install cp-3 on") {
+	if word != w.Machine("cp-3").UUID || !strings.Contains(steps, "configure cp-3 (this overwrites the disk") {
 		t.Errorf("the word is %q, and the plan %q", word, steps)
 	}
 	if calledOff {
