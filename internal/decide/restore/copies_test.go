@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
 
 func TestSelect(t *testing.T) {
@@ -72,5 +73,19 @@ func TestCanProveEmpty(t *testing.T) {
 				t.Errorf("CanProveEmpty() = %t, want %t", got, tc.want)
 			}
 		})
+	}
+}
+
+// After the bootstrap, the data on the control planes belongs to the restored cluster.
+func TestUnsavedAfterBootstrap(t *testing.T) {
+	f, err := fixture.Parse("prod declared=1\ncp-1 voter leader")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, unsaved := Unsaved(f, Restore{}); !unsaved {
+		t.Error("Unsaved() = false before the bootstrap, want true")
+	}
+	if _, unsaved := Unsaved(f, Restore{Founder: f.Machines[0].ID}); unsaved {
+		t.Error("Unsaved() = true after the bootstrap, want false")
 	}
 }

@@ -23,7 +23,7 @@ import (
 
 // Turn says why a change may not begin on a machine now, or is nil. Machines that change in the same way have the same change.
 func Turn(t step.Target, change string) step.Decision {
-	r := &turn{Target: t, change: change, leaders: leaders(t.Cluster), proven: proven(t.Cluster, t.Machine, change)}
+	r := &turn{Target: t, change: change, leaders: leaders(t.Cluster), proven: Together(t.Cluster, t.Machine, change) > 0}
 	return step.First(t.Unpaused, r.held, r.closed, r.unmet, r.blocked, r.stopped, r.awaitWorkers, r.order)
 }
 
@@ -55,7 +55,8 @@ type turn struct {
 	step.Target
 
 	change string
-	// leaders of etcd, and whether a worker works with the same change already. Both are looked up once: hundreds are compared.
+	// leaders are the etcd leaders. proven is true for a worker if another worker is healthy with the same change.
+	// Both are computed once, because hundreds of machines are compared.
 	leaders []facts.MachineID
 	proven  bool
 }
@@ -118,7 +119,7 @@ func (r *turn) failed(o *facts.Machine) bool {
 // awaitWorkers blocks a control plane until every worker has the desired configuration, if workers go first. Unlike order, it also waits
 // for workers that are held, paused, unreachable or being removed, because changing a control plane would disconnect their kubelets.
 func (r *turn) awaitWorkers() step.Decision {
-	if !r.Cluster.Pace.WorkersFirst || r.Machine.Role != facts.ControlPlane || r.Machine.Config.Given {
+	if !r.Cluster.Pace.WorkersFirst || r.Machine.Role == facts.Worker || r.Machine.Config.Given {
 		return nil
 	}
 	for i := range r.Cluster.Machines {

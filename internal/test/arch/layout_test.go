@@ -219,6 +219,7 @@ var layout = map[string]layer{
 			"internal/machineconfig",
 			"internal/snapshot",
 			"internal/survey",
+			"internal/talos",
 		},
 		never: noTalosAPI,
 	},

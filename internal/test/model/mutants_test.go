@@ -92,7 +92,7 @@ func nobodyWasReset(m *facts.Machine, _ bool) {
 func oneMoreThanThereIs(f facts.Cluster, _ facts.MachineID) facts.Cluster {
 	f.Machines = append(
 		slices.Clone(f.Machines),
-		facts.Machine{ID: "gone", Name: "gone", Role: facts.ControlPlane, Approved: true, UUID: "uuid-gone"},
+		facts.Machine{ID: "gone", Name: "gone", Role: facts.ControlPlane, Approved: true, UUID: "uuid-gone", Node: facts.Of(facts.Node{})},
 	)
 	f.Declared = facts.Of(1)
 	return f

@@ -140,6 +140,7 @@ func TestTry(t *testing.T) {
 	useFakeEtcd(f)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
+	reboot(t, c, m) // The machine must have booted from disk.
 	admin, base := c.client(t, m), m.InstalledConfig()
 	tried := edited(base, liveChange)
 	apply := func(ctx context.Context, data []byte, mode machine.ApplyConfigurationRequest_Mode, dry bool, timeout time.Duration) error {
