@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -70,7 +71,7 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 	}
 	switch record.Outcome {
 	case v1alpha1.ChangeKept:
-		f.Kept, f.KeptUnready = record.Change, record.NodeBefore != "" && facts.Readiness(record.NodeBefore) != facts.NodeReady
+		f.Kept, f.KeptUnready = record.Change, facts.Readiness(cmp.Or(record.NodeBefore, string(facts.NodeReady))) != facts.NodeReady
 	case v1alpha1.ChangeReverted:
 		if record.Retry == m.GetAnnotations()[v1alpha1.AnnotationRetry] {
 			f.Failed = record.Change

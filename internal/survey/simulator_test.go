@@ -283,7 +283,14 @@ func TestSimulatedBudget(t *testing.T) {
 			budget++ // The status of the installer is read too.
 		}
 		if len(arrived) > budget || counted != len(arrived) || len(peers) != 1 {
-			t.Errorf("%s: %d calls arrived (%d counted) over %d connections, want at most %d over one", m.Name, len(arrived), counted, len(peers), budget)
+			t.Errorf(
+				"%s: %d calls arrived (%d counted) over %d connections, want at most %d over one",
+				m.Name,
+				len(arrived),
+				counted,
+				len(peers),
+				budget,
+			)
 		}
 		config, ok := seen.Config.Get()
 		disk, _ := config.OnDisk()

@@ -19,7 +19,8 @@ type Volume struct {
 	KeySyncFailed bool
 }
 
-// Volumes returns the partitions and disks that are ready or failed. Their encryption is what is on disk, whatever the configuration specifies now.
+// Volumes returns the partitions and disks that are ready or failed.
+// Their encryption is what is on disk, whatever the configuration specifies now.
 func (c *Client) Volumes(ctx context.Context) ([]Volume, error) {
 	var out []Volume
 	err := c.read(ctx, "read the status of the volumes", func(ctx context.Context, n *conn) error {

@@ -187,7 +187,7 @@ func (e *external) sendBootstrap(ctx context.Context, c *v1alpha1.TalosCluster, 
 	e.record.Event(c, event.Normal("SentBootstrap", fmt.Sprintf("Sent Bootstrap to machine %q (SMBIOS UUID %s)", m.Name, m.UUID)))
 	e.mark(c, bootstrapping(m, "Bootstrap was sent to"))
 	if err != nil {
-		return nil //nolint:nilerr // a call that had no effect, perhaps, is not to be taken for one that had
+		return nil // The call may have had no effect, so it is not recorded as answered.
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()

@@ -65,7 +65,7 @@ func (e *external) observeVolumes(ctx context.Context, mg *v1alpha1.TalosMachine
 	statuses, err := e.clients.Machine(mg.Spec.ForProvider.Address).Volumes(ctx)
 	if err != nil {
 		c.Active = facts.Unknown[bool](err.Error())
-		return nil //nolint:nilerr // An unknown fact blocks the change, and the condition reports the cause.
+		return nil // An unknown fact blocks the change, and the condition reports the cause.
 	}
 	if c.Volumes, err = systemVolumes(statuses, actual.Active, e.seen.desired); err != nil {
 		return err
@@ -77,7 +77,8 @@ func (e *external) observeVolumes(ctx context.Context, mg *v1alpha1.TalosMachine
 	// Earlier provider versions, whose records have no digest, tried key changes without checking them. The previous keys are unreadable
 	// during such a try, so it is not confirmed on an encrypted machine. After the revert, the change is checked like any other.
 	_, known := actual.OnDisk()
-	if !known && r.Digest == "" && e.mayStillRevert(r) && slices.ContainsFunc(c.Volumes, func(v configure.Volume) bool { return v.Encrypted }) {
+	encrypted := slices.ContainsFunc(c.Volumes, func(v configure.Volume) bool { return v.Encrypted })
+	if !known && r.Digest == "" && e.mayStillRevert(r) && encrypted {
 		c.AwaitsRevert = true
 	}
 	return nil

@@ -109,7 +109,11 @@ func TestUpgradeWithOtherChanges(t *testing.T) {
 				return machineconfig.KubeletVersion(b.Machine("w-1").Active) == "v1.35.5" && b.allApplied(all)
 			}
 			if b.passAll(all, done); !done() {
-				t.Errorf("cp-1: %s\nw-1: %s", b.condition("cp-1", v1alpha1.TypeConfigApplied).Message, b.condition("w-1", v1alpha1.TypeConfigApplied).Message)
+				t.Errorf(
+					"cp-1: %s\nw-1: %s",
+					b.condition("cp-1", v1alpha1.TypeConfigApplied).Message,
+					b.condition("w-1", v1alpha1.TypeConfigApplied).Message,
+				)
 			}
 		})
 	}

@@ -110,18 +110,7 @@ func (e *external) observe(ctx context.Context, mg *v1alpha1.TalosMachine) (mana
 	o, err := e.clients.Look(ctx, mg)
 	e.recoverInstallRecord(mg, o)
 	if err != nil {
-		f, _ := e.survey.Overview(ctx, clusterOf(mg), 0) // The machine's own error matters more.
-		if e.showUnreachable(mg, f, err) && !ours {
-			return upToDate, nil
-		}
-		if ours {
-			// What was begun with it may be why. Update keeps the lock, so that no other machine is changed meanwhile.
-			config, err := e.lastChange(mg)
-			config.Underway = true
-			e.seen = sight{ours: true, cordoned: mg.Status.AtProvider.Cordoned, config: config}
-			return managed.ExternalObservation{ResourceExists: true}, err
-		}
-		return managed.ExternalObservation{}, errors.Wrap(err, "cannot look at the machine")
+		return e.observeUnreachable(ctx, mg, ours, err)
 	}
 	first := mg.ClaimedUUID() != strings.ToLower(o.Live.UUID)
 	showLive(mg, o)
@@ -158,6 +147,25 @@ func (e *external) observe(ctx context.Context, mg *v1alpha1.TalosMachine) (mana
 		e.seen.idle, seen.ResourceUpToDate = true, false
 	}
 	return seen, err
+}
+
+// observeUnreachable reports a machine that does not respond. locked is true if the machine holds the cluster lock for a change.
+func (e *external) observeUnreachable(
+	ctx context.Context, mg *v1alpha1.TalosMachine, locked bool, cause error,
+) (managed.ExternalObservation, error) {
+	f, _ := e.survey.Overview(ctx, clusterOf(mg), 0) // The machine's own error matters more.
+	expected := e.showUnreachable(mg, f, cause)
+	switch {
+	case locked:
+		// The change may be the cause. Update keeps the lock, so that no other machine is changed meanwhile.
+		config, err := e.lastChange(mg)
+		config.Underway = true
+		e.seen = sight{ours: true, cordoned: mg.Status.AtProvider.Cordoned, config: config}
+		return managed.ExternalObservation{ResourceExists: true}, err
+	case expected:
+		return upToDate, nil
+	}
+	return managed.ExternalObservation{}, errors.Wrap(cause, "cannot look at the machine")
 }
 
 // overview of what concerns the machine. That of one which runs is little. A new machine may have been declared a moment ago, and one

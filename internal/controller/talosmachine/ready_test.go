@@ -208,8 +208,11 @@ func TestReadyAfterBootstrap(t *testing.T) {
 				EtcdService: facts.Of("Preparing"), EtcdData: facts.Of(false),
 			}
 			markReady(mg, survey.Observation{Live: live}, facts.Cluster{
-				Bootstrapped: "uuid", BootstrapBoot: "boot-1",
-				Machines: []facts.Machine{{ID: "uid-cp-1", Role: facts.ControlPlane, Approved: true, UUID: "uuid", Joined: "uuid", Live: facts.Of(live)}},
+				Bootstrapped:  "uuid",
+				BootstrapBoot: "boot-1",
+				Machines: []facts.Machine{
+					{ID: "uid-cp-1", Role: facts.ControlPlane, Approved: true, UUID: "uuid", Joined: "uuid", Live: facts.Of(live)},
+				},
 			})
 			if got := mg.GetCondition(xpv2.TypeReady).Message; strings.Contains(got, "is lost") != tc.wantLost {
 				t.Errorf("Ready: got %q, want a report of lost data: %t", got, tc.wantLost)

@@ -304,8 +304,8 @@ func (h change) awaitRevert() step.Decision {
 	if !h.c.AwaitsRevert {
 		return nil
 	}
-	return h.Wait(reboot.WaitingForMachine, "%s runs an unconfirmed configuration in try mode, and its previous configuration cannot be read. "+
-		"Waiting until Talos reverts the try, which takes a few minutes", h.Machine.Name)
+	return h.Wait(reboot.WaitingForMachine, "%s runs an unconfirmed configuration in try mode, "+
+		"and its previous configuration cannot be read. Waiting until Talos reverts the try, which takes a few minutes", h.Machine.Name)
 }
 
 // try has the machine take the declared configuration on for a while.

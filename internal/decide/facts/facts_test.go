@@ -88,7 +88,14 @@ func TestReadiness(t *testing.T) {
 		NodeUnreachable: Of(Node{Exists: true}), "": Unknown[Node]("no response"),
 	}
 	meets := map[Readiness][]Readiness{
-		NodeReady: {NodeReady, NodeNotReady, NodeUnreachable, ""}, NodeNotReady: {NodeNotReady, NodeUnreachable}, NodeUnreachable: {NodeUnreachable},
+		NodeReady: {
+			NodeReady,
+			NodeNotReady,
+			NodeUnreachable,
+			"",
+		},
+		NodeNotReady:    {NodeNotReady, NodeUnreachable},
+		NodeUnreachable: {NodeUnreachable},
 	}
 	for want, node := range nodes {
 		if got := (Machine{Node: node}).Readiness(); got != want {

@@ -149,7 +149,12 @@ func (u *bringUp) approve(names ...string) {
 var alarming = regexp.MustCompile(`(?i)\blost\b|may have|not known|unknown|cannot recogni|\bdeleted\b`)
 
 // removalPolicy lists the reasons of Removable that describe a policy. A healthy cluster reports them too.
-var removalPolicy = []xpv2.ConditionReason{reasons.NotAllowed, reasons.LastControlPlane, reasons.BelowDeclaredCount, reasons.QuorumWouldBreak}
+var removalPolicy = []xpv2.ConditionReason{
+	reasons.NotAllowed,
+	reasons.LastControlPlane,
+	reasons.BelowDeclaredCount,
+	reasons.QuorumWouldBreak,
+}
 
 // checkConditions fails the test if a condition reports a failure or gives recovery advice.
 func (u *bringUp) checkConditions() {

@@ -85,10 +85,16 @@ var machineStories = []story{
 		begin: declared(func(_ *world, b *box, m *v1alpha1.TalosMachine) {
 			b.fingerprint, m.Spec.ForProvider.MaintenanceFingerprint = "of-this-boot", "of-the-last-one"
 		}),
-		told: reachableOf("w-2"), ends: ready("w-2"),
-		ways: []follow{{words: `set spec.forProvider.maintenanceFingerprint to the value in the last "server certificate issued" line`, do: func(w *world, _ string) {
-			w.editMachine("w-2", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.MaintenanceFingerprint = w.box("w-2").fingerprint })
-		}}},
+		told: reachableOf("w-2"),
+		ends: ready("w-2"),
+		ways: []follow{
+			{
+				words: `set spec.forProvider.maintenanceFingerprint to the value in the last "server certificate issued" line`,
+				do: func(w *world, _ string) {
+					w.editMachine("w-2", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.MaintenanceFingerprint = w.box("w-2").fingerprint })
+				},
+			},
+		},
 	},
 	{
 		name: "MediumTooOldForKubernetes",

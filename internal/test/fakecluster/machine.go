@@ -166,6 +166,11 @@ func (a API) tell(op string, effect func()) error {
 	return err
 }
 
+// denies reports whether the machine rejects a request as unauthorized.
+func (m *Machine) denies(request string) bool {
+	return (m.Bootless && request == "BootID") || (m.Secretive && request == "Config") || (m.Imageless && request == "Image")
+}
+
 // state is what the machine answers to a question.
 func (a API) state(question string) (kit.State, error) {
 	m, c := a.m, a.m.cluster
@@ -181,7 +186,7 @@ func (a API) state(question string) (kit.State, error) {
 	}()
 	_, member := c.Members[m.Member]
 	switch {
-	case m.Bootless && question == "BootID", m.Secretive && question == "Config", m.Imageless && question == "Image":
+	case m.denies(question):
 		return kit.State{}, a.fail(question, talos.Denied, "not authorized")
 	case (!member || !m.respondsToClients()) && (question == "EtcdStatus" || question == "EtcdMembers"):
 		return kit.State{}, a.fail(question, talos.Other, "etcd does not run")

@@ -152,7 +152,12 @@ func TestTry(t *testing.T) {
 	active := func() string { return configBytes(t, admin, config.ActiveID) }
 
 	t.Run("it is taken back", func(t *testing.T) {
-		if r, err := safe.StateGetByID[*config.MachineConfig](testContext(t), admin.COSI, config.ActiveID); err != nil || r.Metadata().Version().Value() != 1 {
+		if r, err := safe.StateGetByID[*config.MachineConfig](
+			testContext(t),
+			admin.COSI,
+			config.ActiveID,
+		); err != nil ||
+			r.Metadata().Version().Value() != 1 {
 			t.Fatalf("the active configuration after a boot from disk is not at version 1: %v", err)
 		}
 		if err := apply(testContext(t), tried, modeTry, false, 2*time.Second); err != nil {

@@ -13,7 +13,13 @@ func TestTell(t *testing.T) {
 	good := Check{Says: "it stands", Hold: func(context.Context) error { return nil }}
 	bad := Check{Says: "it flies", Hold: func(context.Context) error { return errors.Join(errors.New("it fell"), errors.New("twice")) }}
 	var out strings.Builder
-	if err := Tell(t.Context(), "demo", []Check{good, good}, &out); err != nil || !strings.Contains(out.String(), "demo: 2 of 2 checks passed") {
+	if err := Tell(
+		t.Context(),
+		"demo",
+		[]Check{good, good},
+		&out,
+	); err != nil ||
+		!strings.Contains(out.String(), "demo: 2 of 2 checks passed") {
 		t.Errorf("error %v, output:\n%s", err, &out)
 	}
 
