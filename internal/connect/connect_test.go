@@ -404,6 +404,22 @@ func TestUnusablePKI(t *testing.T) {
 	}
 }
 
+func TestMissingPKI(t *testing.T) {
+	for name, tc := range map[string]struct{ externalName, wantSuffix string }{
+		"NewCluster":    {wantSuffix: "does not exist yet"},
+		"DeletedSecret": {externalName: "cluster-id", wantSuffix: "restore it from a backup"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := cluster()
+			meta.SetExternalName(c, tc.externalName)
+			_, err := newWorld(t, siteConfig()).connector.Cluster(t.Context(), c)
+			if e := (*NotReadyError)(nil); !errors.As(err, &e) || !strings.HasSuffix(e.Message, tc.wantSuffix) {
+				t.Errorf("Cluster() error = %v, want a NotReadyError that ends in %q", err, tc.wantSuffix)
+			}
+		})
+	}
+}
+
 func TestProviderConfigs(t *testing.T) {
 	pki, _ := pkiSecret(t)
 	cases := map[string]struct {
