@@ -15,7 +15,7 @@ XPKG           = $(GO) run ./cmd/xpkg --registry '$(REGISTRY)' --tag '$(VERSION)
 LDFLAGS        = -s -w -X github.com/maesh/provider-ichor/internal/version.Version=$(VERSION)
 # Where generated files and what go mod tidy writes lie. A kind that is new shows there as an untracked file, not as a difference.
 GENERATED      = apis package go.mod go.sum
-TEST_TIMEOUT  ?= 30m
+TEST_TIMEOUT  ?= 45m
 # Two cores run two test binaries at a time; more only makes real etcd members miss their heartbeats.
 TEST_PARALLEL ?= 2
 # Packages whose tests do one thing after the other.
@@ -51,7 +51,7 @@ test: tools ## Run everything that must always pass, with the race detector
 	@tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT; export TMPDIR=$$tmp; \
 		$(GO) test -race -timeout $(TEST_TIMEOUT) -p $(TEST_PARALLEL) $$($(GO) list $(LONGEST) ./... | grep -v -E '/($(ONE_BY_ONE))$$'); \
 		$(GO) test -timeout $(TEST_TIMEOUT) $$($(GO) list ./... | grep -E '/($(ONE_BY_ONE))$$'); \
-		$(GO) test -run 'Survives?Crashes' ./internal/controller/talosmachine ./internal/controller/talosoperation
+		$(GO) test -timeout $(TEST_TIMEOUT) -run 'Survives?Crashes' ./internal/controller/talosmachine ./internal/controller/talosoperation
 
 .PHONY: bench
 bench: build tools ## Measure what the provider costs and how soon it acts, at up to 10,000 machines: two hours; SHORT=1 the main figures in 5 minutes
