@@ -38,12 +38,12 @@ func (r removal) waitForFact(name, why string) step.Decision {
 		"Resumes automatically when the value can be read. If the error persists, reboot the machine", name, r.Machine.Name, why)
 }
 
-// mostResets is how often a control plane is reset that comes back as it was. Once may be chance. After the second time the next one
-// would end in the same way, and each costs etcd a member that joins and is removed, and everybody else the lock.
+// mostResets limits the resets of a control plane that keeps its configuration. One failure may be transient, but two are unlikely to be.
+// Each attempt adds and removes an etcd member, and holds the cluster lock.
 const mostResets = 2
 
-// isHopeless reports whether a machine came back from its last reset, and was reset often enough. To try it again with a worker
-// costs nobody anything.
+// isHopeless reports whether a control plane still has its configuration after the maximum number of resets. Workers have no limit,
+// because their resets do not affect etcd.
 func (r removal) isHopeless() bool {
 	return r.Machine.Role == facts.ControlPlane && r.isBack() && r.Machine.Record.Resets >= mostResets
 }
