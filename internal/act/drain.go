@@ -24,8 +24,7 @@ import (
 )
 
 const (
-	// drainBudget is how long one pass asks for evictions. A pass has a minute for everything; what is not asked for in
-	// time is asked for in the next one.
+	// drainBudget is how long one reconcile requests evictions. The next reconcile requests the remaining ones.
 	drainBudget = 20 * time.Second
 
 	// evictionsAtOnce bounds how many evictions are asked for at the same time.

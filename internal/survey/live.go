@@ -14,8 +14,6 @@ import (
 const (
 	// stageMaintenance is the stage of a blank machine that waits for its configuration.
 	stageMaintenance = "maintenance"
-	// stageBooting is the stage of a machine until everything on it runs.
-	stageBooting = "booting"
 	// stageRunning is the stage of a machine that is up.
 	stageRunning = "running"
 	// statePreparing is the state of an etcd service that is about to run, or waits to be begun or joined.
@@ -168,8 +166,7 @@ func lookEtcd(ctx context.Context, talosAPI Machine, s *sight, live *facts.Live)
 		// In this order: the directory counts only once the service prepares.
 		live.EtcdData = known(talosAPI.HasEtcdData(ctx))
 	}
-	if err == nil && isDown(service.State) {
-		why := whyDown(service.State)
+	if why := whyEtcdIsDown(service, err); why != "" {
 		s.status = facts.Unknown[talos.EtcdStatus](why)
 		s.members = facts.Unknown[[]talos.Member](why)
 		s.alarms = facts.Unknown[[]talos.Alarm](why)
@@ -187,8 +184,15 @@ func lookEtcd(ctx context.Context, talosAPI Machine, s *sight, live *facts.Live)
 // answers nothing, not even that it does not, until the deadline of each question has passed.
 func isDown(state string) bool { return state != "Running" && state != "Stopping" }
 
-func whyDown(state string) string {
-	return fmt.Sprintf("its etcd does not run: it is in state %q", state)
+// whyEtcdIsDown evaluates the result of EtcdService. It is empty if etcd may be running.
+func whyEtcdIsDown(service talos.Service, err error) string {
+	switch {
+	case talos.ClassOf(err) == talos.NotFound:
+		return "its etcd service has not started yet"
+	case err == nil && isDown(service.State):
+		return fmt.Sprintf("its etcd does not run: it is in state %q", service.State)
+	}
+	return ""
 }
 
 const whyNoEtcd = "only control planes have an etcd member"

@@ -2,6 +2,7 @@ package survey
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -69,5 +70,19 @@ func TestIdentifyDuringFirstApply(t *testing.T) {
 	id, err := identify(t.Context(), oneMachine{configured: &switchingMachine{}, maintenance: maintenance}, "addr", "")
 	if err != nil || id.mode != facts.Configured || id.uuid != "uuid" {
 		t.Errorf("identify(...): got mode %v, UUID %q and error %v, want a configured machine", id.mode, id.uuid, err)
+	}
+}
+
+// TestNoEtcdCallWithoutService checks that an installing control plane node gets no etcd call. Talos blocks such calls until they time out.
+func TestNoEtcdCallWithoutService(t *testing.T) {
+	m := &fakeMachine{uuid: "uuid", stage: "installing", fail: map[string]error{"EtcdService": failed(talos.NotFound)}}
+	askOne(t.Context(), oneMachine{configured: m}, facts.Machine{Role: facts.ControlPlane})
+	if _, err := (&Surveyor{}).Look(t.Context(), machineObject("cp-1"), oneMachine{configured: m}); err != nil {
+		t.Fatal(err)
+	}
+	for _, call := range m.questions() {
+		if strings.HasPrefix(call, "Etcd") && call != "EtcdService" {
+			t.Errorf("the survey called %s", call)
+		}
 	}
 }

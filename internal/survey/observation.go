@@ -84,11 +84,12 @@ func (s *Surveyor) Look(ctx context.Context, m *v1alpha1.TalosMachine, a Access)
 	return o, nil
 }
 
-// lookMember asks a control plane's member about itself. While the machine boots, etcd may not be begun yet.
+// lookMember reads the status of a control plane node's etcd member. It first checks the service of a machine that is installing,
+// booting or stopping, because Talos blocks the call while etcd is down.
 func lookMember(ctx context.Context, talosAPI Machine, stage string) facts.Known[talos.EtcdStatus] {
-	if stage == stageBooting {
-		if service, err := talosAPI.EtcdService(ctx); err == nil && isDown(service.State) {
-			return facts.Unknown[talos.EtcdStatus](whyDown(service.State))
+	if stage != stageRunning {
+		if why := whyEtcdIsDown(talosAPI.EtcdService(ctx)); why != "" {
+			return facts.Unknown[talos.EtcdStatus](why)
 		}
 	}
 	return known(talosAPI.EtcdStatus(ctx))

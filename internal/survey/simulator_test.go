@@ -279,7 +279,7 @@ func TestSimulatedBudget(t *testing.T) {
 			}
 		}
 		budget := 6
-		if seen.Live.Stage == stageBooting {
+		if seen.Live.Stage == "booting" {
 			budget++ // The status of the installer is read too.
 		}
 		if len(arrived) > budget || counted != len(arrived) || len(peers) != 1 {

@@ -70,12 +70,16 @@ const (
 	// machineBudget bounds the queries to one machine with the default timeouts. It covers a connection and two rounds of queries.
 	machineBudget = 25 * time.Second
 
-	// maxMachineBudget bounds them with longer timeouts. It leaves time to act before a reconcile ends after one minute.
+	// maxMachineBudget bounds them with longer timeouts.
 	maxMachineBudget = 45 * time.Second
 
 	// nodeBudget bounds how long the Kubernetes API of the cluster is asked.
 	nodeBudget = 10 * time.Second
 )
+
+// ReconcileTimeout is the deadline for a reconcile that surveys a cluster. It covers one machine, an overview, a survey and a step, even
+// if each uses its whole budget. With a shorter deadline, one unresponsive machine would keep the status from being updated.
+const ReconcileTimeout = 2*maxMachineBudget + overviewBudget + 40*time.Second
 
 // budgetOf returns the time for all queries to one machine, from the timeouts of its client.
 func budgetOf(m Machine) time.Duration {

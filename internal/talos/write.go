@@ -108,7 +108,7 @@ func (c *Client) Defragment(ctx context.Context) error {
 }
 
 // commitTimeout applies to calls that wait for an etcd commit or election, or that rewrite the boot loader. etcd itself allows a request
-// five seconds plus two election timeouts. These calls run inside a reconcile, so the deadline must stay well below one minute.
+// five seconds plus two election timeouts. These calls run inside a reconcile, so survey.ReconcileTimeout must cover the deadline.
 const commitTimeout = 30 * time.Second
 
 // RemoveMember has this machine remove the member with the given ID from etcd. The member's own machine is not told and

@@ -109,6 +109,7 @@ func newReconciler(mgr ctrl.Manager, o Options, conn *connector, record event.Re
 		managed.WithDeterministicExternalName(true),
 		// The PKI is read back from the API server, which does not forget for a while what it was told.
 		managed.WithCreationGracePeriod(0),
+		managed.WithTimeout(survey.ReconcileTimeout),
 		managed.WithPollInterval(o.PollInterval),
 		managed.WithPollJitterHook(o.PollInterval / 10),
 		managed.WithLogger(o.Logger.WithValues("controller", managed.ControllerName(v1alpha1.TalosClusterGroupKind.String()))),

@@ -5,13 +5,17 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
+	xpfake "github.com/crossplane/crossplane-runtime/v2/pkg/resource/fake"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
 // TestClustersAreNotPolledAtOnce: each poll asks every control plane, and the polls of many clusters, which all begin when the
@@ -40,6 +44,24 @@ func TestClustersAreNotPolledAtOnce(t *testing.T) {
 	}
 	if !spread {
 		t.Errorf("a cluster at rest is looked at every %s to the nanosecond, and so are all others", first)
+	}
+}
+
+// TestReconcileOutlastsSurveys checks that a machine whose calls time out cannot keep the status from being updated.
+func TestReconcileOutlastsSurveys(t *testing.T) {
+	w := newWorld(t, importedCluster())
+	var allowed time.Duration
+	conn := &connector{usage: resource.ModernTrackerFn(func(ctx context.Context, _ resource.ModernManaged) error {
+		deadline, _ := ctx.Deadline()
+		allowed = time.Until(deadline)
+		return errors.New("the test ends the reconcile here")
+	})}
+	r := newReconciler(&xpfake.Manager{Client: w.api, Scheme: w.api.Scheme()}, Options{Options: kit.Controllers(poll)}, conn, &events{})
+	if _, err := w.pass(r); err != nil {
+		t.Fatal(err)
+	}
+	if allowed < 2*time.Minute {
+		t.Errorf("a reconcile may take %s, which does not cover two surveys of a slow machine", allowed)
 	}
 }
 

@@ -152,6 +152,7 @@ func reconcilerOptions(mgr ctrl.Manager, o Options, name string, c *connector, r
 		managed.WithDeterministicExternalName(true),
 		managed.WithLogger(o.Logger.WithValues("controller", name)),
 		managed.WithRecorder(record),
+		managed.WithTimeout(survey.ReconcileTimeout),
 		managed.WithPollInterval(o.PollInterval),
 		managed.WithPollIntervalHook(c.watches.pollInterval),
 	}

@@ -1,6 +1,7 @@
 package talosmachine
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -42,6 +43,22 @@ func TestMachinesAreNotPolledAtOnePace(t *testing.T) {
 	b.change("cp-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Approved = false })
 	if after := b.pass("cp-1").RequeueAfter; after != unreadyPoll {
 		t.Errorf("a machine that a person has yet to approve is looked at again after %s, want %s", after, unreadyPoll)
+	}
+}
+
+// TestReconcileOutlastsSurveys checks that a machine whose calls time out cannot keep the status from being updated.
+func TestReconcileOutlastsSurveys(t *testing.T) {
+	b := newConfigured(t, four[:1], nil)
+	var allowed time.Duration
+	open := b.conn.knock
+	b.conn.knock = func(ctx context.Context, c *v1alpha1.TalosCluster, needsPKI bool) (Clients, error) {
+		deadline, _ := ctx.Deadline()
+		allowed = time.Until(deadline)
+		return open(ctx, c, needsPKI)
+	}
+	b.pass(four[0])
+	if allowed < 2*time.Minute {
+		t.Errorf("a reconcile may take %s, which does not cover two surveys of a slow machine", allowed)
 	}
 }
 
