@@ -57,7 +57,7 @@ func receive(stream grpc.ServerStreamingClient[common.Data], to io.Writer) error
 			return answer(Other, scrub(data.GetMetadata().GetError())) //nolint:staticcheck // See above.
 		}
 		if _, err := to.Write(data.GetBytes()); err != nil {
-			return &Error{Class: Canceled, Err: fmt.Errorf("nobody takes it: %w", err)}
+			return &Error{Class: Canceled, Err: fmt.Errorf("cannot store the data: %w", err)}
 		}
 	}
 }

@@ -36,7 +36,7 @@ func TestSnapshot(t *testing.T) {
 		t.Errorf("got %q, %v", got.String(), err)
 	}
 	if err := c.Snapshot(t.Context(), full{}); err == nil || !strings.Contains(err.Error(), "no space left") {
-		t.Errorf("nobody takes it: %v", err)
+		t.Errorf("with a full disk: %v", err)
 	}
 	m.read = []string{"half", "!etcdserver: mvcc: database is closed"}
 	if err := c.Snapshot(t.Context(), &got); ClassOf(err) != Other || !strings.Contains(err.Error(), "database is closed") {

@@ -156,13 +156,13 @@ func (h change) unknown() step.Decision {
 		why = h.Live.BootID.Why()
 	}
 	return h.Wait(reasons.ConfigUnknown, "The boot ID of %s cannot be read (%s), so nothing is changed on it. "+
-		"This goes on by itself when it can be read. For that %s must answer, and the provider "+
+		"Resumes automatically when it can be read. For that %s must answer, and the provider "+
 		"needs the Talos role os:admin", h.Machine.Name, why, h.Machine.Name)
 }
 
 func (h change) waitForComparison(cause string) step.Decision {
 	return h.Wait(reasons.ConfigUnknown, "The configuration of %s could not be compared to the declared one (%s). "+
-		"This goes on by itself when it can be read", h.Machine.Name, cause)
+		"Resumes automatically when it can be read", h.Machine.Name, cause)
 }
 
 // silent is a machine that does not answer: one that we rebooted, one that a change has cut off, or any other.

@@ -51,7 +51,7 @@ func (o Operation) Steps(f facts.Cluster) []string {
 	case step.Shutdown:
 		return append(down, "shut down", "verify that it is off")
 	case step.Reset:
-		return append(down[:4], "wipe STATE, EPHEMERAL and the volumes in reset.wipe", "verify that it is blank")
+		return append(down[:4], "wipe STATE, EPHEMERAL and the volumes in reset.wipe", "verify maintenance mode")
 	case step.Rollback:
 		for _, m := range f.Machines {
 			if slices.Contains(o.Targets, m.ID) && !o.Turns[m.ID].Done && m.Earlier.Talos != "" {

@@ -133,7 +133,7 @@ func TestSteps(t *testing.T) {
 	for down, want := range map[step.Step]string{
 		step.Reboot:     "reboot, verify that it works, uncordon",
 		step.Defragment: "keeps its quorum, defragment, verify that nothing is left to give back",
-		step.Reset:      "drain, wipe STATE, EPHEMERAL and the volumes in reset.wipe, verify that it is blank",
+		step.Reset:      "drain, wipe STATE, EPHEMERAL and the volumes in reset.wipe, verify maintenance mode",
 		step.Rollback: "boot Talos v1.13.9 on cp-2, which was given another configuration since it ran that, " +
 			"boot Talos v1.13.9 on cp-3, verify that it runs that and works, uncordon",
 		step.Snapshot: "verify that all of it is there",

@@ -109,7 +109,7 @@ func (h turn) next() step.Decision {
 		return h.silent()
 	case !known:
 		return h.Wait(reasons.MachineUnreachable, "The boot ID of %s cannot be read (%s), so it is not taken down. "+
-			"This goes on by itself when it can be read", h.Machine.Name, h.Live.BootID.Why())
+			"Resumes automatically when it can be read", h.Machine.Name, h.Live.BootID.Why())
 	case h.begun == "":
 		return step.First(h.stopped, h.Undisturbed, h.unpaused, h.held, h.allowed, h.tellsTalos, h.note)
 	case h.begun == boot:

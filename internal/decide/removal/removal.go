@@ -234,7 +234,7 @@ func (r removal) record() step.Decision {
 	if !r.unrecorded() {
 		return nil
 	}
-	return recording(r.Act(step.Record, "Writing down the machine UUID and the etcd member of %s", r.Machine.Name), r.noted(false))
+	return recording(r.Act(step.Record, "Recording the machine UUID and the etcd member of %s", r.Machine.Name), r.noted(false))
 }
 
 // unrecorded reports whether what comes next would lose what is not written down. A member with another ID than the one

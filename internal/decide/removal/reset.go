@@ -15,12 +15,12 @@ func (r removal) reset() step.Decision {
 	case !r.Live.TalosVersion.IsKnown():
 		return r.waitForFact("Talos version", r.Live.TalosVersion.Why())
 	case r.isHopeless():
-		return recording(r.irreversibly(step.Record, "Writing down that %s is not reset again: "+
+		return recording(r.irreversibly(step.Record, "Recording that %s is not reset again: "+
 			"it still has its configuration after %d resets", r.Machine.Name, r.Machine.Record.Resets), r.keepingOut())
 	case !r.resetSent():
-		return recording(r.irreversibly(step.Record, "Writing down that %s will be reset%s", r.Machine.Name, r.anyway), r.resetting())
+		return recording(r.irreversibly(step.Record, "Recording that %s will be reset%s", r.Machine.Name, r.anyway), r.resetting())
 	case r.isBack():
-		return recording(r.irreversibly(step.Record, "Writing down that %s will be reset again%s: "+
+		return recording(r.irreversibly(step.Record, "Recording that %s will be reset again%s: "+
 			"it has rebooted and still has its configuration, so it was not wiped", r.Machine.Name, r.anyway), r.resetting())
 	}
 	if r.Machine.Record.Resets > 1 {

@@ -312,7 +312,7 @@ func ready(t step.Target) step.Decision {
 }
 
 func waitForFact(t step.Target, name, cause string) step.Decision {
-	return wait("The %s of %s cannot be read (%s), so nothing is sent to it. This goes on by itself when it can be read",
+	return wait("The %s of %s cannot be read (%s), so nothing is sent to it. Resumes automatically when it can be read",
 		name, t.Machine.Name, cause)
 }
 

@@ -117,7 +117,7 @@ var configStories = []story{
 			w.box("w-1").mute = "Config"
 		},
 		told: configOf("w-1"), ends: applied("w-1"),
-		ways: []follow{{words: "This goes on by itself when it can be read", do: func(w *world, _ string) { w.box("w-1").mute = "" }}},
+		ways: []follow{{words: "Resumes automatically when it can be read", do: func(w *world, _ string) { w.box("w-1").mute = "" }}},
 	},
 	{
 		name:  "BootedMeanwhile",
@@ -129,7 +129,7 @@ var configStories = []story{
 		name:  "BootUnread",
 		begin: patching("w-1", func(w *world) { w.box("w-1").mute = "BootID" }, "cp-1", "w-1"),
 		told:  configOf("w-1"), ends: applied("w-1"),
-		ways: []follow{{words: "This goes on by itself when it can be read. For that w-1 must answer, and the provider needs the Talos role " +
+		ways: []follow{{words: "Resumes automatically when it can be read. For that w-1 must answer, and the provider needs the Talos role " +
 			"os:admin",
 			do: func(w *world, _ string) {
 				w.box("w-1").mute = ""

@@ -196,7 +196,7 @@ var operationStories = []story{
 			w.reboots("weekly")
 		},
 		told: saidBy("weekly"), ends: succeeded("weekly"),
-		ways: []follow{{words: "This goes on by itself when it can be read", do: func(w *world, _ string) { w.box("w-1").mute = "" }}},
+		ways: []follow{{words: "Resumes automatically when it can be read", do: func(w *world, _ string) { w.box("w-1").mute = "" }}},
 	},
 	{
 		name: "ResetOfControlPlane",

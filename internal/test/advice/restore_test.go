@@ -291,7 +291,7 @@ var restoreStories = []story{
 	{
 		name: "RestoreWithoutBootID", begin: broken(func(_ *world, b *box) { b.mute = "BootID" }),
 		told: saidBy("restore"), ends: succeeded("restore"),
-		ways: []follow{{words: "This goes on by itself when it can be read", do: on(func(b *box) { b.mute = "" })}},
+		ways: []follow{{words: "Resumes automatically when it can be read", do: on(func(b *box) { b.mute = "" })}},
 	},
 	{
 		name: "WipedAndNotPreparing", begin: broken(func(_ *world, b *box) { b.beginsNot = "Waiting" }),

@@ -249,8 +249,8 @@ var commands = []string{
 // begins matches where a way begins: at a command, or at what is waited for or done without a command.
 var begins = regexp.MustCompile(
 	`(?i)(?:^|[.;:,(] ?|\bor |\band |\bthen )(?:(?:or|and|then|else) )*((?:` + strings.Join(commands, "|") + `)\b)` +
-		`|(waiting until|go(?:es)? on (?:by itself|then|when)|go first|can be taken|before spec|takes its annotation|evicts them|` +
-		`(?:removed|goes) with (?:talosctl|kubectl)|goes before this one|is reset when)`,
+		`|(waiting until|resumes automatically|go(?:es)? on (?:by itself|then|when)|go first|can be taken|before spec|takes its annotation|` +
+		`evicts them|(?:removed|goes) with (?:talosctl|kubectl)|goes before this one|is reset when)`,
 )
 
 // waysIn finds the ways in a text. Each is what stands from where it begins to where the next one does, or the sentence ends.
