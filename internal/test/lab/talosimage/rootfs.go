@@ -20,7 +20,7 @@ func (b *builder) rootfs(ctx context.Context, release, version, suffix string) (
 	b.addPrograms(t, suffix)
 	// The initramfs loads all modules. Talos's module controller only needs the index to exist.
 	t.text("usr/lib/modules/"+release+"/modules.dep", "")
-	return b.cachedArchive("sqsh", "the root file system of Talos "+version, t, func(w io.Writer) error {
+	return b.cachedArchive("zstd.sqsh", "the root file system of Talos "+version, t, func(w io.Writer) error {
 		return b.writeSquashfs(ctx, t, w)
 	})
 }
@@ -88,11 +88,12 @@ func (b *builder) addIptables(t *tree) {
 	t.link("usr/bin/ip6tables", "xtables-nft-multi")
 }
 
-// writeSquashfs uses lz4 because an emulated CPU decompresses it fastest.
+// writeSquashfs uses zstd. An emulated CPU needs about a second per MiB to download and hash an installer, so size matters most.
 func (b *builder) writeSquashfs(ctx context.Context, t *tree, w io.Writer) error {
 	scratch := filepath.Join(b.dir, "scratch.sqsh")
 	defer os.Remove(scratch) //nolint:errcheck // The next build overwrites a leftover file.
-	command := b.debian.Command("usr/bin/mksquashfs", "-", scratch, "-tar", "-comp", "lz4", "-noappend", "-root-mode", "755", "-quiet")
+	command := b.debian.Command("usr/bin/mksquashfs", "-", scratch, "-tar", "-comp", "zstd", "-Xcompression-level", "12",
+		"-noappend", "-root-mode", "755", "-quiet")
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	input, archive := io.Pipe()
 	defer input.Close() //nolint:errcheck // Closing a pipe cannot fail.
