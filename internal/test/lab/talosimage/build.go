@@ -1,6 +1,6 @@
 // Package talosimage builds the boot files and container images that run real Talos in a QEMU guest.
 //
-// The Talos programs are compiled without changes from the pinned Go module. The kernel and the userland come from Debian, and
+// The Talos programs are compiled without changes from the pinned Go modules. The kernel and the userland come from Debian, and
 // Kubernetes and runc come from conda-forge. Results are stored in the tools cache. The package must never run a Talos program or
 // install a package on the host.
 package talosimage
@@ -24,6 +24,8 @@ import (
 type Artifacts struct {
 	// Talos is the pinned Talos version. NextTalos is the same code, linked with the next patch version.
 	Talos, NextTalos string
+	// NextMinorTalos is a real release of the next minor version. It has an installer image, but no boot files.
+	NextMinorTalos string
 	// Kernel, Initramfs and Cmdline boot a machine that has an empty disk.
 	Kernel, Initramfs, Cmdline string
 	// Images maps "<last element of the repository>:<tag>" to a container image.
@@ -42,10 +44,11 @@ type builder struct {
 	progress io.Writer
 	host     netip.Addr
 
-	debian      Sysroot
-	kubernetes  map[string]string
-	programs    map[string]string
-	talosSource string
+	debian     Sysroot
+	kubernetes map[string]string
+	programs   map[string]string
+	// current is the Talos that guests install. nextPatch and nextMinor are the upgrade targets.
+	current, nextPatch, nextMinor talosBuild
 	// agent is the content of the guest agent. Its file is linked again on every run, so its timestamp is not a usable cache key.
 	agent []byte
 }
@@ -63,11 +66,10 @@ func Build(ctx context.Context, progress io.Writer, host netip.Addr) (*Artifacts
 			return nil, err
 		}
 	}
-	a := &Artifacts{Debian: b.debian, Kubernetes: b.kubernetes, Etcd: b.programs[tools.Etcd.Name], Cmdline: cmdline(host)}
-	if a.Talos, err = tools.Version(machined); err != nil {
-		return nil, err
+	a := &Artifacts{
+		Talos: b.current.version, NextTalos: b.nextPatch.version, NextMinorTalos: b.nextMinor.version,
+		Debian: b.debian, Kubernetes: b.kubernetes, Etcd: b.programs[tools.Etcd.Name], Cmdline: cmdline(host),
 	}
-	a.NextTalos = nextPatch(a.Talos)
 	return a, b.assemble(ctx, a)
 }
 
@@ -79,15 +81,15 @@ func (b *builder) assemble(ctx context.Context, a *Artifacts) error {
 	}
 	a.Kernel = b.debian.Path("boot/vmlinuz-" + release)
 	layers := b.kubernetesLayers()
-	for version, suffix := range map[string]string{a.Talos: "", a.NextTalos: nextSuffix} {
-		initramfs, err := b.initramfs(ctx, release, version, suffix)
+	for _, talos := range []talosBuild{b.current, b.nextPatch, b.nextMinor} {
+		initramfs, err := b.initramfs(ctx, release, talos)
 		if err != nil {
 			return err
 		}
-		if version == a.Talos {
+		if talos.version == a.Talos {
 			a.Initramfs = initramfs
 		}
-		if layers["installer:"+version], err = b.installerLayer(a.Kernel, initramfs, suffix); err != nil {
+		if layers["installer:"+talos.version], err = b.installerLayer(a.Kernel, initramfs, talos); err != nil {
 			return err
 		}
 	}
@@ -97,6 +99,7 @@ func (b *builder) assemble(ctx context.Context, a *Artifacts) error {
 			return err
 		}
 	}
+	a.Images[emptySchematic+":"+a.NextMinorTalos] = a.Images["installer:"+a.NextMinorTalos]
 	return nil
 }
 

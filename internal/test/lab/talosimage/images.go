@@ -10,11 +10,15 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/tools"
 )
 
-// The image tags that the pinned Talos version requests.
+// The image tags that the pinned Talos versions request. containerd selects the pause image, so all Talos versions use the same tag.
 const (
-	etcdImage  = "etcd:v3.6.12"
-	pauseImage = "pause:3.10.1"
+	etcdImage          = "etcd:v3.6.12"
+	nextMinorEtcdImage = "etcd:3.7.1"
+	pauseImage         = "pause:3.10.1"
 )
+
+// emptySchematic is the Image Factory ID of Talos without extensions. From Talos 1.14, it ends the repository of the default installer.
+const emptySchematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
 
 // An Image is a container image with one layer. The layer is not compressed, because an emulated CPU decompresses slowly.
 type Image struct {
@@ -29,9 +33,9 @@ type Image struct {
 
 // kubernetesLayers returns the content of the images that a cluster needs.
 func (b *builder) kubernetesLayers() map[string]*tree {
-	etcd := newTree()
-	etcd.program(b.debian, "usr/local/bin/etcd", b.programs[tools.Etcd.Name])
-	layers := map[string]*tree{etcdImage: etcd, pauseImage: b.agentLayer("pause")}
+	layers := map[string]*tree{
+		etcdImage: b.etcdLayer(tools.Etcd), nextMinorEtcdImage: b.etcdLayer(tools.Etcd37), pauseImage: b.agentLayer("pause"),
+	}
 	for version, dir := range b.kubernetes {
 		kubelet := newUserland(b.debian)
 		kubelet.program(b.debian, "usr/local/bin/kubelet", filepath.Join(dir, "kubelet"))
@@ -49,6 +53,12 @@ func (b *builder) kubernetesLayers() map[string]*tree {
 	return layers
 }
 
+func (b *builder) etcdLayer(etcd tools.Tool) *tree {
+	t := newTree()
+	t.program(b.debian, "usr/local/bin/etcd", b.programs[etcd.Name])
+	return t
+}
+
 func (b *builder) agentLayer(name string) *tree {
 	t := newTree()
 	t.add(name, entry{mode: 0o755, data: b.agent})
@@ -56,7 +66,7 @@ func (b *builder) agentLayer(name string) *tree {
 }
 
 // installerLayer returns the content of a Talos installer image.
-func (b *builder) installerLayer(kernel, initramfs, suffix string) (*tree, error) {
+func (b *builder) installerLayer(kernel, initramfs string, talos talosBuild) (*tree, error) {
 	sections := newTree()
 	sections.file(".linux", kernel)
 	sections.file(".initrd", initramfs)
@@ -67,7 +77,7 @@ func (b *builder) installerLayer(kernel, initramfs, suffix string) (*tree, error
 	}
 	t := newUserland(b.debian)
 	t.file("usr/install/amd64/vmlinuz.efi", uki)
-	t.program(b.debian, "usr/bin/installer", b.programs[installer.Name+suffix])
+	t.program(b.debian, "usr/bin/installer", b.programs[talos.installer.Name])
 	t.debianPrograms(b.debian, "usr/sbin/grub-install")
 	t.debianDir(b.debian, "usr/lib/grub/i386-pc")
 	b.addMkfs(t)

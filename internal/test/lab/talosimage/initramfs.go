@@ -34,19 +34,19 @@ func cmdline(host netip.Addr) string {
 
 // initramfs returns the path of the initramfs of a Talos version. Its first program is the guest agent, which loads the
 // kernel modules in the order of their file names and then executes Talos's init.
-func (b *builder) initramfs(ctx context.Context, release, version, suffix string) (string, error) {
-	rootfs, err := b.rootfs(ctx, release, version, suffix)
+func (b *builder) initramfs(ctx context.Context, release string, talos talosBuild) (string, error) {
+	rootfs, err := b.rootfs(ctx, release, talos)
 	if err != nil {
 		return "", err
 	}
 	t := newTree()
 	t.add("init", entry{mode: 0o755, data: b.agent})
-	t.program(b.debian, "talos-init", b.programs[talosInit.Name])
+	t.program(b.debian, "talos-init", b.programs[talos.init.Name])
 	t.file("rootfs.sqsh", rootfs)
 	if err := b.addModules(ctx, t, b.debian.Path("usr/lib/modules/"+release)); err != nil {
 		return "", fmt.Errorf("cannot collect the kernel modules: %w", err)
 	}
-	return b.cachedArchive("cpio", "the initramfs of Talos "+version, t, t.writeCPIO)
+	return b.cachedArchive("cpio", "the initramfs of Talos "+talos.version, t, t.writeCPIO)
 }
 
 func (b *builder) addModules(ctx context.Context, t *tree, dir string) error {

@@ -11,8 +11,13 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/tools"
 )
 
-// nextSuffix ends the name of a Talos program that reports the next patch version.
-const nextSuffix = "-next"
+// A talosBuild holds the programs and the source of one Talos version.
+type talosBuild struct {
+	version string
+	// source is the directory of the Go module, which also contains the configuration files of the root file system.
+	source                    string
+	machined, init, installer tools.Tool
+}
 
 var (
 	machined   = talosProgram("internal/app/machined", "about 13 minutes of CPU")
@@ -40,10 +45,16 @@ func containerdProgram(name, size string) tools.Tool {
 
 // relinked returns a Talos program that differs only in its version string.
 func relinked(t tools.Tool) tools.Tool {
-	t.Name, t.Size = t.Name+nextSuffix, "a few seconds"
+	t.Name, t.Size = t.Name+"-next", "a few seconds"
 	t.LDFlags = func(version string) []string {
 		return []string{"-X " + t.Module + "/pkg/machinery/gendata.VersionTag=" + nextPatch(version)}
 	}
+	return t
+}
+
+// fromNextMinor returns the same Talos program from the module of the next minor version.
+func fromNextMinor(t tools.Tool) tools.Tool {
+	t.Name, t.Dir = t.Name+"-next-minor", "hack/tools/talos-next"
 	return t
 }
 
@@ -56,14 +67,32 @@ func nextPatch(version string) string {
 
 // compile builds the Go programs.
 func (b *builder) compile(ctx context.Context) (err error) {
+	if b.current, err = newTalosBuild(ctx, machined, talosInit, installer); err != nil {
+		return err
+	}
+	b.nextPatch = b.current
+	b.nextPatch.version, b.nextPatch.machined, b.nextPatch.installer = nextPatch(b.current.version), relinked(machined), relinked(installer)
+	if b.nextMinor, err = newTalosBuild(ctx, fromNextMinor(machined), fromNextMinor(talosInit), fromNextMinor(installer)); err != nil {
+		return err
+	}
 	b.programs, err = tools.Ensure(ctx, b.progress,
-		machined, relinked(machined), talosInit, installer, relinked(installer), containerd, shim, tools.Etcd, agent)
+		machined, talosInit, installer, b.nextPatch.machined, b.nextPatch.installer,
+		b.nextMinor.machined, b.nextMinor.init, b.nextMinor.installer, containerd, shim, tools.Etcd, tools.Etcd37, agent)
 	if err != nil {
 		return err
 	}
 	if b.agent, err = os.ReadFile(b.programs[agent.Name]); err != nil {
 		return fmt.Errorf("cannot read the guest agent: %w", err)
 	}
-	b.talosSource, err = tools.ModuleDir(ctx, machined)
-	return err
+	return nil
+}
+
+// newTalosBuild resolves the version and the source directory of the module that provides the programs.
+func newTalosBuild(ctx context.Context, machined, init, installer tools.Tool) (talosBuild, error) {
+	version, err := tools.Version(machined)
+	if err != nil {
+		return talosBuild{}, err
+	}
+	source, err := tools.ModuleDir(ctx, machined)
+	return talosBuild{version: version, source: source, machined: machined, init: init, installer: installer}, err
 }

@@ -13,30 +13,37 @@ import (
 // bridgeCNI makes Nodes Ready. The lab runs only host-network pods, so the plugin is never called.
 const bridgeCNI = `{"cniVersion": "1.0.0", "name": "lab", "plugins": [{"type": "bridge", "bridge": "cni0"}]}`
 
+// cniDir holds the CNI configuration from Talos 1.14, which mounts an empty tmpfs over the default directory /etc/cni.
+const cniDir = "usr/share/cni/net.d"
+
+// nextMinorKernel is the kernel release of the next minor Talos version. Talos uses this constant, not the running kernel's release,
+// to locate the list of built-in modules.
+const nextMinorKernel = "6.18.51-talos"
+
 // rootfs returns the path of the squashfs root file system of a Talos version.
-func (b *builder) rootfs(ctx context.Context, release, version, suffix string) (string, error) {
+func (b *builder) rootfs(ctx context.Context, release string, talos talosBuild) (string, error) {
 	t := newUserland(b.debian)
-	b.addSkeleton(t, version)
-	b.addPrograms(t, suffix)
+	addSkeleton(t, talos)
+	if talos.version == b.nextMinor.version {
+		addLayout114(t, talos, b.debian.Path("usr/lib/modules/"+release))
+	} else {
+		addLayout113(t)
+	}
+	b.addPrograms(t, talos)
 	// The initramfs loads all modules. Talos's module controller only needs the index to exist.
 	t.text("usr/lib/modules/"+release+"/modules.dep", "")
-	return b.cachedArchive("zstd.sqsh", "the root file system of Talos "+version, t, func(w io.Writer) error {
+	return b.cachedArchive("zstd.sqsh", "the root file system of Talos "+talos.version, t, func(w io.Writer) error {
 		return b.writeSquashfs(ctx, t, w)
 	})
 }
 
-// addSkeleton adds the mount points and configuration files that Talos expects on its read-only root.
-func (b *builder) addSkeleton(t *tree, version string) {
+// addSkeleton adds the mount points and configuration files that all Talos versions expect on their read-only root.
+func addSkeleton(t *tree, talos talosBuild) {
 	t.dirs("boot/EFI", "mnt", "system", "root", ".extra", "opt/containerd/bin", "opt/containerd/lib", "opt/cni/bin",
-		"etc/cri/conf.d/hosts", "etc/kubernetes/manifests", "usr/etc", "usr/lib/firmware", "usr/share/spdx",
-		"usr/libexec/kubernetes", "usr/local/lib/kubelet/credentialproviders")
-	for _, name := range []string{
-		"extensions.yaml", "resolv.conf", "hosts", "machine-id", "ssl/certs/ca-certificates.crt",
-		"cri/conf.d/cri.toml", "cri/conf.d/01-registries.part", "cri/conf.d/20-customization.part", "cri/conf.d/base-spec.json",
-		"selinux/targeted/contexts/files/file_contexts", "iscsi/initiatorname.iscsi", "nvme/hostid", "nvme/hostnqn",
-	} {
-		t.text("etc/"+name, "")
-	}
+		"etc/cni", "etc/cri/conf.d/hosts", "etc/kubernetes/manifests", "usr/etc", "usr/lib/firmware", "usr/share/spdx",
+		"usr/local/lib/kubelet/credentialproviders")
+	t.text("etc/extensions.yaml", "")
+	t.text("etc/selinux/targeted/contexts/files/file_contexts", "")
 	for name, source := range map[string]string{
 		"etc/containerd/config.toml":              "containerd.toml",
 		"etc/cri/containerd.toml":                 "cri-containerd.toml",
@@ -46,18 +53,42 @@ func (b *builder) addSkeleton(t *tree, version string) {
 		"etc/localtime":                           "zoneinfo/Etc/UTC",
 		"usr/lib/systemd/network/99-default.link": "udevd/99-default.link",
 	} {
-		t.file(name, filepath.Join(b.talosSource, "hack", source))
+		t.file(name, filepath.Join(talos.source, "hack", source))
 	}
 	t.link("etc/ssl/certs/ca-certificates", "ca-certificates.crt")
 	for _, name := range []string{"etc/pki", "etc/ca-certificates", "usr/share/ca-certificates", "usr/local/share/ca-certificates"} {
 		t.link(name, "/etc/ssl")
 	}
-	t.text("etc/os-release", fmt.Sprintf("NAME=\"Talos\"\nID=talos\nVERSION_ID=%s\nPRETTY_NAME=\"Talos (%[1]s)\"\n", version))
+	t.text("etc/os-release", fmt.Sprintf("NAME=\"Talos\"\nID=talos\nVERSION_ID=%s\nPRETTY_NAME=\"Talos (%[1]s)\"\n", talos.version))
+}
+
+// addLayout113 adds the files that only Talos 1.13 needs. It bind-mounts each generated file in /etc over an empty file.
+func addLayout113(t *tree) {
+	t.dirs("usr/libexec/kubernetes")
+	for _, name := range []string{
+		"resolv.conf", "hosts", "machine-id", "ssl/certs/ca-certificates.crt",
+		"cri/conf.d/cri.toml", "cri/conf.d/01-registries.part", "cri/conf.d/20-customization.part", "cri/conf.d/base-spec.json",
+		"iscsi/initiatorname.iscsi", "nvme/hostid", "nvme/hostnqn",
+	} {
+		t.text("etc/"+name, "")
+	}
 	t.text("etc/cni/net.d/10-lab.conflist", bridgeCNI)
 }
 
-func (b *builder) addPrograms(t *tree, suffix string) {
-	t.program(b.debian, "usr/bin/init", b.programs[machined.Name+suffix])
+// addLayout114 adds the files that only Talos 1.14 needs. It writes generated files to an overlay on /etc.
+func addLayout114(t *tree, talos talosBuild, modulesDir string) {
+	t.link("usr/bin/sandboxd", "init")
+	// Talos bind-mounts writable copies over these two files, and does not boot without hwdb.bin. The lab's udev rules work without
+	// a hardware database.
+	t.text("usr/lib/udev/hwdb.bin", "")
+	t.file("usr/lib/udev/rules.d/99-talos.rules", filepath.Join(talos.source, "hack/udevd/99-talos.rules"))
+	t.file("usr/lib/modules/"+nextMinorKernel+"/modules.builtin", filepath.Join(modulesDir, "modules.builtin"))
+	t.text(cniDir+"/10-lab.conflist", bridgeCNI)
+	t.text("etc/cri/conf.d/10-lab.part", fmt.Sprintf("[plugins.\"io.containerd.cri.v1.runtime\".cni]\n  conf_dir = %q\n", "/"+cniDir))
+}
+
+func (b *builder) addPrograms(t *tree, talos talosBuild) {
+	t.program(b.debian, "usr/bin/init", b.programs[talos.machined.Name])
 	for _, name := range []string{"poweroff", "shutdown", "reboot", "dashboard"} {
 		t.link("usr/bin/"+name, "init")
 	}
