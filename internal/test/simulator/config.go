@@ -61,6 +61,7 @@ func (s *system) setActive(cfg config.Provider) error {
 		}
 	}
 	s.publishManifests(cfg)
+	s.publishFirstKubeletSpec(cfg)
 	s.followNetwork()
 	s.refresh()
 	s.kubelet.poke()

@@ -2,13 +2,11 @@ package simulator
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
-	machinetype "github.com/siderolabs/talos/pkg/machinery/config/machine"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -49,9 +47,6 @@ type etcdService interface {
 	EtcdRecover(stream machine.MachineService_EtcdRecoverServer) error
 }
 
-// errNoEtcdPKI is what a control plane answers before its etcd service is configured.
-var errNoEtcdPKI = errors.New("error building etcd client TLS config: etcd PKI is not ready")
-
 // startEtcd makes the etcd service of this boot and starts it: with data it just runs, without it waits or joins.
 func (s *system) startEtcd() error {
 	etcd, err := s.m.fleet.newEtcd(s)
@@ -63,6 +58,7 @@ func (s *system) startEtcd() error {
 	s.mu.Unlock()
 	etcd.Start()
 	s.kick()
+	s.m.notify()
 	return nil
 }
 
@@ -94,16 +90,34 @@ func (s *system) followEtcd() {
 // controlPlane refuses what only control planes answer.
 func (s *system) controlPlane(name string) error {
 	cfg := s.activeConfig()
-	if cfg == nil || !cfg.CompleteForBoot() || cfg.Machine().Type() == machinetype.TypeUnknown {
-		return status.Errorf(codes.Unimplemented, "machine type is not set, cannot use %s API", name)
-	}
-	if !cfg.Machine().Type().IsControlPlane() {
+	if cfg == nil || !cfg.CompleteForBoot() || !cfg.Machine().Type().IsControlPlane() {
 		return status.Errorf(codes.Unimplemented, "%s is only available on control plane nodes", name)
 	}
 	return nil
 }
 
-// withEtcd answers a call with the etcd service, or says why there is none.
+// awaitEtcd returns the etcd service for a call. Talos dials etcd until the call ends, so the call blocks while there is no service.
+func (s *system) awaitEtcd(ctx context.Context, name string) (etcdService, error) {
+	if err := s.controlPlane(name); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)() // The call also ends with the boot.
+	var etcd etcdService
+	err := s.m.Wait(ctx, func(*Machine) bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		etcd = s.etcd
+		return etcd != nil
+	})
+	if err != nil {
+		return nil, status.FromContextError(ctx.Err()).Err()
+	}
+	return etcd, nil
+}
+
+// withEtcd serves a call with the etcd service.
 func withEtcd[In, Out any](
 	ctx context.Context,
 	s *system,
@@ -111,15 +125,10 @@ func withEtcd[In, Out any](
 	in In,
 	call func(etcdService, context.Context, In) (Out, error),
 ) (Out, error) {
-	var none Out
-	if err := s.controlPlane(name); err != nil {
+	etcd, err := s.awaitEtcd(ctx, name)
+	if err != nil {
+		var none Out
 		return none, err
-	}
-	s.mu.Lock()
-	etcd := s.etcd
-	s.mu.Unlock()
-	if etcd == nil {
-		return none, errNoEtcdPKI
 	}
 	return call(etcd, ctx, in)
 }
@@ -185,14 +194,9 @@ func (s *system) EtcdRecover(stream grpc.ClientStreamingServer[common.Data, mach
 
 // EtcdSnapshot streams the local member's database. A stream that breaks off still ends with OK.
 func (s *system) EtcdSnapshot(in *machine.EtcdSnapshotRequest, stream grpc.ServerStreamingServer[common.Data]) error {
-	if err := s.controlPlane("etcd snapshot"); err != nil {
+	etcd, err := s.awaitEtcd(stream.Context(), "etcd snapshot")
+	if err != nil {
 		return err
-	}
-	s.mu.Lock()
-	etcd := s.etcd
-	s.mu.Unlock()
-	if etcd == nil {
-		return errNoEtcdPKI
 	}
 	return etcd.EtcdSnapshot(in, stream)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"reflect"
 	"slices"
 	"sync"
@@ -254,6 +255,12 @@ func kubeletSettings(cfg config.Config) (map[string]any, error) {
 	if _, set := settings["clusterDomain"]; !set {
 		settings["clusterDomain"] = cfg.K8sNetworkConfig().DNSDomain()
 	}
+	if cfg.Machine().Features().DiskQuotaSupportEnabled() {
+		gates := map[string]any{"LocalStorageCapacityIsolationFSQuotaMonitoring": true}
+		own, _ := settings["featureGates"].(map[string]any)
+		maps.Copy(gates, own)
+		settings["featureGates"] = gates
+	}
 	taints, _ := settings["registerWithTaints"].([]any)
 	guarded := slices.ContainsFunc(taints, func(taint any) bool {
 		fields, ok := taint.(map[string]any)
@@ -274,6 +281,16 @@ func registerTaints(log *slog.Logger, settings map[string]any) []corev1.Taint {
 		log.Warn("ignoring taints", "error", err)
 	}
 	return out.RegisterWithTaints
+}
+
+// publishFirstKubeletSpec writes the KubeletSpec before the kubelet starts, such as during the installation.
+func (s *system) publishFirstKubeletSpec(cfg config.Provider) {
+	if started, _ := s.kubelet.state(); started.Image != "" || cfg == nil || !cfg.CompleteForBoot() {
+		return
+	}
+	if spec, err := s.kubeletSpec(cfg, s.hostname()); err == nil {
+		s.publishKubeletSpec(spec)
+	}
 }
 
 // publishKubeletSpec writes the resources that the kubelet follows from.

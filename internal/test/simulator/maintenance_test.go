@@ -88,7 +88,7 @@ func TestMaintenanceMode(t *testing.T) {
 		{"etcd member list passes the roles and fails as there is no type", func(ctx context.Context, c *client.Client) error {
 			_, err := c.EtcdMemberList(ctx, &machine.EtcdMemberListRequest{})
 			return err
-		}, codes.Unimplemented, "machine type is not set, cannot use member list API"},
+		}, codes.Unimplemented, "member list is only available on control plane nodes"},
 		{"MachineStatus", getResource(runtime.MachineStatusType, runtime.NamespaceName, runtime.MachineStatusID), codes.OK, ""},
 		{"SystemInformation", getResource(hardware.SystemInformationType, hardware.NamespaceName, hardware.SystemInformationID), codes.OK, ""},
 		{"MachineConfig is sensitive", getResource("MachineConfigs.config.talos.dev", "config", "v1alpha1"), denied, deniedText},

@@ -178,7 +178,7 @@ func (s *system) publishNetwork() {
 	})
 }
 
-// publishVolumes writes the system disk, and each partition as a volume: there, or missing.
+// publishVolumes writes the system disk, its partitions and the volumes on them.
 func (s *system) publishVolumes() {
 	disk := s.m.disks.system()
 	if disk == "" {
@@ -192,16 +192,9 @@ func (s *system) publishVolumes() {
 	for i, label := range partitionOrder {
 		there := s.m.disks.has(label)
 		location := s.partitionPath(label)
-		modify(s, block.NewVolumeStatus(block.NamespaceName, label), func(r *block.VolumeStatus) {
-			spec := r.TypedSpec()
-			spec.Type, spec.Phase = block.VolumeTypePartition, block.VolumePhaseMissing
-			spec.Location, spec.ParentLocation, spec.PartitionIndex = "", "", 0
-			spec.EncryptionProvider = s.m.disks.encryptionOf(label)
-			if there {
-				spec.Phase, spec.Location, spec.ParentLocation, spec.PartitionIndex = block.VolumePhaseReady, location, disk, i+1
-				spec.SetSize(s.partitionSize(label))
-			}
-		})
+		if label == labelMeta || label == labelState || (label == labelEphemeral && s.configured()) {
+			s.publishVolumeStatus(label)
+		}
 		if !there {
 			continue
 		}
@@ -223,6 +216,25 @@ func (s *system) publishVolumes() {
 			spec.Type, spec.Phase, spec.MountSpec.ParentID = block.VolumeTypeDirectory, block.VolumePhaseReady, labelEphemeral
 		})
 	}
+}
+
+// publishVolumeStatus writes the status of a partition that Talos manages as a volume. The boot partitions are not volumes.
+func (s *system) publishVolumeStatus(label string) {
+	disk, exists, configured := s.m.disks.system(), s.m.disks.has(label), s.configured()
+	modify(s, block.NewVolumeStatus(block.NamespaceName, label), func(r *block.VolumeStatus) {
+		spec := r.TypedSpec()
+		spec.Type, spec.Phase = block.VolumeTypePartition, block.VolumePhaseMissing
+		spec.Location, spec.ParentLocation, spec.PartitionIndex = "", "", 0
+		spec.EncryptionProvider = s.m.disks.encryptionOf(label)
+		switch {
+		case exists:
+			spec.Phase, spec.Location, spec.ParentLocation = block.VolumePhaseReady, s.partitionPath(label), disk
+			spec.PartitionIndex = slices.Index(partitionOrder, label) + 1
+			spec.SetSize(s.partitionSize(label))
+		case label == labelState && configured && disk == "": // Talos cannot provision STATE before there is a system disk.
+			spec.Phase = block.VolumePhaseFailed
+		}
+	})
 }
 
 func (s *system) partitionPath(label string) string {

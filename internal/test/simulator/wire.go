@@ -74,7 +74,7 @@ func (f *Fleet) addresses() []string {
 func (f *Fleet) newEtcdMember(s *system) (etcdService, error) {
 	cfg := s.activeConfig()
 	if cfg == nil || cfg.Cluster() == nil {
-		return nil, errNoEtcdPKI
+		return nil, errors.New("the machine has no etcd PKI")
 	}
 	svc, err := etcdmember.New(etcdmember.Options{
 		DataDir:      s.m.disks.etcdDir(),
