@@ -7,5 +7,5 @@ func (m *Machine) Destroy() error {
 	if err := m.PowerOff(); err != nil {
 		return err
 	}
-	return os.Remove(m.disk)
+	return os.RemoveAll(m.disk)
 }

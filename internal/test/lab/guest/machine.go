@@ -74,6 +74,17 @@ func (m *Machine) PowerOff() error {
 	return err
 }
 
+// CheckShutDown returns nil if the machine is off. After a guest has shut itself down, it makes PowerOn possible again.
+func (m *Machine) CheckShutDown() error {
+	m.mu.Lock()
+	stopped := m.qemu == nil || m.qemu.Succeeded()
+	m.mu.Unlock()
+	if !stopped {
+		return fmt.Errorf("%s is still running", m.Name)
+	}
+	return m.PowerOff()
+}
+
 func (m *Machine) exitError() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -90,7 +101,7 @@ func (m *Machine) start() error {
 	}
 	command := m.network.artifacts.Debian.Command("usr/bin/qemu-system-x86_64", m.qemuArgs(installed, hasKVM())...)
 	qemu, err := labkube.StartProcess(labkube.Command{
-		Name: m.Name, Path: command[0], Args: command[1:], Log: filepath.Join(m.network.dir, m.Name+"-console.log"),
+		Name: m.Name, Path: command[0], Args: command[1:], Log: m.consoleLog(),
 		Env: []string{"QEMU_MODULE_DIR=" + m.network.artifacts.Debian.Path("usr/lib/x86_64-linux-gnu/qemu")},
 	})
 	if err != nil {
@@ -108,9 +119,17 @@ func (m *Machine) restartAfter(qemu *labkube.Process) {
 	<-qemu.Died()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.qemu == qemu && qemu.Succeeded() {
+	if m.qemu == qemu && qemu.Succeeded() && !m.hasPoweredDown() {
 		m.restartErr = m.start()
 	}
+}
+
+func (m *Machine) consoleLog() string { return filepath.Join(m.network.dir, m.Name+"-console.log") }
+
+// hasPoweredDown distinguishes a shutdown from a reboot by the kernel's last message. QEMU exits with the same code for both.
+func (m *Machine) hasPoweredDown() bool {
+	console, err := os.ReadFile(m.consoleLog())
+	return err == nil && bytes.HasSuffix(bytes.TrimSpace(console), []byte("reboot: Power down"))
 }
 
 func (m *Machine) qemuArgs(installed, kvm bool) []string {

@@ -44,13 +44,14 @@ type Network struct {
 	artifacts *talosimage.Artifacts
 	dnsmasq   *labkube.Process
 	delegates *delegates
+	registry  *registry
 	undo      []func() error
 }
 
 // Start creates the network and its machines. dir holds disks and logs; existing disks are reused.
 func (ns *Namespace) Start(ctx context.Context, dir string, machines int) (*Network, error) {
 	artifacts := ns.artifacts
-	n := &Network{dir: dir, artifacts: artifacts, delegates: newDelegates(dir, artifacts.Kubernetes)}
+	n := &Network{dir: dir, artifacts: artifacts, delegates: newDelegates(dir, artifacts.Kubernetes), registry: newRegistry(artifacts.Images)}
 	for i := range machines {
 		n.Machines = append(n.Machines, newMachine(n, i+1))
 	}
@@ -140,7 +141,7 @@ func (n *Network) serveRegistry(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	server := &http.Server{Handler: newRegistry(n.artifacts.Images), ReadHeaderTimeout: time.Minute}
+	server := &http.Server{Handler: n.registry, ReadHeaderTimeout: time.Minute}
 	n.undo = append(n.undo, server.Close)
 	go server.Serve(listener) //nolint:errcheck // Serve returns when Stop closes the server.
 	return nil

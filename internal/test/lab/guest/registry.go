@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"path"
+	"sync"
 	"time"
 
 	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
@@ -21,6 +22,8 @@ type registry struct {
 	// documents maps digests to manifests and image configurations, and layers maps digests to files.
 	documents map[string][]byte
 	layers    map[string]string
+	// hold blocks new layer downloads while it is locked.
+	hold sync.RWMutex
 }
 
 func newRegistry(images map[string]talosimage.Image) *registry {
@@ -42,6 +45,12 @@ func newRegistry(images map[string]talosimage.Image) *registry {
 	return r
 }
 
+// HoldImages blocks new downloads of image layers until release is called.
+func (n *Network) HoldImages() (release func()) {
+	n.registry.hold.Lock()
+	return n.registry.hold.Unlock
+}
+
 // addDocument stores a JSON document and returns its digest.
 func (r *registry) addDocument(document map[string]any) string {
 	content, _ := json.Marshal(document) // The documents contain only strings, numbers, lists and maps.
@@ -61,6 +70,8 @@ func (r *registry) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		reference = digest
 	}
 	if layer, ok := r.layers[reference]; ok {
+		r.hold.RLock()
+		r.hold.RUnlock() //nolint:staticcheck // The lock is only a gate.
 		http.ServeFile(w, request, layer)
 		return
 	}
