@@ -169,6 +169,7 @@ func (s *system) Bootstrap(ctx context.Context, in *machine.BootstrapRequest) (*
 // the service stays stopped.
 func (s *system) stopEtcdForBootstrap(ctx context.Context, etcd etcdService) error {
 	etcd.Halt()
+	s.kick()
 	if err := s.m.faults.pass(ctx, FaultEtcdStopHangs); err != nil {
 		return err
 	}
