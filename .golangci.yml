@@ -49,9 +49,14 @@ linters:
           files: ["**/internal/decide/**/*.go", "!$test"]
           allow: [cmp$, errors$, fmt$, maps$, net/netip$, slices$, strings$, time$, github.com/maesh/provider-ichor/apis/reasons, github.com/maesh/provider-ichor/internal/decide]
         # One client to a Talos API. The simulator is the other side of it, machineconfig only uses its configuration types.
-        # The real Talos lab verifies machines with a client that is independent of the product.
+        # The real Talos lab verifies machines with a client that is independent of the product, and the contract suite lists resources.
         talos-client:
-          files: ["!**/internal/talos/**", "!**/internal/test/simulator/**", "!**/internal/test/lab/e2etalos/**", "!$test"]
+          files:
+            - "!**/internal/talos/**"
+            - "!**/internal/test/contract/**"
+            - "!**/internal/test/lab/e2etalos/**"
+            - "!**/internal/test/simulator/**"
+            - "!$test"
           deny:
             - {pkg: github.com/siderolabs/talos/pkg/machinery/client, desc: "internal/talos is the only client of a Talos API"}
             - {pkg: github.com/siderolabs/talos/pkg/machinery/api, desc: "internal/talos is the only client of a Talos API"}

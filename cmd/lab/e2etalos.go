@@ -30,8 +30,8 @@ type talosCommand struct {
 func newTalosCommand(app *kingpin.Application) *talosCommand {
 	c := &talosCommand{CmdClause: app.Command("e2e-talos", "Test the provider against real Talos in QEMU. Run it as root, from the root of "+
 		"the source tree.")}
-	c.Flag("scenario", "Scenario to run: "+strings.Join(e2etalos.Scenarios(), ", ")+". May be repeated. install always runs first. "+
-		"Default: all.").EnumsVar(&c.scenarios, e2etalos.Scenarios()...)
+	c.Flag("scenario", "Scenario to run: "+strings.Join(e2etalos.Scenarios(), ", ")+". May be repeated. All but contract "+
+		"imply install. Default: all.").EnumsVar(&c.scenarios, e2etalos.Scenarios()...)
 	c.Flag("state-dir", "Keep the disks and the management cluster in this directory. A later run resumes that cluster instead of "+
 		"installing one. Default: keep nothing.").StringVar(&c.stateDir)
 	c.Flag("artifacts", "Build results, passed to the process in the network namespace.").Hidden().StringVar(&c.artifacts)

@@ -376,10 +376,14 @@ var layout = map[string]layer{
 	"internal/test/lab/probe": {imports: []string{"apis/reasons", "apis/v1alpha1", "internal/talos", "internal/test/lab"}, never: noTalosAPI},
 	"internal/test/lab/tools": {never: both(noTalosAPI, noKubernetes)},
 
+	// The contract suite observes Talos and the simulator through the product's client.
+	"internal/test/contract": {imports: []string{"internal/talos"}},
+
 	// The real Talos lab. Its scenarios have their own Talos client, so a fault in the product's client cannot hide itself.
 	"internal/test/lab/e2etalos": {
 		imports: []string{
 			"apis/v1alpha1",
+			"internal/test/contract",
 			"internal/test/lab",
 			"internal/test/lab/guest",
 			"internal/test/lab/kubernetes",

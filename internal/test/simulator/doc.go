@@ -38,6 +38,7 @@
 //	                with a configuration that does not match cannot open them
 //	user volumes, extensions, KubeSpan, SideroLink: not simulated; their calls are Unimplemented
 //
+// TestContract compares the simulator with a recording of real Talos 1.13.
 // TALOSCTL.md says how close each command of talosctl comes to that; a test holds it against the real program.
 //
 // What a configuration can break, so that a client can be tested against it:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
@@ -26,9 +27,9 @@ const (
 // A condition returns nil if it is met.
 type condition func(context.Context) error
 
-// await polls until the condition is met. It fails early if a process of the lab exits.
+// await polls until the condition is met, and prints the cause of the wait every minute. It fails early if a process of the lab exits.
 func (s *suite) await(ctx context.Context, limit time.Duration, c condition) error {
-	deadline := time.Now().Add(limit)
+	deadline, nextReport := time.Now().Add(limit), time.Now().Add(time.Minute)
 	for {
 		if err := errors.Join(s.lab.Err(), s.network.Err()); err != nil {
 			return err
@@ -39,6 +40,10 @@ func (s *suite) await(ctx context.Context, limit time.Duration, c condition) err
 		}
 		if time.Now().After(deadline) {
 			return fmt.Errorf("timed out after %s: %w", limit, err)
+		}
+		if time.Now().After(nextReport) {
+			nextReport = time.Now().Add(time.Minute)
+			probe.Sayf(s.out, "        %s waiting: %s\n", time.Now().Format(time.TimeOnly), strings.ReplaceAll(err.Error(), "\n", "; "))
 		}
 		if err := lab.Pause(ctx, pollInterval); err != nil {
 			return err

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/contract"
 	"github.com/maesh/provider-ichor/internal/test/lab/guest"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
@@ -29,9 +30,12 @@ const (
 	workerName       = "worker-1"
 )
 
-// isolationPatch points every machine to the lab's services. Its arguments are the host and the registry address.
+// endpoint is the URL of the Kubernetes API.
+var endpoint = "https://" + guest.HostPort(guest.EndpointPort)
+
+// isolationPatch points every machine to the lab's services.
 // Without a default route, Talos reports network connectivity only if a probe succeeds.
-const isolationPatch = `machine:
+var isolationPatch = fmt.Sprintf(`machine:
   sysctls:
     kernel.panic_on_oops: "1" # The kubelet rejects the default of Debian's kernel.
   kubelet:
@@ -64,18 +68,14 @@ name: registry
 endpoint: %[2]s
 interval: 5s
 failureThreshold: 3
-`
+---
+apiVersion: v1alpha1
+kind: OOMConfig
+sampleInterval: 1m # Each sample is expensive on an emulated CPU.
+`, guest.Host, guest.HostPort(guest.RegistryPort))
 
-// controlPlanePatch disables the components that the lab does not run, and allows for a slow etcd.
-const controlPlanePatch = `machine:
-  controlPlane:
-    scheduler:
-      disabled: true
-cluster:
-  proxy:
-    disabled: true
-  coreDNS:
-    disabled: true
+// slowEtcdPatch allows for the latency of an emulated CPU.
+const slowEtcdPatch = `cluster:
   etcd:
     extraArgs:
       heartbeat-interval: "500"
@@ -96,6 +96,9 @@ func (s *suite) controlPlane() *guest.Machine { return s.network.Machines[0] }
 // worker returns the guest of the worker.
 func (s *suite) worker() *guest.Machine { return s.network.Machines[1] }
 
+// machines returns the guests of the provider's cluster.
+func (s *suite) machines() []*guest.Machine { return s.network.Machines[:guests] }
+
 // createCluster creates the provider configuration, the TalosCluster and both TalosMachines.
 func (s *suite) createCluster(ctx context.Context) error {
 	config := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
@@ -108,14 +111,15 @@ func (s *suite) createCluster(ctx context.Context) error {
 	cluster := &v1alpha1.TalosCluster{ObjectMeta: objectMeta(clusterName)}
 	cluster.Spec.WriteConnectionSecretToReference = &xpv2.LocalSecretReference{Name: connectionSecret}
 	cluster.Spec.ForProvider = v1alpha1.TalosClusterParameters{
-		Endpoint:     "https://" + guest.HostPort(guest.EndpointPort),
+		Endpoint:     endpoint,
 		ControlPlane: v1alpha1.ControlPlaneParameters{Count: 1},
 		Versions:     v1alpha1.ClusterVersions{Talos: s.artifacts.Talos, Kubernetes: talosimage.Kubernetes},
 		Network:      &v1alpha1.ClusterNetwork{CNI: "none"},
 		Rollout:      v1alpha1.Rollout{AcceptDowntime: true},
 		ConfigPatches: []v1alpha1.ClusterConfigPatch{
-			{ConfigPatch: v1alpha1.ConfigPatch{Inline: fmt.Sprintf(isolationPatch, guest.Host, guest.HostPort(guest.RegistryPort))}},
-			{Scope: v1alpha1.PatchScopeControlPlane, ConfigPatch: v1alpha1.ConfigPatch{Inline: controlPlanePatch}},
+			{ConfigPatch: v1alpha1.ConfigPatch{Inline: isolationPatch}},
+			{Scope: v1alpha1.PatchScopeControlPlane, ConfigPatch: v1alpha1.ConfigPatch{Inline: contract.MinimalControlPlanePatch}},
+			{Scope: v1alpha1.PatchScopeControlPlane, ConfigPatch: v1alpha1.ConfigPatch{Inline: slowEtcdPatch}},
 		},
 	}
 	for _, object := range []client.Object{

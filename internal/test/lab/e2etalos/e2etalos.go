@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -23,7 +22,7 @@ import (
 )
 
 const (
-	// guests is the number of machines. More than two busy guests do not fit on two cores.
+	// guests is the number of machines that run at the same time. More than two busy guests do not fit on two cores.
 	guests = 2
 	// providerPoll is the provider's default poll interval.
 	providerPoll = time.Minute
@@ -51,13 +50,15 @@ type suite struct {
 	// kube is a client of the management cluster.
 	kube client.Client
 	out  io.Writer
+	// logs is the directory for results that outlast the run.
+	logs string
 	// reported is the last printed state of each condition.
 	reported map[string]string
 }
 
 // Run starts the lab, runs the selected scenarios and stops the lab. The process must have been started by guest.RunIsolated.
 func Run(ctx context.Context, o Options) (err error) {
-	s := &suite{artifacts: o.Artifacts, out: o.Out, reported: map[string]string{}}
+	s := &suite{artifacts: o.Artifacts, out: o.Out, logs: o.Logs, reported: map[string]string{}}
 	private, err := guest.ClaimNamespace(ctx, o.Artifacts)
 	if err != nil {
 		return err
@@ -76,7 +77,8 @@ func Run(ctx context.Context, o Options) (err error) {
 	if s.kube, err = probe.Client(s.lab.Config()); err != nil {
 		return err
 	}
-	if s.network, err = private.Start(ctx, s.lab.Dir, guests); err != nil {
+	// The contract scenario has its own guests, so it leaves the disks in a state directory unchanged.
+	if s.network, err = private.Start(ctx, s.lab.Dir, 2*guests); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.network.Stop()) }()
@@ -85,7 +87,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	if _, err := s.cluster(ctx); err == nil {
 		first = resume
 	}
-	err = s.run(ctx, slices.Concat([]scenario{first}, selectScenarios(o.Scenarios)))
+	err = s.run(ctx, selectScenarios(first, o.Scenarios))
 	if err != nil && ctx.Err() == nil {
 		s.saveMachineLogs(ctx)
 		dir, keepErr := s.lab.KeepLogs(func(text string) string { return text })

@@ -12,7 +12,7 @@ import (
 var rotateCA = scenario{name: "rotate-ca", checks: func(s *suite) []probe.Check {
 	var old []byte
 	oldIsRejected := func(ctx context.Context) error {
-		for _, m := range s.network.Machines {
+		for _, m := range s.machines() {
 			if withTalosconfig(ctx, m, old, isReady) == nil {
 				return fmt.Errorf("the old talosconfig still works on %s", m.Name)
 			}

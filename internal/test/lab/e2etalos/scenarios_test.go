@@ -9,18 +9,19 @@ import (
 )
 
 func TestSelectScenarios(t *testing.T) {
-	all := Scenarios()[1:]
+	all := Scenarios()
 	reversed := slices.Clone(all)
 	slices.Reverse(reversed)
 	for name, tc := range map[string]struct{ names, want []string }{
 		"DefaultIsAll":    {want: all},
-		"InstallOnly":     {names: []string{"install"}},
-		"One":             {names: []string{"live-change", "live-change"}, want: []string{"live-change"}},
+		"InstallOnly":     {names: []string{"install"}, want: []string{"install"}},
+		"ContractOnly":    {names: []string{"contract"}, want: []string{"contract"}},
+		"One":             {names: []string{"live-change", "live-change"}, want: []string{"install", "live-change"}},
 		"OrderIsConstant": {names: reversed, want: all},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var got []string
-			for _, s := range selectScenarios(tc.names) {
+			for _, s := range selectScenarios(install, tc.names) {
 				got = append(got, s.name)
 			}
 			if diff := cmp.Diff(tc.want, got, cmpopts.EquateEmpty()); diff != "" {

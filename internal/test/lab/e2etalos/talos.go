@@ -40,7 +40,7 @@ func (s *suite) on(m *guest.Machine, checks ...machineCheck) condition {
 // onAll returns a condition that runs checks on every machine.
 func (s *suite) onAll(checks ...machineCheck) condition {
 	return func(ctx context.Context) error {
-		for _, m := range s.network.Machines {
+		for _, m := range s.machines() {
 			if err := s.on(m, checks...)(ctx); err != nil {
 				return err
 			}
@@ -199,7 +199,7 @@ func expect[T comparable](subject string, got, want T) error {
 func (s *suite) saveMachineLogs(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	for _, m := range s.network.Machines {
+	for _, m := range s.machines() {
 		for _, service := range []string{"controller-runtime", "kubelet", "cri", "etcd"} {
 			_ = s.on(m, func(ctx context.Context, c *talosclient.Client) error {
 				stream, err := c.Logs(ctx, constants.SystemContainerdNamespace, common.ContainerDriver_CONTAINERD, service, false, -1)

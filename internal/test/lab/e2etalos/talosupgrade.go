@@ -4,15 +4,16 @@ import (
 	"context"
 	"errors"
 
+	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// talosUpgrade verifies a Talos upgrade and a rollback.
+// talosUpgrade verifies an upgrade to the next minor Talos version and a rollback.
 var talosUpgrade = scenario{name: "talos-upgrade", checks: func(s *suite) []probe.Check {
-	current, next := s.artifacts.Talos, s.artifacts.NextTalos
+	current, next := s.artifacts.Talos, s.artifacts.NextMinorTalos
 	return []probe.Check{
 		{
 			Says: "both machines run Talos " + next + " after the upgrade",
@@ -23,9 +24,10 @@ var talosUpgrade = scenario{name: "talos-upgrade", checks: func(s *suite) []prob
 			),
 		},
 		{
-			Says: "both machines run Talos " + current + " after a Rollback operation",
+			Says: "both machines run Talos " + current + " after an etcd downgrade and a Rollback operation",
 			Hold: steps(
 				s.edit(func(p *v1alpha1.TalosClusterParameters) { p.Rollout.Paused = "rollback" }),
+				s.eventually(bootLimit, s.on(s.controlPlane(), hasEtcdStorage("3.7")), s.on(s.controlPlane(), downgradeEtcd)),
 				s.operation(v1alpha1.TalosOperationSpec{
 					Kind: v1alpha1.OperationRollback, Targets: v1alpha1.OperationTargets{Machines: []string{controlPlaneName, workerName}},
 				}),
@@ -54,4 +56,27 @@ func runsTalos(want string) machineCheck {
 		}
 		return expect("the Talos version", reply.GetMessages()[0].GetVersion().GetTag(), want)
 	}
+}
+
+func hasEtcdStorage(want string) machineCheck {
+	return func(ctx context.Context, c *talosclient.Client) error {
+		reply, err := c.EtcdStatus(ctx)
+		if err != nil {
+			return err
+		}
+		if len(reply.GetMessages()) == 0 {
+			return errors.New("the machine reports no etcd status")
+		}
+		return expect("the etcd storage version", reply.GetMessages()[0].GetMemberStatus().GetStorageVersion(), want+".0")
+	}
+}
+
+// downgradeEtcd makes the etcd storage readable for Talos 1.13. The provider refuses to roll back a control plane node without this.
+func downgradeEtcd(ctx context.Context, c *talosclient.Client) error {
+	const version = "3.6"
+	if hasEtcdStorage(version)(ctx, c) == nil {
+		return nil
+	}
+	_, err := c.EtcdDowngradeEnable(ctx, &machineapi.EtcdDowngradeEnableRequest{Version: version})
+	return err
 }

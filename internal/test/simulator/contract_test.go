@@ -1,0 +1,139 @@
+package simulator
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/maesh/provider-ichor/internal/test/contract"
+)
+
+// A difference is a part of an observation in which the simulator may differ from real Talos.
+type difference struct {
+	// name selects observations, and state limits them to one section if it is set.
+	name, state string
+	// The simulator must return simulated where the recording has real.
+	real, simulated string
+	reason          string
+}
+
+const (
+	pullErrorPrefix = `1 error(s) occurred: failed to pull image "ghcr.io/siderolabs/installer:v1.99.0": ` +
+		`failed to resolve reference "ghcr.io/siderolabs/installer:v1.99.0": `
+	onlyDisplayed = "containerd and Talos's retry loop add this prefix. The provider only displays the text."
+)
+
+var knownDifferences = []difference{
+	{
+		name: "Manifests", real: ", 11-kube-config-in-cluster:1, 11-talos-node-rbac-template:2",
+		reason: "No simulated component uses these objects, and the provider does not inspect the content of a manifest.",
+	},
+	{name: "PullImage, missing", real: pullErrorPrefix, reason: onlyDisplayed},
+	{name: "UpgradeTalos, missing", real: pullErrorPrefix, reason: onlyDisplayed},
+	{
+		name: "Status", state: "without quorum", real: "[services]", simulated: "[services nodeReady]",
+		reason: "Talos keeps the last status of its Node. Without Kubernetes, a simulated Node is Ready only while etcd is healthy.",
+	},
+	{
+		name: "EtcdMembers", state: "without quorum", real: "blocks", simulated: "error NoLeader: etcdserver: no leader",
+		reason: "The emulated machine did not respond in time. The provider treats both results as an unknown member list.",
+	},
+}
+
+// unrecordedFirstBoot has the simulator's results for the observations that the recording lacks in the state "first boot".
+// They are not verified against real Talos. Remove each entry when the recording has it.
+var unrecordedFirstBoot = map[string]string{
+	"Status":      "{Stage:running Ready:true Unmet:[] InstallError:}",
+	"EtcdService": "{State:Running Says:Health check successful}",
+	"EtcdStatus":  "{hasLeader:true hasTerm:true hasIndex:true hasSize:true Storage:3.6.0 Learner:false Errors:[]}",
+	"EtcdMembers": "[{PeerHosts:[<first address>] Name:first Learner:false}, {PeerHosts:[<second address>] Name:second Learner:false}]",
+	"EtcdAlarms":  "[]",
+	"Snapshot":    "streams data",
+
+	"resource EtcdMembers.etcd.talos.dev": "[local]",
+	"ForfeitLeadership":                   "ok",
+}
+
+// TestContract runs the contract suite against the simulator and compares the results with the recording of real Talos.
+func TestContract(t *testing.T) {
+	// At the usual scale, a control plane node reboots if it is not bootstrapped within 70 seconds.
+	f := newTestFleet(t, Options{Scale: 20})
+	f.InstallCNI()
+	expected := expectedObservations(t)
+	suite, err := contract.New(contract.Environment{
+		First: contractMachine(t, f, "first"), Second: contractMachine(t, f, "second"), Endpoint: endpointOf(f),
+		HoldInstaller: func(image string) func() {
+			f.SetImage(image, Image{Held: true})
+			return func() { f.SetImage(image, Image{}) }
+		},
+		Await: pollCondition, Expected: expected, Settle: 30 * time.Second, Block: 8 * time.Second,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer suite.Close()
+	for _, step := range suite.Steps() {
+		if err := step.Run(t.Context()); err != nil {
+			t.Fatalf("%s: %v", step.Description, err)
+		}
+	}
+	for _, d := range suite.Recording().Differences(expected) {
+		t.Error(d)
+	}
+}
+
+// expectedObservations returns the recording of real Talos with the known differences applied.
+func expectedObservations(t *testing.T) contract.Recording {
+	t.Helper()
+	expected, err := contract.RealTalos()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, d := range knownDifferences {
+		used := false
+		for i, o := range expected {
+			if o.Name == d.name && (d.state == "" || d.state == o.Section) && strings.Contains(o.Value, d.real) {
+				expected[i].Value, used = strings.Replace(o.Value, d.real, d.simulated, 1), true
+			}
+		}
+		if !used || d.reason == "" {
+			t.Errorf("the known difference in %s has no reason, or the recording does not have %q", d.name, d.real)
+		}
+	}
+	for name, value := range unrecordedFirstBoot {
+		key := contract.Key{Section: "first boot", Name: name}
+		if slices.ContainsFunc(expected, func(o contract.Observation) bool { return o.Key == key }) {
+			t.Errorf("the recording has %s; remove it from unrecordedFirstBoot", name)
+		}
+		expected = append(expected, contract.Observation{Key: key, Value: value})
+	}
+	return expected
+}
+
+func contractMachine(t *testing.T, f *Fleet, name string) contract.Machine {
+	t.Helper()
+	m := addMachine(t, f, MachineSpec{
+		Name: name, TalosVersion: contract.TalosVersion, PoweredOff: true,
+		Disks: []Disk{{DevPath: contract.Disk, Size: contract.DiskSize, Transport: "virtio"}},
+	})
+	return contract.Machine{Address: m.Address().String(), UUID: m.UUID(), PowerOn: func(context.Context) error {
+		await(t, m, "the shutdown", func(m *Machine) bool { return !m.PoweredOn() })
+		m.PowerOn()
+		return nil
+	}}
+}
+
+// pollCondition evaluates a condition until it returns nil. After a timeout, it returns the condition's last error.
+func pollCondition(ctx context.Context, condition func(context.Context) error) error {
+	var last error
+	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 3*time.Minute, true, func(ctx context.Context) (bool, error) {
+		last = condition(ctx)
+		return last == nil, nil
+	})
+	return errors.Join(err, last)
+}
