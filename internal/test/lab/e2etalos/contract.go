@@ -32,7 +32,9 @@ var talosContract = scenario{name: "contract", checks: func(s *suite) []probe.Ch
 			return errors.Join(step.Run(ctx), save())
 		}})
 	}
-	checks[0].Hold = steps(destroy, checks[0].Hold)
+	// The guests of earlier scenarios would compete for the CPU and for the Kubernetes endpoint.
+	stopCluster := func(context.Context) error { return errors.Join(s.controlPlane().PowerOff(), s.worker().PowerOff()) }
+	checks[0].Hold = steps(stopCluster, destroy, checks[0].Hold)
 	return append(checks, probe.Check{
 		Says: "the observations match the stored recording",
 		Hold: steps(destroy, func(context.Context) error {

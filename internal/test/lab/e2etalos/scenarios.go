@@ -29,18 +29,18 @@ var optional = []scenario{
 
 // Scenarios returns the names of all scenarios.
 func Scenarios() []string {
-	names := []string{talosContract.name, install.name}
+	names := []string{install.name}
 	for _, s := range optional {
 		names = append(names, s.name)
 	}
-	return names
+	return append(names, talosContract.name)
 }
 
 // selectScenarios returns the named scenarios in their fixed order, or all of them if names is empty. It adds setup, which provides the
 // cluster, unless only the contract scenario is selected.
 func selectScenarios(setup scenario, names []string) []scenario {
 	needsCluster := slices.ContainsFunc(names, func(name string) bool { return name != talosContract.name })
-	return slices.DeleteFunc(slices.Concat([]scenario{talosContract, setup}, optional), func(s scenario) bool {
+	return slices.DeleteFunc(slices.Concat([]scenario{setup}, optional, []scenario{talosContract}), func(s scenario) bool {
 		return len(names) > 0 && !slices.Contains(names, s.name) && (s.name != setup.name || !needsCluster)
 	})
 }

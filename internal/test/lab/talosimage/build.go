@@ -22,8 +22,8 @@ import (
 
 // Artifacts are the results of Build. All paths are absolute.
 type Artifacts struct {
-	// Talos is the pinned Talos version. NextTalos is the same code, linked with the next patch version.
-	Talos, NextTalos string
+	// Talos is the pinned Talos version. Images also has its code as the installer of the next patch version.
+	Talos string
 	// NextMinorTalos is a real release of the next minor version. It has an installer image, but no boot files.
 	NextMinorTalos string
 	// Kernel, Initramfs and Cmdline boot a machine that has an empty disk.
@@ -67,7 +67,7 @@ func Build(ctx context.Context, progress io.Writer, host netip.Addr) (*Artifacts
 		}
 	}
 	a := &Artifacts{
-		Talos: b.current.version, NextTalos: b.nextPatch.version, NextMinorTalos: b.nextMinor.version,
+		Talos: b.current.version, NextMinorTalos: b.nextMinor.version,
 		Debian: b.debian, Kubernetes: b.kubernetes, Etcd: b.programs[tools.Etcd.Name], Cmdline: cmdline(host),
 	}
 	return a, b.assemble(ctx, a)
