@@ -99,6 +99,8 @@ func (s *suite) worker() *guest.Machine { return s.network.Machines[1] }
 // machines returns the guests of the provider's cluster.
 func (s *suite) machines() []*guest.Machine { return s.network.Machines[:guests] }
 
+func (s *suite) snapshotDir() string { return filepath.Join(s.lab.Dir, "snapshots") }
+
 // createCluster creates the provider configuration, the TalosCluster and both TalosMachines.
 func (s *suite) createCluster(ctx context.Context) error {
 	config := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
@@ -106,7 +108,7 @@ func (s *suite) createCluster(ctx context.Context) error {
 	config.Spec.Timeouts = v1alpha1.Timeouts{
 		Request: &metav1.Duration{Duration: 40 * time.Second}, Dial: &metav1.Duration{Duration: 20 * time.Second},
 	}
-	config.Spec.Snapshots = &v1alpha1.SnapshotStore{Directory: filepath.Join(s.lab.Dir, "snapshots")}
+	config.Spec.Snapshots = &v1alpha1.SnapshotStore{Directory: s.snapshotDir()}
 
 	cluster := &v1alpha1.TalosCluster{ObjectMeta: objectMeta(clusterName)}
 	cluster.Spec.WriteConnectionSecretToReference = &xpv2.LocalSecretReference{Name: connectionSecret}

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -75,6 +76,9 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	defer func() { err = errors.Join(err, s.lab.Stop()) }()
 	if s.kube, err = probe.Client(s.lab.Config()); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(s.snapshotDir(), 0o700); err != nil {
 		return err
 	}
 	// The contract scenario has its own guests, so it leaves the disks in a state directory unchanged.

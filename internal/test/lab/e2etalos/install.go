@@ -66,15 +66,15 @@ func (s *suite) powerOn(context.Context) error {
 	return errors.Join(s.controlPlane().PowerOn(), s.worker().PowerOn())
 }
 
-// afterPowerCut returns a step that power-cycles both machines and runs checks on them. The provider is stopped until the checks
-// pass, so it cannot repair a change that the disks lost.
-func (s *suite) afterPowerCut(checks ...machineCheck) func(context.Context) error {
+// afterPowerCut returns a step that power-cycles both machines and awaits conditions. The provider is stopped until they are
+// met, so it cannot repair a change that the disks lost.
+func (s *suite) afterPowerCut(conditions ...condition) func(context.Context) error {
 	return steps(
 		func(context.Context) error {
 			return errors.Join(s.lab.KillProvider(), s.controlPlane().PowerOff(), s.worker().PowerOff())
 		},
 		s.powerOn,
-		s.eventually(bootLimit, s.onAll(checks...)),
+		s.eventually(bootLimit, conditions...),
 		s.lab.StartProvider,
 		s.lab.AwaitProvider,
 	)

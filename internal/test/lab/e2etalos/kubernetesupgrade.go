@@ -29,7 +29,7 @@ var kubernetesUpgrade = scenario{name: "kubernetes-upgrade", checks: func(s *sui
 		},
 		{
 			Says: "both machines select the new kubelet after a power cut, while the provider is stopped",
-			Hold: s.afterPowerCut(hasKubeletImage(version), isReady),
+			Hold: s.afterPowerCut(s.onAll(hasKubeletImage(version), isReady)),
 		},
 		{Says: "the cluster is healthy with the new version", Hold: steps(s.healthy(), s.eventually(queryTimeout, s.runsKubernetes(version)))},
 	}

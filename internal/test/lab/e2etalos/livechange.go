@@ -40,7 +40,7 @@ var liveChange = scenario{name: "live-change", checks: func(s *suite) []probe.Ch
 		},
 		{
 			Says: "both machines have the change after a power cut, while the provider is stopped",
-			Hold: s.afterPowerCut(applied, hasConfigFromDisk),
+			Hold: s.afterPowerCut(s.onAll(applied, hasConfigFromDisk)),
 		},
 		{Says: "the cluster recovers from the power cut", Hold: s.healthy()},
 	}

@@ -51,7 +51,7 @@ func (s *suite) addControlPlane() func(context.Context) error {
 		func(ctx context.Context) error {
 			return s.kube.Create(ctx, newMachine(secondControlPlaneName, v1alpha1.RoleControlPlane, s.worker()))
 		},
-		s.eventually(rolloutLimit, s.onAll(hasVoters(2), isReady), s.hasNodes(controlPlaneName, secondControlPlaneName)),
+		s.eventually(rolloutLimit, s.onAll(hasVoters(2), isReady), s.hasNodes(controlPlaneName, secondControlPlaneName), s.settled),
 	)
 }
 

@@ -3,6 +3,10 @@ package e2etalos
 import (
 	"context"
 	"fmt"
+	"strings"
+
+	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
+	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
@@ -10,31 +14,44 @@ import (
 
 // rotateCA verifies that a rotation of the Talos CA is stored on the disks.
 var rotateCA = scenario{name: "rotate-ca", checks: func(s *suite) []probe.Check {
-	var old []byte
-	oldIsRejected := func(ctx context.Context) error {
-		for _, m := range s.machines() {
-			if withTalosconfig(ctx, m, old, isReady) == nil {
-				return fmt.Errorf("the old talosconfig still works on %s", m.Name)
-			}
-		}
-		return nil
-	}
+	var old *clientconfig.Context
+	oldIsRejected := func(ctx context.Context) error { return s.rejectsClient(ctx, *old) }
 	return []probe.Check{
 		{
-			Says: "after a Talos CA rotation, the published talosconfig works and the old one does not",
+			Says: "after a Talos CA rotation, the published talosconfig works and the old client certificate does not",
 			Hold: steps(
 				func(ctx context.Context) (err error) {
-					old, err = s.credential(ctx, "talosconfig")
+					old, err = s.talosContext(ctx)
 					return err
 				},
 				s.operation(v1alpha1.TalosOperationSpec{Kind: v1alpha1.OperationRotateCA, Authority: "Talos"}),
 				s.eventually(bootLimit, s.onAll(isReady), oldIsRejected),
 			),
 		},
-		{Says: "the published talosconfig works after a power cut, while the provider is stopped", Hold: s.afterPowerCut(isReady)},
 		{
-			Says: "the old talosconfig still does not work, and the provider reaches both machines",
-			Hold: steps(s.healthy(), s.eventually(queryTimeout, oldIsRejected)),
+			Says: "both results hold after a power cut, while the provider is stopped",
+			Hold: s.afterPowerCut(s.onAll(isReady), oldIsRejected),
 		},
+		{Says: "the provider reaches both machines", Hold: s.healthy()},
 	}
 }}
+
+// rejectsClient returns nil if every machine rejects a client certificate in the TLS handshake. The client trusts the published CA.
+// Otherwise the client would end the handshake, even if a machine still accepted the certificate.
+func (s *suite) rejectsClient(ctx context.Context, credentials clientconfig.Context) error {
+	published, err := s.talosContext(ctx)
+	if err != nil {
+		return err
+	}
+	credentials.CA = published.CA
+	for _, m := range s.machines() {
+		err := connect(ctx, m, talosclient.WithConfigContext(&credentials), isReady)
+		if err == nil {
+			return fmt.Errorf("%s accepts the old client certificate", m.Name)
+		}
+		if !strings.Contains(err.Error(), "remote error: tls:") { // gRPC reports handshake errors only as text.
+			return err
+		}
+	}
+	return nil
+}

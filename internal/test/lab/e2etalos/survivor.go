@@ -3,6 +3,7 @@ package e2etalos
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
@@ -18,6 +19,8 @@ var restoreSurvivor = scenario{name: "restore-survivor", checks: func(s *suite) 
 			Says: "one control plane node is destroyed, and the other one boots without quorum",
 			Hold: steps(
 				s.createMarker(&latest),
+				// The restore copies the database file without the write-ahead log, and etcd writes that file in batches.
+				func(ctx context.Context) error { return s.pause(ctx, 10*time.Second) },
 				func(context.Context) error {
 					return errors.Join(lost.Destroy(), survivor.PowerOff(), survivor.PowerOn())
 				},

@@ -29,11 +29,11 @@ type machineCheck func(context.Context, *talosclient.Client) error
 // on returns a condition that runs checks on a machine, with the published talosconfig and a new connection.
 func (s *suite) on(m *guest.Machine, checks ...machineCheck) condition {
 	return func(ctx context.Context) error {
-		talosconfig, err := s.credential(ctx, "talosconfig")
+		credentials, err := s.talosContext(ctx)
 		if err != nil {
 			return err
 		}
-		return withTalosconfig(ctx, m, talosconfig, checks...)
+		return connect(ctx, m, talosclient.WithConfigContext(credentials), checks...)
 	}
 }
 
@@ -49,12 +49,21 @@ func (s *suite) onAll(checks ...machineCheck) condition {
 	}
 }
 
-func withTalosconfig(ctx context.Context, m *guest.Machine, talosconfig []byte, checks ...machineCheck) error {
+// talosContext returns the current context of the published talosconfig.
+func (s *suite) talosContext(ctx context.Context) (*clientconfig.Context, error) {
+	talosconfig, err := s.credential(ctx, "talosconfig")
+	if err != nil {
+		return nil, err
+	}
 	parsed, err := clientconfig.FromBytes(talosconfig)
 	if err != nil {
-		return fmt.Errorf("cannot parse the talosconfig: %w", err)
+		return nil, fmt.Errorf("cannot parse the talosconfig: %w", err)
 	}
-	return connect(ctx, m, talosclient.WithConfig(parsed), checks...)
+	current := parsed.Contexts[parsed.Context]
+	if current == nil {
+		return nil, fmt.Errorf("the talosconfig has no context %q", parsed.Context)
+	}
+	return current, nil
 }
 
 func connect(ctx context.Context, m *guest.Machine, credentials talosclient.OptionFunc, checks ...machineCheck) error {

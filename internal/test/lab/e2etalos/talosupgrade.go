@@ -37,7 +37,8 @@ var talosUpgrade = scenario{name: "talos-upgrade", checks: func(s *suite) []prob
 		{
 			Says: "the cluster is healthy after the spec returns to the earlier version",
 			Hold: steps(
-				s.edit(func(p *v1alpha1.TalosClusterParameters) { p.Versions.Talos, p.Rollout.Paused = current, "" }),
+				// The webhook rejects the earlier version until the cluster status shows the rollback.
+				s.eventually(bootLimit, s.edit(func(p *v1alpha1.TalosClusterParameters) { p.Versions.Talos, p.Rollout.Paused = current, "" })),
 				s.healthy(),
 				s.eventually(queryTimeout, s.onAll(runsTalos(current))),
 			),
