@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"sync"
 
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
@@ -20,6 +21,9 @@ const (
 
 	diskSize = 12 << 30
 )
+
+// virtualizationFlag matches the CPU flag of Intel VT-x or AMD-V in /proc/cpuinfo.
+var virtualizationFlag = regexp.MustCompile(`(?m)^flags\s*:.* (vmx|svm)( |$)`)
 
 // A Machine is a QEMU guest with one CPU and one disk.
 type Machine struct {
@@ -156,7 +160,13 @@ func (m *Machine) qemuArgs(installed, kvm bool) []string {
 	return args
 }
 
+// hasKVM reports whether QEMU can use hardware virtualization. Some hosts provide /dev/kvm through a paravirtual backend (PVM),
+// which needs a modified guest kernel.
 func hasKVM() bool {
+	cpuinfo, err := os.ReadFile("/proc/cpuinfo")
+	if err != nil || !virtualizationFlag.Match(cpuinfo) {
+		return false
+	}
 	device, err := os.OpenFile("/dev/kvm", os.O_RDWR, 0)
 	return err == nil && device.Close() == nil
 }
