@@ -85,6 +85,7 @@ func (s *system) followEtcd() {
 		s.services.set("etcd", st.State, st.LastMessage)
 	}
 	s.m.fleet.etcdChanged(s)
+	s.m.notify()
 }
 
 // controlPlane refuses what only control planes answer.

@@ -344,11 +344,7 @@ func TestUpgradeHangs(t *testing.T) {
 			done <- result{code, err}
 		}()
 		eventually(t, "a running installer", func() bool {
-			free := m.system().lifecycle.TryLock()
-			if free {
-				m.system().lifecycle.Unlock()
-			}
-			return !free
+			return slices.ContainsFunc(m.system().processes(), func(p process) bool { return p.name == "installer" })
 		})
 		return done
 	}
@@ -356,9 +352,6 @@ func TestUpgradeHangs(t *testing.T) {
 	done := begin()
 	if _, err := lifecycleUpgrade(t, admin, onDisk, newInstaller); codeOf(err) != codes.FailedPrecondition {
 		t.Errorf("a second installer: %v", err)
-	}
-	if !slices.ContainsFunc(m.system().processes(), func(p process) bool { return p.name == "installer" }) {
-		t.Error("an installer that runs has no process")
 	}
 	reboot(t, c, m)
 	if got := <-done; got.err == nil {
