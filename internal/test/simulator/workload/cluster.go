@@ -259,6 +259,14 @@ func (c *Cluster) kubelet(node string) (kubelet, bool) {
 	return all[i], true
 }
 
+// isRunning reports whether this start of a kubelet is still running.
+func (c *Cluster) isRunning(is kubelet) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	k, running := c.nodes[is.node.UUID]
+	return running && k.start == is.start
+}
+
 // markRegistered records that this start of a kubelet has registered its Node.
 func (c *Cluster) markRegistered(is kubelet) {
 	c.mu.Lock()

@@ -37,8 +37,8 @@ func (s *session) attend(ctx context.Context, k kubelet) error {
 		node, err = s.c.client.CoreV1().Nodes().Get(ctx, k.node.Name, metav1.GetOptions{})
 	}
 	switch {
-	case kerrors.IsNotFound(err) && k.registered:
-		// Somebody deleted the Node. Only the next start of the kubelet registers it again.
+	case kerrors.IsNotFound(err) && (k.registered || !s.c.isRunning(k)):
+		// The Node was deleted, or the kubelet stopped during the query. Only the next start of the kubelet registers the Node.
 		return nil
 	case kerrors.IsNotFound(err):
 		if node, err = s.register(ctx, k.node); err != nil {
