@@ -361,6 +361,29 @@ func load() []kruntime.Object {
 
 // Everything that has to go before a Node is drained is named: also pods that a drain may not evict as it is declared, and
 // those that are still going. Only what stays with the machine, DaemonSet and static pods, is left out.
+// A kubelet may register its Node between the list of Nodes and the end of the reset. The removal must see that Node, or the
+// Node would remain and the machine would later be taken for a former member.
+func TestNodeRegisteredBeforeTheResetEnds(t *testing.T) {
+	kube := kubefake.NewClientset()
+	registered := false
+	kube.PrependReactor("list", "nodes", func(kubetesting.Action) (bool, kruntime.Object, error) {
+		if registered {
+			return false, nil, nil
+		}
+		registered = true
+		return true, &corev1.NodeList{}, kube.Tracker().Add(node("cp-1", "uuid-cp-1"))
+	})
+	wiped := map[string]*fakeMachine{"addr-cp-1": {uuid: "uuid-cp-1", stage: "maintenance"}}
+	s, _ := surveyor(t, &fakeAccess{blank: wiped, kube: kube}, cluster(), machineObject("cp-1", recorded))
+	f, err := s.Cluster(t.Context(), home, "uid-cp-1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n, _ := f.Machines[0].Node.Get(); !n.Exists {
+		t.Errorf("the survey missed the Node: %+v (%s)", n, f.Machines[0].Node.Why())
+	}
+}
+
 func TestLoadOfTheTarget(t *testing.T) {
 	kube := kubefake.NewClientset(load()...)
 	s, _ := surveyor(t, &fakeAccess{configured: threeMembers(), kube: kube}, controlPlanes()...)

@@ -162,6 +162,10 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 		return nil
 	})
 	_ = g.Wait() // Neither of the two fails: what they could not read is unknown.
+	if nodes.why == "" && hasFinishedReset(asked, seen, target) {
+		// The kubelet may have registered its Node after the first list. It cannot do so in maintenance mode.
+		nodes = readNodes(ctx, access, o.cluster, nodeSource{lists: &s.nodeLists})
+	}
 
 	doubtful := o.doubtful(nodes, asked, target)
 	etcd := o.hear(slices.Concat(asked, doubtful), append(seen, ask(ctx, access, doubtful)...))
@@ -199,6 +203,16 @@ func (o *objects) asked(target facts.MachineID) []facts.Machine {
 
 // goes reports whether a machine is removed.
 func goes(m facts.Machine) bool { return m.Deleting || m.Record != nil }
+
+// hasFinishedReset reports whether the target is being removed and was observed in maintenance mode.
+func hasFinishedReset(asked []facts.Machine, seen []sight, target facts.MachineID) bool {
+	i := slices.IndexFunc(asked, func(m facts.Machine) bool { return m.ID == target })
+	if i < 0 || asked[i].Record == nil {
+		return false
+	}
+	live, known := seen[i].live.Get()
+	return known && live.Mode == facts.Maintenance
+}
 
 // doubtful are the others that are asked for a removal. One that runs under the hostname of the target, and was not looked at since, would
 // lose its Node. A machine whose own Node is ready, and has its UUID, cannot be that: a kubelet has one name. A teardown spares no Node.
