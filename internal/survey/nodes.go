@@ -119,6 +119,10 @@ func readNodes(ctx context.Context, a Access, c *v1alpha1.TalosCluster, from nod
 // with a port that is another one each time. Nor does it tell the list of an overview from that of a decision: a condition that has now
 // the one and now the other would change for nothing.
 func steady(err error) string {
+	// client-go retries closed connections until the deadline, and then blames its rate limiter.
+	if strings.Contains(err.Error(), "client rate limiter Wait returned an error") {
+		return "no response within " + nodeBudget.String()
+	}
 	text, _, _ := strings.Cut(err.Error(), " - error from a previous attempt: ")
 	return strings.Replace(text, "?limit=1", "", 1)
 }

@@ -1,6 +1,8 @@
 package survey
 
 import (
+	"context"
+	"fmt"
 	"net/url"
 	"testing"
 
@@ -102,5 +104,9 @@ func TestSteady(t *testing.T) {
 	}
 	if overview, decision := says("?limit=1"), says(""); overview != decision {
 		t.Errorf("an overview says %q, and a decision %q", overview, decision)
+	}
+	retried := fmt.Errorf("client rate limiter Wait returned an error: %w - error from a previous attempt: EOF", context.DeadlineExceeded)
+	if got, want := steady(retried), "no response within 10s"; got != want {
+		t.Errorf("after retries until the deadline: got %q, want %q", got, want)
 	}
 }
