@@ -185,6 +185,8 @@ func (o *objects) facts() facts.Cluster {
 		f.Teardown = o.cluster.TearingDown()
 		f.Bootstrapped = strings.ToLower(o.cluster.GetAnnotations()[v1alpha1.AnnotationBootstrapped])
 		f.Restored = o.cluster.GetAnnotations()[v1alpha1.AnnotationRestored]
+		lock := o.cluster.Status.AtProvider.Disruption
+		f.Restoring = lock != nil && lock.For == string(v1alpha1.OperationRestore)
 		f.BootstrapBoot = o.cluster.GetAnnotations()[v1alpha1.AnnotationBootstrapBoot]
 	}
 	return f

@@ -520,3 +520,18 @@ func TestManyDecideAtOnce(t *testing.T) {
 	}
 	all.Wait()
 }
+
+func TestRestoring(t *testing.T) {
+	for purpose, want := range map[string]bool{"EtcdRestore": true, "Reboot": false} {
+		c := cluster()
+		c.Status.AtProvider.Disruption = &v1alpha1.DisruptionObservation{Holder: "TalosOperation/op", For: purpose}
+		s, _ := surveyor(t, &fakeAccess{}, c)
+		f, err := s.Objects(t.Context(), home)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if f.Restoring != want {
+			t.Errorf("with the lock held for %s: Restoring is %t, want %t", purpose, f.Restoring, want)
+		}
+	}
+}

@@ -66,6 +66,9 @@ func etcdTrouble(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) st
 	// The state of the etcd service comes from the overview, and may be from before etcd started on this machine.
 	hasStarted := live.Member.IsKnown() || (f.BootstrapBoot != "" && facts.Is(live.BootID, f.BootstrapBoot))
 	if !hasStarted && rejoin.AwaitsRestore(f, m) {
+		if f.Restoring {
+			return ". An EtcdRestore operation is in progress, and etcd starts automatically when the snapshot is restored"
+		}
 		return ". The data of etcd is lost. Create a TalosOperation of kind EtcdRestore, which takes the youngest snapshot that was kept. Or " +
 			"restore it from one of your own, on one control plane: talosctl bootstrap --recover-from=<snapshot>"
 	}

@@ -191,13 +191,15 @@ func TestEtcdServiceOfTheOverview(t *testing.T) {
 // TestReadyAfterBootstrap combines a machine that has just joined with an overview from before its etcd started.
 func TestReadyAfterBootstrap(t *testing.T) {
 	cases := map[string]struct {
-		member   facts.Known[facts.MemberID]
-		boot     string
-		wantLost bool
+		member    facts.Known[facts.MemberID]
+		boot      string
+		restoring bool
+		wantLost  bool
 	}{
 		"MemberResponds": {member: facts.Of[facts.MemberID](0xa1), boot: "boot-2"},
 		"SameBoot":       {boot: "boot-1"},
 		"WipedLater":     {boot: "boot-2", wantLost: true},
+		"WipedByRestore": {boot: "boot-2", restoring: true},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -210,6 +212,7 @@ func TestReadyAfterBootstrap(t *testing.T) {
 			markReady(mg, survey.Observation{Live: live}, facts.Cluster{
 				Bootstrapped:  "uuid",
 				BootstrapBoot: "boot-1",
+				Restoring:     tc.restoring,
 				Machines: []facts.Machine{
 					{ID: "uid-cp-1", Role: facts.ControlPlane, Approved: true, UUID: "uuid", Joined: "uuid", Live: facts.Of(live)},
 				},

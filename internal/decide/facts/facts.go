@@ -43,6 +43,8 @@ type Cluster struct {
 	Bootstrapped string
 	// Restored is the snapshot that etcd was last taken back to, or empty.
 	Restored string
+	// Restoring is true if the cluster status shows that an EtcdRestore holds the lock. It may be stale, so only messages use it.
+	Restoring bool
 
 	// BootstrapBoot is the boot ID of the boot in which that machine answered Bootstrap, or empty if it is not known to have.
 	BootstrapBoot string
