@@ -101,7 +101,7 @@ func (r Restore) save(f facts.Cluster) step.Decision {
 		"Copying the etcd data of %s to the snapshot store", s.Machine.Name)}
 }
 
-// isSaved reports whether wiping the machine loses no etcd data.
+// isSaved reports whether the machine has no etcd database or the snapshot store has a copy of it. The write-ahead log is not copied.
 func (r Restore) isSaved(f facts.Cluster, m facts.Machine) bool {
 	live, responds := m.Live.Get()
 	if !responds {
