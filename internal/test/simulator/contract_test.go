@@ -3,7 +3,6 @@ package simulator
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -41,22 +40,8 @@ var knownDifferences = []difference{
 	},
 	{
 		name: "EtcdMembers", state: "without quorum", real: "blocks", simulated: "error NoLeader: etcdserver: no leader",
-		reason: "The emulated machine did not respond in time. The provider treats both results as an unknown member list.",
+		reason: "Real Talos does not respond within the suite's deadline. The provider treats both results as an unknown member list.",
 	},
-}
-
-// unrecordedFirstBoot has the simulator's results for the observations that the recording lacks in the state "first boot".
-// They are not verified against real Talos. Remove each entry when the recording has it.
-var unrecordedFirstBoot = map[string]string{
-	"Status":      "{Stage:running Ready:true Unmet:[] InstallError:}",
-	"EtcdService": "{State:Running Says:Health check successful}",
-	"EtcdStatus":  "{hasLeader:true hasTerm:true hasIndex:true hasSize:true Storage:3.6.0 Learner:false Errors:[]}",
-	"EtcdMembers": "[{PeerHosts:[<first address>] Name:first Learner:false}, {PeerHosts:[<second address>] Name:second Learner:false}]",
-	"EtcdAlarms":  "[]",
-	"Snapshot":    "streams data",
-
-	"resource EtcdMembers.etcd.talos.dev": "[local]",
-	"ForfeitLeadership":                   "ok",
 }
 
 // TestContract runs the contract suite against the simulator and compares the results with the recording of real Talos.
@@ -104,13 +89,6 @@ func expectedObservations(t *testing.T) contract.Recording {
 		if !used || d.reason == "" {
 			t.Errorf("the known difference in %s has no reason, or the recording does not have %q", d.name, d.real)
 		}
-	}
-	for name, value := range unrecordedFirstBoot {
-		key := contract.Key{Section: "first boot", Name: name}
-		if slices.ContainsFunc(expected, func(o contract.Observation) bool { return o.Key == key }) {
-			t.Errorf("the recording has %s; remove it from unrecordedFirstBoot", name)
-		}
-		expected = append(expected, contract.Observation{Key: key, Value: value})
 	}
 	return expected
 }
