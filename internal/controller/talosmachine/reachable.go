@@ -58,7 +58,8 @@ func notItself(mg *v1alpha1.TalosMachine, reason xpv2.ConditionReason, message s
 	at := &mg.Status.AtProvider
 	at.Stage = v1alpha1.StageUnknown
 	was := mg.GetCondition(v1alpha1.TypeConfigApplied)
-	if was.Reason == "" || was.Status == corev1.ConditionUnknown {
+	// ConfigUnknown is left over if the machine failed during the last read. The status then still has the versions from that read.
+	if was.Reason == "" || (was.Status == corev1.ConditionUnknown && was.Reason != reasons.ConfigUnknown) {
 		return
 	}
 	at.Config = v1alpha1.MachineConfigObservation{State: v1alpha1.ConfigUnknown}

@@ -95,6 +95,19 @@ func (b *bench) showsNow(name, stage string, config v1alpha1.ConfigState) {
 	}
 }
 
+func TestMachineFailsDuringTheConfigurationRead(t *testing.T) {
+	mg := &v1alpha1.TalosMachine{}
+	mg.Status.AtProvider.Config = v1alpha1.MachineConfigObservation{State: v1alpha1.ConfigUnknown, APIServer: "v1.35.4"}
+	mark(mg, v1alpha1.TypeConfigApplied, corev1.ConditionUnknown, reasons.ConfigUnknown, "EOF")
+	notItself(mg, reasons.Unreachable, "connection refused")
+	if got := mg.Status.AtProvider.Config.APIServer; got != "" {
+		t.Errorf("the status of an unreachable machine shows the API server version %s", got)
+	}
+	if got := mg.GetCondition(v1alpha1.TypeConfigApplied).Reason; got != reasons.LastKnown {
+		t.Errorf("the reason of ConfigApplied is %s, want %s", got, reasons.LastKnown)
+	}
+}
+
 // showsLastKnown wants nothing to be shown as if it were so now, and the condition to end with what was so before.
 func (b *bench) showsLastKnown(name string, reason xpv2.ConditionReason, before string) {
 	b.t.Helper()
