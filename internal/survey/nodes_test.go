@@ -359,8 +359,6 @@ func load() []kruntime.Object {
 	}
 }
 
-// Everything that has to go before a Node is drained is named: also pods that a drain may not evict as it is declared, and
-// those that are still going. Only what stays with the machine, DaemonSet and static pods, is left out.
 // A kubelet may register its Node between the list of Nodes and the end of the reset. The removal must see that Node, or the
 // Node would remain and the machine would later be taken for a former member.
 func TestNodeRegisteredBeforeTheResetEnds(t *testing.T) {
@@ -384,6 +382,8 @@ func TestNodeRegisteredBeforeTheResetEnds(t *testing.T) {
 	}
 }
 
+// Everything that has to go before a Node is drained is named: also pods that a drain may not evict as it is declared, and
+// those that are still going. Only what stays with the machine, DaemonSet and static pods, is left out.
 func TestLoadOfTheTarget(t *testing.T) {
 	kube := kubefake.NewClientset(load()...)
 	s, _ := surveyor(t, &fakeAccess{configured: threeMembers(), kube: kube}, controlPlanes()...)
