@@ -27,6 +27,7 @@ type TalosTopology struct {
 // +kubebuilder:validation:XValidation:rule="has(self.endpoint)",message="endpoint must be set: the https URL of the Kubernetes API of the cluster, such as https://192.0.2.10:6443"
 // +kubebuilder:validation:XValidation:rule="has(self.versions)",message="versions.talos and versions.kubernetes must be set, such as v1.13.9 and v1.35.4"
 // +kubebuilder:validation:XValidation:rule="has(self.controlPlanes)",message="controlPlanes must be set: a count and a list of machines"
+// +kubebuilder:validation:XValidation:rule="!has(self.restoreFrom) || has(self.secretsRef)",message="restoreFrom needs secretsRef: a snapshot can only be used with the PKI of its cluster"
 type TalosTopologySpec struct {
 	// Endpoint is the https URL of the Kubernetes API of the cluster, as nodes and users reach it: a virtual IP, a load
 	// balancer or, for a single control plane, the machine itself. For example https://192.0.2.10:6443.
@@ -81,6 +82,15 @@ type TalosTopologySpec struct {
 	// of a cluster that exists already. Immutable. Without it a new PKI is created, once.
 	// +optional
 	SecretsRef *v1alpha1.SecretsBundleReference `json:"secretsRef,omitempty"`
+
+	// RestoreFrom starts the cluster from an etcd snapshot, for example after all control planes were lost. The topology must have the
+	// namespace, the name and the PKI (secretsRef) of the original cluster. Default: etcd starts empty.
+	// +optional
+	RestoreFrom *v1alpha1.SnapshotReference `json:"restoreFrom,omitempty"`
+
+	// Snapshots schedules etcd snapshots. The ProviderConfig specifies where they are stored. Default: no scheduled snapshots.
+	// +optional
+	Snapshots *v1alpha1.SnapshotSchedule `json:"snapshots,omitempty"`
 
 	// ConfigPatches change the generated configuration of the machines in their scope, in order.
 	// +optional

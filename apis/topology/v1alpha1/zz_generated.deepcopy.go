@@ -252,6 +252,16 @@ func (in *TalosTopologySpec) DeepCopyInto(out *TalosTopologySpec) {
 		*out = new(apisv1alpha1.SecretsBundleReference)
 		**out = **in
 	}
+	if in.RestoreFrom != nil {
+		in, out := &in.RestoreFrom, &out.RestoreFrom
+		*out = new(apisv1alpha1.SnapshotReference)
+		**out = **in
+	}
+	if in.Snapshots != nil {
+		in, out := &in.Snapshots, &out.Snapshots
+		*out = new(apisv1alpha1.SnapshotSchedule)
+		**out = **in
+	}
 	if in.ConfigPatches != nil {
 		in, out := &in.ConfigPatches, &out.ConfigPatches
 		*out = make([]apisv1alpha1.ClusterConfigPatch, len(*in))

@@ -49,8 +49,10 @@ func Cluster(s topology.TalosTopologySpec) v1alpha1.TalosClusterParameters {
 		Network:       s.Network,
 		CertSANs:      s.CertSANs,
 		SecretsRef:    s.SecretsRef,
+		RestoreFrom:   s.RestoreFrom,
 		ConfigPatches: s.ConfigPatches,
 		Rollout:       s.Rollout,
+		Snapshots:     s.Snapshots,
 	}
 }
 
