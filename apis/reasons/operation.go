@@ -20,6 +20,8 @@ const (
 	EtcdTooNew = "EtcdTooNew"
 	// KubernetesTooNew means that the earlier Talos does not run the Kubernetes of the cluster.
 	KubernetesTooNew = "KubernetesTooNew"
+	// MachineReadOnly means that a TalosMachine is paused, or that its management policies do not allow the change.
+	MachineReadOnly = "MachineReadOnly"
 	// OperationUnfinished means that another operation of the cluster is not finished. The message names it.
 	OperationUnfinished = "OperationUnfinished"
 )

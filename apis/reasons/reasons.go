@@ -21,6 +21,9 @@ const (
 	EtcdDegraded = "Degraded"
 	// QuorumLost means that too few healthy voters answer to form a quorum. It is a reason of Ready, too.
 	QuorumLost = "QuorumLost"
+	// EtcdSplit means that the control planes serve two different etcd clusters. The message names the machines with old data. It is also a
+	// reason of Ready.
+	EtcdSplit = "EtcdSplit"
 	// EtcdNotBootstrapped means that etcd was not bootstrapped yet.
 	EtcdNotBootstrapped = "NotBootstrapped"
 	// EtcdUnknown means that no control plane told the state of etcd.
@@ -101,6 +104,9 @@ const (
 	// RolloutPaused means that no machine of the cluster may be disturbed now, by spec.forProvider.rollout.paused. It is a reason of
 	// Removal, too.
 	RolloutPaused = "RolloutPaused"
+	// RolloutStopped means that a machine was removed before it became healthy with this change. The rollout continues when the spec changes
+	// or when the TalosCluster gets a new retry annotation. It is also a reason of RolledOut.
+	RolloutStopped = "RolloutStopped"
 	// OutsideWindow means that no change may begin before the next of spec.forProvider.rollout.windows opens.
 	OutsideWindow = "OutsideWindow"
 	// CheckUnmet means that no change may begin before what spec.forProvider.rollout.checks demand is true.

@@ -87,7 +87,7 @@ const (
 	OtherMemberUnhealthy = "OtherMemberUnhealthy"
 	// OtherMachineCordoned means that another control plane is cordoned for a removal or a reboot that was begun before.
 	OtherMachineCordoned = "OtherMachineCordoned"
-	// EtcdAlarm means that etcd has raised an alarm.
+	// EtcdAlarm means that etcd has raised an alarm. It is also a reason of Ready of a TalosCluster, because etcd rejects writes.
 	EtcdAlarm = "EtcdAlarm"
 	// NoLeader means that etcd has no leader, so that it does not serve.
 	NoLeader = "NoLeader"

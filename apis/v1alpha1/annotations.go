@@ -22,6 +22,11 @@ const (
 	// AnnotationChangeRecord on a TalosMachine is the provider's own note of the last change of its configuration: see ChangeRecord.
 	AnnotationChangeRecord = Group + "/change-record"
 
+	// AnnotationFailedChange on a TalosCluster records a change that a removed machine had received and never passed its health checks
+	// with: see FailedChange. The provider writes it. The change reaches no other machine until AnnotationRetry on the TalosCluster gets a
+	// new value.
+	AnnotationFailedChange = Group + "/failed-change"
+
 	// AnnotationOperationRecord on a TalosOperation is the provider's own note of how far it is: see OperationRecord. Restored from a backup
 	// without it, an operation would begin anew.
 	AnnotationOperationRecord = Group + "/operation-record"
@@ -45,6 +50,9 @@ const (
 	// AnnotationCordonedBy on a workload Node holds the UID of the object for which the provider cordoned it, so that
 	// only cordons of our own are ever undone.
 	AnnotationCordonedBy = Group + "/cordoned-by"
+
+	// AnnotationCordonedAt on a workload Node holds the time of the provider's cordon, in RFC 3339 format.
+	AnnotationCordonedAt = Group + "/cordoned-at"
 
 	// AnnotationNodeOwned on a workload Node lists the labels and taints that the provider has set on it, so that only those are ever
 	// taken away.

@@ -20,6 +20,14 @@ type OperationRecord struct {
 	Replaces string `json:"replaces,omitempty"`
 	// Restore is how far a restore of etcd is.
 	Restore RestoreRecord `json:"restore,omitzero"`
+	// RollbackTo is the Talos version that a rollback must reach. It is recorded before the first machine is changed.
+	RollbackTo string `json:"rollbackTo,omitempty"`
+	// FailedSources names the machines that failed to deliver the snapshot, the latest last.
+	FailedSources []string `json:"failedSources,omitempty"`
+	// EndingSince is when the provider first observed that the operation was cancelled or had failed while a machine was in progress.
+	EndingSince metav1.Time `json:"endingSince,omitzero"`
+	// Notice is added to the message of an operation that succeeded.
+	Notice string `json:"notice,omitempty"`
 	// Phase in which the operation ended, and At when; empty before.
 	Phase OperationPhase `json:"phase,omitempty"`
 	At    *metav1.Time   `json:"at,omitempty"`

@@ -75,6 +75,8 @@ type OperationTargets struct {
 // +kubebuilder:validation:XValidation:rule="!has(oldSelf.cancel) || !oldSelf.cancel || (has(self.cancel) && self.cancel)",message="cancel cannot be taken back: create another operation"
 // +kubebuilder:validation:XValidation:rule="has(self.targets) != (self.kind in ['EtcdSnapshot', 'EtcdRestore', 'RenewCredentials', 'RotateCA'])",messageExpression="self.kind in ['EtcdSnapshot', 'EtcdRestore', 'RenewCredentials', 'RotateCA'] ? self.kind + ' is for the whole cluster: leave targets out' : self.kind + ' needs targets: the machines that it is for'",message="targets must be set if the operation is for machines, and only then"
 // +kubebuilder:validation:XValidation:rule="!has(self.snapshot) || self.kind == 'EtcdSnapshot'",message="snapshot can only be set for EtcdSnapshot"
+// +kubebuilder:validation:XValidation:rule="!has(self.rollback) || self.kind == 'Rollback'",message="rollback can only be set for Rollback"
+// +kubebuilder:validation:XValidation:rule="has(self.rollback) == has(oldSelf.rollback) && (!has(self.rollback) || self.rollback == oldSelf.rollback)",message="rollback cannot be changed: create another operation"
 // +kubebuilder:validation:XValidation:rule="has(self.restore) == (self.kind == 'EtcdRestore')",message="restore must be set for EtcdRestore, and only then"
 // +kubebuilder:validation:XValidation:rule="has(self.authority) == (self.kind == 'RotateCA')",message="authority must be set for RotateCA, and only then: Talos or Kubernetes"
 type TalosOperationSpec struct {
@@ -98,6 +100,10 @@ type TalosOperationSpec struct {
 	// +optional
 	Restore *RestoreParameters `json:"restore,omitempty"`
 
+	// Rollback configures an operation of kind Rollback. Immutable.
+	// +optional
+	Rollback *RollbackParameters `json:"rollback,omitempty"`
+
 	// Authority is the CA that RotateCA replaces: Talos or Kubernetes. Talos cannot replace the Etcd CA. Required for RotateCA only.
 	// Credentials copied before the rotation stop working in phase Swap, and copies from phase Accept stop working in phase Drop. To
 	// replace them without an outage, set paused in phase Accept and again in phase Swap, and copy the connection Secret each time.
@@ -110,7 +116,8 @@ type TalosOperationSpec struct {
 	// +optional
 	Paused bool `json:"paused,omitempty"`
 
-	// Cancel ends the operation in the same way, for good. Default: false.
+	// Cancel ends the operation permanently. The provider waits up to five minutes for a machine that is restarting. If the machine has not
+	// recovered by then, the cluster lock is released and its Node stays cordoned until the machine is healthy. Default: false.
 	// +optional
 	Cancel bool `json:"cancel,omitempty"`
 
@@ -131,6 +138,17 @@ type TalosOperationSpec struct {
 // An Authority signs the certificates of an API and of its clients.
 // +kubebuilder:validation:Enum=Talos;Kubernetes;Etcd
 type Authority string
+
+// RollbackParameters configure a rollback.
+type RollbackParameters struct {
+	// TalosVersion is the version that every target must run afterwards, such as v1.13.9. Machines that already run it are skipped, and the
+	// operation fails if a machine boots any other version. Default: the version that the targets with the newest Talos version ran before
+	// their last upgrade.
+	// +optional
+	// +kubebuilder:validation:MaxLength=64
+	// +kubebuilder:validation:XValidation:rule="self.matches('^v[0-9]+[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')",message="must be a Talos version, such as v1.13.9"
+	TalosVersion string `json:"talosVersion,omitempty"`
+}
 
 // SnapshotParameters say how long a snapshot is kept.
 type SnapshotParameters struct {

@@ -6,3 +6,7 @@ metadata:
 spec:
   credentials:
     source: None
+  drain:
+    # Most clusters have pods with emptyDir volumes, and such pods block every drain by default. This setting evicts them, and their
+    # emptyDir data is lost. A machine can opt out with drain.keepEmptyDirData.
+    deleteEmptyDirData: true

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -30,6 +31,8 @@ type Target struct {
 	BootID string
 	// Node is the name of its Kubernetes Node; empty if it has none.
 	Node string
+	// CordonedAt is when that Node was cordoned, or zero.
+	CordonedAt time.Time
 }
 
 // A Lock is the held lock of the cluster. *clusterlock.Held satisfies it.

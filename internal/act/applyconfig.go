@@ -145,7 +145,7 @@ func (a *Actor) change(ctx context.Context, j Job, t Target, d step.Act) error {
 		}
 		// The change has no outcome. Only the baseline is kept, because the Node may still be affected when the next change starts.
 		return a.noteChange(ctx, j.Object, v1alpha1.ChangeRecord{NodeBefore: given.NodeBefore, At: given.At})
-	case step.Begin, step.GiveUp, step.Postpone:
+	case step.Begin, step.Discard, step.GiveUp, step.Postpone:
 		if err := a.permitted(ctx, j.Lock, d, t); err != nil {
 			return err
 		}
@@ -184,6 +184,8 @@ func noted(s step.Step, last, given v1alpha1.ChangeRecord) v1alpha1.ChangeRecord
 	switch s {
 	case step.GiveUp:
 		last.Outcome = v1alpha1.ChangeReverted
+	case step.Discard:
+		return v1alpha1.ChangeRecord{}
 	case step.Postpone:
 		last.Outcome, last.At = v1alpha1.ChangePostponed, given.At
 	default:

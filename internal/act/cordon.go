@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	corev1 "k8s.io/api/core/v1"
@@ -13,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -33,8 +35,7 @@ func (a *Actor) Cordon(ctx context.Context, lock Lock, d step.Act, t Target, k k
 	if n.Spec.Unschedulable {
 		return nil
 	}
-	by := t.By.String()
-	return patchNode(ctx, k, n, "cordon", true, &by)
+	return patchNode(ctx, k, n, "cordon", true, ptr.To(t.By.String()), ptr.To(a.clock.Now().UTC().Format(time.RFC3339)))
 }
 
 // Uncordon undoes every cordon that we made for a machine, one of the facts, and no other. It needs neither lock nor permit:
@@ -47,7 +48,7 @@ func Uncordon(ctx context.Context, k kubernetes.Interface, f facts.Cluster, id f
 	var errs []error
 	for i := range list.Items {
 		if n := &list.Items[i]; isCordonedFor(f, id, n) {
-			errs = append(errs, patchNode(ctx, k, n, "uncordon", false, nil))
+			errs = append(errs, patchNode(ctx, k, n, "uncordon", false, nil, nil))
 		}
 	}
 	return errors.Join(errs...)
@@ -65,11 +66,13 @@ func isCordonedFor(f facts.Cluster, id facts.MachineID, n *corev1.Node) bool {
 // patchNode changes both the cordon and its signature at once, or neither: a cordon without a signature would stay
 // forever, a signature without a cordon would undo somebody else's. Talos's own mark goes too: left by an earlier cordon, it would have
 // Talos take ours back while the machine is drained. A Node that is gone has no cordon to undo.
-func patchNode(ctx context.Context, k kubernetes.Interface, n *corev1.Node, verb string, unschedulable bool, by *string) error {
+func patchNode(ctx context.Context, k kubernetes.Interface, n *corev1.Node, verb string, unschedulable bool, by, at *string) error {
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{
 			"resourceVersion": n.GetResourceVersion(),
-			"annotations":     map[string]any{v1alpha1.AnnotationCordonedBy: by, constants.AnnotationCordonedKey: nil},
+			"annotations": map[string]any{
+				v1alpha1.AnnotationCordonedBy: by, v1alpha1.AnnotationCordonedAt: at, constants.AnnotationCordonedKey: nil,
+			},
 		},
 		"spec": map[string]any{"unschedulable": unschedulable},
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/eviction"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -58,7 +59,7 @@ type Job struct {
 	// Target is the machine, one of the facts.
 	Target facts.Machine
 	// Drain says what a drain may do.
-	Drain DrainOptions
+	Drain eviction.Options
 	// Change is the declared configuration, where a step gives the machine one.
 	Change Change
 	// Snapshot of etcd, where a step gives the machine one.
@@ -71,21 +72,21 @@ func (j Job) target() Target {
 		t.BootID, _ = live.BootID.Get()
 	}
 	if n, ok := j.Target.Node.Get(); ok && n.Exists {
-		t.Node = n.Name
+		t.Node, t.CordonedAt = n.Name, n.CordonedAt
 	}
 	return t
 }
 
 func (j Job) machine() Machine { return j.Clients.Machine(j.Object.Spec.ForProvider.Address) }
 
-// peers are the other control planes whose own member of etcd is a healthy voter.
+// peers are the other control planes whose own member of etcd is a healthy voter, and that may receive mutating calls.
 func (j Job) peers() []MemberRemover {
 	var peers []MemberRemover
 	for _, v := range j.Facts.Etcd.Views {
 		if v.Machine == j.Target.ID || v.Learner || !facts.Is(v.Healthy, true) {
 			continue
 		}
-		if m, ok := j.Facts.Machine(v.Machine); ok {
+		if m, ok := j.Facts.Machine(v.Machine); ok && !m.Restrictions.IsReadOnly() {
 			peers = append(peers, j.Clients.Machine(m.Address))
 		}
 	}
@@ -98,7 +99,7 @@ func (a *Actor) Do(ctx context.Context, j Job, d step.Act) error {
 	switch d.Step {
 	case step.Record:
 		return a.Record(ctx, j.Lock, j.Object, d.Record)
-	case step.Begin, step.Try, step.Confirm, step.TakeBack, step.GiveUp, step.Postpone, step.Stage:
+	case step.Begin, step.Try, step.Confirm, step.TakeBack, step.Discard, step.GiveUp, step.Postpone, step.Stage:
 		return a.change(ctx, j, t, d)
 	case step.Cordon, step.Drain, step.Uncordon, step.UpdateNode, step.DeleteNode:
 		return a.onNode(ctx, j, t, d)

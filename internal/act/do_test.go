@@ -15,6 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/eviction"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -197,7 +198,7 @@ func TestTargetIsTheRecordedMachine(t *testing.T) {
 
 // TestDrainIsForcedOnlyIfDeclared: what a drain may lose is what the job says.
 func TestDrainIsForcedOnlyIfDeclared(t *testing.T) {
-	for _, o := range []DrainOptions{{}, {Force: true}, {DeleteEmptyDirData: true}, {Force: true, DeleteEmptyDirData: true}} {
+	for _, o := range []eviction.Options{{}, {Force: true}, {DeleteEmptyDirData: true}, {Force: true, DeleteEmptyDirData: true}} {
 		objects := []runtime.Object{node("node-1", uuid, true, ""), pod("bare", unmanaged), pod("data", withData)}
 		k := fake.NewClientset(objects...)
 		asked := evictions(k, nil)

@@ -18,6 +18,8 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/utils/ptr"
+
+	"github.com/maesh/provider-ichor/internal/eviction"
 )
 
 func pod(name string, change ...func(*corev1.Pod)) *corev1.Pod {
@@ -94,7 +96,7 @@ func TestDrain(t *testing.T) {
 		reason  string
 		objects []runtime.Object
 		refuse  map[string]error
-		options DrainOptions
+		options eviction.Options
 		evicted []string
 		want    string // of the error
 	}{
@@ -138,7 +140,7 @@ func TestDrain(t *testing.T) {
 		"Forced": {
 			reason:  "It goes if a person chose that.",
 			objects: []runtime.Object{pod("b", unmanaged)},
-			options: DrainOptions{Force: true},
+			options: eviction.Options{Force: true},
 			evicted: []string{"b"},
 		},
 		"Data": {
@@ -149,7 +151,7 @@ func TestDrain(t *testing.T) {
 		"DataGivenUp": {
 			reason:  "It goes if a person chose that.",
 			objects: []runtime.Object{pod("a", withData)},
-			options: DrainOptions{DeleteEmptyDirData: true},
+			options: eviction.Options{DeleteEmptyDirData: true},
 			evicted: []string{"a"},
 		},
 		"Failure": {

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/eviction"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -256,7 +257,7 @@ func TestNodeStepsAreGuarded(t *testing.T) {
 	for name, do := range map[string]func(l Lock, p step.Act) error{
 		"Cordon": func(l Lock, p step.Act) error { return a.Cordon(context.Background(), l, p, target, k) },
 		"Drain": func(l Lock, p step.Act) error {
-			return a.Drain(context.Background(), l, p, target, k, DrainOptions{})
+			return a.Drain(context.Background(), l, p, target, k, eviction.Options{})
 		},
 		"DeleteNode": func(l Lock, p step.Act) error {
 			return a.DeleteNode(context.Background(), l, p, target, k)

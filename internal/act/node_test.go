@@ -17,6 +17,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/eviction"
 )
 
 func node(name, uuid string, cordoned bool, by string) *corev1.Node {
@@ -221,7 +222,7 @@ func TestNodeErrorsAreTold(t *testing.T) {
 			return a.DeleteNode(ctx, lock, grant("step"), target, k)
 		},
 		"list pods": func(a *Actor, k *fake.Clientset) error {
-			return a.Drain(ctx, lock, grant("step"), target, k, DrainOptions{})
+			return a.Drain(ctx, lock, grant("step"), target, k, eviction.Options{})
 		},
 	} {
 		k := fake.NewClientset(node("node-1", uuid, true, "uid-1"), pod("a"))

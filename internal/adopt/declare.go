@@ -179,6 +179,7 @@ func machineOf(c *v1alpha1.TalosCluster, m Machine) *v1alpha1.TalosMachine {
 	p := &o.Spec.ForProvider
 	p.ClusterRef = &v1alpha1.ClusterReference{Name: c.GetName()}
 	p.Role, p.Approved, p.Address, p.UUID = v1alpha1.MachineRole(m.says.Role), true, m.Address, m.UUID
+	p.Drain.DeleteEmptyDirData = true
 	hostname, _, _ := strings.Cut(cmp.Or(m.says.Hostname, m.Node), ".")
 	if len(o.GetName()) > maxMachineName {
 		o.SetName(nameOf(hostname))

@@ -60,6 +60,7 @@ func (d *Declaration) summary() []string {
 		}
 	}
 	all := []string{"This only looks at the cluster. To adopt it, take managementPolicies out, of the cluster and of each machine."}
+	all = append(all, "In each machine, "+manifest.EmptyDirNotice)
 	for _, p := range d.Cluster.Spec.ForProvider.ConfigPatches {
 		if strings.Contains(p.Inline, "certSANs:\n") && strings.Contains(p.Inline, "$patch: delete") {
 			all = append(all, "Patches take certSANs away, so that no certificate changes. Take that out of them before you declare certSANs.")

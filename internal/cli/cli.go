@@ -140,11 +140,15 @@ func (c *Call) open() (client.WithWatch, error) {
 	return kube, nil
 }
 
-// mapperOf knows the kinds of a scheme. All that this program asks for are in namespaces.
+// mapperOf knows the kinds of a scheme. All kinds that this program reads are namespaced, except ClusterProviderConfig.
 func mapperOf(scheme *runtime.Scheme) meta.RESTMapper {
 	mapper := meta.NewDefaultRESTMapper(scheme.PrioritizedVersionsAllGroups())
 	for gvk := range scheme.AllKnownTypes() {
-		mapper.Add(gvk, meta.RESTScopeNamespace)
+		scope := meta.RESTScopeNamespace
+		if gvk.Kind == v1alpha1.ClusterProviderConfigKind {
+			scope = meta.RESTScopeRoot
+		}
+		mapper.Add(gvk, scope)
 	}
 	return mapper
 }

@@ -26,6 +26,8 @@ type Plan struct {
 
 	// Turns of machines, in their order.
 	Turns []Turn `json:"turns,omitempty"`
+	// Drain lists the pods that would block a drain now. It is nil if there are none.
+	Drain *DrainPreview `json:"drain,omitempty"`
 }
 
 // A Turn is that of some machines at the same time.
@@ -132,8 +134,14 @@ func (c *Call) judged(ctx context.Context, op *v1alpha1.TalosOperation) (Plan, e
 		asked.Targets = append(asked.Targets, id)
 		took[id] = last[m.GetName()]
 	}
+	if op.Spec.Kind == v1alpha1.OperationRollback {
+		asked.RollbackTo = decide.DefaultRollbackVersion(f, asked)
+	}
 	p := planned(decide.Judge(f, asked, others))
 	p.Steps, p.Turns = asked.Steps(f), turnsOf(f, asked, took)
+	if asked.Drains() {
+		p.Drain = c.previewDrains(ctx, cluster, targets...)
+	}
 	return p, nil
 }
 
@@ -194,7 +202,9 @@ func (c *Call) planRemoval() *cobra.Command {
 				return err
 			}
 			m, _ := found.(*v1alpha1.TalosMachine)
-			return c.told(output, removalOf(m))
+			p := removalOf(m)
+			p.Drain = c.previewDrains(cmd.Context(), types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}, m)
+			return c.told(output, p)
 		},
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "", "json or yaml")
@@ -231,6 +241,7 @@ func (p *paper) plan(plan Plan) string {
 		p.linef("%s", p.paint(faint, "each of them"))
 		p.wrap("  ", strings.Join(plan.Steps, " → "))
 	}
+	p.drainPreview(plan.Drain)
 	return p.String()
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/clusterlock"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/eviction"
 )
 
 // A Verb is one way to disturb a machine: what it is exempt from, and its next step.
@@ -44,8 +45,10 @@ type Work struct {
 	// Clients of the cluster; nil if it cannot be opened, for the reason in Shut.
 	Clients act.Clients
 	Shut    error
+	// Access is what the TalosMachine must allow. Default: Update.
+	Access facts.Access
 	// Drain says what a drain may do.
-	Drain act.DrainOptions
+	Drain eviction.Options
 	// Change is the declared configuration, where a step gives the machine one.
 	Change act.Change
 	// Together is how many workers may be disturbed at the same time, this one included; zero if nobody else may be.
@@ -72,6 +75,11 @@ type Work struct {
 }
 
 func (w Work) target() facts.MachineID { return facts.MachineID(w.Object.GetUID()) }
+
+// decide returns the next step of a workflow, unless the TalosMachine forbids that step.
+func (w Work) decide(v Verb, f facts.Cluster) step.Decision {
+	return step.EnforcePolicy(f, v.Next(f), w.Access)
+}
 
 // Disruption is the identity of the work. Parts of it are told apart: each has calls of its own under way.
 func (w Work) Disruption() facts.Disruption {
@@ -135,7 +143,7 @@ func (r *Runner) Run(ctx context.Context, w Work, v Verb) (step.Outcome, error) 
 	if err != nil {
 		return failed(fmt.Errorf("cannot survey the cluster: %w", err))
 	}
-	return r.next(ctx, w, lock, held || begun(f, w.target()), f, v.Next(f))
+	return r.next(ctx, w, lock, held || begun(f, w.target()), f, w.decide(v, f))
 }
 
 // lock takes the lock, or renews it. If there is none, the outcome and the error say why.
@@ -222,7 +230,7 @@ func (r *Runner) watch(ctx context.Context, w Work, v Verb) (facts.Cluster, step
 	if err != nil {
 		return f, nil
 	}
-	switch d := v.Next(f).(type) {
+	switch d := w.decide(v, f).(type) {
 	case step.Wait:
 		if w.Watched && d.Lock == step.Keep {
 			return f, d
@@ -246,7 +254,7 @@ func (r *Runner) ahead(ctx context.Context, w Work, v Verb) (step.Outcome, error
 	if _, ok := f.Machine(w.target()); !ok {
 		return step.Outcome{}, nil // Younger than the snapshot.
 	}
-	switch d := v.Next(f).(type) {
+	switch d := w.decide(v, f).(type) {
 	case step.Wait:
 		if d.Lock == step.GiveBack || d.Lock == step.Lend {
 			return waits(f, d), nil
@@ -278,7 +286,7 @@ func (r *Runner) forgo(ctx context.Context, w Work, v Verb) (step.Outcome, error
 	if err != nil {
 		return failed(fmt.Errorf("cannot survey the cluster: %w", err))
 	}
-	d, ok := v.Next(f).(step.Act)
+	d, ok := w.decide(v, f).(step.Act)
 	if !ok || !d.Free || d.Step != step.Release {
 		return step.Outcome{}, nil
 	}

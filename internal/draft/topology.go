@@ -60,9 +60,10 @@ func Topology(w Wish, found []Machine) (*topology.TalosTopology, error) {
 	t.Spec.Endpoint = cmp.Or(w.Endpoint, "https://"+net.JoinHostPort(address.Host(found[0].Address), "6443"))
 	t.Spec.Versions.Talos = cmp.Or(w.Talos, runs(found))
 	t.Spec.Versions.Kubernetes = cmp.Or(w.Kubernetes, versions.NewestKubernetes(oldestTalos(t.Spec.Versions.Talos, found)))
-	t.Spec.ControlPlanes = topology.ControlPlanes{Count: count, Machines: listed("cp", found[:count])}
+	settings := topology.Settings{Drain: &v1alpha1.MachineDrain{DeleteEmptyDirData: true}}
+	t.Spec.ControlPlanes = topology.ControlPlanes{Count: count, Settings: settings, Machines: listed("cp", found[:count])}
 	if workers := found[count:]; len(workers) > 0 {
-		t.Spec.Pools = []topology.Pool{{Name: "default", Machines: listed("worker", workers)}}
+		t.Spec.Pools = []topology.Pool{{Name: "default", Settings: settings, Machines: listed("worker", workers)}}
 	}
 	return t, check(t)
 }
@@ -176,5 +177,5 @@ func Write(t *topology.TalosTopology, found []Machine) ([]byte, error) {
 			comment = append(comment, fmt.Sprintf("  %s %s  %s  %s  %s", mark, d.Device, d.Size, d.Transport, d.Model))
 		}
 	}
-	return manifest.Write(t, comment...)
+	return manifest.Write(t, append(comment, manifest.EmptyDirNotice)...)
 }

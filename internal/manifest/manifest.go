@@ -44,3 +44,7 @@ func printable(r rune) rune {
 	}
 	return r
 }
+
+// EmptyDirNotice is the comment of generated manifests that set drain.deleteEmptyDirData.
+const EmptyDirNotice = "drain.deleteEmptyDirData lets drains evict pods with emptyDir volumes, whose data is lost. " +
+	"Without it, such pods block every drain."

@@ -36,6 +36,8 @@ func (o opener) Open(ctx context.Context, c *v1alpha1.TalosCluster) (Access, err
 // access narrows what connect opens down to what can be read.
 type access struct{ a *connect.Access }
 
+func (a access) Drain() v1alpha1.MachineDrain { return a.a.Settings.Drain }
+
 func (a access) Machine(address string) Machine { return a.a.Machine(address) }
 
 func (a access) Maintenance(address, fingerprint string) Machine {

@@ -170,6 +170,8 @@ func (a *fakeAccess) Ready(_ context.Context, at string) (ready, answered bool) 
 	return ready, answered
 }
 
+func (a *fakeAccess) Drain() v1alpha1.MachineDrain { return v1alpha1.MachineDrain{} }
+
 func (a *fakeAccess) Objects() (dynamic.Interface, error) { return a.objects, a.kubeErr }
 
 // Open gives access to any cluster.

@@ -3,7 +3,6 @@ package survey
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -12,12 +11,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
-	"k8s.io/kubectl/pkg/drain"
 	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/declared"
+	"github.com/maesh/provider-ichor/internal/eviction"
 )
 
 // A nodeReader holds the Nodes of a cluster, or why they are not known.
@@ -28,6 +27,8 @@ type nodeReader struct {
 	why   string
 	// unmet says which check of the cluster's rollout does not hold, or is empty.
 	unmet string
+	// drain holds the drain defaults of the provider config.
+	drain v1alpha1.MachineDrain
 	// signs reports whether a cordon with this signature is the machine's own.
 	signs func(id facts.MachineID, signature string) bool
 }
@@ -96,7 +97,7 @@ func readNodes(ctx context.Context, a Access, c *v1alpha1.TalosCluster, from nod
 	if err != nil {
 		return nodeReader{why: err.Error()}
 	}
-	r := nodeReader{kube: kube, index: from.watched}
+	r := nodeReader{kube: kube, index: from.watched, drain: a.Drain()}
 	if r.index != nil {
 		l, err := kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{Limit: 1})
 		if err != nil {
@@ -144,7 +145,7 @@ func (o *objects) matchNodes(ctx context.Context, r nodeReader, target facts.Mac
 	for i := range o.machines {
 		m := &o.machines[i]
 		if node, ok := m.Node.Get(); ok && node.Exists && m.ID == target {
-			m.Node = r.withLoad(ctx, node)
+			m.Node = r.withLoad(ctx, node, eviction.OptionsOf(o.declared[i].Spec.ForProvider.Drain, r.drain))
 		}
 	}
 }
@@ -201,6 +202,7 @@ func (r nodeReader) nodeFacts(n *corev1.Node, declares *v1alpha1.TalosMachine) f
 		Name:           n.GetName(),
 		KubeletVersion: n.Status.NodeInfo.KubeletVersion,
 		Cordoned:       n.Spec.Unschedulable,
+		CordonedAt:     eviction.CordonedAt(n),
 		Ours:           r.signs(facts.MachineID(declares.GetUID()), n.GetAnnotations()[v1alpha1.AnnotationCordonedBy]),
 	}
 	_, f.Outdated = declared.Node(declares, n)
@@ -227,33 +229,19 @@ func hasReadyStatus(n *corev1.Node, status corev1.ConditionStatus) bool {
 
 // withLoad adds what is still on the Node. If that cannot be read the Node is unknown as a whole: an empty list would
 // read as drained.
-func (r nodeReader) withLoad(ctx context.Context, n facts.Node) facts.Known[facts.Node] {
-	var err error
-	if n.Evictable, err = evictable(ctx, r.kube, n.Name); err != nil {
-		return facts.Unknown[facts.Node](err.Error())
+func (r nodeReader) withLoad(ctx context.Context, n facts.Node, o eviction.Options) facts.Known[facts.Node] {
+	pods, err := eviction.Pods(ctx, r.kube, n.Name, n.CordonedAt, o)
+	if err != nil {
+		return facts.Unknown[facts.Node](fmt.Sprintf("cannot tell which pods are still on Node %q: %s", n.Name, err))
+	}
+	for i := range pods {
+		n.Evictable = append(n.Evictable, eviction.Name(&pods[i]))
+	}
+	if o.ProceedAfter > 0 && n.Ours && !n.CordonedAt.IsZero() {
+		n.ProceedAt = n.CordonedAt.Add(o.ProceedAfter)
 	}
 	if n.Attached, err = attached(ctx, r.kube, n.Name, n.Evictable); err != nil {
 		return facts.Unknown[facts.Node](err.Error())
 	}
 	return facts.Of(n)
-}
-
-// evictable are the pods that have to go before the Node is drained, by the filters of kubectl's own drain: all but those
-// of DaemonSets and static ones. Pods that a drain may not evict without being told to are among them: they have to go
-// as well, and whether they may be evicted is for the drain to say.
-func evictable(ctx context.Context, kube kubernetes.Interface, node string) ([]string, error) {
-	h := &drain.Helper{
-		Ctx: ctx, Client: kube, Out: io.Discard, ErrOut: io.Discard,
-		GracePeriodSeconds: -1, IgnoreAllDaemonSets: true, Force: true, DeleteEmptyDirData: true,
-	}
-	list, errs := h.GetPodsForDeletion(node)
-	if len(errs) > 0 {
-		return nil, fmt.Errorf("cannot tell which pods are still on Node %q: %w", node, errs[0])
-	}
-	var names []string
-	for _, p := range list.Pods() {
-		names = append(names, p.GetNamespace()+"/"+p.GetName())
-	}
-	slices.Sort(names)
-	return names, nil
 }

@@ -65,6 +65,10 @@ type objects struct {
 	// unmet says which check of the rollout does not hold, or is empty.
 	unmet string
 
+	// failed are the changes that removed machines had failed with.
+	failed []facts.FailedChange
+	// pausedTopology names the paused topology or claim of the cluster, or is empty. It is read only for decisions under the lock.
+	pausedTopology string
 	// declared and machines are the same machines, in the order of their names.
 	declared []*v1alpha1.TalosMachine
 	machines []facts.Machine
@@ -139,7 +143,7 @@ func (o *objects) add(machines []v1alpha1.TalosMachine) error {
 	}
 	o.markDuplicates(o.claims)
 	o.markHostnames()
-	return nil
+	return o.readFailedChanges()
 }
 
 // machinesBy reads the machines of a cluster, and those that may be the same ones under another name.
@@ -166,7 +170,7 @@ func (o *objects) facts() facts.Cluster {
 		Pace:     paceOf(o.cluster, o.machines, o.takenAt),
 		Etcd:     facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("no member of etcd was asked")},
 	}
-	f.Pace.Unmet = o.unmet
+	f.Pace.Unmet, f.Pace.Suspended = o.unmet, cmp.Or(f.Pace.Suspended, o.pausedTopology)
 	if o.cluster != nil {
 		for i, m := range o.declared {
 			earlier := &o.machines[i].Earlier
@@ -180,6 +184,7 @@ func (o *objects) facts() facts.Cluster {
 		if last, err := o.cluster.LastSnapshot(); err == nil && last != nil { // One that cannot be read is taken anew.
 			f.Saved = last.TakenAt.Time
 		}
+		f.FailedChanges = o.failed
 		f.Generation = o.cluster.GetGeneration()
 		f.Declared = facts.Of(o.cluster.Spec.ForProvider.ControlPlane.Count)
 		f.Teardown = o.cluster.TearingDown()
@@ -227,7 +232,7 @@ func Declare(f *facts.Machine, m *v1alpha1.TalosMachine) {
 	f.Hostname, f.Disk = m.Hostname(), diskOf(p.Install)
 	f.Approved = p.Approved
 	f.AllowDelete = notes[v1alpha1.AnnotationAllowDelete] == "true" && !calledOff(m)
-	f.Holds = holdsOf(m)
+	f.Holds, f.Restrictions = holdsOf(m), restrictionsOf(m)
 	f.RemoveUnreachable = p.Unreachable.Policy == v1alpha1.UnreachableRemoveMember
 	f.AcceptedUnwiped = strings.ToLower(notes[v1alpha1.AnnotationAcceptUnwipedDisk])
 	f.Rejoin = strings.ToLower(notes[v1alpha1.AnnotationRejoin])

@@ -43,7 +43,7 @@ func Operations(
 			return nil, err
 		}
 		if record.Phase == "" {
-			all = append(all, unfinished{o, askedAt(o, record)})
+			all = append(all, unfinished{o, record})
 		}
 	}
 	if before != nil {
@@ -51,7 +51,7 @@ func Operations(
 		if err != nil {
 			return nil, err
 		}
-		mine := unfinished{before, askedAt(before, record)}
+		mine := unfinished{before, record}
 		all = slices.DeleteFunc(all, func(o unfinished) bool { return o.compare(mine) > 0 })
 	}
 	slices.SortFunc(all, unfinished.compare)
@@ -60,27 +60,40 @@ func Operations(
 		found = append(found, facts.Operation{
 			Name: o.GetName(), Kind: string(o.Spec.Kind), Phase: string(cmp.Or(o.Status.Phase, v1alpha1.OperationPending)),
 			Parked: o.Status.GetCondition(v1alpha1.TypePaused).Reason == reasons.ClusterTransitioning,
+
+			InProgress: o.inProgress(), Rotating: o.record.Replaces != "",
 		})
 	}
 	return found, nil
 }
 
-// An unfinished operation, and when it was asked for.
+// unfinished is an operation that has not ended, with its record.
 type unfinished struct {
 	*v1alpha1.TalosOperation
 
-	asked time.Time
+	record v1alpha1.OperationRecord
+}
+
+// inProgress names the machines that the operation has started and not finished.
+func (o unfinished) inProgress() []string {
+	var names []string
+	for _, t := range o.record.Turns {
+		if t.Ended == nil {
+			names = append(names, t.Machine)
+		}
+	}
+	return names
 }
 
 // compare puts those first that were asked for first.
 func (o unfinished) compare(other unfinished) int {
-	return cmp.Or(o.asked.Compare(other.asked), cmp.Compare(o.GetUID(), other.GetUID()))
+	return cmp.Or(o.askedAt().Compare(other.askedAt()), cmp.Compare(o.GetUID(), other.GetUID()))
 }
 
 // askedAt is when an operation was asked for, the last time: one that failed and is tried again comes after those that began meanwhile.
-func askedAt(o *v1alpha1.TalosOperation, record v1alpha1.OperationRecord) time.Time {
-	if created := o.GetCreationTimestamp().Time; !record.RetriedAt.After(created) {
+func (o unfinished) askedAt() time.Time {
+	if created := o.GetCreationTimestamp().Time; !o.record.RetriedAt.After(created) {
 		return created
 	}
-	return record.RetriedAt.Time
+	return o.record.RetriedAt.Time
 }

@@ -29,6 +29,9 @@ func paceOf(c *v1alpha1.TalosCluster, machines []facts.Machine, now time.Time) f
 	}
 	p := facts.Pace{Paused: r.Paused, AcceptDowntime: r.AcceptDowntime, Together: 1}
 	p.WorkersFirst = c.GetAnnotations()[v1alpha1.AnnotationRotation] == connect.KubernetesDrop
+	if meta.IsPaused(c) {
+		p.Suspended = v1alpha1.TalosClusterKind + " " + c.GetName()
+	}
 	if r.MaxUnavailable != nil {
 		// What cannot be read is refused at admission. One at a time is never too many.
 		n, _ := intstr.GetScaledValueFromIntOrPercent(r.MaxUnavailable, workers, false)
@@ -44,13 +47,27 @@ func paceOf(c *v1alpha1.TalosCluster, machines []facts.Machine, now time.Time) f
 	return p
 }
 
+// restrictionsOf returns the changes that a TalosMachine forbids.
+func restrictionsOf(m *v1alpha1.TalosMachine) facts.Restrictions {
+	policies := m.GetManagementPolicies()
+	lacks := func(a xpv2.ManagementAction) bool {
+		return !slices.Contains(policies, xpv2.ManagementActionAll) && !slices.Contains(policies, a)
+	}
+	return facts.Restrictions{
+		Paused:   meta.IsPaused(m),
+		NoCreate: lacks(xpv2.ManagementActionCreate),
+		NoUpdate: lacks(xpv2.ManagementActionUpdate),
+		NoDelete: lacks(xpv2.ManagementActionDelete),
+	}
+}
+
 // configOf is what a TalosMachine says of the configuration of its machine.
 func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 	record, err := m.ChangeRecord()
 	if err != nil {
 		return facts.Config{}, err
 	}
-	policies, is := m.GetManagementPolicies(), m.Status.AtProvider.Config
+	restrictions, is := restrictionsOf(m), m.Status.AtProvider.Config
 	f := facts.Config{
 		Compared: is.ClusterGeneration,
 		Contract: is.Contract, APIServer: is.APIServer, Images: is.Images,
@@ -60,8 +77,7 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 		}, is.State),
 		Reverted: is.State == v1alpha1.ConfigReverted,
 		Upgraded: record.Talos != "",
-		Frozen: meta.IsPaused(m) ||
-			(!slices.Contains(policies, xpv2.ManagementActionAll) && !slices.Contains(policies, xpv2.ManagementActionUpdate)),
+		Frozen:   restrictions.Paused || restrictions.NoUpdate,
 	}
 	if is.Rotation != "" && is.State == v1alpha1.ConfigUnknown {
 		f.Pending = true // The machine may still need the CA that other machines are about to drop.
@@ -73,7 +89,7 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 	case v1alpha1.ChangeKept:
 		f.Kept, f.KeptUnready = record.Change, facts.Readiness(cmp.Or(record.NodeBefore, string(facts.NodeReady))) != facts.NodeReady
 	case v1alpha1.ChangeReverted:
-		if record.Retry == m.GetAnnotations()[v1alpha1.AnnotationRetry] {
+		if !v1alpha1.IsRetried(m.GetAnnotations(), record.Retry) {
 			f.Failed = record.Change
 		}
 	case v1alpha1.ChangePostponed:
@@ -83,6 +99,8 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 	}
 	if c := m.GetCondition(v1alpha1.TypeConfigApplied); c.Reason == reasons.CheckUnmet {
 		f.Unmet = c.Message
+	} else if c.Reason == reasons.RolloutStopped {
+		f.Stopped = c.Message
 	}
 	if f.Given || f.Reverted || f.Failed != "" {
 		f.With = record.With()

@@ -54,6 +54,8 @@ type Access interface {
 	Kubernetes() (kubernetes.Interface, error)
 	// Objects of any kind in it.
 	Objects() (dynamic.Interface, error)
+	// Drain returns the drain defaults of the provider config.
+	Drain() v1alpha1.MachineDrain
 	// Ready asks one API server itself. It is answered if anybody could be asked at all.
 	Ready(ctx context.Context, at string) (ready, answered bool)
 }
@@ -150,6 +152,9 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	if access == nil {
 		o.unknown(why)
 		return o.facts(), nil
+	}
+	if o.pausedTopology, err = pausedTopology(ctx, s.reader, o.cluster); err != nil {
+		return facts.Cluster{}, err
 	}
 
 	asked := o.asked(target)

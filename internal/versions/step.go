@@ -18,8 +18,8 @@ func CheckTalosStep(runs []string, declared string) error {
 	case to.LessThan(newest):
 		//nolint:staticcheck // It begins with a name.
 		return fmt.Errorf("Talos v%s runs already, and a declaration turns no machine back. Declare v%s or a newer version. To go back "+
-			"nevertheless, pause the rollout, create a TalosOperation of kind Rollback for all machines, and declare the older version when "+
-			"all of them run it%s", newest, newest, etcdGoesFirst(newest, to))
+			"nevertheless, pause the rollout, create a TalosOperation of kind Rollback with spec.rollback.talosVersion: v%s, and declare that "+
+			"version when all machines run it%s", newest, newest, to, etcdGoesFirst(newest, to))
 	case to.Major() != oldest.Major() || to.Minor() > oldest.Minor()+1:
 		//nolint:staticcheck // It begins with a name.
 		return fmt.Errorf("Talos v%s runs, and can only be upgraded by one minor version at a time. %s", oldest, next(oldest))

@@ -10,8 +10,10 @@ import (
 
 func TestCheckTalosStep(t *testing.T) {
 	const back = " runs already, and a declaration turns no machine back. Declare "
-	const byHand = " or a newer version. To go back nevertheless, pause the rollout, create a TalosOperation of kind Rollback for all " +
-		"machines, and declare the older version when all of them run it"
+	rollBack := func(to string) string {
+		return " or a newer version. To go back nevertheless, pause the rollout, create a TalosOperation of kind Rollback with " +
+			"spec.rollback.talosVersion: " + to + ", and declare that version when all machines run it"
+	}
 	for _, tc := range []struct {
 		reason   string
 		runs     []string
@@ -34,9 +36,10 @@ func TestCheckTalosStep(t *testing.T) {
 			"time. Upgrade all machines to Talos 1.11 by hand first, with talosctl upgrade: this version of the provider does not work with it"},
 		{"another major", []string{"v1.14.1"}, "v2.14.1", "Talos v1.14.1 runs, and can only be upgraded by one minor version at a time. Upgrade " +
 			"all machines to Talos 1.15 by hand first, with talosctl upgrade: this version of the provider does not work with it"},
-		{"back within a minor", []string{"v1.13.9"}, "v1.13.8", "Talos v1.13.9" + back + "v1.13.9" + byHand},
-		{"back to the minor before", []string{"v1.12.4", "v1.13.9"}, "v1.12.4", "Talos v1.13.9" + back + "v1.13.9" + byHand},
-		{"back to an older etcd", []string{"v1.14.1"}, "v1.13.9", "Talos v1.14.1" + back + "v1.14.1" + byHand + ". Before the first control " +
+		{"back within a minor", []string{"v1.13.9"}, "v1.13.8", "Talos v1.13.9" + back + "v1.13.9" + rollBack("v1.13.8")},
+		{"back to the minor before", []string{"v1.12.4", "v1.13.9"}, "v1.12.4", "Talos v1.13.9" + back + "v1.13.9" + rollBack("v1.12.4")},
+		{"back to an older etcd", []string{"v1.14.1"}, "v1.13.9", "Talos v1.14.1" + back + "v1.14.1" + rollBack("v1.13.9") +
+			". Before the first control " +
 			"plane goes back, take a snapshot of etcd, and downgrade etcd: talosctl etcd downgrade enable 3.6. Wait until talosctl etcd status " +
 			"shows that storage version for all members, or etcd will not start there"},
 	} {

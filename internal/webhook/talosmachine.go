@@ -98,7 +98,7 @@ func (v *machineValidator) ValidateDelete(ctx context.Context, m *v1alpha1.Talos
 	if err != nil {
 		return nil, err
 	}
-	if r := operation.Unfinished(others, f.ApprovedControlPlanes()%2 == 0); r != nil {
+	if r := operation.BlocksRemoval(f, is, others); r != nil {
 		return nil, refusal(r)
 	}
 	return nil, nil

@@ -10,8 +10,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	admissionv1 "k8s.io/api/admission/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	kerrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
@@ -32,8 +35,26 @@ type topologyValidator struct {
 	reader client.Reader
 }
 
-// Handle refuses what could not become a cluster, if that is new.
+// Handle refuses a topology that could not become a cluster, and warns if pausing it would not stop its machines.
 func (v *topologyValidator) Handle(ctx context.Context, r admission.Request) admission.Response {
+	return v.validate(ctx, r).WithWarnings(v.pauseWarnings(ctx, r)...)
+}
+
+// pauseWarnings warns about a paused topology that the provider may not read.
+func (v *topologyValidator) pauseWarnings(ctx context.Context, r admission.Request) []string {
+	t := &metav1.PartialObjectMetadata{}
+	if err := json.Unmarshal(r.Object.Raw, t); err != nil || !meta.IsPaused(t) {
+		return nil
+	}
+	if !kerrors.IsForbidden(v.reader.Get(ctx, client.ObjectKeyFromObject(t), t)) {
+		return nil
+	}
+	return []string{"crossplane.io/paused does not stop disruptions of these machines, because the provider lacks the ClusterRole " +
+		"ichor-topology-reader. The same annotation on the TalosCluster stops them"}
+}
+
+// validate refuses a topology that could not become a cluster, unless the stored topology has the same problem.
+func (v *topologyValidator) validate(ctx context.Context, r admission.Request) admission.Response {
 	now, before := &topology.TalosTopology{}, &topology.TalosTopology{}
 	if err := json.Unmarshal(r.Object.Raw, now); err != nil {
 		// The schema has judged the types of everything but times.
@@ -163,6 +184,8 @@ func checkListed(p v1alpha1.TalosMachineParameters) error {
 			"of a SHA-256, 44 characters")
 	case p.Drain.Timeout != nil && p.Drain.Timeout.Duration <= 0:
 		return bad("drain.timeout", p.Drain.Timeout.Duration.String(), "it must be a positive time, such as 10m or 1h30m")
+	case !slices.Contains([]v1alpha1.DrainTimeoutPolicy{"", v1alpha1.DrainWait, v1alpha1.DrainProceed}, p.Drain.AfterTimeout):
+		return bad("drain.afterTimeout", string(p.Drain.AfterTimeout), "it must be Wait or Proceed")
 	case !slices.Contains([]v1alpha1.UnreachablePolicy{"", v1alpha1.UnreachableWait, v1alpha1.UnreachableRemoveMember}, p.Unreachable.Policy):
 		return bad("unreachable.policy", string(p.Unreachable.Policy), "it must be Wait or RemoveMember")
 	}

@@ -99,6 +99,16 @@ spec:
               drain:
                 description: Drain holds defaults for machines that declare none.
                 properties:
+                  afterTimeout:
+                    description: |-
+                      AfterTimeout is what happens when the drain for a reboot, an upgrade or a rollback exceeds the timeout. Wait keeps draining. Proceed
+                      restarts the machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns
+                      always wait. Default: Wait.
+                    maxLength: 32
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be Wait or Proceed
+                      rule: self in ['Wait', 'Proceed']
                   deleteEmptyDirData:
                     description: |-
                       DeleteEmptyDirData evicts pods with emptyDir volumes, whose data is lost. Without it such pods block the drain.
@@ -108,10 +118,43 @@ spec:
                     description: 'Force evicts pods that no controller will create
                       again. Without it such pods block the drain. Default: false.'
                     type: boolean
+                  keepEmptyDirData:
+                    description: |-
+                      KeepEmptyDirData makes pods with emptyDir volumes block the drain even if the provider config sets deleteEmptyDirData. It takes
+                      precedence over deleteEmptyDirData at the same level. Default: false.
+                    type: boolean
+                  skip:
+                    description: |-
+                      Skip selects pods that are not evicted. They stop when the machine restarts or is reset. The value of a machine replaces the value of
+                      the provider config. Default: none.
+                    properties:
+                      pods:
+                        description: Pods lists selectors. A pod is skipped if any
+                          selector matches it.
+                        items:
+                          description: A PodSelector matches the pods that meet all
+                            of its fields. A selector without fields matches no pod.
+                          properties:
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: 'MatchLabels are labels that the pods must
+                                have. Default: any labels.'
+                              maxProperties: 16
+                              type: object
+                            namespace:
+                              description: 'Namespace of the pods. Default: any namespace.'
+                              maxLength: 63
+                              type: string
+                          type: object
+                        maxItems: 32
+                        type: array
+                        x-kubernetes-list-type: atomic
+                    type: object
                   timeout:
                     description: |-
-                      Timeout after which a drain that is not done shows as stuck. It is retried all the same and nothing is forced. A worker that was to
-                      be changed is given back then, and has its next turn after the others. Default: 10m.
+                      Timeout is how long a drain may run before it is reported as stuck. The provider keeps retrying and never forces an eviction. During a
+                      rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
                     type: string
                     x-kubernetes-validations:
                     - message: must be a positive time, such as 10m or 1h30m

@@ -87,8 +87,9 @@ spec:
                 - Etcd
                 type: string
               cancel:
-                description: 'Cancel ends the operation in the same way, for good.
-                  Default: false.'
+                description: |-
+                  Cancel ends the operation permanently. The provider waits up to five minutes for a machine that is restarting. If the machine has not
+                  recovered by then, the cluster lock is released and its Node stays cordoned until the machine is healthy. Default: false.
                 type: boolean
               clusterRef:
                 description: ClusterRef names the TalosCluster whose machines it is
@@ -160,6 +161,20 @@ spec:
                 - message: 'clusterID must be set: the status.atProvider.clusterID
                     of the TalosCluster'
                   rule: has(self.clusterID)
+              rollback:
+                description: Rollback configures an operation of kind Rollback. Immutable.
+                properties:
+                  talosVersion:
+                    description: |-
+                      TalosVersion is the version that every target must run afterwards, such as v1.13.9. Machines that already run it are skipped, and the
+                      operation fails if a machine boots any other version. Default: the version that the targets with the newest Talos version ran before
+                      their last upgrade.
+                    maxLength: 64
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a Talos version, such as v1.13.9
+                      rule: self.matches('^v[0-9]+[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')
+                type: object
               snapshot:
                 description: Snapshot says how long a snapshot is kept, for EtcdSnapshot.
                 properties:
@@ -287,6 +302,11 @@ spec:
                 'RenewCredentials', 'RotateCA'])
             - message: snapshot can only be set for EtcdSnapshot
               rule: '!has(self.snapshot) || self.kind == ''EtcdSnapshot'''
+            - message: rollback can only be set for Rollback
+              rule: '!has(self.rollback) || self.kind == ''Rollback'''
+            - message: 'rollback cannot be changed: create another operation'
+              rule: has(self.rollback) == has(oldSelf.rollback) && (!has(self.rollback)
+                || self.rollback == oldSelf.rollback)
             - message: restore must be set for EtcdRestore, and only then
               rule: has(self.restore) == (self.kind == 'EtcdRestore')
             - message: 'authority must be set for RotateCA, and only then: Talos or

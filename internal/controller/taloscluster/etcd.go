@@ -50,7 +50,7 @@ func healthOf(f facts.Cluster) etcdHealth {
 	case etcd.Untold:
 		h.reason, h.message = reasons.EtcdUnknown, "No control plane returns the etcd member list"+whyNoMemberList(f)
 		return h
-	case etcd.QuorumLost, etcd.Degraded, etcd.Well:
+	case etcd.QuorumLost, etcd.Degraded, etcd.Well, etcd.Split:
 	}
 	h.voters, h.healthy, h.leader = is.Voters, is.Serving, leaderOf(f, is.Leader)
 	h.term = int64(is.Term) //nolint:gosec // one more each election
@@ -66,12 +66,35 @@ func healthOf(f facts.Cluster) etcdHealth {
 		h.reason = reasons.QuorumLost
 		h.message = fmt.Sprintf("Etcd has no leader: %s, %d are needed. Bring control planes back. If too many are gone for good, create a "+
 			"TalosOperation of kind EtcdRestore", count, etcd.Majority(h.voters))
+	case etcd.Split:
+		h.reason, h.message = reasons.EtcdSplit, splitMessage(etcd.Stale(f))
 	case etcd.Degraded:
 		h.reason, h.message = reasons.EtcdDegraded, sentence(count, troublesOf(f, is))
 	default:
 		h.reason, h.message = reasons.EtcdAllHealthy, sentence(count, nil)
 	}
 	return h
+}
+
+// splitMessage describes two etcd clusters behind one endpoint. stale names the machines with old data, if they are known.
+func splitMessage(stale []string) string {
+	which := "The command talosctl etcd members shows which cluster each control plane is in"
+	if len(stale) > 0 {
+		which = "These machines have the old data: " + strings.Join(stale, ", ")
+	}
+	return "The control planes serve two different etcd clusters, so a write can reach either one. " + which +
+		". Reset all machines with old data at the same time, so that they join the current cluster: talosctl reset --graceful=false " +
+		"--reboot --system-labels-to-wipe EPHEMERAL (and ETCD, if the machine has that volume)"
+}
+
+// alarmMessage describes an active etcd alarm, or is empty. etcd rejects writes while any member has an alarm.
+func alarmMessage(f facts.Cluster) string {
+	alarms, _ := f.Etcd.Alarms.Get()
+	if len(alarms) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("etcd rejects writes, because %s has the alarm %s. For NOSPACE, create a TalosOperation of kind EtcdDefragment. "+
+		"When the cause is fixed, disarm the alarm: talosctl etcd alarm disarm", etcd.Name(f, alarms[0].Member), alarms[0].Name)
 }
 
 // viewOf is what a member said of itself; empty if it did not answer.

@@ -34,6 +34,8 @@ type rollout struct {
 	changing, failed []string
 	// failure says with what the first of those did not work.
 	failure string
+	// stopped explains that a removed machine failed with the pending change, or is empty.
+	stopped string
 	// waits says why nothing begins, or is empty.
 	waits string
 	// took is how long the last machines had their turn, the last one first.
@@ -56,7 +58,7 @@ func rolloutOf(f facts.Cluster, c *v1alpha1.TalosCluster, lock *clusterlock.Info
 		node, _ := m.Node.Get()
 		behind := versions.Newer(kubernetes, node.KubeletVersion)
 		old = old || behind
-		r.waits = cmp.Or(r.waits, m.Config.Unmet)
+		r.waits, r.stopped = cmp.Or(r.waits, m.Config.Unmet), cmp.Or(r.stopped, m.Config.Stopped)
 		r.count(m, behind, c.GetGeneration(), lock)
 	}
 	if held := decide.HoldsKubelets(f, kubernetes); old && held != "" && r.waits == "" && len(r.changing) == 0 {
@@ -210,6 +212,8 @@ func (r rollout) condition() xpv2.Condition {
 		}
 		return condition(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.Reverted, fmt.Sprintf("%s. %s, and no other machine is "+
 			"given it. See the condition ConfigApplied of that TalosMachine%s", progress, r.failure, others))
+	case r.stopped != "":
+		return condition(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.RolloutStopped, progress+". "+r.stopped)
 	case r.isNew:
 		progress = "No machine is approved yet"
 	case r.updated == r.total && r.newer != "":

@@ -144,7 +144,7 @@ func ready(f facts.Cluster, h etcdHealth) xpv2.Condition {
 		return condition(xpv2.TypeReady, corev1.ConditionFalse, r, message)
 	}
 	switch {
-	case h.reason == reasons.QuorumLost, h.reason == reasons.Bootstrapping:
+	case h.reason == reasons.QuorumLost, h.reason == reasons.Bootstrapping, h.reason == reasons.EtcdSplit:
 		return no(h.reason, h.message)
 	case h.voters == unknownCount:
 		return no(reasons.EtcdUnknown, h.message)
@@ -153,6 +153,8 @@ func ready(f facts.Cluster, h etcdHealth) xpv2.Condition {
 			reasons.AwaitingMembers,
 			fmt.Sprintf("%d of %d voters in etcd are healthy, and %d are needed", h.healthy, h.voters, etcd.Majority(h.voters)),
 		)
+	case alarmMessage(f) != "":
+		return no(reasons.EtcdAlarm, alarmMessage(f))
 	case !apiAnswers(f) && install.IsClusterStarting(f):
 		return no(reasons.Bootstrapping, "etcd is up, and the Kubernetes API is starting")
 	case !apiAnswers(f):

@@ -163,6 +163,8 @@ func (m contextBound) Bootstrap(ctx context.Context) error {
 func (w *world) Kubernetes() (kubernetes.Interface, error) { return w.Access().Kubernetes() }
 
 // Objects of any kind in it.
+func (w *world) Drain() v1alpha1.MachineDrain { return v1alpha1.MachineDrain{} }
+
 func (w *world) Objects() (dynamic.Interface, error) { return w.Access().Objects() }
 
 // bootstraps says what becomes of a Bootstrap call.

@@ -194,7 +194,7 @@ func (e *external) lastChange(mg *v1alpha1.TalosMachine) (configure.Config, erro
 	}
 	since := e.marker.clock.Since(r.At.Time)
 	before, recovering := facts.Readiness(r.NodeBefore), r.Outcome != v1alpha1.ChangeKept && since < recoveryTries*e.tryFor
-	if r.Outcome == v1alpha1.ChangeReverted && r.Retry != mg.GetAnnotations()[v1alpha1.AnnotationRetry] {
+	if r.Outcome == v1alpha1.ChangeReverted && v1alpha1.IsRetried(mg.GetAnnotations(), r.Retry) {
 		return configure.Config{Last: configure.Last{NodeBefore: before, Recovering: recovering}}, nil
 	}
 	return configure.Config{

@@ -7,19 +7,15 @@ import (
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/clusterlock"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
+	"github.com/maesh/provider-ichor/internal/eviction"
 )
-
-// defaultDrainTimeout is how long a drain may take before it shows as overdue, where nobody says otherwise.
-const defaultDrainTimeout = 10 * time.Minute
 
 // A verb is one way to disturb the machine, and how that is told.
 type verb interface {
@@ -41,7 +37,9 @@ func (e *external) run(ctx context.Context, mg *v1alpha1.TalosMachine, w disrupt
 
 // patient are the reasons for which hundreds of machines may wait at the same time, for hours. Whoever is done, or changes the cluster,
 // wakes those who may be next; if all looked for that at a fixed pace, it would take ever longer.
-var patient = []reasons.Reason{reasons.WaitingForTurn, reasons.OutsideWindow, reasons.CheckUnmet, reasons.RolloutPaused}
+var patient = []reasons.Reason{
+	reasons.WaitingForTurn, reasons.OutsideWindow, reasons.CheckUnmet, reasons.RolloutPaused, reasons.RolloutStopped,
+}
 
 // pace says when the next pass follows: soon after a step, at a fixed pace in a wait. A pass that failed is repeated after its backoff.
 // So is one whose lock went to another process that does the same work, as two that run at once have it: at a fixed pace they would
@@ -74,7 +72,7 @@ func showCordon(mg *v1alpha1.TalosMachine, o step.Outcome) {
 func (e *external) work(mg *v1alpha1.TalosMachine, purpose string) disruption.Work {
 	w := disruption.Work{Cluster: clusterOf(mg), By: holderOf(mg, purpose), Object: mg, Shut: e.shut}
 	if e.clients != nil {
-		w.Clients, w.Drain = e.clients, act.MayDrain(mg.Spec.ForProvider.Drain, e.clients.Drain())
+		w.Clients, w.Drain = e.clients, eviction.OptionsOf(mg.Spec.ForProvider.Drain, e.clients.Drain())
 	}
 	return w
 }
@@ -87,12 +85,7 @@ func holderOf(mg *v1alpha1.TalosMachine, purpose string) clusterlock.Holder {
 
 // drainTimeout is how long a drain may take before it shows as overdue.
 func (e *external) drainTimeout(mg *v1alpha1.TalosMachine) time.Duration {
-	for _, t := range []*metav1.Duration{mg.Spec.ForProvider.Drain.Timeout, e.clients.Drain().Timeout} {
-		if t != nil {
-			return t.Duration
-		}
-	}
-	return defaultDrainTimeout
+	return eviction.Timeout(mg.Spec.ForProvider.Drain, e.clients.Drain())
 }
 
 // disruptionOf is the removal of a machine.

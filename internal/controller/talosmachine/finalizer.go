@@ -52,6 +52,9 @@ func (f *finalizer) RemoveFinalizer(ctx context.Context, obj resource.Object) er
 		return fmt.Errorf("cannot remove the finalizer of a %T: not a TalosMachine", obj)
 	}
 	if meta.FinalizerExists(mg, v1alpha1.FinalizerMachine) {
+		if err := f.recordFailedChange(ctx, mg); err != nil {
+			return err
+		}
 		if err := f.letGo(ctx, mg); err != nil {
 			return err
 		}

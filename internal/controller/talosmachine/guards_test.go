@@ -14,8 +14,8 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/connect"
+	"github.com/maesh/provider-ichor/internal/eviction"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -202,19 +202,23 @@ func TestDrainOptions(t *testing.T) {
 	force, data := drain{Force: true}, drain{DeleteEmptyDirData: true}
 	for name, tc := range map[string]struct {
 		own, site drain
-		want      act.DrainOptions
+		want      eviction.Options
 	}{
-		"Nobody":    {want: act.DrainOptions{}},
-		"OwnForce":  {own: force, want: act.DrainOptions{Force: true}},
-		"SiteForce": {site: force, want: act.DrainOptions{Force: true}},
-		"OwnData":   {own: data, want: act.DrainOptions{DeleteEmptyDirData: true}},
-		"SiteData":  {site: data, want: act.DrainOptions{DeleteEmptyDirData: true}},
-		"Both":      {own: force, site: data, want: act.DrainOptions{Force: true, DeleteEmptyDirData: true}},
+		"Nobody":       {want: eviction.Options{}},
+		"OwnForce":     {own: force, want: eviction.Options{Force: true}},
+		"SiteForce":    {site: force, want: eviction.Options{Force: true}},
+		"OwnData":      {own: data, want: eviction.Options{DeleteEmptyDirData: true}},
+		"SiteData":     {site: data, want: eviction.Options{DeleteEmptyDirData: true}},
+		"OwnKeeps":     {own: drain{KeepEmptyDirData: true}, site: data, want: eviction.Options{}},
+		"OwnDeletes":   {own: data, site: drain{KeepEmptyDirData: true}, want: eviction.Options{DeleteEmptyDirData: true}},
+		"OwnWaits":     {own: drain{AfterTimeout: v1alpha1.DrainWait}, site: drain{AfterTimeout: v1alpha1.DrainProceed}},
+		"SiteProceeds": {site: drain{AfterTimeout: v1alpha1.DrainProceed}, want: eviction.Options{ProceedAfter: eviction.DefaultTimeout}},
+		"Both":         {own: force, site: data, want: eviction.Options{Force: true, DeleteEmptyDirData: true}},
 	} {
 		m := &v1alpha1.TalosMachine{}
 		m.Spec.ForProvider.Drain = tc.own
 		e := &external{clients: clusterClients{b: &bench{site: tc.site}}}
-		if diff := cmp.Diff(tc.want, act.MayDrain(m.Spec.ForProvider.Drain, e.clients.Drain())); diff != "" {
+		if diff := cmp.Diff(tc.want, eviction.OptionsOf(m.Spec.ForProvider.Drain, e.clients.Drain())); diff != "" {
 			t.Errorf("%s: -want, +got:\n%s", name, diff)
 		}
 	}

@@ -100,7 +100,7 @@ func (v configuring) report(o step.Outcome) {
 		case step.Confirm:
 			reason, done = reasons.Verifying, eventConfigChanged
 			v.tookTurn()
-		case step.Try, step.TakeBack, step.UpdateNode:
+		case step.Try, step.TakeBack, step.Discard, step.UpdateNode:
 			reason, done = reasons.Verifying, eventConfigChanged
 		case step.GiveUp:
 			reason, done = v.reverted(), eventConfigReverted
@@ -149,7 +149,7 @@ func (v configuring) show(reason, message string) {
 // othersFirst are the reasons for which a machine waits that could be changed.
 var othersFirst = []reasons.Reason{
 	reasons.WaitingForLock, reasons.WaitingForTurn, reasons.RolloutPaused, reasons.OutsideWindow, reasons.CheckUnmet,
-	reasons.Held, reasons.ClusterTransitioning, reasons.NamespaceTerminating,
+	reasons.Held, reasons.ClusterTransitioning, reasons.NamespaceTerminating, reasons.RolloutStopped,
 }
 
 // reason of a wait: what the whole cluster waits for, or else what is due.

@@ -16,7 +16,12 @@ const purposeRemoval = "removal"
 
 // remove takes a removal one step further.
 func (e *external) remove(ctx context.Context, mg *v1alpha1.TalosMachine) error {
-	return e.run(ctx, mg, e.work(mg, purposeRemoval), removing{e, mg})
+	if err := e.recordFailedChange(ctx, mg); err != nil {
+		return err
+	}
+	w := e.work(mg, purposeRemoval)
+	w.Access = facts.Delete
+	return e.run(ctx, mg, w, removing{e, mg})
 }
 
 // removing is the verb of a machine that goes.

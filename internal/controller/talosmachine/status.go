@@ -22,12 +22,16 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/machineconfig"
 	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 // showLive writes what the machine itself told into the status.
 func showLive(mg *v1alpha1.TalosMachine, o survey.Observation) {
 	at := &mg.Status.AtProvider
 	showEarlier(at, o.Live)
+	if hasUnusedInstall(mg, o.Live) {
+		at.EarlierTalosVersion = ""
+	}
 	at.UUID = strings.ToLower(o.Live.UUID)
 	at.Stage = o.Live.Stage
 	at.BootID, _ = o.Live.BootID.Get()
@@ -51,6 +55,14 @@ func showEarlier(at *v1alpha1.TalosMachineObservation, l facts.Live) {
 	case another && at.Stage != v1alpha1.StageMaintenance && at.Stage != "installing":
 		at.EarlierTalosVersion = at.TalosVersion
 	}
+}
+
+// hasUnusedInstall reports whether an upgrade installed a newer Talos version that the machine does not run. Talos has two boot entries,
+// so that installation has replaced the version that the machine ran before.
+func hasUnusedInstall(mg *v1alpha1.TalosMachine, l facts.Live) bool {
+	r, err := mg.ChangeRecord()
+	runs, known := l.TalosVersion.Get()
+	return err == nil && known && (r.Prepared || r.BootID != "") && versions.Newer(strings.TrimPrefix(r.Talos, "Talos "), runs)
 }
 
 // showFacts writes what a survey of the cluster tells of this machine into the status.

@@ -41,6 +41,7 @@ func (e *external) compareAll(ctx context.Context, mg *v1alpha1.TalosMachine, f 
 	boot, _ := e.seen.Live.BootID.Get()
 	open := e.seen.config.Last.Open()
 	wanted, image := r.Talos, r.Change
+	e.seen.config.Withdrawn = open && e.isWithdrawn(r)
 	if !open || r.Talos == "" || boot == "" || r.BootID != boot {
 		unsaved := configure.Verdict(e.seen.config) == configure.Trying // The reboot of the upgrade would lose that configuration.
 		if (open && r.Talos == "") || unsaved || !e.upgradeDue() {
@@ -49,9 +50,17 @@ func (e *external) compareAll(ctx context.Context, mg *v1alpha1.TalosMachine, f 
 		if wanted, image, err = e.nextTalos(); err != nil || e.correctedFirst(f, image) {
 			return err
 		}
+		e.seen.config.Withdrawn = false // The next upgrade replaces the record.
 	}
 	e.seen.config.Talos, e.seen.config.Change = wanted, image
 	return e.seeTalos(ctx, mg, r, boot)
+}
+
+// isWithdrawn reports whether the recorded upgrade is to a version that the machine does not run and that is newer than the spec.
+func (e *external) isWithdrawn(r v1alpha1.ChangeRecord) bool {
+	version := strings.TrimPrefix(r.Talos, "Talos ")
+	runs, known := e.seen.Live.TalosVersion.Get()
+	return versions.Newer(version, e.cluster.Spec.ForProvider.Versions.Talos) && (!known || runs != version)
 }
 
 // seeTalos says how far the machine is on its way to another Talos, in the words of a configuration.
@@ -72,7 +81,8 @@ func (e *external) seeTalos(ctx context.Context, mg *v1alpha1.TalosMachine, r v1
 	c.Persistent = facts.Of(given && installed)
 	c.FellBack = given && r.BootID != "" && !now && (r.Prepared || r.Again)
 	c.WithReboot = versions.UpgradesWithReboot(runs) || machineconfig.LosesKernelArgs(running.Active)
-	c.OneWay = versions.ChangesEtcd(runs, strings.TrimPrefix(c.Talos, "Talos "))
+	c.Installed = r.Prepared && now && !c.WithReboot
+	c.OneWay = !c.Withdrawn && versions.ChangesEtcd(runs, strings.TrimPrefix(c.Talos, "Talos "))
 	e.seen.talos = act.Upgrade{Image: c.Change, WithReboot: c.WithReboot}
 	return nil
 }

@@ -19,6 +19,27 @@ func (p *pass) over() bool { return p.calledOff() || p.failure() != "" }
 
 func (p *pass) calledOff() bool { return p.op.Spec.Cancel || meta.WasDeleted(p.op) }
 
+// isPaused reports whether a user has paused the operation, in its spec or with the Crossplane annotation.
+func (p *pass) isPaused() bool { return p.op.Spec.Paused || meta.IsPaused(p.op) }
+
+// recoveryTime is how long an operation that is ending waits for a machine that it took down.
+const recoveryTime = 5 * time.Minute
+
+// noteEnding records when an operation with a machine in progress was first observed to be ending.
+func (p *pass) noteEnding(ctx context.Context) error {
+	inProgress := slices.ContainsFunc(p.record.Turns, func(t v1alpha1.OperationTurn) bool { return t.Ended == nil })
+	if !p.over() || !inProgress || !p.record.EndingSince.IsZero() {
+		return nil
+	}
+	p.record.EndingSince = metav1.NewTime(p.clock.Now())
+	return p.write(ctx, func() {})
+}
+
+// hasWaitedEnough reports whether an operation that is ending should stop waiting for its machines.
+func (p *pass) hasWaitedEnough() bool {
+	return !p.record.EndingSince.IsZero() && p.clock.Since(p.record.EndingSince.Time) > recoveryTime
+}
+
 // failure says why the operation cannot be brought to its end; it is empty if it may be.
 func (p *pass) failure() string {
 	if why := p.inVain(); why != "" {
@@ -67,11 +88,11 @@ func (p *pass) end(ctx context.Context, phase v1alpha1.OperationPhase) error {
 // in vain. It reports whether it does.
 func (p *pass) again(ctx context.Context) (bool, error) {
 	word := p.op.GetAnnotations()[v1alpha1.AnnotationRetry]
-	if p.record.Phase != v1alpha1.OperationFailed || word == p.record.Retry || p.calledOff() {
+	if p.record.Phase != v1alpha1.OperationFailed || word == "" || word == p.record.Retry || p.calledOff() {
 		return false, nil
 	}
 	p.record.Turns = slices.DeleteFunc(p.record.Turns, func(t v1alpha1.OperationTurn) bool { return t.Failed != "" })
-	p.record.Phase, p.record.At, p.record.Why = "", nil, ""
+	p.record.Phase, p.record.At, p.record.Why, p.record.EndingSince = "", nil, "", metav1.Time{}
 	p.record.Retry, p.record.RetriedAt = word, metav1.NewTime(p.clock.Now())
 	p.op.Status.FinishedAt = nil
 	return true, p.write(ctx, func() {})

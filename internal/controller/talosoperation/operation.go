@@ -75,7 +75,7 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 		}
 	}
 	after, err := p.next(ctx)
-	if op.Spec.Paused || p.over() { // Who stays in line for the lock without need keeps others waiting.
+	if p.isPaused() || p.over() { // Who stays in line for the lock without need keeps others waiting.
 		err = errors.Join(err, r.locks.Withdraw(ctx, clusterOf(op), p.holder("")))
 	}
 	if kerrors.IsConflict(err) {

@@ -23,7 +23,7 @@ func (p *pass) renew(ctx context.Context, cluster *v1alpha1.TalosCluster, f fact
 		return reconcile.Result{}, p.stop(ctx)
 	case p.record.Asked && !asks:
 		return reconcile.Result{}, p.end(ctx, v1alpha1.OperationSucceeded)
-	case p.op.Spec.Paused:
+	case p.isPaused():
 		p.paused(nil)
 	case cluster.GetWriteConnectionSecretToReference() == nil:
 		return p.stuck(errors.New("the TalosCluster publishes no credentials: set its spec.writeConnectionSecretToRef")), nil

@@ -54,7 +54,7 @@ func (p *pass) rotate(ctx context.Context, cluster *v1alpha1.TalosCluster, f fac
 		p.record.Replaces = fingerprint(clients.Bundle(), p.op.Spec.Authority)
 		return soon, p.write(ctx, func() { meta.AddFinalizer(p.op, v1alpha1.FinalizerOperation) })
 	}
-	if p.op.Spec.Paused && !r.Ended && !p.over() {
+	if p.isPaused() && !r.Ended && !p.over() {
 		p.paused(nil)
 		return reconcile.Result{RequeueAfter: p.wait}, nil
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strconv"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
@@ -61,20 +62,21 @@ func (p *pass) taken(
 ) (*snapshot.Snapshot, reconcile.Result, error) {
 	s, err := keeper.Get(ctx, snapshotName(p.op))
 	by := facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(p.op.GetUID()), Purpose: string(step.Snapshot)}.String()
-	_, failure := p.background.Last(by)
+	call, failure := p.background.Last(by)
 	switch {
 	case err == nil:
+		p.background.Forget(by)
 		return &s, reconcile.Result{}, nil
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, p.stuck(err), nil
 	case p.background.Running(by):
 		p.running("Taking a snapshot of etcd")
-	case p.op.Spec.Paused:
+	case p.isPaused():
 		_, refusal := operation.Source(f)
 		p.paused(refusal)
 	case failure != nil:
 		p.background.Forget(by) // It is tried again in the next pass.
-		return nil, p.stuck(failure), nil
+		return nil, p.stuck(fmt.Errorf("the snapshot from %s failed: %w", call.With, failure)), p.noteFailedSource(ctx, call.With)
 	default:
 		result, err := p.take(ctx, cluster, f, keeper, by)
 		return nil, result, err
@@ -82,11 +84,22 @@ func (p *pass) taken(
 	return nil, reconcile.Result{RequeueAfter: p.wait}, nil
 }
 
+// noteFailedSource records that a machine did not deliver the snapshot, so that the next attempt prefers another etcd member.
+func (p *pass) noteFailedSource(ctx context.Context, machine string) error {
+	others := slices.DeleteFunc(slices.Clone(p.record.FailedSources), func(name string) bool { return name == machine })
+	failed := slices.Concat(others, []string{machine})
+	if slices.Equal(failed, p.record.FailedSources) {
+		return nil
+	}
+	p.record.FailedSources = failed
+	return p.write(ctx, func() {})
+}
+
 // take begins to take the snapshot, which can take minutes.
 func (p *pass) take(
 	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper Keeper, by string,
 ) (reconcile.Result, error) {
-	m, refusal := operation.Source(f)
+	m, refusal := operation.Source(f, p.record.FailedSources...)
 	if refusal != nil {
 		p.blocked(refusal)
 		return reconcile.Result{RequeueAfter: p.wait}, nil
@@ -101,7 +114,7 @@ func (p *pass) take(
 		Name: snapshotName(p.op), ClusterID: meta.GetExternalName(cluster), TakenAt: p.clock.Now().UTC(), Machine: m.Name,
 		Revision: max(revision(ctx, clients), 0), TalosVersion: version, Rotates: p.op.Spec.Snapshot != nil && p.op.Spec.Snapshot.Keep > 0,
 	}
-	p.background.Go(by, act.Call{Step: step.Snapshot}, func(ctx context.Context) error {
+	p.background.Go(by, act.Call{Step: step.Snapshot, With: m.Name}, func(ctx context.Context) error {
 		_, err := keeper.Take(ctx, s, clients.Machine(m.Address).Snapshot)
 		return err
 	})

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -152,7 +153,11 @@ func (p *pass) blocked(r *guard.Refusal) {
 // paused shows that a person keeps the next machine from having its turn, and whether it could have it.
 func (p *pass) paused(r *guard.Refusal) {
 	p.planned(r)
-	p.waits(v1alpha1.OperationPaused, reasons.PausedByUser, "No machine is taken down before spec.paused is false")
+	message := "No machine is taken down before spec.paused is false"
+	if meta.IsPaused(p.op) {
+		message = "The operation is paused. Remove its crossplane.io/paused annotation to resume"
+	}
+	p.waits(v1alpha1.OperationPaused, reasons.PausedByUser, message)
 }
 
 // holds reports whether a person, or what was found, keeps the next machine from having its turn, and shows that. An operation that can
@@ -161,7 +166,7 @@ func (p *pass) holds(ctx context.Context, r *guard.Refusal) (bool, error) {
 	switch {
 	case operation.Never(r) && len(p.record.Turns) == 0:
 		return true, p.reject(ctx, r)
-	case p.op.Spec.Paused:
+	case p.isPaused():
 		p.paused(r)
 	case r != nil:
 		p.blocked(r)
@@ -214,6 +219,8 @@ func (p *pass) finished() {
 		status, reason, message = corev1.ConditionFalse, reasons.OperationFailed, fmt.Sprintf(
 			"%s. To have it tried again, set the annotation %s of this operation to a new value, such as the date",
 			p.record.Why, v1alpha1.AnnotationRetry)
+	case p.record.Notice != "":
+		message += ". " + p.record.Notice
 	case p.record.Replaces != "":
 		message = fmt.Sprintf("The new authority of the %s API is the only one", p.op.Spec.Authority)
 	case p.record.Restore.Founder != "":

@@ -1,6 +1,7 @@
 package talosoperation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,11 +10,11 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/clusterlock"
 	"github.com/maesh/provider-ichor/internal/controller/requeue"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -21,6 +22,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/declared"
 	"github.com/maesh/provider-ichor/internal/disruption"
+	"github.com/maesh/provider-ichor/internal/eviction"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
@@ -29,12 +31,22 @@ func (p *pass) inTurns(ctx context.Context, cluster *v1alpha1.TalosCluster, f fa
 	if late, err := p.ask(ctx, f); err != nil || late {
 		return reconcile.Result{RequeueAfter: min(requeue.Soon, p.wait)}, err
 	}
+	if err := p.noteEnding(ctx); err != nil {
+		return reconcile.Result{}, err
+	}
 	p.steps = p.asked.Steps(f)
 	next := operation.Next(f, p.asked)
 	begun := slices.DeleteFunc(slices.Clone(next), func(id facts.MachineID) bool { return p.asked.Turns[id].BootID == "" })
+	return p.advance(ctx, cluster, f, next, begun)
+}
+
+// advance ends the operation, or continues with the next machines. begun are those of them that are already in progress.
+func (p *pass) advance(
+	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, next, begun []facts.MachineID,
+) (reconcile.Result, error) {
 	switch {
 	case len(next) == 0 && p.achieved(): // No deadline counts any more.
-		return reconcile.Result{}, p.end(ctx, v1alpha1.OperationSucceeded)
+		return reconcile.Result{}, p.succeed(ctx, f)
 	case p.over() && len(begun) == 0, f.Gone && (p.over() || len(begun) > 0):
 		return reconcile.Result{}, p.breakOff(ctx)
 	case p.over(): // Who was to be next would take the lock only to give it back.
@@ -50,6 +62,14 @@ func (p *pass) inTurns(ctx context.Context, cluster *v1alpha1.TalosCluster, f fa
 		return p.reinstall(ctx, next[0])
 	}
 	return p.runAll(ctx, cluster, next, operation.Together(f, p.asked))
+}
+
+// succeed ends an operation that has finished with every machine.
+func (p *pass) succeed(ctx context.Context, f facts.Cluster) error {
+	if p.asked.Down == step.Defragment {
+		p.record.Notice = operation.AlarmNotice(f)
+	}
+	return p.end(ctx, v1alpha1.OperationSucceeded)
 }
 
 // achieved reports whether the turns so far brought what they were for, and nobody has called the operation off.
@@ -121,9 +141,12 @@ func (p *pass) ask(ctx context.Context, f facts.Cluster) (late bool, err error) 
 	if err := p.reader.List(ctx, l, client.InNamespace(p.op.GetNamespace())); err != nil {
 		return false, fmt.Errorf("cannot list the TalosMachines of namespace %q: %w", p.op.GetNamespace(), err)
 	}
+	if !f.Gone && !f.Teardown {
+		p.failDeletedMachines(l.Items)
+	}
 	p.asked = operation.Operation{
 		Down:  declared.Steps[p.op.Spec.Kind],
-		Turns: map[facts.MachineID]operation.Turn{}, Stopped: p.op.Spec.Paused || p.over(),
+		Turns: map[facts.MachineID]operation.Turn{}, Stopped: p.isPaused() || p.over(), Abandoned: p.hasWaitedEnough(),
 	}
 	targets, missing, err := declared.Targets(p.op, l.Items)
 	if err != nil {
@@ -145,7 +168,31 @@ func (p *pass) ask(ctx context.Context, f facts.Cluster) (late bool, err error) 
 	if len(p.record.Turns) == 0 { // One that is missing later was removed since.
 		p.asked.Missing = missing
 	}
+	p.asked.RollbackTo = p.rollbackVersion(f)
 	return late, nil
+}
+
+// rollbackVersion returns the target version of a rollback, or an empty string for other operations.
+func (p *pass) rollbackVersion(f facts.Cluster) string {
+	if p.asked.Down != step.Rollback {
+		return ""
+	}
+	return cmp.Or(ptr.Deref(p.op.Spec.Rollback, v1alpha1.RollbackParameters{}).TalosVersion, p.record.RollbackTo,
+		operation.DefaultRollbackVersion(f, p.asked))
+}
+
+// failDeletedMachines fails the machines in progress whose TalosMachine is gone. A Reinstall also fails for one that is being deleted,
+// because it does not use the runner.
+func (p *pass) failDeletedMachines(machines []v1alpha1.TalosMachine) {
+	now := metav1.NewTime(p.clock.Now())
+	for i := range p.record.Turns {
+		t := &p.record.Turns[i]
+		if t.Ended == nil && !slices.ContainsFunc(machines, func(m v1alpha1.TalosMachine) bool {
+			return m.GetName() == t.Machine && (p.op.Spec.Kind != v1alpha1.OperationReinstall || !meta.WasDeleted(&m))
+		}) {
+			t.Ended, t.Failed = &now, operation.RemovedFailure(t.Machine)
+		}
+	}
 }
 
 // runAll takes machines one step further, at most so many workers of the cluster at the same time.
@@ -160,14 +207,14 @@ func (p *pass) runAll(
 	for _, id := range next {
 		mg := p.machines[id]
 		w := disruption.Work{
-			Cluster: clusterOf(p.op), Object: mg, By: p.holder(string(p.asked.Down)), Shut: shut,
+			Cluster: clusterOf(p.op), Object: mg, By: p.holder(string(p.asked.Down)), Shut: shut, Access: p.asked.Access(),
 			Note: func(ctx context.Context, m facts.Machine) error { return p.begin(ctx, m) },
 		}
 		if mg.Spec.ForProvider.Role == v1alpha1.RoleWorker {
 			w.Together, w.By.Part = together, types.UID(id)
 		}
 		if shut == nil {
-			w.Clients, w.Drain = clients, act.MayDrain(mg.Spec.ForProvider.Drain, clients.Drain())
+			w.Clients, w.Drain = clients, eviction.OptionsOf(mg.Spec.ForProvider.Drain, clients.Drain())
 		}
 		o, err := p.runner.Run(ctx, w, taking{asked: p.asked, id: id})
 		if o.Result == step.Finished && err == nil {
@@ -204,6 +251,7 @@ func (p *pass) begin(ctx context.Context, m facts.Machine) error {
 	live, _ := m.Live.Get()
 	boot, _ := live.BootID.Get()
 	talos, _ := live.TalosVersion.Get()
+	p.record.RollbackTo = p.asked.RollbackTo
 	p.record.Turns = append(p.record.Turns, v1alpha1.OperationTurn{
 		Machine: m.Name, BootID: boot, Talos: talos, NodeBefore: string(m.Readiness()), Began: metav1.NewTime(p.clock.Now()),
 	})
@@ -221,6 +269,7 @@ func (p *pass) ended(ctx context.Context, f facts.Cluster, id facts.MachineID) e
 	if p.record.Turn(name) == nil { // It is being removed, and needed none.
 		p.record.Turns = append(p.record.Turns, v1alpha1.OperationTurn{Machine: name, Began: now})
 	}
+	p.record.RollbackTo = p.asked.RollbackTo
 	turn := p.record.Turn(name)
 	turn.Ended, turn.Failed = &now, operation.Failure(f, id, p.asked)
 	return p.write(ctx, func() {})

@@ -126,6 +126,9 @@ func choose(f facts.Cluster, planes []facts.Machine) step.Decision {
 			if w := answered(f, m, live); w != nil {
 				return w
 			}
+			if m.Restrictions.IsReadOnly() {
+				return step.Refuse{Refusal: guard.Policy(m, facts.Update)}
+			}
 			return step.Look(f, m).Act(step.Bootstrap, "Bootstrapping etcd on %s", m.Name)
 		}
 		names = append(names, m.Name)

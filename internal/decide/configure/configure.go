@@ -42,6 +42,9 @@ func Next(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 	if c.WithReboot {
 		h.By = step.UpgradeTalos
 	}
+	if c.Withdrawn { // A rollback switches to the other boot entry, which is the running version.
+		h.By, h.For = step.Rollback, " into its current version, because the spec no longer has "+c.Last.Talos
+	}
 	if c.Underway {
 		h.Correct = c.correct(m.Role)
 	}
@@ -115,7 +118,7 @@ func (h change) next() step.Decision {
 	}
 	switch h.verdict() {
 	case Staged:
-		return step.First(h.checkBootable, h.nextTurn, h.postpone, h.save, h.Down)
+		return step.First(h.checkBootable, h.checkWithdrawn, h.nextTurn, h.postpone, h.save, h.Down)
 	case NeedsReboot:
 		return step.First(h.fellBack, h.Undisturbed, h.upgraded, h.takeBack, h.checkBootable, h.turn, h.allowed, h.save, h.stage)
 	case Drifted:
@@ -216,7 +219,8 @@ func (h change) turn() step.Decision {
 // case, and what keeps one of them keeps all.
 func (h change) postpone() step.Decision {
 	node, _ := h.Machine.Node.Get()
-	if !h.c.Overdue || h.Machine.Role != facts.Worker || !node.Ours || len(node.Evictable) == 0 {
+	proceeds := !node.ProceedAt.IsZero() && h.verdict() == Staged
+	if !h.c.Overdue || h.Machine.Role != facts.Worker || !node.Ours || len(node.Evictable) == 0 || proceeds {
 		return nil
 	}
 	return h.Act(step.Postpone, "Node %s could not be drained in time (spec.forProvider.drain.timeout). Giving it back. Pods left (%d): %s",
@@ -264,6 +268,18 @@ func (h change) save() step.Decision {
 		return nil
 	}
 	return h.Act(step.Snapshot, "Taking a snapshot of etcd before %s is changed", h.Machine.Name)
+}
+
+// checkWithdrawn refuses to restart a machine for a withdrawn upgrade if its default boot entry is unknown. A reboot and a rollback could
+// both boot another version then.
+func (h change) checkWithdrawn() step.Decision {
+	if !h.c.Withdrawn || h.c.Installed {
+		return nil
+	}
+	return step.Refuse{Refusal: guard.Refuse(reasons.Upgrading,
+		"Restore that version in the spec to finish the upgrade. A Rollback operation can undo it afterwards",
+		"%s may have %s installed for its next boot, and the spec no longer has that version. The provider does not restart the machine",
+		h.Machine.Name, h.c.Talos)}
 }
 
 // fellBack writes down that the machine did not boot another Talos: its boot loader has the earlier one run again, without a word.
@@ -368,6 +384,9 @@ const tryAgain = "to try the same again, give the annotation ichor.maesh.dev/ret
 func (h change) confirm() step.Decision {
 	if h.verdict() == InSync && !h.c.Last.Open() {
 		return nil
+	}
+	if h.c.Withdrawn {
+		return h.Act(step.Discard, "The upgrade of %s to %s is cancelled", h.Machine.Name, h.c.Last.Talos)
 	}
 	if h.c.Last.Talos != "" && h.c.Last.Open() {
 		if !h.Live.TalosVersion.IsKnown() {

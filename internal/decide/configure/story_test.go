@@ -51,6 +51,10 @@ func withVolume(active bool, v Volume) Config {
 
 // configs are the configurations that stories speak of.
 var configs = map[string]Config{
+	"withdrawn":         upgrade(Config{Persistent: facts.Of(true), Last: lastUpgrade, Withdrawn: true, Installed: true}),
+	"withdrawn-unknown": upgrade(Config{Persistent: facts.Of(true), Last: lastUpgrade, Withdrawn: true}),
+	"withdrawn-booted":  {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Last: lastUpgrade, Withdrawn: true},
+
 	"same":    {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true)},
 	"drifted": {BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false)},
 	"differs": {BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(true)},

@@ -20,6 +20,10 @@ type Config struct {
 	Talos string
 	// FellBack is true if the machine has booted since that version was installed, and still runs the earlier one.
 	FellBack bool
+	// Withdrawn is true if the last change is a Talos upgrade that the machine has not booted, and the spec has an older version again.
+	Withdrawn bool
+	// Installed is true if the installer is known to have made that version the default boot entry in the current boot.
+	Installed bool
 	// WithReboot is true if the machine can only install a version in the call that reboots it.
 	WithReboot bool
 

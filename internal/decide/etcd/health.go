@@ -22,6 +22,8 @@ const (
 	Degraded
 	// Well: every member is a voter that serves, and no alarm is raised.
 	Well
+	// Split: healthy voters belong to different etcd clusters, as when machines with old data return after a restore.
+	Split
 )
 
 // Health is what the voters of etcd say of all members together. It is for people: whether one of them may be lost is for the guards
@@ -84,12 +86,19 @@ func (h Health) judge(f facts.Cluster) Verdict {
 		return NotBegun
 	case len(h.Members) == 0:
 		return Untold
+	case isSplit(Healthy(Voters(f, ""))):
+		return Split
 	case h.Leader == 0 && !HasQuorum(h.Serving, h.Voters):
 		return QuorumLost
 	case !known, len(alarms) > 0, slices.ContainsFunc(h.Members, func(c Condition) bool { return !c.isWell() }):
 		return Degraded
 	}
 	return Well
+}
+
+// Serves reports whether etcd is known to have a quorum.
+func (h Health) Serves() bool {
+	return h.Verdict == Well || h.Verdict == Degraded || h.Verdict == Split
 }
 
 // Of is how the member is that a machine itself says to run. There is none if no voter lists it.

@@ -20,6 +20,10 @@ func TestStories(t *testing.T) {
 		if d.Cmd == "begun" {
 			return fmt.Sprintf("begun %t, never begun %t\n", etcd.Begun(f), etcd.NeverBegun(f))
 		}
+		if d.Cmd == "split" {
+			h := etcd.HealthOf(f)
+			return fmt.Sprintf("split: %t, serves: %t, stale: %q\n", h.Verdict == etcd.Split, h.Serves(), etcd.Stale(f))
+		}
 		if d.Cmd == "health" {
 			return tell(etcd.HealthOf(f))
 		}

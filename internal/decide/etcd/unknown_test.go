@@ -18,8 +18,7 @@ func TestUnknown(t *testing.T) {
 				return fixture.AllowedIf(etcd.HealthOf(in.Cluster).Verdict == etcd.Well)
 			},
 			"HealthOf serves": func(in input) fixture.Result {
-				v := etcd.HealthOf(in.Cluster).Verdict
-				return fixture.AllowedIf(v == etcd.Well || v == etcd.Degraded)
+				return fixture.AllowedIf(etcd.HealthOf(in.Cluster).Serves())
 			},
 			"Find is Absent": func(in input) fixture.Result {
 				return fixture.AllowedIf(etcd.Find(in.Cluster, in.Machine()).State == etcd.Absent)

@@ -17,6 +17,10 @@ type Operation struct {
 	Name, Kind, Phase string
 	// Parked is true if it only waits for an odd number of control planes. It holds nothing then.
 	Parked bool
+	// InProgress names the machines that the operation has started and not finished.
+	InProgress []string
+	// Rotating is true if the operation is a CA rotation that has started. It cannot be cancelled, and it waits for every machine.
+	Rotating bool
 }
 
 // String is what a cordon is signed with.

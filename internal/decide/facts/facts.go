@@ -61,6 +61,9 @@ type Cluster struct {
 	// Pace is when and how fast machines may be disturbed.
 	Pace Pace
 
+	// FailedChanges are the changes that removed machines had failed with, and that a user has not retried.
+	FailedChanges []FailedChange
+
 	// Machines are all TalosMachines of the cluster, in the order of their names.
 	Machines []Machine
 
@@ -68,10 +71,18 @@ type Cluster struct {
 	Etcd Etcd
 }
 
+// A FailedChange is a change that a machine received before it was removed, and never passed its health checks with.
+type FailedChange struct {
+	// Machine is the name of the machine, Change identifies the change, and With describes it.
+	Machine, Change, With string
+}
+
 // A Pace is when and how fast the machines of a cluster may be disturbed, as people declared it.
 type Pace struct {
 	// Paused says why nothing may begin, or is empty.
 	Paused string
+	// Suspended names the object whose crossplane.io/paused annotation stops new disruptions, such as "TalosCluster prod", or is empty.
+	Suspended string
 	// Closed says why no change may begin now, though others may, or is empty.
 	Closed string
 	// Unmet says which check keeps a change from beginning now, though others may begin, or is empty.
@@ -142,6 +153,9 @@ type Machine struct {
 	// LeftoverNodes are Nodes that Kubernetes has for the machine beside the right one, in order: several of its UUID, or
 	// one of its name and another UUID. Node is unknown as long as there are any.
 	LeftoverNodes []string
+
+	// Restrictions are the changes that the TalosMachine forbids.
+	Restrictions Restrictions
 
 	// Holds are the holds on a removal, in the order of who holds.
 	Holds []Hold
@@ -221,6 +235,8 @@ type Config struct {
 	With string
 	// Unmet says what in the cluster keeps its change from beginning, for people; empty if nothing does.
 	Unmet string
+	// Stopped explains that a removed machine failed with the change that this machine is waiting for, or is empty.
+	Stopped string
 	// Postponed is when the machine was given back because it could not be drained in time; zero if it was not.
 	Postponed time.Time
 	// Away is true if the machine did not answer as one of its cluster when it was last looked at.
@@ -307,6 +323,10 @@ type Node struct {
 	Addresses []string
 	// Cordoned is true if the Node is unschedulable; Ours if we cordoned it for this machine: see Signs.
 	Cordoned, Ours bool
+	// CordonedAt is when the Node was cordoned, or zero if that is unknown.
+	CordonedAt time.Time
+	// ProceedAt is when a reboot stops waiting for the drain. It is zero if the reboot waits indefinitely.
+	ProceedAt time.Time
 	// Outdated is true if the Node lacks labels or taints that are declared for it, or has some of ours that are not any more.
 	Outdated bool
 	// Evictable are the pods that a drain has still to evict, as namespace/name, in order.

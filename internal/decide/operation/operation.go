@@ -26,6 +26,10 @@ type Operation struct {
 	Turns map[facts.MachineID]Turn
 	// Stopped is true if nothing more may begin: a person has paused it, or called it off.
 	Stopped bool
+	// Abandoned is true once an operation that is ending has waited long enough for a machine that it took down.
+	Abandoned bool
+	// RollbackTo is the Talos version that a rollback must reach. It is empty if no target is known to have an older version.
+	RollbackTo string
 }
 
 // A Turn is how far one machine is.
@@ -54,7 +58,7 @@ func (o Operation) Steps(f facts.Cluster) []string {
 		return append(down[:4], "wipe STATE, EPHEMERAL and the volumes in reset.wipe", "verify maintenance mode")
 	case step.Rollback:
 		for _, m := range f.Machines {
-			if slices.Contains(o.Targets, m.ID) && !o.Turns[m.ID].Done && m.Earlier.Talos != "" {
+			if slices.Contains(o.Targets, m.ID) && !o.Turns[m.ID].Done && m.Earlier.Talos != "" && !o.isRolledBack(m) {
 				boot := fmt.Sprintf("boot Talos %s on %s", m.Earlier.Talos, m.Name)
 				if !m.Config.Upgraded { // Talos does not say what an older version can read.
 					boot += ", which was given another configuration since it ran that"
@@ -98,6 +102,28 @@ func Never(r *guard.Refusal) bool {
 	}, r.Reason)
 }
 
+// Drains reports whether the operation drains each target.
+func (o Operation) Drains() bool {
+	return slices.Contains([]step.Step{step.Reboot, step.Shutdown, step.Rollback, step.Reset}, o.Down)
+}
+
+// Access returns the access that the operation needs to each target.
+func (o Operation) Access() facts.Access {
+	if o.Down == step.Reset {
+		return facts.UpdateAndDelete
+	}
+	return facts.Update
+}
+
+// checkTarget refuses a target that the operation must not change. The machine in progress is checked again before each step.
+func (o Operation) checkTarget(f facts.Cluster, t facts.MachineID) *guard.Refusal {
+	if r := o.resetsControlPlane(f, t); r != nil || o.Down == "" || o.Turns[t].Done {
+		return r
+	}
+	m, _ := f.Machine(t)
+	return guard.Policy(m, o.Access())
+}
+
 // resetsControlPlane refuses to wipe a control plane: without its member etcd would have one vote less, for as long as it likes.
 func (o Operation) resetsControlPlane(f facts.Cluster, t facts.MachineID) *guard.Refusal {
 	if m, _ := f.Machine(t); o.Down == step.Reset && m.Role == facts.ControlPlane {
@@ -119,41 +145,10 @@ func (o Operation) guard(f facts.Cluster, t facts.MachineID) *guard.Refusal {
 	case step.Defragment:
 		return guard.Defragment(f, t)
 	case step.Rollback:
-		return cmp.Or(goesBack(f, t), guard.Reboot(f, t))
+		return o.checkRollback(f, t)
 	default:
 		return guard.Reboot(f, t)
 	}
-}
-
-// goesBack refuses to have a machine boot an earlier Talos that nobody knows, that would be upgraded again, or whose etcd would not start.
-func goesBack(f facts.Cluster, t facts.MachineID) *guard.Refusal {
-	m, _ := f.Machine(t)
-	switch {
-	case m.Earlier.Talos == "" || m.Earlier.Etcd == "" || m.Config.Given:
-		return guard.Refuse(reasons.NothingToRollBack,
-			"If it was upgraded by hand, take it back by hand: talosctl rollback",
-			"%s is not known to have run an older Talos before, or is being changed", m.Name)
-	case m.Earlier.Outgrown: // Kubernetes never goes back.
-		return guard.Refuse(reasons.KubernetesTooNew,
-			"Set spec.cancel of this operation to true, and declare a newer Talos instead",
-			"Talos %s, which %s ran before, does not run the Kubernetes that TalosCluster %s runs by now", m.Earlier.Talos, m.Name, f.Name)
-	case f.Pace.Paused == "":
-		return guard.Refuse(reasons.NotPausedYet,
-			"Set spec.forProvider.rollout.paused of TalosCluster "+f.Name+" to the reason. When all machines run the earlier version, declare it, "+
-				"and remove paused",
-			"%s would be upgraded again as soon as it ran %s", m.Name, m.Earlier.Talos)
-	case m.Role != facts.ControlPlane:
-		return nil
-	}
-	told := slices.ContainsFunc(f.Etcd.Views, func(v facts.View) bool { return v.Machine == t })
-	newer := slices.ContainsFunc(f.Etcd.Views, func(v facts.View) bool { return !strings.HasPrefix(v.Storage, m.Earlier.Etcd+".") })
-	if told && !newer {
-		return nil
-	}
-	return guard.Refuse(reasons.EtcdTooNew,
-		"Take a snapshot of etcd, and downgrade it: talosctl etcd downgrade enable "+m.Earlier.Etcd+". This goes on by itself when "+
-			"talosctl etcd status shows that storage version for all members",
-		"The etcd of Talos %s starts only with what etcd %s can read, and that is not known of all members", m.Earlier.Talos, m.Earlier.Etcd)
 }
 
 // CheckObjects is what objects alone can say about an operation, so that admission can ask it.
@@ -167,7 +162,7 @@ func CheckObjects(f facts.Cluster, o Operation, others []facts.Operation) *guard
 			"TalosCluster %s has no machine that this operation is for", f.Name)
 	}
 	for _, t := range o.Targets {
-		if r := o.resetsControlPlane(f, t); r != nil {
+		if r := o.checkTarget(f, t); r != nil {
 			return r
 		}
 	}
@@ -197,6 +192,28 @@ func Unfinished(others []facts.Operation, endsTransition bool) *guard.Refusal {
 		}
 	}
 	return nil
+}
+
+// BlocksRemoval refuses the deletion of a control plane while an operation is unfinished. An operation never blocks the removal of a
+// machine that it may be waiting for, because the operation could not end without that removal. The removal guards still apply.
+func BlocksRemoval(f facts.Cluster, m facts.Machine, others []facts.Operation) *guard.Refusal {
+	others = slices.DeleteFunc(slices.Clone(others), func(o facts.Operation) bool {
+		return m.Config.Away || o.Rotating || slices.Contains(o.InProgress, m.Name)
+	})
+	return Unfinished(others, f.ApprovedControlPlanes()%2 == 0)
+}
+
+// AlarmNotice describes the etcd alarms that remain after a defragmentation. It is empty if there are none.
+func AlarmNotice(f facts.Cluster) string {
+	alarms, known := f.Etcd.Alarms.Get()
+	switch {
+	case !known:
+		return "The etcd alarms could not be read afterwards"
+	case len(alarms) > 0:
+		return "The etcd alarm " + alarms[0].Name + " is still active, and etcd rejects writes. " +
+			"When its cause is fixed, disarm the alarm: talosctl etcd alarm disarm"
+	}
+	return ""
 }
 
 // Next are the machines that are worked on now: those whose turns have begun, and who comes next. There are none once all had theirs.

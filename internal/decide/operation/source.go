@@ -11,7 +11,9 @@ import (
 
 // Source is the control plane whose member of etcd gives a snapshot. Of members that serve it is rather not the leader, which has enough to
 // do. Without a quorum it is whoever has heard the most: what is not in its log is lost.
-func Source(f facts.Cluster) (facts.Machine, *guard.Refusal) {
+//
+// failed names the machines whose snapshot failed, the latest last. A healthy member that has not failed, or failed earlier, goes first.
+func Source(f facts.Cluster, failed ...string) (facts.Machine, *guard.Refusal) {
 	views := slices.DeleteFunc(slices.Clone(f.Etcd.Views), func(v facts.View) bool { return v.Learner })
 	if len(views) == 0 {
 		return facts.Machine{}, guard.Refuse(reasons.NoLeader, "Bring a control plane back. This goes on by itself then",
@@ -26,7 +28,14 @@ func Source(f facts.Cluster) (facts.Machine, *guard.Refusal) {
 		}
 		return 0
 	}
+	lastFailure := func(v facts.View) int {
+		m, _ := f.Machine(v.Machine)
+		return slices.Index(failed, m.Name)
+	}
 	best := slices.MinFunc(views, func(a, b facts.View) int {
+		if r := cmp.Compare(lastFailure(a), lastFailure(b)); r != 0 && (rank(a) < 2) == (rank(b) < 2) {
+			return r
+		}
 		if r := cmp.Compare(rank(a), rank(b)); r != 0 || rank(a) < 2 {
 			return r
 		}

@@ -26,10 +26,17 @@ func TestStories(t *testing.T) {
 		case "plan":
 			return plan(f, o, others)
 		case "source":
-			m, refusal := Source(f)
+			var failed []string
+			for _, a := range d.CmdArgs {
+				failed = append(failed, a.Vals...)
+			}
+			m, refusal := Source(f, failed...)
 			return m.Name + "\n" + verdict(refusal)
 		case "remove":
-			return verdict(Unfinished(others, true))
+			m, _ := f.Machine(target)
+			return verdict(BlocksRemoval(f, m, others))
+		case "alarms":
+			return AlarmNotice(f)
 		}
 		if a, ok := Take(f, target, o).(step.Act); ok {
 			if err := a.Permit.Check(target, a.Step, f.TakenAt); err != nil {
@@ -104,17 +111,31 @@ func read(t *testing.T, d *datadriven.TestData, f facts.Cluster) (Operation, []f
 				id := facts.MachineID("id-" + d.CmdArgs[0].Key)
 				o.Turns[id] = Turn{BootID: o.Turns[id].BootID, Talos: v}
 			case "beside":
-				others = append(others, facts.Operation{Name: "weekly", Kind: "Reboot", Phase: v, Parked: v == "Parked"})
+				others = append(others, facts.Operation{
+					Name: "weekly", Kind: "Reboot", Phase: v, Parked: v == "Parked", Rotating: v == "Rotating", InProgress: []string{"cp-2"},
+				})
+			case "to":
+				o.RollbackTo = v
+			case "failed":
 			default:
 				t.Fatalf("an operation has no %q", a.Key)
 			}
 		}
-		o.Stopped = o.Stopped || a.Key == "stopped"
 		if down, ok := map[string]step.Step{"off": step.Shutdown, "defragment": step.Defragment, "reset": step.Reset, "rollback": step.Rollback, "install": step.Install}[a.Key]; ok {
 			o.Down = down
 		}
 	}
-	return o, others
+	return withFlags(o, d, f), others
+}
+
+// withFlags completes an operation with the flags of a story and with its default rollback version.
+func withFlags(o Operation, d *datadriven.TestData, f facts.Cluster) Operation {
+	o.Abandoned = d.HasArg("abandoned")
+	o.Stopped = o.Abandoned || d.HasArg("stopped")
+	if d.Cmd == "plan" && o.Down == step.Rollback && o.RollbackTo == "" {
+		o.RollbackTo = DefaultRollbackVersion(f, o)
+	}
+	return o
 }
 
 // TestSteps: each kind says what it does to a machine, and a reinstallation which disks are written.
@@ -143,6 +164,9 @@ func TestSteps(t *testing.T) {
 		o := Operation{Down: down, Targets: []facts.MachineID{"1", "2"}, Turns: map[facts.MachineID]Turn{"1": {Done: true}}}
 		if down == step.Rollback {
 			o.Targets = append(o.Targets, "3")
+		}
+		if got, want := o.Drains(), strings.Contains(strings.Join(o.Steps(f), " "), "drain"); got != want {
+			t.Errorf("Drains() of %s = %t, want %t", down, got, want)
 		}
 		if got := strings.Join(o.Steps(f), ", "); !strings.HasSuffix(got, want) {
 			t.Errorf("the steps of %s are %s, want them to end with %s", down, got, want)

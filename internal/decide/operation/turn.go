@@ -17,7 +17,7 @@ func Took(f facts.Cluster, t facts.MachineID, o Operation) bool {
 	live, answers := m.Live.Get()
 	boot, known := live.BootID.Get()
 	switch begun := o.Turns[t].BootID; {
-	case !o.Stopped:
+	case !o.Stopped, begun != "" && (isRemoved(f, m) || isAbandoned(f, m, o)):
 		return true
 	case begun == "", o.Down == step.Defragment: // A stopped defragmentation is not verified, so it is checked again when it resumes.
 		return false
@@ -31,20 +31,58 @@ func Took(f facts.Cluster, t facts.MachineID, o Operation) bool {
 // Failure says why a machine that had its turn did not end up as it was to; it is empty if it did.
 func Failure(f facts.Cluster, t facts.MachineID, o Operation) string {
 	m, _ := f.Machine(t)
+	switch {
+	case o.Turns[t].BootID == "":
+		return ""
+	case isRemoved(f, m):
+		return RemovedFailure(m.Name)
+	case isAbandoned(f, m, o):
+		return m.Name + " had not recovered when the operation ended. Its Node stays cordoned until the machine is healthy"
+	}
+	return checkResult(m, o)
+}
+
+// RemovedFailure is the failure of a machine whose TalosMachine was deleted while the operation was changing it.
+func RemovedFailure(machine string) string {
+	return machine + " was deleted before the operation had finished with it, so no other machine was started"
+}
+
+// isRemoved reports whether a machine is being removed from a cluster that continues to exist.
+func isRemoved(f facts.Cluster, m facts.Machine) bool {
+	return !f.Teardown && (m.Deleting || m.Removed)
+}
+
+// isAbandoned reports whether an operation that is ending no longer waits for a machine that has not recovered.
+func isAbandoned(f facts.Cluster, m facts.Machine, o Operation) bool {
+	if !o.Abandoned {
+		return false
+	}
+	switch newTurn(f, m, o).next().(type) {
+	case step.Wait, step.Refuse:
+		return true
+	case step.Act, step.Done:
+	}
+	return false
+}
+
+// checkResult returns why a machine that was taken down did not reach the goal of the operation, or an empty string.
+func checkResult(m facts.Machine, o Operation) string {
 	live, answers := m.Live.Get()
 	boot, known := live.BootID.Get()
 	talos, _ := live.TalosVersion.Get()
-	turn := o.Turns[t]
+	turn := o.Turns[m.ID]
 	switch {
-	case turn.BootID != "" && live.Mode == facts.Maintenance && o.Down != step.Reset:
+	case live.Mode == facts.Maintenance && o.Down != step.Reset:
 		return m.Name + " came back blank: its disk is lost, or it has booted from another medium. The next one might, too. " +
 			"See the boot order of the machines"
-	case !answers || live.Mode != facts.Configured || !known || turn.BootID == "" || boot == turn.BootID:
+	case !answers || live.Mode != facts.Configured || !known || boot == turn.BootID:
 		return ""
 	case o.Down == step.Reset:
 		return m.Name + " was wiped, and came back with its configuration. See its console, and talosctl dmesg"
 	case o.Down == step.Rollback && talos == turn.Talos:
 		return fmt.Sprintf("%s was rolled back, and runs Talos %s again. See its console, and talosctl dmesg", m.Name, talos)
+	case o.Down == step.Rollback && o.RollbackTo != "" && talos != o.RollbackTo:
+		return fmt.Sprintf("%s was rolled back, and runs Talos %s instead of %s", m.Name, talos, o.RollbackTo)
 	}
 	return ""
 }
@@ -55,6 +93,22 @@ type turn struct {
 
 	o     Operation
 	begun string // the boot in which its turn began, or empty
+}
+
+// replaceIt is the next step for a machine that does not recover, as the end of a message.
+const replaceIt = ". If it cannot be repaired, add a replacement and delete its TalosMachine, which ends this operation"
+
+func newTurn(f facts.Cluster, m facts.Machine, o Operation) turn {
+	h := turn{
+		Reboot: reboot.Reboot{
+			Target: step.Look(f, m), For: ", as was asked for", By: o.Down, NodeBefore: o.Turns[m.ID].NodeBefore, Correct: replaceIt,
+		},
+		o: o, begun: o.Turns[m.ID].BootID,
+	}
+	if o.Down == step.Rollback {
+		h.For = " into Talos " + m.Earlier.Talos + ", which it ran before"
+	}
+	return h
 }
 
 // Take returns the one thing to do now for machine t, whose turn it is.
@@ -75,13 +129,10 @@ func Take(f facts.Cluster, t facts.MachineID, o Operation) step.Decision {
 	if live, _ := m.Live.Get(); f.Teardown || m.Deleting || m.Removed || !m.Approved || live.Mode == facts.Maintenance {
 		return step.Done{}
 	}
-	h := turn{
-		Reboot: reboot.Reboot{Target: step.Look(f, m), For: ", as was asked for", By: o.Down, NodeBefore: o.Turns[t].NodeBefore},
-		o:      o, begun: o.Turns[t].BootID,
+	if isAbandoned(f, m, o) {
+		return step.Done{}
 	}
-	if o.Down == step.Rollback {
-		h.For = " into Talos " + m.Earlier.Talos + ", which it ran before"
-	}
+	h := newTurn(f, m, o)
 	d := h.next()
 	if a, ok := d.(step.Act); ok && a.Step == step.Shutdown {
 		a.Message = fmt.Sprintf("Shutting %s down", m.Name)
@@ -111,7 +162,7 @@ func (h turn) next() step.Decision {
 		return h.Wait(reasons.MachineUnreachable, "The boot ID of %s cannot be read (%s), so it is not taken down. "+
 			"Resumes automatically when it can be read", h.Machine.Name, h.Live.BootID.Why())
 	case h.begun == "":
-		return step.First(h.stopped, h.Undisturbed, h.unpaused, h.held, h.allowed, h.tellsTalos, h.note)
+		return step.First(h.stopped, h.tellsTalos, h.skip, h.Undisturbed, h.unpaused, h.held, h.allowed, h.checked, h.note)
 	case h.begun == boot:
 		return step.First(h.Undisturbed, h.stopped, h.allowed, h.tellsTalos, h.Down)
 	}
@@ -126,6 +177,22 @@ func (h turn) tellsTalos() step.Decision {
 			"If it does not, see its console", h.Machine.Name, talos.Why())
 	}
 	return nil
+}
+
+// skip finishes with a machine that already runs the target version of a rollback.
+func (h turn) skip() step.Decision {
+	if h.o.isRolledBack(h.Machine) {
+		return step.Done{}
+	}
+	return nil
+}
+
+// checked waits for the rollout checks. A defragmentation does not wait during an etcd alarm: no status can be updated without writes.
+func (h turn) checked() step.Decision {
+	if alarms, _ := h.Cluster.Etcd.Alarms.Get(); h.o.Down == step.Defragment && len(alarms) > 0 {
+		return nil
+	}
+	return h.Checked()
 }
 
 // stopped gives the machine back, if it was not taken down yet.
@@ -164,7 +231,7 @@ func (h turn) defragmented() step.Decision {
 // unpaused waits while nothing may begin. What has to be paused to last goes on.
 func (h turn) unpaused() step.Decision {
 	if h.o.Down == step.Rollback {
-		return nil
+		return h.Unsuspended()
 	}
 	return h.Unpaused()
 }
@@ -198,7 +265,7 @@ func (h turn) silent() step.Decision {
 			"If it stays Ready, see its console", h.Machine.Name)
 	}
 	return h.Wait(reboot.WaitingForReboot, "%s was rebooted and does not answer yet (%s). Waiting until it is back. "+
-		"If it does not come back, see its console", h.Machine.Name, h.Machine.Live.Why())
+		"If it does not come back, see its console%s", h.Machine.Name, h.Machine.Live.Why(), replaceIt)
 }
 
 // isOnly reports whether nobody else can tell anything of the machine: without the only control plane there is no Kubernetes.

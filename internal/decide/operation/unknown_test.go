@@ -42,6 +42,9 @@ func TestUnknown(t *testing.T) {
 			"CheckObjects": func(in input) fixture.Result {
 				return fixture.Decided(step.Refuse{Refusal: CheckObjects(in.Cluster, in.Args, nil)})
 			},
+			"BlocksRemoval": func(in input) fixture.Result {
+				return fixture.Decided(step.Refuse{Refusal: BlocksRemoval(in.Cluster, in.Machine(), []facts.Operation{{Name: "weekly"}})})
+			},
 			"Source": func(in input) fixture.Result {
 				_, refusal := Source(in.Cluster)
 				return fixture.Decided(step.Refuse{Refusal: refusal})
@@ -81,14 +84,23 @@ var unknownExceptions = []fixture.Exception[Operation]{
 		},
 	},
 	{
-		Reason: "The operation does not apply to a machine that is being removed, or to the etcd of a worker, so it has no result to " +
+		Reason:    "An operation that is ending stops waiting for a machine that is not known to be healthy, and reports a failure.",
+		Decisions: []string{"Take"},
+		Facts:     []string{"target Live.BootID", "target Machine.Node", fixture.EtcdStatus},
+		To:        []string{"done failed"},
+		When: func(in input, _ facts.Machine) bool {
+			return in.Args.Abandoned
+		},
+	},
+	{
+		Reason: "The operation does not apply to a cluster that is being torn down, or to the etcd of a worker, so it has no result to " +
 			"verify.",
 		Decisions: []string{"Take"},
-		Facts:     []string{"target Machine.Live", "target Live.BootID", "target Live.TalosVersion"},
+		Facts:     []string{"target Machine.Live", "target Live.BootID"},
 		From:      []string{"done failed"},
 		To:        []string{"done succeeded"},
 		When: func(in input, owner facts.Machine) bool {
-			return in.Cluster.Teardown || owner.Deleting || (in.Args.Down == step.Defragment && owner.Role == facts.Worker)
+			return in.Cluster.Teardown || (in.Args.Down == step.Defragment && owner.Role == facts.Worker)
 		},
 	},
 	{

@@ -42,7 +42,7 @@ func (r Reboot) Down() step.Decision {
 		!r.Machine.Node.IsKnown() && etcd.Fails(r.Cluster, r.Machine) {
 		return step.First(r.Undisturbed, r.allowed, r.reboot)
 	}
-	return step.First(r.Undisturbed, r.allowed, r.NodeKnown, r.Cordon, r.Drain, r.leadership, r.reboot)
+	return step.First(r.Undisturbed, r.allowed, r.NodeKnown, r.Cordon, r.drain, r.leadership, r.reboot)
 }
 
 // Back waits until the machine works, and gives its Node back then. It is nil once nothing is left of the reboot. Before etcd has begun
@@ -76,6 +76,18 @@ func (r Reboot) allowed() step.Decision {
 		return step.Refuse{Refusal: refusal}
 	}
 	return nil
+}
+
+// drain evicts the pods of the Node. If the drain settings allow it, a restart proceeds after the timeout, unless a rollout check fails or
+// the machine has a hold. A shutdown or a reset always waits, because its pods would not start again.
+func (r Reboot) drain() step.Decision {
+	node, _ := r.Machine.Node.Get()
+	isOverdue := !node.ProceedAt.IsZero() && r.Cluster.TakenAt.After(node.ProceedAt)
+	isRestart := r.By != step.Shutdown && r.By != step.Reset
+	if isOverdue && isRestart && r.Cluster.Pace.Unmet == "" && len(r.Machine.Holds) == 0 {
+		return nil
+	}
+	return r.Drain()
 }
 
 // leadership of etcd goes to another member, if there is any.

@@ -181,7 +181,7 @@ func (r removal) untouched() bool { return r.Machine.Untouched && (!r.Answers ||
 
 // begin is a removal that can still be called off, up to its last step.
 func (r removal) begin() step.Decision {
-	return step.First(r.paused, r.stopped, r.record, r.empty, r.held, r.voteless, r.idle, r.leave)
+	return step.First(r.paused, r.stopped, r.checked, r.record, r.empty, r.held, r.voteless, r.idle, r.leave)
 }
 
 // voteless ends the removal of a machine that has no member of etcd.
@@ -206,6 +206,15 @@ func (r removal) paused() step.Decision {
 		return nil
 	}
 	return r.Unpaused()
+}
+
+// checked keeps the removal of a running machine from starting while a rollout check fails. The drain itself may make a check fail, so
+// a removal that has started continues.
+func (r removal) checked() step.Decision {
+	if node, _ := r.Machine.Node.Get(); node.Ours || r.Machine.Record != nil || r.blank() || r.untouched() {
+		return nil
+	}
+	return r.Checked()
 }
 
 // stopped says why a removal may not begin, or go on, or is nil.

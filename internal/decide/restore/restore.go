@@ -120,7 +120,7 @@ func Judge(f facts.Cluster, r Restore) *guard.Refusal {
 			"The cluster ID that was given is not that of TalosCluster %s", f.Name)
 	}
 	h := etcd.HealthOf(f)
-	serves := h.Verdict == etcd.Well || h.Verdict == etcd.Degraded
+	serves := h.Serves()
 	// Without a member list there is no verdict. A healthy voter follows a leader, so etcd serves then too.
 	if healthy := len(etcd.Healthy(etcd.Voters(f, ""))); h.Verdict == etcd.Untold && healthy > 0 {
 		serves, h.Serving, h.Voters = true, healthy, f.ApprovedControlPlanes()
@@ -147,7 +147,7 @@ func Judge(f facts.Cluster, r Restore) *guard.Refusal {
 				"in spec.restore.lost",
 			"TalosCluster %s has no control plane left on which etcd could begin", f.Name)
 	}
-	return nil
+	return guard.Suspended(f)
 }
 
 // plane refuses a control plane of which nobody knows whether it has data of the old etcd: with another one it would go on with that.
@@ -166,6 +166,8 @@ func (r Restore) plane(f facts.Cluster, m facts.Machine) *guard.Refusal {
 		return guard.Refuse(reasons.MachineUnreachable,
 			"Bring it back. If it is destroyed, or turned off for good, add its name to spec.restore.lost of this operation",
 			"%s does not answer (%s), so it may have data of the old etcd, and could go on with it", m.Name, m.Live.Why())
+	case !lost:
+		return guard.Policy(m, facts.Update)
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ import (
 // Turn says why a change may not begin on a machine now, or is nil. Machines that change in the same way have the same change.
 func Turn(t step.Target, change string) step.Decision {
 	r := &turn{Target: t, change: change, leaders: leaders(t.Cluster), proven: Together(t.Cluster, t.Machine, change) > 0}
-	return step.First(t.Unpaused, r.held, r.closed, r.unmet, r.blocked, r.stopped, r.awaitWorkers, r.order)
+	return step.First(t.Unpaused, r.held, r.closed, r.unmet, r.blocked, r.failedBefore, r.stopped, r.awaitWorkers, r.order)
 }
 
 // Together is how many workers may be changed at the same time as this machine, itself included; zero if it has to be changed alone. Each
@@ -91,6 +91,18 @@ func (r *turn) blocked() step.Decision {
 	return r.Wait(reasons.CheckUnmet, "The way to the versions that TalosCluster %s declares is not begun: %s. "+
 		"This goes on by itself when that is settled",
 		r.Cluster.Name, r.Cluster.Pace.Blocked)
+}
+
+// failedBefore keeps a change from all machines after a machine that failed with it was removed.
+func (r *turn) failedBefore() step.Decision {
+	for _, f := range r.Cluster.FailedChanges {
+		if f.Change == r.change {
+			return r.Wait(reasons.RolloutStopped, "The rollout is stopped: %s was removed before it became healthy with %s. "+
+				"Correct the spec. Or, to continue with the same change, set the annotation ichor.maesh.dev/retry of TalosCluster %s to a new value",
+				f.Machine, f.With, r.Cluster.Name)
+		}
+	}
+	return nil
 }
 
 // stopped keeps a declaration from all others once one machine did not work with it, or has been silent since it was given it.

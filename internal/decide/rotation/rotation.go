@@ -103,7 +103,7 @@ func Judge(f facts.Cluster, r Rotation, others []facts.Operation) *guard.Refusal
 				"%s does not run what is declared", m.Name)
 		}
 	}
-	return nil
+	return guard.Suspended(f)
 }
 
 // Targets are the machines that have to take each phase on.

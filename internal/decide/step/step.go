@@ -23,6 +23,8 @@ const (
 	Confirm Step = "Confirm"
 	// TakeBack what the machine tries, since something else is declared by now.
 	TakeBack Step = "TakeBack"
+	// Discard removes the record of a Talos upgrade that was withdrawn before the machine booted it.
+	Discard Step = "Discard"
 	// GiveUp a change with which the machine did not work: it is written down.
 	GiveUp Step = "GiveUp"
 	// Stage writes the declared configuration to disk, for the next boot.

@@ -85,10 +85,30 @@ func (t Target) Volumes() Decision {
 // Unpaused waits while a person keeps anything from beginning in the cluster.
 func (t Target) Unpaused() Decision {
 	if t.Cluster.Pace.Paused == "" {
-		return nil
+		return t.Unsuspended()
 	}
 	return t.Wait(reasons.RolloutPaused, "TalosCluster %s is paused: %s. Nothing begins on its machines before "+
 		"spec.forProvider.rollout.paused is removed", t.Cluster.Name, t.Cluster.Pace.Paused)
+}
+
+// Unsuspended waits while the TalosCluster or its topology has the Crossplane pause annotation.
+func (t Target) Unsuspended() Decision {
+	if refusal := guard.Suspended(t.Cluster); refusal != nil {
+		return t.Wait(refusal.Reason, "%s", refusal.Error())
+	}
+	return nil
+}
+
+// Checked waits until the rollout checks pass. A machine whose Node is missing or not Ready does not wait: it provides no capacity, and
+// it may be the reason why a check fails.
+func (t Target) Checked() Decision {
+	node, known := t.Machine.Node.Get()
+	if t.Cluster.Pace.Unmet == "" || (known && !node.Ready) || etcd.Fails(t.Cluster, t.Machine) {
+		return nil
+	}
+	return t.Wait(reasons.CheckUnmet, "%s is not disrupted while a check in spec.forProvider.rollout.checks of TalosCluster %s fails: %s. "+
+		"Resumes automatically when the check passes. To proceed without it, remove the check",
+		t.Machine.Name, t.Cluster.Name, t.Cluster.Pace.Unmet)
 }
 
 // Unheld waits while somebody holds the machine. It says what is on hold, and what was not done.

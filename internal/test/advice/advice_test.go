@@ -40,7 +40,8 @@ var all = [][]story{
 	admissionStories, identityStories, gateStories, cordonStories, nodeStories, removalStories, drainStories, lockStories, lateStories,
 	machineStories, bootstrapStories, evenStories, pkiStories, importStories, somebodyElsesStories, teardownStories, etcdStories,
 	configStories, versionStories, upgradeStories, manifestStories, topologyStories, inventoryStories, rejoinStories,
-	approvalStories, operationStories, restoreStories, rotationStories,
+	approvalStories, operationStories, restoreStories, rotationStories, policyStories, recoveryStories, evictionStories,
+	rollbackStories,
 }
 
 // TestAdvice does what the product tells people to do, and nothing besides. What is told and in no story is an error.

@@ -49,6 +49,7 @@ type box struct {
 	platform    bool          // gives it its configuration back, whenever it was wiped
 	immune      bool          // resets do not wipe it
 	sees        []member      // a list of members that is out of date
+	stale       []member      // the members of an old etcd cluster that it serves instead of the current one
 	neverVotes  bool
 	leavesFail  bool
 	hostname    string // under which its kubelet runs, whatever is declared
@@ -177,7 +178,7 @@ func (b *box) goBack() {
 
 // join has a machine that has its configuration become a member of its cluster, as far as it can.
 func (w *world) join(b *box) {
-	if b.controls() && b.etcd.State == "" {
+	if b.controls() && b.etcd.State == "" && b.stale == nil {
 		i := slices.IndexFunc(w.members, func(m member) bool { return m.id == b.member })
 		switch {
 		case i >= 0 && w.members[i].learner && !b.neverVotes:
@@ -314,7 +315,7 @@ func (d talosAPI) tell(op string, effect func() error) error {
 // state is what the machine answers to a question.
 func (d talosAPI) state(question string) (kit.State, error) {
 	return ask(d, question, func() (kit.State, error) {
-		serves := d.w.serves(d.box)
+		serves := d.w.serves(d.box) || d.stale != nil
 		if !serves && (question == "EtcdStatus" || question == "EtcdMembers") {
 			return kit.State{}, d.fails(question, talos.Other, "etcd does not run")
 		}
@@ -333,29 +334,32 @@ func (d talosAPI) state(question string) (kit.State, error) {
 		if !s.Status.Ready {
 			s.Status.Unmet = []string{"services: etcd is not healthy"}
 		}
-		if !serves {
-			return s, nil
-		}
-		i := slices.IndexFunc(d.w.members, func(m member) bool { return m.id == d.member })
-		s.Etcd = talos.EtcdStatus{
-			Member:  d.member,
-			Leader:  d.w.leader,
-			Term:    7,
-			Storage: cmp.Or(d.storage, "3.6.0"),
-			Learner: d.w.members[i].learner,
-		}
-		if !d.w.quorum(0) {
-			s.Etcd.Leader, s.Etcd.Errors = 0, []string{"etcdserver: no leader"}
-		}
-		list := d.w.members
-		if d.sees != nil {
-			list = d.sees
-		}
-		for _, m := range list {
-			s.Members = append(s.Members, talos.Member{ID: m.id, Name: m.name, Learner: m.learner, PeerHosts: []string{m.host}})
+		if serves {
+			s.Etcd, s.Members = d.etcdState()
 		}
 		return s, nil
 	})
+}
+
+// etcdState returns the status and the member list of an etcd member that serves.
+func (d talosAPI) etcdState() (talos.EtcdStatus, []talos.Member) {
+	list, leader := d.w.members, d.w.leader
+	if d.stale != nil {
+		list, leader = d.stale, d.stale[len(d.stale)-1].id
+	}
+	i := slices.IndexFunc(list, func(m member) bool { return m.id == d.member })
+	status := talos.EtcdStatus{Member: d.member, Leader: leader, Term: 7, Storage: cmp.Or(d.storage, "3.6.0"), Learner: list[i].learner}
+	if !d.w.quorum(0) {
+		status.Leader, status.Errors = 0, []string{"etcdserver: no leader"}
+	}
+	if d.sees != nil {
+		list = d.sees
+	}
+	var members []talos.Member
+	for _, m := range list {
+		members = append(members, talos.Member{ID: m.id, Name: m.name, Learner: m.learner, PeerHosts: []string{m.host}})
+	}
+	return status, members
 }
 
 // service is its etcd as Talos sees it.
@@ -365,7 +369,7 @@ func (d talosAPI) service() talos.Service {
 		return d.etcd
 	case d.member == 0:
 		return talos.Service{State: "Preparing"}
-	case !has(d.w.members, d.member):
+	case !has(d.w.members, d.member) && d.stale == nil:
 		return talos.Service{State: "Finished"}
 	}
 	return talos.Service{State: "Running"}
@@ -458,7 +462,15 @@ func (d talosAPI) Reboot(context.Context) error {
 }
 
 func (d talosAPI) Rollback(context.Context) error {
-	return d.tell("Rollback", func() error { d.next, d.stage = d.earlier, rebooting; return nil })
+	return d.tell("Rollback", func() error {
+		// Talos switches the default boot entry. After an installation, the other entry is the running version.
+		if d.stage = rebooting; d.next != "" {
+			d.earlier, d.next = d.next, ""
+		} else {
+			d.next = d.earlier
+		}
+		return nil
+	})
 }
 
 func (d talosAPI) Defragment(context.Context) error {

@@ -35,6 +35,7 @@ var speakers = []string{
 	"decide/rotation",
 	"decide/step",
 	"disruption",
+	"eviction",
 	"topology",
 	"webhook",
 }

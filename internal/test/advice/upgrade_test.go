@@ -77,7 +77,7 @@ var upgradeStories = []story{
 		ways: []follow{
 			{words: "choose the earlier version in its boot menu, and keep that with talosctl rollback", ends: rolledBackOf("cp-2"),
 				do: func(w *world, _ string) { w.box("cp-2").next = ""; w.reboot("cp-2") }},
-			{words: "replace it instead", ends: runsTalos("cp-3"), do: func(w *world, _ string) { w.replace("cp-2", "cp-4") }},
+			{words: "replace it instead", ends: gone("cp-2"), do: func(w *world, _ string) { w.replace("cp-2", "cp-4") }},
 		},
 	},
 }

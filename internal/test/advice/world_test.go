@@ -316,7 +316,7 @@ func (a machineClients) Look(ctx context.Context, mg *v1alpha1.TalosMachine) (su
 	return a.survey.Look(ctx, mg, surveyAccess{a.access})
 }
 
-func (a machineClients) Drain() v1alpha1.MachineDrain { return a.Settings.Drain }
+func (a access) Drain() v1alpha1.MachineDrain { return a.Settings.Drain }
 
 func (a machineClients) ImageFactory() string { return a.Settings.ImageFactory }
 func (a machineClients) KeepsSnapshots() bool { return a.Settings.KeepsSnapshots }

@@ -46,6 +46,7 @@ var layout = map[string]layer{
 	},
 	"internal/decide/operation": {
 		imports: []string{
+			"internal/versions",
 			"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/reboot",
 			"internal/decide/step",
 		},
@@ -99,6 +100,8 @@ var layout = map[string]layer{
 
 	"internal/survey": {
 		imports: []string{
+			"internal/eviction",
+			"apis/topology/v1alpha1",
 			"apis/reasons",
 			"apis/v1alpha1",
 			"internal/address",
@@ -114,6 +117,7 @@ var layout = map[string]layer{
 	},
 	"internal/act": {
 		imports: []string{
+			"internal/eviction",
 			"apis/v1alpha1", "internal/decide/facts", "internal/decide/guard", "internal/decide/step", "internal/declared", "internal/talos",
 		},
 		never: both(noTalosAPI, noReconcile),
@@ -126,6 +130,7 @@ var layout = map[string]layer{
 	},
 	"internal/disruption": {
 		imports: []string{
+			"internal/eviction",
 			"apis/reasons",
 			"apis/v1alpha1",
 			"internal/act",
@@ -145,6 +150,7 @@ var layout = map[string]layer{
 		never:   both(noKubernetes, noGRPC),
 	},
 	"internal/redact":   {never: both(noKubernetes, noTalosAPI)},
+	"internal/eviction": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/versions": {never: both(noKubernetes, both(noTalosAPI, noGRPC))},
 	"internal/declared": {
 		imports: []string{"apis/v1alpha1", "internal/address", "internal/decide/step", "internal/machineconfig"},
@@ -199,6 +205,7 @@ var layout = map[string]layer{
 	},
 	"internal/controller/talosoperation": {
 		imports: []string{
+			"internal/eviction",
 			"apis/reasons",
 			"apis/v1alpha1",
 			"internal/act",
@@ -267,6 +274,7 @@ var layout = map[string]layer{
 	},
 	"internal/controller/talosmachine": {
 		imports: []string{
+			"internal/eviction",
 			"apis/reasons",
 			"apis/v1alpha1",
 			"internal/act",
@@ -439,6 +447,7 @@ var layout = map[string]layer{
 	// What people run themselves. It asks machines what they are, and changes nothing on one.
 	"internal/cli": {
 		imports: []string{
+			"internal/eviction",
 			"apis/reasons",
 			"apis/topology/v1alpha1",
 			"apis/v1alpha1",

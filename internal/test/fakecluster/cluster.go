@@ -275,3 +275,6 @@ func (a Access) Ready(context.Context, string) (ready, answered bool) { return t
 func (a Access) Objects() (dynamic.Interface, error) {
 	return kit.Objects(runtime.NewScheme()), nil
 }
+
+// Drain returns no drain defaults.
+func (Access) Drain() v1alpha1.MachineDrain { return v1alpha1.MachineDrain{} }

@@ -168,6 +168,16 @@ spec:
                     description: Drain says how a Node is drained before a removal
                       or a reboot.
                     properties:
+                      afterTimeout:
+                        description: |-
+                          AfterTimeout is what happens when the drain for a reboot, an upgrade or a rollback exceeds the timeout. Wait keeps draining. Proceed
+                          restarts the machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns
+                          always wait. Default: Wait.
+                        maxLength: 32
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be Wait or Proceed
+                          rule: self in ['Wait', 'Proceed']
                       deleteEmptyDirData:
                         description: |-
                           DeleteEmptyDirData evicts pods with emptyDir volumes, whose data is lost. Without it such pods block the drain.
@@ -177,10 +187,45 @@ spec:
                         description: 'Force evicts pods that no controller will create
                           again. Without it such pods block the drain. Default: false.'
                         type: boolean
+                      keepEmptyDirData:
+                        description: |-
+                          KeepEmptyDirData makes pods with emptyDir volumes block the drain even if the provider config sets deleteEmptyDirData. It takes
+                          precedence over deleteEmptyDirData at the same level. Default: false.
+                        type: boolean
+                      skip:
+                        description: |-
+                          Skip selects pods that are not evicted. They stop when the machine restarts or is reset. The value of a machine replaces the value of
+                          the provider config. Default: none.
+                        properties:
+                          pods:
+                            description: Pods lists selectors. A pod is skipped if
+                              any selector matches it.
+                            items:
+                              description: A PodSelector matches the pods that meet
+                                all of its fields. A selector without fields matches
+                                no pod.
+                              properties:
+                                matchLabels:
+                                  additionalProperties:
+                                    type: string
+                                  description: 'MatchLabels are labels that the pods
+                                    must have. Default: any labels.'
+                                  maxProperties: 16
+                                  type: object
+                                namespace:
+                                  description: 'Namespace of the pods. Default: any
+                                    namespace.'
+                                  maxLength: 63
+                                  type: string
+                              type: object
+                            maxItems: 32
+                            type: array
+                            x-kubernetes-list-type: atomic
+                        type: object
                       timeout:
                         description: |-
-                          Timeout after which a drain that is not done shows as stuck. It is retried all the same and nothing is forced. A worker that was to
-                          be changed is given back then, and has its next turn after the others. Default: 10m.
+                          Timeout is how long a drain may run before it is reported as stuck. The provider keeps retrying and never forces an eviction. During a
+                          rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
                         type: string
                         x-kubernetes-validations:
                         - message: must be a positive time, such as 10m or 1h30m
@@ -325,6 +370,13 @@ spec:
                           description: Drain says how a Node is drained before a removal
                             or a reboot.
                           properties:
+                            afterTimeout:
+                              description: |-
+                                AfterTimeout is what happens when the drain for a reboot, an upgrade or a rollback exceeds the timeout. Wait keeps draining. Proceed
+                                restarts the machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns
+                                always wait. Default: Wait.
+                              maxLength: 32
+                              type: string
                             deleteEmptyDirData:
                               description: |-
                                 DeleteEmptyDirData evicts pods with emptyDir volumes, whose data is lost. Without it such pods block the drain.
@@ -335,10 +387,45 @@ spec:
                                 create again. Without it such pods block the drain.
                                 Default: false.'
                               type: boolean
+                            keepEmptyDirData:
+                              description: |-
+                                KeepEmptyDirData makes pods with emptyDir volumes block the drain even if the provider config sets deleteEmptyDirData. It takes
+                                precedence over deleteEmptyDirData at the same level. Default: false.
+                              type: boolean
+                            skip:
+                              description: |-
+                                Skip selects pods that are not evicted. They stop when the machine restarts or is reset. The value of a machine replaces the value of
+                                the provider config. Default: none.
+                              properties:
+                                pods:
+                                  description: Pods lists selectors. A pod is skipped
+                                    if any selector matches it.
+                                  items:
+                                    description: A PodSelector matches the pods that
+                                      meet all of its fields. A selector without fields
+                                      matches no pod.
+                                    properties:
+                                      matchLabels:
+                                        additionalProperties:
+                                          type: string
+                                        description: 'MatchLabels are labels that
+                                          the pods must have. Default: any labels.'
+                                        maxProperties: 16
+                                        type: object
+                                      namespace:
+                                        description: 'Namespace of the pods. Default:
+                                          any namespace.'
+                                        maxLength: 63
+                                        type: string
+                                    type: object
+                                  maxItems: 32
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                              type: object
                             timeout:
                               description: |-
-                                Timeout after which a drain that is not done shows as stuck. It is retried all the same and nothing is forced. A worker that was to
-                                be changed is given back then, and has its next turn after the others. Default: 10m.
+                                Timeout is how long a drain may run before it is reported as stuck. The provider keeps retrying and never forces an eviction. During a
+                                rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
                               type: string
                           type: object
                         hostname:
@@ -812,6 +899,13 @@ spec:
                       description: Drain says how a Node is drained before a removal
                         or a reboot.
                       properties:
+                        afterTimeout:
+                          description: |-
+                            AfterTimeout is what happens when the drain for a reboot, an upgrade or a rollback exceeds the timeout. Wait keeps draining. Proceed
+                            restarts the machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns
+                            always wait. Default: Wait.
+                          maxLength: 32
+                          type: string
                         deleteEmptyDirData:
                           description: |-
                             DeleteEmptyDirData evicts pods with emptyDir volumes, whose data is lost. Without it such pods block the drain.
@@ -822,10 +916,45 @@ spec:
                             create again. Without it such pods block the drain. Default:
                             false.'
                           type: boolean
+                        keepEmptyDirData:
+                          description: |-
+                            KeepEmptyDirData makes pods with emptyDir volumes block the drain even if the provider config sets deleteEmptyDirData. It takes
+                            precedence over deleteEmptyDirData at the same level. Default: false.
+                          type: boolean
+                        skip:
+                          description: |-
+                            Skip selects pods that are not evicted. They stop when the machine restarts or is reset. The value of a machine replaces the value of
+                            the provider config. Default: none.
+                          properties:
+                            pods:
+                              description: Pods lists selectors. A pod is skipped
+                                if any selector matches it.
+                              items:
+                                description: A PodSelector matches the pods that meet
+                                  all of its fields. A selector without fields matches
+                                  no pod.
+                                properties:
+                                  matchLabels:
+                                    additionalProperties:
+                                      type: string
+                                    description: 'MatchLabels are labels that the
+                                      pods must have. Default: any labels.'
+                                    maxProperties: 16
+                                    type: object
+                                  namespace:
+                                    description: 'Namespace of the pods. Default:
+                                      any namespace.'
+                                    maxLength: 63
+                                    type: string
+                                type: object
+                              maxItems: 32
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          type: object
                         timeout:
                           description: |-
-                            Timeout after which a drain that is not done shows as stuck. It is retried all the same and nothing is forced. A worker that was to
-                            be changed is given back then, and has its next turn after the others. Default: 10m.
+                            Timeout is how long a drain may run before it is reported as stuck. The provider keeps retrying and never forces an eviction. During a
+                            rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
                           type: string
                       type: object
                     from:
@@ -939,6 +1068,13 @@ spec:
                             description: Drain says how a Node is drained before a
                               removal or a reboot.
                             properties:
+                              afterTimeout:
+                                description: |-
+                                  AfterTimeout is what happens when the drain for a reboot, an upgrade or a rollback exceeds the timeout. Wait keeps draining. Proceed
+                                  restarts the machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns
+                                  always wait. Default: Wait.
+                                maxLength: 32
+                                type: string
                               deleteEmptyDirData:
                                 description: |-
                                   DeleteEmptyDirData evicts pods with emptyDir volumes, whose data is lost. Without it such pods block the drain.
@@ -949,10 +1085,45 @@ spec:
                                   will create again. Without it such pods block the
                                   drain. Default: false.'
                                 type: boolean
+                              keepEmptyDirData:
+                                description: |-
+                                  KeepEmptyDirData makes pods with emptyDir volumes block the drain even if the provider config sets deleteEmptyDirData. It takes
+                                  precedence over deleteEmptyDirData at the same level. Default: false.
+                                type: boolean
+                              skip:
+                                description: |-
+                                  Skip selects pods that are not evicted. They stop when the machine restarts or is reset. The value of a machine replaces the value of
+                                  the provider config. Default: none.
+                                properties:
+                                  pods:
+                                    description: Pods lists selectors. A pod is skipped
+                                      if any selector matches it.
+                                    items:
+                                      description: A PodSelector matches the pods
+                                        that meet all of its fields. A selector without
+                                        fields matches no pod.
+                                      properties:
+                                        matchLabels:
+                                          additionalProperties:
+                                            type: string
+                                          description: 'MatchLabels are labels that
+                                            the pods must have. Default: any labels.'
+                                          maxProperties: 16
+                                          type: object
+                                        namespace:
+                                          description: 'Namespace of the pods. Default:
+                                            any namespace.'
+                                          maxLength: 63
+                                          type: string
+                                      type: object
+                                    maxItems: 32
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                type: object
                               timeout:
                                 description: |-
-                                  Timeout after which a drain that is not done shows as stuck. It is retried all the same and nothing is forced. A worker that was to
-                                  be changed is given back then, and has its next turn after the others. Default: 10m.
+                                  Timeout is how long a drain may run before it is reported as stuck. The provider keeps retrying and never forces an eviction. During a
+                                  rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
                                 type: string
                             type: object
                           hostname:
@@ -1240,6 +1411,17 @@ spec:
                 maxItems: 256
                 type: array
                 x-kubernetes-list-type: set
+              restoreFrom:
+                description: |-
+                  RestoreFrom starts the cluster from an etcd snapshot, for example after all control planes were lost. The topology must have the
+                  namespace, the name and the PKI (secretsRef) of the original cluster. Default: etcd starts empty.
+                properties:
+                  snapshot:
+                    description: 'Snapshot by its name in the store. Default: the
+                      youngest.'
+                    maxLength: 253
+                    type: string
+                type: object
               rollout:
                 description: Rollout says when and how fast a change of this declaration
                   reaches the machines.
@@ -1403,6 +1585,40 @@ spec:
                 x-kubernetes-validations:
                 - message: 'name must be set: the name of a Secret in the same namespace'
                   rule: has(self.name)
+              snapshots:
+                description: 'Snapshots schedules etcd snapshots. The ProviderConfig
+                  specifies where they are stored. Default: no scheduled snapshots.'
+                properties:
+                  keep:
+                    default: 28
+                    description: 'Keep is how many of these snapshots are kept. Older
+                      ones are deleted once a new one is there. Default: 28.'
+                    type: integer
+                    x-kubernetes-validations:
+                    - message: must be a number from 1 to 1000
+                      rule: self >= 1 && self <= 1000
+                  schedule:
+                    description: 'Schedule as a cron expression: minute, hour, day
+                      of the month, month, day of the week. For example "0 */6 * *
+                      *": every six hours.'
+                    maxLength: 128
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a cron expression of five fields, such as 0
+                        */6 * * * for every six hours
+                      rule: self.matches('^([-0-9A-Za-z*/,?]+ +){4}[-0-9A-Za-z*/,?]+$')
+                  timeZone:
+                    description: 'TimeZone of schedule, such as Europe/Vienna. Default:
+                      UTC.'
+                    maxLength: 64
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be the name of a time zone, such as Europe/Vienna
+                      rule: self.matches('^[0-9A-Za-z_+/-]*$') && self != 'Local'
+                type: object
+                x-kubernetes-validations:
+                - message: schedule must be set, such as 0 */6 * * *
+                  rule: has(self.schedule)
               versions:
                 description: Versions of Talos and Kubernetes that the machines should
                   run.
@@ -1443,6 +1659,9 @@ spec:
               rule: has(self.versions)
             - message: 'controlPlanes must be set: a count and a list of machines'
               rule: has(self.controlPlanes)
+            - message: 'restoreFrom needs secretsRef: a snapshot can only be used
+                with the PKI of its cluster'
+              rule: '!has(self.restoreFrom) || has(self.secretsRef)'
           status:
             description: A TalosTopologyStatus is what is observed of a topology.
             properties:

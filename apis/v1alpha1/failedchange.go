@@ -1,0 +1,54 @@
+package v1alpha1
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// A FailedChange is the value of AnnotationFailedChange, in JSON. It keeps a rollout stopped after the TalosMachine with the failure is
+// gone.
+type FailedChange struct {
+	// Machine is the name of the TalosMachine.
+	Machine string `json:"machine"`
+	// Change identifies the change, as in ChangeRecord.
+	Change string `json:"change"`
+	// With describes the change for messages.
+	With string `json:"with"`
+	// At is when the machine received the change.
+	At metav1.Time `json:"at,omitzero"`
+	// Retry is the value of AnnotationRetry on the TalosCluster when the failure was recorded.
+	Retry string `json:"retry,omitempty"`
+}
+
+// IsRetried reports whether the annotations request a retry that is newer than the recorded one. Removing AnnotationRetry is not a
+// request, because GitOps controllers remove annotations that are not in Git.
+func IsRetried(annotations map[string]string, recorded string) bool {
+	retry := annotations[AnnotationRetry]
+	return retry != "" && retry != recorded
+}
+
+// FailedChange returns the recorded failure of a removed machine, or nil.
+func (c *TalosCluster) FailedChange() (*FailedChange, error) {
+	text, ok := c.GetAnnotations()[AnnotationFailedChange]
+	if !ok {
+		return nil, nil
+	}
+	f := &FailedChange{}
+	if err := json.Unmarshal([]byte(text), f); err != nil {
+		return nil, fmt.Errorf("cannot parse annotation %q of TalosCluster %q: %w", AnnotationFailedChange, c.GetName(), err)
+	}
+	return f, nil
+}
+
+// SetFailedChange writes f into the annotations of this object, in memory only.
+func (c *TalosCluster) SetFailedChange(f FailedChange) error {
+	text, err := json.Marshal(f)
+	if err != nil {
+		return fmt.Errorf("cannot encode the failed change of TalosCluster %q: %w", c.GetName(), err)
+	}
+	meta.AddAnnotations(c, map[string]string{AnnotationFailedChange: string(text)})
+	return nil
+}

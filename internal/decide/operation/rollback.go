@@ -1,0 +1,86 @@
+package operation
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/guard"
+	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/versions"
+)
+
+// DefaultRollbackVersion returns the version that the targets with the newest Talos version ran before their last upgrade. It undoes a
+// partial upgrade without affecting the machines that the upgrade did not reach. It is empty if that version is not known.
+func DefaultRollbackVersion(f facts.Cluster, o Operation) string {
+	newest, previous := "", ""
+	for _, m := range o.left(f) {
+		switch runs := talosVersion(m); {
+		case newest == "", versions.Newer(runs, newest):
+			newest, previous = runs, m.Earlier.Talos
+		case runs == newest:
+			previous = cmp.Or(previous, m.Earlier.Talos)
+		}
+	}
+	return previous
+}
+
+// talosVersion returns the version that a machine runs, or that it last ran if it was not queried.
+func talosVersion(m facts.Machine) string {
+	live, _ := m.Live.Get()
+	runs, _ := live.TalosVersion.Get()
+	return cmp.Or(runs, m.LastVersion)
+}
+
+// isRolledBack reports whether the operation is a rollback and the machine already runs the target version.
+func (o Operation) isRolledBack(m facts.Machine) bool {
+	return o.Down == step.Rollback && o.RollbackTo != "" && talosVersion(m) == o.RollbackTo
+}
+
+// checkRollback refuses a rollback that would not boot the target version. Talos switches to its other boot entry without checking
+// which version that entry has.
+func (o Operation) checkRollback(f facts.Cluster, t facts.MachineID) *guard.Refusal {
+	m, _ := f.Machine(t)
+	switch {
+	case o.isRolledBack(m):
+		return nil
+	case m.Earlier.Talos != "" && m.Earlier.Talos != o.RollbackTo:
+		return guard.Refuse(reasons.NothingToRollBack,
+			"Set spec.cancel of this operation to true, and create an operation without this machine or with that version",
+			"A rollback of %s would boot Talos %s, which is not the target version of the operation", m.Name, m.Earlier.Talos)
+	}
+	return cmp.Or(goesBack(f, t), guard.Reboot(f, t))
+}
+
+// goesBack refuses to have a machine boot an earlier Talos that nobody knows, that would be upgraded again, or whose etcd would not start.
+func goesBack(f facts.Cluster, t facts.MachineID) *guard.Refusal {
+	m, _ := f.Machine(t)
+	switch {
+	case m.Earlier.Talos == "" || m.Earlier.Etcd == "" || m.Config.Given:
+		return guard.Refuse(reasons.NothingToRollBack,
+			"If it was upgraded by hand, take it back by hand: talosctl rollback",
+			"%s is not known to have run an older Talos before, or is being changed", m.Name)
+	case m.Earlier.Outgrown: // Kubernetes never goes back.
+		return guard.Refuse(reasons.KubernetesTooNew,
+			"Set spec.cancel of this operation to true, and declare a newer Talos instead",
+			"Talos %s, which %s ran before, does not run the Kubernetes that TalosCluster %s runs by now", m.Earlier.Talos, m.Name, f.Name)
+	case f.Pace.Paused == "":
+		return guard.Refuse(reasons.NotPausedYet,
+			"Set spec.forProvider.rollout.paused of TalosCluster "+f.Name+" to the reason. When all machines run the earlier version, declare it, "+
+				"and remove paused",
+			"%s would be upgraded again as soon as it ran %s", m.Name, m.Earlier.Talos)
+	case m.Role != facts.ControlPlane:
+		return nil
+	}
+	told := slices.ContainsFunc(f.Etcd.Views, func(v facts.View) bool { return v.Machine == t })
+	newer := slices.ContainsFunc(f.Etcd.Views, func(v facts.View) bool { return !strings.HasPrefix(v.Storage, m.Earlier.Etcd+".") })
+	if told && !newer {
+		return nil
+	}
+	return guard.Refuse(reasons.EtcdTooNew,
+		"Take a snapshot of etcd, and downgrade it: talosctl etcd downgrade enable "+m.Earlier.Etcd+". This goes on by itself when "+
+			"talosctl etcd status shows that storage version for all members",
+		"The etcd of Talos %s starts only with what etcd %s can read, and that is not known of all members", m.Earlier.Talos, m.Earlier.Etcd)
+}

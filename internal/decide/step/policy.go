@@ -1,0 +1,30 @@
+package step
+
+import (
+	"slices"
+
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/guard"
+)
+
+// unrestricted are the steps that need no access to the machine. They undo the provider's own cordon, or write only to the management
+// cluster at the end of a removal or of a rotation phase.
+var unrestricted = []Step{Uncordon, Release, Rotate}
+
+// EnforcePolicy replaces a step with a refusal if the TalosMachine does not grant the access that the workflow needs. The runner applies
+// it to the decisions of every workflow.
+func EnforcePolicy(f facts.Cluster, d Decision, access facts.Access) Decision {
+	a, isStep := d.(Act)
+	if !isStep || slices.Contains(unrestricted, a.Step) {
+		return d
+	}
+	m, _ := f.Machine(a.Machine)
+	refusal := guard.Policy(m, access)
+	if refusal == nil && (a.Step == RemoveMember || a.Step == RemoveLostMember) {
+		refusal = guard.Peer(f, m.ID)
+	}
+	if refusal == nil {
+		return d
+	}
+	return Look(f, m).Settle(Refuse{Refusal: refusal}, false, false)
+}

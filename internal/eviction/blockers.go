@@ -1,0 +1,90 @@
+package eviction
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/kubectl/pkg/util/podutils"
+	"k8s.io/utils/ptr"
+)
+
+// Preview describes the pods that would block the drain of a Node now. It changes nothing.
+func Preview(ctx context.Context, k kubernetes.Interface, node string, o Options) ([]string, error) {
+	pods, err := Pods(ctx, k, node, time.Time{}, o)
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the pods of Node %q: %w", node, err)
+	}
+	budgets, err := k.PolicyV1().PodDisruptionBudgets(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("cannot list PodDisruptionBudgets: %w", err)
+	}
+	blockers := Protected(pods, o)
+	for i := range pods {
+		// The eviction API ignores budgets for pods that are pending or finished.
+		if why := BlockingBudget(&pods[i], budgets.Items); why != "" && pods[i].Status.Phase == corev1.PodRunning {
+			blockers = append(blockers, why)
+		}
+	}
+	return blockers, nil
+}
+
+// Protected describes the pods whose eviction would lose something that the options do not allow to lose.
+func Protected(pods []corev1.Pod, o Options) []string {
+	var unmanaged, withData, all []string
+	for i := range pods {
+		p := &pods[i]
+		if p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed {
+			continue
+		}
+		if !o.Force && metav1.GetControllerOf(p) == nil {
+			unmanaged = append(unmanaged, Name(p))
+		}
+		if !o.DeleteEmptyDirData && slices.ContainsFunc(p.Spec.Volumes, func(v corev1.Volume) bool { return v.EmptyDir != nil }) {
+			withData = append(withData, Name(p))
+		}
+	}
+	if len(unmanaged) > 0 {
+		all = append(all, "Pods that declare no controller (spec.forProvider.drain.force evicts them): "+strings.Join(unmanaged, ", "))
+	}
+	if len(withData) > 0 {
+		all = append(all, "Pods with local storage (spec.forProvider.drain.deleteEmptyDirData evicts them): "+strings.Join(withData, ", "))
+	}
+	return all
+}
+
+// BlockingBudget describes the PodDisruptionBudget that allows no disruption of a pod, with the next step. It is empty if there is none.
+func BlockingBudget(pod *corev1.Pod, budgets []policyv1.PodDisruptionBudget) string {
+	for i := range budgets {
+		b := &budgets[i]
+		s, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
+		if err != nil || b.GetNamespace() != pod.GetNamespace() || !s.Matches(labels.Set(pod.GetLabels())) || b.Status.DisruptionsAllowed > 0 {
+			continue
+		}
+		return fmt.Sprintf("pod %s is protected by PodDisruptionBudget %q, which allows %d disruptions now (%d healthy, %d needed): %s",
+			Name(pod), b.GetName(), b.Status.DisruptionsAllowed, b.Status.CurrentHealthy, b.Status.DesiredHealthy, remediation(pod, b))
+	}
+	return ""
+}
+
+// remediation returns the next step for a pod that a budget protects. Storage and database operators use budgets to protect the last copy
+// of data, so editing such a budget is unsafe.
+func remediation(pod *corev1.Pod, b *policyv1.PodDisruptionBudget) string {
+	owner := metav1.GetControllerOf(pod)
+	isBuiltIn := owner == nil || slices.Contains([]string{"apps/v1", "batch/v1", "v1"}, owner.APIVersion)
+	if !isBuiltIn || len(b.GetOwnerReferences()) > 0 {
+		return "an operator manages it, so do not edit the budget. Resumes automatically when the operator has another healthy replica"
+	}
+	advice := "run more such pods on other Nodes, or change the budget"
+	if !podutils.IsPodReady(pod) && ptr.Deref(b.Spec.UnhealthyPodEvictionPolicy, "") != policyv1.AlwaysAllow {
+		advice += ". That pod is not Ready: if the budget is only for pods that work, set its spec.unhealthyPodEvictionPolicy to AlwaysAllow"
+	}
+	return advice
+}

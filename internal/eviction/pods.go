@@ -1,0 +1,70 @@
+// Package eviction determines which pods a drain must evict, and which of them block it. The survey, the drain and the CLI share it, so
+// that they agree. It must never evict a pod.
+package eviction
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/kubectl/pkg/drain"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+)
+
+// Helper returns the drain helper of kubectl. It selects every pod except static pods and DaemonSet pods.
+func Helper(ctx context.Context, k kubernetes.Interface) *drain.Helper {
+	return &drain.Helper{
+		Ctx: ctx, Client: k, Out: io.Discard, ErrOut: io.Discard, ChunkSize: 500,
+		Force: true, DeleteEmptyDirData: true, IgnoreAllDaemonSets: true,
+		GracePeriodSeconds: -1, // Each pod uses its own.
+	}
+}
+
+// Pods returns the pods that must leave a Node before it is drained, sorted by name. cordonedAt is zero if the Node is not cordoned.
+func Pods(ctx context.Context, k kubernetes.Interface, node string, cordonedAt time.Time, o Options) ([]corev1.Pod, error) {
+	list, errs := Helper(ctx, k).GetPodsForDeletion(node)
+	if len(errs) > 0 {
+		return nil, errs[0]
+	}
+	pods := slices.DeleteFunc(list.Pods(), func(p corev1.Pod) bool { return o.skips(&p) || isScheduledDespiteCordon(&p, cordonedAt) })
+	slices.SortFunc(pods, func(a, b corev1.Pod) int { return strings.Compare(Name(&a), Name(&b)) })
+	return pods, nil
+}
+
+// Name returns the namespace and the name of a pod.
+func Name(p *corev1.Pod) string { return fmt.Sprintf("%s/%s", p.GetNamespace(), p.GetName()) }
+
+// CordonedAt returns when a Node was cordoned, or the zero time if it is not cordoned or the time is unknown. For a cordon of another tool,
+// the time comes from the taint that the node lifecycle controller adds.
+func CordonedAt(n *corev1.Node) time.Time {
+	if !n.Spec.Unschedulable {
+		return time.Time{}
+	}
+	if at, err := time.Parse(time.RFC3339, n.GetAnnotations()[v1alpha1.AnnotationCordonedAt]); err == nil {
+		return at
+	}
+	for _, t := range n.Spec.Taints {
+		if t.Key == corev1.TaintNodeUnschedulable && t.TimeAdded != nil {
+			return t.TimeAdded.Time
+		}
+	}
+	return time.Time{}
+}
+
+// isScheduledDespiteCordon reports whether a pod tolerates the cordon and was created after it. The scheduler prefers the emptiest Node, so
+// each replacement of such a pod would return, and the drain would never end.
+func isScheduledDespiteCordon(p *corev1.Pod, cordonedAt time.Time) bool {
+	if cordonedAt.IsZero() || p.GetCreationTimestamp().Time.Before(cordonedAt) {
+		return false
+	}
+	return slices.ContainsFunc(p.Spec.Tolerations, func(t corev1.Toleration) bool {
+		matchesKey := t.Key == "" || t.Key == corev1.TaintNodeUnschedulable
+		return matchesKey && t.Value == "" && (t.Effect == "" || t.Effect == corev1.TaintEffectNoSchedule)
+	})
+}

@@ -1,0 +1,49 @@
+package survey
+
+import (
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+)
+
+// UnrecordedFailure returns the change that a machine received and never passed its health checks with. It returns nil if there is none,
+// or if the TalosCluster already records that failure or a later one.
+func UnrecordedFailure(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (*v1alpha1.FailedChange, error) {
+	r, err := m.ChangeRecord()
+	if err != nil {
+		return nil, err
+	}
+	isUnverified := r.Change != "" && r.Outcome == "" && !r.Begun
+	isReverted := r.Outcome == v1alpha1.ChangeReverted && !v1alpha1.IsRetried(m.GetAnnotations(), r.Retry)
+	if !isUnverified && !isReverted {
+		return nil, nil
+	}
+	recorded, err := c.FailedChange()
+	if err != nil || (recorded != nil && !r.At.After(recorded.At.Time)) {
+		return nil, err
+	}
+	return &v1alpha1.FailedChange{
+		Machine: m.GetName(), Change: r.Change, With: r.With(), At: r.At, Retry: c.GetAnnotations()[v1alpha1.AnnotationRetry],
+	}, nil
+}
+
+// readFailedChanges collects the failure that the TalosCluster records, and those of deleted machines that are about to be recorded.
+func (o *objects) readFailedChanges() error {
+	if o.cluster == nil {
+		return nil
+	}
+	add := func(f *v1alpha1.FailedChange, err error) error {
+		if f != nil && !v1alpha1.IsRetried(o.cluster.GetAnnotations(), f.Retry) {
+			o.failed = append(o.failed, facts.FailedChange{Machine: f.Machine, Change: f.Change, With: f.With})
+		}
+		return err
+	}
+	for _, m := range o.declared {
+		if m.GetDeletionTimestamp() == nil {
+			continue
+		}
+		if err := add(UnrecordedFailure(o.cluster, m)); err != nil {
+			return err
+		}
+	}
+	return add(o.cluster.FailedChange())
+}
