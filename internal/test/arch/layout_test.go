@@ -240,6 +240,7 @@ var layout = map[string]layer{
 	"internal/controller/shard":          {imports: []string{"apis/v1alpha1"}, never: noTalosAPI},
 	"internal/controller/states":         {imports: []string{"internal/controller/shard"}, never: noTalosAPI},
 	"internal/controller/pace":           {imports: []string{"apis/reasons", "apis/v1alpha1"}, never: noTalosAPI},
+	"internal/test/fuzz":                 {},
 	"internal/test/lagging":              {never: noTalosAPI},
 	"internal/controller/requeue":        {never: noTalosAPI},
 	"internal/controller/providerconfig": {imports: []string{"apis/v1alpha1", "internal/controller/pace"}, never: noTalosAPI},
