@@ -21,8 +21,11 @@ type ProviderConfigSpec struct {
 	// +optional
 	Drain MachineDrain `json:"drain,omitzero"`
 
-	// ImageFactory is the host of the image factory for installers given by schematic. Default: factory.talos.dev.
+	// ImageFactory is the image factory for installers that are specified by schematic: a host with an optional port and path, and
+	// without a scheme. Default: factory.talos.dev.
 	// +optional
+	// +kubebuilder:validation:MaxLength=512
+	// +kubebuilder:validation:XValidation:rule="self.matches('^(([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|[[][0-9A-Fa-f:.]+[]])(:[0-9]+)?(/[0-9A-Za-z._-]+)*)?$')",message="must be a host with an optional port and path, and without https://, such as factory.talos.dev or registry.example.org:5000/factory"
 	ImageFactory string `json:"imageFactory,omitempty"`
 
 	// Snapshots says where snapshots of etcd are kept. Default: nowhere, so that none can be taken.
@@ -69,6 +72,11 @@ type ClusterProviderConfigSpec struct {
 	// before. Default: any machine.
 	// +optional
 	MachinePolicy *MachinePolicy `json:"machinePolicy,omitempty"`
+
+	// SnapshotPolicy restricts the S3 endpoints of all namespaced ProviderConfigs. If several ClusterProviderConfigs have a policy, each
+	// policy must allow the endpoint. Default: any endpoint.
+	// +optional
+	SnapshotPolicy *SnapshotPolicy `json:"snapshotPolicy,omitempty"`
 }
 
 // A MachinePolicy says which machines a site allows.
@@ -130,6 +138,7 @@ type ProviderConfig struct {
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
 	// +kubebuilder:validation:XValidation:rule="!has(self.snapshots) || !has(self.snapshots.directory)",message="only a ClusterProviderConfig can keep snapshots in a directory of the provider: set spec.snapshots.s3"
+	// +kubebuilder:validation:XValidation:rule="!has(self.snapshots) || !has(self.snapshots.s3) || !has(self.snapshots.s3.podIdentity) || !self.snapshots.s3.podIdentity",message="only a ClusterProviderConfig can use the identity of the provider's pod: set spec.snapshots.s3.secretRef"
 	Spec   ProviderConfigSpec   `json:"spec"`
 	Status ProviderConfigStatus `json:"status,omitempty"`
 }

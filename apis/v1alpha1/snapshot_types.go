@@ -36,7 +36,8 @@ func (s *SnapshotStore) Exists() bool { return s != nil && (s.S3 != nil || s.Dir
 
 // A SnapshotBucket is a bucket of a service that speaks S3.
 //
-// +kubebuilder:validation:XValidation:rule="has(self.endpoint) && has(self.bucket) && has(self.secretRef)",message="endpoint, bucket and secretRef must be set, such as endpoint: https://s3.example.org and bucket: etcd"
+// +kubebuilder:validation:XValidation:rule="has(self.endpoint) && has(self.bucket)",message="endpoint and bucket must be set, such as endpoint: https://s3.example.org and bucket: etcd"
+// +kubebuilder:validation:XValidation:rule="has(self.secretRef) != (has(self.podIdentity) && self.podIdentity)",message="set exactly one of secretRef and podIdentity"
 type SnapshotBucket struct {
 	// Endpoint is the URL of the service, such as https://s3.eu-central-1.amazonaws.com.
 	// +optional
@@ -50,20 +51,40 @@ type SnapshotBucket struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-z][-0-9a-z.]{1,61}[0-9a-z]$')",message="must be the name of a bucket, such as etcd-snapshots"
 	Bucket string `json:"bucket"`
 
-	// Prefix of all names in the bucket, such as site-a. Two sites that share a bucket must not have the same one. Default: none.
+	// Prefix is prepended to all object keys, such as site-a. Leading and trailing slashes are ignored. Management clusters that share a
+	// bucket must use different prefixes. Default: none.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
 	Prefix string `json:"prefix,omitempty"`
 
-	// Region of the bucket. Default: us-east-1, which most services other than Amazon's take.
+	// Region is the region of the bucket. Default: the region in an AWS endpoint, else the region that the service reports, else us-east-1.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	Region string `json:"region,omitempty"`
 
-	// SecretRef names a Secret with the keys accesskey and secretkey, and with ca.crt if the service has a certificate of its own authority.
-	// That of a ProviderConfig must be in the namespace of that ProviderConfig.
+	// SecretRef names a Secret with the keys accesskey and secretkey. The optional key sessiontoken holds the token of temporary
+	// credentials, and the optional key ca.crt holds a private CA. For a ProviderConfig, the Secret must be in the same namespace. Required
+	// unless podIdentity is true.
 	// +optional
-	SecretRef xpv2.SecretReference `json:"secretRef"`
+	SecretRef xpv2.SecretReference `json:"secretRef,omitzero"`
+
+	// PodIdentity uses the AWS credentials of the provider's pod instead of secretRef: environment variables, IAM roles for service
+	// accounts, a shared credentials file, EKS Pod Identity or the EC2 instance role. Only a ClusterProviderConfig may set it.
+	// Default: false.
+	// +optional
+	PodIdentity bool `json:"podIdentity,omitempty"`
+}
+
+// A SnapshotPolicy restricts where namespaced ProviderConfigs may store etcd snapshots.
+type SnapshotPolicy struct {
+	// Endpoints lists the allowed values of spec.snapshots.s3.endpoint, such as https://s3.example.org. Scheme, host and port must match.
+	// An empty list allows no endpoint.
+	// +optional
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:MaxLength=512
+	// +kubebuilder:validation:items:XValidation:rule="self.matches('^https?://[^/@]+/?$')",message="must be a URL with only a host, such as https://s3.example.org"
+	Endpoints []string `json:"endpoints,omitempty"`
 }
 
 // SnapshotEncryption says for whom snapshots are encrypted.
