@@ -162,9 +162,15 @@ spec:
                         && duration(self) > duration('0s')
                 type: object
               imageFactory:
-                description: 'ImageFactory is the host of the image factory for installers
-                  given by schematic. Default: factory.talos.dev.'
+                description: |-
+                  ImageFactory is the image factory for installers that are specified by schematic: a host with an optional port and path, and
+                  without a scheme. Default: factory.talos.dev.
+                maxLength: 512
                 type: string
+                x-kubernetes-validations:
+                - message: must be a host with an optional port and path, and without
+                    https://, such as factory.talos.dev or registry.example.org:5000/factory
+                  rule: self.matches('^(([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|[[][0-9A-Fa-f:.]+[]])(:[0-9]+)?(/[0-9A-Za-z._-]+)*)?$')
               machinePolicy:
                 description: |-
                   MachinePolicy says which machines the site allows. Unlike everything else in here it holds for every TalosMachine,
@@ -204,6 +210,25 @@ spec:
                       - uuid
                       - maintenanceFingerprint
                       type: string
+                    type: array
+                    x-kubernetes-list-type: set
+                type: object
+              snapshotPolicy:
+                description: |-
+                  SnapshotPolicy restricts the S3 endpoints of all namespaced ProviderConfigs. If several ClusterProviderConfigs have a policy, each
+                  policy must allow the endpoint. Default: any endpoint.
+                properties:
+                  endpoints:
+                    description: |-
+                      Endpoints lists the allowed values of spec.snapshots.s3.endpoint, such as https://s3.example.org. Scheme, host and port must match.
+                      An empty list allows no endpoint.
+                    items:
+                      maxLength: 512
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be a URL with only a host, such as https://s3.example.org
+                        rule: self.matches('^https?://[^/@]+/?$')
+                    maxItems: 64
                     type: array
                     x-kubernetes-list-type: set
                 type: object
@@ -277,21 +302,29 @@ spec:
                         x-kubernetes-validations:
                         - message: must be a URL with only a host, such as https://s3.example.org
                           rule: self.matches('^https?://[^/@]+/?$')
+                      podIdentity:
+                        description: |-
+                          PodIdentity uses the AWS credentials of the provider's pod instead of secretRef: environment variables, IAM roles for service
+                          accounts, a shared credentials file, EKS Pod Identity or the EC2 instance role. Only a ClusterProviderConfig may set it.
+                          Default: false.
+                        type: boolean
                       prefix:
-                        description: 'Prefix of all names in the bucket, such as site-a.
-                          Two sites that share a bucket must not have the same one.
-                          Default: none.'
+                        description: |-
+                          Prefix is prepended to all object keys, such as site-a. Leading and trailing slashes are ignored. Management clusters that share a
+                          bucket must use different prefixes. Default: none.
                         maxLength: 512
                         type: string
                       region:
-                        description: 'Region of the bucket. Default: us-east-1, which
-                          most services other than Amazon''s take.'
+                        description: 'Region is the region of the bucket. Default:
+                          the region in an AWS endpoint, else the region that the
+                          service reports, else us-east-1.'
                         maxLength: 64
                         type: string
                       secretRef:
                         description: |-
-                          SecretRef names a Secret with the keys accesskey and secretkey, and with ca.crt if the service has a certificate of its own authority.
-                          That of a ProviderConfig must be in the namespace of that ProviderConfig.
+                          SecretRef names a Secret with the keys accesskey and secretkey. The optional key sessiontoken holds the token of temporary
+                          credentials, and the optional key ca.crt holds a private CA. For a ProviderConfig, the Secret must be in the same namespace. Required
+                          unless podIdentity is true.
                         properties:
                           name:
                             description: Name of the secret.
@@ -305,9 +338,11 @@ spec:
                         type: object
                     type: object
                     x-kubernetes-validations:
-                    - message: 'endpoint, bucket and secretRef must be set, such as
-                        endpoint: https://s3.example.org and bucket: etcd'
-                      rule: has(self.endpoint) && has(self.bucket) && has(self.secretRef)
+                    - message: 'endpoint and bucket must be set, such as endpoint:
+                        https://s3.example.org and bucket: etcd'
+                      rule: has(self.endpoint) && has(self.bucket)
+                    - message: set exactly one of secretRef and podIdentity
+                      rule: has(self.secretRef) != (has(self.podIdentity) && self.podIdentity)
                 type: object
                 x-kubernetes-validations:
                 - message: set one of s3 and directory
