@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -22,62 +23,98 @@ func (in *Input) patch(c coreconfig.Provider) (coreconfig.Provider, error) {
 	if err := checkSizes(in.Patches); err != nil {
 		return nil, err
 	}
-	stages := []coreconfig.Provider{c}
+	original, total := c, meter{}
 	for _, p := range in.Patches {
 		loaded, err := load(p)
 		if err != nil {
 			return nil, err
 		}
-		next, err := apply(c, loaded)
-		if err == nil {
-			err = cmp.Or(in.knows(next), in.keeps(next))
+		if err := total.add(loaded.size); err != nil {
+			return nil, &PatchError{Name: p.Name, Problem: "together with the earlier patches of the machine, " + err.Error()}
+		}
+		if c, err = loaded.apply(c); err == nil {
+			err = cmp.Or(in.knows(c), in.keeps(c))
 		}
 		if err != nil {
 			return nil, &PatchError{Name: p.Name, Problem: problem(err, p.Data)}
 		}
-		stages, c = append(stages, next), next
 	}
 	if err := validate(c); err != nil {
-		return nil, in.blame(stages, err)
+		return nil, in.blame(original, err)
 	}
 	return c, nil
 }
 
-// blame names the patch that made the configuration invalid: the last one before which it was valid.
-func (in *Input) blame(stages []coreconfig.Provider, err error) error {
-	guilty := len(in.Patches) - 1
-	for guilty > 0 && validate(stages[guilty]) != nil {
-		guilty--
+// blame names the patch that made the configuration invalid: the last one before which it was valid. It applies the patches again, because
+// keeping every intermediate configuration would multiply the memory of each render.
+func (in *Input) blame(c coreconfig.Provider, invalid error) error {
+	guilty := 0
+	for i, p := range in.Patches[:len(in.Patches)-1] {
+		loaded, err := load(p)
+		if err == nil {
+			c, err = loaded.apply(c)
+		}
+		if err != nil {
+			break
+		}
+		if validate(c) == nil {
+			guilty = i + 1
+		}
 	}
 	var contents []byte
 	for _, p := range in.Patches {
 		contents = append(append(contents, "\n---\n"...), p.Data...)
 	}
-	return &PatchError{Name: in.Patches[guilty].Name, Problem: "Talos refuses the configuration with this patch: " + problem(err, contents)}
+	why := problem(invalid, contents)
+	return &PatchError{Name: in.Patches[guilty].Name, Problem: "Talos refuses the configuration with this patch: " + why}
 }
 
-// load reads one patch. What it refuses no configuration could take.
-func load(p Patch) (configpatcher.Patch, error) {
+// A loadedPatch is a parsed patch that is within the limits.
+type loadedPatch struct {
+	patch configpatcher.Patch
+	// operations is empty for a strategic merge patch.
+	operations []operation
+	size       meter
+}
+
+// load parses one patch. Its errors do not depend on the configuration.
+func load(p Patch) (loadedPatch, error) {
+	var l loadedPatch
+	malformed := func(why string) (loadedPatch, error) {
+		return loadedPatch{}, &PatchError{Name: p.Name, Problem: why, Malformed: true}
+	}
 	if len(bytes.TrimSpace(p.Data)) == 0 {
-		return nil, &PatchError{Name: p.Name, Problem: "it is empty", Malformed: true}
+		return malformed("it is empty")
 	}
-	if err := defused(p.Data); err != nil {
-		return nil, &PatchError{Name: p.Name, Problem: err.Error(), Malformed: true}
-	}
-	loaded, err := configpatcher.LoadPatch(p.Data)
+	err := l.size.measureYAML(p.Data)
 	if err != nil {
-		return nil, &PatchError{Name: p.Name, Problem: problem(err, p.Data), Malformed: true}
+		return malformed(err.Error())
 	}
-	return loaded, nil
+	if l.patch, err = configpatcher.LoadPatch(p.Data); err != nil {
+		return malformed(problem(err, p.Data))
+	}
+	if _, ok := l.patch.(configpatcher.StrategicMergePatch); ok {
+		return l, nil
+	}
+	l.size = meter{}
+	if l.operations, err = decodeOperations(l.patch); err == nil {
+		err = l.size.measureOperations(l.operations)
+	}
+	if err != nil {
+		return malformed(err.Error())
+	}
+	return l, nil
 }
 
-// apply one patch.
-func apply(c coreconfig.Provider, loaded configpatcher.Patch) (coreconfig.Provider, error) {
-	if merge, ok := loaded.(configpatcher.StrategicMergePatch); ok {
+func (l loadedPatch) apply(c coreconfig.Provider) (coreconfig.Provider, error) {
+	if merge, ok := l.patch.(configpatcher.StrategicMergePatch); ok {
 		return configpatcher.StrategicMerge(c, merge)
 	}
-	return applyOperations(c, loaded)
+	return l.applyOperations(c)
 }
+
+// A limitError reports that a JSON 6902 operation made the configuration exceed a limit. It quotes nothing from the patch.
+type limitError struct{ error }
 
 // An operationsError is an error of a JSON 6902 patch.
 type operationsError struct{ error }
@@ -88,11 +125,33 @@ const wayOut = ". A JSON 6902 patch can only change the document with machine an
 
 // applyOperations applies a JSON 6902 patch to the main document. Its paths say nothing of documents, and so the machinery
 // refuses it for a configuration of several, as those for Talos 1.12 and later are.
-func applyOperations(c coreconfig.Provider, operations configpatcher.Patch) (coreconfig.Provider, error) {
-	main := container.NewV1Alpha1(c.RawV1Alpha1())
-	out, err := configpatcher.Apply(configpatcher.WithConfig(main), []configpatcher.Patch{operations})
-	if err != nil {
-		return nil, &operationsError{err}
+//
+// The effect of copy and move depends on the configuration, so the result is measured after each of these operations.
+func (l loadedPatch) applyOperations(c coreconfig.Provider) (coreconfig.Provider, error) {
+	out, from := configpatcher.WithConfig(container.NewV1Alpha1(c.RawV1Alpha1())), 0
+	for i, o := range l.operations {
+		kind := text(o, "op")
+		relocates := kind == "copy" || kind == "move"
+		if !relocates && i < len(l.operations)-1 {
+			continue
+		}
+		// The patch is a slice whose type belongs to a dependency of the machinery.
+		part := reflect.ValueOf(l.patch).Slice(from, i+1).Interface()
+		var err error
+		if out, err = configpatcher.Apply(out, []configpatcher.Patch{part}); err != nil {
+			return nil, &operationsError{err}
+		}
+		if !relocates {
+			break
+		}
+		from = i + 1
+		data, err := out.Bytes()
+		if err != nil {
+			return nil, &operationsError{err}
+		}
+		if err := new(meter).measureYAML(data); err != nil {
+			return nil, &limitError{fmt.Errorf("the configuration exceeds a limit after operation %d (%s): %w", i+1, kind, err)}
+		}
 	}
 	patched, err := out.Config()
 	if err != nil {
@@ -131,8 +190,18 @@ func (in *Input) withholds(all []document) error {
 
 const unknownKeys = "unknown keys found during decoding:\n"
 
+// maxProblem limits the error text that is searched for each value of a patch. A longer text is dropped, because cutting it could leave
+// part of a secret.
+const maxProblem = 16 << 10
+
+// maxKeyNames limits the unknown keys that one error lists.
+const maxKeyNames = 32
+
 // problem describes what is wrong with a patch, without what the patch sets: that may come from a Secret.
 func problem(err error, data []byte) string {
+	if le := (*limitError)(nil); errors.As(err, &le) {
+		return le.Error()
+	}
 	var oe *operationsError
 	if errors.As(err, &oe) {
 		return problem(oe.error, data) + wayOut
@@ -142,6 +211,9 @@ func problem(err error, data []byte) string {
 	}
 	if !isYAML(data) {
 		return "it is not YAML or JSON" + where(err)
+	}
+	if len(err.Error()) > maxProblem {
+		return fmt.Sprintf("the error is longer than %d KiB and is not shown", maxProblem>>10)
 	}
 	return strings.Join(strings.Fields(hideContents(err.Error(), data)), " ")
 }
@@ -154,6 +226,9 @@ func keyNames(s string) string {
 	}
 	if len(names) == 0 {
 		return "some of its keys"
+	}
+	if len(names) > maxKeyNames {
+		return fmt.Sprintf("%s and %d more keys", strings.Join(names[:maxKeyNames], ", "), len(names)-maxKeyNames)
 	}
 	return strings.Join(names, ", ")
 }

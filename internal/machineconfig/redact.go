@@ -132,7 +132,7 @@ func hideContents(s string, data []byte) string {
 
 // RedactPatch shows which values a patch sets, and none of them. It returns those that may be secrets, so that they can be found elsewhere.
 func RedactPatch(data []byte) (shown string, secrets []string) {
-	if defused(data) != nil {
+	if len(data) > maxPatch || new(meter).measureYAML(data) != nil {
 		return hidden, nil
 	}
 	var trees []any

@@ -14,7 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/versions"
 )
 
-// renderedAtOnce bounds how much memory patches can take: one that is as long as it may be takes some ten MiB while it is read.
+// renderedAtOnce limits the memory that admission uses for patches.
 const renderedAtOnce = 2
 
 // beforeDocuments is the last Talos whose clusters have nearly all of a configuration in one document.
