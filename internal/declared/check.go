@@ -1,6 +1,7 @@
 package declared
 
 import (
+	"context"
 	"fmt"
 	"sync"
 
@@ -12,33 +13,37 @@ import (
 	"github.com/maesh/provider-ichor/internal/machineconfig"
 )
 
-// maxCheckCost bounds what a check may cost on one object: some milliseconds.
-const maxCheckCost = 1_000_000
-
 // checkEnv is what expressions of checks can use.
 var checkEnv = sync.OnceValues(func() (*cel.Env, error) {
 	return cel.NewEnv(cel.Variable("object", cel.DynType), cel.OptionalTypes(), ext.Strings(), ext.Lists(), ext.Sets())
 })
 
-func compile(c v1alpha1.RolloutCheck) (cel.Program, error) {
+// compile returns a program that charges its function calls to the budget.
+func compile(c v1alpha1.RolloutCheck, b *budget) (cel.Program, error) {
 	env, err := checkEnv()
 	if err != nil {
 		return nil, err
 	}
-	ast, issues := env.Compile(c.Expression)
+	ast, issues := env.Parse(c.Expression)
+	if issues.Err() == nil {
+		if err := checkMapLiterals(ast); err != nil {
+			return nil, err
+		}
+		ast, issues = env.Check(ast)
+	}
 	if issues.Err() != nil {
 		return nil, fmt.Errorf("it must be a condition in CEL, such as object.status.ceph.health == 'HEALTH_OK': %w", issues.Err())
 	}
 	if t := ast.OutputType(); !t.IsExactType(cel.BoolType) && !t.IsExactType(cel.DynType) {
 		return nil, fmt.Errorf("it must be true or false, and is of type %s", t)
 	}
-	return env.Program(ast, cel.CostLimit(maxCheckCost))
+	return env.Program(ast, cel.CustomDecoratorV2(b.decorator(env)), cel.CostLimit(maxCheckCost), cel.InterruptCheckFrequency(100))
 }
 
 // CheckExpressions returns a *machineconfig.FieldError that names the first check whose expression cannot be used.
 func CheckExpressions(checks []v1alpha1.RolloutCheck) error {
 	for i, c := range checks {
-		if _, err := compile(c); err != nil {
+		if _, err := compile(c, &budget{}); err != nil {
 			return &machineconfig.FieldError{Field: fmt.Sprintf("rollout.checks[%d].expression", i), Value: c.Expression, Problem: err.Error()}
 		}
 	}
@@ -46,8 +51,9 @@ func CheckExpressions(checks []v1alpha1.RolloutCheck) error {
 }
 
 // Unmet says why a check does not hold for the objects that it is about, or is empty. A check without an object holds for nothing.
-func Unmet(c v1alpha1.RolloutCheck, objects []unstructured.Unstructured) string {
-	program, err := compile(c)
+func Unmet(ctx context.Context, c v1alpha1.RolloutCheck, objects []unstructured.Unstructured) string {
+	b := &budget{}
+	program, err := compile(c, b)
 	if err != nil {
 		return fmt.Sprintf("%q cannot be used: %v", c.Expression, err)
 	}
@@ -56,7 +62,7 @@ func Unmet(c v1alpha1.RolloutCheck, objects []unstructured.Unstructured) string 
 	}
 	for _, o := range objects {
 		name := nameOf(c, o.GetNamespace(), o.GetName())
-		switch holds, _, err := program.Eval(map[string]any{"object": o.Object}); {
+		switch holds, err := b.evaluate(ctx, program, o.Object); {
 		case err != nil:
 			return fmt.Sprintf("%q cannot be evaluated on %s: %v", c.Expression, name, err)
 		case holds.Value() != true:

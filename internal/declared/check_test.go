@@ -42,7 +42,7 @@ func TestUnmet(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			c := v1alpha1.RolloutCheck{APIVersion: "ceph.rook.io/v1", Kind: "CephCluster", Namespace: "rook-ceph", Expression: tc.expression}
-			if got := Unmet(c, tc.objects); (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
+			if got := Unmet(t.Context(), c, tc.objects); (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
 				t.Errorf("Unmet(...) = %q, want %q", got, tc.want)
 			}
 		})

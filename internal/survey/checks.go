@@ -26,7 +26,7 @@ func unmet(ctx context.Context, a Access, kube kubernetes.Interface, checks []v1
 		if err != nil {
 			return fmt.Sprintf("%s %s cannot be read: %v", c.APIVersion, c.Kind, err)
 		}
-		if why := declared.Unmet(c, objects); why != "" {
+		if why := declared.Unmet(ctx, c, objects); why != "" {
 			return why
 		}
 	}
