@@ -60,5 +60,12 @@ func (k Keys) open(f io.Reader, encrypted bool) (io.Reader, error) {
 	if len(k.identities) == 0 {
 		return nil, errors.New("the ProviderConfig names no Secret with the key for it: set spec.snapshots.encryption.identitySecretRef")
 	}
-	return age.Decrypt(f, k.identities...)
+	plain, err := age.Decrypt(f, k.identities...)
+	switch {
+	case err == nil:
+		return plain, nil
+	case isType[*age.NoIdentityMatchError](err):
+		return nil, errors.New("it is not encrypted for any key in spec.snapshots.encryption.identitySecretRef")
+	}
+	return nil, errors.New("its age header cannot be read") // The cause may quote the file.
 }

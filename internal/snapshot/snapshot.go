@@ -50,6 +50,8 @@ type Snapshot struct {
 	Rotates bool `json:"rotates,omitempty"`
 	// Copy is set if a restore saved the snapshot before it wiped the machine.
 	Copy Copy `json:"copy,omitzero"`
+	// External is true for a file from talosctl that a user has put into the store. Only its name and encryption are known.
+	External bool `json:"-"`
 }
 
 // A Copy describes etcd data that a restore saved before it wiped a machine.
@@ -73,20 +75,40 @@ type Keeper struct {
 	store  Store
 	folder string
 	keys   Keys
+
+	uploads *Uploads
+	tenant  string
 }
 
 // NewKeeper returns one that keeps snapshots in a folder of a store.
 func NewKeeper(s Store, folder string, k Keys) *Keeper {
-	return &Keeper{store: s, folder: folder, keys: k}
+	return &Keeper{store: s, folder: folder, keys: k, uploads: &Uploads{}}
+}
+
+// WithUploads makes the Keeper share an upload limit with other Keepers, and returns the Keeper.
+func (k *Keeper) WithUploads(u *Uploads, tenant string) *Keeper {
+	k.uploads, k.tenant = u, tenant
+	return k
 }
 
 const (
 	descriptionSuffix = ".json"
 	plainSuffix       = ".db"
 	encryptedSuffix   = ".db.age"
+
+	// externalSuffix and externalEncryptedSuffix end the names of files from talosctl. The provider never writes such files, so an
+	// incomplete upload of the provider cannot be mistaken for one.
+	externalSuffix          = ".snapshot"
+	externalEncryptedSuffix = ".snapshot.age"
+
+	// maxDescription is about ten times the size of a description. A listing holds all descriptions in memory.
+	maxDescription = 8 << 10
 )
 
 func (k *Keeper) file(s Snapshot) string {
+	if s.External {
+		return path.Join(k.folder, s.Name)
+	}
 	if s.Encrypted {
 		return path.Join(k.folder, s.Name+encryptedSuffix)
 	}
@@ -95,6 +117,10 @@ func (k *Keeper) file(s Snapshot) string {
 
 // Take keeps what read writes, as etcd gives it. S says what is known of it so far.
 func (k *Keeper) Take(ctx context.Context, s Snapshot, read func(ctx context.Context, to io.Writer) error) (Snapshot, error) {
+	if err := k.uploads.start(ctx, k.tenant); err != nil { // This comes first, so that no etcd stream is open during the wait.
+		return s, fmt.Errorf("cannot keep snapshot %q: %w", s.Name, err)
+	}
+	defer k.uploads.finish(k.tenant)
 	s.Encrypted = k.keys.encrypts()
 	whole := newTrailer()
 	given, err := k.put(ctx, k.file(s), func(ctx context.Context, to io.Writer) error {
@@ -142,8 +168,21 @@ func (k *Keeper) put(ctx context.Context, name string, write func(ctx context.Co
 	return given.n, err
 }
 
-// Get what is known of one snapshot. If there is none of that name, the error is fs.ErrNotExist.
+// Get returns the description of a snapshot, or of an external file with this name. If there is neither, the error is fs.ErrNotExist.
 func (k *Keeper) Get(ctx context.Context, name string) (Snapshot, error) {
+	s, err := k.readDescription(ctx, name)
+	encrypted := strings.HasSuffix(name, externalEncryptedSuffix)
+	if !errors.Is(err, fs.ErrNotExist) || (!encrypted && !strings.HasSuffix(name, externalSuffix)) {
+		return s, err
+	}
+	s = Snapshot{Name: name, External: true, Encrypted: encrypted}
+	if _, err := k.store.Size(ctx, k.file(s)); err != nil {
+		return Snapshot{}, fmt.Errorf("cannot find snapshot %q: %w", name, err)
+	}
+	return s, nil
+}
+
+func (k *Keeper) readDescription(ctx context.Context, name string) (Snapshot, error) {
 	s := Snapshot{}
 	if name == "" || name != path.Base(name) {
 		return s, fmt.Errorf("%q is no name of a snapshot", name)
@@ -153,8 +192,12 @@ func (k *Keeper) Get(ctx context.Context, name string) (Snapshot, error) {
 		return s, fmt.Errorf("cannot find snapshot %q: %w", name, err)
 	}
 	defer func() { _ = f.Close() }() // Nothing was written.
-	if err := json.NewDecoder(io.LimitReader(f, 1<<20)).Decode(&s); err != nil {
-		return s, fmt.Errorf("cannot read what snapshot %q is: %w", name, err)
+	data, err := io.ReadAll(io.LimitReader(f, maxDescription))
+	if err == nil && json.Unmarshal(data, &s) != nil { // The cause may quote the response.
+		err = fmt.Errorf("it is not a valid description of at most %d KiB", maxDescription>>10)
+	}
+	if err != nil {
+		return Snapshot{}, fmt.Errorf("cannot read the description of snapshot %q: %w", name, err)
 	}
 	s.Name = name
 	return s, nil
@@ -180,7 +223,7 @@ func (k *Keeper) list(ctx context.Context, prefix string) ([]Snapshot, error) {
 		if !ok || !strings.HasPrefix(name, prefix) {
 			continue
 		}
-		s, err := k.Get(ctx, name)
+		s, err := k.readDescription(ctx, name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // It was deleted meanwhile.
 		}
@@ -208,7 +251,7 @@ func (k *Keeper) Read(ctx context.Context, s Snapshot, to io.Writer) error {
 	if _, err := io.Copy(io.MultiWriter(to, whole), open); err != nil {
 		return fmt.Errorf("cannot read snapshot %q: %w", s.Name, err)
 	}
-	if err := whole.check(); err != nil || whole.sum() != s.SHA256 {
+	if err := whole.check(); err != nil || (!s.External && whole.sum() != s.SHA256) {
 		return fmt.Errorf("snapshot %q is damaged: %w", s.Name, cmp.Or(err, errors.New("it is not the one that was taken")))
 	}
 	return nil

@@ -147,7 +147,8 @@ func (p *pass) choose(ctx context.Context, cluster *v1alpha1.TalosCluster, f fac
 		return p.stuck(fmt.Errorf("snapshot %q is a copy of a damaged database: %s. Set spec.cancel of this operation to true, and create "+
 			"an operation that names another snapshot", s.Name, s.Copy.Damage)), nil
 	}
-	if id := meta.GetExternalName(cluster); s.ClusterID != id {
+	// An external file records no cluster ID. The user has assigned it to this cluster by storing it in the cluster's folder and naming it.
+	if id := meta.GetExternalName(cluster); s.ClusterID != id && !s.External {
 		return p.stuck(fmt.Errorf("snapshot %q is of the cluster with ID %q, and the keys of this one (%q) do not fit what is in it",
 			s.Name, s.ClusterID, id)), nil
 	}
