@@ -65,6 +65,9 @@ func (v *topologyValidator) validate(ctx context.Context, r admission.Request) a
 		return admission.Allowed("")
 	}
 	if r.Operation != admissionv1.Update {
+		if err := checkSize(nil, now); err != nil {
+			return answer(err)
+		}
 		return answer(v.check(ctx, now))
 	}
 	if err := json.Unmarshal(r.OldObject.Raw, before); err != nil {
@@ -73,18 +76,37 @@ func (v *topologyValidator) validate(ctx context.Context, r admission.Request) a
 	if before != nil && equality.Semantic.DeepEqual(before.Spec, now.Spec) {
 		return admission.Allowed("") // Crossplane writes beside what people declare.
 	}
+	return answer(v.checkUpdate(ctx, before, now))
+}
+
+// checkUpdate returns an error for a problem that the update introduces. The old topology is nil if it cannot be decoded.
+func (v *topologyValidator) checkUpdate(ctx context.Context, before, now *topology.TalosTopology) error {
+	if err := checkSize(before, now); err != nil {
+		return err
+	}
 	if before != nil {
 		if err := v.step(ctx, before, now); err != nil {
-			return admission.Denied(err.Error())
+			return err
 		}
 	}
 	err := v.check(ctx, now)
-	if err != nil && before != nil {
+	if err != nil && before != nil && roster.Size(before.GetName(), before.Spec) < roster.MaxMeasured {
 		if was := v.check(ctx, before); was != nil && was.Error() == err.Error() {
 			err = nil
 		}
 	}
-	return answer(err)
+	return err
+}
+
+// checkSize refuses a topology that Crossplane cannot receive from the composition function. A stored topology that exceeds the limit can
+// be edited as long as it does not grow.
+func checkSize(before, now *topology.TalosTopology) error {
+	size := roster.Size(now.GetName(), now.Spec)
+	if size <= roster.MaxSize || (before != nil && size < roster.MaxMeasured && size <= roster.Size(before.GetName(), before.Spec)) {
+		return nil
+	}
+	return fmt.Errorf("the topology composes at least %d KiB, and the limit is %d KiB. Each machine has its own copy of the inline "+
+		"patches of its pool. Put large patches into a Secret and use secretKeyRef", size>>10, roster.MaxSize>>10)
 }
 
 func answer(err error) admission.Response {

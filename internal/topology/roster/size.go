@@ -1,0 +1,71 @@
+package roster
+
+import (
+	"encoding/json"
+
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+)
+
+const (
+	// MaxSize is the limit for Size. Crossplane accepts 4 MiB from a composition function; the rest is reserved for the connection
+	// Secret, the status, and machines that are kept until they are removed.
+	MaxSize = 3584 << 10
+	// MaxMeasured is the size at which Size stops counting.
+	MaxMeasured = 4 * MaxSize
+
+	// objectOverhead covers the type, metadata and references of one composed object, without its names.
+	objectOverhead = 440
+	// fieldOverhead covers the protobuf encoding of one patch, label, annotation or taint beyond its JSON form.
+	fieldOverhead = 12
+)
+
+// Size estimates the bytes of the objects that a topology composes. Each machine has its own copy of the settings of its pool, so a small
+// topology can compose far more than its own size. The result is at most MaxMeasured, which also bounds the work of this function.
+func Size(name string, s topology.TalosTopologySpec) int {
+	cluster := Cluster(s)
+	size := 0
+	for _, p := range cluster.ConfigPatches {
+		size += patchSize(p.ConfigPatch)
+	}
+	cluster.ConfigPatches = nil
+	size += objectOverhead + jsonSize(cluster)
+	add := func(pool topology.Pool, m topology.Machine, count int) {
+		if size >= MaxMeasured {
+			return
+		}
+		p := parameters(pool.Settings, m, v1alpha1.RoleControlPlane)
+		one := objectOverhead + 3*len(name) + 2*len(m.Name) + len(pool.Name)
+		one += fieldOverhead * (len(p.Node.Labels) + len(p.Node.Annotations) + len(p.Node.Taints))
+		for _, patch := range p.ConfigPatches {
+			one += patchSize(patch)
+		}
+		p.ConfigPatches = nil
+		size += count * (one + jsonSize(p))
+	}
+	for _, m := range s.ControlPlanes.Machines {
+		add(topology.Pool{Settings: s.ControlPlanes.Settings}, m, 1)
+	}
+	for _, p := range s.Pools {
+		for _, m := range p.Machines {
+			add(p, m, 1)
+		}
+		if p.From != nil && p.Replicas != nil {
+			add(p, topology.Machine{Name: p.Name + "-machine", Address: "192.0.2.1", UUID: uuidExample}, max(*p.Replicas-len(p.Machines), 0))
+		}
+	}
+	return min(size, MaxMeasured)
+}
+
+// uuidExample has the length of the UUID that a machine from an inventory may have.
+const uuidExample = "00000000-0000-0000-0000-000000000000"
+
+// patchSize counts the text of a patch as it is, because protobuf does not escape it.
+func patchSize(p v1alpha1.ConfigPatch) int {
+	return 2*fieldOverhead + len(p.Inline) + jsonSize(p.SecretKeyRef)
+}
+
+func jsonSize(v any) int {
+	data, _ := json.Marshal(v) // API types can always be encoded.
+	return len(data)
+}
