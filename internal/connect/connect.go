@@ -19,6 +19,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/fresh"
 	"github.com/maesh/provider-ichor/internal/machineconfig"
+	"github.com/maesh/provider-ichor/internal/snapshot"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -58,6 +59,10 @@ type Connector struct {
 	clock  clock.PassiveClock
 	reads  fresh.Reads[opening, *Access]
 
+	// identity and uploads are shared by the snapshot stores of all clusters.
+	identity *snapshot.PodIdentity
+	uploads  snapshot.Uploads
+
 	mu     sync.Mutex
 	opened map[types.UID]*Access
 }
@@ -65,7 +70,7 @@ type Connector struct {
 // New returns a Connector. The reader must not be cached: Secrets are never kept in a cache, and a PKI that a cache has not
 // seen yet would look like one that does not exist.
 func New(reader client.Reader, pool *talos.Pool, c clock.PassiveClock) *Connector {
-	return &Connector{reader: reader, pool: pool, clock: c, opened: map[types.UID]*Access{}}
+	return &Connector{reader: reader, pool: pool, clock: c, identity: snapshot.NewPodIdentity(), opened: map[types.UID]*Access{}}
 }
 
 // Cluster opens a cluster, by what its ProviderConfig says. A cluster without a PKI is a *NotReadyError. A missing

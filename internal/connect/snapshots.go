@@ -1,11 +1,14 @@
 package connect
 
 import (
-	"cmp"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"path"
+	"slices"
+	"strings"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
@@ -22,6 +25,7 @@ var ErrNoSnapshotStore = errors.New("nothing says where snapshots of etcd are ke
 const (
 	keyAccess = "accesskey"
 	keySecret = "secretkey"
+	keyToken  = "sessiontoken"
 	keyCA     = "ca.crt"
 )
 
@@ -53,7 +57,7 @@ func (c *Connector) Snapshots(ctx context.Context, cluster *v1alpha1.TalosCluste
 		if err != nil {
 			return nil, err
 		}
-		return snapshot.NewKeeper(bucket, folder, keys), nil
+		return snapshot.NewKeeper(bucket, folder, keys).WithUploads(&c.uploads, cluster.GetNamespace()), nil
 	case ref.Kind != v1alpha1.ClusterProviderConfigKind:
 		return nil, errors.New("only a ClusterProviderConfig can keep snapshots in a directory of the provider")
 	}
@@ -77,20 +81,60 @@ func (c *Connector) snapshotKeys(
 func (c *Connector) bucket(
 	ctx context.Context, namespace string, ref *xpv2.ProviderConfigReference, b *v1alpha1.SnapshotBucket,
 ) (*snapshot.Bucket, error) {
+	o := snapshot.BucketOptions{Endpoint: b.Endpoint, Region: b.Region, Bucket: b.Bucket, Prefix: b.Prefix}
+	if ref.Kind != v1alpha1.ClusterProviderConfigKind {
+		if err := c.checkTenantBucket(ctx, b); err != nil {
+			return nil, fmt.Errorf("cannot use spec.snapshots.s3 of %s %q: %w", ref.Kind, ref.Name, err)
+		}
+	}
+	if b.PodIdentity {
+		o.Identity = c.identity
+		return snapshot.NewBucket(o)
+	}
 	s, err := c.siteSecret(ctx, namespace, ref, "spec.snapshots.s3.secretRef", b.SecretRef)
 	if err != nil {
 		return nil, err
 	}
 	for _, key := range []string{keyAccess, keySecret} {
-		if len(s.Data[key]) == 0 {
+		if len(bytes.TrimSpace(s.Data[key])) == 0 {
 			return nil, fmt.Errorf("the Secret %q that spec.snapshots.s3.secretRef of %s %q names has nothing under key %q",
 				s.GetName(), ref.Kind, ref.Name, key)
 		}
 	}
-	return snapshot.NewBucket(snapshot.BucketOptions{
-		Endpoint: b.Endpoint, Region: cmp.Or(b.Region, "us-east-1"), Bucket: b.Bucket, Prefix: b.Prefix,
-		AccessKey: string(s.Data[keyAccess]), SecretKey: string(s.Data[keySecret]), CA: s.Data[keyCA],
-	})
+	o.AccessKey, o.SecretKey, o.SessionToken = string(s.Data[keyAccess]), string(s.Data[keySecret]), string(s.Data[keyToken])
+	o.CA = s.Data[keyCA]
+	return snapshot.NewBucket(o)
+}
+
+// checkTenantBucket returns an error unless a namespaced ProviderConfig may use the bucket.
+func (c *Connector) checkTenantBucket(ctx context.Context, b *v1alpha1.SnapshotBucket) error {
+	if b.PodIdentity {
+		return errors.New("only a ClusterProviderConfig can use the identity of the provider's pod")
+	}
+	configs := &v1alpha1.ClusterProviderConfigList{}
+	if err := c.reader.List(ctx, configs); err != nil {
+		return fmt.Errorf("cannot list ClusterProviderConfigs: %w", err)
+	}
+	matches := func(allowed string) bool { return normalEndpoint(allowed) == normalEndpoint(b.Endpoint) }
+	for i := range configs.Items {
+		if p := configs.Items[i].Spec.SnapshotPolicy; p != nil && !slices.ContainsFunc(p.Endpoints, matches) {
+			return fmt.Errorf("ClusterProviderConfig %q does not allow the endpoint %s. Set spec.snapshots.s3.endpoint to one of %q",
+				configs.Items[i].GetName(), b.Endpoint, p.Endpoints)
+		}
+	}
+	return nil
+}
+
+// normalEndpoint returns the scheme, host and port that a bucket connects to, without a default port.
+func normalEndpoint(endpoint string) string {
+	u, err := url.Parse(endpoint)
+	if err != nil {
+		return endpoint // NewBucket refuses it.
+	}
+	if u.Scheme == "https" {
+		return "https://" + strings.TrimSuffix(strings.ToLower(u.Host), ":443")
+	}
+	return "http://" + strings.TrimSuffix(strings.ToLower(u.Host), ":80")
 }
 
 // siteSecret reads a Secret that a config names. That of a ProviderConfig is in that config's own namespace. The provider may read Secrets

@@ -2,6 +2,7 @@ package connect
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
@@ -72,6 +74,58 @@ func TestSnapshots(t *testing.T) {
 			}
 			if _, err := k.Get(t.Context(), "none"); !errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("a snapshot that there is not: %v", err)
+			}
+		})
+	}
+}
+
+// TestTenantBuckets only opens stores. Opening sends no request and reads no credentials.
+func TestTenantBuckets(t *testing.T) {
+	const tenant, shared = "ProviderConfig", "ClusterProviderConfig"
+	allow := func(endpoints ...string) *v1alpha1.SnapshotPolicy {
+		return &v1alpha1.SnapshotPolicy{Endpoints: endpoints}
+	}
+	type policies = []*v1alpha1.SnapshotPolicy
+	const endpoint, refused = "https://s3.example.org", "does not allow the endpoint https://s3.example.org"
+	for name, tc := range map[string]struct {
+		kind        string
+		podIdentity bool
+		policies    policies
+		want        string
+	}{
+		"NoPolicy":          {kind: tenant, policies: policies{nil}, want: "<nil>"},
+		"Allowed":           {kind: tenant, policies: policies{allow("https://S3.example.org:443/")}, want: "<nil>"},
+		"OtherScheme":       {kind: tenant, policies: policies{allow("http://s3.example.org")}, want: refused},
+		"OtherPort":         {kind: tenant, policies: policies{allow("https://s3.example.org:9000")}, want: refused},
+		"EmptyPolicy":       {kind: tenant, policies: policies{allow()}, want: refused},
+		"EachPolicyApplies": {kind: tenant, policies: policies{allow(endpoint), allow("https://other.example.org")}, want: refused},
+		"SharedIsExempt":    {kind: shared, policies: policies{allow()}, want: "<nil>"},
+		"SharedIdentity":    {kind: shared, podIdentity: true, want: "<nil>"},
+		"TenantIdentity":    {kind: tenant, podIdentity: true, want: "only a ClusterProviderConfig can use the identity"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bucket := &v1alpha1.SnapshotBucket{Endpoint: endpoint, Bucket: "etcd", PodIdentity: tc.podIdentity}
+			if !tc.podIdentity {
+				bucket.SecretRef = xpv2.SecretReference{Namespace: site1, Name: "store"}
+			}
+			spec := v1alpha1.ProviderConfigSpec{Snapshots: &v1alpha1.SnapshotStore{S3: bucket}}
+			store := metav1.ObjectMeta{Namespace: site1, Name: "store"}
+			objects := []client.Object{
+				&corev1.Secret{ObjectMeta: store, Data: map[string][]byte{"accesskey": []byte("a"), "secretkey": []byte("s")}},
+				&v1alpha1.ProviderConfig{ObjectMeta: store, Spec: spec},
+				&v1alpha1.ClusterProviderConfig{
+					ObjectMeta: metav1.ObjectMeta{Name: "store"},
+					Spec:       v1alpha1.ClusterProviderConfigSpec{ProviderConfigSpec: spec},
+				},
+			}
+			for i, p := range tc.policies {
+				objects = append(objects, &v1alpha1.ClusterProviderConfig{
+					ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("policy-", i)}, Spec: v1alpha1.ClusterProviderConfigSpec{SnapshotPolicy: p},
+				})
+			}
+			_, err := newWorld(t, objects...).connector.Snapshots(t.Context(), cluster(using(tc.kind, "store")))
+			if !strings.Contains(fmt.Sprint(err), tc.want) {
+				t.Errorf("Snapshots() = %v, want %q", err, tc.want)
 			}
 		})
 	}

@@ -41,7 +41,7 @@ var all = [][]story{
 	machineStories, bootstrapStories, evenStories, pkiStories, importStories, somebodyElsesStories, teardownStories, etcdStories,
 	configStories, versionStories, upgradeStories, manifestStories, topologyStories, inventoryStories, rejoinStories,
 	approvalStories, operationStories, restoreStories, rotationStories, policyStories, recoveryStories, evictionStories,
-	rollbackStories,
+	rollbackStories, limitStories,
 }
 
 // TestAdvice does what the product tells people to do, and nothing besides. What is told and in no story is an error.

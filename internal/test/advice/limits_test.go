@@ -1,0 +1,99 @@
+package advice
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	admissionv1 "k8s.io/api/admission/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/utils/ptr"
+
+	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+)
+
+// submitPool asks the webhook about a topology with 500 workers that share one patch.
+func (w *world) submitPool(patch v1alpha1.ConfigPatch) {
+	w.t.Helper()
+	pool := topologyv1.Pool{Name: "pool", Settings: settings(), From: &topologyv1.Source{Inventory: "rack"}, Replicas: ptr.To(500)}
+	pool.ConfigPatches = []v1alpha1.ConfigPatch{patch}
+	data, err := json.Marshal(topologyv1.TalosTopology{
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: cluster},
+		Spec: topologyv1.TalosTopologySpec{
+			Endpoint: "https://192.0.2.100:6443", Versions: v1alpha1.ClusterVersions{Talos: talosVersion, Kubernetes: kubernetesVersion},
+			Pools: []topologyv1.Pool{pool},
+		},
+	})
+	w.must(err)
+	w.refused = ""
+	request := &admissionv1.AdmissionRequest{UID: "request", Operation: admissionv1.Create, Object: runtime.RawExtension{Raw: data}}
+	if err := w.review("/validate-topology", request); err != nil {
+		w.refused = err.Error()
+	}
+}
+
+// serveS3 returns the URL of a loopback server that rejects every request with this S3 error code.
+func (w *world) serveS3(code string) string {
+	server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) {
+		rw.Header().Set("X-Minio-Error-Code", code)
+		rw.WriteHeader(http.StatusForbidden)
+	}))
+	w.t.Cleanup(server.Close)
+	return server.URL
+}
+
+var limitStories = []story{
+	{
+		name: "TopologyTooLarge",
+		begin: func(w *world) {
+			w.submitPool(v1alpha1.ConfigPatch{Inline: fmt.Sprintf("machine: {env: {A: %s}}", strings.Repeat("x", 8<<10))})
+		},
+		told: refusal, ends: func(w *world) bool { return w.refused == "" },
+		ways: []follow{{words: "Put large patches into a Secret and use secretKeyRef", do: func(w *world, _ string) {
+			w.submitPool(v1alpha1.ConfigPatch{SecretKeyRef: &xpv2.LocalSecretKeySelector{
+				LocalSecretReference: xpv2.LocalSecretReference{Name: "patches"}, Key: "pool",
+			}})
+		}}},
+	},
+	{
+		name: "SnapshotEndpointNotAllowed",
+		begin: func(w *world) {
+			w.grown(1, "cp-1", "w-1")
+			own := metav1.ObjectMeta{Namespace: namespace, Name: "own"}
+			w.must(w.Create(w.t.Context(), &corev1.Secret{ObjectMeta: own, Data: map[string][]byte{"accesskey": {'a'}, "secretkey": {'s'}}}))
+			w.must(w.Create(w.t.Context(), &v1alpha1.ProviderConfig{ObjectMeta: own, Spec: v1alpha1.ProviderConfigSpec{
+				Credentials: v1alpha1.ProviderCredentials{Source: xpv2.CredentialsSourceNone},
+				Snapshots: &v1alpha1.SnapshotStore{S3: &v1alpha1.SnapshotBucket{
+					Endpoint: w.serveS3("OtherService"), Bucket: "etcd", SecretRef: xpv2.SecretReference{Name: own.Name},
+				}},
+			}}))
+			w.must(w.Create(w.t.Context(), &v1alpha1.ClusterProviderConfig{
+				ObjectMeta: metav1.ObjectMeta{Name: "policy"},
+				Spec: v1alpha1.ClusterProviderConfigSpec{
+					SnapshotPolicy: &v1alpha1.SnapshotPolicy{Endpoints: []string{w.serveS3("AllowedService")}},
+				},
+			}))
+			w.editCluster(func(c *v1alpha1.TalosCluster) {
+				c.SetProviderConfigReference(&xpv2.ProviderConfigReference{Kind: v1alpha1.ProviderConfigKind, Name: own.Name})
+			})
+			w.operate("nightly", v1alpha1.OperationSnapshot, func(s *v1alpha1.TalosOperationSpec) { s.Targets = v1alpha1.OperationTargets{} })
+		},
+		told: saidBy("nightly"),
+		// The step has helped once the provider talks to the allowed service.
+		ends: func(w *world) bool { return strings.Contains(saidBy("nightly")(w), "AllowedService") },
+		ways: []follow{{words: "Set spec.snapshots.s3.endpoint to one of", do: func(w *world, told string) {
+			config := &v1alpha1.ProviderConfig{}
+			w.get(config, "own")
+			config.Spec.Snapshots.S3.Endpoint = regexp.MustCompile(`\["(.*?)"`).FindStringSubmatch(told)[1]
+			config.Generation++
+			w.must(w.Update(w.t.Context(), config))
+		}}},
+	},
+}
