@@ -31,9 +31,19 @@ func claimOf(m *v1alpha1.TalosMachine) claim {
 	return claim{object: m, uuid: m.ClaimedUUID(), address: address.Normal(m.Spec.ForProvider.Address)}
 }
 
-// same reports whether two claims are about the same machine.
-func (c claim) same(d claim) bool {
-	return c.address == d.address || (c.uuid != "" && c.uuid == d.uuid)
+// blocks reports whether c makes d a duplicate. Both must be about the same machine. A claim that needs no approver never blocks an
+// approved machine or a machine in another namespace; otherwise one tenant could freeze the machines of another.
+func (c claim) blocks(d claim) bool {
+	local := c.object.GetNamespace() == d.object.GetNamespace()
+	if !c.object.Spec.ForProvider.Approved && (!local || d.object.Spec.ForProvider.Approved) {
+		return false
+	}
+	return c.address == d.address || (c.uuid != "" && c.uuid == d.uuid && (local || c.hasConfirmedUUID()))
+}
+
+// hasConfirmedUUID reports whether the UUID was approved or observed. The external name alone is neither, because any editor can set it.
+func (c claim) hasConfirmedUUID() bool {
+	return strings.EqualFold(c.uuid, c.object.Spec.ForProvider.UUID) || strings.EqualFold(c.uuid, c.object.Status.AtProvider.UUID)
 }
 
 // keys are what a claim is found by: two claims are about the same machine if they have one in common.
@@ -122,8 +132,8 @@ func (i *Indexed) around(ctx context.Context, cluster types.NamespacedName) ([]v
 	return all, nil
 }
 
-// Duplicates names the TalosMachines of any namespace, other than m itself, that claim to be the same machine as m: by
-// address or by SMBIOS UUID. m need not exist yet. To act on the answer, what m claims must be written down already, and the
+// Duplicates names the TalosMachines of any namespace, other than m itself, that block m because they claim the same
+// address or SMBIOS UUID. m need not exist yet. To act on the answer, what m claims must be written down already, and the
 // reader must not be cached: of two that are asked about at the same moment, at least one then finds the other.
 func Duplicates(ctx context.Context, r client.Reader, m *v1alpha1.TalosMachine) ([]string, error) {
 	l := &v1alpha1.TalosMachineList{}
@@ -164,7 +174,7 @@ func duplicatesAmong(machines []v1alpha1.TalosMachine, m *v1alpha1.TalosMachine)
 	for i := range machines {
 		other := &machines[i]
 		itself := other.GetNamespace() == m.GetNamespace() && other.GetName() == m.GetName()
-		if !itself && !completed(other) && claimOf(other).same(mine) {
+		if !itself && !completed(other) && claimOf(other).blocks(mine) {
 			out = append(out, other.GetNamespace()+"/"+other.GetName())
 		}
 	}
@@ -175,16 +185,21 @@ func duplicatesAmong(machines []v1alpha1.TalosMachine, m *v1alpha1.TalosMachine)
 // Claims say which machines are declared already, for whoever asks about many at once.
 type Claims map[string]*v1alpha1.TalosMachine
 
-// ClaimsOf TalosMachines, of whatever namespace.
-func ClaimsOf(machines []v1alpha1.TalosMachine) Claims {
+// ClaimsOf returns the claims that count in a namespace. Claims from other namespaces count only if they would block a machine there.
+func ClaimsOf(machines []v1alpha1.TalosMachine, namespace string) Claims {
 	c := Claims{}
 	for i := range machines {
 		m := &machines[i]
-		if completed(m) {
+		mine := claimOf(m)
+		foreign := m.GetNamespace() != namespace
+		if completed(m) || (foreign && !m.Spec.ForProvider.Approved) {
 			continue
 		}
-		for _, key := range claimOf(m).keys() {
-			if c[key] == nil {
+		if foreign && !mine.hasConfirmedUUID() {
+			mine.uuid = ""
+		}
+		for _, key := range mine.keys() {
+			if c[key] == nil || (m.Spec.ForProvider.Approved && !c[key].Spec.ForProvider.Approved) {
 				c[key] = m
 			}
 		}

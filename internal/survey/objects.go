@@ -308,7 +308,7 @@ func (o *objects) claimAnswers() {
 	}
 }
 
-// markDuplicates names, for each machine, the other TalosMachines that claim to be the same machine. Those whose removal
+// markDuplicates names, for each machine, the other TalosMachines that block it as a duplicate. Those whose removal
 // was completed claim nothing any more, so that the hardware can be declared anew.
 func (o *objects) markDuplicates(claims []claim) {
 	byAddress, byUUID := make(map[string][]claim, len(claims)), make(map[string][]claim, len(claims))
@@ -328,7 +328,7 @@ func (o *objects) markDuplicates(claims []claim) {
 			continue
 		}
 		for _, c := range slices.Concat(byAddress[mine.address], byUUID[mine.uuid]) {
-			if c.object != mine.object {
+			if c.object != mine.object && c.blocks(mine) {
 				o.machines[i].SameMachine = append(o.machines[i].SameMachine, o.display(c.object))
 			}
 		}

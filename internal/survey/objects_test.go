@@ -290,11 +290,6 @@ func TestDuplicates(t *testing.T) {
 			[]client.Object{machineObject("cp-2", uuid("uuid-cp-1"), inCluster("other"))},
 			[]string{"cp-2"},
 		},
-		"Unapproved": {
-			"An unapproved one may be approved at any time.",
-			[]client.Object{machineObject("cp-2", uuid("uuid-cp-1"), unapproved)},
-			[]string{"cp-2"},
-		},
 		"Removed": {
 			"Hardware whose removal was completed may be declared anew.",
 			[]client.Object{machineObject("cp-2", uuid("uuid-cp-1"), removed)},

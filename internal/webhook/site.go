@@ -33,7 +33,7 @@ func (v *allowedMachines) ValidateCreate(ctx context.Context, m *v1alpha1.TalosM
 func (v *allowedMachines) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
 	a, b := before.Spec.ForProvider, m.Spec.ForProvider
 	same := a.Address == b.Address && a.UUID == b.UUID && a.MaintenanceFingerprint == b.MaintenanceFingerprint
-	if !same && m.GetDeletionTimestamp() == nil {
+	if !same && !isBeingRemoved(before) {
 		if err := v.check(ctx, m); err != nil {
 			return nil, err
 		}

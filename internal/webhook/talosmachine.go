@@ -42,14 +42,14 @@ func (v *machineValidator) ValidateCreate(ctx context.Context, m *v1alpha1.Talos
 	return v.configuration(ctx, nil, m)
 }
 
-// ValidateUpdate refuses the same as ValidateCreate, but never a change of an object that is being deleted: what keeps a
-// finalizer from being taken off helps nobody.
+// ValidateUpdate refuses the same as ValidateCreate, and the approval of a duplicate. It admits every change of an approved machine that
+// is being deleted, so that a removal can always be corrected.
 func (v *machineValidator) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
 	a, b := before.Spec.ForProvider, m.Spec.ForProvider
-	if m.GetDeletionTimestamp() != nil {
+	if isBeingRemoved(before) {
 		return nil, nil
 	}
-	if a.Address != b.Address || a.UUID != b.UUID {
+	if a.Address != b.Address || a.UUID != b.UUID || a.Approved != b.Approved {
 		corrected := m
 		if a.Address != b.Address {
 			// What was seen last was seen at the address that is being corrected, perhaps because it was another machine.
@@ -61,6 +61,12 @@ func (v *machineValidator) ValidateUpdate(ctx context.Context, before, m *v1alph
 		}
 	}
 	return v.configuration(ctx, before, m)
+}
+
+// isBeingRemoved reports whether an approved machine is being deleted. An unapproved machine has no removal to correct, and a finalizer can
+// keep it in deletion indefinitely.
+func isBeingRemoved(m *v1alpha1.TalosMachine) bool {
+	return m.GetDeletionTimestamp() != nil && m.Spec.ForProvider.Approved
 }
 
 // ValidateDelete refuses a delete that nobody allowed, and one that would leave too few control planes.

@@ -34,7 +34,9 @@ type talosAPI interface {
 }
 
 // look at every machine of a list that nobody has taken.
-func (r *reconciler) look(ctx context.Context, listed []v1alpha1.InventoryMachine) ([]v1alpha1.InventoryMachineStatus, error) {
+func (r *reconciler) look(
+	ctx context.Context, namespace string, listed []v1alpha1.InventoryMachine,
+) ([]v1alpha1.InventoryMachineStatus, error) {
 	declared := &v1alpha1.TalosMachineList{}
 	if err := r.kube.List(ctx, declared); err != nil {
 		return nil, fmt.Errorf("cannot list TalosMachines: %w", err)
@@ -43,7 +45,7 @@ func (r *reconciler) look(ctx context.Context, listed []v1alpha1.InventoryMachin
 	if err != nil {
 		return nil, err
 	}
-	claims := survey.ClaimsOf(declared.Items)
+	claims := survey.ClaimsOf(declared.Items, namespace)
 	out := make([]v1alpha1.InventoryMachineStatus, len(listed))
 	var g errgroup.Group
 	g.SetLimit(atOnce)

@@ -77,7 +77,13 @@ func newReconciler(t *testing.T, machines map[string]blank, objects ...client.Ob
 
 func declared(name, address, uuid string) *v1alpha1.TalosMachine {
 	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: "other", Name: name}}
-	m.Spec.ForProvider.Address, m.Spec.ForProvider.UUID = address, uuid
+	m.Spec.ForProvider.Address, m.Spec.ForProvider.UUID, m.Spec.ForProvider.Approved = address, uuid, true
+	return m
+}
+
+func unapproved(namespace, address string) *v1alpha1.TalosMachine {
+	m := declared("w", address, "")
+	m.Namespace, m.Spec.ForProvider.Approved = namespace, false
 	return m
 }
 
@@ -118,6 +124,17 @@ func TestLook(t *testing.T) {
 			listed: []v1alpha1.InventoryMachine{at("192.0.2.1")}, answers: map[string]blank{"192.0.2.1": {uuid: one}},
 			objects: []client.Object{declared("w", "192.0.2.9", one)},
 			want:    []says{{v1alpha1.InventoryTaken, "other/w"}},
+		},
+		"UnapprovedElsewhere": {
+			reason: "Another tenant cannot reserve a machine without an approver.",
+			listed: []v1alpha1.InventoryMachine{at("192.0.2.1")}, answers: map[string]blank{"192.0.2.1": {uuid: one}},
+			objects: []client.Object{unapproved("other", "192.0.2.1")},
+			want:    []says{{State: v1alpha1.InventoryFree}},
+		},
+		"UnapprovedInTheNamespace": {
+			reason: "A machine that waits for its approval is reserved.",
+			listed: []v1alpha1.InventoryMachine{at("192.0.2.1")}, objects: []client.Object{unapproved("own", "192.0.2.1")},
+			want: []says{{v1alpha1.InventoryTaken, "own/w"}},
 		},
 		"Silent": {
 			reason: "Unknown is not free.",
@@ -167,7 +184,7 @@ func TestLook(t *testing.T) {
 			for i := range tc.listed {
 				tc.listed[i].Name = string(rune('a' + i))
 			}
-			machines, err := r.look(t.Context(), tc.listed)
+			machines, err := r.look(t.Context(), "own", tc.listed)
 			if err != nil {
 				t.Fatal(err)
 			}

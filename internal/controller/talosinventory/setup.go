@@ -66,7 +66,7 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 		return reconcile.Result{}, client.IgnoreNotFound(err)
 	}
 	before := inventory.Status.DeepCopy()
-	machines, err := r.look(ctx, inventory.Spec.Machines)
+	machines, err := r.look(ctx, inventory.GetNamespace(), inventory.Spec.Machines)
 	if err != nil {
 		return reconcile.Result{}, fmt.Errorf("cannot look at the machines of TalosInventory %q: %w", req.Name, err)
 	}
@@ -104,7 +104,7 @@ func (r *reconciler) listing(ctx context.Context, o client.Object) []reconcile.R
 	if err := r.kube.List(ctx, l); err != nil || !ok {
 		return nil // The next poll sees it.
 	}
-	claims := survey.ClaimsOf([]v1alpha1.TalosMachine{*m})
+	claims := survey.ClaimsOf([]v1alpha1.TalosMachine{*m}, m.GetNamespace())
 	var requests []reconcile.Request
 	for i := range l.Items {
 		inventory := &l.Items[i]

@@ -60,6 +60,7 @@ func (p process) look(name string, times int) {
 }
 
 // TestTakenUUID has a blank machine show the UUID of one that runs. Neither is touched, from the first look on.
+// The running machine is blocked only if the other machine is approved.
 func TestTakenUUID(t *testing.T) {
 	for _, approved := range []bool{true, false} {
 		t.Run(fmt.Sprintf("Approved=%t", approved), func(t *testing.T) {
@@ -75,7 +76,12 @@ func TestTakenUUID(t *testing.T) {
 			if sent := b.sent(); len(sent) > 0 {
 				t.Errorf("sent: %q, want nothing", sent)
 			}
-			for name, other := range map[string]string{"w-1": "cp-1", "cp-1": "w-1"} {
+			blocked := map[string]string{"w-1": "cp-1", "cp-1": "w-1"}
+			if !approved {
+				delete(blocked, "cp-1")
+				b.wantReason("cp-1", v1alpha1.TypeReachable, corev1.ConditionTrue, reasons.Answering)
+			}
+			for name, other := range blocked {
 				b.wantReason(name, v1alpha1.TypeReachable, corev1.ConditionFalse, reasons.DuplicateUUID)
 				if c := b.condition(name, v1alpha1.TypeReachable); !strings.Contains(c.Message, "as "+other+".") {
 					t.Errorf("%s: %q does not name %s", name, c.Message, other)

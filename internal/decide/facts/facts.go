@@ -123,7 +123,7 @@ type Machine struct {
 	// LeftoverNodes.
 	Untouched bool
 
-	// SameMachine names other TalosMachines, anywhere, with the same UUID or the same address. Both sides are blocked.
+	// SameMachine names other TalosMachines, in any namespace, that block this machine because they have the same UUID or address.
 	SameMachine []string
 
 	// SameHostname names other approved machines of the cluster that are declared with the same hostname, in order.
