@@ -99,6 +99,7 @@ func (i *Info) Waits(h Holder) bool {
 
 // Full says that as many have the lock together as may, and how many that is; nil if one more may ask for it.
 func (i *Info) Full(limit int) *HeldError {
+	limit = min(limit, maxHolders)
 	if i == nil || !i.Together || limit > len(i.Others)+1 {
 		return nil
 	}

@@ -23,7 +23,7 @@ func (e *HeldError) Error() string {
 	case e.Holder == (Holder{}):
 		s, holders = "the lock is free", nil
 	case e.Limit > 0:
-		s = fmt.Sprintf("the lock is held by %d of at most %d, for ", len(holders), e.Limit)
+		s = fmt.Sprintf("the lock is held by %d of at most %d, for ", len(holders), min(e.Limit, maxHolders))
 	}
 	s += list(holders)
 	if len(e.Waiting) > 0 {

@@ -5,6 +5,14 @@ import (
 	"slices"
 )
 
+// All annotations of a Lease may have 256 KiB together. These limits keep it below that size, also with names of 253 characters.
+const (
+	// maxHolders limits the holders of a shared lock, regardless of the limit that a caller requests.
+	maxHolders = 250
+	// maxWaiters limits the queue. Further callers are not recorded, and join the queue when it has room.
+	maxWaiters = 50
+)
+
 // A State is what a Lease says of a lock. What becomes of it is decided here, without a clock or a request.
 type State struct {
 	// Holders have the lock, the first to come first. Invariant: there is one if Alone.
@@ -38,6 +46,7 @@ type Slot struct {
 //   - Who waits to have it alone goes in the order of coming, and before anybody new.
 //   - Who has vanished is passed over: expired, and not half way through the work on an object that exists.
 func (s State) Enter(want Slot, limit int) (State, error) {
+	limit = min(limit, maxHolders)
 	is := func(o Slot) bool { return o.Holder.Is(want.Holder) }
 	s = s.without(func(o Slot) bool { return !is(o) && o.vanished() })
 	rest := s.without(is)
@@ -70,6 +79,7 @@ func (s State) Enter(want Slot, limit int) (State, error) {
 		return s, fmt.Errorf("the %s is past the point of no return in a shared lock: it can only go on together with others", want.Holder.work())
 	}
 	rest.Waiters = slices.Insert(rest.Waiters, turn, mark)
+	rest.Waiters = rest.Waiters[:min(len(rest.Waiters), maxWaiters)]
 	return rest, held
 }
 
