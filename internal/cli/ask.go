@@ -17,9 +17,13 @@ var errUnanswered = fmt.Errorf("nobody has answered, so %w. The flags say how to
 // ask a person, and return what is typed. Whoever presses Ctrl-C has not answered.
 func (c *Call) ask(ctx context.Context, question string) (string, error) {
 	fmt.Fprint(c.Out, question)
-	typed := make(chan string, 1)
+	typed, tooLong := make(chan string, 1), make(chan error, 1)
 	go func() { // Nothing else ends a read from a terminal.
-		line, _ := bufio.NewReader(c.In).ReadString('\n')
+		line, err := readAnswer(bufio.NewReaderSize(c.In, maxAnswer))
+		if errors.Is(err, errLongAnswer) {
+			tooLong <- err
+			return
+		}
 		typed <- line
 	}()
 	select {
@@ -31,6 +35,9 @@ func (c *Call) ask(ctx context.Context, question string) (string, error) {
 			return "", errUnanswered
 		}
 		return strings.TrimSpace(line), nil
+	case err := <-tooLong:
+		fmt.Fprintln(c.Out)
+		return "", fmt.Errorf("cannot read the answer: %w", err)
 	case <-ctx.Done():
 		fmt.Fprintln(c.Out)
 		return "", errUnchanged

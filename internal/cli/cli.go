@@ -60,6 +60,7 @@ func Main(name string, args []string) int {
 
 // Run a command, and return its exit code.
 func (c *Call) Run(ctx context.Context, args []string) int {
+	c.Out, c.Err = plainWriter{unfiltered(c.Out)}, plainWriter{unfiltered(c.Err)}
 	root := c.root() //nolint:contextcheck // Whoever completes names has the context of the command.
 	root.SetArgs(args)
 	root.SetIn(c.In)

@@ -96,7 +96,7 @@ func (c *Call) write(dir string, files []adopt.File) error {
 			if i > 0 {
 				fmt.Fprintln(c.Out, "---")
 			}
-			if _, err := c.Out.Write(f.Data); err != nil {
+			if _, err := unfiltered(c.Out).Write(f.Data); err != nil {
 				return fmt.Errorf("cannot write what was found: %w", err)
 			}
 		}
@@ -130,7 +130,7 @@ func credentialsIn(path string) (talos.Credentials, error) {
 		}
 		path = filepath.Join(home, ".talos", "config")
 	}
-	data, err := os.ReadFile(path) //nolint:gosec // The path is the user's.
+	data, err := readFile(path, maxTalosconfig)
 	if err != nil {
 		return talos.Credentials{}, fmt.Errorf("cannot read the talosconfig. Name it with --talosconfig: %w", err)
 	}

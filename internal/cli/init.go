@@ -45,7 +45,7 @@ func (c *Call) draft() *cobra.Command {
 }
 
 func (c *Call) draftTopology(ctx context.Context, w draft.Wish, machines string) error {
-	q := &questions{in: bufio.NewReader(c.In), out: c.Err, nobody: !asks(c.In)}
+	q := &questions{in: bufio.NewReaderSize(c.In, maxAnswer), out: c.Err, nobody: !asks(c.In)}
 	var err error
 	if w.Name, err = q.ask(w.Name, "Name of the cluster", "", "as an argument: init prod"); err != nil {
 		return err
@@ -83,7 +83,7 @@ func (c *Call) draftTopology(ctx context.Context, w draft.Wish, machines string)
 	if err != nil {
 		return err
 	}
-	_, err = c.Out.Write(data)
+	_, err = unfiltered(c.Out).Write(data)
 	return err
 }
 
@@ -112,7 +112,7 @@ func (q *questions) ask(given, question, usual, how string) (string, error) {
 			fmt.Fprintf(q.out, " [%s]", usual)
 		}
 		fmt.Fprint(q.out, ": ")
-		line, err := q.in.ReadString('\n')
+		line, err := readAnswer(q.in)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return "", fmt.Errorf("cannot read the answer: %w", err)
 		}

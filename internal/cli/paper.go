@@ -4,12 +4,16 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"golang.org/x/term"
 	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/maesh/provider-ichor/internal/view"
 )
 
 // A paper is what texts are drawn on.
@@ -41,7 +45,7 @@ func (c *Call) paper() *paper {
 }
 
 func terminalOf(w io.Writer) (fd int, ok bool) {
-	f, ok := w.(*os.File)
+	f, ok := unfiltered(w).(*os.File)
 	if !ok {
 		return 0, false
 	}
@@ -65,19 +69,34 @@ func (p *paper) paint(i ink, text string) string {
 	if !p.colours || i == plain || text == "" {
 		return text
 	}
-	return "\x1b[" + string(i) + "m" + text + "\x1b[0m"
+	return controlMark + string(i) + "m" + text + controlMark + "0m"
 }
 
+// linef writes one line. Line feeds in string arguments become spaces.
 func (p *paper) linef(format string, args ...any) {
+	args = slices.Clone(args)
+	for i, a := range args {
+		if text, ok := a.(string); ok {
+			args[i] = singleLine(text)
+		}
+	}
 	p.WriteString(strings.TrimRight(fmt.Sprintf(format, args...), " "))
 	p.WriteByte('\n')
+}
+
+// colorCode matches the sequences that paint adds.
+var colorCode = regexp.MustCompile(controlMark + `\d+m`)
+
+// columns returns the width of a text once it is written.
+func columns(text string) int {
+	return utf8.RuneCountInString(view.EscapeControls(colorCode.ReplaceAllString(text, ""), `\u`))
 }
 
 // wrap writes a text in lines that begin with this indent.
 func (p *paper) wrap(indent, text string) {
 	line := ""
 	for word := range strings.FieldsSeq(text) {
-		if line != "" && utf8.RuneCountInString(indent)+utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) > p.width {
+		if line != "" && columns(indent)+columns(line)+1+columns(word) > p.width {
 			p.linef("%s%s", indent, line)
 			line = ""
 		}
@@ -102,16 +121,16 @@ func (p *paper) table(indent string, rows [][]cell) {
 			if i == len(widths) {
 				widths = append(widths, 0)
 			}
-			widths[i] = max(widths[i], utf8.RuneCountInString(c.text))
+			widths[i] = max(widths[i], columns(c.text))
 		}
 	}
 	for _, row := range rows {
-		line, used := indent, utf8.RuneCountInString(indent)
+		line, used := indent, columns(indent)
 		for i, c := range row {
 			if i > 0 && used+widths[i] > p.width {
 				break
 			}
-			line += p.paint(c.ink, c.text) + strings.Repeat(" ", widths[i]-utf8.RuneCountInString(c.text)+2)
+			line += p.paint(c.ink, c.text) + strings.Repeat(" ", widths[i]-columns(c.text)+2)
 			used += widths[i] + 2
 		}
 		p.linef("%s", line)

@@ -24,7 +24,7 @@ func (c *Call) redraw(ctx context.Context, draw func(context.Context) (string, e
 		switch {
 		case text == last:
 		case terminal: // Home, and each line anew: a cleared screen flickers.
-			fmt.Fprint(c.Out, "\x1b[H"+strings.ReplaceAll(text, "\n", "\x1b[K\n")+"\x1b[J")
+			fmt.Fprint(c.Out, controlMark+"H"+strings.ReplaceAll(text, "\n", controlMark+"K\n")+controlMark+"J")
 		default:
 			fmt.Fprint(c.Out, text)
 		}

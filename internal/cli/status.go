@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"sigs.k8s.io/yaml"
 
 	"github.com/maesh/provider-ichor/internal/view"
 )
@@ -83,6 +82,7 @@ func (c *Call) drawn(ctx context.Context, args []string) (string, error) {
 func (c *Call) print(output string, found any, text func() string) error {
 	var data []byte
 	var err error
+	out := c.Out // Its escapes are valid in JSON strings.
 	switch output {
 	case "":
 		data = []byte(text())
@@ -90,13 +90,14 @@ func (c *Call) print(output string, found any, text func() string) error {
 		data, err = json.MarshalIndent(found, "", "  ")
 		data = append(data, '\n')
 	case "yaml":
-		data, err = yaml.Marshal(found)
+		data, err = marshalYAML(found)
+		out = unfiltered(out)
 	default:
 		return fmt.Errorf("cannot read --output=%q: it must be json or yaml", output)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot write what was found: %w", err)
 	}
-	_, err = c.Out.Write(data)
+	_, err = out.Write(data)
 	return err
 }

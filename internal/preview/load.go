@@ -1,6 +1,8 @@
 package preview
 
 import (
+	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -12,11 +14,19 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/machineconfig"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
-// readAhead is how far a document is looked into to tell YAML from JSON.
-const readAhead = 4096
+const (
+	// readAhead is how far a document is looked into to tell YAML from JSON.
+	readAhead = 4096
+	// maxDocument is the request limit of the Kubernetes API server.
+	maxDocument = 3 << 20
+	// maxInput and maxDocuments are well above the TalosMachines of the largest cluster.
+	maxInput     = 32 << 20
+	maxDocuments = 50_000
+)
 
 // Files are the objects that YAML documents declare. What is not of this provider is passed over.
 type Files struct {
@@ -24,22 +34,68 @@ type Files struct {
 	Machines []*v1alpha1.TalosMachine
 	// Whole are the clusters whose machines are all declared here: a machine that is not is no longer declared.
 	Whole map[string]bool
+
+	// composed is the estimated size of the objects that all topologies compose.
+	composed int
 }
 
-// Load reads documents, as many as there are.
+// Load reads YAML or JSON documents. It checks the sizes of all documents before it parses any of them.
 func Load(r io.Reader) (*Files, error) {
-	f, d := &Files{Whole: map[string]bool{}}, yaml.NewYAMLOrJSONDecoder(r, readAhead)
-	for {
+	documents, err := split(r)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the YAML: %w", err)
+	}
+	f := &Files{Whole: map[string]bool{}}
+	for i, data := range documents {
+		if err := machineconfig.CheckAliases(data); err != nil {
+			return nil, fmt.Errorf("cannot read YAML document %d: %w", i+1, err)
+		}
+		if err := f.decode(data); err != nil {
+			return nil, err
+		}
+	}
+	return f, nil
+}
+
+// split returns the documents of the input, unless it exceeds a limit.
+func split(r io.Reader) ([][]byte, error) {
+	data, err := io.ReadAll(io.LimitReader(r, maxInput+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(data) > maxInput {
+		return nil, fmt.Errorf("the input is larger than %d MiB", maxInput>>20)
+	}
+	var all [][]byte
+	for reader := yaml.NewYAMLReader(bufio.NewReader(bytes.NewReader(data))); ; {
+		document, err := reader.Read()
+		switch {
+		case errors.Is(err, io.EOF):
+			return all, nil
+		case err != nil:
+			return nil, err
+		case len(document) > maxDocument:
+			return nil, fmt.Errorf("document %d is larger than %d MiB", len(all)+1, maxDocument>>20)
+		case len(all) == maxDocuments:
+			return nil, fmt.Errorf("the input has more than %d documents", maxDocuments)
+		}
+		all = append(all, document)
+	}
+}
+
+// decode adds the objects of one document. A JSON document may hold several.
+func (f *Files) decode(document []byte) error {
+	for d := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(document), readAhead); ; {
 		u := &unstructured.Unstructured{}
 		err := d.Decode(&u.Object)
 		if errors.Is(err, io.EOF) {
-			return f, nil
+			return nil
 		}
 		if err != nil {
-			return nil, fmt.Errorf("cannot read the YAML: %w", err)
+			return fmt.Errorf("cannot read the YAML: %w", err)
 		}
 		if err := f.add(u); err != nil {
-			return nil, fmt.Errorf("cannot read %s %q: %w", u.GetKind(), u.GetName(), err)
+			return fmt.Errorf("cannot read %s %q: %w", u.GetKind(), u.GetName(), err)
 		}
 	}
 }
@@ -59,6 +115,11 @@ func (f *Files) add(u *unstructured.Unstructured) error {
 		t := &topology.TalosTopology{}
 		if err := convert(u.Object, t); err != nil {
 			return err
+		}
+		size := roster.Size(t.GetName(), t.Spec)
+		if f.composed += size; size >= roster.MaxMeasured || f.composed > maxInput {
+			return fmt.Errorf("it composes more than %d MiB, or all topologies together compose more than %d MiB",
+				roster.MaxMeasured>>20, maxInput>>20)
 		}
 		f.compose(t)
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/maesh/provider-ichor/internal/view"
 )
 
 const (
@@ -74,7 +76,8 @@ func (s *stream) send(event string, data []byte) error {
 	if err := c.SetWriteDeadline(s.page.Clock.Now().Add(writeTime)); err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintf(s.w, "event: %s\ndata: %s\n\n", event, data); err != nil {
+	// Text from users and machines must not reorder the text around it. The escapes are inside JSON strings, so the backslash is doubled.
+	if _, err := fmt.Fprintf(s.w, "event: %s\ndata: %s\n\n", event, view.EscapeControls(string(data), `\\u`)); err != nil {
 		return err
 	}
 	return c.Flush()

@@ -214,3 +214,15 @@ func TestPageEndsWhileSomebodyLooks(t *testing.T) {
 		t.Errorf("the page ended with %v", err)
 	}
 }
+
+func TestTextCannotReorderThePage(t *testing.T) {
+	s := &stored{fleet: view.Fleet{Clusters: []view.Cluster{{Name: "a\u202eb"}}}}
+	stream := bufio.NewReader(ask(t, open(t, s)+"/events?token=secret", nil).body)
+	if got := next(t, stream); !strings.Contains(got, `"name":"a\\u202eb"`) {
+		t.Errorf("the clusters are sent as %q", got)
+	}
+	s.change(func(s *stored) { s.err = errors.New("a\u2066b") })
+	if got := next(t, stream); !strings.Contains(got, `"a\\u2066b"`) {
+		t.Errorf("the error is sent as %q", got)
+	}
+}
