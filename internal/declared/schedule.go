@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"time"
+	_ "time/tzdata" // The provider's image has no time zone database.
 
 	"github.com/robfig/cron/v3"
 
@@ -21,7 +22,52 @@ func cronTime(expression, zone string) (cron.Schedule, error) {
 		return nil, fmt.Errorf("%w. Write minute, hour, day of the month, month and day of the week, "+
 			"such as 0 22 * * 5 for Fridays at 22:00", err)
 	}
+	const everyHour = 1<<24 - 1
+	if spec, ok := times.(*cron.SpecSchedule); ok && spec.Hour&everyHour != everyHour {
+		local := localSchedule{readings: *spec, zone: spec.Location}
+		local.readings.Location = time.UTC
+		return local, nil
+	}
 	return times, nil
+}
+
+// localSchedule activates once for each matching local time, also when daylight saving time starts or ends. The cron library ignores a
+// skipped time and activates twice for a repeated time, which is only correct for schedules that match every hour.
+type localSchedule struct {
+	// readings generates wall clock readings. They are represented in UTC, which has no clock changes.
+	readings cron.SpecSchedule
+	zone     *time.Location
+}
+
+// Next returns the first activation after the given time, or the zero time if there is none.
+func (s localSchedule) Next(after time.Time) time.Time {
+	reading := after.UTC().Add(utcOffset(after.In(s.zone)))
+	for {
+		if reading = s.readings.Next(reading); reading.IsZero() {
+			return reading
+		}
+		if at := firstInstant(reading, s.zone); at.After(after) {
+			return at.In(after.Location())
+		}
+	}
+}
+
+// firstInstant returns when the clocks in a zone first show a reading. For a skipped reading it returns the time of the clock change.
+func firstInstant(reading time.Time, zone *time.Location) time.Time {
+	earlier := reading.Add(-24 * time.Hour).In(zone) // No zone is a full day ahead of UTC, so this precedes the result.
+	_, change := earlier.ZoneBounds()
+	if at := reading.Add(-utcOffset(earlier)); change.IsZero() || at.Before(change) {
+		return at
+	}
+	if at := reading.Add(-utcOffset(change)); at.After(change) {
+		return at
+	}
+	return change
+}
+
+func utcOffset(t time.Time) time.Duration {
+	_, seconds := t.Zone()
+	return time.Duration(seconds) * time.Second
 }
 
 // NextSnapshot is when the first snapshot after the last one is due. Errors are of type *machineconfig.FieldError.
