@@ -9,6 +9,7 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/controller"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/statemetrics"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
@@ -23,7 +24,16 @@ func Count(mgr manager.Manager, o controller.Options, ours shard.Shard, list res
 	r := statemetrics.NewMRStateRecorder(
 		counted{mgr.GetClient(), ours}, o.Logger, o.MetricOptions.MRStateMetrics, list, o.MetricOptions.PollStateMetricInterval,
 	)
-	if err := mgr.Add(r); err != nil {
+	// The recorder returns its first error, which would stop the manager. It waits for one interval whenever it starts.
+	restarting := manager.RunnableFunc(func(ctx context.Context) error {
+		wait.UntilWithContext(ctx, func(ctx context.Context) {
+			if err := r.Start(ctx); err != nil {
+				o.Logger.Info("Cannot count managed resources; retrying", "error", err)
+			}
+		}, 0)
+		return nil
+	})
+	if err := mgr.Add(restarting); err != nil {
 		return fmt.Errorf("cannot count the states of %T: %w", list, err)
 	}
 	return nil
