@@ -1,6 +1,7 @@
 # All that the provider may do in the management cluster, and no more. Crossplane grants each of these by itself when it
 # installs the package, so there is nothing to add to an installation. Apply and bind this role where no RBAC manager runs,
 # or where less should be granted. Tests run the provider under exactly this role (internal/test/misuse).
+# With the admission plugin OwnerReferencesPermissionEnforcement, also apply examples/install/owner-references.yaml.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

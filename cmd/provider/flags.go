@@ -16,6 +16,7 @@ type flags struct {
 	kubeconfig string
 	namespace  string
 	debug      bool
+	changeLogs bool
 
 	leaderElection   bool
 	watched          string
@@ -60,7 +61,7 @@ func parse(args []string, lookup func(string) string) (*flags, error) {
 	app.Flag("debug", "Log more.").Short('d').BoolVar(&f.debug)
 	app.Flag(
 		"leader-election",
-		"Let one replica at a time work. Crossplane runs two while it upgrades a provider.",
+		"Use leader election, so that only one replica reconciles at a time.",
 	).Short(
 		'l',
 	).Default(
@@ -136,6 +137,11 @@ func parse(args []string, lookup func(string) string) (*flags, error) {
 		StringVar(
 			&f.pprofAddress,
 		)
+
+	// A DeploymentRuntimeConfig that is shared with other providers often sets these flags.
+	app.Flag("enable-management-policies", "Ignored. Management policies are always enabled.").Bool()
+	app.Flag("enable-changelogs", "Ignored. Change logs are not supported.").BoolVar(&f.changeLogs)
+	app.Flag("changelogs-socket-path", "Ignored. Change logs are not supported.").String()
 
 	commandline.NameFlags(app)
 	if _, err := app.Parse(args); err != nil {

@@ -54,6 +54,11 @@ func TestParse(t *testing.T) {
 			env:    map[string]string{"PROVIDER_ICHOR_MAX_RECONCILE_RATE": "50", "LEADER_ELECTION": "false"},
 			want:   defaults(func(f *flags) { f.maxReconcileRate, f.leaderElection = 50, false }),
 		},
+		"FlagsOfOtherProviders": {
+			reason: "A DeploymentRuntimeConfig that is shared with other providers must not stop this provider.",
+			args:   []string{"--enable-management-policies", "--enable-changelogs", "--changelogs-socket-path=/run/changelogs.sock"},
+			want:   defaults(func(f *flags) { f.changeLogs = true }),
+		},
 		"Unknown": {
 			reason:  "A flag that does not exist is an error.",
 			args:    []string{"--quorum=none"},

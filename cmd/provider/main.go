@@ -10,6 +10,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/logging"
+	_ "golang.org/x/crypto/x509roots/fallback" // The image has no CA certificates, and snapshot stores need them.
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/log/zap"
 
@@ -37,6 +38,9 @@ func run(ctx context.Context, f *flags) error {
 	log := logging.NewLogrLogger(zl.WithName("provider-ichor"))
 	log.Info("Starting", "version", version.Version, "leader-election", f.leaderElection, "webhooks", f.webhookCertDir != "",
 		"poll", f.poll.String(), "max-reconcile-rate", f.maxReconcileRate)
+	if f.changeLogs {
+		log.Info("Ignoring --enable-changelogs: this provider does not support change logs")
+	}
 
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)

@@ -3,12 +3,15 @@ package main
 import (
 	"context"
 	"errors"
+	"os"
 	"testing"
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/test"
+	pkgv1beta1 "github.com/crossplane/crossplane/apis/v2/pkg/v1beta1"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
 )
 
 func TestMayWatchKinds(t *testing.T) {
@@ -47,5 +50,25 @@ func TestMayWatchKinds(t *testing.T) {
 				t.Errorf("\n%s\nmayWatchKinds(...): %t, %v; want %t, error %t", tc.reason, got, err, tc.want, tc.wantErr)
 			}
 		})
+	}
+}
+
+// TestExampleProbesOutlastTheReview checks that the kubelet does not kill the example pod while the provider waits for its permissions.
+// The provider serves no probes during that wait.
+func TestExampleProbesOutlastTheReview(t *testing.T) {
+	text, err := os.ReadFile("../../examples/install/runtimeconfig.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := pkgv1beta1.DeploymentRuntimeConfig{}
+	if err := yaml.UnmarshalStrict(text, &config); err != nil {
+		t.Fatal(err)
+	}
+	probe := config.Spec.DeploymentTemplate.Spec.Template.Spec.Containers[0].StartupProbe
+	if probe == nil {
+		t.Fatal("the example has no startup probe")
+	}
+	if limit := time.Duration(probe.PeriodSeconds*probe.FailureThreshold) * time.Second; limit < 2*reviewTimeout {
+		t.Errorf("the startup probe fails after %s, want at least %s", limit, 2*reviewTimeout)
 	}
 }

@@ -1,4 +1,5 @@
-# Clusters from one claim. Crossplane installs the function that it needs from the same registry, and the provider unless it is there.
+# The topology kinds and their Compositions. Crossplane installs a missing function or provider from the same registry, but never upgrades
+# them. Apply provider.yaml and function.yaml first, with the same version.
 apiVersion: pkg.crossplane.io/v1
 kind: Configuration
 metadata:

@@ -24,10 +24,23 @@ spec:
               labelSelector:
                 matchLabels:
                   pkg.crossplane.io/provider: ichor-provider-ichor
+          # A security context replaces Crossplane's default as a whole. These two meet the restricted Pod Security Standard.
+          # On OpenShift, remove the three IDs.
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 2000
+            runAsGroup: 2000
+            fsGroup: 2000 # Makes a mounted snapshot volume writable.
+            seccompProfile: {type: RuntimeDefault}
           containers:
             - name: package-runtime
               args:
                 - --leader-election
+              # At startup the provider waits up to 30 seconds for its RBAC permissions, and serves no probes meanwhile.
+              startupProbe:
+                httpGet: {path: /healthz, port: 8081}
+                periodSeconds: 2
+                failureThreshold: 60
               livenessProbe:
                 httpGet: {path: /healthz, port: 8081}
               readinessProbe:
@@ -36,11 +49,13 @@ spec:
                 requests: {cpu: 100m, memory: 128Mi}
                 limits: {memory: 512Mi}
               securityContext:
+                allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true
                 capabilities:
                   drop: [ALL]
               volumeMounts:
                 - {name: tmp, mountPath: /tmp}
           volumes:
+            # An etcd restore stores a temporary copy of the database here.
             - name: tmp
               emptyDir: {}
