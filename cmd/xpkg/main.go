@@ -40,7 +40,8 @@ func parse(args []string) (request, error) {
 		&r.options.Registry,
 	)
 	app.Flag("tag", "Semantic version of the packages.").Required().StringVar(&r.options.Version)
-	app.Flag("arch", "Architecture to build for; repeatable.").Default(xpkg.DefaultArchitectures()...).StringsVar(&r.options.Architectures)
+	arch := app.Flag("arch", "Architecture to build for; repeatable. amd64 is always included, because Crossplane reads that image.")
+	arch.Default(xpkg.DefaultArchitectures()...).StringsVar(&r.options.Architectures)
 	build := app.Command("build", "Build the packages into files.")
 	dir := build.Flag("output", "Directory of the files.").Default("bin/packages").String()
 	app.Command("push", "Build the packages and push them.")

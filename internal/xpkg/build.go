@@ -29,7 +29,7 @@ func Build(ctx context.Context, o Options, p Package) (v1.ImageIndex, error) {
 	defer os.RemoveAll(work) //nolint:errcheck // everything in it is in the images by then
 
 	index := v1.ImageIndex(empty.Index)
-	for _, arch := range o.Architectures {
+	for _, arch := range o.architectures() {
 		for _, command := range p.binaries() {
 			if err := o.compile(ctx, command, arch, filepath.Join(work, arch, command)); err != nil {
 				return nil, err

@@ -1,8 +1,12 @@
 package xpkg
 
 import (
+	"archive/tar"
+	"errors"
 	"fmt"
+	"io"
 	"os"
+	"path"
 	"path/filepath"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/xpkg"
@@ -42,10 +46,6 @@ func (o Options) extensions(p Package, built string) (mutate.IndexAddendum, erro
 		}
 		files = append(files, file{path: "sbom/sbom.cdx.json", mode: 0o644, content: content})
 	}
-	layer, err := layerOf(files)
-	if err != nil {
-		return mutate.IndexAddendum{}, err
-	}
 	// No machine has this platform, so nothing ever runs the extensions.
 	nowhere := v1.Platform{OS: "unknown", Architecture: "unknown"}
 	image, err := mutate.ConfigFile(
@@ -55,10 +55,51 @@ func (o Options) extensions(p Package, built string) (mutate.IndexAddendum, erro
 	if err != nil {
 		return mutate.IndexAddendum{}, fmt.Errorf("cannot add the extensions of %s: %w", p.Name, err)
 	}
-	annotations := map[string]string{xpkg.AnnotationKey: extensionsAnnotation}
-	image, err = mutate.Append(image, mutate.Addendum{Layer: layer, Annotations: annotations})
-	if err != nil {
+	if image, err = appendExtensions(image, files); err != nil {
 		return mutate.IndexAddendum{}, fmt.Errorf("cannot add the extensions of %s: %w", p.Name, err)
 	}
+	annotations := map[string]string{xpkg.AnnotationKey: extensionsAnnotation}
 	return mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{Annotations: annotations, Platform: &nowhere}}, nil
+}
+
+// appendExtensions adds one layer for each file, annotated with the name of its directory. The xpkg append command of Crossplane
+// produces the same layout.
+func appendExtensions(image v1.Image, files []file) (v1.Image, error) {
+	for _, f := range files {
+		layer, err := layerOf([]file{f})
+		if err != nil {
+			return nil, err
+		}
+		image, err = mutate.Append(image, mutate.Addendum{Layer: layer, Annotations: map[string]string{xpkg.AnnotationKey: path.Dir(f.path)}})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return image, nil
+}
+
+// saveExtensions writes the files of an extensions image into a directory.
+func saveExtensions(dir string, image v1.Image) error {
+	content := mutate.Extract(image)
+	defer content.Close() //nolint:errcheck // It is only read.
+	for archive := tar.NewReader(content); ; {
+		header, err := archive.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		data, err := io.ReadAll(archive)
+		if err != nil {
+			return err
+		}
+		target := filepath.Join(dir, filepath.FromSlash(header.Name))
+		if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(target, data, 0o644); err != nil {
+			return err
+		}
+	}
 }

@@ -6,6 +6,7 @@ package xpkg
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"golang.org/x/mod/semver"
@@ -82,12 +83,21 @@ type Options struct {
 	// Version of the packages, such as "v0.1.0". It must be a semantic version, or nothing could depend on it.
 	Version string
 
-	// Architectures of the runtimes, such as "amd64". The first is what Crossplane reads a package's objects from.
+	// Architectures of the runtimes, such as "amd64". The build always includes amd64, because Crossplane reads a package's
+	// objects from the linux/amd64 image on every platform.
 	Architectures []string
 }
 
 // DefaultArchitectures are those that management clusters run on.
 func DefaultArchitectures() []string { return []string{"amd64", "arm64"} }
+
+// architectures returns the architectures to build for.
+func (o Options) architectures() []string {
+	if slices.Contains(o.Architectures, "amd64") {
+		return o.Architectures
+	}
+	return append([]string{"amd64"}, o.Architectures...)
+}
 
 // Reference is the address of a package, such as "registry.example.org/ichor/provider-ichor:v0.1.0".
 func (o Options) Reference(p Package) string { return o.repository(p.Name) + ":" + o.Version }

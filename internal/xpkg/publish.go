@@ -28,7 +28,8 @@ func Push(ctx context.Context, o Options, p Package, built v1.ImageIndex) error 
 }
 
 // Save writes a built package as files that the crossplane CLI can push: one for each architecture, named like
-// provider-ichor-v0.1.0-amd64.xpkg. It returns their paths.
+// provider-ichor-v0.1.0-amd64.xpkg. It returns their paths. The format cannot hold the icon, readme and SBOM, so Save writes them to a
+// directory such as provider-ichor-v0.1.0-extensions.
 func Save(o Options, p Package, built v1.ImageIndex, dir string) ([]string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("cannot make a place for packages: %w", err)
@@ -43,12 +44,15 @@ func Save(o Options, p Package, built v1.ImageIndex, dir string) ([]string, erro
 	}
 	var paths []string
 	for _, m := range manifest.Manifests {
-		if m.Annotations[xpkg.AnnotationKey] == extensionsAnnotation {
-			continue // The format has no room for it.
-		}
 		image, err := built.Image(m.Digest)
 		if err != nil {
 			return nil, fmt.Errorf("cannot save %s: %w", p.Name, err)
+		}
+		if m.Annotations[xpkg.AnnotationKey] == extensionsAnnotation {
+			if err := saveExtensions(filepath.Join(dir, fmt.Sprintf("%s-%s-extensions", p.Name, o.Version)), image); err != nil {
+				return nil, fmt.Errorf("cannot save the extensions of %s: %w", p.Name, err)
+			}
+			continue
 		}
 		path := filepath.Join(dir, fmt.Sprintf("%s-%s-%s%s", p.Name, o.Version, m.Platform.Architecture, xpkg.XpkgExtension))
 		if err := saveImage(path, tag, image); err != nil {

@@ -10,12 +10,16 @@ import (
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/xpkg"
 	"github.com/google/go-containerregistry/pkg/name"
+	"golang.org/x/mod/semver"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 )
 
 // separator of YAML documents.
 const separator = "\n---\n"
+
+// versionPlaceholder stands for the version of the build in a dependency constraint.
+const versionPlaceholder = "${VERSION}"
 
 // stream is a package's content as one YAML stream: the metadata, then the objects in the order of their files' names.
 func (o Options) stream(p Package) (string, error) {
@@ -54,8 +58,20 @@ func (o Options) meta(p Package) (*unstructured.Unstructured, error) {
 		if name, _ := need["package"].(string); name != "" && !strings.Contains(name, "/") {
 			need["package"] = o.repository(name)
 		}
+		if constraint, _ := need["version"].(string); strings.Contains(constraint, versionPlaceholder) {
+			need["version"] = o.expandConstraint(constraint)
+		}
 	}
 	return meta, unstructured.SetNestedSlice(meta.Object, needs, "spec", "dependsOn")
+}
+
+// expandConstraint inserts the version of the build into a dependency constraint. A pre-release requires exactly its own version:
+// development builds are pre-releases, and their order is not that of their commits.
+func (o Options) expandConstraint(constraint string) string {
+	if semver.Prerelease(o.Version) != "" {
+		return o.Version
+	}
+	return strings.ReplaceAll(constraint, versionPlaceholder, o.Version)
 }
 
 // concatenate returns the YAML files under the paths as one stream, without those of the name skip.

@@ -3,15 +3,18 @@ package xpkg
 import (
 	"archive/tar"
 	"context"
+	"debug/buildinfo"
 	"debug/elf"
 	"encoding/json"
 	"errors"
 	"io"
+	"io/fs"
 	"log"
 	"maps"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -178,6 +181,42 @@ func TestDependenciesAreLookedForInTheSameRegistry(t *testing.T) {
 	}
 }
 
+// TestConfigurationPinsItsDependencies guards against open constraints. Crossplane installs the highest tag that matches a constraint,
+// and accepts an old package for as long as it matches.
+func TestConfigurationPinsItsDependencies(t *testing.T) {
+	for version, want := range map[string]map[string]string{
+		"v0.3.1":            {"Provider": "~v0.3.1", "Function": "v0.3.1"},
+		"v0.3.1-4-g861b0ad": {"Provider": "v0.3.1-4-g861b0ad", "Function": "v0.3.1-4-g861b0ad"},
+	} {
+		o := options("../..")
+		o.Version = version
+		stream, err := o.stream(Configuration)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := map[string]string{}
+		for _, d := range parse(t, stream).GetMeta()[0].(*pkgmetav1.Configuration).Spec.DependsOn {
+			got[*d.Kind] = d.Version
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("constraints of %s: -want, +got:\n%s", version, diff)
+		}
+	}
+}
+
+// TestIndexAlwaysHasAMD64 checks that a package for another architecture can be installed: Crossplane reads it as linux/amd64.
+func TestIndexAlwaysHasAMD64(t *testing.T) {
+	root, _, configuration := toy(t)
+	o := options(root)
+	o.Architectures = []string{"arm64"}
+	built := build(t, o, configuration)
+	for _, arch := range DefaultArchitectures() {
+		if _, ok := annotated(t, imageFor(t, built, arch))[xpkg.PackageAnnotation]; !ok {
+			t.Errorf("the image for %s has no package layer", arch)
+		}
+	}
+}
+
 // TestCompositionsCallFunctionsAsInstalled installs under several registries: Crossplane names what it installs for another
 // package after the path in the registry.
 func TestCompositionsCallFunctionsAsInstalled(t *testing.T) {
@@ -217,9 +256,14 @@ func TestExtensionsSayWhatIsInside(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files := layerFiles(t, layers(t, image)[0])
-	if diff := cmp.Diff([]string{"icons/icon.svg", "readme/readme.md", "sbom/sbom.cdx.json"}, slices.Sorted(maps.Keys(files))); diff != "" {
-		t.Errorf("files -want, +got:\n%s", diff)
+	files, paths := map[string]string{}, map[string][]string{}
+	for annotation, layer := range annotated(t, image) {
+		maps.Copy(files, layer)
+		paths[annotation] = slices.Sorted(maps.Keys(layer))
+	}
+	want := map[string][]string{"icons": {"icons/icon.svg"}, "readme": {"readme/readme.md"}, "sbom": {"sbom/sbom.cdx.json"}}
+	if diff := cmp.Diff(want, paths); diff != "" {
+		t.Errorf("files by layer annotation: -want, +got:\n%s", diff)
 	}
 	bom := &cdx.BOM{}
 	if err := json.Unmarshal([]byte(files["sbom/sbom.cdx.json"]), bom); err != nil {
@@ -326,6 +370,13 @@ func TestSavedPackagesCanBePushedByOthers(t *testing.T) {
 	if diff := cmp.Diff([]string{"toy-v0.1.0-amd64.xpkg", "toy-v0.1.0-arm64.xpkg"}, names); diff != "" {
 		t.Errorf("files -want, +got:\n%s", diff)
 	}
+	extensions, err := fs.Glob(os.DirFS(filepath.Join(root, "out", "toy-v0.1.0-extensions")), "*/*")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff([]string{"icons/icon.svg", "readme/readme.md", "sbom/sbom.cdx.json"}, extensions); diff != "" {
+		t.Errorf("extensions -want, +got:\n%s", diff)
+	}
 }
 
 // TestProvider builds the real provider, for one architecture: it is the content that is looked at.
@@ -359,8 +410,22 @@ func TestProvider(t *testing.T) {
 	if text := found[xpkg.ExamplesAnnotation][xpkg.XpkgExamplesFile]; !strings.Contains(text, "kind: TalosMachine") {
 		t.Error("the examples show no TalosMachine")
 	}
-	if _, ok := layerFiles(t, layers(t, image)[0])["usr/local/bin/ichorctl"]; !ok {
-		t.Error("the image has no ichorctl, which examples/ui runs")
+	files := layerFiles(t, layers(t, image)[0])
+	if diff := cmp.Diff([]string{"tmp/", "usr/local/bin/ichorctl", "usr/local/bin/provider"}, slices.Sorted(maps.Keys(files))); diff != "" {
+		t.Fatalf("files -want, +got:\n%s", diff)
+	}
+	// The image has no zoneinfo directory and no CA bundle, so the binaries must embed both.
+	for _, command := range Provider.binaries() {
+		if !strings.Contains(files["usr/local/bin/"+command], "Pacific/KiritimatiTZif") { // An entry of the embedded zip file.
+			t.Errorf("%s does not embed the time zone database", command)
+		}
+	}
+	info, err := buildinfo.Read(strings.NewReader(files["usr/local/bin/provider"]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !slices.ContainsFunc(info.Deps, func(m *debug.Module) bool { return m.Path == "golang.org/x/crypto/x509roots/fallback" }) {
+		t.Error("provider does not embed root CA certificates")
 	}
 }
 

@@ -1,5 +1,5 @@
-# The packages that this one depends on come from the same registry and organisation: the build puts it before their names,
-# and any version of them will do, pre-releases too.
+# The build prefixes each dependency with the registry and organization of this package, and replaces ${VERSION} with its version.
+# The function must match exactly, because an older function ignores new fields of the XRDs. The provider may be a later patch release.
 apiVersion: meta.pkg.crossplane.io/v1
 kind: Configuration
 metadata:
@@ -20,8 +20,8 @@ spec:
     - apiVersion: pkg.crossplane.io/v1
       kind: Provider
       package: provider-ichor
-      version: ">=v0.0.0-0"
+      version: "~${VERSION}"
     - apiVersion: pkg.crossplane.io/v1
       kind: Function
       package: function-ichor-topology
-      version: ">=v0.0.0-0"
+      version: "${VERSION}"
