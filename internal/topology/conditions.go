@@ -81,15 +81,34 @@ func upToDate(f Facts, p Plan) *fnv1.Condition {
 			"applied: "+f.Wrong.Error())
 	}
 	approved, behind := p.approved()
+	// Until Crossplane has applied the spec and the provider has observed it, the machines report on the previous spec.
+	isStale := f.Owner.Unsynced || f.Cluster.Ready.Stale
 	switch {
 	case approved == 0:
 		return condition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotObserved, "No machine is "+
 			"approved yet")
+	case len(behind) == 0 && (isStale || f.Cluster.Behind):
+		return condition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonBehind,
+			"The TalosCluster has not reported a complete rollout of the current spec yet")
 	case len(behind) == 0:
 		return condition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllUpToDate, "")
 	}
-	return condition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonBehind,
+	reason := topology.ReasonBehind
+	if !isStale && slices.ContainsFunc(behind, Planned.hasFailedUpdate) {
+		reason = topology.ReasonUpdateFailed
+	}
+	return condition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, reason,
 		fmt.Sprintf("Not up to date, %d of %d: %s", len(behind), approved, worst(behind)))
+}
+
+// updateFailures are the reasons of ConfigApplied that persist until a user acts.
+var updateFailures = []string{
+	reasons.ConfigRejected, reasons.DiskLost, reasons.MachineNotAllowed, reasons.Reverted, reasons.RolledBack, reasons.VersionDiffers,
+	"RolloutStopped",
+}
+
+func (p Planned) hasFailedUpdate() bool {
+	return p.Seen != nil && p.Seen.Configured.False() && slices.Contains(updateFailures, string(p.Seen.Configured.Reason))
 }
 
 // approved counts the approved machines, and returns those that do not say that they run the configuration that is declared now.
@@ -109,7 +128,9 @@ func (p Plan) approved() (n int, behind []Planned) {
 // worst names a few machines: first those that do not get on by themselves, and what is the matter with them. Of the others there is
 // nothing to say that would not be another thing a moment later: each other message is one more write of the topology.
 func worst(machines []Planned) string {
-	slices.SortStableFunc(machines, func(a, b Planned) int { return before(a.isStuck(), b.isStuck()) })
+	slices.SortStableFunc(machines, func(a, b Planned) int {
+		return cmp.Or(before(a.hasFailedUpdate(), b.hasFailedUpdate()), before(a.isStuck(), b.isStuck()))
+	})
 	said := make([]string, 0, len(machines))
 	for _, m := range machines {
 		if m.isStuck() {

@@ -57,6 +57,8 @@ type Owner struct {
 	Namespace string
 	// AllowDelete is true if a person allowed the deletion of the whole cluster.
 	AllowDelete bool
+	// Unsynced is true if Crossplane's last reconcile failed or used an earlier spec. The composed resources may then have that earlier spec.
+	Unsynced bool
 }
 
 // Base is the name of the cluster, and what the names of everything else begin with.
@@ -96,6 +98,8 @@ type Cluster struct {
 	Disruption string
 	// Connection is what it published: kubeconfig, talosconfig, endpoint and CA. Empty if it did not.
 	Connection map[string][]byte
+	// Behind is true if the TalosCluster counts machines that are not known to run its spec.
+	Behind bool
 	// Running are the versions that its machines run.
 	Running v1alpha1.ObservedVersions
 	// Spec is its spec as it is.
@@ -180,6 +184,7 @@ func (f Facts) serves() bool {
 
 // isSettled reports whether nothing is on its way.
 func (f Facts) isSettled(p Plan) bool {
-	return f.serves() && f.LookedAt.IsZero() && !f.Owner.AllowDelete && p.Removal.Reason == topology.ReasonNothingToRemove &&
+	return f.serves() && f.LookedAt.IsZero() && !f.Owner.AllowDelete && !f.Owner.Unsynced &&
+		p.Removal.Reason == topology.ReasonNothingToRemove &&
 		!slices.ContainsFunc(p.Machines, func(m Planned) bool { return m.approved() && !m.Ready() })
 }

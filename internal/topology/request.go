@@ -106,6 +106,9 @@ func ownerOf(x *xr) (Owner, error) {
 		Namespace:   x.Metadata.Namespace,
 		AllowDelete: x.Metadata.Annotations[v1alpha1.AnnotationAllowDelete] == "true",
 	}
+	if c := x.Status.GetCondition(xpv2.TypeSynced); c.ObservedGeneration != 0 {
+		o.Unsynced = c.Status != corev1.ConditionTrue || c.ObservedGeneration < x.Metadata.Generation
+	}
 	if ref := x.Spec.ClaimRef; ref != nil {
 		o.Claim, o.ClaimAPIVersion, o.ClaimKind, o.Namespace = ref.Name, ref.APIVersion, ref.Kind, ref.Namespace
 	}
@@ -215,6 +218,9 @@ func (f *Facts) observeCluster(r *fnv1.Resource) error {
 		Connection:    r.GetConnectionDetails(),
 		Running:       c.Status.AtProvider.Versions,
 		Spec:          specOf(r.GetResource()),
+	}
+	if rollout := c.Status.AtProvider.Rollout; rollout != nil {
+		f.Cluster.Behind = rollout.Updated < rollout.Machines
 	}
 	if d := c.Status.AtProvider.Disruption; d != nil {
 		f.Cluster.Disruption = fmt.Sprintf("%s, %s", d.Holder, d.For)

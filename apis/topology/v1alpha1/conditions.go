@@ -43,8 +43,11 @@ const (
 const (
 	// ReasonAllUpToDate means that every machine runs what is declared.
 	ReasonAllUpToDate = "AllUpToDate"
-	// ReasonBehind means that some machine does not run what is declared: it is not its turn yet, or it cannot.
+	// ReasonBehind means that a machine does not run the current spec yet, or that the provider has not checked this yet.
 	ReasonBehind = "Behind"
+	// ReasonUpdateFailed means that a machine cannot reach the desired state until a user acts. For example, the machine reverted the
+	// change, rolled back an upgrade or lost its disk.
+	ReasonUpdateFailed = "UpdateFailed"
 )
 
 // Reasons of MachinesListed of a topology.
