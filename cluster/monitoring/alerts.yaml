@@ -13,6 +13,24 @@ groups:
           description: >-
             Only {{ $value }} voters are healthy. The Kubernetes API of the cluster does not serve, and the provider removes and
             reboots nothing. Bring voters back first; `kubectl describe taloscluster` names the members that do not answer.
+      - alert: IchorEtcdUnreachable
+        expr: max by (namespace, cluster) (ichor_etcd_unreachable) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: No etcd member of {{ $labels.namespace }}/{{ $labels.cluster }} responds
+          description: >-
+            All control planes are down, or the provider cannot reach them. The EtcdHealthy condition of the TalosCluster gives the cause
+            for each machine.
+      - alert: IchorEtcdSplit
+        expr: max by (namespace, cluster) (ichor_etcd_split) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The control planes of {{ $labels.namespace }}/{{ $labels.cluster }} serve two different etcd clusters
+          description: >-
+            Kubernetes API clients can read and write different data, depending on the control plane that they reach. The Ready condition
+            of the TalosCluster gives the next step.
       - alert: IchorEtcdNoSpareVoter
         expr: |
           sum by (namespace, cluster) (ichor_etcd_voters{healthy="true"})

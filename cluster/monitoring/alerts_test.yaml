@@ -41,6 +41,39 @@ tests:
               description: >-
                 Only 1 voters are healthy. The Kubernetes API of the cluster does not serve, and the provider removes and
                 reboots nothing. Bring voters back first; `kubectl describe taloscluster` names the members that do not answer.
+  - name: all control planes are down, beside a healthy cluster with the same name and a short reboot
+    interval: 1m
+    input_series:
+      - {series: 'ichor_etcd_unreachable{namespace="a",cluster="prod"}', values: '0x4 1x30'}
+      - {series: 'ichor_etcd_unreachable{namespace="b",cluster="prod"}', values: '0x35'}
+      - {series: 'ichor_etcd_unreachable{namespace="a",cluster="small"}', values: '0x7 1x3 0x20'}
+    alert_rule_test:
+      - {eval_time: 8m, alertname: IchorEtcdUnreachable}
+      - eval_time: 11m
+        alertname: IchorEtcdUnreachable
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: a, cluster: prod}
+            exp_annotations:
+              summary: No etcd member of a/prod responds
+              description: >-
+                All control planes are down, or the provider cannot reach them. The EtcdHealthy condition of the TalosCluster gives the cause
+                for each machine.
+  - name: control planes serve two etcd clusters
+    interval: 1m
+    input_series:
+      - {series: 'ichor_etcd_split{namespace="a",cluster="prod"}', values: '0x4 1x30'}
+      - {series: 'ichor_etcd_split{namespace="b",cluster="prod"}', values: '0x35'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: IchorEtcdSplit}
+      - eval_time: 10m
+        alertname: IchorEtcdSplit
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: a, cluster: prod}
+            exp_annotations:
+              summary: The control planes of a/prod serve two different etcd clusters
+              description: >-
+                Kubernetes API clients can read and write different data, depending on the control plane that they reach. The Ready condition
+                of the TalosCluster gives the next step.
   - name: a single control plane has no spare by choice, and four voters have one
     interval: 1m
     input_series:

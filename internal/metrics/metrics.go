@@ -44,6 +44,18 @@ var (
 		Help:      "Voters in the etcd of a cluster, by whether they are healthy (true, false). Absent while unknown.",
 	}, []string{"namespace", "cluster", "healthy"})
 
+	etcdUnreachable = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: namespace,
+		Name:      "etcd_unreachable",
+		Help:      "1 while no control plane of a cluster returns the etcd member list, otherwise 0. A cluster that is being created reports 0.",
+	}, []string{"namespace", "cluster"})
+
+	etcdSplit = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: namespace,
+		Name:      "etcd_split",
+		Help:      "1 while the control planes of a cluster serve two different etcd clusters, otherwise 0.",
+	}, []string{"namespace", "cluster"})
+
 	rollout = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace,
 		Name:      "rollout_machines",
@@ -97,7 +109,7 @@ func Register(r prometheus.Registerer, reasons ...string) error {
 	}
 	for _, c := range []prometheus.Collector{
 		removals, refusals, bootstraps, lockHeld, voters, rollout, rolloutSince, credentialsExpiry, snapshotTaken, snapshotDue, observed,
-		&passes,
+		etcdUnreachable, etcdSplit, &passes,
 	} {
 		if err := r.Register(c); err != nil {
 			return fmt.Errorf("cannot register a metric: %w", err)
@@ -131,6 +143,23 @@ func Voters(ns, cluster string, all, healthy int) {
 	}
 	voters.WithLabelValues(ns, cluster, "true").Set(float64(healthy))
 	voters.WithLabelValues(ns, cluster, "false").Set(float64(all - healthy))
+}
+
+// EtcdUnreachable records whether no control plane of a cluster returns the etcd member list. The voter counts are absent in that state.
+func EtcdUnreachable(ns, cluster string, isUnreachable bool) {
+	etcdUnreachable.WithLabelValues(ns, cluster).Set(boolValue(isUnreachable))
+}
+
+// EtcdSplit records whether the control planes of a cluster serve two different etcd clusters.
+func EtcdSplit(ns, cluster string, isSplit bool) {
+	etcdSplit.WithLabelValues(ns, cluster).Set(boolValue(isSplit))
+}
+
+func boolValue(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
 }
 
 // Rollout says how many machines of a cluster run what is declared, how many do not yet, how many went back from it, and since when not
@@ -191,7 +220,9 @@ func (d *due) Collect(to chan<- prometheus.Metric) {
 
 // Forget everything about a cluster that is gone.
 func Forget(ns, cluster string) {
-	for _, v := range []*prometheus.GaugeVec{lockHeld, voters, rollout, rolloutSince, credentialsExpiry, snapshotTaken, snapshotDue} {
+	for _, v := range []*prometheus.GaugeVec{
+		lockHeld, voters, etcdUnreachable, etcdSplit, rollout, rolloutSince, credentialsExpiry, snapshotTaken, snapshotDue,
+	} {
 		v.DeletePartialMatch(labels(ns, cluster))
 	}
 	bootstraps.DeletePartialMatch(labels(ns, cluster))

@@ -50,6 +50,10 @@ func TestMetrics(t *testing.T) {
 	Voters("metal", "prod", 3, 2)
 	Voters("metal", "test", 3, 2)
 	Voters("metal", "test", -1, -1) // no longer known
+	EtcdUnreachable("metal", "prod", false)
+	EtcdUnreachable("metal", "test", true)
+	EtcdSplit("metal", "prod", true)
+	EtcdSplit("metal", "test", false)
 	Rollout("metal", "prod", 3, 2, 1, time.Unix(1500000000, 0))
 	Rollout("metal", "test", 3, 2, 1, time.Unix(1500000000, 0))
 	Rollout("metal", "test", 6, 0, 0, time.Time{}) // all updated
@@ -67,6 +71,10 @@ func TestMetrics(t *testing.T) {
 		"ichor_lock_held{prod,TalosMachine/cp-2,metal}":          1,
 		"ichor_etcd_voters{prod,true,metal}":                     2,
 		"ichor_etcd_voters{prod,false,metal}":                    1,
+		"ichor_etcd_unreachable{prod,metal}":                     0,
+		"ichor_etcd_unreachable{test,metal}":                     1,
+		"ichor_etcd_split{prod,metal}":                           1,
+		"ichor_etcd_split{test,metal}":                           0,
 		"ichor_rollout_machines{prod,metal,updated}":             3,
 		"ichor_rollout_machines{prod,metal,pending}":             2,
 		"ichor_rollout_machines{prod,metal,failed}":              1,

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"encoding/json"
+	"flag"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -10,8 +11,71 @@ import (
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/statemetrics"
+	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
+	"sigs.k8s.io/yaml"
 )
+
+var rewrite = flag.Bool("rewrite", false, "regenerate cluster/monitoring/prometheusrule.yaml")
+
+const monitoringDir = "../../cluster/monitoring"
+
+const ruleHeader = `# Generated from alerts.yaml by "go test ./internal/metrics -rewrite".
+# Add the labels that the ruleSelector of your Prometheus requires.
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: provider-ichor
+  namespace: crossplane-system
+spec:
+`
+
+func readMonitoring(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(monitoringDir, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func TestPrometheusRuleHasAllAlerts(t *testing.T) {
+	_, groups, _ := strings.Cut(readMonitoring(t, "alerts.yaml"), "\ngroups:\n")
+	want := ruleHeader + "  groups:\n" + regexp.MustCompile(`(?m)^.`).ReplaceAllString(groups, "  $0")
+	if *rewrite {
+		if err := os.WriteFile(filepath.Join(monitoringDir, "prometheusrule.yaml"), []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if diff := cmp.Diff(want, readMonitoring(t, "prometheusrule.yaml")); diff != "" {
+		t.Errorf("run go test ./internal/metrics -rewrite: -want, +got:\n%s", diff)
+	}
+}
+
+// TestPodMonitorHonorsLabels checks that Prometheus does not replace the namespace of a cluster with the namespace of the provider pod.
+func TestPodMonitorHonorsLabels(t *testing.T) {
+	var monitor struct {
+		Spec struct{ PodMetricsEndpoints []map[string]any }
+	}
+	if err := yaml.Unmarshal([]byte(readMonitoring(t, "podmonitor.yaml")), &monitor); err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff([]map[string]any{{"port": "metrics", "honorLabels": true}}, monitor.Spec.PodMetricsEndpoints); diff != "" {
+		t.Errorf("endpoints: -want, +got:\n%s", diff)
+	}
+}
+
+// TestQueriesKeepClustersApart finds aggregations that would merge clusters with the same name in different namespaces.
+func TestQueriesKeepClustersApart(t *testing.T) {
+	byCluster := regexp.MustCompile(`by \([^)]*cluster[^)]*\)`)
+	for _, name := range []string{"alerts.yaml", "dashboard.json"} {
+		for _, grouping := range byCluster.FindAllString(readMonitoring(t, name), -1) {
+			if !strings.Contains(grouping, "namespace") {
+				t.Errorf("%s aggregates %s, without the namespace", name, grouping)
+			}
+		}
+	}
+}
 
 // TestMonitoringKnowsItsMetrics finds a metric, or a label of it, that an alert or the dashboard asks for and that nobody
 // serves: such an alert never fires, and nobody notices.

@@ -62,6 +62,7 @@ func shownCount(n int) intstr.IntOrString {
 // measure what a survey found.
 func measure(c *v1alpha1.TalosCluster, h etcdHealth, lock *clusterlock.Info, now time.Time) {
 	metrics.Voters(c.GetNamespace(), c.GetName(), h.voters, h.healthy)
+	metrics.EtcdUnreachable(c.GetNamespace(), c.GetName(), h.reason == reasons.EtcdUnknown)
 	measureLock(c, lock, now)
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/clusterlock"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/metrics"
 )
 
 // controlPlanes returns facts of n approved control planes whose etcd is healthy, as changed by the given functions.
@@ -314,5 +315,39 @@ func TestMark(t *testing.T) {
 	}
 	if diff := cmp.Diff(wantCondition, got, cmpopts.EquateApproxTime(time.Second)); diff != "" {
 		t.Errorf("condition: -want, +got:\n%s", diff)
+	}
+}
+
+// TestMeasureReportsUnreachableEtcd checks that a cluster whose control planes are all down has a series to alert on.
+func TestMeasureReportsUnreachableEtcd(t *testing.T) {
+	allDown := func(f *facts.Cluster) {
+		f.Etcd = facts.Etcd{}
+		for i := range f.Machines {
+			f.Machines[i].Live = facts.Known[facts.Live]{}
+		}
+	}
+	for name, tc := range map[string]struct {
+		cluster facts.Cluster
+		want    float64
+	}{
+		"Healthy":        {cluster: controlPlanes(3)},
+		"NoMachines":     {cluster: facts.Cluster{}},
+		"AllDown":        {cluster: controlPlanes(3, allDown), want: 1},
+		"OnlyOneAndDown": {cluster: controlPlanes(1, allDown), want: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Name: name}}
+			defer metrics.Forget(c.GetNamespace(), c.GetName())
+			measure(c, healthOf(tc.cluster), nil, testNow)
+			var got []float64
+			for _, m := range gather(t, "ichor_etcd_unreachable").GetMetric() {
+				if m.GetLabel()[0].GetValue() == name { // Labels are sorted, so the first is cluster.
+					got = append(got, m.GetGauge().GetValue())
+				}
+			}
+			if diff := cmp.Diff([]float64{tc.want}, got); diff != "" {
+				t.Errorf("ichor_etcd_unreachable: -want, +got:\n%s", diff)
+			}
+		})
 	}
 }
