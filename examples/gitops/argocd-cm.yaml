@@ -1,4 +1,6 @@
-# What Argo CD must know of clusters on Talos. Merge it into the ConfigMap argocd-cm of your Argo CD.
+# Resource tracking and health checks for Argo CD. Merge these keys into the existing ConfigMap:
+#
+#   kubectl patch configmap argocd-cm -n argocd --type=merge --patch-file=examples/gitops/argocd-cm.yaml
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -9,12 +11,6 @@ metadata:
 data:
   # With a label, what Crossplane composes would inherit it and be pruned: it is not in Git.
   application.resourceTrackingMethod: annotation
-
-  # The provider's own bookkeeping of who uses which ProviderConfig.
-  resource.exclusions: |
-    - apiGroups: [ichor.maesh.dev]
-      kinds: [ProviderConfigUsage]
-      clusters: ["*"]
 
   # Degraded is what needs a person, and fails a sync. What goes on, or waits and goes on by itself, is Progressing.
   resource.customizations.health.ichor.maesh.dev_TalosCluster: &provider |
@@ -71,11 +67,18 @@ data:
     if is("Reachable", "False") and because("Reachable", foreign) then
       return health("Degraded", "Reachable")
     end
-    if because("ConfigApplied", { ConfigRejected = true, VersionDiffers = true }) then
-      return health("Degraded", "ConfigApplied")
-    end
-    if because("Ready", { QuorumLost = true }) then
+    if because("Ready", {
+      DiskLost = true, EtcdAlarm = true, EtcdSplit = true, InstallStalled = true, PKIMissing = true, QuorumLost = true,
+    }) then
       return health("Degraded", "Ready")
+    end
+    local failures = {
+      ConfigRejected = true, MachineNotAllowed = true, Reverted = true, RolledBack = true, RolloutStopped = true, VersionDiffers = true,
+    }
+    for _, t in ipairs({ "ConfigApplied", "RolledOut" }) do
+      if because(t, failures) then
+        return health("Degraded", t)
+      end
     end
 
     if because("ConfigApplied", { Rebooting = true }) then
@@ -98,11 +101,37 @@ data:
     if is("Synced", "False") then
       return health("Degraded", "Synced")
     end
+    if is("ConfigApplied", "Unknown") then
+      return health("Progressing", "ConfigApplied")
+    end
+    -- This precedes EtcdHealthy, because an etcd member is down while a rollout reboots its machine.
+    if is("RolledOut", "False") then
+      return health("Progressing", "RolledOut")
+    end
     if is("EtcdHealthy", "False") then
       return health("Degraded", "EtcdHealthy")
     end
     return { status = "Healthy", message = conditions.Ready.message }
   resource.customizations.health.ichor.maesh.dev_TalosMachine: *provider
+
+  resource.customizations.health.ichor.maesh.dev_TalosOperation: |
+    local spec, status = obj.spec or {}, obj.status or {}
+    local phase = status.phase
+    if phase == nil then
+      return { status = "Progressing", message = "The provider has not reconciled the operation yet" }
+    end
+    local health = { status = "Progressing", message = phase }
+    if status.message ~= nil and status.message ~= "" then
+      health.message = phase .. ": " .. status.message
+    end
+    if phase == "Succeeded" or (phase == "Cancelled" and spec.cancel) then
+      health.status = "Healthy"
+    elseif phase == "Failed" or phase == "Rejected" or phase == "Cancelled" then
+      health.status = "Degraded"
+    elseif phase == "Paused" and spec.paused then
+      health.status = "Suspended"
+    end
+    return health
 
   resource.customizations.health.topology.ichor.maesh.dev_TalosTopology: &topology |
     local conditions = {}
@@ -142,8 +171,11 @@ data:
     if is("Synced", "False") then
       return health("Degraded", "Synced")
     end
-    if because("ClusterReady", { QuorumLost = true }) then
+    if because("ClusterReady", { EtcdAlarm = true, EtcdSplit = true, PKIMissing = true, QuorumLost = true }) then
       return health("Degraded", "ClusterReady")
+    end
+    if because("MachinesUpToDate", { UpdateFailed = true }) then
+      return health("Degraded", "MachinesUpToDate")
     end
 
     -- A removal that a guard refuses, and a machine that is kept although Git does not list it any more: nothing is lost,
@@ -157,7 +189,7 @@ data:
     if conditions.Removal ~= nil and not because("Removal", { NothingToRemove = true }) then
       return health("Progressing", "Removal")
     end
-    for _, t in ipairs({ "ClusterReady", "MachinesReady", "Ready" }) do
+    for _, t in ipairs({ "ClusterReady", "MachinesReady", "MachinesUpToDate", "Ready" }) do
       if conditions[t] ~= nil and conditions[t].status ~= "True" then
         return health("Progressing", t)
       end

@@ -24,7 +24,7 @@ spec:
   interval: 10m
   # What failed is tried again soon; every attempt is an event.
   retryInterval: 2m
-  # Longer than a cluster takes to come up, or a control plane to be replaced.
+  # Must be longer than your longest rollout, cluster creation or control plane replacement.
   timeout: 60m
   sourceRef: {kind: GitRepository, name: fleet}
   path: ./clusters
@@ -40,12 +40,14 @@ spec:
         status.conditions.exists(c, c.type == 'Synced' && has(c.observedGeneration) && c.observedGeneration != metadata.generation)
       failed: >-
         status.conditions.exists(c, c.status == 'False' && (
-          (c.type == 'Ready' && c.reason == 'QuorumLost') ||
+          (c.type == 'Ready' && c.reason in ['EtcdAlarm', 'EtcdSplit', 'PKIMissing', 'QuorumLost']) ||
+          (c.type == 'RolledOut' && c.reason in ['Reverted', 'RolloutStopped', 'VersionDiffers']) ||
           (c.type == 'Removal' && c.reason != 'AwaitingMachines')))
       current: >-
         !has(metadata.deletionTimestamp) &&
         status.conditions.exists(c, c.type == 'Ready' && c.status == 'True') &&
         status.conditions.exists(c, c.type == 'Synced' && c.status == 'True') &&
+        !status.conditions.exists(c, c.type == 'RolledOut' && c.status != 'True') &&
         !status.conditions.exists(c, c.type == 'Transitioning' && c.status == 'True')
     - apiVersion: ichor.maesh.dev/v1alpha1
       kind: TalosMachine
@@ -53,7 +55,9 @@ spec:
       failed: >-
         status.conditions.exists(c, c.status == 'False' && (
           (c.type == 'Reachable' && c.reason in ['ClockSkew', 'DuplicateUUID', 'FingerprintMismatch', 'ForeignCluster', 'IdentityMismatch']) ||
-          (c.type == 'ConfigApplied' && c.reason in ['ConfigRejected', 'VersionDiffers']) ||
+          (c.type == 'Ready' && c.reason in ['DiskLost', 'InstallStalled']) ||
+          (c.type == 'ConfigApplied' &&
+            c.reason in ['ConfigRejected', 'MachineNotAllowed', 'Reverted', 'RolledBack', 'RolloutStopped', 'VersionDiffers']) ||
           (c.type == 'Removal' && !(c.reason in ['AwaitingOtherMachines', 'AwaitingWorkers', 'ClusterTransitioning', 'DrainBlocked', 'Held',
             'MachineBusy', 'OutcomeUnknown', 'WaitingForAbsence', 'WaitingForLock', 'WaitingForReset', 'WaitingForVolumes']))))
       current: >-
@@ -61,16 +65,26 @@ spec:
         status.conditions.exists(c, c.type == 'Ready' && c.status == 'True') &&
         status.conditions.exists(c, c.type == 'Synced' && c.status == 'True') &&
         status.conditions.exists(c, c.type == 'ConfigApplied' && c.status == 'True')
+    - apiVersion: ichor.maesh.dev/v1alpha1
+      kind: TalosOperation
+      inProgress: >-
+        !has(status.phase)
+      failed: >-
+        status.phase in ['Failed', 'Rejected'] || (status.phase == 'Cancelled' && !(has(spec.cancel) && spec.cancel))
+      current: >-
+        status.phase in ['Succeeded', 'Cancelled']
     - apiVersion: topology.ichor.maesh.dev/v1alpha1
       kind: TalosTopology
       inProgress: *stale
       failed: &refused >-
         status.conditions.exists(c, c.status == 'False' && (c.type in ['Valid', 'MachinesListed'] ||
-          (c.type == 'ClusterReady' && c.reason == 'QuorumLost') ||
+          (c.type == 'ClusterReady' && c.reason in ['EtcdAlarm', 'EtcdSplit', 'PKIMissing', 'QuorumLost']) ||
+          (c.type == 'MachinesUpToDate' && c.reason == 'UpdateFailed') ||
           (c.type == 'Removal' && c.reason in ['BelowCount', 'Refused'])))
       current: &settled >-
         !has(metadata.deletionTimestamp) &&
-        ['Ready', 'Synced', 'ClusterReady', 'MachinesReady'].all(t, status.conditions.exists(c, c.type == t && c.status == 'True')) &&
+        ['Ready', 'Synced', 'ClusterReady', 'MachinesReady', 'MachinesUpToDate'].all(t,
+          status.conditions.exists(c, c.type == t && c.status == 'True')) &&
         status.conditions.exists(c, c.type == 'Removal' && c.reason == 'NothingToRemove')
     - apiVersion: topology.ichor.maesh.dev/v1alpha1
       kind: TalosTopologyClaim

@@ -25,6 +25,13 @@ func TestArgoCDShowsHealth(t *testing.T) {
 	}
 }
 
+// TestArgoCDKeepsItsExclusions checks that merging the example does not replace the list that Argo CD ships under the same key.
+func TestArgoCDKeepsItsExclusions(t *testing.T) {
+	if _, ok := loadLua(t)["resource.exclusions"]; ok {
+		t.Error("argocd-cm.yaml sets resource.exclusions")
+	}
+}
+
 // luaChecks are the data of the ConfigMap argocd-cm.
 type luaChecks map[string]string
 

@@ -38,6 +38,8 @@ func samples() map[string]sample {
 	maps.Copy(all, machineSamples())
 	maps.Copy(all, clusterSamples())
 	maps.Copy(all, topologySamples())
+	maps.Copy(all, rolloutSamples())
+	maps.Copy(all, operationSamples())
 	return all
 }
 
@@ -207,6 +209,7 @@ func topologySamples() map[string]sample {
 			"AllReady",
 			"",
 		),
+		yes("MachinesUpToDate", "AllUpToDate", ""),
 		yes("MachinesListed", "AllListed", ""),
 		no("Removal", "NothingToRemove", ""),
 		yes("DeletionProtected", "Protected", ""),
@@ -225,6 +228,11 @@ func topologySamples() map[string]sample {
 			"Bootstrapping: sent to cp-1",
 			inProgress,
 		},
+		"TopologyRollsOut":   {kind, with(no("MachinesUpToDate", "Behind", "cp-2")), progressing, "Behind: cp-2", inProgress},
+		"TopologyFailed":     {kind, with(no("MachinesUpToDate", "UpdateFailed", "cp-2")), degraded, "UpdateFailed: cp-2", failed},
+		"TopologySplit":      {kind, with(no("ClusterReady", "EtcdSplit", "cp-2")), degraded, "EtcdSplit: cp-2", failed},
+		"TopologyAlarm":      {kind, with(no("ClusterReady", "EtcdAlarm", "NOSPACE")), degraded, "EtcdAlarm: NOSPACE", failed},
+		"TopologyWithoutPKI": {kind, with(no("ClusterReady", "PKIMissing", "prod")), degraded, "PKIMissing: prod", failed},
 		"TopologyMachineOut": {kind, with(no("MachinesReady", "NotReady", "cp-2")), progressing, "NotReady: cp-2", inProgress},
 		"TopologyInvalid": {kind, with(no("Valid", "Invalid", "Nothing is changed: no count")), degraded, "Invalid: Nothing is changed: " +
 			"no count", failed},
@@ -245,12 +253,67 @@ func topologySamples() map[string]sample {
 	}
 }
 
+// rolloutSamples returns clusters and machines that are healthy except for one condition.
+func rolloutSamples() map[string]sample {
+	cluster, machine := v1alpha1.TalosClusterKind, v1alpha1.TalosMachineKind
+	with := func(kind string, more ...change) *unstructured.Unstructured {
+		return object(kind, append([]change{yes("Ready", "Available", ""), yes("Synced", "ReconcileSuccess", "")}, more...)...)
+	}
+	rolling, sick := no("RolledOut", reasons.RollingOut, "1 of 3"), no("EtcdHealthy", "Degraded", "cp-3")
+	unread := condition("ConfigApplied", "Unknown", reasons.ConfigUnknown, "")
+	all := map[string]sample{
+		"ClusterRolledOut":           {cluster, with(cluster, yes("RolledOut", reasons.AllUpdated, "")), healthy, "", current},
+		"ClusterRollsOut":            {cluster, with(cluster, rolling), progressing, "RollingOut: 1 of 3", inProgress},
+		"ClusterRebootsControlPlane": {cluster, with(cluster, rolling, sick), progressing, "RollingOut: 1 of 3", inProgress},
+		"MachineConfigUnknown":       {machine, with(machine, unread), progressing, "ConfigUnknown", inProgress},
+	}
+	for _, failure := range []struct {
+		kind      string
+		condition xpv2.ConditionType
+		reasons   []xpv2.ConditionReason
+	}{
+		{cluster, "RolledOut", []xpv2.ConditionReason{reasons.Reverted, reasons.VersionDiffers, "RolloutStopped"}},
+		{cluster, "Ready", []xpv2.ConditionReason{"EtcdSplit", reasons.EtcdAlarm, reasons.PKIMissing}},
+		{machine, "ConfigApplied", []xpv2.ConditionReason{reasons.Reverted, reasons.RolledBack, "RolloutStopped", reasons.MachineNotAllowed}},
+		{machine, "Ready", []xpv2.ConditionReason{reasons.DiskLost, reasons.InstallStalled}},
+	} {
+		for _, reason := range failure.reasons {
+			o := with(failure.kind, no(failure.condition, reason, "cp-2"))
+			all[failure.kind+string(reason)] = sample{failure.kind, o, degraded, string(reason) + ": cp-2", failed}
+		}
+	}
+	return all
+}
+
+func operationSamples() map[string]sample {
+	kind := v1alpha1.TalosOperationKind
+	in := func(phase v1alpha1.OperationPhase, spec map[string]any) *unstructured.Unstructured {
+		u := object(kind)
+		set(u, map[string]any{"phase": string(phase), "message": "cp-2"}, "status")
+		set(u, spec, "spec")
+		return u
+	}
+	none, paused, cancel := map[string]any{}, map[string]any{"paused": true}, map[string]any{"cancel": true}
+	return map[string]sample{
+		"OperationNotSeen":         {kind, object(kind), progressing, "The provider has not reconciled the operation yet", inProgress},
+		"OperationPending":         {kind, in(v1alpha1.OperationPending, none), progressing, "Pending: cp-2", inProgress},
+		"OperationRunning":         {kind, in(v1alpha1.OperationRunning, none), progressing, "Running: cp-2", inProgress},
+		"OperationWaits":           {kind, in(v1alpha1.OperationPaused, none), progressing, "Paused: cp-2", inProgress},
+		"OperationPausedByUser":    {kind, in(v1alpha1.OperationPaused, paused), suspended, "Paused: cp-2", inProgress},
+		"OperationSucceeded":       {kind, in(v1alpha1.OperationSucceeded, none), healthy, "Succeeded: cp-2", current},
+		"OperationCancelledByUser": {kind, in(v1alpha1.OperationCancelled, cancel), healthy, "Cancelled: cp-2", current},
+		"OperationCancelled":       {kind, in(v1alpha1.OperationCancelled, none), degraded, "Cancelled: cp-2", failed},
+		"OperationFailed":          {kind, in(v1alpha1.OperationFailed, none), degraded, "Failed: cp-2", failed},
+		"OperationRejected":        {kind, in(v1alpha1.OperationRejected, none), degraded, "Rejected: cp-2", failed},
+	}
+}
+
 // A change of a sample that was looked at once, at its first generation.
 type change func(*unstructured.Unstructured)
 
 func object(kind string, changes ...change) *unstructured.Unstructured {
 	version := v1alpha1.SchemeGroupVersion.String()
-	if kind != v1alpha1.TalosMachineKind && kind != v1alpha1.TalosClusterKind {
+	if kind != v1alpha1.TalosMachineKind && kind != v1alpha1.TalosClusterKind && kind != v1alpha1.TalosOperationKind {
 		version = topology.SchemeGroupVersion.String()
 	}
 	u := &unstructured.Unstructured{Object: map[string]any{"apiVersion": version, "kind": kind}}

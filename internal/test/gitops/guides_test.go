@@ -1,0 +1,25 @@
+package gitops
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestGuidesNameAFieldManager checks the kubectl commands that edit this provider's objects. Flux removes every field that is not in Git
+// if the name of its field manager starts with "kubectl".
+func TestGuidesNameAFieldManager(t *testing.T) {
+	edit := regexp.MustCompile(`kubectl (annotate|edit|label|patch) talos.*`)
+	for _, guide := range []string{"README.md", "examples/README.md", "examples/gitops/README.md"} {
+		text, err := os.ReadFile("../../../" + guide)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, command := range edit.FindAllString(string(text), -1) {
+			if !strings.Contains(command, "--field-manager=ichorctl") {
+				t.Errorf("%s: add --field-manager=ichorctl to: %s", guide, command)
+			}
+		}
+	}
+}
