@@ -133,6 +133,9 @@ func (c *Call) open() (client.WithWatch, error) {
 			return nil, fmt.Errorf("cannot build the scheme: %w", err)
 		}
 	}
+	// The API server derives the field manager from the user agent. The default for the plugin is kubectl-ichor, and Flux removes the fields
+	// of every manager whose name starts with kubectl.
+	cfg.UserAgent = "ichorctl"
 	kube, err := client.NewWithWatch(cfg, client.Options{Scheme: scheme, Mapper: mapperOf(scheme)})
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the management cluster: %w", err)

@@ -104,7 +104,7 @@ func upToDate(f Facts, p Plan) *fnv1.Condition {
 // updateFailures are the reasons of ConfigApplied that persist until a user acts.
 var updateFailures = []string{
 	reasons.ConfigRejected, reasons.DiskLost, reasons.MachineNotAllowed, reasons.Reverted, reasons.RolledBack, reasons.VersionDiffers,
-	"RolloutStopped",
+	reasons.RolloutStopped,
 }
 
 func (p Planned) hasFailedUpdate() bool {

@@ -63,6 +63,7 @@ func shownCount(n int) intstr.IntOrString {
 func measure(c *v1alpha1.TalosCluster, h etcdHealth, lock *clusterlock.Info, now time.Time) {
 	metrics.Voters(c.GetNamespace(), c.GetName(), h.voters, h.healthy)
 	metrics.EtcdUnreachable(c.GetNamespace(), c.GetName(), h.reason == reasons.EtcdUnknown)
+	metrics.EtcdSplit(c.GetNamespace(), c.GetName(), h.reason == reasons.EtcdSplit)
 	measureLock(c, lock, now)
 }
 
