@@ -45,6 +45,7 @@ func TestNodeChangesWakeTheirMachine(t *testing.T) {
 		ObjectMeta: metav1.ObjectMeta{Name: "any-name"},
 		Status:     corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{SystemUUID: b.Machine("cp-2").UUID}},
 	}
+	n.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionFalse}}
 	for _, o := range []*corev1.Node{foreign, n} {
 		_, err := api.CoreV1().Nodes().Create(ctx, o, metav1.CreateOptions{})
 		b.must(err)
@@ -54,7 +55,7 @@ func TestNodeChangesWakeTheirMachine(t *testing.T) {
 	}
 
 	// A heartbeat wakes nobody, what comes after it does.
-	n.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionFalse, LastHeartbeatTime: metav1.Now()}}
+	n.Status.Conditions[0].LastHeartbeatTime = metav1.Now()
 	update(t, api, n)
 	n.Spec.Unschedulable = true
 	update(t, api, n)
