@@ -175,7 +175,7 @@ func TestConditions(t *testing.T) {
 			reason: "An alarm is told with the member that it was raised for.",
 			facts:  controlPlanes(3, func(f *facts.Cluster) { f.Etcd.Alarms = facts.Of([]facts.Alarm{{Member: 0xa2, Name: "NOSPACE"}}) }),
 			want: want{
-				Ready: xpv2.ReasonAvailable, EtcdHealthy: reasons.EtcdDegraded, Transitioning: reasons.StableControlPlaneCount,
+				Ready: reasons.EtcdAlarm, EtcdHealthy: reasons.EtcdDegraded, Transitioning: reasons.StableControlPlaneCount,
 				Message: "3 of 3 voters are healthy; cp-2 has alarm NOSPACE", Voters: 3, Healthy: 3, Leader: "cp-1",
 			},
 		},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
 	xpfake "github.com/crossplane/crossplane-runtime/v2/pkg/resource/fake"
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
@@ -72,10 +73,13 @@ func newWorld(t *testing.T, c *v1alpha1.TalosCluster) *world {
 		m.Fault = func(string) (bool, error) { return w.bootstraps(m) }
 		objs = append(objs, &v1alpha1.TalosMachine{
 			ObjectMeta: metav1.ObjectMeta{Namespace: testNamespace, Name: name, UID: types.UID("uid-" + name)},
-			Spec: v1alpha1.TalosMachineSpec{ForProvider: v1alpha1.TalosMachineParameters{
-				ClusterRef: &v1alpha1.ClusterReference{Name: testCluster}, Role: v1alpha1.RoleControlPlane, Approved: true,
-				Address: m.Address, UUID: m.UUID,
-			}},
+			Spec: v1alpha1.TalosMachineSpec{
+				ManagedResourceSpec: xpv2.ManagedResourceSpec{ManagementPolicies: xpv2.ManagementPolicies{xpv2.ManagementActionAll}},
+				ForProvider: v1alpha1.TalosMachineParameters{
+					ClusterRef: &v1alpha1.ClusterReference{Name: testCluster}, Role: v1alpha1.RoleControlPlane, Approved: true,
+					Address: m.Address, UUID: m.UUID,
+				},
+			},
 		})
 	}
 	w.api = newAPI(t, objs...)

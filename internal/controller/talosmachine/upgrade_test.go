@@ -242,15 +242,19 @@ func TestAnotherSchematic(t *testing.T) {
 	}
 }
 
-// TestEditBetweenInstallationAndReboot: what is installed is booted first, whatever is declared by then.
+// TestEditBetweenInstallationAndReboot checks that an installed version is booted first, unless the spec has an older version again.
 func TestEditBetweenInstallationAndReboot(t *testing.T) {
-	for _, declared := range []string{"v1.13.11", "v1.13.9"} {
+	for declared, want := range map[string]string{"v1.13.11": newer, "v1.13.9": "v1.13.9"} {
 		t.Run(declared, func(t *testing.T) {
 			b := newConfigured(t, four[:3], nil)
 			b.declareVersions(newer, "v1.35.4")
 			b.passUntil("cp-1", func() bool { return b.Machine("cp-1").Next != "" })
 			b.declareVersions(declared, "v1.35.4")
-			b.passUntil("cp-1", func() bool { return b.Machine("cp-1").Talos == newer })
+			m, boots := b.Machine("cp-1"), b.Machine("cp-1").Boots
+			b.passUntil("cp-1", func() bool { return m.Boots > boots })
+			if m.Talos != want {
+				t.Errorf("cp-1 booted %s, want %s", m.Talos, want)
+			}
 		})
 	}
 }

@@ -341,9 +341,15 @@ func (a API) Shutdown(context.Context) error {
 	return a.tell("Shutdown", func() { a.m.Unreachable = true })
 }
 
-// Rollback has the machine boot the Talos that it ran before.
+// Rollback switches the default boot entry and reboots. After an installation, the other entry is the running version.
 func (a API) Rollback(context.Context) error {
-	return a.tell("Rollback", func() { a.m.Next, a.m.Stage = a.m.Earlier, "rebooting" })
+	return a.tell("Rollback", func() {
+		if a.m.Stage = "rebooting"; a.m.Next != "" {
+			a.m.Earlier, a.m.Next = a.m.Next, ""
+		} else {
+			a.m.Next = a.m.Earlier
+		}
+	})
 }
 
 // Defragment gives back what the machine's member of etcd does not use.
