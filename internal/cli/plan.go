@@ -17,6 +17,7 @@ import (
 	decide "github.com/maesh/provider-ichor/internal/decide/operation"
 	"github.com/maesh/provider-ichor/internal/declared"
 	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/versions"
 	"github.com/maesh/provider-ichor/internal/view"
 )
 
@@ -135,7 +136,7 @@ func (c *Call) judged(ctx context.Context, op *v1alpha1.TalosOperation) (Plan, e
 		took[id] = last[m.GetName()]
 	}
 	if op.Spec.Kind == v1alpha1.OperationRollback {
-		asked.RollbackTo = decide.DefaultRollbackVersion(f, asked)
+		asked.RollbackTo = decide.DefaultRollbackVersion(f, asked, versions.Newer)
 	}
 	p := planned(decide.Judge(f, asked, others))
 	p.Steps, p.Turns = asked.Steps(f), turnsOf(f, asked, took)

@@ -76,7 +76,7 @@ func (c *Call) drainBlockers(ctx context.Context, key types.NamespacedName, mach
 }
 
 // drainDefaults returns the drain settings of the provider config that a cluster uses.
-func drainDefaults(ctx context.Context, kube client.Reader, c *v1alpha1.TalosCluster) (v1alpha1.MachineDrain, error) {
+func drainDefaults(ctx context.Context, kube client.WithWatch, c *v1alpha1.TalosCluster) (v1alpha1.MachineDrain, error) {
 	ref := c.GetProviderConfigReference()
 	switch {
 	case ref == nil:
@@ -93,7 +93,7 @@ func drainDefaults(ctx context.Context, kube client.Reader, c *v1alpha1.TalosClu
 
 // openWorkload returns a client for the workload cluster. It takes only the server and the embedded certificates from the kubeconfig,
 // because a tenant can write that Secret, and a kubeconfig can name programs to run and local files to read.
-func openWorkload(ctx context.Context, kube client.Reader, c *v1alpha1.TalosCluster) (kubernetes.Interface, error) {
+func openWorkload(ctx context.Context, kube client.WithWatch, c *v1alpha1.TalosCluster) (kubernetes.Interface, error) {
 	ref := c.GetWriteConnectionSecretToReference()
 	if ref == nil {
 		return nil, errors.New("the TalosCluster publishes no kubeconfig")

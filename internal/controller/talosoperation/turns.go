@@ -24,6 +24,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/eviction"
 	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 // inTurns takes each machine whose turn it is one step further.
@@ -178,7 +179,7 @@ func (p *pass) rollbackVersion(f facts.Cluster) string {
 		return ""
 	}
 	return cmp.Or(ptr.Deref(p.op.Spec.Rollback, v1alpha1.RollbackParameters{}).TalosVersion, p.record.RollbackTo,
-		operation.DefaultRollbackVersion(f, p.asked))
+		operation.DefaultRollbackVersion(f, p.asked, versions.Newer))
 }
 
 // failDeletedMachines fails the machines in progress whose TalosMachine is gone. A Reinstall also fails for one that is being deleted,

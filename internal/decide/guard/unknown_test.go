@@ -16,6 +16,15 @@ type input = fixture.Input[struct{}]
 func TestUnknown(t *testing.T) {
 	fixture.UnknownProperty[struct{}]{
 		Decisions: map[string]func(input) fixture.Result{
+			"Policy": func(in input) fixture.Result {
+				return fixture.Decided(step.Refuse{Refusal: guard.Policy(in.Machine(), facts.Update)})
+			},
+			"Suspended": func(in input) fixture.Result {
+				return fixture.Decided(step.Refuse{Refusal: guard.Suspended(in.Cluster)})
+			},
+			"Peer": func(in input) fixture.Result {
+				return fixture.Decided(step.Refuse{Refusal: guard.Peer(in.Cluster, in.Target)})
+			},
 			"Identity":       guarded(guard.Identity),
 			"Leave":          guarded(guard.Leave),
 			"Reboot":         guarded(guard.Reboot),

@@ -9,16 +9,16 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/step"
-	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 // DefaultRollbackVersion returns the version that the targets with the newest Talos version ran before their last upgrade. It undoes a
 // partial upgrade without affecting the machines that the upgrade did not reach. It is empty if that version is not known.
-func DefaultRollbackVersion(f facts.Cluster, o Operation) string {
+// isNewer compares two Talos versions.
+func DefaultRollbackVersion(f facts.Cluster, o Operation, isNewer func(a, b string) bool) string {
 	newest, previous := "", ""
 	for _, m := range o.left(f) {
 		switch runs := talosVersion(m); {
-		case newest == "", versions.Newer(runs, newest):
+		case newest == "", isNewer(runs, newest):
 			newest, previous = runs, m.Earlier.Talos
 		case runs == newest:
 			previous = cmp.Or(previous, m.Earlier.Talos)

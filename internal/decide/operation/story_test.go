@@ -133,7 +133,7 @@ func withFlags(o Operation, d *datadriven.TestData, f facts.Cluster) Operation {
 	o.Abandoned = d.HasArg("abandoned")
 	o.Stopped = o.Abandoned || d.HasArg("stopped")
 	if d.Cmd == "plan" && o.Down == step.Rollback && o.RollbackTo == "" {
-		o.RollbackTo = DefaultRollbackVersion(f, o)
+		o.RollbackTo = DefaultRollbackVersion(f, o, func(a, b string) bool { return a > b })
 	}
 	return o
 }

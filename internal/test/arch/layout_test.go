@@ -46,7 +46,6 @@ var layout = map[string]layer{
 	},
 	"internal/decide/operation": {
 		imports: []string{
-			"internal/versions",
 			"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/reboot",
 			"internal/decide/step",
 		},
@@ -205,6 +204,7 @@ var layout = map[string]layer{
 	},
 	"internal/controller/talosoperation": {
 		imports: []string{
+			"internal/versions",
 			"internal/eviction",
 			"apis/reasons",
 			"apis/v1alpha1",
@@ -448,6 +448,7 @@ var layout = map[string]layer{
 	// What people run themselves. It asks machines what they are, and changes nothing on one.
 	"internal/cli": {
 		imports: []string{
+			"internal/versions",
 			"internal/eviction",
 			"apis/reasons",
 			"apis/topology/v1alpha1",
