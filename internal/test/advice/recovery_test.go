@@ -73,7 +73,8 @@ func TestReplaceAtEveryStep(t *testing.T) {
 // isChangingCP2 reports whether the lock is held for cp-2. An operation that waits for a machine that it shut down counts only until the
 // machine is off.
 func (w *world) isChangingCP2() bool {
-	info, err := clusterlock.New(w, w, w.clock).Peek(w.t.Context(), client.ObjectKey{Namespace: namespace, Name: clusterlock.LeaseName(cluster)})
+	lease := client.ObjectKey{Namespace: namespace, Name: clusterlock.LeaseName(cluster)}
+	info, err := clusterlock.New(w, w, w.clock).Peek(w.t.Context(), lease)
 	w.must(err)
 	return info != nil && w.box("cp-2").off == "" &&
 		(info.Holder.Name == "cp-2" || (info.Holder.Name == "workflow" && w.operation("workflow").Spec.Kind != v1alpha1.OperationRotateCA))

@@ -67,9 +67,7 @@ func (w *world) credentials(c v1alpha1.ProviderCredentials) {
 	w.must(w.Update(w.t.Context(), site))
 }
 
-func unpause(w *world, _ string) {
-	w.editCluster(func(c *v1alpha1.TalosCluster) { meta.RemoveAnnotations(c, meta.AnnotationKeyReconciliationPaused) })
-}
+func resumeCluster(w *world, _ string) { w.isClusterStalled = false }
 
 // half replaces the authority of the Talos API by half: whoever did that is gone, and the authority of the Kubernetes API is to be
 // replaced.
@@ -229,12 +227,12 @@ var rotationStories = []story{
 				})
 			})(w)
 			w.await("machines know the new one", func(w *world) bool { return len(w.pki().Data["rotation.yaml"]) > 0 })
-			w.annotateCluster(meta.AnnotationKeyReconciliationPaused, "true")
+			w.isClusterStalled = true
 		},
 		told: saidBy("authority"), ends: succeeded("authority"),
 		ways: []follow{
-			{words: "waiting until the connection Secret has the credentials of it", do: unpause},
-			{words: "If it does not get them, see the conditions of TalosCluster prod", do: unpause},
+			{words: "waiting until the connection Secret has the credentials of it", do: resumeCluster},
+			{words: "If it does not get them, see the conditions of TalosCluster prod", do: resumeCluster},
 		},
 	},
 }

@@ -107,6 +107,9 @@ type world struct {
 	background *act.Background
 	// others are what else runs in the process.
 	others []manager.Runnable
+	// isClusterStalled skips the reconciles of the TalosCluster.
+	isClusterStalled bool
+
 	// refused is what kubectl printed last.
 	refused string
 	again   func()
@@ -358,7 +361,9 @@ func (w *world) turn() {
 		w.quiet(facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(operations.Items[i].GetUID()), Purpose: "copy"})
 	}
 	for i := range clusters.Items {
-		w.pass("taloscluster", &clusters.Items[i])
+		if !w.isClusterStalled {
+			w.pass("taloscluster", &clusters.Items[i])
+		}
 	}
 	for i := range machines.Items {
 		w.pass("talosmachine", &machines.Items[i])
