@@ -120,7 +120,8 @@ var kubernetesProbes = []probe{
 	}),
 }
 
-// mayBlock limits a probe of etcd, whose calls block while etcd serves no clients.
+// mayBlock limits a probe of etcd, whose calls block while etcd serves no clients. Without a quorum, real Talos blocks in some runs and
+// reports a missing leader in others. The provider treats both as unknown, so they count as one result.
 func mayBlock(p probe) probe {
 	return probe{name: p.name, run: func(ctx context.Context, m *machine) (any, error) {
 		// With a deadline instead, the result would depend on whether the client or the machine notices it first.
@@ -128,8 +129,8 @@ func mayBlock(p probe) probe {
 		defer cancel()
 		timer := time.AfterFunc(m.suite.env.Block, cancel)
 		result, err := p.run(ctx, m)
-		if !timer.Stop() {
-			return "blocks", nil
+		if !timer.Stop() || talos.ClassOf(err) == talos.NoLeader {
+			return "blocks or has no leader", nil
 		}
 		return result, err
 	}}

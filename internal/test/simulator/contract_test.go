@@ -38,10 +38,6 @@ var knownDifferences = []difference{
 		name: "Status", state: "without quorum", real: "[services]", simulated: "[services nodeReady]",
 		reason: "Talos keeps the last status of its Node. Without Kubernetes, a simulated Node is Ready only while etcd is healthy.",
 	},
-	{
-		name: "EtcdMembers", state: "without quorum", real: "blocks", simulated: "error NoLeader: etcdserver: no leader",
-		reason: "Real Talos does not respond within the suite's deadline. The provider treats both results as an unknown member list.",
-	},
 }
 
 // TestContract runs the contract suite against the simulator and compares the results with the recording of real Talos.
