@@ -60,7 +60,7 @@ func CordonedAt(n *corev1.Node) time.Time {
 // isScheduledDespiteCordon reports whether a pod tolerates the cordon and was created after it. The scheduler prefers the emptiest Node, so
 // each replacement of such a pod would return, and the drain would never end.
 func isScheduledDespiteCordon(p *corev1.Pod, cordonedAt time.Time) bool {
-	if cordonedAt.IsZero() || p.GetCreationTimestamp().Time.Before(cordonedAt) {
+	if cordonedAt.IsZero() || !p.GetCreationTimestamp().After(cordonedAt) { // Both have whole seconds, so an equal time may be earlier.
 		return false
 	}
 	return slices.ContainsFunc(p.Spec.Tolerations, func(t corev1.Toleration) bool {
