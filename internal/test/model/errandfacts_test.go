@@ -18,7 +18,7 @@ const (
 // ask is what the product gets to see: a survey, and how far the operation is.
 func (d errands) ask(w *errand) (facts.Cluster, operation.Operation) {
 	f, o := d.facts(w), operation.Operation{
-		Down: d.down, Turns: map[facts.MachineID]operation.Turn{}, Stopped: w.paused || w.cancelled,
+		Down: d.down, Turns: map[facts.MachineID]operation.Turn{}, Stopped: w.paused || w.cancelled, RollbackTo: olderTalos,
 	}
 	for i := range d.size() {
 		m, id := &w.machines[i], facts.MachineID(ids[i])
