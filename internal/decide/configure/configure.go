@@ -385,7 +385,7 @@ func (h change) confirm() step.Decision {
 	if h.verdict() == InSync && !h.c.Last.Open() {
 		return nil
 	}
-	if h.c.Withdrawn {
+	if h.c.Withdrawn && h.Live.TalosVersion.IsKnown() { // Otherwise the machine may have booted the new version.
 		return h.Act(step.Discard, "The upgrade of %s to %s is cancelled", h.Machine.Name, h.c.Last.Talos)
 	}
 	if h.c.Last.Talos != "" && h.c.Last.Open() {
