@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 )
@@ -19,6 +20,10 @@ func fill(v reflect.Value) {
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		fill(v.Index(0))
 	case reflect.Struct:
+		if t, ok := v.Addr().Interface().(*metav1.Time); ok {
+			*t = metav1.Unix(1, 0)
+			return
+		}
 		for i := range v.NumField() {
 			fill(v.Field(i))
 		}
@@ -40,7 +45,7 @@ func unset(v reflect.Value, path string) []string {
 		return []string{path}
 	case v.Kind() == reflect.Pointer:
 		return unset(v.Elem(), path)
-	case v.Kind() != reflect.Struct:
+	case v.Kind() != reflect.Struct, v.Type() == reflect.TypeFor[metav1.Time]():
 		return nil
 	}
 	var paths []string
