@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
@@ -45,6 +46,12 @@ func unready(p *corev1.Pod) { p.Status.Conditions[0].Status = corev1.ConditionFa
 
 func withData(p *corev1.Pod) {
 	p.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}}
+}
+
+// lateAndTolerant makes a pod that was scheduled after the cordon, which it tolerates.
+func lateAndTolerant(p *corev1.Pod) {
+	p.CreationTimestamp = metav1.NewTime(now.Add(time.Minute))
+	p.Spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
 }
 
 func ending(p *corev1.Pod) {
@@ -154,6 +161,21 @@ func TestDrain(t *testing.T) {
 			options: eviction.Options{DeleteEmptyDirData: true},
 			evicted: []string{"a"},
 		},
+		"Returning": {
+			reason:  "A pod that returned despite the cordon would return again.",
+			objects: []runtime.Object{pod("a"), pod("b", lateAndTolerant)},
+			evicted: []string{"a"},
+		},
+		"ReturningWithData": {
+			reason:  "A toleration does not allow the loss of data.",
+			objects: []runtime.Object{pod("a", lateAndTolerant, withData)},
+			want:    `the drain of Node "node-1" is blocked: Pods with local storage (spec.forProvider.drain.deleteEmptyDirData evicts them): apps/a`,
+		},
+		"LateAndUnmanaged": {
+			reason:  "A toleration does not allow the loss of a pod without a controller.",
+			objects: []runtime.Object{pod("b", lateAndTolerant, unmanaged)},
+			want:    `the drain of Node "node-1" is blocked: Pods that declare no controller (spec.forProvider.drain.force evicts them): apps/b`,
+		},
 		"Failure": {
 			reason:  "What is no block is a failure.",
 			objects: []runtime.Object{pod("a")},
@@ -166,7 +188,9 @@ func TestDrain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			k := fake.NewClientset(tc.objects...)
 			asked := evictions(k, tc.refuse)
-			err := newTestActor(t).Drain(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, k, tc.options)
+			cordoned := target
+			cordoned.CordonedAt = now
+			err := newTestActor(t).Drain(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), cordoned, k, tc.options)
 			got := ""
 			if err != nil {
 				got = err.Error()

@@ -32,7 +32,9 @@ func Pods(ctx context.Context, k kubernetes.Interface, node string, cordonedAt t
 	if len(errs) > 0 {
 		return nil, errs[0]
 	}
-	pods := slices.DeleteFunc(list.Pods(), func(p corev1.Pod) bool { return o.skips(&p) || isScheduledDespiteCordon(&p, cordonedAt) })
+	pods := slices.DeleteFunc(list.Pods(), func(p corev1.Pod) bool {
+		return o.skips(&p) || (isScheduledDespiteCordon(&p, cordonedAt) && len(Protected([]corev1.Pod{p}, o)) == 0)
+	})
 	slices.SortFunc(pods, func(a, b corev1.Pod) int { return strings.Compare(Name(&a), Name(&b)) })
 	return pods, nil
 }

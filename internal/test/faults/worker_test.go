@@ -221,7 +221,7 @@ func (w *world) runPod(name string, change func(*corev1.Pod)) {
 		}}},
 		Spec: corev1.PodSpec{
 			NodeName: hostname("w-1"), Containers: []corev1.Container{{Name: "main", Image: "registry.example.org/main"}},
-			Tolerations: []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
+			Tolerations: []corev1.Toleration{{Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute}},
 		},
 	}
 	change(pod)
