@@ -54,13 +54,17 @@ func Uncordon(ctx context.Context, k kubernetes.Interface, f facts.Cluster, id f
 	return errors.Join(errs...)
 }
 
-// isCordonedFor reports whether the cordon of a Node is ours, and for this machine. A signature from before its object was restored
-// from a backup tells so only together with the UUID of the Node.
+// isCordonedFor reports whether the provider cordoned a Node for this machine. The signature of an operation, or of an object from before
+// a restore, does not name the machine. The Node is then identified by its UUID, or by its name if it reports no UUID.
 func isCordonedFor(f facts.Cluster, id facts.MachineID, n *corev1.Node) bool {
 	signature := n.GetAnnotations()[v1alpha1.AnnotationCordonedBy]
 	m, _ := f.Machine(id)
-	uuid := guard.Pinned(m)
-	return facts.SignerOf(signature) == id || (f.Signs(id, signature) && uuid != "" && strings.EqualFold(n.Status.NodeInfo.SystemUUID, uuid))
+	own, _ := m.Node.Get()
+	isOwn := own.Name == n.GetName()
+	if uuid := n.Status.NodeInfo.SystemUUID; uuid != "" {
+		isOwn = strings.EqualFold(uuid, guard.Pinned(m))
+	}
+	return facts.SignerOf(signature) == id || (f.Signs(id, signature) && isOwn)
 }
 
 // patchNode changes both the cordon and its signature at once, or neither: a cordon without a signature would stay

@@ -109,7 +109,9 @@ func TestCordonIsNotTakenBackByTalos(t *testing.T) {
 }
 
 // objects are those that there are: a signature of another one is of one that is gone.
-var objects = facts.Cluster{Machines: []facts.Machine{{ID: "uid-1", UUID: uuid}, {ID: "uid-2"}}}
+var objects = facts.Cluster{Machines: []facts.Machine{
+	{ID: "uid-1", UUID: uuid, Node: facts.Of(facts.Node{Name: "node-7"})}, {ID: "uid-2"},
+}}
 
 func TestUncordonUndoesOnlyOurs(t *testing.T) {
 	k := fake.NewClientset(
@@ -119,6 +121,7 @@ func TestUncordonUndoesOnlyOurs(t *testing.T) {
 		node("node-4", strings.ToUpper(uuid), true, "uid-of-before"), // The object was restored from a backup.
 		node("node-5", "00000000-0000-4000-8000-000000000002", true, "uid-of-before"),
 		node("node-6", "", true, "uid-of-before"),
+		node("node-7", "", true, "TalosOperation/uid-9/Reboot"),
 	)
 	if err := Uncordon(context.Background(), k, objects, "uid-1"); err != nil {
 		t.Fatal(err)
@@ -130,6 +133,7 @@ func TestUncordonUndoesOnlyOurs(t *testing.T) {
 		"node-4": {Kept: "yes"},
 		"node-5": {Cordoned: true, By: "uid-of-before", Kept: "yes"},
 		"node-6": {Cordoned: true, By: "uid-of-before", Kept: "yes"},
+		"node-7": {Kept: "yes"},
 	}
 	if diff := cmp.Diff(want, cordons(t, k)); diff != "" {
 		t.Errorf("-want, +got:\n%s", diff)
