@@ -112,6 +112,9 @@ func (t *tree) constants(path string, fn func(p *packages.Package, spec *ast.Val
 func (t *tree) usedConstants() map[string]bool {
 	used := map[string]bool{}
 	for _, p := range t.product() {
+		if p.PkgPath == apis { // A deprecated alias does not show a reason.
+			continue
+		}
 		uses(p, func(_ *ast.Ident, o types.Object, _ string) {
 			if c, ok := o.(*types.Const); ok && c.Pkg() != nil && c.Pkg().Path() == reasons {
 				used[c.Name()] = true
