@@ -2,11 +2,13 @@ package webhook
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
 	admissionv1 "k8s.io/api/admission/v1"
+	apivalidation "k8s.io/apimachinery/pkg/api/validation"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
@@ -26,6 +28,24 @@ func readerOf(t *testing.T, objects ...client.Object) client.Reader {
 		t.Fatal(err)
 	}
 	return fake.NewClientBuilder().WithScheme(scheme).WithObjects(objects...).Build()
+}
+
+// TestOperationSize checks that the record of the largest admitted operation fits into its annotation.
+func TestOperationSize(t *testing.T) {
+	var targets []*v1alpha1.TalosMachine
+	for checkRecordSize(targets) == nil && len(targets) < 10_000 {
+		targets = append(targets, newMachine("ns", fmt.Sprintf("worker-%04d", len(targets))))
+	}
+	expectRefusal(t, checkRecordSize(targets), "240 KiB", "Split it into several operations")
+	record, op, now := v1alpha1.OperationRecord{}, &v1alpha1.TalosOperation{}, metav1.Now()
+	for _, m := range targets[1:] {
+		record.Turns = append(record.Turns, v1alpha1.OperationTurn{
+			Machine: m.GetName(), BootID: strings.Repeat("0", 36), Talos: "v1.13.10", NodeBefore: "NotReady", Began: now, Ended: &now,
+		})
+	}
+	if err := errors.Join(op.SetOperationRecord(record), apivalidation.ValidateAnnotationsSize(op.GetAnnotations())); err != nil {
+		t.Errorf("the record of %d machines cannot be stored: %v", len(record.Turns), err)
+	}
 }
 
 func TestTopologySize(t *testing.T) {

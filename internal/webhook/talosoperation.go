@@ -44,6 +44,9 @@ func (v *operationValidator) ValidateCreate(ctx context.Context, op *v1alpha1.Ta
 	if err != nil {
 		return nil, err
 	}
+	if err := checkRecordSize(targets); err != nil {
+		return nil, err
+	}
 	asked := operation.Operation{Missing: missing, Down: declared.Steps[op.Spec.Kind]}
 	for _, m := range targets {
 		asked.Targets = append(asked.Targets, facts.MachineID(m.GetUID()))
@@ -56,6 +59,25 @@ func (v *operationValidator) ValidateCreate(ctx context.Context, op *v1alpha1.Ta
 		return nil, refusal(r)
 	}
 	return nil, nil
+}
+
+const (
+	// maxRecordSize leaves 16 KiB of the 256 KiB that Kubernetes allows for the annotations of an object.
+	maxRecordSize = 240 << 10
+	// turnSize is the size of the record of one finished machine, without its name.
+	turnSize = 170
+)
+
+// checkRecordSize refuses an operation whose progress would not fit into its annotation. It would stop halfway and could keep the lock.
+func checkRecordSize(targets []*v1alpha1.TalosMachine) error {
+	size := 0
+	for i, m := range targets {
+		if size += turnSize + len(m.GetName()); size > maxRecordSize {
+			return fmt.Errorf("the operation has %d machines, and its record has room for %d (%d KiB). Split it into several operations",
+				len(targets), i, maxRecordSize>>10)
+		}
+	}
+	return nil
 }
 
 // ValidateUpdate lets everything through: what must not change is for the schema to say.
