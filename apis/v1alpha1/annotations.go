@@ -69,6 +69,10 @@ const (
 	// and clients of earlier ones stay valid.
 	AnnotationEndpoints = Group + "/endpoints"
 
+	// AnnotationDeferredUpgrade on the PKI Secret holds the Talos version and schematic that the spec had when the provider was upgraded
+	// from its first release, which did not upgrade Talos. No machine is upgraded to that build until you remove the annotation.
+	AnnotationDeferredUpgrade = Group + "/deferred-upgrade"
+
 	// AnnotationClusterUID on the PKI Secret holds the UID of the TalosCluster that it was made for.
 	AnnotationClusterUID = Group + "/cluster-uid"
 

@@ -48,7 +48,7 @@ type TalosClusterParameters struct {
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:items:MaxLength=512
-	// +kubebuilder:validation:items:XValidation:rule="isIP(self) || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z])?$') && !self.matches('(^|[.])[0-9]+$'))",message="must be an IP address or a host name, such as api.example.org"
+	// +kubebuilder:validation:items:XValidation:rule="isIP(self) || (self.matches('^([*][.])?[0-9A-Za-z_]([-0-9A-Za-z_.]*[0-9A-Za-z_.])?$') && !self.matches('(^|[.])[0-9]+$'))",message="must be an IP address or a DNS name, such as api.example.org or *.example.org"
 	CertSANs []string `json:"certSANs,omitempty"`
 
 	// SecretsRef names a Secret in the same namespace with an existing Talos secrets bundle, to import the PKI of a
@@ -118,10 +118,11 @@ type Installer struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-f]{64}$')",message="must be the ID of a schematic: 64 hexadecimal digits in lower case, as the image factory shows it"
 	Schematic string `json:"schematic,omitempty"`
 
-	// Factory is the host of the image factory. Default: that of the ProviderConfig, else factory.talos.dev.
+	// Factory is the host of the image factory, with an optional port and path. Default: imageFactory of the provider config, or
+	// factory.talos.dev.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9A-Za-z]([0-9A-Za-z.-]*[0-9A-Za-z])?(:[0-9]+)?$')",message="must be the host of an image factory without https://, with a port if it needs one, such as factory.talos.dev"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^(([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|[[][0-9A-Fa-f:.]+[]])(:[0-9]+)?(/[0-9A-Za-z._-]+)*)?$')",message="must be a host with an optional port and path, and without https://, such as factory.talos.dev or registry.example.org:5000/factory"
 	Factory string `json:"factory,omitempty"`
 }
 
@@ -281,9 +282,9 @@ type ControlPlaneCounts struct {
 	Declared int `json:"declared"`
 	// Approved TalosMachines of role controlplane.
 	Approved int `json:"approved"`
-	// Voters in etcd: a number, or the word unknown while no member tells it.
+	// Voters is the number of voting etcd members, or -1 if it is unknown. The provider always writes an integer.
 	Voters intstr.IntOrString `json:"voters"`
-	// HealthyVoters in etcd: a number, or the word unknown while no member tells it.
+	// HealthyVoters is the number of healthy voting etcd members, or -1 if it is unknown. The provider always writes an integer.
 	HealthyVoters intstr.IntOrString `json:"healthyVoters"`
 }
 

@@ -137,7 +137,7 @@ type DiskSelector struct {
 	// Size condition, such as ">= 100GB".
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^(<=|>=|<|>|==)? *[0-9]+([.][0-9]+)? *([kKMGTPE]i?)?[bB]?$')",message="must be a size, or a condition on it, such as >= 100GB"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^(?i) *(<=|>=|<|>|==)? *([0-9][0-9,]*[.]?[0-9]*|[.][0-9]+) *([kmgtpe]i?)?b? *$')",message="must be a size, or a condition on it, such as >= 100GB"
 	Size string `json:"size,omitempty"`
 	// Model of the disk; `*` matches anything.
 	// +optional

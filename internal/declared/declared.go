@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/address"
@@ -50,6 +51,20 @@ func Installer(c *v1alpha1.TalosCluster, factory string) machineconfig.Installer
 		i.Image, i.Schematic, i.Factory = d.Image, d.Schematic, cmp.Or(d.Factory, factory)
 	}
 	return i
+}
+
+// BeganWith returns the Talos version whose configuration form a cluster uses. It is empty if the cluster uses the form of its current
+// version, or if the form is not known yet.
+func BeganWith(c *v1alpha1.TalosCluster) string {
+	if ref := c.Spec.ForProvider.SecretsRef; ref != nil && ref.TalosVersion != "" {
+		return ref.TalosVersion
+	}
+	return c.Status.AtProvider.BeganWith
+}
+
+// Build identifies the Talos build that a cluster specifies: the version, followed by the schematic if it is known.
+func Build(c *v1alpha1.TalosCluster) string {
+	return strings.TrimSpace(c.Spec.ForProvider.Versions.Talos + " " + Installer(c, "").MadeFrom())
 }
 
 // certSANs are the declared names and the address at which the machine is asked. Talos knows its own addresses, but

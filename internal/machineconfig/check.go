@@ -20,6 +20,7 @@ import (
 var (
 	hostname = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
 	domain   = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`)
+	wildcard = regexp.MustCompile(`^\*\.`)
 	device   = regexp.MustCompile(`^/dev/[^\s/]+(/[^\s/]+)*$`)
 	image    = regexp.MustCompile(`^[^\s@]+(:[\w][\w.-]{0,127}|@sha256:[0-9a-f]{64})$`)
 )
@@ -58,8 +59,8 @@ func (in *Input) checkCluster() error {
 		return bad("versions.kubernetes", in.KubernetesVersion, err.Error())
 	}
 	for i, name := range in.CertSANs {
-		if !isHost(name) {
-			return bad(fmt.Sprintf("certSANs[%d]", i), name, "it must be an IP address or a host name, such as api.example.org")
+		if !isSAN(name) {
+			return bad(fmt.Sprintf("certSANs[%d]", i), name, "it must be an IP address or a DNS name, such as api.example.org or *.example.org")
 		}
 	}
 	return nil
@@ -74,6 +75,11 @@ func isEndpoint(text string) bool {
 	}
 	_, err = address.Parse(u.Host)
 	return err == nil
+}
+
+// isSAN reports whether a text can be a subject alternative name. Unlike a host name, it may have a leading wildcard and underscores.
+func isSAN(text string) bool {
+	return isHost(strings.ReplaceAll(wildcard.ReplaceAllString(text, "a."), "_", "a"))
 }
 
 // isHost reports whether a text is an IP address or a host name, without a port.

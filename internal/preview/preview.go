@@ -116,9 +116,9 @@ func between(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, toC *v1alpha1.T
 	if toM.Spec.ForProvider.Role == v1alpha1.RoleWorker { // It has the configuration of what only control planes run.
 		change.Restarted = slices.DeleteFunc(change.Restarted, func(part string) bool { return part != "kubelet" })
 	}
-	other := installs(c) != installs(toC)
+	other := declared.Build(c) != declared.Build(toC)
 	if other {
-		change.Diff = strings.TrimSpace(fmt.Sprintf("~ Talos: %s -> %s\n%s", installs(c), installs(toC), change.Diff))
+		change.Diff = strings.TrimSpace(fmt.Sprintf("~ Talos: %s -> %s\n%s", declared.Build(c), declared.Build(toC), change.Diff))
 	}
 	switch {
 	case other, is.NeedsReboot == machineconfig.Yes:
@@ -134,12 +134,6 @@ func between(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, toC *v1alpha1.T
 	return change, nil
 }
 
-// installs is the Talos that a cluster declares, with what it is made from.
-func installs(c *v1alpha1.TalosCluster) string {
-	i := declared.Installer(c, "")
-	return strings.TrimSpace(c.Spec.ForProvider.Versions.Talos + " " + i.MadeFrom())
-}
-
 // render the configuration of a machine, without its patches from Secrets.
 func render(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (config []byte, unread []string, err error) {
 	bundle, err := machineconfig.Sample()
@@ -149,7 +143,7 @@ func render(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (config []byte, 
 	c = c.DeepCopy()
 	delete(c.Annotations, v1alpha1.AnnotationKubelets) // Kubelets follow later. What they get in the end is shown.
 	in := declared.Input(c, m, "")
-	in.Bundle, in.ContractVersion = bundle.BeganWith(c.Status.AtProvider.BeganWith), versions.Oldest(c.Status.AtProvider.Versions.Talos)
+	in.Bundle, in.ContractVersion = bundle.BeganWith(declared.BeganWith(c)), versions.Oldest(c.Status.AtProvider.Versions.Talos)
 	for _, p := range declared.Patches(c, m) {
 		if p.SecretKeyRef != nil {
 			unread = append(unread, p.Name)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -38,8 +39,35 @@ type verdict struct {
 	unread []declared.Patch
 }
 
-// render judges the configuration of a machine.
+// render validates the configuration of a machine. If the configuration form of its cluster is unknown, either form is accepted.
 func (j *judge) render(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) verdict {
+	if isFormUnknown(c) {
+		return j.renderEitherForm(ctx, c, m)
+	}
+	return j.renderAs(ctx, c, m, declared.BeganWith(c))
+}
+
+// isFormUnknown reports whether a cluster was imported or restored, and the provider has not yet observed its first Talos version.
+func isFormUnknown(c *v1alpha1.TalosCluster) bool {
+	at := c.Status.AtProvider
+	isImported := c.Spec.ForProvider.SecretsRef != nil && len(at.Versions.Talos) == 0
+	isRestored := meta.GetExternalName(c) != "" && at.ClusterID == ""
+	return declared.BeganWith(c) == "" && (isImported || isRestored)
+}
+
+func (j *judge) renderEitherForm(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) verdict {
+	v := j.renderAs(ctx, c, m, "")
+	if v.err == nil || !versions.Newer(c.Spec.ForProvider.Versions.Talos, beforeDocuments) {
+		return v
+	}
+	if older := j.renderAs(ctx, c, m, beforeDocuments); older.err == nil {
+		return older
+	}
+	return v
+}
+
+// renderAs validates the configuration of a machine for a cluster that was created with the Talos version beganWith.
+func (j *judge) renderAs(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, beganWith string) verdict {
 	select {
 	case j.turns <- struct{}{}:
 		defer func() { <-j.turns }()
@@ -53,7 +81,7 @@ func (j *judge) render(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha
 	var v verdict
 	in := declared.Input(c, m, "")
 	// As the machines have it: a cluster keeps the form that it began with, and those that still run an older Talos know no newer one.
-	in.Bundle, in.ContractVersion = bundle.BeganWith(c.Status.AtProvider.BeganWith), versions.Oldest(c.Status.AtProvider.Versions.Talos)
+	in.Bundle, in.ContractVersion = bundle.BeganWith(beganWith), versions.Oldest(c.Status.AtProvider.Versions.Talos)
 	for _, p := range declared.Patches(c, m) {
 		if p.SecretKeyRef != nil {
 			v.unread = append(v.unread, p)
@@ -86,16 +114,7 @@ func (j *judge) machineAnew(ctx context.Context, c *v1alpha1.TalosCluster, m *v1
 	if c != nil {
 		return j.render(ctx, c, m)
 	}
-	standIn := anyCluster()
-	v := j.render(ctx, standIn, m)
-	if v.err == nil {
-		return v
-	}
-	standIn.Status.AtProvider.BeganWith = beforeDocuments
-	if other := j.render(ctx, standIn, m); other.err == nil {
-		return other
-	}
-	return v
+	return j.renderEitherForm(ctx, anyCluster(), m)
 }
 
 // fields judges the fields of a machine and its cluster, and no patches. That costs next to nothing.

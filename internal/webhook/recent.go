@@ -54,7 +54,7 @@ func alikeIn(a, b *v1alpha1.TalosCluster) bool {
 		return a == b
 	}
 	x, y := a.Status.AtProvider, b.Status.AtProvider
-	return a.GetName() == b.GetName() && x.BeganWith == y.BeganWith &&
+	return a.GetName() == b.GetName() && x.BeganWith == y.BeganWith && isFormUnknown(a) == isFormUnknown(b) &&
 		versions.Oldest(x.Versions.Talos) == versions.Oldest(y.Versions.Talos) &&
 		a.GetAnnotations()[v1alpha1.AnnotationKubelets] == b.GetAnnotations()[v1alpha1.AnnotationKubelets] &&
 		equality.Semantic.DeepEqual(a.Spec.ForProvider, b.Spec.ForProvider)

@@ -101,8 +101,9 @@ spec:
                       maxLength: 512
                       type: string
                       x-kubernetes-validations:
-                      - message: must be an IP address or a host name, such as api.example.org
-                        rule: isIP(self) || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z])?$')
+                      - message: must be an IP address or a DNS name, such as api.example.org
+                          or *.example.org
+                        rule: isIP(self) || (self.matches('^([*][.])?[0-9A-Za-z_]([-0-9A-Za-z_.]*[0-9A-Za-z_.])?$')
                           && !self.matches('(^|[.])[0-9]+$'))
                     maxItems: 64
                     type: array
@@ -181,14 +182,15 @@ spec:
                       the one of factory.talos.dev without extensions, before that ghcr.io/siderolabs/installer.
                     properties:
                       factory:
-                        description: 'Factory is the host of the image factory. Default:
-                          that of the ProviderConfig, else factory.talos.dev.'
+                        description: |-
+                          Factory is the host of the image factory, with an optional port and path. Default: imageFactory of the provider config, or
+                          factory.talos.dev.
                         maxLength: 512
                         type: string
                         x-kubernetes-validations:
-                        - message: must be the host of an image factory without https://,
-                            with a port if it needs one, such as factory.talos.dev
-                          rule: self.matches('^[0-9A-Za-z]([0-9A-Za-z.-]*[0-9A-Za-z])?(:[0-9]+)?$')
+                        - message: must be a host with an optional port and path,
+                            and without https://, such as factory.talos.dev or registry.example.org:5000/factory
+                          rule: self.matches('^(([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|[[][0-9A-Fa-f:.]+[]])(:[0-9]+)?(/[0-9A-Za-z._-]+)*)?$')
                       image:
                         description: |-
                           Image is the whole reference of the installer image, with its tag. Machines that run get another one of the same version only if its
@@ -643,15 +645,16 @@ spec:
                         anyOf:
                         - type: integer
                         - type: string
-                        description: 'HealthyVoters in etcd: a number, or the word
-                          unknown while no member tells it.'
+                        description: HealthyVoters is the number of healthy voting
+                          etcd members, or -1 if it is unknown. The provider always
+                          writes an integer.
                         x-kubernetes-int-or-string: true
                       voters:
                         anyOf:
                         - type: integer
                         - type: string
-                        description: 'Voters in etcd: a number, or the word unknown
-                          while no member tells it.'
+                        description: Voters is the number of voting etcd members,
+                          or -1 if it is unknown. The provider always writes an integer.
                         x-kubernetes-int-or-string: true
                     required:
                     - approved

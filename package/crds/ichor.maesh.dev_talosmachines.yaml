@@ -330,8 +330,8 @@ spec:
                             x-kubernetes-validations:
                             - message: must be a size, or a condition on it, such
                                 as >= 100GB
-                              rule: self.matches('^(<=|>=|<|>|==)? *[0-9]+([.][0-9]+)?
-                                *([kKMGTPE]i?)?[bB]?$')
+                              rule: self.matches('^(?i) *(<=|>=|<|>|==)? *([0-9][0-9,]*[.]?[0-9]*|[.][0-9]+)
+                                *([kmgtpe]i?)?b? *$')
                           type:
                             description: 'Type of the disk: ssd, hdd, nvme or sd.'
                             maxLength: 253

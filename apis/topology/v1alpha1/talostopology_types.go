@@ -75,7 +75,7 @@ type TalosTopologySpec struct {
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:items:MaxLength=512
-	// +kubebuilder:validation:items:XValidation:rule="isIP(self) || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z])?$') && !self.matches('(^|[.])[0-9]+$'))",message="must be an IP address or a host name, such as api.example.org"
+	// +kubebuilder:validation:items:XValidation:rule="isIP(self) || (self.matches('^([*][.])?[0-9A-Za-z_]([-0-9A-Za-z_.]*[0-9A-Za-z_.])?$') && !self.matches('(^|[.])[0-9]+$'))",message="must be an IP address or a DNS name, such as api.example.org or *.example.org"
 	CertSANs []string `json:"certSANs,omitempty"`
 
 	// SecretsRef names a Secret in the namespace of the cluster with an existing Talos secrets bundle, to import the PKI

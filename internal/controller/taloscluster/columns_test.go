@@ -35,7 +35,7 @@ func TestColumns(t *testing.T) {
 		want map[string]any
 	}{
 		"Known":         {func(c *v1alpha1.TalosCluster) { f := controlPlanes(3, silent(2)); fill(c, f, healthOf(f), 3, nil) }, map[string]any{"VOTERS": "3", "HEALTHY": "2"}},
-		"Unknown":       {func(c *v1alpha1.TalosCluster) { fill(c, dark, healthOf(dark), 3, nil) }, map[string]any{"VOTERS": "unknown", "HEALTHY": "unknown"}},
+		"Unknown":       {func(c *v1alpha1.TalosCluster) { fill(c, dark, healthOf(dark), 3, nil) }, map[string]any{"VOTERS": "-1", "HEALTHY": "-1"}},
 		"NeverLookedAt": {func(*v1alpha1.TalosCluster) {}, map[string]any{"VOTERS": nil, "HEALTHY": nil, "UPDATED": nil}},
 		"RollingOut": {
 			func(c *v1alpha1.TalosCluster) {

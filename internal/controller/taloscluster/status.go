@@ -32,8 +32,8 @@ func fill(c *v1alpha1.TalosCluster, f facts.Cluster, h etcdHealth, approved int,
 	o.ControlPlanes = v1alpha1.ControlPlaneCounts{
 		Declared:      c.Spec.ForProvider.ControlPlane.Count,
 		Approved:      approved,
-		Voters:        shownCount(h.voters),
-		HealthyVoters: shownCount(h.healthy),
+		Voters:        intstr.FromInt(h.voters),
+		HealthyVoters: intstr.FromInt(h.healthy),
 	}
 	o.Etcd = v1alpha1.EtcdObservation{Leader: h.leader, Term: h.term, Members: h.members}
 	o.Versions = versionsOf(f)
@@ -49,14 +49,6 @@ func fill(c *v1alpha1.TalosCluster, f facts.Cluster, h etcdHealth, approved int,
 			o.Disruption.Since = &since
 		}
 	}
-}
-
-// shownCount is a count as status shows it: unknown is a word there, since a number would be read as one.
-func shownCount(n int) intstr.IntOrString {
-	if n == unknownCount {
-		return intstr.FromString(unknown)
-	}
-	return intstr.FromInt(n)
 }
 
 // measure what a survey found.

@@ -71,8 +71,9 @@ spec:
                   maxLength: 512
                   type: string
                   x-kubernetes-validations:
-                  - message: must be an IP address or a host name, such as api.example.org
-                    rule: isIP(self) || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z])?$')
+                  - message: must be an IP address or a DNS name, such as api.example.org
+                      or *.example.org
+                    rule: isIP(self) || (self.matches('^([*][.])?[0-9A-Za-z_]([-0-9A-Za-z_.]*[0-9A-Za-z_.])?$')
                       && !self.matches('(^|[.])[0-9]+$'))
                 maxItems: 64
                 type: array
@@ -277,8 +278,8 @@ spec:
                             x-kubernetes-validations:
                             - message: must be a size, or a condition on it, such
                                 as >= 100GB
-                              rule: self.matches('^(<=|>=|<|>|==)? *[0-9]+([.][0-9]+)?
-                                *([kKMGTPE]i?)?[bB]?$')
+                              rule: self.matches('^(?i) *(<=|>=|<|>|==)? *([0-9][0-9,]*[.]?[0-9]*|[.][0-9]+)
+                                *([kmgtpe]i?)?b? *$')
                           type:
                             description: 'Type of the disk: ssd, hdd, nvme or sd.'
                             maxLength: 253
@@ -482,8 +483,8 @@ spec:
                                   x-kubernetes-validations:
                                   - message: must be a size, or a condition on it,
                                       such as >= 100GB
-                                    rule: self.matches('^(<=|>=|<|>|==)? *[0-9]+([.][0-9]+)?
-                                      *([kKMGTPE]i?)?[bB]?$')
+                                    rule: self.matches('^(?i) *(<=|>=|<|>|==)? *([0-9][0-9,]*[.]?[0-9]*|[.][0-9]+)
+                                      *([kmgtpe]i?)?b? *$')
                                 type:
                                   description: 'Type of the disk: ssd, hdd, nvme or
                                     sd.'
@@ -758,14 +759,15 @@ spec:
                   it, the official installer of versions.talos is used.
                 properties:
                   factory:
-                    description: 'Factory is the host of the image factory. Default:
-                      that of the ProviderConfig, else factory.talos.dev.'
+                    description: |-
+                      Factory is the host of the image factory, with an optional port and path. Default: imageFactory of the provider config, or
+                      factory.talos.dev.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
-                    - message: must be the host of an image factory without https://,
-                        with a port if it needs one, such as factory.talos.dev
-                      rule: self.matches('^[0-9A-Za-z]([0-9A-Za-z.-]*[0-9A-Za-z])?(:[0-9]+)?$')
+                    - message: must be a host with an optional port and path, and
+                        without https://, such as factory.talos.dev or registry.example.org:5000/factory
+                      rule: self.matches('^(([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|[[][0-9A-Fa-f:.]+[]])(:[0-9]+)?(/[0-9A-Za-z._-]+)*)?$')
                   image:
                     description: |-
                       Image is the whole reference of the installer image, with its tag. Machines that run get another one of the same version only if its
