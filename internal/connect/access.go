@@ -39,6 +39,8 @@ type Access struct {
 	objects     dynamic.Interface
 	direct      *http.Client // for one API server, whatever its address
 
+	pkiAnnotations map[string]string
+
 	// answered and refused are the clients that a machine answers, and does not any more, once it has taken on the phase of a rotation.
 	answered, refused *witness
 }
@@ -112,6 +114,7 @@ func (c *Connector) issue(cluster *v1alpha1.TalosCluster, s site, pki *corev1.Se
 	a := &Access{Settings: s.settings, pool: c.pool, renewAt: now.Add(CredentialsTTL / 2)}
 	var err error
 	if pki != nil {
+		a.pkiAnnotations = pki.GetAnnotations()
 		if a.bundle, err = bundle(cluster, pki); err != nil {
 			return nil, err
 		}

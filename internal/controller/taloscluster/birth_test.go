@@ -44,8 +44,9 @@ func TestBirth(t *testing.T) {
 			want: map[string]string{v1alpha1.AnnotationEndpoints: testEndpoint + "," + second},
 		},
 		"Earlier": {
-			reason: "A PKI from before this was written down.",
-			secret: without(v1alpha1.AnnotationEndpoints), want: map[string]string{v1alpha1.AnnotationEndpoints: testEndpoint},
+			reason: "The first release recorded no endpoints and did not upgrade Talos.",
+			secret: without(v1alpha1.AnnotationEndpoints),
+			want:   map[string]string{v1alpha1.AnnotationEndpoints: testEndpoint, v1alpha1.AnnotationDeferredUpgrade: testTalos},
 		},
 	}
 	for name, tc := range cases {

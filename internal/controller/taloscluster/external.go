@@ -93,6 +93,7 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 		ready.Message = strings.TrimPrefix(ready.Message+"; "+err.Error(), "; ")
 	}
 	r := rolloutOf(f, c, lock)
+	r.deferred = p.defersUpgrade(c)
 	c.Status.AtProvider.Rollout = r.observation(c, e.clock.Now())
 	r.measure(c)
 	e.mark(c, transitioning(approved), etcdHealthy(h), r.condition(), ready)

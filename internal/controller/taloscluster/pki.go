@@ -19,7 +19,9 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/declared"
 	"github.com/maesh/provider-ichor/internal/machineconfig"
+	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 // A pki is the PKI of a cluster as it was read back from its Secret.
@@ -238,6 +240,12 @@ func (p *pki) beganWith(c *v1alpha1.TalosCluster) string {
 	return began
 }
 
+// defersUpgrade reports whether a machine runs an older Talos version than the spec, and the Secret forbids its upgrade.
+func (p *pki) defersUpgrade(c *v1alpha1.TalosCluster) bool {
+	return versions.Newer(c.Spec.ForProvider.Versions.Talos, versions.Oldest(c.Status.AtProvider.Versions.Talos)) &&
+		connect.DefersUpgrade(p.secret.GetAnnotations(), declared.Build(c))
+}
+
 // birth is what has to be written down of how the cluster began, or nothing: the version of Talos, as its machines tell it if the PKI was
 // imported, and every endpoint that it had. None is ever forgotten: nobody here knows since when an adopted cluster is used.
 func (p *pki) birth(c *v1alpha1.TalosCluster, f facts.Cluster) map[string]string {
@@ -247,6 +255,9 @@ func (p *pki) birth(c *v1alpha1.TalosCluster, f facts.Cluster) map[string]string
 		if i >= 0 {
 			note[v1alpha1.AnnotationTalosContract] = f.Machines[i].Config.Contract
 		}
+	}
+	if connect.IsFromFirstRelease(is) {
+		note[v1alpha1.AnnotationDeferredUpgrade] = declared.Build(c)
 	}
 	switch had := is[v1alpha1.AnnotationEndpoints]; {
 	case had == "":

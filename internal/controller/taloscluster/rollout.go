@@ -30,6 +30,8 @@ type rollout struct {
 	away int
 	// newer says how the declaration gets to versions that run and are newer, or is empty.
 	newer string
+	// deferred is true if a machine runs an older Talos version than the spec, and its upgrade is deferred.
+	deferred bool
 	// changing are machines that hold the lock, and failed those that went back to their earlier configuration.
 	changing, failed []string
 	// failure says with what the first of those did not work.
@@ -218,6 +220,9 @@ func (r rollout) condition() xpv2.Condition {
 		progress = "No machine is approved yet"
 	case r.updated == r.total && r.newer != "":
 		return condition(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.VersionDiffers, r.newer)
+	case r.updated == r.total && r.deferred:
+		return condition(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.VersionDiffers,
+			"The Talos upgrade is deferred. The ConfigApplied condition of each affected TalosMachine has the next step")
 	case r.updated == r.total:
 		return condition(v1alpha1.TypeRolledOut, corev1.ConditionTrue, reasons.AllUpdated, progress)
 	case r.waits != "":

@@ -68,6 +68,8 @@ type Clients interface {
 	ImageFactory() string
 	// KeepsSnapshots reports whether snapshots of etcd are kept somewhere.
 	KeepsSnapshots() bool
+	// DefersUpgrade reports whether upgrades to a Talos build wait for the user's confirmation.
+	DefersUpgrade(build string) bool
 }
 
 // parts are what every pass uses. They are shared by all passes and must not change.

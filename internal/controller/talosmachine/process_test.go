@@ -241,6 +241,8 @@ func (d clusterClients) Drain() v1alpha1.MachineDrain { return d.b.site }
 
 func (d clusterClients) ImageFactory() string { return "factory.example.org" }
 
+func (d clusterClients) DefersUpgrade(string) bool { return false }
+
 func (d clusterClients) KeepsSnapshots() bool { return d.b.saves }
 
 func (clusterClients) TakenOn(context.Context, string) error { return nil }

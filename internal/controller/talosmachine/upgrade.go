@@ -13,6 +13,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/declared"
@@ -142,8 +143,23 @@ func (e *external) correctedFirst(f facts.Cluster, image string) bool {
 		slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Config.Failed == image })
 }
 
-// upgradeDue reports whether the machine is to run a newer Talos than it does, or the same from another schematic.
+// upgradeDue reports whether the machine needs a Talos upgrade that is not deferred.
 func (e *external) upgradeDue() bool {
+	return e.needsUpgrade() && !e.clients.DefersUpgrade(declared.Build(e.cluster))
+}
+
+// deferredUpgrade explains why the machine does not get the Talos upgrade that it needs, or is empty.
+func (e *external) deferredUpgrade() string {
+	if !e.needsUpgrade() || e.upgradeDue() {
+		return ""
+	}
+	return fmt.Sprintf("The upgrade to Talos %s is deferred, because the spec had it before the provider could upgrade Talos. "+
+		"To start it, remove the annotation %s from Secret %s",
+		e.cluster.Spec.ForProvider.Versions.Talos, v1alpha1.AnnotationDeferredUpgrade, connect.PKISecretName(e.cluster.GetName()))
+}
+
+// needsUpgrade reports whether the spec has a newer Talos version than the machine, or the same version with another schematic.
+func (e *external) needsUpgrade() bool {
 	p := e.cluster.Spec.ForProvider
 	runs, known := e.seen.Live.TalosVersion.Get()
 	if !known || runs != p.Versions.Talos {

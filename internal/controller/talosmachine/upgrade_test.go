@@ -74,6 +74,37 @@ func TestUpgradeSurvivesCrashes(t *testing.T) {
 	}.run(t)
 }
 
+// TestWithdrawnUpgradeSurvivesCrashes removes a Talos version from the spec after its installation. The machine must never boot it.
+func TestWithdrawnUpgradeSurvivesCrashes(t *testing.T) {
+	const current = "v1.13.9"
+	sweep{
+		victim: "cp-1",
+		begin: func(t *testing.T) *bench {
+			b := newConfigured(t, four[:3], nil)
+			b.declareVersions(newer, "v1.35.4")
+			b.passUntil("cp-1", func() bool { return len(b.cordoned()) > 0 })
+			b.declareVersions(current, "v1.35.4")
+			b.forget()
+			return b
+		},
+		finish: func(b *bench) {
+			for range maxPasses {
+				b.pass("cp-1")
+				b.startAgain()
+				x := b.Machine("cp-1")
+				if x.Talos != current {
+					b.t.Fatalf("cp-1 booted the withdrawn version; sent: %q", b.sent())
+				}
+				if x.Next == "" && b.lockHolder() == nil && len(b.cordoned()) == 0 &&
+					b.get("cp-1").Status.AtProvider.Config.State == v1alpha1.ConfigInSync {
+					return
+				}
+			}
+			b.t.Fatalf("cp-1 is not done: %+v; sent: %q", b.get("cp-1").Status, b.sent())
+		},
+	}.run(t)
+}
+
 // TestUpgradesGoOneByOne: the order is that of any other change, and no two machines are down at the same time.
 func TestUpgradesGoOneByOne(t *testing.T) {
 	all := append(slices.Clone(four[:3]), "w-1")

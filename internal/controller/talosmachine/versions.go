@@ -1,6 +1,7 @@
 package talosmachine
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -13,10 +14,7 @@ import (
 // otherVersions says which versions a machine runs that are newer than the declared ones, and what to do; empty if there are none.
 // Somebody has upgraded it by hand, and that is not turned back.
 func (e *external) otherVersions() string {
-	if message := e.newerTalos(); message != "" {
-		return message
-	}
-	return e.newerKubernetes()
+	return cmp.Or(e.newerTalos(), e.deferredUpgrade(), e.newerKubernetes())
 }
 
 // heldKubelet says why the machine has an older kubelet than the declared one, or is empty.

@@ -178,7 +178,9 @@ func (w *world) declareCluster(count int) {
 			Labels: map[string]string{
 				v1alpha1.LabelCluster: cluster,
 			},
-			Annotations: map[string]string{v1alpha1.AnnotationClusterUID: string(c.GetUID())},
+			Annotations: map[string]string{
+				v1alpha1.AnnotationClusterUID: string(c.GetUID()), v1alpha1.AnnotationEndpoints: c.Spec.ForProvider.Endpoint,
+			},
 		},
 		Data: map[string][]byte{connect.PKISecretKey: data},
 	}))

@@ -1,13 +1,23 @@
 package advice
 
 import (
+	"testing"
+
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
 // upgradeStories follow what is said of a machine that does not get another Talos, or does not come back with it.
 var upgradeStories = []story{
+	{
+		name: "VersionFromFirstRelease", begin: upgradeFromFirstRelease, told: configOf("w-1"), ends: runsTalos("w-1"),
+		ways: []follow{{
+			words: "remove the annotation ichor.maesh.dev/deferred-upgrade from Secret prod-talos-pki",
+			do:    func(w *world, _ string) { w.removePKIAnnotation(v1alpha1.AnnotationDeferredUpgrade) },
+		}},
+	},
 	{
 		name:  "InstallerRefuses",
 		begin: upgrading(func(b *box) { b.refuses = "the installer ended with exit code 2: machine configuration is invalid" }),
@@ -80,6 +90,37 @@ var upgradeStories = []story{
 			{words: "replace it instead", ends: gone("cp-2"), do: func(w *world, _ string) { w.replace("cp-2", "cp-4") }},
 		},
 	},
+}
+
+// upgradeFromFirstRelease starts the provider on a cluster whose Talos version was raised under the first release.
+func upgradeFromFirstRelease(w *world) {
+	w.grown(1, "cp-1", "w-1")
+	w.removePKIAnnotation(v1alpha1.AnnotationEndpoints)
+	w.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.Rollout.AcceptDowntime = true })
+	w.talos("v1.13.10")
+	w.restart()
+	w.wait(12)
+	for _, b := range w.boxes {
+		if b.boots > 0 || b.next != "" {
+			w.t.Fatalf("the provider upgrade changed %s:\n%s", b.name, w.state())
+		}
+	}
+}
+
+func TestNewVersionEndsDeferral(t *testing.T) {
+	w := newWorld(t)
+	upgradeFromFirstRelease(w)
+	if c := w.cluster().GetCondition(v1alpha1.TypeRolledOut); c.Reason != reasons.VersionDiffers {
+		t.Errorf("RolledOut has the reason %s during the deferral, want VersionDiffers", c.Reason)
+	}
+	w.talos("v1.13.11")
+	w.await("w-1 is upgraded", runsTalos("w-1"))
+}
+
+func (w *world) removePKIAnnotation(key string) {
+	s := w.pki()
+	delete(s.Annotations, key)
+	w.must(w.Update(w.t.Context(), s))
 }
 
 // patchEtcd gives all control planes an argument of etcd.
