@@ -54,7 +54,7 @@ func (o Operation) checkRollback(f facts.Cluster, t facts.MachineID) *guard.Refu
 	return cmp.Or(goesBack(f, t), guard.Reboot(f, t))
 }
 
-// goesBack refuses to have a machine boot an earlier Talos that nobody knows, that would be upgraded again, or whose etcd would not start.
+// goesBack refuses a rollback to a Talos version that is unknown, that would be upgraded again, or whose etcd would not start.
 func goesBack(f facts.Cluster, t facts.MachineID) *guard.Refusal {
 	m, _ := f.Machine(t)
 	switch {

@@ -460,6 +460,13 @@ func joined(f facts.Cluster, m facts.Machine) step.Decision {
 	if live, answers := m.Live.Get(); (answers && live.Mode == facts.Maintenance) || votes(f, m) {
 		return nil
 	}
+	for _, other := range etcd.HealthOf(f).Members {
+		if other.Learner && !other.Serves.IsKnown() { // etcd allows only one learner.
+			return wait("%s does not vote yet, and no control plane can join while the unreachable etcd member %x is a learner. "+
+				"This is normal while that member starts. If its machine is destroyed, add its name to spec.restore.lost of this operation. "+
+				"Then remove the member: talosctl etcd remove-member %x", m.Name, other.ID, other.ID)
+		}
+	}
 	return wait("Etcd serves again. Waiting until %s has joined it and votes. If it does not, see its etcd service. If it is destroyed, or "+
 		"turned off for good, add its name to spec.restore.lost of this operation", m.Name)
 }

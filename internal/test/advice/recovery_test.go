@@ -3,6 +3,7 @@ package advice
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/clusterlock"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -30,10 +32,34 @@ var workflows = map[string]func(w *world){
 		w.wait(8)
 		operationOnCP2(v1alpha1.OperationRollback)(w)
 	},
-	"RotateCA":     func(w *world) { w.rotates("workflow", "Talos") },
-	"LiveChange":   func(w *world) { w.relabel("cp-2", "a") },
-	"RebootChange": func(w *world) { w.patch("cp-2") },
-	"TalosUpgrade": func(w *world) { w.talos("v1.13.10") },
+	"RotateCA":         func(w *world) { w.rotates("workflow", "Talos") },
+	"LiveChange":       func(w *world) { w.relabel("cp-2", "a") },
+	"RebootChange":     func(w *world) { w.patch("cp-2") },
+	"TalosUpgrade":     func(w *world) { w.talos("v1.13.10") },
+	"APIServerUpgrade": func(w *world) { w.kubernetes("v1.36.1") },
+	"KubeletUpgrade": func(w *world) {
+		w.kubernetes("v1.36.1")
+		w.await("all API servers are upgraded", func(w *world) bool {
+			return w.cluster().GetAnnotations()[v1alpha1.AnnotationKubelets] == "v1.36.1"
+		})
+	},
+	"Removal": func(w *world) {
+		w.add("cp-4")
+		w.await("cp-4 has joined", ready("cp-4"))
+		w.remove("cp-2")
+	},
+	"Reinstall": func(w *world) {
+		w.wipe("cp-2")
+		w.wait(2)
+		operationOnCP2(v1alpha1.OperationReinstall)(w)
+	},
+	"Restore": func(w *world) {
+		w.keepSnapshots(w.t.TempDir())
+		w.operate("nightly", v1alpha1.OperationSnapshot, func(s *v1alpha1.TalosOperationSpec) { s.Targets = v1alpha1.OperationTargets{} })
+		w.await("a snapshot is stored", succeeded("nightly"))
+		name := w.operation("nightly").Status.Snapshot.Name
+		w.restore("restore", func(r *v1alpha1.RestoreParameters) { r.Snapshot = name })
+	},
 }
 
 func operationOnCP2(kind v1alpha1.OperationKind) func(w *world) {
@@ -76,18 +102,75 @@ func (w *world) isChangingCP2() bool {
 	lease := client.ObjectKey{Namespace: namespace, Name: clusterlock.LeaseName(cluster)}
 	info, err := clusterlock.New(w, w, w.clock).Peek(w.t.Context(), lease)
 	w.must(err)
-	return info != nil && w.box("cp-2").off == "" &&
-		(info.Holder.Name == "cp-2" || (info.Holder.Name == "workflow" && w.operation("workflow").Spec.Kind != v1alpha1.OperationRotateCA))
+	if op := w.operation("workflow"); op.Spec.Kind == v1alpha1.OperationReinstall && op.Status.Phase == v1alpha1.OperationRunning {
+		return true // A reinstall holds the lock only while it removes the old etcd member.
+	}
+	return info != nil && w.box("cp-2").off == "" && (info.Holder.Name == "cp-2" || info.Holder.Name == "restore" ||
+		(info.Holder.Name == "workflow" && w.operation("workflow").Spec.Kind != v1alpha1.OperationRotateCA))
 }
 
 func (w *world) replaceDeadCP2() {
 	w.t.Helper()
 	silence(w.box("cp-2"))
-	w.nodeReady("cp-2", corev1.ConditionUnknown)
+	if w.node("cp-2") != nil { // A removal deletes it.
+		w.nodeReady("cp-2", corev1.ConditionUnknown)
+	}
 	w.wait(2)
 	w.pause("")
-	w.replace("cp-2", "cp-4")
-	w.await("cp-2 is replaced", func(w *world) bool { return gone("cp-2")(w) && ready("cp-4")(w) && !w.isChangingCP2() })
+	if w.operation("restore").GetName() != "" {
+		w.finishRestoreWithoutCP2()
+	}
+	if w.machine("cp-4") == nil {
+		w.add("cp-4")
+		w.remove("cp-2")
+	}
+	if !gone("cp-2")(w) {
+		w.giveUp("cp-2")
+		w.await("cp-2 is out of etcd", func(w *world) bool {
+			if m := w.machine("cp-2"); m != nil && m.GetCondition(v1alpha1.TypeRemoval).Reason == reasons.UnknownMembers {
+				w.removeMemberIfAdvised(removalOf("cp-2")(w)) // The machine failed before the provider saw its new member ID.
+			}
+			return gone("cp-2")(w) || toldAnnotation.MatchString(removalOf("cp-2")(w))
+		})
+	}
+	if !gone("cp-2")(w) {
+		w.annotateAsTold(w.machine("cp-2"), removalOf("cp-2")(w))
+	}
+	w.await("cp-2 is replaced", func(w *world) bool { return gone("cp-2")(w) && ready("cp-4")(w) && w.isLockFreeOf("cp-2") })
+}
+
+// removeMemberIfAdvised removes the etcd member of cp-2 if a message has the command for it.
+func (w *world) removeMemberIfAdvised(message string) {
+	isListed := slices.ContainsFunc(w.members, func(m member) bool { return m.id == w.box("cp-2").member })
+	if isListed && strings.Contains(message, "talosctl etcd remove-member") {
+		w.etcdRemoveMember(w.memberOf("cp-2"))
+	}
+}
+
+// isLockFreeOf reports whether the lock is held by neither the machine nor an operation. A CA rotation may continue.
+func (w *world) isLockFreeOf(machine string) bool {
+	info, err := clusterlock.New(w, w, w.clock).Peek(w.t.Context(), client.ObjectKey{Namespace: namespace, Name: clusterlock.LeaseName(cluster)})
+	w.must(err)
+	return info == nil || (info.Holder.Name != machine && info.Holder.Kind != v1alpha1.TalosOperationKind) ||
+		w.operation(info.Holder.Name).Spec.Kind == v1alpha1.OperationRotateCA
+}
+
+// finishRestoreWithoutCP2 follows the messages of a restore that waits for cp-2.
+func (w *world) finishRestoreWithoutCP2() {
+	w.t.Helper()
+	says := func(words string) bool { return strings.Contains(saidBy("restore")(w), words) }
+	w.await("the restore has ended or names a next step", func(w *world) bool {
+		if says("spec.restore.lost") && len(w.operation("restore").Spec.Restore.Lost) == 0 {
+			loses("cp-2")(w, "")
+		}
+		w.removeMemberIfAdvised(saidBy("restore")(w))
+		return succeeded("restore")(w) || says("spec.cancel")
+	})
+	if !succeeded("restore")(w) {
+		w.editOperation("restore", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
+		w.restore("again", func(r *v1alpha1.RestoreParameters) { r.Lost = []string{"cp-2"} })
+		w.await("the second restore has succeeded", succeeded("again"))
+	}
 }
 
 // dieInReboot lets cp-2 stay off after a Reboot operation for all control planes has taken it down.

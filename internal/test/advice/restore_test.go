@@ -176,6 +176,24 @@ var restoreStories = []story{
 		},
 	},
 	{
+		name: "DiesAsLearner",
+		begin: func(w *world) {
+			w.snapshotted(3, three...)
+			name := w.operation("nightly").Status.Snapshot.Name
+			w.restore("restore", func(r *v1alpha1.RestoreParameters) { r.Snapshot = name })
+			w.await("cp-2 is a learner", func(w *world) bool { return len(w.members) == 2 && w.members[1].learner })
+			silence(w.box("cp-2"))
+		},
+		told: saidBy("restore"), ends: succeeded("restore"),
+		ways: []follow{{
+			words: "add its name to spec.restore.lost of this operation. Then remove the member: talosctl etcd remove-member",
+			do: func(w *world, told string) {
+				loses("cp-2")(w, told)
+				w.etcdRemoveMember(toldMember.FindStringSubmatch(told)[1])
+			},
+		}},
+	},
+	{
 		name: "FounderDies",
 		begin: func(w *world) {
 			diesAfter("Recover", "cp-3")(w)
