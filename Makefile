@@ -53,6 +53,10 @@ test: tools ## Run everything that must always pass, with the race detector
 		$(GO) test -timeout $(TEST_TIMEOUT) $$($(GO) list ./... | grep -E '/($(ONE_BY_ONE))$$'); \
 		$(GO) test -timeout $(TEST_TIMEOUT) -run 'Survives?Crashes' ./internal/controller/talosmachine ./internal/controller/talosoperation
 
+.PHONY: compat
+compat: ## Check that programs and stored data of the released commits keep working; needs the Git history
+	@CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout $(TEST_TIMEOUT) ./internal/test/compat -compat
+
 .PHONY: bench
 bench: build tools ## Measure what the provider costs and how soon it acts, at up to 10,000 machines: two hours; SHORT=1 the main figures in 5 minutes
 	@bin/lab bench --sizes=$(BENCH_SIZES) $(if $(SHORT),--part=rest --settle=30s --window=1m) $(BENCH_FLAGS)

@@ -35,7 +35,7 @@ var (
 // layout is CONTRIBUTING's layout with its arrows. It lists what is imported, so that a new arrow is a line here that
 // somebody reads.
 var layout = map[string]layer{
-	"apis/v1alpha1": {never: both(noTalosAPI, noReconcile)},
+	"apis/v1alpha1": {imports: []string{"apis/reasons"}, never: both(noTalosAPI, noReconcile)},
 
 	"apis/reasons": {never: both(noTalosAPI, noKubernetes)},
 	"internal/decide/configure": {
@@ -537,6 +537,7 @@ var layout = map[string]layer{
 	"hack/reference":       {},
 	"internal/test/misuse": {},
 	"internal/test/advice": {},
+	"internal/test/compat": {},
 	"internal/test/faults": {},
 	"internal/test/gitops": {},
 }

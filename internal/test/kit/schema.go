@@ -26,9 +26,14 @@ const (
 
 // definitions of the kinds that people write, by kind.
 var definitions = map[string][]string{
-	"TalosCluster":  {"package", "crds", "ichor.maesh.dev_talosclusters.yaml"},
-	"TalosMachine":  {"package", "crds", "ichor.maesh.dev_talosmachines.yaml"},
-	"TalosTopology": {"package", "configuration", "talostopology", "definition.yaml"},
+	"ClusterProviderConfig": {"package", "crds", "ichor.maesh.dev_clusterproviderconfigs.yaml"},
+	"ProviderConfig":        {"package", "crds", "ichor.maesh.dev_providerconfigs.yaml"},
+	"TalosInventory":        {"package", "crds", "ichor.maesh.dev_talosinventories.yaml"},
+	"TalosOperation":        {"package", "crds", "ichor.maesh.dev_talosoperations.yaml"},
+	"TalosTopologyClaim":    {"package", "configuration", "xtalostopology", "definition.yaml"},
+	"TalosCluster":          {"package", "crds", "ichor.maesh.dev_talosclusters.yaml"},
+	"TalosMachine":          {"package", "crds", "ichor.maesh.dev_talosmachines.yaml"},
+	"TalosTopology":         {"package", "configuration", "talostopology", "definition.yaml"},
 }
 
 // CheckSchemas holds YAML documents of our kinds against their schemas and rules, as an API server does, but without one.
@@ -84,6 +89,9 @@ func definition(kind string) (*extv1.CustomResourceDefinition, error) {
 	}
 	if crd.Kind == "CustomResourceDefinition" {
 		return crd, nil
+	}
+	if xrd.OffersClaim() {
+		return xcrd.ForCompositeResourceClaim(xrd)
 	}
 	return xcrd.ForCompositeResource(xrd)
 }
