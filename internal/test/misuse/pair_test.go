@@ -86,6 +86,7 @@ func (w *world) neverJoins(s *transcript) {
 		}
 		return nil
 	})
+	w.awaitReason(m, ns, m.GetName(), v1alpha1.TypeRemovable, reasons.NotAllowed) // The member lists differ briefly while it joins.
 	s.condition("TalosMachine cp-4, which never gets a vote", m, v1alpha1.TypeRemovable)
 	o := w.watch()
 	w.allowAndDelete(fourth)
