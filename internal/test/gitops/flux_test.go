@@ -9,10 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -35,6 +37,7 @@ func TestFluxLosesNothing(t *testing.T) {
 	f.pruneOfEverything()
 	f.deletionOfTheKustomization()
 	f.unhealthyIsShown()
+	f.holdsSurvive()
 	f.removalByCommit()
 }
 
@@ -125,6 +128,22 @@ func (f *fluxStory) unhealthyIsShown() {
 	f.expect(f.commit(f.files), "False", "HealthCheckFailed", "TalosMachine/clusters/worker-1", "Failed")
 	f.allReady()
 	f.expect(f.commit(f.files), "True", "ReconciliationSucceeded")
+}
+
+// holdsSurvive checks that Flux keeps a hold that has the field manager of the guides, and removes one that has the default of kubectl.
+func (f *fluxStory) holdsSurvive() {
+	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "cp-2"}}
+	for _, manager := range []string{"kubectl-annotate", "ichorctl"} {
+		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"rebuilding"}}}`, v1alpha1.AnnotationHoldPrefix+manager)
+		f.must(f.api.Patch(f.t.Context(), m, client.RawPatch(types.MergePatchType, patch), client.FieldOwner(manager)))
+	}
+	f.reconcile()
+	after := &v1alpha1.TalosMachine{}
+	f.must(f.api.Get(f.t.Context(), client.ObjectKeyFromObject(m), after))
+	want := map[string]string{v1alpha1.AnnotationHoldPrefix + "ichorctl": "rebuilding"}
+	if diff := cmp.Diff(want, after.GetAnnotations()); diff != "" {
+		f.t.Errorf("annotations after a Flux reconcile: -want, +got:\n%s", diff)
+	}
 }
 
 // removalByCommit: first the permission, then the line. The machine is asked to go, and its finalizer keeps it until it has.
