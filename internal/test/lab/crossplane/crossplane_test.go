@@ -15,6 +15,7 @@ import (
 	pkgv1 "github.com/crossplane/crossplane/apis/v2/pkg/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -69,6 +70,8 @@ func TestProviderWorksAsInstalled(t *testing.T) {
 		return nil
 	})
 
+	checkPod(t, c, cluster)
+
 	err := c.kube.Delete(t.Context(), cluster)
 	if err == nil || !strings.Contains(err.Error(), "NotAllowed") {
 		t.Errorf("delete without permission: %v, want a refusal by the webhook", err)
@@ -78,6 +81,31 @@ func TestProviderWorksAsInstalled(t *testing.T) {
 		t.Fatal(err)
 	}
 	within(t, c, "the killed provider serves again", func(ctx context.Context) error { return c.Serves(ctx, xpkg.Provider.Name) })
+}
+
+// checkPod checks that the provider runs as in a pod, and that it finds a time zone there.
+func checkPod(t *testing.T, c *Crossplane, cluster *unstructured.Unstructured) {
+	t.Helper()
+	window := `{"spec":{"forProvider":{"rollout":{"windows":[{"start":"0 22 * * 5","duration":"4h","timeZone":"Europe/Vienna"}]}}}}`
+	if err := c.kube.Patch(t.Context(), cluster, client.RawPatch(types.MergePatchType, []byte(window))); err != nil {
+		t.Errorf("cannot set a window with a time zone: %v", err)
+	}
+	if !CanIsolate() {
+		t.Log("the provider runs in the file system of the host, because the test does not run as root on Linux")
+		return
+	}
+	err := c.packages.with(xpkg.Provider.Name, func(w *workload) error {
+		proc := fmt.Sprintf("/proc/%d", w.process.PID())
+		root, rootErr := os.Readlink(proc + "/root")
+		status, statusErr := os.ReadFile(proc + "/status")
+		if root != w.root || !strings.Contains(string(status), "Uid:\t2000\t2000") {
+			t.Errorf("the provider has the root directory %q, want %q and user 2000:\n%s", root, w.root, status)
+		}
+		return errors.Join(rootErr, statusErr)
+	})
+	if err != nil {
+		t.Error(err)
+	}
 }
 
 // TestConfigurationBringsTheRest installs one package, and wants all three: healthy, and able to compose together.
@@ -99,7 +127,7 @@ func TestConfigurationBringsTheRest(t *testing.T) {
 func nowhere(t *testing.T) *unstructured.Unstructured {
 	t.Helper()
 	o := object(t, "../../../../examples/topology/single-node.yaml")
-	machines := []any{map[string]any{"name": "cp-1", "address": "192.0.2.11", "approved": true}}
+	machines := []any{map[string]any{"name": "cp-1", "address": "127.0.0.1:1", "approved": true}}
 	if err := unstructured.SetNestedSlice(o.Object, machines, "spec", "controlPlanes", "machines"); err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,6 @@ package crossplane
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 
 	pkgv1 "github.com/crossplane/crossplane/apis/v2/pkg/v1"
 	appsv1 "k8s.io/api/apps/v1"
@@ -20,18 +19,18 @@ const tokenSeconds = 24 * 60 * 60
 
 // identify makes the service account that a revision's pod would have, and a kubeconfig with a token of it. A Deployment, which
 // nothing here carries out, tells Crossplane's RBAC manager which account the revision's rights go to.
-func (r *packageRuntime) identify(ctx context.Context, rev pkgv1.PackageRevisionWithRuntime, dir string) (string, error) {
+func (r *packageRuntime) identify(ctx context.Context, rev pkgv1.PackageRevisionWithRuntime, dir string) error {
 	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: rev.GetName()}}
 	if err := createOrUpdate(ctx, r.kube, account); err != nil {
-		return "", err
+		return err
 	}
 	if err := createOrUpdate(ctx, r.kube, deploymentFor(rev)); err != nil {
-		return "", err
+		return err
 	}
 	seconds := int64(tokenSeconds)
 	token := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: &seconds}}
 	if err := r.kube.SubResource("token").Create(ctx, account, token); err != nil {
-		return "", fmt.Errorf("cannot get a token for %q: %w", rev.GetName(), err)
+		return fmt.Errorf("cannot get a token for %q: %w", rev.GetName(), err)
 	}
 	const name = "pod"
 	config := clientcmdapi.NewConfig()
@@ -41,9 +40,9 @@ func (r *packageRuntime) identify(ctx context.Context, rev pkgv1.PackageRevision
 	config.CurrentContext = name
 	content, err := clientcmd.Write(*config)
 	if err != nil {
-		return "", fmt.Errorf("cannot write a kubeconfig: %w", err)
+		return fmt.Errorf("cannot write a kubeconfig: %w", err)
 	}
-	return filepath.Join(dir, "kubeconfig"), writeFiles(dir, map[string][]byte{"kubeconfig": content})
+	return writeFiles(dir, map[string][]byte{"kubeconfig": content})
 }
 
 func deploymentFor(rev client.Object) *appsv1.Deployment {

@@ -6,9 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/name"
@@ -17,51 +20,91 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 )
 
-// unpack takes the program that a package runs out of the registry, for this machine's architecture, and writes it into dir. It
-// returns the program's path and its arguments, as the image says.
-func unpack(ctx context.Context, ref name.Reference, dir string) (path string, args []string, err error) {
+// podUser is the user and group ID that Crossplane assigns to the pods of packages.
+const podUser = 2000
+
+// CanIsolate reports whether packages run in the file system of their image, as podUser. That needs root on Linux. Otherwise they run in
+// the file system of the host, as the current user.
+func CanIsolate() bool { return runtime.GOOS == "linux" && os.Geteuid() == 0 }
+
+// unpack extracts the image of a package for this machine's architecture into root, and returns its command line. Only the current user can
+// write to the result.
+func unpack(ctx context.Context, ref name.Reference, root string) ([]string, error) {
 	image, err := remote.Image(ref, remote.WithContext(ctx), remote.WithPlatform(v1.Platform{OS: "linux", Architecture: runtime.GOARCH}))
 	if err != nil {
-		return "", nil, fmt.Errorf("cannot pull %q: %w", ref.String(), err)
+		return nil, fmt.Errorf("cannot pull %q: %w", ref.String(), err)
 	}
 	config, err := image.ConfigFile()
 	if err != nil {
-		return "", nil, fmt.Errorf("cannot read the configuration of %q: %w", ref.String(), err)
+		return nil, fmt.Errorf("cannot read the configuration of %q: %w", ref.String(), err)
 	}
 	if len(config.Config.Entrypoint) == 0 {
-		return "", nil, fmt.Errorf("%q says nothing of what it runs", ref.String())
+		return nil, fmt.Errorf("cannot run %q: it has no entrypoint", ref.String())
 	}
-	path = filepath.Join(dir, filepath.Base(config.Config.Entrypoint[0]))
 	files := mutate.Extract(image)
 	defer files.Close() //nolint:errcheck // only read from
-	if err := extract(files, config.Config.Entrypoint[0], path); err != nil {
-		return "", nil, fmt.Errorf("cannot take the program out of %q: %w", ref.String(), err)
+	if err := extract(files, root); err != nil {
+		return nil, fmt.Errorf("cannot unpack %q: %w", ref.String(), err)
 	}
-	return path, append(config.Config.Entrypoint[1:], config.Config.Cmd...), nil
+	return slices.Concat(config.Config.Entrypoint, config.Config.Cmd), nil
 }
 
-// extract writes one file of an archive, as a program that can be run.
-func extract(archive io.Reader, want, path string) error {
-	r := tar.NewReader(archive)
-	for {
+// extract writes the directories and regular files of an archive below dir.
+func extract(archive io.Reader, dir string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close() //nolint:errcheck // a directory handle
+	for r := tar.NewReader(archive); ; {
 		header, err := r.Next()
 		if errors.Is(err, io.EOF) {
-			return fmt.Errorf("there is no file %q", want)
+			return nil
 		}
 		if err != nil {
 			return err
 		}
-		if strings.TrimPrefix(header.Name, "/") != strings.TrimPrefix(want, "/") {
-			continue
-		}
-		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		if err := extractEntry(root, header, r); err != nil {
 			return err
 		}
-		f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o700)
-		if err != nil {
-			return err
-		}
-		_, err = io.Copy(f, r) //nolint:gosec // as large as what this lab itself has pushed
-		return errors.Join(err, f.Close())
 	}
+}
+
+func extractEntry(root *os.Root, header *tar.Header, content io.Reader) error {
+	file := path.Clean(strings.TrimPrefix(header.Name, "/"))
+	if header.Typeflag == tar.TypeDir {
+		return root.MkdirAll(file, 0o755)
+	}
+	if header.Typeflag != tar.TypeReg {
+		return fmt.Errorf("%q is neither a directory nor a regular file", header.Name)
+	}
+	if err := root.MkdirAll(path.Dir(file), 0o755); err != nil {
+		return err
+	}
+	f, err := root.OpenFile(file, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, header.FileInfo().Mode().Perm()&0o755)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(f, content)
+	return errors.Join(err, f.Close())
+}
+
+// mountVolume makes a directory of an unpacked image and its content writable for podUser, like a volume of the pod.
+func mountVolume(root, mountPath string) error {
+	dir := filepath.Join(root, mountPath)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return fmt.Errorf("cannot create the volume %q: %w", mountPath, err)
+	}
+	if !CanIsolate() {
+		return nil
+	}
+	return filepath.WalkDir(dir, func(file string, _ fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		return os.Lchown(file, podUser, podUser)
+	})
 }

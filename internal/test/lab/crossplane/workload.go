@@ -32,6 +32,9 @@ const (
 	restartDelay = time.Second
 
 	dialTimeout = time.Second
+
+	// secretsPath is the directory of a pod that has its certificates and its kubeconfig.
+	secretsPath = "/secrets"
 )
 
 // A workload is one revision of a package as it runs here: what would be a Deployment with its pod.
@@ -39,6 +42,9 @@ type workload struct {
 	// revision and pkg are the names of the objects; repository is what the package is called in its registry. Crossplane
 	// names the objects of a package itself if another package brought it.
 	revision, pkg, repository string
+
+	// root is the directory with the unpacked image.
+	root string
 
 	address netip.Addr
 	command labkube.Command
@@ -63,33 +69,25 @@ func (r *packageRuntime) prepare(ctx context.Context, rev pkgv1.PackageRevisionW
 		revision: rev.GetName(), pkg: rev.GetLabels()[pkgv1.LabelParentPackage], repository: path.Base(ref.Context().RepositoryStr()),
 		address: r.address(),
 	}
-	dir := filepath.Join(r.o.Dir, w.revision)
+	w.root = filepath.Join(r.o.Dir, w.revision)
+	line, err := unpack(ctx, ref, w.root)
+	if err != nil {
+		return nil, err
+	}
+	dir := filepath.Join(w.root, secretsPath)
 	if err := r.certify(ctx, w, dir); err != nil {
 		return nil, err
 	}
 	if err := r.route(ctx, w); err != nil {
 		return nil, err
 	}
-	kubeconfig, err := r.identify(ctx, rev, dir)
-	if err != nil {
+	if err := r.identify(ctx, rev, dir); err != nil {
 		return nil, err
 	}
-	program, args, err := unpack(ctx, ref, filepath.Join(dir, "image"))
-	if err != nil {
+	if err := mountVolume(w.root, secretsPath); err != nil {
 		return nil, err
 	}
-	server, clientDir := filepath.Join(dir, "tls-server"), filepath.Join(dir, "tls-client")
-	w.command = labkube.Command{
-		Name: w.revision, Path: program, Args: args, Log: filepath.Join(r.o.Dir, w.revision+".log"), Grace: stopGrace,
-		Env: []string{
-			"KUBECONFIG=" + kubeconfig, "POD_NAMESPACE=" + Namespace,
-			"REVISION_NAME=" + w.revision, "REVISION_UID=" + string(rev.GetUID()),
-			"TLS_SERVER_CERTS_DIR=" + server, "TLS_CLIENT_CERTS_DIR=" + clientDir,
-		},
-	}
-	if _, ok := rev.(*pkgv1.ProviderRevision); ok {
-		w.command.Env = append(w.command.Env, "PROVIDER_NAME="+w.pkg, "WEBHOOK_TLS_CERT_DIR="+server)
-	}
+	w.command = w.newCommand(rev, line)
 	if err := r.configure(ctx, rev, w); err != nil {
 		return nil, err
 	}
@@ -99,7 +97,26 @@ func (r *packageRuntime) prepare(ctx context.Context, rev pkgv1.PackageRevisionW
 	return w, nil
 }
 
-// configure runs a program with the arguments and the environment of its DeploymentRuntimeConfig. The rest of that is for a kubelet.
+// newCommand returns the command of the image with the environment that Crossplane sets.
+func (w *workload) newCommand(rev pkgv1.PackageRevisionWithRuntime, line []string) labkube.Command {
+	c, base := labkube.Command{Name: w.revision, Args: line[1:], Log: w.root + ".log", Grace: stopGrace}, w.root
+	if CanIsolate() {
+		c.Root, c.User, base = w.root, podUser, "/"
+	}
+	secret := func(file string) string { return filepath.Join(base, secretsPath, file) }
+	c.Path = filepath.Join(base, line[0])
+	c.Env = []string{
+		"KUBECONFIG=" + secret("kubeconfig"), "POD_NAMESPACE=" + Namespace,
+		"REVISION_NAME=" + w.revision, "REVISION_UID=" + string(rev.GetUID()),
+		"TLS_SERVER_CERTS_DIR=" + secret("tls-server"), "TLS_CLIENT_CERTS_DIR=" + secret("tls-client"),
+	}
+	if _, ok := rev.(*pkgv1.ProviderRevision); ok {
+		c.Env = append(c.Env, "PROVIDER_NAME="+w.pkg, "WEBHOOK_TLS_CERT_DIR="+secret("tls-server"))
+	}
+	return c
+}
+
+// configure applies the arguments, the environment and the volume mounts of a DeploymentRuntimeConfig. It ignores the other settings.
 func (r *packageRuntime) configure(ctx context.Context, rev pkgv1.PackageRevisionWithRuntime, w *workload) error {
 	ref := rev.GetRuntimeConfigRef()
 	if ref == nil {
@@ -114,6 +131,11 @@ func (r *packageRuntime) configure(ctx context.Context, rev pkgv1.PackageRevisio
 			w.command.Args = append(w.command.Args, c.Args...)
 			for _, env := range c.Env {
 				w.command.Env = append(w.command.Env, env.Name+"="+env.Value)
+			}
+			for _, mount := range c.VolumeMounts {
+				if err := mountVolume(w.root, mount.MountPath); err != nil {
+					return err
+				}
 			}
 		}
 	}

@@ -74,6 +74,9 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 		return err
 	}
 	probe.Sayf(o.Out, "starting Crossplane (core, RBAC manager, registry)\n")
+	if !crossplane.CanIsolate() {
+		probe.Sayf(o.Out, "the packages run in the file system of the host; run as root on Linux to test them in their images\n")
+	}
 	c, err := crossplane.Start(ctx, crossplane.Options{
 		Config: l.Config(), Dir: filepath.Join(l.Dir, "crossplane"), Environment: environment(), Out: o.Out,
 	})

@@ -35,6 +35,11 @@ type Command struct {
 
 	// Grace is how long Stop waits after SIGTERM before it kills; 0 means DefaultGrace.
 	Grace time.Duration
+
+	// Root is the root directory of the child. If it is set, Path is relative to it, the child inherits no environment, and it runs with
+	// User as its user and group ID. Changing the root directory needs root privileges.
+	Root string
+	User uint32
 }
 
 // DefaultGrace is how long a child may take to end by itself. The Kubernetes programs need a second or two.
@@ -69,6 +74,10 @@ func StartProcess(c Command) (*Process, error) {
 	cmd.Env = append(os.Environ(), c.Env...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = childAttributes()
+	if c.Root != "" {
+		cmd.Env, cmd.Dir = c.Env, "/"
+		cmd.SysProcAttr.Chroot, cmd.SysProcAttr.Credential = c.Root, &syscall.Credential{Uid: c.User, Gid: c.User}
+	}
 	if err := startFromLastingThread(cmd); err != nil {
 		return nil, fmt.Errorf("cannot start %s: %w", c.Name, err)
 	}
