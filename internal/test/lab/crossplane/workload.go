@@ -106,6 +106,7 @@ func (w *workload) newCommand(rev pkgv1.PackageRevisionWithRuntime, line []strin
 	secret := func(file string) string { return filepath.Join(base, secretsPath, file) }
 	c.Path = filepath.Join(base, line[0])
 	c.Env = []string{
+		"HOME=" + base, // A container runtime sets it to the root directory for a user that the image does not list.
 		"KUBECONFIG=" + secret("kubeconfig"), "POD_NAMESPACE=" + Namespace,
 		"REVISION_NAME=" + w.revision, "REVISION_UID=" + string(rev.GetUID()),
 		"TLS_SERVER_CERTS_DIR=" + secret("tls-server"), "TLS_CLIENT_CERTS_DIR=" + secret("tls-client"),
