@@ -5,6 +5,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -68,6 +71,28 @@ func run(t *testing.T, kube client.WithWatch, types string, args ...string) stri
 		fmt.Fprintf(out, "(exit code %d)\n", code)
 	}
 	return out.String()
+}
+
+// TestFieldManager checks the user agent, from which the API server derives the field manager. Flux removes the fields of kubectl-ichor.
+func TestFieldManager(t *testing.T) {
+	agents := make(chan string, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case agents <- r.UserAgent():
+		default:
+		}
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	defer server.Close()
+	out := &bytes.Buffer{}
+	c := &Call{Out: out, Err: out, Clock: kit.FakeClock(), Name: "kubectl ichor"}
+	c.Run(t.Context(), []string{"status", "--kubeconfig=" + os.DevNull, "--server=" + server.URL, "--namespace=metal"})
+	if len(agents) == 0 {
+		t.Fatalf("the command sent no request: %s", out)
+	}
+	if agent := <-agents; agent != "ichorctl" {
+		t.Errorf("the user agent is %q, want ichorctl", agent)
+	}
 }
 
 // create objects with the status that they have.
