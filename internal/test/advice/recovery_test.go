@@ -96,12 +96,18 @@ func TestReplaceAtEveryStep(t *testing.T) {
 	}
 }
 
-// isChangingCP2 reports whether the lock is held for cp-2. An operation that waits for a machine that it shut down counts only until the
-// machine is off.
-func (w *world) isChangingCP2() bool {
+// lockInfo returns the state of the cluster lock, or nil if it is free.
+func (w *world) lockInfo() *clusterlock.Info {
 	lease := client.ObjectKey{Namespace: namespace, Name: clusterlock.LeaseName(cluster)}
 	info, err := clusterlock.New(w, w, w.clock).Peek(w.t.Context(), lease)
 	w.must(err)
+	return info
+}
+
+// isChangingCP2 reports whether the lock is held for cp-2. An operation that waits for a machine that it shut down counts only until the
+// machine is off.
+func (w *world) isChangingCP2() bool {
+	info := w.lockInfo()
 	if op := w.operation("workflow"); op.Spec.Kind == v1alpha1.OperationReinstall && op.Status.Phase == v1alpha1.OperationRunning {
 		return true // A reinstall holds the lock only while it removes the old etcd member.
 	}
@@ -149,8 +155,7 @@ func (w *world) removeMemberIfAdvised(message string) {
 
 // isLockFreeOf reports whether the lock is held by neither the machine nor an operation. A CA rotation may continue.
 func (w *world) isLockFreeOf(machine string) bool {
-	info, err := clusterlock.New(w, w, w.clock).Peek(w.t.Context(), client.ObjectKey{Namespace: namespace, Name: clusterlock.LeaseName(cluster)})
-	w.must(err)
+	info := w.lockInfo()
 	return info == nil || (info.Holder.Name != machine && info.Holder.Kind != v1alpha1.TalosOperationKind) ||
 		w.operation(info.Holder.Name).Spec.Kind == v1alpha1.OperationRotateCA
 }
