@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -109,10 +110,22 @@ func (d *Demo) upgradesTalos(ctx context.Context) error {
 		return err
 	}
 	defer w.Stop()
+	// After the first worker, the order is not defined. A hold keeps the failing worker from stopping the rollout before the others are done.
+	const hold = v1alpha1.AnnotationHoldPrefix + "demo"
+	if _, err := d.kubectl(ctx, "annotate", "talosmachine", lastWorker, hold+"=upgrade this worker last"); err != nil {
+		return err
+	}
+	release := sync.OnceValue(func() error {
+		_, err := d.kubectl(ctx, "annotate", "talosmachine", lastWorker, hold+"-")
+		return err
+	})
 	// The first machine that reboots has the new version on its disk.
 	_, err = d.goesOut(ctx, probe.CallReboot, func(ctx context.Context) error { return d.declareVersion(ctx, "talos", nextTalos) },
 		func(ctx context.Context) error {
-			return d.condition(ctx, lastWorker, string(v1alpha1.TypeConfigApplied), reasons.RolledBack)
+			if err := d.runTalos(ctx, map[string]bool{lastWorker: true}); err != nil {
+				return err
+			}
+			return errors.Join(release(), d.condition(ctx, lastWorker, string(v1alpha1.TypeConfigApplied), reasons.RolledBack))
 		})
 	if err != nil {
 		return err
