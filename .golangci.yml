@@ -52,7 +52,7 @@ linters:
         # The real Talos lab verifies machines with a client that is independent of the product, and the contract suite lists resources.
         talos-client:
           files:
-            - "!**/internal/talos/**"
+            - "!**/internal/talos/*.go"
             - "!**/internal/test/contract/**"
             - "!**/internal/test/lab/e2etalos/**"
             - "!**/internal/test/simulator/**"
@@ -119,7 +119,7 @@ linters:
       # A simulated machine lives by its own context, as a real one lives on when its caller has gone.
       - {path: '^(cmd/talossim|internal/test/simulator)/', linters: [contextcheck]}
       # Clusters that began before Talos 1.14 keep the old form of a configuration for as long as they live.
-      - {path: 'internal/machineconfig/', text: 'SA1019: .* is deprecated', linters: [staticcheck]}
+      - {path: 'internal/talos/machineconfig/', text: 'SA1019: .* is deprecated', linters: [staticcheck]}
       # A simulated machine serves what old clients call, and its tests call it as they do.
       - {path: 'internal/test/simulator/', text: 'SA1019: .* is deprecated', linters: [staticcheck]}
       # A marker of controller-gen is one line, whatever it says.

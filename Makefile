@@ -55,7 +55,7 @@ test: tools ## Run everything that must always pass, with the race detector
 
 .PHONY: compat
 compat: ## Check that programs and stored data of the released commits keep working; needs the Git history
-	@CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout $(TEST_TIMEOUT) ./internal/test/compat -compat
+	@CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout $(TEST_TIMEOUT) ./internal/test/releases -compat
 
 .PHONY: bench
 bench: build tools ## Measure what the provider costs and how soon it acts, at up to 10,000 machines: two hours; SHORT=1 the main figures in 5 minutes

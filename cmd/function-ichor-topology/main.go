@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/health"
 	"k8s.io/utils/clock"
 
-	"github.com/maesh/provider-ichor/internal/commandline"
+	"github.com/maesh/provider-ichor/internal/flags"
 	"github.com/maesh/provider-ichor/internal/topology"
 	"github.com/maesh/provider-ichor/internal/version"
 )
@@ -46,16 +46,16 @@ func run(args []string) error {
 	)
 }
 
-// flags are what the function can be told. Crossplane starts it without any, and says where its certificates are in the
+// options are what the function can be told. Crossplane starts it without any, and says where its certificates are in the
 // environment.
-type flags struct {
+type options struct {
 	debug, insecure                               bool
 	network, address, tlsCertsDir, metricsAddress string
 	maxRecvMessageSize                            int
 }
 
-func parse(args []string) (*flags, error) {
-	f := &flags{}
+func parse(args []string) (*options, error) {
+	f := &options{}
 	app := kingpin.New("function-ichor-topology", "The composition function that turns a TalosTopology into a TalosCluster and its "+
 		"TalosMachines.").DefaultEnvars()
 	app.Version(version.Version)
@@ -75,7 +75,7 @@ func parse(args []string) (*flags, error) {
 	// A request holds every machine of a topology twice. The usual 4 MB would do for some hundred of them.
 	app.Flag("max-recv-message-size", "Largest request, in MB.").Default("32").IntVar(&f.maxRecvMessageSize)
 	app.Flag("metrics-address", "Address that metrics are served at; empty serves none.").Default(":8080").StringVar(&f.metricsAddress)
-	commandline.NameFlags(app)
+	flags.NameFlags(app)
 	_, err := app.Parse(args)
 	return f, err
 }

@@ -40,8 +40,8 @@ func TestParse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := flags{network: "tcp", address: ":9443", tlsCertsDir: "/tls/server", metricsAddress: ":8080", maxRecvMessageSize: 32}
-	if diff := cmp.Diff(want, *got, cmp.AllowUnexported(flags{})); diff != "" {
+	want := options{network: "tcp", address: ":9443", tlsCertsDir: "/tls/server", metricsAddress: ":8080", maxRecvMessageSize: 32}
+	if diff := cmp.Diff(want, *got, cmp.AllowUnexported(options{})); diff != "" {
 		t.Errorf("as Crossplane starts it: -want, +got:\n%s", diff)
 	}
 	got, err = parse(
@@ -50,8 +50,8 @@ func TestParse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want = flags{debug: true, insecure: true, network: "tcp", address: "127.0.0.1:1", maxRecvMessageSize: 4}
-	if diff := cmp.Diff(want, *got, cmp.AllowUnexported(flags{})); diff != "" {
+	want = options{debug: true, insecure: true, network: "tcp", address: "127.0.0.1:1", maxRecvMessageSize: 4}
+	if diff := cmp.Diff(want, *got, cmp.AllowUnexported(options{})); diff != "" {
 		t.Errorf("as it is started by hand: -want, +got:\n%s", diff)
 	}
 	if err := run([]string{"--tls-certs-dir=", "--address=127.0.0.1:0", "--metrics-address="}); err == nil {

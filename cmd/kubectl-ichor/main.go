@@ -4,7 +4,7 @@ package main
 import (
 	"os"
 
-	"github.com/maesh/provider-ichor/internal/cli"
+	"github.com/maesh/provider-ichor/internal/ichorctl"
 )
 
-func main() { os.Exit(cli.Main("kubectl ichor", os.Args[1:])) }
+func main() { os.Exit(ichorctl.Main("kubectl ichor", os.Args[1:])) }

@@ -18,7 +18,7 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 	"k8s.io/client-go/rest"
 
-	"github.com/maesh/provider-ichor/internal/commandline"
+	"github.com/maesh/provider-ichor/internal/flags"
 	"github.com/maesh/provider-ichor/internal/test/bench"
 	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/lab/crashsweep"
@@ -102,7 +102,7 @@ func run(args []string) error {
 	depth := proof.Flag("depth", "How far the model check goes: full takes minutes and 4 GiB.").Default("full").Enum("short", "full")
 	sweeping := proof.Flag("sweep", "About how long the crash sweep on real parts may take.").Default("6m").Duration()
 	talos := newTalosCommand(app)
-	commandline.NameFlags(app)
+	flags.NameFlags(app)
 	command, err := app.Parse(args)
 	if err != nil {
 		return err

@@ -5,14 +5,14 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 
-	"github.com/maesh/provider-ichor/internal/commandline"
-	"github.com/maesh/provider-ichor/internal/controller/requeue"
+	"github.com/maesh/provider-ichor/internal/flags"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/version"
 )
 
-// flags are what the provider can be told. Crossplane starts it without any, so every default is for a pod that
+// options are what the provider can be told. Crossplane starts it without any, so every default is for a pod that
 // Crossplane made, and every flag can be set from the environment as well: as PROVIDER_ICHOR_ and its name, or as shown.
-type flags struct {
+type options struct {
 	kubeconfig string
 	namespace  string
 	debug      bool
@@ -37,8 +37,8 @@ type flags struct {
 }
 
 // parse the command line.
-func parse(args []string, lookup func(string) string) (*flags, error) {
-	f := &flags{}
+func parse(args []string, lookup func(string) string) (*options, error) {
+	f := &options{}
 	app := kingpin.New("provider-ichor", "A Crossplane provider that turns Talos Linux machines into Kubernetes clusters and keeps "+
 		"etcd's quorum.").DefaultEnvars()
 	app.Version(version.Version)
@@ -143,7 +143,7 @@ func parse(args []string, lookup func(string) string) (*flags, error) {
 	app.Flag("enable-changelogs", "Ignored. Change logs are not supported.").BoolVar(&f.changeLogs)
 	app.Flag("changelogs-socket-path", "Ignored. Change logs are not supported.").String()
 
-	commandline.NameFlags(app)
+	flags.NameFlags(app)
 	if _, err := app.Parse(args); err != nil {
 		return nil, err
 	}

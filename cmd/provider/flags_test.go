@@ -10,8 +10,8 @@ import (
 )
 
 func TestParse(t *testing.T) {
-	defaults := func(changes ...func(*flags)) *flags {
-		f := &flags{
+	defaults := func(changes ...func(*options)) *options {
+		f := &options{
 			leaderElection: true, sync: time.Hour, poll: time.Minute, wait: 15 * time.Second,
 			pollStateMetric: 30 * time.Second, webhookPort: 9443, metricsAddress: ":8080", healthAddress: ":8081",
 		}
@@ -24,7 +24,7 @@ func TestParse(t *testing.T) {
 		reason  string
 		args    []string
 		env     map[string]string
-		want    *flags
+		want    *options
 		wantErr string // what it has to say
 	}{
 		"Defaults": {
@@ -34,30 +34,30 @@ func TestParse(t *testing.T) {
 		"CrossplaneEnvironment": {
 			reason: "What Crossplane puts into the environment of a pod is used.",
 			env:    map[string]string{"POD_NAMESPACE": "crossplane-system", "TLS_SERVER_CERTS_DIR": "/tls/server"},
-			want:   defaults(func(f *flags) { f.namespace, f.webhookCertDir = "crossplane-system", "/tls/server" }),
+			want:   defaults(func(f *options) { f.namespace, f.webhookCertDir = "crossplane-system", "/tls/server" }),
 		},
 		"WebhookDirectoryFirst": {
 			reason: "The directory for webhooks goes before that for servers, and a flag before both.",
 			env:    map[string]string{"WEBHOOK_TLS_CERT_DIR": "/tls/webhook", "TLS_SERVER_CERTS_DIR": "/tls/server"},
-			want:   defaults(func(f *flags) { f.webhookCertDir = "/tls/webhook" }),
+			want:   defaults(func(f *options) { f.webhookCertDir = "/tls/webhook" }),
 		},
 		"FlagFirst": {
 			reason: "A flag goes before the environment.",
 			args:   []string{"--webhook-cert-dir=/tls/flag", "--no-leader-election", "--poll=10s", "--wait=3s"},
 			env:    map[string]string{"WEBHOOK_TLS_CERT_DIR": "/tls/webhook", "LEADER_ELECTION": "true", "PROVIDER_ICHOR_POLL": "20s"},
-			want: defaults(func(f *flags) {
+			want: defaults(func(f *options) {
 				f.webhookCertDir, f.leaderElection, f.poll, f.wait = "/tls/flag", false, 10*time.Second, 3*time.Second
 			}),
 		},
 		"AnyFlagFromTheEnvironment": {
 			reason: "A DeploymentRuntimeConfig can set every flag without arguments.",
 			env:    map[string]string{"PROVIDER_ICHOR_MAX_RECONCILE_RATE": "50", "LEADER_ELECTION": "false"},
-			want:   defaults(func(f *flags) { f.maxReconcileRate, f.leaderElection = 50, false }),
+			want:   defaults(func(f *options) { f.maxReconcileRate, f.leaderElection = 50, false }),
 		},
 		"FlagsOfOtherProviders": {
 			reason: "A DeploymentRuntimeConfig that is shared with other providers must not stop this provider.",
 			args:   []string{"--enable-management-policies", "--enable-changelogs", "--changelogs-socket-path=/run/changelogs.sock"},
-			want:   defaults(func(f *flags) { f.changeLogs = true }),
+			want:   defaults(func(f *options) { f.changeLogs = true }),
 		},
 		"Unknown": {
 			reason:  "A flag that does not exist is an error.",
@@ -82,7 +82,7 @@ func TestParse(t *testing.T) {
 			if (err != nil) != (tc.wantErr != "") || (err != nil && !strings.Contains(err.Error(), tc.wantErr)) {
 				t.Fatalf("\n%s\nparse(...): error %v, want %q", tc.reason, err, tc.wantErr)
 			}
-			if diff := cmp.Diff(tc.want, got, cmp.AllowUnexported(flags{})); diff != "" {
+			if diff := cmp.Diff(tc.want, got, cmp.AllowUnexported(options{})); diff != "" {
 				t.Errorf("\n%s\nparse(...): -want, +got:\n%s", tc.reason, diff)
 			}
 		})
@@ -92,23 +92,23 @@ func TestParse(t *testing.T) {
 // TestShardOf: a replica has its clusters from its labels, its namespaces or its ring, and never from two of them.
 func TestShardOf(t *testing.T) {
 	for name, tc := range map[string]struct {
-		flags   flags
+		flags   options
 		inRing  bool
 		wantErr string // what it has to say
 	}{
 		"All":         {},
-		"Labels":      {flags: flags{watched: "shard=a"}},
-		"Ring":        {flags: flags{ring: "ichor", namespace: "crossplane-system"}, inRing: true},
-		"NoSelector":  {flags: flags{watched: "=a"}, wantErr: "--watch-label-selector"},
-		"Both":        {flags: flags{watched: "shard=a", ring: "ichor", namespace: "crossplane-system"}, wantErr: "--watch-label-selector"},
-		"NoNamespace": {flags: flags{ring: "ichor"}, wantErr: "--namespace"},
+		"Labels":      {flags: options{watched: "shard=a"}},
+		"Ring":        {flags: options{ring: "ichor", namespace: "crossplane-system"}, inRing: true},
+		"NoSelector":  {flags: options{watched: "=a"}, wantErr: "--watch-label-selector"},
+		"Both":        {flags: options{watched: "shard=a", ring: "ichor", namespace: "crossplane-system"}, wantErr: "--watch-label-selector"},
+		"NoNamespace": {flags: options{ring: "ichor"}, wantErr: "--namespace"},
 
-		"Namespaces":          {flags: flags{namespaceShard: "2/3"}},
-		"NoSuchPart":          {flags: flags{namespaceShard: "4/3"}, wantErr: "--watch-namespace-shard"},
-		"CountedFromZero":     {flags: flags{namespaceShard: "0/3"}, wantErr: "1/n"},
-		"OfHowMany":           {flags: flags{namespaceShard: "2"}, wantErr: "2/3"},
-		"NamespacesAndLabels": {flags: flags{namespaceShard: "2/3", watched: "shard=a"}, wantErr: "--watch-label-selector"},
-		"NamespacesAndRing":   {flags: flags{namespaceShard: "2/3", ring: "ichor", namespace: "default"}, wantErr: "--controller-ring"},
+		"Namespaces":          {flags: options{namespaceShard: "2/3"}},
+		"NoSuchPart":          {flags: options{namespaceShard: "4/3"}, wantErr: "--watch-namespace-shard"},
+		"CountedFromZero":     {flags: options{namespaceShard: "0/3"}, wantErr: "1/n"},
+		"OfHowMany":           {flags: options{namespaceShard: "2"}, wantErr: "2/3"},
+		"NamespacesAndLabels": {flags: options{namespaceShard: "2/3", watched: "shard=a"}, wantErr: "--watch-label-selector"},
+		"NamespacesAndRing":   {flags: options{namespaceShard: "2/3", ring: "ichor", namespace: "default"}, wantErr: "--controller-ring"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, err := shardOf(&tc.flags)

@@ -32,7 +32,7 @@ func main() {
 }
 
 // run the provider until ctx is done or anything without which it cannot work fails.
-func run(ctx context.Context, f *flags) error {
+func run(ctx context.Context, f *options) error {
 	zl := zap.New(zap.UseDevMode(f.debug))
 	ctrl.SetLogger(zl)
 	log := logging.NewLogrLogger(zl.WithName("provider-ichor"))

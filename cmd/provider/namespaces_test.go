@@ -20,7 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/controller/shard"
+	"github.com/maesh/provider-ichor/internal/kube/shard"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/kit/product"
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
@@ -72,7 +72,7 @@ type replica struct {
 
 func startReplica(ctx context.Context, t *testing.T, api *rest.Config, part string) replica {
 	t.Helper()
-	f := &flags{namespaceShard: part, sync: time.Hour, metricsAddress: "0"}
+	f := &options{namespaceShard: part, sync: time.Hour, metricsAddress: "0"}
 	s, err := shardOf(f)
 	if err != nil {
 		t.Fatalf("shardOf(...): %v", err)

@@ -26,9 +26,9 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/controller"
-	"github.com/maesh/provider-ichor/internal/controller/pace"
-	"github.com/maesh/provider-ichor/internal/controller/shard"
-	"github.com/maesh/provider-ichor/internal/fresh"
+	"github.com/maesh/provider-ichor/internal/kube/consistent"
+	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
+	"github.com/maesh/provider-ichor/internal/kube/shard"
 	"github.com/maesh/provider-ichor/internal/metrics"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/webhook"
@@ -50,7 +50,7 @@ type provider struct {
 }
 
 // newProvider puts everything together. Nothing runs yet. What fails later is told to failed.
-func newProvider(ctx context.Context, f *flags, log logging.Logger, failed context.CancelCauseFunc) (*provider, error) {
+func newProvider(ctx context.Context, f *options, log logging.Logger, failed context.CancelCauseFunc) (*provider, error) {
 	cfg, err := restConfig(f)
 	if err != nil {
 		return nil, errors.Wrap(err, "cannot find the management cluster")
@@ -80,7 +80,7 @@ func newProvider(ctx context.Context, f *flags, log logging.Logger, failed conte
 }
 
 // shardOf is the clusters that this replica works on.
-func shardOf(f *flags) (shard.Shard, error) {
+func shardOf(f *options) (shard.Shard, error) {
 	if f.namespaceShard != "" {
 		if f.watched != "" || f.ring != "" {
 			return shard.Shard{}, errors.New("--watch-namespace-shard goes without --watch-label-selector and --controller-ring")
@@ -104,7 +104,7 @@ func shardOf(f *flags) (shard.Shard, error) {
 
 // restConfig leaves it to the API server how many requests it takes, which knows what else it has to do. Those of the provider follow from
 // its passes. With a fixed limit on this side, the renewals of the locks of a thousand clusters would wait for each other.
-func restConfig(f *flags) (*rest.Config, error) {
+func restConfig(f *options) (*rest.Config, error) {
 	cfg, err := ctrl.GetConfig()
 	if f.kubeconfig != "" {
 		cfg, err = clientcmd.BuildConfigFromFlags("", f.kubeconfig)
@@ -113,13 +113,13 @@ func restConfig(f *flags) (*rest.Config, error) {
 		return nil, err
 	}
 	cfg.QPS = -1
-	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return pace.Throttled(next, clock.RealClock{}) })
+	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return ratelimit.Throttled(next, clock.RealClock{}) })
 	// To compress a list of thousands of objects takes the API server longer than to make it, and it is next door.
 	cfg.DisableCompression = true
 	return cfg, nil
 }
 
-func newManager(cfg *rest.Config, f *flags, watched shard.Shard) (ctrl.Manager, error) {
+func newManager(cfg *rest.Config, f *options, watched shard.Shard) (ctrl.Manager, error) {
 	scheme, err := controller.NewScheme()
 	if err != nil {
 		return nil, err
@@ -162,10 +162,10 @@ func newManager(cfg *rest.Config, f *flags, watched shard.Shard) (ctrl.Manager, 
 	if err != nil {
 		return nil, errors.Wrap(err, "cannot create the manager")
 	}
-	return fresh.Manager(mgr)
+	return consistent.Manager(mgr)
 }
 
-func controllerOptions(f *flags, log logging.Logger) (controller.Options, error) {
+func controllerOptions(f *options, log logging.Logger) (controller.Options, error) {
 	mrMetrics, states := managed.NewMRMetricRecorder(), statemetrics.NewMRStateMetrics()
 	if err := errors.Join(
 		ctrlmetrics.Registry.Register(mrMetrics),
@@ -174,7 +174,7 @@ func controllerOptions(f *flags, log logging.Logger) (controller.Options, error)
 	); err != nil {
 		return controller.Options{}, errors.Wrap(err, "cannot register metrics")
 	}
-	kept := pace.New(clock.RealClock{}, f.poll, f.maxReconcileRate)
+	kept := ratelimit.New(clock.RealClock{}, f.poll, f.maxReconcileRate)
 	metrics.Overdue(kept.Overdue)
 	features := &feature.Flags{}
 	features.Enable(feature.EnableBetaManagementPolicies)
@@ -182,7 +182,7 @@ func controllerOptions(f *flags, log logging.Logger) (controller.Options, error)
 		Options: xpcontroller.Options{
 			Logger:                  log,
 			PollInterval:            f.poll,
-			MaxConcurrentReconciles: cmp.Or(f.maxReconcileRate, pace.AtOnce),
+			MaxConcurrentReconciles: cmp.Or(f.maxReconcileRate, ratelimit.AtOnce),
 			Features:                features,
 			Gate:                    new(gate.Gate[schema.GroupVersionKind]),
 			MetricOptions: &xpcontroller.MetricOptions{
@@ -212,7 +212,7 @@ func setupControllers(ctx context.Context, mgr ctrl.Manager, o controller.Option
 }
 
 // setupEndpoints adds the webhooks and the checks of health and readiness.
-func setupEndpoints(mgr ctrl.Manager, f *flags) error {
+func setupEndpoints(mgr ctrl.Manager, f *options) error {
 	err := errors.Join(
 		mgr.AddHealthzCheck("ping", healthz.Ping),
 		mgr.AddReadyzCheck("caches", func(r *http.Request) error {

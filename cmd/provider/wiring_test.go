@@ -230,7 +230,7 @@ func TestTheAPIServerSaysHowMuchItTakes(t *testing.T) {
 			` "clusters": [{"name": "c", "cluster": {"server": "https://127.0.0.1:1"}}]}`),
 	)
 	for _, rate := range []int{0, 10} {
-		cfg, err := restConfig(&flags{kubeconfig: path, maxReconcileRate: rate})
+		cfg, err := restConfig(&options{kubeconfig: path, maxReconcileRate: rate})
 		if err != nil {
 			t.Fatalf("restConfig(...): %v", err)
 		}

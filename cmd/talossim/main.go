@@ -13,7 +13,7 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 
-	"github.com/maesh/provider-ichor/internal/commandline"
+	"github.com/maesh/provider-ichor/internal/flags"
 )
 
 const defaultControl = "127.0.0.1:50999"
@@ -39,7 +39,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 
 	serve := newServe(app)
 	commands := newCommands(app)
-	commandline.NameFlags(app)
+	flags.NameFlags(app)
 	name, err := app.Parse(args)
 	switch {
 	case err != nil:

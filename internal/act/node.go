@@ -11,7 +11,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/step"
-	"github.com/maesh/provider-ichor/internal/declared"
+	"github.com/maesh/provider-ichor/internal/spec"
 )
 
 // UpdateNode sets what the target's Node is declared to carry and what its machine may not set itself. It fails if the Node was changed
@@ -31,7 +31,7 @@ func (a *Actor) UpdateNode(
 	if err != nil {
 		return fmt.Errorf("cannot update Node %q: %w", t.Node, err)
 	}
-	want, differs := declared.Node(declares, n)
+	want, differs := spec.Node(declares, n)
 	if !differs {
 		return nil
 	}

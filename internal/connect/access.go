@@ -16,8 +16,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // A source is what an Access was made from. Two equal ones make the same Access.

@@ -17,10 +17,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/fresh"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
-	"github.com/maesh/provider-ichor/internal/snapshot"
+	"github.com/maesh/provider-ichor/internal/kube/consistent"
+	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 const (
@@ -57,11 +57,11 @@ type Connector struct {
 	reader client.Reader
 	pool   *talos.Pool
 	clock  clock.PassiveClock
-	reads  fresh.Reads[opening, *Access]
+	reads  consistent.Reads[opening, *Access]
 
 	// identity and uploads are shared by the snapshot stores of all clusters.
-	identity *snapshot.PodIdentity
-	uploads  snapshot.Uploads
+	identity *snapshotstore.PodIdentity
+	uploads  snapshotstore.Uploads
 
 	mu     sync.Mutex
 	opened map[types.UID]*Access
@@ -70,7 +70,7 @@ type Connector struct {
 // New returns a Connector. The reader must not be cached: Secrets are never kept in a cache, and a PKI that a cache has not
 // seen yet would look like one that does not exist.
 func New(reader client.Reader, pool *talos.Pool, c clock.PassiveClock) *Connector {
-	return &Connector{reader: reader, pool: pool, clock: c, identity: snapshot.NewPodIdentity(), opened: map[types.UID]*Access{}}
+	return &Connector{reader: reader, pool: pool, clock: c, identity: snapshotstore.NewPodIdentity(), opened: map[types.UID]*Access{}}
 }
 
 // Cluster opens a cluster, by what its ProviderConfig says. A cluster without a PKI is a *NotReadyError. A missing

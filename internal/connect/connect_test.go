@@ -25,9 +25,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/declared"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
+	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 var start = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -285,7 +285,7 @@ func TestAdoptedClusterKeepsItsForm(t *testing.T) {
 		m.Spec.ForProvider = v1alpha1.TalosMachineParameters{
 			Role: v1alpha1.RoleControlPlane, Address: "192.0.2.11", Install: v1alpha1.MachineInstall{Disk: "/dev/sda"},
 		}
-		in := declared.Input(c, m, "")
+		in := spec.Input(c, m, "")
 		in.Bundle, in.ContractVersion = bundle, talos
 		in.InstallImage = "installer.example.org/talos:v1" // The installer is all that an upgrade replaces.
 		config, err := machineconfig.Render(in)

@@ -14,9 +14,9 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/maesh/provider-ichor/internal/address"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/address"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // KubernetesDrop is the label of the only rotation phase in which workers go first. A kubelet keeps its client certificate of the old CA

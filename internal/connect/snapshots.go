@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/snapshot"
+	"github.com/maesh/provider-ichor/internal/snapshotstore"
 )
 
 // ErrNoSnapshotStore says that a site keeps no snapshots of etcd.
@@ -31,7 +31,7 @@ const (
 
 // Snapshots opens what keeps the snapshots of a cluster. Each has a folder of its own, by its namespace and name, out of which no name of a
 // snapshot leads: what is in the Kubernetes API of one cluster is nothing for the owner of another.
-func (c *Connector) Snapshots(ctx context.Context, cluster *v1alpha1.TalosCluster) (*snapshot.Keeper, error) {
+func (c *Connector) Snapshots(ctx context.Context, cluster *v1alpha1.TalosCluster) (*snapshotstore.Keeper, error) {
 	ref := cluster.GetProviderConfigReference()
 	if ref == nil {
 		ref = &xpv2.ProviderConfigReference{Kind: v1alpha1.ClusterProviderConfigKind, Name: "default"}
@@ -44,7 +44,7 @@ func (c *Connector) Snapshots(ctx context.Context, cluster *v1alpha1.TalosCluste
 	if !s.Exists() {
 		return nil, ErrNoSnapshotStore
 	}
-	var keys snapshot.Keys
+	var keys snapshotstore.Keys
 	if e := s.Encryption; e != nil {
 		if keys, err = c.snapshotKeys(ctx, cluster.GetNamespace(), ref, e); err != nil {
 			return nil, err
@@ -57,31 +57,31 @@ func (c *Connector) Snapshots(ctx context.Context, cluster *v1alpha1.TalosCluste
 		if err != nil {
 			return nil, err
 		}
-		return snapshot.NewKeeper(bucket, folder, keys).WithUploads(&c.uploads, cluster.GetNamespace()), nil
+		return snapshotstore.NewKeeper(bucket, folder, keys).WithUploads(&c.uploads, cluster.GetNamespace()), nil
 	case ref.Kind != v1alpha1.ClusterProviderConfigKind:
 		return nil, errors.New("only a ClusterProviderConfig can keep snapshots in a directory of the provider")
 	}
-	return snapshot.NewKeeper(snapshot.Directory(s.Directory), folder, keys), nil
+	return snapshotstore.NewKeeper(snapshotstore.Directory(s.Directory), folder, keys), nil
 }
 
 func (c *Connector) snapshotKeys(
 	ctx context.Context, namespace string, ref *xpv2.ProviderConfigReference, e *v1alpha1.SnapshotEncryption,
-) (snapshot.Keys, error) {
+) (snapshotstore.Keys, error) {
 	identities := ""
 	if sel := e.IdentitySecretRef; sel != nil {
 		s, err := c.siteSecret(ctx, namespace, ref, "spec.snapshots.encryption.identitySecretRef", sel.SecretReference)
 		if err != nil {
-			return snapshot.Keys{}, err
+			return snapshotstore.Keys{}, err
 		}
 		identities = string(s.Data[sel.Key])
 	}
-	return snapshot.ParseKeys(e.Recipients, identities)
+	return snapshotstore.ParseKeys(e.Recipients, identities)
 }
 
 func (c *Connector) bucket(
 	ctx context.Context, namespace string, ref *xpv2.ProviderConfigReference, b *v1alpha1.SnapshotBucket,
-) (*snapshot.Bucket, error) {
-	o := snapshot.BucketOptions{Endpoint: b.Endpoint, Region: b.Region, Bucket: b.Bucket, Prefix: b.Prefix}
+) (*snapshotstore.Bucket, error) {
+	o := snapshotstore.BucketOptions{Endpoint: b.Endpoint, Region: b.Region, Bucket: b.Bucket, Prefix: b.Prefix}
 	if ref.Kind != v1alpha1.ClusterProviderConfigKind {
 		if err := c.checkTenantBucket(ctx, b); err != nil {
 			return nil, fmt.Errorf("cannot use spec.snapshots.s3 of %s %q: %w", ref.Kind, ref.Name, err)
@@ -89,7 +89,7 @@ func (c *Connector) bucket(
 	}
 	if b.PodIdentity {
 		o.Identity = c.identity
-		return snapshot.NewBucket(o)
+		return snapshotstore.NewBucket(o)
 	}
 	s, err := c.siteSecret(ctx, namespace, ref, "spec.snapshots.s3.secretRef", b.SecretRef)
 	if err != nil {
@@ -103,7 +103,7 @@ func (c *Connector) bucket(
 	}
 	o.AccessKey, o.SecretKey, o.SessionToken = string(s.Data[keyAccess]), string(s.Data[keySecret]), string(s.Data[keyToken])
 	o.CA = s.Data[keyCA]
-	return snapshot.NewBucket(o)
+	return snapshotstore.NewBucket(o)
 }
 
 // checkTenantBucket returns an error unless a namespaced ProviderConfig may use the bucket.

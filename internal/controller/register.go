@@ -25,16 +25,16 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/clusterlock"
 	"github.com/maesh/provider-ichor/internal/connect"
-	"github.com/maesh/provider-ichor/internal/controller/pace"
 	"github.com/maesh/provider-ichor/internal/controller/providerconfig"
-	"github.com/maesh/provider-ichor/internal/controller/shard"
 	"github.com/maesh/provider-ichor/internal/controller/taloscluster"
 	"github.com/maesh/provider-ichor/internal/controller/talosinventory"
 	"github.com/maesh/provider-ichor/internal/controller/talosmachine"
 	"github.com/maesh/provider-ichor/internal/controller/talosoperation"
 	"github.com/maesh/provider-ichor/internal/disruption"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
+	"github.com/maesh/provider-ichor/internal/kube/shard"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -50,7 +50,7 @@ type Options struct {
 	Wait time.Duration
 
 	// Pace of all controllers together. GlobalRateLimiter is not asked.
-	Pace *pace.Pace
+	Pace *ratelimit.Pace
 
 	// Shard is the clusters that this replica works on.
 	Shard shard.Shard

@@ -22,9 +22,9 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/clusterlock"
 	"github.com/maesh/provider-ichor/internal/connect"
-	"github.com/maesh/provider-ichor/internal/controller/pace"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/kit/product"
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
@@ -47,7 +47,7 @@ type bench struct {
 	// cached is how the controllers read, and diary what they noted down.
 	cached client.Reader
 	diary  *diary
-	pace   *pace.Pace
+	pace   *ratelimit.Pace
 }
 
 // startBench starts an API server and, before it knows any kind of the provider, the controllers.

@@ -8,9 +8,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/maesh/provider-ichor/internal/clusterlock"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
-	"github.com/maesh/provider-ichor/internal/fresh"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/kube/consistent"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
@@ -52,7 +52,7 @@ type Locks interface {
 type Locker struct {
 	locks  Locks
 	reader client.Reader
-	peeks  fresh.Reads[types.NamespacedName, *clusterlock.Info]
+	peeks  consistent.Reads[types.NamespacedName, *clusterlock.Info]
 }
 
 // NewLocker returns a Locker. The reader must be uncached: a stale count can only err toward more control planes, which is

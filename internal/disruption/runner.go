@@ -19,10 +19,10 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
-	"github.com/maesh/provider-ichor/internal/clusterlock"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/eviction"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 )
 
 // A Verb is one way to disturb a machine: what it is exempt from, and its next step.

@@ -12,7 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/declared"
+	"github.com/maesh/provider-ichor/internal/spec"
 )
 
 // mostChecked is how many objects one check may be about: they are read again before each machine.
@@ -26,7 +26,7 @@ func unmet(ctx context.Context, a Access, kube kubernetes.Interface, checks []v1
 		if err != nil {
 			return fmt.Sprintf("%s %s cannot be read: %v", c.APIVersion, c.Kind, err)
 		}
-		if why := declared.Unmet(ctx, c, objects); why != "" {
+		if why := spec.Unmet(ctx, c, objects); why != "" {
 			return why
 		}
 	}

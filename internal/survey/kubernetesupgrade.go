@@ -15,9 +15,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos"
-	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 // blocked says what keeps the target from the versions that are declared, or why nobody knows; empty if nothing does. What is in the way of
@@ -29,17 +29,17 @@ func (o *objects) blocked(ctx context.Context, a Access, nodes []*corev1.Node, t
 	}
 	m, to := o.machines[i], o.cluster.Spec.ForProvider.Versions.Kubernetes
 	from := o.kubernetesVersion(m)
-	if !versions.Newer(to, from) && !o.upgradesTalos(i) {
+	if !compat.Newer(to, from) && !o.upgradesTalos(i) {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 	defer cancel()
 	other := o.managedBy(ctx, a, nodes, m)
-	if other != "" || !m.IsApprovedControlPlane() || !versions.Newer(to, from) {
+	if other != "" || !m.IsApprovedControlPlane() || !compat.Newer(to, from) {
 		return other
 	}
 	there := slices.DeleteFunc(slices.Clone(o.machines), func(m facts.Machine) bool { return !isThere(m) })
-	if lacks := withoutImages(there, to); lacks != "" || versions.Minor(to) == versions.Minor(from) {
+	if lacks := withoutImages(there, to); lacks != "" || compat.Minor(to) == compat.Minor(from) {
 		return lacks
 	}
 	found, err := kubernetesUpgrade(ctx, a, there, from, to)
@@ -57,7 +57,7 @@ func (o *objects) blocked(ctx context.Context, a Access, nodes []*corev1.Node, t
 func (o *objects) kubernetesVersion(m facts.Machine) string {
 	node, known := m.Node.Get()
 	if !known {
-		return cmp.Or(m.Config.APIServer, versions.Oldest(o.cluster.Status.AtProvider.Versions.Kubernetes))
+		return cmp.Or(m.Config.APIServer, compat.Oldest(o.cluster.Status.AtProvider.Versions.Kubernetes))
 	}
 	return cmp.Or(m.Config.APIServer, node.KubeletVersion)
 }
@@ -76,7 +76,7 @@ func (o *objects) managedBy(ctx context.Context, a Access, nodes []*corev1.Node,
 // upgradesTalos reports whether a machine is to run another Talos than it was last seen to.
 func (o *objects) upgradesTalos(i int) bool {
 	p, at := o.cluster.Spec.ForProvider, o.declared[i].Status.AtProvider
-	return versions.Newer(p.Versions.Talos, at.TalosVersion) ||
+	return compat.Newer(p.Versions.Talos, at.TalosVersion) ||
 		(p.Installer != nil && p.Installer.Schematic != "" && p.Installer.Schematic != at.Schematic)
 }
 
@@ -85,7 +85,7 @@ func (o *objects) upgradesTalos(i int) bool {
 func withoutImages(machines []facts.Machine, version string) string {
 	for _, m := range machines {
 		node, _ := m.Node.Get()
-		done := node.KubeletVersion == version || versions.Newer(node.KubeletVersion, version)
+		done := node.KubeletVersion == version || compat.Newer(node.KubeletVersion, version)
 		if !m.Config.Frozen && m.Config.Images != version && !done {
 			return fmt.Sprintf("%s has not fetched the images of Kubernetes %s yet. See the condition ConfigApplied of that TalosMachine",
 				m.Name, version)
@@ -108,14 +108,14 @@ func isThere(m facts.Machine) bool {
 // kubernetesUpgrade says what has to be changed before machines may go from one version of Kubernetes to another: one sentence for each
 // thing, none if nothing has. What it cannot find out is an error, and not nothing. It asks every machine that it is given.
 func kubernetesUpgrade(ctx context.Context, a Access, machines []facts.Machine, from, to string) ([]string, error) {
-	if err := versions.CheckStep([]string{from}, to); err != nil {
+	if err := compat.CheckStep([]string{from}, to); err != nil {
 		return []string{err.Error()}, nil //nolint:nilerr // It says what is in the way.
 	}
 	path, err := upgrade.NewPath(from, to)
 	if err != nil {
 		return nil, fmt.Errorf("cannot tell what changes from Kubernetes %q to %q: %w", from, to, err)
 	}
-	if versions.Minor(from) == versions.Minor(to) {
+	if compat.Minor(from) == compat.Minor(to) {
 		return nil, nil // Nothing is ever taken away within a minor version.
 	}
 	asked, err := askPrograms(ctx, a, machines)
@@ -124,19 +124,19 @@ func kubernetesUpgrade(ctx context.Context, a Access, machines []facts.Machine, 
 	}
 	objects, err := a.Objects()
 	if err != nil {
-		return nil, fmt.Errorf("cannot look for objects that Kubernetes %s does not serve: %w", versions.Minor(to), err)
+		return nil, fmt.Errorf("cannot look for objects that Kubernetes %s does not serve: %w", compat.Minor(to), err)
 	}
 	checks, err := upgrade.NewChecksWithStateProvider(
 		path, asked.of, through(objects), asked.controlPlanes(), asked.all(), func(string, ...any) {},
 	)
 	if err != nil {
-		return nil, fmt.Errorf("cannot check the way to Kubernetes %s: %w", versions.Minor(to), err)
+		return nil, fmt.Errorf("cannot check the way to Kubernetes %s: %w", compat.Minor(to), err)
 	}
 	removed := upgrade.ComponentRemovedItemsError{}
 	if err := checks.Run(ctx); err != nil && !errors.As(err, &removed) {
-		return nil, fmt.Errorf("cannot check the way to Kubernetes %s: %w", versions.Minor(to), err)
+		return nil, fmt.Errorf("cannot check the way to Kubernetes %s: %w", compat.Minor(to), err)
 	}
-	return sentences(removed, from, versions.Minor(to)), nil
+	return sentences(removed, from, compat.Minor(to)), nil
 }
 
 // askPrograms asks machines how they start the programs of Kubernetes. One that does not tell is an error.

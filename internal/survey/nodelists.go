@@ -9,13 +9,13 @@ import (
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/maesh/provider-ichor/internal/fresh"
+	"github.com/maesh/provider-ichor/internal/kube/consistent"
 )
 
 // nodeLists read the Nodes of clusters afresh. They go by the UID of a cluster: another one may get its name.
 type nodeLists struct {
-	reads fresh.Reads[types.UID, cache.Indexer]
-	lists fresh.Lists[types.UID, *corev1.Node]
+	reads consistent.Reads[types.UID, cache.Indexer]
+	lists consistent.Lists[types.UID, *corev1.Node]
 }
 
 // read the Nodes of a cluster into an index with NodeIndexers, which is shared and must not be changed.
@@ -33,7 +33,7 @@ func (l *nodeLists) read(ctx context.Context, cluster types.UID, api typedcorev1
 	})
 }
 
-// A nodeAPI is the fresh.Source of the Nodes of one cluster.
+// A nodeAPI is the consistent.Source of the Nodes of one cluster.
 type nodeAPI struct{ typedcorev1.NodeInterface }
 
 func (a nodeAPI) All(ctx context.Context) ([]*corev1.Node, string, error) {

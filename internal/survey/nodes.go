@@ -15,8 +15,8 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/declared"
 	"github.com/maesh/provider-ichor/internal/eviction"
+	"github.com/maesh/provider-ichor/internal/spec"
 )
 
 // A nodeReader holds the Nodes of a cluster, or why they are not known.
@@ -205,7 +205,7 @@ func (r nodeReader) nodeFacts(n *corev1.Node, declares *v1alpha1.TalosMachine) f
 		CordonedAt:     eviction.CordonedAt(n),
 		Ours:           r.signs(facts.MachineID(declares.GetUID()), n.GetAnnotations()[v1alpha1.AnnotationCordonedBy]),
 	}
-	_, f.Outdated = declared.Node(declares, n)
+	_, f.Outdated = spec.Node(declares, n)
 	for _, a := range n.Status.Addresses {
 		f.Addresses = append(f.Addresses, a.Address)
 	}

@@ -13,9 +13,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/address"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/versions"
+	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
 // CountApprovedControlPlanes counts the approved control planes of a cluster. It is the only function that counts them
@@ -175,7 +175,7 @@ func (o *objects) facts() facts.Cluster {
 		for i, m := range o.declared {
 			earlier := &o.machines[i].Earlier
 			earlier.Outgrown = earlier.Talos != "" &&
-				versions.CheckTalosUnder(o.cluster.Status.AtProvider.Versions.Kubernetes, earlier.Talos) != nil
+				compat.CheckTalosUnder(o.cluster.Status.AtProvider.Versions.Kubernetes, earlier.Talos) != nil
 			is, notes := m.Status.AtProvider.Config, o.cluster.GetAnnotations()
 			if is.Kubelets != notes[v1alpha1.AnnotationKubelets] || is.Rotation != notes[v1alpha1.AnnotationRotation] {
 				o.machines[i].Config.Compared = -1 // It may get another kubelet since, or other authorities.
@@ -251,8 +251,8 @@ func factsOf(m *v1alpha1.TalosMachine) (facts.Machine, error) {
 	}
 	Declare(&f, m)
 	// Once a machine was rolled back the other one is newer: the same operation, created once more, would upgrade it.
-	if at := m.Status.AtProvider; versions.Newer(at.TalosVersion, at.EarlierTalosVersion) {
-		f.Earlier.Talos, f.Earlier.Etcd = at.EarlierTalosVersion, versions.Etcd(at.EarlierTalosVersion)
+	if at := m.Status.AtProvider; compat.Newer(at.TalosVersion, at.EarlierTalosVersion) {
+		f.Earlier.Talos, f.Earlier.Etcd = at.EarlierTalosVersion, compat.Etcd(at.EarlierTalosVersion)
 	}
 	record, err := m.RemovalRecord()
 	if err != nil {

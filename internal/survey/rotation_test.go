@@ -12,8 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/maesh/provider-ichor/internal/connect"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // TestRotation has a machine take on one phase after the other. It shows each to who asks, not before it has, and answers all the while.

@@ -21,7 +21,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/fresh"
+	"github.com/maesh/provider-ichor/internal/kube/consistent"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -107,7 +107,7 @@ type Surveyor struct {
 	images    images
 	nodeLists nodeLists
 	// reads of the objects of each cluster.
-	reads fresh.Reads[types.NamespacedName, *objects]
+	reads consistent.Reads[types.NamespacedName, *objects]
 	// namespace is the only one whose machines are read; empty if all are, to find those that are declared twice.
 	namespace string
 }

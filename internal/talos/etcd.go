@@ -7,7 +7,7 @@ import (
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/maesh/provider-ichor/internal/address"
+	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
 // EtcdStatus is what the etcd member of one machine says of itself.

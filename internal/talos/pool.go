@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/stats"
 
-	"github.com/maesh/provider-ichor/internal/address"
+	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
 // Defaults of Options.

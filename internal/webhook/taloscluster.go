@@ -8,9 +8,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/deleteguard"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
-	"github.com/maesh/provider-ichor/internal/versions"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 type clusterValidator struct{ judge *judge }
@@ -47,12 +47,12 @@ func checkStep(c *v1alpha1.TalosCluster, to v1alpha1.ClusterVersions, at string)
 		}
 	}
 	if to.Talos != from.Talos {
-		if err := cmp.Or(versions.CheckTalosStep(runs.Talos, to.Talos), versions.CheckTalosUnder(runs.Kubernetes, to.Talos)); err != nil {
+		if err := cmp.Or(compat.CheckTalosStep(runs.Talos, to.Talos), compat.CheckTalosUnder(runs.Kubernetes, to.Talos)); err != nil {
 			return &machineconfig.FieldError{Field: at + ".versions.talos", Value: to.Talos, Problem: err.Error()}
 		}
 	}
 	if to.Kubernetes != from.Kubernetes {
-		err := cmp.Or(versions.CheckStep(runs.Kubernetes, to.Kubernetes), versions.CheckKubernetesOn(runs.Talos, to.Kubernetes))
+		err := cmp.Or(compat.CheckStep(runs.Kubernetes, to.Kubernetes), compat.CheckKubernetesOn(runs.Talos, to.Kubernetes))
 		if err != nil {
 			return &machineconfig.FieldError{Field: at + ".versions.kubernetes", Value: to.Kubernetes, Problem: err.Error()}
 		}

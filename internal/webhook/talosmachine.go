@@ -10,12 +10,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/address"
 	"github.com/maesh/provider-ichor/internal/decide/deleteguard"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/operation"
 	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
 // An objectSurveyor reads the objects of the management cluster that say how a cluster is declared.

@@ -12,7 +12,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/operation"
-	"github.com/maesh/provider-ichor/internal/declared"
+	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
@@ -24,7 +24,7 @@ type operationValidator struct {
 // ValidateCreate refuses an operation that could not begin for a reason that does not go away by itself. What waits for an odd number of
 // control planes is let through with a warning: it holds nothing meanwhile.
 func (v *operationValidator) ValidateCreate(ctx context.Context, op *v1alpha1.TalosOperation) (admission.Warnings, error) {
-	if !op.Spec.Kind.Disturbs() || len(declared.Steps[op.Spec.Kind]) == 0 {
+	if !op.Spec.Kind.Disturbs() || len(spec.Steps[op.Spec.Kind]) == 0 {
 		return nil, nil // What stands in the way of what is for the whole cluster no object can tell.
 	}
 	cluster := types.NamespacedName{Namespace: op.GetNamespace(), Name: op.Spec.ClusterRef.Name}
@@ -40,14 +40,14 @@ func (v *operationValidator) ValidateCreate(ctx context.Context, op *v1alpha1.Ta
 	if err := v.reader.List(ctx, machines, client.InNamespace(op.GetNamespace())); err != nil {
 		return nil, fmt.Errorf("cannot list the TalosMachines of namespace %q: %w", op.GetNamespace(), err)
 	}
-	targets, missing, err := declared.Targets(op, machines.Items)
+	targets, missing, err := spec.Targets(op, machines.Items)
 	if err != nil {
 		return nil, err
 	}
 	if err := checkRecordSize(targets); err != nil {
 		return nil, err
 	}
-	asked := operation.Operation{Missing: missing, Down: declared.Steps[op.Spec.Kind]}
+	asked := operation.Operation{Missing: missing, Down: spec.Steps[op.Spec.Kind]}
 	for _, m := range targets {
 		asked.Targets = append(asked.Targets, facts.MachineID(m.GetUID()))
 	}

@@ -21,8 +21,8 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/address"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/address"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 

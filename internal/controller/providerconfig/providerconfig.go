@@ -14,13 +14,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/controller/pace"
+	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
 )
 
 // Setup adds a controller for each of the two kinds of configuration. Usages of both are ProviderConfigUsages, in the
 // namespace of the managed resource: a controller that watched anything else would count no users and let a
 // configuration go that is in use.
-func Setup(mgr ctrl.Manager, o controller.Options, p *pace.Pace) error {
+func Setup(mgr ctrl.Manager, o controller.Options, p *ratelimit.Pace) error {
 	o.MaxConcurrentReconciles = 1 // These passes wait for no machine, and each idle worker keeps a stack.
 	kinds := []struct {
 		config client.Object

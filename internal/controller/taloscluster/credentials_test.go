@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	testclock "k8s.io/utils/clock/testing"
 
-	"github.com/maesh/provider-ichor/internal/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // issued returns what a cluster with the given bundle publishes at a time, and what it wants to be published.

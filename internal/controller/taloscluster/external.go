@@ -17,13 +17,13 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/clusterlock"
-	"github.com/maesh/provider-ichor/internal/controller/requeue"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/bootstrap"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/metrics"
-	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 // A task is the one thing that a pass has left to do to a cluster.
@@ -138,7 +138,7 @@ func (e *external) next(
 	if t := e.bootstrapTask(c, d); t != nil {
 		return t, nil
 	}
-	if v, is := kubelets(f), c.GetAnnotations()[v1alpha1.AnnotationKubelets]; v != "" && (is == "" || versions.Newer(v, is)) {
+	if v, is := kubelets(f), c.GetAnnotations()[v1alpha1.AnnotationKubelets]; v != "" && (is == "" || compat.Newer(v, is)) {
 		return e.releaseKubelets(v), nil
 	}
 	if lock != nil && lock.Holder.UID == c.GetUID() {

@@ -13,12 +13,12 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
-	"github.com/maesh/provider-ichor/internal/clusterlock"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/decide/manifests"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/disruption"
-	"github.com/maesh/provider-ichor/internal/versions"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 )
 
 // carriedBy are the versions of which control planes carry CoreDNS, kube-proxy and the like: those of the oldest. It is empty as long as
@@ -30,7 +30,7 @@ func carriedBy(f facts.Cluster) string {
 			all = append(all, m.LastVersion)
 		}
 	}
-	kubernetes, talos := kubelets(f), versions.Oldest(all)
+	kubernetes, talos := kubelets(f), compat.Oldest(all)
 	if kubernetes == "" || talos == "" {
 		return ""
 	}
@@ -95,7 +95,7 @@ func (e *external) syncStep(ctx context.Context, c *v1alpha1.TalosCluster, lock 
 	if err != nil {
 		return errors.Wrap(err, "cannot survey the cluster")
 	}
-	d, due := manifests.Next(f).(step.Act)
+	d, due := upgrade.SyncManifests(f).(step.Act)
 	if !due || !rolledOut(c, f) || e.access == nil {
 		e.hints.Give(name(c))
 		return nil

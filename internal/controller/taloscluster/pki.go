@@ -17,11 +17,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/declared"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
-	"github.com/maesh/provider-ichor/internal/versions"
+	"github.com/maesh/provider-ichor/internal/spec"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // A pki is the PKI of a cluster as it was read back from its Secret.
@@ -242,8 +242,8 @@ func (p *pki) beganWith(c *v1alpha1.TalosCluster) string {
 
 // defersUpgrade reports whether a machine runs an older Talos version than the spec, and the Secret forbids its upgrade.
 func (p *pki) defersUpgrade(c *v1alpha1.TalosCluster) bool {
-	return versions.Newer(c.Spec.ForProvider.Versions.Talos, versions.Oldest(c.Status.AtProvider.Versions.Talos)) &&
-		connect.DefersUpgrade(p.secret.GetAnnotations(), declared.Build(c))
+	return compat.Newer(c.Spec.ForProvider.Versions.Talos, compat.Oldest(c.Status.AtProvider.Versions.Talos)) &&
+		connect.DefersUpgrade(p.secret.GetAnnotations(), spec.Build(c))
 }
 
 // birth is what has to be written down of how the cluster began, or nothing: the version of Talos, as its machines tell it if the PKI was
@@ -257,7 +257,7 @@ func (p *pki) birth(c *v1alpha1.TalosCluster, f facts.Cluster) map[string]string
 		}
 	}
 	if connect.IsFromFirstRelease(is) {
-		note[v1alpha1.AnnotationDeferredUpgrade] = declared.Build(c)
+		note[v1alpha1.AnnotationDeferredUpgrade] = spec.Build(c)
 	}
 	switch had := is[v1alpha1.AnnotationEndpoints]; {
 	case had == "":

@@ -15,12 +15,12 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/clusterlock"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	decide "github.com/maesh/provider-ichor/internal/decide/rollout"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/metrics"
-	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 // A rollout is how far a declaration has reached the machines of its cluster.
@@ -58,7 +58,7 @@ func rolloutOf(f facts.Cluster, c *v1alpha1.TalosCluster, lock *clusterlock.Info
 			continue
 		}
 		node, _ := m.Node.Get()
-		behind := versions.Newer(kubernetes, node.KubeletVersion)
+		behind := compat.Newer(kubernetes, node.KubeletVersion)
 		old = old || behind
 		r.waits, r.stopped = cmp.Or(r.waits, m.Config.Unmet), cmp.Or(r.stopped, m.Config.Stopped)
 		r.count(m, behind, c.GetGeneration(), lock)
@@ -107,7 +107,7 @@ func newer(f facts.Cluster, c *v1alpha1.TalosCluster) string {
 	}{{"talos", declared.Talos, runs.Talos}, {"kubernetes", declared.Kubernetes, runs.Kubernetes}} {
 		newest := v.declared
 		for _, version := range v.run {
-			if versions.Newer(version, newest) {
+			if compat.Newer(version, newest) {
 				newest = version
 			}
 		}
@@ -164,7 +164,7 @@ func kubelets(f facts.Cluster) string {
 		}
 		all = append(all, m.Config.APIServer)
 	}
-	return versions.Oldest(all)
+	return compat.Oldest(all)
 }
 
 // waits says why nothing begins, or is empty.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/clusterlock"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 )
 
 // TestKubelets: a kubelet talks to any API server, so the oldest of them counts, and one that is not known keeps all back.

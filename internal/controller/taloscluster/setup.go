@@ -24,11 +24,10 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
-	"github.com/maesh/provider-ichor/internal/controller/pace"
-	"github.com/maesh/provider-ichor/internal/controller/requeue"
-	"github.com/maesh/provider-ichor/internal/controller/shard"
-	"github.com/maesh/provider-ichor/internal/controller/states"
 	"github.com/maesh/provider-ichor/internal/disruption"
+	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
+	"github.com/maesh/provider-ichor/internal/kube/shard"
 	"github.com/maesh/provider-ichor/internal/metrics"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
@@ -40,7 +39,7 @@ type Options struct {
 	// Shard is the clusters that this replica works on.
 	Shard shard.Shard
 	// Pace of all controllers.
-	Pace *pace.Pace
+	Pace *ratelimit.Pace
 	// Clock of everything that takes the time.
 	Clock clock.PassiveClock
 	// Wait is how long a pass that waits is put off; requeue.Interval if it is not positive.
@@ -83,7 +82,7 @@ func Setup(mgr ctrl.Manager, o Options) error {
 		return true
 	})
 	r := newReconciler(noticing, o, conn, record)
-	if err := states.Count(mgr, o.Options, o.Shard, &v1alpha1.TalosClusterList{}); err != nil {
+	if err := shard.CountStates(mgr, o.Options, o.Shard, &v1alpha1.TalosClusterList{}); err != nil {
 		return err
 	}
 	ofMachines := o.Pace.Gathered(handler.EnqueueRequestsFromMapFunc(clusterOfMachine))
@@ -91,7 +90,7 @@ func Setup(mgr ctrl.Manager, o Options) error {
 		Named(controllerName).
 		WithOptions(o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosCluster{}, o.ForControllerRuntime())).
 		For(&v1alpha1.TalosCluster{}, builder.WithPredicates(resource.DesiredStateChanged())).
-		Watches(&v1alpha1.TalosMachine{}, ofMachines, builder.WithPredicates(pace.Later())).
+		Watches(&v1alpha1.TalosMachine{}, ofMachines, builder.WithPredicates(ratelimit.Later())).
 		Watches(&coordinationv1.Lease{}, handler.EnqueueRequestsFromMapFunc(clusterOfLabel), builder.WithPredicates(holderChanged())).
 		// Metadata only: no key ever gets into a cache.
 		WatchesMetadata(&corev1.Secret{}, handler.EnqueueRequestsFromMapFunc(clusterOfLabel)).

@@ -13,8 +13,8 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/declared"
 	"github.com/maesh/provider-ichor/internal/metrics"
+	"github.com/maesh/provider-ichor/internal/spec"
 )
 
 // snapshotTask has a snapshot of etcd taken if one is due: by an operation, like those that people ask for. One that was missed while the
@@ -33,7 +33,7 @@ func (e *external) snapshotTask(ctx context.Context, c *v1alpha1.TalosCluster, f
 		metrics.Snapshot(c.GetNamespace(), c.GetName(), since, time.Time{})
 		return nil, nil
 	}
-	due, err := declared.NextSnapshot(*schedule, since)
+	due, err := spec.NextSnapshot(*schedule, since)
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +45,7 @@ func (e *external) snapshotTask(ctx context.Context, c *v1alpha1.TalosCluster, f
 	if err != nil || tried == nil {
 		return nil, err
 	}
-	if due, err = declared.NextSnapshot(*schedule, *tried); err != nil || due.After(e.clock.Now()) {
+	if due, err = spec.NextSnapshot(*schedule, *tried); err != nil || due.After(e.clock.Now()) {
 		return nil, err
 	}
 	return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {

@@ -14,10 +14,10 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/clusterlock"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/install"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/metrics"
 )
 

@@ -21,10 +21,10 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/clusterlock"
 	"github.com/maesh/provider-ichor/internal/connect"
-	"github.com/maesh/provider-ichor/internal/controller/requeue"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/metrics"
 )
 

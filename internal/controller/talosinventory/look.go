@@ -8,10 +8,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/address"
-	"github.com/maesh/provider-ichor/internal/decide/site"
+	"github.com/maesh/provider-ichor/internal/decide/machinepolicy"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
 const (
@@ -54,7 +54,7 @@ func (r *reconciler) look(
 			out[i] = v1alpha1.InventoryMachineStatus{Name: m.Name, Address: m.Address}
 			if by := claims.By(m.Address, m.UUID); by != "" {
 				out[i].State, out[i].TakenBy = v1alpha1.InventoryTaken, by
-			} else if v := site.Check(policies, survey.Declared(m.Address, m.UUID, m.MaintenanceFingerprint)); v != nil {
+			} else if v := machinepolicy.Check(policies, survey.Declared(m.Address, m.UUID, m.MaintenanceFingerprint)); v != nil {
 				out[i].State, out[i].Message = v1alpha1.InventoryRefused, strings.ReplaceAll(v.Message, "spec.forProvider.", "")
 			} else {
 				ask(ctx, r.open(m.Address, m.MaintenanceFingerprint), m, claims, &out[i])

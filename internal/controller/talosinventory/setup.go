@@ -20,8 +20,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/controller/pace"
-	"github.com/maesh/provider-ichor/internal/controller/shard"
+	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
+	"github.com/maesh/provider-ichor/internal/kube/shard"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -29,7 +29,7 @@ import (
 const name = "talosinventory." + v1alpha1.Group
 
 // Setup adds a controller that reconciles TalosInventories. It looks at machines through the pool.
-func Setup(mgr ctrl.Manager, o controller.Options, p *pace.Pace, s shard.Shard, pool *talos.Pool) error {
+func Setup(mgr ctrl.Manager, o controller.Options, p *ratelimit.Pace, s shard.Shard, pool *talos.Pool) error {
 	r := &reconciler{
 		kube: mgr.GetClient(), reader: mgr.GetAPIReader(), poll: o.PollInterval,
 		open: func(address, fingerprint string) talosAPI { return pool.Maintenance(address, fingerprint) },
@@ -41,7 +41,7 @@ func Setup(mgr ctrl.Manager, o controller.Options, p *pace.Pace, s shard.Shard, 
 		Watches(
 			&v1alpha1.TalosMachine{},
 			handler.EnqueueRequestsFromMapFunc(r.listing),
-			builder.WithPredicates(resource.DesiredStateChanged(), pace.Later()),
+			builder.WithPredicates(resource.DesiredStateChanged(), ratelimit.Later()),
 		).
 		Complete(s.Only(mgr.GetClient(), &v1alpha1.TalosInventory{}, r))
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // TestNothingIsRenderedAtRest: what was found to agree is taken to, until either side moves.

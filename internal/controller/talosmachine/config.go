@@ -10,12 +10,12 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/declared"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
+	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos"
-	"github.com/maesh/provider-ichor/internal/versions"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // render returns the first configuration of a machine that runs the given version of Talos.
@@ -51,12 +51,12 @@ func (e *external) input(
 	if err != nil {
 		return machineconfig.Input{}, err
 	}
-	in := declared.Input(e.cluster, mg, e.clients.ImageFactory())
+	in := spec.Input(e.cluster, mg, e.clients.ImageFactory())
 	in.Given = last.Kubernetes
 	installer := e.installer()
 	if runs := e.cluster.Status.AtProvider.Versions; running == nil { // It joins others, who may have been upgraded by hand.
-		installer.Version = newest(installer.Version, versions.Oldest(runs.Talos))
-		in.KubernetesVersion = newest(in.KubernetesVersion, versions.Oldest(runs.Kubernetes))
+		installer.Version = newest(installer.Version, compat.Oldest(runs.Talos))
+		in.KubernetesVersion = newest(in.KubernetesVersion, compat.Oldest(runs.Kubernetes))
 	}
 	in.Bundle, in.Patches, in.Running, in.InstallImage = bundle, patches, running, installer.Ref()
 	switch err := installer.Fits(); {
@@ -69,14 +69,14 @@ func (e *external) input(
 	}
 	in.ContractVersion, _ = version.Get()
 	if in.KubeletVersion == "" && running == nil { // It joins others, whose API servers may be as old as the oldest kubelet.
-		in.KubeletVersion = versions.Oldest(e.cluster.Status.AtProvider.Versions.Kubernetes)
+		in.KubeletVersion = compat.Oldest(e.cluster.Status.AtProvider.Versions.Kubernetes)
 	}
 	return in, nil
 }
 
 // newest of a declared version and one that runs; empty if nobody is there yet.
 func newest(declared, runs string) string {
-	if versions.Newer(runs, declared) {
+	if compat.Newer(runs, declared) {
 		return runs
 	}
 	return declared
@@ -146,7 +146,7 @@ func (e *external) compare(ctx context.Context, mg *v1alpha1.TalosMachine) error
 	e.seen.config.Change = e.clients.Bundle().ChangeName(active)
 	e.seen.config.Drain = !active.Equal && machineconfig.ReplacesKubelet(desired, actual.Active)
 	from, to := machineconfig.APIServerVersion(actual.Active), machineconfig.APIServerVersion(desired)
-	e.seen.config.OneWay = versions.Minor(from) != versions.Minor(to)
+	e.seen.config.OneWay = compat.Minor(from) != compat.Minor(to)
 	mg.Status.AtProvider.Config.Diff = active.Diff
 	if err := e.compareDisk(mg, actual); err != nil {
 		return err
@@ -223,7 +223,7 @@ func known(a machineconfig.Answer) facts.Known[bool] {
 // patches reads the patches of a machine in the order in which they apply.
 func (e *external) patches(ctx context.Context, mg *v1alpha1.TalosMachine) ([]machineconfig.Patch, error) {
 	var all []machineconfig.Patch
-	for _, p := range declared.Patches(e.cluster, mg) {
+	for _, p := range spec.Patches(e.cluster, mg) {
 		patch, err := e.patch(ctx, mg.GetNamespace(), p)
 		if err != nil {
 			return nil, err
@@ -234,7 +234,7 @@ func (e *external) patches(ctx context.Context, mg *v1alpha1.TalosMachine) ([]ma
 }
 
 // patch reads one patch. Its Secret is read uncached: the provider does not cache Secrets.
-func (e *external) patch(ctx context.Context, namespace string, p declared.Patch) (machineconfig.Patch, error) {
+func (e *external) patch(ctx context.Context, namespace string, p spec.Patch) (machineconfig.Patch, error) {
 	if p.SecretKeyRef == nil {
 		return machineconfig.Patch{Name: p.Name, Data: []byte(p.Inline)}, nil
 	}

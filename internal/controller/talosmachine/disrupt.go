@@ -10,11 +10,11 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/clusterlock"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/eviction"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 )
 
 // A verb is one way to disturb the machine, and how that is told.

@@ -12,8 +12,8 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/clusterlock"
 	"github.com/maesh/provider-ichor/internal/disruption"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 )
 
 // letGo has the finalizer of a machine removed, as Crossplane does once the machine is gone or given up.

@@ -10,8 +10,8 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
-	"github.com/maesh/provider-ichor/internal/versions"
+	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // imagesDue are those of a newer Kubernetes that the machine has to fetch before any machine of the cluster is upgraded to it.
@@ -19,7 +19,7 @@ func (e *external) imagesDue(mg *v1alpha1.TalosMachine) (act.Images, error) {
 	wanted := e.cluster.Spec.ForProvider.Versions.Kubernetes
 	config, known := e.seen.Config.Get()
 	if !known || e.seen.desired == nil || mg.Status.AtProvider.Config.Images == wanted ||
-		!versions.Newer(wanted, machineconfig.KubeletVersion(config.Active)) {
+		!compat.Newer(wanted, machineconfig.KubeletVersion(config.Active)) {
 		return act.Images{}, nil
 	}
 	pods, kubelet, err := machineconfig.NextImages(e.seen.desired, config.Active, wanted)

@@ -13,10 +13,10 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
-	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 // releaseKubelets does what the controller of clusters does once all API servers run another version.
@@ -30,10 +30,10 @@ func (b *bench) releaseKubelets() {
 	}
 	c := &v1alpha1.TalosCluster{}
 	b.must(b.mgmt.Get(context.Background(), types.NamespacedName{Namespace: namespace, Name: clusterName}, c))
-	if slices.Contains(all, "") || c.GetAnnotations()[v1alpha1.AnnotationKubelets] == versions.Oldest(all) {
+	if slices.Contains(all, "") || c.GetAnnotations()[v1alpha1.AnnotationKubelets] == compat.Oldest(all) {
 		return
 	}
-	meta.AddAnnotations(c, map[string]string{v1alpha1.AnnotationKubelets: versions.Oldest(all)})
+	meta.AddAnnotations(c, map[string]string{v1alpha1.AnnotationKubelets: compat.Oldest(all)})
 	b.must(b.mgmt.Update(context.Background(), c))
 }
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
-	"github.com/maesh/provider-ichor/internal/versions"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // renderForMedium returns the first configuration of a machine, or an error if the machine would reject it. A machine in maintenance
@@ -20,12 +20,12 @@ func (e *external) renderForMedium(ctx context.Context, mg *v1alpha1.TalosMachin
 	if !known {
 		return nil, fmt.Errorf("cannot configure %q: its Talos version is unknown: %s", mg.GetName(), e.seen.Live.TalosVersion.Why())
 	}
-	desired := newest(e.cluster.Spec.ForProvider.Versions.Talos, versions.Oldest(e.cluster.Status.AtProvider.Versions.Talos))
+	desired := newest(e.cluster.Spec.ForProvider.Versions.Talos, compat.Oldest(e.cluster.Status.AtProvider.Versions.Talos))
 	config, err := e.render(ctx, mg, facts.Of(medium))
 	if err == nil {
 		err = checkKubernetes(medium, config)
 	}
-	if err == nil || versions.Minor(medium) == versions.Minor(desired) {
+	if err == nil || compat.Minor(medium) == compat.Minor(desired) {
 		return config, err
 	}
 	// The medium is the cause only if the desired Talos version accepts the configuration.
@@ -45,7 +45,7 @@ func checkKubernetes(talosVersion string, config []byte) error {
 		return err
 	}
 	for _, v := range all {
-		if err := versions.CheckKubernetes(talosVersion, v); err != nil {
+		if err := compat.CheckKubernetes(talosVersion, v); err != nil {
 			return fmt.Errorf("cannot use Kubernetes %s: %w", v, err)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/decide/site"
+	"github.com/maesh/provider-ichor/internal/decide/machinepolicy"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
@@ -32,7 +32,7 @@ func (e *external) mayReceive(ctx context.Context, mg *v1alpha1.TalosMachine) er
 	if err != nil {
 		return err
 	}
-	if violation := site.Check(policies, declared); violation != nil {
+	if violation := machinepolicy.Check(policies, declared); violation != nil {
 		err := fmt.Errorf("no configuration is sent to the machine: %w", violation)
 		mark(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.MachineNotAllowed, sentence(err))
 		return err

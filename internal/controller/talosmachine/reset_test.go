@@ -6,7 +6,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/controller/requeue"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
 )
 
 // TestResetThatDoesNotBegin has Talos answer OK to every reset and refuse it: a person is told so and what to do, and the

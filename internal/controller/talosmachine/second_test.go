@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/clusterlock"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 )
 
 // TestTheOtherProcessIsGivenTime has another process take the same work over in the midst of a pass: this one acts no more, and

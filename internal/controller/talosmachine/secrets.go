@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/declared"
+	"github.com/maesh/provider-ichor/internal/spec"
 )
 
 // patchSecrets wake machines up whose patches are in a Secret that has changed. Those Secrets are anybody's, so they are not cached: once a
@@ -93,7 +93,7 @@ func (s *patchSecrets) users(ctx context.Context) map[types.NamespacedName][]*v1
 		machines := s.finder.find(ctx, client.ObjectKeyFromObject(c), which)
 		for k := range machines {
 			m := &machines[k]
-			for _, p := range declared.Patches(c, m) {
+			for _, p := range spec.Patches(c, m) {
 				if inSecret(p.ConfigPatch) && s.machines.Has(m.GetUID()) {
 					nn := types.NamespacedName{Namespace: m.GetNamespace(), Name: p.SecretKeyRef.Name}
 					users[nn] = append(users[nn], m)

@@ -21,11 +21,10 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
-	"github.com/maesh/provider-ichor/internal/controller/pace"
-	"github.com/maesh/provider-ichor/internal/controller/requeue"
-	"github.com/maesh/provider-ichor/internal/controller/shard"
-	"github.com/maesh/provider-ichor/internal/controller/states"
 	"github.com/maesh/provider-ichor/internal/disruption"
+	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
+	"github.com/maesh/provider-ichor/internal/kube/shard"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
@@ -52,7 +51,7 @@ type Options struct {
 	// Shard is the clusters that this replica works on.
 	Shard shard.Shard
 	// Pace of all controllers.
-	Pace *pace.Pace
+	Pace *ratelimit.Pace
 	// Clock of everything that takes the time.
 	Clock clock.WithTicker
 	// Wait is how long a pass that waits is put off; requeue.Interval if it is not positive.
@@ -118,14 +117,14 @@ func Setup(mgr ctrl.Manager, o Options) error {
 		noticing,
 		resource.ManagedKind(v1alpha1.TalosMachineGroupVersionKind),
 		reconcilerOptions(noticing, o, name, c, record)...)
-	if err := states.Count(mgr, o.Options, o.Shard, &v1alpha1.TalosMachineList{}); err != nil {
+	if err := shard.CountStates(mgr, o.Options, o.Shard, &v1alpha1.TalosMachineList{}); err != nil {
 		return err
 	}
 	return ctrl.NewControllerManagedBy(mgr).
 		Named(name).
 		WithOptions(o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosMachine{}, o.ForControllerRuntime())).
 		For(&v1alpha1.TalosMachine{}, builder.WithPredicates(resource.DesiredStateChanged())).
-		Watches(&v1alpha1.TalosCluster{}, find.ofCluster(), builder.WithPredicates(resource.DesiredStateChanged(), pace.Later())).
+		Watches(&v1alpha1.TalosCluster{}, find.ofCluster(), builder.WithPredicates(resource.DesiredStateChanged(), ratelimit.Later())).
 		Watches(&v1alpha1.ProviderConfig{}, find.ofConfig(v1alpha1.ProviderConfigKind)).
 		Watches(&v1alpha1.ClusterProviderConfig{}, find.ofConfig(v1alpha1.ClusterProviderConfigKind)).
 		Watches(&v1alpha1.TalosMachine{}, find.nextInTurn(), builder.WithPredicates(movesOn())).

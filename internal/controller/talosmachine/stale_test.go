@@ -13,7 +13,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/controller/requeue"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/deleteguard"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
@@ -20,9 +21,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/install"
 	"github.com/maesh/provider-ichor/internal/decide/step"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
 	"github.com/maesh/provider-ichor/internal/survey"
-	"github.com/maesh/provider-ichor/internal/versions"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // showLive writes what the machine itself told into the status.
@@ -62,7 +62,7 @@ func showEarlier(at *v1alpha1.TalosMachineObservation, l facts.Live) {
 func hasUnusedInstall(mg *v1alpha1.TalosMachine, l facts.Live) bool {
 	r, err := mg.ChangeRecord()
 	runs, known := l.TalosVersion.Get()
-	return err == nil && known && (r.Prepared || r.BootID != "") && versions.Newer(strings.TrimPrefix(r.Talos, "Talos "), runs)
+	return err == nil && known && (r.Prepared || r.BootID != "") && compat.Newer(strings.TrimPrefix(r.Talos, "Talos "), runs)
 }
 
 // showFacts writes what a survey of the cluster tells of this machine into the status.

@@ -13,12 +13,12 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/declared"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
-	"github.com/maesh/provider-ichor/internal/versions"
+	"github.com/maesh/provider-ichor/internal/spec"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 const (
@@ -61,7 +61,7 @@ func (e *external) compareAll(ctx context.Context, mg *v1alpha1.TalosMachine, f 
 func (e *external) isWithdrawn(r v1alpha1.ChangeRecord) bool {
 	version := strings.TrimPrefix(r.Talos, "Talos ")
 	runs, known := e.seen.Live.TalosVersion.Get()
-	return versions.Newer(version, e.cluster.Spec.ForProvider.Versions.Talos) && (!known || runs != version)
+	return compat.Newer(version, e.cluster.Spec.ForProvider.Versions.Talos) && (!known || runs != version)
 }
 
 // seeTalos says how far the machine is on its way to another Talos, in the words of a configuration.
@@ -81,9 +81,9 @@ func (e *external) seeTalos(ctx context.Context, mg *v1alpha1.TalosMachine, r v1
 	c.Active, c.NeedsReboot, c.Tentative, c.AwaitsRevert = facts.Of(false), facts.Of(true), false, false
 	c.Persistent = facts.Of(given && installed)
 	c.FellBack = given && r.BootID != "" && !now && (r.Prepared || r.Again)
-	c.WithReboot = versions.UpgradesWithReboot(runs) || machineconfig.LosesKernelArgs(running.Active)
+	c.WithReboot = compat.UpgradesWithReboot(runs) || machineconfig.LosesKernelArgs(running.Active)
 	c.Installed = r.Prepared && now && !c.WithReboot
-	c.OneWay = !c.Withdrawn && versions.ChangesEtcd(runs, strings.TrimPrefix(c.Talos, "Talos "))
+	c.OneWay = !c.Withdrawn && compat.ChangesEtcd(runs, strings.TrimPrefix(c.Talos, "Talos "))
 	e.seen.talos = act.Upgrade{Image: c.Change, WithReboot: c.WithReboot}
 	return nil
 }
@@ -120,17 +120,17 @@ func (e *external) nextTalos() (name, image string, err error) {
 		return "", "", fmt.Errorf("cannot upgrade Talos with spec.forProvider.installer.image of TalosCluster %q: %w", e.cluster.GetName(), err)
 	}
 	unknown := slices.Concat(machineconfig.ExperimentalEtcdArgs(running.Active), machineconfig.ExperimentalEtcdArgs(e.seen.desired))
-	if slices.Sort(unknown); len(unknown) > 0 && versions.ChangesEtcd(runs, wanted) {
+	if slices.Sort(unknown); len(unknown) > 0 && compat.ChangesEtcd(runs, wanted) {
 		return "", "", fmt.Errorf("cannot upgrade Talos: the etcd of %s does not start with %s. Declare %s again, take it out of "+
 			"cluster.etcd.extraArgs, and go on when all control planes run that", wanted, strings.Join(slices.Compact(unknown), ", "), runs)
 	}
 	// Where admission was not asked, or did not know yet what the machine runs.
-	return "Talos " + wanted, image, versions.CheckTalosStep([]string{runs}, wanted)
+	return "Talos " + wanted, image, compat.CheckTalosStep([]string{runs}, wanted)
 }
 
 // installer of the declared version of Talos that fits the machine.
 func (e *external) installer() machineconfig.Installer {
-	i := declared.Installer(e.cluster, e.clients.ImageFactory())
+	i := spec.Installer(e.cluster, e.clients.ImageFactory())
 	runs, _ := e.seen.Image.Get()
 	i.Platform, i.SecureBoot = runs.Platform, runs.SecureBoot
 	return i
@@ -145,7 +145,7 @@ func (e *external) correctedFirst(f facts.Cluster, image string) bool {
 
 // upgradeDue reports whether the machine needs a Talos upgrade that is not deferred.
 func (e *external) upgradeDue() bool {
-	return e.needsUpgrade() && !e.clients.DefersUpgrade(declared.Build(e.cluster))
+	return e.needsUpgrade() && !e.clients.DefersUpgrade(spec.Build(e.cluster))
 }
 
 // deferredUpgrade explains why the machine does not get the Talos upgrade that it needs, or is empty.
@@ -163,7 +163,7 @@ func (e *external) needsUpgrade() bool {
 	p := e.cluster.Spec.ForProvider
 	runs, known := e.seen.Live.TalosVersion.Get()
 	if !known || runs != p.Versions.Talos {
-		return known && versions.Newer(p.Versions.Talos, runs)
+		return known && compat.Newer(p.Versions.Talos, runs)
 	}
 	image, known := e.seen.Image.Get()
 	wanted := e.installer().MadeFrom()

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/rollout"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
-	"github.com/maesh/provider-ichor/internal/versions"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // otherVersions says which versions a machine runs that are newer than the declared ones, and what to do; empty if there are none.
@@ -21,7 +21,7 @@ func (e *external) otherVersions() string {
 func (e *external) heldKubelet(f facts.Cluster) string {
 	wanted := e.cluster.Spec.ForProvider.Versions.Kubernetes
 	config, _ := e.seen.Config.Get()
-	if runs := machineconfig.KubeletVersion(config.Active); !versions.Newer(wanted, runs) {
+	if runs := machineconfig.KubeletVersion(config.Active); !compat.Newer(wanted, runs) {
 		return ""
 	}
 	held := rollout.HoldsKubelets(f, wanted)
@@ -32,11 +32,11 @@ func (e *external) heldKubelet(f facts.Cluster) string {
 func (e *external) newerTalos() string {
 	runs, _ := e.seen.Live.TalosVersion.Get()
 	wanted := e.cluster.Spec.ForProvider.Versions.Talos
-	if !versions.Newer(runs, wanted) {
+	if !compat.Newer(runs, wanted) {
 		return ""
 	}
 	way := e.declare("talos", runs)
-	if err := versions.CheckTalos(runs); err != nil {
+	if err := compat.CheckTalos(runs); err != nil {
 		way = "Update the provider: " + err.Error()
 	}
 	return fmt.Sprintf("The machine runs Talos %s, which is newer than the declared %s. It is not turned back. %s", runs, wanted, way)
@@ -52,7 +52,7 @@ func (e *external) newerKubernetes() string {
 	}
 	wanted, newest := e.cluster.Spec.ForProvider.Versions.Kubernetes, ""
 	for _, runs := range all {
-		if versions.Newer(runs, wanted) && (newest == "" || versions.Newer(runs, newest)) {
+		if compat.Newer(runs, wanted) && (newest == "" || compat.Newer(runs, newest)) {
 			newest = runs
 		}
 	}

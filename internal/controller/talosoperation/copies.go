@@ -11,11 +11,11 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
-	"github.com/maesh/provider-ichor/internal/controller/requeue"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/restore"
 	"github.com/maesh/provider-ichor/internal/decide/step"
-	"github.com/maesh/provider-ichor/internal/snapshot"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
+	"github.com/maesh/provider-ichor/internal/snapshotstore"
 )
 
 // copying is the purpose of the background call that copies etcd data.
@@ -89,19 +89,19 @@ func (p *pass) saveNext(
 }
 
 // describeCopy returns the description of the nth copy, without the fields that depend on its content.
-func (p *pass) describeCopy(cluster *v1alpha1.TalosCluster, source restore.Source, n int) snapshot.Snapshot {
+func (p *pass) describeCopy(cluster *v1alpha1.TalosCluster, source restore.Source, n int) snapshotstore.Snapshot {
 	live, _ := source.Machine.Live.Get()
 	version, _ := live.TalosVersion.Get()
 	at := source.Position
-	return snapshot.Snapshot{
+	return snapshotstore.Snapshot{
 		Name: fmt.Sprintf("%s-%d-%s", snapshotName(p.op), n, source.Machine.Name), ClusterID: meta.GetExternalName(cluster),
 		TakenAt: p.clock.Now().UTC(), Machine: source.Machine.Name, TalosVersion: version,
-		Copy: snapshot.Copy{SavedBy: snapshotName(p.op), BootID: at.BootID, Responds: at.Responds, Index: at.Index},
+		Copy: snapshotstore.Copy{SavedBy: snapshotName(p.op), BootID: at.BootID, Responds: at.Responds, Index: at.Index},
 	}
 }
 
 // saveCopy stores the etcd data of a machine. A damaged or foreign database is stored too, because the restore is about to wipe it.
-func saveCopy(ctx context.Context, keeper Keeper, m act.Machine, source restore.Source, s snapshot.Snapshot) error {
+func saveCopy(ctx context.Context, keeper Keeper, m act.Machine, source restore.Source, s snapshotstore.Snapshot) error {
 	db, err := fetchDatabase(ctx, m, source)
 	if err != nil {
 		live, _ := source.Machine.Live.Get()
@@ -124,15 +124,15 @@ func saveCopy(ctx context.Context, keeper Keeper, m act.Machine, source restore.
 }
 
 // fetchDatabase prefers a snapshot, and reads the database file if the member cannot stream a snapshot.
-func fetchDatabase(ctx context.Context, m act.Machine, source restore.Source) (*snapshot.Database, error) {
+func fetchDatabase(ctx context.Context, m act.Machine, source restore.Source) (*snapshotstore.Database, error) {
 	if !source.Snapshots {
-		return snapshot.FetchFile(ctx, m.EtcdDatabase)
+		return snapshotstore.FetchFile(ctx, m.EtcdDatabase)
 	}
-	db, snapshotErr := snapshot.FetchSnapshot(ctx, m.Snapshot)
+	db, snapshotErr := snapshotstore.FetchSnapshot(ctx, m.Snapshot)
 	if snapshotErr == nil {
 		return db, nil
 	}
-	db, err := snapshot.FetchFile(ctx, m.EtcdDatabase)
+	db, err := snapshotstore.FetchFile(ctx, m.EtcdDatabase)
 	if err != nil {
 		return nil, fmt.Errorf("%w; %w", snapshotErr, err)
 	}
@@ -140,13 +140,13 @@ func fetchDatabase(ctx context.Context, m act.Machine, source restore.Source) (*
 }
 
 // findSnapshot returns the snapshot that the operation names, or else the snapshot with the most recent data.
-func (p *pass) findSnapshot(ctx context.Context, f facts.Cluster, keeper Keeper) (snapshot.Snapshot, error) {
+func (p *pass) findSnapshot(ctx context.Context, f facts.Cluster, keeper Keeper) (snapshotstore.Snapshot, error) {
 	if name := p.op.Spec.Restore.Snapshot; name != "" {
 		return keeper.Get(ctx, name)
 	}
 	all, err := keeper.List(ctx)
 	if err != nil {
-		return snapshot.Snapshot{}, err
+		return snapshotstore.Snapshot{}, err
 	}
 	candidates := make([]restore.Candidate, 0, len(all))
 	for _, s := range all {
@@ -157,13 +157,13 @@ func (p *pass) findSnapshot(ctx context.Context, f facts.Cluster, keeper Keeper)
 	if name := restore.Select(f, snapshotName(p.op), candidates); name != "" {
 		return keeper.Get(ctx, name)
 	}
-	return snapshot.Snapshot{}, errors.New("the snapshot store has no usable snapshot, and the reachable control planes have no usable " +
+	return snapshotstore.Snapshot{}, errors.New("the snapshot store has no usable snapshot, and the reachable control planes have no usable " +
 		"etcd data" + describeUnusable(all, snapshotName(p.op)) + ". Set spec.snapshots of the ProviderConfig to a store that has a " +
 		"snapshot of this cluster")
 }
 
 // describeUnusable lists the copies of a restore that cannot be selected, in parentheses. It is empty if there are none.
-func describeUnusable(all []snapshot.Snapshot, savedBy string) string {
+func describeUnusable(all []snapshotstore.Snapshot, savedBy string) string {
 	var found []string
 	for _, s := range all {
 		switch {

@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/snapshot"
+	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
@@ -25,7 +25,7 @@ func (w *world) storeNightly() {
 	w.t.Helper()
 	data, err := kit.EtcdDatabase{Content: "the nightly snapshot", Revision: nightlyRevision}.Snapshot()
 	w.must(err)
-	s := snapshot.Snapshot{Name: nightly, TakenAt: w.clock.Now().AddDate(0, 0, -1), Revision: nightlyRevision}
+	s := snapshotstore.Snapshot{Name: nightly, TakenAt: w.clock.Now().AddDate(0, 0, -1), Revision: nightlyRevision}
 	_, err = w.kept.Take(w.t.Context(), s, func(_ context.Context, to io.Writer) error {
 		_, err := to.Write(data)
 		return err
@@ -34,11 +34,11 @@ func (w *world) storeNightly() {
 }
 
 // copies returns the latest copy of each machine.
-func (w *world) copies() map[string]snapshot.Snapshot {
+func (w *world) copies() map[string]snapshotstore.Snapshot {
 	w.t.Helper()
 	all, err := w.kept.List(w.t.Context())
 	w.must(err)
-	latest := map[string]snapshot.Snapshot{}
+	latest := map[string]snapshotstore.Snapshot{}
 	for _, s := range slices.Backward(all) {
 		if s.Name != nightly {
 			latest[s.Machine] = s

@@ -8,7 +8,7 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/snapshot"
+	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
@@ -22,11 +22,11 @@ func TestRestoreFromTalosctlSnapshot(t *testing.T) {
 			spec := toRestore("cp-2", "cp-3")
 			spec.Restore.Snapshot, spec.Restore.ClusterID = "db.snapshot", "id"
 			w := newWorld(t, 3, spec)
-			c, store := w.cluster(), snapshot.Directory(t.TempDir())
+			c, store := w.cluster(), snapshotstore.Directory(t.TempDir())
 			meta.SetExternalName(c, "id")
 			w.must(w.mgmt.Update(t.Context(), c))
 			w.must(store.Put(t.Context(), "prod/db.snapshot", bytes.NewReader(file)))
-			w.kept = snapshot.NewKeeper(store, "prod", snapshot.Keys{})
+			w.kept = snapshotstore.NewKeeper(store, "prod", snapshotstore.Keys{})
 			w.loseQuorum()
 			w.requireCopiesBeforeWipes()
 			if name == "Intact" {

@@ -26,15 +26,15 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
-	"github.com/maesh/provider-ichor/internal/clusterlock"
 	"github.com/maesh/provider-ichor/internal/connect"
-	"github.com/maesh/provider-ichor/internal/controller/requeue"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
-	"github.com/maesh/provider-ichor/internal/snapshot"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
+	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
@@ -54,7 +54,7 @@ type world struct {
 	together, most int
 
 	// kept are the snapshots of the cluster. Shut is why they cannot be reached.
-	kept *snapshot.Keeper
+	kept *snapshotstore.Keeper
 	shut error
 }
 
@@ -65,7 +65,7 @@ func newWorld(t *testing.T, controlPlanes int, spec v1alpha1.TalosOperationSpec)
 		Cluster: fakecluster.New(t),
 		t:       t,
 		clock:   kit.FakeClock(),
-		kept:    snapshot.NewKeeper(snapshot.Directory(t.TempDir()), "prod", snapshot.Keys{}),
+		kept:    snapshotstore.NewKeeper(snapshotstore.Directory(t.TempDir()), "prod", snapshotstore.Keys{}),
 	}
 	w.mgmt = kit.FakeManagement(t, w.counting())
 	w.create(&v1alpha1.TalosCluster{

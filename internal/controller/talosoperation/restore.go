@@ -16,13 +16,13 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
-	"github.com/maesh/provider-ichor/internal/controller/requeue"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/restore"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
-	"github.com/maesh/provider-ichor/internal/snapshot"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
+	"github.com/maesh/provider-ichor/internal/snapshotstore"
 )
 
 // restore takes the cluster back to a snapshot of its etcd. The snapshot is in the store, and known to be whole, before anything is wiped.
@@ -164,7 +164,7 @@ func (p *pass) choose(ctx context.Context, cluster *v1alpha1.TalosCluster, f fac
 }
 
 // verified reports whether a snapshot was read to its end since this process began. That can take minutes.
-func (p *pass) verified(keeper Keeper, s snapshot.Snapshot) (bool, error) {
+func (p *pass) verified(keeper Keeper, s snapshotstore.Snapshot) (bool, error) {
 	by := facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(p.op.GetUID()), Purpose: verifying}.String()
 	call := act.Call{Step: step.Snapshot, With: s.Name}
 	last, failure := p.background.Last(by)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/clusterlock"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 )
 
 func toRestore(lost ...string) v1alpha1.TalosOperationSpec {

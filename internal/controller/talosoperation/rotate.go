@@ -15,13 +15,13 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
-	"github.com/maesh/provider-ichor/internal/controller/requeue"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/rotation"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // rotate takes the rotation of an authority one phase further, once every machine has taken the last one on.

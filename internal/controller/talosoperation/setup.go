@@ -20,11 +20,11 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
-	"github.com/maesh/provider-ichor/internal/controller/pace"
-	"github.com/maesh/provider-ichor/internal/controller/requeue"
-	"github.com/maesh/provider-ichor/internal/controller/shard"
 	"github.com/maesh/provider-ichor/internal/disruption"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
+	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
+	"github.com/maesh/provider-ichor/internal/kube/shard"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 const name = "talosoperation." + v1alpha1.Group
@@ -52,7 +52,7 @@ type Options struct {
 	// Shard is the clusters that this replica works on.
 	Shard shard.Shard
 	// Pace of all controllers.
-	Pace *pace.Pace
+	Pace *ratelimit.Pace
 	// Clock of everything that takes the time.
 	Clock clock.PassiveClock
 	// Wait is how long a pass that waits is put off; requeue.Interval if it is not positive.
@@ -92,7 +92,7 @@ func Setup(mgr ctrl.Manager, o Options) error {
 		Watches(
 			&v1alpha1.TalosMachine{},
 			handler.EnqueueRequestsFromMapFunc(r.ofMachine),
-			builder.WithPredicates(resource.DesiredStateChanged(), pace.Later()),
+			builder.WithPredicates(resource.DesiredStateChanged(), ratelimit.Later()),
 		).
 		// Labels of a cluster say which replica carries out its operations.
 		Watches(

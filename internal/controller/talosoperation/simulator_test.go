@@ -28,13 +28,13 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
-	"github.com/maesh/provider-ichor/internal/clusterlock"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/disruption"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
-	"github.com/maesh/provider-ichor/internal/snapshot"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/simulator"
 )
@@ -116,7 +116,7 @@ func newSimulation(t *testing.T) *simulation {
 	s.access, err = connector.Cluster(t.Context(), cluster)
 	s.must(err)
 	surveyor, locks := survey.New(mgmt, connector, now), disruption.NewLocker(clusterlock.New(mgmt, mgmt, now), mgmt)
-	keeper := snapshot.NewKeeper(snapshot.Directory(t.TempDir()), clusterName, snapshot.Keys{})
+	keeper := snapshotstore.NewKeeper(snapshotstore.Directory(t.TempDir()), clusterName, snapshotstore.Keys{})
 	s.reconciler = &reconciler{
 		kube: mgmt, reader: mgmt, survey: surveyor, clock: now, events: event.NewNopRecorder(), wait: time.Second, locks: locks,
 		runner: disruption.NewRunner(locks, surveyor, act.New(mgmt, now, background)), background: background,

@@ -21,16 +21,16 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/operation"
 	"github.com/maesh/provider-ichor/internal/decide/step"
-	"github.com/maesh/provider-ichor/internal/snapshot"
+	"github.com/maesh/provider-ichor/internal/snapshotstore"
 )
 
-// A Keeper keeps the snapshots of one cluster. *snapshot.Keeper satisfies it.
+// A Keeper keeps the snapshots of one cluster. *snapshotstore.Keeper satisfies it.
 type Keeper interface {
-	Take(ctx context.Context, s snapshot.Snapshot, read func(ctx context.Context, to io.Writer) error) (snapshot.Snapshot, error)
-	Get(ctx context.Context, name string) (snapshot.Snapshot, error)
-	List(ctx context.Context) ([]snapshot.Snapshot, error)
-	Copies(ctx context.Context, savedBy string) ([]snapshot.Snapshot, error)
-	Read(ctx context.Context, s snapshot.Snapshot, to io.Writer) error
+	Take(ctx context.Context, s snapshotstore.Snapshot, read func(ctx context.Context, to io.Writer) error) (snapshotstore.Snapshot, error)
+	Get(ctx context.Context, name string) (snapshotstore.Snapshot, error)
+	List(ctx context.Context) ([]snapshotstore.Snapshot, error)
+	Copies(ctx context.Context, savedBy string) ([]snapshotstore.Snapshot, error)
+	Read(ctx context.Context, s snapshotstore.Snapshot, to io.Writer) error
 	Prune(ctx context.Context, keep int) error
 }
 
@@ -59,7 +59,7 @@ func (p *pass) snapshot(ctx context.Context, cluster *v1alpha1.TalosCluster, f f
 // taken is the snapshot that this operation takes, once the store has it. It is nil until then.
 func (p *pass) taken(
 	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper Keeper,
-) (*snapshot.Snapshot, reconcile.Result, error) {
+) (*snapshotstore.Snapshot, reconcile.Result, error) {
 	s, err := keeper.Get(ctx, snapshotName(p.op))
 	by := facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(p.op.GetUID()), Purpose: string(step.Snapshot)}.String()
 	call, failure := p.background.Last(by)
@@ -110,7 +110,7 @@ func (p *pass) take(
 	}
 	live, _ := m.Live.Get()
 	version, _ := live.TalosVersion.Get()
-	s := snapshot.Snapshot{
+	s := snapshotstore.Snapshot{
 		Name: snapshotName(p.op), ClusterID: meta.GetExternalName(cluster), TakenAt: p.clock.Now().UTC(), Machine: m.Name,
 		Revision: max(revision(ctx, clients), 0), TalosVersion: version, Rotates: p.op.Spec.Snapshot != nil && p.op.Spec.Snapshot.Keep > 0,
 	}
@@ -139,7 +139,7 @@ func revision(ctx context.Context, c Clients) int64 {
 }
 
 // kept writes down which snapshot there is. That older ones cannot be deleted keeps nobody from taking the next one.
-func (p *pass) kept(ctx context.Context, cluster *v1alpha1.TalosCluster, keeper Keeper, s snapshot.Snapshot) error {
+func (p *pass) kept(ctx context.Context, cluster *v1alpha1.TalosCluster, keeper Keeper, s snapshotstore.Snapshot) error {
 	o := v1alpha1.SnapshotObservation{
 		Name: s.Name, TakenAt: metav1.NewTime(s.TakenAt), Machine: s.Machine, Revision: s.Revision, Size: s.Size, SHA256: s.SHA256,
 	}

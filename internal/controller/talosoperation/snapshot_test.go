@@ -8,7 +8,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/snapshot"
+	"github.com/maesh/provider-ichor/internal/snapshotstore"
 )
 
 func snapshots(keep int) v1alpha1.TalosOperationSpec {
@@ -71,4 +71,4 @@ func TestSnapshotCutOff(t *testing.T) {
 	w.until("it is over", w.is(v1alpha1.OperationSucceeded))
 }
 
-var _ Keeper = &snapshot.Keeper{}
+var _ Keeper = &snapshotstore.Keeper{}

@@ -18,10 +18,10 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/controller/requeue"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/operation"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
 )
 
 // Reasons of events.

@@ -14,9 +14,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/maesh/provider-ichor/internal/address"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/address"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 

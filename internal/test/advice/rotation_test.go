@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // TakenOn is what a machine shows to clients of either authority of the Talos API, by the configuration that it runs.

@@ -15,7 +15,7 @@ import (
 // speakers are the packages whose texts people read in conditions and in refusals.
 var speakers = []string{
 	"act",
-	"clusterlock",
+	"kube/clusterlock",
 	"connect",
 	"controller/taloscluster",
 	"controller/talosmachine",

@@ -90,15 +90,15 @@ var steps = []row{
 	{kube + "core/v1.NodeInterface.Delete", []string{"internal/act.Actor.DeleteNode"}},
 	{"k8s.io/kubectl/pkg/drain.Helper.EvictPod", []string{"internal/act.evict"}},
 	{"sigs.k8s.io/controller-runtime/pkg/client.Writer.Delete", []string{
-		"internal/clusterlock.Locks.delete", "internal/controller/taloscluster.keeper.remove",
-		"internal/cli.Call.allowAndDelete", // A person has typed the name of the machine.
+		"internal/kube/clusterlock.Locks.delete", "internal/controller/taloscluster.keeper.remove",
+		"internal/ichorctl.Call.allowAndDelete", // A person has typed the name of the machine.
 	}},
 }
 
 // proofs are the locks and permits that stand before a step.
 var proofs = []row{
-	{"internal/clusterlock.Locks.Acquire", nil},
-	{"internal/clusterlock.Locks.Join", nil},
+	{"internal/kube/clusterlock.Locks.Acquire", nil},
+	{"internal/kube/clusterlock.Locks.Join", nil},
 	{"internal/disruption.Locks.Acquire", []string{"internal/disruption.Locker.AcquireDisruptiveLock"}},
 	{"internal/disruption.Locks.Join", []string{"internal/disruption.Locker.AcquireDisruptiveLock"}},
 	{"internal/decide/step.grant", []string{"internal/decide/step.Target.Act"}},
@@ -114,7 +114,7 @@ var proofs = []row{
 		"internal/decide/configure.change.takeBack",
 		"internal/decide/configure.change.try",
 		"internal/decide/configure.change.updateNode",
-		"internal/decide/manifests.Next",
+		"internal/decide/upgrade.SyncManifests",
 		"internal/decide/operation.turn.defragmented",
 		"internal/decide/operation.turn.note",
 		"internal/decide/reboot.Reboot.Uncordon",
@@ -154,7 +154,7 @@ var outside = []row{
 var counts = []row{
 	{"apis/v1alpha1.TalosMachine.IsApprovedControlPlane", []string{
 		"internal/survey.CountApprovedControlPlanes", "internal/controller/talosmachine.removing.Exempt",
-		"internal/view.chain.other", // It shows which one makes the number even, and counts none.
+		"internal/ichorctl/view.chain.other", // It shows which one makes the number even, and counts none.
 	}},
 	{"internal/survey.CountApprovedControlPlanes", []string{
 		"internal/disruption.Locker.AcquireDisruptiveLock", "internal/survey.Surveyor.ApprovedControlPlanes",

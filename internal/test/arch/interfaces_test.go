@@ -77,7 +77,7 @@ func wrongFields(t *tree) []problem {
 	forbidden["Acquire"] = true
 	var found []problem
 	for _, p := range t.product() {
-		if within(short(p.PkgPath), "internal/act", "internal/talos", "internal/clusterlock") {
+		if pkg := short(p.PkgPath); pkg == "internal/talos" || within(pkg, "internal/act", "internal/kube/clusterlock") {
 			continue
 		}
 		for id, o := range p.TypesInfo.Defs {

@@ -18,9 +18,9 @@ var cached = map[string]string{
 	"internal/survey.Index":                      "it finds twins for status, and for a first judgement at admission",
 	"internal/webhook.atFirst":                   "what it refuses is judged again, and controllers look before they send anything",
 	"internal/survey.Told":                       "people are told in advance what they would be told, and nothing is done",
-	"internal/view.Read":                         "people look at it, and nothing is decided on it",
+	"internal/ichorctl/view.Read":                "people look at it, and nothing is decided on it",
 	"internal/controller/talosmachine.newFinder": "it tells which machines an event wakes, and each looks for itself",
-	"internal/view.Objects.ReadEvents":           "it shows people what happened, and decides nothing",
+	"internal/ichorctl/view.Objects.ReadEvents":  "it shows people what happened, and decides nothing",
 }
 
 // wrongReaders finds values that become a client.Reader in the product and do not come from GetAPIReader. The type is the
@@ -33,7 +33,7 @@ func (t *tree) wrongReaders(cached map[string]string) []problem {
 	seen := 0
 	unseen := maps.Clone(cached)
 	for _, p := range t.product() {
-		if p.PkgPath == module+"/internal/fresh" {
+		if p.PkgPath == module+"/internal/kube/consistent" {
 			continue // It is what GetAPIReader gives. Its own tests show that it never returns what a cache alone says.
 		}
 		c := readers{tree: t, pkg: p, cached: cached, unseen: unseen}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/controller/shard"
+	"github.com/maesh/provider-ichor/internal/kube/shard"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/kit/product"
 )

@@ -1,8 +1,8 @@
 package model
 
 import (
-	"github.com/maesh/provider-ichor/internal/clusterlock"
 	decision "github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 )
 
 // look begins a pass. What it sees is what it acts on, whatever happens before it has the lock.

@@ -12,7 +12,7 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/address"
+	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
 // A Machine as it is declared.

@@ -16,8 +16,8 @@ import (
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/maesh/provider-ichor/internal/controller"
-	"github.com/maesh/provider-ichor/internal/controller/pace"
-	"github.com/maesh/provider-ichor/internal/fresh"
+	"github.com/maesh/provider-ichor/internal/kube/consistent"
+	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/webhook"
@@ -32,7 +32,7 @@ func Options(t *testing.T, poll time.Duration) controller.Options {
 	pool := talos.NewPool(talos.Options{})
 	t.Cleanup(pool.Close)
 	clk := clock.RealClock{}
-	return controller.Options{Options: kit.Controllers(poll), Clock: clk, Pace: pace.New(clk, poll, unlimited), Pool: pool}
+	return controller.Options{Options: kit.Controllers(poll), Clock: clk, Pace: ratelimit.New(clk, poll, unlimited), Pool: pool}
 }
 
 // Client reaches a management cluster with all kinds that the provider knows.
@@ -61,7 +61,7 @@ func Manager(t *testing.T, api *rest.Config, change ...func(*ctrl.Options)) ctrl
 	}
 	mgr, err := ctrl.NewManager(api, o)
 	must(t, err)
-	mgr, err = fresh.Manager(mgr)
+	mgr, err = consistent.Manager(mgr)
 	must(t, err)
 	return mgr
 }

@@ -1,0 +1,207 @@
+package adopt
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/test/kit"
+)
+
+// A box is a machine that answers with what it was given.
+type box struct {
+	uuid, talos, schematic, node, disk string
+
+	config []byte
+	err    error
+}
+
+func (b box) System(context.Context) (talos.System, error) {
+	return talos.System{UUID: b.uuid}, b.err
+}
+func (b box) Version(context.Context) (string, error) { return b.talos, nil }
+func (b box) Image(context.Context) (talos.Image, error) {
+	return talos.Image{Schematic: b.schematic}, nil
+}
+func (b box) Nodename(context.Context) (string, error)   { return b.node, nil }
+func (b box) SystemDisk(context.Context) (string, error) { return b.disk, nil }
+func (b box) Config(context.Context) (talos.Config, error) {
+	return talos.Config{Active: b.config}, nil
+}
+
+// keys of a cluster that began with a version of Talos.
+func keys(t *testing.T, version string) *machineconfig.Bundle {
+	t.Helper()
+	b, err := machineconfig.Sample()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b.BeganWith(version)
+}
+
+// made is the configuration of a machine of a cluster that began with some Talos, and has patches of people.
+func made(t *testing.T, b *machineconfig.Bundle, name, role string, patches ...string) []byte {
+	t.Helper()
+	in := machineconfig.Input{
+		Bundle: b, ClusterName: "old", Endpoint: "https://192.0.2.10:6443", KubernetesVersion: "v1.35.4", TalosVersion: b.Contract(),
+		Role: role, Hostname: name, InstallDisk: "/dev/nvme0n1", InstallImage: machineconfig.Installer{Version: b.Contract()}.Ref(),
+	}
+	for _, p := range patches {
+		in.Patches = append(in.Patches, machineconfig.Patch{Name: "patch", Data: []byte(p)})
+	}
+	data, err := machineconfig.Render(in)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data
+}
+
+const (
+	shared  = "machine: {sysctls: {net.core.somaxconn: \"65535\"}, kubelet: {extraArgs: {feature-gates: A=true}}}"
+	control = "cluster: {allowSchedulingOnControlPlanes: true}"
+	network = "machine: {network: {interfaces: [{interface: eth0, addresses: [%s/24]}]}}"
+)
+
+// TestDeclare reads a cluster that somebody has made and patched, and wants it declared so that next to nothing would change. Run it with
+// -rewrite to write down what is declared now.
+func TestDeclare(t *testing.T) {
+	bundle := keys(t, "v1.13.9")
+	boxes := map[string]box{}
+	for i, name := range []string{"cp-1", "cp-2", "cp-3", "w-1"} {
+		at, role, patches := fmt.Sprintf("192.0.2.%d", 11+i), machineconfig.RoleControlPlane, []string{shared, control}
+		if name == "w-1" {
+			role, patches = machineconfig.RoleWorker, patches[:1]
+		}
+		boxes[at] = box{
+			uuid: fmt.Sprintf("4c4c4544-0044-4a10-8030-b9c04f3037%d", 11+i), talos: "v1.13.9", node: name,
+			config: made(t, bundle, name, role, append(patches, fmt.Sprintf(network, at))...),
+		}
+	}
+	// One has a name that no patch can give, and an older Talos.
+	odd := boxes["192.0.2.13"]
+	odd.talos, odd.config = "v1.13.8", []byte(strings.Replace(string(odd.config), "hostname: cp-3", "hostname: cp-3.example.org", 1))
+	boxes["192.0.2.13"], boxes["192.0.2.99"] = odd, box{err: fmt.Errorf("no answer")}
+
+	found, errs := Read(
+		t.Context(),
+		func(at string) API { return boxes[at] },
+		[]string{"192.0.2.14", "192.0.2.99", "192.0.2.13", "192.0.2.12", "192.0.2.11"},
+	)
+	if len(found) != 4 || len(errs) != 1 {
+		t.Fatalf("found %d machines, errors %v", len(found), errs)
+	}
+	d, err := Declare("metal", "", found)
+	if err != nil {
+		t.Fatal(err)
+	}
+	noKeys(t, d)
+	d.Secret.StringData[bundleKey] = "(other keys each time)"
+	files, err := d.Files(true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var all strings.Builder
+	for _, f := range files {
+		fmt.Fprintf(&all, "--- %s\n%s", f.Name, f.Data)
+		if !f.Secret {
+			kit.CheckSchemas(t, f.Data)
+		}
+	}
+	datadriven.RunTest(t, filepath.Join("testdata", "declared.txt"), func(*testing.T, *datadriven.TestData) string { return all.String() })
+}
+
+// TestDeclareOurOwn wants nothing to say of a cluster that was made as the provider does, whatever it began with.
+func TestDeclareOurOwn(t *testing.T) {
+	for _, version := range []string{"v1.12.7", "v1.13.9", "v1.14.1"} {
+		bundle := keys(t, version)
+		var found []Machine
+		for name, role := range map[string]string{"cp-1": machineconfig.RoleControlPlane, "w-1": machineconfig.RoleWorker} {
+			is, errs := Read(
+				t.Context(),
+				func(string) API { return box{talos: version, node: name, config: made(t, bundle, name, role)} },
+				[]string{"192.0.2.1"},
+			)
+			if len(errs) > 0 {
+				t.Fatal(errs)
+			}
+			found = append(found, is...)
+		}
+		d, err := Declare("metal", "old", found)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range d.Machines {
+			if len(m.Changes) > 0 {
+				t.Errorf("%s on %s: %q", version, m.GetName(), m.Changes)
+			}
+		}
+	}
+}
+
+// TestDeclareRefuses wants to be told why a cluster cannot be declared.
+func TestDeclareRefuses(t *testing.T) {
+	for _, tc := range []struct{ name, role, talos, want string }{
+		{"", machineconfig.RoleWorker, "v1.13.9", "no control plane could be read"},
+		{"Prod", machineconfig.RoleControlPlane, "v1.13.9", `cannot name the cluster "Prod"`},
+		{"", machineconfig.RoleControlPlane, "v1.9.5", "does not work with Talos 1.9"},
+	} {
+		found, errs := Read(t.Context(), func(string) API {
+			return box{talos: tc.talos, config: made(t, keys(t, "v1.13.9"), "m-1", tc.role)}
+		}, []string{"192.0.2.1"})
+		if len(errs) > 0 {
+			t.Fatal(errs)
+		}
+		if _, err := Declare("metal", tc.name, found); err == nil || !strings.Contains(err.Error(), tc.want) {
+			t.Errorf("error %v, want %q", err, tc.want)
+		}
+	}
+}
+
+// TestInstaller wants the image named that most machines run, and none where the official one is enough.
+func TestInstaller(t *testing.T) {
+	const a, b = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba", "ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515"
+	for _, tc := range []struct {
+		image      string
+		schematics map[string]int
+		want       *v1alpha1.Installer
+	}{
+		{"ghcr.io/siderolabs/installer:v1.13.0", map[string]int{"": 3}, nil},
+		{"", map[string]int{"": 3}, nil},
+		{"registry.example.org:5000/talos/installer:v1.13.0", map[string]int{"": 1}, &v1alpha1.Installer{Image: "registry.example.org:5000/talos/installer:v1.13.9"}},
+		{"factory.talos.dev/metal-installer/" + a + ":v1.13.0", map[string]int{a: 1, b: 2}, &v1alpha1.Installer{Schematic: b}},
+		{"factory.example.org/metal-installer/" + a + ":v1.13.0", map[string]int{a: 1, b: 1}, &v1alpha1.Installer{Schematic: a, Factory: "factory.example.org"}},
+	} {
+		first := Machine{Schematic: map[bool]string{true: a}[tc.schematics[a] > 0], says: machineconfig.Input{InstallImage: tc.image}}
+		if diff := cmp.Diff(tc.want, installerOf(first, tc.schematics, "v1.13.9")); diff != "" {
+			t.Errorf("%s: -want, +got:\n%s", tc.image, diff)
+		}
+	}
+}
+
+// noKeys wants keys in the Secret alone.
+func noKeys(t *testing.T, d *Declaration) {
+	t.Helper()
+	files, err := d.Files(true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	keys := regexp.MustCompile(`[A-Za-z0-9+/]{32,}=*`).FindAllString(d.Secret.StringData[bundleKey], -1)
+	if len(keys) < 8 {
+		t.Fatalf("the Secret has only %d keys", len(keys))
+	}
+	for _, f := range files {
+		if i := slices.IndexFunc(keys, func(k string) bool { return strings.Contains(string(f.Data), k) }); (i >= 0) != f.Secret {
+			t.Errorf("%s holds keys: %t", f.Name, i >= 0)
+		}
+	}
+}

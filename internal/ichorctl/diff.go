@@ -1,0 +1,158 @@
+package ichorctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/ichorctl/preview"
+)
+
+// A Diff is what a declaration changes in one cluster.
+type Diff struct {
+	Cluster string           `json:"cluster"`
+	Changes []preview.Change `json:"changes"`
+}
+
+func (c *Call) diff() *cobra.Command {
+	var files, against []string
+	output := ""
+	cmd := &cobra.Command{
+		Use:   "diff -f FILE [cluster]",
+		Short: "Say what a changed declaration gives each machine, before it is applied",
+		Long: "Say what a changed declaration gives each machine, before it is applied: TalosClusters, TalosMachines, topologies and claims.\n" +
+			"It is compared to what the management cluster has now, or to other files with --against, which needs no cluster: in the checks of\n" +
+			"a pull request, for example. Secrets are not read, and no secret is printed.",
+		Example: fmt.Sprintf("  %[1]s diff -f prod.yaml\n  git show main:prod.yaml | %[1]s diff -f prod.yaml --against -", c.Name),
+		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completes(clusters),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(files) == 0 {
+				return errors.New("name the files that are to be applied with -f. What machines do not run yet of what is applied already: " +
+					c.Name + " status")
+			}
+			after, err := c.load(files)
+			if err != nil {
+				return err
+			}
+			all, err := c.diffs(cmd.Context(), after, against, args)
+			if err != nil {
+				return err
+			}
+			return c.print(output, all, func() string { return c.paper().diffs(all) })
+		},
+	}
+	cmd.Flags().StringSliceVarP(&files, "filename", "f", nil, "Files with YAML documents; - is standard input")
+	cmd.Flags().StringSliceVar(&against, "against", nil, "Files to compare to, in place of the management cluster; - is standard input")
+	cmd.Flags().StringVarP(&output, "output", "o", "", "json or yaml")
+	return cmd
+}
+
+func (c *Call) load(files []string) (*preview.Files, error) {
+	var all []io.Reader
+	for _, name := range files {
+		if name == "-" {
+			all = append(all, c.In, strings.NewReader("\n---\n"))
+			continue
+		}
+		f, err := os.Open(name)
+		if err != nil {
+			return nil, fmt.Errorf("cannot open a file: %w", err)
+		}
+		defer func() { _ = f.Close() }()
+		all = append(all, f, strings.NewReader("\n---\n"))
+	}
+	return preview.Load(io.MultiReader(all...))
+}
+
+func (c *Call) diffs(ctx context.Context, after *preview.Files, against, only []string) ([]Diff, error) {
+	is := func(name string) (preview.Declaration, error) { return c.declaration(ctx, name) }
+	if len(against) > 0 {
+		before, err := c.load(against)
+		if err != nil {
+			return nil, err
+		}
+		is = func(name string) (preview.Declaration, error) { return before.Over(preview.Declaration{}, name), nil }
+	}
+	all := []Diff{}
+	for _, name := range after.Names() {
+		if len(only) > 0 && only[0] != name {
+			continue
+		}
+		before, err := is(name)
+		if err != nil {
+			return nil, err
+		}
+		changes, err := preview.Compare(before, after.Over(before, name))
+		if err != nil {
+			return nil, fmt.Errorf("cluster %q: %w", name, err)
+		}
+		all = append(all, Diff{Cluster: name, Changes: changes})
+	}
+	if len(all) == 0 {
+		return nil, errors.New("the files declare nothing of this provider: a TalosCluster, a TalosMachine, a topology or a claim")
+	}
+	return all, nil
+}
+
+// declaration of a cluster as the management cluster has it; empty if there is none.
+func (c *Call) declaration(ctx context.Context, name string) (preview.Declaration, error) {
+	kube, err := c.open()
+	if err != nil {
+		return preview.Declaration{}, err
+	}
+	ns, err := c.namespace()
+	if err != nil {
+		return preview.Declaration{}, err
+	}
+	d, is := preview.Declaration{Machines: map[string]*v1alpha1.TalosMachine{}}, &v1alpha1.TalosCluster{}
+	if err := kube.Get(ctx, client.ObjectKey{Namespace: ns, Name: name}, is); client.IgnoreNotFound(err) != nil {
+		return d, fmt.Errorf("cannot get TalosCluster %q: %w", name, err)
+	} else if err == nil {
+		d.Cluster = is
+	}
+	l := &v1alpha1.TalosMachineList{}
+	if err := kube.List(ctx, l, client.InNamespace(ns)); err != nil {
+		return d, fmt.Errorf("cannot list the machines of cluster %q: %w", name, err)
+	}
+	for i := range l.Items {
+		if l.Items[i].ClusterName() == name {
+			d.Machines[l.Items[i].GetName()] = &l.Items[i]
+		}
+	}
+	return d, nil
+}
+
+func (p *paper) diffs(all []Diff) string {
+	for _, d := range all {
+		if len(d.Changes) == 0 {
+			p.linef("%s  nothing changes on any machine", p.paint(bold, d.Cluster))
+			continue
+		}
+		p.linef("%s", p.paint(bold, d.Cluster))
+		for _, change := range d.Changes {
+			effect, how := string(change.Effect), plain
+			switch change.Effect {
+			case preview.Reboots, preview.Unsure, preview.Removes:
+				how = yellow
+			case preview.Restarts:
+				effect += " the " + strings.Join(change.Restarted, ", the ")
+			case preview.NoRestart, preview.Joins:
+			}
+			p.linef("  %s: %s", p.paint(how, effect), strings.Join(change.Machines, ", "))
+			for line := range strings.Lines(change.Diff) {
+				p.linef("    %s", strings.TrimRight(line, "\n"))
+			}
+			for _, patch := range change.Unread {
+				p.wrap("    ", patch+" comes from a Secret, and is not compared")
+			}
+		}
+	}
+	return p.String()
+}

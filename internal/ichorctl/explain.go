@@ -1,0 +1,53 @@
+package ichorctl
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/maesh/provider-ichor/internal/ichorctl/view"
+)
+
+func (c *Call) explain() *cobra.Command {
+	output := ""
+	cmd := &cobra.Command{
+		Use:     "explain <cluster|machine|operation>",
+		Short:   "Say why something waits, what that waits for, and so on",
+		Example: fmt.Sprintf("  %[1]s explain cp-3\n  %[1]s explain operation/reboot-workers", c.Name),
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completesAny(cluster, machine, operation),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o, err := c.find(cmd.Context(), args[0], machine, cluster, operation)
+			if err != nil {
+				return err
+			}
+			objects, err := view.Read(cmd.Context(), c.kube, o.GetNamespace())
+			if err != nil {
+				return err
+			}
+			chain := view.Explain(objects, o.GetNamespace(), view.Says(o).Object)
+			return c.print(output, chain, func() string { return c.paper().chain(chain, objects.Missing) })
+		},
+	}
+	cmd.Flags().StringVarP(&output, "output", "o", "", "json or yaml")
+	return cmd
+}
+
+// chain draws what waits for what: each one is indented under what waits for it.
+func (p *paper) chain(all []view.Link, missing []string) string {
+	for _, m := range missing {
+		p.wrap("", p.paint(yellow, m))
+	}
+	for _, l := range all {
+		indent := strings.Repeat("   ", l.Level)
+		if l.Object != "" {
+			branch := ""
+			if l.Level > 0 {
+				branch = strings.Repeat("   ", l.Level-1) + "└─ "
+			}
+			p.linef("%s%s  %s  %s", branch, p.paint(bold, shortName(l.Object)), l.Reason, p.paint(faint, p.ago(l.Since)))
+		}
+		p.wrap(indent+"  ", l.Message)
+	}
+	return p.String()
+}

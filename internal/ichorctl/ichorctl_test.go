@@ -1,0 +1,131 @@
+package ichorctl
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/maesh/provider-ichor/internal/test/kit"
+)
+
+// TestStories runs commands against objects, and holds what is printed against testdata. Run it with -rewrite to write down what is printed
+// now, and commit that only if you would want to read it at night. It is 03:04:05 on 2126-01-02.
+//
+//	objects    YAML documents that there are from now on
+//	run        a command, as it is typed behind the name of the program; below it is what it is given on
+//	           standard input, and types=<answer> what is typed when it asks
+//	refuse     the API server refuses verb=<verb> from now on: as a webhook with this text, or without a text for want of the right
+//	allow      it no longer refuses verb=<verb>
+//	written    what a person has written to an object=<kind>/<name>
+func TestStories(t *testing.T) {
+	files, err := filepath.Glob("testdata/*.txt")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("there are no stories: %v", err)
+	}
+	for _, file := range files {
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
+			refused := refusals{}
+			kube := kit.FakeManagement(t, refused.funcs())
+			datadriven.RunTest(t, file, func(t *testing.T, d *datadriven.TestData) string {
+				switch d.Cmd {
+				case "objects":
+					create(t, kube, d.Input)
+					return ""
+				case "run":
+					command, given, _ := strings.Cut(d.Input, "\n")
+					return run(t, kube, cmp.Or(argument(d, "types"), given), words(command)...)
+				case "refuse":
+					refused[argument(d, "verb")] = d.Input
+					return ""
+				case "allow":
+					delete(refused, argument(d, "verb"))
+					return ""
+				case "written":
+					return written(t, kube, argument(d, "object"))
+				}
+				t.Fatalf("%s: there is no %q", d.Pos, d.Cmd)
+				return ""
+			})
+		})
+	}
+}
+
+// run a command as somebody who types this, and return what is printed, with the exit code if it is not 0.
+func run(t *testing.T, kube client.WithWatch, types string, args ...string) string {
+	t.Helper()
+	out := &bytes.Buffer{}
+	c := &Call{In: strings.NewReader(types), Out: out, Err: out, Clock: kit.FakeClock(), Name: "ichorctl", kube: kube}
+	if code := c.Run(t.Context(), append(args, "--namespace=metal")); code != exitOK {
+		fmt.Fprintf(out, "(exit code %d)\n", code)
+	}
+	return out.String()
+}
+
+// TestFieldManager checks the user agent, from which the API server derives the field manager. Flux removes the fields of kubectl-ichor.
+func TestFieldManager(t *testing.T) {
+	agents := make(chan string, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case agents <- r.UserAgent():
+		default:
+		}
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	defer server.Close()
+	out := &bytes.Buffer{}
+	c := &Call{Out: out, Err: out, Clock: kit.FakeClock(), Name: "kubectl ichor"}
+	c.Run(t.Context(), []string{"status", "--kubeconfig=" + os.DevNull, "--server=" + server.URL, "--namespace=metal"})
+	if len(agents) == 0 {
+		t.Fatalf("the command sent no request: %s", out)
+	}
+	if agent := <-agents; agent != "ichorctl" {
+		t.Errorf("the user agent is %q, want ichorctl", agent)
+	}
+}
+
+// create objects with the status that they have.
+func create(t *testing.T, kube client.WithWatch, documents string) {
+	t.Helper()
+	decoder := serializer.NewCodecFactory(kube.Scheme()).UniversalDeserializer()
+	for document := range strings.SplitSeq(documents, "\n---\n") {
+		decoded, _, err := decoder.Decode([]byte(document), nil, nil)
+		if err != nil {
+			t.Fatalf("cannot read the object: %v\n%s", err, document)
+		}
+		o, ok := decoded.(client.Object)
+		if !ok {
+			t.Fatalf("%T is no object", decoded)
+		}
+		if o.GetNamespace() == "" {
+			o.SetNamespace("metal")
+		}
+		o.SetUID(types.UID(o.GetName()))
+		with, _ := o.DeepCopyObject().(client.Object)
+		if err := kube.Create(context.Background(), o); err != nil {
+			t.Fatal(err)
+		}
+		deleted := with.GetDeletionTimestamp() != nil
+		with.SetResourceVersion(o.GetResourceVersion())
+		if err := kube.Status().Update(context.Background(), with); err != nil {
+			t.Fatal(err)
+		}
+		if !deleted {
+			continue
+		}
+		if err := kube.Delete(context.Background(), with); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

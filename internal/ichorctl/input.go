@@ -1,0 +1,41 @@
+package ichorctl
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+)
+
+const (
+	// maxTalosconfig limits a talosconfig, which has about 2 KiB per context.
+	maxTalosconfig = 1 << 20
+	// maxAnswer limits one line that is typed at a prompt.
+	maxAnswer = 4096
+)
+
+var errLongAnswer = fmt.Errorf("the line is longer than %d bytes", maxAnswer)
+
+// readFile reads a file of at most limit bytes.
+func readFile(path string, limit int) ([]byte, error) {
+	f, err := os.Open(path) //nolint:gosec // The path is the user's.
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // Nothing was written.
+	data, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
+	if len(data) > limit {
+		return nil, fmt.Errorf("%s is larger than %d KiB", path, limit>>10)
+	}
+	return data, err
+}
+
+// readAnswer reads one line. It returns io.EOF with the rest of the input if no line feed follows.
+func readAnswer(in *bufio.Reader) (string, error) {
+	line, err := in.ReadSlice('\n')
+	if errors.Is(err, bufio.ErrBufferFull) {
+		return "", errLongAnswer
+	}
+	return string(line), err
+}

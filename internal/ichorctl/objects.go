@@ -1,0 +1,171 @@
+package ichorctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	kerrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/util/retry"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+)
+
+// A kind of objects that commands are about.
+type kind struct {
+	// name that people are shown, and the others that kubectl takes.
+	name  string
+	other []string
+	// resource as rights name it.
+	resource string
+	all      list
+	object   func() client.Object
+}
+
+var (
+	cluster = kind{
+		"cluster", []string{"clusters", "talosclusters", "taloscluster", "tc"}, "talosclusters", clusters,
+		func() client.Object { return &v1alpha1.TalosCluster{} },
+	}
+	machine = kind{
+		"machine", []string{"machines", "talosmachines", "talosmachine", "tm"}, "talosmachines", machines,
+		func() client.Object { return &v1alpha1.TalosMachine{} },
+	}
+	operation = kind{
+		"operation", []string{"operations", "talosoperations", "talosoperation", "to"}, "talosoperations", operations,
+		func() client.Object { return &v1alpha1.TalosOperation{} },
+	}
+)
+
+// kindOf an object that a command is about.
+func kindOf(o client.Object) kind {
+	switch o.(type) {
+	case *v1alpha1.TalosCluster:
+		return cluster
+	case *v1alpha1.TalosMachine:
+		return machine
+	}
+	return operation
+}
+
+// called is an object as people name it: machine/cp-1.
+func called(o client.Object) string { return kindOf(o).name + "/" + o.GetName() }
+
+// one is the management cluster and the one namespace that a command writes to.
+func (c *Call) one() (client.WithWatch, string, error) {
+	if c.all {
+		return nil, "", errors.New("this is about one namespace: name it with --namespace instead of --all-namespaces")
+	}
+	kube, err := c.open()
+	if err != nil {
+		return nil, "", err
+	}
+	ns, err := c.namespace()
+	return kube, ns, err
+}
+
+// find the object that is called kind/name, or only by its name if no two kinds have it.
+func (c *Call) find(ctx context.Context, text string, of ...kind) (client.Object, error) {
+	kube, ns, err := c.one()
+	if err != nil {
+		return nil, err
+	}
+	name, names := text, []string{}
+	for _, k := range of {
+		names = append(names, k.name)
+	}
+	if word, rest, qualified := strings.Cut(text, "/"); qualified {
+		word, _, _ = strings.Cut(strings.ToLower(word), ".")
+		of = slices.DeleteFunc(slices.Clone(of), func(k kind) bool { return k.name != word && !slices.Contains(k.other, word) })
+		if name = rest; len(of) == 0 {
+			return nil, fmt.Errorf("cannot read %q: write <kind>/<name>, where the kind is %s", text, either(names))
+		}
+	}
+	var found []client.Object
+	for _, k := range of {
+		o := k.object()
+		err := kube.Get(ctx, client.ObjectKey{Namespace: ns, Name: name}, o)
+		switch {
+		case err == nil:
+			found = append(found, o)
+		case !kerrors.IsNotFound(err):
+			return nil, mayNot(err, "get", k, ns)
+		}
+	}
+	switch len(found) {
+	case 0:
+		return nil, &missingError{fmt.Sprintf("there is no %s %q in namespace %q", either(names), name, ns)}
+	case 1:
+		return found[0], nil
+	}
+	return nil, fmt.Errorf("%q is the name of several: write %s or %s", name, called(found[0]), called(found[1]))
+}
+
+// either lists alternatives: a, b or c.
+func either(all []string) string {
+	if len(all) < 2 {
+		return strings.Join(all, "")
+	}
+	return strings.Join(all[:len(all)-1], ", ") + " or " + all[len(all)-1]
+}
+
+// A missingError says that there is no such object.
+type missingError struct{ text string }
+
+func (e *missingError) Error() string { return e.text }
+
+// change an object, with an edit that decides anew whenever somebody else has written the object meanwhile.
+func (c *Call) change(ctx context.Context, o client.Object, edit func() error) error {
+	uid, k := o.GetUID(), kindOf(o)
+	return retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		if err := c.kube.Get(ctx, client.ObjectKeyFromObject(o), o); err != nil {
+			return mayNot(err, "get", k, o.GetNamespace())
+		}
+		if o.GetUID() != uid {
+			return fmt.Errorf("%s is another one than a moment ago: nothing was changed", called(o))
+		}
+		before, _ := o.DeepCopyObject().(client.Object)
+		if err := edit(); err != nil {
+			return err
+		}
+		patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
+		return mayNot(c.kube.Patch(ctx, o, patch), "patch", k, o.GetNamespace())
+	})
+}
+
+// mayNot says which right is missing, if that is the error. What a webhook refuses is none.
+func mayNot(err error, verb string, k kind, ns string) error {
+	if !kerrors.IsForbidden(err) || !strings.Contains(err.Error(), " cannot "+verb+" resource ") {
+		return err
+	}
+	where := "all namespaces"
+	if ns != "" {
+		where = inNamespace(ns)
+	}
+	return &rightError{fmt.Sprintf("you may not do this. It needs the right to %s %s.%s in %s", verb, k.resource, v1alpha1.Group, where)}
+}
+
+// A rightError names the right that is missing.
+type rightError struct{ text string }
+
+func (e *rightError) Error() string { return e.text }
+
+// completesAny completes objects of several kinds, as kind/name.
+func (c *Call) completesAny(of ...kind) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		var found []cobra.Completion
+		for _, k := range of {
+			if len(args) > 0 {
+				break
+			}
+			for _, name := range c.names(cmd.Context(), k.all()) {
+				found = append(found, k.name+"/"+name)
+			}
+		}
+		return found, cobra.ShellCompDirectiveNoFileComp
+	}
+}

@@ -1,0 +1,140 @@
+package ichorctl
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/ichorctl/view"
+)
+
+func (c *Call) operation() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "operation", Aliases: []string{"operations", "op"},
+		Short: "Reboot machines, keep a snapshot of etcd, and whatever else happens once",
+	}
+	cmd.AddCommand(
+		c.runOperation(),
+		c.listOperations(),
+		c.editOperation(
+			"pause",
+			"Let no other machine have its turn",
+			"No other machine has its turn. One that goes down or up is finished first",
+			func(s *v1alpha1.TalosOperationSpec) { s.Paused = true },
+		),
+		c.editOperation("resume", "Go on with an operation that was paused", "It goes on",
+			func(s *v1alpha1.TalosOperationSpec) { s.Paused = false }),
+		c.editOperation("cancel", "Call an operation off, for good",
+			"It is called off. Machines that had their turn stay as they are. One that goes down or up is finished first",
+			func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true }),
+	)
+	return cmd
+}
+
+// editOperation is a command that changes what an operation is to do.
+func (c *Call) editOperation(verb, short, done string, edit func(*v1alpha1.TalosOperationSpec)) *cobra.Command {
+	return &cobra.Command{
+		Use: verb + " <operation>", Short: short, Args: cobra.ExactArgs(1), ValidArgsFunction: c.completes(operations),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			found, err := c.find(cmd.Context(), args[0], operation)
+			if err != nil {
+				return err
+			}
+			o, _ := found.(*v1alpha1.TalosOperation)
+			if err := c.change(cmd.Context(), o, func() error {
+				if o.Status.FinishedAt != nil {
+					return fmt.Errorf("%s is over already (%s): %w", called(o), o.Status.Phase, errUnchanged)
+				}
+				edit(&o.Spec)
+				return nil
+			}); err != nil {
+				return err
+			}
+			fmt.Fprintf(c.Out, "%s: %s\n", called(o), done)
+			return nil
+		},
+	}
+}
+
+func (c *Call) listOperations() *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Aliases: []string{"ls"}, Short: "List operations, the newest first", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			text, err := c.operationsText(cmd.Context())
+			fmt.Fprint(c.Out, text)
+			return err
+		},
+	}
+}
+
+func (c *Call) operationsText(ctx context.Context) (string, error) {
+	kube, err := c.open()
+	if err != nil {
+		return "", err
+	}
+	ns, err := c.namespace()
+	if err != nil {
+		return "", err
+	}
+	l := &v1alpha1.TalosOperationList{}
+	if err := kube.List(ctx, l, client.InNamespace(ns)); err != nil {
+		return "", mayNot(err, "list", operation, ns)
+	}
+	if len(l.Items) == 0 {
+		return fmt.Sprintf("There is no operation in %s\n", inNamespace(ns)), nil
+	}
+	slices.SortFunc(l.Items, func(a, b v1alpha1.TalosOperation) int {
+		return cmp.Or(b.GetCreationTimestamp().Compare(a.GetCreationTimestamp().Time), cmp.Compare(a.GetName(), b.GetName()))
+	})
+	rows := [][]cell{{}}
+	for _, h := range []string{"OPERATION", "KIND", "CLUSTER", "PHASE", "DONE", "AGE", "WAITS FOR"} {
+		rows[0] = append(rows[0], cell{h, faint})
+	}
+	p := c.paper()
+	for _, o := range l.Items {
+		name := o.GetName()
+		if ns == "" {
+			name = o.GetNamespace() + "/" + name
+		}
+		phase := string(cmp.Or(o.Status.Phase, v1alpha1.OperationPending))
+		waitsFor := view.Says(&o).Reason // In a word: explain says it in sentences.
+		if waitsFor == phase {
+			waitsFor = ""
+		}
+		age := ""
+		if created := o.GetCreationTimestamp(); !created.IsZero() {
+			age = p.ago(&created.Time)
+		}
+		rows = append(rows, []cell{
+			{name, bold},
+			{string(o.Spec.Kind), plain},
+			{o.Spec.ClusterRef.Name, plain},
+			{phase, phaseInk(o.Status.Phase)},
+			{o.Status.Progress, plain},
+			{age, plain},
+			{waitsFor, plain},
+		})
+	}
+	p.table("", rows)
+	return p.String(), nil
+}
+
+func phaseInk(phase v1alpha1.OperationPhase) ink {
+	switch phase {
+	case v1alpha1.OperationFailed, v1alpha1.OperationRejected:
+		return red
+	case v1alpha1.OperationPaused:
+		return yellow
+	case v1alpha1.OperationSucceeded:
+		return green
+	case v1alpha1.OperationRunning:
+		return blue
+	case v1alpha1.OperationPending, v1alpha1.OperationCancelled:
+	}
+	return plain
+}

@@ -1,0 +1,255 @@
+package ichorctl
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/guard"
+	decide "github.com/maesh/provider-ichor/internal/decide/operation"
+	"github.com/maesh/provider-ichor/internal/ichorctl/view"
+	"github.com/maesh/provider-ichor/internal/spec"
+	"github.com/maesh/provider-ichor/internal/survey"
+)
+
+// A Plan says whether something may begin, and what would be done.
+type Plan struct {
+	view.Plan
+
+	// Turns of machines, in their order.
+	Turns []Turn `json:"turns,omitempty"`
+	// Drain lists the pods that would block a drain now. It is nil if there are none.
+	Drain *DrainPreview `json:"drain,omitempty"`
+}
+
+// A Turn is that of some machines at the same time.
+type Turn struct {
+	Machines []string `json:"machines"`
+	// Took is how long the last turn of one of them took, as far as that is known.
+	Took string `json:"took,omitempty"`
+}
+
+func (c *Call) plan() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "plan",
+		Short: "Say whether something may begin now, and what would be done, without doing it",
+		Long: "Say whether something may begin now, and what would be done, without doing it. It is judged by the rules of the provider,\n" +
+			"from what the provider saw last. The provider looks again before each step.\n\n" +
+			"Exit codes: 0 it may begin, 3 it may not, 1 the question could not be answered.",
+		RunE: needsCommand,
+	}
+	cmd.AddCommand(c.planRemoval(), c.planVersions())
+	for kind := range spec.Steps {
+		cmd.AddCommand(c.planOperation(kind))
+	}
+	return cmd
+}
+
+// planOperation asks what an operation of this kind would be told.
+func (c *Call) planOperation(kind v1alpha1.OperationKind) *cobra.Command {
+	op, output, role := &v1alpha1.TalosOperation{}, "", ""
+	op.Spec.Kind = kind
+	name := strings.TrimPrefix(strings.ToLower(string(kind)), "etcd")
+	cmd := &cobra.Command{
+		Use:     name + " <machine>... | " + name + " <cluster> --role=worker",
+		Short:   "Plan an operation of kind " + string(kind),
+		Example: fmt.Sprintf("  %[1]s plan %[2]s cp-1 cp-2\n  %[1]s plan %[2]s prod --role=worker", c.Name, name),
+		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: c.completes(machines),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if op.Spec.Targets.Role = v1alpha1.MachineRole(role); role != "" {
+				op.Spec.ClusterRef.Name = args[0]
+			} else {
+				op.Spec.Targets.Machines = args
+			}
+			p, err := c.judged(cmd.Context(), op)
+			if err != nil {
+				return err
+			}
+			return c.told(output, p)
+		},
+	}
+	cmd.Flags().StringVar(&role, "role", "", "All machines of a cluster with this role: controlplane or worker")
+	cmd.Flags().StringVarP(&output, "output", "o", "", "json or yaml")
+	return cmd
+}
+
+// told prints a plan. One that is blocked has an exit code of its own.
+func (c *Call) told(output string, p Plan) error {
+	if err := c.print(output, p, func() string { return c.paper().plan(p) }); err != nil {
+		return err
+	}
+	if p.Verdict == v1alpha1.PlanBlocked {
+		return errBlocked
+	}
+	return nil
+}
+
+// judged is what the provider would say of an operation.
+func (c *Call) judged(ctx context.Context, op *v1alpha1.TalosOperation) (Plan, error) {
+	kube, err := c.open()
+	if err != nil {
+		return Plan{}, err
+	}
+	ns, err := c.namespace()
+	if err != nil {
+		return Plan{}, err
+	}
+	l := &v1alpha1.TalosMachineList{}
+	if err := kube.List(ctx, l, client.InNamespace(ns)); err != nil {
+		return Plan{}, fmt.Errorf("cannot list the machines: %w", err)
+	}
+	for i := range l.Items {
+		if slices.Contains(op.Spec.Targets.Machines, l.Items[i].GetName()) {
+			op.Spec.ClusterRef.Name = l.Items[i].ClusterName()
+		}
+	}
+	if op.Spec.ClusterRef.Name == "" {
+		return Plan{}, fmt.Errorf("there is no machine %s in namespace %q", strings.Join(op.Spec.Targets.Machines, ", "), ns)
+	}
+	targets, missing, err := spec.Targets(op, l.Items)
+	if err != nil {
+		return Plan{}, err
+	}
+	cluster := types.NamespacedName{Namespace: ns, Name: op.Spec.ClusterRef.Name}
+	f, others, err := survey.Told(ctx, kube, c.Clock, cluster)
+	if err != nil {
+		return Plan{}, err
+	}
+	asked := decide.Operation{Down: spec.Steps[op.Spec.Kind], Missing: missing, Turns: map[facts.MachineID]decide.Turn{}}
+	earlier := &v1alpha1.TalosOperationList{}
+	if err := kube.List(ctx, earlier, client.InNamespace(ns)); err != nil {
+		return Plan{}, fmt.Errorf("cannot list earlier operations: %w", err)
+	}
+	took, last := map[facts.MachineID]time.Duration{}, lasted(earlier.Items, op.Spec.Kind)
+	for _, m := range targets {
+		id := facts.MachineID(m.GetUID())
+		asked.Targets = append(asked.Targets, id)
+		took[id] = last[m.GetName()]
+	}
+	if op.Spec.Kind == v1alpha1.OperationRollback {
+		asked.RollbackTo = decide.DefaultRollbackVersion(f, asked, compat.Newer)
+	}
+	p := planned(decide.Judge(f, asked, others))
+	p.Steps, p.Turns = asked.Steps(f), turnsOf(f, asked, took)
+	if asked.Drains() {
+		p.Drain = c.previewDrains(ctx, cluster, targets...)
+	}
+	return p, nil
+}
+
+// lasted is how long machines had their last turns in operations of a kind, by their names.
+func lasted(all []v1alpha1.TalosOperation, kind v1alpha1.OperationKind) map[string]time.Duration {
+	last, began := map[string]time.Duration{}, map[string]time.Time{}
+	for i := range all {
+		if all[i].Spec.Kind != kind {
+			continue
+		}
+		for _, t := range all[i].Status.Turns {
+			if t.Ended != nil && t.Failed == "" && t.Began.After(began[t.Machine]) {
+				last[t.Machine], began[t.Machine] = t.Ended.Sub(t.Began.Time), t.Began.Time
+			}
+		}
+	}
+	return last
+}
+
+func planned(r *guard.Refusal) Plan {
+	if r == nil {
+		return Plan{Plan: view.Plan{Verdict: v1alpha1.PlanReady}}
+	}
+	return Plan{Plan: view.Plan{Verdict: v1alpha1.PlanBlocked, Reason: string(r.Reason), Message: r.Message, WayOut: r.WayOut}}
+}
+
+// turnsOf lets one turn after the other end, as far as anybody can tell in advance.
+func turnsOf(f facts.Cluster, o decide.Operation, took map[facts.MachineID]time.Duration) []Turn {
+	var all []Turn
+	for {
+		next := decide.Next(f, o)
+		if len(next) == 0 {
+			return all
+		}
+		t, longest := Turn{}, time.Duration(0)
+		for _, id := range next {
+			m, _ := f.Machine(id)
+			t.Machines = append(t.Machines, m.Name)
+			o.Turns[id] = decide.Turn{Done: true}
+			longest = max(longest, took[id])
+		}
+		if longest > 0 {
+			t.Took = longest.Round(time.Second).String()
+		}
+		all = append(all, t)
+	}
+}
+
+func (c *Call) planRemoval() *cobra.Command {
+	output := ""
+	cmd := &cobra.Command{
+		Use:   "remove <machine>",
+		Short: "Plan the removal of a machine from its cluster",
+		Args:  cobra.ExactArgs(1), ValidArgsFunction: c.completes(machines),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			found, err := c.find(cmd.Context(), args[0], machine)
+			if err != nil {
+				return err
+			}
+			m, _ := found.(*v1alpha1.TalosMachine)
+			p := removalOf(m)
+			p.Drain = c.previewDrains(cmd.Context(), types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}, m)
+			return c.told(output, p)
+		},
+	}
+	cmd.Flags().StringVarP(&output, "output", "o", "", "json or yaml")
+	return cmd
+}
+
+// removalOf is what the provider would say of the removal of a machine.
+func removalOf(m *v1alpha1.TalosMachine) Plan {
+	p := Plan{Plan: view.Plan{Verdict: v1alpha1.PlanReady, Steps: stepsOfRemoval(m)}}
+	if why := refusal(m); why != "" {
+		is := m.GetCondition(v1alpha1.TypeRemovable)
+		p.Verdict, p.Reason, p.Message = v1alpha1.PlanBlocked, string(is.Reason), strings.TrimPrefix(why, string(is.Reason)+": ")
+	}
+	return p
+}
+
+func (p *paper) plan(plan Plan) string {
+	if plan.Verdict == v1alpha1.PlanBlocked {
+		p.linef("%s", p.paint(red, strings.TrimSuffix(fmt.Sprintf("Blocked: %s", plan.Reason), ": ")))
+		p.wrap("  ", strings.TrimSuffix(plan.Message, ".")+".")
+		if plan.WayOut != "" {
+			p.wrap("  ", strings.TrimSuffix(plan.WayOut, ".")+".")
+		}
+	} else {
+		p.linef("%s", p.paint(green, "Ready"))
+	}
+	if len(plan.Turns) > 0 {
+		p.linef("%s", p.paint(faint, "in this order"))
+	}
+	for i, t := range plan.Turns {
+		p.linef("  %d. %s%s", i+1, strings.Join(t.Machines, ", "), prefixed("  took last time: ", t.Took))
+	}
+	if len(plan.Steps) > 0 {
+		p.linef("%s", p.paint(faint, "each of them"))
+		p.wrap("  ", strings.Join(plan.Steps, " → "))
+	}
+	p.drainPreview(plan.Drain)
+	return p.String()
+}
+
+// prefixed is empty if the text is.
+func prefixed(prefix, text string) string {
+	if text == "" {
+		return ""
+	}
+	return prefix + text
+}

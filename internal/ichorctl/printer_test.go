@@ -1,0 +1,32 @@
+package ichorctl
+
+import (
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// TestNarrow: texts are wrapped and columns left out where the terminal is too narrow, and what counts most is in the first ones.
+func TestNarrow(t *testing.T) {
+	p := &paper{width: 30}
+	p.wrap("  ", "Bring the control planes back that do not answer.")
+	p.table("  ", [][]cell{
+		{{"├─ cp-1", plain}, {"running", green}, {"v1.13.9", plain}, {"leader", plain}},
+		{{"└─ control-plane-2", plain}, {"unknown", red}, {"v1.13.9", plain}, {"unhealthy", plain}},
+	})
+	want := `  Bring the control planes
+  back that do not answer.
+  ├─ cp-1             running
+  └─ control-plane-2  unknown
+`
+	if diff := cmp.Diff(want, p.String()); diff != "" {
+		t.Errorf("-want +got:\n%s", diff)
+	}
+	for line := range strings.Lines(p.String()) {
+		if n := utf8.RuneCountInString(strings.TrimRight(line, "\n")); n > 30 {
+			t.Errorf("%d characters in %q", n, line)
+		}
+	}
+}

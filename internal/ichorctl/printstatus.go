@@ -1,0 +1,223 @@
+package ichorctl
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/maesh/provider-ichor/internal/ichorctl/view"
+)
+
+// order of states: whoever looks at two hundred clusters wants to see first which of them need somebody.
+var order = []view.State{view.Down, view.Degraded, view.Unknown, view.Changing, view.Healthy}
+
+var inks = map[view.State]ink{view.Down: red, view.Degraded: red, view.Unknown: yellow, view.Changing: blue, view.Healthy: green}
+
+// fleet draws clusters: a line for each of many, and all there is of one, or of those that are asked for by name.
+func (p *paper) fleet(f view.Fleet, whole bool) string {
+	for _, m := range f.Missing {
+		p.wrap("", p.paint(yellow, m))
+	}
+	switch {
+	case len(f.Clusters) == 0 && len(f.Missing) == 0:
+		p.linef("There is no cluster here. To see those of all namespaces, use --all-namespaces")
+	case len(f.Clusters) == 1 || whole:
+		for _, c := range f.Clusters {
+			p.cluster(c)
+		}
+	default:
+		p.clusters(f.Clusters)
+	}
+	return p.String()
+}
+
+func (p *paper) clusters(all []view.Cluster) {
+	all = slices.Clone(all)
+	slices.SortStableFunc(all, func(a, b view.Cluster) int {
+		return cmp.Compare(slices.Index(order, a.State), slices.Index(order, b.State))
+	})
+	rows := [][]cell{
+		{{"CLUSTER", faint}, {"STATE", faint}, {"ETCD", faint}, {"MACHINES", faint}, {"TALOS", faint}, {"KUBERNETES", faint}, {"", faint}},
+	}
+	for _, c := range all {
+		ready := 0
+		for _, m := range c.Machines() {
+			if m.Ready {
+				ready++
+			}
+		}
+		says := ""
+		switch {
+		case len(c.Problems) > 0:
+			says = fmt.Sprintf("%s: %s", shortName(c.Problems[0].Object), c.Problems[0].Reason)
+		case c.Lock != nil:
+			says = fmt.Sprintf("%s of %s", c.Lock.For, shortName(c.Lock.Holder))
+		}
+		rows = append(rows, []cell{
+			{c.Namespace + "/" + c.Name, bold},
+			{string(c.State), inks[c.State]},
+			{fmt.Sprintf("%d/%d", c.Etcd.Healthy, c.Etcd.Voters), plain},
+			{fmt.Sprintf("%d/%d", ready, len(c.Machines())), plain},
+			{c.Talos, plain},
+			{c.Kubernetes, plain},
+			{says, plain},
+		})
+	}
+	p.table("", rows)
+}
+
+// shortName is an object as people say it: machine/cp-1.
+func shortName(object string) string { return strings.ToLower(strings.TrimPrefix(object, "Talos")) }
+
+func (p *paper) cluster(c view.Cluster) {
+	p.linef(
+		"%s  %s  Talos %s, Kubernetes %s",
+		p.paint(bold, c.Namespace+"/"+c.Name),
+		p.paint(inks[c.State], string(c.State)),
+		c.Talos,
+		c.Kubernetes,
+	)
+	for _, problem := range c.Problems {
+		p.linef("%s", "")
+		p.linef("  %s  %s", p.paint(red, "! "+shortName(problem.Object)+": "+problem.Reason), p.paint(faint, p.ago(problem.Since)))
+		p.wrap("    ", problem.Message)
+	}
+	p.linef("%s", "")
+	p.table("  ", p.facts(c))
+	p.machines(c)
+}
+
+// facts of a cluster that are no machines.
+func (p *paper) facts(c view.Cluster) [][]cell {
+	rows := [][]cell{{{"etcd", faint}, {p.etcd(c.Etcd), plain}}}
+	add := func(name, text string) {
+		if text != "" {
+			rows = append(rows, []cell{{name, faint}, {text, plain}})
+		}
+	}
+	if c.Deleting {
+		add("deleted", "the whole cluster is being taken down")
+	}
+	add("paused", c.Paused)
+	if c.Lock != nil {
+		add("lock", strings.TrimSuffix(fmt.Sprintf("%s of %s, for %s", c.Lock.For, shortName(c.Lock.Holder), p.ago(c.Lock.Since)), ", for "))
+	}
+	if r := c.Rollout; r != nil {
+		text := fmt.Sprintf("%d of %s run what is declared", r.Updated, count(r.Machines, "machine"))
+		if len(r.Changing) > 0 {
+			text += ", changing: " + strings.Join(r.Changing, ", ")
+		}
+		add("rollout", text)
+	}
+	for _, o := range c.Operations {
+		text := strings.Join(strings.Fields(fmt.Sprintf("%s, %s %s %s", o.Name, o.Phase, o.Reason, o.Progress)), " ")
+		add(strings.ToLower(o.Kind), text+", "+p.ago(o.Since)+" ago")
+	}
+	if c.SnapshotAt != nil {
+		add("snapshot", "taken "+p.ago(c.SnapshotAt)+" ago")
+	}
+	if t := c.CredentialsExpireAt; t != nil {
+		add("credentials", "expire on "+t.Format("2006-01-02"))
+	}
+	return rows
+}
+
+func (p *paper) etcd(e view.Etcd) string {
+	if e.Voters == 0 {
+		return cmp.Or(e.Says, "not looked at yet")
+	}
+	text := fmt.Sprintf("%d of %s healthy, quorum %d", e.Healthy, count(e.Voters, "voter"), e.Quorum)
+	if e.Leader != "" {
+		text += ", leader " + e.Leader
+	}
+	size := int64(0)
+	for _, m := range e.Members {
+		size = max(size, m.DatabaseMiB)
+		for _, a := range m.Alarms {
+			text += fmt.Sprintf(", alarm %s on %s", a, cmp.Or(m.Machine, m.ID))
+		}
+	}
+	if size > 0 {
+		text += fmt.Sprintf(", database about %d MiB", size)
+	}
+	return text
+}
+
+func (p *paper) machines(c view.Cluster) {
+	p.linef("%s", "")
+	p.linef("  %s", p.paint(faint, "control planes"))
+	var rows [][]cell
+	for i, m := range c.ControlPlanes {
+		rows = append(rows, p.machine(m, branch(i, len(c.ControlPlanes)), c.Etcd.Leader == m.Name))
+	}
+	p.table("  ", rows)
+	for _, pool := range c.Pools {
+		same, odd := fold(pool.Machines)
+		head := p.paint(faint, pool.Name)
+		if len(same) > 0 {
+			head += fmt.Sprintf("  %s %s", count(len(same), "worker"), summary(same[0]))
+		}
+		p.linef("  %s", head)
+		rows = nil
+		for i, m := range odd {
+			rows = append(rows, p.machine(m, branch(i, len(odd)), false))
+		}
+		p.table("  ", rows)
+	}
+}
+
+func branch(i, of int) string {
+	if i == of-1 {
+		return "└─"
+	}
+	return "├─"
+}
+
+// fold parts those workers of a pool that are alike and at rest, as most are, from those that are not.
+func fold(all []view.Machine) (same, odd []view.Machine) {
+	kinds := map[string]int{}
+	for _, m := range all {
+		if m.Ready && m.Doing == "" {
+			kinds[summary(m)]++
+		}
+	}
+	usual := ""
+	for _, m := range all { // In order, so that a tie ends the same each time.
+		if kinds[summary(m)] > kinds[usual] {
+			usual = summary(m)
+		}
+	}
+	for _, m := range all {
+		if m.Ready && m.Doing == "" && summary(m) == usual {
+			same = append(same, m)
+		} else {
+			odd = append(odd, m)
+		}
+	}
+	return same, odd
+}
+
+func summary(m view.Machine) string { return strings.TrimSpace(m.Stage + " " + m.Talos) }
+
+func (p *paper) machine(m view.Machine, branch string, leads bool) []cell {
+	state, how := m.Stage, green
+	if !m.Ready {
+		how = yellow
+	}
+	if m.Stuck {
+		how = red
+	}
+	if !m.Approved {
+		state, how = "not approved", faint
+	}
+	etcd := m.Etcd
+	if leads {
+		etcd = "leader"
+	}
+	does := m.Doing
+	if does != "" && m.Since != nil {
+		does += " " + p.ago(m.Since)
+	}
+	return []cell{{branch + " " + m.Name, plain}, {cmp.Or(state, "unknown"), how}, {m.Talos, plain}, {etcd, plain}, {does, how}}
+}

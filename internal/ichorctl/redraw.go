@@ -1,0 +1,38 @@
+package ichorctl
+
+import (
+	"context"
+	"fmt"
+	"strings"
+)
+
+// redraw a text in place until the context ends, which is no error. What fails on the way is shown, and tried again.
+func (c *Call) redraw(ctx context.Context, draw func(context.Context) (string, error)) error {
+	_, terminal := terminalOf(c.Out)
+	last, seen, tick := "", "", c.Clock.NewTicker(redrawEvery)
+	defer tick.Stop()
+	for {
+		text, err := draw(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case err != nil:
+			text = seen + "\n" + explained(err) + ". Trying again\n"
+		default:
+			seen = text
+		}
+		switch {
+		case text == last:
+		case terminal: // Home, and each line anew: a cleared screen flickers.
+			fmt.Fprint(c.Out, controlMark+"H"+strings.ReplaceAll(text, "\n", controlMark+"K\n")+controlMark+"J")
+		default:
+			fmt.Fprint(c.Out, text)
+		}
+		last = text
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C():
+		}
+	}
+}

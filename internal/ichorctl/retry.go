@@ -1,0 +1,63 @@
+package ichorctl
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	"github.com/spf13/cobra"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/ichorctl/view"
+)
+
+func (c *Call) retry() *cobra.Command {
+	return &cobra.Command{
+		Use:   "retry <machine|operation>",
+		Short: "Try once more what failed",
+		Long: "Try once more what failed: a change with which a machine did not work, or an operation. Mend first what was in the way.\n" +
+			"It is good for one time.",
+		Example: fmt.Sprintf("  %[1]s retry w-3\n  %[1]s retry operation/reboot-workers", c.Name),
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completesAny(machine, operation),
+		RunE: func(cmd *cobra.Command, args []string) error { return c.tryAgain(cmd.Context(), args[0]) },
+	}
+}
+
+func (c *Call) tryAgain(ctx context.Context, name string) error {
+	o, err := c.find(ctx, name, machine, operation)
+	if err != nil {
+		return err
+	}
+	if err := c.change(ctx, o, func() error {
+		if says := view.Says(o); !failed(o) {
+			return fmt.Errorf("%s has not failed, so there is nothing to try again. %s", called(o), says.Message)
+		}
+		annotations := o.GetAnnotations()
+		if annotations == nil {
+			annotations = map[string]string{}
+		}
+		annotations[v1alpha1.AnnotationRetry] = c.Clock.Now().UTC().Format(time.RFC3339)
+		o.SetAnnotations(annotations)
+		return nil
+	}); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.Out, "%s is tried again. To see how it goes: %s explain %[1]s\n", called(o), c.Name)
+	return nil
+}
+
+// failed reports whether an object waits for the word of a person to try again. A machine that does not tell may.
+func failed(o client.Object) bool {
+	switch o := o.(type) {
+	case *v1alpha1.TalosOperation:
+		return o.Status.Phase == v1alpha1.OperationFailed
+	case *v1alpha1.TalosMachine:
+		return !slices.Contains([]xpv2.ConditionReason{reasons.InSync, reasons.Verifying, reasons.WaitingForTurn, reasons.NotApplied},
+			o.GetCondition(v1alpha1.TypeConfigApplied).Reason)
+	}
+	return true
+}

@@ -1,0 +1,161 @@
+package scaffold
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/test/kit"
+)
+
+// A box is a blank machine that answers with what it was given.
+type box struct {
+	uuid, stage string
+	disks       []talos.Disk
+	err         error
+}
+
+func (b box) Status(context.Context) (talos.Status, error) {
+	return talos.Status{Stage: b.stage}, b.err
+}
+func (b box) System(context.Context) (talos.System, error) { return talos.System{UUID: b.uuid}, nil }
+func (b box) Version(context.Context) (string, error) {
+	return "", errors.New("the version cannot be read")
+}
+func (b box) Disks(context.Context) ([]talos.Disk, error) { return b.disks, nil }
+
+var disk = talos.Disk{Device: "/dev/sda", Bytes: 20 << 30}
+
+func TestLook(t *testing.T) {
+	boxes := map[string]box{
+		"a": {uuid: "1", stage: stageMaintenance, disks: []talos.Disk{disk}},
+		"b": {uuid: "1", stage: stageMaintenance, disks: []talos.Disk{disk}},
+		"c": {uuid: "2", stage: "booting"},
+		"d": {uuid: "3", stage: stageMaintenance, disks: []talos.Disk{{Device: "/dev/sda", Bytes: 1 << 30}}},
+		"e": {err: &talos.Error{Op: "read the machine status", Address: "e", Class: talos.CertificateRequired, Err: errors.New("x")}},
+		"f": {err: &talos.Error{Op: "read the machine status", Address: "f", Class: talos.Other, Err: errors.New("it is broken")}},
+	}
+	found, others := Look(t.Context(), func(a string) API { return boxes[a] }, []string{"a", "b", "c", "d", "e", "f"})
+	if len(found) != 1 || found[0].Address != "a" {
+		t.Errorf("found %v", found)
+	}
+	want := []string{
+		"b: the same machine as at a, or its maker gave two machines the same UUID. It is left out",
+		`c: it is in stage "booting". Wait until it is in maintenance mode`,
+		"d: it has no disk of 10 GiB or more that Talos could be installed on",
+		"e: it runs already, as a machine of some cluster. Import that cluster, or reset the machine: talosctl reset",
+		`f: cannot read the machine status at "f": it is broken`,
+	}
+	if diff := cmp.Diff(want, others); diff != "" {
+		t.Errorf("others: -want, +got:\n%s", diff)
+	}
+}
+
+// TestInstall wants a disk that is known by what stays with it.
+func TestInstall(t *testing.T) {
+	one := func(change func(*talos.Disk)) talos.Disk {
+		d := disk
+		change(&d)
+		return d
+	}
+	wwid := one(func(d *talos.Disk) { d.WWID, d.Serial = "naa.1", "s1" })
+	selector := func(s v1alpha1.DiskSelector) v1alpha1.MachineInstall {
+		return v1alpha1.MachineInstall{DiskSelector: &s}
+	}
+	for name, tc := range map[string]struct {
+		disks []talos.Disk
+		want  v1alpha1.MachineInstall
+	}{
+		"WWID":         {[]talos.Disk{wwid}, selector(v1alpha1.DiskSelector{WWID: "naa.1"})},
+		"SameWWID":     {[]talos.Disk{wwid, one(func(d *talos.Disk) { d.WWID, d.Serial, d.Device = "naa.1", "s2", "/dev/sdb" })}, selector(v1alpha1.DiskSelector{Serial: "s1"})},
+		"Wildcard":     {[]talos.Disk{one(func(d *talos.Disk) { d.WWID, d.Serial = "naa.*", "s\n1" })}, v1alpha1.MachineInstall{Disk: "/dev/sda"}},
+		"NothingKnown": {[]talos.Disk{disk}, v1alpha1.MachineInstall{Disk: "/dev/sda"}},
+		"Turns": {
+			[]talos.Disk{one(func(d *talos.Disk) { d.Rotational = true }), one(func(d *talos.Disk) { d.Device, d.Bytes = "/dev/sdb", 40<<30 })},
+			v1alpha1.MachineInstall{Disk: "/dev/sdb"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if diff := cmp.Diff(tc.want, Machine{Disks: tc.disks}.install()); diff != "" {
+				t.Errorf("-want, +got:\n%s", diff)
+			}
+		})
+	}
+}
+
+func machines(n int) []Machine {
+	var all []Machine
+	for i := range n {
+		all = append(all, Machine{
+			Address: fmt.Sprintf("192.0.2.%d", 11+i), UUID: fmt.Sprintf("4c4c4544-0044-4a10-8030-b9c04f3037%d", 10+i), Disks: []talos.Disk{disk},
+		})
+	}
+	return all
+}
+
+// TestTopology wants topologies that an API server takes, or to be told what is wrong.
+func TestTopology(t *testing.T) {
+	const endpoint = "https://192.0.2.10:6443"
+	for name, tc := range map[string]struct {
+		wish     Wish
+		machines int
+		want     string
+	}{
+		"One":           {Wish{Name: "prod"}, 2, ""},
+		"Five":          {Wish{Name: "prod", Endpoint: endpoint, ControlPlanes: 5, Talos: "v1.13.9"}, 7, ""},
+		"NoEndpoint":    {Wish{Name: "prod"}, 3, "Name it: --endpoint https://192.0.2.10:6443"},
+		"Even":          {Wish{Name: "prod", ControlPlanes: 2}, 3, "1, 3 or 5 control planes, and not 2"},
+		"BadName":       {Wish{Name: "Prod"}, 1, `the name "Prod" must be`},
+		"BadEndpoint":   {Wish{Name: "prod", Endpoint: "192.0.2.10"}, 1, "it must be an https URL"},
+		"BadKubernetes": {Wish{Name: "prod", Talos: "v1.13.9", Kubernetes: "v1.20.0"}, 1, "Talos 1.13 runs Kubernetes 1.31 to 1.36"},
+		"BadTalos":      {Wish{Name: "prod", Talos: "v1.1.0"}, 1, "does not work with Talos 1.1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			found := machines(tc.machines)
+			topology, err := Topology(tc.wish, found)
+			if tc.want != "" {
+				if err == nil || !strings.Contains(err.Error(), tc.want) {
+					t.Errorf("error %v, want %q", err, tc.want)
+				}
+				return
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			data, err := Write(topology, found)
+			if err != nil {
+				t.Fatal(err)
+			}
+			kit.CheckSchemas(t, data)
+		})
+	}
+}
+
+// TestDefaultVersionsSuitAllMedia checks that each machine accepts the default Kubernetes version while it runs from its boot medium.
+func TestDefaultVersionsSuitAllMedia(t *testing.T) {
+	var found []Machine
+	for i, medium := range []string{"v1.14.1", "v1.12.11"} {
+		found = append(found, Machine{
+			Address: fmt.Sprintf(
+				"192.0.2.%d",
+				i+1,
+			),
+			UUID:  fmt.Sprintf("00000000-0000-4000-8000-%012d", i+1),
+			Talos: medium,
+			Disks: []talos.Disk{disk},
+		})
+	}
+	got, err := Topology(Wish{Name: "prod", Namespace: "metal"}, found)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if v := got.Spec.Versions; v.Talos != "v1.14.1" || v.Kubernetes != "v1.35.0" {
+		t.Errorf("Topology(...): got Talos %s and Kubernetes %s, want v1.14.1 and v1.35.0", v.Talos, v.Kubernetes)
+	}
+}

@@ -1,0 +1,181 @@
+package scaffold
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"unicode"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/ichorctl/yamlfile"
+	"github.com/maesh/provider-ichor/internal/spec"
+	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/address"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/topology/roster"
+)
+
+// A Wish is what a person wants of a cluster. What is empty is chosen.
+type Wish struct {
+	Namespace, Name string
+	// Endpoint of the Kubernetes API. With one control plane it can be that machine.
+	Endpoint string
+	// ControlPlanes: 1, 3 or 5.
+	ControlPlanes     int
+	Talos, Kubernetes string
+}
+
+// Count is the number of control planes that so many machines suggest.
+func Count(machines int) int {
+	if machines < 3 {
+		return 1
+	}
+	return 3
+}
+
+// Topology of a cluster on these machines: the first ones become control planes, and the others workers. It is one that the provider would
+// admit, or there is an error.
+func Topology(w Wish, found []Machine) (*topology.TalosTopology, error) {
+	count := cmp.Or(w.ControlPlanes, Count(len(found)))
+	switch {
+	case !slices.Contains([]int{1, 3, 5}, count):
+		return nil, fmt.Errorf("a cluster has 1, 3 or 5 control planes, and not %d", count)
+	case len(found) < count:
+		return nil, fmt.Errorf("%d control planes need as many machines in maintenance mode, and there are %d", count, len(found))
+	case w.Endpoint == "" && count > 1:
+		return nil, errors.New("several control planes need an address that leads to all of them, such as a virtual IP or a load " +
+			"balancer. Name it: --endpoint https://192.0.2.10:6443")
+	}
+	t := &topology.TalosTopology{
+		TypeMeta:   metav1.TypeMeta{APIVersion: topology.SchemeGroupVersion.String(), Kind: topology.KindTopology},
+		ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: w.Name},
+	}
+	t.Spec.Endpoint = cmp.Or(w.Endpoint, "https://"+net.JoinHostPort(address.Host(found[0].Address), "6443"))
+	t.Spec.Versions.Talos = cmp.Or(w.Talos, runs(found))
+	t.Spec.Versions.Kubernetes = cmp.Or(w.Kubernetes, compat.NewestKubernetes(oldestTalos(t.Spec.Versions.Talos, found)))
+	settings := topology.Settings{Drain: &v1alpha1.MachineDrain{DeleteEmptyDirData: true}}
+	t.Spec.ControlPlanes = topology.ControlPlanes{Count: count, Settings: settings, Machines: listed("cp", found[:count])}
+	if workers := found[count:]; len(workers) > 0 {
+		t.Spec.Pools = []topology.Pool{{Name: "default", Settings: settings, Machines: listed("worker", workers)}}
+	}
+	return t, check(t)
+}
+
+// runs is the newest Talos that works of those that the machines run, or the newest of all if none is known.
+func runs(found []Machine) string {
+	newest := ""
+	for _, m := range found {
+		if m.Talos != "" && compat.CheckTalos(m.Talos) == nil && (newest == "" || compat.Newer(m.Talos, newest)) {
+			newest = m.Talos
+		}
+	}
+	if newest == "" {
+		newest, _ = compat.Newest()
+	}
+	return newest
+}
+
+// oldestTalos returns the oldest supported version among the desired one and the boot media. A machine validates its first
+// configuration against the Talos version of its medium.
+func oldestTalos(desired string, found []Machine) string {
+	oldest := desired
+	for _, m := range found {
+		if compat.CheckTalos(m.Talos) == nil && compat.Newer(oldest, m.Talos) {
+			oldest = m.Talos
+		}
+	}
+	return oldest
+}
+
+func listed(name string, found []Machine) []topology.Machine {
+	all := make([]topology.Machine, 0, len(found))
+	for i, m := range found {
+		install := m.install()
+		all = append(all, topology.Machine{
+			Name: fmt.Sprintf("%s-%d", name, i+1), Address: m.Address, UUID: m.UUID, Approved: true,
+			Settings: topology.Settings{Install: &install},
+		})
+	}
+	return all
+}
+
+// install selects the disk by what stays with it: devices have other names after another disk was added.
+func (m Machine) install() v1alpha1.MachineInstall {
+	disk, _ := m.disk()
+	only := func(of func(talos.Disk) string) bool {
+		n := 0
+		for _, d := range m.Disks {
+			if of(d) == of(disk) {
+				n++
+			}
+		}
+		return n == 1 && selects(of(disk))
+	}
+	switch {
+	case only(func(d talos.Disk) string { return d.WWID }):
+		return v1alpha1.MachineInstall{DiskSelector: &v1alpha1.DiskSelector{WWID: disk.WWID}}
+	case only(func(d talos.Disk) string { return d.Serial }):
+		return v1alpha1.MachineInstall{DiskSelector: &v1alpha1.DiskSelector{Serial: disk.Serial}}
+	}
+	return v1alpha1.MachineInstall{Disk: disk.Device}
+}
+
+// selects reports whether a text stands for itself in a selector.
+func selects(text string) bool {
+	return text != "" && text == strings.TrimSpace(text) && !strings.Contains(text, "*") &&
+		!strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
+}
+
+// check renders each machine as admission does.
+func check(t *topology.TalosTopology) error {
+	machines := roster.List(t.Spec)
+	if err := cmp.Or(roster.CheckName(t.GetName()), roster.Twice(machines)); err != nil {
+		return err
+	}
+	bundle, err := machineconfig.Sample()
+	if err != nil {
+		return err
+	}
+	c := &v1alpha1.TalosCluster{}
+	c.SetName(t.GetName())
+	c.Spec.ForProvider = roster.Cluster(t.Spec)
+	for _, m := range machines {
+		one := &v1alpha1.TalosMachine{}
+		one.SetName(t.GetName() + "-" + m.Name)
+		one.Spec.ForProvider = m.Parameters
+		in := spec.Input(c, one, "")
+		in.Bundle = bundle
+		if _, err := machineconfig.Render(in); err != nil {
+			return fmt.Errorf("machine %q: %w", m.Name, err)
+		}
+	}
+	return nil
+}
+
+// Write the topology below a list of its machines with their disks.
+func Write(t *topology.TalosTopology, found []Machine) ([]byte, error) {
+	comment := []string{"Once this is applied, Talos is installed on the disks marked with >, and what is on them is lost."}
+	names := map[string]string{}
+	for _, m := range roster.List(t.Spec) {
+		names[m.Parameters.Address] = m.Name
+	}
+	for _, m := range found {
+		comment = append(comment, fmt.Sprintf("%s  %s  %s", names[m.Address], m.Address, m.UUID))
+		chosen, _ := m.disk()
+		for _, d := range m.Disks {
+			mark := " "
+			if d == chosen {
+				mark = ">"
+			}
+			comment = append(comment, fmt.Sprintf("  %s %s  %s  %s  %s", mark, d.Device, d.Size, d.Transport, d.Model))
+		}
+	}
+	return yamlfile.Write(t, append(comment, yamlfile.EmptyDirNotice)...)
+}

@@ -1,0 +1,121 @@
+package ichorctl
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/discovery"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+
+	"github.com/maesh/provider-ichor/internal/ichorctl/support"
+	"github.com/maesh/provider-ichor/internal/version"
+)
+
+// maxLog is how much of a log is taken, from its end.
+const (
+	maxLogLines = 20_000
+	maxLogBytes = 16 << 20
+)
+
+func (c *Call) support() *cobra.Command {
+	file := ""
+	cmd := &cobra.Command{
+		Use:   "support [cluster]",
+		Short: "Collect what somebody needs to see who helps you, without secrets",
+		Long: "Collect what somebody needs to see who helps you, without secrets.\n\n" +
+			"The archive has the objects of the cluster, their events and locks, how it is, and the logs of the provider. No Secret is read, and\n" +
+			"whatever looks like a key is taken out, as is all that patches set. Addresses and names stay: look through it before you send it.",
+		Example: fmt.Sprintf("  %[1]s support prod\n  %[1]s support --all-namespaces -f support.tar.gz", c.Name),
+		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completes(clusters),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if file == "" {
+				file = "ichor-support-" + c.Clock.Now().UTC().Format("20060102-150405") + ".tar.gz"
+			}
+			return c.collect(cmd.Context(), args, file)
+		},
+	}
+	cmd.Flags().StringVarP(&file, "file", "f", "", "File to write (default ichor-support-<time>.tar.gz)")
+	return cmd
+}
+
+func (c *Call) collect(ctx context.Context, args []string, path string) error {
+	cfg, err := c.config()
+	if err != nil {
+		return err
+	}
+	source, err := sourceOf(cfg)
+	if err != nil {
+		return err
+	}
+	if source.Namespace, err = c.namespace(); err != nil {
+		return err
+	}
+	if len(args) > 0 {
+		source.Cluster = args[0]
+	}
+	b := support.Collect(ctx, source)
+	if f, err := c.fleet(ctx, args); err != nil {
+		b.Miss("view.json", err)
+	} else if text, err := json.MarshalIndent(f, "", "  "); err != nil {
+		b.Miss("view.json", err)
+	} else {
+		b.Add("view.json", string(text))
+	}
+	b.Add("versions.txt", fmt.Sprintf("ichorctl %s\nKubernetes of the management cluster %s\n", version.Version, serverVersion(cfg)))
+	if err := c.save(b, path); err != nil {
+		return err
+	}
+	for _, m := range b.Missing() {
+		fmt.Fprintf(c.Err, "not in it: %s\n", m)
+	}
+	fmt.Fprintf(c.Out, "wrote %s. Names and addresses are in it: look through it before you send it.\n", path)
+	return nil
+}
+
+// save the bundle in a new file.
+func (c *Call) save(b *support.Bundle, path string) error {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) //nolint:gosec // The path is the user's.
+	if err != nil {
+		return fmt.Errorf("cannot write the archive: %w", err)
+	}
+	if err := errors.Join(b.Write(file, c.Clock.Now()), file.Close()); err != nil {
+		return fmt.Errorf("cannot write %s: %w", path, err)
+	}
+	return nil
+}
+
+func sourceOf(cfg *rest.Config) (support.Source, error) {
+	objects, err := dynamic.NewForConfig(cfg)
+	if err != nil {
+		return support.Source{}, fmt.Errorf("cannot open the management cluster: %w", err)
+	}
+	core, err := kubernetes.NewForConfig(cfg)
+	if err != nil {
+		return support.Source{}, fmt.Errorf("cannot open the management cluster: %w", err)
+	}
+	return support.Source{Objects: objects, Logs: func(ctx context.Context, ns, pod, container string, previous bool) ([]byte, error) {
+		return core.CoreV1().Pods(ns).GetLogs(pod, &corev1.PodLogOptions{
+			Container: container, Previous: previous, Timestamps: true, TailLines: new(int64(maxLogLines)), LimitBytes: new(int64(maxLogBytes)),
+		}).DoRaw(ctx)
+	}}, nil
+}
+
+// serverVersion is that of an API server, or why it does not tell.
+func serverVersion(cfg *rest.Config) string {
+	d, err := discovery.NewDiscoveryClientForConfig(cfg)
+	if err != nil {
+		return err.Error()
+	}
+	v, err := d.ServerVersion()
+	if err != nil {
+		return err.Error()
+	}
+	return v.GitVersion
+}

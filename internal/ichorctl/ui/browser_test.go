@@ -1,0 +1,180 @@
+package ui
+
+import (
+	"flag"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/maesh/provider-ichor/internal/ichorctl/view"
+)
+
+var pictures = flag.String("pictures", "", "directory for pictures of the page, to look at")
+
+func (b *browser) visit(address string) {
+	b.t.Helper()
+	b.call("Page.navigate", map[string]any{"url": address}, nil)
+	b.await("document.querySelector('#link').dataset.state === 'live'")
+}
+
+// TestBrowser looks at the page as people do. Run it with -pictures=DIR to see it yourself.
+func TestBrowser(t *testing.T) {
+	b := browse(t)
+	t.Run("ShowsWhatTheCommandLineShows", func(t *testing.T) { showsWhatTheCommandLineShows(t, b.tab(t)) })
+	t.Run("RunsNothingThatMachinesSay", func(t *testing.T) { runsNothingThatMachinesSay(t, b.tab(t)) })
+	t.Run("IsUsedByKeyboard", func(t *testing.T) { isUsedByKeyboard(t, b.tab(t)) })
+	t.Run("DrawsOnlyWhatChanged", func(t *testing.T) { drawsOnlyWhatChanged(t, b.tab(t)) })
+	t.Run("FitsAnyWidth", func(t *testing.T) { fitsAnyWidth(t, b.tab(t)) })
+}
+
+func showsWhatTheCommandLineShows(t *testing.T, b *browser) {
+	s := &stored{fleet: story(t, "blocked")}
+	b.visit(open(t, s) + "/?token=secret")
+	b.await("document.querySelector('#name').textContent === 'prod'")
+
+	text := b.eval("document.querySelector('main').innerText")
+	for _, want := range []string{
+		"needs a person", "machine cp-3 DrainBlocked 10m", "protected by PodDisruptionBudget shop/web", "machine w-3 Unreachable",
+		"removal of cp-3", "5 of 7", "leader of etcd", "3 of 4 workers ready",
+	} {
+		if !strings.Contains(strings.ToLower(text), strings.ToLower(want)) {
+			t.Errorf("the page does not say %q:\n%s", want, text)
+		}
+	}
+	if token := b.eval("location.search + document.cookie"); token != "" {
+		t.Errorf("the token stays where others see it: %s", token)
+	}
+
+	s.change(func(s *stored) { s.fleet = story(t, "rest") })
+	b.await("document.querySelector('.state').textContent.includes('healthy') && document.querySelector('.problems-part').hidden")
+	b.await("document.querySelector('#news').textContent.includes('2 problems solved')")
+
+	s.change(func(s *stored) { s.err = fmt.Errorf("the API server is gone") })
+	b.await("!document.querySelector('#trouble').hidden && document.querySelector('#trouble').textContent.includes('the API server is gone')")
+}
+
+// runsNothingThatMachinesSay has a machine that somebody else runs try to be part of the page.
+func runsNothingThatMachinesSay(t *testing.T, b *browser) {
+	const attack = `<img src=x onerror="window.owned=1"><script>window.owned=1</script>`
+	c := busy()
+	c.Problems = append(c.Problems, view.Problem{Object: "TalosMachine/" + attack, Reason: attack, Message: attack})
+	c.Pools[0].Machines[0].Name, c.Pools[0].Machines[0].Message, c.Pools[0].Machines[0].Doing = attack, attack, attack
+	c.Events[0].Message, c.Operations[0].Message, c.Etcd.Members[0].Machine = attack, attack, attack
+	s := &stored{fleet: view.Fleet{Clusters: []view.Cluster{c}}}
+	b.visit(open(t, s) + "/?token=secret")
+	b.await("document.querySelector('.problems li:nth-child(2) p').textContent.includes('onerror')")
+	b.eval("document.querySelector('.cell').click()")
+	b.await("document.querySelector('#machine').open")
+	if got := b.eval("[window.owned, document.querySelectorAll('img, body script').length].join()"); got != ",0" {
+		t.Errorf("what a machine said became a part of the page: %s", got)
+	}
+	// Nor would it if somebody made elements of text by mistake: the browser refuses.
+	if got := b.eval("(() => { try { document.body.innerHTML = '<p>'; return 'made' } catch { return 'refused' } })()"); got != "refused" {
+		t.Errorf("text was %s into elements", got)
+	}
+}
+
+func isUsedByKeyboard(t *testing.T, b *browser) {
+	s := &stored{
+		fleet: view.Fleet{
+			Clusters: []view.Cluster{busy(), {Namespace: "metal", Name: "staging", State: view.Healthy, ControlPlanes: []view.Machine{}}},
+		},
+	}
+	b.visit(open(t, s) + "/?token=secret")
+	b.await("document.querySelectorAll('.tile').length === 2")
+	focused := func() string {
+		return b.eval("document.activeElement.dataset.machine ?? document.activeElement.textContent")
+	}
+	tabTo := func(what string) {
+		t.Helper()
+		for range 20 {
+			if b.press("Tab"); strings.Contains(focused(), what) {
+				return
+			}
+		}
+		t.Fatalf("Tab never reaches %q", what)
+	}
+	tabTo("prod")
+	b.press("Enter")
+	b.await("document.querySelector('#name')?.textContent === 'prod'")
+	tabTo("web-001") // The pool is one stop, and its machines are reached by arrows.
+	b.press("ArrowRight")
+	if got := focused(); got != "web-002" {
+		t.Errorf("right of web-001 is %q", got)
+	}
+	b.press("End")
+	b.press("Enter")
+	b.await("document.querySelector('#machine').open && document.querySelector('#machine-name').textContent === 'web-090'")
+	s.change(func(s *stored) { // What changes under the fingers takes the focus nowhere.
+		s.fleet.Clusters = []view.Cluster{busy()}
+		s.fleet.Clusters[0].Pools[1].Machines[89].Doing = "Rebooting"
+	})
+	b.await("document.querySelector('#machine').textContent.includes('rebooting')")
+	if *pictures != "" {
+		b.size(820, 900, "light")
+		b.picture(filepath.Join(*pictures, "machine.png"))
+	}
+	b.press("Escape")
+	b.await("!document.querySelector('#machine').open")
+	// The browser tells the page a moment after it closed the dialog.
+	b.await("document.activeElement.dataset.machine === 'web-090'")
+}
+
+// drawsOnlyWhatChanged has 500 machines, of which one changes.
+func drawsOnlyWhatChanged(t *testing.T, b *browser) {
+	c := busy()
+	c.Pools = []view.Pool{workers("web", 500)}
+	s := &stored{fleet: view.Fleet{Clusters: []view.Cluster{c}}}
+	b.visit(open(t, s) + "/?token=secret")
+	b.await("document.querySelectorAll('.cell').length === 500")
+	b.eval(`window.drawn = 0; new MutationObserver((all) => { window.drawn += all.flatMap((m) => [...m.addedNodes]).length; })
+		.observe(document.querySelector('.cells'), { childList: true }); 0`)
+	s.change(func(s *stored) {
+		next := c
+		next.Pools = []view.Pool{workers("web", 500)}
+		next.Pools[0].Machines[250].Stuck = true
+		s.fleet = view.Fleet{Clusters: []view.Cluster{next}}
+	})
+	b.await("document.querySelector('[data-machine=web-251]').dataset.look === 'bad'")
+	if got := b.eval("window.drawn"); got != "1" {
+		t.Errorf("one machine changed, and %s were drawn", got)
+	}
+}
+
+// fitsAnyWidth also makes pictures, if it is told where to: they are for people, so nothing compares them.
+func fitsAnyWidth(t *testing.T, b *browser) {
+	fleet := view.Fleet{Clusters: []view.Cluster{busy()}}
+	for i, state := range []view.State{view.Down, view.Changing, view.Healthy, view.Healthy, view.Healthy, view.Unknown, view.Healthy, view.Healthy, view.Healthy} {
+		c := busy()
+		c.Name, c.State, c.Talos, c.Pools = fmt.Sprintf("edge-%d", i+1), state, "v1.14.1", []view.Pool{workers("web", 4*i+4)}
+		c.Problems, c.Operations, c.Lock, c.Rollout = nil, nil, nil, nil
+		if state == view.Down {
+			c.Etcd.Healthy = 1
+			c.Problems = []view.Problem{
+				{Object: "TalosCluster/" + c.Name, Reason: "QuorumLost", Message: "Etcd has no leader", Since: ago(time.Minute)},
+			}
+		}
+		fleet.Clusters = append(fleet.Clusters, c)
+	}
+	address := open(t, &stored{fleet: fleet})
+	b.visit(address + "/?token=secret")
+	for _, page := range []string{"", "metal/prod"} {
+		b.eval(fmt.Sprintf("location.hash = '#/%s'", page))
+		b.await(
+			fmt.Sprintf("document.querySelector('#cluster').hidden === %t && document.querySelector('main').innerText.length > 100", page == ""),
+		)
+		for _, width := range []int{390, 820, 1440} {
+			for _, scheme := range []string{"dark", "light"} {
+				b.size(width, 900, scheme)
+				if b.eval("document.documentElement.scrollWidth <= innerWidth") != "true" {
+					t.Errorf("%q is wider than a window of %d", page, width)
+				}
+				if *pictures != "" {
+					b.picture(filepath.Join(*pictures, fmt.Sprintf("%s-%d-%s.png", strings.ReplaceAll("x"+page, "/", "-"), width, scheme)))
+				}
+			}
+		}
+	}
+}

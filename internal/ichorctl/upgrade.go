@@ -1,0 +1,85 @@
+package ichorctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	kerrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/ichorctl/view"
+)
+
+func (c *Call) planVersions() *cobra.Command {
+	to, output := v1alpha1.ClusterVersions{}, ""
+	cmd := &cobra.Command{
+		Use:     "upgrade <cluster> [--talos v1.14.1] [--kubernetes v1.36.0]",
+		Short:   "Plan other versions of a cluster, or what is left of a rollout if none is given",
+		Example: fmt.Sprintf("  %[1]s plan upgrade prod --talos v1.14.1", c.Name),
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completes(clusters),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p, err := c.upgrade(cmd.Context(), args[0], to)
+			if err != nil {
+				return err
+			}
+			return c.told(output, p)
+		},
+	}
+	cmd.Flags().StringVar(&to.Talos, "talos", "", "Version of Talos to go to")
+	cmd.Flags().StringVar(&to.Kubernetes, "kubernetes", "", "Version of Kubernetes to go to")
+	cmd.Flags().StringVarP(&output, "output", "o", "", "json or yaml")
+	return cmd
+}
+
+// upgrade has admission judge other versions, and says in which order machines would get them.
+func (c *Call) upgrade(ctx context.Context, name string, to v1alpha1.ClusterVersions) (Plan, error) {
+	d, err := c.declaration(ctx, name)
+	if err != nil {
+		return Plan{}, err
+	}
+	if d.Cluster == nil {
+		return Plan{}, fmt.Errorf("there is no cluster %q here", name)
+	}
+	after := d.Cluster.DeepCopy()
+	versions := &after.Spec.ForProvider.Versions
+	if to.Talos != "" {
+		versions.Talos = to.Talos
+	}
+	if to.Kubernetes != "" {
+		versions.Kubernetes = to.Kubernetes
+	}
+	err = c.kube.Patch(ctx, after, client.MergeFrom(d.Cluster), client.DryRunAll)
+	if status := kerrors.APIStatus(nil); errors.As(err, &status) && (kerrors.IsInvalid(err) || refused(err)) {
+		return Plan{Plan: view.Plan{Verdict: v1alpha1.PlanBlocked, Reason: "NotSupported", Message: explained(err)}}, nil
+	}
+	if err != nil {
+		return Plan{}, fmt.Errorf("cannot ask whether the versions would be accepted: %w", err)
+	}
+	op := &v1alpha1.TalosOperation{}
+	op.Spec.Kind, op.Spec.ClusterRef.Name = v1alpha1.OperationReboot, name
+	for m := range d.Machines {
+		op.Spec.Targets.Machines = append(op.Spec.Targets.Machines, m)
+	}
+	p, err := c.judged(ctx, op)
+	if p.Steps = []string{
+		"check what would be in the way",
+		"pull the images",
+		"install",
+		"drain",
+		"reboot",
+		"verify that it works",
+	}; to.Talos == "" {
+		p.Steps = []string{
+			"check what would be in the way", "pull the images", "API servers, one control plane after the other", "kubelets",
+			"CoreDNS and kube-proxy",
+		}
+	}
+	if why := d.Cluster.Spec.ForProvider.Rollout.Paused; why != "" && p.Verdict == v1alpha1.PlanReady {
+		p.Verdict, p.Reason, p.Message = v1alpha1.PlanBlocked, "RolloutPaused", "The cluster is paused: "+why
+		p.WayOut = fmt.Sprintf("Take the pause off: %s resume %s", c.Name, name)
+	}
+	return p, err
+}

@@ -1,0 +1,50 @@
+// Package yamlfile writes objects as people write them: in YAML, below some lines of comment. It must never leave out anything that was
+// declared.
+package yamlfile
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"unicode"
+
+	"sigs.k8s.io/yaml"
+)
+
+// Write an object without what an API server fills in. Comments may quote what machines say of themselves, and stay comments.
+func Write(o any, comment ...string) ([]byte, error) {
+	data, err := json.Marshal(o)
+	if err != nil {
+		return nil, fmt.Errorf("cannot write an object: %w", err)
+	}
+	tree := map[string]any{}
+	if err := json.Unmarshal(data, &tree); err != nil {
+		return nil, fmt.Errorf("cannot write an object: %w", err)
+	}
+	delete(tree, "status")
+	if meta, ok := tree["metadata"].(map[string]any); ok {
+		delete(meta, "creationTimestamp")
+	}
+	if data, err = yaml.Marshal(tree); err != nil {
+		return nil, fmt.Errorf("cannot write an object: %w", err)
+	}
+	var b bytes.Buffer
+	for _, line := range comment {
+		fmt.Fprintln(&b, strings.TrimRight("# "+strings.Map(printable, line), " "))
+	}
+	b.Write(data)
+	return b.Bytes(), nil
+}
+
+// printable keeps a line a line.
+func printable(r rune) rune {
+	if !unicode.IsPrint(r) {
+		return ' '
+	}
+	return r
+}
+
+// EmptyDirNotice is the comment of generated manifests that set drain.deleteEmptyDirData.
+const EmptyDirNotice = "drain.deleteEmptyDirData lets drains evict pods with emptyDir volumes, whose data is lost. " +
+	"Without it, such pods block every drain."

@@ -1,0 +1,96 @@
+// Package consistent provides uncached reads of all TalosMachines or all Nodes, without a full list for each caller. With n machines that
+// change at once, full lists would cost n times n. No caller gets a result that is older than its request.
+package consistent
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+)
+
+// Manager returns a manager whose uncached reader shares its reads of all TalosMachines.
+func Manager(mgr manager.Manager) (manager.Manager, error) {
+	server, err := client.NewWithWatch(mgr.GetConfig(), client.Options{
+		HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper(),
+	})
+	if err != nil {
+		return nil, fmt.Errorf("cannot make a client without a cache: %w", err)
+	}
+	return sharing{Manager: mgr, reader: newReader(server, synced(mgr.GetCache()))}, nil
+}
+
+type sharing struct {
+	manager.Manager
+
+	reader *reader
+}
+
+// GetAPIReader returns a reader that never returns anything older than the question.
+func (m sharing) GetAPIReader() client.Reader { return m.reader }
+
+// A reader reads from the API server. It is safe for concurrent use.
+type reader struct {
+	client.Reader
+
+	source machines
+	reads  Reads[struct{}, v1alpha1.TalosMachineList]
+	lists  Lists[struct{}, *v1alpha1.TalosMachine]
+}
+
+func newReader(server client.WithWatch, cached func(context.Context) client.Reader) *reader {
+	return &reader{Reader: server, source: machines{server: server, cached: cached}}
+}
+
+func synced(c cache.Cache) func(context.Context) client.Reader {
+	return func(ctx context.Context) client.Reader {
+		i, err := c.GetInformer(ctx, &v1alpha1.TalosMachine{}, cache.BlockUntilSynced(false))
+		if err != nil || !i.HasSynced() {
+			return nil
+		}
+		return c
+	}
+}
+
+// List objects. What is shared is copied, unless the caller says that it changes nothing.
+func (r *reader) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	into, ok := list.(*v1alpha1.TalosMachineList)
+	o := (&client.ListOptions{}).ApplyOptions(opts)
+	if !ok || o.LabelSelector != nil || o.FieldSelector != nil || o.Limit > 0 || o.Continue != "" || o.Raw != nil {
+		return r.Reader.List(ctx, list, opts...)
+	}
+	all, err := r.reads.Next(ctx, struct{}{}, r.all)
+	if err != nil {
+		return err
+	}
+	others := func(m v1alpha1.TalosMachine) bool { return o.Namespace != "" && m.GetNamespace() != o.Namespace }
+	into.ListMeta, into.Items = all.ListMeta, all.Items
+	if slices.ContainsFunc(all.Items, others) {
+		into.Items = slices.DeleteFunc(slices.Clone(all.Items), others)
+	}
+	if o.UnsafeDisableDeepCopy != nil && *o.UnsafeDisableDeepCopy {
+		into.Items = slices.Clip(into.Items) // Whoever appends gets a list of his own.
+		return nil
+	}
+	into.Items = slices.Clone(into.Items)
+	for i := range into.Items {
+		into.Items[i] = *into.Items[i].DeepCopy()
+	}
+	return nil
+}
+
+// all TalosMachines as they are at one moment.
+func (r *reader) all(ctx context.Context) (v1alpha1.TalosMachineList, error) {
+	all, version, err := r.lists.Read(ctx, struct{}{}, r.source)
+	out := v1alpha1.TalosMachineList{Items: make([]v1alpha1.TalosMachine, len(all))}
+	out.ResourceVersion = version
+	for i, m := range all {
+		out.Items[i] = *m
+	}
+	return out, err
+}

@@ -1,0 +1,50 @@
+package shard
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/crossplane/crossplane-runtime/v2/pkg/controller"
+	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
+	"github.com/crossplane/crossplane-runtime/v2/pkg/statemetrics"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+)
+
+// CountStates records the state metrics of the managed resources that this replica reconciles, if metrics are enabled. It reads the cache
+// without deep copies, which would be most of the cost of an idle provider, so it must never change an object.
+func CountStates(mgr manager.Manager, o controller.Options, ours Shard, list resource.ManagedList) error {
+	if o.MetricOptions == nil || o.MetricOptions.MRStateMetrics == nil {
+		return nil
+	}
+	r := statemetrics.NewMRStateRecorder(
+		counted{mgr.GetClient(), ours}, o.Logger, o.MetricOptions.MRStateMetrics, list, o.MetricOptions.PollStateMetricInterval,
+	)
+	// The recorder returns its first error, which would stop the manager. It waits for one interval whenever it starts.
+	restarting := manager.RunnableFunc(func(ctx context.Context) error {
+		wait.UntilWithContext(ctx, func(ctx context.Context) {
+			if err := r.Start(ctx); err != nil {
+				o.Logger.Info("Cannot count managed resources; retrying", "error", err)
+			}
+		}, 0)
+		return nil
+	})
+	if err := mgr.Add(restarting); err != nil {
+		return fmt.Errorf("cannot count the states of %T: %w", list, err)
+	}
+	return nil
+}
+
+// counted are the objects of this replica: a sum over all replicas would else count each as often as there are some.
+type counted struct {
+	client.Client
+	ours Shard
+}
+
+func (c counted) List(ctx context.Context, l client.ObjectList, opts ...client.ListOption) error {
+	if err := c.Client.List(ctx, l, append(opts, client.UnsafeDisableDeepCopy)...); err != nil {
+		return err
+	}
+	return c.ours.Filter(ctx, c.Client, l)
+}

@@ -1,0 +1,86 @@
+package spec
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/google/cel-go/cel"
+	"github.com/google/cel-go/ext"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+)
+
+// checkEnv is what expressions of checks can use.
+var checkEnv = sync.OnceValues(func() (*cel.Env, error) {
+	return cel.NewEnv(cel.Variable("object", cel.DynType), cel.OptionalTypes(), ext.Strings(), ext.Lists(), ext.Sets())
+})
+
+// compile returns a program that charges its function calls to the budget.
+func compile(c v1alpha1.RolloutCheck, b *budget) (cel.Program, error) {
+	env, err := checkEnv()
+	if err != nil {
+		return nil, err
+	}
+	ast, issues := env.Parse(c.Expression)
+	if issues.Err() == nil {
+		if err := checkMapLiterals(ast); err != nil {
+			return nil, err
+		}
+		ast, issues = env.Check(ast)
+	}
+	if issues.Err() != nil {
+		return nil, fmt.Errorf("it must be a condition in CEL, such as object.status.ceph.health == 'HEALTH_OK': %w", issues.Err())
+	}
+	if t := ast.OutputType(); !t.IsExactType(cel.BoolType) && !t.IsExactType(cel.DynType) {
+		return nil, fmt.Errorf("it must be true or false, and is of type %s", t)
+	}
+	return env.Program(ast, cel.CustomDecoratorV2(b.decorator(env)), cel.CostLimit(maxCheckCost), cel.InterruptCheckFrequency(100))
+}
+
+// CheckExpressions returns a *machineconfig.FieldError that names the first check whose expression cannot be used.
+func CheckExpressions(checks []v1alpha1.RolloutCheck) error {
+	for i, c := range checks {
+		if _, err := compile(c, &budget{}); err != nil {
+			return &machineconfig.FieldError{Field: fmt.Sprintf("rollout.checks[%d].expression", i), Value: c.Expression, Problem: err.Error()}
+		}
+	}
+	return nil
+}
+
+// Unmet says why a check does not hold for the objects that it is about, or is empty. A check without an object holds for nothing.
+func Unmet(ctx context.Context, c v1alpha1.RolloutCheck, objects []unstructured.Unstructured) string {
+	b := &budget{}
+	program, err := compile(c, b)
+	if err != nil {
+		return fmt.Sprintf("%q cannot be used: %v", c.Expression, err)
+	}
+	if len(objects) == 0 {
+		return fmt.Sprintf("there is no %s", nameOf(c, c.Namespace, c.Name))
+	}
+	for _, o := range objects {
+		name := nameOf(c, o.GetNamespace(), o.GetName())
+		switch holds, err := b.evaluate(ctx, program, o.Object); {
+		case err != nil:
+			return fmt.Sprintf("%q cannot be evaluated on %s: %v", c.Expression, name, err)
+		case holds.Value() != true:
+			return fmt.Sprintf("%q is not true of %s", c.Expression, name)
+		}
+	}
+	return ""
+}
+
+// nameOf is how people call an object, or all of a kind.
+func nameOf(c v1alpha1.RolloutCheck, namespace, name string) string {
+	switch {
+	case namespace != "" && name != "":
+		return c.Kind + " " + namespace + "/" + name
+	case name != "":
+		return c.Kind + " " + name
+	case namespace != "":
+		return c.Kind + " in namespace " + namespace
+	}
+	return c.Kind
+}

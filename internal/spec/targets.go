@@ -1,0 +1,39 @@
+package spec
+
+import (
+	"fmt"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/step"
+)
+
+// Steps are what takes a machine out of service in operations that have machines take turns.
+var Steps = map[v1alpha1.OperationKind]step.Step{
+	v1alpha1.OperationReboot: step.Reboot, v1alpha1.OperationShutdown: step.Shutdown, v1alpha1.OperationDefragment: step.Defragment,
+	v1alpha1.OperationReset: step.Reset, v1alpha1.OperationRollback: step.Rollback, v1alpha1.OperationReinstall: step.Install,
+}
+
+// Targets are the machines that an operation is for, of those in its namespace, and the names of those that its cluster does not have.
+func Targets(op *v1alpha1.TalosOperation, machines []v1alpha1.TalosMachine) (found []*v1alpha1.TalosMachine, missing []string, err error) {
+	t := op.Spec.Targets
+	selector, err := metav1.LabelSelectorAsSelector(t.Selector)
+	if err != nil {
+		return nil, nil, fmt.Errorf("cannot use spec.targets.selector: %w", err)
+	}
+	missing = slices.Clone(t.Machines)
+	for i := range machines {
+		m := &machines[i]
+		named := slices.Contains(t.Machines, m.GetName())
+		is := named || m.Spec.ForProvider.Role == t.Role || selector.Matches(labels.Set(m.GetLabels()))
+		if m.ClusterName() != op.Spec.ClusterRef.Name || !is {
+			continue
+		}
+		found = append(found, m)
+		missing = slices.DeleteFunc(missing, func(name string) bool { return name == m.GetName() })
+	}
+	return found, missing, nil
+}

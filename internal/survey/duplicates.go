@@ -1,0 +1,219 @@
+package survey
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/talos/address"
+)
+
+// claimed is the index by which a cache finds the TalosMachines that claim to be one machine, without a look at all others.
+const claimed = "claimed"
+
+// indexBudget is how long whoever asks first waits for the cache.
+const indexBudget = 2 * time.Second
+
+// A claim is what a TalosMachine says that it is: which hardware, and where.
+type claim struct {
+	object        *v1alpha1.TalosMachine
+	uuid, address string
+}
+
+func claimOf(m *v1alpha1.TalosMachine) claim {
+	return claim{object: m, uuid: m.ClaimedUUID(), address: address.Normal(m.Spec.ForProvider.Address)}
+}
+
+// blocks reports whether c makes d a duplicate. Both must be about the same machine. A claim that needs no approver never blocks an
+// approved machine or a machine in another namespace; otherwise one tenant could freeze the machines of another.
+func (c claim) blocks(d claim) bool {
+	local := c.object.GetNamespace() == d.object.GetNamespace()
+	if !c.object.Spec.ForProvider.Approved && (!local || d.object.Spec.ForProvider.Approved) {
+		return false
+	}
+	return c.address == d.address || (c.uuid != "" && c.uuid == d.uuid && (local || c.hasConfirmedUUID()))
+}
+
+// hasConfirmedUUID reports whether the UUID was approved or observed. The external name alone is neither, because any editor can set it.
+func (c claim) hasConfirmedUUID() bool {
+	return strings.EqualFold(c.uuid, c.object.Spec.ForProvider.UUID) || strings.EqualFold(c.uuid, c.object.Status.AtProvider.UUID)
+}
+
+// keys are what a claim is found by: two claims are about the same machine if they have one in common.
+func (c claim) keys() []string {
+	keys := []string{"address " + c.address}
+	if c.uuid != "" {
+		keys = append(keys, "uuid "+c.uuid)
+	}
+	return keys
+}
+
+// Indexed is a cache that finds twins by an index. It makes the index when it is first asked: before that, there need be no TalosMachines.
+type Indexed struct {
+	client.Reader
+
+	indexer client.FieldIndexer
+	made    atomic.Bool
+}
+
+// Index a cache.
+func Index(cached client.Reader, indexer client.FieldIndexer) *Indexed {
+	return &Indexed{Reader: cached, indexer: indexer}
+}
+
+// Ready reports whether the cache knows all TalosMachines and has the index. It waits for that, but not for long.
+func (i *Indexed) Ready(ctx context.Context) bool {
+	if i.made.Load() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, indexBudget)
+	defer cancel()
+	err := i.indexer.IndexField(ctx, &v1alpha1.TalosMachine{}, claimed, keysOf)
+	if err != nil { // Unless there is one: the same cache may be indexed by several.
+		_, err = i.with(ctx, "")
+	}
+	i.made.Store(err == nil)
+	return err == nil
+}
+
+// with returns the TalosMachines that claim something.
+func (i *Indexed) with(ctx context.Context, key string, in ...client.ListOption) ([]v1alpha1.TalosMachine, error) {
+	l := &v1alpha1.TalosMachineList{}
+	err := i.List(ctx, l, append(in, client.MatchingFields{claimed: key}, client.UnsafeDisableDeepCopy)...)
+	return l.Items, err
+}
+
+func keysOf(o client.Object) []string {
+	m, ok := o.(*v1alpha1.TalosMachine)
+	if !ok {
+		return nil
+	}
+	keys := append(claimOf(m).keys(), clusterKey(m.ClusterName()))
+	if m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
+		keys = append(keys, planesKey(m.ClusterName()))
+	}
+	return keys
+}
+
+func clusterKey(name string) string { return "cluster " + name }
+func planesKey(name string) string  { return "control planes of " + name }
+
+// around returns the TalosMachines of a cluster, and at least those of any other that claim to be one of them, perhaps more than once.
+func (i *Indexed) around(ctx context.Context, cluster types.NamespacedName) ([]v1alpha1.TalosMachine, error) {
+	all, err := i.with(ctx, clusterKey(cluster.Name), client.InNamespace(cluster.Namespace), client.Limit(many))
+	if err != nil {
+		return nil, err
+	}
+	if len(all) >= many { // To look up thousands takes longer than to go through all.
+		l := &v1alpha1.TalosMachineList{}
+		err := i.List(ctx, l, client.UnsafeDisableDeepCopy)
+		return l.Items, err
+	}
+	for n := range all[:len(all):len(all)] {
+		for _, key := range claimOf(&all[n]).keys() {
+			same, err := i.with(ctx, key)
+			if err != nil {
+				return nil, err
+			}
+			for _, m := range same {
+				if m.GetNamespace() != cluster.Namespace || m.ClusterName() != cluster.Name {
+					all = append(all, m)
+				}
+			}
+		}
+	}
+	return all, nil
+}
+
+// Duplicates names the TalosMachines of any namespace, other than m itself, that block m because they claim the same
+// address or SMBIOS UUID. m need not exist yet. To act on the answer, what m claims must be written down already, and the
+// reader must not be cached: of two that are asked about at the same moment, at least one then finds the other.
+func Duplicates(ctx context.Context, r client.Reader, m *v1alpha1.TalosMachine) ([]string, error) {
+	l := &v1alpha1.TalosMachineList{}
+	if err := r.List(ctx, l, client.UnsafeDisableDeepCopy); err != nil {
+		return nil, fmt.Errorf("cannot list TalosMachines: %w", err)
+	}
+	return duplicatesAmong(l.Items, m), nil
+}
+
+// Twins is Duplicates by what the cache knows, and must never be acted on: it misses who was declared a moment ago. It costs the same
+// however many machines there are.
+func (i *Indexed) Twins(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error) {
+	if !i.Ready(ctx) {
+		return Duplicates(ctx, i.Reader, m)
+	}
+	var found []v1alpha1.TalosMachine
+	for _, key := range claimOf(m).keys() {
+		machines, err := i.with(ctx, key)
+		if err != nil {
+			return nil, fmt.Errorf("cannot look for the TalosMachines with the same %s: %w", key, err)
+		}
+		found = append(found, machines...)
+	}
+	return duplicatesAmong(found, m), nil
+}
+
+// Twins is Duplicates for status: it looks into the cache, and must never be decided on.
+func (s *Surveyor) Twins(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error) {
+	if i, ok := s.cached.(*Indexed); ok {
+		return i.Twins(ctx, m)
+	}
+	return Duplicates(ctx, s.cached, m)
+}
+
+func duplicatesAmong(machines []v1alpha1.TalosMachine, m *v1alpha1.TalosMachine) []string {
+	var out []string
+	mine := claimOf(m)
+	for i := range machines {
+		other := &machines[i]
+		itself := other.GetNamespace() == m.GetNamespace() && other.GetName() == m.GetName()
+		if !itself && !completed(other) && claimOf(other).blocks(mine) {
+			out = append(out, other.GetNamespace()+"/"+other.GetName())
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+// Claims say which machines are declared already, for whoever asks about many at once.
+type Claims map[string]*v1alpha1.TalosMachine
+
+// ClaimsOf returns the claims that count in a namespace. Claims from other namespaces count only if they would block a machine there.
+func ClaimsOf(machines []v1alpha1.TalosMachine, namespace string) Claims {
+	c := Claims{}
+	for i := range machines {
+		m := &machines[i]
+		mine := claimOf(m)
+		foreign := m.GetNamespace() != namespace
+		if completed(m) || (foreign && !m.Spec.ForProvider.Approved) {
+			continue
+		}
+		if foreign && !mine.hasConfirmedUUID() {
+			mine.uuid = ""
+		}
+		for _, key := range mine.keys() {
+			if c[key] == nil || (m.Spec.ForProvider.Approved && !c[key].Spec.ForProvider.Approved) {
+				c[key] = m
+			}
+		}
+	}
+	return c
+}
+
+// By names a TalosMachine that claims to be the machine with this address or SMBIOS UUID, which may be empty; or nobody.
+func (c Claims) By(at, uuid string) string {
+	asked := claim{uuid: strings.ToLower(uuid), address: address.Normal(at)}
+	for _, key := range asked.keys() {
+		if m := c[key]; m != nil {
+			return m.GetNamespace() + "/" + m.GetName()
+		}
+	}
+	return ""
+}

@@ -1,0 +1,109 @@
+package survey
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/connect"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/spec"
+)
+
+// paceOf is when and how fast the machines of a cluster may be disturbed.
+func paceOf(c *v1alpha1.TalosCluster, machines []facts.Machine, now time.Time) facts.Pace {
+	if c == nil {
+		return facts.Pace{}
+	}
+	r, workers := c.Spec.ForProvider.Rollout, 0
+	for _, m := range machines {
+		if m.Role == facts.Worker && m.Approved && !m.Removed {
+			workers++
+		}
+	}
+	p := facts.Pace{Paused: r.Paused, AcceptDowntime: r.AcceptDowntime, Together: 1}
+	p.WorkersFirst = c.GetAnnotations()[v1alpha1.AnnotationRotation] == connect.KubernetesDrop
+	if meta.IsPaused(c) {
+		p.Suspended = v1alpha1.TalosClusterKind + " " + c.GetName()
+	}
+	if r.MaxUnavailable != nil {
+		// What cannot be read is refused at admission. One at a time is never too many.
+		n, _ := intstr.GetScaledValueFromIntOrPercent(r.MaxUnavailable, workers, false)
+		p.Together = max(n, 1)
+	}
+	opens, err := spec.Opens(r.Windows, now)
+	switch {
+	case err != nil:
+		p.Closed = "They cannot be read: " + err.Error()
+	case opens.After(now):
+		p.Closed = "The next one opens at " + opens.UTC().Format(time.RFC3339)
+	}
+	return p
+}
+
+// restrictionsOf returns the changes that a TalosMachine forbids.
+func restrictionsOf(m *v1alpha1.TalosMachine) facts.Restrictions {
+	policies := m.GetManagementPolicies()
+	lacks := func(a xpv2.ManagementAction) bool {
+		return !slices.Contains(policies, xpv2.ManagementActionAll) && !slices.Contains(policies, a)
+	}
+	return facts.Restrictions{
+		Paused:   meta.IsPaused(m),
+		NoCreate: lacks(xpv2.ManagementActionCreate),
+		NoUpdate: lacks(xpv2.ManagementActionUpdate),
+		NoDelete: lacks(xpv2.ManagementActionDelete),
+	}
+}
+
+// configOf is what a TalosMachine says of the configuration of its machine.
+func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
+	record, err := m.ChangeRecord()
+	if err != nil {
+		return facts.Config{}, err
+	}
+	restrictions, is := restrictionsOf(m), m.Status.AtProvider.Config
+	f := facts.Config{
+		Compared: is.ClusterGeneration,
+		Contract: is.Contract, APIServer: is.APIServer, Images: is.Images,
+		Away: slices.Contains([]string{v1alpha1.StageUnknown, v1alpha1.StageMaintenance}, m.Status.AtProvider.Stage),
+		Pending: slices.Contains([]v1alpha1.ConfigState{
+			v1alpha1.ConfigDrifted, v1alpha1.ConfigTrying, v1alpha1.ConfigReverted, v1alpha1.ConfigStaged, v1alpha1.ConfigNeedsReboot,
+		}, is.State),
+		Reverted: is.State == v1alpha1.ConfigReverted,
+		Upgraded: record.Talos != "",
+		Frozen:   restrictions.Paused || restrictions.NoUpdate,
+	}
+	if is.Rotation != "" && is.State == v1alpha1.ConfigUnknown {
+		f.Pending = true // The machine may still need the CA that other machines are about to drop.
+	}
+	if is.Changed != nil && is.Took != nil {
+		f.Changed, f.Took = is.Changed.Time, is.Took.Duration
+	}
+	switch record.Outcome {
+	case v1alpha1.ChangeKept:
+		f.Kept, f.KeptUnready = record.Change, facts.Readiness(cmp.Or(record.NodeBefore, string(facts.NodeReady))) != facts.NodeReady
+	case v1alpha1.ChangeReverted:
+		if !v1alpha1.IsRetried(m.GetAnnotations(), record.Retry) {
+			f.Failed = record.Change
+		}
+	case v1alpha1.ChangePostponed:
+		f.Postponed = record.At.Time
+	default:
+		f.Given = record.Change != ""
+	}
+	if c := m.GetCondition(v1alpha1.TypeConfigApplied); c.Reason == reasons.CheckUnmet {
+		f.Unmet = c.Message
+	} else if c.Reason == reasons.RolloutStopped {
+		f.Stopped = c.Message
+	}
+	if f.Given || f.Reverted || f.Failed != "" {
+		f.With = record.With()
+	}
+	return f, nil
+}

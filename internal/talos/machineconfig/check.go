@@ -1,0 +1,203 @@
+package machineconfig
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"github.com/siderolabs/talos/pkg/machinery/labels"
+
+	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/talos/address"
+)
+
+var (
+	hostname = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
+	domain   = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`)
+	wildcard = regexp.MustCompile(`^\*\.`)
+	device   = regexp.MustCompile(`^/dev/[^\s/]+(/[^\s/]+)*$`)
+	image    = regexp.MustCompile(`^[^\s@]+(:[\w][\w.-]{0,127}|@sha256:[0-9a-f]{64})$`)
+)
+
+// bad is an error about a field.
+func bad(field, value, problem string) error {
+	return &FieldError{Field: field, Value: value, Problem: problem}
+}
+
+// Check returns a *FieldError that names the first field that cannot be used, whatever the patches make of it. Talos would refuse
+// some of these values, with a text that does not say which field of ours they come from, and drop or misread the others without
+// a word.
+func (in *Input) Check() error {
+	for _, check := range []func() error{in.checkCluster, in.Network.check, in.checkMachine, in.checkNode} {
+		if err := check(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (in *Input) checkCluster() error {
+	switch {
+	case in.ClusterName == "":
+		return bad("cluster name", in.ClusterName, "it must not be empty")
+	case !isEndpoint(in.Endpoint):
+		return bad("endpoint", in.Endpoint, "it must be an https URL with only a host and a port, such as https://192.0.2.10:6443")
+	case !image.MatchString(in.InstallImage):
+		return bad("installer.image", in.InstallImage, "it must be a full image reference with a tag, such as "+
+			"registry.example.org/talos/installer:v1.14.1")
+	}
+	if err := compat.CheckTalos(in.TalosVersion); err != nil {
+		return bad("versions.talos", in.TalosVersion, err.Error())
+	}
+	if err := compat.CheckKubernetes(in.TalosVersion, in.KubernetesVersion); err != nil {
+		return bad("versions.kubernetes", in.KubernetesVersion, err.Error())
+	}
+	for i, name := range in.CertSANs {
+		if !isSAN(name) {
+			return bad(fmt.Sprintf("certSANs[%d]", i), name, "it must be an IP address or a DNS name, such as api.example.org or *.example.org")
+		}
+	}
+	return nil
+}
+
+// isEndpoint reports whether a text is an https URL with a host, a port and nothing else.
+func isEndpoint(text string) bool {
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "https" || u.User != nil || u.Port() == "" || strings.Trim(u.Path, "/") != "" ||
+		strings.ContainsAny(text, "?#") {
+		return false
+	}
+	_, err = address.Parse(u.Host)
+	return err == nil
+}
+
+// isSAN reports whether a text can be a subject alternative name. Unlike a host name, it may have a leading wildcard and underscores.
+func isSAN(text string) bool {
+	return isHost(strings.ReplaceAll(wildcard.ReplaceAllString(text, "a."), "_", "a"))
+}
+
+// isHost reports whether a text is an IP address or a host name, without a port.
+func isHost(text string) bool {
+	_, err := address.Parse(text)
+	return err == nil && (!strings.Contains(text, ":") || strings.Count(text, ":") > 1 && text[0] != '[')
+}
+
+func (in *Input) checkMachine() error {
+	s := in.InstallDiskSelector
+	switch {
+	case in.Role != RoleControlPlane && in.Role != RoleWorker:
+		return bad("role", in.Role, "it must be controlplane or worker")
+	case len(in.Hostname) > 63 || !hostname.MatchString(in.Hostname):
+		return bad("hostname", in.Hostname, "it must be one label of a host name: at most 63 lower-case letters, digits and hyphens. "+
+			"If none is set, the name of the TalosMachine is used")
+	case (in.InstallDisk == "") == (s == nil):
+		return bad("install.disk", in.InstallDisk, "exactly one of install.disk and install.diskSelector must be set")
+	case s == nil && !device.MatchString(in.InstallDisk):
+		return bad("install.disk", in.InstallDisk, "it must be the path of a device, such as /dev/sda")
+	case s != nil && *s == DiskSelector{}:
+		return bad("install.diskSelector", "", "it must not be empty, or it would select any disk")
+	}
+	return nil
+}
+
+func (n Network) check() error {
+	if err := n.checkCIDRs(); err != nil {
+		return err
+	}
+	if n.DNSDomain != "" && !domain.MatchString(n.DNSDomain) {
+		return bad("network.dnsDomain", n.DNSDomain, "it must be a domain name such as cluster.local")
+	}
+	if n.CNI != "" && n.CNI != "flannel" && n.CNI != "none" {
+		return bad("network.cni", n.CNI, "it must be flannel or none")
+	}
+	return nil
+}
+
+// checkCIDRs refuses ranges that are none, and those that Pods and Services would share.
+func (n Network) checkCIDRs() error {
+	pods, err := prefixes("network.podCIDRs", n.PodCIDRs, constants.DefaultIPv4PodCIDR)
+	if err != nil {
+		return err
+	}
+	services, err := prefixes("network.serviceCIDRs", n.ServiceCIDRs, constants.DefaultIPv4ServiceCIDR)
+	if err != nil {
+		return err
+	}
+	for _, p := range pods {
+		for _, s := range services {
+			if p.Overlaps(s) {
+				return bad("network.podCIDRs", p.String(), fmt.Sprintf("it overlaps with %s, the CIDR of Services", s))
+			}
+		}
+	}
+	return nil
+}
+
+func prefixes(field string, all []string, instead string) ([]netip.Prefix, error) {
+	if len(all) == 0 {
+		return []netip.Prefix{netip.MustParsePrefix(instead)}, nil
+	}
+	var out []netip.Prefix
+	for i, text := range all {
+		at := fmt.Sprintf("%s[%d]", field, i)
+		p, err := netip.ParsePrefix(text)
+		if err != nil || p != p.Masked() {
+			return nil, bad(at, text, "it must be a CIDR without host bits, such as 10.244.0.0/16")
+		}
+		if slices.ContainsFunc(out, func(other netip.Prefix) bool { return other.Addr().Is4() == p.Addr().Is4() }) {
+			return nil, bad(at, text, "there can be at most one IPv4 CIDR and one IPv6 CIDR")
+		}
+		out = append(out, p)
+	}
+	return out, nil
+}
+
+func (in *Input) checkNode() error {
+	for _, key := range slices.Sorted(maps.Keys(in.NodeLabels)) {
+		if err := cmp.Or(labels.ValidateQualifiedName(key), labels.ValidateLabelValue(in.NodeLabels[key])); err != nil {
+			return bad(fmt.Sprintf("node.labels[%q]", key), in.NodeLabels[key], "it must be a Kubernetes label, such as example.org/rack: r1")
+		}
+	}
+	if err := labels.ValidateAnnotations(in.NodeAnnotations); err != nil {
+		for _, key := range slices.Sorted(maps.Keys(in.NodeAnnotations)) {
+			if labels.ValidateAnnotations(map[string]string{key: ""}) != nil {
+				return bad("node.annotations", key, "it must be an annotation key that Kubernetes accepts and Talos does not use itself, such as "+
+					"example.org/owner")
+			}
+		}
+		return bad("node.annotations", "", "all annotations together can have at most 256 KiB")
+	}
+	return in.checkTaints()
+}
+
+// checkTaints refuses what Talos would drop without a word.
+func (in *Input) checkTaints() error {
+	seen := map[string]bool{}
+	for i, t := range in.NodeTaints {
+		field := fmt.Sprintf("node.taints[%d]", i)
+		id := t.Key
+		if in.Role == RoleWorker {
+			id += ":" + t.Effect
+		}
+		switch {
+		case !slices.Contains(constants.ValidEffects, t.Effect):
+			return bad(field+".effect", t.Effect, "it must be NoSchedule, PreferNoSchedule or NoExecute")
+		case labels.ValidateQualifiedName(t.Key) != nil:
+			return bad(field+".key", t.Key, "it must be a key that Kubernetes accepts, such as example.org/storage")
+		case labels.ValidateLabelValue(t.Value) != nil:
+			return bad(field+".value", t.Value, "it must be at most 63 letters, digits, hyphens, dots and underscores, with a letter or digit "+
+				"at both ends")
+		case seen[id]:
+			return bad(field+".key", t.Key, "it is listed twice. A control plane can have one taint for each key, and a worker one for each "+
+				"key and effect")
+		}
+		seen[id] = true
+	}
+	return nil
+}

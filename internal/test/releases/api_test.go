@@ -1,0 +1,112 @@
+package releases
+
+import (
+	"bytes"
+	"fmt"
+	"go/types"
+	"slices"
+	"testing"
+
+	"golang.org/x/exp/apidiff"
+	"golang.org/x/tools/go/packages"
+	extv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/kit"
+)
+
+// checkGoAPI compares the packages below apis. This includes the values of constants, such as reasons and annotation keys.
+func checkGoAPI(t *testing.T, r release, old string) {
+	current := loadAPI(t, kit.Path())
+	var found []string
+	for path, before := range loadAPI(t, old) {
+		if current[path] == nil {
+			found = append(found, "package "+path)
+			continue
+		}
+		for _, c := range apidiff.Changes(before, current[path]).Changes {
+			if !c.Compatible {
+				found = append(found, c.Message)
+			}
+		}
+	}
+	checkBreaks(t, found, r.apiBreaks)
+}
+
+func loadAPI(t *testing.T, dir string) map[string]*types.Package {
+	t.Helper()
+	loaded, err := packages.Load(&packages.Config{Mode: packages.NeedName | packages.NeedTypes, Dir: dir, Env: buildEnv()}, "./apis/...")
+	if err != nil || len(loaded) == 0 || packages.PrintErrors(loaded) > 0 {
+		t.Fatalf("cannot load the API in %s: %v", dir, err)
+	}
+	byPath := map[string]*types.Package{}
+	for _, p := range loaded {
+		byPath[p.PkgPath] = p.Types
+	}
+	return byPath
+}
+
+// checkSchemas compares the CRDs and XRDs.
+func checkSchemas(t *testing.T, old string) {
+	checkKept(t, describeSchemas(t, old), describeSchemas(t, kit.Path()))
+}
+
+// describeSchemas returns one line for each promise that the schemas make to a client.
+func describeSchemas(t *testing.T, dir string) []string {
+	t.Helper()
+	var lines []string
+	for _, file := range glob(t, dir, "package/crds/*.yaml", "package/configuration/*/definition.yaml") {
+		crd := &extv1.CustomResourceDefinition{} // An XRD has the same fields for names, versions and schemas.
+		must(t, yaml.Unmarshal(readFile(t, file), crd))
+		for _, v := range crd.Spec.Versions {
+			name := crd.GetName() + "/" + v.Name
+			lines = append(lines, fmt.Sprintf("%s: kind %s, scope %s, served %t", name, crd.Spec.Names.Kind, crd.Spec.Scope, v.Served))
+			delete(v.Schema.OpenAPIV3Schema.Properties, "metadata") // Kubernetes defines it.
+			lines = append(lines, describeField(name, v.Schema.OpenAPIV3Schema)...)
+		}
+	}
+	return lines
+}
+
+func describeField(path string, s *extv1.JSONSchemaProps) []string {
+	lines := []string{path + ": type " + s.Type}
+	if s.XIntOrString {
+		lines = []string{path + ": type integer", path + ": type string"}
+	}
+	if s.Default != nil {
+		lines = append(lines, path+": default "+string(s.Default.Raw))
+	}
+	for name, field := range s.Properties {
+		if !slices.Contains(s.Required, name) {
+			lines = append(lines, path+"."+name+": optional")
+		}
+		lines = append(lines, describeField(path+"."+name, &field)...)
+	}
+	if s.Items != nil {
+		lines = append(lines, describeField(path+"[]", s.Items.Schema)...)
+	}
+	if more := s.AdditionalProperties; more != nil && more.Schema != nil {
+		lines = append(lines, describeField(path+"{}", more.Schema)...)
+	}
+	return lines
+}
+
+// checkExamples validates the examples of the release with the current schemas. This finds new required fields and stricter rules.
+func checkExamples(t *testing.T, old string) {
+	checked := 0
+	for _, file := range glob(t, old, "examples/*/*.yaml") {
+		for document := range bytes.SplitSeq(readFile(t, file), []byte("\n---\n")) {
+			kind := metav1.TypeMeta{}
+			must(t, yaml.Unmarshal(document, &kind))
+			if group := kind.GroupVersionKind().Group; group == v1alpha1.Group || group == "topology."+v1alpha1.Group {
+				kit.CheckSchemas(t, document)
+				checked++
+			}
+		}
+	}
+	if checked == 0 {
+		t.Error("the release has no examples")
+	}
+}

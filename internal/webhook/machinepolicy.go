@@ -1,0 +1,53 @@
+package webhook
+
+import (
+	"context"
+	"fmt"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
+
+	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/machinepolicy"
+	"github.com/maesh/provider-ichor/internal/survey"
+)
+
+// allowedMachines refuses machines that the site does not allow, before anything else is asked. Those that were there before its
+// policy may be edited: the controller sends them nothing.
+type allowedMachines struct {
+	admission.Validator[*v1alpha1.TalosMachine]
+
+	reader client.Reader
+}
+
+// ValidateCreate refuses a machine that the site does not allow.
+func (v *allowedMachines) ValidateCreate(ctx context.Context, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
+	if err := v.check(ctx, m); err != nil {
+		return nil, err
+	}
+	return v.Validator.ValidateCreate(ctx, m)
+}
+
+// ValidateUpdate refuses to make a machine one that the site does not allow.
+func (v *allowedMachines) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
+	a, b := before.Spec.ForProvider, m.Spec.ForProvider
+	same := a.Address == b.Address && a.UUID == b.UUID && a.MaintenanceFingerprint == b.MaintenanceFingerprint
+	if !same && !isBeingRemoved(before) {
+		if err := v.check(ctx, m); err != nil {
+			return nil, err
+		}
+	}
+	return v.Validator.ValidateUpdate(ctx, before, m)
+}
+
+func (v *allowedMachines) check(ctx context.Context, m *v1alpha1.TalosMachine) error {
+	policies, declared, err := survey.Site(ctx, v.reader, m)
+	if err != nil {
+		return err
+	}
+	if violation := machinepolicy.Check(policies, declared); violation != nil {
+		return fmt.Errorf("%s: %w", reasons.MachineNotAllowed, violation)
+	}
+	return nil
+}
