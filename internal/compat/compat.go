@@ -1,5 +1,5 @@
-// Package compat knows which versions of Talos this program works with, which Kubernetes each of them runs, and how far one
-// step between versions goes. It is the only home of that, and must never know which machine runs what.
+// Package compat is the only source of the supported Talos versions, their Kubernetes versions and the allowed upgrade steps. It must
+// never depend on the state of a machine.
 package compat
 
 import (

@@ -1,5 +1,5 @@
-// Package ichorctl is the command line for people who run clusters. It reads objects of the management cluster and writes to them, with the
-// rights of whoever calls it, so that all that it does can be done by Git as well. It must never change anything on a machine.
+// Package ichorctl implements the CLI. It reads and writes objects in the management cluster with the caller's permissions, so each
+// action is also possible through Git. It must never change a machine directly.
 package ichorctl
 
 import (

@@ -1,5 +1,5 @@
-// Package machinepolicy decides whether a machine is one that the site allows at all, whoever has approved it. It must never look a name
-// up: whoever owns the name would decide.
+// Package machinepolicy decides whether the machine policy allows a machine, regardless of its approval. It must never resolve a host
+// name, because the owner of that name would then control the decision.
 package machinepolicy
 
 import (

@@ -1,5 +1,4 @@
-// Package yamlfile writes objects as people write them: in YAML, below some lines of comment. It must never leave out anything that was
-// declared.
+// Package yamlfile writes objects as YAML with a leading comment. It must never omit a field that is set.
 package yamlfile
 
 import (

@@ -1,9 +1,8 @@
-// Package ratelimit says when the next pass may begin, over which object, and how many requests the management API gets at a time. It must
-// never know what a pass does.
+// Package ratelimit controls when a reconcile starts, which object it handles, and the concurrency of management API requests. It must
+// never depend on the work of a reconcile.
 //
-// A limit that is asked by a pass that has begun can only put it off: thousands of objects at rest, all of them due when the provider
-// starts, would have every place of the next minutes before the one machine whose removal is under way. So the limit is asked first
-// here, and the object chosen then: whatever is the most urgent at that moment.
+// A limit inside a reconcile could only delay it. At startup, thousands of idle objects would then run before a removal in progress.
+// This package therefore waits for the limit first, and then selects the most urgent object.
 package ratelimit
 
 import (

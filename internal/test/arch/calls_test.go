@@ -91,7 +91,7 @@ var steps = []row{
 	{"k8s.io/kubectl/pkg/drain.Helper.EvictPod", []string{"internal/act.evict"}},
 	{"sigs.k8s.io/controller-runtime/pkg/client.Writer.Delete", []string{
 		"internal/kube/clusterlock.Locks.delete", "internal/controller/taloscluster.keeper.remove",
-		"internal/ichorctl.Call.allowAndDelete", // A person has typed the name of the machine.
+		"internal/ichorctl.Call.allowAndDelete", // The user has confirmed the machine name.
 	}},
 }
 

@@ -18,9 +18,9 @@ var cached = map[string]string{
 	"internal/survey.Index":                      "it finds twins for status, and for a first judgement at admission",
 	"internal/webhook.atFirst":                   "what it refuses is judged again, and controllers look before they send anything",
 	"internal/survey.Told":                       "people are told in advance what they would be told, and nothing is done",
-	"internal/ichorctl/view.Read":                "people look at it, and nothing is decided on it",
+	"internal/ichorctl/view.Read":                "the result is only displayed, never used in a decision",
 	"internal/controller/talosmachine.newFinder": "it tells which machines an event wakes, and each looks for itself",
-	"internal/ichorctl/view.Objects.ReadEvents":  "it shows people what happened, and decides nothing",
+	"internal/ichorctl/view.Objects.ReadEvents":  "events are only displayed, never used in a decision",
 }
 
 // wrongReaders finds values that become a client.Reader in the product and do not come from GetAPIReader. The type is the
