@@ -3,6 +3,7 @@ package v1alpha1
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -56,6 +57,18 @@ type ChangeRecord struct {
 	Again bool `json:"again,omitempty"`
 	// Why the installer refused, in its own words.
 	Why string `json:"why,omitempty"`
+}
+
+// talosPrefix precedes the version in the stored field ChangeRecord.Talos.
+const talosPrefix = "Talos "
+
+// TalosVersion returns the version that the change installs, such as v1.14.1. It is empty for a configuration change.
+func (r ChangeRecord) TalosVersion() string { return strings.TrimPrefix(r.Talos, talosPrefix) }
+
+// WithTalosVersion returns the record as an upgrade to a Talos version.
+func (r ChangeRecord) WithTalosVersion(version string) ChangeRecord {
+	r.Talos = talosPrefix + version
+	return r
 }
 
 // With is what the machine was given, for people who look for the revision that broke it: "it did not work with" that.

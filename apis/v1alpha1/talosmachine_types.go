@@ -261,6 +261,9 @@ type TalosMachineObservation struct {
 	// Removal is the state of the removal of a machine that is being deleted.
 	// +optional
 	Removal *RemovalObservation `json:"removal,omitempty"`
+	// BlockedDrain lists the pods that block the drain of the machine's Node. It is set only while the drain is blocked.
+	// +optional
+	BlockedDrain *BlockedDrain `json:"blockedDrain,omitempty"`
 }
 
 // MachineEtcdObservation is what is observed of the etcd member of a machine.
@@ -277,6 +280,9 @@ type MachineEtcdObservation struct {
 	// State in one word for people: voter, learner, unhealthy, absent, removed or unknown.
 	// +optional
 	State string `json:"state,omitempty"`
+	// Blocked is true if the member cannot start, although the machine is running. The Ready condition has the cause and the next step.
+	// +optional
+	Blocked bool `json:"blocked,omitempty"`
 	// Since is when the member was first seen in this state.
 	// +optional
 	Since *metav1.Time `json:"since,omitempty"`

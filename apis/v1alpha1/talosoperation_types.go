@@ -282,6 +282,9 @@ type TalosOperationStatus struct {
 	// Message says what happens now, or what is waited for.
 	// +optional
 	Message string `json:"message,omitempty"`
+	// BlockedDrain lists the pods that block the drain of a target's Node. It is set only while that drain is blocked.
+	// +optional
+	BlockedDrain *BlockedDrain `json:"blockedDrain,omitempty"`
 	// FinishedAt is when it was over.
 	// +optional
 	FinishedAt *metav1.Time `json:"finishedAt,omitempty"`

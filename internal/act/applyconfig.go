@@ -202,7 +202,7 @@ func confirmed(last v1alpha1.ChangeRecord, m facts.Machine, running []byte) v1al
 	switch {
 	case !isOpen(last):
 		return last
-	case last.Begun, last.Talos != "" && last.Talos != "Talos "+version, last.Digest != "" && last.Digest != digest(running):
+	case last.Begun, last.Talos != "" && last.TalosVersion() != version, last.Digest != "" && last.Digest != digest(running):
 		return v1alpha1.ChangeRecord{}
 	}
 	last.Outcome = v1alpha1.ChangeKept

@@ -2,6 +2,7 @@ package act
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/kubectl/pkg/drain"
 
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/eviction"
 )
@@ -30,20 +32,31 @@ const (
 	blockersNamed = 5
 )
 
-// A DrainBlockedError says which pods keep a drain from going on, and why. It is a wait, not a failure: the drain is
-// asked for again in every pass.
-type DrainBlockedError struct {
-	Node string
-	// Blockers, each a sentence that names a pod and what protects it, in the order of pod names.
-	Blockers []string
+// A DrainBlockedError lists the pods that block a drain. It is not a failure: each reconcile requests the evictions again.
+type DrainBlockedError struct{ v1alpha1.BlockedDrain }
+
+func newDrainBlockedError(node string, all []v1alpha1.DrainBlocker) *DrainBlockedError {
+	n := min(len(all), blockersNamed)
+	return &DrainBlockedError{v1alpha1.BlockedDrain{Node: node, Blockers: all[:n], Omitted: len(all) - n}}
+}
+
+// BlockedDrain returns the status of a drain that err reports as blocked, or nil.
+func BlockedDrain(err error) *v1alpha1.BlockedDrain {
+	if blocked, ok := errors.AsType[*DrainBlockedError](err); ok {
+		return &blocked.BlockedDrain
+	}
+	return nil
 }
 
 func (e *DrainBlockedError) Error() string {
-	named, rest := e.Blockers, ""
-	if n := len(named) - blockersNamed; n > 0 {
-		named, rest = named[:blockersNamed], fmt.Sprintf("; and %d more", n)
+	var causes []string
+	for _, b := range e.Blockers {
+		causes = append(causes, b.String())
 	}
-	return fmt.Sprintf("the drain of Node %q is blocked: %s%s", e.Node, strings.Join(named, "; "), rest)
+	if e.Omitted > 0 {
+		causes = append(causes, fmt.Sprintf("and %d more", e.Omitted))
+	}
+	return fmt.Sprintf("the drain of Node %q is blocked: %s", e.Node, strings.Join(causes, "; "))
 }
 
 // Drain asks once for the eviction of every pod that kubectl drain would evict, and does not wait for them to end: the
@@ -59,23 +72,24 @@ func (a *Actor) Drain(ctx context.Context, lock Lock, d step.Act, t Target, k ku
 	if err != nil {
 		return fmt.Errorf("cannot list the pods of Node %q: %w", t.Node, err)
 	}
-	if protected := eviction.Protected(pods, o); len(protected) > 0 {
-		// The drain cannot end before a user decides, so evicting the other pods would disrupt them unnecessarily.
-		return &DrainBlockedError{Node: t.Node, Blockers: protected}
+	var blockers []v1alpha1.DrainBlocker
+	for _, message := range eviction.Protected(pods, o) {
+		blockers = append(blockers, v1alpha1.DrainBlocker{Message: message})
 	}
-	blockers, err := evict(ctx, eviction.Helper(ctx, k), pods)
-	if err != nil {
-		return fmt.Errorf("cannot drain Node %q: %w", t.Node, err)
+	if len(blockers) == 0 { // A protected pod needs a user's decision, so evicting the other pods would disrupt them unnecessarily.
+		if blockers, err = evict(ctx, eviction.Helper(ctx, k), pods); err != nil {
+			return fmt.Errorf("cannot drain Node %q: %w", t.Node, err)
+		}
 	}
 	if len(blockers) > 0 {
-		return &DrainBlockedError{Node: t.Node, Blockers: blockers}
+		return newDrainBlockedError(t.Node, blockers)
 	}
 	return nil
 }
 
-// evict asks for the eviction of pods that do not end yet, and returns a sentence for each that is refused.
-func evict(ctx context.Context, h *drain.Helper, pods []corev1.Pod) ([]string, error) {
-	blockers := make([]string, len(pods))
+// evict requests the eviction of the pods that are not terminating yet, and returns the refusals.
+func evict(ctx context.Context, h *drain.Helper, pods []corev1.Pod) ([]v1alpha1.DrainBlocker, error) {
+	blockers := make([]v1alpha1.DrainBlocker, len(pods))
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(evictionsAtOnce)
 	for i, pod := range pods {
@@ -91,7 +105,7 @@ func evict(ctx context.Context, h *drain.Helper, pods []corev1.Pod) ([]string, e
 				blockers[i] = describeRefusal(ctx, h.Client, &pod, err)
 				return nil
 			case kerrors.IsForbidden(err) && kerrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
-				blockers[i] = fmt.Sprintf("pod %s/%s is in a namespace that is being deleted", pod.GetNamespace(), pod.GetName())
+				blockers[i].Message = fmt.Sprintf("pod %s/%s is in a namespace that is being deleted", pod.GetNamespace(), pod.GetName())
 				return nil
 			}
 			return fmt.Errorf("cannot evict pod %s/%s: %w", pod.GetNamespace(), pod.GetName(), err)
@@ -100,20 +114,22 @@ func evict(ctx context.Context, h *drain.Helper, pods []corev1.Pod) ([]string, e
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	blockers = slices.DeleteFunc(blockers, func(s string) bool { return s == "" })
-	slices.Sort(blockers)
+	blockers = slices.DeleteFunc(blockers, func(b v1alpha1.DrainBlocker) bool { return b.Message == "" })
+	slices.SortFunc(blockers, func(a, b v1alpha1.DrainBlocker) int { return strings.Compare(a.String(), b.String()) })
 	return blockers, nil
 }
 
 // describeRefusal names the PodDisruptionBudget that protects a pod. Without one, it quotes the refusal, which then comes from a webhook or
 // from a rate limit.
-func describeRefusal(ctx context.Context, k kubernetes.Interface, pod *corev1.Pod, refusal error) string {
+func describeRefusal(ctx context.Context, k kubernetes.Interface, pod *corev1.Pod, refusal error) v1alpha1.DrainBlocker {
 	list, err := k.PolicyV1().PodDisruptionBudgets(pod.GetNamespace()).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return fmt.Sprintf("pod %s is protected by a PodDisruptionBudget that cannot be read", eviction.Name(pod))
+		return v1alpha1.DrainBlocker{Message: fmt.Sprintf("pod %s is protected by a PodDisruptionBudget that cannot be read", eviction.Name(pod))}
 	}
-	if why := eviction.BlockingBudget(pod, list.Items); why != "" {
-		return why
+	if b := eviction.BlockingBudget(pod, list.Items); b != nil {
+		return *b
 	}
-	return fmt.Sprintf("the API server refuses the eviction of pod %s for now (%.300s)", eviction.Name(pod), refusal.Error())
+	return v1alpha1.DrainBlocker{
+		Message: fmt.Sprintf("the API server refuses the eviction of pod %s for now (%.300s)", eviction.Name(pod), refusal.Error()),
+	}
 }

@@ -20,6 +20,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/utils/ptr"
 
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/eviction"
 )
 
@@ -210,10 +211,11 @@ func TestDrain(t *testing.T) {
 }
 
 func TestDrainNamesNotTooMany(t *testing.T) {
-	e := &DrainBlockedError{Node: "n"}
+	var all []v1alpha1.DrainBlocker
 	for i := range 7 {
-		e.Blockers = append(e.Blockers, fmt.Sprintf("pod %d", i))
+		all = append(all, v1alpha1.DrainBlocker{Message: fmt.Sprintf("pod %d", i)})
 	}
+	e := newDrainBlockedError("n", all)
 	want := `the drain of Node "n" is blocked: pod 0; pod 1; pod 2; pod 3; pod 4; and 2 more`
 	if diff := cmp.Diff(want, e.Error()); diff != "" {
 		t.Errorf("-want, +got:\n%s", diff)

@@ -70,7 +70,7 @@ func (r *Runner) act(ctx context.Context, w Work, lock *clusterlock.Held, begun 
 	case err == nil:
 		return o, nil
 	case errors.As(err, &blocked):
-		o.Result, o.Reason, o.Message = step.Waits, reasons.DrainBlocked, sentence(blocked)
+		o.Result, o.Reason, o.Message, o.Cause = step.Waits, reasons.DrainBlocked, sentence(blocked), blocked
 		return o, nil
 	case errors.As(err, &pull):
 		// Nothing has happened to the machine, so others may have the lock.

@@ -330,7 +330,9 @@ func waits(f facts.Cluster, d step.Wait) step.Outcome {
 }
 
 func refused(f facts.Cluster, d step.Refuse) step.Outcome {
-	return step.Outcome{Result: step.Refused, Reason: d.Refusal.Reason, Message: d.Refusal.Error(), Irreversible: d.Irreversible, Seen: f}
+	return step.Outcome{
+		Result: step.Refused, Reason: d.Refusal.Reason, Message: d.Refusal.Error(), Cause: d.Refusal, Irreversible: d.Irreversible, Seen: f,
+	}
 }
 
 func failed(err error) (step.Outcome, error) {

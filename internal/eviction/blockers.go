@@ -14,6 +14,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/kubectl/pkg/util/podutils"
 	"k8s.io/utils/ptr"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
 // Preview describes the pods that would block the drain of a Node now. It changes nothing.
@@ -29,8 +31,8 @@ func Preview(ctx context.Context, k kubernetes.Interface, node string, o Options
 	blockers := Protected(pods, o)
 	for i := range pods {
 		// The eviction API ignores budgets for pods that are pending or finished.
-		if why := BlockingBudget(&pods[i], budgets.Items); why != "" && pods[i].Status.Phase == corev1.PodRunning {
-			blockers = append(blockers, why)
+		if b := BlockingBudget(&pods[i], budgets.Items); b != nil && pods[i].Status.Phase == corev1.PodRunning {
+			blockers = append(blockers, b.String())
 		}
 	}
 	return blockers, nil
@@ -60,18 +62,21 @@ func Protected(pods []corev1.Pod, o Options) []string {
 	return all
 }
 
-// BlockingBudget describes the PodDisruptionBudget that allows no disruption of a pod, with the next step. It is empty if there is none.
-func BlockingBudget(pod *corev1.Pod, budgets []policyv1.PodDisruptionBudget) string {
+// BlockingBudget describes the PodDisruptionBudget that allows no disruption of a pod, with the next step. It is nil if there is none.
+func BlockingBudget(pod *corev1.Pod, budgets []policyv1.PodDisruptionBudget) *v1alpha1.DrainBlocker {
 	for i := range budgets {
 		b := &budgets[i]
 		s, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
 		if err != nil || b.GetNamespace() != pod.GetNamespace() || !s.Matches(labels.Set(pod.GetLabels())) || b.Status.DisruptionsAllowed > 0 {
 			continue
 		}
-		return fmt.Sprintf("pod %s is protected by PodDisruptionBudget %q, which allows %d disruptions now (%d healthy, %d needed): %s",
-			Name(pod), b.GetName(), b.Status.DisruptionsAllowed, b.Status.CurrentHealthy, b.Status.DesiredHealthy, remediation(pod, b))
+		return &v1alpha1.DrainBlocker{
+			Namespace: pod.GetNamespace(), Pod: pod.GetName(), Budget: b.GetName(),
+			Message: fmt.Sprintf("allows %d disruptions now (%d healthy, %d needed): %s",
+				b.Status.DisruptionsAllowed, b.Status.CurrentHealthy, b.Status.DesiredHealthy, remediation(pod, b)),
+		}
 	}
-	return ""
+	return nil
 }
 
 // remediation returns the next step for a pod that a budget protects. Storage and database operators use budgets to protect the last copy

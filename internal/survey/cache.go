@@ -24,8 +24,6 @@ const (
 	keptFor = 10 * time.Minute
 )
 
-const whyNotAsked = "the machine was not asked"
-
 // Overview tells what concerns a cluster as a whole: its objects, what its control planes say, and its Nodes. It is shared
 // by all machines of the cluster, so that n machines do not ask each other n times, and it is for status only: it must
 // never be decided on. Workers are not asked and have an unknown Live. Callers must not change what they get.
@@ -81,7 +79,7 @@ func (s *Surveyor) Snapshot(ctx context.Context, cluster types.NamespacedName, t
 	f := v.facts
 	i, known := v.at[target]
 	switch {
-	case !known || f.Machines[i].Live.Why() != whyNotAsked:
+	case !known || !f.Machines[i].Live.WasNotQueried():
 		return f, nil
 	case len(f.Machines) >= many && f.Machines[i].Config.Given:
 		// A worker that has its turn waits for no other one. A hundred are watched at a time, and each would copy thousands.

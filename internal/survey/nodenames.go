@@ -40,7 +40,7 @@ func (o *objects) matchNodenames() {
 // uuidOf is the SMBIOS UUID of a machine as it is pinned, else as it answers; empty if neither is known. One that was not asked has that of
 // its last answer.
 func uuidOf(m *facts.Machine, declares *v1alpha1.TalosMachine) string {
-	if m.UUID == "" && m.Live.Why() == whyNotAsked {
+	if m.UUID == "" && m.Live.WasNotQueried() {
 		return declares.ClaimedUUID()
 	}
 	live, _ := m.Live.Get()
@@ -79,5 +79,5 @@ func (o *objects) runs(i int) bool {
 		return live.Mode == facts.Configured
 	}
 	stage := o.declared[i].Status.AtProvider.Stage
-	return m.Live.Why() == whyNotAsked && !slices.Contains([]string{"", v1alpha1.StageUnknown, v1alpha1.StageMaintenance}, stage)
+	return m.Live.WasNotQueried() && !slices.Contains([]string{"", v1alpha1.StageUnknown, v1alpha1.StageMaintenance}, stage)
 }

@@ -105,7 +105,7 @@ func TestFactsOfObjects(t *testing.T) {
 			RemoveUnreachable: true, AcceptedUnwiped: "uuid-cp-1", LastMember: 0xff, Voteless: true,
 			Hostname: "cp-1", Disk: "the disk that its configuration names", Joined: "uuid-cp-1",
 			Record: &facts.Record{UUID: "uuid-cp-1", BootID: "b", Member: 0xa1, Reset: true},
-			Live:   facts.Unknown[facts.Live](why), Node: facts.Unknown[facts.Node](why),
+			Live:   facts.NotQueried[facts.Live](), Node: facts.Unknown[facts.Node](why),
 		}},
 	}
 	if diff := cmp.Diff(want, got, sameFacts); diff != "" {

@@ -252,7 +252,7 @@ func (o *objects) hear(asked []facts.Machine, answers []sight) facts.Etcd {
 		m := &o.machines[i]
 		seen := by[m.ID]
 		if seen == nil {
-			m.Live = facts.Unknown[facts.Live](whyNotAsked)
+			m.Live = facts.NotQueried[facts.Live]()
 			continue
 		}
 		m.Live = seen.live
@@ -269,7 +269,7 @@ func (s *Surveyor) Objects(ctx context.Context, cluster types.NamespacedName) (f
 	if err != nil {
 		return facts.Cluster{}, err
 	}
-	o.unknown("the machine was not asked")
+	o.skipMachines()
 	return o.facts(), nil
 }
 
@@ -286,8 +286,17 @@ func (s *Surveyor) Alone(ctx context.Context, m *v1alpha1.TalosMachine) (facts.C
 	if err := o.add([]v1alpha1.TalosMachine{*now}); err != nil {
 		return facts.Cluster{}, err
 	}
-	o.unknown("the machine was not asked")
+	o.skipMachines()
 	return o.facts(), nil
+}
+
+// skipMachines marks the machines as not queried, and their Nodes as unknown.
+func (o *objects) skipMachines() {
+	skipped := facts.NotQueried[facts.Live]()
+	o.unknown(skipped.Why())
+	for i := range o.machines {
+		o.machines[i].Live = skipped
+	}
 }
 
 // access opens the cluster's clients, or says why it cannot.

@@ -159,15 +159,11 @@ func (p Planned) trouble() Condition {
 	return Condition{}
 }
 
-// isStuck reports whether a machine does more than to take its time. What comes up as it should says so in one sentence. One that waits for
-// others names them, which are others after each of their steps.
+// isStuck reports whether a machine has a problem, as opposed to starting normally or waiting for its place in the rollout order.
 func (p Planned) isStuck() bool {
-	c := p.trouble()
-	if c.Reason == reasons.WaitingForTurn {
-		return false
-	}
-	onItsWay := slices.Contains([]xpv2.ConditionReason{"", xpv2.ReasonCreating, reasons.Booting, reasons.AwaitingCluster}, c.Reason)
-	return !onItsWay || strings.Contains(c.Message, ". ")
+	normal := []xpv2.ConditionReason{"", xpv2.ReasonCreating, reasons.Booting, reasons.AwaitingCluster, reasons.WaitingForTurn}
+	reason := p.trouble().Reason
+	return !slices.Contains(normal, reason) || (reason == reasons.Booting && p.Seen.EtcdBlocked)
 }
 
 // some of many.

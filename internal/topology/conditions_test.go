@@ -121,3 +121,12 @@ func TestUpToDateReason(t *testing.T) {
 		})
 	}
 }
+
+func TestIsStuckIgnoresTheMessage(t *testing.T) {
+	booting := Condition{Status: corev1.ConditionFalse, Reason: "Booting", Message: "One sentence. Another sentence"}
+	for _, blocked := range []bool{false, true} {
+		if got := (Planned{Seen: &Machine{Ready: booting, EtcdBlocked: blocked}}).isStuck(); got != blocked {
+			t.Errorf("isStuck() = %t for a booting machine with EtcdBlocked %t", got, blocked)
+		}
+	}
+}

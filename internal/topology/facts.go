@@ -122,6 +122,8 @@ type Machine struct {
 	Joined bool
 	// Voteless is true of a control plane that has no vote in etcd, as far as its object knows.
 	Voteless bool
+	// EtcdBlocked is true if its etcd member cannot start.
+	EtcdBlocked bool
 	// Ready, Synced, Configured, Removable and Removal are its conditions.
 	Ready, Synced, Configured, Removable, Removal Condition
 	// Spec is its spec as it is, so that a machine can be kept whatever version of its kind it was made with.

@@ -270,6 +270,7 @@ func machineOf(name string, s *structpb.Struct) (Machine, error) {
 	}
 	silent := conditionOf(o, v1alpha1.TypeReachable).Status == corev1.ConditionFalse
 	m.Joined = m.Ready.True() || (silent && o.Status.AtProvider.NodeName != "")
+	m.EtcdBlocked = o.Status.AtProvider.Etcd != nil && o.Status.AtProvider.Etcd.Blocked
 	m.Voteless = m.Role == v1alpha1.RoleControlPlane && o.IsVoteless()
 	return m, nil
 }

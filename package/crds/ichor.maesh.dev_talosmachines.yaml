@@ -577,6 +577,48 @@ spec:
                       type: string
                     type: array
                     x-kubernetes-list-type: set
+                  blockedDrain:
+                    description: BlockedDrain lists the pods that block the drain
+                      of the machine's Node. It is set only while the drain is blocked.
+                    properties:
+                      blockers:
+                        description: Blockers are the first five causes, in the order
+                          of pod names.
+                        items:
+                          description: A DrainBlocker is one cause of a blocked drain.
+                          properties:
+                            budget:
+                              description: Budget is the name of the PodDisruptionBudget
+                                that protects the pod.
+                              type: string
+                            message:
+                              description: Message describes the state of the budget
+                                and the next step. Without a budget, it names the
+                                pods and the cause.
+                              type: string
+                            namespace:
+                              description: Namespace of the pod and its PodDisruptionBudget.
+                                It is set only if a budget is the cause.
+                              type: string
+                            pod:
+                              description: Pod is the name of the protected pod. It
+                                is set only if a budget is the cause.
+                              type: string
+                          required:
+                          - message
+                          type: object
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      node:
+                        description: Node is the name of the Node.
+                        type: string
+                      omitted:
+                        description: Omitted is the number of further causes.
+                        type: integer
+                    required:
+                    - blockers
+                    - node
+                    type: object
                   bootID:
                     description: BootID changes with every boot.
                     type: string
@@ -650,6 +692,11 @@ spec:
                     description: Etcd is what is observed of the machine's etcd member.
                       Control planes only.
                     properties:
+                      blocked:
+                        description: Blocked is true if the member cannot start, although
+                          the machine is running. The Ready condition has the cause
+                          and the next step.
+                        type: boolean
                       healthy:
                         description: Healthy is yes, no or unknown.
                         enum:

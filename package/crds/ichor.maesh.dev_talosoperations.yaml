@@ -315,6 +315,48 @@ spec:
           status:
             description: A TalosOperationStatus is what is observed of an operation.
             properties:
+              blockedDrain:
+                description: BlockedDrain lists the pods that block the drain of a
+                  target's Node. It is set only while that drain is blocked.
+                properties:
+                  blockers:
+                    description: Blockers are the first five causes, in the order
+                      of pod names.
+                    items:
+                      description: A DrainBlocker is one cause of a blocked drain.
+                      properties:
+                        budget:
+                          description: Budget is the name of the PodDisruptionBudget
+                            that protects the pod.
+                          type: string
+                        message:
+                          description: Message describes the state of the budget and
+                            the next step. Without a budget, it names the pods and
+                            the cause.
+                          type: string
+                        namespace:
+                          description: Namespace of the pod and its PodDisruptionBudget.
+                            It is set only if a budget is the cause.
+                          type: string
+                        pod:
+                          description: Pod is the name of the protected pod. It is
+                            set only if a budget is the cause.
+                          type: string
+                      required:
+                      - message
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  node:
+                    description: Node is the name of the Node.
+                    type: string
+                  omitted:
+                    description: Omitted is the number of further causes.
+                    type: integer
+                required:
+                - blockers
+                - node
+                type: object
               conditions:
                 description: Conditions of the resource.
                 items:

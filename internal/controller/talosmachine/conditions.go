@@ -2,9 +2,9 @@ package talosmachine
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/conditions"
@@ -17,6 +17,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/metrics"
 )
@@ -71,7 +72,7 @@ func (m *marker) refused(mg *v1alpha1.TalosMachine, o step.Outcome) {
 		metrics.Refusal(string(reason))
 	}
 	message := o.Message
-	if meta.WasDeleted(mg) && !o.Irreversible && !strings.Contains(message, "spec.managementPolicies") {
+	if r, ok := errors.AsType[*guard.Refusal](o.Cause); ok && meta.WasDeleted(mg) && !o.Irreversible && !r.CoversPolicies {
 		// The ways out of a refusal lead to the removal. Whoever deleted the object by mistake needs another one.
 		message += " If the deletion was a mistake, take Delete out of spec.managementPolicies. " +
 			"Only the object is deleted then, and you can create it again."

@@ -10,6 +10,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
@@ -28,6 +29,7 @@ func (e *external) run(ctx context.Context, mg *v1alpha1.TalosMachine, w disrupt
 	o, err := e.runner.Run(ctx, w, v)
 	e.pace(mg, o)
 	showCordon(mg, o)
+	mg.Status.AtProvider.BlockedDrain = act.BlockedDrain(o.Cause)
 	v.report(o)
 	if o.Elsewhere && err == nil && !meta.WasDeleted(mg) {
 		return errors.New(o.Message) // An update that went well is repeated at the pace of the poll, and not after a backoff.

@@ -117,6 +117,7 @@ type external struct {
 // never taken for one that does not exist.
 func (e *external) Observe(ctx context.Context, mg *v1alpha1.TalosMachine) (managed.ExternalObservation, error) {
 	e.said = slices.Clone(mg.Status.Conditions)
+	mg.Status.AtProvider.BlockedDrain = nil
 	record, err := mg.RemovalRecord()
 	if err != nil {
 		return managed.ExternalObservation{}, err

@@ -25,6 +25,9 @@ func markReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster)
 	live := o.Live
 	m, _ := f.Machine(idOf(mg))
 	trouble := etcdTrouble(mg, f, m)
+	if member := mg.Status.AtProvider.Etcd; member != nil {
+		member.Blocked = trouble != "" && !live.Ready
+	}
 	switch report := installReport(mg, f); {
 	case report.Phase != "" && trouble == "" && (live.Stage != stageRunning || !live.Ready):
 		markInstall(mg, report, unmetDetail(o))

@@ -62,7 +62,7 @@ func showEarlier(at *v1alpha1.TalosMachineObservation, l facts.Live) {
 func hasUnusedInstall(mg *v1alpha1.TalosMachine, l facts.Live) bool {
 	r, err := mg.ChangeRecord()
 	runs, known := l.TalosVersion.Get()
-	return err == nil && known && (r.Prepared || r.BootID != "") && compat.Newer(strings.TrimPrefix(r.Talos, "Talos "), runs)
+	return err == nil && known && (r.Prepared || r.BootID != "") && compat.Newer(r.TalosVersion(), runs)
 }
 
 // showFacts writes what a survey of the cluster tells of this machine into the status.

@@ -59,7 +59,7 @@ func (e *external) compareAll(ctx context.Context, mg *v1alpha1.TalosMachine, f 
 
 // isWithdrawn reports whether the recorded upgrade is to a version that the machine does not run and that is newer than the spec.
 func (e *external) isWithdrawn(r v1alpha1.ChangeRecord) bool {
-	version := strings.TrimPrefix(r.Talos, "Talos ")
+	version := r.TalosVersion()
 	runs, known := e.seen.Live.TalosVersion.Get()
 	return compat.Newer(version, e.cluster.Spec.ForProvider.Versions.Talos) && (!known || runs != version)
 }

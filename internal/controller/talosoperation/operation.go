@@ -65,6 +65,7 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 	}
 	p := &pass{reconciler: r, op: op, record: record}
 	before := op.Status.DeepCopy()
+	op.Status.BlockedDrain = nil
 	if record.Phase != "" {
 		again, err := p.again(ctx)
 		if err != nil {

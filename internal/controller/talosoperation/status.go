@@ -18,6 +18,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/operation"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -53,13 +54,14 @@ type report struct {
 	reason  xpv2.ConditionReason
 	message string
 	refusal *guard.Refusal
+	drain   *v1alpha1.BlockedDrain
 	// soon is true if there may be more to do at once.
 	soon bool
 }
 
 // told makes a report of an outcome. The error is that somebody else has written the object meanwhile.
 func (p *pass) told(machine string, o step.Outcome, err error) (report, error) {
-	r := report{machine: machine, message: o.Message}
+	r := report{machine: machine, message: o.Message, drain: act.BlockedDrain(o.Cause)}
 	switch {
 	case errors.As(err, &r.refusal):
 		r.message = r.refusal.Error()
@@ -115,6 +117,7 @@ func (p *pass) tell(all ...report) reconcile.Result {
 	if len(all) > 1 {
 		shown.message = fmt.Sprintf("%d workers have their turns: %s. %s", len(all), step.Some(names), shown.message)
 	}
+	p.op.Status.BlockedDrain = shown.drain
 	if p.planned(shown.refusal); paused {
 		p.waits(v1alpha1.OperationPaused, shown.reason, shown.message)
 	} else {

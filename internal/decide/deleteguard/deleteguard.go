@@ -19,7 +19,7 @@ func CheckDelete(kind, name string, allowed bool) *guard.Refusal {
 	return guard.Refuse(reasons.NotAllowed,
 		fmt.Sprintf("To delete it, annotate it with ichor.maesh.dev/allow-delete: \"true\" and delete it again. "+
 			"To delete only the object and leave everything as it is, take Delete out of spec.managementPolicies of the %s", kind),
-		"The deletion of %s %q is not allowed", kind, name)
+		"The deletion of %s %q is not allowed", kind, name).CoveringPolicies()
 }
 
 // CheckControlPlaneQuorum refuses the removal of one of so many approved control planes if none would be left, or fewer

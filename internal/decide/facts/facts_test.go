@@ -108,3 +108,10 @@ func TestReadiness(t *testing.T) {
 		}
 	}
 }
+
+func TestNotQueried(t *testing.T) {
+	skipped := NotQueried[int]()
+	if skipped.IsKnown() || !skipped.WasNotQueried() || Unknown[int](skipped.Why()).WasNotQueried() {
+		t.Errorf("a skipped query must be unknown, and must differ from a failed query with the same text: %+v", skipped)
+	}
+}

@@ -5,7 +5,9 @@ package facts
 type Known[T any] struct {
 	value T
 	known bool
-	why   string
+	// skipped is true if the survey did not query the value.
+	skipped bool
+	why     string
 }
 
 // Of returns a value that is known.
@@ -13,6 +15,12 @@ func Of[T any](v T) Known[T] { return Known[T]{value: v, known: true} }
 
 // Unknown returns a value that is not known, and why.
 func Unknown[T any](why string) Known[T] { return Known[T]{why: why} }
+
+// NotQueried returns a value that is unknown because the survey did not query the machine.
+func NotQueried[T any]() Known[T] { return Known[T]{skipped: true, why: "the machine was not asked"} }
+
+// WasNotQueried reports whether the value is unknown because it was not queried, as opposed to a query that failed.
+func (k Known[T]) WasNotQueried() bool { return k.skipped }
 
 // Get returns the value and whether it is known.
 func (k Known[T]) Get() (T, bool) { return k.value, k.known }

@@ -18,7 +18,7 @@ func Identity(f facts.Cluster, t facts.MachineID) *Refusal {
 		return Refuse(reasons.DuplicateMachine,
 			"Correct the address or the UUID of the wrong one. Or take Delete out of its spec.managementPolicies and delete it; "+
 				"no machine is changed by that",
-			"%s has the same UUID or address as %s. Nothing is sent to them", m.Name, strings.Join(m.SameMachine, ", "))
+			"%s has the same UUID or address as %s. Nothing is sent to them", m.Name, strings.Join(m.SameMachine, ", ")).CoveringPolicies()
 	}
 	live, answered := m.Live.Get()
 	if !answered {

@@ -25,7 +25,7 @@ func Policy(m facts.Machine, access facts.Access) *Refusal {
 		return nil
 	}
 	return Refuse(reasons.MachineReadOnly, "Add "+strings.Join(missing, " and ")+" to its spec.managementPolicies",
-		"The management policies of TalosMachine %s do not allow this change", m.Name)
+		"The management policies of TalosMachine %s do not allow this change", m.Name).CoveringPolicies()
 }
 
 // Suspended refuses to start a disruption while the TalosCluster or its topology has the Crossplane pause annotation.

@@ -13,6 +13,14 @@ type Refusal struct {
 	Message string
 	// WayOut says what a person can do about it; without a full stop.
 	WayOut string
+	// CoversPolicies is true if WayOut already explains how to change spec.managementPolicies.
+	CoversPolicies bool
+}
+
+// CoveringPolicies sets CoversPolicies and returns the refusal.
+func (r *Refusal) CoveringPolicies() *Refusal {
+	r.CoversPolicies = true
+	return r
 }
 
 // Error is both sentences.

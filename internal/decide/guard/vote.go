@@ -397,5 +397,5 @@ func UnknownCount(f facts.Cluster) *Refusal {
 	return Refuse(reasons.UnknownCount,
 		fmt.Sprintf("Restore the TalosCluster %q. Or, to delete only the object and leave the machine as it is, take Delete "+
 			"out of spec.managementPolicies", f.Name),
-		"The declared number of control planes is not known: %s", f.Declared.Why())
+		"The declared number of control planes is not known: %s", f.Declared.Why()).CoveringPolicies()
 }

@@ -54,6 +54,9 @@ func tell(t *testing.T, f facts.Cluster, target facts.MachineID, d step.Decision
 		fmt.Fprintf(&b, "refuse %s", d.Refusal.Reason)
 		irreversible = d.Irreversible
 		ended(&b, irreversible, d.Refusal.Error())
+		if d.Refusal.CoversPolicies != strings.Contains(d.Refusal.Error(), "spec.managementPolicies") {
+			t.Errorf("CoversPolicies does not match the text: %+v", d.Refusal)
+		}
 		if d.Refusal.Message == "" || d.Refusal.WayOut == "" {
 			t.Errorf("a refusal without message or way out: %+v", d.Refusal)
 		}

@@ -13,6 +13,8 @@ type Outcome struct {
 	// Reason of a wait or a refusal.
 	Reason  reasons.Reason
 	Message string
+	// Cause is the error behind a wait or a refusal, if there is one.
+	Cause error
 	// Next is true in a wait for a few that go first.
 	Next bool
 	// Irreversible is true once there is only forward.

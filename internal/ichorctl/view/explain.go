@@ -1,7 +1,7 @@
 package view
 
 import (
-	"regexp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -63,13 +63,13 @@ func (c *chain) follow(object string, why reasons.Reason) (string, reasons.Reaso
 	case v1alpha1.TalosMachineKind:
 		if m := c.machine(name); m != nil {
 			says := Says(m)
-			c.addWithPods(says)
+			c.addWithPods(says, m.Status.AtProvider.BlockedDrain)
 			return c.cause(m.ClusterName(), says)
 		}
 	case v1alpha1.TalosOperationKind:
 		if op := c.operation(name); op != nil {
 			says := Says(op)
-			c.addWithPods(says)
+			c.addWithPods(says, op.Status.BlockedDrain)
 			if op.Status.FinishedAt != nil {
 				return "", ""
 			}
@@ -88,28 +88,26 @@ func (c *chain) follow(object string, why reasons.Reason) (string, reasons.Reaso
 	return "", ""
 }
 
-// protected is how a drain says that a PodDisruptionBudget is in its way.
-var protected = regexp.MustCompile(`^pod ([^ /]+)/([^ /]+) is protected by PodDisruptionBudget "([^"]+)", (which .*)$`)
-
-// addWithPods adds an object, and the pods that keep its Node from being drained, each with what protects it.
-func (c *chain) addWithPods(l Link) {
-	head, pods, blocked := strings.Cut(l.Message, " is blocked: ")
-	if !blocked || !strings.Contains(pods, "pod ") {
+// addWithPods adds an object. If its drain is blocked, each blocking pod and its PodDisruptionBudget follow.
+func (c *chain) addWithPods(l Link, drain *v1alpha1.BlockedDrain) {
+	if drain == nil {
 		c.add(l)
 		return
 	}
-	l.Message = head + " is blocked"
+	l.Message = fmt.Sprintf("The drain of Node %q is blocked", drain.Node)
 	c.add(l)
 	level := c.links[len(c.links)-1].Level + 1
-	for pod := range strings.SplitSeq(pods, "; ") {
-		found := protected.FindStringSubmatch(pod)
-		if found == nil {
-			c.links = append(c.links, Link{Level: level, Message: pod})
+	for _, b := range drain.Blockers {
+		if b.Budget == "" {
+			c.links = append(c.links, Link{Level: level, Message: b.Message})
 			continue
 		}
 		c.links = append(c.links,
-			Link{Level: level, Object: "Pod/" + found[1] + "/" + found[2]},
-			Link{Level: level + 1, Object: "PodDisruptionBudget/" + found[1] + "/" + found[3], Message: "It protects that pod, " + found[4]})
+			Link{Level: level, Object: "Pod/" + b.Namespace + "/" + b.Pod},
+			Link{Level: level + 1, Object: "PodDisruptionBudget/" + b.Namespace + "/" + b.Budget, Message: "It protects that pod, which " + b.Message})
+	}
+	if drain.Omitted > 0 {
+		c.links = append(c.links, Link{Level: level, Message: fmt.Sprintf("and %d more", drain.Omitted)})
 	}
 }
 

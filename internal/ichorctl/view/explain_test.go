@@ -27,6 +27,12 @@ func waits(name string, reason xpv2.ConditionReason, message string) v1alpha1.Ta
 	return m
 }
 
+func blockedBy(blockers ...v1alpha1.DrainBlocker) v1alpha1.TalosMachine {
+	m := waits("cp-3", reasons.DrainBlocked, "The wording of this message does not matter")
+	m.Status.AtProvider.BlockedDrain = &v1alpha1.BlockedDrain{Node: "cp-3", Blockers: blockers}
+	return m
+}
+
 func cluster(holder string, conditions ...xpv2.Condition) v1alpha1.TalosCluster {
 	c := v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Name: "prod"}}
 	c.SetConditions(condition(xpv2.TypeReady, corev1.ConditionTrue, "", ""), condition(v1alpha1.TypeEtcdHealthy, corev1.ConditionTrue, "", ""))
@@ -85,8 +91,10 @@ func TestExplain(t *testing.T) {
 			of:     "TalosOperation/reboot",
 			objects: Objects{
 				Clusters: []v1alpha1.TalosCluster{cluster("TalosMachine/cp-3")},
-				Machines: []v1alpha1.TalosMachine{waits("cp-3", reasons.DrainBlocked, `The drain of Node "cp-3" is blocked: `+
-					`pod shop/web-0 is protected by PodDisruptionBudget "web", which allows 0 disruptions now; pod a/b is in a namespace that is being deleted`)},
+				Machines: []v1alpha1.TalosMachine{blockedBy(
+					v1alpha1.DrainBlocker{Namespace: "shop", Pod: "web-0", Budget: "web", Message: "allows 0 disruptions now"},
+					v1alpha1.DrainBlocker{Message: "pod a/b is in a namespace that is being deleted"},
+				)},
 				Operations: []v1alpha1.TalosOperation{operation("reboot", condition(v1alpha1.TypePaused, corev1.ConditionTrue, reasons.LockHeld, "The lock is held"))},
 			},
 			want: `TalosOperation/reboot LockHeld The lock is held
