@@ -14,7 +14,7 @@ REGISTRY      ?= registry.example.org/ichor
 XPKG           = $(GO) run ./cmd/xpkg --registry '$(REGISTRY)' --tag '$(VERSION)'
 LDFLAGS        = -s -w -X github.com/maesh/provider-ichor/internal/version.Version=$(VERSION)
 # Where generated files and what go mod tidy writes lie. A kind that is new shows there as an untracked file, not as a difference.
-GENERATED      = apis package go.mod go.sum
+GENERATED      = apis package docs/reference go.mod go.sum
 TEST_TIMEOUT  ?= 45m
 # Two cores run two test binaries at a time; more only makes real etcd members miss their heartbeats.
 TEST_PARALLEL ?= 2
