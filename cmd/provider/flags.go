@@ -36,6 +36,33 @@ type options struct {
 	pprofAddress   string
 }
 
+// Help texts of the flags.
+const (
+	helpKubeconfig     = "Kubeconfig of the management cluster. Without it, $KUBECONFIG or the service account of the pod is used."
+	helpNamespace      = "Namespace of the leader election Lease. Without it, the namespace of the pod is used."
+	helpDebug          = "Log more."
+	helpLeaderElection = "Use leader election, so that only one replica reconciles at a time."
+	helpLabelSelector  = "Labels of the TalosClusters that this replica works on, with all that belongs to them, such as shard=a. " +
+		"Another replica has to take the others: '!shard'. Without it, all."
+	helpNamespaceShard = "Part of all namespaces that this replica works on, by a hash of their names: 2/3 is the second of three. " +
+		"Other replicas have to take 1/3 and 3/3. It takes the place of --watch-label-selector."
+	helpRing = "ControllerRing of kubernetes-controller-sharding that spreads the TalosClusters over all replicas with this " +
+		"flag. It takes the place of --watch-label-selector and of --leader-election."
+	helpSync            = "How often every object is looked at even though nothing changed it."
+	helpPoll            = "How often each cluster and each machine is looked at."
+	helpWait            = "How soon a removal or a reboot that waits for something is looked at again."
+	helpPollStateMetric = "How often the metrics of the states of managed resources are counted."
+	helpReconcileRate   = "How many passes may begin each second, and how many of one kind may run at once. Without it, this follows " +
+		"from the number of objects."
+	helpWebhookCertDir = "Directory with tls.crt and tls.key for the webhooks, which are served only if it is given. Without it, " +
+		"$WEBHOOK_TLS_CERT_DIR or $TLS_SERVER_CERTS_DIR is used."
+	helpWebhookHost = "Address that the webhooks are served at. Without it, every address."
+	helpWebhookPort = "Port that the webhooks are served at."
+	helpMetrics     = "Address that metrics are served at; 0 serves none."
+	helpHealth      = "Address that /healthz and /readyz are served at; 0 serves none."
+	helpPprof       = "Address that profiles of the process are served at, for whoever looks for its memory or CPU. Without it, none."
+)
+
 // parse the command line.
 func parse(args []string, lookup func(string) string) (*options, error) {
 	f := &options{}
@@ -44,99 +71,24 @@ func parse(args []string, lookup func(string) string) (*options, error) {
 	app.Version(version.Version)
 	app.HelpFlag.Short('h')
 
-	app.Flag(
-		"kubeconfig",
-		"Kubeconfig of the management cluster. Without it, $KUBECONFIG or the service account of the pod is used.",
-	).StringVar(
-		&f.kubeconfig,
-	)
-	app.Flag(
-		"namespace",
-		"Namespace of the leader election Lease. Without it, the namespace of the pod is used.",
-	).Envar(
-		"POD_NAMESPACE",
-	).StringVar(
-		&f.namespace,
-	)
-	app.Flag("debug", "Log more.").Short('d').BoolVar(&f.debug)
-	app.Flag(
-		"leader-election",
-		"Use leader election, so that only one replica reconciles at a time.",
-	).Short(
-		'l',
-	).Default(
-		"true",
-	).Envar(
-		"LEADER_ELECTION",
-	).BoolVar(
-		&f.leaderElection,
-	)
-	app.Flag(
-		"watch-label-selector",
-		"Labels of the TalosClusters that this replica works on, with all that belongs to them, such as shard=a. Another replica has to take "+
-			"the others: '!shard'. Without it, all.",
-	).StringVar(
-		&f.watched,
-	)
-	app.Flag(
-		"watch-namespace-shard",
-		"Part of all namespaces that this replica works on, by a hash of their names: 2/3 is the second of three. Other replicas have to take "+
-			"1/3 and 3/3. It takes the place of --watch-label-selector.",
-	).StringVar(
-		&f.namespaceShard,
-	)
-	app.Flag(
-		"controller-ring",
-		"ControllerRing of kubernetes-controller-sharding that spreads the TalosClusters over all replicas with this flag. It takes the "+
-			"place of --watch-label-selector and of --leader-election.",
-	).StringVar(
-		&f.ring,
-	)
-	app.Flag("sync", "How often every object is looked at even though nothing changed it.").Short('s').Default("1h").DurationVar(&f.sync)
-	app.Flag("poll", "How often each cluster and each machine is looked at.").Default("1m").DurationVar(&f.poll)
-	app.Flag(
-		"wait",
-		"How soon a removal or a reboot that waits for something is looked at again.",
-	).Default(
-		requeue.Interval.String(),
-	).DurationVar(
-		&f.wait,
-	)
-	app.Flag(
-		"poll-state-metric",
-		"How often the metrics of the states of managed resources are counted.",
-	).Default(
-		"30s",
-	).DurationVar(
-		&f.pollStateMetric,
-	)
-	app.Flag(
-		"max-reconcile-rate",
-		"How many passes may begin each second, and how many of one kind may run at once. Without it, this follows from the number of objects.",
-	).IntVar(
-		&f.maxReconcileRate,
-	)
-	app.Flag("webhook-cert-dir", "Directory with tls.crt and tls.key for the webhooks, which are served only if it is given. Without it, "+
-		"$WEBHOOK_TLS_CERT_DIR or $TLS_SERVER_CERTS_DIR is used.").StringVar(&f.webhookCertDir)
-	app.Flag("webhook-host", "Address that the webhooks are served at. Without it, every address.").StringVar(&f.webhookHost)
-	app.Flag("webhook-port", "Port that the webhooks are served at.").Default("9443").IntVar(&f.webhookPort)
-	app.Flag("metrics-bind-address", "Address that metrics are served at; 0 serves none.").Default(":8080").StringVar(&f.metricsAddress)
-	app.Flag(
-		"health-probe-bind-address",
-		"Address that /healthz and /readyz are served at; 0 serves none.",
-	).Default(
-		":8081",
-	).StringVar(
-		&f.healthAddress,
-	)
-
-	app.Flag(
-		"pprof-bind-address",
-		"Address that profiles of the process are served at, for whoever looks for its memory or CPU. Without it, none.",
-	).
-		StringVar(
-			&f.pprofAddress,
-		)
+	app.Flag("kubeconfig", helpKubeconfig).StringVar(&f.kubeconfig)
+	app.Flag("namespace", helpNamespace).Envar("POD_NAMESPACE").StringVar(&f.namespace)
+	app.Flag("debug", helpDebug).Short('d').BoolVar(&f.debug)
+	app.Flag("leader-election", helpLeaderElection).Short('l').Default("true").Envar("LEADER_ELECTION").BoolVar(&f.leaderElection)
+	app.Flag("watch-label-selector", helpLabelSelector).StringVar(&f.watched)
+	app.Flag("watch-namespace-shard", helpNamespaceShard).StringVar(&f.namespaceShard)
+	app.Flag("controller-ring", helpRing).StringVar(&f.ring)
+	app.Flag("sync", helpSync).Short('s').Default("1h").DurationVar(&f.sync)
+	app.Flag("poll", helpPoll).Default("1m").DurationVar(&f.poll)
+	app.Flag("wait", helpWait).Default(requeue.Interval.String()).DurationVar(&f.wait)
+	app.Flag("poll-state-metric", helpPollStateMetric).Default("30s").DurationVar(&f.pollStateMetric)
+	app.Flag("max-reconcile-rate", helpReconcileRate).IntVar(&f.maxReconcileRate)
+	app.Flag("webhook-cert-dir", helpWebhookCertDir).StringVar(&f.webhookCertDir)
+	app.Flag("webhook-host", helpWebhookHost).StringVar(&f.webhookHost)
+	app.Flag("webhook-port", helpWebhookPort).Default("9443").IntVar(&f.webhookPort)
+	app.Flag("metrics-bind-address", helpMetrics).Default(":8080").StringVar(&f.metricsAddress)
+	app.Flag("health-probe-bind-address", helpHealth).Default(":8081").StringVar(&f.healthAddress)
+	app.Flag("pprof-bind-address", helpPprof).StringVar(&f.pprofAddress)
 
 	// A DeploymentRuntimeConfig that is shared with other providers often sets these flags.
 	app.Flag("enable-management-policies", "Ignored. Management policies are always enabled.").Bool()
