@@ -4,11 +4,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/logging"
 	_ "golang.org/x/crypto/x509roots/fallback" // The image has no CA certificates, and snapshot stores need them.
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -51,7 +51,7 @@ func run(ctx context.Context, f *options) error {
 	}
 	defer p.pool.Close()
 	if err := p.mgr.Start(ctx); err != nil {
-		return errors.Wrap(err, "cannot run the controllers")
+		return fmt.Errorf("cannot run the controllers: %w", err)
 	}
 	// A signal is no failure; a controller that could not be added after the start is.
 	if cause := context.Cause(ctx); !errors.Is(cause, context.Canceled) {

@@ -3,18 +3,20 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"time"
 
 	xpcontroller "github.com/crossplane/crossplane-runtime/v2/pkg/controller"
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/feature"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/gate"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/logging"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/statemetrics"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/utils/clock"
@@ -53,7 +55,7 @@ type provider struct {
 func newProvider(ctx context.Context, f *options, log logging.Logger, failed context.CancelCauseFunc) (*provider, error) {
 	cfg, err := restConfig(f)
 	if err != nil {
-		return nil, errors.Wrap(err, "cannot find the management cluster")
+		return nil, fmt.Errorf("cannot find the management cluster: %w", err)
 	}
 	watched, err := shardOf(f)
 	if err != nil {
@@ -86,18 +88,24 @@ func shardOf(f *options) (shard.Shard, error) {
 			return shard.Shard{}, errors.New("--watch-namespace-shard goes without --watch-label-selector and --controller-ring")
 		}
 		s, err := shard.OfNamespaces(f.namespaceShard)
-		return s, errors.Wrapf(err, "cannot read --watch-namespace-shard=%q", f.namespaceShard)
+		if err != nil {
+			return s, fmt.Errorf("cannot read --watch-namespace-shard=%q: %w", f.namespaceShard, err)
+		}
+		return s, nil
 	}
 	if f.ring == "" {
 		s, err := shard.Parse(f.watched)
-		return s, errors.Wrapf(err, "cannot read --watch-label-selector=%q", f.watched)
+		if err != nil {
+			return s, fmt.Errorf("cannot read --watch-label-selector=%q: %w", f.watched, err)
+		}
+		return s, nil
 	}
 	if f.watched != "" || f.namespace == "" {
 		return shard.Shard{}, errors.New("--controller-ring needs --namespace, and goes without --watch-label-selector")
 	}
 	name, err := os.Hostname()
 	if err != nil {
-		return shard.Shard{}, errors.Wrap(err, "cannot tell the name of this replica")
+		return shard.Shard{}, fmt.Errorf("cannot tell the name of this replica: %w", err)
 	}
 	return shard.Join(f.ring, name)
 }
@@ -160,19 +168,19 @@ func newManager(cfg *rest.Config, f *options, watched shard.Shard) (ctrl.Manager
 	}
 	mgr, err := ctrl.NewManager(cfg, o)
 	if err != nil {
-		return nil, errors.Wrap(err, "cannot create the manager")
+		return nil, fmt.Errorf("cannot create the manager: %w", err)
 	}
 	return consistent.Manager(mgr)
 }
 
 func controllerOptions(f *options, log logging.Logger) (controller.Options, error) {
 	mrMetrics, states := managed.NewMRMetricRecorder(), statemetrics.NewMRStateMetrics()
-	if err := errors.Join(
+	if err := utilerrors.NewAggregate([]error{
 		ctrlmetrics.Registry.Register(mrMetrics),
 		ctrlmetrics.Registry.Register(states),
 		metrics.Register(ctrlmetrics.Registry, reasons.Refusals()...),
-	); err != nil {
-		return controller.Options{}, errors.Wrap(err, "cannot register metrics")
+	}); err != nil {
+		return controller.Options{}, fmt.Errorf("cannot register metrics: %w", err)
 	}
 	kept := ratelimit.New(clock.RealClock{}, f.poll, f.maxReconcileRate)
 	metrics.Overdue(kept.Overdue)
@@ -213,7 +221,7 @@ func setupControllers(ctx context.Context, mgr ctrl.Manager, o controller.Option
 
 // setupEndpoints adds the webhooks and the checks of health and readiness.
 func setupEndpoints(mgr ctrl.Manager, f *options) error {
-	err := errors.Join(
+	err := utilerrors.NewAggregate([]error{
 		mgr.AddHealthzCheck("ping", healthz.Ping),
 		mgr.AddReadyzCheck("caches", func(r *http.Request) error {
 			ctx, cancel := context.WithTimeout(r.Context(), syncTimeout)
@@ -223,15 +231,18 @@ func setupEndpoints(mgr ctrl.Manager, f *options) error {
 			}
 			return nil
 		}),
-	)
+	})
 	if err != nil {
-		return errors.Wrap(err, "cannot add health checks")
+		return fmt.Errorf("cannot add health checks: %w", err)
 	}
 	if f.webhookCertDir == "" {
 		return nil
 	}
 	if err := webhook.Setup(mgr, mgr.GetAPIReader()); err != nil {
-		return errors.Wrap(err, "cannot set up the webhooks")
+		return fmt.Errorf("cannot set up the webhooks: %w", err)
 	}
-	return errors.Wrap(mgr.AddReadyzCheck("webhook", mgr.GetWebhookServer().StartedChecker()), "cannot add the check of the webhooks")
+	if err := mgr.AddReadyzCheck("webhook", mgr.GetWebhookServer().StartedChecker()); err != nil {
+		return fmt.Errorf("cannot add the check of the webhooks: %w", err)
+	}
+	return nil
 }

@@ -2,9 +2,9 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"time"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -35,7 +35,7 @@ func mayWatchKinds(ctx context.Context, c client.Client, limit time.Duration) (b
 	if answered && wait.Interrupted(err) && ctx.Err() == nil {
 		return false, nil
 	}
-	return false, errors.Wrap(err, "cannot ask what the provider is allowed to watch")
+	return false, fmt.Errorf("cannot ask what the provider is allowed to watch: %w", err)
 }
 
 // reviewWatch asks the API server once.
