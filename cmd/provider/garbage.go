@@ -47,5 +47,5 @@ func paceGarbage(ctx context.Context) {
 
 // garbage that may pile up after so many bytes were allocated between two looks, with so many in use: what comes until the next look.
 func garbage(allocated, live uint64) int {
-	return int(min(max(100*max(allocated, garbageLeast)/max(live, 1), garbageAtRest), garbageBusy)) //nolint:gosec // It is a percentage.
+	return int(min(max(100*max(allocated, garbageLeast)/max(live, 1), garbageAtRest), garbageBusy))
 }

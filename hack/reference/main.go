@@ -60,7 +60,7 @@ func run() error {
 	if err := writeMetrics(&text, metrics); err != nil {
 		return err
 	}
-	return os.WriteFile(output, []byte(text.String()), 0o644) //nolint:gosec // Documentation is for everybody.
+	return os.WriteFile(output, []byte(text.String()), 0o644)
 }
 
 // parse files of a package.

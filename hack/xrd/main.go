@@ -181,5 +181,5 @@ func write(path string, xrd any) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return fmt.Errorf("cannot make the directory of %q: %w", path, err)
 	}
-	return os.WriteFile(path, append([]byte(header), out...), 0o644) //nolint:gosec // it is a file of the tree
+	return os.WriteFile(path, append([]byte(header), out...), 0o644)
 }

@@ -45,7 +45,7 @@ func TestStrangersAreNotQuoted(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			transport := server.Client().Transport.(*http.Transport).Clone() //nolint:forcetypeassert // It is what httptest makes.
+			transport := server.Client().Transport.(*http.Transport).Clone()
 			transport.TLSClientConfig.RootCAs = tc.roots
 			defer transport.CloseIdleConnections()
 			r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL, nil)

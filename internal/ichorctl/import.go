@@ -108,7 +108,7 @@ func (c *Call) write(dir string, files []adopt.File) error {
 	for _, f := range files {
 		// Nothing is written over: a Secret that is there already may be the only copy of the keys.
 		path := filepath.Join(dir, f.Name)
-		file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) //nolint:gosec // The path is the user's.
+		file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if err != nil {
 			return fmt.Errorf("cannot write %s: %w", f.Name, err)
 		}

@@ -19,7 +19,7 @@ var errLongAnswer = fmt.Errorf("the line is longer than %d bytes", maxAnswer)
 
 // readFile reads a file of at most limit bytes.
 func readFile(path string, limit int) ([]byte, error) {
-	f, err := os.Open(path) //nolint:gosec // The path is the user's.
+	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}

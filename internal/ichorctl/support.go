@@ -81,7 +81,7 @@ func (c *Call) collect(ctx context.Context, args []string, path string) error {
 
 // save the bundle in a new file.
 func (c *Call) save(b *support.Bundle, path string) error {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) //nolint:gosec // The path is the user's.
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return fmt.Errorf("cannot write the archive: %w", err)
 	}

@@ -60,7 +60,7 @@ func openBolt(file io.ReaderAt, size int64) (*boltFile, error) {
 	if b == nil {
 		return nil, errors.New("it has no valid meta page")
 	}
-	if have := uint64(size) / b.pageSize; b.pages > have { //nolint:gosec // A size is not negative.
+	if have := uint64(size) / b.pageSize; b.pages > have {
 		return nil, fmt.Errorf("it ends after %d of %d pages", have, b.pages)
 	}
 	b.visited = make([]bool, b.pages)
@@ -70,7 +70,7 @@ func openBolt(file io.ReaderAt, size int64) (*boltFile, error) {
 // readMeta returns nil unless there is a valid meta page at the offset.
 func readMeta(file io.ReaderAt, at uint64) *boltFile {
 	m := make([]byte, metaSize)
-	if _, err := file.ReadAt(m, int64(at)+pageHeaderSize); err != nil { //nolint:gosec // It is at most maxPageSize.
+	if _, err := file.ReadAt(m, int64(at)+pageHeaderSize); err != nil {
 		return nil
 	}
 	sum := fnv.New64a()
@@ -139,7 +139,7 @@ func (b *boltFile) readPage(id uint64) ([]byte, error) {
 	if id < 2 || id >= b.pages {
 		return nil, fmt.Errorf("page %d is out of range", id)
 	}
-	at, header := int64(id*b.pageSize), make([]byte, pageHeaderSize) //nolint:gosec // It is within the file.
+	at, header := int64(id*b.pageSize), make([]byte, pageHeaderSize)
 	if _, err := b.file.ReadAt(header, at); err != nil {
 		return nil, err
 	}

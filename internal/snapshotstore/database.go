@@ -157,7 +157,7 @@ func (d *Database) recordRevision(b []byte) error {
 	if (len(b) != 17 && len(b) != 18) || b[8] != '_' || b[0] > 0x7f || b[9] > 0x7f {
 		return errors.New("it has an invalid revision")
 	}
-	d.Revision = max(d.Revision, int64(binary.BigEndian.Uint64(b))) //nolint:gosec // The sign bit is clear.
+	d.Revision = max(d.Revision, int64(binary.BigEndian.Uint64(b))) // The sign bit is clear.
 	return nil
 }
 

@@ -64,7 +64,7 @@ func (p Page) letIn(w http.ResponseWriter, r *http.Request) bool {
 		return true
 	}
 	if p.isToken(r.URL.Query().Get("token")) {
-		http.SetCookie(w, &http.Cookie{ //nolint:gosec // it is for loopback, which has no TLS
+		http.SetCookie(w, &http.Cookie{ // Secure is not set, because loopback has no TLS.
 			Name: cookieName(r.Host), Value: p.Token, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode,
 		})
 		return true

@@ -63,7 +63,7 @@ func (s *server) List(ctx context.Context, l client.ObjectList, opts ...client.L
 	for _, namespace := range []string{"a", "b"} {
 		m := v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "w-1", Generation: int64(version)}}
 		m.Annotations = s.annotations
-		l.(*v1alpha1.TalosMachineList).Items = append(l.(*v1alpha1.TalosMachineList).Items, m) //nolint:forcetypeassert // See reader.
+		l.(*v1alpha1.TalosMachineList).Items = append(l.(*v1alpha1.TalosMachineList).Items, m)
 	}
 	return err
 }

@@ -54,7 +54,7 @@ func (f *fleet) Get(_ context.Context, key client.ObjectKey, o client.Object, _ 
 	if !ok {
 		return kerrors.NewNotFound(schema.GroupResource{}, key.Name)
 	}
-	*o.(*v1alpha1.TalosMachine) = *m //nolint:forcetypeassert // A test may panic.
+	*o.(*v1alpha1.TalosMachine) = *m
 	return nil
 }
 
@@ -65,7 +65,7 @@ func (f *fleet) start(ctx context.Context, p *Pace) priorityqueue.PriorityQueue[
 	for _, name := range f.names {
 		(&handler.EnqueueRequestForObject{}).Create(ctx, event.CreateEvent{Object: f.machines[name], IsInInitialList: true}, q)
 	}
-	return q.(priorityqueue.PriorityQueue[reconcile.Request]) //nolint:forcetypeassert // A test may panic.
+	return q.(priorityqueue.PriorityQueue[reconcile.Request])
 }
 
 // TestWhatIsUnderWayGoesFirst: a provider that starts with ten thousand machines first looks at those with which something is going on,
