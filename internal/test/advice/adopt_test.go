@@ -35,7 +35,7 @@ func TestAdopt(t *testing.T) {
 			SecretsRef: &v1alpha1.SecretsBundleReference{Name: "prod-secrets"},
 		}},
 	})
-	runs := string(w.box("w-1").active)
+	runs := string(w.box("w-1").Active)
 	for _, name := range []string{"cp-1", "w-1"} {
 		w.declare(w.box(name), func(m *v1alpha1.TalosMachine) {
 			m.SetManagementPolicies(xpv2.ManagementPolicies{xpv2.ManagementActionObserve})
@@ -44,7 +44,7 @@ func TestAdopt(t *testing.T) {
 	w.await("the difference shows", func(w *world) bool {
 		return w.machine("w-1").GetCondition(v1alpha1.TypeConfigApplied).Reason == reasons.Drifted && applied("cp-1")(w)
 	})
-	if string(w.box("w-1").active) != runs {
+	if string(w.box("w-1").Active) != runs {
 		t.Fatal("a machine was changed that is only observed")
 	}
 	w.editMachine("w-1", func(m *v1alpha1.TalosMachine) {

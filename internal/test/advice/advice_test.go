@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"runtime/debug"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -44,9 +45,14 @@ var all = [][]story{
 	rollbackStories, limitStories,
 }
 
+func TestMain(m *testing.M) {
+	log.SetLogger(logr.Discard())
+	debug.SetGCPercent(800) // The suite allocates gigabytes, but keeps only a few megabytes.
+	m.Run()
+}
+
 // TestAdvice does what the product tells people to do, and nothing besides. What is told and in no story is an error.
 func TestAdvice(t *testing.T) {
-	log.SetLogger(logr.Discard())
 	product := texts(t)
 	total, told := 0, atomic.Int64{}
 	t.Cleanup(func() { // After the stories, which run side by side.

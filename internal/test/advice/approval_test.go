@@ -30,7 +30,7 @@ func (w *world) approveListed() { w.topology.Spec.Pools[0].Machines[1].Approved 
 
 // takeBack the new address: the machine is at the old one after all.
 func (w *world) takeBack() {
-	w.box("w-2").address = wrongAddress
+	w.box("w-2").Address = wrongAddress
 	w.relist(wrongAddress)
 }
 
@@ -51,7 +51,7 @@ var approvalStories = []story{
 		name: "MayNotMove",
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1")
-			w.box("w-1").address = "192.0.2.99"
+			w.box("w-1").Address = "192.0.2.99"
 			w.await("it does not answer", func(w *world) bool { return !ready("w-1")(w) })
 			w.tenant = true
 			w.correctAddress("w-1")
@@ -59,7 +59,7 @@ var approvalStories = []story{
 		told: refusal, ends: ready("w-1"),
 		ways: []follow{
 			{words: "Leave its address, uuid, maintenanceFingerprint and role as they are", do: func(w *world, _ string) {
-				w.box("w-1").address = w.machine("w-1").Spec.ForProvider.Address
+				w.box("w-1").Address = w.machine("w-1").Spec.ForProvider.Address
 				w.relabel("w-1", "a")
 				if w.refused != "" {
 					w.t.Error(w.refused)
@@ -87,7 +87,7 @@ var approvalStories = []story{
 		begin: approvedElsewhere(func(w *world, approve func()) {
 			approve()
 			w.turn()
-			w.relist(w.box("w-2").address)
+			w.relist(w.box("w-2").Address)
 		}),
 		told: saysOf(topologyv1.TypeValid), ends: ready(cluster + "-w-2"),
 		ways: []follow{
@@ -98,7 +98,7 @@ var approvalStories = []story{
 	{
 		name: "ApprovedMeanwhile",
 		begin: approvedElsewhere(func(w *world, approve func()) {
-			w.relist(w.box("w-2").address)
+			w.relist(w.box("w-2").Address)
 			w.meanwhile = approve
 			w.turn()
 		}),

@@ -255,7 +255,7 @@ var importStories = []story{
 // somebodyElses is a cluster that the provider knows by a talosconfig only.
 func somebodyElses(w *world) {
 	w.grown(1, "cp-1", "w-1")
-	talosconfig, err := w.bundle.Talosconfig(cluster, []string{w.box("cp-1").address}, time.Hour, w.clock.Now())
+	talosconfig, err := w.bundle.Talosconfig(cluster, []string{w.box("cp-1").Address}, time.Hour, w.clock.Now())
 	w.must(err)
 	w.must(w.Create(w.t.Context(), &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "import", UID: "import"},
@@ -337,8 +337,8 @@ var teardownStories = []story{
 		begin: func(w *world) {
 			w.grown(1, "cp-1")
 			w.add("cp-2")
-			w.box("cp-2").neverVotes = true
-			w.await("cp-2 is a learner", func(w *world) bool { return len(w.members) == 2 })
+			w.box("cp-2").NeverPromoted = true
+			w.await("cp-2 is a learner", func(w *world) bool { return len(w.Members) == 2 })
 			w.annotate("cp-2", holding, "copying data")
 			w.takeDown()
 		},
@@ -365,8 +365,8 @@ var teardownStories = []story{
 	{
 		name: "NamespaceGoesLate",
 		begin: func(w *world) {
-			worker(func(w *world) { w.box("w-1").immune = true })(w)
-			w.await("w-1 is being reset", func(w *world) bool { return w.box("w-1").boots > 0 })
+			worker(func(w *world) { w.box("w-1").SurvivesReset = true })(w)
+			w.await("w-1 is being reset", func(w *world) bool { return w.box("w-1").Boots > 0 })
 			w.terminating = true
 			w.must(w.Delete(w.t.Context(), w.lease()))
 		},
@@ -384,8 +384,7 @@ var etcdStories = []story{{
 	name: "NeverStarted",
 	begin: func(w *world) {
 		w.grown(3, three...)
-		w.lastID++
-		w.members = append(w.members, member{id: w.lastID, host: "192.0.2.77", learner: true})
+		w.AddLearner("", "192.0.2.77")
 	},
 	told: ofCluster(v1alpha1.TypeEtcdHealthy), ends: func(w *world) bool {
 		return w.cluster().GetCondition(v1alpha1.TypeEtcdHealthy).Status == corev1.ConditionTrue

@@ -52,20 +52,18 @@ func patching(name string, first func(w *world), machines ...string) func(w *wor
 func changed(then func(b *box)) func(w *world) {
 	return func(w *world) {
 		w.grown(1, "cp-1", "w-1")
-		once(w, "w-1", "TryConfig", then)
+		once(w.box("w-1"), "TryConfig", then)
 		w.relabel("w-1", "a")
 	}
 }
 
-// once something was answered, something else happens.
-func once(w *world, name, op string, then func(b *box)) {
-	b := w.box(name)
-	b.after = func(answered string) bool {
-		if answered != op {
-			return false
+// once runs then after the next call of op on a machine.
+func once(b *box, op string, then func(b *box)) {
+	b.AfterCall = func(called string) bool {
+		if called == op {
+			then(b)
 		}
-		then(b)
-		return true
+		return called == op
 	}
 }
 
@@ -93,7 +91,7 @@ func breaking(name string, how func(b *box), machines ...string) func(w *world) 
 			count = len(machines)
 		}
 		w.grown(count, machines...)
-		once(w, name, "TryConfig", how)
+		once(w.box(name), "TryConfig", how)
 		w.patchAll("1")
 	}
 }
@@ -105,7 +103,7 @@ func wentBackOf(name string) func(w *world) bool {
 
 var wentBack = wentBackOf("w-1")
 
-func silence(b *box) { b.off = "no route to host" }
+func silence(b *box) { b.Down = "no route to host" }
 
 // configStories follow what a machine says that does not take its new configuration on.
 var configStories = []story{
@@ -113,40 +111,40 @@ var configStories = []story{
 		name: "ConfigUnread",
 		begin: func(w *world) {
 			patching("w-1", nil, "cp-1", "w-1")(w)
-			w.await("w-1 is cordoned", func(w *world) bool { return w.node("w-1").Spec.Unschedulable })
-			w.box("w-1").mute = "Config"
+			w.await("w-1 is cordoned", func(w *world) bool { return w.Node("w-1").Spec.Unschedulable })
+			w.box("w-1").Denies = "Config"
 		},
 		told: configOf("w-1"), ends: applied("w-1"),
-		ways: []follow{{words: "Resumes automatically when it can be read", do: func(w *world, _ string) { w.box("w-1").mute = "" }}},
+		ways: []follow{{words: "Resumes automatically when it can be read", do: func(w *world, _ string) { w.box("w-1").Denies = "" }}},
 	},
 	{
 		name:  "BootedMeanwhile",
-		begin: patching("w-1", func(w *world) { once(w, "w-1", "Config", func(b *box) { b.boots++ }) }, "cp-1", "w-1"),
+		begin: patching("w-1", func(w *world) { once(w.box("w-1"), "Config", func(b *box) { b.Boots++ }) }, "cp-1", "w-1"),
 		told:  configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{{words: "It is read again, and this goes on by itself"}},
 	},
 	{
 		name:  "BootUnread",
-		begin: patching("w-1", func(w *world) { w.box("w-1").mute = "BootID" }, "cp-1", "w-1"),
+		begin: patching("w-1", func(w *world) { w.box("w-1").Denies = "BootID" }, "cp-1", "w-1"),
 		told:  configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{{words: "Resumes automatically when it can be read. For that w-1 must answer, and the provider needs the Talos role " +
 			"os:admin",
 			do: func(w *world, _ string) {
-				w.box("w-1").mute = ""
+				w.box("w-1").Denies = ""
 			}}},
 	},
 	{
 		name: "NotBackFromReboot",
 		begin: func(w *world) {
 			patching("w-1", nil, "cp-1", "w-1")(w)
-			w.box("w-1").stays = rebooting
-			w.await("w-1 reboots", func(w *world) bool { return w.box("w-1").stage == rebooting })
+			w.box("w-1").StuckIn = rebooting
+			w.await("w-1 reboots", func(w *world) bool { return w.box("w-1").Stage == rebooting })
 			silence(w.box("w-1"))
 		},
 		told: configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
 			{words: "Waiting until it is back",
-				do: func(w *world, _ string) { w.box("w-1").off, w.box("w-1").stays = "", "" }},
+				do: func(w *world, _ string) { w.box("w-1").Down, w.box("w-1").StuckIn = "", "" }},
 			{words: "see its console", do: func(w *world, _ string) { w.reboot("w-1") }},
 		},
 	},
@@ -158,7 +156,7 @@ var configStories = []story{
 	},
 	{
 		name:  "CutOffForGood",
-		begin: changed(func(b *box) { b.lasting = true; silence(b) }),
+		begin: changed(func(b *box) { b.StaysBroken = true; silence(b) }),
 		told:  configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
 			{words: "See its console and power-cycle it", do: func(w *world, _ string) { w.reboot("w-1") }, ends: wentBack},
@@ -198,9 +196,9 @@ var configStories = []story{
 		name: "TryCannotBeReverted",
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1")
-			w.box("w-1").saved, w.box("w-1").tried = false, true // An earlier try with talosctl has hidden the disk.
+			w.box("w-1").HideDiskConfig() // An earlier try with talosctl has hidden the disk.
 			w.relabel("w-1", "a")
-			w.await("w-1 tries the change", func(w *world) bool { return w.box("w-1").before != nil })
+			w.await("w-1 tries the change", func(w *world) bool { return w.box("w-1").IsTrying() })
 			w.relabel("w-1", "b")
 		},
 		told: configOf("w-1"), ends: applied("w-1"),
@@ -208,7 +206,7 @@ var configStories = []story{
 	},
 	{
 		name:  "WentBack",
-		begin: changed(func(b *box) { b.stage, b.stays = booting, booting }),
+		begin: changed(func(b *box) { b.Stage, b.StuckIn = booting, booting }),
 		told:  configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
 			{words: "Correct the declaration: status.atProvider.config.diff shows the change, and the events of this TalosMachine what did not work",
@@ -237,20 +235,20 @@ var configStories = []story{
 	},
 	{
 		name:  "StoppedByAnother",
-		begin: breaking("w-1", func(b *box) { b.stage, b.stays = booting, booting }, "cp-1", "w-1", "w-2"),
+		begin: breaking("w-1", func(b *box) { b.Stage, b.StuckIn = booting, booting }, "cp-1", "w-1", "w-2"),
 		told:  configOf("w-2"), ends: applied("w-2"),
 		ways: []follow{{words: "See the condition ConfigApplied of TalosMachine w-1, and correct the declaration",
 			do: func(w *world, _ string) { w.patchAll("2") }}},
 	},
 	{
 		name:  "StoppedAsTheClusterSays",
-		begin: breaking("w-1", func(b *box) { b.stage, b.stays = booting, booting }, "cp-1", "w-1", "w-2"),
+		begin: breaking("w-1", func(b *box) { b.Stage, b.StuckIn = booting, booting }, "cp-1", "w-1", "w-2"),
 		told:  ofCluster(v1alpha1.TypeRolledOut), ends: applied("w-2"),
 		ways: []follow{{words: "See the condition ConfigApplied of that TalosMachine", do: func(w *world, _ string) { w.patchAll("2") }}},
 	},
 	{
 		name:  "AnotherIsSilent",
-		begin: breaking("cp-2", func(b *box) { b.lasting = true; silence(b) }, three...),
+		begin: breaking("cp-2", func(b *box) { b.StaysBroken = true; silence(b) }, three...),
 		told:  configOf("cp-3"), ends: wentBackOf("cp-2"),
 		ways: []follow{{words: "See the condition ConfigApplied of TalosMachine cp-2, and bring the machine back",
 			do: func(w *world, _ string) { w.reboot("cp-2") }}},
@@ -300,38 +298,38 @@ var configStories = []story{
 		name: "ServesNoKubernetes",
 		begin: func(w *world) {
 			w.grown(3, three...)
-			once(w, "cp-3", "TryConfig", func(b *box) { b.pods = []talos.StaticPod{{Name: "kube-apiserver", Version: "2"}} })
+			once(w.box("cp-3"), "TryConfig", func(b *box) { b.Pods = []talos.StaticPod{{Name: "kube-apiserver", Version: "2"}} })
 			w.relabel("cp-3", "a")
 		},
 		told: configOf("cp-3"), ends: applied("cp-3"),
 		ways: []follow{
-			{words: "Waiting until it does", do: func(w *world, _ string) { w.box("cp-3").pods = nil }},
-			{words: "see the logs of its static pods", do: func(w *world, _ string) { w.box("cp-3").pods = nil }},
+			{words: "Waiting until it does", do: func(w *world, _ string) { w.box("cp-3").Pods = nil }},
+			{words: "see the logs of its static pods", do: func(w *world, _ string) { w.box("cp-3").Pods = nil }},
 		},
 	},
 	{
 		name:  "SilentMeanwhile",
-		begin: patching("w-1", func(w *world) { once(w, "w-1", "Volumes", silence) }, "cp-1", "w-1"),
+		begin: patching("w-1", func(w *world) { once(w.box("w-1"), "Volumes", silence) }, "cp-1", "w-1"),
 		told:  configOf("w-1"), ends: applied("w-1"),
-		ways: []follow{{words: "Bring it back", do: func(w *world, _ string) { w.box("w-1").off = "" }}},
+		ways: []follow{{words: "Bring it back", do: func(w *world, _ string) { w.box("w-1").Down = "" }}},
 	},
 	{
 		name:  "RebootsAlready",
-		begin: patching("w-1", func(w *world) { w.box("w-1").stage, w.box("w-1").stays = rebooting, rebooting }, "cp-1", "w-1"),
+		begin: patching("w-1", func(w *world) { w.box("w-1").Stage, w.box("w-1").StuckIn = rebooting, rebooting }, "cp-1", "w-1"),
 		told:  configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
 			{words: `w-1 is in stage "rebooting". Waiting until it has booted`,
-				do: func(w *world, _ string) { w.box("w-1").stays = "" }},
+				do: func(w *world, _ string) { w.box("w-1").StuckIn = "" }},
 			{words: "see its console and power-cycle it", do: func(w *world, _ string) { w.reboot("w-1") }},
 		},
 	},
 	{
 		name:  "Upgrades",
-		begin: patching("w-1", func(w *world) { w.box("w-1").stage = "upgrading" }, "cp-1", "w-1"),
+		begin: patching("w-1", func(w *world) { w.box("w-1").Stage = "upgrading" }, "cp-1", "w-1"),
 		told:  configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
 			{words: `w-1 is in stage "upgrading". Waiting until that is over`,
-				do: func(w *world, _ string) { w.box("w-1").stage = rebooting }},
+				do: func(w *world, _ string) { w.box("w-1").Stage = rebooting }},
 			{words: "see its console", do: func(w *world, _ string) { w.reboot("w-1") }},
 		},
 	},
@@ -344,10 +342,10 @@ var configStories = []story{
 	},
 	{
 		name:  "NotReady",
-		begin: changed(func(b *box) { b.stage, b.stays = booting, booting }),
+		begin: changed(func(b *box) { b.Stage, b.StuckIn = booting, booting }),
 		told:  configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
-			{words: "Waiting until it is", do: func(w *world, _ string) { w.box("w-1").stays = "" }},
+			{words: "Waiting until it is", do: func(w *world, _ string) { w.box("w-1").StuckIn = "" }},
 			{words: "see its console", do: func(w *world, _ string) { w.reboot("w-1") }},
 			{words: "correct the declaration. This machine gets it first", do: func(w *world, _ string) {
 				w.relabel("w-1", "b")
@@ -358,7 +356,7 @@ var configStories = []story{
 		name: "NodeNotReady",
 		begin: func(w *world) {
 			changed(func(*box) {})(w)
-			w.await("w-1 tries the change", func(w *world) bool { return w.box("w-1").before != nil })
+			w.await("w-1 tries the change", func(w *world) bool { return w.box("w-1").IsTrying() })
 			w.nodeReady("w-1", corev1.ConditionFalse)
 		},
 		told: configOf("w-1"), ends: applied("w-1"),
@@ -371,13 +369,13 @@ var configStories = []story{
 		name: "DoesNotVote",
 		begin: func(w *world) {
 			w.grown(3, three...)
-			once(w, "cp-3", "TryConfig", func(b *box) { b.mute = "EtcdStatus" })
+			once(w.box("cp-3"), "TryConfig", func(b *box) { b.Denies = "EtcdStatus" })
 			w.relabel("cp-3", "a")
 		},
 		told: configOf("cp-3"), ends: applied("cp-3"),
 		ways: []follow{
-			{words: "Waiting until cp-3 is a healthy etcd voter", do: func(w *world, _ string) { w.box("cp-3").mute = "" }},
-			{words: "see its etcd", do: func(w *world, _ string) { w.box("cp-3").mute = "" }},
+			{words: "Waiting until cp-3 is a healthy etcd voter", do: func(w *world, _ string) { w.box("cp-3").Denies = "" }},
+			{words: "see its etcd", do: func(w *world, _ string) { w.box("cp-3").Denies = "" }},
 		},
 	},
 	{
@@ -390,13 +388,13 @@ var configStories = []story{
 		name: "StoppedByIt",
 		begin: func(w *world) {
 			w.grown(3, three...)
-			w.box("cp-2").etcd = talos.Service{State: "Failed", Says: "unknown flag"}
-			w.box("cp-3").etcd = talos.Service{State: "Failed", Says: "unknown flag"}
+			w.box("cp-2").Etcd = talos.Service{State: "Failed", Says: "unknown flag"}
+			w.box("cp-3").Etcd = talos.Service{State: "Failed", Says: "unknown flag"}
 			w.patch("cp-1")
 		},
 		told: configOf("cp-1"), ends: applied("cp-1"),
 		ways: []follow{{words: "correct it on each of them: talosctl edit machineconfig", do: func(w *world, _ string) {
-			w.box("cp-2").etcd, w.box("cp-3").etcd = talos.Service{}, talos.Service{}
+			w.box("cp-2").Etcd, w.box("cp-3").Etcd = talos.Service{}, talos.Service{}
 		}}},
 	},
 	{
@@ -404,15 +402,15 @@ var configStories = []story{
 		begin: func(w *world) {
 			w.grown(3, four...)
 			w.add("cp-5")
-			w.box("cp-5").neverVotes = true
-			w.await("cp-5 is a learner", func(w *world) bool { return len(w.members) == 5 && w.box("cp-5").stage == running })
+			w.box("cp-5").NeverPromoted = true
+			w.await("cp-5 is a learner", func(w *world) bool { return len(w.Members) == 5 && w.box("cp-5").Stage == running })
 			w.patch("cp-5")
 		},
 		told: configOf("cp-5"), ends: applied("cp-5"),
 		ways: []follow{
-			{words: "Wait until it votes", do: func(w *world, _ string) { w.box("cp-5").neverVotes = false }},
+			{words: "Wait until it votes", do: func(w *world, _ string) { w.box("cp-5").NeverPromoted = false }},
 			{words: "remove its machine and declare it again",
-				do: func(w *world, _ string) { w.box("cp-5").neverVotes = false; w.declareAnew("cp-5") }},
+				do: func(w *world, _ string) { w.box("cp-5").NeverPromoted = false; w.declareAnew("cp-5") }},
 		},
 	},
 	{
@@ -434,16 +432,16 @@ var toldVersion = regexp.MustCompile(`Write talos: (v[0-9.]+) under versions`)
 var versionStories = []story{
 	{
 		name:  "RolledBack",
-		begin: upgrading(func(b *box) { b.fallsBack = true }),
+		begin: upgrading(func(b *box) { b.FallsBack = true }),
 		told:  configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
 			{words: "See why on its console, or in what it wrote then: talosctl read /var/log/kernel.log. Correct that. Then, to try the same " +
 				"again, give the annotation ichor.maesh.dev/retry a new value, such as the date",
 				do: func(w *world, _ string) {
-					w.box("w-1").fallsBack = false
+					w.box("w-1").FallsBack = false
 					w.annotate("w-1", v1alpha1.AnnotationRetry, "2026-03-01")
 				}},
-			{words: "Or declare a newer version", do: func(w *world, _ string) { w.box("w-1").fallsBack = false; w.talos("v1.13.11") }},
+			{words: "Or declare a newer version", do: func(w *world, _ string) { w.box("w-1").FallsBack = false; w.talos("v1.13.11") }},
 		},
 	},
 	{
@@ -459,35 +457,35 @@ var versionStories = []story{
 	},
 	{
 		name:  "NoImage",
-		begin: upgrading(func(b *box) { b.noImage = true }),
+		begin: upgrading(func(b *box) { b.PullFails = true }),
 		told:  configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
-			{words: "This goes on by itself when it can", do: func(w *world, _ string) { w.box("w-1").noImage = false }},
+			{words: "This goes on by itself when it can", do: func(w *world, _ string) { w.box("w-1").PullFails = false }},
 			{words: "See that the registry has the image, and that the machine reaches it",
-				do: func(w *world, _ string) { w.box("w-1").noImage = false }},
+				do: func(w *world, _ string) { w.box("w-1").PullFails = false }},
 		},
 	},
 	{
 		name: "NotBackFromUpgrade",
 		begin: func(w *world) {
-			upgrading(func(b *box) { b.stays = rebooting })(w)
-			w.await("w-1 reboots", func(w *world) bool { return w.box("w-1").stage == rebooting })
+			upgrading(func(b *box) { b.StuckIn = rebooting })(w)
+			w.await("w-1 reboots", func(w *world) bool { return w.box("w-1").Stage == rebooting })
 			silence(w.box("w-1"))
 		},
 		told: configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
-			{words: "Waiting until it is back", do: func(w *world, _ string) { w.box("w-1").off, w.box("w-1").stays = "", "" }},
+			{words: "Waiting until it is back", do: func(w *world, _ string) { w.box("w-1").Down, w.box("w-1").StuckIn = "", "" }},
 			{words: "see its console, choose the earlier version in its boot menu, and keep that with talosctl rollback",
 				ends: rolledBackOf("w-1"),
-				do:   func(w *world, _ string) { w.box("w-1").next = ""; w.reboot("w-1") }},
+				do:   func(w *world, _ string) { w.box("w-1").Next = ""; w.reboot("w-1") }},
 		},
 	},
 	{
 		name:  "SickAfterUpgrade",
-		begin: upgrading(func(b *box) { b.stays = booting }),
+		begin: upgrading(func(b *box) { b.StuckIn = booting }),
 		told:  configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{{words: "turn it back: talosctl rollback", ends: rolledBackOf("w-1"),
-			do: func(w *world, _ string) { w.box("w-1").next = talosVersion; w.reboot("w-1") }}},
+			do: func(w *world, _ string) { w.box("w-1").Next = talosVersion; w.reboot("w-1") }}},
 	},
 	{
 		name: "HeldKubelet",
@@ -518,7 +516,7 @@ var versionStories = []story{
 		},
 		told: configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
-			{words: "Bring it back", do: func(w *world, _ string) { w.box("cp-1").off = "" }},
+			{words: "Bring it back", do: func(w *world, _ string) { w.box("cp-1").Down = "" }},
 			{words: "or remove it", do: func(w *world, _ string) { w.replace("cp-1", "cp-4") }},
 		},
 	},
@@ -526,17 +524,17 @@ var versionStories = []story{
 		name: "BlockedKubernetes",
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1")
-			w.box("w-1").kubelet.FeatureGates = []string{"HonorPVReclaimPolicy"}
+			w.box("w-1").Kubelet.FeatureGates = []string{"HonorPVReclaimPolicy"}
 			w.kubernetes("v1.36.1")
 		},
 		told: configOf("cp-1"),
 		ends: func(w *world) bool { return w.machine("cp-1").Status.AtProvider.Config.APIServer == "v1.36.1" },
 		ways: []follow{
-			{words: "This goes on by itself when that is settled", do: func(w *world, _ string) { w.box("w-1").kubelet = talos.Kubelet{} }},
+			{words: "This goes on by itself when that is settled", do: func(w *world, _ string) { w.box("w-1").Kubelet = talos.Kubelet{} }},
 			{words: "declare v1.35.4 again, take it out of machine.kubelet.extraArgs or extraConfig, and go on when all machines run that",
 				do: func(w *world, _ string) {
 					w.kubernetes(kubernetesVersion)
-					w.box("w-1").kubelet = talos.Kubelet{}
+					w.box("w-1").Kubelet = talos.Kubelet{}
 					w.await("all machines run that", func(w *world) bool { return applied("cp-1")(w) && applied("w-1")(w) })
 					w.kubernetes("v1.36.1")
 				}},
@@ -544,7 +542,7 @@ var versionStories = []story{
 	},
 	{
 		name:  "Newer",
-		begin: func(w *world) { w.grown(1, "cp-1", "w-1"); w.box("w-1").runs = "v1.13.10" },
+		begin: func(w *world) { w.grown(1, "cp-1", "w-1"); w.box("w-1").Talos = "v1.13.10" },
 		told:  configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{{words: "Write talos: v1.13.10 under versions of TalosCluster prod",
 			do: func(w *world, told string) { w.talos(toldVersion.FindStringSubmatch(told)[1]) }}},
@@ -595,7 +593,7 @@ func (w *world) kubernetes(version string) {
 func toldHow(w *world) bool { return toldAnnotation.MatchString(removalOf("w-1")(w)) }
 
 func (w *world) nodeReady(name string, is corev1.ConditionStatus) {
-	n := w.node(name).DeepCopy()
+	n := w.Node(name).DeepCopy()
 	n.Status.Conditions[0].Status = is
-	w.must(w.kube.Tracker().Update(nodes, n, ""))
+	w.must(w.Kube.Tracker().Update(nodes, n, ""))
 }

@@ -18,7 +18,7 @@
 //		ways: []follow{{words: "Each takes its annotation hold.ichor.maesh.dev/<who> off", do: func(w *world, _ string) { w.letGo("w-1") }}},
 //	},
 //
-// Machines, their etcd and their Kubernetes are played (machines_test.go), what people do is in people_test.go, and stories are
+// Package fakecluster provides the machines, etcd and Kubernetes. User actions are in people_test.go, and the stories are
 // in a file for each part of the product that speaks. There is no API server either: a story says whether the writer may approve
 // machines, and the webhook for that case is asked. That an API server asks the right one is tested in package webhook.
 package advice

@@ -19,7 +19,7 @@ func TestDrainSettings(t *testing.T) {
 	afterCordon := func(do func(w *world)) func(w *world) {
 		return func(w *world) {
 			reboot(w)
-			w.await("w-1 is cordoned", func(w *world) bool { return w.node("w-1").Spec.Unschedulable })
+			w.await("w-1 is cordoned", func(w *world) bool { return w.Node("w-1").Spec.Unschedulable })
 			do(w)
 		}
 	}
@@ -49,7 +49,7 @@ func TestDrainSettings(t *testing.T) {
 			w.editMachine("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Drain = tc.drain })
 			tc.start(w)
 			w.wait(20)
-			if got := w.box("w-1").boots > 0; got != tc.restarts {
+			if got := w.box("w-1").Boots > 0; got != tc.restarts {
 				t.Errorf("w-1 restarted: %t, want %t\n%s", got, tc.restarts, w.state())
 			}
 		})

@@ -20,7 +20,7 @@ func (w *world) runOperatorPod() {
 	}
 	add()
 	w.turn()
-	w.kube.PrependReactor("create", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {
+	w.Kube.PrependReactor("create", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {
 		w.deletePod("operator")
 		add()
 		return true, nil, nil
@@ -39,7 +39,7 @@ func TestDrainIgnoresReturningPod(t *testing.T) {
 func (w *world) runDatabase() {
 	w.run("w-1", "db", func(p *corev1.Pod) { p.OwnerReferences[0].APIVersion = "db.example.org/v1" })
 	w.budget = 1
-	w.must(w.kube.Tracker().Create(budgets, &policyv1.PodDisruptionBudget{
+	w.must(w.Kube.Tracker().Create(budgets, &policyv1.PodDisruptionBudget{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db"},
 		Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "db"}}},
 	}, "default"))

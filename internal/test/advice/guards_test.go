@@ -89,13 +89,13 @@ func (w *world) count(n int) {
 
 // move a machine to another address, and have another one at its old address.
 func (w *world) move(name string) {
-	b, other := w.box(name), w.plugIn("other")
-	b.address, other.address = other.address, b.address
+	b, other := w.box(name), w.AddUnconfigured("other")
+	b.Address, other.Address = other.Address, b.Address
 }
 
 // address of a machine, corrected.
 func (w *world) correctAddress(name string) {
-	w.editMachine(name, func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Address = w.box(name).address })
+	w.editMachine(name, func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Address = w.box(name).Address })
 }
 
 // identityStories follow what is said of a machine that is not proved to be the right one.
@@ -105,7 +105,7 @@ var identityStories = []story{
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1")
 			w.unguarded = true // Two that are declared at the same time are both let in.
-			w.declare(w.plugIn("w-2"), func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Address = w.box("w-1").address })
+			w.declare(w.AddUnconfigured("w-2"), func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Address = w.box("w-1").Address })
 			w.unguarded = false
 		},
 		told: removableOf("w-1"), ends: ready("w-1"),
@@ -126,7 +126,7 @@ var identityStories = []story{
 		},
 		told: removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{{words: "pin it with spec.forProvider.uuid", do: func(w *world, _ string) {
-			w.editMachine("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.UUID = w.box("w-1").uuid })
+			w.editMachine("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.UUID = w.box("w-1").UUID })
 		}}},
 	},
 	{
@@ -143,10 +143,10 @@ var identityStories = []story{
 	},
 	{
 		name:  "NoUUID",
-		begin: func(w *world) { w.grown(1, "cp-1", "w-1"); w.box("w-1").uuid = ""; w.remove("w-1") },
+		begin: func(w *world) { w.grown(1, "cp-1", "w-1"); w.box("w-1").UUID = ""; w.remove("w-1") },
 		told:  removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{{words: "See why the firmware of the machine gives no UUID", do: func(w *world, _ string) {
-			w.box("w-1").uuid = w.machine("w-1").PinnedUUID()
+			w.box("w-1").UUID = w.machine("w-1").PinnedUUID()
 		}}},
 	},
 	{
@@ -156,7 +156,7 @@ var identityStories = []story{
 		ways: []follow{
 			{words: "If the machine has moved, correct spec.forProvider.address", do: func(w *world, _ string) { w.correctAddress("w-1") }},
 			{words: "delete the TalosMachine and accept that the disk is not wiped: set the annotation", do: func(w *world, told string) {
-				w.box("w-1").off = "it was scrapped"
+				w.box("w-1").Down = "it was scrapped"
 				w.annotateAsTold(w.machine("w-1"), told)
 			}},
 			{words: "If the deletion was a mistake, take Delete out of spec.managementPolicies",
@@ -166,7 +166,7 @@ var identityStories = []story{
 }
 
 // lag has a control plane tell a list of members that is out of date.
-func (w *world) lag(name string, list []member) { w.box(name).sees = slices.Clone(list) }
+func (w *world) lag(name string, list []talos.Member) { w.box(name).StaleMembers = slices.Clone(list) }
 
 // gateStories follow what etcd's own answer refuses.
 var gateStories = []story{
@@ -174,12 +174,12 @@ var gateStories = []story{
 		name: "MemberUnknown",
 		begin: func(w *world) {
 			w.grown(3, four...)
-			w.box("cp-4").off = "no route to host"
+			w.box("cp-4").Down = "no route to host"
 			w.restored(w.machine("cp-4"))
 		},
 		told: removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{
-			{words: "Bring the control planes back that do not answer", do: func(w *world, _ string) { w.box("cp-4").off = "" }},
+			{words: "Bring the control planes back that do not answer", do: func(w *world, _ string) { w.box("cp-4").Down = "" }},
 			{words: "If a machine is gone for good, remove its member: talosctl etcd remove-member", do: func(w *world, _ string) {
 				w.etcdRemoveMember(w.memberOf("cp-4"))
 			}},
@@ -190,7 +190,7 @@ var gateStories = []story{
 		begin: func(w *world) {
 			w.grown(3, four...)
 			for _, name := range four {
-				w.box(name).etcd = talos.Service{State: "Failed", Says: "its data is gone"}
+				w.box(name).Etcd = talos.Service{State: "Failed", Says: "its data is gone"}
 			}
 		},
 		told: removableOf("cp-4"), ends: removable("cp-4"),
@@ -202,13 +202,13 @@ var gateStories = []story{
 		name: "Vanishing",
 		begin: func(w *world) {
 			w.grown(3, four...)
-			w.lag("cp-2", w.members)
+			w.lag("cp-2", w.MemberList())
 			w.etcdRemoveMember(w.memberOf("cp-4"))
 		},
 		told: removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{
-			{words: "Wait until the voters agree", do: func(w *world, _ string) { w.box("cp-2").sees = nil }},
-			{words: "If one of them stays behind, repair it", do: func(w *world, _ string) { w.reboot("cp-2"); w.box("cp-2").sees = nil }},
+			{words: "Wait until the voters agree", do: func(w *world, _ string) { w.box("cp-2").StaleMembers = nil }},
+			{words: "If one of them stays behind, repair it", do: func(w *world, _ string) { w.reboot("cp-2"); w.box("cp-2").StaleMembers = nil }},
 		},
 	},
 	{
@@ -216,30 +216,30 @@ var gateStories = []story{
 		begin: func(w *world) {
 			w.grown(3, three...)
 			w.count(1)
-			w.box("cp-2").off, w.box("cp-3").off = "no route to host", "no route to host"
+			w.box("cp-2").Down, w.box("cp-3").Down = "no route to host", "no route to host"
 		},
 		told: removableOf("cp-1"), ends: removable("cp-1"),
 		ways: []follow{
 			{words: "Bring voters back until more than half of them are up",
-				do: func(w *world, _ string) { w.box("cp-2").off, w.box("cp-3").off = "", "" }},
+				do: func(w *world, _ string) { w.box("cp-2").Down, w.box("cp-3").Down = "", "" }},
 			{words: "If they are gone for good, restore etcd from a snapshot",
 				do: func(w *world, _ string) { w.restoreEtcd("cp-1") }, ends: ready("cp-1")},
 		},
 	},
 	{
 		name:  "NoList",
-		begin: func(w *world) { w.grown(3, four...); w.box("cp-2").mute = "EtcdMembers" },
+		begin: func(w *world) { w.grown(3, four...); w.box("cp-2").Denies = "EtcdMembers" },
 		told:  removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{{words: "Repair that control plane first. This goes on by itself then",
-			do: func(w *world, _ string) { w.box("cp-2").mute = "" }}},
+			do: func(w *world, _ string) { w.box("cp-2").Denies = "" }}},
 	},
 	{
 		name:  "VotersDisagree",
-		begin: func(w *world) { w.grown(3, five...); w.lag("cp-2", w.members[:4]) },
+		begin: func(w *world) { w.grown(3, five...); w.lag("cp-2", w.MemberList()[:4]) },
 		told:  removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{
-			{words: "Wait until the voters agree", do: func(w *world, _ string) { w.box("cp-2").sees = nil }},
-			{words: "If one of them stays behind, repair it", do: func(w *world, _ string) { w.reboot("cp-2"); w.box("cp-2").sees = nil }},
+			{words: "Wait until the voters agree", do: func(w *world, _ string) { w.box("cp-2").StaleMembers = nil }},
+			{words: "If one of them stays behind, repair it", do: func(w *world, _ string) { w.reboot("cp-2"); w.box("cp-2").StaleMembers = nil }},
 		},
 	},
 	{
@@ -247,14 +247,14 @@ var gateStories = []story{
 		begin: func(w *world) {
 			w.grown(3, four...)
 			for _, name := range four {
-				w.box(name).mute = "EtcdAlarms"
+				w.box(name).Denies = "EtcdAlarms"
 			}
 		},
 		told: removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{{words: "Repair the control planes that do not answer. This goes on by itself then",
 			do: func(w *world, _ string) {
 				for _, name := range four {
-					w.box(name).mute = ""
+					w.box(name).Denies = ""
 				}
 			}}},
 	},
@@ -262,20 +262,20 @@ var gateStories = []story{
 		name: "EtcdAlarm",
 		begin: func(w *world) {
 			w.grown(3, four...)
-			w.alarms = []talos.Alarm{{Member: w.box("cp-2").member, Name: "NOSPACE"}}
+			w.Alarms = []talos.Alarm{{Member: w.box("cp-2").Member, Name: "NOSPACE"}}
 		},
 		told: removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{
-			{words: "For NOSPACE, compact and defragment etcd, then disarm the alarm", do: func(w *world, _ string) { w.alarms = nil }},
+			{words: "For NOSPACE, compact and defragment etcd, then disarm the alarm", do: func(w *world, _ string) { w.Alarms = nil }},
 			{words: "For CORRUPT, restore the data of that member from the others", do: func(w *world, _ string) { w.rejoin("cp-2") }},
 		},
 	},
 	{
 		name:  "Learner",
-		begin: func(w *world) { w.grown(3, four...); w.add("cp-5"); w.box("cp-5").neverVotes = true },
+		begin: func(w *world) { w.grown(3, four...); w.add("cp-5"); w.box("cp-5").NeverPromoted = true },
 		told:  removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{
-			{words: "Wait until it votes", do: func(w *world, _ string) { w.box("cp-5").neverVotes = false }},
+			{words: "Wait until it votes", do: func(w *world, _ string) { w.box("cp-5").NeverPromoted = false }},
 			{words: "remove its machine first", do: func(w *world, _ string) { w.remove("cp-5") }},
 			{words: "remove only its member: talosctl etcd remove-member",
 				do: func(w *world, _ string) { w.etcdRemoveMember(w.memberOf("cp-5")) }},
@@ -287,7 +287,7 @@ var gateStories = []story{
 			w.grown(3, four...)
 			w.add("cp-5")
 			original, clone := w.box("cp-2"), w.box("cp-5")
-			clone.stage, clone.active, clone.disk, clone.member = running, original.active, original.disk, original.member
+			clone.Stage, clone.Active, clone.Persistent, clone.Member = running, original.Active, original.Persistent, original.Member
 		},
 		told: removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{{words: "Reset the clone and declare it again", do: func(w *world, _ string) {
@@ -299,16 +299,16 @@ var gateStories = []story{
 		name: "Unmapped",
 		begin: func(w *world) {
 			w.grown(3, five...)
-			w.box("cp-5").off = "no route to host"
+			w.box("cp-5").Down = "no route to host"
 			w.backup = w.machine("cp-5")
 			w.lost(w.machine("cp-5"))
-			w.box("cp-4").etcd = talos.Service{State: "Failed", Says: "it cannot start"}
+			w.box("cp-4").Etcd = talos.Service{State: "Failed", Says: "it cannot start"}
 		},
 		told: removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{
 			{words: "If its machine is just joining, wait. If it does not answer, bring it back. If it has no TalosMachine, declare it",
 				do: func(w *world, _ string) {
-					w.box("cp-5").off = ""
+					w.box("cp-5").Down = ""
 					w.declare(w.box("cp-5"))
 				}},
 			{words: "If it is gone for good, remove the member: talosctl etcd remove-member", do: func(w *world, told string) {
@@ -318,10 +318,10 @@ var gateStories = []story{
 	},
 	{
 		name:  "Sick",
-		begin: func(w *world) { w.grown(3, five...); w.box("cp-5").off = "no route to host" },
+		begin: func(w *world) { w.grown(3, five...); w.box("cp-5").Down = "no route to host" },
 		told:  removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{
-			{words: "Repair cp-5 first", do: func(w *world, _ string) { w.box("cp-5").off = "" }},
+			{words: "Repair cp-5 first", do: func(w *world, _ string) { w.box("cp-5").Down = "" }},
 			{words: "If a machine is gone for good, delete its TalosMachine first", do: func(w *world, _ string) {
 				w.remove("cp-5")
 				w.editMachine("cp-5", func(m *v1alpha1.TalosMachine) {
@@ -337,16 +337,16 @@ var gateStories = []story{
 		begin: func(w *world) {
 			w.grown(1, "cp-1")
 			w.add("cp-2", "cp-3")
-			w.box("cp-2").off, w.box("cp-3").off = "it was never switched on", "it was never switched on"
+			w.box("cp-2").Down, w.box("cp-3").Down = "it was never switched on", "it was never switched on"
 		},
 		told: removableOf("cp-1"), ends: removable("cp-1"),
 		ways: []follow{
-			{words: "Wait until another control plane is a voter", do: func(w *world, _ string) { w.box("cp-2").off, w.box("cp-3").off = "", "" }},
+			{words: "Wait until another control plane is a voter", do: func(w *world, _ string) { w.box("cp-2").Down, w.box("cp-3").Down = "", "" }},
 			{words: "see the conditions of its TalosMachine", do: func(w *world, _ string) {
-				if !strings.Contains(reachableOf("cp-2")(w), w.box("cp-2").off) {
+				if !strings.Contains(reachableOf("cp-2")(w), w.box("cp-2").Down) {
 					w.t.Errorf("they do not say why: %s", w.state())
 				}
-				w.box("cp-2").off, w.box("cp-3").off = "", ""
+				w.box("cp-2").Down, w.box("cp-3").Down = "", ""
 			}},
 			{words: "approve another control plane", do: func(w *world, _ string) { w.add("cp-4") }},
 		},
@@ -356,7 +356,7 @@ var gateStories = []story{
 		begin: func(w *world) {
 			w.grown(1, "cp-1")
 			w.add("cp-2")
-			w.box("cp-2").mute = "ApplyConfig"
+			w.box("cp-2").Denies = "ApplyConfig"
 			w.annotate("cp-2", holding, "counting")
 			w.turn()
 			w.remove("cp-2")
@@ -372,10 +372,10 @@ var gateStories = []story{
 	},
 	{
 		name:  "ReplacementMissing",
-		begin: func(w *world) { w.grown(3, three...); w.add("cp-4"); w.box("cp-4").off = "it is on its way" },
+		begin: func(w *world) { w.grown(3, three...); w.add("cp-4"); w.box("cp-4").Down = "it is on its way" },
 		told:  removableOf("cp-1"), ends: removable("cp-1"),
 		ways: []follow{
-			{words: "Wait until the replacement is a voter of etcd", do: func(w *world, _ string) { w.box("cp-4").off = "" }},
+			{words: "Wait until the replacement is a voter of etcd", do: func(w *world, _ string) { w.box("cp-4").Down = "" }},
 			{words: "Wait until the replacement is a voter of etcd, or lower spec.forProvider.controlPlane.count of the TalosCluster",
 				do: func(w *world, _ string) {
 					w.count(1)
@@ -390,7 +390,7 @@ func draining(w *world) {
 	w.run("cp-4", "stuck")
 	w.lingers = true
 	w.patch("cp-4")
-	w.await("cp-4 is cordoned", func(w *world) bool { return w.node("cp-4").Spec.Unschedulable })
+	w.await("cp-4 is cordoned", func(w *world) bool { return w.Node("cp-4").Spec.Unschedulable })
 }
 
 // cordonStories follow what is said while another control plane is out of service.
@@ -410,7 +410,7 @@ var cordonStories = []story{
 	},
 	{
 		name:  "OtherNodeUnknown",
-		begin: func(w *world) { w.grown(3, five...); w.addNode("earlier", w.box("cp-4").uuid) },
+		begin: func(w *world) { w.grown(3, five...); w.RegisterNode("earlier", w.box("cp-4").UUID) },
 		told:  removableOf("cp-5"), ends: removable("cp-5"),
 		ways: []follow{{words: "see which Node is left over (cp-4, earlier)", do: func(w *world, _ string) { w.deleteNode("earlier") }}},
 	},
@@ -418,9 +418,9 @@ var cordonStories = []story{
 		name: "OtherHasLeft",
 		begin: func(w *world) {
 			w.grown(3, five...)
-			w.box("cp-4").immune = true
+			w.box("cp-4").SurvivesReset = true
 			w.remove("cp-4")
-			w.await("cp-4 was reset", func(w *world) bool { return w.box("cp-4").boots > 0 })
+			w.await("cp-4 was reset", func(w *world) bool { return w.box("cp-4").Boots > 0 })
 		},
 		told: removableOf("cp-5"), ends: gone("cp-4"),
 		ways: []follow{{words: "This goes on by itself then. Leave its Node cordoned",
@@ -432,12 +432,12 @@ var cordonStories = []story{
 		name: "WaitForEachOther",
 		begin: func(w *world) {
 			w.grown(3, "cp-1", "cp-2", "cp-3", "cp-4", "cp-5", "cp-6", "cp-7")
-			w.box("cp-4").immune = true
+			w.box("cp-4").SurvivesReset = true
 			w.remove("cp-4")
-			w.await("cp-4 was reset", func(w *world) bool { return w.box("cp-4").boots > 0 })
+			w.await("cp-4 was reset", func(w *world) bool { return w.box("cp-4").Boots > 0 })
 			w.must(w.Delete(w.t.Context(), w.lease()))
 			w.lock(v1alpha1.TalosMachineKind, "cp-5", true)
-			w.box("cp-4").immune = false
+			w.box("cp-4").SurvivesReset = false
 			w.remove("cp-5")
 		},
 		told: removalOf("cp-5"), ends: gone("cp-5"),
@@ -452,7 +452,7 @@ var cordonStories = []story{
 func (w *world) rejoin(name string) {
 	w.etcdRemoveMember(w.memberOf(name))
 	b := w.box(name)
-	b.member, b.stage = 0, rebooting
+	b.Member, b.Stage = 0, rebooting
 }
 
 // declareAnew a machine: its object is removed and made again.

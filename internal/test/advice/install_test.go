@@ -8,10 +8,8 @@ import (
 	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
-	"github.com/go-logr/logr"
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -60,22 +58,22 @@ type bringUp struct {
 // advance sets each machine to the state that it has at the current time.
 func (u *bringUp) advance() {
 	for b, applied := range u.applied {
-		if b.stays == "" {
+		if b.StuckIn == "" {
 			continue
 		}
-		b.active, b.off, b.mute = b.disk, "", ""
-		isWorker := !b.controls()
+		b.Active, b.Down, b.Denies = b.Persistent, "", ""
+		isWorker := !b.IsControlPlane()
 		if p, ok := phaseAfter(u.clock.Since(applied)); ok {
 			show(b, p)
 		} else {
 			u.finishBoot(b)
 		}
-		if isWorker && b.active != nil && u.kubeDown != "" {
-			b.off = "connection refused" // A worker serves its API only after a control plane has issued its certificate.
+		if isWorker && b.Active != nil && u.KubeErr != nil {
+			b.Down = "connection refused" // A worker serves its API only after a control plane has issued its certificate.
 		}
 	}
 	if !u.etcdSince.IsZero() && u.clock.Since(u.etcdSince) >= apiStart {
-		u.kubeDown = ""
+		u.KubeErr = nil
 	}
 }
 
@@ -89,39 +87,38 @@ func phaseAfter(elapsed time.Duration) (bootPhase, bool) {
 }
 
 func show(b *box, p bootPhase) {
-	b.stage, b.stays, b.etcd = p.stage, p.stage, talos.Service{State: p.etcd}
+	b.Stage, b.StuckIn, b.Etcd = p.stage, p.stage, talos.Service{State: p.etcd}
 	if p.etcd == "" {
-		b.mute = "EtcdService"
+		b.Denies = "EtcdService"
 	}
 	if p.isUnconfigured {
-		b.active = nil
+		b.Active = nil
 	}
 	if p.isDown {
-		b.off = "connection refused"
+		b.Down = "connection refused"
 	}
 }
 
 // finishBoot starts or joins etcd on a control plane, and releases the machine when it needs no more steps.
 func (u *bringUp) finishBoot(b *box) {
-	learner := slices.IndexFunc(u.members, func(m member) bool { return m.learner })
-	if b.etcd.State == "Waiting" {
-		b.etcd = talos.Service{}
+	learner, hasLearner := u.Learner()
+	if b.Etcd.State == "Waiting" {
+		b.Etcd = talos.Service{}
 	}
 	switch {
-	case !b.controls():
-		if u.kubeDown == "" {
-			b.stays = ""
+	case !b.IsControlPlane():
+		if u.KubeErr == nil {
+			b.StuckIn = ""
 		}
-	case b.etcd.State == "Preparing" && u.bootstrapped.IsZero():
+	case b.Etcd.State == "Preparing" && u.bootstrapped.IsZero():
 		u.bootstrapped = u.clock.Now()
-	case b.etcd.State == "Preparing" && u.clock.Since(u.bootstrapped) >= etcdStart:
-		b.etcd, b.stays, b.stage, u.etcdSince = talos.Service{}, "", running, u.clock.Now()
-		u.restoreEtcd(b.name)
-	case learner >= 0 && u.members[learner].host == b.address:
-		u.members[learner].name, b.member, b.stays, b.stage = b.name, u.members[learner].id, "", running
-	case learner < 0 && u.quorum(0):
-		u.lastID++
-		u.members = append(u.members, member{id: u.lastID, host: b.address, learner: true})
+	case b.Etcd.State == "Preparing" && u.clock.Since(u.bootstrapped) >= etcdStart:
+		b.Etcd, b.StuckIn, b.Stage, u.etcdSince = talos.Service{}, "", running, u.clock.Now()
+		u.restoreEtcd(b.Name)
+	case hasLearner && learner.PeerHosts[0] == b.Address:
+		u.Members[learner.ID], b.Member, b.StuckIn, b.Stage = b.Name, learner.ID, "", running
+	case !hasLearner && u.HasQuorum():
+		u.AddLearner("", b.Address)
 	}
 }
 
@@ -131,8 +128,8 @@ func (u *bringUp) approve(names ...string) {
 		u.pass("taloscluster", u.cluster())
 		u.add(name)
 		b := u.box(name)
-		b.beginsNot = "Preparing"
-		b.after = func(op string) bool {
+		b.EtcdStartState = "Preparing"
+		b.AfterCall = func(op string) bool {
 			if op == "ApplyConfig" {
 				u.applied[b] = u.clock.Now()
 				show(b, firstInstall[0])
@@ -160,8 +157,8 @@ var removalPolicy = []xpv2.ConditionReason{
 func (u *bringUp) checkConditions() {
 	u.t.Helper()
 	all := slices.Clone(u.cluster().Status.Conditions)
-	for _, b := range u.boxes {
-		all = append(all, u.machine(b.name).Status.Conditions...)
+	for _, b := range u.Machines {
+		all = append(all, u.machine(b.Name).Status.Conditions...)
 	}
 	for _, c := range all {
 		isPolicy := c.Type == v1alpha1.TypeTransitioning || (c.Type == v1alpha1.TypeRemovable && slices.Contains(removalPolicy, c.Reason))
@@ -177,7 +174,6 @@ func (u *bringUp) checkConditions() {
 
 // TestBringUpReadsAsNormal walks machines through all phases of a first install, and checks every condition after each reconcile.
 func TestBringUpReadsAsNormal(t *testing.T) {
-	log.SetLogger(logr.Discard())
 	const (
 		starting   = "The machine has received its configuration and is starting"
 		installs   = "The machine is installing Talos"
@@ -216,7 +212,7 @@ func TestBringUpReadsAsNormal(t *testing.T) {
 				u.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.ControlPlane.Count = 3 })
 			} else {
 				u.declareCluster(min(len(tc.approved), 3))
-				u.kubeDown = "connection refused"
+				u.KubeErr = errRefused
 				u.await("the cluster has a status", synced)
 				u.turn()
 			}
@@ -267,15 +263,15 @@ func (u *bringUp) run(names []string, late string, isNew bool) (phases map[strin
 // holdInInstaller sends a machine its first configuration and keeps the machine in the installer.
 func (w *world) holdInInstaller(name string) {
 	b := w.box(name)
-	b.stays = booting
-	w.await(name+" has its configuration", func(*world) bool { return b.disk != nil })
-	b.stage, b.stays, b.mute = installing, installing, "EtcdService"
+	b.StuckIn = booting
+	w.await(name+" has its configuration", func(*world) bool { return b.Persistent != nil })
+	b.Stage, b.StuckIn, b.Denies = installing, installing, "EtcdService"
 	w.turn()
 }
 
 // finishInstall lets the installer of a machine end with its reboot.
 func (w *world) finishInstall(name string) {
-	w.box(name).mute = ""
+	w.box(name).Denies = ""
 	w.reboot(name)
 }
 
@@ -302,7 +298,7 @@ var installStories = []story{
 			for range 4 { // Talos returns to maintenance mode after the installer has failed.
 				w.holdInInstaller("cp-1")
 				b := w.box("cp-1")
-				b.stage, b.active, b.disk = maintenance, nil, nil
+				b.Stage, b.Active, b.Persistent = maintenance, nil, nil
 			}
 			w.holdInInstaller("cp-1")
 		}, "cp-1"),
@@ -316,7 +312,7 @@ var installStories = []story{
 		name: "RebootOverdue",
 		begin: young(1, func(w *world) {
 			w.holdInInstaller("cp-1")
-			w.box("cp-1").off = "no route to host"
+			w.box("cp-1").Down = "no route to host"
 		}, "cp-1"),
 		told: readyOf("cp-1"), ends: ready("cp-1"),
 		ways: []follow{{
@@ -329,12 +325,12 @@ var installStories = []story{
 		begin: func(w *world) {
 			w.grown(1, "cp-1")
 			w.add("cp-2")
-			w.box("cp-2").stays = booting
+			w.box("cp-2").StuckIn = booting
 		},
 		told: readyOf("cp-2"), ends: ready("cp-2"),
 		ways: []follow{{
 			words: "See talosctl services and talosctl dmesg for that machine, and correct the cause",
-			do:    func(w *world, _ string) { w.box("cp-2").stays = "" },
+			do:    func(w *world, _ string) { w.box("cp-2").StuckIn = "" },
 		}},
 	},
 }

@@ -17,7 +17,7 @@ func (w *world) stock(inventory, name string, approved bool) {
 	}
 	w.inventory.Spec.Machines = append(
 		w.inventory.Spec.Machines,
-		v1alpha1.InventoryMachine{Name: name, Address: w.plugIn(name).address, Approved: approved},
+		v1alpha1.InventoryMachine{Name: name, Address: w.AddUnconfigured(name).Address, Approved: approved},
 	)
 }
 

@@ -22,7 +22,7 @@ func configOf(name string) func(w *world) string { return condition(name, v1alph
 func declared(matter func(w *world, b *box, m *v1alpha1.TalosMachine)) func(w *world) {
 	return func(w *world) {
 		w.grown(1, "cp-1", "w-1")
-		b := w.plugIn("w-2")
+		b := w.AddUnconfigured("w-2")
 		w.declare(b, func(m *v1alpha1.TalosMachine) { matter(w, b, m) })
 	}
 }
@@ -30,10 +30,10 @@ func declared(matter func(w *world, b *box, m *v1alpha1.TalosMachine)) func(w *w
 // bootNewerMedium boots a machine from a medium with the Talos version of the cluster. The machine must not have been configured.
 func bootNewerMedium(name string) func(w *world, told string) {
 	return func(w *world, _ string) {
-		if w.box(name).disk != nil {
+		if w.box(name).Persistent != nil {
 			w.t.Errorf("%s received a configuration that its medium rejects", name)
 		}
-		w.box(name).runs = ""
+		w.box(name).Talos = talosVersion
 	}
 }
 
@@ -59,7 +59,7 @@ var machineStories = []story{
 		ways: []follow{
 			{words: "Correct the declaration", do: func(w *world, _ string) { w.hostname("w-2", "w-1") }},
 			{words: "pin the machine with spec.forProvider.uuid", do: func(w *world, _ string) {
-				w.editMachine("w-2", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.UUID = w.box("w-1").uuid })
+				w.editMachine("w-2", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.UUID = w.box("w-1").UUID })
 			}},
 			{words: "reset it. If Ready asks for the annotation ichor.maesh.dev/rejoin then, set that", do: func(w *world, _ string) {
 				w.wipe("w-1")
@@ -70,20 +70,20 @@ var machineStories = []story{
 	{
 		name: "ForeignCluster",
 		begin: declared(func(w *world, _ *box, m *v1alpha1.TalosMachine) {
-			foreign := w.plugIn("foreign")
-			foreign.wrong, m.Spec.ForProvider.Address = talos.WrongCluster, foreign.address
+			foreign := w.AddUnconfigured("foreign")
+			foreign.HandshakeError, m.Spec.ForProvider.Address = talos.WrongCluster, foreign.Address
 		}),
 		told: reachableOf("w-2"), ends: ready("w-2"),
 		ways: []follow{
 			{words: "Correct spec.forProvider.address", do: func(w *world, _ string) { w.correctAddress("w-2") }},
 			{words: "to let the machine join this cluster, reset it",
-				do: func(w *world, _ string) { w.wipe("foreign"); w.box("foreign").wrong = 0 }},
+				do: func(w *world, _ string) { w.wipe("foreign"); w.box("foreign").HandshakeError = 0 }},
 		},
 	},
 	{
 		name: "Fingerprint",
 		begin: declared(func(_ *world, b *box, m *v1alpha1.TalosMachine) {
-			b.fingerprint, m.Spec.ForProvider.MaintenanceFingerprint = "of-this-boot", "of-the-last-one"
+			b.Fingerprint, m.Spec.ForProvider.MaintenanceFingerprint = "of-this-boot", "of-the-last-one"
 		}),
 		told: reachableOf("w-2"),
 		ends: ready("w-2"),
@@ -91,7 +91,7 @@ var machineStories = []story{
 			{
 				words: `set spec.forProvider.maintenanceFingerprint to the value in the last "server certificate issued" line`,
 				do: func(w *world, _ string) {
-					w.editMachine("w-2", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.MaintenanceFingerprint = w.box("w-2").fingerprint })
+					w.editMachine("w-2", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.MaintenanceFingerprint = w.box("w-2").Fingerprint })
 				},
 			},
 		},
@@ -102,7 +102,7 @@ var machineStories = []story{
 			w.declareCluster(1)
 			w.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.Versions.Kubernetes = "v1.36.1" })
 			w.add("cp-1")
-			w.box("cp-1").runs = "v1.12.11"
+			w.box("cp-1").Talos = "v1.12.11"
 		},
 		told: configOf("cp-1"), ends: ready("cp-1"),
 		ways: []follow{{words: "Talos 1.12 runs Kubernetes 1.30 to 1.35. Boot it from a Talos v1.13.9 medium", do: bootNewerMedium("cp-1")}},
@@ -110,7 +110,7 @@ var machineStories = []story{
 	{
 		name: "MediumTooOldForDocument",
 		begin: declared(func(_ *world, b *box, m *v1alpha1.TalosMachine) {
-			b.runs = "v1.12.11"
+			b.Talos = "v1.12.11"
 			m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{{Inline: "apiVersion: v1alpha1\nkind: EnvironmentConfig\nvariables: {A: b}\n"}}
 		}),
 		told: configOf("w-2"), ends: ready("w-2"),
@@ -118,25 +118,25 @@ var machineStories = []story{
 	},
 	{
 		name:  "MediumUnknown",
-		begin: declared(func(_ *world, b *box, _ *v1alpha1.TalosMachine) { b.mute = "Version" }),
+		begin: declared(func(_ *world, b *box, _ *v1alpha1.TalosMachine) { b.Denies = "Version" }),
 		told:  syncedOf("w-2"), ends: ready("w-2"),
-		ways: []follow{{words: "its Talos version is unknown", do: func(w *world, _ string) { w.box("w-2").mute = "" }}},
+		ways: []follow{{words: "its Talos version is unknown", do: func(w *world, _ string) { w.box("w-2").Denies = "" }}},
 	},
 	{
 		name:  "ClockSkew",
-		begin: declared(func(_ *world, b *box, _ *v1alpha1.TalosMachine) { b.wrong = talos.ClockSkew }),
+		begin: declared(func(_ *world, b *box, _ *v1alpha1.TalosMachine) { b.HandshakeError = talos.ClockSkew }),
 		told:  reachableOf("w-2"), ends: ready("w-2"),
-		ways: []follow{{words: "Set the one that is wrong", do: func(w *world, _ string) { w.box("w-2").wrong = 0 }}},
+		ways: []follow{{words: "Set the one that is wrong", do: func(w *world, _ string) { w.box("w-2").HandshakeError = 0 }}},
 	},
 	{
 		name:  "LastKnown",
-		begin: func(w *world) { w.grown(1, "cp-1", "w-1"); w.box("w-1").off = "no route to host" },
+		begin: func(w *world) { w.grown(1, "cp-1", "w-1"); w.box("w-1").Down = "no route to host" },
 		told:  configOf("w-1"), ends: func(w *world) bool { return configOf("w-1")(w) == "The machine runs the declared configuration" },
 		ways: []follow{{words: "see Reachable", do: func(w *world, _ string) {
 			if reachableOf("w-1")(w) == "" {
 				w.t.Error("there is nothing to see")
 			}
-			w.box("w-1").off = ""
+			w.box("w-1").Down = ""
 		}}},
 	},
 	{
@@ -146,7 +146,7 @@ var machineStories = []story{
 		ways: []follow{
 			{words: "Correct spec.forProvider.address", do: func(w *world, _ string) { w.correctAddress("w-1") }},
 			{words: "delete this TalosMachine and declare the other machine anew", do: func(w *world, _ string) {
-				w.box("w-1").off = "it was scrapped"
+				w.box("w-1").Down = "it was scrapped"
 				w.remove("w-1")
 				w.await("w-1 says why it does not go", func(w *world) bool { return toldAnnotation.MatchString(removalOf("w-1")(w)) })
 				w.accept(removalOf("w-1")(w))
@@ -179,8 +179,8 @@ var machineStories = []story{
 		begin: func(w *world) {
 			w.declareCluster(3)
 			w.add("cp-1")
-			w.await("cp-1 has its configuration", func(w *world) bool { return w.box("cp-1").stage == booting })
-			w.box("cp-1").etcd = talos.Service{State: "Failed", Says: "context deadline exceeded"}
+			w.await("cp-1 has its configuration", func(w *world) bool { return w.box("cp-1").Stage == booting })
+			w.box("cp-1").Etcd = talos.Service{State: "Failed", Says: "context deadline exceeded"}
 		},
 		told: readyOf("cp-1"), ends: ready(three...),
 		ways: []follow{{words: "Reboot the machine when the cluster is ready for Bootstrap", do: func(w *world, _ string) {
@@ -192,7 +192,7 @@ var machineStories = []story{
 		name: "EtcdFailed",
 		begin: func(w *world) {
 			w.grown(3, three...)
-			w.box("cp-3").etcd = talos.Service{State: "Failed", Says: "no space left on device"}
+			w.box("cp-3").Etcd = talos.Service{State: "Failed", Says: "no space left on device"}
 		},
 		told: readyOf("cp-3"), ends: ready("cp-3"),
 		ways: []follow{{words: "See talosctl service etcd and talosctl dmesg, correct the cause, and reboot the machine",
@@ -228,7 +228,7 @@ var machineStories = []story{
 		told: refusal, ends: ready("w-2"),
 		ways: []follow{
 			{words: "Correct the wrong one", do: func(w *world, _ string) {
-				b := w.plugIn("w-2")
+				b := w.AddUnconfigured("w-2")
 				w.declare(b)
 			}},
 			{words: "remove the other TalosMachine first", do: func(w *world, _ string) {
@@ -264,10 +264,10 @@ var bootstrapStories = slices.Concat(installStories, []story{
 	},
 	{
 		name:  "Silent",
-		begin: young(3, func(w *world) { w.box("cp-3").off = "no route to host" }, three...),
+		begin: young(3, func(w *world) { w.box("cp-3").Down = "no route to host" }, three...),
 		told:  ofCluster(xpv2.TypeReady), ends: ready("cp-1"),
 		ways: []follow{
-			{words: "Bring it back", do: func(w *world, _ string) { w.box("cp-3").off = "" }},
+			{words: "Bring it back", do: func(w *world, _ string) { w.box("cp-3").Down = "" }},
 			{words: "If it was never configured, take Delete out of spec.managementPolicies of its TalosMachine and delete it",
 				do: func(w *world, _ string) {
 					w.orphan("cp-3")
@@ -277,10 +277,10 @@ var bootstrapStories = slices.Concat(installStories, []story{
 	},
 	{
 		name:  "NotConfigured",
-		begin: young(1, func(w *world) { w.box("cp-1").mute = "ApplyConfig" }, "cp-1"),
+		begin: young(1, func(w *world) { w.box("cp-1").Denies = "ApplyConfig" }, "cp-1"),
 		told:  ofCluster(xpv2.TypeReady), ends: ready("cp-1"),
 		ways: []follow{{words: "Waiting until one of these has its configuration and is ready for Bootstrap",
-			do: func(w *world, _ string) { w.box("cp-1").mute = "" }}},
+			do: func(w *world, _ string) { w.box("cp-1").Denies = "" }}},
 	},
 	{
 		name:  "Begins",
@@ -290,7 +290,7 @@ var bootstrapStories = slices.Concat(installStories, []story{
 	},
 	{
 		name:  "BeginFails",
-		begin: young(1, func(w *world) { w.box("cp-1").beginsNot = "Failed" }, "cp-1"),
+		begin: young(1, func(w *world) { w.box("cp-1").EtcdStartState = "Failed" }, "cp-1"),
 		told:  ofCluster(xpv2.TypeReady), ends: ready("cp-1"),
 		ways: []follow{{words: "See talosctl service etcd and talosctl dmesg, correct the cause, and reboot the machine",
 			do: func(w *world, _ string) {
@@ -299,7 +299,7 @@ var bootstrapStories = slices.Concat(installStories, []story{
 	},
 	{
 		name:  "Prepares",
-		begin: young(1, func(w *world) { w.box("cp-1").beginsNot = "Preparing" }, "cp-1"),
+		begin: young(1, func(w *world) { w.box("cp-1").EtcdStartState = "Preparing" }, "cp-1"),
 		told:  ofCluster(xpv2.TypeReady), ends: ready("cp-1"),
 		ways: []follow{{words: "see talosctl service etcd and talosctl dmesg, and reboot the machine",
 			do: func(w *world, _ string) { w.reboot("cp-1") }}},
@@ -308,7 +308,7 @@ var bootstrapStories = slices.Concat(installStories, []story{
 		name: "MayHaveData",
 		begin: young(3, func(w *world) {
 			w.await("cp-2 waits for Bootstrap", func(w *world) bool { return strings.Contains(readyOf("cp-2")(w), "to be bootstrapped") })
-			w.box("cp-2").stays, w.box("cp-2").etcd = booting, talos.Service{State: "Waiting"}
+			w.box("cp-2").StuckIn, w.box("cp-2").Etcd = booting, talos.Service{State: "Waiting"}
 			w.add("cp-3")
 		}, "cp-1", "cp-2"),
 		told: ofCluster(xpv2.TypeReady), ends: ready(three...),
@@ -317,7 +317,7 @@ var bootstrapStories = slices.Concat(installStories, []story{
 	{
 		name: "BegunElsewhere",
 		begin: young(3, func(w *world) {
-			w.annotateCluster(v1alpha1.AnnotationBootstrapped, w.plugIn("cp-3").uuid)
+			w.annotateCluster(v1alpha1.AnnotationBootstrapped, w.AddUnconfigured("cp-3").UUID)
 		}, "cp-1", "cp-2"),
 		told: ofCluster(xpv2.TypeReady), ends: ready(three...),
 		ways: []follow{
@@ -331,28 +331,28 @@ var bootstrapStories = slices.Concat(installStories, []story{
 	{
 		name: "BegunAndForgotten",
 		begin: func(w *world) {
-			young(3, func(w *world) { w.box("cp-2").stays, w.box("cp-3").stays = booting, booting }, three...)(w)
-			w.await("etcd is begun", func(w *world) bool { return len(w.members) > 0 })
+			young(3, func(w *world) { w.box("cp-2").StuckIn, w.box("cp-3").StuckIn = booting, booting }, three...)(w)
+			w.await("etcd is begun", func(w *world) bool { return len(w.Members) > 0 })
 			w.lost(w.machine("cp-1"))
-			w.box("cp-1").off = "no route to host"
+			w.box("cp-1").Down = "no route to host"
 		},
 		told: ofCluster(xpv2.TypeReady), ends: ready(three...),
 		ways: []follow{{words: "Declare that machine again", do: func(w *world, _ string) {
-			w.box("cp-1").off, w.box("cp-2").stays, w.box("cp-3").stays = "", "", ""
+			w.box("cp-1").Down, w.box("cp-2").StuckIn, w.box("cp-3").StuckIn = "", "", ""
 			w.declare(w.box("cp-1"))
 		}}},
 	},
 	{
 		name: "BootUnknown",
 		begin: young(1, func(w *world) {
-			w.box("cp-1").beginsNot = "Preparing"
+			w.box("cp-1").EtcdStartState = "Preparing"
 			w.await("Bootstrap was answered", func(w *world) bool { return w.cluster().GetAnnotations()[v1alpha1.AnnotationBootstrapBoot] != "" })
-			w.box("cp-1").mute = "BootID"
+			w.box("cp-1").Denies = "BootID"
 		}, "cp-1"),
 		told: ofCluster(xpv2.TypeReady), ends: ready("cp-1"),
 		ways: []follow{
 			{words: "This goes on when its etcd is up or its boot ID can be read",
-				do: func(w *world, _ string) { w.reboot("cp-1"); w.box("cp-1").mute = "" }},
+				do: func(w *world, _ string) { w.reboot("cp-1"); w.box("cp-1").Denies = "" }},
 		},
 	},
 })

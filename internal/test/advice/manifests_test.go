@@ -40,7 +40,7 @@ func corefile(with map[string]any) map[string]any {
 func carrying(carried, is map[string]any) func(w *world) {
 	return func(w *world) {
 		w.grown(1, "cp-1")
-		w.manifests = []talos.Manifest{{Name: "11-core-dns", Objects: []map[string]any{carried}}}
+		w.Manifests = []talos.Manifest{{Name: "11-core-dns", Objects: []map[string]any{carried}}}
 		w.objects.PrependReactor("patch", "*", w.applies)
 		if is != nil {
 			w.must(w.objects.Tracker().Add(&unstructured.Unstructured{Object: is}))
@@ -114,7 +114,7 @@ var manifestStories = []story{
 		told: ofCluster(xpv2.TypeSynced), ends: carriedNow,
 		ways: []follow{
 			{words: "take it out there", do: func(w *world, _ string) { w.deleteConfigMap("coredns") }},
-			{words: "or out of the configuration of the control planes", do: func(w *world, _ string) { w.manifests = nil }},
+			{words: "or out of the configuration of the control planes", do: func(w *world, _ string) { w.Manifests = nil }},
 		},
 	},
 	{
@@ -135,7 +135,7 @@ var manifestStories = []story{
 		begin: carrying(map[string]any{"apiVersion": "example.org/v1", "kind": "Thing", "metadata": map[string]any{"name": "a"}}, nil),
 		told:  ofCluster(xpv2.TypeSynced), ends: carriedNow,
 		ways: []follow{{words: "what defines it must be there first", do: func(w *world, _ string) {
-			w.kube.Resources = append(w.kube.Resources, &metav1.APIResourceList{
+			w.Kube.Resources = append(w.Kube.Resources, &metav1.APIResourceList{
 				GroupVersion: "example.org/v1", APIResources: []metav1.APIResource{{Name: "things", Kind: "Thing"}},
 			})
 		}}},
@@ -143,7 +143,7 @@ var manifestStories = []story{
 	{
 		name: "PodsOfManifest",
 		begin: func(w *world) {
-			w.kube.Resources = append(w.kube.Resources, &metav1.APIResourceList{
+			w.Kube.Resources = append(w.Kube.Resources, &metav1.APIResourceList{
 				GroupVersion: "apps/v1", APIResources: []metav1.APIResource{{Name: "deployments", Kind: "Deployment", Namespaced: true}},
 			})
 			carrying(map[string]any{
@@ -158,7 +158,7 @@ var manifestStories = []story{
 		begin: carrying(corefile(map[string]any{"data": map[string]any{"a/b": ""}}), nil),
 		told:  ofCluster(xpv2.TypeSynced), ends: carriedNow,
 		ways: []follow{{words: "correct it where the configuration of the control planes names it", do: func(w *world, _ string) {
-			w.manifests[0].Objects[0] = corefile(nil)
+			w.Manifests[0].Objects[0] = corefile(nil)
 		}}},
 	},
 }

@@ -182,21 +182,21 @@ var operationStories = []story{
 		name: "OperationOnSilentMachine",
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1")
-			w.box("w-1").off = "no route to host"
+			w.box("w-1").Down = "no route to host"
 			w.reboots("weekly")
 		},
 		told: saidBy("weekly"), ends: succeeded("weekly"),
-		ways: []follow{{words: "Bring it back", do: func(w *world, _ string) { w.box("w-1").off = "" }}},
+		ways: []follow{{words: "Bring it back", do: func(w *world, _ string) { w.box("w-1").Down = "" }}},
 	},
 	{
 		name: "OperationWithoutBootID",
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1")
-			w.box("w-1").mute = "BootID"
+			w.box("w-1").Denies = "BootID"
 			w.reboots("weekly")
 		},
 		told: saidBy("weekly"), ends: succeeded("weekly"),
-		ways: []follow{{words: "Resumes automatically when it can be read", do: func(w *world, _ string) { w.box("w-1").mute = "" }}},
+		ways: []follow{{words: "Resumes automatically when it can be read", do: func(w *world, _ string) { w.box("w-1").Denies = "" }}},
 	},
 	{
 		name: "ResetOfControlPlane",
@@ -216,14 +216,14 @@ var operationStories = []story{
 		name: "ResetThatDoesNothing",
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1")
-			w.box("w-1").immune = true
+			w.box("w-1").SurvivesReset = true
 			w.operate("weekly", v1alpha1.OperationReset, nil)
 		},
 		told: saidBy("weekly"), ends: succeeded("weekly"),
 		ways: []follow{{
 			words: "See its console, and talosctl dmesg. To have it tried again, set the annotation ichor.maesh.dev/retry of this operation to " +
 				"a new value, such as the date",
-			do: tryAgain("weekly", func(b *box) { b.immune = false }),
+			do: tryAgain("weekly", func(b *box) { b.SurvivesReset = false }),
 		}},
 	},
 	{
@@ -231,14 +231,14 @@ var operationStories = []story{
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1")
 			b := w.box("w-1")
-			b.once("Reboot", func() { b.stage, b.active = maintenance, nil })
+			once(b, "Reboot", func(*box) { b.Stage, b.Active = maintenance, nil })
 			w.reboots("weekly")
 		},
 		told: saidBy("weekly"), ends: succeeded("weekly"),
 		ways: []follow{{
 			words: "See the boot order of the machines. To have it tried again, set the annotation ichor.maesh.dev/retry of this operation to " +
 				"a new value, such as the date",
-			do: tryAgain("weekly", func(b *box) { b.stage, b.active = booting, b.disk }),
+			do: tryAgain("weekly", func(b *box) { b.Stage, b.Active = booting, b.Persistent }),
 		}},
 	},
 	{
@@ -295,13 +295,13 @@ var operationStories = []story{
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1")
 			w.keepSnapshots(w.t.TempDir())
-			w.box("cp-1").off = "no route to host"
+			w.box("cp-1").Down = "no route to host"
 			w.operate("nightly", v1alpha1.OperationSnapshot, func(s *v1alpha1.TalosOperationSpec) { s.Targets = v1alpha1.OperationTargets{} })
 		},
 		told: saidBy("nightly"),
 		ends: succeeded("nightly"),
 		ways: []follow{
-			{words: "Bring a control plane back. This goes on by itself then", do: func(w *world, _ string) { w.box("cp-1").off = "" }},
+			{words: "Bring a control plane back. This goes on by itself then", do: func(w *world, _ string) { w.box("cp-1").Down = "" }},
 		},
 	},
 	{
@@ -310,18 +310,18 @@ var operationStories = []story{
 			w.grown(1, "cp-1", "w-1")
 			w.operate("weekly", v1alpha1.OperationDefragment, func(s *v1alpha1.TalosOperationSpec) { s.Targets.Machines = []string{"cp-1"} })
 			w.turn()
-			w.box("cp-1").mute = "EtcdStatus"
+			w.box("cp-1").Denies = "EtcdStatus"
 		},
 		told: saidBy("weekly"), ends: succeeded("weekly"),
 		ways: []follow{
-			{words: "Waiting until it does", do: func(w *world, _ string) { w.box("cp-1").mute = "" }},
-			{words: "see its etcd service", do: func(w *world, _ string) { w.box("cp-1").mute = "" }},
+			{words: "Waiting until it does", do: func(w *world, _ string) { w.box("cp-1").Denies = "" }},
+			{words: "see its etcd service", do: func(w *world, _ string) { w.box("cp-1").Denies = "" }},
 		},
 	},
 	{
 		name:  "RollbackWouldNotLast",
 		begin: rollingBack("w-1", func(*world) {}),
-		told:  saidBy("back"), ends: func(w *world) bool { return succeeded("back")(w) && w.box("w-1").runs == talosVersion },
+		told:  saidBy("back"), ends: func(w *world) bool { return succeeded("back")(w) && w.box("w-1").Talos == talosVersion },
 		ways: []follow{
 			{
 				words: "Set spec.forProvider.rollout.paused of TalosCluster prod to the reason. When all machines run the earlier version, declare it, " +
@@ -339,21 +339,21 @@ var operationStories = []story{
 	},
 	{
 		name:  "RollbackToAnOlderEtcd",
-		begin: rollingBack("cp-1", func(w *world) { w.box("cp-1").storage = "3.7.0"; w.pause("it is slow") }),
+		begin: rollingBack("cp-1", func(w *world) { w.box("cp-1").Database.Version = "3.7.0"; w.pause("it is slow") }),
 		told:  saidBy("back"), ends: succeeded("back"),
 		ways: []follow{{
 			words: "Take a snapshot of etcd, and downgrade it: talosctl etcd downgrade enable 3.6. This goes on by itself when talosctl etcd " +
 				"status shows that storage version for all members",
-			do: func(w *world, _ string) { w.box("cp-1").storage = "3.6.0" },
+			do: func(w *world, _ string) { w.box("cp-1").Database.Version = "3.6.0" },
 		}},
 	},
 	{
 		name: "RollbackBelowKubernetes",
 		begin: rollingBack("w-1", func(w *world) {
 			w.pause("it is slow")
-			n := w.node("w-1")
+			n := w.Node("w-1")
 			n.Status.NodeInfo.KubeletVersion = "v1.37.0"
-			w.must(w.kube.Tracker().Update(nodes, n, ""))
+			w.must(w.Kube.Tracker().Update(nodes, n, ""))
 			w.await("the cluster says so", func(w *world) bool {
 				return slices.Contains(w.cluster().Status.AtProvider.Versions.Kubernetes, "v1.37.0")
 			})
@@ -366,38 +366,38 @@ var operationStories = []story{
 	},
 	{
 		name:  "RollbackInVain",
-		begin: rollingBack("w-1", func(w *world) { w.box("w-1").fallsBack = true; w.pause("it is slow") }),
+		begin: rollingBack("w-1", func(w *world) { w.box("w-1").FallsBack = true; w.pause("it is slow") }),
 		told:  saidBy("back"), ends: succeeded("back"),
 		ways: []follow{
-			{words: "See its console, and talosctl dmesg", do: tryAgain("back", func(b *box) { b.fallsBack = false })},
+			{words: "See its console, and talosctl dmesg", do: tryAgain("back", func(b *box) { b.FallsBack = false })},
 			{words: "set the annotation ichor.maesh.dev/retry of this operation to a new value, such as the date",
-				do: tryAgain("back", func(b *box) { b.fallsBack = false })},
+				do: tryAgain("back", func(b *box) { b.FallsBack = false })},
 		},
 	},
 	{
 		name: "RollbackToWhatever",
 		begin: rollingBack("w-1", func(w *world) {
 			b := w.box("w-1")
-			b.once("Rollback", func() { b.mute = "Version" })
+			once(b, "Rollback", func(*box) { b.Denies = "Version" })
 			w.pause("it is slow")
 		}),
 		told: saidBy("back"), ends: succeeded("back"),
 		ways: []follow{
-			{words: "Waiting until it does", do: func(w *world, _ string) { w.box("w-1").mute = "" }},
-			{words: "Waiting until it does. If it does not, see its console", do: func(w *world, _ string) { w.box("w-1").mute = "" }},
+			{words: "Waiting until it does", do: func(w *world, _ string) { w.box("w-1").Denies = "" }},
+			{words: "Waiting until it does. If it does not, see its console", do: func(w *world, _ string) { w.box("w-1").Denies = "" }},
 		},
 	},
 	{
 		name: "RollbackToNothing",
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1")
-			w.box("w-1").earlier = "v1.13.8"
+			w.box("w-1").Earlier = "v1.13.8"
 			w.operate("back", v1alpha1.OperationRollback, nil)
 		},
-		told: saidBy("back"), ends: func(w *world) bool { return w.box("w-1").runs == "v1.13.8" },
+		told: saidBy("back"), ends: func(w *world) bool { return w.box("w-1").Talos == "v1.13.8" },
 		ways: []follow{{
 			words: "If it was upgraded by hand, take it back by hand: talosctl rollback",
-			do:    func(w *world, _ string) { w.box("w-1").next = "v1.13.8"; w.reboot("w-1") },
+			do:    func(w *world, _ string) { w.box("w-1").Next = "v1.13.8"; w.reboot("w-1") },
 		}},
 	},
 	{

@@ -128,7 +128,7 @@ func (w *world) takeDown() {
 		meta.AddAnnotations(c, map[string]string{v1alpha1.AnnotationAllowDelete: "true"})
 	})
 	w.kubectlDelete(w.cluster())
-	w.teardown = true
+	w.Teardown = true
 }
 
 // leaveAlone takes Delete out of the management policies.
@@ -180,6 +180,7 @@ func (w *world) declareCluster(count int) {
 			},
 			Annotations: map[string]string{
 				v1alpha1.AnnotationClusterUID: string(c.GetUID()), v1alpha1.AnnotationEndpoints: c.Spec.ForProvider.Endpoint,
+				v1alpha1.AnnotationTalosContract: talosVersion,
 			},
 		},
 		Data: map[string][]byte{connect.PKISecretKey: data},
@@ -241,13 +242,13 @@ func (w *world) state() string {
 		fmt.Fprintf(&s, "%s: annotations %q\n", m.GetName(), m.GetAnnotations())
 		show(m.Status.Conditions)
 	}
-	for _, b := range w.boxes {
-		fmt.Fprintf(&s, "%s: in stage %s, member %x\n", b.name, b.stage, b.member)
+	for _, b := range w.Machines {
+		fmt.Fprintf(&s, "%s: in stage %s, member %x\n", b.Name, b.Stage, b.Member)
 	}
 	if w.refused != "" {
 		fmt.Fprintf(&s, "refused: %s\n", w.refused)
 	}
-	fmt.Fprintf(&s, "members: %+v, leader %x\n", w.members, w.leader)
+	fmt.Fprintf(&s, "members: %+v, leader %x\n", w.MemberList(), w.Leader)
 	return s.String()
 }
 
@@ -278,39 +279,29 @@ func (w *world) lost(o client.Object) {
 
 // restoreEtcd from a snapshot on one control plane. The others lose their data, and join again.
 func (w *world) restoreEtcd(name string) {
-	for _, b := range w.boxes {
-		if b.controls() {
-			b.member, b.etcd, b.sees = 0, talos.Service{}, nil
+	for _, b := range w.Machines {
+		if b.IsControlPlane() {
+			b.Member, b.Etcd, b.StaleMembers = 0, talos.Service{}, nil
 		}
 	}
-	b := w.box(name)
-	w.lastID++
-	b.member, w.leader = w.lastID, w.lastID
-	w.members, w.alarms = []member{{id: b.member, name: name, host: b.address}}, nil
-}
-
-// plugIn a blank machine.
-func (w *world) plugIn(name string) *box {
-	n := len(w.boxes) + 1
-	b := &box{name: name, address: fmt.Sprintf("192.0.2.%d", n), uuid: fmt.Sprintf("00000000-0000-4000-8000-%012d", n), stage: maintenance}
-	w.boxes = append(w.boxes, b)
-	return b
+	w.box(name).ReplaceEtcd()
+	w.Alarms = nil
 }
 
 // declare a machine, approved. Names that begin with "cp" are those of control planes.
 func (w *world) declare(b *box, changes ...func(*v1alpha1.TalosMachine)) {
 	w.t.Helper()
 	m := &v1alpha1.TalosMachine{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: b.name},
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: b.Name},
 		Spec: v1alpha1.TalosMachineSpec{
 			ManagedResourceSpec: managed(),
 			ForProvider: v1alpha1.TalosMachineParameters{
-				ClusterRef: &v1alpha1.ClusterReference{Name: cluster}, Role: v1alpha1.RoleWorker, Approved: true, Address: b.address,
+				ClusterRef: &v1alpha1.ClusterReference{Name: cluster}, Role: v1alpha1.RoleWorker, Approved: true, Address: b.Address,
 				Install: v1alpha1.MachineInstall{Disk: "/dev/sda"},
 			},
 		},
 	}
-	if strings.HasPrefix(b.name, "cp") {
+	if strings.HasPrefix(b.Name, "cp") {
 		m.Spec.ForProvider.Role = v1alpha1.RoleControlPlane
 	}
 	for _, change := range changes {
@@ -323,20 +314,11 @@ func (w *world) declare(b *box, changes ...func(*v1alpha1.TalosMachine)) {
 func (w *world) add(names ...string) {
 	w.t.Helper()
 	for _, name := range names {
-		w.declare(w.plugIn(name))
+		w.declare(w.AddUnconfigured(name))
 	}
 }
 
-func (w *world) box(name string) *box {
-	w.t.Helper()
-	for _, b := range w.boxes {
-		if b.name == name {
-			return b
-		}
-	}
-	w.t.Fatalf("there is no machine %q", name)
-	return nil
-}
+func (w *world) box(name string) *box { return w.Machine(name) }
 
 // What a text tells to write, as it tells it.
 var (
@@ -359,46 +341,38 @@ func (w *world) etcdRemoveMember(id string) {
 	w.t.Helper()
 	n, err := strconv.ParseUint(id, 16, 64)
 	w.must(err)
-	w.must(w.removeMember(n))
+	w.must(w.RemoveMember(n))
 }
 
 // pin a machine by the UUID that is printed on it.
 func (w *world) pin(name string) {
-	w.editMachine(name, func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.UUID = w.box(name).uuid })
+	w.editMachine(name, func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.UUID = w.box(name).UUID })
 }
 
-func (w *world) memberOf(name string) string { return fmt.Sprintf("%x", w.box(name).member) }
+func (w *world) memberOf(name string) string { return fmt.Sprintf("%x", w.box(name).Member) }
 
 // reboot is talosctl reboot, or the button.
 func (w *world) reboot(name string) {
 	b := w.box(name)
-	b.off, b.stays, b.stage = "", "", rebooting
+	b.Down, b.StuckIn, b.Stage = "", "", rebooting
 }
 
 // wipe is talosctl reset --reboot, or a wipe by hand.
 func (w *world) wipe(name string) {
 	b := w.box(name)
-	b.off, b.stays, b.immune, b.stage = "", "", false, resetting
-}
-
-func (w *world) node(name string) *corev1.Node {
-	o, err := w.kube.Tracker().Get(nodes, "", name)
-	if err != nil {
-		return nil
-	}
-	return o.(*corev1.Node)
+	b.Down, b.StuckIn, b.SurvivesReset, b.Stage = "", "", false, resetting
 }
 
 func (w *world) uncordon(name string) {
 	w.t.Helper()
-	n := w.node(name).DeepCopy()
+	n := w.Node(name)
 	n.Spec.Unschedulable = false
-	w.must(w.kube.Tracker().Update(nodes, n, ""))
+	w.must(w.Kube.Tracker().Update(nodes, n, ""))
 }
 
 func (w *world) deleteNode(name string) {
 	w.t.Helper()
-	w.must(w.kube.Tracker().Delete(nodes, "", name))
+	w.must(w.Kube.Tracker().Delete(nodes, "", name))
 }
 
 // evict a pod, unless a budget protects it.
@@ -411,5 +385,5 @@ func (w *world) evict(a clienttesting.Action) (bool, runtime.Object, error) {
 	if w.lingers {
 		return true, nil, nil
 	}
-	return true, nil, w.kube.Tracker().Delete(pods, a.GetNamespace(), name)
+	return true, nil, w.Kube.Tracker().Delete(pods, a.GetNamespace(), name)
 }

@@ -34,10 +34,10 @@ func (w *world) wait(reconciles int) {
 // expectUntouched runs the controllers for three minutes, and fails if a machine restarts or its Node is cordoned.
 func (w *world) expectUntouched(name string) {
 	w.t.Helper()
-	boots := w.box(name).boots
+	boots := w.box(name).Boots
 	for range 12 {
 		w.turn()
-		if b := w.box(name); b.boots != boots || b.stage != running || w.node(name).Spec.Unschedulable {
+		if b := w.box(name); b.Boots != boots || b.Stage != running || w.Node(name).Spec.Unschedulable {
 			w.t.Fatalf("%s was disrupted:\n%s", name, w.state())
 		}
 	}
@@ -89,7 +89,7 @@ var policyStories = []story{
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1")
 			w.operate("reset", v1alpha1.OperationReset, nil)
-			w.await("w-1 is cordoned", func(w *world) bool { return w.node("w-1").Spec.Unschedulable })
+			w.await("w-1 is cordoned", func(w *world) bool { return w.Node("w-1").Spec.Unschedulable })
 			w.setPaused(w.machine("w-1"), true)
 			w.wait(2)
 			w.expectUntouched("w-1")
@@ -126,7 +126,7 @@ var policyStories = []story{
 			w.requireHealthyStorage()
 			w.setStorage("complete")
 			w.operate("weekly", v1alpha1.OperationReboot, func(s *v1alpha1.TalosOperationSpec) { s.Targets.Machines = []string{"w-1", "w-2"} })
-			w.await("w-1 has rebooted", func(w *world) bool { return w.box("w-1").boots > 0 })
+			w.await("w-1 has rebooted", func(w *world) bool { return w.box("w-1").Boots > 0 })
 			w.setStorage("degraded")
 			w.expectUntouched("w-2")
 		},

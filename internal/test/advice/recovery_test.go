@@ -1,19 +1,15 @@
 package advice
 
 import (
-	"cmp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
-	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -27,7 +23,7 @@ var workflows = map[string]func(w *world){
 	"Shutdown":   operationOnCP2(v1alpha1.OperationShutdown),
 	"Defragment": operationOnCP2(v1alpha1.OperationDefragment),
 	"Rollback": func(w *world) {
-		w.box("cp-2").earlier, w.box("cp-2").runs = talosVersion, "v1.13.10"
+		w.box("cp-2").Earlier, w.box("cp-2").Talos = talosVersion, "v1.13.10"
 		w.pause("rolling back")
 		w.wait(8)
 		operationOnCP2(v1alpha1.OperationRollback)(w)
@@ -71,7 +67,6 @@ func operationOnCP2(kind v1alpha1.OperationKind) func(w *world) {
 // TestReplaceAtEveryStep turns cp-2 off permanently after each reconcile of a workflow, until the workflow has finished with cp-2. A user
 // must be able to replace the machine, and nothing may keep the lock for it afterwards.
 func TestReplaceAtEveryStep(t *testing.T) {
-	log.SetLogger(logr.Discard())
 	for name, start := range workflows {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -111,14 +106,14 @@ func (w *world) isChangingCP2() bool {
 	if op := w.operation("workflow"); op.Spec.Kind == v1alpha1.OperationReinstall && op.Status.Phase == v1alpha1.OperationRunning {
 		return true // A reinstall holds the lock only while it removes the old etcd member.
 	}
-	return info != nil && w.box("cp-2").off == "" && (info.Holder.Name == "cp-2" || info.Holder.Name == "restore" ||
+	return info != nil && w.box("cp-2").Down == "" && (info.Holder.Name == "cp-2" || info.Holder.Name == "restore" ||
 		(info.Holder.Name == "workflow" && w.operation("workflow").Spec.Kind != v1alpha1.OperationRotateCA))
 }
 
 func (w *world) replaceDeadCP2() {
 	w.t.Helper()
 	silence(w.box("cp-2"))
-	if w.node("cp-2") != nil { // A removal deletes it.
+	if w.Node("cp-2") != nil { // A removal deletes it.
 		w.nodeReady("cp-2", corev1.ConditionUnknown)
 	}
 	w.wait(2)
@@ -147,7 +142,7 @@ func (w *world) replaceDeadCP2() {
 
 // removeMemberIfAdvised removes the etcd member of cp-2 if a message has the command for it.
 func (w *world) removeMemberIfAdvised(message string) {
-	isListed := slices.ContainsFunc(w.members, func(m member) bool { return m.id == w.box("cp-2").member })
+	_, isListed := w.Members[w.box("cp-2").Member]
 	if isListed && strings.Contains(message, "talosctl etcd remove-member") {
 		w.etcdRemoveMember(w.memberOf("cp-2"))
 	}
@@ -181,9 +176,9 @@ func (w *world) finishRestoreWithoutCP2() {
 // dieInReboot lets cp-2 stay off after a Reboot operation for all control planes has taken it down.
 func dieInReboot(w *world) {
 	w.grown(3, three...)
-	w.box("cp-2").stays = rebooting
+	w.box("cp-2").StuckIn = rebooting
 	w.operate("weekly", v1alpha1.OperationReboot, func(s *v1alpha1.TalosOperationSpec) { s.Targets.Machines = three })
-	w.await("cp-2 reboots", func(w *world) bool { return w.box("cp-2").stage == rebooting })
+	w.await("cp-2 reboots", func(w *world) bool { return w.box("cp-2").Stage == rebooting })
 	silence(w.box("cp-2"))
 }
 
@@ -196,24 +191,24 @@ func TestCancelStopsWaitingForDeadMachine(t *testing.T) {
 	dieInReboot(w)
 	w.editOperation("weekly", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
 	w.await("the operation is cancelled", endedAs("weekly", v1alpha1.OperationCancelled))
-	if w.lease() != nil || !w.node("cp-2").Spec.Unschedulable {
+	if w.lease() != nil || !w.Node("cp-2").Spec.Unschedulable {
 		t.Errorf("want no lock and a cordoned Node:\n%s", w.state())
 	}
 	w.reboot("cp-2")
-	w.await("cp-2 is uncordoned", func(w *world) bool { return !w.node("cp-2").Spec.Unschedulable })
+	w.await("cp-2 is uncordoned", func(w *world) bool { return !w.Node("cp-2").Spec.Unschedulable })
 }
 
 // replaceAfterFailedUpgrade replaces cp-2, which never returned from a Talos upgrade.
 func replaceAfterFailedUpgrade(w *world) {
 	w.grown(3, three...)
-	w.box("cp-2").stays = rebooting
+	w.box("cp-2").StuckIn = rebooting
 	w.talos("v1.13.10")
-	w.await("cp-2 reboots", func(w *world) bool { return w.box("cp-2").stage == rebooting })
+	w.await("cp-2 reboots", func(w *world) bool { return w.box("cp-2").Stage == rebooting })
 	silence(w.box("cp-2"))
 	w.replace("cp-2", "cp-4")
 	w.await("cp-2 is gone", gone("cp-2"))
 	w.wait(12)
-	if b := w.box("cp-3"); b.runs != "" || b.next != "" {
+	if b := w.box("cp-3"); b.Talos != talosVersion || b.Next != "" {
 		w.t.Fatalf("cp-3 received the version that cp-2 did not return from:\n%s", w.state())
 	}
 }
@@ -225,7 +220,7 @@ func installWithBlockedDrain(w *world) {
 	w.budget = 1
 	w.setPolicies("cp-1", xpv2.ManagementActionObserve)
 	w.talos("v1.13.10")
-	w.await("w-1 is cordoned", func(w *world) bool { return w.node("w-1").Spec.Unschedulable })
+	w.await("w-1 is cordoned", func(w *world) bool { return w.Node("w-1").Spec.Unschedulable })
 }
 
 func TestWithdrawnUpgradeIsNotBooted(t *testing.T) {
@@ -233,11 +228,11 @@ func TestWithdrawnUpgradeIsNotBooted(t *testing.T) {
 	installWithBlockedDrain(w)
 	w.talos(talosVersion)
 	w.budget = 0
-	w.await("w-1 is done", func(w *world) bool { return w.box("w-1").boots > 0 && w.lease() == nil })
+	w.await("w-1 is done", func(w *world) bool { return w.box("w-1").Boots > 0 && w.lease() == nil })
 	record, err := w.machine("w-1").ChangeRecord()
 	w.must(err)
-	if b := w.box("w-1"); cmp.Or(b.runs, talosVersion) != talosVersion || b.next != "" || record.Change != "" {
-		t.Errorf("w-1 runs %q, boots %q next, and has the record %+v", b.runs, b.next, record)
+	if b := w.box("w-1"); b.Talos != talosVersion || b.Next != "" || record.Change != "" {
+		t.Errorf("w-1 runs %q, boots %q next, and has the record %+v", b.Talos, b.Next, record)
 	}
 }
 
@@ -245,10 +240,10 @@ func TestWithdrawnUpgradeIsNotBooted(t *testing.T) {
 func partialUpgrade(w *world) {
 	upgrading(func(*box) {})(w)
 	w.await("all are upgraded", func(w *world) bool { return runsTalos("cp-1")(w) && runsTalos("w-1")(w) })
-	w.box("w-1").fallsBack = true
+	w.box("w-1").FallsBack = true
 	w.talos("v1.13.11")
 	w.await("w-1 has fallen back", rolledBackOf("w-1"))
-	w.box("w-1").fallsBack, w.box("w-1").earlier = false, "v1.13.11"
+	w.box("w-1").FallsBack, w.box("w-1").Earlier = false, "v1.13.11"
 	w.pause("rolling back")
 }
 
@@ -260,7 +255,7 @@ func TestRollbackOfPartialUpgrade(t *testing.T) {
 	}
 	w.operate("back", v1alpha1.OperationRollback, func(s *v1alpha1.TalosOperationSpec) { s.Targets.Machines = []string{"cp-1", "w-1"} })
 	w.await("the rollback has succeeded", succeeded("back"))
-	if cp, worker := w.box("cp-1").runs, w.box("w-1").runs; cp != "v1.13.10" || worker != "v1.13.10" {
+	if cp, worker := w.box("cp-1").Talos, w.box("w-1").Talos; cp != "v1.13.10" || worker != "v1.13.10" {
 		t.Errorf("cp-1 runs %s and w-1 runs %s, want v1.13.10", cp, worker)
 	}
 }
@@ -269,7 +264,7 @@ func TestSnapshotFromAnotherMember(t *testing.T) {
 	w := newWorld(t)
 	w.grown(3, three...)
 	w.keepSnapshots(t.TempDir())
-	w.box("cp-2").mute, w.box("cp-3").mute = "Snapshot", "Snapshot"
+	w.box("cp-2").Denies, w.box("cp-3").Denies = "Snapshot", "Snapshot"
 	w.operate("nightly", v1alpha1.OperationSnapshot, func(s *v1alpha1.TalosOperationSpec) { s.Targets = v1alpha1.OperationTargets{} })
 	w.await("a snapshot is stored", succeeded("nightly"))
 }
@@ -277,31 +272,28 @@ func TestSnapshotFromAnotherMember(t *testing.T) {
 // splitEtcd makes cp-1 the only member of a new etcd cluster, while cp-2 and cp-3 continue with the old one.
 func splitEtcd(w *world) {
 	w.grown(3, three...)
-	old := slices.Clone(w.members)
-	w.lastID++
-	first := w.box("cp-1")
-	first.member, w.leader = w.lastID, w.lastID
-	w.members = []member{{id: first.member, name: "cp-1", host: first.address}}
-	w.box("cp-2").stale, w.box("cp-3").stale = old, old
+	old := w.MemberList()
+	w.box("cp-1").ReplaceEtcd()
+	w.box("cp-2").OldCluster, w.box("cp-3").OldCluster = old, old
 }
 
 func raiseNoSpace(w *world) {
 	w.grown(3, three...)
-	w.alarms = []talos.Alarm{{Member: w.box("cp-3").member, Name: "NOSPACE"}}
+	w.Alarms = []talos.Alarm{{Member: w.box("cp-3").Member, Name: "NOSPACE"}}
 }
 
 func isClusterReady(w *world) bool {
 	return w.cluster().GetCondition(xpv2.TypeReady).Status == corev1.ConditionTrue
 }
 
-func disarm(w *world, _ string) { w.alarms = nil }
+func disarm(w *world, _ string) { w.Alarms = nil }
 
 // recoveryStories cover machines and etcd members that fail during or after a workflow.
 var recoveryStories = []story{
 	{
 		name: "DeadAfterReboot", begin: dieInReboot, told: saidBy("weekly"),
 		ends: func(w *world) bool {
-			return gone("cp-2")(w) && endedAs("weekly", v1alpha1.OperationFailed)(w) && w.box("cp-3").boots == 0
+			return gone("cp-2")(w) && endedAs("weekly", v1alpha1.OperationFailed)(w) && w.box("cp-3").Boots == 0
 		},
 		ways: []follow{{words: "add a replacement and delete its TalosMachine, which ends this operation",
 			do: func(w *world, _ string) { w.replace("cp-2", "cp-4") }}},
@@ -339,7 +331,7 @@ var recoveryStories = []story{
 			words: "These machines have the old data: cp-2, cp-3. Reset all machines with old data at the same time",
 			do: func(w *world, _ string) {
 				for _, b := range []*box{w.box("cp-2"), w.box("cp-3")} {
-					b.stale, b.stage, b.keeps = nil, resetting, true
+					b.OldCluster, b.Stage = nil, wiping
 				}
 			},
 		}},

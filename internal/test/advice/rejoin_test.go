@@ -27,7 +27,7 @@ var rejoinStories = []story{
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1")
 			b := w.box("w-1")
-			b.stage, b.active = maintenance, nil
+			b.Stage, b.Active = maintenance, nil
 		},
 		told: readyOf("w-1"), ends: ready("w-1"),
 		ways: []follow{{words: "boot it from that disk", do: func(w *world, _ string) { w.reboot("w-1") }}},
@@ -72,7 +72,7 @@ var rejoinStories = []story{
 				`"00000000-0000-4000-8000-000000000001". When its etcd service is in state Preparing, run talosctl bootstrap --recover-from=<snapshot>`,
 				do: func(w *world, told string) {
 					w.rejoinAsTold("cp-1", told)
-					w.await("its etcd service prepares", func(w *world) bool { return w.box("cp-1").stage == booting })
+					w.await("its etcd service prepares", func(w *world) bool { return w.box("cp-1").Stage == booting })
 					w.restoreEtcd("cp-1")
 				}},
 		},
@@ -94,14 +94,14 @@ var rejoinStories = []story{
 		name: "QuorumLost",
 		begin: func(w *world) {
 			w.snapshotted(3, three...)
-			w.box("cp-2").off, w.box("cp-3").off = "no route to host", "no route to host"
+			w.box("cp-2").Down, w.box("cp-3").Down = "no route to host", "no route to host"
 		},
 		told: ofCluster(v1alpha1.TypeEtcdHealthy),
 		ways: []follow{
 			{
 				words: "Bring control planes back",
 				ends:  ready(three...),
-				do:    func(w *world, _ string) { w.box("cp-2").off, w.box("cp-3").off = "", "" },
+				do:    func(w *world, _ string) { w.box("cp-2").Down, w.box("cp-3").Down = "", "" },
 			},
 			{words: "create a TalosOperation of kind EtcdRestore", ends: succeeded("restore"), do: func(w *world, _ string) {
 				w.restore("restore", func(r *v1alpha1.RestoreParameters) { r.Lost = []string{"cp-2", "cp-3"} })
@@ -112,11 +112,11 @@ var rejoinStories = []story{
 		name: "MayHaveBeenWorker",
 		begin: func(w *world) {
 			w.grown(1, "cp-1")
-			w.kubeDown = "connection refused"
+			w.KubeErr = errRefused
 			w.add("w-1")
 		},
 		told: readyOf("w-1"), ends: ready("w-1"),
 		ways: []follow{{words: "Bring the Kubernetes API of the cluster back. This goes on by itself then",
-			do: func(w *world, _ string) { w.kubeDown = "" }}},
+			do: func(w *world, _ string) { w.KubeErr = nil }}},
 	},
 }

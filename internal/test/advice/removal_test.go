@@ -41,19 +41,19 @@ func (w *world) run(node, name string, changes ...func(*corev1.Pod)) {
 	for _, change := range changes {
 		change(p)
 	}
-	w.must(w.kube.Tracker().Add(p))
+	w.must(w.Kube.Tracker().Add(p))
 }
 
-func (w *world) deletePod(name string) { w.must(w.kube.Tracker().Delete(pods, "default", name)) }
+func (w *world) deletePod(name string) { w.must(w.Kube.Tracker().Delete(pods, "default", name)) }
 
 func (w *world) attach(node, volume string) {
-	w.must(w.kube.Tracker().Add(&storagev1.VolumeAttachment{
+	w.must(w.Kube.Tracker().Add(&storagev1.VolumeAttachment{
 		ObjectMeta: metav1.ObjectMeta{Name: volume},
 		Spec:       storagev1.VolumeAttachmentSpec{NodeName: node, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &volume}},
 	}))
 }
 
-func (w *world) detach(volume string) { w.must(w.kube.Tracker().Delete(attachments, "", volume)) }
+func (w *world) detach(volume string) { w.must(w.Kube.Tracker().Delete(attachments, "", volume)) }
 
 // worker is a cluster with one, whose removal was asked for.
 func worker(then func(w *world)) func(w *world) {
@@ -68,8 +68,8 @@ func worker(then func(w *world)) func(w *world) {
 
 // dies has a machine fall silent as soon as it is in a stage.
 func (w *world) dies(name, stage string) {
-	w.await(name+" is in stage "+stage, func(w *world) bool { return w.box(name).stage == stage || w.box(name).stage == maintenance })
-	w.box(name).stage, w.box(name).off = resetting, "no route to host"
+	w.await(name+" is in stage "+stage, func(w *world) bool { return w.box(name).Stage == stage || w.box(name).Stage == maintenance })
+	w.box(name).Stage, w.box(name).Down = resetting, "no route to host"
 }
 
 func (w *world) accept(told string) { w.annotateAsTold(w.machine("w-1"), told) }
@@ -78,17 +78,17 @@ func (w *world) accept(told string) { w.annotateAsTold(w.machine("w-1"), told) }
 var nodeStories = []story{
 	{
 		name:  "KubernetesDown",
-		begin: worker(func(w *world) { w.kubeDown = "connection refused" }),
+		begin: worker(func(w *world) { w.KubeErr = errRefused }),
 		told:  removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{{words: "Bring the Kubernetes API of the cluster back. This goes on by itself then", do: func(w *world, _ string) {
-			w.kubeDown = ""
+			w.KubeErr = nil
 		}}},
 	},
 	{
 		name: "SameHostname",
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1", "w-2")
-			w.box("w-2").hostname = "w-1"
+			w.box("w-2").Nodename = "w-1"
 			w.deleteNode("w-2")
 			w.remove("w-1")
 		},
@@ -100,7 +100,7 @@ var nodeStories = []story{
 	},
 	{
 		name:  "LeftoverNode",
-		begin: worker(func(w *world) { w.addNode("earlier", w.box("w-1").uuid) }),
+		begin: worker(func(w *world) { w.RegisterNode("earlier", w.box("w-1").UUID) }),
 		told:  removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{{words: "see which Node is left over (earlier, w-1). This goes on by itself when you delete it: kubectl delete node",
 			do: func(w *world, _ string) {
@@ -135,44 +135,44 @@ var removalStories = []story{
 	},
 	{
 		name:  "Absence",
-		begin: func(w *world) { w.grown(3, four...); w.lag("cp-2", w.members); w.remove("cp-4") },
+		begin: func(w *world) { w.grown(3, four...); w.lag("cp-2", w.MemberList()); w.remove("cp-4") },
 		told:  removalOf("cp-4"), ends: gone("cp-4"),
 		ways: []follow{
-			{words: "Waiting until it is not listed any more by cp-2", do: func(w *world, _ string) { w.box("cp-2").sees = nil }},
-			{words: "see the etcd of cp-2", do: func(w *world, _ string) { w.reboot("cp-2"); w.box("cp-2").sees = nil }},
+			{words: "Waiting until it is not listed any more by cp-2", do: func(w *world, _ string) { w.box("cp-2").StaleMembers = nil }},
+			{words: "see the etcd of cp-2", do: func(w *world, _ string) { w.reboot("cp-2"); w.box("cp-2").StaleMembers = nil }},
 		},
 	},
 	{
 		name:  "NotWiped",
-		begin: worker(func(w *world) { w.box("w-1").immune = true }),
+		begin: worker(func(w *world) { w.box("w-1").SurvivesReset = true }),
 		told:  removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
-			{words: "see its console: its disk may fail", do: func(w *world, _ string) { w.box("w-1").immune = false }},
+			{words: "see its console: its disk may fail", do: func(w *world, _ string) { w.box("w-1").SurvivesReset = false }},
 			{words: "Wipe it by hand", do: func(w *world, _ string) { w.wipe("w-1") }},
 			{words: "shut it down. If its disk is gone or must not be wiped, set the annotation",
 				do: func(w *world, told string) {
-					w.box("w-1").off = "it was shut down"
+					w.box("w-1").Down = "it was shut down"
 					w.accept(told)
 				}},
 		},
 	},
 	{
 		name:  "Busy",
-		begin: worker(func(w *world) { w.box("w-1").stage = "upgrading" }),
+		begin: worker(func(w *world) { w.box("w-1").Stage = "upgrading" }),
 		told:  removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
 			{words: `w-1 is in stage "upgrading". Waiting until that is over`,
-				do: func(w *world, _ string) { w.box("w-1").stage = rebooting }},
+				do: func(w *world, _ string) { w.box("w-1").Stage = rebooting }},
 			{words: "see its console", do: func(w *world, _ string) { w.reboot("w-1") }},
 		},
 	},
 	{
 		name:  "UnknownTalosVersion",
-		begin: worker(func(w *world) { w.box("w-1").mute = "Version" }),
+		begin: worker(func(w *world) { w.box("w-1").Denies = "Version" }),
 		told:  removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
 			{words: "Resumes automatically when the value can be read. If the error persists, reboot the machine",
-				do: func(w *world, _ string) { w.reboot("w-1"); w.box("w-1").mute = "" }},
+				do: func(w *world, _ string) { w.reboot("w-1"); w.box("w-1").Denies = "" }},
 		},
 	},
 	{
@@ -180,10 +180,10 @@ var removalStories = []story{
 		begin: func(w *world) { worker(nil)(w); w.dies("w-1", resetting) },
 		told:  removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
-			{words: "Waiting until it answers in maintenance mode", do: func(w *world, _ string) { w.box("w-1").off = "" }},
+			{words: "Waiting until it answers in maintenance mode", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
 			{words: "see its console", do: func(w *world, _ string) { w.wipe("w-1") }},
 			{words: "If it has another address now, correct spec.forProvider.address", do: func(w *world, _ string) {
-				w.box("w-1").off, w.box("w-1").address = "", "192.0.2.99"
+				w.box("w-1").Down, w.box("w-1").Address = "", "192.0.2.99"
 				w.correctAddress("w-1")
 			}},
 			{words: "set the annotation", do: func(w *world, told string) { w.accept(told) }},
@@ -193,7 +193,7 @@ var removalStories = []story{
 		name: "KeptOut",
 		begin: func(w *world) {
 			w.grown(3, four...)
-			w.box("cp-4").immune = true
+			w.box("cp-4").SurvivesReset = true
 			w.remove("cp-4")
 		},
 		told: removalOf("cp-4"), ends: gone("cp-4"),
@@ -202,7 +202,7 @@ var removalStories = []story{
 				"This goes on by itself when it answers in maintenance mode", do: func(w *world, _ string) { w.wipe("cp-4") }},
 			{words: "when it answers in maintenance mode. Or shut it down. If its disk is gone or must not be wiped, set the annotation",
 				do: func(w *world, told string) {
-					w.box("cp-4").off = "it was shut down"
+					w.box("cp-4").Down = "it was shut down"
 					w.annotateAsTold(w.machine("cp-4"), told)
 				}},
 		},
@@ -215,19 +215,19 @@ var removalStories = []story{
 			meta.RemoveAnnotations(m, meta.AnnotationKeyExternalName, v1alpha1.AnnotationJoined)
 			meta.SetExternalCreatePending(m, w.clock.Now()) // By an earlier version, which may have got as far as to configure it.
 			w.restored(m)
-			w.box("w-1").off = "no route to host"
+			w.box("w-1").Down = "no route to host"
 			w.remove("w-1")
 		},
 		told: removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
 			{words: "Pin it with spec.forProvider.uuid, and bring it back", do: func(w *world, _ string) {
 				w.pin("w-1")
-				w.box("w-1").off = ""
+				w.box("w-1").Down = ""
 			}},
 			{words: "Pin it with spec.forProvider.uuid, and bring it back. If it has moved, correct spec.forProvider.address",
 				do: func(w *world, _ string) {
 					w.pin("w-1")
-					w.box("w-1").off, w.box("w-1").address = "", "192.0.2.99"
+					w.box("w-1").Down, w.box("w-1").Address = "", "192.0.2.99"
 					w.correctAddress("w-1")
 				}},
 			{words: "take Delete out of spec.managementPolicies", do: func(w *world, _ string) { w.orphan("w-1") }},
@@ -238,58 +238,58 @@ var removalStories = []story{
 		begin: func(w *world) {
 			w.grown(3, four...)
 			b := w.box("cp-4")
-			b.platform, b.neverVotes = true, true
+			b.PlatformConfig, b.NeverPromoted = true, true
 			w.remove("cp-4")
-			w.await("cp-4 was reset", func(*world) bool { return b.boots > 0 })
+			w.await("cp-4 was reset", func(*world) bool { return b.Boots > 0 })
 			for range 4 { // It joins again while nobody looks.
-				w.settle()
+				w.Settle()
 			}
 			silence(b)
-			b.platform, b.neverVotes = false, false
+			b.PlatformConfig, b.NeverPromoted = false, false
 		},
 		told: removalOf("cp-4"), ends: gone("cp-4"),
 		ways: []follow{
-			{words: "Waiting until it answers in maintenance mode", do: func(w *world, _ string) { w.box("cp-4").off = "" }},
+			{words: "Waiting until it answers in maintenance mode", do: func(w *world, _ string) { w.box("cp-4").Down = "" }},
 			{words: "If it has another address now, correct spec.forProvider.address", do: func(w *world, _ string) {
 				w.wipe("cp-4")
-				w.box("cp-4").address = "192.0.2.99"
+				w.box("cp-4").Address = "192.0.2.99"
 				w.correctAddress("cp-4")
 			}},
 			{words: "set spec.forProvider.unreachable.policy to RemoveMember", do: func(w *world, _ string) { w.giveUp("cp-4") },
-				ends: func(w *world) bool { return w.node("cp-4") == nil && len(w.members) == 3 }},
+				ends: func(w *world) bool { return w.Node("cp-4") == nil && len(w.Members) == 3 }},
 		},
 	},
 	{
 		name:  "ResetNotBegun",
-		begin: worker(func(w *world) { w.box("w-1").deaf = true }),
+		begin: worker(func(w *world) { w.box("w-1").IgnoresReset = true }),
 		told:  removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{{words: "see the console of w-1 and power-cycle it",
-			do: func(w *world, _ string) { w.reboot("w-1"); w.box("w-1").deaf = false }}},
+			do: func(w *world, _ string) { w.reboot("w-1"); w.box("w-1").IgnoresReset = false }}},
 	},
 	{
 		name:  "Unreachable",
-		begin: worker(func(w *world) { w.box("w-1").off = "no route to host" }),
+		begin: worker(func(w *world) { w.box("w-1").Down = "no route to host" }),
 		told:  removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
-			{words: "Bring it back", do: func(w *world, _ string) { w.box("w-1").off = "" }},
+			{words: "Bring it back", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
 			{words: "If it has moved, correct spec.forProvider.address", do: func(w *world, _ string) {
-				w.box("w-1").off, w.box("w-1").address = "", "192.0.2.99"
+				w.box("w-1").Down, w.box("w-1").Address = "", "192.0.2.99"
 				w.correctAddress("w-1")
 			}},
 			{words: "To take it out of etcd and Kubernetes now, set spec.forProvider.unreachable.policy to RemoveMember",
 				do: func(w *world, _ string) {
 					w.giveUp("w-1")
-				}, ends: func(w *world) bool { return w.node("w-1") == nil }},
+				}, ends: func(w *world) bool { return w.Node("w-1") == nil }},
 			{words: "set the annotation", do: func(w *world, told string) { w.accept(told) }},
 			{words: "take Delete out of spec.managementPolicies", do: func(w *world, _ string) { w.orphan("w-1") }},
 		},
 	},
 	{
 		name:  "DiskNotWiped",
-		begin: worker(func(w *world) { w.box("w-1").off = "no route to host"; w.giveUp("w-1") }),
+		begin: worker(func(w *world) { w.box("w-1").Down = "no route to host"; w.giveUp("w-1") }),
 		told:  removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
-			{words: "It is reset when it comes back", do: func(w *world, _ string) { w.box("w-1").off = "" }},
+			{words: "It is reset when it comes back", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
 			{words: "set the annotation", do: func(w *world, told string) { w.accept(told) }},
 		},
 	},
@@ -297,12 +297,12 @@ var removalStories = []story{
 		name: "LeaveFails",
 		begin: func(w *world) {
 			w.grown(3, four...)
-			w.box("cp-4").leavesFail = true
+			w.box("cp-4").LeaveFails = true
 			w.remove("cp-4")
 		},
 		told: removalOf("cp-4"), ends: gone("cp-4"),
 		ways: []follow{{words: "see the etcd service of cp-4 and of the other control planes", do: func(w *world, _ string) {
-			w.box("cp-4").leavesFail = false
+			w.box("cp-4").LeaveFails = false
 		}}},
 	},
 }
@@ -329,7 +329,7 @@ var drainStories = []story{
 		begin: worker(func(w *world) {
 			w.run("w-1", "web")
 			w.budget = 1
-			w.must(w.kube.Tracker().Create(budgets, &policyv1.PodDisruptionBudget{
+			w.must(w.Kube.Tracker().Create(budgets, &policyv1.PodDisruptionBudget{
 				ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
 				Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}},
 				Status:     policyv1.PodDisruptionBudgetStatus{CurrentHealthy: 1, DesiredHealthy: 1},
@@ -411,7 +411,7 @@ var lockStories = []story{
 			w.grown(1, "cp-1", "w-1", "w-2")
 			w.run("w-1", "bare", func(p *corev1.Pod) { p.OwnerReferences = nil })
 			w.remove("w-1")
-			w.await("w-1 is cordoned", func(w *world) bool { return w.node("w-1").Spec.Unschedulable })
+			w.await("w-1 is cordoned", func(w *world) bool { return w.Node("w-1").Spec.Unschedulable })
 			w.remove("w-2")
 		},
 		told: removalOf("w-2"), ends: gone("w-2"),
@@ -437,8 +437,8 @@ var lockStories = []story{
 		name: "Lost",
 		begin: func(w *world) {
 			worker(nil)(w)
-			w.await("w-1 is cordoned", func(w *world) bool { return w.node("w-1").Spec.Unschedulable })
-			once(w, "w-1", "System", func(*box) { w.must(w.Delete(w.t.Context(), w.lease())) })
+			w.await("w-1 is cordoned", func(w *world) bool { return w.Node("w-1").Spec.Unschedulable })
+			once(w.box("w-1"), "System", func(*box) { w.must(w.Delete(w.t.Context(), w.lease())) })
 		},
 		told: removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{{words: "This goes on by itself when the lock is free"}},
@@ -450,7 +450,7 @@ func syncedOf(name string) func(w *world) string { return condition(name, xpv2.T
 // resumed is a removal that had begun when the object of the machine was restored from a backup.
 func resumed(w *world) {
 	worker(func(w *world) { w.run("w-1", "bare", func(p *corev1.Pod) { p.OwnerReferences = nil }) })(w)
-	w.await("w-1 is cordoned", func(w *world) bool { return w.node("w-1").Spec.Unschedulable })
+	w.await("w-1 is cordoned", func(w *world) bool { return w.Node("w-1").Spec.Unschedulable })
 	w.restored(w.machine("w-1"))
 }
 
@@ -458,7 +458,7 @@ func resumed(w *world) {
 var lateStories = []story{
 	{
 		name: "Resumed", begin: resumed, told: readyOf("w-1"),
-		ends: func(w *world) bool { return w.box("w-1").stage == maintenance && w.node("w-1") == nil },
+		ends: func(w *world) bool { return w.box("w-1").Stage == maintenance && w.Node("w-1") == nil },
 		ways: []follow{{words: "see Removal for how it goes on", do: func(w *world, _ string) {
 			w.await("Removal says what it waits for", func(w *world) bool { return strings.Contains(removalOf("w-1")(w), "bare") })
 			w.deletePod("bare")
@@ -474,10 +474,10 @@ var lateStories = []story{
 	{
 		name: "TooLate",
 		begin: func(w *world) {
-			worker(func(w *world) { w.box("w-1").immune = true })(w)
+			worker(func(w *world) { w.box("w-1").SurvivesReset = true })(w)
 			w.await("w-1 is being reset", func(w *world) bool { return strings.HasPrefix(removalOf("w-1")(w), "Resetting") })
 			w.editMachine("w-1", func(m *v1alpha1.TalosMachine) { leaveAlone(m) })
-			w.box("w-1").immune = false
+			w.box("w-1").SurvivesReset = false
 		},
 		told: syncedOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
@@ -493,13 +493,13 @@ var lateStories = []story{
 		name: "CannotUndo",
 		begin: func(w *world) {
 			worker(func(w *world) { w.attach("w-1", "data-1") })(w)
-			w.await("w-1 is cordoned", func(w *world) bool { return w.node("w-1").Spec.Unschedulable })
-			w.kubeDown = "connection refused"
+			w.await("w-1 is cordoned", func(w *world) bool { return w.Node("w-1").Spec.Unschedulable })
+			w.KubeErr = errRefused
 			w.editMachine("w-1", func(m *v1alpha1.TalosMachine) { leaveAlone(m) })
 		},
 		told: syncedOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
-			{words: "bring the Kubernetes API of its cluster back", do: func(w *world, _ string) { w.kubeDown = "" }},
+			{words: "bring the Kubernetes API of its cluster back", do: func(w *world, _ string) { w.KubeErr = nil }},
 			{words: "to leave it as it is, set the annotation", do: func(w *world, told string) { w.accept(told) }},
 		},
 	},

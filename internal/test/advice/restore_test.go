@@ -34,7 +34,7 @@ func broken(happens func(w *world, b *box)) func(w *world) {
 	return func(w *world) {
 		w.snapshotted(1, "cp-1")
 		b := w.box("cp-1")
-		b.etcd = talos.Service{State: "Failed", Says: "panic: freepages: failed to get all reachable pages"}
+		b.Etcd = talos.Service{State: "Failed", Says: "panic: freepages: failed to get all reachable pages"}
 		if happens != nil {
 			happens(w, b)
 		}
@@ -42,15 +42,7 @@ func broken(happens func(w *world, b *box)) func(w *world) {
 	}
 }
 
-// once has something happen when a machine has carried out an order.
-func (b *box) once(order string, happens func()) {
-	b.after = func(op string) bool {
-		if op == order {
-			happens()
-		}
-		return op == order
-	}
-}
+func corrupt([]byte) ([]byte, error) { return []byte("not a database"), nil }
 
 func with(change func(r *v1alpha1.RestoreParameters)) func(w *world, _ string) {
 	return func(w *world, _ string) { w.restore("again", change) }
@@ -60,9 +52,9 @@ func with(change func(r *v1alpha1.RestoreParameters)) func(w *world, _ string) {
 func diesAfter(order, name string) func(w *world) {
 	return func(w *world) {
 		w.snapshotted(3, "cp-1", "cp-2", "cp-3")
-		w.box("cp-3").off = "no route to host"
-		w.box("cp-1").etcd, w.box("cp-2").etcd = talos.Service{State: "Failed"}, talos.Service{State: "Failed"}
-		w.box("cp-1").once(order, func() { w.box(name).off = "no route to host" })
+		w.box("cp-3").Down = "no route to host"
+		w.box("cp-1").Etcd, w.box("cp-2").Etcd = talos.Service{State: "Failed"}, talos.Service{State: "Failed"}
+		once(w.box("cp-1"), order, func(*box) { w.box(name).Down = "no route to host" })
 		w.restore("restore", func(r *v1alpha1.RestoreParameters) { r.Lost = []string{"cp-3"} })
 	}
 }
@@ -84,7 +76,7 @@ var restoreStories = []story{
 		name: "RestoreOfAnotherCluster",
 		begin: func(w *world) {
 			w.snapshotted(1, "cp-1")
-			w.box("cp-1").etcd = talos.Service{State: "Failed"}
+			w.box("cp-1").Etcd = talos.Service{State: "Failed"}
 			w.restore("restore", func(r *v1alpha1.RestoreParameters) { r.ClusterID = "another" })
 		},
 		told: saidBy("restore"), ends: succeeded("again"),
@@ -110,15 +102,15 @@ var restoreStories = []story{
 		name: "RestoreOfNobody",
 		begin: func(w *world) {
 			w.snapshotted(1, "cp-1")
-			w.box("cp-1").off = "no route to host"
+			w.box("cp-1").Down = "no route to host"
 			w.restore("restore", func(r *v1alpha1.RestoreParameters) { r.Lost = []string{"cp-1"} })
 		},
 		told: saidBy("restore"), ends: succeeded("again"),
 		ways: []follow{{words: "Then create another operation without it in spec.restore.lost", do: func(w *world, _ string) {
-			w.box("cp-1").off = ""
+			w.box("cp-1").Down = ""
 			w.wipe("cp-1")
 			w.rejoinAsAsked("cp-1")
-			w.await("it has its configuration", func(w *world) bool { return w.box("cp-1").active != nil })
+			w.await("it has its configuration", func(w *world) bool { return w.box("cp-1").Active != nil })
 			w.restore("again", nil)
 		}}},
 	},
@@ -126,7 +118,7 @@ var restoreStories = []story{
 		name: "LostMachineAnswers",
 		begin: func(w *world) {
 			w.snapshotted(1, "cp-1")
-			w.box("cp-1").etcd = talos.Service{State: "Failed"}
+			w.box("cp-1").Etcd = talos.Service{State: "Failed"}
 			w.restore("restore", func(r *v1alpha1.RestoreParameters) { r.Lost = []string{"cp-1"} })
 		},
 		told: saidBy("restore"), ends: succeeded("again"),
@@ -136,7 +128,7 @@ var restoreStories = []story{
 		name: "SilentMachineInRestore",
 		begin: func(w *world) {
 			w.snapshotted(3, "cp-1", "cp-2", "cp-3")
-			w.box("cp-2").off, w.box("cp-3").off = "no route to host", "no route to host"
+			w.box("cp-2").Down, w.box("cp-3").Down = "no route to host", "no route to host"
 			w.restore("restore", nil)
 		},
 		told: saidBy("restore"),
@@ -144,7 +136,7 @@ var restoreStories = []story{
 			{
 				words: "Bring it back",
 				ends:  ready("cp-1", "cp-2", "cp-3"),
-				do:    func(w *world, _ string) { w.box("cp-2").off, w.box("cp-3").off = "", "" },
+				do:    func(w *world, _ string) { w.box("cp-2").Down, w.box("cp-3").Down = "", "" },
 			},
 			{
 				words: "add its name to spec.restore.lost of this operation", ends: succeeded("restore"), do: loses("cp-2", "cp-3"),
@@ -153,11 +145,11 @@ var restoreStories = []story{
 	},
 	{
 		name:  "SilentInItsWipe",
-		begin: broken(func(_ *world, b *box) { b.once("Reset", func() { b.off = "no route to host" }) }),
+		begin: broken(func(_ *world, b *box) { once(b, "Reset", func(*box) { b.Down = "no route to host" }) }),
 		told:  saidBy("restore"), ends: succeeded("restore"),
 		ways: []follow{
-			{words: "Waiting until it is back", do: on(func(b *box) { b.off = "" })},
-			{words: "see its console", do: on(func(b *box) { b.off = "" })},
+			{words: "Waiting until it is back", do: on(func(b *box) { b.Down = "" })},
+			{words: "see its console", do: on(func(b *box) { b.Down = "" })},
 		},
 	},
 	{
@@ -172,7 +164,7 @@ var restoreStories = []story{
 		told:  saidBy("restore"), ends: succeeded("restore"),
 		ways: []follow{
 			{words: "add its name to spec.restore.lost of this operation", do: loses("cp-2")},
-			{words: "see its etcd service", do: func(w *world, _ string) { w.box("cp-2").off = "" }},
+			{words: "see its etcd service", do: func(w *world, _ string) { w.box("cp-2").Down = "" }},
 		},
 	},
 	{
@@ -181,7 +173,7 @@ var restoreStories = []story{
 			w.snapshotted(3, three...)
 			name := w.operation("nightly").Status.Snapshot.Name
 			w.restore("restore", func(r *v1alpha1.RestoreParameters) { r.Snapshot = name })
-			w.await("cp-2 is a learner", func(w *world) bool { return len(w.members) == 2 && w.members[1].learner })
+			w.await("cp-2 is a learner", func(w *world) bool { _, ok := w.Learner(); return ok })
 			silence(w.box("cp-2"))
 		},
 		told: saidBy("restore"), ends: succeeded("restore"),
@@ -197,13 +189,13 @@ var restoreStories = []story{
 		name: "FounderDies",
 		begin: func(w *world) {
 			diesAfter("Recover", "cp-3")(w)
-			w.await("cp-2 has joined", func(w *world) bool { return w.box("cp-2").member != 0 && w.quorum(0) })
-			w.box("cp-1").off = "no route to host"
+			w.await("cp-2 has joined", func(w *world) bool { return w.box("cp-2").Member != 0 && w.HasQuorum() })
+			w.box("cp-1").Down = "no route to host"
 			loses("cp-1")(w, "")
 		},
 		told: saidBy("restore"),
 		ways: []follow{
-			{words: "Bring control planes back", ends: ready("cp-1", "cp-2"), do: func(w *world, _ string) { w.box("cp-1").off = "" }},
+			{words: "Bring control planes back", ends: ready("cp-1", "cp-2"), do: func(w *world, _ string) { w.box("cp-1").Down = "" }},
 			{
 				words: "set spec.cancel of this operation to true, and create another one", ends: succeeded("again"),
 				do: func(w *world, _ string) {
@@ -217,12 +209,12 @@ var restoreStories = []story{
 		name: "FounderIsLeftAlone",
 		begin: func(w *world) {
 			diesAfter("Recover", "cp-3")(w)
-			w.await("cp-2 votes", func(w *world) bool { return w.box("cp-2").member != 0 && w.quorum(w.box("cp-1").member) })
-			w.box("cp-2").off = "no route to host"
+			w.await("cp-2 votes", func(w *world) bool { return w.box("cp-2").Member != 0 && w.HasQuorumWithout(w.box("cp-1").Member) })
+			w.box("cp-2").Down = "no route to host"
 		},
 		told: saidBy("restore"),
 		ways: []follow{
-			{words: "Waiting until it does", ends: ready("cp-1", "cp-2"), do: func(w *world, _ string) { w.box("cp-2").off = "" }},
+			{words: "Waiting until it does", ends: ready("cp-1", "cp-2"), do: func(w *world, _ string) { w.box("cp-2").Down = "" }},
 			{
 				words: "set spec.cancel of this operation to true, and create another one", ends: succeeded("again"),
 				do: func(w *world, _ string) {
@@ -247,18 +239,18 @@ var restoreStories = []story{
 		}}},
 	},
 	{
-		name: "UnreadableDatabase", begin: broken(func(_ *world, b *box) { b.mute = "EtcdDatabase" }),
+		name: "UnreadableDatabase", begin: broken(func(_ *world, b *box) { b.Denies = "EtcdDatabase" }),
 		told: saidBy("restore"), ends: succeeded("restore"),
 		ways: []follow{
-			{words: "Repair the cause", do: on(func(b *box) { b.mute = "" })},
-			{words: "run: talosctl -n", do: on(func(b *box) { b.stage, b.keeps = resetting, true })},
+			{words: "Repair the cause", do: on(func(b *box) { b.Denies = "" })},
+			{words: "run: talosctl -n", do: on(func(b *box) { b.Stage = wiping })},
 		},
 	},
 	{
 		name:  "UnknownWhetherThereIsData",
-		begin: broken(func(_ *world, b *box) { b.member, b.etcd = 0, talos.Service{State: "Waiting"} }),
+		begin: broken(func(_ *world, b *box) { b.Member, b.Etcd = 0, talos.Service{State: "Waiting"} }),
 		told:  saidBy("restore"), ends: succeeded("restore"),
-		ways: []follow{{words: "reboot the machine", do: on(func(b *box) { b.stage = rebooting })}},
+		ways: []follow{{words: "reboot the machine", do: on(func(b *box) { b.Stage = rebooting })}},
 	},
 	{
 		name:  "RestoreWithoutStore",
@@ -271,7 +263,7 @@ var restoreStories = []story{
 		begin: broken(func(w *world, b *box) {
 			site := &v1alpha1.ClusterProviderConfig{}
 			w.must(w.Get(w.t.Context(), client.ObjectKey{Name: "default"}, site))
-			w.backup, b.corrupt = site, true
+			w.backup, b.Database.OnRead = site, corrupt
 			w.keepSnapshots(w.t.TempDir())
 		}),
 		told: saidBy("restore"), ends: succeeded("restore"),
@@ -282,7 +274,7 @@ var restoreStories = []story{
 	{
 		name: "NamesDamagedCopy",
 		begin: func(w *world) {
-			broken(func(_ *world, b *box) { b.corrupt = true })(w)
+			broken(func(_ *world, b *box) { b.Database.OnRead = corrupt })(w)
 			w.await("the first restore has succeeded", succeeded("restore"))
 			damaged := w.operation("restore").GetCreationTimestamp().UTC().Format("20060102T150405Z") + "-restore-1-cp-1"
 			w.restore("damaged", func(r *v1alpha1.RestoreParameters) { r.Snapshot = damaged })
@@ -291,7 +283,7 @@ var restoreStories = []story{
 		ways: []follow{{
 			words: "Set spec.cancel of this operation to true, and create an operation that names another snapshot",
 			do: func(w *world, _ string) {
-				w.box("cp-1").corrupt, w.box("cp-1").etcd = false, talos.Service{State: "Failed"}
+				w.box("cp-1").Database.OnRead, w.box("cp-1").Etcd = nil, talos.Service{State: "Failed"}
 				w.editOperation("damaged", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
 				name := w.operation("nightly").Status.Snapshot.Name
 				w.restore("again", func(r *v1alpha1.RestoreParameters) { r.Snapshot = name })
@@ -299,39 +291,39 @@ var restoreStories = []story{
 		}},
 	},
 	{
-		name: "HangsInItsWipe", begin: broken(func(_ *world, b *box) { b.stays = resetting }),
+		name: "HangsInItsWipe", begin: broken(func(_ *world, b *box) { b.StuckIn = wiping }),
 		told: saidBy("restore"), ends: succeeded("restore"),
 		ways: []follow{
-			{words: "Waiting until that is over", do: on(func(b *box) { b.stays = "" })},
-			{words: "see its console", do: on(func(b *box) { b.stays = "" })},
+			{words: "Waiting until that is over", do: on(func(b *box) { b.StuckIn = "" })},
+			{words: "see its console", do: on(func(b *box) { b.StuckIn = "" })},
 		},
 	},
 	{
-		name: "RestoreWithoutBootID", begin: broken(func(_ *world, b *box) { b.mute = "BootID" }),
+		name: "RestoreWithoutBootID", begin: broken(func(_ *world, b *box) { b.Denies = "BootID" }),
 		told: saidBy("restore"), ends: succeeded("restore"),
-		ways: []follow{{words: "Resumes automatically when it can be read", do: on(func(b *box) { b.mute = "" })}},
+		ways: []follow{{words: "Resumes automatically when it can be read", do: on(func(b *box) { b.Denies = "" })}},
 	},
 	{
-		name: "WipedAndNotPreparing", begin: broken(func(_ *world, b *box) { b.beginsNot = "Waiting" }),
+		name: "WipedAndNotPreparing", begin: broken(func(_ *world, b *box) { b.EtcdStartState = "Waiting" }),
 		told: saidBy("restore"), ends: succeeded("restore"),
 		ways: []follow{
-			{words: "Waiting until it prepares", do: on(func(b *box) { b.etcd = talos.Service{} })},
-			{words: "see that service", do: on(func(b *box) { b.etcd = talos.Service{} })},
+			{words: "Waiting until it prepares", do: on(func(b *box) { b.Etcd = talos.Service{} })},
+			{words: "see that service", do: on(func(b *box) { b.Etcd = talos.Service{} })},
 		},
 	},
 	{
-		name: "WipedAndHasData", begin: broken(func(_ *world, b *box) { b.data = true }),
+		name: "WipedAndHasData", begin: broken(func(_ *world, b *box) { b.Database.Leftover = true }),
 		told: saidBy("restore"), ends: succeeded("restore"),
 		ways: []follow{
-			{words: "Waiting until its etcd runs, to wipe it once more, or is known to have none", do: on(func(b *box) { b.data = false })},
-			{words: "see its etcd service", do: on(func(b *box) { b.data = false })},
+			{words: "Waiting until its etcd runs, to wipe it once more, or is known to have none", do: on(func(b *box) { b.Database.Leftover = false })},
+			{words: "see its etcd service", do: on(func(b *box) { b.Database.Leftover = false })},
 		},
 	},
 	{
 		name: "RestoreOfWhatMayServe",
 		begin: func(w *world) {
 			w.snapshotted(1, "cp-1")
-			w.box("cp-1").etcd = talos.Service{State: "Waiting"}
+			w.box("cp-1").Etcd = talos.Service{State: "Waiting"}
 			w.restore("restore", nil)
 		},
 		told: saidBy("restore"), ends: succeeded("restore"),
@@ -340,8 +332,8 @@ var restoreStories = []story{
 	{
 		name: "BlankInRestore",
 		begin: broken(func(_ *world, b *box) {
-			b.once("Reset", func() {
-				b.stage, b.active, b.disk, b.member, b.keeps, b.etcd = maintenance, nil, nil, 0, false, talos.Service{}
+			once(b, "Reset", func(*box) {
+				b.Stage, b.Active, b.Persistent, b.Member, b.Etcd = maintenance, nil, nil, 0, talos.Service{}
 			})
 		}),
 		told: saidBy("restore"), ends: succeeded("restore"),
@@ -350,10 +342,10 @@ var restoreStories = []story{
 		}},
 	},
 	{
-		name: "SnapshotOfNoUse", begin: broken(func(_ *world, b *box) { b.refuses = "error verifying snapshot" }),
+		name: "SnapshotOfNoUse", begin: broken(func(_ *world, b *box) { b.Rejects = "error verifying snapshot" }),
 		told: saidBy("restore"), ends: succeeded("again"),
 		ways: []follow{{words: "set spec.cancel of this operation to true, and create another one", do: func(w *world, _ string) {
-			w.box("cp-1").refuses = ""
+			w.box("cp-1").Rejects = ""
 			w.editOperation("restore", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
 			w.restore("again", nil)
 		}}},
@@ -362,7 +354,7 @@ var restoreStories = []story{
 		name: "WorkersAfterRestore",
 		begin: func(w *world) {
 			w.snapshotted(1, "cp-1", "w-1")
-			w.box("cp-1").etcd = talos.Service{State: "Failed"}
+			w.box("cp-1").Etcd = talos.Service{State: "Failed"}
 			w.restore("restore", nil)
 		},
 		told: saidBy("restore"), ends: succeeded("weekly"),
@@ -371,8 +363,8 @@ var restoreStories = []story{
 		}},
 	},
 	{
-		name: "Unpacks", begin: broken(func(_ *world, b *box) { b.stays = booting }), told: saidBy("restore"), ends: succeeded("restore"),
-		ways: []follow{{words: "Waiting until its etcd serves", do: on(func(b *box) { b.stays = "" })}},
+		name: "Unpacks", begin: broken(func(_ *world, b *box) { b.StuckIn = booting }), told: saidBy("restore"), ends: succeeded("restore"),
+		ways: []follow{{words: "Waiting until its etcd serves", do: on(func(b *box) { b.StuckIn = "" })}},
 	},
 	{
 		name: "OthersJoin",
@@ -386,8 +378,8 @@ var restoreStories = []story{
 	},
 	{
 		name:  "RestoredWithoutAPI",
-		begin: broken(func(w *world, b *box) { b.once("Recover", func() { w.kubeDown = "connection refused" }) }),
+		begin: broken(func(w *world, b *box) { once(b, "Recover", func(*box) { w.KubeErr = errRefused }) }),
 		told:  saidBy("restore"), ends: succeeded("restore"),
-		ways: []follow{{words: "see the logs of the API servers", do: func(w *world, _ string) { w.kubeDown = "" }}},
+		ways: []follow{{words: "see the logs of the API servers", do: func(w *world, _ string) { w.KubeErr = nil }}},
 	},
 }

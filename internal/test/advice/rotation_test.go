@@ -19,12 +19,11 @@ import (
 
 // TakenOn is what a machine shows to clients of either authority of the Talos API, by the configuration that it runs.
 func (a machineClients) TakenOn(_ context.Context, machine string) error {
-	d := a.w.talosAPI(machine)
-	active, err := ask(d, "TakenOn", func() ([]byte, error) { return d.active, nil })
+	state, err := a.w.API(machine, false).Ask("TakenOn")
 	if err != nil {
 		return err
 	}
-	phase, err := a.Bundle().PhaseOf(active)
+	phase, err := a.Bundle().PhaseOf(state.Config.Active)
 	if err != nil {
 		return err
 	}
@@ -96,10 +95,10 @@ func holdWorkerInDrop(w *world) {
 	w.annotate("w-1", v1alpha1.AnnotationHoldPrefix+"backup", "it runs")
 
 	// The TalosCluster still shows phase Swap, as it does after a crash between the two writes. The lock of the operation expires.
-	before := w.box("cp-1").active
+	before := w.box("cp-1").Active
 	w.clock.Step(10 * time.Minute)
 	w.pass("talosmachine", w.machine("cp-1"))
-	if !bytes.Equal(w.box("cp-1").active, before) {
+	if !bytes.Equal(w.box("cp-1").Active, before) {
 		w.t.Fatal("the control plane dropped the old CA before the worker")
 	}
 }
@@ -107,12 +106,12 @@ func holdWorkerInDrop(w *world) {
 // rotationStories follow what people are told who replace an authority.
 var rotationStories = []story{
 	{
-		name: "RotationOfSilentMachine", begin: rotating(func(w *world) { w.box("w-1").off = "no route to host" }),
+		name: "RotationOfSilentMachine", begin: rotating(func(w *world) { w.box("w-1").Down = "no route to host" }),
 		told: saidBy("authority"), ends: succeeded("authority"),
 		ways: []follow{
-			{words: "Bring it back, or remove it", do: func(w *world, _ string) { w.box("w-1").off = "" }},
+			{words: "Bring it back, or remove it", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
 			{words: "or remove it", do: func(w *world, _ string) {
-				w.box("w-1").off = ""
+				w.box("w-1").Down = ""
 				w.remove("w-1")
 			}},
 		},
@@ -185,12 +184,12 @@ var rotationStories = []story{
 		begin: func(w *world) {
 			rotating(func(*world) {})(w)
 			w.await("it has begun", func(w *world) bool { return len(w.pki().Data["rotation.yaml"]) > 0 })
-			w.box("w-1").off = "no route to host"
+			w.box("w-1").Down = "no route to host"
 		},
 		told: saidBy("authority"), ends: succeeded("authority"),
 		ways: []follow{
-			{words: "waiting until w-1 runs this phase and has it on its disk", do: func(w *world, _ string) { w.box("w-1").off = "" }},
-			{words: "If it does not, see the condition ConfigApplied of its TalosMachine", do: func(w *world, _ string) { w.box("w-1").off = "" }},
+			{words: "waiting until w-1 runs this phase and has it on its disk", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
+			{words: "If it does not, see the condition ConfigApplied of its TalosMachine", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
 		},
 	},
 	{

@@ -253,7 +253,7 @@ func settings() topologyv1.Settings {
 }
 
 func (w *world) listed(name string) topologyv1.Machine {
-	return topologyv1.Machine{Name: name, Address: w.plugIn(name).address, Approved: true}
+	return topologyv1.Machine{Name: name, Address: w.AddUnconfigured(name).Address, Approved: true}
 }
 
 func (w *world) removals(names ...string) { w.topology.Spec.Removals = names }
@@ -272,7 +272,7 @@ var topologyStories = []story{
 			{words: "To remove a machine, name it in spec.removals",
 				do: func(w *world, _ string) { w.removals("w-1") }, ends: gone(cluster + "-w-1")},
 			{words: "To keep it, list it again", do: func(w *world, _ string) {
-				w.topology.Spec.Pools[0].Machines = []topologyv1.Machine{{Name: "w-1", Address: w.box("w-1").address, Approved: true}}
+				w.topology.Spec.Pools[0].Machines = []topologyv1.Machine{{Name: "w-1", Address: w.box("w-1").Address, Approved: true}}
 			}},
 		},
 	},

@@ -20,20 +20,20 @@ var upgradeStories = []story{
 	},
 	{
 		name:  "InstallerRefuses",
-		begin: upgrading(func(b *box) { b.refuses = "the installer ended with exit code 2: machine configuration is invalid" }),
+		begin: upgrading(func(b *box) { b.Rejects = "the installer ended with exit code 2: machine configuration is invalid" }),
 		told:  configOf("w-1"), ends: runsTalos("w-1"),
 		ways: []follow{
 			{words: "If its configuration is the cause, correct the declaration, and this goes on by itself", do: func(w *world, _ string) {
-				once(w, "w-1", "TryConfig", func(b *box) { b.refuses = "" })
+				once(w.box("w-1"), "TryConfig", func(b *box) { b.Rejects = "" })
 				w.patchAll("1")
 			}},
 			{words: "If not, see talosctl dmesg for what else the installer said, and correct that. Then, to try the same again, give the " +
 				"annotation ichor.maesh.dev/retry a new value, such as the date",
 				do: func(w *world, _ string) {
-					w.box("w-1").refuses = ""
+					w.box("w-1").Rejects = ""
 					w.annotate("w-1", v1alpha1.AnnotationRetry, "2026-03-01")
 				}},
-			{words: "Or declare another version", do: func(w *world, _ string) { w.box("w-1").refuses = ""; w.talos("v1.13.11") }},
+			{words: "Or declare another version", do: func(w *world, _ string) { w.box("w-1").Rejects = ""; w.talos("v1.13.11") }},
 		},
 	},
 	{
@@ -69,7 +69,7 @@ var upgradeStories = []story{
 		name: "NewerAsTheClusterSays",
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1")
-			w.box("cp-1").runs, w.box("w-1").runs = "v1.13.10", "v1.13.10"
+			w.box("cp-1").Talos, w.box("w-1").Talos = "v1.13.10", "v1.13.10"
 		},
 		told: ofCluster(v1alpha1.TypeRolledOut), ends: func(w *world) bool { return applied("cp-1")(w) && applied("w-1")(w) },
 		ways: []follow{{words: "Write talos: v1.13.10 under versions", do: func(w *world, _ string) { w.talos("v1.13.10") }}},
@@ -78,15 +78,15 @@ var upgradeStories = []story{
 		name: "ControlPlaneNotBackFromUpgrade",
 		begin: func(w *world) {
 			w.grown(3, three...)
-			w.box("cp-2").stays = rebooting
+			w.box("cp-2").StuckIn = rebooting
 			w.talos("v1.13.10")
-			w.await("cp-2 reboots", func(w *world) bool { return w.box("cp-2").stage == rebooting })
+			w.await("cp-2 reboots", func(w *world) bool { return w.box("cp-2").Stage == rebooting })
 			silence(w.box("cp-2"))
 		},
 		told: configOf("cp-2"),
 		ways: []follow{
 			{words: "choose the earlier version in its boot menu, and keep that with talosctl rollback", ends: rolledBackOf("cp-2"),
-				do: func(w *world, _ string) { w.box("cp-2").next = ""; w.reboot("cp-2") }},
+				do: func(w *world, _ string) { w.box("cp-2").Next = ""; w.reboot("cp-2") }},
 			{words: "replace it instead", ends: gone("cp-2"), do: func(w *world, _ string) { w.replace("cp-2", "cp-4") }},
 		},
 	},
@@ -100,9 +100,9 @@ func upgradeFromFirstRelease(w *world) {
 	w.talos("v1.13.10")
 	w.restart()
 	w.wait(12)
-	for _, b := range w.boxes {
-		if b.boots > 0 || b.next != "" {
-			w.t.Fatalf("the provider upgrade changed %s:\n%s", b.name, w.state())
+	for _, b := range w.Machines {
+		if b.Boots > 0 || b.Next != "" {
+			w.t.Fatalf("the provider upgrade changed %s:\n%s", b.Name, w.state())
 		}
 	}
 }
@@ -138,7 +138,7 @@ func (w *world) patchEtcd(argument string) {
 // runsTalos reports whether a machine has got the Talos that is declared, and works with it.
 func runsTalos(name string) func(w *world) bool {
 	return func(w *world) bool {
-		return w.box(name).runs == w.cluster().Spec.ForProvider.Versions.Talos && applied(name)(w)
+		return w.box(name).Talos == w.cluster().Spec.ForProvider.Versions.Talos && applied(name)(w)
 	}
 }
 

@@ -1,7 +1,6 @@
 package advice
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -31,14 +30,12 @@ import (
 	"k8s.io/client-go/dynamic"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	"k8s.io/client-go/kubernetes"
-	kubefake "k8s.io/client-go/kubernetes/fake"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/tools/record"
 	testclock "k8s.io/utils/clock/testing"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 	"sigs.k8s.io/controller-runtime/pkg/config"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
@@ -54,8 +51,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/controller/talosmachine"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/survey"
-	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/kit/product"
 	"github.com/maesh/provider-ichor/internal/webhook"
@@ -67,6 +64,20 @@ const (
 	talosVersion      = "v1.13.9"
 	kubernetesVersion = "v1.35.4"
 )
+
+const (
+	booting     = fakecluster.Booting
+	maintenance = fakecluster.Maintenance
+	rebooting   = fakecluster.Rebooting
+	resetting   = fakecluster.Resetting
+	running     = fakecluster.Running
+	wiping      = fakecluster.Wiping
+)
+
+// A box is the hardware of a machine, as opposed to its TalosMachine.
+type box = fakecluster.Machine
+
+var errRefused = errors.New("connection refused")
 
 var nodes = corev1.SchemeGroupVersion.WithResource("nodes")
 
@@ -80,27 +91,17 @@ var newBundle = sync.OnceValues(func() (*machineconfig.Bundle, error) { return m
 type world struct {
 	client.Client // of the management cluster, past the webhooks
 
-	// indexed is the same one without what it intercepts.
-	indexed client.WithWatch
+	*fakecluster.Cluster
+
+	management *management
 
 	t     *testing.T
 	clock *testclock.FakeClock
 
-	mu       sync.Mutex
-	boxes    []*box
-	members  []member
-	leader   uint64
-	lastID   uint64
-	alarms   []talos.Alarm
-	bundle   *machineconfig.Bundle
-	teardown bool
-	kube     *kubefake.Clientset
-	objects  *dynamicfake.FakeDynamicClient // what else the Kubernetes API has
-	// manifests are what control planes carry for Kubernetes.
-	manifests []talos.Manifest
-	kubeDown  string // why the Kubernetes API of the cluster does not answer
-	budget    int    // how many pods a PodDisruptionBudget protects
-	lingers   bool   // pods do not end
+	bundle  *machineconfig.Bundle
+	objects *dynamicfake.FakeDynamicClient // the other objects in the Kubernetes API of the cluster
+	budget  int                            // how many pods a PodDisruptionBudget protects
+	lingers bool                           // evicted pods do not terminate
 
 	passes     map[string]reconcile.Reconciler // by name of the controller
 	hooks      http.Handler
@@ -137,11 +138,12 @@ func newWorld(t *testing.T) *world {
 	var err error
 	w.bundle, err = newBundle()
 	w.must(err)
-	w.indexed = kit.FakeIndexed(t)
-	w.Client = interceptor.NewClient(w.indexed, interceptor.Funcs{Create: w.intercept})
-	w.kube = kubefake.NewClientset()
-	w.kube.PrependReactor("*", "*", w.answer)
-	w.kube.Resources = []*metav1.APIResourceList{{GroupVersion: "v1", APIResources: []metav1.APIResource{
+	w.management = newManagement(t)
+	w.Client = interceptor.NewClient(w.management, interceptor.Funcs{Create: w.intercept})
+	w.Cluster = fakecluster.NewDetailed(t, w.bundle.ClusterID(), w.clock)
+	w.KubeletVersion = kubernetesVersion
+	w.Kube.PrependReactor("*", "*", w.answer)
+	w.Kube.Resources = []*metav1.APIResourceList{{GroupVersion: "v1", APIResources: []metav1.APIResource{
 		{Name: "configmaps", Kind: "ConfigMap", Namespaced: true, Verbs: metav1.Verbs{"list"}},
 	}}}
 	w.objects = kit.Objects(clientgoscheme.Scheme)
@@ -196,8 +198,8 @@ func (d *desk) GetAPIReader() client.Reader { return d.Client }
 
 func (d *desk) GetFieldIndexer() client.FieldIndexer { return d }
 
-func (d *desk) IndexField(_ context.Context, o client.Object, field string, keys client.IndexerFunc) error {
-	_ = fake.AddIndex(d.w.indexed, o, field, keys) // After a restart it is there already.
+func (d *desk) IndexField(_ context.Context, _ client.Object, field string, keys client.IndexerFunc) error {
+	d.w.management.indexes[field] = keys
 	return nil
 }
 
@@ -267,7 +269,7 @@ func (a access) Kubernetes() (kubernetes.Interface, error) {
 	if _, err := a.Access.Kubernetes(); err != nil {
 		return nil, err
 	}
-	return a.w.kube, nil
+	return a.w.Kube, nil
 }
 
 func (a access) Objects() (dynamic.Interface, error) { return a.w.objects, nil }
@@ -280,10 +282,10 @@ func (s surveys) Open(ctx context.Context, c *v1alpha1.TalosCluster) (survey.Acc
 	return surveyAccess{access{a, s.w}}, nil
 }
 
-func (a surveyAccess) Machine(address string) survey.Machine { return a.w.talosAPI(address) }
+func (a surveyAccess) Machine(address string) survey.Machine { return a.w.API(address, false) }
 
 func (a surveyAccess) Maintenance(address, fingerprint string) survey.Machine {
-	return a.w.maintenance(address, fingerprint)
+	return a.w.MaintenanceAPI(address, fingerprint)
 }
 
 // Open is for the controller of TalosClusters.
@@ -295,7 +297,9 @@ func (in entrance) Open(ctx context.Context, c *v1alpha1.TalosCluster) (talosclu
 	return bootstrapClients{access{a, in.w}}, nil
 }
 
-func (a bootstrapClients) Machine(address string) taloscluster.Machine { return a.w.talosAPI(address) }
+func (a bootstrapClients) Machine(address string) taloscluster.Machine {
+	return a.w.API(address, false)
+}
 
 func (in entrance) machines(ctx context.Context, c *v1alpha1.TalosCluster, removal bool) (talosmachine.Clients, error) {
 	open := in.connect.Cluster
@@ -309,10 +313,10 @@ func (in entrance) machines(ctx context.Context, c *v1alpha1.TalosCluster, remov
 	return machineClients{access{a, in.w}, in.survey}, nil
 }
 
-func (a machineClients) Machine(address string) act.Machine { return a.w.talosAPI(address) }
+func (a machineClients) Machine(address string) act.Machine { return a.w.API(address, false) }
 
 func (a machineClients) Maintenance(address, fingerprint string) act.Configurer {
-	return a.w.maintenance(address, fingerprint)
+	return a.w.MaintenanceAPI(address, fingerprint)
 }
 
 func (a machineClients) Look(ctx context.Context, mg *v1alpha1.TalosMachine) (survey.Observation, error) {
@@ -326,19 +330,19 @@ func (a machineClients) KeepsSnapshots() bool { return a.Settings.KeepsSnapshots
 
 // answer is what the Kubernetes API of the cluster does before the fake one: it is down with etcd, and evicts pods.
 func (w *world) answer(a clienttesting.Action) (bool, runtime.Object, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	w.Lock()
+	defer w.Unlock()
 	switch {
-	case w.kubeDown != "":
-		return true, nil, fmt.Errorf("%s", w.kubeDown)
-	case !w.quorum(0):
+	case w.KubeErr != nil:
+		return true, nil, w.KubeErr
+	case !w.HasQuorum():
 		return true, nil, fmt.Errorf("etcdserver: no leader")
 	case a.GetSubresource() == "eviction":
 		return w.evict(a)
 	case a.Matches("list", "pods") && a.GetNamespace() == metav1.NamespaceSystem:
 		l := &corev1.PodList{}
-		for _, b := range w.boxes {
-			l.Items = append(l.Items, kit.MirrorOf(cmp.Or(b.hostname, b.is().Hostname)))
+		for _, b := range w.Machines {
+			l.Items = append(l.Items, kit.MirrorOf(b.Hostname()))
 		}
 		return true, l, nil
 	}
@@ -370,7 +374,7 @@ func (w *world) turn() {
 		w.quiet(facts.Disruption{Kind: v1alpha1.TalosMachineKind, UID: string(machines.Items[i].GetUID()), Purpose: "removal"})
 		w.age(machines.Items[i].GetName())
 	}
-	w.settle()
+	w.Settle()
 	w.clock.Step(15 * time.Second)
 }
 

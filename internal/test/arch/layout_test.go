@@ -534,8 +534,10 @@ var layout = map[string]layer{
 		never:   noTalosAPI,
 	},
 	"internal/test/fakecluster": {
-		imports: []string{"apis/v1alpha1", "internal/survey", "internal/talos", "internal/test/kit"},
-		never:   noTalosAPI,
+		imports: []string{
+			"apis/v1alpha1", "internal/survey", "internal/talos", "internal/talos/address", "internal/talos/machineconfig", "internal/test/kit",
+		},
+		never: noTalosAPI,
 	},
 	"internal/test/kit/product": {
 		imports: []string{

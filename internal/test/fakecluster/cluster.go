@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -19,9 +20,12 @@ import (
 	"k8s.io/client-go/kubernetes"
 	kubefake "k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
+	"k8s.io/utils/clock"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
@@ -35,11 +39,23 @@ type Cluster struct {
 	sync.Mutex
 	t *testing.T
 
+	// id and clock are set in a detailed cluster.
+	id    string
+	clock clock.PassiveClock
+
 	Machines []*Machine
-	// Members of etcd, by the names of their machines.
+	// Members maps the IDs of the etcd members to their names.
 	Members map[uint64]string
 	Leader  uint64
-	Kube    *kubefake.Clientset
+	Alarms  []talos.Alarm
+	peers   map[uint64]peer
+	lastID  uint64
+
+	// Manifests are the bootstrap manifests of all control planes.
+	Manifests []talos.Manifest
+	// KubeletVersion is the version that new Nodes report.
+	KubeletVersion string
+	Kube           *kubefake.Clientset
 	// KubeErr is what the Kubernetes API answers to everything, if set.
 	KubeErr error
 
@@ -57,9 +73,10 @@ type Cluster struct {
 	OnConfig func(*Machine)
 }
 
-// New returns a cluster without machines.
+// New returns a cluster without machines. Its machines treat configurations as opaque bytes, and boot and join etcd in one Settle.
 func New(t *testing.T) *Cluster {
-	c := &Cluster{t: t, Members: map[uint64]string{}, Kube: kubefake.NewClientset()}
+	// NewClientset tracks managed fields, which rebuilds a REST mapper for every write.
+	c := &Cluster{t: t, Members: map[uint64]string{}, peers: map[uint64]peer{}, Kube: kubefake.NewSimpleClientset()}
 	c.Kube.PrependReactor("list", "pods", c.podsOf)
 	c.Kube.PrependReactor("list", "namespaces", c.listRevision)
 	c.Kube.PrependReactor("*", "*", func(a clienttesting.Action) (bool, runtime.Object, error) {
@@ -77,6 +94,31 @@ func New(t *testing.T) *Cluster {
 		return false, nil, nil
 	})
 	return c
+}
+
+// NewDetailed returns a cluster for tests of the whole provider. Its machines take their cluster ID, role and hostname from their
+// configuration, pass through the booting stage, join etcd as learners, register their Nodes, and revert tried configurations by
+// the clock. Its etcd rejects the removal of a member that the quorum needs.
+func NewDetailed(t *testing.T, clusterID string, clk clock.PassiveClock) *Cluster {
+	c := New(t)
+	c.id, c.clock = clusterID, clk
+	return c
+}
+
+func (c *Cluster) isDetailed() bool { return c.clock != nil }
+
+// CopyFrom replaces the machines and the etcd members with copies of those in another cluster, and adds its Nodes.
+func (c *Cluster) CopyFrom(from *Cluster) {
+	c.Members, c.peers, c.Leader, c.lastID, c.Machines = maps.Clone(from.Members), maps.Clone(from.peers), from.Leader, from.lastID, nil
+	for _, original := range from.Machines {
+		m := *original
+		m.cluster, c.Machines = c, append(c.Machines, &m)
+		if node := from.Node(m.Hostname()); node != nil {
+			if err := c.Kube.Tracker().Add(node); err != nil {
+				c.t.Fatal(err)
+			}
+		}
+	}
 }
 
 // podsOf lists the pods of one Node where that is asked for: the tracker knows no field selectors.
@@ -135,29 +177,29 @@ func (c *Cluster) Violatedf(format string, a ...any) {
 	c.t.Errorf("INVARIANT VIOLATED: %s; writes: %q", fmt.Sprintf(format, a...), c.Writes)
 }
 
-// Add a machine that has its configuration, and no data of etcd yet.
-func (c *Cluster) Add(name string, controlPlane bool) *Machine {
+// AddUnconfigured adds a machine in maintenance mode.
+func (c *Cluster) AddUnconfigured(name string) *Machine {
 	n := len(c.Machines) + 1
 	m := &Machine{
-		cluster:      c,
-		Name:         name,
-		Nodename:     name,
-		Address:      fmt.Sprintf("192.0.2.%d", n),
-		UUID:         fmt.Sprintf("00000000-0000-4000-8000-%012d", n),
-		ControlPlane: controlPlane,
-		Stage:        "booting",
-		Talos:        "v1.13.9",
-		Active:       []byte("config of " + name),
-		Persistent:   []byte("config of " + name),
+		cluster: c, Name: name, Stage: Maintenance, Talos: "v1.13.9",
+		Address: fmt.Sprintf("192.0.2.%d", n), UUID: fmt.Sprintf("00000000-0000-4000-8000-%012d", n),
 	}
 	c.Machines = append(c.Machines, m)
+	return m
+}
+
+// Add adds a machine that is configured and has no etcd data yet.
+func (c *Cluster) Add(name string, controlPlane bool) *Machine {
+	m := c.AddUnconfigured(name)
+	m.Nodename, m.ControlPlane, m.Stage = name, controlPlane, Booting
+	m.Active, m.Persistent = []byte("config of "+name), []byte("config of "+name)
 	return m
 }
 
 // Join adds a machine that runs and is a member of its cluster.
 func (c *Cluster) Join(name string, controlPlane bool) *Machine {
 	m := c.Add(name, controlPlane)
-	m.Stage = "running"
+	m.Stage = Running
 	if controlPlane {
 		m.BeginEtcd()
 	}
@@ -166,12 +208,15 @@ func (c *Cluster) Join(name string, controlPlane bool) *Machine {
 }
 
 // AddNode adds the Node of a machine.
-func (c *Cluster) AddNode(m *Machine) {
+func (c *Cluster) AddNode(m *Machine) { c.RegisterNode(m.Name, m.UUID) }
+
+// RegisterNode adds a ready Node.
+func (c *Cluster) RegisterNode(name, uuid string) {
 	c.t.Helper()
 	node := &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: m.Name},
+		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Status: corev1.NodeStatus{
-			NodeInfo:   corev1.NodeSystemInfo{SystemUUID: m.UUID},
+			NodeInfo:   corev1.NodeSystemInfo{SystemUUID: uuid, KubeletVersion: c.KubeletVersion},
 			Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
 		},
 	}
@@ -191,62 +236,40 @@ func (c *Cluster) Machine(name string) *Machine {
 	return nil
 }
 
-// API is the Talos API at an address: that of a blank machine, or that of one with its configuration.
-func (c *Cluster) API(address string, blank bool) API {
-	a := API{m: &Machine{cluster: c, Address: address, Unreachable: true}, blank: blank}
+// API returns a client of the machine at an address, for maintenance mode or with the cluster's credentials.
+func (c *Cluster) API(host string, maintenance bool) API { return c.open(host, maintenance, "") }
+
+// MaintenanceAPI returns a maintenance mode client that verifies the certificate fingerprint, if one is given.
+func (c *Cluster) MaintenanceAPI(host, fingerprint string) API {
+	return c.open(host, true, fingerprint)
+}
+
+func (c *Cluster) open(host string, maintenance bool, pin string) API {
+	a := API{maintenance: maintenance, pin: pin}
 	for _, m := range c.Machines {
-		if m.Address == address {
+		if m.Address == host || address.Normal(m.Address) == address.Normal(host) {
 			a.m = m
 		}
 	}
-	a.Ask = a.state
+	if a.m == nil {
+		a.m = &Machine{cluster: c, Address: host, Unreachable: true}
+	}
+	a.Ask = a.read
 	return a
 }
 
-// Settle lets time pass: what was begun takes its course.
+// Settle advances every machine by one stage.
 func (c *Cluster) Settle() {
 	c.Lock()
 	defer c.Unlock()
 	for _, m := range c.Machines {
-		switch m.Stage {
-		case "resetting":
-			m.Stage, m.Active, m.Persistent, m.Boots = "maintenance", nil, nil, m.Boots+1
-		case "wiping":
-			m.Stage, m.Member, m.Snapshot, m.Boots = "booting", 0, "", m.Boots+1
-			m.Database = Database{Revision: m.Database.Revision}
-		case "rebooting":
-			m.boots()
-		case "booting":
-			m.joins()
-		}
+		m.advance()
 	}
 	for _, m := range c.Machines {
 		m.respondsToClients()
 	}
-}
-
-// serves reports whether etcd has quorum.
-func (c *Cluster) serves() bool {
-	healthy := 0
-	for id, name := range c.Members {
-		if m := c.Machine(name); m.Member == id && m.up() {
-			healthy++
-		}
-	}
-	return !c.Leaderless && healthy > len(c.Members)/2
-}
-
-// RemoveMember is what etcd does when it is told to.
-func (c *Cluster) RemoveMember(id uint64) {
-	delete(c.Members, id)
-	if c.Leader == id {
-		c.Leader = 0
-		for other := range c.Members {
-			c.Leader = max(c.Leader, other)
-		}
-	}
-	if !c.Teardown && !c.serves() {
-		c.Violatedf("I1: etcd lost its quorum by the removal of member %x", id)
+	if c.isDetailed() {
+		c.elect()
 	}
 }
 
@@ -260,10 +283,10 @@ type Access struct{ c *Cluster }
 func (a Access) Open(context.Context, *v1alpha1.TalosCluster) (survey.Access, error) { return a, nil }
 
 // Machine with its configuration.
-func (a Access) Machine(address string) survey.Machine { return a.c.API(address, false) }
+func (a Access) Machine(host string) survey.Machine { return a.c.API(host, false) }
 
 // Maintenance opens a blank machine.
-func (a Access) Maintenance(address, _ string) survey.Machine { return a.c.API(address, true) }
+func (a Access) Maintenance(host, _ string) survey.Machine { return a.c.API(host, true) }
 
 // Kubernetes of the cluster.
 func (a Access) Kubernetes() (kubernetes.Interface, error) { return a.c.Kube, nil }

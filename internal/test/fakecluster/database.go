@@ -24,6 +24,10 @@ type Database struct {
 	OnRead func(file []byte) ([]byte, error)
 	// Failed is true if the etcd service has failed.
 	Failed bool
+	// Leftover is true if the data directory is not empty while etcd prepares.
+	Leftover bool
+	// Version is the storage version. The default is 3.6.0.
+	Version string
 
 	// unpublished is true from a restart until the member has had a quorum. etcd serves no client until then.
 	unpublished bool
@@ -31,7 +35,7 @@ type Database struct {
 
 // respondsToClients reports whether the etcd member of the machine accepts requests.
 func (m *Machine) respondsToClients() bool {
-	m.Database.unpublished = m.Database.unpublished && !m.cluster.serves()
+	m.Database.unpublished = m.Database.unpublished && !m.cluster.HasQuorum()
 	return !m.Database.unpublished && !m.Database.Failed
 }
 
@@ -45,41 +49,42 @@ func (m *Machine) database() kit.EtcdDatabase {
 
 // Snapshot streams the database with its checksum, if the etcd member accepts requests.
 func (a API) Snapshot(_ context.Context, to io.Writer) error {
-	a.m.cluster.Lock()
-	defer a.m.cluster.Unlock()
-	if a.m.Member == 0 || a.m.Unreachable || !a.m.respondsToClients() {
-		return a.fail("Snapshot", talos.Unreachable, "connection refused")
-	}
-	data, err := a.m.database().Snapshot()
-	if err != nil {
+	m := a.m
+	return a.call("Snapshot", func() error {
+		if m.cluster.isDetailed() && !m.servesEtcd() {
+			return a.fail("Snapshot", talos.Other, "etcd does not run")
+		}
+		if m.Member == 0 || !m.respondsToClients() {
+			return a.fail("Snapshot", talos.Unreachable, "connection refused")
+		}
+		data, err := m.database().Snapshot()
+		if err != nil {
+			return err
+		}
+		if m.CutsOff {
+			data = data[:100]
+		}
+		_, err = to.Write(data)
 		return err
-	}
-	if a.m.CutsOff {
-		data = data[:100]
-	}
-	_, err = to.Write(data)
-	return err
+	})
 }
 
 // EtcdDatabase streams the database file in any state of the etcd member.
 func (a API) EtcdDatabase(_ context.Context, to io.Writer) error {
-	a.m.cluster.Lock()
-	defer a.m.cluster.Unlock()
-	if err := a.reach("EtcdDatabase"); err != nil {
+	m := a.m
+	return a.call("EtcdDatabase", func() error {
+		if m.Member == 0 {
+			return a.fail("EtcdDatabase", talos.NotFound, "no such file or directory")
+		}
+		data, err := m.database().File()
+		if err == nil && m.Database.OnRead != nil {
+			data, err = m.Database.OnRead(data)
+		}
+		if err == nil {
+			_, err = to.Write(data)
+		}
 		return err
-	}
-	if a.m.Member == 0 {
-		return a.fail("EtcdDatabase", talos.NotFound, "no such file or directory")
-	}
-	data, err := a.m.database().File()
-	if err == nil && a.m.Database.OnRead != nil {
-		data, err = a.m.Database.OnRead(data)
-	}
-	if err != nil {
-		return err
-	}
-	_, err = to.Write(data)
-	return err
+	})
 }
 
 // listRevision returns the highest revision of any machine as the resource version of a list. It leaves the request to the tracker if no

@@ -14,25 +14,32 @@ var nodes = corev1.SchemeGroupVersion.WithResource("nodes")
 // status returns the machine's MachineStatus. As in Talos, a machine is not ready while its Node is not.
 func (m *Machine) status() talos.Status {
 	s := talos.Status{Stage: m.Stage}
+	if m.Stage == Wiping {
+		s.Stage = Resetting
+	}
+	if m.cluster.isDetailed() && (m.Stage != Running || (m.IsControlPlane() && !m.servesEtcd())) {
+		s.Unmet = append(s.Unmet, "services: etcd is not healthy")
+	}
 	if m.Unready {
 		s.Unmet = append(s.Unmet, "services: kubelet not healthy")
 	}
-	if node := m.cluster.node(m.Name); node != nil && !survey.IsReady(node) && m.Stage == "running" {
+	if node := m.cluster.Node(m.Name); node != nil && !survey.IsReady(node) && m.Stage == Running {
 		s.Unmet = append(s.Unmet, fmt.Sprintf("nodeReady: node %q is not ready", m.Name))
 	}
 	s.Ready = len(s.Unmet) == 0
 	return s
 }
 
-func (c *Cluster) node(name string) *corev1.Node {
-	object, _ := c.Kube.Tracker().Get(nodes, "", name) // A missing Node is nil.
+// Node returns a copy of a Node, or nil if it does not exist.
+func (c *Cluster) Node(name string) *corev1.Node {
+	object, _ := c.Kube.Tracker().Get(nodes, "", name)
 	node, _ := object.(*corev1.Node)
 	return node
 }
 
 // SetNodeReady sets the status of a Node's Ready condition.
 func (c *Cluster) SetNodeReady(name string, status corev1.ConditionStatus) {
-	node := c.node(name)
+	node := c.Node(name)
 	if node == nil {
 		c.t.Errorf("there is no Node %q", name)
 		return
