@@ -63,14 +63,8 @@ func parse(args []string) (*options, error) {
 	app.Flag("debug", "Log what was decided.").Short('d').BoolVar(&f.debug)
 	app.Flag("network", "Network to listen on.").Default("tcp").StringVar(&f.network)
 	app.Flag("address", "Address to serve gRPC at.").Default(":9443").StringVar(&f.address)
-	app.Flag(
-		"tls-certs-dir",
-		"Directory with tls.crt and tls.key of this server, and with ca.crt, which clients must be signed by.",
-	).Envar(
-		"TLS_SERVER_CERTS_DIR",
-	).StringVar(
-		&f.tlsCertsDir,
-	)
+	const helpCerts = "Directory with tls.crt and tls.key of this server, and with ca.crt, which clients must be signed by."
+	app.Flag("tls-certs-dir", helpCerts).Envar("TLS_SERVER_CERTS_DIR").StringVar(&f.tlsCertsDir)
 	app.Flag("insecure", "Serve without TLS, for tests and for rendering on one machine. Crossplane always uses TLS.").BoolVar(&f.insecure)
 	// A request holds every machine of a topology twice. The usual 4 MB would do for some hundred of them.
 	app.Flag("max-recv-message-size", "Largest request, in MB.").Default("32").IntVar(&f.maxRecvMessageSize)

@@ -33,12 +33,8 @@ func parse(args []string) (request, error) {
 	var r request
 	app := kingpin.New("xpkg", "Builds and pushes the packages of provider-ichor: the same source gives the same bytes.")
 	app.Flag("root", "Root of the source tree.").Default(".").StringVar(&r.options.Root)
-	app.Flag(
-		"registry",
-		"Where the packages go, and where they look for each other: registry.example.org/ichor.",
-	).Required().StringVar(
-		&r.options.Registry,
-	)
+	const helpRegistry = "Where the packages go, and where they look for each other: registry.example.org/ichor."
+	app.Flag("registry", helpRegistry).Required().StringVar(&r.options.Registry)
 	app.Flag("tag", "Semantic version of the packages.").Required().StringVar(&r.options.Version)
 	arch := app.Flag("arch", "Architecture to build for; repeatable. amd64 is always included, because Crossplane reads that image.")
 	arch.Default(xpkg.DefaultArchitectures()...).StringsVar(&r.options.Architectures)

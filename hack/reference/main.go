@@ -31,15 +31,8 @@ func main() {
 func run() error {
 	var text strings.Builder
 	text.WriteString(intro)
-	api, err := parse(
-		"apis",
-		"v1alpha1/groupversion_info.go",
-		"v1alpha1/conditions.go",
-		"reasons/reasons.go",
-		"reasons/removal.go",
-		"reasons/operation.go",
-		"v1alpha1/annotations.go",
-	)
+	api, err := parse("apis", "v1alpha1/groupversion_info.go", "v1alpha1/conditions.go", "reasons/reasons.go", "reasons/removal.go",
+		"reasons/operation.go", "v1alpha1/annotations.go")
 	if err != nil {
 		return err
 	}

@@ -92,22 +92,15 @@ func (c *Connector) site(ctx context.Context, cluster *v1alpha1.TalosCluster, le
 	out.talosconfig = s.Data[spec.Credentials.SecretRef.Key]
 	out.version += "+" + string(s.GetUID()) + "/" + s.GetResourceVersion()
 	if len(out.talosconfig) == 0 {
-		return site{}, fmt.Errorf(
-			"the Secret %q with the credentials of %s %q has nothing under key %q",
-			s.GetName(),
-			ref.Kind,
-			ref.Name,
-			spec.Credentials.SecretRef.Key,
-		)
+		return site{}, fmt.Errorf("the Secret %q with the credentials of %s %q has nothing under key %q", s.GetName(), ref.Kind, ref.Name,
+			spec.Credentials.SecretRef.Key)
 	}
 	return out, nil
 }
 
 // spec reads either kind of config, and what changes with each change of its spec.
 func (c *Connector) spec(
-	ctx context.Context,
-	namespace string,
-	ref *xpv2.ProviderConfigReference,
+	ctx context.Context, namespace string, ref *xpv2.ProviderConfigReference,
 ) (v1alpha1.ProviderConfigSpec, string, error) {
 	var o client.Object
 	var spec *v1alpha1.ProviderConfigSpec
@@ -120,11 +113,8 @@ func (c *Connector) spec(
 		p := &v1alpha1.ClusterProviderConfig{}
 		o, spec = p, &p.Spec.ProviderConfigSpec
 	default:
-		return v1alpha1.ProviderConfigSpec{}, "", fmt.Errorf(
-			"there is no such kind; %s and %s are possible",
-			v1alpha1.ProviderConfigKind,
-			v1alpha1.ClusterProviderConfigKind,
-		)
+		return v1alpha1.ProviderConfigSpec{}, "", fmt.Errorf("there is no such kind; %s and %s are possible", v1alpha1.ProviderConfigKind,
+			v1alpha1.ClusterProviderConfigKind)
 	}
 	err := c.reader.Get(ctx, nn, o)
 	return *spec, fmt.Sprintf("%s/%d", o.GetUID(), o.GetGeneration()), err
@@ -132,10 +122,7 @@ func (c *Connector) spec(
 
 // talosconfig reads the Secret with the credentials that a config names.
 func (c *Connector) talosconfig(
-	ctx context.Context,
-	namespace string,
-	ref *xpv2.ProviderConfigReference,
-	sel *xpv2.SecretKeySelector,
+	ctx context.Context, namespace string, ref *xpv2.ProviderConfigReference, sel *xpv2.SecretKeySelector,
 ) (*corev1.Secret, error) {
 	if sel == nil {
 		return nil, fmt.Errorf("spec.credentials.secretRef is not set")

@@ -67,12 +67,8 @@ func TestMachines(t *testing.T) {
 		{DevPath: "/dev/sdb", Size: 32e9, Transport: "usb"},
 	}
 	for i, name := range []string{"a", "b", "c", "d"} {
-		add(
-			t,
-			fleet,
-			simulator.MachineSpec{Name: name, UUID: "4c4c4544-0044-4a10-8030-b9c04f30372" + string(rune('0'+i)), Disks: disks},
-			"maintenance",
-		)
+		add(t, fleet, simulator.MachineSpec{Name: name, UUID: "4c4c4544-0044-4a10-8030-b9c04f30372" + string(rune('0'+i)), Disks: disks},
+			"maintenance")
 	}
 	credentials, err := bundle.Talosconfig("prod", nil, time.Hour, time.Now())
 	if err != nil {

@@ -21,12 +21,8 @@ func (c *Call) operation() *cobra.Command {
 	cmd.AddCommand(
 		c.runOperation(),
 		c.listOperations(),
-		c.editOperation(
-			"pause",
-			"Let no other machine have its turn",
-			"No other machine has its turn. One that goes down or up is finished first",
-			func(s *v1alpha1.TalosOperationSpec) { s.Paused = true },
-		),
+		c.editOperation("pause", "Let no other machine have its turn",
+			"No other machine has its turn. One that goes down or up is finished first", func(s *v1alpha1.TalosOperationSpec) { s.Paused = true }),
 		c.editOperation("resume", "Go on with an operation that was paused", "It goes on",
 			func(s *v1alpha1.TalosOperationSpec) { s.Paused = false }),
 		c.editOperation("cancel", "Call an operation off, for good",

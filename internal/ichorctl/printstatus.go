@@ -71,13 +71,8 @@ func (p *paper) clusters(all []view.Cluster) {
 func shortName(object string) string { return strings.ToLower(strings.TrimPrefix(object, "Talos")) }
 
 func (p *paper) cluster(c view.Cluster) {
-	p.linef(
-		"%s  %s  Talos %s, Kubernetes %s",
-		p.paint(bold, c.Namespace+"/"+c.Name),
-		p.paint(inks[c.State], string(c.State)),
-		c.Talos,
-		c.Kubernetes,
-	)
+	p.linef("%s  %s  Talos %s, Kubernetes %s", p.paint(bold, c.Namespace+"/"+c.Name), p.paint(inks[c.State], string(c.State)), c.Talos,
+		c.Kubernetes)
 	for _, problem := range c.Problems {
 		p.linef("%s", "")
 		p.linef("  %s  %s", p.paint(red, "! "+shortName(problem.Object)+": "+problem.Reason), p.paint(faint, p.ago(problem.Since)))

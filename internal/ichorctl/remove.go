@@ -89,9 +89,7 @@ func composed(m *v1alpha1.TalosMachine) string {
 	return fmt.Sprintf(
 		"Topology %q lists this machine, and would make it again. Name it there instead, and take the name out when it is gone:\n\n"+
 			"    spec:\n      removals: [%s]\n",
-		of,
-		strings.TrimPrefix(m.GetName(), of+"-"),
-	)
+		of, strings.TrimPrefix(m.GetName(), of+"-"))
 }
 
 // refusal is why the provider would not remove a machine now; empty if it would. That nobody has allowed it yet is no reason here.
@@ -146,13 +144,8 @@ func (c *Call) allowAndDelete(ctx context.Context, m *v1alpha1.TalosMachine) err
 	if client.IgnoreNotFound(err) != nil {
 		goes, back := c.takeBack(ctx, m, had)
 		if back != nil {
-			fmt.Fprintf(
-				c.Err,
-				"Take the annotation %s off %s, or Git may delete it later: %s\n",
-				v1alpha1.AnnotationAllowDelete,
-				called(m),
-				explained(back),
-			)
+			fmt.Fprintf(c.Err, "Take the annotation %s off %s, or Git may delete it later: %s\n", v1alpha1.AnnotationAllowDelete, called(m),
+				explained(back))
 		}
 		if !goes {
 			err = mayNot(err, "delete", machine, m.GetNamespace())

@@ -25,8 +25,7 @@ func (c *Call) ui() *cobra.Command {
 			"The page shows what you may see, and changes nothing. It is for this machine alone, and for whoever has the address that is\n" +
 			"printed. To show it to others, have a proxy with a login in front of it, and name the host that people ask for: see examples/ui.",
 		Example: fmt.Sprintf(
-			"  %[1]s ui\n  %[1]s ui -A --listen=127.0.0.1:8080\n  %[1]s ui -A --listen=:8080 --behind-proxy=clusters.example.org",
-			c.Name,
+			"  %[1]s ui\n  %[1]s ui -A --listen=127.0.0.1:8080\n  %[1]s ui -A --listen=:8080 --behind-proxy=clusters.example.org", c.Name,
 		),
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

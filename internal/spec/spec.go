@@ -93,14 +93,11 @@ func Patches(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) []Patch {
 	var all []Patch
 	for i, p := range c.Spec.ForProvider.ConfigPatches {
 		if applies(p.Scope, m.Spec.ForProvider.Role) {
-			all = append(
-				all,
-				Patch{
-					Name:        fmt.Sprintf("spec.forProvider.configPatches[%d] of TalosCluster %q", i, c.GetName()),
-					ConfigPatch: p.ConfigPatch,
-					Shared:      true,
-				},
-			)
+			all = append(all, Patch{
+				Name:        fmt.Sprintf("spec.forProvider.configPatches[%d] of TalosCluster %q", i, c.GetName()),
+				ConfigPatch: p.ConfigPatch,
+				Shared:      true,
+			})
 		}
 	}
 	for i, p := range m.Spec.ForProvider.ConfigPatches {

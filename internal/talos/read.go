@@ -349,20 +349,17 @@ func (c *Client) Disks(ctx context.Context) ([]Disk, error) {
 				return answer(Other, "the resource "+block.DiskType+" has an unexpected form")
 			}
 			if s := d.TypedSpec(); !s.Readonly && !s.CDROM {
-				out = append(
-					out,
-					Disk{
-						Device:     brief(s.DevPath),
-						Size:       brief(s.PrettySize),
-						Model:      brief(s.Model),
-						Transport:  brief(s.Transport),
-						Rotational: s.Rotational,
-						Bytes:      s.Size,
-						Serial:     whole(s.Serial),
-						WWID:       whole(s.WWID),
-						BusPath:    whole(s.BusPath),
-					},
-				)
+				out = append(out, Disk{
+					Device:     brief(s.DevPath),
+					Size:       brief(s.PrettySize),
+					Model:      brief(s.Model),
+					Transport:  brief(s.Transport),
+					Rotational: s.Rotational,
+					Bytes:      s.Size,
+					Serial:     whole(s.Serial),
+					WWID:       whole(s.WWID),
+					BusPath:    whole(s.BusPath),
+				})
 			}
 		}
 		slices.SortFunc(out, func(a, b Disk) int { return strings.Compare(a.Device, b.Device) })

@@ -40,11 +40,8 @@ func ParseTalosconfig(data []byte) (Credentials, error) {
 		var err error
 		*f.into, err = base64.StdEncoding.DecodeString(f.value)
 		if err != nil || len(*f.into) == 0 {
-			return Credentials{}, fmt.Errorf(
-				"context %q of the talosconfig has no valid %q: it must be the base64 of a PEM block",
-				cfg.Context,
-				f.name,
-			)
+			return Credentials{}, fmt.Errorf("context %q of the talosconfig has no valid %q: it must be the base64 of a PEM block", cfg.Context,
+				f.name)
 		}
 	}
 	return c, nil

@@ -91,13 +91,8 @@ func (f *Facts) checkMachineName(name string) error {
 		return fmt.Errorf("the machine name %q must consist of lower-case letters, digits and hyphens", name)
 	}
 	if base := f.Owner.Base(); len(base)+1+len(name) > maxMachineName {
-		return fmt.Errorf(
-			"the names of the topology and of machine %q are too long together: %s-%s must be at most %d characters",
-			name,
-			base,
-			name,
-			maxMachineName,
-		)
+		return fmt.Errorf("the names of the topology and of machine %q are too long together: %s-%s must be at most %d characters", name, base,
+			name, maxMachineName)
 	}
 	return nil
 }

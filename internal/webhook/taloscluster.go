@@ -66,9 +66,7 @@ func (*clusterValidator) ValidateDelete(_ context.Context, c *v1alpha1.TalosClus
 		return nil, nil
 	}
 	if r := deleteguard.CheckDelete(
-		v1alpha1.TalosClusterKind,
-		c.GetName(),
-		c.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true",
+		v1alpha1.TalosClusterKind, c.GetName(), c.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true",
 	); r != nil {
 		return nil, refusal(r)
 	}

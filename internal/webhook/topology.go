@@ -166,11 +166,8 @@ func (v *topologyValidator) check(ctx context.Context, t *topology.TalosTopology
 			judged = append(judged, one)
 		}
 		if err != nil {
-			return fmt.Errorf(
-				"machine %q: %w",
-				m.Name,
-				renamed(err, func(field string) string { return strings.TrimPrefix(field, "spec.forProvider.") }),
-			)
+			return fmt.Errorf("machine %q: %w", m.Name,
+				renamed(err, func(field string) string { return strings.TrimPrefix(field, "spec.forProvider.") }))
 		}
 	}
 	return nil

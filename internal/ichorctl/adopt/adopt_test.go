@@ -92,11 +92,8 @@ func TestDeclare(t *testing.T) {
 	odd.talos, odd.config = "v1.13.8", []byte(strings.Replace(string(odd.config), "hostname: cp-3", "hostname: cp-3.example.org", 1))
 	boxes["192.0.2.13"], boxes["192.0.2.99"] = odd, box{err: fmt.Errorf("no answer")}
 
-	found, errs := Read(
-		t.Context(),
-		func(at string) API { return boxes[at] },
-		[]string{"192.0.2.14", "192.0.2.99", "192.0.2.13", "192.0.2.12", "192.0.2.11"},
-	)
+	found, errs := Read(t.Context(), func(at string) API { return boxes[at] },
+		[]string{"192.0.2.14", "192.0.2.99", "192.0.2.13", "192.0.2.12", "192.0.2.11"})
 	if len(found) != 4 || len(errs) != 1 {
 		t.Fatalf("found %d machines, errors %v", len(found), errs)
 	}
@@ -126,11 +123,8 @@ func TestDeclareOurOwn(t *testing.T) {
 		bundle := keys(t, version)
 		var found []Machine
 		for name, role := range map[string]string{"cp-1": machineconfig.RoleControlPlane, "w-1": machineconfig.RoleWorker} {
-			is, errs := Read(
-				t.Context(),
-				func(string) API { return box{talos: version, node: name, config: made(t, bundle, name, role)} },
-				[]string{"192.0.2.1"},
-			)
+			is, errs := Read(t.Context(), func(string) API { return box{talos: version, node: name, config: made(t, bundle, name, role)} },
+				[]string{"192.0.2.1"})
 			if len(errs) > 0 {
 				t.Fatal(errs)
 			}

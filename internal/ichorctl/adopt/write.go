@@ -19,10 +19,8 @@ type File struct {
 func (d *Declaration) Files(withSecrets bool) ([]File, error) {
 	var files []File
 	if withSecrets {
-		secret, err := yamlfile.Write(
-			d.Secret,
-			"All keys of the cluster. Whoever has this file owns the cluster: encrypt it before it goes to Git.",
-		)
+		secret, err := yamlfile.Write(d.Secret,
+			"All keys of the cluster. Whoever has this file owns the cluster: encrypt it before it goes to Git.")
 		if err != nil {
 			return nil, err
 		}

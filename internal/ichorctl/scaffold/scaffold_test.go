@@ -142,13 +142,10 @@ func TestDefaultVersionsSuitAllMedia(t *testing.T) {
 	var found []Machine
 	for i, medium := range []string{"v1.14.1", "v1.12.11"} {
 		found = append(found, Machine{
-			Address: fmt.Sprintf(
-				"192.0.2.%d",
-				i+1,
-			),
-			UUID:  fmt.Sprintf("00000000-0000-4000-8000-%012d", i+1),
-			Talos: medium,
-			Disks: []talos.Disk{disk},
+			Address: fmt.Sprintf("192.0.2.%d", i+1),
+			UUID:    fmt.Sprintf("00000000-0000-4000-8000-%012d", i+1),
+			Talos:   medium,
+			Disks:   []talos.Disk{disk},
 		})
 	}
 	got, err := Topology(Wish{Name: "prod", Namespace: "metal"}, found)

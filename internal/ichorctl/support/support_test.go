@@ -145,10 +145,8 @@ func TestNoSecretGetsOut(t *testing.T) {
 		corev1.LastAppliedConfigAnnotation: strconv.Quote(patch), "example.org/note": everything, "example.org/password": "short",
 	}}}
 	for _, p := range []string{patch, operation, everything, "{" + password} {
-		c.Spec.ForProvider.ConfigPatches = append(
-			c.Spec.ForProvider.ConfigPatches,
-			v1alpha1.ClusterConfigPatch{ConfigPatch: v1alpha1.ConfigPatch{Inline: p}},
-		)
+		c.Spec.ForProvider.ConfigPatches = append(c.Spec.ForProvider.ConfigPatches,
+			v1alpha1.ClusterConfigPatch{ConfigPatch: v1alpha1.ConfigPatch{Inline: p}})
 	}
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
@@ -250,8 +248,7 @@ func TestCollect(t *testing.T) {
 		t.Errorf("files: -want, +got:\n%s", diff)
 	}
 	if diff := cmp.Diff(
-		"events in namespace metal: you may not read them\nlogs: no pod of the provider was found\n",
-		files["missing.txt"],
+		"events in namespace metal: you may not read them\nlogs: no pod of the provider was found\n", files["missing.txt"],
 	); diff != "" {
 		t.Errorf("missing: -want, +got:\n%s", diff)
 	}

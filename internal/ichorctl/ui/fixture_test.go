@@ -133,10 +133,8 @@ func busy() view.Cluster {
 	}
 	for i := range 3 {
 		name := fmt.Sprintf("cp-%d", i+1)
-		c.Etcd.Members = append(
-			c.Etcd.Members,
-			view.Member{ID: fmt.Sprintf("a%d", i), Machine: name, Leader: i == 0, Healthy: "yes", DatabaseMiB: 40},
-		)
+		c.Etcd.Members = append(c.Etcd.Members,
+			view.Member{ID: fmt.Sprintf("a%d", i), Machine: name, Leader: i == 0, Healthy: "yes", DatabaseMiB: 40})
 		c.ControlPlanes = append(c.ControlPlanes, view.Machine{
 			Name: name, Role: "controlplane", Approved: true, Ready: true, Stage: "running", Talos: "v1.14.1", Etcd: "voter", Removable: &view.Plan{
 				Verdict: v1alpha1.PlanBlocked, Reason: "BelowDeclaredCount",

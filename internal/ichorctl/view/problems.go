@@ -38,16 +38,8 @@ func problemsOf(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, ope
 			}
 		}
 	}
-	add(
-		v1alpha1.TalosClusterKind,
-		c.GetName(),
-		c.GetCondition(
-			v1alpha1.TypeEtcdHealthy,
-		),
-		c.GetCondition(v1alpha1.TypeRemoval),
-		c.GetCondition(xpv2.TypeSynced),
-		c.GetCondition(xpv2.TypeReady),
-	)
+	add(v1alpha1.TalosClusterKind, c.GetName(), c.GetCondition(v1alpha1.TypeEtcdHealthy), c.GetCondition(v1alpha1.TypeRemoval),
+		c.GetCondition(xpv2.TypeSynced), c.GetCondition(xpv2.TypeReady))
 	for _, m := range machines {
 		if !m.Spec.ForProvider.Approved && m.GetDeletionTimestamp() == nil {
 			continue // Nothing is sent to it, so nothing can be in the way.

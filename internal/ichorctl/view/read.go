@@ -61,12 +61,8 @@ func Read(ctx context.Context, r client.Reader, namespace string) (Objects, erro
 // ReadEvents adds the events about objects of the provider. There may be many, so only what shows them asks.
 func (o *Objects) ReadEvents(ctx context.Context, r client.Reader, namespace string) error {
 	events := &corev1.EventList{}
-	err := r.List(
-		ctx,
-		events,
-		client.InNamespace(namespace),
-		client.MatchingFields{"involvedObject.apiVersion": v1alpha1.SchemeGroupVersion.String()},
-	)
+	err := r.List(ctx, events, client.InNamespace(namespace),
+		client.MatchingFields{"involvedObject.apiVersion": v1alpha1.SchemeGroupVersion.String()})
 	switch {
 	case kerrors.IsForbidden(err):
 		o.Missing = append(o.Missing, "You may not list events "+where(namespace))

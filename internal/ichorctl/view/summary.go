@@ -118,7 +118,6 @@ func clusterSays(c *v1alpha1.TalosCluster) Link {
 
 func pausedOf(c *v1alpha1.TalosCluster) Link {
 	return Link{Object: v1alpha1.TalosClusterKind + "/" + c.GetName(), Reason: reasons.RolloutPaused, Message: fmt.Sprintf(
-		"No machine of it may be disturbed: %s. It goes on when spec.forProvider.rollout.paused is taken away",
-		c.Spec.ForProvider.Rollout.Paused,
+		"No machine of it may be disturbed: %s. It goes on when spec.forProvider.rollout.paused is taken away", c.Spec.ForProvider.Rollout.Paused,
 	)}
 }

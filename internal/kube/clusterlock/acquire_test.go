@@ -64,11 +64,8 @@ func TestAcquireKeepsWhatOthersPutOnTheLease(t *testing.T) {
 			},
 		},
 	)
-	acquire(
-		t,
-		a.process(fakeClock(), WithLabels(func(types.NamespacedName) map[string]string { return map[string]string{"ours": "z"} })),
-		alice,
-	)
+	acquire(t, a.process(fakeClock(), WithLabels(func(types.NamespacedName) map[string]string { return map[string]string{"ours": "z"} })),
+		alice)
 	l := a.lease(t)
 	if l.Labels["theirs"] != "x" || l.Labels["ours"] != "z" || l.Annotations["theirs"] != "y" {
 		t.Errorf("labels %v, annotations %v", l.Labels, l.Annotations)
@@ -368,12 +365,8 @@ func TestEndlessRaceIsAnError(t *testing.T) {
 	l := a.process(clk)
 	// Every update comes after one of somebody else.
 	a.before("update", racer(t, a, &n))
-	if _, err := l.Acquire(
-		context.Background(),
-		key,
-		alice,
-	); err == nil || !strings.Contains(err.Error(), "at the same time") ||
-		n != maxRaces {
+	_, err := l.Acquire(context.Background(), key, alice)
+	if err == nil || !strings.Contains(err.Error(), "at the same time") || n != maxRaces {
 		t.Errorf("after %d races: %v", n, err)
 	}
 }
@@ -418,14 +411,8 @@ func TestAcquireFails(t *testing.T) {
 	for _, verb := range []string{"get", "create"} {
 		a := newAPI()
 		a.fail(verb)
-		if _, err := a.process(
-			fakeClock(),
-		).Acquire(
-			context.Background(),
-			key,
-			alice,
-		); err == nil ||
-			!strings.Contains(err.Error(), `Lease "one-disruption"`) {
+		_, err := a.process(fakeClock()).Acquire(context.Background(), key, alice)
+		if err == nil || !strings.Contains(err.Error(), `Lease "one-disruption"`) {
 			t.Errorf("%s: %v", verb, err)
 		}
 	}

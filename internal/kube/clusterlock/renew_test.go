@@ -17,9 +17,7 @@ import (
 // work runs RenewWhile in a bubble where time passes only while everybody waits. The work takes this long, and returns
 // when it is cancelled. It returns how long it ran.
 func work(
-	t *testing.T,
-	takes time.Duration,
-	prepare func(t *testing.T, a *api, l *Locks, cancel context.CancelFunc),
+	t *testing.T, takes time.Duration, prepare func(t *testing.T, a *api, l *Locks, cancel context.CancelFunc),
 ) (ran time.Duration, a *api, err error) {
 	synctest.Test(t, func(t *testing.T) {
 		a = newAPI()
@@ -163,10 +161,8 @@ func TestRenewWhileReturnsWhatTheWorkReturns(t *testing.T) {
 	a := newAPI()
 	held := acquire(t, a.process(fakeClock()), alice)
 	want := errors.New("mine")
-	if err := held.RenewWhile(
-		t.Context(),
-		func(context.Context) error { return want },
-	); err != want { //nolint:errorlint // It must be the very same.
+	err := held.RenewWhile(t.Context(), func(context.Context) error { return want })
+	if err != want { //nolint:errorlint // It must be the very same.
 		t.Errorf("error = %v", err)
 	}
 }

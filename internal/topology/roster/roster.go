@@ -60,17 +60,13 @@ func Cluster(s topology.TalosTopologySpec) v1alpha1.TalosClusterParameters {
 func List(s topology.TalosTopologySpec) []Machine {
 	var out []Machine
 	for _, m := range s.ControlPlanes.Machines {
-		out = append(
-			out,
-			Machine{Name: m.Name, Role: v1alpha1.RoleControlPlane, Parameters: parameters(s.ControlPlanes.Settings, m, v1alpha1.RoleControlPlane)},
-		)
+		out = append(out,
+			Machine{Name: m.Name, Role: v1alpha1.RoleControlPlane, Parameters: parameters(s.ControlPlanes.Settings, m, v1alpha1.RoleControlPlane)})
 	}
 	for _, p := range s.Pools {
 		for _, m := range p.Machines {
-			out = append(
-				out,
-				Machine{Name: m.Name, Role: v1alpha1.RoleWorker, Pool: p.Name, Parameters: parameters(p.Settings, m, v1alpha1.RoleWorker)},
-			)
+			out = append(out,
+				Machine{Name: m.Name, Role: v1alpha1.RoleWorker, Pool: p.Name, Parameters: parameters(p.Settings, m, v1alpha1.RoleWorker)})
 		}
 	}
 	return out
