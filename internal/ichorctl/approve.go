@@ -33,11 +33,10 @@ func (c *Call) approve() *cobra.Command {
 func (c *Call) approveAll(ctx context.Context, names []string, yes bool) error {
 	var all []*v1alpha1.TalosMachine
 	for _, name := range names {
-		found, err := c.find(ctx, name, machine)
+		m, err := findAs[*v1alpha1.TalosMachine](ctx, c, name)
 		if err != nil {
 			return err
 		}
-		m, _ := found.(*v1alpha1.TalosMachine)
 		if m.Spec.ForProvider.Approved {
 			fmt.Fprintf(c.Out, "%s is approved already\n", called(m))
 			continue

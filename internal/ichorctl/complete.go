@@ -33,11 +33,7 @@ func (c *Call) completes(of list) cobra.CompletionFunc {
 func (c *Call) names(ctx context.Context, l client.ObjectList) []string {
 	ctx, cancel := context.WithTimeout(ctx, completionTime)
 	defer cancel()
-	kube, err := c.open()
-	if err != nil {
-		return nil
-	}
-	ns, err := c.namespace()
+	kube, ns, err := c.openNamespace()
 	if err != nil || kube.List(ctx, l, client.InNamespace(ns)) != nil {
 		return nil
 	}

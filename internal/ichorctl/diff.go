@@ -103,11 +103,7 @@ func (c *Call) diffs(ctx context.Context, after *preview.Files, against, only []
 
 // declaration of a cluster as the management cluster has it; empty if there is none.
 func (c *Call) declaration(ctx context.Context, name string) (preview.Declaration, error) {
-	kube, err := c.open()
-	if err != nil {
-		return preview.Declaration{}, err
-	}
-	ns, err := c.namespace()
+	kube, ns, err := c.openNamespace()
 	if err != nil {
 		return preview.Declaration{}, err
 	}

@@ -60,6 +60,11 @@ func (c *Call) one() (client.WithWatch, string, error) {
 	if c.all {
 		return nil, "", errors.New("this is about one namespace: name it with --namespace instead of --all-namespaces")
 	}
+	return c.openNamespace()
+}
+
+// openNamespace returns a client of the management cluster and the selected namespace, which is empty for all namespaces.
+func (c *Call) openNamespace() (client.WithWatch, string, error) {
 	kube, err := c.open()
 	if err != nil {
 		return nil, "", err
@@ -103,6 +108,14 @@ func (c *Call) find(ctx context.Context, text string, of ...kind) (client.Object
 		return found[0], nil
 	}
 	return nil, fmt.Errorf("%q is the name of several: write %s or %s", name, called(found[0]), called(found[1]))
+}
+
+// findAs is find for a single kind. It returns the object with its concrete type.
+func findAs[T client.Object](ctx context.Context, c *Call, text string) (T, error) {
+	var o T
+	found, err := c.find(ctx, text, kindOf(o))
+	o, _ = found.(T)
+	return o, err
 }
 
 // either lists alternatives: a, b or c.

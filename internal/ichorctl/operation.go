@@ -37,11 +37,10 @@ func (c *Call) editOperation(verb, short, done string, edit func(*v1alpha1.Talos
 	return &cobra.Command{
 		Use: verb + " <operation>", Short: short, Args: cobra.ExactArgs(1), ValidArgsFunction: c.completes(operations),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			found, err := c.find(cmd.Context(), args[0], operation)
+			o, err := findAs[*v1alpha1.TalosOperation](cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}
-			o, _ := found.(*v1alpha1.TalosOperation)
 			if err := c.change(cmd.Context(), o, func() error {
 				if o.Status.FinishedAt != nil {
 					return fmt.Errorf("%s is over already (%s): %w", called(o), o.Status.Phase, errUnchanged)
@@ -69,11 +68,7 @@ func (c *Call) listOperations() *cobra.Command {
 }
 
 func (c *Call) operationsText(ctx context.Context) (string, error) {
-	kube, err := c.open()
-	if err != nil {
-		return "", err
-	}
-	ns, err := c.namespace()
+	kube, ns, err := c.openNamespace()
 	if err != nil {
 		return "", err
 	}

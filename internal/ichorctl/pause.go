@@ -48,11 +48,10 @@ func (c *Call) resume() *cobra.Command {
 
 // setPaused writes why a cluster is paused; an empty reason ends the pause.
 func (c *Call) setPaused(ctx context.Context, name, reason string) error {
-	found, err := c.find(ctx, name, cluster)
+	o, err := findAs[*v1alpha1.TalosCluster](ctx, c, name)
 	if err != nil {
 		return err
 	}
-	o, _ := found.(*v1alpha1.TalosCluster)
 	before := ""
 	if err := c.change(ctx, o, func() error {
 		before, o.Spec.ForProvider.Rollout.Paused = o.Spec.ForProvider.Rollout.Paused, reason

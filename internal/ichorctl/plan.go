@@ -95,11 +95,7 @@ func (c *Call) told(output string, p Plan) error {
 
 // judged is what the provider would say of an operation.
 func (c *Call) judged(ctx context.Context, op *v1alpha1.TalosOperation) (Plan, error) {
-	kube, err := c.open()
-	if err != nil {
-		return Plan{}, err
-	}
-	ns, err := c.namespace()
+	kube, ns, err := c.openNamespace()
 	if err != nil {
 		return Plan{}, err
 	}
@@ -198,11 +194,10 @@ func (c *Call) planRemoval() *cobra.Command {
 		Short: "Plan the removal of a machine from its cluster",
 		Args:  cobra.ExactArgs(1), ValidArgsFunction: c.completes(machines),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			found, err := c.find(cmd.Context(), args[0], machine)
+			m, err := findAs[*v1alpha1.TalosMachine](cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}
-			m, _ := found.(*v1alpha1.TalosMachine)
 			p := removalOf(m)
 			p.Drain = c.previewDrains(cmd.Context(), types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}, m)
 			return c.told(output, p)

@@ -38,11 +38,10 @@ func (c *Call) remove() *cobra.Command {
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: c.completes(machines),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			found, err := c.find(cmd.Context(), args[0], machine)
+			m, err := findAs[*v1alpha1.TalosMachine](cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}
-			m, _ := found.(*v1alpha1.TalosMachine)
 			if err := c.removeOne(cmd.Context(), m, confirm); err != nil || !wait {
 				return err
 			}

@@ -142,20 +142,17 @@ func operationKind(text string) (v1alpha1.OperationKind, error) {
 func (c *Call) clusterOf(ctx context.Context, a *asked) (*v1alpha1.TalosCluster, error) {
 	name := a.cluster
 	for i, m := range a.machines {
-		found, err := c.find(ctx, m, machine)
+		of, err := findAs[*v1alpha1.TalosMachine](ctx, c, m)
 		if err != nil {
 			return nil, err
 		}
-		of, _ := found.(*v1alpha1.TalosMachine)
 		a.machines[i] = of.GetName()
 		if name = cmp.Or(name, of.ClusterName()); name != of.ClusterName() {
 			return nil, fmt.Errorf("%s is a machine of cluster %q, not of %q: an operation is for one cluster", m, of.ClusterName(), name)
 		}
 	}
 	if name != "" {
-		found, err := c.find(ctx, name, cluster)
-		o, _ := found.(*v1alpha1.TalosCluster)
-		return o, err
+		return findAs[*v1alpha1.TalosCluster](ctx, c, name)
 	}
 	kube, ns, err := c.one()
 	if err != nil {

@@ -40,11 +40,7 @@ func (c *Call) status() *cobra.Command {
 
 // fleet is what may be seen of the clusters that are asked for: the named one, or all of the namespace.
 func (c *Call) fleet(ctx context.Context, names []string) (view.Fleet, error) {
-	kube, err := c.open()
-	if err != nil {
-		return view.Fleet{}, err
-	}
-	ns, err := c.namespace()
+	kube, ns, err := c.openNamespace()
 	if err != nil {
 		return view.Fleet{}, err
 	}

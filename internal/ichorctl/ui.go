@@ -65,11 +65,7 @@ func (c *Call) serve(ctx context.Context, listen string, behind []string) error 
 
 // shownFleet is all that the page shows.
 func (c *Call) shownFleet(ctx context.Context) (view.Fleet, error) {
-	kube, err := c.open()
-	if err != nil {
-		return view.Fleet{}, err
-	}
-	ns, err := c.namespace()
+	kube, ns, err := c.openNamespace()
 	if err != nil {
 		return view.Fleet{}, err
 	}
