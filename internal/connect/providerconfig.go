@@ -59,12 +59,15 @@ type site struct {
 	version string
 }
 
+// providerConfigRef returns the provider config that a cluster uses.
+func providerConfigRef(cluster *v1alpha1.TalosCluster) *xpv2.ProviderConfigReference {
+	fallback := &xpv2.ProviderConfigReference{Kind: v1alpha1.ClusterProviderConfigKind, Name: "default"}
+	return cmp.Or(cluster.GetProviderConfigReference(), fallback)
+}
+
 // site reads the ProviderConfig of a cluster. If it is gone and that is tolerated, the defaults stand in.
 func (c *Connector) site(ctx context.Context, cluster *v1alpha1.TalosCluster, lenient bool) (site, error) {
-	ref := cluster.GetProviderConfigReference()
-	if ref == nil {
-		ref = &xpv2.ProviderConfigReference{Kind: v1alpha1.ClusterProviderConfigKind, Name: "default"}
-	}
+	ref := providerConfigRef(cluster)
 	spec, version, err := c.spec(ctx, cluster.GetNamespace(), ref)
 	if kerrors.IsNotFound(err) && lenient {
 		return site{settings: settingsOf(v1alpha1.ProviderConfigSpec{}), version: "defaults"}, nil

@@ -32,10 +32,7 @@ const (
 // Snapshots opens what keeps the snapshots of a cluster. Each has a folder of its own, by its namespace and name, out of which no name of a
 // snapshot leads: what is in the Kubernetes API of one cluster is nothing for the owner of another.
 func (c *Connector) Snapshots(ctx context.Context, cluster *v1alpha1.TalosCluster) (*snapshotstore.Keeper, error) {
-	ref := cluster.GetProviderConfigReference()
-	if ref == nil {
-		ref = &xpv2.ProviderConfigReference{Kind: v1alpha1.ClusterProviderConfigKind, Name: "default"}
-	}
+	ref := providerConfigRef(cluster)
 	spec, _, err := c.spec(ctx, cluster.GetNamespace(), ref)
 	if err != nil {
 		return nil, fmt.Errorf("cannot get %s %q: %w", ref.Kind, ref.Name, err)
