@@ -18,8 +18,10 @@ var systemVolumes = []string{
 // VolumeKeys returns the encryption keys that a configuration specifies for each system volume. A volume without encryption has none.
 // Each key is a digest of the settings that unlock the volume, so equal digests mean the same key in the same slot.
 func VolumeKeys(config []byte) (map[string][]string, error) {
-	normalize(&config)
 	all, err := parse(config)
+	if (err != nil || mayEncrypt(all)) && normalize(&config) { // Normalizing takes three times as long as parsing.
+		all, err = parse(config)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the volume encryption of the machine configuration: %w", err)
 	}
@@ -28,6 +30,12 @@ func VolumeKeys(config []byte) (map[string][]string, error) {
 		keys[volume] = volumeKeys(all, volume)
 	}
 	return keys, nil
+}
+
+// mayEncrypt reports whether a configuration has a place in which volume keys can be specified.
+func mayEncrypt(all []document) bool {
+	_, hasField := branch(find(all, mainDocument), "machine", "systemDiskEncryption")
+	return hasField || slices.ContainsFunc(all, func(d document) bool { return strings.HasPrefix(d.id, "VolumeConfig") })
 }
 
 // volumeKeys returns the sorted key digests of one volume. As in Talos, a VolumeConfig takes precedence over systemDiskEncryption.
