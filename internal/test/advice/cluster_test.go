@@ -38,7 +38,7 @@ func damaged(harm func(w *world, s *corev1.Secret)) func(w *world) {
 }
 
 // newOther makes the PKI of a cluster elsewhere, once.
-var newOther = sync.OnceValues(func() (*machineconfig.Bundle, error) { return machineconfig.NewBundle(talosVersion) })
+var newOther = sync.OnceValues(func() (*machineconfig.Bundle, error) { return machineconfig.NewBundle(ecdsaVersion) })
 
 func (w *world) otherPKI() []byte {
 	w.t.Helper()

@@ -15,10 +15,8 @@ func (w *world) stock(inventory, name string, approved bool) {
 	if w.inventory == nil {
 		w.inventory = &v1alpha1.TalosInventory{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: inventory}}
 	}
-	w.inventory.Spec.Machines = append(
-		w.inventory.Spec.Machines,
-		v1alpha1.InventoryMachine{Name: name, Address: w.AddUnconfigured(name).Address, Approved: approved},
-	)
+	w.inventory.Spec.Machines = append(w.inventory.Spec.Machines,
+		v1alpha1.InventoryMachine{Name: name, Address: w.AddUnconfigured(name).Address, Approved: approved})
 }
 
 // stocked is what Crossplane finds where the function asks for an inventory.
@@ -35,10 +33,8 @@ func (w *world) stocked(found map[string]*fnv1.Resources) {
 				if m.Approved {
 					state = v1alpha1.InventoryFree
 				}
-				w.inventory.Status.Machines = append(
-					w.inventory.Status.Machines,
-					v1alpha1.InventoryMachineStatus{Name: m.Name, Address: m.Address, State: state},
-				)
+				w.inventory.Status.Machines = append(w.inventory.Status.Machines,
+					v1alpha1.InventoryMachineStatus{Name: m.Name, Address: m.Address, State: state})
 			}
 			r.Items = []*fnv1.Resource{w.resource(w.inventory)}
 		}
@@ -48,10 +44,8 @@ func (w *world) stocked(found map[string]*fnv1.Resources) {
 
 // taking has one more pool, which takes one machine from the inventory rack.
 func taking(s *topologyv1.TalosTopologySpec) {
-	s.Pools = append(
-		s.Pools,
-		topologyv1.Pool{Name: "more", Settings: settings(), Replicas: ptr.To(1), From: &topologyv1.Source{Inventory: "rack"}},
-	)
+	s.Pools = append(s.Pools,
+		topologyv1.Pool{Name: "more", Settings: settings(), Replicas: ptr.To(1), From: &topologyv1.Source{Inventory: "rack"}})
 }
 
 func hasEnough(w *world) bool {

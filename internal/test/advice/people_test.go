@@ -150,11 +150,9 @@ func (w *world) orphan(name string) {
 	}
 }
 
-// declareCluster with so many control planes. Its PKI is there: to make one takes a second.
+// declareCluster with so many control planes. The PKI Secret is created too, because generating one takes a second.
 func (w *world) declareCluster(count int) {
 	w.t.Helper()
-	data, err := w.bundle.Marshal()
-	w.must(err)
 	c := &v1alpha1.TalosCluster{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: namespace, Name: cluster, Annotations: map[string]string{meta.AnnotationKeyExternalName: w.bundle.ClusterID()},
@@ -169,19 +167,21 @@ func (w *world) declareCluster(count int) {
 		},
 	}
 	w.create(c)
+	w.createPKI(map[string]string{
+		v1alpha1.AnnotationClusterUID: string(c.GetUID()), v1alpha1.AnnotationEndpoints: c.Spec.ForProvider.Endpoint,
+	})
+}
+
+// createPKI creates the PKI Secret of the cluster as the provider does.
+func (w *world) createPKI(annotations map[string]string) {
+	w.t.Helper()
+	data, err := w.bundle.Marshal()
+	w.must(err)
+	annotations[v1alpha1.AnnotationTalosContract] = talosVersion
 	w.must(w.Create(w.t.Context(), &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace:  namespace,
-			Name:       connect.PKISecretName(cluster),
-			UID:        "pki",
-			Finalizers: []string{v1alpha1.FinalizerPKI},
-			Labels: map[string]string{
-				v1alpha1.LabelCluster: cluster,
-			},
-			Annotations: map[string]string{
-				v1alpha1.AnnotationClusterUID: string(c.GetUID()), v1alpha1.AnnotationEndpoints: c.Spec.ForProvider.Endpoint,
-				v1alpha1.AnnotationTalosContract: talosVersion,
-			},
+			Namespace: namespace, Name: connect.PKISecretName(cluster), UID: "pki", Finalizers: []string{v1alpha1.FinalizerPKI},
+			Labels: map[string]string{v1alpha1.LabelCluster: cluster}, Annotations: annotations,
 		},
 		Data: map[string][]byte{connect.PKISecretKey: data},
 	}))

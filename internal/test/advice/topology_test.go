@@ -10,7 +10,6 @@ import (
 	fnv1 "github.com/crossplane/function-sdk-go/proto/v1"
 	"google.golang.org/protobuf/types/known/structpb"
 	admissionv1 "k8s.io/api/admission/v1"
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
@@ -20,7 +19,6 @@ import (
 
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/topology"
 )
 
@@ -226,21 +224,7 @@ func composing(count int, change func(s *topologyv1.TalosTopologySpec), names ..
 // composeAll has the cluster of the topology come up. Its PKI is there.
 func (w *world) composeAll(names []string) {
 	w.t.Helper()
-	data, err := w.bundle.Marshal()
-	w.must(err)
-	w.must(w.Create(w.t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:  namespace,
-			Name:       connect.PKISecretName(cluster),
-			UID:        "pki",
-			Finalizers: []string{v1alpha1.FinalizerPKI},
-			Labels: map[string]string{
-				v1alpha1.LabelCluster: cluster,
-			},
-			Annotations: map[string]string{v1alpha1.AnnotationClusterUID: "uid-of-" + cluster},
-		},
-		Data: map[string][]byte{connect.PKISecretKey: data},
-	}))
+	w.createPKI(map[string]string{v1alpha1.AnnotationClusterUID: "uid-of-" + cluster})
 	all := []string{cluster + "-w-1"}
 	for _, name := range names {
 		all = append(all, cluster+"-"+name)
@@ -279,11 +263,9 @@ var topologyStories = []story{
 	{
 		name:  "Removed",
 		begin: composing(1, func(s *topologyv1.TalosTopologySpec) { s.Removals = []string{"w-9"} }, "cp-1"),
-		told: saysOf(
-			topologyv1.TypeRemoval,
-		),
-		ends: func(w *world) bool { return saysOf(topologyv1.TypeRemoval)(w) == "No removal is asked for" },
-		ways: []follow{{words: "Take them out of spec.removals", do: func(w *world, _ string) { w.removals() }}},
+		told:  saysOf(topologyv1.TypeRemoval),
+		ends:  func(w *world) bool { return saysOf(topologyv1.TypeRemoval)(w) == "No removal is asked for" },
+		ways:  []follow{{words: "Take them out of spec.removals", do: func(w *world, _ string) { w.removals() }}},
 	},
 	{
 		name:  "BelowCount",

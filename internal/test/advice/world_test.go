@@ -83,8 +83,11 @@ var nodes = corev1.SchemeGroupVersion.WithResource("nodes")
 
 var longAgo = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// newBundle makes one PKI for all worlds: its RSA key takes a second.
-var newBundle = sync.OnceValues(func() (*machineconfig.Bundle, error) { return machineconfig.NewBundle(talosVersion) })
+// ecdsaVersion selects an ECDSA service account key. Newer Talos versions use an RSA key, which is slow to generate and to parse.
+const ecdsaVersion = "v1.6.0"
+
+// newBundle returns the PKI that all worlds share.
+var newBundle = sync.OnceValues(func() (*machineconfig.Bundle, error) { return machineconfig.NewBundle(ecdsaVersion) })
 
 // A world is a management cluster with the whole provider on it, and the machines that it looks after. Nothing of it takes
 // real time: a turn is one pass over each object, and a quarter of a minute.
@@ -231,13 +234,8 @@ func (w *world) start() {
 	o.Clock = w.clock
 	in := entrance{w: w, connect: connect.New(w.Client, o.Pool, w.clock)}
 	in.survey = survey.NewWith(w.Client, surveys(in), w.clock)
-	w.must(
-		controller.SetupWith(
-			d,
-			o,
-			controller.Ways{Survey: in.survey, Clusters: in, Machines: in.machines, Snapshots: controller.SnapshotsOf(in.connect)},
-		),
-	)
+	ways := controller.Ways{Survey: in.survey, Clusters: in, Machines: in.machines, Snapshots: controller.SnapshotsOf(in.connect)}
+	w.must(controller.SetupWith(d, o, ways))
 	w.must(webhook.Setup(d, w.Client))
 	w.hooks = d.server.WebhookMux()
 	w.t.Cleanup(w.background.Stop)
