@@ -14,12 +14,15 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/discovery/cached/memory"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/restmapper"
 	"k8s.io/client-go/util/csaupgrade"
 
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -34,15 +37,16 @@ const inventoryKey = "config.k8s.io/owning-inventory"
 // errNoKind says that a cluster has no such kind. It may have it soon: what defines a kind can be among the manifests.
 var errNoKind = errors.New("the cluster has no such kind")
 
-// A workload is the Kubernetes of a cluster while manifests are written to it.
+// A workload applies manifests to the Kubernetes API of a cluster. The ssa package of siderolabs/go-kubernetes cannot replace it, even
+// with NoPrune: that package always forces conflicts, so it resets scaled replica counts and takes over the fields of other appliers.
 type workload struct {
 	kube    kubernetes.Interface
 	objects dynamic.Interface
-	served  map[string]*metav1.APIResourceList
+	mapper  meta.ResettableRESTMapper
 }
 
 func newWorkload(k kubernetes.Interface, objects dynamic.Interface) *workload {
-	return &workload{kube: k, objects: objects, served: map[string]*metav1.APIResourceList{}}
+	return &workload{kube: k, objects: objects, mapper: restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(k.Discovery()))}
 }
 
 // objectsIn are all objects of manifests, in an order in which they can be created: what others need comes first. Of two that are one
@@ -90,30 +94,22 @@ func title(o *unstructured.Unstructured) string {
 	return o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName()
 }
 
-// place is where an object is read and written. It gives the object the namespace that Talos would.
+// place returns the client for an object, and defaults the object's namespace as Talos does.
 func (w *workload) place(o *unstructured.Unstructured) (dynamic.ResourceInterface, error) {
-	version := o.GroupVersionKind().GroupVersion()
-	served := w.served[version.String()]
-	if served == nil {
-		var err error
-		served, err = w.kube.Discovery().ServerResourcesForGroupVersion(version.String())
-		if kerrors.IsNotFound(err) {
-			return nil, errNoKind
-		}
-		if err != nil {
-			return nil, err
-		}
-		w.served[version.String()] = served
+	kind := o.GroupVersionKind()
+	mapping, err := w.mapper.RESTMapping(kind.GroupKind(), kind.Version)
+	if meta.IsNoMatchError(err) {
+		w.mapper.Reset() // An earlier manifest may have defined the kind.
+		mapping, err = w.mapper.RESTMapping(kind.GroupKind(), kind.Version)
 	}
-	i := slices.IndexFunc(served.APIResources, func(r metav1.APIResource) bool {
-		return r.Kind == o.GetKind() && !strings.Contains(r.Name, "/")
-	})
-	if i < 0 {
-		delete(w.served, version.String()) // A kind of this version may be among the manifests.
+	if meta.IsNoMatchError(err) {
 		return nil, errNoKind
 	}
-	r := w.objects.Resource(version.WithResource(served.APIResources[i].Name))
-	if !served.APIResources[i].Namespaced {
+	if err != nil {
+		return nil, err
+	}
+	r := w.objects.Resource(mapping.Resource)
+	if mapping.Scope.Name() == meta.RESTScopeNameRoot {
 		o.SetNamespace("")
 		return r, nil
 	}
