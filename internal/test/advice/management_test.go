@@ -94,7 +94,9 @@ func (m *management) matches(o client.Object, options *client.ListOptions) bool 
 	})
 }
 
-func (m *management) updateStatus(_ context.Context, _ client.Client, _ string, o client.Object, _ ...client.SubResourceUpdateOption) error {
+func (m *management) updateStatus(
+	ctx context.Context, _ client.Client, _ string, o client.Object, _ ...client.SubResourceUpdateOption,
+) error {
 	resource, _ := m.resourceOf(o)
 	found, err := m.tracker.Get(resource, o.GetNamespace(), o.GetName())
 	if err != nil {
@@ -111,7 +113,7 @@ func (m *management) updateStatus(_ context.Context, _ client.Client, _ string, 
 		have.Set(want)
 		err = m.tracker.Update(resource, stored, o.GetNamespace())
 	}
-	return cmp.Or(err, m.Get(context.Background(), client.ObjectKeyFromObject(o), o))
+	return cmp.Or(err, m.Get(ctx, client.ObjectKeyFromObject(o), o))
 }
 
 // A jsonTracker stores objects as they are after a JSON round trip: without empty fields, and with times in whole seconds.
