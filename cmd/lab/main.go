@@ -42,7 +42,7 @@ func run(args []string) error {
 	demo := app.Command("demo", "Show the main job and check each step of it. Run it from the root of the source tree.")
 	keep := demo.Flag("keep", "Leave everything running after the demo, until Ctrl-C.").Bool()
 	scale := demo.Flag("scale", "Factor that divides the waits of simulated machines.").Default("40").Int()
-	short := demo.Flag("short", "Show the main road only: up, refusals, one replacement, down.").Bool()
+	short := demo.Flag("short", "Run the short path: bring-up, a rollout, a refused delete, a control plane replacement and teardown.").Bool()
 	only := demo.Flag(
 		"only",
 		"Show this chapter only, besides up and down: "+strings.Join(story.Chapters(), ", ")+". May be repeated.",
@@ -157,12 +157,9 @@ func run(args []string) error {
 		}
 		return runSoak(ctx, soakOptions{seed: *seed, length: time.Duration(*minutes) * time.Minute, tries: *tries, only: *onlyEvents, subnet: at})
 	}
-	if *short {
-		*only = append(*only, story.Short()...)
-	}
 	// The main road is not about one API server. The upgrades are: nobody may notice that each of them restarts.
 	return runDemo(ctx, lab.Options{Machines: story.Machines, Scale: *scale, SharedAPIServer: *short},
-		story.Options{Only: *only, Keep: *keep, Out: os.Stdout})
+		story.Options{Only: *only, Short: *short, Keep: *keep, Out: os.Stdout})
 }
 
 func buildTools(ctx context.Context) error {
@@ -180,8 +177,8 @@ const demoSubnet = "127.10.0.0/24"
 // longest to build.
 func runDemo(ctx context.Context, o lab.Options, tells story.Options) (err error) {
 	o.Subnet = netip.MustParsePrefix(demoSubnet)
-	needs := slices.Concat(lab.Programs(), story.Needs(tells.Only))
-	whole := len(tells.Only) == 0 && !tells.Keep
+	needs := slices.Concat(lab.Programs(), story.Needs(tells))
+	whole := tells.IsFull() && !tells.Keep
 	if whole {
 		needs = append(needs, tools.Crossplane)
 	}

@@ -24,13 +24,18 @@ import (
 
 // Options of a demo.
 type Options struct {
-	// Only these chapters are shown, besides those that the others stand on. Empty means all; Chapters has their names.
+	// Only selects chapters by name, in addition to the base chapters. Chapters returns the names.
 	Only []string
+	// Short selects the short path, in addition to the chapters in Only. If neither is set, every chapter runs.
+	Short bool
 	// Keep leaves the cluster as it is at the end, and says at the beginning how to look at it.
 	Keep bool
 	// Out gets what is done and what it showed.
 	Out io.Writer
 }
+
+// IsFull reports whether the options select every chapter.
+func (o Options) IsFull() bool { return !o.Short && len(o.Only) == 0 }
 
 // A Demo is one run of the story on one lab.
 type Demo struct {
@@ -67,24 +72,34 @@ type chapter struct {
 	name string
 	// base chapters are always shown: without them there is no cluster, or it is not taken down.
 	base bool
+	// short is the number of leading checks that belong to the short path.
+	short int
 	// needs are programs that no other chapter does.
 	needs  []tools.Tool
 	checks []probe.Check
 }
 
-// Short are the chapters of a demo that shows the main road only.
-func Short() []string { return []string{"rollout", "refusal", "disk", "replace"} }
+// selectChecks returns the checks of the chapter that the options select.
+func (c chapter) selectChecks(o Options) []probe.Check {
+	switch {
+	case c.base || o.IsFull() || slices.Contains(o.Only, c.name):
+		return c.checks
+	case o.Short:
+		return c.checks[:c.short]
+	}
+	return nil
+}
 
 // Chapters are the names of all chapters, in the order in which they are shown.
 func Chapters() []string {
 	return names((&Demo{}).story())
 }
 
-// Needs are the programs that a lab has no use for before these chapters are shown.
-func Needs(only []string) []tools.Tool {
+// Needs returns the programs that the selected chapters require in addition to tools.Lab.
+func Needs(o Options) []tools.Tool {
 	var needs []tools.Tool
 	for _, c := range (&Demo{}).story() {
-		if len(only) == 0 || slices.Contains(only, c.name) {
+		if len(c.selectChecks(o)) > 0 {
 			needs = append(needs, c.needs...)
 		}
 	}
@@ -107,7 +122,7 @@ func Run(ctx context.Context, l *lab.Lab, o Options) error {
 	if o.Keep {
 		story = story[:len(story)-1] // The last chapter takes the cluster down.
 	}
-	checks, err := choose(story, o.Only)
+	checks, err := choose(story, o)
 	if err != nil {
 		return err
 	}
@@ -141,18 +156,16 @@ func (d *Demo) keepLogs(ctx context.Context) (string, error) {
 	return d.lab.KeepLogs(d.secret.Hide)
 }
 
-// choose picks the checks of the named chapters and of those that every other stands on.
-func choose(all []chapter, only []string) ([]probe.Check, error) {
-	for _, name := range only {
+// choose returns the selected checks in chapter order.
+func choose(all []chapter, o Options) ([]probe.Check, error) {
+	for _, name := range o.Only {
 		if known := names(all); !slices.Contains(known, name) {
 			return nil, fmt.Errorf("there is no chapter %q; there are %s", name, strings.Join(known, ", "))
 		}
 	}
 	var checks []probe.Check
 	for _, c := range all {
-		if c.base || len(only) == 0 || slices.Contains(only, c.name) {
-			checks = append(checks, c.checks...)
-		}
+		checks = append(checks, c.selectChecks(o)...)
 	}
 	return checks, nil
 }

@@ -1,7 +1,6 @@
 package demo
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -12,19 +11,33 @@ import (
 func TestChoose(t *testing.T) {
 	chapters := []chapter{
 		{name: "up", base: true, checks: []probe.Check{{Says: "up"}}},
-		{name: "one", checks: []probe.Check{{Says: "1a"}, {Says: "1b"}}},
+		{name: "one", short: 1, checks: []probe.Check{{Says: "1a"}, {Says: "1b"}}},
 		{name: "two", checks: []probe.Check{{Says: "2"}}},
 		{name: "down", base: true, checks: []probe.Check{{Says: "down"}}},
 	}
 	cases := map[string]struct {
 		reason string
 		only   []string
+		short  bool
 		want   []string
 		err    string
 	}{
 		"All":   {reason: "Without a choice everything is shown.", want: []string{"up", "1a", "1b", "2", "down"}},
 		"One":   {reason: "What the others stand on is shown always.", only: []string{"two"}, want: []string{"up", "2", "down"}},
 		"Order": {reason: "The order is that of the story.", only: []string{"two", "one"}, want: []string{"up", "1a", "1b", "2", "down"}},
+		"Short": {reason: "The short path has only the leading checks of a chapter.", short: true, want: []string{"up", "1a", "down"}},
+		"ShortAndOtherChapter": {
+			reason: "A named chapter is added to the short path.",
+			short:  true,
+			only:   []string{"two"},
+			want:   []string{"up", "1a", "2", "down"},
+		},
+		"ShortAndSameChapter": {
+			reason: "A named chapter runs completely, and no check runs twice.",
+			short:  true,
+			only:   []string{"one"},
+			want:   []string{"up", "1a", "1b", "down"},
+		},
 		"Unknown": {
 			reason: "A chapter that does not exist must not make an empty demo.",
 			only:   []string{"three"},
@@ -33,7 +46,7 @@ func TestChoose(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			checks, err := choose(chapters, tc.only)
+			checks, err := choose(chapters, Options{Only: tc.only, Short: tc.short})
 			if text := errorText(err); text != tc.err {
 				t.Fatalf("\n%s\nerror %q, want %q", tc.reason, text, tc.err)
 			}
@@ -46,10 +59,21 @@ func TestChoose(t *testing.T) {
 			}
 		})
 	}
-	for _, name := range Short() {
-		if !slices.Contains(Chapters(), name) {
-			t.Errorf("the short demo has chapter %q, and the story has not", name)
+}
+
+func TestShortPath(t *testing.T) {
+	short := Options{Short: true}
+	var got []string
+	for _, c := range (&Demo{}).story() {
+		if len(c.selectChecks(short)) > 0 {
+			got = append(got, c.name)
 		}
+	}
+	if diff := cmp.Diff([]string{"bringup", "rollout", "refusal", "replace", "end", "down"}, got); diff != "" {
+		t.Errorf("chapters: -want, +got:\n%s", diff)
+	}
+	if needs := Needs(short); len(needs) > 0 {
+		t.Errorf("the short path requires %s, which delays the first run", needs[0].Name)
 	}
 }
 

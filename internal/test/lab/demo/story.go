@@ -20,7 +20,7 @@ func (d *Demo) story() []chapter {
 			{Says: "a change that needs no reboot is applied without one, as the machine itself tells", Hold: d.changeWithoutReboot},
 			{Says: "a change that needs a reboot drains, reboots and verifies one machine at a time, under the lock", Hold: d.changeWithReboot},
 		}},
-		{name: "rollout", checks: []probe.Check{
+		{name: "rollout", short: 1, checks: []probe.Check{
 			{Says: "a change reaches one of six machines after the other, each when the one before serves; the Kubernetes API answers all " +
 				"the while, and the provider is killed", Hold: d.goesOutOneByOne},
 			{Says: "after a power cut of all machines, each one boots with that change and needs no further call", Hold: d.survivesPowerCut},
@@ -45,7 +45,7 @@ func (d *Demo) story() []chapter {
 			{Says: "the authority of the Talos API is replaced; whoever has the connection Secret is answered all the while", Hold: d.rotatesTalos},
 			{Says: "the same for the Kubernetes API", Hold: d.rotatesKubernetes},
 		}},
-		{name: "refusal", checks: []probe.Check{
+		{name: "refusal", short: 2, checks: []probe.Check{
 			{Says: "the delete of a control plane that nobody allowed is refused", Hold: d.deleteNotAllowed},
 			{Says: "with permission, at three of three, it is refused with the way out", Hold: d.deleteBelowCount},
 			{Says: "a worker is drained, reset and gone", Hold: d.removeWorker},
@@ -54,7 +54,7 @@ func (d *Demo) story() []chapter {
 			{Says: "a control plane that lost its disk says so, and nothing is sent to it", Hold: d.diskLost},
 			{Says: "asked for, the same machine joins again: its dead member goes first, and no other machine is needed", Hold: d.joinsAgain},
 		}},
-		{name: "replace", checks: []probe.Check{
+		{name: "replace", short: 3, checks: []probe.Check{
 			{Says: "a fourth control plane joins, and the cluster is in transition", Hold: d.fourthJoins},
 			{Says: "a pod under a PodDisruptionBudget holds the removal of the second one up; both are named", Hold: d.budgetBlocks},
 			{Says: "released, the removal goes on: out of etcd, reset, blank, Node gone, object gone", Hold: d.budgetReleased},
