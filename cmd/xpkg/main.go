@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/alecthomas/kingpin/v2"
@@ -26,6 +28,21 @@ type request struct {
 	options xpkg.Options
 	// dir is where the packages are put as files; empty if they are pushed.
 	dir string
+	// names selects packages; empty selects all.
+	names []string
+}
+
+// packages returns the selected packages in push order.
+func (r request) packages() []xpkg.Package {
+	return slices.DeleteFunc(xpkg.All(), func(p xpkg.Package) bool { return len(r.names) > 0 && !slices.Contains(r.names, p.Name) })
+}
+
+func packageNames(packages []xpkg.Package) []string {
+	names := make([]string, len(packages))
+	for i, p := range packages {
+		names[i] = p.Name
+	}
+	return names
 }
 
 // parse reads the command line. A flag called --version would be taken for kingpin's own, and no default would be set any more.
@@ -38,6 +55,8 @@ func parse(args []string) (request, error) {
 	app.Flag("tag", "Semantic version of the packages.").Required().StringVar(&r.options.Version)
 	arch := app.Flag("arch", "Architecture to build for; repeatable. amd64 is always included, because Crossplane reads that image.")
 	arch.Default(xpkg.DefaultArchitectures()...).StringsVar(&r.options.Architectures)
+	names := packageNames(xpkg.All())
+	app.Flag("package", "Package to build: "+strings.Join(names, ", ")+". Repeatable. Default: all.").EnumsVar(&r.names, names...)
 	build := app.Command("build", "Build the packages into files.")
 	dir := build.Flag("output", "Directory of the files.").Default("bin/packages").String()
 	app.Command("push", "Build the packages and push them.")
@@ -57,7 +76,7 @@ func run(args []string) error {
 	o := r.options
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	for _, p := range xpkg.All() {
+	for _, p := range r.packages() {
 		built, err := xpkg.Build(ctx, o, p)
 		if err != nil {
 			return err

@@ -32,3 +32,27 @@ func TestParse(t *testing.T) {
 		t.Error("packages without an address are no error")
 	}
 }
+
+func TestPackageSelection(t *testing.T) {
+	push := []string{"push", "--registry=registry.example.org/ichor", "--tag=v0.1.0"}
+	for name, tc := range map[string]struct{ args, want []string }{
+		"Default": {want: []string{"provider-ichor", "function-ichor-topology", "configuration-ichor"}},
+		"DependenciesFirst": {
+			args: []string{"--package=configuration-ichor", "--package=provider-ichor"},
+			want: []string{"provider-ichor", "configuration-ichor"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, err := parse(append(push, tc.args...))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if diff := cmp.Diff(tc.want, packageNames(r.packages())); diff != "" {
+				t.Errorf("-want, +got:\n%s", diff)
+			}
+		})
+	}
+	if _, err := parse(append(push, "--package=unknown")); err == nil {
+		t.Error("an unknown package was accepted")
+	}
+}
