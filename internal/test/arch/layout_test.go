@@ -379,7 +379,7 @@ var layout = map[string]layer{
 			"internal/test/lab/flux",
 			"internal/test/lab/kubernetes",
 			"internal/test/lab/probe",
-			"internal/xpkg",
+			"internal/test/lab/tools",
 		},
 		never: noTalosAPI,
 	},

@@ -16,7 +16,6 @@ import (
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
-	"github.com/maesh/provider-ichor/internal/xpkg"
 )
 
 // compositeOf a claim is the name of its XTalosTopology.
@@ -70,7 +69,7 @@ func (e *E2E) deleteAllowed(ctx context.Context) error {
 
 // refusals are the provider's own counters of them.
 func (e *E2E) refusals(ctx context.Context) (string, error) {
-	text, err := e.metrics(ctx, xpkg.Provider)
+	text, err := e.metrics(ctx, providerPackage)
 	var counters []string
 	for line := range strings.Lines(text) {
 		if strings.HasPrefix(line, "ichor_refusals_total") {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/maesh/provider-ichor/internal/test/lab/crossplane"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
-	"github.com/maesh/provider-ichor/internal/xpkg"
 )
 
 const (
@@ -29,7 +28,7 @@ func (e *E2E) replacesUnderFire(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := e.publish(ctx, xpkg.Provider, nextVersion); err != nil {
+	if err := e.publish(ctx, nextVersion, providerPackage); err != nil {
 		return err
 	}
 	list(&e.claim.Spec.ControlPlanes.Machines, "cp-5", freed)
@@ -58,7 +57,7 @@ func (e *E2E) goesOn(ctx context.Context, r *probe.Removal) error {
 	); err != nil {
 		return err
 	}
-	if err := e.kill(xpkg.Provider.Name); err != nil {
+	if err := e.kill(providerPackage); err != nil {
 		return err
 	}
 	// Whoever answers for the API of packages may just have been killed.
@@ -74,7 +73,7 @@ func (e *E2E) openFire(ctx context.Context) (cease func() error) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan error, 1)
 	go func() {
-		targets := []string{core, xpkg.Provider.Name, xpkg.Function.Name}
+		targets := []string{core, providerPackage, functionPackage}
 		for i := range kills {
 			if i%len(targets) == 0 {
 				rand.Shuffle(len(targets), func(a, b int) { targets[a], targets[b] = targets[b], targets[a] })
@@ -140,7 +139,7 @@ func (e *E2E) upgrade(ctx context.Context) error {
 
 // next is the address of the version that is upgraded to.
 func (e *E2E) next() string {
-	return e.crossplane.Registry.Address + "/" + organisation + "/" + xpkg.Provider.Name + ":" + nextVersion
+	return e.crossplane.Registry.Address + "/" + organisation + "/" + providerPackage + ":" + nextVersion
 }
 
 // upgraded wants the new version to be what is installed and healthy, and to be what runs.
@@ -153,6 +152,6 @@ func (e *E2E) upgraded(ctx context.Context) error {
 		if is, _, _ := unstructured.NestedString(p.Object, "status", "currentIdentifier"); is != e.next() {
 			return fmt.Errorf("%q is installed, want %q", is, e.next())
 		}
-		return e.crossplane.Serves(ctx, xpkg.Provider.Name)
+		return e.crossplane.Serves(ctx, providerPackage)
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -14,10 +15,20 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/maesh/provider-ichor/internal/xpkg"
+	"github.com/maesh/provider-ichor/internal/test/lab/tools"
+)
+
+// The names of the Crossplane packages.
+const (
+	providerPackage      = "provider-ichor"
+	functionPackage      = "function-ichor-topology"
+	configurationPackage = "configuration-ichor"
 )
 
 const (
+	// publishGrace is how long an interrupted xpkg command may take to exit.
+	publishGrace = 15 * time.Second
+
 	// organisation of the packages in the lab's registry, as in the examples.
 	organisation = "ichor"
 	// version is that of the examples, and nextVersion the one that the provider is upgraded to.
@@ -35,7 +46,7 @@ const (
 // environment is what a DeploymentRuntimeConfig would set.
 func environment() map[string]func(netip.Addr) []string {
 	return map[string]func(netip.Addr) []string{
-		xpkg.Provider.Name: func(pod netip.Addr) []string {
+		providerPackage: func(pod netip.Addr) []string {
 			return []string{
 				"PROVIDER_ICHOR_WEBHOOK_HOST=" + pod.String(),
 				"PROVIDER_ICHOR_METRICS_BIND_ADDRESS=" + pod.String() + metricsPort,
@@ -43,7 +54,7 @@ func environment() map[string]func(netip.Addr) []string {
 				"PROVIDER_ICHOR_POLL=" + poll.String(), "PROVIDER_ICHOR_WAIT=" + wait.String(), "PROVIDER_ICHOR_DEBUG=true",
 			}
 		},
-		xpkg.Function.Name: func(pod netip.Addr) []string {
+		functionPackage: func(pod netip.Addr) []string {
 			return []string{
 				"FUNCTION_ICHOR_TOPOLOGY_ADDRESS=" + pod.String() + ":9443",
 				"FUNCTION_ICHOR_TOPOLOGY_METRICS_ADDRESS=" + pod.String() + metricsPort,
@@ -54,10 +65,8 @@ func environment() map[string]func(netip.Addr) []string {
 
 // install pushes all packages, and then does what the operator's guide says, to the letter, up to the first cluster.
 func (e *E2E) install(ctx context.Context) error {
-	for _, p := range xpkg.All() {
-		if err := e.publish(ctx, p, version); err != nil {
-			return err
-		}
+	if err := e.publish(ctx, version, providerPackage, functionPackage, configurationPackage); err != nil {
+		return err
 	}
 	commands, err := e.guide()
 	if err != nil {
@@ -113,20 +122,30 @@ func (e *E2E) follow(ctx context.Context, args []string) error {
 	return err
 }
 
-// publish builds a package for this machine and pushes it to the registry of the lab.
-func (e *E2E) publish(ctx context.Context, p xpkg.Package, version string) error {
-	e.sayf("      pushing %s %s to the registry of the lab\n", p.Name, version)
-	o := xpkg.Options{
-		Root:          e.lab.Root(),
-		Registry:      e.crossplane.Registry.Address + "/" + organisation,
-		Version:       version,
-		Architectures: []string{runtime.GOARCH},
-	}
-	built, err := xpkg.Build(ctx, o, p)
+// publish builds the named packages for this machine and pushes them to the lab's registry. It runs the xpkg command instead of
+// importing its package, which would link Crossplane's cloud and signing dependencies into the lab.
+func (e *E2E) publish(ctx context.Context, version string, names ...string) error {
+	e.sayf("      pushing %s %s to the lab's registry\n", strings.Join(names, ", "), version)
+	xpkg := tools.Own("xpkg")
+	paths, err := tools.Ensure(ctx, e.out, xpkg)
 	if err != nil {
 		return err
 	}
-	return xpkg.Push(ctx, o, p, built)
+	args := []string{
+		"push", "--root=" + e.lab.Root(), "--registry=" + e.crossplane.Registry.Address + "/" + organisation,
+		"--tag=" + version, "--arch=" + runtime.GOARCH,
+	}
+	for _, name := range names {
+		args = append(args, "--package="+name)
+	}
+	cmd := exec.CommandContext(ctx, paths[xpkg.Name], args...)
+	// On an interrupt, xpkg stops its compilers and removes its temporary files.
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	cmd.WaitDelay = publishGrace
+	if output, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("cannot publish the packages: %w: %s", err, strings.TrimSpace(string(output)))
+	}
+	return nil
 }
 
 // installed is the one package of a kind, which has to be installed and healthy.

@@ -11,7 +11,6 @@ import (
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
-	"github.com/maesh/provider-ichor/internal/xpkg"
 )
 
 // goesOutOneByOne gives all machines a harmless change.
@@ -71,7 +70,7 @@ func (e *E2E) goesOut(
 	if err != nil {
 		return nil, err
 	}
-	if err := e.kill(xpkg.Provider.Name); err != nil {
+	if err := e.kill(providerPackage); err != nil {
 		return nil, err
 	}
 	if err := e.await(ctx, "the change is done", end); err != nil {

@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/maesh/provider-ichor/internal/test/lab/crossplane"
-	"github.com/maesh/provider-ichor/internal/xpkg"
 )
 
 // noSecrets looks for the cluster's secrets in every object of the management cluster, in the logs of core and packages, and in
@@ -32,26 +31,26 @@ func (e *E2E) noSecrets(ctx context.Context) error {
 	if err := e.secrets.ScanLogs(logs...); err != nil {
 		return err
 	}
-	for _, p := range []xpkg.Package{xpkg.Provider, xpkg.Function} {
-		text, err := e.metrics(ctx, p)
+	for _, name := range []string{providerPackage, functionPackage} {
+		text, err := e.metrics(ctx, name)
 		if err != nil {
 			return err
 		}
 		if secret := e.secrets.Find(text); secret != "" {
-			return fmt.Errorf("the metrics of %s have %s", p.Name, secret)
+			return fmt.Errorf("the metrics of %s have %s", name, secret)
 		}
 	}
 	e.sayf("        looked for %d texts in %d objects of %d kinds, %d logs and all metrics\n", len(e.secrets), objects, kinds, len(logs))
 	return nil
 }
 
-// metrics are what a package tells Prometheus.
-func (e *E2E) metrics(ctx context.Context, p xpkg.Package) (string, error) {
-	pod, err := e.crossplane.Address(p.Name)
+// metrics returns the Prometheus metrics of the named package.
+func (e *E2E) metrics(ctx context.Context, name string) (string, error) {
+	pod, err := e.crossplane.Address(name)
 	if err != nil {
 		return "", err
 	}
-	return scrape(ctx, p.Name, pod.String()+metricsPort)
+	return scrape(ctx, name, pod.String()+metricsPort)
 }
 
 // scrape what somebody tells Prometheus at an address.
