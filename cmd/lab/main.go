@@ -24,7 +24,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/crashsweep"
 	story "github.com/maesh/provider-ichor/internal/test/lab/demo"
 	"github.com/maesh/provider-ichor/internal/test/lab/e2e"
-	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
 	"github.com/maesh/provider-ichor/internal/test/lab/prove"
 	"github.com/maesh/provider-ichor/internal/test/lab/tools"
 )
@@ -163,10 +162,7 @@ func run(args []string) error {
 }
 
 func buildTools(ctx context.Context) error {
-	if _, err := labkube.EnsureBinaries(ctx, os.Stderr); err != nil {
-		return err
-	}
-	_, err := tools.Ensure(ctx, os.Stderr, tools.Kubectl, tools.Crossplane, tools.CrossplaneCLI, tools.KustomizeController, tools.VersityGW)
+	_, err := tools.Ensure(ctx, os.Stderr, tools.All()...)
 	return err
 }
 
@@ -177,7 +173,7 @@ const demoSubnet = "127.10.0.0/24"
 // longest to build.
 func runDemo(ctx context.Context, o lab.Options, tells story.Options) (err error) {
 	o.Subnet = netip.MustParsePrefix(demoSubnet)
-	needs := slices.Concat(lab.Programs(), story.Needs(tells))
+	needs := slices.Concat(tools.Lab(), story.Needs(tells))
 	whole := tells.IsFull() && !tells.Keep
 	if whole {
 		needs = append(needs, tools.Crossplane)

@@ -389,6 +389,8 @@ var layout = map[string]layer{
 	"internal/test/lab/probe": {imports: []string{"apis/reasons", "apis/v1alpha1", "internal/talos", "internal/test/lab"}, never: noTalosAPI},
 	"internal/test/lab/tools": {never: both(noTalosAPI, noKubernetes)},
 
+	"internal/test/lab/tools/prepare": {imports: []string{"internal/test/lab/tools"}, never: both(noTalosAPI, noKubernetes)},
+
 	// The contract suite observes Talos and the simulator through the product's client.
 	"internal/test/contract": {imports: []string{"internal/talos"}},
 
@@ -417,7 +419,6 @@ var layout = map[string]layer{
 			"internal/test/bench",
 			"internal/flags",
 			"internal/test/lab",
-			"internal/test/lab/kubernetes",
 			"internal/test/lab/crashsweep",
 			"internal/test/lab/demo",
 			"internal/test/lab/e2e",

@@ -97,11 +97,6 @@ func Start(ctx context.Context, o Options) (*Lab, error) {
 	return l, nil
 }
 
-// Programs are those that Manage and Control need, in the order in which they do.
-func Programs() []tools.Tool {
-	return []tools.Tool{tools.Etcd, tools.KubeAPIServer, tools.Kubectl, tools.KubeControllerManager, tools.KubeScheduler}
-}
-
 // Begin starts the machines, which need nothing that has to be built. Manage and Control have to follow before one of them is given a
 // configuration. If it fails, whatever was started is stopped again and the logs are kept.
 func Begin(ctx context.Context, o Options) (_ *Lab, err error) {

@@ -156,9 +156,19 @@ func (b builder) build(ctx context.Context, t Tool, version string, flags []stri
 	return nil
 }
 
+// compilerFlags returns the flags that affect only speed. They are not part of the cache key, so a binary that was built without
+// them stays valid. The standard library keeps its defaults: all builds share its objects, and its cryptography stays fast.
+// DEMO_GCFLAGS in the Makefile has the same flags.
+func compilerFlags(t Tool) []string {
+	if !t.QuickBuild {
+		return nil
+	}
+	return []string{"-gcflags=all=-l -dwarf=false", "-gcflags=std="}
+}
+
 // compile a tool into a file, and return what the Go command says.
 func (b builder) compile(ctx context.Context, t Tool, flags []string, into string) ([]byte, error) {
-	command := slices.Concat([]string{"go", "build"}, flags, []string{"-o", into, t.Package})
+	command := slices.Concat([]string{"go", "build"}, compilerFlags(t), flags, []string{"-o", into, t.Package})
 	if b.ahead {
 		command = append([]string{"nice", "-n", "19"}, command...)
 	}

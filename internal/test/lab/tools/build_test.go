@@ -3,10 +3,13 @@ package tools
 import (
 	"bytes"
 	"context"
+	"debug/buildinfo"
 	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -74,6 +77,27 @@ func TestBuildsOnceAndStampsTheVersion(t *testing.T) {
 	}
 	if progress.Len() > 0 {
 		t.Errorf("second call reports a build: %q", progress.String())
+	}
+}
+
+func TestQuickBuild(t *testing.T) {
+	root, tool := toy(t, goodMain)
+	b := builder{root: root, cache: t.TempDir(), progress: new(bytes.Buffer)}
+	want, err := b.path(tool)
+	if err != nil {
+		t.Fatal(err)
+	}
+	tool.QuickBuild = true
+	path, err := b.ensure(t.Context(), tool)
+	if err != nil || path != want {
+		t.Fatalf("got %q, %v; want the path of a regular build, %q", path, err, want)
+	}
+	info, err := buildinfo.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool { return s.Key == "-gcflags" }) {
+		t.Errorf("the binary was built without compiler flags: %v", info.Settings)
 	}
 }
 
@@ -224,7 +248,7 @@ func TestCatalogueIsPinned(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := builder{root: root}
-	for _, tool := range []Tool{KubeAPIServer, KubeControllerManager, KubeScheduler, Kubectl, Etcd, Etcd37, Crossplane, CrossplaneCLI} {
+	for _, tool := range All() {
 		version, flags, err := b.pins(tool)
 		if err != nil {
 			t.Errorf("%s: %v", tool.Name, err)

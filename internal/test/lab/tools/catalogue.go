@@ -23,6 +23,10 @@ type Tool struct {
 	// Tags are build tags, separated by commas.
 	Tags string
 
+	// QuickBuild compiles the program without inlining and debug information, which shortens a first build. Set it for the
+	// programs that the short demo waits for.
+	QuickBuild bool
+
 	// Program is what others call it, and Asks the arguments with which it tells its version. One without them is always built.
 	Program string
 	Asks    []string
@@ -38,13 +42,14 @@ var (
 	KubeScheduler         = kubernetes("kube-scheduler", "about 1 minute", "--version")
 	Kubectl               = kubernetes("kubectl", "about 1 minute", "version", "--client")
 	Etcd                  = Tool{
-		Name:    "etcd",
-		Dir:     "hack/tools/etcd",
-		Package: "go.etcd.io/etcd/server/v3",
-		Module:  "go.etcd.io/etcd/server/v3",
-		Program: "etcd",
-		Asks:    []string{"--version"},
-		Size:    "about 1 minute",
+		Name:       "etcd",
+		Dir:        "hack/tools/etcd",
+		Package:    "go.etcd.io/etcd/server/v3",
+		Module:     "go.etcd.io/etcd/server/v3",
+		QuickBuild: true,
+		Program:    "etcd",
+		Asks:       []string{"--version"},
+		Size:       "about 1 minute",
 	}
 
 	// Etcd37 is the etcd of Talos 1.14, the other that of those before.
@@ -100,6 +105,14 @@ var (
 	}
 )
 
+// Lab returns the programs that every lab needs, in the order in which the lab starts them.
+func Lab() []Tool { return []Tool{Etcd, KubeAPIServer, Kubectl, KubeControllerManager, KubeScheduler} }
+
+// All returns the programs that the tests and the full demo need.
+func All() []Tool {
+	return append(Lab(), Etcd37, Crossplane, CrossplaneCLI, KustomizeController, VersityGW)
+}
+
 // Own is the command of this module that lies in cmd/<name>.
 func Own(name string) Tool {
 	return Tool{Name: name, Dir: ".", Package: modulePath + "/cmd/" + name}
@@ -107,14 +120,15 @@ func Own(name string) Tool {
 
 func kubernetes(name, size string, asks ...string) Tool {
 	return Tool{
-		Name:    name,
-		Dir:     "hack/tools/kubernetes",
-		Package: "k8s.io/kubernetes/cmd/" + name,
-		Module:  "k8s.io/kubernetes",
-		LDFlags: kubernetesVersion,
-		Program: name,
-		Asks:    asks,
-		Size:    size,
+		Name:       name,
+		Dir:        "hack/tools/kubernetes",
+		Package:    "k8s.io/kubernetes/cmd/" + name,
+		Module:     "k8s.io/kubernetes",
+		LDFlags:    kubernetesVersion,
+		QuickBuild: true,
+		Program:    name,
+		Asks:       asks,
+		Size:       size,
 	}
 }
 

@@ -6,6 +6,8 @@
 // module.
 //
 // Either way it is there once, outside the source tree, in $ICHOR_TOOLS_DIR or else in
-// <user cache>/provider-ichor/tools/<name>-<version>-<hash>/; the hash covers the pins and the flags, so that a bumped pin
-// never runs an old binary. It must never start any of the programs, but to ask for a version or a download.
+// <user cache>/provider-ichor/tools/<name>-<version>-<hash>/; the hash covers the pins, build tags and linker flags, so that
+// a bumped pin never runs an old binary.
+//
+// The package must never start a program, except to query its version or to download another program.
 package tools
