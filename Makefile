@@ -13,6 +13,13 @@ VERSION       ?= $(shell git describe --tags --match 'v*' --dirty 2>/dev/null ||
 REGISTRY      ?= registry.example.org/ichor
 XPKG           = $(GO) run ./cmd/xpkg --registry '$(REGISTRY)' --tag '$(VERSION)'
 LDFLAGS        = -s -w -X github.com/maesh/provider-ichor/internal/version.Version=$(VERSION)
+PREPARE        = CGO_ENABLED=0 $(GO) run -trimpath ./internal/test/lab/tools/prepare
+DEMO_COMMANDS  = lab provider talossim ichorctl
+# The short demo compiles without inlining and debug information, like the external programs (see internal/test/lab/tools).
+# Set DEMO_GCFLAGS to an empty value to reuse the objects of make build instead.
+DEMO_GCFLAGS  ?= -gcflags='all=-l -dwarf=false' -gcflags=std=
+# The short path is the default, unless FULL or DEMO_FLAGS selects the chapters.
+DEMO_SHORT     = $(or $(SHORT),$(if $(FULL)$(filter --only% --short,$(DEMO_FLAGS)),,1))
 # Where generated files and what go mod tidy writes lie. A kind that is new shows there as an untracked file, not as a difference.
 GENERATED      = apis package docs/reference go.mod go.sum
 TEST_TIMEOUT  ?= 45m
@@ -32,8 +39,19 @@ help: ## Show this help
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: demo
-demo: build ## Show the main job on embedded parts, each promise a check; SHORT=1 its main road only, KEEP=1 leaves it running
-	@bin/lab demo $(if $(SHORT),--short) $(if $(KEEP),--keep) $(DEMO_FLAGS)
+demo: ## Run the short demo on simulated machines; FULL=1 runs every chapter, KEEP=1 leaves the cluster running
+	@$(MAKE) --no-print-directory $(if $(FULL),build,-j2 demo-tools demo-commands)
+	@bin/lab demo $(if $(DEMO_SHORT),--short) $(if $(KEEP),--keep) $(DEMO_FLAGS)
+
+# These two targets run in parallel, so that one compiles while the other downloads or links. The external programs take longer and
+# are linked one at a time, so they have the higher priority.
+.PHONY: demo-tools demo-commands
+demo-tools:
+	@$(PREPARE)
+
+demo-commands:
+	@echo "building the demo's commands into bin/"
+	@CGO_ENABLED=0 nice $(GO) build -trimpath $(DEMO_GCFLAGS) -ldflags '$(LDFLAGS)' -o bin/ $(addprefix ./cmd/,$(DEMO_COMMANDS))
 
 .PHONY: e2e
 e2e: build tools ## Go a user's way on real Crossplane: install the packages, write a claim, edit it, delete it; each step a check
@@ -80,7 +98,7 @@ talosctl: ## Run an unmodified talosctl against simulated machines and check int
 
 .PHONY: tools
 tools: ## Build the external binaries that tests and the demo need, once
-	@$(GO) run ./cmd/lab tools
+	@$(PREPARE) -all
 
 .PHONY: build
 build: ## Build the commands into bin/
