@@ -17,7 +17,7 @@ PREPARE        = CGO_ENABLED=0 $(GO) run -trimpath ./internal/test/lab/tools/pre
 DEMO_COMMANDS  = lab provider talossim ichorctl
 # The short demo compiles without inlining and debug information, like the external programs (see internal/test/lab/tools).
 # Set DEMO_GCFLAGS to an empty value to reuse the objects of make build instead.
-DEMO_GCFLAGS  ?= -gcflags='all=-l -dwarf=false' -gcflags=std=
+DEMO_GCFLAGS  ?= -gcflags='all=-l -dwarf=false -c=1' -gcflags=std=
 # The short path is the default, unless FULL or DEMO_FLAGS selects the chapters.
 DEMO_SHORT     = $(or $(SHORT),$(if $(FULL)$(filter --only% --short,$(DEMO_FLAGS)),,1))
 # Where generated files and what go mod tidy writes lie. A kind that is new shows there as an untracked file, not as a difference.
@@ -51,7 +51,8 @@ demo-tools:
 
 demo-commands:
 	@echo "building the demo's commands into bin/"
-	@CGO_ENABLED=0 nice $(GO) build -trimpath $(DEMO_GCFLAGS) -ldflags '$(LDFLAGS)' -o bin/ $(addprefix ./cmd/,$(DEMO_COMMANDS))
+	@CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=2GiB nice $(GO) build -trimpath $(DEMO_GCFLAGS) -ldflags '$(LDFLAGS)' \
+		-o bin/ $(addprefix ./cmd/,$(DEMO_COMMANDS))
 
 .PHONY: e2e
 e2e: build tools ## Go a user's way on real Crossplane: install the packages, write a claim, edit it, delete it; each step a check

@@ -156,19 +156,22 @@ func (b builder) build(ctx context.Context, t Tool, version string, flags []stri
 	return nil
 }
 
-// compilerFlags returns the flags that affect only speed. They are not part of the cache key, so a binary that was built without
-// them stays valid. The standard library keeps its defaults: all builds share its objects, and its cryptography stays fast.
-// DEMO_GCFLAGS in the Makefile has the same flags.
-func compilerFlags(t Tool) []string {
-	if !t.QuickBuild {
-		return nil
-	}
-	return []string{"-gcflags=all=-l -dwarf=false", "-gcflags=std="}
+// quickBuildSettings returns the flags and environment of a quick build; the Makefile builds the demo's commands with the same settings.
+// They affect only speed and are not part of the cache key, so a binary that was built without them stays valid.
+//
+// The compiler skips inlining and debug information. It uses one thread per package, because the Go command already runs one compiler
+// per core, and it collects garbage less often. The standard library keeps its default flags, so all builds share its objects.
+func quickBuildSettings() (flags, env []string) {
+	return []string{"-gcflags=all=-l -dwarf=false -c=1", "-gcflags=std="}, []string{"GOGC=400", "GOMEMLIMIT=2GiB"}
 }
 
 // compile a tool into a file, and return what the Go command says.
 func (b builder) compile(ctx context.Context, t Tool, flags []string, into string) ([]byte, error) {
-	command := slices.Concat([]string{"go", "build"}, compilerFlags(t), flags, []string{"-o", into, t.Package})
+	var quickFlags, quickEnv []string
+	if t.QuickBuild {
+		quickFlags, quickEnv = quickBuildSettings()
+	}
+	command := slices.Concat([]string{"go", "build"}, quickFlags, flags, []string{"-o", into, t.Package})
 	if b.ahead {
 		command = append([]string{"nice", "-n", "19"}, command...)
 	}
@@ -178,7 +181,7 @@ func (b builder) compile(ctx context.Context, t Tool, flags []string, into strin
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = interruptGrace
 	// A workspace or a vendor mode of the caller would undo the pins, and cgo would tie the binary to this machine.
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOFLAGS=-mod=readonly -buildvcs=false")
+	cmd.Env = slices.Concat(quickEnv, os.Environ(), []string{"CGO_ENABLED=0", "GOWORK=off", "GOFLAGS=-mod=readonly -buildvcs=false"})
 	// The kernel ends the child with the thread that started it, so that has to last as long.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
