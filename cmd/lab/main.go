@@ -41,7 +41,7 @@ func run(args []string) error {
 	demo := app.Command("demo", "Show the main job and check each step of it. Run it from the root of the source tree.")
 	keep := demo.Flag("keep", "Leave everything running after the demo, until Ctrl-C.").Bool()
 	scale := demo.Flag("scale", "Factor that divides the waits of simulated machines.").Default("40").Int()
-	short := demo.Flag("short", "Run the short path: bring-up, a rollout, a refused delete, a control plane replacement and teardown.").Bool()
+	short := demo.Flag("short", "Run the short path: bring-up, a rollout, a refused delete, a replacement and teardown.").Bool()
 	only := demo.Flag(
 		"only",
 		"Show this chapter only, besides up and down: "+strings.Join(story.Chapters(), ", ")+". May be repeated.",
