@@ -297,15 +297,15 @@ func (d combinations) act(w *healthyCluster, i uint8, s decision.Step) {
 }
 
 // livenessMutants are rules that deadlock a Kubernetes upgrade.
-func livenessMutants() []Mutant {
+func livenessMutants() []mutantSearch {
 	label := combinations{cps: 1, workers: 1, prefetches: func(c configure.Config, node facts.Node) bool {
 		return configure.CanPrefetch(c, node) && !node.Outdated
 	}}
 	drain := combinations{cps: 1, workers: 1, slowDrains: 1, prefetches: func(c configure.Config, node facts.Node) bool {
 		return configure.CanPrefetch(c, node) && !c.Last.Open()
 	}}
-	return []Mutant{
-		seen("a pending Node label delays the image pull", explore(label).found),
-		seen("a deferred drain delays the image pull", explore(drain).found),
+	return []mutantSearch{
+		newSearch("a pending Node label delays the image pull", label),
+		newSearch("a deferred drain delays the image pull", drain),
 	}
 }

@@ -7,13 +7,12 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 )
 
 var (
-	depth = flag.String("model.depth", "short", `how much is explored: "short", under a minute, or "full", some minutes and 4 GiB`)
+	depth = flag.String("model.depth", "short", `how much is explored: "short", or "full" with up to 4 GiB for each core`)
 	out   = flag.String("model.out", "", "file to write the result to, as JSON; none if empty")
 )
 
@@ -264,8 +263,29 @@ var full = []config{
 	},
 }
 
-// TestModel explores every config with the rules as the product keeps them, and every rule broken. All of it is printed.
+// TestModel explores each configuration with the product's rules, and each mutant until it violates a rule. The explorations share no
+// state and run as parallel subtests, so -parallel limits the memory use and -run selects rows.
 func TestModel(t *testing.T) {
+	checks, searches := rowChecks(t), mutantSearches()
+	r := Result{Rules: rulesChecked, Rows: make([]Row, len(checks)), Mutants: make([]Mutant, len(searches))}
+	t.Cleanup(func() { report(t, r) })
+	for i, c := range checks {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			r.Rows[i] = c.run(t)
+		})
+	}
+	for i, s := range searches {
+		t.Run("mutant: "+s.name, func(t *testing.T) {
+			t.Parallel()
+			r.Mutants[i] = s.run(t)
+		})
+	}
+}
+
+// rowChecks returns the configurations that -model.depth selects.
+func rowChecks(t *testing.T) []rowCheck {
+	t.Helper()
 	configs, dawnFaults, locks, changes, asked := short, uint8(2), sharingShort, rolloutShort, operationsShort
 	switch *depth {
 	case "short":
@@ -274,58 +294,94 @@ func TestModel(t *testing.T) {
 	default:
 		t.Fatalf("-model.depth is %q; it may be short or full", *depth)
 	}
-	r := Result{Rules: rulesChecked}
+	var all []rowCheck
 	for _, c := range configs {
-		r.Rows = append(r.Rows, explored(t, c.name, newChecker(c, rules{})))
+		all = append(all, newCheck(c.name, newChecker(c, rules{})))
 	}
-	r.Rows = append(r.Rows, explored(t, "3 that wait for their etcd", dawns{faults: dawnFaults}))
-	for _, name := range slices.Sorted(maps.Keys(locks)) {
-		r.Rows = append(r.Rows, explored(t, name, locks[name]))
-	}
+	all = append(all, newCheck("3 that wait for their etcd", dawns{faults: dawnFaults}))
+	all = append(all, newChecks(locks)...)
 	for _, name := range slices.Sorted(maps.Keys(changes)) {
 		d := changes[name]
 		d.known = map[rollQuestion]answer{}
-		r.Rows = append(r.Rows, explored(t, name, d))
+		all = append(all, newCheck(name, d))
 	}
-	r.Rows = append(r.Rows, explored(t, "all changes combined, 1 and 1", combinations{cps: 1, workers: 1, slowDrains: 1}))
+	all = append(all, newCheck("all changes combined, 1 and 1", combinations{cps: 1, workers: 1, slowDrains: 1}))
 	if *depth == "full" {
-		r.Rows = append(r.Rows, explored(t, "all changes in one edit, 3 and 1", combinations{cps: 3, workers: 1, oneEdit: true}),
-			explored(t, "all changes in one edit, 1 and 2", combinations{cps: 1, workers: 2, slowDrains: 1, oneEdit: true}))
+		all = append(all, newCheck("all changes in one edit, 3 and 1", combinations{cps: 3, workers: 1, oneEdit: true}),
+			newCheck("all changes in one edit, 1 and 2", combinations{cps: 1, workers: 2, slowDrains: 1, oneEdit: true}))
 	}
-	r.Rows = append(r.Rows, asked.explored(t)...)
-	for _, m := range mutants() {
-		r.Mutants = append(r.Mutants, m.hunt())
-	}
-	r.Mutants = slices.Concat(r.Mutants, lockMutants(), rolloutMutants(), livenessMutants(), operationMutants())
-	for _, m := range r.Mutants {
-		t.Logf("%s: %s\n\t%s", m.Name, m.Rule, strings.Join(m.Story, "\n\t"))
-		if m.Rule == "" {
-			t.Errorf("mutant %q was not found", m.Name)
-		}
-	}
-	t.Logf("\n%s", r.Table())
-	if err := write(r); err != nil {
-		t.Fatal(err)
-	}
+	return append(all, asked.checks()...)
 }
 
-// explored is one row, and fails the test with a story if a rule is broken.
-func explored[S comparable](t *testing.T, name string, s system[S]) Row {
-	t.Helper()
-	begun := time.Now()
-	x := explore(s)
-	row := Row{Config: name, States: len(x.hashes), Transitions: x.transitions, Seconds: time.Since(begun).Seconds()}
-	switch s := any(s).(type) {
-	case *checker:
-		row.Questions = len(s.judge.known)
-	case rollouts:
-		row.Questions = len(s.known)
+func mutantSearches() []mutantSearch {
+	var all []mutantSearch
+	for _, m := range mutants() {
+		all = append(all, m.search())
 	}
-	if x.found != nil {
-		row.Violation = x.found.rule
-		t.Errorf("%s: %s", name, x.found)
+	return slices.Concat(all, lockMutants(), rolloutMutants(), livenessMutants(), operationMutants())
+}
+
+// A rowCheck explores one configuration completely. It fails the test with a trace if a rule is violated.
+type rowCheck struct {
+	name string
+	run  func(*testing.T) Row
+}
+
+func newCheck[S comparable](name string, s system[S]) rowCheck {
+	return rowCheck{name, func(t *testing.T) Row {
+		begun := time.Now()
+		x := explore(s)
+		row := Row{Config: name, States: len(x.hashes), Transitions: x.transitions, Seconds: time.Since(begun).Seconds()}
+		switch s := any(s).(type) {
+		case *checker:
+			row.Questions = len(s.judge.known)
+		case rollouts:
+			row.Questions = len(s.known)
+		}
+		s = nil // Releases the cached decisions.
+		if x.found != nil {
+			row.Violation = x.found.rule
+			t.Error(x.found)
+		}
+		return row
+	}}
+}
+
+// newChecks returns one check for each system, sorted by name.
+func newChecks[S comparable, T system[S]](systems map[string]T) (all []rowCheck) {
+	for _, name := range slices.Sorted(maps.Keys(systems)) {
+		all = append(all, newCheck(name, system[S](systems[name])))
 	}
-	return row
+	return all
+}
+
+// A mutantSearch explores a mutant until the first violation. It fails the test if there is none.
+type mutantSearch struct {
+	name string
+	run  func(*testing.T) Mutant
+}
+
+func newSearch[S comparable](name string, s system[S]) mutantSearch {
+	return mutantSearch{name, func(t *testing.T) Mutant {
+		found := explore(s).found
+		s = nil // Releases the cached decisions.
+		if found == nil {
+			t.Error("the mutant was not found")
+			return Mutant{Name: name}
+		}
+		t.Log(found)
+		return Mutant{Name: name, Rule: found.rule, Story: found.story}
+	}}
+}
+
+// report logs and writes the result, without the subtests that -run excluded.
+func report(t *testing.T, r Result) {
+	r.Rows = slices.DeleteFunc(r.Rows, func(row Row) bool { return row.Config == "" })
+	r.Mutants = slices.DeleteFunc(r.Mutants, func(m Mutant) bool { return m.Name == "" })
+	t.Logf("\n%s", r.Table())
+	if err := write(r); err != nil {
+		t.Error(err)
+	}
 }
 
 func write(r Result) error {

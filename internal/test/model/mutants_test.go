@@ -239,8 +239,8 @@ func mutants() []mutant {
 }
 
 // lockMutants are the rules of the lock that is held alone or together.
-func lockMutants() []Mutant {
-	var all []Mutant
+func lockMutants() []mutantSearch {
+	var all []mutantSearch
 	for _, m := range []struct {
 		name   string
 		broken lockBlunder
@@ -251,23 +251,15 @@ func lockMutants() []Mutant {
 		{"who waited and vanished is waited for", keepsDeadMarks},
 		{"who gives the lock back drops another's slot", dropsAnother},
 	} {
-		all = append(all, seen(m.name, explore(sharing{together: 3, alone: 1, replicas: 1, faults: 1, broken: m.broken}).found))
+		all = append(all, newSearch(m.name, sharing{together: 3, alone: 1, replicas: 1, faults: 1, broken: m.broken}))
 	}
 	return all
 }
 
-// hunt explores until something shows.
-func (m mutant) hunt() Mutant {
+// search returns the search for a violation by m.
+func (m mutant) search() mutantSearch {
 	if m.dawn != 0 {
-		return seen(m.name, explore(dawns{faults: 2, broken: m.dawn}).found)
+		return newSearch(m.name, dawns{faults: 2, broken: m.dawn})
 	}
-	return seen(m.name, explore(newChecker(m.in, m.rules)).found)
-}
-
-// seen is what was found of a mutant, if anything was.
-func seen(name string, f *finding) Mutant {
-	if f == nil {
-		return Mutant{Name: name}
-	}
-	return Mutant{Name: name, Rule: f.rule, Story: f.story}
+	return newSearch(m.name, newChecker(m.in, m.rules))
 }

@@ -1,9 +1,7 @@
 package model
 
 import (
-	"maps"
 	"slices"
-	"testing"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/operation"
@@ -69,26 +67,16 @@ type operations struct {
 	turnovers map[string]turnovers
 }
 
-func (o operations) explored(t *testing.T) []Row {
-	t.Helper()
-	return slices.Concat(exploredAll(t, o.errands), exploredAll(t, o.rescues), exploredAll(t, o.turnovers))
-}
-
-// exploredAll are the rows of some systems, in the order of their names.
-func exploredAll[S comparable, T system[S]](t *testing.T, all map[string]T) (rows []Row) {
-	t.Helper()
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		rows = append(rows, explored(t, name, system[S](all[name])))
-	}
-	return rows
+func (o operations) checks() []rowCheck {
+	return slices.Concat(newChecks(o.errands), newChecks(o.rescues), newChecks(o.turnovers))
 }
 
 // operationMutants are the rules of operations, each broken in turn.
-func operationMutants() []Mutant {
+func operationMutants() []mutantSearch {
 	return slices.Concat(errandMutants(), rescueMutants(), rotationMutants())
 }
 
-func errandMutants() (all []Mutant) {
+func errandMutants() (all []mutantSearch) {
 	with := func(d errands, b errandBlunder) errands { d.broken = b; return d }
 	lying := func(d errands, about func(f facts.Cluster, o *operation.Operation) facts.Cluster) errands {
 		d.show = func(f facts.Cluster, o operation.Operation) (facts.Cluster, operation.Operation) {
@@ -136,12 +124,12 @@ func errandMutants() (all []Mutant) {
 		{"nobody uncordons who had his turn", with(reboots, leavesTheCordon)},
 		{"an operation that is over keeps the lock", with(reboots, keepsTheLock)},
 	} {
-		all = append(all, seen(m.name, explore(m.in).found))
+		all = append(all, newSearch(m.name, m.in))
 	}
 	return all
 }
 
-func rescueMutants() (all []Mutant) {
+func rescueMutants() (all []mutantSearch) {
 	for _, m := range []struct {
 		name   string
 		broken rescueBlunder
@@ -155,8 +143,8 @@ func rescueMutants() (all []Mutant) {
 		{"who has just booted with data counts as wiped", takesPreparingForEmpty},
 		{"a member that does not respond is wiped without a copy", skipsUnresponsiveMember},
 	} {
-		all = append(all, seen(m.name, explore(rescues{replicas: 1, faults: 1, broken: m.broken}).found))
+		all = append(all, newSearch(m.name, rescues{replicas: 1, faults: 1, broken: m.broken}))
 	}
 	outdated := rescues{replicas: 1, faults: 2, broken: trustsOutdatedCopy}
-	return append(all, seen("a copy from before later writes counts as current", explore(outdated).found))
+	return append(all, newSearch("a copy from before later writes counts as current", outdated))
 }

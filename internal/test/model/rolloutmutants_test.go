@@ -46,7 +46,7 @@ func ofOthers(about func(c *facts.Config, f facts.Cluster, change string)) func(
 }
 
 // rolloutMutants are the rules of a change that reaches one machine after the other.
-func rolloutMutants() []Mutant {
+func rolloutMutants() []mutantSearch {
 	small := rollouts{cps: 1, workers: 2, replicas: 1, faults: 1, plan: []uint8{0, 1}, wrong: bit(1)}
 	good := rollouts{cps: 1, workers: 2, replicas: 1, plan: []uint8{0, 1}}
 	unconfirmed := rollouts{cps: 1, workers: 1, replicas: 1, plan: []uint8{0, 1}, unconfirmed: true}
@@ -58,7 +58,7 @@ func rolloutMutants() []Mutant {
 		d.show = ofOthers(about)
 		return d
 	}
-	var all []Mutant
+	var all []mutantSearch
 	for _, m := range []struct {
 		name string
 		in   rollouts
@@ -81,7 +81,7 @@ func rolloutMutants() []Mutant {
 		{"kubelets do not wait for all API servers", with(kubernetes, hurriesKubelets)},
 	} {
 		m.in.known = map[rollQuestion]answer{}
-		all = append(all, seen(m.name, explore(m.in).found))
+		all = append(all, newSearch(m.name, m.in))
 	}
 	return all
 }

@@ -455,7 +455,7 @@ func (d turnovers) tells(what string, i, r uint8) action {
 }
 
 // rotationMutants breaks each rule of a rotation in turn.
-func rotationMutants() (all []Mutant) {
+func rotationMutants() (all []mutantSearch) {
 	lying := func(d turnovers, about func(f *facts.Cluster, r *rotation.Rotation)) turnovers {
 		d.replicas = 1
 		d.show = func(f facts.Cluster, r rotation.Rotation) (facts.Cluster, rotation.Rotation) {
@@ -501,7 +501,7 @@ func rotationMutants() (all []Mutant) {
 		})},
 		{"a control plane starts phase Drop before it is recorded", turnovers{replicas: 1, hidden: true, broken: ignoresUnrecordedDrop}},
 	} {
-		all = append(all, seen(m.name, explore(m.in).found))
+		all = append(all, newSearch(m.name, m.in))
 	}
 	return all
 }
