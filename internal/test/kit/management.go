@@ -7,6 +7,8 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	clienttesting "k8s.io/client-go/testing"
 	testclock "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -15,8 +17,14 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// FakeManagement is the API server of a management cluster in memory. It knows no more kinds than the provider writes: it goes
-// through all that it knows at each write.
+// FakeBuilder returns a builder of fake clients that do not support server-side apply. The default tracker maintains managed
+// fields, for which it builds a REST mapper of the whole scheme on every write.
+func FakeBuilder(s *runtime.Scheme) *fake.ClientBuilder {
+	tracker := clienttesting.NewObjectTracker(s, serializer.NewCodecFactory(s).UniversalDecoder())
+	return fake.NewClientBuilder().WithScheme(s).WithObjectTracker(tracker)
+}
+
+// FakeManagement returns an in-memory API server of a management cluster, with the kinds that the provider writes.
 func FakeManagement(t *testing.T, f interceptor.Funcs) client.WithWatch {
 	t.Helper()
 	return interceptor.NewClient(FakeIndexed(t), f)
@@ -31,7 +39,7 @@ func FakeIndexed(t *testing.T) client.WithWatch {
 	if err := v1alpha1.SchemeBuilder.AddToScheme(s); err != nil {
 		t.Fatal(err)
 	}
-	return fake.NewClientBuilder().WithScheme(s).
+	return FakeBuilder(s).
 		WithStatusSubresource(&v1alpha1.TalosMachine{}, &v1alpha1.TalosCluster{}, &v1alpha1.TalosOperation{}, &v1alpha1.ClusterProviderConfig{}).
 		Build()
 }
