@@ -108,7 +108,9 @@ type testCluster struct {
 
 func newTestCluster(t *testing.T, endpoint string) *testCluster {
 	t.Helper()
-	bundle, err := secrets.NewBundle(secrets.NewFixedClock(time.Now().Add(-time.Minute)), config.TalosVersion1_13)
+	// An RSA key takes seconds to generate. The workload package tests that key format.
+	clock := secrets.NewFixedClock(time.Now().Add(-time.Minute))
+	bundle, err := secrets.NewBundle(clock, config.TalosVersion1_13, secrets.WithECDSAServiceAccountKey())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
@@ -47,10 +48,13 @@ func within(t *testing.T, what string, ok func() bool) {
 	}
 }
 
+// testBundle is shared by all tests, because its RSA key takes seconds to generate.
+var testBundle = sync.OnceValues(func() (*secrets.Bundle, error) { return secrets.NewBundle(secrets.NewFixedClock(time.Now()), nil) })
+
 // newPKI is what Talos generates for a cluster, key formats included.
 func newPKI(t *testing.T) PKI {
 	t.Helper()
-	bundle, err := secrets.NewBundle(secrets.NewFixedClock(time.Now()), nil)
+	bundle, err := testBundle()
 	if err != nil {
 		t.Fatal(err)
 	}
