@@ -17,8 +17,13 @@ import (
 // TestDecisionsAreCovered demands that the tests of decide reach each of its statements: a guard that no test reaches is one
 // that nobody would miss. They run once more for it, in their short form, and without the race detector: decide is pure.
 func TestDecisionsAreCovered(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs the tests of decide a second time")
+	}
 	profile := filepath.Join(t.TempDir(), "cover.out")
-	args := append([]string{"test", "-short", "-coverpkg=./internal/decide/...", "-coverprofile=" + profile}, decides(asIs(t))...)
+	flags := slices.DeleteFunc(buildFlags(), func(flag string) bool { return flag == "-race" })
+	args := slices.Concat([]string{"test", "-short", "-vet=off", "-coverpkg=./internal/decide/...", "-coverprofile=" + profile},
+		flags, decides(asIs(t)))
 	cmd := exec.CommandContext(t.Context(), "go", args...) //nolint:gosec // Nothing in it comes from elsewhere.
 	cmd.Dir = filepath.Join("..", "..", "..")
 	if out, err := cmd.CombinedOutput(); err != nil {

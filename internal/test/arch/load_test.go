@@ -67,7 +67,7 @@ func load(t *testing.T, over map[string]string) *tree {
 	}
 	tr := &tree{root: root, fset: token.NewFileSet(), graph: map[string]*packages.Package{}, files: map[string]file{}}
 	config := packages.Config{
-		Context: t.Context(), Dir: root, Fset: tr.fset, Overlay: overlay, BuildFlags: raceFlag(),
+		Context: t.Context(), Dir: root, Fset: tr.fset, Overlay: overlay, BuildFlags: buildFlags(),
 		Mode: packages.NeedName | packages.NeedFiles | packages.NeedImports | packages.NeedTypes | packages.NeedSyntax | packages.NeedTypesInfo,
 	}
 	tr.packages = mustLoad(t, config)
@@ -91,14 +91,12 @@ func mustLoad(t *testing.T, config packages.Config) []*packages.Package {
 	return pkgs
 }
 
-// raceFlag has dependencies taken from the build cache that the tests themselves filled, or a thousand packages would be
-// compiled once more.
-func raceFlag() []string {
+// buildFlags returns the flags of this test binary that select a build cache. With other flags, all dependencies are compiled again.
+func buildFlags() []string {
 	info, ok := debug.ReadBuildInfo()
-	if ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		return []string{"-race"}
-	}
-	return nil
+	return slices.DeleteFunc([]string{"-race", "-trimpath"}, func(flag string) bool {
+		return !ok || !slices.Contains(info.Settings, debug.BuildSetting{Key: flag, Value: "true"})
+	})
 }
 
 func (t *tree) parse(tb testing.TB, overlay map[string][]byte) {
