@@ -43,9 +43,12 @@ func keys(t *testing.T) Keys {
 	return k
 }
 
-// stores are all of them: a directory, and a bucket of a real S3 service.
+// stores returns a directory and, without -short, a bucket of a real S3 service.
 func stores(t *testing.T) map[string]Store {
 	t.Helper()
+	if testing.Short() {
+		return map[string]Store{"Directory": Directory(t.TempDir())}
+	}
 	service, err := s3.Start(t.Context(), t.TempDir(), "etcd", os.Stderr)
 	if err != nil {
 		t.Fatal(err)

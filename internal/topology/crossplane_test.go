@@ -42,6 +42,9 @@ type bench struct {
 // newBench builds Crossplane if it is not there, and serves the function.
 func newBench(t *testing.T) *bench {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("needs Crossplane")
+	}
 	paths, err := tools.Ensure(t.Context(), os.Stderr, tools.Crossplane, tools.CrossplaneCLI)
 	if err != nil {
 		t.Fatal(err)

@@ -381,6 +381,9 @@ func TestSavedPackagesCanBePushedByOthers(t *testing.T) {
 
 // TestProvider builds the real provider, for one architecture: it is the content that is looked at.
 func TestProvider(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds the provider")
+	}
 	o := options("../..")
 	o.Architectures = []string{"amd64"}
 	image := imageFor(t, build(t, o, Provider), "amd64")
@@ -432,6 +435,9 @@ func TestProvider(t *testing.T) {
 // TestEveryPackage builds the real packages that TestProvider does not look at: Crossplane's linter finds nothing wrong, and
 // both say what they can do.
 func TestEveryPackage(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds the function")
+	}
 	o := options("../..")
 	o.Architectures = []string{"amd64"}
 	for _, p := range []Package{Function, Configuration} {

@@ -42,6 +42,7 @@ import (
 // TestRestoreWithRealEtcd restores a cluster whose only survivor was restarted without a quorum. A key that was written after the last
 // snapshot must survive.
 func TestRestoreWithRealEtcd(t *testing.T) {
+	kit.SkipIfShort(t)
 	s := newSimulation(t)
 	survivor := s.fleet.Machines()[0]
 	api := s.access.Machine(survivor.Address().String())

@@ -25,6 +25,9 @@ type browser struct {
 // browse starts one. Without Chromium it skips the test, unless ICHOR_BROWSER=required says that there has to be one.
 func browse(t *testing.T) *browser {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("needs Chromium")
+	}
 	program, err := exec.LookPath("chromium")
 	switch {
 	case err == nil:

@@ -24,6 +24,9 @@ import (
 // TestChangedEndpointLocksNobodyOut runs two real API servers of one cluster, as while another endpoint is rolled out: one does not know of
 // it yet. Kubeconfigs and the tokens of pods must work at both, whichever endpoint or server they are from.
 func TestChangedEndpointLocksNobodyOut(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs etcd and kube-apiserver")
+	}
 	binaries, err := labkube.EnsureBinaries(t.Context(), os.Stderr)
 	if err != nil {
 		t.Fatal(err)

@@ -42,9 +42,18 @@ func Controllers(poll time.Duration) controller.Options {
 	return o
 }
 
-// Management starts the API server of a management cluster, and stops it after the test.
+// SkipIfShort skips a test that needs an external program or real etcd members in a run with -short, such as make test-unit.
+func SkipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("needs an external program")
+	}
+}
+
+// Management starts the API server of a management cluster, and stops it after the test. It skips the test in a run with -short.
 func Management(ctx context.Context, t *testing.T, o labkube.Options) *labkube.ControlPlane {
 	t.Helper()
+	SkipIfShort(t)
 	var err error
 	if o.Binaries, err = labkube.EnsureBinaries(ctx, os.Stderr); err != nil {
 		t.Fatalf("cannot build the API server: %v", err)

@@ -69,6 +69,9 @@ func host(i int) string { return fmt.Sprintf("127.0.0.%d", i+1) }
 // startEtcd starts three members of one etcd, whose clients need a certificate of this authority.
 func startEtcd(t *testing.T, ca labkube.KeyPair) (members []*labkube.Process, endpoints []string) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("needs etcd")
+	}
 	binaries, err := labkube.EnsureBinaries(t.Context(), io.Discard)
 	if err != nil {
 		t.Fatal(err)
