@@ -71,14 +71,12 @@ func explore[S comparable](s system[S]) *space[S] {
 	x := &space[S]{system: s, seed: maphash.MakeSeed(), number: map[uint64]uint32{}}
 	frontier := []S{s.canon(s.begin())}
 	x.add(frontier[0], 0)
-	for len(frontier) > 0 {
-		var next []S
+	for next := []S(nil); len(frontier) > 0; frontier, next = next, frontier[:0] {
 		for _, w := range frontier {
 			if next = x.visit(w, next); x.found != nil {
 				return x
 			}
 		}
-		frontier = next
 	}
 	x.from = append(x.from, uint32(len(x.ends)))
 	x.progress()

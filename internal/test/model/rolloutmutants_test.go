@@ -15,7 +15,7 @@ var (
 		"changes, 1 and 2, two mistakes": {
 			cps: 1, workers: 2, replicas: 1, plan: []uint8{0, 1, 2, 3}, wrong: bit(1) | bit(2), silent: true,
 		},
-		"changes, 1 and 2, left unconfirmed": {cps: 1, workers: 2, replicas: 1, plan: []uint8{0, 1}, unconfirmed: true},
+		"changes, 1 and 1, left unconfirmed": {cps: 1, workers: 1, replicas: 1, plan: []uint8{0, 1}, unconfirmed: true},
 		"Talos, 3 and 1":                     {cps: 3, workers: 1, replicas: 1, plan: []uint8{0, 1}, of: talosVersions},
 		"Talos, 1 and 1, in one call":        {cps: 1, workers: 1, replicas: 1, faults: 1, plan: []uint8{0, 1}, of: talosVersions, legacy: true},
 		"Talos, 1 and 1, a bad version":      {cps: 1, workers: 1, replicas: 1, plan: []uint8{0, 1, 2}, wrong: bit(1), of: talosVersions},
@@ -24,6 +24,7 @@ var (
 	rolloutFull = map[string]rollouts{
 		"changes, 1 and 3":                          {cps: 1, workers: 3, replicas: 1, plan: []uint8{0, 1}},
 		"changes, 1 and 2, a mistake and one fault": {cps: 1, workers: 2, replicas: 1, faults: 1, plan: []uint8{0, 1, 2}, wrong: bit(1)},
+		"changes, 1 and 2, left unconfirmed":        {cps: 1, workers: 2, replicas: 1, plan: []uint8{0, 1}, unconfirmed: true},
 		"Talos, 1 and 2, one fault":                 {cps: 1, workers: 2, replicas: 1, faults: 1, plan: []uint8{0, 1}, of: talosVersions},
 		"Talos, 1 and 1, a bad version and one fault": {
 			cps: 1, workers: 1, replicas: 1, faults: 1, plan: []uint8{0, 1, 2}, wrong: bit(1), of: talosVersions,
