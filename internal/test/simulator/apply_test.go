@@ -49,8 +49,7 @@ func configBytes(t *testing.T, c *client.Client, id string) string {
 }
 
 func TestApplyModesOfRunningMode(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	admin, base := c.client(t, m), m.InstalledConfig()
@@ -136,8 +135,7 @@ func TestApplyModesOfRunningMode(t *testing.T) {
 }
 
 func TestTry(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	reboot(t, c, m) // The machine must have booted from disk.
@@ -192,8 +190,7 @@ func TestTry(t *testing.T) {
 }
 
 func TestPowerCutLosesWhatIsNotWritten(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	base := string(m.InstalledConfig())
@@ -211,8 +208,7 @@ func TestPowerCutLosesWhatIsNotWritten(t *testing.T) {
 // TestInstalledFromConfiguration covers settings whose effect depends on the configuration that a machine was installed with.
 func TestInstalledFromConfiguration(t *testing.T) {
 	const encryption = "---\napiVersion: v1alpha1\nkind: VolumeConfig\nname: STATE\nencryption: {provider: luks2, keys: [{slot: 0, nodeID: {}}]}\n"
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	base := m.InstalledConfig()

@@ -13,8 +13,7 @@ import (
 
 // TestConfigurationOfDocuments brings up a machine with a configuration as Talos 1.14 generates it, which an older one refuses.
 func TestConfigurationOfDocuments(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	data := c.config(t, machinetype.TypeControlPlane, generate.WithVersionContract(config.TalosVersion1_14),
 		generate.WithInstallImage(factoryImage(schematicA, "v1.14.1")))

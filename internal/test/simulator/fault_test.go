@@ -147,8 +147,7 @@ func TestFaultsOfIdentity(t *testing.T) {
 
 // TestCanceledBootstrap checks that a Bootstrap call that ends while the etcd service stops leaves the service stopped and without data.
 func TestCanceledBootstrap(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	cp := configured(t, f, c, "cp", machinetype.TypeControlPlane)
 	isIn := func(want string) func() bool {
@@ -176,8 +175,7 @@ func TestCanceledBootstrap(t *testing.T) {
 }
 
 func TestFaultsOfBootstrap(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	cp := configured(t, f, c, "cp", machinetype.TypeControlPlane)
 	worker := configured(t, f, c, "w", machinetype.TypeWorker)
@@ -224,8 +222,7 @@ func TestNothingToBoot(t *testing.T) {
 }
 
 func TestMachineOfAnotherCluster(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := configured(t, f, c, "cp", machinetype.TypeControlPlane)
 	version := func(ctx context.Context, c *client.Client) error { _, err := c.Version(ctx); return err }

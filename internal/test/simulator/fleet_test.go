@@ -52,8 +52,13 @@ func freeSubnet(t *testing.T) netip.Prefix {
 	return netip.Prefix{}
 }
 
+// newTestFleet returns a fleet in its own subnet, and marks the test as parallel because it mostly waits. A test runs alone if it starts
+// API servers, or if it uses a light fleet, whose tests measure the whole process.
 func newTestFleet(t *testing.T, opts Options) *Fleet {
 	t.Helper()
+	if !opts.Kubernetes && !opts.Light {
+		t.Parallel()
+	}
 	opts.Dir = t.TempDir()
 	opts.Subnet = freeSubnet(t)
 	if opts.Scale == 0 {
@@ -71,6 +76,14 @@ func newTestFleet(t *testing.T, opts Options) *Fleet {
 			t.Error(err)
 		}
 	})
+	return f
+}
+
+// newFakeEtcdFleet returns a fleet whose control plane nodes run no real etcd members.
+func newFakeEtcdFleet(t *testing.T) *Fleet {
+	t.Helper()
+	f := newTestFleet(t, Options{})
+	useFakeEtcd(f)
 	return f
 }
 

@@ -52,8 +52,7 @@ func unmet(name, text string) func(*Machine) bool {
 }
 
 func TestConfigurationThatBreaksTheKubelet(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	admin, base := c.client(t, m), m.InstalledConfig()
@@ -103,8 +102,7 @@ func TestConfigurationThatBreaksTheKubelet(t *testing.T) {
 
 // TestKubeletSpecFollowsTheConfiguration reads the resource as talosctl does.
 func TestKubeletSpecFollowsTheConfiguration(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	admin, base := c.client(t, m), m.InstalledConfig()
@@ -141,8 +139,7 @@ func TestKubeletSpecFollowsTheConfiguration(t *testing.T) {
 }
 
 func TestConfigurationThatBreaksTheControlPlane(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	admin, base := c.client(t, m), m.InstalledConfig()

@@ -18,8 +18,7 @@ import (
 // TestKubeletKeepsItsClientCertificate rotates the Kubernetes CA. A worker that drops the old CA before the API server stays ready. A
 // worker that has not dropped it yet is rejected by the API server until it does.
 func TestKubeletKeepsItsClientCertificate(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	machines := startCluster(t, f, c, "cp1", "w1", "w2")
 	plane, early, late := machines[0], machines[1], machines[2]

@@ -63,8 +63,7 @@ func getResource(kind resource.Type, ns resource.Namespace, id resource.ID) func
 }
 
 func TestMaintenanceMode(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	m := addMachine(t, f, MachineSpec{Name: "m"})
 	awaitStage(t, m, "maintenance")
 	c := insecure(t, m)
@@ -119,8 +118,7 @@ func TestMaintenanceMode(t *testing.T) {
 }
 
 func TestMaintenanceModeOf112(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	m := addMachine(t, f, MachineSpec{Name: "m", TalosVersion: "v1.12.4"})
 	awaitStage(t, m, "maintenance")
 	c := newTestCluster(t, endpointOf(f))
@@ -175,8 +173,7 @@ func TestMaintenanceModeOf112(t *testing.T) {
 }
 
 func TestBadConfigurations(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	m := addMachine(t, f, MachineSpec{Name: "m"})
 	awaitStage(t, m, "maintenance")
 	c := newTestCluster(t, endpointOf(f))

@@ -14,8 +14,7 @@ import (
 
 // TestManifestsFollowTheConfiguration wants what a control plane carries for Kubernetes to change with what it runs, and at once.
 func TestManifestsFollowTheConfiguration(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := configured(t, f, c, "cp", machinetype.TypeControlPlane)
 	api := c.client(t, m)

@@ -122,8 +122,7 @@ func TestConfigurationThatCutsAMachineOff(t *testing.T) {
 
 // TestAddressOfAnotherMachine gives one machine the address of another one, which loses connections as long as that lasts.
 func TestAddressOfAnotherMachine(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	owner := configured(t, f, c, "owner", machinetype.TypeControlPlane)
 	intruder := configured(t, f, c, "intruder", machinetype.TypeControlPlane)

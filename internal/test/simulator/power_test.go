@@ -15,8 +15,7 @@ import (
 const newInstaller = "ghcr.io/siderolabs/installer:v1.13.10"
 
 func TestRebootAndShutdown(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	admin, boot, config := c.client(t, m), m.BootID(), string(m.InstalledConfig())
@@ -66,8 +65,7 @@ func readBootID(t *testing.T, c *client.Client) string {
 }
 
 func TestUpgradeTheOldWay(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	upgrade := func(image string, opts ...client.UpgradeOption) error {
@@ -109,8 +107,7 @@ func TestUpgradeTheOldWay(t *testing.T) {
 }
 
 func TestUpgradeTheNewWay(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	admin := c.client(t, m)

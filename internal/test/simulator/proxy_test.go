@@ -14,8 +14,7 @@ import (
 )
 
 func TestForwarding(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	cp := configured(t, f, c, "cp", machinetype.TypeControlPlane)
 	worker := configured(t, f, c, "w", machinetype.TypeWorker)

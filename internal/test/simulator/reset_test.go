@@ -123,8 +123,7 @@ func wipe(labels ...string) *machine.ResetRequest {
 }
 
 func TestResetToMaintenance(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	admin, boot, config := c.client(t, m), m.BootID(), m.InstalledConfig()
@@ -171,8 +170,7 @@ func TestResetThatDoesNotWipe(t *testing.T) {
 		{"the wipe fails", FaultWipeFails, false},
 	} {
 		t.Run(tc.reason, func(t *testing.T) {
-			f := newTestFleet(t, Options{})
-			useFakeEtcd(f)
+			f := newFakeEtcdFleet(t)
 			c := newTestCluster(t, endpointOf(f))
 			m := bootstrapped(t, f, c, "cp")
 			admin, boot, config := c.client(t, m), m.BootID(), string(m.InstalledConfig())
@@ -206,8 +204,7 @@ func TestResetThatDoesNotWipe(t *testing.T) {
 }
 
 func TestResetThatIsRefused(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	admin, boot := c.client(t, m), m.BootID()
@@ -258,8 +255,7 @@ func resetCall(r *machine.ResetRequest) func(context.Context, *client.Client) er
 }
 
 func TestRebootCancelsReset(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	admin, boot := c.client(t, m), m.BootID()
@@ -286,8 +282,7 @@ func TestRebootCancelsReset(t *testing.T) {
 }
 
 func TestResetOfOneThing(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 

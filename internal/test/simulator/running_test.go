@@ -65,8 +65,7 @@ func clientCert(t *testing.T, ca *x509.PEMEncodedCertificateAndKey, opts ...x509
 }
 
 func TestTLSOfRunningMode(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c, other := newTestCluster(t, endpointOf(f)), newTestCluster(t, endpointOf(f))
 	m := configured(t, f, c, "cp", machinetype.TypeControlPlane)
 	address, os := m.Address().String(), c.bundle.Certs.OS
@@ -120,8 +119,7 @@ func TestTLSOfRunningMode(t *testing.T) {
 }
 
 func TestRolesOfRunningMode(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := configured(t, f, c, "cp", machinetype.TypeControlPlane)
 
@@ -179,8 +177,7 @@ func TestRolesOfRunningMode(t *testing.T) {
 }
 
 func TestReadingBack(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := configured(t, f, c, "cp", machinetype.TypeControlPlane)
 	ctx, admin := testContext(t), c.client(t, m)

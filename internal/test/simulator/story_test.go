@@ -11,8 +11,7 @@ import (
 
 // TestFromBlankToRunning is the life of a machine from its first boot to a node that is ready, through the real client.
 func TestFromBlankToRunning(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	m := addMachine(t, f, MachineSpec{Name: "cp1"})
 	awaitStage(t, m, "maintenance")
 	c, ctx, boot := newTestCluster(t, endpointOf(f)), testContext(t), m.BootID()

@@ -21,8 +21,7 @@ import (
 
 // TestSupportBundle asks for all that `talosctl support` collects of a machine, through another one as it does.
 func TestSupportBundle(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	via, m := bootstrapped(t, f, c, "cp"), configured(t, f, c, "w", machinetype.TypeWorker)
 	cl, ctx := c.client(t, via), client.WithNode(testContext(t), m.Address().String())
@@ -73,8 +72,7 @@ func checkRead(t *testing.T, cl *client.Client, ctx context.Context, path string
 
 // TestAuthorities wants the resources that `talosctl rotate-ca` begins with: a worker has nobody's key.
 func TestAuthorities(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	cp, w := bootstrapped(t, f, c, "cp"), configured(t, f, c, "w", machinetype.TypeWorker)
 	for _, m := range []*Machine{cp, w} {
@@ -98,8 +96,7 @@ func TestAuthorities(t *testing.T) {
 
 // TestOldImageCalls are those of Talos 1.12, which `talosctl upgrade-k8s` makes of every version.
 func TestOldImageCalls(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := configured(t, f, c, "cp", machinetype.TypeControlPlane)
 	const image = "registry.example.org/kubelet:v1.36.3"

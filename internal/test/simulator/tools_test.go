@@ -51,8 +51,7 @@ func unpack(t *testing.T, r io.Reader) map[string]string {
 }
 
 func TestCopy(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := configured(t, f, c, "cp", machinetype.TypeControlPlane)
 	big := strings.Repeat("0123456789abcdef", copyChunk/8) // of more than one message
@@ -138,8 +137,7 @@ func lines(t *testing.T, stream interface{ Recv() (*common.Data, error) }, until
 }
 
 func TestLogs(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := configured(t, f, c, "cp", machinetype.TypeControlPlane)
 	ctx, cl := testContext(t), c.client(t, m)
@@ -229,8 +227,7 @@ func TestJournalKeepsTheLastLines(t *testing.T) {
 }
 
 func TestMeta(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := configured(t, f, c, "cp", machinetype.TypeControlPlane)
 	cl := c.client(t, m)
@@ -290,8 +287,7 @@ func TestMetaOfAMachineWithoutMETAIsLostWithTheBoot(t *testing.T) {
 }
 
 func TestBlockDeviceWipe(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	m := addMachine(t, f, MachineSpec{Name: "m", Installed: true, Disks: []Disk{
 		{DevPath: "/dev/sda"}, {DevPath: "/dev/sdb"}, {DevPath: "/dev/sdc", ReadOnly: true}, {DevPath: "/dev/sr0", CDROM: true},
 	}})
@@ -345,8 +341,7 @@ func TestBlockDeviceWipe(t *testing.T) {
 }
 
 func TestBlockDeviceWipeOfAConfiguredMachineIsForAdmins(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := configured(t, f, c, "cp", machinetype.TypeControlPlane)
 	nothing := func(ctx context.Context, c *client.Client) error {
@@ -357,8 +352,7 @@ func TestBlockDeviceWipeOfAConfiguredMachineIsForAdmins(t *testing.T) {
 }
 
 func TestHealthCheck(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := configured(t, f, c, "cp", machinetype.TypeControlPlane)
 	ctx, cl := testContext(t), c.client(t, m)

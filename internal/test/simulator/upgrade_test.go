@@ -92,8 +92,7 @@ func lastLine(text string) string {
 }
 
 func TestInstallersJudge(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	admin, config := c.client(t, m), m.InstalledConfig()
@@ -176,8 +175,7 @@ func TestPublished(t *testing.T) {
 }
 
 func TestImages(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := configured(t, f, c, "cp", machinetype.TypeControlPlane)
 	admin, image := c.client(t, m), factoryImage(schematicA, "v1.13.10")
@@ -224,8 +222,7 @@ func TestImages(t *testing.T) {
 }
 
 func TestUpgradeRevertsForGood(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	installs := func(ref string) {
@@ -263,8 +260,7 @@ func TestUpgradeRevertsForGood(t *testing.T) {
 }
 
 func TestKernelArguments(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	apply(t, c.client(t, m), bytes.Replace(m.InstalledConfig(), []byte(" grubUseUKICmdline: true"),
@@ -291,8 +287,7 @@ func TestKernelArguments(t *testing.T) {
 }
 
 func TestInstallerOfAnotherPlatform(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	ref := "factory.talos.dev/nocloud-installer/" + schematicA + ":v1.13.10"
@@ -320,8 +315,7 @@ func TestInstallerOfAnotherPlatform(t *testing.T) {
 }
 
 func TestUpgradeHangs(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	admin := c.client(t, m)
@@ -372,8 +366,7 @@ func TestUpgradeHangs(t *testing.T) {
 }
 
 func TestUpgradeNeverBoots(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	if err := m.SetFault(FaultUpgradeNeverBoots, true); err != nil {

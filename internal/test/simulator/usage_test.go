@@ -40,8 +40,7 @@ func received[T any](t *testing.T, stream grpc.ServerStreamingClient[T], err err
 }
 
 func TestFiles(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := configured(t, f, c, "cp", machinetype.TypeControlPlane)
 	cl := c.client(t, m).MachineClient
@@ -129,8 +128,7 @@ func TestFiles(t *testing.T) {
 
 // TestUsage wants what a machine says of itself to agree, and to stay as it is.
 func TestUsage(t *testing.T) {
-	f := newTestFleet(t, Options{})
-	useFakeEtcd(f)
+	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
 	ctx, cl := testContext(t), c.client(t, m)
