@@ -1,6 +1,6 @@
-// Package prove runs what proves the product and prints one table of it: the model check, the crash sweeps and the fault
-// catalogue, each as the tests that it is, and the sweep on real parts on its lab. It must never judge by itself: what they say
-// counts.
+// Package prove runs what proves the product and prints one table of it: the model check, the crash sweeps, the fault
+// catalogue, the slow suites with the race detector, and the crash sweep on a lab. It must never evaluate results itself: it only
+// reports the results of those tests.
 package prove
 
 import (
@@ -29,6 +29,13 @@ const (
 	told = "internal/test/faults/testdata/told.txt"
 )
 
+// racePackages have concurrent code, and are too slow with the race detector for make test.
+var racePackages = []string{
+	"./internal/test/misuse", "./internal/controller/talosmachine", "./internal/controller/taloscluster",
+	"./internal/controller/talosoperation", "./internal/controller/talosinventory", "./internal/test/simulator/...",
+	"./internal/ichorctl/...", "./cmd/provider",
+}
+
 // Options of a proof.
 type Options struct {
 	// Root is the root of the source tree, and Depth how far the model check goes: short or full.
@@ -43,6 +50,7 @@ type Options struct {
 type proof struct {
 	model           model.Result
 	crashes, faults suite
+	races           suite
 	real            crashsweep.Report
 	outcomes        map[string]int
 	took            map[string]time.Duration
@@ -83,6 +91,9 @@ func (p *proof) run(ctx context.Context, o Options) error {
 	if p.faults, err = p.test(ctx, o, "faults", "./internal/test/faults", "-run=^Test(Faults|ThreeMinors)$", "-faults.all"); err != nil {
 		return err
 	}
+	if p.races, err = p.test(ctx, o, "race detector", append([]string{"-race", "-p=2", "-skip=Crash"}, racePackages...)...); err != nil {
+		return err
+	}
 	fmt.Fprintf(o.Out, "running the crash sweep on real parts\n")
 	begun := time.Now()
 	p.real, err = o.Sweep(ctx)
@@ -107,7 +118,7 @@ func (p *proof) test(ctx context.Context, o Options, name string, args ...string
 	fmt.Fprintf(o.Out, "running the %s\n", name)
 	begun := time.Now()
 	defer func() { p.took[name] = time.Since(begun) }()
-	cmd := exec.CommandContext(ctx, "go", slices.Concat([]string{"test", "-json", "-count=1", "-timeout=" + limit}, args)...)
+	cmd := testCommand(ctx, args)
 	cmd.Dir = o.Root
 	var errs bytes.Buffer
 	cmd.Stderr = &errs
@@ -126,6 +137,17 @@ func (p *proof) test(ctx context.Context, o Options, name string, args ...string
 	return s, nil
 }
 
+// testCommand returns a go test command that uses one of the two build configurations of make test, so that the build cache is shared.
+func testCommand(ctx context.Context, args []string) *exec.Cmd {
+	flags, env := []string{"test", "-json", "-count=1", "-vet=off", "-timeout=" + limit}, os.Environ()
+	if !slices.Contains(args, "-race") {
+		flags, env = append(flags, "-trimpath"), append(env, "CGO_ENABLED=0")
+	}
+	cmd := exec.CommandContext(ctx, "go", append(flags, args...)...)
+	cmd.Env = env
+	return cmd
+}
+
 // problem is an error unless some tests passed and all did.
 func (s suite) problem(what string) error {
 	switch {
@@ -139,7 +161,7 @@ func (s suite) problem(what string) error {
 
 // verdict is an error unless everything was looked at and holds.
 func (p *proof) verdict() error {
-	errs := []error{p.crashes.problem("the crash sweep"), p.faults.problem("the faults")}
+	errs := []error{p.crashes.problem("the crash sweep"), p.faults.problem("the faults"), p.races.problem("the race detector")}
 	for _, r := range p.model.Rows {
 		if r.Violation != "" {
 			errs = append(errs, fmt.Errorf("the model check: %s: %s", r.Config, r.Violation))
@@ -192,7 +214,8 @@ func (p *proof) table() string {
 	line("crash points", len(p.crashes.passed), fmt.Sprintf("in %s", p.since("crash sweep")))
 	line("crash points on real parts", p.real.Points(), fmt.Sprintf("in %s; etcd was looked at %d times", p.since("real"), p.real.Looks))
 	line("faults", total, fmt.Sprintf("in %s", p.since("faults")))
-	line("violations", p.model.Violations()+len(p.crashes.failed)+len(p.faults.failed)+len(p.real.Violations()), "")
+	line("tests with the race detector", len(p.races.passed), fmt.Sprintf("in %s", p.since("race detector")))
+	line("violations", p.model.Violations()+len(p.crashes.failed)+len(p.faults.failed)+len(p.races.failed)+len(p.real.Violations()), "")
 	return b.String()
 }
 

@@ -81,7 +81,8 @@ func TestVerdict(t *testing.T) {
 	}{
 		"NotSwept": {p: proof{model: good, crashes: one, faults: one}, want: "nobody was killed"},
 		"Broken":   {p: proof{model: good, crashes: one, faults: one, real: broken}, want: "removal, plain: I1"},
-		"Holds":    {p: proof{model: good, crashes: one, faults: one, real: swept}},
+		"Holds":    {p: proof{model: good, crashes: one, faults: one, races: one, real: swept}},
+		"NoRaces":  {p: proof{model: good, crashes: one, faults: one, real: swept}, want: "the race detector"},
 		"NoModel":  {p: proof{crashes: one, faults: one}, want: "0 configurations"},
 		"Violation": {
 			p:    proof{model: model.Result{Rows: []model.Row{{Config: "3", Violation: "I2"}}, Mutants: good.Mutants}, crashes: one, faults: one},
