@@ -23,12 +23,7 @@ DEMO_SHORT     = $(or $(SHORT),$(if $(FULL)$(filter --only% --short,$(DEMO_FLAGS
 # Where generated files and what go mod tidy writes lie. A kind that is new shows there as an untracked file, not as a difference.
 GENERATED      = apis package docs/reference go.mod go.sum
 TEST_TIMEOUT  ?= 45m
-# Two cores run two test binaries at a time; more only makes real etcd members miss their heartbeats.
 TEST_PARALLEL ?= 2
-# Packages whose tests do one thing after the other.
-ONE_BY_ONE     = advice|model
-# Packages whose tests take a quarter of an hour. They begin first: at the end, one core would have nothing to do beside them.
-LONGEST        = ./internal/test/misuse ./internal/controller/talosmachine
 BENCH_SIZES   ?= $(if $(SHORT),500,100$(comma)1000$(comma)5000$(comma)10000)
 comma         := ,
 SEED          ?= 0
@@ -62,15 +57,45 @@ e2e: build tools ## Go a user's way on real Crossplane: install the packages, wr
 e2e-talos: build ## Test the provider against real Talos in QEMU; needs root; SCENARIOS="a b" selects scenarios
 	@bin/lab e2e-talos $(addprefix --scenario=,$(SCENARIOS)) $(E2E_TALOS_FLAGS)
 
+# Tests without the race detector use the build configuration of make build. The linter runs go vet.
+TEST           = CGO_ENABLED=0 $(GO) test -trimpath -vet=off -timeout $(TEST_TIMEOUT) $(TEST_FLAGS)
+TEST_RACE      = $(GO) test -race -vet=off -timeout $(TEST_TIMEOUT) $(TEST_FLAGS)
+# Removes the files of tests that are interrupted or time out.
+IN_TMPDIR      = tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT; export TMPDIR=$$tmp;
+PACKAGES       = $(patsubst github.com/maesh/provider-ichor/%,./%,$(shell $(GO) list ./...))
+# Selects the in-memory crash sweeps by test name.
+SWEEPS         = Crash
+SWEPT          = $(addprefix ./internal/controller/,talosmachine talosoperation taloscluster)
+# Packages that make test-unit omits: the suites, and the tests of the lab, which take longer to link than to run. With -short, other
+# packages skip their tests that need an external program.
+NOT_UNIT       = ./internal/webhook $(addprefix ./internal/test/,advice model misuse faults gitops bench releases simulator% lab%)
+# Packages that run with the race detector, the slowest first. make prove runs the slower concurrent packages with it.
+CONCURRENT     = ./internal/test/faults ./internal/webhook ./internal/survey ./internal/controller ./internal/act ./internal/connect \
+                 ./internal/disruption ./internal/snapshotstore ./internal/talos $(filter ./internal/kube/% %/watch,$(PACKAGES))
+# Packages that only compute and have no deadlines.
+CPU_BOUND      = $(addprefix ./internal/test/,model advice arch) ./internal/xpkg $(filter ./internal/decide/%,$(PACKAGES))
+
+.PHONY: test-unit
+test-unit: ## Run the tests that need no external program, without the crash sweeps and the model check
+	@$(IN_TMPDIR) GOGC=400 $(TEST) -short -skip $(SWEEPS) $(SWEPT) $(filter-out $(NOT_UNIT),$(PACKAGES))
+
 .PHONY: test
-test: tools ## Run everything that must always pass, with the race detector
-	@# Tests remove what they make. The directory is for those that are killed: by Ctrl-C, or when their time is up. The race detector
-	@# makes some ten times as slow. It has nothing to find in those that do one thing after the other, and the crash sweeps skip
-	@# writes under it, so they have their turn without it as well.
-	@tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT; export TMPDIR=$$tmp; \
-		$(GO) test -race -timeout $(TEST_TIMEOUT) -p $(TEST_PARALLEL) $$($(GO) list $(LONGEST) ./... | grep -v -E '/($(ONE_BY_ONE))$$'); \
-		$(GO) test -timeout $(TEST_TIMEOUT) $$($(GO) list ./... | grep -E '/($(ONE_BY_ONE))$$'); \
-		$(GO) test -timeout $(TEST_TIMEOUT) -run 'Survives?Crashes' ./internal/controller/talosmachine ./internal/controller/talosoperation
+test: tools ## Run all tests that must always pass; TEST_FLAGS=-count=1 ignores cached results
+	@$(IN_TMPDIR) $(MAKE) --no-print-directory --keep-going -j3 test-suites test-race test-cpu
+
+# The three parts of make test run at the same time, because the suites on real etcd members and API servers mostly wait. The CPU-bound
+# part has a low priority, and the others run two packages at a time: under more load, etcd members miss their heartbeats.
+.PHONY: test-suites test-race test-cpu
+test-suites:
+	@$(TEST) -p $(TEST_PARALLEL) -skip $(SWEEPS) ./internal/test/misuse $(filter-out $(CONCURRENT) $(CPU_BOUND),$(PACKAGES))
+
+test-race:
+	@$(TEST_RACE) -p $(TEST_PARALLEL) $(CONCURRENT)
+	@$(TEST_RACE) -run '^TestRemovalSurvivesCrashes$$|Watch|Wake|PatchSecrets' ./internal/controller/talosmachine
+
+test-cpu:
+	@GOGC=400 nice -n 5 env $(TEST) -run $(SWEEPS) $(SWEPT)
+	@GOGC=400 nice -n 5 env $(TEST) $(CPU_BOUND)
 
 .PHONY: compat
 compat: ## Check that programs and stored data of the released commits keep working; needs the Git history
@@ -86,7 +111,7 @@ soak: build tools ## Run random campaigns for MINUTES, from SEED on (0: a random
 	@bin/lab soak --seed=$(SEED) --minutes=$(MINUTES) $(SOAK_FLAGS)
 
 .PHONY: prove
-prove: build tools ## Run the model check, the crash sweeps and the fault catalogue, and print one table; at most 20 minutes on two cores
+prove: build tools ## Run the full model check, the crash sweeps, the fault catalogue and the slow race detector runs, and print one table
 	@tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT; TMPDIR=$$tmp bin/lab prove $(PROVE_FLAGS)
 
 .PHONY: sweep
