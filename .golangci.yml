@@ -47,7 +47,7 @@ linters:
         decide:
           list-mode: strict
           files: ["**/internal/decide/**/*.go", "!$test"]
-          allow: [cmp$, errors$, fmt$, maps$, net/netip$, slices$, strings$, time$, github.com/maesh/provider-ichor/apis/reasons, github.com/maesh/provider-ichor/internal/decide]
+          allow: [cmp$, errors$, fmt$, maps$, net/netip$, slices$, strings$, time$, github.com/maesh/provider-ichor/apis/reasons, github.com/maesh/provider-ichor/internal/compat, github.com/maesh/provider-ichor/internal/decide]
         # One client to a Talos API. The simulator is the other side of it, machineconfig only uses its configuration types.
         # The real Talos lab verifies machines with a client that is independent of the product, and the contract suite lists resources.
         talos-client:

@@ -91,7 +91,7 @@ test-suites:
 
 test-race:
 	@$(TEST_RACE) -p $(TEST_PARALLEL) $(CONCURRENT)
-	@$(TEST_RACE) -run '^TestRemovalSurvivesCrashes$$|Watch|Wake|PatchSecrets' ./internal/controller/talosmachine
+	@$(TEST_RACE) -run '^TestRemovalSurvivesCrashes$$|Watch' ./internal/controller/talosmachine
 
 test-cpu:
 	@GOGC=400 nice -n 5 env $(TEST) -run $(SWEEPS) $(SWEPT)

@@ -12,6 +12,7 @@ import (
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -39,6 +40,8 @@ type Target struct {
 type Lock interface {
 	// Check reads the lock afresh and returns an error unless it is still held.
 	Check(ctx context.Context) error
+	// Begin restarts the time for which the lock has been held.
+	Begin(ctx context.Context) error
 	// MarkIrreversible writes down that what comes next cannot be taken back.
 	MarkIrreversible(ctx context.Context) error
 	// RenewWhile renews the lock while fn runs and cancels fn's context when that fails for too long.
@@ -57,6 +60,13 @@ type IdentityError struct {
 
 func (e *IdentityError) Error() string {
 	return fmt.Sprintf("the machine at the address of %q has SMBIOS UUID %q, not %q: nothing was sent to it", e.Name, e.Got, e.Want)
+}
+
+// A Blocked error means that a step has to wait. It is not a failure.
+type Blocked interface {
+	error
+	// Wait returns the reason, and what happens to the cluster lock meanwhile.
+	Wait() (reasons.Reason, step.Lock)
 }
 
 // An Actor carries out decided steps.
@@ -99,10 +109,18 @@ func (a *Actor) CallFailed(by facts.Disruption) error {
 	return err
 }
 
-// permitted is what stands before a step that disturbs but can be taken back.
-func (a *Actor) permitted(ctx context.Context, lock Lock, d step.Act, t Target) error {
+// checkPermit runs in Do, and again before each call: the permit can expire during the reads of a step.
+func (a *Actor) checkPermit(d step.Act, t Target) error {
 	if err := d.Permit.Check(t.ID, d.Step, a.clock.Now()); err != nil {
 		return fmt.Errorf("cannot %s %q: %w", d.Step, t.Name, err)
+	}
+	return nil
+}
+
+// permitted is what stands before a step that disturbs but can be taken back.
+func (a *Actor) permitted(ctx context.Context, lock Lock, d step.Act, t Target) error {
+	if err := a.checkPermit(d, t); err != nil {
+		return err
 	}
 	if err := lock.Check(ctx); err != nil {
 		return fmt.Errorf("cannot %s %q: %w", d.Step, t.Name, err)
@@ -113,8 +131,8 @@ func (a *Actor) permitted(ctx context.Context, lock Lock, d step.Act, t Target) 
 // irreversible is what stands before a step that cannot be taken back. The lock is read last, right before the call: it
 // is the only one of these facts that somebody else can change at any moment.
 func (a *Actor) irreversible(ctx context.Context, lock Lock, d step.Act, t Target, m Prover) error {
-	if err := d.Permit.Check(t.ID, d.Step, a.clock.Now()); err != nil {
-		return fmt.Errorf("cannot %s %q: %w", d.Step, t.Name, err)
+	if err := a.checkPermit(d, t); err != nil {
+		return err
 	}
 	if m != nil {
 		if err := prove(ctx, t, m); err != nil {

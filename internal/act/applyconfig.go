@@ -14,6 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -21,13 +22,6 @@ import (
 type Configurer interface {
 	Prover
 	ApplyConfig(ctx context.Context, config []byte, mode talos.Mode) (talos.ApplyResult, error)
-}
-
-// FirstConfig gives a blank machine, through its maintenance API, its first configuration. The mode is auto, the only one
-// that the maintenance API of every supported Talos version takes; a blank machine has nothing that a reboot could
-// disturb. It needs to be that machine all the same: a configuration holds the keys of the cluster.
-func FirstConfig(ctx context.Context, t Target, m Configurer, config []byte) error {
-	return applyConfig(ctx, t, m, config, talos.Auto)
 }
 
 // A Change is another configuration, or another version of Talos, for a machine that runs.
@@ -55,9 +49,9 @@ type Trier interface {
 	TryConfig(ctx context.Context, config []byte, revertAfter time.Duration) error
 }
 
-// TryConfig gives the target a configuration that it takes on without a reboot, and from which it goes back by itself. What the cluster
+// tryConfig gives the target a configuration that it takes on without a reboot, and from which it goes back by itself. What the cluster
 // lives on may be restarted by it, or ended by a mistake, and all at once if all machines got it at once.
-func (a *Actor) TryConfig(ctx context.Context, lock Lock, d step.Act, t Target, m Trier, c Change) error {
+func (a *Actor) tryConfig(ctx context.Context, lock Lock, d step.Act, t Target, m Trier, c Change) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err
 	}
@@ -80,15 +74,15 @@ func (a *Actor) exposeDiskConfig(ctx context.Context, lock Lock, d step.Act, t T
 	if !now.Unmodified {
 		return nil
 	}
-	err = a.StageConfig(ctx, lock, d, t, m, Change{Config: now.Active})
+	err = a.stageConfig(ctx, lock, d, t, m, Change{Config: now.Active})
 	if talos.ClassOf(err) == talos.Rejected {
 		return nil // Talos validates more on apply than on boot. The new configuration may be the fix, so the try must proceed.
 	}
 	return err
 }
 
-// ConfirmConfig applies a configuration permanently and reads it back. If c has no configuration, the caller has already read it from disk.
-func (a *Actor) ConfirmConfig(ctx context.Context, lock Lock, d step.Act, t Target, m Trier, c Change) error {
+// confirmConfig applies a configuration permanently and reads it back. If c has no configuration, the caller has already read it from disk.
+func (a *Actor) confirmConfig(ctx context.Context, lock Lock, d step.Act, t Target, m Trier, c Change) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil || len(c.Config) == 0 {
 		return err
 	}
@@ -105,8 +99,8 @@ func (a *Actor) ConfirmConfig(ctx context.Context, lock Lock, d step.Act, t Targ
 	return nil
 }
 
-// StageConfig gives the target a configuration for its next boot. The machine goes on with the one that it runs.
-func (a *Actor) StageConfig(ctx context.Context, lock Lock, d step.Act, t Target, m Configurer, c Change) error {
+// stageConfig gives the target a configuration for its next boot. The machine goes on with the one that it runs.
+func (a *Actor) stageConfig(ctx context.Context, lock Lock, d step.Act, t Target, m Configurer, c Change) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err
 	}
@@ -140,7 +134,7 @@ func (a *Actor) change(ctx context.Context, j Job, t Target, d step.Act) error {
 		}
 		return a.noteChange(ctx, j.Object, confirmed(before, j.Target, j.Change.Runs))
 	case step.TakeBack:
-		if err := a.ConfirmConfig(ctx, j.Lock, d, t, j.machine(), Change{Config: j.Change.Before}); err != nil {
+		if err := a.confirmConfig(ctx, j.Lock, d, t, j.machine(), Change{Config: j.Change.Before}); err != nil {
 			return err
 		}
 		// The change has no outcome. Only the baseline is kept, because the Node may still be affected when the next change starts.
@@ -160,6 +154,9 @@ func (a *Actor) change(ctx context.Context, j Job, t Target, d step.Act) error {
 func (a *Actor) sendChange(ctx context.Context, j Job, t Target, d step.Act, before, given v1alpha1.ChangeRecord) error {
 	m := j.machine()
 	if d.Step == step.Try {
+		if err := j.Lock.Begin(ctx); err != nil { // A correction gets the full time to prove itself, too.
+			return fmt.Errorf("cannot renew the lock of the cluster: %w", err)
+		}
 		if err := a.exposeDiskConfig(ctx, j.Lock, d, t, m); err != nil {
 			return err
 		}
@@ -169,9 +166,9 @@ func (a *Actor) sendChange(ctx context.Context, j Job, t Target, d step.Act, bef
 		return err
 	}
 	if d.Step == step.Stage {
-		err = a.StageConfig(ctx, j.Lock, d, t, m, j.Change)
+		err = a.stageConfig(ctx, j.Lock, d, t, m, j.Change)
 	} else {
-		err = a.TryConfig(ctx, j.Lock, d, t, m, j.Change)
+		err = a.tryConfig(ctx, j.Lock, d, t, m, j.Change)
 	}
 	if class := talos.ClassOf(err); class == 0 || class == talos.Ambiguous {
 		return err // Without the lock, too: another process may be about to send the same, and has written the same.
@@ -230,7 +227,7 @@ func (a *Actor) confirm(ctx context.Context, j Job, t Target, d step.Act, last v
 	if err := stillRuns(ctx, t, m, j.Change); err != nil {
 		return err
 	}
-	return a.ConfirmConfig(ctx, j.Lock, d, t, m, j.Change)
+	return a.confirmConfig(ctx, j.Lock, d, t, m, j.Change)
 }
 
 // stillRuns returns an error if the target does not run any more what is to be confirmed. It may have gone back after that was compared and
@@ -254,7 +251,7 @@ func (a *Actor) noteChange(ctx context.Context, mg *v1alpha1.TalosMachine, r v1a
 	if err := after.SetChangeRecord(r); err != nil {
 		return err
 	}
-	if err := a.annotate(ctx, mg, after); err != nil {
+	if err := optimistic.Patch(ctx, a.kube, mg, after); err != nil {
 		return fmt.Errorf("cannot record the change of %q: %w", mg.GetName(), err)
 	}
 	return nil

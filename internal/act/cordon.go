@@ -22,9 +22,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// Cordon keeps new pods off the target's Node and signs the cordon with its disruption, so that only a cordon of our
+// cordon keeps new pods off the target's Node and signs the cordon with its disruption, so that only a cordon of our
 // own is ever undone. A Node that somebody else cordoned stays theirs.
-func (a *Actor) Cordon(ctx context.Context, lock Lock, d step.Act, t Target, k kubernetes.Interface) error {
+func (a *Actor) cordon(ctx context.Context, lock Lock, d step.Act, t Target, k kubernetes.Interface) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err
 	}

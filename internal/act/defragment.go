@@ -13,9 +13,9 @@ type Defragmenter interface {
 	Defragment(ctx context.Context) error
 }
 
-// Defragment starts the defragmentation of the target's member of etcd and returns. The member serves nobody meanwhile, which can take
+// defragment starts the defragmentation of the target's member of etcd and returns. The member serves nobody meanwhile, which can take
 // minutes. How much of its database it does not use tells whether it was done.
-func (a *Actor) Defragment(ctx context.Context, lock Lock, d step.Act, t Target, m Defragmenter) error {
+func (a *Actor) defragment(ctx context.Context, lock Lock, d step.Act, t Target, m Defragmenter) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err
 	}

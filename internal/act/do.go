@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -26,6 +27,8 @@ type Machine interface {
 	Defragmenter
 	Resetter
 	Recoverer
+	Bootstrapper
+	ManifestCarrier
 	// Snapshot writes the database of the machine's own member of etcd, with its hash behind. It changes nothing.
 	Snapshot(ctx context.Context, to io.Writer) error
 	// EtcdDatabase streams the database file of the machine's etcd member. It changes nothing.
@@ -42,28 +45,44 @@ type Clients interface {
 	Maintenance(address, fingerprint string) Configurer
 	// Kubernetes opens the API of the cluster that the machines form.
 	Kubernetes() (kubernetes.Interface, error)
+	// Objects opens the same API for objects of any kind.
+	Objects() (dynamic.Interface, error)
 }
 
-// A Job is what a step is done to, and how.
+// A Recorder persists a step in the TalosOperation that requested it, or in the objects of that operation.
+type Recorder interface {
+	// Record is the whole effect of Note and Rotate. For Recover, it runs before the call to the machine.
+	Record(ctx context.Context, d step.Act, f facts.Cluster) error
+}
+
+// A Job is the target of a step and the inputs that the step needs.
 type Job struct {
-	// By is the disruption that the step belongs to.
-	By facts.Disruption
-	// Lock of the cluster, held for that disruption.
+	// By is the disruption that the step belongs to, and Lock is the cluster lock that it holds.
+	By   facts.Disruption
 	Lock Lock
+	// Facts are the basis of the decision, and Target is the machine among them.
+	Facts  facts.Cluster
+	Target facts.Machine
+	Inputs
+}
+
+// Inputs are the parts of a Job that a workflow supplies. It sets only those that its steps use.
+type Inputs struct {
 	// Clients of the cluster.
 	Clients Clients
-	// Object that declares the target. Its annotations are written, its status is not.
+	// Object is the TalosMachine of the target. Steps write its annotations, but not its status.
 	Object *v1alpha1.TalosMachine
-	// Facts that the step was decided from.
-	Facts facts.Cluster
-	// Target is the machine, one of the facts.
-	Target facts.Machine
-	// Drain says what a drain may do.
+	// TalosCluster receives the annotations of Bootstrap.
+	TalosCluster *v1alpha1.TalosCluster
+	// Drain holds the drain settings.
 	Drain eviction.Options
-	// Change is the declared configuration, where a step gives the machine one.
+	// Change is the desired configuration or Talos version.
 	Change Change
-	// Snapshot of etcd, where a step gives the machine one.
+	// Install is the first configuration of a machine in maintenance mode.
+	Install Install
+	// Snapshot is the etcd snapshot to restore.
 	Snapshot Snapshot
+	Recorder Recorder
 }
 
 func (j Job) target() Target {
@@ -77,7 +96,12 @@ func (j Job) target() Target {
 	return t
 }
 
-func (j Job) machine() Machine { return j.Clients.Machine(j.Object.Spec.ForProvider.Address) }
+func (j Job) machine() Machine {
+	if j.Object == nil {
+		return j.Clients.Machine(j.Target.Address)
+	}
+	return j.Clients.Machine(j.Object.Spec.ForProvider.Address)
+}
 
 // peers are the other control planes whose own member of etcd is a healthy voter, and that may receive mutating calls.
 func (j Job) peers() []MemberRemover {
@@ -93,50 +117,68 @@ func (j Job) peers() []MemberRemover {
 	return peers
 }
 
-// Do carries out one decided step. There is no other way to a machine that runs.
+// Do executes one step. It is the only way to change a running machine, and it rejects a step without a valid permit.
 func (a *Actor) Do(ctx context.Context, j Job, d step.Act) error {
 	t := j.target()
+	if err := a.checkPermit(d, t); err != nil {
+		return err
+	}
 	switch d.Step {
 	case step.Record:
-		return a.Record(ctx, j.Lock, j.Object, d.Record)
+		return a.recordRemoval(ctx, j.Lock, j.Object, d.Record)
 	case step.Begin, step.Try, step.Confirm, step.TakeBack, step.Discard, step.GiveUp, step.Postpone, step.Stage:
 		return a.change(ctx, j, t, d)
 	case step.Cordon, step.Drain, step.Uncordon, step.UpdateNode, step.DeleteNode:
 		return a.onNode(ctx, j, t, d)
 	case step.InstallTalos:
-		return a.InstallTalos(ctx, j, d, t, j.machine())
+		return a.installTalos(ctx, j, d, t, j.machine())
 	case step.UpgradeTalos:
-		return a.UpgradeTalos(ctx, j, d, t, j.machine())
-	case step.MoveLeadership, step.LeaveEtcd, step.RemoveMember, step.RemoveLostMember, step.Defragment, step.Snapshot, step.Recover:
+		return a.upgradeTalos(ctx, j, d, t, j.machine())
+	case step.MoveLeadership, step.LeaveEtcd, step.RemoveMember, step.RemoveLostMember, step.Defragment, step.Snapshot, step.Recover,
+		step.Bootstrap:
 		return a.onEtcd(ctx, j, t, d)
 	case step.Reboot, step.Shutdown, step.Rollback:
 		return a.takeDown(ctx, j, d, t)
 	case step.Reset, step.WipeData:
 		return a.wipe(ctx, j, d, t)
 	case step.Release:
-		return a.Complete(ctx, j.Lock, j.Object)
-	case step.Install, step.Note, step.Bootstrap, step.SyncManifests, step.Rotate: // They have ways of their own.
+		return a.complete(ctx, j.Lock, j.Object)
+	case step.Install:
+		return a.reinstall(ctx, j, d, t)
+	case step.SyncManifests:
+		return a.applyManifests(ctx, j, d, t)
+	case step.Note, step.Rotate:
+		return a.record(ctx, j, d, t)
 	}
 	return fmt.Errorf("cannot carry out step %q: it is not known", d.Step)
+}
+
+func (a *Actor) record(ctx context.Context, j Job, d step.Act, t Target) error {
+	if err := a.permitted(ctx, j.Lock, d, t); err != nil {
+		return err
+	}
+	return j.Recorder.Record(ctx, d, j.Facts)
 }
 
 // onEtcd carries out what concerns etcd.
 func (a *Actor) onEtcd(ctx context.Context, j Job, t Target, d step.Act) error {
 	switch d.Step {
 	case step.MoveLeadership:
-		return a.MoveLeadership(ctx, j.Lock, d, t, j.machine())
+		return a.moveLeadership(ctx, j.Lock, d, t, j.machine())
 	case step.LeaveEtcd:
-		return a.LeaveEtcd(ctx, j.Lock, d, t, j.machine())
+		return a.leaveEtcd(ctx, j.Lock, d, t, j.machine())
 	case step.RemoveMember:
-		return a.RemoveMember(ctx, j.Lock, d, t, d.Member, j.peers())
+		return a.removeMember(ctx, j.Lock, d, t, d.Member, j.peers())
 	case step.RemoveLostMember:
-		return a.RemoveLostMember(ctx, j.Lock, d, j.blank(t), j.Clients.Maintenance(j.Object.Spec.ForProvider.Address, ""), d.Member, j.peers())
+		return a.removeLostMember(ctx, j.Lock, d, j.blank(t), j.Clients.Maintenance(j.Object.Spec.ForProvider.Address, ""), d.Member, j.peers())
 	case step.Defragment:
-		return a.Defragment(ctx, j.Lock, d, t, j.machine())
+		return a.defragment(ctx, j.Lock, d, t, j.machine())
 	case step.Snapshot:
-		return a.Save(ctx, j.Lock, d, t, j.Object)
+		return a.requestSnapshot(ctx, j.Lock, d, t, j.Object)
+	case step.Bootstrap:
+		return a.bootstrapOnce(ctx, j, d, t)
 	case step.Recover:
-		return a.Recover(ctx, j, d, t, j.machine())
+		return a.recoverEtcd(ctx, j, d, t, j.machine())
 	default:
 		return fmt.Errorf("cannot carry out step %q: it does not concern etcd", d.Step)
 	}
@@ -145,11 +187,11 @@ func (a *Actor) onEtcd(ctx context.Context, j Job, t Target, d step.Act) error {
 func (a *Actor) takeDown(ctx context.Context, j Job, d step.Act, t Target) error {
 	switch d.Step {
 	case step.Shutdown:
-		return a.Shutdown(ctx, j.Lock, d, t, j.machine())
+		return a.shutdown(ctx, j.Lock, d, t, j.machine())
 	case step.Rollback:
-		return a.Rollback(ctx, j.Lock, d, t, j.machine())
+		return a.rollback(ctx, j.Lock, d, t, j.machine())
 	default:
-		return a.Reboot(ctx, j.Lock, d, t, j.machine())
+		return a.reboot(ctx, j.Lock, d, t, j.machine())
 	}
 }
 
@@ -160,7 +202,7 @@ func (a *Actor) wipe(ctx context.Context, j Job, d step.Act, t Target) error {
 	if d.Step == step.Reset {
 		labels = WipeLabels(j.Target.Role, live.TalosVersion, j.Object.Spec.ForProvider.Reset.Wipe)
 	}
-	return a.Reset(ctx, j.Lock, d, t, j.machine(), talos.ResetOptions{Wipe: labels})
+	return a.reset(ctx, j.Lock, d, t, j.machine(), talos.ResetOptions{Wipe: labels})
 }
 
 // blank is the target where nothing is pinned: it has to be the machine that was looked at.
@@ -178,15 +220,15 @@ func (a *Actor) onNode(ctx context.Context, j Job, t Target, d step.Act) error {
 	}
 	switch d.Step {
 	case step.Cordon:
-		return a.Cordon(ctx, j.Lock, d, t, k)
+		return a.cordon(ctx, j.Lock, d, t, k)
 	case step.Drain:
-		return a.Drain(ctx, j.Lock, d, t, k, j.Drain)
+		return a.drain(ctx, j.Lock, d, t, k, j.Drain)
 	case step.Uncordon:
 		return Uncordon(ctx, k, j.Facts, t.ID)
 	case step.UpdateNode:
-		return a.UpdateNode(ctx, j.Lock, d, t, k, j.Object)
+		return a.updateNode(ctx, j.Lock, d, t, k, j.Object)
 	case step.DeleteNode:
-		return a.DeleteNode(ctx, j.Lock, d, t, k)
+		return a.deleteNode(ctx, j.Lock, d, t, k)
 	default:
 		return fmt.Errorf("cannot %s %q: that is no step on a Node", d.Step, t.Name)
 	}

@@ -3,12 +3,14 @@ package act
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/fake"
 
@@ -44,6 +46,8 @@ func (d fakeClients) Kubernetes() (kubernetes.Interface, error) {
 	return d.kube, nil
 }
 
+func (fakeClients) Objects() (dynamic.Interface, error) { return nil, errBoom }
+
 // newJob is a job on the first of three control planes, and the ledger of all that is done in it.
 func newJob(kube kubernetes.Interface) (Job, *ledger) {
 	l := &ledger{}
@@ -57,12 +61,14 @@ func newJob(kube kubernetes.Interface) (Job, *ledger) {
 	object.Spec.ForProvider.Address = "192.0.2.1"
 	object.Spec.ForProvider.Reset.Wipe = []string{"u-data"}
 	return Job{
-		By:      by,
-		Lock:    &fakeLock{ledger: l},
-		Clients: fakeClients{ledger: l, kube: kube},
-		Object:  object,
-		Target:  machine,
-		Change:  Change{Config: []byte("config"), Before: []byte("before"), Record: v1alpha1.ChangeRecord{Change: "c1"}, TryFor: time.Minute},
+		By:     by,
+		Lock:   &fakeLock{ledger: l},
+		Target: machine,
+		Inputs: Inputs{
+			Clients: fakeClients{ledger: l, kube: kube},
+			Object:  object,
+			Change:  Change{Config: []byte("config"), Before: []byte("before"), Record: v1alpha1.ChangeRecord{Change: "c1"}, TryFor: time.Minute},
+		},
 		Facts: facts.Cluster{
 			Machines: []facts.Machine{machine, {ID: "uid-2", Address: "192.0.2.2"}, {ID: "uid-3", Address: "192.0.2.3"}},
 			Etcd:     facts.Etcd{Views: []facts.View{voter("uid-1"), voter("uid-2"), voter("uid-3")}},
@@ -117,8 +123,8 @@ func TestStepsReachTheirMachine(t *testing.T) {
 func TestUnknownStepsAreRefused(t *testing.T) {
 	a := newTestActor(t)
 	j, l := newJob(nil)
-	for _, s := range []step.Step{"", "Erase", step.Install, step.Bootstrap} {
-		if err := a.Do(context.Background(), j, step.Act{Step: s}); err == nil {
+	for _, s := range []step.Step{"", "Erase"} {
+		if err := a.Do(context.Background(), j, grant(s)); err == nil {
 			t.Errorf("step %q was carried out", s)
 		}
 	}
@@ -219,7 +225,7 @@ func TestDrainIsForcedOnlyIfDeclared(t *testing.T) {
 // A step that reaches the Node by mistake does nothing to it, although its permit is good.
 func TestOnlyStepsOfNodesTouchNodes(t *testing.T) {
 	a, api, l := newTestActor(t), fake.NewClientset(node("node-1", uuid, false, "")), &ledger{}
-	j := Job{Lock: &fakeLock{ledger: l}, Clients: fakeClients{ledger: l, kube: api}}
+	j := Job{Lock: &fakeLock{ledger: l}, Inputs: Inputs{Clients: fakeClients{ledger: l, kube: api}}}
 	for _, s := range []step.Step{step.LeaveEtcd, step.Reboot} {
 		if err := a.onNode(t.Context(), j, target, grant(s)); err == nil {
 			t.Errorf("onNode(...) carried %s out, which is no step on a Node", s)
@@ -240,9 +246,20 @@ func TestNodeStepsNeedTheKubernetesAPI(t *testing.T) {
 	}
 }
 
+// maintenance opens one machine in maintenance mode.
+type maintenance struct {
+	Clients
+	machine Configurer
+}
+
+func (m maintenance) Maintenance(string, string) Configurer { return m.machine }
+
 // TestFirstConfig: only a blank machine may be rebooted by its configuration, so only there Talos decides.
 func TestFirstConfig(t *testing.T) {
-	apply := func(m *fakeMachine) error { return FirstConfig(context.Background(), target, m, []byte("config")) }
+	a, c := newRecorded(t)
+	apply := func(m *fakeMachine) error {
+		return a.FirstConfig(t.Context(), stored(t, c), maintenance{machine: m}, Install{UUID: uuid, Config: []byte("config")})
+	}
 	l, want := &ledger{}, &ledger{}
 	if err := apply(&fakeMachine{ledger: l, uuid: uuid}); err != nil {
 		t.Error(err)
@@ -258,5 +275,19 @@ func TestFirstConfig(t *testing.T) {
 	}
 	if err := apply(&fakeMachine{ledger: l, uuid: uuid, err: errBoom}); !errors.Is(err, errBoom) {
 		t.Errorf("a refused configuration is taken for applied: %v", err)
+	}
+}
+
+// TestEveryStepNeedsAnUncachedPermit also covers the steps that only write to the management cluster.
+func TestEveryStepNeedsAnUncachedPermit(t *testing.T) {
+	cached := step.Look(facts.Cluster{Source: facts.Cache, TakenAt: now}, facts.Machine{ID: target.ID})
+	for _, s := range []step.Step{
+		step.Record, step.Release, step.Uncordon, step.Install, step.Note, step.Rotate, step.Bootstrap, step.SyncManifests, step.Try, step.Reset,
+	} {
+		j, l := newJob(fake.NewClientset())
+		err := newTestActor(t).Do(t.Context(), j, cached.Act(s, ""))
+		if err == nil || !strings.Contains(err.Error(), "uncached survey") || len(l.calls) > 0 {
+			t.Errorf("Do(%s) with a permit from the cache: %v, calls: %q", s, err, l.calls)
+		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/kubectl/pkg/drain"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/eviction"
@@ -48,6 +49,9 @@ func BlockedDrain(err error) *v1alpha1.BlockedDrain {
 	return nil
 }
 
+// Wait implements Blocked.
+func (*DrainBlockedError) Wait() (reasons.Reason, step.Lock) { return reasons.DrainBlocked, step.Keep }
+
 func (e *DrainBlockedError) Error() string {
 	var causes []string
 	for _, b := range e.Blockers {
@@ -59,9 +63,9 @@ func (e *DrainBlockedError) Error() string {
 	return fmt.Sprintf("the drain of Node %q is blocked: %s", e.Node, strings.Join(causes, "; "))
 }
 
-// Drain asks once for the eviction of every pod that kubectl drain would evict, and does not wait for them to end: the
+// drain asks once for the eviction of every pod that kubectl drain would evict, and does not wait for them to end: the
 // next survey sees what is left. It returns *DrainBlockedError if a pod cannot be evicted now.
-func (a *Actor) Drain(ctx context.Context, lock Lock, d step.Act, t Target, k kubernetes.Interface, o eviction.Options) error {
+func (a *Actor) drain(ctx context.Context, lock Lock, d step.Act, t Target, k kubernetes.Interface, o eviction.Options) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err
 	}

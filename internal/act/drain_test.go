@@ -191,7 +191,7 @@ func TestDrain(t *testing.T) {
 			asked := evictions(k, tc.refuse)
 			cordoned := target
 			cordoned.CordonedAt = now
-			err := newTestActor(t).Drain(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), cordoned, k, tc.options)
+			err := newTestActor(t).drain(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), cordoned, k, tc.options)
 			got := ""
 			if err != nil {
 				got = err.Error()

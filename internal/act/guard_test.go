@@ -28,13 +28,13 @@ var steps = map[string]struct {
 }{
 	"MoveLeadership": {
 		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
-			return a.MoveLeadership(context.Background(), l, p, target, m)
+			return a.moveLeadership(context.Background(), l, p, target, m)
 		},
 		call: "forfeit", needsProof: true,
 	},
 	"LeaveEtcd": {
 		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
-			err := a.LeaveEtcd(context.Background(), l, p, target, m)
+			err := a.leaveEtcd(context.Background(), l, p, target, m)
 			a.background.calls.Wait()
 			return err
 		},
@@ -42,25 +42,25 @@ var steps = map[string]struct {
 	},
 	"RemoveMember": {
 		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
-			return a.RemoveMember(context.Background(), l, p, target, 0xa1, []MemberRemover{m})
+			return a.removeMember(context.Background(), l, p, target, 0xa1, []MemberRemover{m})
 		},
 		call: "remove member a1", irreversible: true,
 	},
 	"RemoveLostMember": {
 		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
-			return a.RemoveLostMember(context.Background(), l, p, target, m, 0xa1, []MemberRemover{m})
+			return a.removeLostMember(context.Background(), l, p, target, m, 0xa1, []MemberRemover{m})
 		},
 		call: "remove member a1", needsProof: true,
 	},
 	"Reset": {
 		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
-			return a.Reset(context.Background(), l, p, target, m, talos.ResetOptions{Wipe: []string{"STATE"}})
+			return a.reset(context.Background(), l, p, target, m, talos.ResetOptions{Wipe: []string{"STATE"}})
 		},
 		call: "reset [STATE]", needsProof: true, irreversible: true,
 	},
 	"Reboot": {
 		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
-			return a.Reboot(context.Background(), l, p, target, m)
+			return a.reboot(context.Background(), l, p, target, m)
 		},
 		call: "reboot", needsProof: true,
 	},
@@ -68,7 +68,7 @@ var steps = map[string]struct {
 		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
 			j, _ := newJob(nil)
 			j.Lock = l
-			err := a.InstallTalos(context.Background(), j, p, target, m)
+			err := a.installTalos(context.Background(), j, p, target, m)
 			a.background.calls.Wait()
 			return err
 		},
@@ -76,25 +76,25 @@ var steps = map[string]struct {
 	},
 	"Bootstrap": {
 		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
-			return a.Bootstrap(context.Background(), l, p, target, m)
+			return a.bootstrap(context.Background(), l, p, target, m)
 		},
 		call: "bootstrap", needsProof: true, irreversible: true,
 	},
 	"TryConfig": {
 		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
-			return a.TryConfig(context.Background(), l, p, target, m, Change{Config: []byte("config"), TryFor: time.Minute})
+			return a.tryConfig(context.Background(), l, p, target, m, Change{Config: []byte("config"), TryFor: time.Minute})
 		},
 		call: "try config for 1m0s", needsProof: true,
 	},
 	"ConfirmConfig": {
 		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
-			return a.ConfirmConfig(context.Background(), l, p, target, m, Change{Config: []byte("config")})
+			return a.confirmConfig(context.Background(), l, p, target, m, Change{Config: []byte("config")})
 		},
 		call: "apply config 2", needsProof: true,
 	},
 	"StageConfig": {
 		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
-			return a.StageConfig(context.Background(), l, p, target, m, Change{Config: []byte("config")})
+			return a.stageConfig(context.Background(), l, p, target, m, Change{Config: []byte("config")})
 		},
 		call: "apply config 3", needsProof: true,
 	},
@@ -191,15 +191,7 @@ func TestRebootInTheSameBoot(t *testing.T) {
 	}{"Booted": {target, "boot-2"}, "Unknown": {unknown, "boot-1"}} {
 		l := &ledger{}
 		m := &fakeMachine{ledger: l, uuid: uuid, boot: tc.boot}
-		if err := newTestActor(
-			t,
-		).Reboot(
-			t.Context(),
-			&fakeLock{ledger: l},
-			grant("step"),
-			tc.target,
-			m,
-		); err == nil ||
+		if err := newTestActor(t).reboot(t.Context(), &fakeLock{ledger: l}, grant("step"), tc.target, m); err == nil ||
 			slices.Contains(l.calls, "reboot") {
 			t.Errorf("%s: error %v, calls %q", name, err, l.calls)
 		}
@@ -238,7 +230,7 @@ func TestUnknownIdentityIsRefused(t *testing.T) {
 	nameless.UUID = ""
 	err := newTestActor(
 		t,
-	).Reset(
+	).reset(
 		context.Background(),
 		&fakeLock{ledger: l},
 		grant("step"),
@@ -255,16 +247,16 @@ func TestNodeStepsAreGuarded(t *testing.T) {
 	k := fake.NewClientset()
 	a := newTestActor(t)
 	for name, do := range map[string]func(l Lock, p step.Act) error{
-		"Cordon": func(l Lock, p step.Act) error { return a.Cordon(context.Background(), l, p, target, k) },
+		"Cordon": func(l Lock, p step.Act) error { return a.cordon(context.Background(), l, p, target, k) },
 		"Drain": func(l Lock, p step.Act) error {
-			return a.Drain(context.Background(), l, p, target, k, eviction.Options{})
+			return a.drain(context.Background(), l, p, target, k, eviction.Options{})
 		},
 		"DeleteNode": func(l Lock, p step.Act) error {
-			return a.DeleteNode(context.Background(), l, p, target, k)
+			return a.deleteNode(context.Background(), l, p, target, k)
 		},
 		"SyncManifests": func(l Lock, p step.Act) error {
 			m := &fakeMachine{ledger: &ledger{}, uuid: uuid, carries: carried("10-kube-proxy", proxy)}
-			return a.SyncManifests(context.Background(), l, p, target, m, k, nil)
+			return a.syncManifests(context.Background(), l, p, target, m, k, nil)
 		},
 	} {
 		if err := do(&fakeLock{ledger: &ledger{}}, step.Act{Step: "step", Permit: grant("other").Permit}); err == nil {

@@ -13,9 +13,9 @@ type Leader interface {
 	ForfeitLeadership(ctx context.Context) error
 }
 
-// MoveLeadership asks the target to hand etcd's leadership to another member. Whether it did is read back by the next
+// moveLeadership asks the target to hand etcd's leadership to another member. Whether it did is read back by the next
 // survey: the call succeeds as well when the target was no leader.
-func (a *Actor) MoveLeadership(ctx context.Context, lock Lock, d step.Act, t Target, m Leader) error {
+func (a *Actor) moveLeadership(ctx context.Context, lock Lock, d step.Act, t Target, m Leader) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err
 	}

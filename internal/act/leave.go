@@ -13,10 +13,10 @@ type Leaver interface {
 	LeaveEtcd(ctx context.Context) error
 }
 
-// LeaveEtcd starts the target's leave from etcd and returns. The call may take nine minutes, in which the lock is
+// leaveEtcd starts the target's leave from etcd and returns. The call may take nine minutes, in which the lock is
 // renewed; if the lock is lost, the call is cancelled. Whatever it answers proves nothing: an error may hide a leave that
 // happened, and a second leave would hang. Only the member lists of the others tell.
-func (a *Actor) LeaveEtcd(ctx context.Context, lock Lock, d step.Act, t Target, m Leaver) error {
+func (a *Actor) leaveEtcd(ctx context.Context, lock Lock, d step.Act, t Target, m Leaver) error {
 	if a.Running(t.By) {
 		return nil
 	}

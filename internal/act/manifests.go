@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -20,13 +21,13 @@ type ManifestCarrier interface {
 	Manifests(ctx context.Context) ([]talos.Manifest, error)
 }
 
-// SyncManifests brings CoreDNS, kube-proxy and whatever else the target carries for Kubernetes up to date there, which machines never do:
+// syncManifests brings CoreDNS, kube-proxy and whatever else the target carries for Kubernetes up to date there, which machines never do:
 // they create what is missing, once. What is turned off in its configuration it does not carry, so that stays as it is. Nothing is ever
 // deleted: another control plane may carry it. If all was written, and pods still are as they were before, the error is a *RollingOutError.
 //
 // One object that is refused does not keep the others from theirs. Of several control planes the same one should be asked each time, or two
 // that carry different things take turns.
-func (a *Actor) SyncManifests(
+func (a *Actor) syncManifests(
 	ctx context.Context, lock Lock, d step.Act, t Target, m ManifestCarrier, k kubernetes.Interface, objects dynamic.Interface,
 ) error {
 	if err := prove(ctx, t, m); err != nil {
@@ -59,4 +60,19 @@ func (a *Actor) SyncManifests(
 		}
 	}
 	return cmp.Or(errors.Join(append(errs, w.remember(ctx, applied))...), pods)
+}
+
+// Wait implements Blocked.
+func (*RollingOutError) Wait() (reasons.Reason, step.Lock) { return reasons.RollingOut, step.GiveBack }
+
+func (a *Actor) applyManifests(ctx context.Context, j Job, d step.Act, t Target) error {
+	k, err := j.Clients.Kubernetes()
+	if err != nil {
+		return err
+	}
+	objects, err := j.Clients.Objects()
+	if err != nil {
+		return err
+	}
+	return a.syncManifests(ctx, j.Lock, d, t, j.machine(), k, objects)
 }

@@ -134,7 +134,7 @@ type realAPI struct {
 func (r *realAPI) sync(t *testing.T, m []talos.Manifest) error {
 	t.Helper()
 	machine := &fakeMachine{ledger: &ledger{}, uuid: uuid, carries: m}
-	err := newTestActor(t).SyncManifests(t.Context(), &fakeLock{ledger: &ledger{}}, grant("step"), target, machine, r.kube, r.objects)
+	err := newTestActor(t).syncManifests(t.Context(), &fakeLock{ledger: &ledger{}}, grant("step"), target, machine, r.kube, r.objects)
 	r.rolling = nil
 	if errors.As(err, &r.rolling) {
 		return nil
@@ -343,7 +343,7 @@ func (r *realAPI) refusals(t *testing.T) {
 // Without a control plane that says what it carries nothing is known of what a cluster should have.
 func TestManifestsOfNobody(t *testing.T) {
 	m := &fakeMachine{ledger: &ledger{}, uuid: uuid, err: errBoom}
-	err := newTestActor(t).SyncManifests(t.Context(), &fakeLock{ledger: &ledger{}}, grant("step"), target, m, fake.NewClientset(), nil)
+	err := newTestActor(t).syncManifests(t.Context(), &fakeLock{ledger: &ledger{}}, grant("step"), target, m, fake.NewClientset(), nil)
 	if !errors.Is(err, errBoom) {
 		t.Errorf("got %v, want the machine's error", err)
 	}

@@ -15,20 +15,20 @@ type MemberRemover interface {
 	RemoveMember(ctx context.Context, id uint64) error
 }
 
-// RemoveMember removes a member of etcd through the first of the peers that answers. Peers are other machines than the
+// removeMember removes a member of etcd through the first of the peers that answers. Peers are other machines than the
 // one whose member it is. A member that is gone is no error. A call whose outcome is not known is not repeated through
 // another peer: the next survey tells.
-func (a *Actor) RemoveMember(ctx context.Context, lock Lock, d step.Act, t Target, member facts.MemberID, peers []MemberRemover) error {
+func (a *Actor) removeMember(ctx context.Context, lock Lock, d step.Act, t Target, member facts.MemberID, peers []MemberRemover) error {
 	if err := a.irreversible(ctx, lock, d, t, nil); err != nil {
 		return err
 	}
 	return a.removeThrough(ctx, lock, d, t, member, peers)
 }
 
-// RemoveLostMember removes the member that the target was before it lost its disk. The target proves right before that it is
+// removeLostMember removes the member that the target was before it lost its disk. The target proves right before that it is
 // blank: one that has booted from its old disk since is a member again. Nothing has to follow this, so the lock stays one that
 // can be given up.
-func (a *Actor) RemoveLostMember(
+func (a *Actor) removeLostMember(
 	ctx context.Context, lock Lock, d step.Act, t Target, blank Prover, member facts.MemberID, peers []MemberRemover,
 ) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {

@@ -14,9 +14,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/spec"
 )
 
-// UpdateNode sets what the target's Node is declared to carry and what its machine may not set itself. It fails if the Node was changed
+// updateNode sets what the target's Node is declared to carry and what its machine may not set itself. It fails if the Node was changed
 // since it was read.
-func (a *Actor) UpdateNode(
+func (a *Actor) updateNode(
 	ctx context.Context,
 	lock Lock,
 	d step.Act,
@@ -41,9 +41,9 @@ func (a *Actor) UpdateNode(
 	return nil
 }
 
-// DeleteNode deletes the target's Node object, which Talos never does. The very Node that proved to be the target's is
+// deleteNode deletes the target's Node object, which Talos never does. The very Node that proved to be the target's is
 // deleted, and no other of the same name that may have registered since. A Node that is gone is no error.
-func (a *Actor) DeleteNode(ctx context.Context, lock Lock, d step.Act, t Target, k kubernetes.Interface) error {
+func (a *Actor) deleteNode(ctx context.Context, lock Lock, d step.Act, t Target, k kubernetes.Interface) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err
 	}

@@ -79,7 +79,7 @@ func TestCordon(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			k := fake.NewClientset(tc.node)
-			err := newTestActor(t).Cordon(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, k)
+			err := newTestActor(t).cordon(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, k)
 			if (err != nil) != tc.refused {
 				t.Errorf("\n%s\nCordon(...): %v, want refused: %t", tc.reason, err, tc.refused)
 			}
@@ -96,7 +96,7 @@ func TestCordonIsNotTakenBackByTalos(t *testing.T) {
 	n := node("node-1", uuid, false, "")
 	n.Annotations["talos.dev/cordoned"] = "true"
 	k := fake.NewClientset(n)
-	if err := newTestActor(t).Cordon(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, k); err != nil {
+	if err := newTestActor(t).cordon(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, k); err != nil {
 		t.Fatal(err)
 	}
 	n, err := k.CoreV1().Nodes().Get(context.Background(), "node-1", metav1.GetOptions{})
@@ -145,19 +145,19 @@ func TestDeleteNode(t *testing.T) {
 	ctx := context.Background()
 
 	k := fake.NewClientset(node("node-1", "00000000-0000-4000-8000-000000000002", false, ""))
-	err := a.DeleteNode(ctx, lock, grant("step"), target, k)
+	err := a.deleteNode(ctx, lock, grant("step"), target, k)
 	if identity := (*IdentityError)(nil); !errors.As(err, &identity) {
 		t.Errorf("the Node of another machine was deleted: %v", err)
 	}
 
 	k = fake.NewClientset(node("node-1", uuid, false, ""))
-	if err := a.DeleteNode(ctx, lock, grant("step"), target, k); err != nil {
+	if err := a.deleteNode(ctx, lock, grant("step"), target, k); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := k.CoreV1().Nodes().Get(ctx, "node-1", metav1.GetOptions{}); !kerrors.IsNotFound(err) {
 		t.Errorf("the Node is still there: %v", err)
 	}
-	if err := a.DeleteNode(ctx, lock, grant("step"), target, k); err != nil {
+	if err := a.deleteNode(ctx, lock, grant("step"), target, k); err != nil {
 		t.Errorf("a Node that is gone is an error: %v", err)
 	}
 }
@@ -172,7 +172,7 @@ func TestCordonIsOfTheNodeThatWasRead(t *testing.T) {
 		do   func(*Actor, *fake.Clientset) error
 	}{
 		"Cordon": {free, func(a *Actor, k *fake.Clientset) error {
-			return a.Cordon(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, k)
+			return a.cordon(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, k)
 		}},
 		"Uncordon": {ours, func(_ *Actor, k *fake.Clientset) error { return Uncordon(context.Background(), k, objects, target.ID) }},
 	} {
@@ -207,7 +207,7 @@ func TestGoneNodes(t *testing.T) {
 	}
 	k = fake.NewClientset(node("node-1", uuid, false, ""))
 	goes(k)
-	err := newTestActor(t).Cordon(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, k)
+	err := newTestActor(t).cordon(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, k)
 	if !kerrors.IsNotFound(err) {
 		t.Errorf("cordon: %v", err)
 	}
@@ -220,13 +220,13 @@ func TestNodeErrorsAreTold(t *testing.T) {
 		"list nodes":  func(_ *Actor, k *fake.Clientset) error { return Uncordon(ctx, k, objects, target.ID) },
 		"patch nodes": func(_ *Actor, k *fake.Clientset) error { return Uncordon(ctx, k, objects, target.ID) },
 		"get nodes": func(a *Actor, k *fake.Clientset) error {
-			return a.DeleteNode(ctx, lock, grant("step"), target, k)
+			return a.deleteNode(ctx, lock, grant("step"), target, k)
 		},
 		"delete nodes": func(a *Actor, k *fake.Clientset) error {
-			return a.DeleteNode(ctx, lock, grant("step"), target, k)
+			return a.deleteNode(ctx, lock, grant("step"), target, k)
 		},
 		"list pods": func(a *Actor, k *fake.Clientset) error {
-			return a.Drain(ctx, lock, grant("step"), target, k, eviction.Options{})
+			return a.drain(ctx, lock, grant("step"), target, k, eviction.Options{})
 		},
 	} {
 		k := fake.NewClientset(node("node-1", uuid, true, "uid-1"), pod("a"))
@@ -247,7 +247,7 @@ func TestDeleteNodeDeletesTheVeryNode(t *testing.T) {
 		of = a.(clienttesting.DeleteActionImpl).DeleteOptions
 		return true, nil, kerrors.NewNotFound(corev1.Resource("nodes"), "node-1")
 	})
-	if err := newTestActor(t).DeleteNode(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, k); err != nil {
+	if err := newTestActor(t).deleteNode(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, k); err != nil {
 		t.Errorf("a Node that went between the look and the call is an error: %v", err)
 	}
 	if of.Preconditions == nil || of.Preconditions.UID == nil || *of.Preconditions.UID != "node-uid" {

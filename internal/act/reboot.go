@@ -14,10 +14,10 @@ type Rebooter interface {
 	Reboot(ctx context.Context) error
 }
 
-// Reboot reboots the target. The call returns at once; a changed boot ID and a running, ready machine tell that it
+// reboot reboots the target. The call returns at once; a changed boot ID and a running, ready machine tell that it
 // happened. A machine that has booted since the step was decided is left alone: it may have been for the same reason, and what
 // it needs now is to be decided anew. A reboot comes back, so the lock is not marked irreversible.
-func (a *Actor) Reboot(ctx context.Context, lock Lock, d step.Act, t Target, m Rebooter) error {
+func (a *Actor) reboot(ctx context.Context, lock Lock, d step.Act, t Target, m Rebooter) error {
 	if err := a.mayReboot(ctx, lock, d, t, m); err != nil {
 		return err
 	}
@@ -34,8 +34,8 @@ type Switch interface {
 	Rollback(ctx context.Context) error
 }
 
-// Rollback has the target boot what it ran before its last upgrade. The call returns at once, as that of Reboot does.
-func (a *Actor) Rollback(ctx context.Context, lock Lock, d step.Act, t Target, m Switch) error {
+// rollback has the target boot what it ran before its last upgrade. The call returns at once, as that of Reboot does.
+func (a *Actor) rollback(ctx context.Context, lock Lock, d step.Act, t Target, m Switch) error {
 	if err := a.mayReboot(ctx, lock, d, t, m); err != nil {
 		return err
 	}
@@ -45,9 +45,9 @@ func (a *Actor) Rollback(ctx context.Context, lock Lock, d step.Act, t Target, m
 	return nil
 }
 
-// Shutdown turns the target off. The call returns at once. That the machine does not answer any more, and its Node is not Ready, tells
+// shutdown turns the target off. The call returns at once. That the machine does not answer any more, and its Node is not Ready, tells
 // that it happened.
-func (a *Actor) Shutdown(ctx context.Context, lock Lock, d step.Act, t Target, m Switch) error {
+func (a *Actor) shutdown(ctx context.Context, lock Lock, d step.Act, t Target, m Switch) error {
 	if err := a.mayReboot(ctx, lock, d, t, m); err != nil {
 		return err
 	}
@@ -59,8 +59,8 @@ func (a *Actor) Shutdown(ctx context.Context, lock Lock, d step.Act, t Target, m
 
 // mayReboot is what stands before a call that reboots the target.
 func (a *Actor) mayReboot(ctx context.Context, lock Lock, d step.Act, t Target, m Rebooter) error {
-	if err := d.Permit.Check(t.ID, d.Step, a.clock.Now()); err != nil {
-		return fmt.Errorf("cannot %s %q: %w", d.Step, t.Name, err)
+	if err := a.checkPermit(d, t); err != nil {
+		return err
 	}
 	if err := prove(ctx, t, m); err != nil {
 		return fmt.Errorf("cannot %s %q: %w", d.Step, t.Name, err)

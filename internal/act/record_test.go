@@ -46,7 +46,12 @@ func TestRecord(t *testing.T) {
 	mg := stored(t, c)
 	mg.SetConditions(xpv2.Available()) // set in this pass and not persisted yet
 
-	if err := a.Record(context.Background(), lock, mg, facts.Record{UUID: uuid, BootID: "boot", Member: 0xa1, Reset: true}); err != nil {
+	if err := a.recordRemoval(
+		context.Background(),
+		lock,
+		mg,
+		facts.Record{UUID: uuid, BootID: "boot", Member: 0xa1, Reset: true},
+	); err != nil {
 		t.Fatal(err)
 	}
 	want := &v1alpha1.RemovalRecord{UUID: uuid, BootID: "boot", MemberID: "a1", Reset: true}
@@ -61,7 +66,7 @@ func TestRecord(t *testing.T) {
 		t.Error("the object in memory is not the one that was written, so that its status could not be")
 	}
 
-	if err := a.Complete(context.Background(), lock, mg); err != nil {
+	if err := a.complete(context.Background(), lock, mg); err != nil {
 		t.Fatal(err)
 	}
 	want.Completed = true
@@ -79,7 +84,7 @@ func TestRecordIsNotWrittenOverAnother(t *testing.T) {
 	if err := c.Update(context.Background(), other); err != nil {
 		t.Fatal(err)
 	}
-	err := a.Record(context.Background(), &fakeLock{ledger: &ledger{}}, stale, facts.Record{UUID: uuid})
+	err := a.recordRemoval(context.Background(), &fakeLock{ledger: &ledger{}}, stale, facts.Record{UUID: uuid})
 	if !kerrors.IsConflict(err) {
 		t.Errorf("a record was written over a version that was not read: %v", err)
 	}
@@ -93,7 +98,7 @@ func TestUnreadableRecordIsNotWrittenOver(t *testing.T) {
 	if err := c.Update(context.Background(), mg); err != nil {
 		t.Fatal(err)
 	}
-	err := a.Complete(context.Background(), &fakeLock{ledger: &ledger{}}, mg)
+	err := a.complete(context.Background(), &fakeLock{ledger: &ledger{}}, mg)
 	if got := stored(t, c).Annotations[v1alpha1.AnnotationRemovalRecord]; err == nil || got != "{" {
 		t.Errorf("a record that cannot be read was completed as %q: %v", got, err)
 	}
@@ -103,10 +108,10 @@ func TestRecordNeedsTheLock(t *testing.T) {
 	a, c := newRecorded(t)
 	lost := &fakeLock{ledger: &ledger{}, lost: errBoom}
 	mg := stored(t, c)
-	if err := a.Record(context.Background(), lost, mg, facts.Record{UUID: uuid}); !errors.Is(err, errBoom) {
+	if err := a.recordRemoval(context.Background(), lost, mg, facts.Record{UUID: uuid}); !errors.Is(err, errBoom) {
 		t.Errorf("Record without the lock: %v", err)
 	}
-	if err := a.Complete(context.Background(), lost, mg); !errors.Is(err, errBoom) {
+	if err := a.complete(context.Background(), lost, mg); !errors.Is(err, errBoom) {
 		t.Errorf("Complete without the lock: %v", err)
 	}
 	if r, _ := stored(t, c).RemovalRecord(); r != nil {
@@ -126,14 +131,14 @@ func TestRecordOfAResetIsMarked(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a, c := newRecorded(t)
 			lock := &fakeLock{ledger: &ledger{}}
-			if err := a.Record(context.Background(), lock, stored(t, c), facts.Record{UUID: uuid, Reset: tc.reset}); err != nil {
+			if err := a.recordRemoval(context.Background(), lock, stored(t, c), facts.Record{UUID: uuid, Reset: tc.reset}); err != nil {
 				t.Fatal(err)
 			}
 			if diff := cmp.Diff(tc.want, lock.calls); diff != "" {
 				t.Errorf("what is done to the lock: -want, +got:\n%s", diff)
 			}
 			lock.cannotMark = errBoom
-			err := a.Record(context.Background(), lock, stored(t, c), facts.Record{UUID: "other", Reset: true})
+			err := a.recordRemoval(context.Background(), lock, stored(t, c), facts.Record{UUID: "other", Reset: true})
 			if r, _ := stored(t, c).RemovalRecord(); !errors.Is(err, errBoom) || r.UUID != uuid {
 				t.Errorf("a reset was written down without its mark: %v, %v", r, err)
 			}

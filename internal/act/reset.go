@@ -21,9 +21,9 @@ type Resetter interface {
 	Reset(ctx context.Context, o talos.ResetOptions) error
 }
 
-// Reset wipes the target. The call returns at once and its success proves nothing: Talos answers OK to a reset that it
+// reset wipes the target. The call returns at once and its success proves nothing: Talos answers OK to a reset that it
 // refuses. That the machine answers in maintenance mode is the proof.
-func (a *Actor) Reset(ctx context.Context, lock Lock, d step.Act, t Target, m Resetter, o talos.ResetOptions) error {
+func (a *Actor) reset(ctx context.Context, lock Lock, d step.Act, t Target, m Resetter, o talos.ResetOptions) error {
 	if err := a.irreversible(ctx, lock, d, t, m); err != nil {
 		return err
 	}

@@ -17,8 +17,6 @@ type Snapshot struct {
 	Name string
 	// Read writes it to somebody. It fails if it is not whole.
 	Read func(ctx context.Context, to io.Writer) error
-	// Told writes down that a machine is told to begin etcd, before it is.
-	Told func(ctx context.Context, m facts.Machine) error
 }
 
 // A Recoverer can begin etcd with a snapshot. *talos.Client satisfies it.
@@ -28,9 +26,9 @@ type Recoverer interface {
 	Recover(ctx context.Context) error
 }
 
-// Recover has the target begin a new etcd with a snapshot. It is sent in the background, and a later pass tells the machine to begin, after
+// recoverEtcd has the target begin a new etcd with a snapshot. It is sent in the background, and a later pass tells the machine to begin, after
 // that was written down: a second time in the same boot would destroy what the first one began.
-func (a *Actor) Recover(ctx context.Context, j Job, d step.Act, t Target, m Recoverer) error {
+func (a *Actor) recoverEtcd(ctx context.Context, j Job, d step.Act, t Target, m Recoverer) error {
 	if err := a.irreversible(ctx, j.Lock, d, t, m); err != nil {
 		return err
 	}
@@ -45,7 +43,7 @@ func (a *Actor) Recover(ctx context.Context, j Job, d step.Act, t Target, m Reco
 	if err != nil {
 		return fmt.Errorf("cannot send snapshot %q to %q: %w", j.Snapshot.Name, t.Name, err)
 	}
-	if err := j.Snapshot.Told(ctx, j.Target); err != nil {
+	if err := j.Recorder.Record(ctx, d, j.Facts); err != nil {
 		return err // It has to be sent once more, which disturbs nothing.
 	}
 	// The call outlives the reconcile, because Talos leaves etcd stopped if it is canceled.

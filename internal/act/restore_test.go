@@ -43,13 +43,11 @@ func TestRecover(t *testing.T) {
 			m := &fakeMachine{ledger: l, uuid: uuid}
 			reconcile, end := context.WithCancel(t.Context()) // It ends just before the call, which must not cancel the call.
 			defer end()
-			j.Snapshot = Snapshot{
-				Name: "nightly", Read: func(context.Context, io.Writer) error { return tc.broken },
-				Told: func(context.Context, facts.Machine) error { l.addf("note"); end(); return tc.untold },
-			}
+			j.Snapshot = Snapshot{Name: "nightly", Read: func(context.Context, io.Writer) error { return tc.broken }}
+			j.Recorder = recorderFunc(func() error { l.addf("note"); end(); return tc.untold })
 			var failed error
 			for range tc.passes {
-				failed = errors.Join(failed, a.Recover(reconcile, j, grant(step.Recover), target, m))
+				failed = errors.Join(failed, a.recoverEtcd(reconcile, j, grant(step.Recover), target, m))
 				a.background.calls.Wait()
 			}
 			if (failed != nil) != (tc.fails != "") || (failed != nil && !strings.Contains(failed.Error(), tc.fails)) {
@@ -69,3 +67,7 @@ func TestDataLabels(t *testing.T) {
 		}
 	}
 }
+
+type recorderFunc func() error
+
+func (r recorderFunc) Record(context.Context, step.Act, facts.Cluster) error { return r() }

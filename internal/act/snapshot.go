@@ -7,6 +7,7 @@ import (
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -15,14 +16,19 @@ import (
 // A SaveError says that a snapshot of etcd is taken before anything is done to a machine.
 type SaveError struct{ Name, Operation string }
 
+// Wait implements Blocked.
+func (*SaveError) Wait() (reasons.Reason, step.Lock) {
+	return reasons.WaitingForSnapshot, step.GiveBack
+}
+
 func (e *SaveError) Error() string {
 	return fmt.Sprintf("a snapshot of etcd is taken before %s is changed. This goes on by itself when it is kept. If it is not, "+
 		"TalosOperation %s says why. To go on without one, remove spec.snapshots from the ProviderConfig", e.Name, e.Operation)
 }
 
-// Save has a snapshot of etcd taken, by an operation like those that people ask for. The error is always set: what comes next has to wait
+// requestSnapshot has a snapshot of etcd taken, by an operation like those that people ask for. The error is always set: what comes next has to wait
 // for that.
-func (a *Actor) Save(ctx context.Context, lock Lock, d step.Act, t Target, mg *v1alpha1.TalosMachine) error {
+func (a *Actor) requestSnapshot(ctx context.Context, lock Lock, d step.Act, t Target, mg *v1alpha1.TalosMachine) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err
 	}

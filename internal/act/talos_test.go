@@ -63,7 +63,7 @@ func TestRemoveMember(t *testing.T) {
 			for _, err := range tc.peers {
 				peers = append(peers, &fakeMachine{ledger: l, err: err})
 			}
-			err := newTestActor(t).RemoveMember(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, tc.member, peers)
+			err := newTestActor(t).removeMember(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, tc.member, peers)
 			if (err != nil) != tc.fails {
 				t.Errorf("\n%s\nRemoveMember(...): %v, want failure: %t", tc.reason, err, tc.fails)
 			}
@@ -77,7 +77,7 @@ func TestRemoveMember(t *testing.T) {
 func TestAmbiguousStaysAmbiguous(t *testing.T) {
 	cause := &talos.Error{Op: "reset the machine", Address: "x", Class: talos.Ambiguous, Err: errBoom}
 	m := &fakeMachine{ledger: &ledger{}, uuid: uuid, err: cause}
-	err := newTestActor(t).Reset(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, m, talos.ResetOptions{})
+	err := newTestActor(t).reset(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, m, talos.ResetOptions{})
 	if talos.ClassOf(err) != talos.Ambiguous {
 		t.Errorf("the class of %v was lost on the way", err)
 	}
@@ -240,7 +240,7 @@ func TestBackgroundLeavesAnObject(t *testing.T) {
 func TestLeaveBeyondTheBoundIsAnError(t *testing.T) {
 	a, l := newTestActor(t), &ledger{}
 	a.background.Stop()
-	err := a.LeaveEtcd(context.Background(), &fakeLock{ledger: l}, grant("step"), target, &fakeMachine{ledger: l, uuid: uuid})
+	err := a.leaveEtcd(context.Background(), &fakeLock{ledger: l}, grant("step"), target, &fakeMachine{ledger: l, uuid: uuid})
 	if err == nil || slices.Contains(l.calls, "leave") {
 		t.Errorf("a leave that was not begun: %v, %q", err, l.calls)
 	}
@@ -250,7 +250,7 @@ func TestLeaveIsNotRepeatedWhileItRuns(t *testing.T) {
 	a, l := newTestActor(t), &ledger{}
 	release := make(chan struct{})
 	a.background.Go(target.By.String(), Call{Step: step.LeaveEtcd}, func(context.Context) error { <-release; return nil })
-	err := a.LeaveEtcd(context.Background(), &fakeLock{ledger: l}, grant("step"), target, &fakeMachine{ledger: l, uuid: uuid})
+	err := a.leaveEtcd(context.Background(), &fakeLock{ledger: l}, grant("step"), target, &fakeMachine{ledger: l, uuid: uuid})
 	close(release)
 	if err != nil || len(l.calls) > 0 {
 		t.Errorf("a second leave was begun while one runs: %v, %q", err, l.calls)
@@ -261,7 +261,7 @@ func TestLeaveEndsWithTheLock(t *testing.T) {
 	// The lock's RenewWhile never calls back: it was lost.
 	a, l := newTestActor(t), &ledger{}
 	m := &fakeMachine{ledger: l, uuid: uuid}
-	if err := a.LeaveEtcd(context.Background(), lostInRenewal{&fakeLock{ledger: l}}, grant("step"), target, m); err != nil {
+	if err := a.leaveEtcd(context.Background(), lostInRenewal{&fakeLock{ledger: l}}, grant("step"), target, m); err != nil {
 		t.Fatal(err)
 	}
 	a.background.calls.Wait()
@@ -289,7 +289,7 @@ func (p losingPeer) RemoveMember(context.Context, uint64) error {
 func TestRemoveMemberAsksNobodyOnceTheLockIsLost(t *testing.T) {
 	lock, next := &fakeLock{ledger: &ledger{}}, &ledger{}
 	peers := []MemberRemover{losingPeer{lock}, &fakeMachine{ledger: next}}
-	err := newTestActor(t).RemoveMember(context.Background(), lock, grant("step"), target, 1, peers)
+	err := newTestActor(t).removeMember(context.Background(), lock, grant("step"), target, 1, peers)
 	if !errors.Is(err, errBoom) {
 		t.Errorf("RemoveMember(...): %v, want the loss of the lock", err)
 	}

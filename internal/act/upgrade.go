@@ -8,6 +8,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -42,16 +43,19 @@ func (e *PullError) Error() string {
 		"and that the machine reaches it", e.Image, e.Name, e.Err)
 }
 
+// Wait implements Blocked. The machine is unchanged, so the lock is released.
+func (*PullError) Wait() (reasons.Reason, step.Lock) { return reasons.ImageUnavailable, step.GiveBack }
+
 // Unwrap returns the cause.
 func (e *PullError) Unwrap() error { return e.Err }
 
-// InstallTalos has the target install another version of Talos beside the one that it runs. That takes minutes and disturbs nobody, so it
+// installTalos has the target install another version of Talos beside the one that it runs. That takes minutes and disturbs nobody, so it
 // goes on in the background, first the image and then the installation, and later passes write down how they ended. Any reboot boots the
 // other version from then on.
 //
 // Nothing is installed twice in one boot: the second time it would take the place of the version that runs, and the machine could not go
 // back any more. So it is written down before it begins, and what the installer refuses it is not asked again.
-func (a *Actor) InstallTalos(ctx context.Context, j Job, d step.Act, t Target, m Upgrader) error {
+func (a *Actor) installTalos(ctx context.Context, j Job, d step.Act, t Target, m Upgrader) error {
 	if err := a.permitted(ctx, j.Lock, d, t); err != nil {
 		return err
 	}
@@ -144,10 +148,10 @@ func (a *Actor) installed(ctx context.Context, j Job, t Target, record v1alpha1.
 	return errors.Join(err, a.noteEnd(ctx, j, t.By.String(), record))
 }
 
-// UpgradeTalos makes the target install another Talos version and reboot into it. The boot ID is recorded first, because a machine that
+// upgradeTalos makes the target install another Talos version and reboot into it. The boot ID is recorded first, because a machine that
 // rolled back looks like one that was never upgraded. Talos downloads the installer before it responds, so the call runs in the background
 // and a later reconcile reports its failure.
-func (a *Actor) UpgradeTalos(ctx context.Context, j Job, d step.Act, t Target, m Upgrader) error {
+func (a *Actor) upgradeTalos(ctx context.Context, j Job, d step.Act, t Target, m Upgrader) error {
 	record, err := j.Object.ChangeRecord()
 	if err != nil {
 		return err

@@ -90,7 +90,7 @@ func TestInstallTalos(t *testing.T) {
 			m := &fakeMachine{ledger: l, uuid: uuid, missing: tc.missing, err: tc.err}
 			var failed error
 			for range 3 { // The image, the installation, and how it ended.
-				failed = errors.Join(failed, a.InstallTalos(t.Context(), j, grant(step.InstallTalos), target, m))
+				failed = errors.Join(failed, a.installTalos(t.Context(), j, grant(step.InstallTalos), target, m))
 				a.background.calls.Wait()
 			}
 			if (failed != nil) != (tc.fails != "") || (failed != nil && !strings.Contains(failed.Error(), tc.fails)) {
@@ -116,7 +116,7 @@ func TestInstalledMeanwhile(t *testing.T) {
 	m := &fakeMachine{ledger: l, uuid: uuid}
 	install := func() error {
 		defer a.background.calls.Wait()
-		return a.InstallTalos(t.Context(), j, grant(step.InstallTalos), target, m)
+		return a.installTalos(t.Context(), j, grant(step.InstallTalos), target, m)
 	}
 	if err := errors.Join(install(), install()); err != nil { // The image, and the installation.
 		t.Fatal(err)
@@ -181,10 +181,10 @@ func TestUpgradeWithReboot(t *testing.T) {
 					t.Error("the end of the reconcile cancels the download of the installer")
 				}
 			}
-			err := a.UpgradeTalos(reconcile, j, grant(step.UpgradeTalos), target, m)
+			err := a.upgradeTalos(reconcile, j, grant(step.UpgradeTalos), target, m)
 			a.background.calls.Wait()
 			if end(); tc.err != nil { // The next reconcile reports the failure.
-				err = a.UpgradeTalos(t.Context(), j, grant(step.UpgradeTalos), target, m)
+				err = a.upgradeTalos(t.Context(), j, grant(step.UpgradeTalos), target, m)
 			}
 			if (err != nil) != (name != "Told") {
 				t.Errorf("%s: %v", tc.reason, err)

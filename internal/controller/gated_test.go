@@ -25,7 +25,7 @@ func TestControllersWaitForEveryKind(t *testing.T) {
 		}
 	}
 	var got []string
-	for _, kind := range slices.Concat(operationKinds(), inventoryKinds()) {
+	for _, kind := range slices.Concat(groups()[1].kinds, groups()[2].kinds) {
 		got = append(got, kind.Kind)
 	}
 	slices.Sort(want)

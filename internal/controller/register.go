@@ -4,10 +4,11 @@ package controller
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/controller"
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/customresourcesgate"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -31,33 +32,14 @@ import (
 	"github.com/maesh/provider-ichor/internal/controller/talosinventory"
 	"github.com/maesh/provider-ichor/internal/controller/talosmachine"
 	"github.com/maesh/provider-ichor/internal/controller/talosoperation"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
-	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
-	"github.com/maesh/provider-ichor/internal/kube/shard"
 	"github.com/maesh/provider-ichor/internal/survey"
-	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// Options of all controllers.
-type Options struct {
-	controller.Options
-
-	// Clock that every controller reads.
-	Clock clock.WithTicker
-
-	// Wait is how long a pass that waits is put off; waiting.Interval if zero.
-	Wait time.Duration
-
-	// Pace of all controllers together. GlobalRateLimiter is not asked.
-	Pace *ratelimit.Pace
-
-	// Shard is the clusters that this replica works on.
-	Shard shard.Shard
-
-	// Pool of connections to machines. It is closed by whoever made it, after the manager has stopped.
-	Pool *talos.Pool
-}
+// Options configure all controllers.
+type Options = wiring.Options
 
 // NewScheme returns a scheme with every kind that the provider reads or writes.
 func NewScheme() (*runtime.Scheme, error) {
@@ -66,7 +48,7 @@ func NewScheme() (*runtime.Scheme, error) {
 		clientgoscheme.AddToScheme, apiextensionsv1.AddToScheme, v1alpha1.AddToScheme,
 	} {
 		if err := add(s); err != nil {
-			return nil, errors.Wrap(err, "cannot build the scheme")
+			return nil, fmt.Errorf("cannot build the scheme: %w", err)
 		}
 	}
 	return s, nil
@@ -77,7 +59,7 @@ func NewScheme() (*runtime.Scheme, error) {
 func CacheOptions(sync *time.Duration) (cache.Options, error) {
 	ours, err := labels.NewRequirement(v1alpha1.LabelCluster, selection.Exists, nil)
 	if err != nil {
-		return cache.Options{}, errors.Wrap(err, "cannot select the Secrets and Leases of clusters")
+		return cache.Options{}, fmt.Errorf("cannot select the Secrets and Leases of clusters: %w", err)
 	}
 	selector := labels.NewSelector().Add(*ours)
 	return cache.Options{
@@ -99,133 +81,78 @@ func ClientOptions() client.Options {
 	}}}
 }
 
-// SetupGated adds the controllers as soon as all of their kinds exist in the API server: with Crossplane's safe start,
-// they appear when somebody activates them. A failure to add them is told to failed, since nobody waits for it.
-func SetupGated(mgr ctrl.Manager, o Options, failed func(error)) error {
-	if err := customresourcesgate.Setup(mgr, controller.Options{Logger: o.Logger, Gate: o.Gate, MaxConcurrentReconciles: 1}); err != nil {
-		return errors.Wrap(err, "cannot watch for the kinds of the provider")
+// A group is a set of controllers and the kinds that they need. Operations and inventories are separate groups, so that an installation
+// that has activated only the earlier kinds keeps its other controllers after an upgrade.
+type group struct {
+	kinds []schema.GroupVersionKind
+	setup func(ctrl.Manager, Options, wiring.Dependencies) error
+}
+
+func groups() []group {
+	core := []schema.GroupVersionKind{
+		v1alpha1.TalosClusterGroupVersionKind, v1alpha1.TalosMachineGroupVersionKind, v1alpha1.ProviderConfigGroupVersionKind,
+		v1alpha1.ClusterProviderConfigGroupVersionKind, v1alpha1.ProviderConfigUsageGroupVersionKind,
 	}
-	o.Gate.Register(func() {
-		if err := setupClusters(mgr, o, waysOf(mgr, o)); err != nil {
-			failed(err)
+	inventory := []schema.GroupVersionKind{
+		v1alpha1.TalosInventoryGroupVersionKind, v1alpha1.TalosMachineGroupVersionKind, v1alpha1.ClusterProviderConfigGroupVersionKind,
+	}
+	return []group{
+		{core, setupCore},
+		{append(slices.Clone(core), v1alpha1.TalosOperationGroupVersionKind), talosoperation.Setup},
+		{inventory, func(mgr ctrl.Manager, o Options, _ wiring.Dependencies) error { return talosinventory.Setup(mgr, o) }},
+	}
+}
+
+func setupCore(mgr ctrl.Manager, o Options, d wiring.Dependencies) error {
+	if err := providerconfig.Setup(mgr, o); err != nil {
+		return err
+	}
+	if err := taloscluster.Setup(mgr, o, d); err != nil {
+		return err
+	}
+	return talosmachine.Setup(mgr, o, d)
+}
+
+// Setup adds all controllers to a manager.
+func Setup(mgr ctrl.Manager, o Options) error { return SetupWith(mgr, o, networkDependencies(mgr, o)) }
+
+// SetupWith is Setup with the given dependencies.
+func SetupWith(mgr ctrl.Manager, o Options, d wiring.Dependencies) error {
+	for _, g := range groups() {
+		if err := g.setup(mgr, o, d); err != nil {
+			return err
 		}
-	}, kinds()...)
-	o.Gate.Register(func() {
-		if err := setupOperations(mgr, o, waysOf(mgr, o)); err != nil {
-			failed(err)
-		}
-	}, operationKinds()...)
-	o.Gate.Register(func() {
-		if err := talosinventory.Setup(mgr, o.Options, o.Pace, o.Shard, o.Pool); err != nil {
-			failed(err)
-		}
-	}, inventoryKinds()...)
+	}
 	return nil
 }
 
-// inventoryKinds are those without which inventories cannot be looked at. Their kind is apart: who has activated the others by name, before
-// there were inventories, would have no controller at all after an upgrade.
-func inventoryKinds() []schema.GroupVersionKind {
-	return []schema.GroupVersionKind{
-		v1alpha1.TalosInventoryGroupVersionKind, v1alpha1.TalosMachineGroupVersionKind, v1alpha1.ClusterProviderConfigGroupVersionKind,
+// SetupGated is Setup for Crossplane's safe start: it adds each group when its kinds are activated, and reports errors to failed.
+func SetupGated(mgr ctrl.Manager, o Options, failed func(error)) error {
+	if err := customresourcesgate.Setup(mgr, controller.Options{Logger: o.Logger, Gate: o.Gate, MaxConcurrentReconciles: 1}); err != nil {
+		return fmt.Errorf("cannot watch for the kinds of the provider: %w", err)
 	}
-}
-
-// operationKinds are those without which operations cannot be carried out. Their kind is apart for the same reason.
-func operationKinds() []schema.GroupVersionKind {
-	return append(kinds(), v1alpha1.TalosOperationGroupVersionKind)
-}
-
-// kinds are those without which no other controller can run.
-func kinds() []schema.GroupVersionKind {
-	return []schema.GroupVersionKind{
-		v1alpha1.TalosClusterGroupVersionKind,
-		v1alpha1.TalosMachineGroupVersionKind,
-		v1alpha1.ProviderConfigGroupVersionKind,
-		v1alpha1.ClusterProviderConfigGroupVersionKind,
-		v1alpha1.ProviderConfigUsageGroupVersionKind,
+	d := networkDependencies(mgr, o)
+	for _, g := range groups() {
+		o.Gate.Register(func() {
+			if err := g.setup(mgr, o, d); err != nil {
+				failed(err)
+			}
+		}, g.kinds...)
 	}
+	return nil
 }
 
-// Ways are the ways into clusters: to their machines and to their Kubernetes API.
-type Ways struct {
-	Survey   *survey.Surveyor
-	Clusters taloscluster.Opener
-	Machines talosmachine.Opener
-	// Snapshots opens what keeps the snapshots of a cluster.
-	Snapshots func(context.Context, *v1alpha1.TalosCluster) (talosoperation.Keeper, error)
-}
-
-// Setup adds the controllers of every kind to a manager.
-func Setup(mgr ctrl.Manager, o Options) error {
-	if err := SetupWith(mgr, o, waysOf(mgr, o)); err != nil {
-		return err
-	}
-	return talosinventory.Setup(mgr, o.Options, o.Pace, o.Shard, o.Pool)
-}
-
-// waysOf are the ways into clusters by the network.
-func waysOf(mgr ctrl.Manager, o Options) Ways {
+func networkDependencies(mgr ctrl.Manager, o Options) wiring.Dependencies {
 	connector := connect.New(mgr.GetAPIReader(), o.Pool, o.Clock)
 	surveyor := survey.New(mgr.GetAPIReader(), connector, o.Clock)
-	return Ways{
-		Survey: surveyor, Clusters: taloscluster.Through(connector), Machines: talosmachine.Through(connector, surveyor),
-		Snapshots: SnapshotsOf(connector),
-	}
+	return NewDependencies(mgr, o, connector, surveyor, wiring.NewOpener(connector, surveyor))
 }
 
-// SnapshotsOf opens what keeps the snapshots of a cluster by what its ProviderConfig says.
-func SnapshotsOf(connector *connect.Connector) func(context.Context, *v1alpha1.TalosCluster) (talosoperation.Keeper, error) {
-	return func(ctx context.Context, c *v1alpha1.TalosCluster) (talosoperation.Keeper, error) {
-		k, err := connector.Snapshots(ctx, c)
-		if err != nil {
-			return nil, err // And no Keeper that is nil.
-		}
-		return k, nil
-	}
-}
-
-// SetupWith adds the controllers of clusters, their machines and operations, with other ways into clusters than the network.
-func SetupWith(mgr ctrl.Manager, o Options, w Ways) error {
-	if err := setupClusters(mgr, o, w); err != nil {
-		return err
-	}
-	return setupOperations(mgr, o, w)
-}
-
-func setupClusters(mgr ctrl.Manager, o Options, w Ways) error {
-	uncached := mgr.GetAPIReader()
-	locks := disruption.NewLocker(newLocks(mgr.GetClient(), uncached, o.Clock), uncached)
-	surveyor := w.Survey.WithCache(survey.Index(mgr.GetClient(), mgr.GetFieldIndexer()))
-
-	if err := providerconfig.Setup(mgr, o.Options, o.Pace); err != nil {
-		return err
-	}
-	if err := taloscluster.Setup(mgr, taloscluster.Options{
-		Options: o.Options, Pace: o.Pace, Shard: o.Shard, Clock: o.Clock, Wait: o.Wait, Survey: surveyor, Locks: locks, Open: w.Clusters,
-	}); err != nil {
-		return err
-	}
-	return talosmachine.Setup(mgr, talosmachine.Options{
-		Options: o.Options, Pace: o.Pace, Shard: o.Shard, Clock: o.Clock, Wait: o.Wait, Survey: surveyor, Locks: locks, Open: w.Machines,
-	})
-}
-
-func setupOperations(mgr ctrl.Manager, o Options, w Ways) error {
-	uncached := mgr.GetAPIReader()
-	return talosoperation.Setup(mgr, talosoperation.Options{
-		Options: o.Options,
-		Pace:    o.Pace,
-		Shard:   o.Shard,
-		Clock:   o.Clock,
-		Wait:    o.Wait,
-		Survey:  w.Survey.WithCache(survey.Index(mgr.GetClient(), mgr.GetFieldIndexer())),
-		Locks:   disruption.NewLocker(newLocks(mgr.GetClient(), uncached, o.Clock), uncached),
-		Open: func(ctx context.Context, c *v1alpha1.TalosCluster) (talosoperation.Clients, error) {
-			return w.Machines(ctx, c, false)
-		},
-		Snapshots: w.Snapshots,
-	})
+// NewDependencies creates the cluster locks and connects the survey cache to the manager's cache.
+func NewDependencies(mgr ctrl.Manager, o Options, c *connect.Connector, s *survey.Surveyor, open wiring.Opener) wiring.Dependencies {
+	s.Cache().UseReader(survey.Index(mgr.GetClient(), mgr.GetFieldIndexer()))
+	locks := disruption.NewLocker(newLocks(mgr.GetClient(), mgr.GetAPIReader(), o.Clock), mgr.GetAPIReader())
+	return wiring.Dependencies{Survey: s, Locks: locks, Open: open, Snapshots: c.Snapshots}
 }
 
 // newLocks returns the locks of our clusters: each Lease has a label by which it is watched, and none is held for what is gone.
@@ -258,7 +185,7 @@ func holderGone(uncached client.Reader) func(ctx context.Context, namespace stri
 			return true, nil
 		}
 		if err != nil {
-			return false, errors.Wrapf(err, "cannot look for %s %q", h.Kind, h.Name)
+			return false, fmt.Errorf("cannot look for %s %q: %w", h.Kind, h.Name, err)
 		}
 		return o.GetUID() != h.UID, nil
 	}

@@ -12,18 +12,18 @@ import (
 func TestFewGoForOnePlace(t *testing.T) {
 	w := newWorld(t)
 	w.join(theirs)
-	w.work.Together = 2
+	w.work.MaxConcurrent = 2
 	for range 2 {
 		underway, last := 0, step.Outcome{}
-		w.work.Allowed = func(ctx context.Context) (int, error) { // While one is on its way, the next one comes.
+		w.admit = func(ctx context.Context) (int, error) { // While one is on its way, the next one comes.
 			if underway++; underway < 20 {
-				if o, err := w.runner.Run(ctx, w.work, says{then: done}); err == nil {
+				if o, err := w.runner.Run(ctx, w.work, full{says{then: done}, w}); err == nil {
 					last = o
 				}
 			}
 			return 0, errBoom
 		}
-		_, _ = w.runner.Run(t.Context(), w.work, says{then: done})
+		_, _ = w.runner.Run(t.Context(), w.work, full{says{then: done}, w})
 		if underway != 1+spareApplicants || last.Reason != reasons.WaitingForTurn {
 			t.Errorf("%d went for one place, want %d; the next one was told %+v", underway, 1+spareApplicants, last)
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
@@ -16,32 +15,32 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/kube/conditions"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// withoutLock is what becomes of a pass that did not get the lock.
+// withoutLock returns the outcome of a run that did not get the lock.
 func (r *Runner) withoutLock(ctx context.Context, w Work, held bool, err error) (step.Outcome, error) {
-	if te := (*TransitioningError)(nil); errors.As(err, &te) {
-		// What is parked holds nothing, or it would block its own cure.
-		o := step.Outcome{Result: step.Waits, Reason: reasons.ClusterTransitioning, Message: sentence(te)}
-		return o, r.park(ctx, w, held)
+	if te, ok := errors.AsType[*TransitioningError](err); ok {
+		o := step.Outcome{Result: step.Waits, Reason: reasons.ClusterTransitioning, Message: conditions.Sentence(te), Cause: err}
+		return o, r.stepAside(ctx, w, held)
 	}
-	if he := (*clusterlock.HeldError)(nil); errors.As(err, &he) {
+	if he, ok := errors.AsType[*clusterlock.HeldError](err); ok {
 		reason := reasons.Reason(reasons.WaitingForLock)
 		if he.Limit > 0 {
 			reason = reasons.WaitingForTurn
 		}
-		return step.Outcome{Result: step.Waits, Reason: reason, Message: WaitsForLock(w.Cluster.Name, he)}, nil
+		return step.Outcome{Result: step.Waits, Reason: reason, Message: WaitsForLock(w.Cluster.Name, he), Cause: err}, nil
 	}
-	if kerrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
+	if w.Object != nil && kerrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
 		return terminating(w), nil
 	}
 	return failed(fmt.Errorf("cannot take the lock of the cluster: %w", err))
 }
 
-// park undoes what was begun, with the lock or before it was lost.
-func (r *Runner) park(ctx context.Context, w Work, held bool) error {
-	f, err := r.survey.Snapshot(ctx, w.Cluster, w.target())
+// stepAside uncordons the Node and releases the lock, so that a deferred workflow cannot block the removal that it waits for.
+func (r *Runner) stepAside(ctx context.Context, w Work, held bool) error {
+	f, err := r.cache.WithTarget(ctx, w.Cluster, w.target())
 	if err != nil {
 		return fmt.Errorf("cannot tell whether the Node is cordoned: %w", err)
 	}
@@ -50,87 +49,77 @@ func (r *Runner) park(ctx context.Context, w Work, held bool) error {
 	return r.Undo(ctx, w, node.Ours || (held && m.Record != nil))
 }
 
-// act carries out one step, and says what became of it.
-func (r *Runner) act(ctx context.Context, w Work, lock *clusterlock.Held, begun bool, f facts.Cluster, d step.Act) (step.Outcome, error) {
+// act executes one step and returns its outcome. started is true if an earlier step may have changed the machine.
+func (r *Runner) act(
+	ctx context.Context, w Work, wf Workflow, lock *clusterlock.Held, started bool, f facts.Cluster, d step.Act,
+) (step.Outcome, error) {
 	o := step.Outcome{
-		Result: step.Acted, Step: d.Step, Message: d.Message, Irreversible: d.Irreversible, Seen: f, Before: r.actor.CallFailed(w.Disruption()),
+		Result: step.Acted, Step: d.Step, Machine: d.Machine, Message: d.Message, Irreversible: d.Irreversible, Seen: f,
+		Before: r.actor.CallFailed(w.Disruption()),
 	}
-	err := r.do(ctx, w, lock, f, d)
-	if !w.shares || (d.Step != step.Try && d.Step != step.Confirm) { // Dozens of workers at a time change nothing that others tell.
-		r.survey.Changed(w.Cluster)
+	err := r.do(ctx, w, wf, lock, f, d)
+	if rollout, ok := wf.(Rollout); !ok || !w.shared || !rollout.IsLocal(d.Step) {
+		r.cache.Invalidate(w.Cluster)
 	}
-	blocked, pull, save, lost := (*act.DrainBlockedError)(nil), (*act.PullError)(nil), (*act.SaveError)(nil), (*clusterlock.LostError)(nil)
 	switch {
-	case err == nil && d.Step == step.Release:
-		o.Result, err = step.Finished, lock.Release(ctx)
-		if err != nil {
-			return o, fmt.Errorf("cannot release the lock of the cluster: %w", err)
-		}
-		return o, nil
-	case err == nil:
-		return o, nil
-	case errors.As(err, &blocked):
-		o.Result, o.Reason, o.Message, o.Cause = step.Waits, reasons.DrainBlocked, sentence(blocked), blocked
-		return o, nil
-	case errors.As(err, &pull):
-		// Nothing has happened to the machine, so others may have the lock.
-		o.Result, o.Reason, o.Message = step.Waits, reasons.ImageUnavailable, sentence(pull)
-		return o, r.settle(ctx, w, step.GiveBack)
-	case errors.As(err, &save):
-		o.Result, o.Reason, o.Message = step.Waits, reasons.WaitingForSnapshot, sentence(save)
-		return o, r.settle(ctx, w, step.GiveBack)
-	case errors.As(err, &lost):
-		// Whoever has it now is met in the next pass. It is a wait and no failure: one that failed is tried again ever later.
-		o.Result, o.Reason, o.Message, o.Elsewhere = step.Waits, reasons.WaitingForLock, lostLock(lost), lost.Elsewhere
-		return o, nil
-	case talos.ClassOf(err) == talos.Ambiguous:
-		o.Result, o.Reason = step.Waits, reasons.OutcomeUnknown
-		o.Message = fmt.Sprintf("The outcome of the last step (%s) is not known: %s. It is looked at again", d.Step, talos.Says(err))
-		return o, nil
-	case talos.ClassOf(err) == talos.Rejected:
-		o.Result, o.Message = step.Rejected, sentence(err)
-		if begun {
-			return o, err
-		}
-		// Nothing has happened to the machine, so others may have the lock.
-		return o, errors.Join(err, r.settle(ctx, w, step.GiveBack))
+	case err != nil:
+		return r.classify(ctx, w, o, started, err)
+	case d.Final:
+		o.Result = step.Finished
+		return o, release(ctx, lock)
 	}
-	o.Result, o.Message = step.Failed, sentence(err)
+	return o, nil
+}
+
+// classify turns the error of a step into a wait, a rejection or a failure.
+func (r *Runner) classify(ctx context.Context, w Work, o step.Outcome, started bool, err error) (step.Outcome, error) {
+	if blocked, ok := errors.AsType[act.Blocked](err); ok {
+		reason, lock := blocked.Wait()
+		o.Result, o.Reason, o.Message, o.Cause = step.Waits, reason, conditions.Sentence(blocked), blocked
+		return o, r.settle(ctx, w, lock)
+	}
+	if lost, ok := errors.AsType[*clusterlock.LostError](err); ok { // As a failure, it would be retried with a growing backoff.
+		o.Result, o.Reason, o.Message, o.Elsewhere = step.Waits, reasons.WaitingForLock, lostLock(lost), lost.Elsewhere
+		o.Cause = lost
+		return o, nil
+	}
+	o.Result, o.Message = step.Failed, conditions.Sentence(err)
+	switch talos.ClassOf(err) {
+	case talos.Ambiguous:
+		o.Result, o.Reason = step.Waits, reasons.OutcomeUnknown
+		o.Message = fmt.Sprintf("The outcome of the last step (%s) is not known: %s. It is looked at again", o.Step, talos.Says(err))
+		return o, nil
+	case talos.Rejected:
+		if o.Result = step.Rejected; !started { // The machine is unchanged, so the lock is released.
+			err = errors.Join(err, r.settle(ctx, w, step.GiveBack))
+		}
+	default:
+	}
 	return o, err
 }
 
-func (r *Runner) do(ctx context.Context, w Work, lock *clusterlock.Held, f facts.Cluster, d step.Act) error {
+func (r *Runner) do(ctx context.Context, w Work, wf Workflow, lock *clusterlock.Held, f facts.Cluster, d step.Act) error {
 	target, ok := f.Machine(d.Machine)
 	if !ok {
-		return fmt.Errorf("the survey of cluster %q does not know machine %q", w.Cluster.Name, w.Object.GetName())
+		return fmt.Errorf("the survey of cluster %q does not know machine %q", w.Cluster.Name, d.Machine)
 	}
-	if w.Clients == nil && d.Step != step.Release {
-		return fmt.Errorf("cannot open the cluster: %w", w.Shut)
+	if w.Clients == nil && !d.Final {
+		return fmt.Errorf("cannot open the cluster: %w", w.ConnectErr)
 	}
-	if own := map[step.Step]func(context.Context) error{
-		step.Install: w.Install,
-		step.Rotate:  w.Rotate,
-		step.Note:    func(ctx context.Context) error { return w.Note(ctx, target) },
-	}[d.Step]; own != nil {
-		if err := lock.Check(ctx); err != nil {
+	w.Recorder, _ = wf.(act.Recorder)
+	if p, ok := wf.(Preparer); ok {
+		if err := p.Prepare(ctx, d, &w.Inputs); err != nil {
 			return err
 		}
-		return own(ctx)
 	}
-	if d.Step == step.Try {
-		// A machine that is corrected, too, gets its time to show whether it works now.
-		if err := lock.Begin(ctx); err != nil {
-			return fmt.Errorf("cannot renew the lock of the cluster: %w", err)
-		}
-	}
-	return r.actor.Do(ctx, act.Job{
-		By: w.Disruption(), Lock: lock, Clients: w.Clients, Object: w.Object, Facts: f, Target: target, Drain: w.Drain, Change: w.Change,
-		Snapshot: w.Snapshot,
-	}, d)
+	return r.actor.Do(ctx, act.Job{By: w.Disruption(), Lock: lock, Facts: f, Target: target, Inputs: w.Inputs}, d)
 }
 
 // settle does with the lock what a decision says, while nothing can be done. Past the point of no return it is kept.
 func (r *Runner) settle(ctx context.Context, w Work, l step.Lock) error {
+	if w.SingleStep {
+		return nil // Run releases the lock.
+	}
 	var err error
 	switch l {
 	case step.Keep:
@@ -171,7 +160,7 @@ func (r *Runner) Undo(ctx context.Context, w Work, cordoned bool) error {
 		if err := act.Uncordon(ctx, k, f, w.target()); err != nil {
 			return err
 		}
-		r.survey.Changed(w.Cluster)
+		r.cache.Invalidate(w.Cluster)
 	}
 	return r.locks.ReleaseIfReversible(ctx, w.Cluster, w.By)
 }
@@ -196,20 +185,18 @@ func WaitsForLock(cluster string, he *clusterlock.HeldError) string {
 			he.Limit)
 	}
 	if !slices.Contains([]string{v1alpha1.TalosMachineKind, v1alpha1.TalosClusterKind, v1alpha1.TalosOperationKind}, he.Holder.Kind) {
-		return sentence(he) + fmt.Sprintf(". That is not an object of this provider. If nobody works on the cluster, delete Lease %q. "+
-			"This goes on by itself then",
-			clusterlock.LeaseName(cluster))
+		return conditions.Sentence(
+			he,
+		) + fmt.Sprintf(
+			". That is not an object of this provider. If nobody works on the cluster, delete Lease %q. "+
+				"This goes on by itself then",
+			clusterlock.LeaseName(cluster),
+		)
 	}
-	return sentence(he) + ". This goes on by itself when that is over. The conditions of that object say what it waits for"
+	return conditions.Sentence(he) + ". This goes on by itself when that is over. The conditions of that object say what it waits for"
 }
 
 // lostLock says what becomes of a disruption whose lock went away under it.
 func lostLock(lost *clusterlock.LostError) string {
-	return sentence(lost) + ". Nothing is sent without the lock. This goes on by itself when the lock is free"
-}
-
-// sentence makes a sentence of an error.
-func sentence(err error) string {
-	text := err.Error()
-	return strings.ToUpper(text[:1]) + text[1:]
+	return conditions.Sentence(lost) + ". Nothing is sent without the lock. This goes on by itself when the lock is free"
 }

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	testclock "k8s.io/utils/clock/testing"
@@ -26,6 +27,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 )
@@ -60,6 +62,10 @@ type world struct {
 	dark bool
 	// noLeases is what the API server answers to who creates a Lease.
 	noLeases error
+	// monitoring, turn and admit control the Rollout methods of the workflow.
+	monitoring bool
+	turn       func(facts.Cluster) step.Decision
+	admit      func(context.Context) (int, error)
 }
 
 func newWorld(t *testing.T) *world {
@@ -84,15 +90,15 @@ func newWorld(t *testing.T) *world {
 	w.locks = &counted{Locks: clusterlock.New(w.kube, w.kube, w.clock)}
 	w.background = act.NewBackground()
 	t.Cleanup(w.background.Stop)
-	w.runner = NewRunner(NewLocker(w.locks, w.kube), w, act.New(w.kube, w.clock, w.background))
+	w.runner = NewRunner(NewLocker(w.locks, w.kube), w, cached{w: w}, act.New(w.kube, w.clock, w.background))
 
 	mg := &v1alpha1.TalosMachine{}
 	if err := w.kube.Get(t.Context(), types.NamespacedName{Namespace: cluster.Namespace, Name: "cp-1"}, mg); err != nil {
 		t.Fatal(err)
 	}
 	mg.SetUID(mine.UID)
-	w.work = Work{Cluster: cluster, By: mine, Object: mg, Clients: w, Install: w.machine.Reboot}
-	w.facts = facts.Cluster{TakenAt: testNow, Machines: []facts.Machine{{
+	w.work = Work{Cluster: cluster, By: mine, Inputs: act.Inputs{Object: mg, Clients: clients{w}}}
+	w.facts = facts.Cluster{Source: facts.Survey, TakenAt: testNow, Machines: []facts.Machine{{
 		ID: "1", Name: "cp-1", Role: facts.ControlPlane, Approved: true, UUID: m.UUID,
 		Live: facts.Of(facts.Live{Mode: facts.Configured, UUID: m.UUID, BootID: facts.Of("boot-0-of-cp-1")}),
 	}}}
@@ -121,12 +127,18 @@ func (w *world) look(name string) facts.Cluster {
 	return f
 }
 
-func (w *world) Snapshot(context.Context, types.NamespacedName, facts.MachineID) (facts.Cluster, error) {
-	return w.look(before), w.blind
+// cached is the survey cache of a world.
+type cached struct {
+	survey.CacheReader
+	w *world
 }
 
-func (w *world) Overview(context.Context, types.NamespacedName, time.Duration) (facts.Cluster, error) {
-	return w.look(ahead), w.blind
+func (c cached) WithTarget(context.Context, types.NamespacedName, facts.MachineID) (facts.Cluster, error) {
+	return c.w.look(before), c.w.blind
+}
+
+func (c cached) Cluster(context.Context, types.NamespacedName, time.Duration) (facts.Cluster, error) {
+	return c.w.look(ahead), c.w.blind
 }
 
 func (w *world) Cluster(context.Context, types.NamespacedName, facts.MachineID) (facts.Cluster, error) {
@@ -136,7 +148,7 @@ func (w *world) Cluster(context.Context, types.NamespacedName, facts.MachineID) 
 	return w.look(under), w.down
 }
 
-func (w *world) Changed(types.NamespacedName) { w.changed++ }
+func (c cached) Invalidate(types.NamespacedName) { c.w.changed++ }
 
 func (w *world) Objects(context.Context, types.NamespacedName) (facts.Cluster, error) {
 	return w.facts, nil
@@ -144,6 +156,12 @@ func (w *world) Objects(context.Context, types.NamespacedName) (facts.Cluster, e
 
 func (w *world) Machine(string) act.Machine                { return w.machine }
 func (w *world) Maintenance(string, string) act.Configurer { return w.machine }
+
+// clients are the clients of a world.
+type clients struct{ *world }
+
+func (clients) Objects() (dynamic.Interface, error) { return nil, errBoom }
+
 func (w *world) Kubernetes() (kubernetes.Interface, error) {
 	if w.dark {
 		return nil, errBoom
@@ -220,13 +238,48 @@ func (v says) Next(f facts.Cluster) step.Decision {
 	return v.then(step.Look(f, m))
 }
 
+// full adds the optional methods of a workflow.
+type full struct {
+	says
+	w *world
+}
+
+func (v full) IsQueued() bool                     { return v.w.turn != nil }
+func (v full) Turn(f facts.Cluster) step.Decision { return v.w.turn(f) }
+func (v full) IsMonitoring() bool                 { return v.w.monitoring }
+func (full) IsLocal(s step.Step) bool             { return s == step.Try }
+
+func (v full) Admit(ctx context.Context) (int, error) {
+	if v.w.admit == nil {
+		return v.w.work.MaxConcurrent, nil
+	}
+	return v.w.admit(ctx)
+}
+
+func (v full) IsOutdated(context.Context, *guard.Refusal) bool {
+	return v.w.facts.Machines[0].AllowDelete
+}
+
+func (v full) FinishWithoutLock(ctx context.Context, d step.Act) error {
+	return v.w.runner.actor.CompleteUntouched(ctx, v.w.work.Object, d)
+}
+
+func (v full) Prepare(_ context.Context, _ step.Act, in *act.Inputs) error {
+	in.Install.UUID = v.w.facts.Machines[0].UUID
+	return nil
+}
+
 func acts(s step.Step) func(step.Target) step.Decision {
-	return func(t step.Target) step.Decision { return t.Act(s, "doing it") }
+	return func(t step.Target) step.Decision {
+		a := t.Act(s, "doing it")
+		a.Final = s == step.Release
+		return a
+	}
 }
 
 func free(t step.Target) step.Decision {
 	a := t.Act(step.Release, "nothing was sent to it")
-	a.Free = true
+	a.Free, a.Final = true, true
 	return a
 }
 
@@ -364,11 +417,15 @@ func TestRun(t *testing.T) {
 			verb:   says{soon: refuses(reasons.NotAllowed, step.GiveBack), then: acts(step.Cordon)},
 			want:   end{Result: step.Acted, Holder: "cp-1", Cordoned: true},
 		},
-		"TeardownSincePreview": {
-			reason: "Machines are deleted in the moment in which their cluster is.",
-			before: func(w *world) { w.facts.Teardown = true },
-			verb:   says{soon: refuses(reasons.NotAllowed, step.GiveBack), then: acts(step.Cordon)},
-			want:   end{Result: step.Acted, Holder: "cp-1", Cordoned: true},
+		"SingleStep": {
+			reason: "A single step releases the lock in the same run.",
+			before: func(w *world) { w.work.SingleStep = true }, verb: says{then: acts(step.Cordon)},
+			want: end{Result: step.Acted, Cordoned: true},
+		},
+		"CachedFacts": {
+			reason: "A step that was decided from cached facts is not executed.",
+			before: func(w *world) { w.facts.Source = facts.Cache }, verb: says{then: acts(step.Reboot)},
+			want: end{Result: step.Failed, Holder: "cp-1", Err: true},
 		},
 		"PreviewOutdated": {
 			reason: "What is decided under the lock counts, and gives it back.",
@@ -411,28 +468,28 @@ func TestRun(t *testing.T) {
 		},
 		"Full": {
 			reason: "Hundreds may wait for their turn, and learn without asking for the lock that it has not come.",
-			before: func(w *world) { w.work.Together = 1; w.join(theirs) }, verb: says{then: acts(step.Cordon)},
+			before: func(w *world) { w.work.MaxConcurrent = 1; w.join(theirs) }, verb: says{then: acts(step.Cordon)},
 			want: end{Result: step.Waits, Reason: reasons.WaitingForTurn, Holder: "cp-2", Untouched: true},
 		},
 		"OneMoreFits": {
 			reason: "Several may have their turns at the same time.",
-			before: func(w *world) { w.work.Together = 2; w.join(theirs) }, verb: says{then: acts(step.Cordon)},
+			before: func(w *world) { w.work.MaxConcurrent = 2; w.join(theirs) }, verb: says{then: acts(step.Cordon)},
 			want: end{Result: step.Acted, Holder: "cp-2", Cordoned: true},
 		},
 		"OneOfMany": {
 			reason: "The configuration of one of many workers changes nothing that is seen of the cluster, which all others look at, too.",
-			before: func(w *world) { w.work.Together = 2 }, verb: says{then: acts(step.Try)},
+			before: func(w *world) { w.work.MaxConcurrent = 2 }, verb: says{then: acts(step.Try)},
 			want: end{Result: step.Acted, Holder: "cp-1", Calls: 2}, // The running configuration is staged before the try.
 		},
 		"ManyAreDone": {
 			reason: "Who has nothing left to do gives his place back, and needs no look of his own for that.",
-			before: func(w *world) { w.work.Together = 2; w.join(mine); w.down = errBoom }, verb: says{then: done},
+			before: func(w *world) { w.work.MaxConcurrent = 2; w.join(mine); w.down = errBoom }, verb: says{then: done},
 			want: end{Result: step.Finished},
 		},
 		"FullOfTheDead": {
 			reason: "Who has vanished keeps nobody from having a turn.",
 			before: func(w *world) {
-				w.work.Together = 1
+				w.work.MaxConcurrent = 1
 				w.join(theirs)
 				must(w.t, w.see())
 				w.clock.Step(time.Hour)
@@ -443,17 +500,17 @@ func TestRun(t *testing.T) {
 		},
 		"Watched": {
 			reason: "What is only watched is looked at together, and keeps its lock.",
-			before: func(w *world) { held(w); w.work.Watched, w.down = true, errBoom }, verb: says{then: waitsWith(step.Keep)},
+			before: func(w *world) { held(w); w.monitoring, w.down = true, errBoom }, verb: says{then: waitsWith(step.Keep)},
 			want: end{Result: step.Waits, Reason: reasons.WaitingForVolumes, Holder: "cp-1"},
 		},
 		"WatchedUntilItActs": {
 			reason: "Nothing is done on what all share.",
-			before: func(w *world) { held(w); w.work.Watched = true }, verb: says{soon: acts(step.Cordon), then: waitsWith(step.GiveBack)},
+			before: func(w *world) { held(w); w.monitoring = true }, verb: says{soon: acts(step.Cordon), then: waitsWith(step.GiveBack)},
 			want: end{Result: step.Waits, Reason: reasons.WaitingForVolumes},
 		},
 		"WatchedAndUndone": {
 			reason: "Nor is anything undone.",
-			before: func(w *world) { held(w); w.work.Watched = true }, verb: says{soon: waitsWith(step.Undo), then: acts(step.Cordon)},
+			before: func(w *world) { held(w); w.monitoring = true }, verb: says{soon: waitsWith(step.Undo), then: acts(step.Cordon)},
 			want: end{Result: step.Acted, Holder: "cp-1", Cordoned: true},
 		},
 		"LockLost": {
@@ -510,12 +567,12 @@ func TestRun(t *testing.T) {
 		},
 		"ClusterShut": {
 			reason: "Without its credentials nothing is sent to a cluster.",
-			before: func(w *world) { w.work.Clients, w.work.Shut = nil, errBoom }, verb: says{then: acts(step.Reboot)},
+			before: func(w *world) { w.work.Clients, w.work.ConnectErr = nil, errBoom }, verb: says{then: acts(step.Reboot)},
 			want: end{Result: step.Failed, Holder: "cp-1", Err: true},
 		},
 		"ReleasesShutCluster": {
 			reason: "The end of a removal needs nothing of the cluster.",
-			before: func(w *world) { held(w); w.work.Clients, w.work.Shut = nil, errBoom }, verb: says{then: acts(step.Release)},
+			before: func(w *world) { held(w); w.work.Clients, w.work.ConnectErr = nil, errBoom }, verb: says{then: acts(step.Release)},
 			want: end{Result: step.Finished},
 		},
 		"DrainBlocked": {
@@ -571,7 +628,7 @@ func TestRun(t *testing.T) {
 		"OthersFirst": {
 			reason: "Who has to wait for its turn neither asks for the lock nor looks any further.",
 			before: func(w *world) {
-				w.work.Turn = func(f facts.Cluster) step.Decision {
+				w.turn = func(f facts.Cluster) step.Decision {
 					return step.Wait{Reason: reasons.WaitingForTurn, Message: "Not " + f.Name}
 				}
 			},
@@ -600,7 +657,7 @@ func TestRun(t *testing.T) {
 			if tc.before != nil {
 				tc.before(w)
 			}
-			o, err := w.runner.Run(t.Context(), w.work, tc.verb)
+			o, err := w.runner.Run(t.Context(), w.work, full{tc.verb, w})
 			got := end{
 				Result: o.Result, Reason: o.Reason, Untouched: w.locks.acquired == 0, Cordoned: w.node().Spec.Unschedulable,
 				Calls: w.calls, Elsewhere: o.Elsewhere, Err: err != nil,
@@ -610,7 +667,7 @@ func TestRun(t *testing.T) {
 			if info != nil {
 				got.Holder = info.Holder.Name
 			}
-			if acted := o.Result == step.Acted; acted && (w.changed == 1) == (o.Step == step.Try && w.work.Together > 0) {
+			if acted := o.Result == step.Acted; acted && (w.changed == 1) == (o.Step == step.Try && w.work.MaxConcurrent > 0) {
 				t.Errorf("what was seen before the step was given up %d times", w.changed)
 			}
 			if diff := cmp.Diff(tc.want, got); diff != "" {

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 )
 
 // A kind of objects that commands are about.
@@ -145,8 +146,7 @@ func (c *Call) change(ctx context.Context, o client.Object, edit func() error) e
 		if err := edit(); err != nil {
 			return err
 		}
-		patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
-		return mayNot(c.kube.Patch(ctx, o, patch), "patch", k, o.GetNamespace())
+		return mayNot(optimistic.Patch(ctx, c.kube, before, o), "patch", k, o.GetNamespace())
 	})
 }
 

@@ -12,7 +12,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	decide "github.com/maesh/provider-ichor/internal/decide/operation"
@@ -116,7 +115,7 @@ func (c *Call) judged(ctx context.Context, op *v1alpha1.TalosOperation) (Plan, e
 		return Plan{}, err
 	}
 	cluster := types.NamespacedName{Namespace: ns, Name: op.Spec.ClusterRef.Name}
-	f, others, err := survey.Told(ctx, kube, c.Clock, cluster)
+	f, others, err := survey.FromStatus(ctx, kube, c.Clock, cluster)
 	if err != nil {
 		return Plan{}, err
 	}
@@ -132,7 +131,7 @@ func (c *Call) judged(ctx context.Context, op *v1alpha1.TalosOperation) (Plan, e
 		took[id] = last[m.GetName()]
 	}
 	if op.Spec.Kind == v1alpha1.OperationRollback {
-		asked.RollbackTo = decide.DefaultRollbackVersion(f, asked, compat.Newer)
+		asked.RollbackTo = decide.DefaultRollbackVersion(f, asked)
 	}
 	p := planned(decide.Judge(f, asked, others))
 	p.Steps, p.Turns = asked.Steps(f), turnsOf(f, asked, took)

@@ -4,10 +4,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/singleflight"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/utils/clock"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -24,40 +28,76 @@ const (
 	keptFor = 10 * time.Minute
 )
 
-// Overview tells what concerns a cluster as a whole: its objects, what its control planes say, and its Nodes. It is shared
-// by all machines of the cluster, so that n machines do not ask each other n times, and it is for status only: it must
-// never be decided on. Workers are not asked and have an unknown Live. Callers must not change what they get.
+// A CacheReader returns cached facts. They serve status and prechecks, and cannot authorize a step. *Cache implements it.
+type CacheReader interface {
+	Cluster(ctx context.Context, cluster types.NamespacedName, rest time.Duration) (facts.Cluster, error)
+	ForMachine(ctx context.Context, cluster types.NamespacedName, machine facts.MachineID, rest time.Duration) (facts.Cluster, error)
+	WithTarget(ctx context.Context, cluster types.NamespacedName, target facts.MachineID) (facts.Cluster, error)
+	RefreshNode(cluster types.NamespacedName, m *facts.Machine, declares *v1alpha1.TalosMachine)
+	ApprovedControlPlanes(ctx context.Context, cluster types.NamespacedName) (int, error)
+	Duplicates(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error)
+	Invalidate(cluster types.NamespacedName)
+	Forget(machine types.UID)
+}
+
+// A Cache shares the state of each cluster among all reconciles, so that n machines do not query each other n times.
+type Cache struct {
+	surveyor *Surveyor
+	reader   client.Reader
+	clock    clock.PassiveClock
+	// watched returns the Node informer of a cluster. It is set while other controllers are already running.
+	watched   atomic.Pointer[func(types.NamespacedName) cache.Indexer]
+	overviews overviews
+}
+
+// UseReader makes the cache read objects from a cached client. It must be called before the first read.
+func (c *Cache) UseReader(cached client.Reader) { c.reader = cached }
+
+// UseNodes makes the cache read Nodes from an informer with NodeIndexers. The function returns nil for a cluster without an informer.
+func (c *Cache) UseNodes(watched func(cluster types.NamespacedName) cache.Indexer) {
+	c.watched.Store(&watched)
+}
+
+func (c *Cache) nodes(cluster types.NamespacedName) cache.Indexer {
+	if watched := c.watched.Load(); watched != nil {
+		return (*watched)(cluster)
+	}
+	return nil
+}
+
+// Invalidate drops the entry of a cluster after a step, or after a control plane has changed. Otherwise a finished machine could appear
+// unfinished and request the lock again.
+func (c *Cache) Invalidate(cluster types.NamespacedName) { c.overviews.forget(cluster) }
+
+// Cluster returns the objects of a cluster, the responses of its control planes, and its Nodes. Workers are not queried. Callers must not
+// modify the result.
 //
-// Objects are at most ten seconds old. So is what control planes and Nodes tell, unless the cluster is at rest: then it may
-// be as old as rest says, so that a poll of all machines asks for it once, and so may the objects of many machines. At
-// rest means that every control plane runs, is ready and is a healthy voter, and that nothing is cordoned or on its way out. A
-// survey for a decision ends the rest.
-func (s *Surveyor) Overview(ctx context.Context, cluster types.NamespacedName, rest time.Duration) (facts.Cluster, error) {
-	v, err := s.overview(ctx, cluster, rest)
+// The result is at most ten seconds old. If the cluster is idle, the responses may be as old as rest, and so may the objects of a large
+// cluster. Idle means that every control plane is ready and a healthy voter, and that no machine is cordoned or being removed.
+func (c *Cache) Cluster(ctx context.Context, cluster types.NamespacedName, rest time.Duration) (facts.Cluster, error) {
+	v, err := c.overview(ctx, cluster, rest)
 	return v.facts, err
 }
 
-// About is an overview without the other workers, but for those that are on their way out or went back from a change: for the status of one
-// machine. In a cluster of thousands nearly all work would otherwise be to copy and to search the others. Nor does a worker wait there for
-// the next overview while it is made: what is done to another machine shows here a moment later.
-func (s *Surveyor) About(
+// ForMachine is Cluster without the other workers, except those that are being removed or have reverted a change. This avoids copying
+// thousands of machines for one status. In a large cluster, a worker gets the previous entry while the next one is being read.
+func (c *Cache) ForMachine(
 	ctx context.Context, cluster types.NamespacedName, machine facts.MachineID, rest time.Duration,
 ) (facts.Cluster, error) {
-	v, now := s.overviews.of(cluster).latest(), s.clock.Now()
+	v, now := c.overviews.of(cluster).latest(), c.clock.Now()
 	if !v.shows(machine, now) {
-		v, err := s.overview(ctx, cluster, rest)
+		v, err := c.overview(ctx, cluster, rest)
 		return v.of(machine), err
 	}
 	if !v.fresh(now, rest) && now.Sub(v.made) > v.moment() {
-		s.next(ctx, cluster, rest)
+		c.next(ctx, cluster, rest)
 	}
 	return v.of(machine), nil
 }
 
-// NodeNow brings what an overview tells of the Node of a machine up to date, if a watch knows it: an overview may be older than what woke
-// the machine. It is for status only, as the overview is.
-func (s *Surveyor) NodeNow(cluster types.NamespacedName, m *facts.Machine, declares *v1alpha1.TalosMachine) {
-	index := s.nodes(cluster)
+// RefreshNode updates the Node of a machine from the informer, because the entry may be older than the event that caused the reconcile.
+func (c *Cache) RefreshNode(cluster types.NamespacedName, m *facts.Machine, declares *v1alpha1.TalosMachine) {
+	index := c.nodes(cluster)
 	if index == nil || !m.Node.IsKnown() || len(m.SameNodename) > 0 {
 		return
 	}
@@ -69,10 +109,9 @@ func (s *Surveyor) NodeNow(cluster types.NamespacedName, m *facts.Machine, decla
 	m.Node = nodeReader{index: index, signs: signs}.nodeOf(m, declares)
 }
 
-// Snapshot is an overview that is at most ten seconds old, with what the target itself says: to find out whether it is
-// worth to ask for a lock, to go on watching, or to give a lock back. No step may be decided on it.
-func (s *Surveyor) Snapshot(ctx context.Context, cluster types.NamespacedName, target facts.MachineID) (facts.Cluster, error) {
-	v, err := s.overview(ctx, cluster, 0)
+// WithTarget is Cluster, at most ten seconds old, with a live read of the target. It shows whether the lock is worth requesting or keeping.
+func (c *Cache) WithTarget(ctx context.Context, cluster types.NamespacedName, target facts.MachineID) (facts.Cluster, error) {
+	v, err := c.overview(ctx, cluster, 0)
 	if err != nil || v.answers == nil {
 		return v.facts, err
 	}
@@ -93,57 +132,57 @@ func (s *Surveyor) Snapshot(ctx context.Context, cluster types.NamespacedName, t
 }
 
 // overview returns the last overview of a cluster if it is fresh, else a new one, made once for all who want one.
-func (s *Surveyor) overview(ctx context.Context, cluster types.NamespacedName, rest time.Duration) (overview, error) {
-	if v := s.overviews.of(cluster).get(); v.fresh(s.clock.Now(), rest) {
+func (c *Cache) overview(ctx context.Context, cluster types.NamespacedName, rest time.Duration) (overview, error) {
+	if v := c.overviews.of(cluster).get(); v.fresh(c.clock.Now(), rest) {
 		return v, nil
 	}
 	select {
 	case <-ctx.Done():
 		return overview{}, ctx.Err()
-	case r := <-s.next(ctx, cluster, rest):
+	case r := <-c.next(ctx, cluster, rest):
 		v, _ := r.Val.(overview)
 		return v, r.Err
 	}
 }
 
 // next begins a new overview, unless one is being made that will do.
-func (s *Surveyor) next(ctx context.Context, cluster types.NamespacedName, rest time.Duration) <-chan singleflight.Result {
-	kept := s.overviews.of(cluster)
+func (c *Cache) next(ctx context.Context, cluster types.NamespacedName, rest time.Duration) <-chan singleflight.Result {
+	kept := c.overviews.of(cluster)
 	// The survey goes on when the caller that happened to be first gives up: the others still want it.
 	shared := context.WithoutCancel(ctx)
 	// Whoever comes after something was changed has another place, and does not share what began before that.
-	return s.overviews.flight.DoChan(fmt.Sprintf("%s %s %p", cluster, rest, kept), func() (any, error) {
+	return c.overviews.flight.DoChan(fmt.Sprintf("%s %s %p", cluster, rest, kept), func() (any, error) {
 		if kept.isLarge() {
 			kept.making <- struct{}{}
 			defer func() { <-kept.making }()
 		}
 		ctx, cancel := context.WithTimeout(shared, overviewBudget)
 		defer cancel()
-		kept := s.overviews.of(cluster) // Something may have been done while another one was made.
+		kept := c.overviews.of(cluster) // Something may have been done while another one was made.
 		decided, last := kept.begin(), kept.get()
-		if last.fresh(s.clock.Now(), rest) {
+		if last.fresh(c.clock.Now(), rest) {
 			return last, nil // Another one has ended since this was found to be needed.
 		}
-		v, err := s.look(ctx, cluster, last.answers, rest)
+		v, err := c.look(ctx, cluster, last.answers, rest)
 		if err == nil {
 			kept.put(v, decided)
-			s.overviews.sweep(s.clock.Now())
+			c.overviews.sweep(c.clock.Now())
 		}
 		return v, err
 	})
 }
 
 // look makes an overview, from what was answered last if that is fresh and the same machines would be asked again.
-func (s *Surveyor) look(ctx context.Context, cluster types.NamespacedName, last *answers, rest time.Duration) (overview, error) {
-	now := s.clock.Now()
-	o, err := s.objectsBy(ctx, s.cached, cluster)
+func (c *Cache) look(ctx context.Context, cluster types.NamespacedName, last *answers, rest time.Duration) (overview, error) {
+	now := c.clock.Now()
+	o, err := c.surveyor.objectsBy(ctx, c.reader, cluster)
 	if err != nil {
 		return overview{}, err
 	}
-	access, why := s.access(ctx, o)
+	access, why := c.surveyor.access(ctx, o)
 	if access == nil {
 		o.unknown(why)
-		return overviewOf(now, o.facts(), nil, nil), nil
+		return overviewOf(now, o.facts(facts.Cache), nil, nil), nil
 	}
 	var asked []facts.Machine
 	for i := range o.machines {
@@ -153,7 +192,7 @@ func (s *Surveyor) look(ctx context.Context, cluster types.NamespacedName, last 
 	}
 	a := last
 	if a == nil || !a.fresh(now, rest) || !a.of(asked) {
-		a = askAll(ctx, access, o.cluster, asked, nodeSource{s.nodes(cluster), &s.nodeLists}, now)
+		a = askAll(ctx, access, o.cluster, asked, nodeSource{c.nodes(cluster), &c.surveyor.nodeLists}, now)
 	}
 	return overviewOf(now, a.facts(ctx, o), a, access), nil
 }

@@ -67,7 +67,7 @@ func TestOverviewIsShared(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {
-			if _, err := s.Overview(t.Context(), home, 0); err != nil {
+			if _, err := s.Cache().Cluster(t.Context(), home, 0); err != nil {
 				t.Error(err)
 			}
 		})
@@ -77,7 +77,7 @@ func TestOverviewIsShared(t *testing.T) {
 	wg.Wait()
 
 	clk.SetTime(start.Add(freshFor))
-	first, err := s.Overview(t.Context(), home, 0)
+	first, err := s.Cache().Cluster(t.Context(), home, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func TestOverviewIsShared(t *testing.T) {
 	}
 
 	clk.SetTime(start.Add(freshFor + time.Millisecond))
-	second, err := s.Overview(t.Context(), home, 0)
+	second, err := s.Cache().Cluster(t.Context(), home, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,11 +115,11 @@ func TestOverviewIsSharedByWhoComesLate(t *testing.T) {
 	close(o.gate)
 	s, clk := surveyor(t, o, controlPlanes()...)
 	ask := func() {
-		if _, err := s.Overview(t.Context(), home, 0); err != nil {
+		if _, err := s.Cache().Cluster(t.Context(), home, 0); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s.clock = &meanwhile{PassiveClock: clk, happens: ask}
+	s.cache.clock = &meanwhile{PassiveClock: clk, happens: ask}
 	ask()
 	if got := o.opened.Load(); got != 1 {
 		t.Errorf("surveys: got %d, want 1", got)
@@ -131,7 +131,7 @@ func TestClusterIsNeverShared(t *testing.T) {
 	o := gated()
 	close(o.gate)
 	s, _ := surveyor(t, o, controlPlanes()...)
-	if _, err := s.Overview(t.Context(), home, 0); err != nil {
+	if _, err := s.Cache().Cluster(t.Context(), home, 0); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
@@ -150,14 +150,14 @@ func TestOverviewSurvivesItsFirstCaller(t *testing.T) {
 	s, _ := surveyor(t, o, controlPlanes()...)
 	ctx, cancel := context.WithCancel(t.Context())
 	first := make(chan error, 1)
-	go func() { _, err := s.Overview(ctx, home, 0); first <- err }()
+	go func() { _, err := s.Cache().Cluster(ctx, home, 0); first <- err }()
 	<-o.arrived
 	cancel()
 	if err := <-first; !errors.Is(err, context.Canceled) {
 		t.Errorf("the caller that gave up: got %v", err)
 	}
 	close(o.gate)
-	f, err := s.Overview(t.Context(), home, 0)
+	f, err := s.Cache().Cluster(t.Context(), home, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +173,7 @@ func TestFailedOverviewIsNotKept(t *testing.T) {
 	boom := errors.New("boom")
 	fail := true
 	s, _ := surveyor(t, &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()})
-	s.cached = fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(controlPlanes()...).WithInterceptorFuncs(interceptor.Funcs{
+	s.cache.reader = fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(controlPlanes()...).WithInterceptorFuncs(interceptor.Funcs{
 		List: func(ctx context.Context, c client.WithWatch, l client.ObjectList, o ...client.ListOption) error {
 			if fail {
 				return boom
@@ -181,11 +181,11 @@ func TestFailedOverviewIsNotKept(t *testing.T) {
 			return c.List(ctx, l, o...)
 		},
 	}).Build()
-	if _, err := s.Overview(t.Context(), home, 0); !errors.Is(err, boom) {
+	if _, err := s.Cache().Cluster(t.Context(), home, 0); !errors.Is(err, boom) {
 		t.Fatalf("got %v, want %v", err, boom)
 	}
 	fail = false
-	if f, err := s.Overview(t.Context(), home, 0); err != nil || len(f.Machines) != 3 {
+	if f, err := s.Cache().Cluster(t.Context(), home, 0); err != nil || len(f.Machines) != 3 {
 		t.Errorf("after the failure: got %d machines, %v", len(f.Machines), err)
 	}
 }
@@ -196,12 +196,12 @@ func TestOldOverviewsGo(t *testing.T) {
 	other := home
 	other.Name = "other"
 	for _, name := range []client.ObjectKey{home, other} {
-		if _, err := s.Overview(t.Context(), name, 0); err != nil {
+		if _, err := s.Cache().Cluster(t.Context(), name, 0); err != nil {
 			t.Fatal(err)
 		}
 		clk.SetTime(clk.Now().Add(2 * keptFor))
 	}
-	if got := len(s.overviews.last); got != 1 {
+	if got := len(s.cache.overviews.last); got != 1 {
 		t.Errorf("overviews kept: got %d, want 1", got)
 	}
 }
@@ -253,7 +253,7 @@ func TestOverviewOfAClusterAtRestIsKept(t *testing.T) {
 			s, clk := surveyor(t, a, cluster(), machineObject("cp-1"), second, machineObject("cp-3"))
 			for _, at := range []time.Duration{0, freshFor + time.Second} {
 				clk.SetTime(start.Add(at))
-				if _, err := s.Overview(t.Context(), home, rest); err != nil {
+				if _, err := s.Cache().Cluster(t.Context(), home, rest); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -286,7 +286,7 @@ func TestTheRestOfAnOverviewEnds(t *testing.T) {
 				t.Fatal(err)
 			}
 		}, freshFor, rest, 2},
-		"a change": {func(_ *testing.T, s *Surveyor, _ client.Client) { s.Changed(home) }, 0, rest, 2},
+		"a change": {func(_ *testing.T, s *Surveyor, _ client.Client) { s.Cache().Invalidate(home) }, 0, rest, 2},
 		"another control plane": {func(t *testing.T, _ *Surveyor, c client.Client) {
 			if err := c.Create(t.Context(), machineObject("cp-4")); err != nil {
 				t.Fatal(err)
@@ -320,14 +320,14 @@ func TestTheRestOfAnOverviewEnds(t *testing.T) {
 			).Build()
 			clk := clocktesting.NewFakePassiveClock(start)
 			s := NewWith(c, a, clk)
-			if _, err := s.Overview(t.Context(), home, rest); err != nil {
+			if _, err := s.Cache().Cluster(t.Context(), home, rest); err != nil {
 				t.Fatal(err)
 			}
 			if tc.meanwhile != nil {
 				tc.meanwhile(t, s, c)
 			}
 			clk.SetTime(start.Add(tc.at))
-			f, err := s.Overview(t.Context(), home, tc.rest)
+			f, err := s.Cache().Cluster(t.Context(), home, tc.rest)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -346,7 +346,7 @@ func TestOverviewAfterADecision(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}
 	c := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(controlPlanes()...).Build()
 	s := NewWith(c, a, clocktesting.NewFakePassiveClock(start))
-	if _, err := s.Overview(t.Context(), home, 0); err != nil {
+	if _, err := s.Cache().Cluster(t.Context(), home, 0); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := s.Cluster(t.Context(), home, ""); err != nil {
@@ -355,7 +355,7 @@ func TestOverviewAfterADecision(t *testing.T) {
 	if err := c.Create(t.Context(), machineObject("w-1", worker)); err != nil {
 		t.Fatal(err)
 	}
-	f, err := s.Overview(t.Context(), home, 0)
+	f, err := s.Cache().Cluster(t.Context(), home, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -372,7 +372,7 @@ func TestOverviewOfManyAfterADecision(t *testing.T) {
 	s := NewWith(c, a, clk)
 	knows := func(name string) bool {
 		t.Helper()
-		f, err := s.Overview(t.Context(), home, time.Hour)
+		f, err := s.Cache().Cluster(t.Context(), home, time.Hour)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -399,14 +399,14 @@ func TestOverviewOfManyAfterADecision(t *testing.T) {
 	}
 	shows := func(name string) bool {
 		t.Helper()
-		f, err := s.About(t.Context(), home, facts.MachineID("uid-"+name), time.Hour)
+		f, err := s.Cache().ForMachine(t.Context(), home, facts.MachineID("uid-"+name), time.Hour)
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, shown := f.Machine(facts.MachineID("uid-" + name))
 		return shown
 	}
-	if s.Changed(home); !shows("new") {
+	if s.Cache().Invalidate(home); !shows("new") {
 		t.Error("a status waits for a new overview whenever something is done to a machine")
 	}
 	if knows("new") {
@@ -437,7 +437,7 @@ func TestOverviewOfManyAtRest(t *testing.T) {
 				tc.open = &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}
 			}
 			s := NewWith(c, tc.open, clk)
-			if _, err := s.Overview(t.Context(), home, tc.rest); err != nil {
+			if _, err := s.Cache().Cluster(t.Context(), home, tc.rest); err != nil {
 				t.Fatal(err)
 			}
 			added := machineObject("new", worker)
@@ -450,7 +450,7 @@ func TestOverviewOfManyAtRest(t *testing.T) {
 				}
 			}()
 			clk.SetTime(start.Add(tc.age))
-			f, err := s.Overview(t.Context(), home, tc.rest)
+			f, err := s.Cache().Cluster(t.Context(), home, tc.rest)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -467,7 +467,7 @@ func TestOverviewsOfManyOneByOne(t *testing.T) {
 		o := gated()
 		s, _ := surveyor(t, o, manyMachines()...)
 		look := func() {
-			if _, err := s.Overview(t.Context(), home, 0); err != nil {
+			if _, err := s.Cache().Cluster(t.Context(), home, 0); err != nil {
 				t.Error(err)
 			}
 		}
@@ -476,7 +476,7 @@ func TestOverviewsOfManyOneByOne(t *testing.T) {
 		before := o.opened.Load()
 		o.gate = make(chan struct{})
 		for range 10 {
-			s.Changed(home)
+			s.Cache().Invalidate(home)
 			go look()
 			synctest.Wait()
 		}
@@ -498,7 +498,7 @@ func TestOverviewsOfFewSideBySide(t *testing.T) {
 		s, _ := surveyor(t, o, controlPlanes()...)
 		for _, rest := range []time.Duration{time.Hour, 0} {
 			go func() {
-				if _, err := s.Overview(t.Context(), home, rest); err != nil {
+				if _, err := s.Cache().Cluster(t.Context(), home, rest); err != nil {
 					t.Error(err)
 				}
 			}()
@@ -520,7 +520,7 @@ func TestStatusOfManyDoesNotWait(t *testing.T) {
 		waits := func(name string) bool {
 			done := make(chan error, 1)
 			go func() {
-				_, err := s.About(t.Context(), home, facts.MachineID("uid-"+name), 0)
+				_, err := s.Cache().ForMachine(t.Context(), home, facts.MachineID("uid-"+name), 0)
 				done <- err
 			}()
 			synctest.Wait()
@@ -569,7 +569,7 @@ func TestWorkersInAnOverview(t *testing.T) {
 		m.Spec.ForProvider.UUID, m.Status.AtProvider.UUID = "", "uuid-w-1"
 	})
 	s, _ := surveyor(t, a, append(controlPlanes(), machineObject("w-1", worker), unpinned)...)
-	f, err := s.Overview(t.Context(), home, 0)
+	f, err := s.Cache().Cluster(t.Context(), home, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -581,7 +581,7 @@ func TestWorkersInAnOverview(t *testing.T) {
 	if diff := cmp.Diff([]string{"w-2"}, pinned.SameMachine); diff != "" {
 		t.Errorf("declared twice: -want +got:\n%s", diff)
 	}
-	if f, err = s.Snapshot(t.Context(), home, "uid-w-1"); err != nil {
+	if f, err = s.Cache().WithTarget(t.Context(), home, "uid-w-1"); err != nil {
 		t.Fatal(err)
 	}
 	if m, _ := f.Machine("uid-w-1"); !m.Live.IsKnown() {
@@ -599,10 +599,11 @@ func TestSnapshotOfMany(t *testing.T) {
 	c := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(append(manyMachines(), given, twin)...).
 		WithIndex(&v1alpha1.TalosMachine{}, claimed, keysOf).Build()
 	a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}
-	s := NewWith(c, a, clocktesting.NewFakePassiveClock(start)).WithCache(Index(c, made{}))
+	s := NewWith(c, a, clocktesting.NewFakePassiveClock(start))
+	s.Cache().UseReader(Index(c, made{}))
 	for name, want := range map[string]struct{ machines, twins int }{"w-1": {many + 4, 0}, "given": {4, 1}} {
 		a.configured["addr-"+name] = &fakeMachine{uuid: "uuid-" + name, bootID: "b", version: "v1.13.9", stage: "running"}
-		f, err := s.Snapshot(t.Context(), home, facts.MachineID("uid-"+name))
+		f, err := s.Cache().WithTarget(t.Context(), home, facts.MachineID("uid-"+name))
 		m, _ := f.Machine(facts.MachineID("uid-" + name))
 		if err != nil || len(f.Machines) != want.machines || len(m.SameMachine) != want.twins || !m.Live.IsKnown() {
 			t.Errorf("%s: %v; %d machines, twins %q, asked: %t; want %+v", name, err, len(f.Machines), m.SameMachine, m.Live.IsKnown(), want)
@@ -622,7 +623,7 @@ func TestAbout(t *testing.T) {
 		"a-1": "a-1 cp-1 cp-2 cp-3 w-3", "w-1": "cp-1 cp-2 cp-3 w-1 w-3", "w-3": "cp-1 cp-2 cp-3 w-3", "cp-2": "cp-1 cp-2 cp-3 w-3",
 		"of another cluster": "cp-1 cp-2 cp-3 w-3",
 	} {
-		f, err := s.About(t.Context(), home, facts.MachineID("uid-"+machine), 0)
+		f, err := s.Cache().ForMachine(t.Context(), home, facts.MachineID("uid-"+machine), 0)
 		if err != nil {
 			t.Fatal(err)
 		}

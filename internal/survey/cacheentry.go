@@ -165,9 +165,8 @@ func rests(m facts.Machine, s sight) bool {
 func (a *answers) facts(ctx context.Context, o *objects) facts.Cluster {
 	etcd := o.hear(a.asked, a.seen)
 	o.matchNodes(ctx, a.nodes, "")
-	f := o.facts()
-	f.TakenAt, f.Overview = a.at, true
-	f.Etcd = etcd
+	f := o.facts(facts.Cache)
+	f.TakenAt, f.Etcd = a.at, etcd
 	return f
 }
 

@@ -78,7 +78,7 @@ func TestChecks(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			shown, err := s.Overview(context.Background(), home, 0)
+			shown, err := s.Cache().Cluster(context.Background(), home, 0)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -160,12 +160,12 @@ func (i *Indexed) Twins(ctx context.Context, m *v1alpha1.TalosMachine) ([]string
 	return duplicatesAmong(found, m), nil
 }
 
-// Twins is Duplicates for status: it looks into the cache, and must never be decided on.
-func (s *Surveyor) Twins(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error) {
-	if i, ok := s.cached.(*Indexed); ok {
+// Duplicates returns the duplicates of a TalosMachine from the cached client, for status.
+func (c *Cache) Duplicates(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error) {
+	if i, ok := c.reader.(*Indexed); ok {
 		return i.Twins(ctx, m)
 	}
-	return Duplicates(ctx, s.cached, m)
+	return Duplicates(ctx, c.reader, m)
 }
 
 func duplicatesAmong(machines []v1alpha1.TalosMachine, m *v1alpha1.TalosMachine) []string {

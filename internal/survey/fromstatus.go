@@ -15,10 +15,9 @@ import (
 // yes is how a status says so.
 const yes = "yes"
 
-// Told is what the provider saw last, as far as the statuses of its objects tell. It asks no machine, so it is for telling people in
-// advance what they would be told, and never for acting. It reads one namespace, as people may, and tells which operations are not
-// finished.
-func Told(
+// FromStatus returns the last observed state from the status fields, and the unfinished operations. It queries no machine and reads only
+// one namespace, so users can run it for a preview.
+func FromStatus(
 	ctx context.Context, r client.Reader, clk clock.PassiveClock, cluster types.NamespacedName,
 ) (facts.Cluster, []facts.Operation, error) {
 	s := NewWith(r, nil, clk)
@@ -35,7 +34,7 @@ func Told(
 	for i, m := range o.declared {
 		o.machines[i].Live, o.machines[i].Node = toldLive(m, members), toldNode(m)
 	}
-	f := o.facts()
+	f := o.facts(facts.Status)
 	if o.cluster != nil {
 		f.Etcd = toldEtcd(o, members)
 	}

@@ -9,114 +9,47 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/siderolabs/go-kubernetes/kubernetes/upgrade"
+	kubeupgrade "github.com/siderolabs/go-kubernetes/kubernetes/upgrade"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/utils/ptr"
 
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// blocked says what keeps the target from the versions that are declared, or why nobody knows; empty if nothing does. What is in the way of
-// another minor version of Kubernetes is looked for at control planes only: they go first, and kubelets follow when all of them run it.
-func (o *objects) blocked(ctx context.Context, a Access, nodes []*corev1.Node, target facts.MachineID) string {
-	i := slices.IndexFunc(o.machines, func(m facts.Machine) bool { return m.ID == target })
-	if i < 0 || !o.machines[i].Approved || o.machines[i].Deleting || o.machines[i].Removed || o.machines[i].Config.Given {
+// preflight runs the reads for the upgrade checks of the target. It returns why the upgrade cannot start, or an empty string.
+func (o *objects) preflight(ctx context.Context, a Access, f facts.Cluster, nodes []*corev1.Node, target facts.MachineID) string {
+	i := slices.IndexFunc(f.Machines, func(m facts.Machine) bool { return m.ID == target })
+	if i < 0 {
 		return ""
 	}
-	m, to := o.machines[i], o.cluster.Spec.ForProvider.Versions.Kubernetes
-	from := o.kubernetesVersion(m)
-	if !compat.Newer(to, from) && !o.upgradesTalos(i) {
+	desired := o.cluster.Spec.ForProvider
+	schematic := ptr.Deref(desired.Installer, v1alpha1.Installer{}).Schematic
+	p, required := upgrade.PreflightFor(f, f.Machines[i], upgrade.Versions(desired.Versions),
+		schematic != "" && schematic != o.declared[i].Status.AtProvider.Schematic, o.cluster.Status.AtProvider.Versions.Kubernetes)
+	if !required {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 	defer cancel()
-	other := o.managedBy(ctx, a, nodes, m)
-	if other != "" || !m.IsApprovedControlPlane() || !compat.Newer(to, from) {
-		return other
+	found := upgrade.Findings{OtherManager: known(otherManager(ctx, a, nodes, f.Machines[i].Address))}
+	if p.NeedsFeatures(found) {
+		found.RemovedFeatures = known(removedFeatures(ctx, a, p.Machines, p.From, p.To))
 	}
-	there := slices.DeleteFunc(slices.Clone(o.machines), func(m facts.Machine) bool { return !isThere(m) })
-	if lacks := withoutImages(there, to); lacks != "" || compat.Minor(to) == compat.Minor(from) {
-		return lacks
-	}
-	found, err := kubernetesUpgrade(ctx, a, there, from, to)
-	switch {
-	case err != nil:
-		return err.Error()
-	case len(found) > 0:
-		return found[0]
-	}
-	return ""
+	return p.Blocked(found)
 }
 
-// kubernetesVersion returns the Kubernetes version that a machine runs. If its Node is unknown, the oldest version in the cluster is
-// assumed, so that the upgrade checks are not skipped.
-func (o *objects) kubernetesVersion(m facts.Machine) string {
-	node, known := m.Node.Get()
-	if !known {
-		return cmp.Or(m.Config.APIServer, compat.Oldest(o.cluster.Status.AtProvider.Versions.Kubernetes))
-	}
-	return cmp.Or(m.Config.APIServer, node.KubeletVersion)
-}
-
-// managedBy says who else upgrades the machines, or why nobody knows; empty if nobody does. It need not be known where a person accepts
-// that the only control plane goes down: no two can then, and its Kubernetes may be what is to be repaired.
-func (o *objects) managedBy(ctx context.Context, a Access, nodes []*corev1.Node, m facts.Machine) string {
-	other, err := otherManager(ctx, a, nodes, m.Address)
-	only := m.IsApprovedControlPlane() && (facts.Cluster{Machines: o.machines}).ApprovedControlPlanes() == 1
-	if err != nil && (!only || !o.cluster.Spec.ForProvider.Rollout.AcceptDowntime) {
-		return err.Error()
-	}
-	return other
-}
-
-// upgradesTalos reports whether a machine is to run another Talos than it was last seen to.
-func (o *objects) upgradesTalos(i int) bool {
-	p, at := o.cluster.Spec.ForProvider, o.declared[i].Status.AtProvider
-	return compat.Newer(p.Versions.Talos, at.TalosVersion) ||
-		(p.Installer != nil && p.Installer.Schematic != "" && p.Installer.Schematic != at.Schematic)
-}
-
-// withoutImages says which machine has not fetched the images of a version of Kubernetes yet, or is empty. All of them have to have these
-// before the first one changes: a registry that fails in the midst would leave the cluster half way.
-func withoutImages(machines []facts.Machine, version string) string {
-	for _, m := range machines {
-		node, _ := m.Node.Get()
-		done := node.KubeletVersion == version || compat.Newer(node.KubeletVersion, version)
-		if !m.Config.Frozen && m.Config.Images != version && !done {
-			return fmt.Sprintf("%s has not fetched the images of Kubernetes %s yet. See the condition ConfigApplied of that TalosMachine",
-				m.Name, version)
-		}
-	}
-	return ""
-}
-
-// isThere reports whether a machine has a say in what its cluster can run. A worker that is down is not waited for. An unknown Node
-// does not show that a worker is down.
-func isThere(m facts.Machine) bool {
-	if m.IsApprovedControlPlane() {
-		return !m.IsKeptOut() && !m.Untouched
-	}
-	node, known := m.Node.Get()
-	mayBeUp := node.ReportsNotReady || (!known && !m.Untouched)
-	return m.Approved && !m.Removed && !m.Deleting && (node.Ready || (mayBeUp && !m.Config.Away))
-}
-
-// kubernetesUpgrade says what has to be changed before machines may go from one version of Kubernetes to another: one sentence for each
-// thing, none if nothing has. What it cannot find out is an error, and not nothing. It asks every machine that it is given.
-func kubernetesUpgrade(ctx context.Context, a Access, machines []facts.Machine, from, to string) ([]string, error) {
-	if err := compat.CheckStep([]string{from}, to); err != nil {
-		return []string{err.Error()}, nil //nolint:nilerr // It says what is in the way.
-	}
-	path, err := upgrade.NewPath(from, to)
+// removedFeatures queries the machines and the Kubernetes API. It returns one sentence for each feature in use that the new version lacks.
+func removedFeatures(ctx context.Context, a Access, machines []facts.Machine, from, to string) ([]string, error) {
+	path, err := kubeupgrade.NewPath(from, to)
 	if err != nil {
 		return nil, fmt.Errorf("cannot tell what changes from Kubernetes %q to %q: %w", from, to, err)
-	}
-	if compat.Minor(from) == compat.Minor(to) {
-		return nil, nil // Nothing is ever taken away within a minor version.
 	}
 	asked, err := askPrograms(ctx, a, machines)
 	if err != nil {
@@ -126,13 +59,13 @@ func kubernetesUpgrade(ctx context.Context, a Access, machines []facts.Machine, 
 	if err != nil {
 		return nil, fmt.Errorf("cannot look for objects that Kubernetes %s does not serve: %w", compat.Minor(to), err)
 	}
-	checks, err := upgrade.NewChecksWithStateProvider(
+	checks, err := kubeupgrade.NewChecksWithStateProvider(
 		path, asked.of, through(objects), asked.controlPlanes(), asked.all(), func(string, ...any) {},
 	)
 	if err != nil {
 		return nil, fmt.Errorf("cannot check the way to Kubernetes %s: %w", compat.Minor(to), err)
 	}
-	removed := upgrade.ComponentRemovedItemsError{}
+	removed := kubeupgrade.ComponentRemovedItemsError{}
 	if err := checks.Run(ctx); err != nil && !errors.As(err, &removed) {
 		return nil, fmt.Errorf("cannot check the way to Kubernetes %s: %w", compat.Minor(to), err)
 	}
@@ -187,7 +120,7 @@ var settings = map[string]string{
 
 // sentences tell what was found, each thing once with all machines that have it. What a program is started with changes only with the
 // rest of a declaration, so the old version has to be declared meanwhile.
-func sentences(removed upgrade.ComponentRemovedItemsError, from, to string) []string {
+func sentences(removed kubeupgrade.ComponentRemovedItemsError, from, to string) []string {
 	var out []string
 	for _, resource := range slices.Sorted(maps.Keys(removed.APIResources)) {
 		r, _ := schema.ParseResourceArg(resource)
@@ -195,20 +128,20 @@ func sentences(removed upgrade.ComponentRemovedItemsError, from, to string) []st
 			"what took their place, and delete them: kubectl get %s -A", r.GroupVersion(), r.Resource, removed.APIResources[resource], to, resource))
 	}
 	for _, kind := range []struct {
-		items []upgrade.ComponentItem
+		items []kubeupgrade.ComponentItem
 		form  string
 	}{
 		{removed.CLIFlags, "the flag --%s"},
 		{removed.FeatureGates, "the feature gate %s"},
 		{removed.AdmissionFlags, "the admission plugin %s"},
 	} {
-		on := map[upgrade.ComponentItem][]string{}
+		on := map[kubeupgrade.ComponentItem][]string{}
 		for _, i := range kind.items {
 			machine, component, where := whose(i)
-			what := upgrade.ComponentItem{Node: where, Component: component, Value: i.Value}
+			what := kubeupgrade.ComponentItem{Node: where, Component: component, Value: i.Value}
 			on[what] = append(on[what], machine)
 		}
-		for _, i := range slices.SortedFunc(maps.Keys(on), func(a, b upgrade.ComponentItem) int {
+		for _, i := range slices.SortedFunc(maps.Keys(on), func(a, b kubeupgrade.ComponentItem) int {
 			return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Value, b.Value), cmp.Compare(a.Node, b.Node))
 		}) {
 			out = append(out, fmt.Sprintf("%s of %s is started with "+kind.form+", which Kubernetes %s does not know; declare %s again, "+

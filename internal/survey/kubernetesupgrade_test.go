@@ -40,16 +40,6 @@ func TestKubernetesUpgrade(t *testing.T) {
 		"Nothing": {
 			reason: "What is in no way is not told.", from: "v1.35.4", to: "v1.36.1", pods: apiServer("--feature-gates=New=true"), asked: true,
 		},
-		"Patch": {reason: "Within a minor version nothing is taken away.", from: "v1.35.4", to: "v1.35.6"},
-		"TwoMinors": {
-			reason: "One minor version at a time.", from: "v1.34.4", to: "v1.36.1",
-			want: []string{"Kubernetes v1.34.4 runs, and can only be upgraded by one minor version at a time. Declare a 1.35 version next, and " +
-				"go on when all machines run it"},
-		},
-		"Unknown": {
-			reason: "What nobody has looked at is not fine.", from: "v1.36.1", to: "v1.37.0",
-			want: []string{"this version of the provider does not know what changes from Kubernetes 1.36 to 1.37. Upgrade the provider first"},
-		},
 		"Flags": {
 			reason: "A program does not start with a flag that it does not know.", from: "v1.34.4", to: "v1.35.4", pods: apiServer(), asked: true,
 			worker: talos.Kubelet{Args: []string{"--pod-infra-container-image=pause"}},
@@ -87,7 +77,7 @@ func TestKubernetesUpgrade(t *testing.T) {
 				objects: dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(),
 					map[schema.GroupVersionResource]string{contexts: "PodSchedulingContextList"}, tc.objects...),
 			}
-			got, err := kubernetesUpgrade(t.Context(), a, machines, tc.from, tc.to)
+			got, err := removedFeatures(t.Context(), a, machines, tc.from, tc.to)
 			if err != nil {
 				t.Fatalf("\n%s\n%v", tc.reason, err)
 			}
@@ -116,7 +106,7 @@ func TestUnknownUpgrade(t *testing.T) {
 		"Closed": {&fakeMachine{pods: whole}, &fakeMachine{}, errBoom, "cannot look for objects"},
 	} {
 		a := &fakeAccess{configured: map[string]*fakeMachine{"192.0.2.1": tc.cp, "192.0.2.2": tc.worker}, kubeErr: tc.kube}
-		got, err := kubernetesUpgrade(t.Context(), a, []facts.Machine{
+		got, err := removedFeatures(t.Context(), a, []facts.Machine{
 			{Name: "cp-1", Address: "192.0.2.1", Role: facts.ControlPlane}, {Name: "w-1", Address: "192.0.2.2", Role: facts.Worker},
 		}, "v1.35.4", "v1.36.1")
 		if err == nil || got != nil || !strings.Contains(err.Error(), tc.want) {

@@ -284,7 +284,7 @@ func TestOverviewOfOneName(t *testing.T) {
 		a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset(node("k-1", "uuid-cp-1"))}
 		a.configured["addr-cp-1"].nodename = "k-1"
 		s, _ := surveyor(t, a, cluster(), machineObject("cp-1"), w)
-		f, err := s.Overview(t.Context(), home, 0)
+		f, err := s.Cache().Cluster(t.Context(), home, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

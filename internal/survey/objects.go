@@ -45,12 +45,12 @@ func CountApprovedControlPlanes(ctx context.Context, r client.Reader, namespace,
 
 // ApprovedControlPlanes is CountApprovedControlPlanes for status: it looks into the cache, and must never be decided on. It costs the same
 // however many workers there are.
-func (s *Surveyor) ApprovedControlPlanes(ctx context.Context, cluster types.NamespacedName) (int, error) {
+func (c *Cache) ApprovedControlPlanes(ctx context.Context, cluster types.NamespacedName) (int, error) {
 	var in []client.ListOption
-	if i, ok := s.cached.(*Indexed); ok && i.Ready(ctx) {
+	if i, ok := c.reader.(*Indexed); ok && i.Ready(ctx) {
 		in = append(in, client.MatchingFields{claimed: planesKey(cluster.Name)})
 	}
-	return CountApprovedControlPlanes(ctx, s.cached, cluster.Namespace, cluster.Name, in...)
+	return CountApprovedControlPlanes(ctx, c.reader, cluster.Namespace, cluster.Name, in...)
 }
 
 // objects are what the management cluster holds of one cluster.
@@ -159,10 +159,11 @@ func (s *Surveyor) machinesBy(ctx context.Context, r client.Reader, cluster type
 }
 
 // facts puts together what is known so far.
-func (o *objects) facts() facts.Cluster {
+func (o *objects) facts(source facts.Source) facts.Cluster {
 	o.claimAnswers()
 	f := facts.Cluster{
 		Name:     o.name.Name,
+		Source:   source,
 		TakenAt:  o.takenAt,
 		Declared: facts.Unknown[int](o.clusterWhy),
 		Gone:     o.cluster == nil,

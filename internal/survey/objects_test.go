@@ -91,6 +91,7 @@ func TestFactsOfObjects(t *testing.T) {
 	const why = "the machine was not asked"
 	want := facts.Cluster{
 		Name:          "home",
+		Source:        facts.Objects,
 		TakenAt:       start,
 		Declared:      facts.Of(3),
 		Pace:          facts.Pace{Together: 1},
@@ -324,7 +325,7 @@ func TestDuplicates(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for i, m := range byIndex.facts().Machines {
+			for i, m := range byIndex.facts(facts.Objects).Machines {
 				if diff := cmp.Diff(f.Machines[i].SameMachine, m.SameMachine); diff != "" {
 					t.Errorf("%s by the index\n-by a look at all +got:\n%s", m.Name, diff)
 				}
@@ -460,8 +461,9 @@ func TestApprovedControlPlanes(t *testing.T) {
 		elsewhere,
 	}
 	s, _ := surveyor(t, &fakeAccess{}, all...)
-	for name, cached := range map[string]client.Reader{"Plain": s.cached, "Indexed": indexed(t, all...)} {
-		if n, err := s.WithCache(cached).ApprovedControlPlanes(t.Context(), home); n != 2 || err != nil {
+	for name, cached := range map[string]client.Reader{"Plain": s.cache.reader, "Indexed": indexed(t, all...)} {
+		s.Cache().UseReader(cached)
+		if n, err := s.Cache().ApprovedControlPlanes(t.Context(), home); n != 2 || err != nil {
 			t.Errorf("%s: got %d, %v; want 2", name, n, err)
 		}
 	}

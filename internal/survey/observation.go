@@ -141,7 +141,8 @@ func (s *images) of(ctx context.Context, machine types.UID, l facts.Live, talosA
 }
 
 // Forget drops what is remembered of a machine whose object is gone.
-func (s *Surveyor) Forget(machine types.UID) {
+func (c *Cache) Forget(machine types.UID) {
+	s := c.surveyor
 	s.images.mu.Lock()
 	defer s.images.mu.Unlock()
 	delete(s.images.seen, machine)

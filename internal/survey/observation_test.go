@@ -92,7 +92,7 @@ func TestLookBudget(t *testing.T) {
 			if o := look(); !facts.Is(o.Image, talos.Image{Schematic: "def"}) {
 				t.Errorf("the schematic after a boot: got %+v, want def", o.Image)
 			}
-			s.Forget(tc.object.GetUID())
+			s.Cache().Forget(tc.object.GetUID())
 			m.image.Schematic = "ghi"
 			if o := look(); !facts.Is(o.Image, talos.Image{Schematic: "ghi"}) {
 				t.Errorf("the schematic of a forgotten machine: got %+v, want ghi", o.Image)

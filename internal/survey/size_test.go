@@ -49,13 +49,13 @@ func BenchmarkOverview(b *testing.B) {
 					nodes = append(nodes, node(m.GetName(), "UUID-"+m.GetName(), func(n *corev1.Node) { n.SetLabels(map[string]string{"a": "b"}) }))
 				}
 				s, _ := surveyor(&testing.T{}, &fakeAccess{kube: kubefake.NewClientset(nodes...)})
-				s.cached = h
-				v, err := s.look(b.Context(), home, nil, time.Hour)
+				s.cache.reader = h
+				v, err := s.cache.look(b.Context(), home, nil, time.Hour)
 				if err != nil {
 					b.Fatal(err)
 				}
 				for b.Loop() {
-					if _, err := s.look(b.Context(), home, v.answers, time.Hour); err != nil {
+					if _, err := s.cache.look(b.Context(), home, v.answers, time.Hour); err != nil {
 						b.Fatal(err)
 					}
 				}

@@ -1,6 +1,15 @@
-// Package survey reads Kubernetes and Talos once and says what is known of a cluster, and what is not. It must never decide
-// and never change anything: it is the only reader on behalf of decide, and a read that had an effect would be one that no
-// guard had let through.
+// Package survey reads Kubernetes and Talos, and returns the facts that decisions use. It must never decide or change anything.
+//
+// The functions that return facts differ in consistency. The result records its facts.Source, and a permit is valid only for the first row.
+//
+//	Function                Source   Reads
+//	Surveyor.Cluster        Survey   API server, Talos and Nodes, all uncached
+//	Surveyor.Objects        Objects  API server only, uncached
+//	Surveyor.MachineObject  Objects  the same, for one machine
+//	Cache.Cluster           Cache    up to 10 s old; about one poll interval if the cluster is idle
+//	Cache.ForMachine        Cache    the same, filtered; may be served while it is refreshed
+//	Cache.WithTarget        Cache    up to 10 s old, plus a live read of a worker target
+//	FromStatus              Status   status fields only
 package survey
 
 import (
@@ -8,14 +17,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -95,55 +102,44 @@ func budgetOf(m Machine) time.Duration {
 	return min(max(dial+2*request, machineBudget), maxMachineBudget)
 }
 
-// A Surveyor surveys clusters. It is safe for concurrent use.
+// A Reader returns uncached facts. *Surveyor implements it.
+type Reader interface {
+	Cluster(ctx context.Context, cluster types.NamespacedName, target facts.MachineID) (facts.Cluster, error)
+	Objects(ctx context.Context, cluster types.NamespacedName) (facts.Cluster, error)
+}
+
+// A Surveyor reads clusters without a cache. It is safe for concurrent use.
 type Surveyor struct {
 	reader client.Reader
-	cached client.Reader // for overviews only
-	// watched are the Nodes that overviews know without a list; nil without watches. It is set while other controllers already run.
-	watched   atomic.Pointer[func(types.NamespacedName) cache.Indexer]
-	open      Opener
-	clock     clock.PassiveClock
-	overviews overviews
+	open   Opener
+	clock  clock.PassiveClock
+	cache  *Cache
+
 	images    images
 	nodeLists nodeLists
-	// reads of the objects of each cluster.
+	// reads shares one read of a cluster's objects among concurrent callers.
 	reads consistent.Reads[types.NamespacedName, *objects]
-	// namespace is the only one whose machines are read; empty if all are, to find those that are declared twice.
+	// namespace, if set, restricts the search for duplicate TalosMachines.
 	namespace string
 }
 
-// NewWith returns a Surveyor that opens clients by way of open. The reader must not be cached: a cache can only err toward
-// more machines than there are, which is the dangerous side.
+// NewWith returns a Surveyor that opens clusters with open. The reader must be uncached: a cache can only overcount machines, which is the
+// unsafe direction.
 func NewWith(reader client.Reader, open Opener, c clock.PassiveClock) *Surveyor {
-	return &Surveyor{reader: reader, cached: reader, open: open, clock: c}
-}
-
-// WithCache has overviews read objects through a cache: they are for status, and each of them looks at every TalosMachine
-// there is, to find those that are declared twice. What is decided on is read from the API server all the same.
-func (s *Surveyor) WithCache(cached client.Reader) *Surveyor {
-	s.cached = cached
+	s := &Surveyor{reader: reader, open: open, clock: c}
+	s.cache = &Cache{surveyor: s, reader: reader, clock: c}
 	return s
 }
 
-// WithNodes has overviews take the Nodes of a cluster from an index with NodeIndexers that a watch keeps up to date; nil if there is none.
-func (s *Surveyor) WithNodes(watched func(cluster types.NamespacedName) cache.Indexer) {
-	s.watched.Store(&watched)
-}
-
-// nodes of a cluster that a watch knows, or nil.
-func (s *Surveyor) nodes(cluster types.NamespacedName) cache.Indexer {
-	if watched := s.watched.Load(); watched != nil {
-		return (*watched)(cluster)
-	}
-	return nil
-}
+// Cache returns the cache of this Surveyor. Each uncached survey shortens the lifetime of the cluster's entry.
+func (s *Surveyor) Cache() *Cache { return s.cache }
 
 // Cluster surveys a cluster: everything afresh, objects first, then machines and Nodes at the same time. What does not
 // answer is unknown in the facts, with why; only a management API that does not answer is an error. Pods and volumes are
 // read for the target only; an empty target reads none. Not all others are asked: see asked and doubtful.
 func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, target facts.MachineID) (facts.Cluster, error) {
 	// Whoever decides is about to change something: what was seen at rest may not be shown any longer.
-	s.overviews.wake(cluster)
+	s.cache.overviews.wake(cluster)
 	o, err := s.objects(ctx, cluster)
 	if err != nil {
 		return facts.Cluster{}, err
@@ -151,7 +147,7 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	access, why := s.access(ctx, o)
 	if access == nil {
 		o.unknown(why)
-		return o.facts(), nil
+		return o.facts(facts.Survey), nil
 	}
 	if o.pausedTopology, err = pausedTopology(ctx, s.reader, o.cluster); err != nil {
 		return facts.Cluster{}, err
@@ -176,16 +172,11 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	etcd := o.hear(slices.Concat(asked, doubtful), append(seen, ask(ctx, access, doubtful)...))
 	o.matchNodes(ctx, nodes, target)
 	o.matchControlPlane(ctx, access, nodes, target)
-	f := o.facts()
-	f.Pace.Blocked = o.blocked(ctx, access, nodes.all(), target)
+	f := o.facts(facts.Survey)
+	f.Pace.Blocked = o.preflight(ctx, access, f, nodes.all(), target)
 	f.Etcd = etcd
 	return f, nil
 }
-
-// Changed says that something was done to a machine of a cluster, or that a control plane has changed by itself. What was seen before that
-// is shown to nobody any more: a machine that is done, and looks as if it were not, would ask for the lock once more, and everybody would
-// wait for it.
-func (s *Surveyor) Changed(cluster types.NamespacedName) { s.overviews.forget(cluster) }
 
 // asked are the machines that are asked for a decision on the target: those that speak for the cluster, and itself. Unless the target was
 // given a change already, also those that were given one and are not known yet to work with it: whether it has its turn depends on them.
@@ -270,11 +261,11 @@ func (s *Surveyor) Objects(ctx context.Context, cluster types.NamespacedName) (f
 		return facts.Cluster{}, err
 	}
 	o.skipMachines()
-	return o.facts(), nil
+	return o.facts(facts.Objects), nil
 }
 
-// Alone is Objects with one machine only. It costs the same however many others there are, and says nothing of them.
-func (s *Surveyor) Alone(ctx context.Context, m *v1alpha1.TalosMachine) (facts.Cluster, error) {
+// MachineObject is Objects for one machine. It costs the same however many others there are, and says nothing of them.
+func (s *Surveyor) MachineObject(ctx context.Context, m *v1alpha1.TalosMachine) (facts.Cluster, error) {
 	now := &v1alpha1.TalosMachine{}
 	if err := s.reader.Get(ctx, client.ObjectKeyFromObject(m), now); err != nil {
 		return facts.Cluster{}, fmt.Errorf("cannot get TalosMachine %q: %w", m.GetName(), err)
@@ -287,7 +278,7 @@ func (s *Surveyor) Alone(ctx context.Context, m *v1alpha1.TalosMachine) (facts.C
 		return facts.Cluster{}, err
 	}
 	o.skipMachines()
-	return o.facts(), nil
+	return o.facts(facts.Objects), nil
 }
 
 // skipMachines marks the machines as not queried, and their Nodes as unknown.

@@ -22,7 +22,7 @@ func TestWatchedNodes(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset(node("k-1", "uuid-cp-1"))}
 	s, clk := surveyor(t, a, cluster(), machine)
 	index := cache.NewIndexer(cache.MetaNamespaceKeyFunc, NodeIndexers())
-	s.WithNodes(func(types.NamespacedName) cache.Indexer { return index })
+	s.Cache().UseNodes(func(types.NamespacedName) cache.Indexer { return index })
 	put := func(name, uuid string, ready corev1.ConditionStatus) {
 		t.Helper()
 		n := node(name, uuid)
@@ -41,7 +41,7 @@ func TestWatchedNodes(t *testing.T) {
 	}
 
 	put("k-1", "uuid-cp-1", corev1.ConditionFalse)
-	if isReady(s.Overview(t.Context(), home, 0)) {
+	if isReady(s.Cache().Cluster(t.Context(), home, 0)) {
 		t.Error("an overview does not know what the watch told")
 	}
 	if !isReady(s.Cluster(t.Context(), home, "uid-cp-1")) {
@@ -50,18 +50,18 @@ func TestWatchedNodes(t *testing.T) {
 
 	clk.SetTime(start.Add(2 * freshFor))
 	put("k-2", "", corev1.ConditionTrue)
-	f, err := s.Overview(t.Context(), home, 0)
+	f, err := s.Cache().Cluster(t.Context(), home, 0)
 	if !isReady(f, err) {
 		t.Error("an overview trusts a watch that knows of a Node that is gone")
 	}
 
 	// What woke the machine is newer than the overview that its pass gets.
 	m := f.Machines[0]
-	if s.NodeNow(home, &m, machine); isReady(facts.Cluster{Machines: []facts.Machine{m}}, nil) {
+	if s.Cache().RefreshNode(home, &m, machine); isReady(facts.Cluster{Machines: []facts.Machine{m}}, nil) {
 		t.Error("a pass does not see the change that woke it")
 	}
 	m.Node = facts.Unknown[facts.Node]("the API is down")
-	if s.NodeNow(home, &m, machine); m.Node.IsKnown() {
+	if s.Cache().RefreshNode(home, &m, machine); m.Node.IsKnown() {
 		t.Error("the Node of a cluster that does not answer is said to be known")
 	}
 
@@ -84,13 +84,13 @@ func TestWhoseCordonItIsNow(t *testing.T) {
 		if err := index.Add(n); err != nil {
 			t.Fatal(err)
 		}
-		s.WithNodes(func(types.NamespacedName) cache.Indexer { return index })
-		f, err := s.About(t.Context(), home, "uid-cp-1", 0)
+		s.Cache().UseNodes(func(types.NamespacedName) cache.Indexer { return index })
+		f, err := s.Cache().ForMachine(t.Context(), home, "uid-cp-1", 0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		m, _ := f.Machine("uid-cp-1")
-		s.NodeNow(home, &m, machine)
+		s.Cache().RefreshNode(home, &m, machine)
 		if is, _ := m.Node.Get(); is.Ours != want {
 			t.Errorf("a cordon of %s is the machine's own: %t, want %t", signer, is.Ours, want)
 		}

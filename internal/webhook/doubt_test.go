@@ -32,7 +32,7 @@ func (down) Objects(context.Context, types.NamespacedName) (facts.Cluster, error
 	return facts.Cluster{}, errDown
 }
 
-func (down) Alone(context.Context, *v1alpha1.TalosMachine) (facts.Cluster, error) {
+func (down) MachineObject(context.Context, *v1alpha1.TalosMachine) (facts.Cluster, error) {
 	return facts.Cluster{}, errDown
 }
 

@@ -21,8 +21,8 @@ import (
 // An objectSurveyor reads the objects of the management cluster that say how a cluster is declared.
 type objectSurveyor interface {
 	Objects(ctx context.Context, cluster types.NamespacedName) (facts.Cluster, error)
-	// Alone reads the cluster of a machine, and no other machine.
-	Alone(ctx context.Context, m *v1alpha1.TalosMachine) (facts.Cluster, error)
+	// MachineObject reads the cluster of a machine, and no other machine.
+	MachineObject(ctx context.Context, m *v1alpha1.TalosMachine) (facts.Cluster, error)
 }
 
 type machineValidator struct {
@@ -114,7 +114,7 @@ func (v *machineValidator) ValidateDelete(ctx context.Context, m *v1alpha1.Talos
 // them takes longer than an API server waits for a webhook, and without its answer nobody can delete anything.
 func (v *machineValidator) objects(ctx context.Context, cluster types.NamespacedName, m *v1alpha1.TalosMachine) (facts.Cluster, error) {
 	if m.Spec.ForProvider.Role == v1alpha1.RoleWorker {
-		return v.survey.Alone(ctx, m)
+		return v.survey.MachineObject(ctx, m)
 	}
 	return v.survey.Objects(ctx, cluster)
 }

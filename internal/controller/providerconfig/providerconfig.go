@@ -5,7 +5,6 @@ package providerconfig
 import (
 	"fmt"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/controller"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/providerconfig"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
@@ -14,13 +13,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 )
 
 // Setup adds a controller for each of the two kinds of configuration. Usages of both are ProviderConfigUsages, in the
 // namespace of the managed resource: a controller that watched anything else would count no users and let a
 // configuration go that is in use.
-func Setup(mgr ctrl.Manager, o controller.Options, p *ratelimit.Pace) error {
+func Setup(mgr ctrl.Manager, o wiring.Options) error {
 	o.MaxConcurrentReconciles = 1 // These passes wait for no machine, and each idle worker keeps a stack.
 	kinds := []struct {
 		config client.Object
@@ -45,9 +44,9 @@ func Setup(mgr ctrl.Manager, o controller.Options, p *ratelimit.Pace) error {
 
 		err := ctrl.NewControllerManagedBy(mgr).
 			Named(name).
-			WithOptions(p.Options(mgr.GetClient(), k.config, o.ForControllerRuntime())).
+			WithOptions(o.Pace.Options(mgr.GetClient(), k.config, o.ForControllerRuntime())).
 			For(k.config).
-			Watches(&v1alpha1.ProviderConfigUsage{}, p.Gathered(&resource.EnqueueRequestForProviderConfig{Kind: k.gvk.Kind})).
+			Watches(&v1alpha1.ProviderConfigUsage{}, o.Pace.Gathered(&resource.EnqueueRequestForProviderConfig{Kind: k.gvk.Kind})).
 			Complete(r)
 		if err != nil {
 			return fmt.Errorf("cannot set up the controller of %s: %w", k.gvk.Kind, err)

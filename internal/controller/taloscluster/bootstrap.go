@@ -2,11 +2,9 @@ package taloscluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"strings"
-	"time"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
@@ -24,15 +22,12 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/kube/conditions"
 	"github.com/maesh/provider-ichor/internal/metrics"
-	"github.com/maesh/provider-ichor/internal/talos"
 )
 
 // purposeBootstrap is what the lock is held for.
 const purposeBootstrap = "bootstrap"
-
-// cleanupTimeout bounds each write that follows a Bootstrap call. The call may take longer than the reconcile's own timeout.
-const cleanupTimeout = 10 * time.Second
 
 // holderOf is the holder of the lock for the bootstrap of a cluster.
 func holderOf(c *v1alpha1.TalosCluster) clusterlock.Holder {
@@ -46,7 +41,7 @@ func (e *external) readiness(f facts.Cluster, h etcdHealth, d step.Decision) xpv
 		if f.Bootstrapped != "" {
 			r = reasons.Bootstrapping
 		}
-		return condition(xpv2.TypeReady, corev1.ConditionFalse, r, message)
+		return conditions.New(xpv2.TypeReady, corev1.ConditionFalse, r, message)
 	}
 	switch d := d.(type) {
 	case step.Done:
@@ -56,7 +51,7 @@ func (e *external) readiness(f facts.Cluster, h etcdHealth, d step.Decision) xpv
 	case step.Wait:
 		return no(d.Message)
 	case step.Refuse:
-		return condition(xpv2.TypeReady, corev1.ConditionFalse, xpv2.ConditionReason(d.Refusal.Reason), d.Refusal.Error())
+		return conditions.New(xpv2.TypeReady, corev1.ConditionFalse, xpv2.ConditionReason(d.Refusal.Reason), d.Refusal.Error())
 	}
 	return no("It is not known whether bootstrap is due")
 }
@@ -88,145 +83,74 @@ func (e *external) beginRestored(ctx context.Context, c *v1alpha1.TalosCluster) 
 		err = e.kube.Create(ctx, op)
 	}
 	if err != nil {
-		return managed.ExternalUpdate{}, errors.Wrap(err, "cannot have etcd begin with a snapshot")
+		return managed.ExternalUpdate{}, fmt.Errorf("cannot have etcd begin with a snapshot: %w", err)
 	}
 	e.hints.Give(name(c))
-	e.mark(c, condition(xpv2.TypeReady, corev1.ConditionFalse, reasons.Bootstrapping,
+	e.mark(c, conditions.New(xpv2.TypeReady, corev1.ConditionFalse, reasons.Bootstrapping,
 		fmt.Sprintf("Etcd begins with a snapshot. TalosOperation %s says how far that is", op.GetName())))
 	return managed.ExternalUpdate{}, nil
 }
 
-// bootstrap takes the lock, surveys the cluster afresh, decides and does one thing. The lock is given back in the same
-// pass: that Bootstrap goes to one machine only is kept by the record, which is written before the call, and not by it.
+// clusterWorkflow is a workflow that concerns the whole cluster and waits while the control plane count is even.
+type clusterWorkflow func(facts.Cluster) step.Decision
+
+func (clusterWorkflow) Exempt(bool) disruption.Exemption     { return disruption.NotExempt }
+func (w clusterWorkflow) Next(f facts.Cluster) step.Decision { return w(f) }
+
+// runStep runs one step under the lock, and releases the lock in the same reconcile.
+func (e *external) runStep(ctx context.Context, c *v1alpha1.TalosCluster, purpose string, w clusterWorkflow) (step.Outcome, error) {
+	work := disruption.Work{
+		Cluster: name(c), By: holderOf(c), SingleStep: true, Inputs: act.Inputs{TalosCluster: c, Clients: e.access},
+		ConnectErr: errors.New("it has no credentials"),
+	}
+	work.By.Purpose = purpose
+	return e.runner.Run(ctx, work, w)
+}
+
+// bootstrap records the machine in one reconcile, and sends Bootstrap in the next. Only the next survey shows whether that worked.
 func (e *external) bootstrap(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-	lock, err := e.locks.Acquire(ctx, name(c), holderOf(c))
-	if err != nil {
-		return managed.ExternalUpdate{}, e.withoutLock(c, err)
-	}
-	err = e.bootstrapStep(ctx, c, lock)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
-	defer cancel()
-	return managed.ExternalUpdate{}, errors.Join(err, errors.Wrap(lock.Release(ctx), "cannot give back the lock of the cluster"))
-}
-
-// withoutLock shows why the lock was not to be had: to wait for it is no failure.
-func (e *external) withoutLock(c *v1alpha1.TalosCluster, err error) error {
-	held, even := (*clusterlock.HeldError)(nil), (*disruption.TransitioningError)(nil)
-	var reason xpv2.ConditionReason = reasons.AwaitingControlPlanes
+	o, err := e.runStep(ctx, c, purposeBootstrap, bootstrap.Next)
 	switch {
-	case errors.As(err, &held):
-	case errors.As(err, &even):
-		reason = reasons.EvenControlPlaneCount
+	case o.Result == step.Acted, o.Reason == reasons.OutcomeUnknown, errors.Is(err, act.ErrBootNotRecorded):
+		e.reportBootstrap(c, o)
+	case o.Result == step.Failed, o.Result == step.Rejected:
+		return managed.ExternalUpdate{}, err
+	case o.Result == step.Waits && o.Cause != nil: // The lock is not available.
+		var reason xpv2.ConditionReason = reasons.AwaitingControlPlanes
+		if o.Reason == reasons.ClusterTransitioning {
+			reason = reasons.EvenControlPlaneCount
+		}
+		e.mark(c, conditions.New(xpv2.TypeReady, corev1.ConditionFalse, reason, "Bootstrap is due and waits: "+o.Cause.Error()))
 	default:
-		return errors.Wrap(err, "cannot take the lock of the cluster")
+		e.mark(c, e.readiness(o.Seen, healthOf(o.Seen), bootstrap.Next(o.Seen)))
+		if errors.Is(err, o.Cause) {
+			err = nil // The Ready condition has the refusal.
+		}
 	}
 	e.hints.Give(name(c))
-	e.mark(c, condition(xpv2.TypeReady, corev1.ConditionFalse, reason, "Bootstrap is due and waits: "+err.Error()))
-	return nil
+	return managed.ExternalUpdate{}, err
 }
 
-// bootstrapStep decides under the lock and does one thing: it writes down to which machine Bootstrap is sent, or, once
-// that is written down, sends it.
-func (e *external) bootstrapStep(ctx context.Context, c *v1alpha1.TalosCluster, lock Lock) error {
-	f, err := e.survey.Cluster(ctx, name(c), "")
-	if err != nil {
-		return errors.Wrap(err, "cannot survey the cluster")
-	}
-	d := bootstrap.Next(f)
-	send, due := d.(step.Act)
-	if !due {
-		e.hints.Give(name(c))
-		e.mark(c, e.readiness(f, healthOf(f), d))
-		return nil
-	}
-	m, ok := f.Machine(send.Machine)
-	if !ok || m.UUID == "" {
-		return errors.Errorf(
-			"cannot bootstrap the cluster: the machine that was chosen (%q) has no SMBIOS UUID that could be written down",
-			m.Name,
-		)
-	}
-	switch {
-	case f.Bootstrapped == "":
-		return e.recordBootstrap(ctx, c, m)
-	case strings.EqualFold(f.Bootstrapped, m.UUID):
-		return e.sendBootstrap(ctx, c, lock, m, send)
-	}
-	return errors.Errorf("cannot bootstrap the cluster on %q (SMBIOS UUID %q): annotation %s says that Bootstrap was sent to the machine "+
-		"with SMBIOS UUID %q, and it is never sent to another one", m.Name, m.UUID, v1alpha1.AnnotationBootstrapped, f.Bootstrapped)
-}
-
-// recordBootstrap writes down to which machine Bootstrap will be sent. It fails if anybody changed the object since it was
-// read, so that of two that choose only one can write.
-func (e *external) recordBootstrap(ctx context.Context, c *v1alpha1.TalosCluster, m facts.Machine) error {
-	err := e.annotate(ctx, c, func(c *v1alpha1.TalosCluster) {
-		meta.AddAnnotations(c, map[string]string{v1alpha1.AnnotationBootstrapped: m.UUID})
-		meta.RemoveAnnotations(c, v1alpha1.AnnotationBootstrapBoot) // That of a machine before, if a person has taken it off.
-	})
-	if err != nil {
-		return errors.Wrap(err, "cannot write down which machine is bootstrapped")
-	}
-	e.hints.Give(name(c))
-	e.mark(c, bootstrapping(m, "Bootstrap is about to be sent to"))
-	return nil
-}
-
-// sendBootstrap sends Bootstrap to the machine that was written down. Its answer proves nothing, and neither does a lost
-// one: the next survey tells what became of it.
-func (e *external) sendBootstrap(ctx context.Context, c *v1alpha1.TalosCluster, lock Lock, m facts.Machine, d step.Act) error {
-	if e.access == nil {
-		return errors.New("cannot bootstrap the cluster: it could not be opened")
-	}
-	target := act.Target{ID: m.ID, Name: m.Name, UUID: m.UUID}
-	err := e.actor.Bootstrap(ctx, lock, d, target, e.access.Machine(m.Address))
-	if class := talos.ClassOf(err); err != nil && class != talos.Ambiguous && class != talos.AlreadyExists {
-		return err
+func (e *external) reportBootstrap(c *v1alpha1.TalosCluster, o step.Outcome) {
+	m, _ := o.Seen.Machine(o.Machine)
+	if o.Seen.Bootstrapped == "" {
+		e.mark(c, bootstrapping(m, "Bootstrap is about to be sent to"))
+		return
 	}
 	metrics.Bootstrap(c.GetNamespace(), c.GetName())
-	e.hints.Give(name(c))
 	e.record.Event(c, event.Normal("SentBootstrap", fmt.Sprintf("Sent Bootstrap to machine %q (SMBIOS UUID %s)", m.Name, m.UUID)))
 	e.mark(c, bootstrapping(m, "Bootstrap was sent to"))
-	if err != nil {
-		return nil // The call may have had no effect, so it is not recorded as answered.
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
-	defer cancel()
-	return e.recordAnswer(ctx, c, m)
-}
-
-// recordAnswer writes down in which boot the machine answered Bootstrap, over whatever else was changed meanwhile. It comes after
-// the call, since written before it would keep a call that was never made from being made: whoever dies in between sends it
-// once more in this boot, to the same machine. So does one that cannot know the boot, as the machine does not tell its ID.
-func (e *external) recordAnswer(ctx context.Context, c *v1alpha1.TalosCluster, m facts.Machine) error {
-	live, _ := m.Live.Get()
-	boot, known := live.BootID.Get()
-	if !known {
-		return nil
-	}
-	before, after := c.DeepCopy(), c.DeepCopy()
-	meta.RemoveAnnotations(
-		before,
-		v1alpha1.AnnotationBootstrapBoot,
-	) // A cache that is behind may show one that was taken off: it would not be written.
-	meta.AddAnnotations(after, map[string]string{v1alpha1.AnnotationBootstrapBoot: boot})
-	if err := e.kube.Patch(ctx, after, client.MergeFrom(before)); err != nil {
-		return errors.Wrap(err, "cannot write down in which boot Bootstrap was answered")
-	}
-	c.SetAnnotations(after.GetAnnotations())
-	c.SetResourceVersion(after.GetResourceVersion())
-	return nil
 }
 
 func bootstrapping(m facts.Machine, what string) xpv2.Condition {
-	return condition(
-		xpv2.TypeReady,
-		corev1.ConditionFalse,
-		reasons.Bootstrapping,
-		fmt.Sprintf("%s %s; waiting until its etcd is up", what, m.Name),
-	)
+	message := fmt.Sprintf("%s %s; waiting until its etcd is up", what, m.Name)
+	return conditions.New(xpv2.TypeReady, corev1.ConditionFalse, reasons.Bootstrapping, message)
 }
 
 // giveBackLock releases the lock if a pass that never ended holds it still for this cluster.
 func (e *external) giveBackLock(ctx context.Context, c *v1alpha1.TalosCluster) error {
-	return errors.Wrap(e.locks.Release(ctx, name(c), holderOf(c)), "cannot give back the lock of the cluster")
+	if err := e.locks.Release(ctx, name(c), holderOf(c)); err != nil {
+		return fmt.Errorf("cannot give back the lock of the cluster: %w", err)
+	}
+	return nil
 }

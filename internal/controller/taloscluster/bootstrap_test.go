@@ -156,27 +156,6 @@ func TestBootstrapNotSent(t *testing.T) {
 	}
 }
 
-// TestBootstrapOneWriter holds that of two processes that choose a machine only one can write its choice down.
-func TestBootstrapOneWriter(t *testing.T) {
-	w := startedWorld(t)
-	one, two := w.cluster(context.Background()), w.cluster(context.Background())
-	e := &external{kube: w.api, clock: w.clock, record: &events{}, hints: nil}
-	write := func(c *v1alpha1.TalosCluster, uuid string) error {
-		return e.annotate(context.Background(), c, func(c *v1alpha1.TalosCluster) {
-			meta.AddAnnotations(c, map[string]string{v1alpha1.AnnotationBootstrapped: uuid})
-		})
-	}
-	if err := write(one, "first"); err != nil {
-		t.Fatalf("annotate(...): %v", err)
-	}
-	if err := write(two, "second"); !kerrors.IsConflict(err) {
-		t.Errorf("annotate(...) of an older version: %v, want a conflict", err)
-	}
-	if got := w.cluster(context.Background()).GetAnnotations()[v1alpha1.AnnotationBootstrapped]; got != "first" {
-		t.Errorf("the machine that is written down is %q, want the first", got)
-	}
-}
-
 // TestBootstrapOnceInABoot: a machine that has answered Bootstrap prepares for as long as its etcd takes to begin. One more call
 // would end that, and at the wrong moment leave a machine with data whose etcd does not run. The boot ends what the call began.
 func TestBootstrapOnceInABoot(t *testing.T) {

@@ -6,11 +6,10 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/pem"
+	"fmt"
 	"slices"
 	"time"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
-	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
@@ -107,13 +106,18 @@ func askedAnew(c *v1alpha1.TalosCluster) (*time.Time, error) {
 		return nil, nil
 	}
 	at, err := time.Parse(time.RFC3339, text)
-	return &at, errors.Wrapf(err, "cannot parse annotation %q", v1alpha1.AnnotationRenewCredentials)
+	if err != nil {
+		return &at, fmt.Errorf("cannot parse annotation %q: %w", v1alpha1.AnnotationRenewCredentials, err)
+	}
+	return &at, nil
 }
 
 // renewed takes off what asked for other credentials: they are published.
 func (e *external) renewed(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-	err := e.annotate(ctx, c, func(c *v1alpha1.TalosCluster) { meta.RemoveAnnotations(c, v1alpha1.AnnotationRenewCredentials) })
-	return managed.ExternalUpdate{}, errors.Wrap(err, "cannot write down that the credentials were issued anew")
+	if err := e.annotate(ctx, c, v1alpha1.AnnotationRenewCredentials, ""); err != nil {
+		return managed.ExternalUpdate{}, fmt.Errorf("cannot write down that the credentials were issued anew: %w", err)
+	}
+	return managed.ExternalUpdate{}, nil
 }
 
 // inspectKubeconfig returns the client certificate in a kubeconfig, and what is wrong with it.
@@ -223,7 +227,7 @@ func (e *external) published(ctx context.Context, c *v1alpha1.TalosCluster, w wa
 	s := &corev1.Secret{}
 	err := e.uncached.Get(ctx, types.NamespacedName{Namespace: c.GetNamespace(), Name: ref.Name}, s)
 	if client.IgnoreNotFound(err) != nil {
-		return nil, errors.Wrapf(err, "cannot read the connection Secret %q", ref.Name)
+		return nil, fmt.Errorf("cannot read the connection Secret %q: %w", ref.Name, err)
 	}
 	p := inspect(s, w)
 	return &p, nil
@@ -234,11 +238,11 @@ func (e *external) issue(c *v1alpha1.TalosCluster, p *pki, w wanted) (managed.Co
 	now := e.clock.Now()
 	kubeconfig, err := p.bundle.Kubeconfig(c.GetName(), w.endpoint, credentialsTTL, now)
 	if err != nil {
-		return nil, errors.Wrap(err, "cannot issue a kubeconfig")
+		return nil, fmt.Errorf("cannot issue a kubeconfig: %w", err)
 	}
 	talosconfig, err := p.bundle.Talosconfig(c.GetName(), w.endpoints, credentialsTTL, now)
 	if err != nil {
-		return nil, errors.Wrap(err, "cannot issue a talosconfig")
+		return nil, fmt.Errorf("cannot issue a talosconfig: %w", err)
 	}
 	return managed.ConnectionDetails{
 		keyKubeconfig:  kubeconfig,

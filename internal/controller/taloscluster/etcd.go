@@ -69,9 +69,9 @@ func healthOf(f facts.Cluster) etcdHealth {
 	case etcd.Split:
 		h.reason, h.message = reasons.EtcdSplit, splitMessage(etcd.Stale(f))
 	case etcd.Degraded:
-		h.reason, h.message = reasons.EtcdDegraded, sentence(count, troublesOf(f, is))
+		h.reason, h.message = reasons.EtcdDegraded, joinDetails(count, troublesOf(f, is))
 	default:
-		h.reason, h.message = reasons.EtcdAllHealthy, sentence(count, nil)
+		h.reason, h.message = reasons.EtcdAllHealthy, joinDetails(count, nil)
 	}
 	return h
 }
@@ -216,8 +216,8 @@ func healthWord(k facts.Known[bool]) string {
 
 func memberHex(id facts.MemberID) string { return v1alpha1.FormatMemberID(uint64(id)) }
 
-// sentence joins a statement and what qualifies it.
-func sentence(statement string, more []string) string {
+// joinDetails joins a statement and what qualifies it.
+func joinDetails(statement string, more []string) string {
 	if len(more) == 0 {
 		return statement
 	}

@@ -2,9 +2,10 @@ package taloscluster
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"strings"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
@@ -17,13 +18,18 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/bootstrap"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/decide/upgrade"
+	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/kube/conditions"
+	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/metrics"
+	"github.com/maesh/provider-ichor/internal/survey"
 )
 
 // A task is the one thing that a pass has left to do to a cluster.
@@ -34,15 +40,16 @@ type external struct {
 	kube     client.Client
 	uncached client.Reader
 	keeper   *keeper
-	survey   Surveyor
+	survey   survey.Reader
+	cache    survey.CacheReader
 	locks    Locks
-	actor    Actor
+	runner   *disruption.Runner
 	clock    clock.PassiveClock
 	record   event.Recorder
 	hints    *requeue.Hints
 
 	// access to the machines; nil while the cluster has no PKI or is being deleted.
-	access Access
+	access wiring.Clients
 
 	// What Observe found, for the rest of the same pass.
 	todo task
@@ -64,7 +71,7 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	}
 	if p == nil {
 		if err := refuseSecond(c); err != nil {
-			e.mark(c, condition(xpv2.TypeReady, corev1.ConditionFalse, reasons.PKIMissing, err.Error()))
+			e.mark(c, conditions.New(xpv2.TypeReady, corev1.ConditionFalse, reasons.PKIMissing, err.Error()))
 			return managed.ExternalObservation{}, err
 		}
 		return managed.ExternalObservation{}, nil
@@ -72,13 +79,13 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	c.Status.AtProvider.ClusterID, c.Status.AtProvider.BeganWith = p.bundle.ClusterID(), p.beganWith(c)
 
 	// No rest is granted: this is the poll that makes the overview for all machines of the cluster.
-	f, err := e.survey.Overview(ctx, name(c), 0)
+	f, err := e.cache.Cluster(ctx, name(c), 0)
 	if err != nil {
-		return managed.ExternalObservation{}, errors.Wrap(err, "cannot survey the cluster")
+		return managed.ExternalObservation{}, fmt.Errorf("cannot survey the cluster: %w", err)
 	}
-	approved, err := e.survey.ApprovedControlPlanes(ctx, name(c))
+	approved, err := e.cache.ApprovedControlPlanes(ctx, name(c))
 	if err != nil {
-		return managed.ExternalObservation{}, errors.Wrap(err, "cannot count the approved control planes")
+		return managed.ExternalObservation{}, fmt.Errorf("cannot count the approved control planes: %w", err)
 	}
 	lock, err := e.locks.Peek(ctx, name(c))
 	if err != nil {
@@ -98,7 +105,7 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	r.measure(c)
 	e.mark(c, transitioning(approved), etcdHealthy(h), r.condition(), ready)
 	if c.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue || h.voters < approved || approved != f.ApprovedControlPlanes() ||
-		r.busy {
+		r.Active {
 		// A cluster that is on its way is looked at more often than one that is there, and again if the survey is older
 		// than what woke this pass up.
 		e.hints.Give(name(c))
@@ -138,7 +145,7 @@ func (e *external) next(
 	if t := e.bootstrapTask(c, d); t != nil {
 		return t, nil
 	}
-	if v, is := kubelets(f), c.GetAnnotations()[v1alpha1.AnnotationKubelets]; v != "" && (is == "" || compat.Newer(v, is)) {
+	if v := upgrade.NextKubelets(f, c.GetAnnotations()[v1alpha1.AnnotationKubelets]); v != "" {
 		return e.releaseKubelets(v), nil
 	}
 	if lock != nil && lock.Holder.UID == c.GetUID() {
@@ -161,18 +168,20 @@ func (e *external) next(
 // nameCluster makes up for a process that died between creating the PKI and writing down the external name.
 func (e *external) nameCluster(p *pki) task {
 	return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-		err := e.annotate(ctx, c, func(c *v1alpha1.TalosCluster) { meta.SetExternalName(c, p.bundle.ClusterID()) })
-		return managed.ExternalUpdate{}, errors.Wrap(err, "cannot write down the ID of the cluster")
+		if err := e.annotate(ctx, c, meta.AnnotationKeyExternalName, p.bundle.ClusterID()); err != nil {
+			return managed.ExternalUpdate{}, fmt.Errorf("cannot write down the ID of the cluster: %w", err)
+		}
+		return managed.ExternalUpdate{}, nil
 	}
 }
 
 // releaseKubelets writes down which version of Kubernetes kubelets may run now. That wakes up all machines.
 func (e *external) releaseKubelets(version string) task {
 	return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-		err := e.annotate(ctx, c, func(c *v1alpha1.TalosCluster) {
-			meta.AddAnnotations(c, map[string]string{v1alpha1.AnnotationKubelets: version})
-		})
-		return managed.ExternalUpdate{}, errors.Wrap(err, "cannot write down which version of Kubernetes kubelets may run")
+		if err := e.annotate(ctx, c, v1alpha1.AnnotationKubelets, version); err != nil {
+			return managed.ExternalUpdate{}, fmt.Errorf("cannot write down which version of Kubernetes kubelets may run: %w", err)
+		}
+		return managed.ExternalUpdate{}, nil
 	}
 }
 
@@ -258,17 +267,9 @@ func (e *external) Update(ctx context.Context, c *v1alpha1.TalosCluster) (manage
 // Disconnect does nothing: connections are pooled across passes.
 func (e *external) Disconnect(context.Context) error { return nil }
 
-// annotate changes the annotations of the cluster, and fails if anybody changed the object since it was read. A copy is
-// patched: the answer would overwrite the status that this pass has set and not persisted yet.
-func (e *external) annotate(ctx context.Context, c *v1alpha1.TalosCluster, change func(*v1alpha1.TalosCluster)) error {
-	after := c.DeepCopy()
-	change(after)
-	if err := e.kube.Patch(ctx, after, client.MergeFromWithOptions(c.DeepCopy(), client.MergeFromWithOptimisticLock{})); err != nil {
-		return err
-	}
-	c.SetAnnotations(after.GetAnnotations())
-	c.SetResourceVersion(after.GetResourceVersion())
-	return nil
+// annotate sets one annotation, or removes it if the value is empty. It fails if the object has changed since it was read.
+func (e *external) annotate(ctx context.Context, c *v1alpha1.TalosCluster, key, value string) error {
+	return optimistic.Annotate(ctx, e.kube, c, map[string]string{key: value})
 }
 
 func name(c *v1alpha1.TalosCluster) types.NamespacedName {

@@ -21,6 +21,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
+	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -30,19 +31,25 @@ const chosen = "00000000-0000-4000-8000-000000000001"
 // survey asks every machine of a world.
 func (w *world) survey() facts.Cluster {
 	w.t.Helper()
-	f, err := w.surveyor().Cluster(context.Background(), types.NamespacedName{Namespace: testNamespace, Name: testCluster}, "")
+	s, _ := w.surveyor()
+	f, err := s.Cluster(context.Background(), types.NamespacedName{Namespace: testNamespace, Name: testCluster}, "")
 	if err != nil {
 		w.t.Fatalf("cannot survey the world: %v", err)
 	}
 	return f
 }
 
-// external is one pass over a world's cluster, by an external that surveys as it is told.
-func (w *world) external(s Surveyor) *external {
+// external returns the state for one reconcile of the world's cluster.
+func (w *world) external(s survey.Reader, c survey.CacheReader) *external {
+	return w.externalWith(w.api, s, c)
+}
+
+func (w *world) externalWith(kube client.Client, s survey.Reader, c survey.CacheReader) *external {
+	locks := disruption.NewLocker(clusterlock.New(w.api, w.api, w.clock), w.api)
 	return &external{
-		kube: w.api, uncached: w.api, keeper: &keeper{kube: w.api, uncached: w.api}, survey: s,
-		locks: locks{disruption.NewLocker(clusterlock.New(w.api, w.api, w.clock), w.api)}, actor: act.New(w.api, w.clock, nil),
-		clock: w.clock, record: &events{}, hints: requeue.NewHints(0), access: w,
+		kube: kube, uncached: w.api, keeper: &keeper{kube: kube, uncached: w.api}, survey: s, cache: c, locks: locks,
+		runner: disruption.NewRunner(locks, s, c, act.New(kube, w.clock, act.NewBackground())),
+		clock:  w.clock, record: &events{}, hints: requeue.NewHints(0), access: clients{w: w},
 	}
 }
 
@@ -69,10 +76,9 @@ func TestBootstrapLooksUnderTheLock(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := startedWorld(t, change)
-			s := &surveys{snapshot: w.survey()}
+			due := cacheOf(w.survey())
 			w.Machines[2].BeginEtcd()
-			s.fresh = w.survey()
-			e := w.external(s)
+			e := w.external(&surveys{fresh: w.survey()}, due)
 			c := w.observed(e)
 			was := c.GetAnnotations()[v1alpha1.AnnotationBootstrapped]
 			if _, err := e.Update(context.Background(), c); err != nil {
@@ -121,14 +127,14 @@ func TestBootstrapAnswers(t *testing.T) {
 		want   string // part of the error; none if empty
 	}{
 		"AlreadyBegun": {change: func(w *world, _ *external) { w.Machines[0].BeginEtcd() }},
-		"Denied":       {change: func(w *world, e *external) { e.access = denying{w} }, want: "not authorized"},
-		"NoAccess":     {change: func(_ *world, e *external) { e.access = nil }, want: "it could not be opened"},
-		"LockFails":    {change: func(_ *world, e *external) { e.locks = &freeLocks{} }, want: "cannot take the lock of the cluster"},
+		"Denied":       {change: func(w *world, e *external) { e.access = denying{clients{w: w}} }, want: "not authorized"},
+		"NoAccess":     {change: func(_ *world, e *external) { e.access = nil }, want: "cannot open the cluster"},
+		"LockFails":    {change: func(w *world, _ *external) { w.Kill() }, want: "cannot take the lock of the cluster"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := startedWorld(t, annotated(v1alpha1.AnnotationBootstrapped, chosen))
 			due := w.survey()
-			e := w.external(&surveys{snapshot: due, fresh: due})
+			e := w.external(&surveys{fresh: due}, cacheOf(due))
 			c := w.observed(e)
 			tc.change(w, e)
 			_, err := e.Update(context.Background(), c)
@@ -138,11 +144,11 @@ func TestBootstrapAnswers(t *testing.T) {
 }
 
 // denying is an access whose machines do not let themselves be bootstrapped.
-type denying struct{ *world }
+type denying struct{ clients }
 
-func (d denying) Machine(address string) Machine { return denied{d.world.Machine(address)} }
+func (d denying) Machine(address string) act.Machine { return denied{d.clients.Machine(address)} }
 
-type denied struct{ Machine }
+type denied struct{ act.Machine }
 
 func (denied) Bootstrap(context.Context) error {
 	return &talos.Error{Op: "bootstrap etcd", Address: "cp-1", Class: talos.Denied, Err: errors.New("not authorized")}
@@ -180,7 +186,7 @@ func TestPKIIsAboutToGo(t *testing.T) {
 		t.Fatalf("cannot read the TalosCluster: %v", err)
 	}
 	e := &external{
-		kube: api, uncached: api, keeper: &keeper{kube: api, uncached: api}, survey: &surveys{snapshot: controlPlanes(3)}, locks: &freeLocks{},
+		kube: api, uncached: api, keeper: &keeper{kube: api, uncached: api}, cache: cacheOf(controlPlanes(3)), locks: &freeLocks{},
 		clock: newClock(), record: &events{}, hints: requeue.NewHints(0),
 	}
 	if _, err := e.Observe(context.Background(), c); err != nil {

@@ -25,6 +25,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/lagging"
@@ -248,25 +249,16 @@ func secretData(t *testing.T, c client.Reader, name string) map[string][]byte {
 	return s.Data
 }
 
-// surveys answers with facts, or with an error.
+// surveys is a survey.Reader that returns fixed facts, or an error.
 type surveys struct {
-	objects, snapshot, fresh facts.Cluster
-	err                      error
-	asked                    []string
+	objects, fresh facts.Cluster
+	err            error
+	asked          []string
 }
 
 func (s *surveys) Objects(context.Context, types.NamespacedName) (facts.Cluster, error) {
 	s.asked = append(s.asked, "objects")
 	return s.objects, s.err
-}
-
-func (s *surveys) Overview(context.Context, types.NamespacedName, time.Duration) (facts.Cluster, error) {
-	s.asked = append(s.asked, "snapshot")
-	return s.snapshot, s.err
-}
-
-func (s *surveys) ApprovedControlPlanes(context.Context, types.NamespacedName) (int, error) {
-	return s.snapshot.ApprovedControlPlanes(), s.err
 }
 
 func (s *surveys) Cluster(context.Context, types.NamespacedName, facts.MachineID) (facts.Cluster, error) {
@@ -284,3 +276,25 @@ func (e *events) Event(_ runtime.Object, ev event.Event) {
 func (e *events) WithAnnotations(...string) event.Recorder { return e }
 
 func newClock() *testclock.FakePassiveClock { return testclock.NewFakePassiveClock(testNow) }
+
+// fixedCache is a survey cache that always returns the same facts.
+type fixedCache struct {
+	survey.CacheReader
+	facts facts.Cluster
+}
+
+func cacheOf(f facts.Cluster) fixedCache { return fixedCache{facts: f} }
+
+func (c fixedCache) Cluster(context.Context, types.NamespacedName, time.Duration) (facts.Cluster, error) {
+	return c.facts, nil
+}
+
+func (c fixedCache) WithTarget(context.Context, types.NamespacedName, facts.MachineID) (facts.Cluster, error) {
+	return c.facts, nil
+}
+
+func (c fixedCache) ApprovedControlPlanes(context.Context, types.NamespacedName) (int, error) {
+	return c.facts.ApprovedControlPlanes(), nil
+}
+
+func (fixedCache) Invalidate(types.NamespacedName) {}

@@ -8,27 +8,37 @@ import (
 	"testing"
 
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// A carrier is an actor that notes whose manifests it applied.
+// A carrier records which machines were asked for their manifests, and returns none.
 type carrier struct {
-	Actor
+	clients
 	of  []string
 	err error
 }
 
-func (a *carrier) SyncManifests(
-	ctx context.Context, lock act.Lock, _ step.Act, t act.Target, _ act.ManifestCarrier, _ kubernetes.Interface, _ dynamic.Interface,
-) error {
-	a.of = append(a.of, t.Name)
-	return errors.Join(a.err, lock.Check(ctx))
+func (c *carrier) Machine(address string) act.Machine {
+	return carrierMachine{carrier: c, name: address}
+}
+
+type carrierMachine struct {
+	act.Machine
+	carrier *carrier
+	name    string
+}
+
+func (m carrierMachine) System(context.Context) (talos.System, error) {
+	return talos.System{UUID: "uuid-" + m.name}, nil
+}
+
+func (m carrierMachine) Manifests(context.Context) ([]talos.Manifest, error) {
+	m.carrier.of = append(m.carrier.of, m.name)
+	return nil, m.carrier.err
 }
 
 // TestManifests: what control planes carry is applied once after all machines got other versions, and never before.
@@ -41,7 +51,7 @@ func TestManifests(t *testing.T) {
 				live, _ := m.Live.Get()
 				live.UUID = "uuid-" + m.Name
 				m.UUID, m.LastVersion, m.Config.APIServer, m.Live = live.UUID, testTalos, "v1.35.4", facts.Of(live)
-				m.Config.Compared = newCluster().GetGeneration()
+				m.Address, m.Config.Compared = m.Name, newCluster().GetGeneration()
 			}
 		}}, changes...)...)
 	}
@@ -85,8 +95,8 @@ func TestManifests(t *testing.T) {
 			if tc.fresh != nil {
 				tc.fresh(&fresh)
 			}
-			e, a := w.external(&surveys{fresh: fresh}), &carrier{err: errors.Join(tc.err, tc.pods)}
-			e.actor = a
+			e, a := w.external(&surveys{fresh: fresh}, cacheOf(tc.seen)), &carrier{clients: clients{w: w}, err: errors.Join(tc.err, tc.pods)}
+			e.access = a
 			c := w.cluster(t.Context())
 			if do := e.manifestsTask(c, tc.seen); do != nil {
 				if _, err := do(t.Context(), c); !errors.Is(err, tc.err) {

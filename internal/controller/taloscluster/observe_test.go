@@ -3,10 +3,10 @@ package taloscluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
-	xperrors "github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
 	"github.com/google/go-cmp/cmp"
@@ -19,6 +19,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 )
@@ -163,7 +164,7 @@ func TestObserve(t *testing.T) {
 			}
 			l := &heldLocks{info: tc.lock}
 			e := &external{
-				kube: api, uncached: api, keeper: &keeper{kube: api, uncached: api}, survey: &surveys{snapshot: controlPlanes(3)}, locks: l,
+				kube: api, uncached: api, keeper: &keeper{kube: api, uncached: api}, cache: cacheOf(controlPlanes(3)), locks: l,
 				clock: newClock(), record: &events{}, hints: requeue.NewHints(0),
 			}
 			o, err := e.Observe(context.Background(), cluster)
@@ -208,7 +209,7 @@ func TestObserveKeepsStatus(t *testing.T) {
 		t.Fatalf("cannot read the TalosCluster: %v", err)
 	}
 	e := &external{
-		kube: api, uncached: api, keeper: &keeper{kube: api, uncached: api}, survey: &surveys{snapshot: controlPlanes(3)}, locks: &freeLocks{},
+		kube: api, uncached: api, keeper: &keeper{kube: api, uncached: api}, cache: cacheOf(controlPlanes(3)), locks: &freeLocks{},
 		clock: newClock(), record: &events{}, hints: requeue.NewHints(0),
 	}
 	if _, err := e.Observe(context.Background(), c); err != nil {
@@ -262,7 +263,7 @@ func TestConnect(t *testing.T) {
 			ours, _ := bundle(t, 0)
 			api := newAPI(t, secret("import", "secrets.yaml", ours))
 			c := &connector{
-				usage: tracker{tc.track}, open: openers{tc.open},
+				usage: tracker{tc.track}, open: openers{tc.open}.Open,
 				with: external{keeper: &keeper{kube: api, uncached: api}},
 			}
 			e, err := c.Connect(context.Background(), tc.cluster)
@@ -285,7 +286,7 @@ func TestConnect(t *testing.T) {
 func terminating() error {
 	err := kerrors.NewForbidden(schema.GroupResource{}, "usage", errors.New("it is being terminated"))
 	err.ErrStatus.Details.Causes = append(err.ErrStatus.Details.Causes, metav1.StatusCause{Type: corev1.NamespaceTerminatingCause})
-	return xperrors.Wrap(err, "cannot create object")
+	return fmt.Errorf("cannot create object: %w", err)
 }
 
 type tracker struct{ err error }
@@ -294,9 +295,9 @@ func (t tracker) Track(context.Context, resource.ModernManaged) error { return t
 
 type openers struct{ err error }
 
-func (o openers) Open(context.Context, *v1alpha1.TalosCluster) (Access, error) {
+func (o openers) Open(context.Context, *v1alpha1.TalosCluster, bool) (wiring.Clients, error) {
 	if o.err != nil {
 		return nil, o.err
 	}
-	return &world{}, nil
+	return clients{}, nil
 }

@@ -4,10 +4,10 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
@@ -17,9 +17,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/upgrade"
+	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
@@ -49,15 +50,15 @@ func (k *keeper) get(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, error
 	if err := k.uncached.Get(ctx, nn, s); kerrors.IsNotFound(err) {
 		return nil, nil
 	} else if err != nil {
-		return nil, errors.Wrapf(err, "cannot read the PKI Secret %q", nn.Name)
+		return nil, fmt.Errorf("cannot read the PKI Secret %q: %w", nn.Name, err)
 	}
 	b, err := machineconfig.ParseBundle(s.Data[connect.PKISecretKey])
 	if err != nil {
-		return nil, errors.Wrapf(err, "cannot use key %q of the PKI Secret %q, which is left as it is; "+
-			"restore it from a backup", connect.PKISecretKey, nn.Name)
+		return nil, fmt.Errorf("cannot use key %q of the PKI Secret %q, which is left as it is; "+
+			"restore it from a backup: %w", connect.PKISecretKey, nn.Name, err)
 	}
 	if b, err = b.Rotating(s.Data[connect.PKIRotationKey]); err != nil {
-		return nil, errors.Wrapf(err, "cannot use key %q of the PKI Secret %q", connect.PKIRotationKey, nn.Name)
+		return nil, fmt.Errorf("cannot use key %q of the PKI Secret %q: %w", connect.PKIRotationKey, nn.Name, err)
 	}
 	p := &pki{secret: s, bundle: b}
 	if err := p.checkBelongs(c); err != nil {
@@ -71,15 +72,15 @@ func (k *keeper) get(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, error
 func (p *pki) checkBelongs(c *v1alpha1.TalosCluster) error {
 	name, id := p.secret.GetName(), p.bundle.ClusterID()
 	if got := p.secret.GetLabels()[v1alpha1.LabelCluster]; got != c.GetName() {
-		return errors.Errorf("the Secret %q has label %s=%q, not %q, so it is not used as the PKI of this cluster. "+
+		return fmt.Errorf("the Secret %q has label %s=%q, not %q, so it is not used as the PKI of this cluster. "+
 			"If it is that PKI, set the label. If not, rename the TalosCluster", name, v1alpha1.LabelCluster, got, c.GetName())
 	}
 	switch en := meta.GetExternalName(c); {
 	case en != "" && en != id:
-		return errors.Errorf("the PKI Secret %q belongs to cluster ID %q, and annotation %s says that this cluster is %q. "+
+		return fmt.Errorf("the PKI Secret %q belongs to cluster ID %q, and annotation %s says that this cluster is %q. "+
 			"The Secret is not used. Restore the right one from a backup", name, id, meta.AnnotationKeyExternalName, en)
 	case en == "" && p.secret.GetAnnotations()[v1alpha1.AnnotationClusterUID] != string(c.GetUID()):
-		return errors.Errorf("the PKI Secret %q was left by an earlier TalosCluster of this name, with cluster ID %q. "+
+		return fmt.Errorf("the PKI Secret %q was left by an earlier TalosCluster of this name, with cluster ID %q. "+
 			"To resume that cluster, set annotation %s: %q. To begin a new one, delete "+
 			"the Secret and its finalizer", name, id, meta.AnnotationKeyExternalName, id)
 	}
@@ -102,7 +103,7 @@ func refuseSecond(c *v1alpha1.TalosCluster) error {
 	default:
 		return nil
 	}
-	return errors.Errorf("the PKI Secret %q is gone. %s says that this cluster had one, and its machines trust no other. "+
+	return fmt.Errorf("the PKI Secret %q is gone. %s says that this cluster had one, and its machines trust no other. "+
 		"Restore the Secret (key %q, label %s=%s) from a backup. If this cluster never had a machine, delete this "+
 		"TalosCluster and create it again",
 		connect.PKISecretName(c.GetName()), evidence, connect.PKISecretKey, v1alpha1.LabelCluster, c.GetName())
@@ -132,14 +133,14 @@ func (k *keeper) create(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, er
 	}
 	s.Data = map[string][]byte{connect.PKISecretKey: data}
 	if err := k.kube.Create(ctx, s); err != nil && !kerrors.IsAlreadyExists(err) {
-		return nil, errors.Wrapf(err, "cannot create the PKI Secret %q", s.GetName())
+		return nil, fmt.Errorf("cannot create the PKI Secret %q: %w", s.GetName(), err)
 	}
 	p, err := k.get(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	if p == nil {
-		return nil, errors.Errorf("cannot read the PKI Secret %q back: it was deleted right after it was created", s.GetName())
+		return nil, fmt.Errorf("cannot read the PKI Secret %q back: it was deleted right after it was created", s.GetName())
 	}
 	return p, nil
 }
@@ -149,19 +150,22 @@ func (k *keeper) material(ctx context.Context, c *v1alpha1.TalosCluster, s *core
 	if c.Spec.ForProvider.SecretsRef == nil {
 		b, err := machineconfig.NewBundle(c.Spec.ForProvider.Versions.Talos)
 		if err != nil {
-			return nil, errors.Wrap(err, "cannot make a PKI")
+			return nil, fmt.Errorf("cannot make a PKI: %w", err)
 		}
 		s.Annotations[v1alpha1.AnnotationTalosContract] = c.Spec.ForProvider.Versions.Talos
 		data, err := b.Marshal()
-		return data, errors.Wrap(err, "cannot encode the PKI")
+		if err != nil {
+			return data, fmt.Errorf("cannot encode the PKI: %w", err)
+		}
+		return data, nil
 	}
 	data, err := k.source(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	if _, err := machineconfig.ParseBundle(data); err != nil {
-		return nil, errors.Wrapf(err, "cannot import spec.forProvider.secretsRef: "+
-			"key %q of Secret %q is not a Talos secrets bundle", sourceKey(c), c.Spec.ForProvider.SecretsRef.Name)
+		return nil, fmt.Errorf("cannot import spec.forProvider.secretsRef: "+
+			"key %q of Secret %q is not a Talos secrets bundle: %w", sourceKey(c), c.Spec.ForProvider.SecretsRef.Name, err)
 	}
 	s.Annotations[v1alpha1.AnnotationInputsDigest] = digest(data)
 	return data, nil
@@ -172,11 +176,11 @@ func (k *keeper) source(ctx context.Context, c *v1alpha1.TalosCluster) ([]byte, 
 	ref, key := c.Spec.ForProvider.SecretsRef, sourceKey(c)
 	s := &corev1.Secret{}
 	if err := k.uncached.Get(ctx, types.NamespacedName{Namespace: c.GetNamespace(), Name: ref.Name}, s); err != nil {
-		return nil, errors.Wrapf(err, "cannot read spec.forProvider.secretsRef: Secret %q in namespace %q", ref.Name, c.GetNamespace())
+		return nil, fmt.Errorf("cannot read spec.forProvider.secretsRef: Secret %q in namespace %q: %w", ref.Name, c.GetNamespace(), err)
 	}
 	data, ok := s.Data[key]
 	if !ok {
-		return nil, errors.Errorf("cannot read spec.forProvider.secretsRef: Secret %q has no key %q", ref.Name, key)
+		return nil, fmt.Errorf("cannot read spec.forProvider.secretsRef: Secret %q has no key %q", ref.Name, key)
 	}
 	return data, nil
 }
@@ -189,18 +193,18 @@ func (k *keeper) checkSource(ctx context.Context, c *v1alpha1.TalosCluster, p *p
 	case ref == nil && imported == "":
 		return nil
 	case ref == nil:
-		return errors.Errorf("spec.forProvider.secretsRef was removed, but the PKI in Secret %q was imported and stays as it is. "+
+		return fmt.Errorf("spec.forProvider.secretsRef was removed, but the PKI in Secret %q was imported and stays as it is. "+
 			"Set secretsRef again", kept)
 	case imported == "":
-		return errors.Errorf("spec.forProvider.secretsRef (%q) was added, but the PKI in Secret %q was made without it and stays as it is. "+
+		return fmt.Errorf("spec.forProvider.secretsRef (%q) was added, but the PKI in Secret %q was made without it and stays as it is. "+
 			"Remove secretsRef", ref.Name, kept)
 	}
 	data, err := k.source(ctx, c)
 	if err != nil {
-		return errors.Wrapf(err, "the PKI in Secret %q was imported and stays as it is", kept)
+		return fmt.Errorf("the PKI in Secret %q was imported and stays as it is: %w", kept, err)
 	}
 	if digest(data) != imported {
-		return errors.Errorf("spec.forProvider.secretsRef: the bundle in Secret %q has changed since it was imported, but the PKI in "+
+		return fmt.Errorf("spec.forProvider.secretsRef: the bundle in Secret %q has changed since it was imported, but the PKI in "+
 			"Secret %q stays as it is. Put the old bundle back", c.Spec.ForProvider.SecretsRef.Name, kept)
 	}
 	return nil
@@ -216,7 +220,7 @@ func (p *pki) checkKept() error {
 	if p.secret.GetDeletionTimestamp() == nil {
 		return nil
 	}
-	return errors.Errorf("somebody deleted the PKI Secret %q, and only its finalizer keeps it. Save its contents now. "+
+	return fmt.Errorf("somebody deleted the PKI Secret %q, and only its finalizer keeps it. Save its contents now. "+
 		"Then remove its finalizer, and create the Secret again with its labels", p.secret.GetName())
 }
 
@@ -242,7 +246,7 @@ func (p *pki) beganWith(c *v1alpha1.TalosCluster) string {
 
 // defersUpgrade reports whether a machine runs an older Talos version than the spec, and the Secret forbids its upgrade.
 func (p *pki) defersUpgrade(c *v1alpha1.TalosCluster) bool {
-	return compat.Newer(c.Spec.ForProvider.Versions.Talos, compat.Oldest(c.Status.AtProvider.Versions.Talos)) &&
+	return upgrade.IsBehind(c.Spec.ForProvider.Versions.Talos, c.Status.AtProvider.Versions.Talos) &&
 		connect.DefersUpgrade(p.secret.GetAnnotations(), spec.Build(c))
 }
 
@@ -279,16 +283,19 @@ func (k *keeper) remove(ctx context.Context, p *pki) error {
 	if p.secret.GetDeletionTimestamp() == nil {
 		err := k.kube.Delete(ctx, p.secret.DeepCopy(), client.Preconditions{UID: &uid})
 		if err != nil && !kerrors.IsNotFound(err) {
-			return errors.Wrapf(err, "cannot delete the PKI Secret %q", p.secret.GetName())
+			return fmt.Errorf("cannot delete the PKI Secret %q: %w", p.secret.GetName(), err)
 		}
 	}
 	// The delete changed the version of the Secret, so the finalizer is not taken from the one that was read before it.
 	now := &corev1.Secret{}
 	if err := k.uncached.Get(ctx, client.ObjectKeyFromObject(p.secret), now); err != nil {
-		return errors.Wrapf(client.IgnoreNotFound(err), "cannot read the PKI Secret %q", p.secret.GetName())
+		if err := client.IgnoreNotFound(err); err != nil {
+			return fmt.Errorf("cannot read the PKI Secret %q: %w", p.secret.GetName(), err)
+		}
+		return nil
 	}
 	if now.GetUID() != uid {
-		return errors.Errorf("the PKI Secret %q was replaced while it was being deleted: nothing more is done with it", now.GetName())
+		return fmt.Errorf("the PKI Secret %q was replaced while it was being deleted: nothing more is done with it", now.GetName())
 	}
 	err := k.patch(ctx, &pki{secret: now}, func(s *corev1.Secret) { controllerutil.RemoveFinalizer(s, v1alpha1.FinalizerPKI) })
 	return client.IgnoreNotFound(err)
@@ -298,8 +305,10 @@ func (k *keeper) remove(ctx context.Context, p *pki) error {
 func (k *keeper) patch(ctx context.Context, p *pki, change func(*corev1.Secret)) error {
 	after := p.secret.DeepCopy()
 	change(after)
-	patch := client.MergeFromWithOptions(p.secret, client.MergeFromWithOptimisticLock{})
-	return errors.Wrapf(k.kube.Patch(ctx, after, patch), "cannot update the PKI Secret %q", p.secret.GetName())
+	if err := optimistic.Patch(ctx, k.kube, p.secret, after); err != nil {
+		return fmt.Errorf("cannot update the PKI Secret %q: %w", p.secret.GetName(), err)
+	}
+	return nil
 }
 
 // sourceKey is the key of the Secret that holds the bundle to import.

@@ -2,18 +2,14 @@ package taloscluster
 
 import (
 	"context"
-	"time"
+	"fmt"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/controller"
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
-	"github.com/crossplane/crossplane-runtime/v2/pkg/feature"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/clock"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -23,56 +19,28 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/act"
-	"github.com/maesh/provider-ichor/internal/disruption"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/kube/shard"
 	"github.com/maesh/provider-ichor/internal/metrics"
-	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// Options of the controller of TalosClusters.
-type Options struct {
-	controller.Options
-
-	// Shard is the clusters that this replica works on.
-	Shard shard.Shard
-	// Pace of all controllers.
-	Pace *ratelimit.Pace
-	// Clock of everything that takes the time.
-	Clock clock.PassiveClock
-	// Wait is how long a pass that waits is put off; requeue.Interval if it is not positive.
-	Wait time.Duration
-	// Survey reads what is decided on.
-	Survey *survey.Surveyor
-	// Locks of clusters.
-	Locks *disruption.Locker
-	// Open clusters: see Through.
-	Open Opener
-}
-
 // Setup adds a controller that reconciles TalosClusters.
-func Setup(mgr ctrl.Manager, o Options) error {
+func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 	controllerName := managed.ControllerName(v1alpha1.TalosClusterGroupKind.String())
-	// Crossplane grants providers core events, not those of events.k8s.io.
-	events := event.NewAPIRecorder(mgr.GetEventRecorderFor(controllerName)) //nolint:staticcheck // See above.
-	record := requeue.NewRecorder(events, o.Clock)
-	hints := requeue.NewHints(o.Wait)
+	hints, record := requeue.NewHints(o.Wait), wiring.NewRecorder(mgr, o, controllerName)
 	noticing := hints.Manager(mgr)
+	engine, err := wiring.NewEngine(mgr, noticing.GetClient(), o, d)
+	if err != nil {
+		return err
+	}
 	conn := &connector{
 		usage: resource.NewProviderConfigUsageTracker(mgr.GetClient(), &v1alpha1.ProviderConfigUsage{}),
-		open:  o.Open,
+		open:  d.Open,
 		with: external{
-			kube:     noticing.GetClient(),
-			uncached: mgr.GetAPIReader(),
-			keeper:   &keeper{kube: mgr.GetClient(), uncached: mgr.GetAPIReader()},
-			survey:   o.Survey,
-			locks:    locks{o.Locks},
-			actor:    act.New(noticing.GetClient(), o.Clock, act.NewBackground()),
-			clock:    o.Clock,
-			record:   record,
-			hints:    hints,
+			kube: noticing.GetClient(), uncached: mgr.GetAPIReader(), keeper: &keeper{kube: mgr.GetClient(), uncached: mgr.GetAPIReader()},
+			survey: d.Survey, cache: d.Survey.Cache(), locks: d.Locks, runner: engine.Runner, clock: o.Clock, record: record, hints: hints,
 		},
 	}
 	o.Shard.Leaving(func(of client.Object) bool {
@@ -86,7 +54,7 @@ func Setup(mgr ctrl.Manager, o Options) error {
 		return err
 	}
 	ofMachines := o.Pace.Gathered(handler.EnqueueRequestsFromMapFunc(clusterOfMachine))
-	err := ctrl.NewControllerManagedBy(mgr).
+	err = ctrl.NewControllerManagedBy(mgr).
 		Named(controllerName).
 		WithOptions(o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosCluster{}, o.ForControllerRuntime())).
 		For(&v1alpha1.TalosCluster{}, builder.WithPredicates(resource.DesiredStateChanged())).
@@ -95,31 +63,20 @@ func Setup(mgr ctrl.Manager, o Options) error {
 		// Metadata only: no key ever gets into a cache.
 		WatchesMetadata(&corev1.Secret{}, handler.EnqueueRequestsFromMapFunc(clusterOfLabel)).
 		Complete(o.Shard.Only(mgr.GetClient(), &v1alpha1.TalosCluster{}, requeue.Wrap(r, hints)))
-	return errors.Wrap(err, "cannot set up the controller of TalosClusters")
+	if err != nil {
+		return fmt.Errorf("cannot set up the controller of TalosClusters: %w", err)
+	}
+	return nil
 }
 
-func newReconciler(mgr ctrl.Manager, o Options, conn *connector, record event.Recorder) *managed.Reconciler {
-	opts := []managed.ReconcilerOption{
+func newReconciler(mgr ctrl.Manager, o wiring.Options, conn *connector, record event.Recorder) *managed.Reconciler {
+	opts := append(wiring.ManagedOptions(o, managed.ControllerName(v1alpha1.TalosClusterGroupKind.String()), record),
 		managed.WithTypedExternalConnector[*v1alpha1.TalosCluster](conn),
 		managed.WithFinalizer(resource.NewAPIFinalizer(mgr.GetClient(), v1alpha1.FinalizerCluster)),
-		// The external name is the ID of the cluster, which the PKI decides. A create that died half-way finds its PKI
-		// again, so that it never has to be asked what became of it.
-		managed.WithInitializers(),
-		managed.WithDeterministicExternalName(true),
-		// The PKI is read back from the API server, which does not forget for a while what it was told.
-		managed.WithCreationGracePeriod(0),
-		managed.WithTimeout(survey.ReconcileTimeout),
-		managed.WithPollInterval(o.PollInterval),
-		managed.WithPollJitterHook(o.PollInterval / 10),
-		managed.WithLogger(o.Logger.WithValues("controller", managed.ControllerName(v1alpha1.TalosClusterGroupKind.String()))),
-		managed.WithRecorder(record),
-	}
-	if o.Features.Enabled(feature.EnableBetaManagementPolicies) {
-		opts = append(opts, managed.WithManagementPolicies())
-	}
-	if o.MetricOptions != nil && o.MetricOptions.MRMetrics != nil {
-		opts = append(opts, managed.WithMetricRecorder(o.MetricOptions.MRMetrics))
-	}
+		managed.WithInitializers(),         // The external name is the cluster ID from the PKI.
+		managed.WithCreationGracePeriod(0), // The PKI is read back uncached.
+		managed.WithPollJitterHook(o.PollInterval/10),
+	)
 	return managed.NewReconciler(publishing{mgr}, resource.ManagedKind(v1alpha1.TalosClusterGroupVersionKind), opts...)
 }
 

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
@@ -56,7 +57,7 @@ func TestReconcileOutlastsSurveys(t *testing.T) {
 		allowed = time.Until(deadline)
 		return errors.New("the test ends the reconcile here")
 	})}
-	r := newReconciler(&xpfake.Manager{Client: w.api, Scheme: w.api.Scheme()}, Options{Options: kit.Controllers(poll)}, conn, &events{})
+	r := newReconciler(&xpfake.Manager{Client: w.api, Scheme: w.api.Scheme()}, wiring.Options{Options: kit.Controllers(poll)}, conn, &events{})
 	if _, err := w.pass(r); err != nil {
 		t.Fatal(err)
 	}

@@ -2,9 +2,9 @@ package taloscluster
 
 import (
 	"context"
+	"fmt"
 	"time"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
@@ -50,7 +50,10 @@ func (e *external) snapshotTask(ctx context.Context, c *v1alpha1.TalosCluster, f
 	}
 	return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
 		err := e.kube.Create(ctx, v1alpha1.SnapshotOperation(client.ObjectKeyFromObject(c), due, schedule.Keep))
-		return managed.ExternalUpdate{}, errors.Wrap(resource.Ignore(kerrors.IsAlreadyExists, err), "cannot have a snapshot of etcd taken")
+		if err := resource.Ignore(kerrors.IsAlreadyExists, err); err != nil {
+			return managed.ExternalUpdate{}, fmt.Errorf("cannot have a snapshot of etcd taken: %w", err)
+		}
+		return managed.ExternalUpdate{}, nil
 	}, nil
 }
 
@@ -59,7 +62,7 @@ func (e *external) snapshotTask(ctx context.Context, c *v1alpha1.TalosCluster, f
 func (e *external) snapshotTried(ctx context.Context, c *v1alpha1.TalosCluster, since time.Time) (*time.Time, error) {
 	l := &v1alpha1.TalosOperationList{}
 	if err := e.uncached.List(ctx, l, client.InNamespace(c.GetNamespace())); err != nil {
-		return nil, errors.Wrap(err, "cannot tell whether a snapshot of etcd is being taken")
+		return nil, fmt.Errorf("cannot tell whether a snapshot of etcd is being taken: %w", err)
 	}
 	for i := range l.Items {
 		o := &l.Items[i]

@@ -19,7 +19,7 @@ func TestSnapshots(t *testing.T) {
 	begun := controlPlanes(3)
 	pass := func() {
 		t.Helper()
-		e, c := w.external(&surveys{}), w.cluster(t.Context())
+		e, c := w.external(&surveys{}, nil), w.cluster(t.Context())
 		do, err := e.snapshotTask(t.Context(), c, begun)
 		if err == nil && do != nil {
 			_, err = do(t.Context(), c)

@@ -1,7 +1,6 @@
 package taloscluster
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -17,7 +16,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/install"
+	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/kube/conditions"
 	"github.com/maesh/provider-ichor/internal/metrics"
 )
 
@@ -36,7 +37,7 @@ func fill(c *v1alpha1.TalosCluster, f facts.Cluster, h etcdHealth, approved int,
 		HealthyVoters: intstr.FromInt(h.healthy),
 	}
 	o.Etcd = v1alpha1.EtcdObservation{Leader: h.leader, Term: h.term, Members: h.members}
-	o.Versions = versionsOf(f)
+	o.Versions.Talos, o.Versions.Kubernetes = upgrade.Observed(f.Machines)
 	o.Removal = nil
 	o.Disruption = nil
 	if lock != nil {
@@ -74,47 +75,13 @@ func measureLock(c *v1alpha1.TalosCluster, lock *clusterlock.Info, now time.Time
 
 func holderName(h clusterlock.Holder) string { return h.Kind + "/" + h.Name }
 
-// versionsOf returns the versions that machines were seen to run, each once, in order.
-func versionsOf(f facts.Cluster) v1alpha1.ObservedVersions {
-	var v v1alpha1.ObservedVersions
-	for _, m := range f.Machines {
-		node, _ := m.Node.Get()
-		if node.KubeletVersion != "" {
-			v.Kubernetes = append(v.Kubernetes, node.KubeletVersion)
-		}
-		if m.Config.APIServer != "" && m.IsApprovedControlPlane() { // It goes first, and what it has written an older one may not read.
-			v.Kubernetes = append(v.Kubernetes, m.Config.APIServer)
-		}
-		if version := versionOf(m, node); version != "" {
-			v.Talos = append(v.Talos, version)
-		}
-	}
-	slices.Sort(v.Talos)
-	slices.Sort(v.Kubernetes)
-	return v1alpha1.ObservedVersions{Talos: slices.Compact(v.Talos), Kubernetes: slices.Compact(v.Kubernetes)}
-}
-
-// versionOf is the version of Talos that a machine of the cluster runs. Workers are not asked for an overview: one that is a
-// Node counts with what it told last.
-func versionOf(m facts.Machine, node facts.Node) string {
-	live, answered := m.Live.Get()
-	switch {
-	case answered && live.Mode == facts.Configured:
-		version, _ := live.TalosVersion.Get()
-		return cmp.Or(version, m.LastVersion)
-	case !answered && (node.Exists || (!m.Node.IsKnown() && m.Approved && !m.Removed && !m.Untouched)):
-		return m.LastVersion
-	}
-	return ""
-}
-
 // transitioning says whether a change of the number of control planes is half done, from how many are approved now.
 func transitioning(n int) xpv2.Condition {
 	if n > 0 && n%2 == 0 {
-		return condition(v1alpha1.TypeTransitioning, corev1.ConditionTrue, reasons.EvenControlPlaneCount,
+		return conditions.New(v1alpha1.TypeTransitioning, corev1.ConditionTrue, reasons.EvenControlPlaneCount,
 			fmt.Sprintf("%d control planes are approved, an even number: disruptive work is parked. %s", n, etcd.WayToOdd(n)))
 	}
-	return condition(v1alpha1.TypeTransitioning, corev1.ConditionFalse, reasons.StableControlPlaneCount,
+	return conditions.New(v1alpha1.TypeTransitioning, corev1.ConditionFalse, reasons.StableControlPlaneCount,
 		fmt.Sprintf("Approved control planes: %d", n))
 }
 
@@ -128,14 +95,14 @@ func etcdHealthy(h etcdHealth) xpv2.Condition {
 		status = corev1.ConditionUnknown
 	default: // Everything else is known not to be well.
 	}
-	return condition(v1alpha1.TypeEtcdHealthy, status, h.reason, h.message)
+	return conditions.New(v1alpha1.TypeEtcdHealthy, status, h.reason, h.message)
 }
 
 // ready says whether people can use the cluster: etcd has its quorum, and the Kubernetes API answers. A machine that fails, or that has
 // not joined yet, does not make a cluster unready: what makes machines ready, such as a CNI, may have to be installed first.
 func ready(f facts.Cluster, h etcdHealth) xpv2.Condition {
 	no := func(r xpv2.ConditionReason, message string) xpv2.Condition {
-		return condition(xpv2.TypeReady, corev1.ConditionFalse, r, message)
+		return conditions.New(xpv2.TypeReady, corev1.ConditionFalse, r, message)
 	}
 	switch {
 	case h.reason == reasons.QuorumLost, h.reason == reasons.Bootstrapping, h.reason == reasons.EtcdSplit:
@@ -154,7 +121,7 @@ func ready(f facts.Cluster, h etcdHealth) xpv2.Condition {
 	case !apiAnswers(f):
 		return no(reasons.APIUnavailable, "The Kubernetes API of the cluster does not answer"+whyNoNodes(f))
 	}
-	return condition(xpv2.TypeReady, corev1.ConditionTrue, xpv2.ReasonAvailable, "")
+	return conditions.New(xpv2.TypeReady, corev1.ConditionTrue, xpv2.ReasonAvailable, "")
 }
 
 // apiAnswers reports whether the Kubernetes API of the cluster told anything about the Node of any machine.
@@ -170,18 +137,13 @@ func whyNoNodes(f facts.Cluster) string {
 	return ": " + f.Machines[0].Node.Why()
 }
 
-func condition(t xpv2.ConditionType, s corev1.ConditionStatus, r xpv2.ConditionReason, message string) xpv2.Condition {
-	return xpv2.Condition{Type: t, Status: s, Reason: r, Message: message}
-}
-
 // mark sets conditions, and records one Event for each that came to another reason than before.
-func (e *external) mark(c *v1alpha1.TalosCluster, conditions ...xpv2.Condition) {
-	for _, cond := range conditions {
+func (e *external) mark(c *v1alpha1.TalosCluster, all ...xpv2.Condition) {
+	for _, cond := range all {
 		if before := c.GetCondition(cond.Type); before.Reason != cond.Reason && cond.Message != "" {
 			e.record.Event(c, event.Event{Type: eventType(cond), Reason: event.Reason(cond.Reason), Message: cond.Message})
 		}
-		cond.LastTransitionTime = metav1.NewTime(e.clock.Now())
-		c.SetConditions(cond.WithObservedGeneration(c.GetGeneration()))
+		c.SetConditions(conditions.Stamp(cond, c, e.clock.Now()))
 	}
 }
 

@@ -21,7 +21,7 @@ import (
 // controlPlanes returns facts of n approved control planes whose etcd is healthy, as changed by the given functions.
 func controlPlanes(n int, changes ...func(*facts.Cluster)) facts.Cluster {
 	f := facts.Cluster{
-		Name: testCluster, TakenAt: testNow, Declared: facts.Of(3), Bootstrapped: "uuid-1",
+		Name: testCluster, Source: facts.Survey, TakenAt: testNow, Declared: facts.Of(3), Bootstrapped: "uuid-1",
 		Etcd: facts.Etcd{Alarms: facts.Of([]facts.Alarm(nil))},
 	}
 	members := make([]facts.Member, 0, n)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
@@ -15,6 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/deleteguard"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/kube/conditions"
 	"github.com/maesh/provider-ichor/internal/metrics"
 )
 
@@ -30,14 +30,11 @@ const (
 func (e *external) observeTeardown(ctx context.Context, c *v1alpha1.TalosCluster, p *pki) (managed.ExternalObservation, error) {
 	f, err := e.survey.Objects(ctx, name(c))
 	if err != nil {
-		return managed.ExternalObservation{}, errors.Wrap(err, "cannot list the machines of the cluster")
+		return managed.ExternalObservation{}, fmt.Errorf("cannot list the machines of the cluster: %w", err)
 	}
 	e.pki, e.left = p, awaited(f)
-	if lock, err := e.locks.Peek(
-		ctx,
-		name(c),
-	); err == nil &&
-		len(e.left) > 0 { // Not after the cluster was forgotten. A teardown goes on without knowing.
+	// The metrics are deleted with the PKI, so they are set only while machines remain. The teardown does not depend on this read.
+	if lock, err := e.locks.Peek(ctx, name(c)); err == nil && len(e.left) > 0 {
 		measureLock(c, lock, e.clock.Now())
 	}
 	return managed.ExternalObservation{ResourceExists: p != nil || len(e.left) > 0, ResourceUpToDate: true}, nil
@@ -91,7 +88,7 @@ func (e *external) markRemoval(c *v1alpha1.TalosCluster, step string, s corev1.C
 	if before := c.GetCondition(v1alpha1.TypeRemoval); s == corev1.ConditionFalse && before.Reason != r {
 		metrics.Refusal(string(r))
 	}
-	e.mark(c, condition(v1alpha1.TypeRemoval, s, r, message))
+	e.mark(c, conditions.New(v1alpha1.TypeRemoval, s, r, message))
 	if step == "" {
 		c.Status.AtProvider.Removal = nil
 		return

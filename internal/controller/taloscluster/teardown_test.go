@@ -23,6 +23,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/metrics"
@@ -30,10 +31,6 @@ import (
 
 // freeLocks are locks that nobody holds.
 type freeLocks struct{ released []clusterlock.Holder }
-
-func (l *freeLocks) Acquire(context.Context, types.NamespacedName, clusterlock.Holder) (Lock, error) {
-	return nil, errors.New("a teardown takes no lock")
-}
 
 func (l *freeLocks) Peek(context.Context, types.NamespacedName) (*clusterlock.Info, error) {
 	return nil, nil
@@ -199,7 +196,7 @@ func lockedWorld(t *testing.T) (*world, *external, *v1alpha1.TalosCluster) {
 	t.Helper()
 	w := startedWorld(t, annotated(v1alpha1.AnnotationAllowDelete, "true"), deleted)
 	e, c := w.external(w.surveyor()), w.cluster(context.Background())
-	if _, err := e.locks.Acquire(context.Background(), name(c), holderOf(c)); err != nil {
+	if _, err := e.locks.(*disruption.Locker).AcquireDisruptiveLock(t.Context(), name(c), holderOf(c), disruption.NotExempt, 0); err != nil {
 		t.Fatalf("cannot take the lock: %v", err)
 	}
 	if _, err := e.Observe(context.Background(), c); err != nil {

@@ -19,9 +19,8 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/disruption"
-	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -117,30 +116,27 @@ func (w *world) reconciler() reconcile.Reconciler {
 		w.cache = lagging.New(w.api, w.api.history, w.before, &v1alpha1.TalosCluster{}, &v1alpha1.TalosMachine{})
 		cached = w.cache
 	}
-	all := clusterlock.New(w.api, w.api, w.clock)
-	hints := requeue.NewHints(0)
-	record := &events{}
+	s, c := w.surveyor()
+	e := w.externalWith(cached, s, c)
+	e.access = nil
 	conn := &connector{
 		usage: resource.ModernTrackerFn(func(context.Context, resource.ModernManaged) error { return nil }),
-		open:  w,
-		with: external{
-			kube: cached, uncached: w.api, keeper: &keeper{kube: cached, uncached: w.api},
-			survey: w.surveyor(),
-			locks:  locks{disruption.NewLocker(all, w.api)},
-			actor:  act.New(cached, w.clock, nil),
-			clock:  w.clock, record: record, hints: hints,
-		},
+		open:  func(context.Context, *v1alpha1.TalosCluster, bool) (wiring.Clients, error) { return clients{w: w}, nil },
+		with:  *e,
 	}
-	o := Options{Options: kit.Controllers(poll)}
+	o := wiring.Options{Options: kit.Controllers(poll)}
 	mgr := &xpfake.Manager{Client: cached, Scheme: w.api.Scheme()}
-	return requeue.Wrap(newReconciler(mgr, o, conn, record), hints)
+	return requeue.Wrap(newReconciler(mgr, o, conn, e.record), e.hints)
 }
 
-// Open gives access to the machines.
-func (w *world) Open(context.Context, *v1alpha1.TalosCluster) (Access, error) { return w, nil }
+// clients panic on the methods that the TalosCluster controller does not use.
+type clients struct {
+	wiring.Clients
+	w *world
+}
 
-// Machine opens the machine at an address.
-func (w *world) Machine(address string) Machine {
+func (c clients) Machine(address string) act.Machine {
+	w := c.w
 	if w.imposter != "" {
 		w.Machines[0].UUID = w.imposter
 	}
@@ -163,13 +159,9 @@ func (m contextBound) Bootstrap(ctx context.Context) error {
 	return m.API.Bootstrap(ctx)
 }
 
-// Kubernetes of the cluster.
-func (w *world) Kubernetes() (kubernetes.Interface, error) { return w.Access().Kubernetes() }
+func (c clients) Kubernetes() (kubernetes.Interface, error) { return c.w.Access().Kubernetes() }
 
-// Objects of any kind in it.
-func (w *world) Drain() v1alpha1.MachineDrain { return v1alpha1.MachineDrain{} }
-
-func (w *world) Objects() (dynamic.Interface, error) { return w.Access().Objects() }
+func (c clients) Objects() (dynamic.Interface, error) { return c.w.Access().Objects() }
 
 // bootstraps says what becomes of a Bootstrap call.
 func (w *world) bootstraps(m *fakecluster.Machine) (takesEffect bool, err error) {
@@ -187,23 +179,6 @@ func (w *world) bootstraps(m *fakecluster.Machine) (takesEffect bool, err error)
 		return !w.slow, fail(talos.Ambiguous, err)
 	}
 	return !w.slow, nil
-}
-
-// A surveyor is that of one process.
-type surveyor struct {
-	*survey.Surveyor
-	w *world
-}
-
-func (w *world) surveyor() surveyor { return surveyor{survey.NewWith(w.api, w.Access(), w.clock), w} }
-
-func (s surveyor) Overview(ctx context.Context, nn types.NamespacedName, rest time.Duration) (facts.Cluster, error) {
-	f, err := s.Surveyor.Overview(ctx, nn, rest)
-	if s.w.meanwhile != nil {
-		s.w.meanwhile()
-		s.w.meanwhile = nil
-	}
-	return f, err
 }
 
 // cluster reads the TalosCluster.
@@ -229,4 +204,25 @@ func (w *world) pass(r reconcile.Reconciler) (reconcile.Result, error) {
 		w.cache.CatchUp(w.before)
 	}
 	return res, err
+}
+
+// hookedCache runs world.meanwhile after a read.
+type hookedCache struct {
+	*survey.Cache
+	w *world
+}
+
+func (c hookedCache) Cluster(ctx context.Context, nn types.NamespacedName, rest time.Duration) (facts.Cluster, error) {
+	f, err := c.Cache.Cluster(ctx, nn, rest)
+	if c.w.meanwhile != nil {
+		c.w.meanwhile()
+		c.w.meanwhile = nil
+	}
+	return f, err
+}
+
+// surveyor returns the surveyor and the cache of a new process.
+func (w *world) surveyor() (survey.Reader, survey.CacheReader) {
+	s := survey.NewWith(w.api, w.Access(), w.clock)
+	return s, hookedCache{s.Cache(), w}
 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/controller"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -20,30 +19,29 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
-	"github.com/maesh/provider-ichor/internal/kube/shard"
 	"github.com/maesh/provider-ichor/internal/survey"
-	"github.com/maesh/provider-ichor/internal/talos"
 )
 
 const name = "talosinventory." + v1alpha1.Group
 
 // Setup adds a controller that reconciles TalosInventories. It looks at machines through the pool.
-func Setup(mgr ctrl.Manager, o controller.Options, p *ratelimit.Pace, s shard.Shard, pool *talos.Pool) error {
+func Setup(mgr ctrl.Manager, o wiring.Options) error {
 	r := &reconciler{
 		kube: mgr.GetClient(), reader: mgr.GetAPIReader(), poll: o.PollInterval,
-		open: func(address, fingerprint string) talosAPI { return pool.Maintenance(address, fingerprint) },
+		open: func(address, fingerprint string) talosAPI { return o.Pool.Maintenance(address, fingerprint) },
 	}
 	err := ctrl.NewControllerManagedBy(mgr).
 		Named(name).
-		WithOptions(p.Options(mgr.GetClient(), &v1alpha1.TalosInventory{}, o.ForControllerRuntime())).
+		WithOptions(o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosInventory{}, o.ForControllerRuntime())).
 		For(&v1alpha1.TalosInventory{}, builder.WithPredicates(resource.DesiredStateChanged())).
 		Watches(
 			&v1alpha1.TalosMachine{},
 			handler.EnqueueRequestsFromMapFunc(r.listing),
 			builder.WithPredicates(resource.DesiredStateChanged(), ratelimit.Later()),
 		).
-		Complete(s.Only(mgr.GetClient(), &v1alpha1.TalosInventory{}, r))
+		Complete(o.Shard.Only(mgr.GetClient(), &v1alpha1.TalosInventory{}, r))
 	if err != nil {
 		return fmt.Errorf("cannot set up the controller of %s: %w", v1alpha1.TalosInventoryKind, err)
 	}

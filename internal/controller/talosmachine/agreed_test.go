@@ -32,7 +32,7 @@ func TestNothingIsRenderedAtRest(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newConfigured(t, four[:1], []string{"w-1"})
-			look := func() sight {
+			look := func() observation {
 				m := b.get("w-1")
 				e, err := b.conn.open(context.Background(), m)
 				b.must(err)
@@ -45,7 +45,7 @@ func TestNothingIsRenderedAtRest(t *testing.T) {
 			}
 			tc.move(t, b)
 			s := look()
-			if active, known := s.config.Active.Get(); !known || active != tc.agrees {
+			if active, known := s.drift.Config.Active.Get(); !known || active != tc.agrees {
 				t.Errorf("agrees: %t (known: %t), want %t", active, known, tc.agrees)
 			}
 			if rendersNothing(s) != tc.agrees {
@@ -56,7 +56,7 @@ func TestNothingIsRenderedAtRest(t *testing.T) {
 }
 
 // rendersNothing reports whether what runs was taken for what should.
-func rendersNothing(s sight) bool {
+func rendersNothing(s observation) bool {
 	runs, _ := s.Config.Get()
-	return &s.desired[0] == &runs.Active[0]
+	return &s.drift.Desired[0] == &runs.Active[0]
 }

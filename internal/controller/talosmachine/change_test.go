@@ -135,8 +135,8 @@ func TestFewerTogetherFromNowOn(t *testing.T) {
 	limit(1)
 	b.pass("cp-1") // Nobody waits for it.
 	_, err = e.Update(t.Context(), m)
-	if has := b.has("17"); err != nil || e.seen.together != 3 || slices.Contains(has, "w-3") {
-		t.Errorf("%v; it saw a limit of %d, and changed are %q", err, e.seen.together, has)
+	if has := b.has("17"); err != nil || e.seen.maxConcurrent != 3 || slices.Contains(has, "w-3") {
+		t.Errorf("%v; it saw a limit of %d, and changed are %q", err, e.seen.maxConcurrent, has)
 	}
 }
 
@@ -365,7 +365,7 @@ func TestWatchedFromTheTry(t *testing.T) {
 	m := b.get("w-1")
 	_, err := b.conn.locks.AcquireDisruptiveLock(t.Context(), clusterOf(m), holderOf(m, purposeConfig), disruption.NotExempt, 0)
 	b.must(err)
-	b.clock.Step(b.conn.settle)
+	b.clock.Step(b.conn.drift.Settle)
 	b.passUntil("w-1", func() bool { return len(b.sent()) > 0 })
 	b.pass("w-1")
 	if r, err := b.get("w-1").ChangeRecord(); err != nil || r.Outcome != "" {

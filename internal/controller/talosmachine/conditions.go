@@ -5,11 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/conditions"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
-	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,9 +14,11 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/decide/guard"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/install"
+	"github.com/maesh/provider-ichor/internal/decide/rejoin"
 	"github.com/maesh/provider-ichor/internal/decide/step"
-	"github.com/maesh/provider-ichor/internal/metrics"
+	"github.com/maesh/provider-ichor/internal/kube/conditions"
 )
 
 // Reasons of events.
@@ -43,9 +42,7 @@ type marker struct {
 }
 
 func mark(mg *v1alpha1.TalosMachine, t xpv2.ConditionType, s corev1.ConditionStatus, r xpv2.ConditionReason, message string) {
-	conditions.ObservedGenerationPropagationManager{}.For(mg).MarkConditions(xpv2.Condition{
-		Type: t, Status: s, Reason: r, Message: message, LastTransitionTime: metav1.Now(),
-	})
+	mg.SetConditions(conditions.Stamp(conditions.New(t, s, r, message), mg, metav1.Now().Time))
 }
 
 // keepSince gives each condition that says the same as before its time back. Observe says that a machine differs, and Update what it waits
@@ -58,87 +55,139 @@ func keepSince(mg *v1alpha1.TalosMachine, before []xpv2.Condition) {
 	}
 }
 
-// waiting shows a removal that waits, at a step or before one.
-func (m *marker) waiting(mg *v1alpha1.TalosMachine, o step.Outcome) {
-	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, xpv2.ConditionReason(o.Reason), o.Message)
-	m.step(mg, cmp.Or(string(o.Step), string(o.Reason)), o.Message, o.Irreversible)
-	m.record.Event(mg, event.Normal(eventRemovalWaits, fmt.Sprintf("%s: %s", o.Reason, o.Message)))
+// A phase is the state of a machine as far as it selects conditions. The zero value leaves them unchanged.
+type phase int
+
+const (
+	phaseRemoved phase = 1 + iota
+	phaseTeardown
+	phaseRemovalResumed
+	phaseAwaitingCluster
+	phaseUnapproved
+	phaseUnapprovedDuplicate
+	phaseConfigured
+	// In this phase and all later ones, the machine is in maintenance mode.
+	phaseMaintenance
+	phaseUnconfigured
+	phaseClusterDeleting
+	phaseClusterStarting
+	phaseMembershipUnknown
+	phaseDiskLost
+)
+
+// notReady holds the Ready condition of each phase. An empty message stands for the detail of the observation.
+var notReady = map[phase]struct {
+	reason  xpv2.ConditionReason
+	message string
+}{
+	phaseRemoved:  {reasons.Removed, "The machine was removed from its cluster. If this object stays, delete it"},
+	phaseTeardown: {reasons.Teardown, "The machine goes with its cluster"},
+	phaseRemovalResumed: {
+		reasons.RemovalResumed,
+		"The removal of the machine had begun before this object was restored from a backup; see Removal for how it goes on",
+	},
+	phaseAwaitingCluster:     {reason: reasons.AwaitingCluster},
+	phaseUnapproved:          {reasons.AwaitingApproval, "Nothing is sent to the machine before spec.forProvider.approved is true"},
+	phaseUnapprovedDuplicate: {reason: xpv2.ReasonUnavailable},
+	phaseUnconfigured:        {xpv2.ReasonCreating, "The machine waits for its configuration"},
+	phaseClusterDeleting:     {reasons.AwaitingCluster, "The TalosCluster is being deleted: nothing is sent to a blank machine"},
+	phaseClusterStarting:     {reasons.AwaitingCluster, "The machine receives its configuration when the cluster has started"},
+	phaseMembershipUnknown:   {reason: reasons.MembershipUnknown},
+	phaseDiskLost:            {reason: reasons.DiskLost},
 }
 
-// refused shows a removal that a guard refuses. Crossplane makes an event of the refusal, which is returned as an error.
-func (m *marker) refused(mg *v1alpha1.TalosMachine, o step.Outcome) {
-	reason := xpv2.ConditionReason(o.Reason)
-	if was := mg.GetCondition(v1alpha1.TypeRemoval); was.Status != corev1.ConditionFalse || was.Reason != reason {
-		metrics.Refusal(string(reason))
+// report sets the conditions from the observation and from the error of Observe.
+func (e *external) report(mg *v1alpha1.TalosMachine, err error) {
+	o := &e.seen
+	mg.Status.AtProvider.BlockedDrain = nil
+	switch {
+	case o.phase == phaseRemoved:
+		e.marker.removed(mg)
+	case o.phase == phaseUnapproved, o.phase == phaseUnapprovedDuplicate:
+		markRemovable(mg, facts.Cluster{}, facts.Machine{})
+	case o.phase == phaseConfigured:
+		e.showDrift(mg)
+		if markReady(mg, o.Observation, o.facts); err == nil {
+			e.markConfig(mg, o.unfinished)
+		}
+	case o.phase >= phaseMaintenance:
+		markBlank(mg)
 	}
-	message := o.Message
-	if r, ok := errors.AsType[*guard.Refusal](o.Cause); ok && meta.WasDeleted(mg) && !o.Irreversible && !r.CoversPolicies {
-		// The ways out of a refusal lead to the removal. Whoever deleted the object by mistake needs another one.
-		message += " If the deletion was a mistake, take Delete out of spec.managementPolicies. " +
-			"Only the object is deleted then, and you can create it again."
+	markPhase(mg, o.phase, o.detail)
+	markError(mg, err)
+}
+
+func markPhase(mg *v1alpha1.TalosMachine, p phase, detail string) {
+	if c, ok := notReady[p]; ok {
+		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, c.reason, cmp.Or(c.message, detail))
 	}
-	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, reason, message)
-	m.step(mg, string(reason), message, o.Irreversible)
-}
-
-// acted shows a step that a removal has taken.
-func (m *marker) acted(mg *v1alpha1.TalosMachine, o step.Outcome) {
-	name := string(o.Step)
-	if !m.isAt(mg, o.Step) {
-		metrics.Removal(name)
+	if p == phaseUnapprovedDuplicate {
+		notItself(mg, reasons.DuplicateUUID, detail)
 	}
-	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, xpv2.ConditionReason(name), o.Message)
-	m.step(mg, name, o.Message, o.Irreversible)
-	m.record.Event(mg, event.Normal(eventRemoval, o.Message))
-}
-
-// failing shows a step that a removal could not take. Crossplane makes an event of the error, which is returned.
-func (m *marker) failing(mg *v1alpha1.TalosMachine, o step.Outcome) {
-	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, xpv2.ConditionReason(o.Step), o.Message)
-	m.step(mg, string(o.Step), o.Message, o.Irreversible)
-}
-
-// isAt reports whether the pass before this one left the removal at a step.
-func (m *marker) isAt(mg *v1alpha1.TalosMachine, s step.Step) bool {
-	was := mg.Status.AtProvider.Removal
-	return was != nil && was.Step == string(s)
-}
-
-// overdue says how long the step of a removal may take, if it has taken longer.
-func (m *marker) overdue(mg *v1alpha1.TalosMachine, s step.Step, limit time.Duration) string {
-	if !m.isAt(mg, s) || m.clock.Since(mg.Status.AtProvider.Removal.Since.Time) <= limit {
-		return ""
+	if p == phaseDiskLost {
+		const see = "The machine was a member of its cluster and is blank now; the condition Ready says how it goes on"
+		mark(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reasons.DiskLost, see)
+		mark(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.DiskLost, see)
 	}
-	return fmt.Sprintf(". This has taken longer than %s", limit)
 }
 
-// underWay shows that the machine is leaving etcd.
-func (m *marker) underWay(mg *v1alpha1.TalosMachine) {
-	const message = "The machine is leaving etcd. This takes up to nine minutes; then the other members tell whether it did."
-	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, reasons.LeaveEtcd, message)
-	m.step(mg, reasons.LeaveEtcd, message, true)
+// waitingPhase returns the phase and the message of a machine in maintenance mode that is not configured now.
+func waitingPhase(mg *v1alpha1.TalosMachine, f facts.Cluster, d step.Decision) (phase, string) {
+	wait, waits := d.(step.Wait)
+	r, refused := d.(step.Refuse)
+	if refused {
+		wait.Message = r.Refusal.Error()
+	}
+	switch {
+	case !waits && !refused:
+		return phaseMaintenance, ""
+	case rejoin.Lost(f, idOf(mg)):
+		return phaseDiskLost, wait.Message
+	case refused && slices.Contains(etcdStartReasons, r.Refusal.Reason) && install.IsClusterStarting(f):
+		return phaseClusterStarting, ""
+	}
+	return phaseMembershipUnknown, wait.Message
 }
 
-// removed shows a machine whose removal is done.
-func (m *marker) removed(mg *v1alpha1.TalosMachine) {
-	const message = "The machine was removed from its cluster"
-	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, reasons.Removed, message)
-	m.step(mg, reasons.Removed, message, true)
+func (v rejoining) report(o step.Outcome) {
+	switch {
+	case o.Result == step.Finished || o.Message == "":
+	case o.Result == step.Refused && !rejoin.Lost(o.Seen, idOf(v.mg)):
+		markPhase(v.mg, phaseMembershipUnknown, o.Message)
+	default:
+		markPhase(v.mg, phaseDiskLost, o.Message)
+	}
+	if o.Result == step.Acted {
+		v.marker.record.Event(v.mg, event.Normal(eventRejoin, o.Message))
+		if o.Step == step.Install {
+			v.startInstall(v.mg)
+		}
+	}
 }
 
-// step writes where a removal is into the status. The time changes only when the step does. What a removal would be told is
-// said no more once there is one: it would be what was true before.
-func (m *marker) step(mg *v1alpha1.TalosMachine, step, message string, irreversible bool) {
-	if meta.WasDeleted(mg) {
-		mg.Status.Conditions = slices.DeleteFunc(mg.Status.Conditions, func(c xpv2.Condition) bool { return c.Type == v1alpha1.TypeRemovable })
+// A conditionError is an error that also appears in other conditions than Synced.
+type conditionError struct {
+	error
+	// config, if set, is the reason for ConfigApplied. Otherwise Ready becomes false, and reachable, if set, is the reason for Reachable.
+	config, reachable xpv2.ConditionReason
+}
+
+func (e *conditionError) Unwrap() error { return e.error }
+
+func unavailable(reachable xpv2.ConditionReason, format string, args ...any) error {
+	return &conditionError{error: fmt.Errorf(format, args...), reachable: reachable}
+}
+
+// markError sets the conditions of a conditionError, and ignores other errors.
+func markError(mg *v1alpha1.TalosMachine, err error) {
+	switch c, ok := errors.AsType[*conditionError](err); {
+	case !ok:
+	case c.config != "":
+		mark(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, c.config, conditions.Sentence(c))
+	default:
+		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, c.Error())
+		if c.reachable != "" {
+			notItself(mg, c.reachable, c.Error())
+		}
 	}
-	since := metav1.NewTime(m.clock.Now().Truncate(time.Second))
-	if was := mg.Status.AtProvider.Removal; was != nil && was.Step == step {
-		since = was.Since
-	}
-	o := &v1alpha1.RemovalObservation{Step: step, Since: since, Irreversible: irreversible, Message: message}
-	if r, err := mg.RemovalRecord(); err == nil && r != nil {
-		o.MemberID = r.MemberID
-	}
-	mg.Status.AtProvider.Removal = o
 }

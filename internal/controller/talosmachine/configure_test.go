@@ -18,6 +18,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
@@ -49,7 +50,7 @@ func (b *bench) rendered(name string) []byte {
 	e, err := b.conn.open(context.Background(), m)
 	b.must(err)
 	e.seen.Image = facts.Of(talos.Image{})
-	config, err := e.render(context.Background(), m, facts.Of("v1.13.9"))
+	config, err := e.subject(m).Render(context.Background(), "v1.13.9")
 	b.must(err)
 	return config
 }
@@ -214,7 +215,7 @@ func TestNothingIsSent(t *testing.T) {
 		"NoPKI": {
 			reason: "The cluster has no PKI yet.",
 			change: func(b *bench, _ *fakecluster.Machine) {
-				b.conn.knock = func(context.Context, *v1alpha1.TalosCluster, bool) (Clients, error) {
+				b.conn.openCluster = func(context.Context, *v1alpha1.TalosCluster, bool) (wiring.Clients, error) {
 					return nil, &connect.NotReadyError{Cluster: clusterName, Message: "its PKI does not exist"}
 				}
 			},
@@ -499,7 +500,7 @@ func TestSecretPatch(t *testing.T) {
 	if _, err := e.Observe(context.Background(), m); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(string(e.seen.desired), secret) {
+	if !strings.Contains(string(e.seen.drift.Desired), secret) {
 		t.Error("the patch was not applied")
 	}
 	if shown := fmt.Sprintf("%+v", m.Status); strings.Contains(shown, secret) || m.Status.AtProvider.Config.Diff == "" {

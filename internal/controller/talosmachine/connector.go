@@ -2,8 +2,9 @@ package talosmachine
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 )
 
 // A tracker records that a machine uses its provider config.
@@ -24,12 +26,8 @@ type tracker interface {
 type connector struct {
 	parts
 
-	usage tracker
-	// knock opens the clients of a cluster. *connect.NotReadyError says that it has none yet.
-	// A removal must not wait for a provider config that was deleted before it.
-	knock Opener
-	// nodes wake machines up when their Nodes change.
-	nodes *nodeWatches
+	usage       tracker
+	openCluster wiring.Opener
 }
 
 // Connect begins a pass. A cluster that does not exist, or that has no PKI yet, is no failure: what that means depends on
@@ -39,39 +37,36 @@ func (c *connector) Connect(ctx context.Context, mg *v1alpha1.TalosMachine) (man
 	// what nobody allowed to be deleted lives on there and must go on saying what is the matter.
 	if !meta.WasDeleted(mg) {
 		if err := c.usage.Track(ctx, mg); err != nil && !kerrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
-			return nil, errors.Wrap(err, "cannot track the usage of the provider config")
+			return nil, fmt.Errorf("cannot track the usage of the provider config: %w", err)
 		}
 	}
 	return c.open(ctx, mg)
 }
 
-// Disconnect does nothing: connections outlive a pass.
-func (c *connector) Disconnect(context.Context) error { return nil }
-
 func (c *connector) open(ctx context.Context, mg *v1alpha1.TalosMachine) (*external, error) {
 	e := &external{parts: c.parts}
 	if mg.ClusterName() == "" {
-		e.shut = errors.New("the machine belongs to no TalosCluster yet")
+		e.connectErr = errors.New("the machine belongs to no TalosCluster yet")
 		return e, nil
 	}
 	cluster := &v1alpha1.TalosCluster{}
 	err := c.kube.Get(ctx, clusterOf(mg), cluster)
 	if kerrors.IsNotFound(err) {
-		c.nodes.Forget(clusterOf(mg))
-		e.shut = errors.Errorf("TalosCluster %q does not exist", mg.ClusterName())
+		c.watches.Nodes.Forget(clusterOf(mg))
+		e.connectErr = fmt.Errorf("TalosCluster %q does not exist", mg.ClusterName())
 		return e, nil
 	}
 	if err != nil {
-		return nil, errors.Wrap(err, "cannot get the TalosCluster")
+		return nil, fmt.Errorf("cannot get the TalosCluster: %w", err)
 	}
 	e.cluster = cluster
-	clients, err := c.knock(ctx, cluster, meta.WasDeleted(mg))
+	clients, err := c.openCluster(ctx, cluster, meta.WasDeleted(mg))
 	if notReady := (*connect.NotReadyError)(nil); errors.As(err, &notReady) {
-		e.shut = err
+		e.connectErr = err
 		return e, nil
 	}
 	if err != nil {
-		return nil, errors.Wrap(err, "cannot open the cluster")
+		return nil, fmt.Errorf("cannot open the cluster: %w", err)
 	}
 	e.clients = clients
 	c.watchNodes(cluster, clients) //nolint:contextcheck // The watch outlives the pass.
@@ -79,15 +74,15 @@ func (c *connector) open(ctx context.Context, mg *v1alpha1.TalosMachine) (*exter
 }
 
 // watchNodes watches the Nodes of a cluster for as long as the cluster is meant to be there.
-func (c *connector) watchNodes(cluster *v1alpha1.TalosCluster, d Clients) {
+func (c *connector) watchNodes(cluster *v1alpha1.TalosCluster, d wiring.Clients) {
 	key := client.ObjectKeyFromObject(cluster)
 	if meta.WasDeleted(cluster) {
-		c.nodes.Forget(key)
+		c.watches.Nodes.Forget(key)
 		return
 	}
 	api, err := d.Kubernetes()
 	if err != nil {
 		return // Told of where it matters, by the survey.
 	}
-	c.nodes.Ensure(key, api)
+	c.watches.Nodes.Ensure(key, api)
 }

@@ -1,69 +1,84 @@
 package talosmachine
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
-	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/rejoin"
+	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/survey/drift"
 )
 
-// configure gives a blank machine its first configuration, with the keys of the cluster in it. All that could make that a
-// mistake is read afresh first: a cache may not have heard yet that the machine is to go, or that it is declared twice.
-//
-// What each TalosMachine saw is in its status before it comes here (see firstSight), and all of them are read after that. So of
-// two that see the same UUID, approved in the same moment, the later one at least finds the other: one gets its configuration or
-// none does, never both. There is no further record that a crash, a restore or a deleted namespace could leave behind.
-func (e *external) configure(ctx context.Context, mg *v1alpha1.TalosMachine) error {
-	if e.clients == nil || e.seen.Live.Mode != facts.Maintenance {
-		return errors.New("the machine is not known to be blank")
-	}
-	if err := e.mayConfigure(ctx, mg); err != nil {
-		return err
-	}
-	if err := e.mayReceive(ctx, mg); err != nil {
-		return err
-	}
-	uuid := strings.ToLower(e.seen.Live.UUID)
-	if pinned := mg.PinnedUUID(); pinned != "" {
-		uuid = pinned
-	}
-	config, err := e.renderForMedium(ctx, mg)
+// errClusterStarting means that a machine was not configured because etcd or the Kubernetes API of a new cluster is still starting.
+var errClusterStarting = errors.New("cannot configure the machine: the cluster is still starting")
+
+// install sends the first configuration without the lock, if an uncached survey confirms that no member is affected.
+func (e *external) install(ctx context.Context, mg *v1alpha1.TalosMachine) error {
+	f, err := e.surveyCluster(ctx, mg)
 	if err != nil {
 		return err
 	}
-	p := mg.Spec.ForProvider
-	target := act.Target{ID: idOf(mg), Name: mg.GetName(), UUID: uuid}
-	if err := e.actor.Pin(ctx, mg, uuid); err != nil {
+	d := rejoin.Next(f, idOf(mg))
+	if send, ok := d.(step.Act); !ok || !send.Free {
+		p, detail := waitingPhase(mg, f, d)
+		e.wait(mg)
+		if markPhase(mg, p, detail); p == phaseClusterStarting {
+			return errClusterStarting
+		}
+		return fmt.Errorf("TalosMachine %q is not what it was a moment ago: nothing is sent to it, and it is looked at again", mg.GetName())
+	}
+	e.wait(mg)
+	in, err := e.firstConfig(ctx, mg)
+	if markError(mg, err); err != nil {
 		return err
 	}
-	if err := act.FirstConfig(ctx, target, e.clients.Maintenance(p.Address, p.MaintenanceFingerprint), config); err != nil {
+	if err := e.actor.FirstConfig(ctx, mg, e.clients, in); err != nil {
 		return err
 	}
 	e.startInstall(mg)
 	return nil
 }
 
-// mayConfigure returns an error unless the machine may be given its first configuration now.
-func (e *external) mayConfigure(ctx context.Context, mg *v1alpha1.TalosMachine) error {
+// firstConfig renders the first configuration, after the checks for sending it have passed.
+func (e *external) firstConfig(ctx context.Context, mg *v1alpha1.TalosMachine) (act.Install, error) {
+	if e.clients == nil || e.seen.Live.Mode != facts.Maintenance {
+		return act.Install{}, errors.New("the machine is not known to be blank")
+	}
+	if err := e.checkMayConfigure(ctx, mg); err != nil {
+		return act.Install{}, err
+	}
+	if err := e.checkMayReceive(ctx, mg); err != nil {
+		return act.Install{}, err
+	}
+	config, err := e.subject(mg).FirstConfig(ctx)
+	if errors.As(err, new(drift.MediumError)) {
+		err = &conditionError{error: err, config: reasons.ConfigRejected}
+	}
+	return act.Install{UUID: cmp.Or(mg.PinnedUUID(), strings.ToLower(e.seen.Live.UUID)), Config: config}, err
+}
+
+// checkMayConfigure repeats the checks for a first configuration with uncached reads.
+//
+// Each TalosMachine saves the UUID that it has observed before it reads the others. Of two that observe the same UUID, at least the later
+// one therefore finds the other, so both are never configured. This needs no record that a crash or a restore could leave behind.
+func (e *external) checkMayConfigure(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	now := &v1alpha1.TalosMachine{}
 	if err := e.reader.Get(ctx, client.ObjectKeyFromObject(mg), now); err != nil {
-		return errors.Wrap(err, "cannot get the TalosMachine")
+		return fmt.Errorf("cannot get the TalosMachine: %w", err)
 	}
-	record, err := now.RemovalRecord()
-	if err != nil {
+	switch record, err := now.RemovalRecord(); {
+	case err != nil:
 		return err
-	}
-	switch {
 	case now.GetUID() != mg.GetUID() || meta.WasDeleted(now):
 		return fmt.Errorf("TalosMachine %q is being deleted: nothing is sent to it", mg.GetName())
 	case !now.Spec.ForProvider.Approved:
@@ -73,7 +88,7 @@ func (e *external) mayConfigure(ctx context.Context, mg *v1alpha1.TalosMachine) 
 	}
 	cluster := &v1alpha1.TalosCluster{}
 	if err := e.reader.Get(ctx, clusterOf(mg), cluster); err != nil {
-		return errors.Wrap(err, "cannot get the TalosCluster")
+		return fmt.Errorf("cannot get the TalosCluster: %w", err)
 	}
 	if meta.WasDeleted(cluster) {
 		return fmt.Errorf("TalosCluster %q is being deleted: nothing is sent to a blank machine", cluster.GetName())
@@ -82,30 +97,13 @@ func (e *external) mayConfigure(ctx context.Context, mg *v1alpha1.TalosMachine) 
 		return fmt.Errorf("the SMBIOS UUID %q of the machine at %s is not written down yet, and nothing is sent to it before: "+
 			"this is tried again", uuid, mg.Spec.ForProvider.Address)
 	}
-	f, err := e.survey.Objects(ctx, clusterOf(mg)) // After that: of two that say the same, one at least finds the other.
+	f, err := e.survey.Objects(ctx, clusterOf(mg))
 	if err != nil {
-		return errors.Wrap(err, "cannot read the machines of the cluster")
+		return fmt.Errorf("cannot read the machines of the cluster: %w", err)
 	}
 	m, ok := f.Machine(idOf(mg))
 	if !ok {
 		return fmt.Errorf("TalosMachine %q is gone: nothing is sent to it", mg.GetName())
 	}
-	if err := singular(mg, slices.Clone(m.SameMachine)); err != nil {
-		return err
-	}
-	return namesake(mg, f)
-}
-
-// namesake returns an error if another machine of the cluster is declared with the same hostname: Talos takes a member of etcd
-// of its own name for its former self when it joins, and throws it out, which no guard would have let through.
-func namesake(mg *v1alpha1.TalosMachine, f facts.Cluster) error {
-	m, ok := f.Machine(idOf(mg))
-	if !ok || len(m.SameHostname) == 0 {
-		return nil
-	}
-	message := fmt.Sprintf("Hostname %q is also that of %s. They would share one Node and one name in etcd, so "+
-		"neither gets a new configuration. "+
-		"Set another spec.forProvider.hostname, or remove one of them first", mg.Hostname(), strings.Join(m.SameHostname, ", "))
-	mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, message)
-	return errors.New(message)
+	return cmp.Or(checkNoDuplicate(mg, m.SameMachine), checkUniqueHostname(mg, f))
 }

@@ -2,11 +2,12 @@ package talosmachine
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -18,18 +19,19 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 )
 
-// A verb is one way to disturb the machine, and how that is told.
-type verb interface {
-	disruption.Verb
+// A workflow is a disruption.Workflow that reports its outcome in the status.
+type workflow interface {
+	disruption.Workflow
 	report(o step.Outcome)
 }
 
 // run takes a disruption of the machine one step further, and shows what became of it.
-func (e *external) run(ctx context.Context, mg *v1alpha1.TalosMachine, w disruption.Work, v verb) error {
+func (e *external) run(ctx context.Context, mg *v1alpha1.TalosMachine, w disruption.Work, v workflow) error {
 	o, err := e.runner.Run(ctx, w, v)
 	e.pace(mg, o)
 	showCordon(mg, o)
 	mg.Status.AtProvider.BlockedDrain = act.BlockedDrain(o.Cause)
+	markError(mg, err)
 	v.report(o)
 	if o.Elsewhere && err == nil && !meta.WasDeleted(mg) {
 		return errors.New(o.Message) // An update that went well is repeated at the pace of the poll, and not after a backoff.
@@ -49,7 +51,7 @@ var patient = []reasons.Reason{
 func (e *external) pace(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	switch {
 	case o.Elsewhere:
-		e.standBack(mg)
+		e.hints.TakeBack(client.ObjectKeyFromObject(mg))
 	case o.Result == step.Acted:
 		e.soon(mg)
 	case slices.Contains(patient, o.Reason) && !o.Next && !meta.WasDeleted(mg): // A deletion without a pace is repeated after a backoff.
@@ -58,21 +60,9 @@ func (e *external) pace(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	}
 }
 
-// showCordon writes into the status whether the machine's Node is cordoned by us: so that is known when the machine is given up while
-// the Kubernetes API of its cluster does not answer.
-func showCordon(mg *v1alpha1.TalosMachine, o step.Outcome) {
-	m, ok := o.Seen.Machine(idOf(mg))
-	if node, known := m.Node.Get(); ok && known {
-		mg.Status.AtProvider.Cordoned = node.Ours
-	}
-	if o.Result == step.Acted && (o.Step == step.Cordon || o.Step == step.Uncordon) {
-		mg.Status.AtProvider.Cordoned = o.Step == step.Cordon
-	}
-}
-
 // work is what a disruption of the machine has to know.
 func (e *external) work(mg *v1alpha1.TalosMachine, purpose string) disruption.Work {
-	w := disruption.Work{Cluster: clusterOf(mg), By: holderOf(mg, purpose), Object: mg, Shut: e.shut}
+	w := disruption.Work{Cluster: clusterOf(mg), By: holderOf(mg, purpose), ConnectErr: e.connectErr, Inputs: act.Inputs{Object: mg}}
 	if e.clients != nil {
 		w.Clients, w.Drain = e.clients, eviction.OptionsOf(mg.Spec.ForProvider.Drain, e.clients.Drain())
 	}
@@ -90,7 +80,6 @@ func (e *external) drainTimeout(mg *v1alpha1.TalosMachine) time.Duration {
 	return eviction.Timeout(mg.Spec.ForProvider.Drain, e.clients.Drain())
 }
 
-// disruptionOf is the removal of a machine.
-func disruptionOf(mg *v1alpha1.TalosMachine) facts.Disruption {
-	return disruption.Work{By: holderOf(mg, purposeRemoval)}.Disruption()
+func disruptionOf(mg *v1alpha1.TalosMachine, purpose string) facts.Disruption {
+	return disruption.Work{By: holderOf(mg, purpose)}.Disruption()
 }

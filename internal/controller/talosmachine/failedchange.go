@@ -2,11 +2,13 @@ package talosmachine
 
 import (
 	"context"
+	"fmt"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
-	"sigs.k8s.io/controller-runtime/pkg/client"
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	kerrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
@@ -17,8 +19,10 @@ func (p parts) recordFailedChange(ctx context.Context, mg *v1alpha1.TalosMachine
 		return err
 	}
 	c := &v1alpha1.TalosCluster{}
-	if err := p.reader.Get(ctx, clusterOf(mg), c); err != nil || c.GetDeletionTimestamp() != nil {
-		return errors.Wrap(client.IgnoreNotFound(err), "cannot get the TalosCluster")
+	if err := p.reader.Get(ctx, clusterOf(mg), c); kerrors.IsNotFound(err) || meta.WasDeleted(c) {
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("cannot get the TalosCluster: %w", err)
 	}
 	failure, err := survey.UnrecordedFailure(c, mg)
 	if failure == nil {
@@ -28,6 +32,8 @@ func (p parts) recordFailedChange(ctx context.Context, mg *v1alpha1.TalosMachine
 	if err := after.SetFailedChange(*failure); err != nil {
 		return err
 	}
-	err = p.kube.Patch(ctx, after, client.MergeFromWithOptions(c, client.MergeFromWithOptimisticLock{}))
-	return errors.Wrap(err, "cannot record the failed change in the TalosCluster")
+	if err := optimistic.Patch(ctx, p.kube, c, after); err != nil {
+		return fmt.Errorf("cannot record the failed change in the TalosCluster: %w", err)
+	}
+	return nil
 }

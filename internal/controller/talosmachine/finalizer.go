@@ -2,10 +2,10 @@ package talosmachine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -14,6 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/removal"
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 )
 
 // A finalizer keeps a TalosMachine until its machine was removed, or was given up while that could still be undone. It is
@@ -25,24 +26,14 @@ type finalizer struct {
 	connector *connector
 }
 
-// AddFinalizer to the TalosMachine. It is a copy that is written: the answer would overwrite what this pass has found, which then took
-// another pass and another write.
+// AddFinalizer patches a copy, because the response would overwrite the status that this reconcile has observed.
 func (f *finalizer) AddFinalizer(ctx context.Context, obj resource.Object) error {
-	mg, ok := obj.(*v1alpha1.TalosMachine)
-	if !ok {
-		return fmt.Errorf("cannot add the finalizer to a %T: not a TalosMachine", obj)
-	}
-	if meta.FinalizerExists(mg, v1alpha1.FinalizerMachine) {
+	if meta.FinalizerExists(obj, v1alpha1.FinalizerMachine) {
 		return nil
 	}
-	after := mg.DeepCopy()
-	meta.AddFinalizer(after, v1alpha1.FinalizerMachine)
-	if err := f.kube.Patch(ctx, after, client.MergeFromWithOptions(mg, client.MergeFromWithOptimisticLock{})); err != nil {
-		return err
-	}
-	mg.SetFinalizers(after.GetFinalizers())
-	mg.SetResourceVersion(after.GetResourceVersion())
-	return nil
+	modified, _ := obj.DeepCopyObject().(client.Object)
+	meta.AddFinalizer(modified, v1alpha1.FinalizerMachine)
+	return optimistic.Patch(ctx, f.kube, obj, modified)
 }
 
 // RemoveFinalizer from the TalosMachine, unless its removal is past the point of no return and not at its end.
@@ -59,9 +50,7 @@ func (f *finalizer) RemoveFinalizer(ctx context.Context, obj resource.Object) er
 			return err
 		}
 	}
-	f.survey.Forget(mg.GetUID())
-	f.watches.Forget(mg.GetUID())
-	f.agreed.Delete(mg.GetUID())
+	f.forget(mg.GetUID())
 	return f.api.RemoveFinalizer(ctx, mg)
 }
 
@@ -99,7 +88,7 @@ func (f *finalizer) giveUp(
 	if accepted(mg) {
 		return f.locks.Release(ctx, clusterOf(mg), holder)
 	}
-	if (lock != nil && lock.Irreversible) || (record != nil && record.Reset) || f.actor.Running(disruptionOf(mg)) {
+	if (lock != nil && lock.Irreversible) || (record != nil && record.Reset) || f.actor.Running(disruptionOf(mg, purposeRemoval)) {
 		return tooLate(mg)
 	}
 	if lock != nil {
@@ -122,7 +111,7 @@ func (f *finalizer) callOff(ctx context.Context, mg *v1alpha1.TalosMachine, cord
 	}
 	facts, err := f.survey.Cluster(ctx, clusterOf(mg), idOf(mg))
 	if err != nil {
-		return errors.Wrap(err, "cannot tell whether the removal can still be called off")
+		return fmt.Errorf("cannot tell whether the removal can still be called off: %w", err)
 	}
 	if removal.Irreversible(facts, idOf(mg)) {
 		return tooLate(mg)
@@ -132,8 +121,8 @@ func (f *finalizer) callOff(ctx context.Context, mg *v1alpha1.TalosMachine, cord
 		return tooLate(mg)
 	}
 	if err != nil {
-		return errors.Wrapf(err, "cannot undo what was done to %q (bring the Kubernetes API of its cluster back. "+
-			"Or, to leave it as it is, set the annotation %s: %q)", mg.GetName(), v1alpha1.AnnotationAcceptUnwipedDisk, mg.PinnedUUID())
+		return fmt.Errorf("cannot undo what was done to %q (bring the Kubernetes API of its cluster back. "+
+			"Or, to leave it as it is, set the annotation %s: %q): %w", mg.GetName(), v1alpha1.AnnotationAcceptUnwipedDisk, mg.PinnedUUID(), err)
 	}
 	return nil
 }

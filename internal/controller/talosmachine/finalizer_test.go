@@ -12,6 +12,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 )
@@ -136,7 +137,7 @@ func TestUntouchedMachineIsLetGo(t *testing.T) {
 // TestUntouchedMachineNeedsNoCluster: with nothing to undo, a cluster that cannot be opened, or surveyed, keeps nobody.
 func TestUntouchedMachineNeedsNoCluster(t *testing.T) {
 	b := newBench(t, 3, four, nil)
-	b.conn.knock = func(context.Context, *v1alpha1.TalosCluster, bool) (Clients, error) {
+	b.conn.openCluster = func(context.Context, *v1alpha1.TalosCluster, bool) (wiring.Clients, error) {
 		return nil, errors.New("the credentials are denied")
 	}
 	b.callOff("cp-4")
@@ -169,7 +170,7 @@ func TestNothingIsCalledOffWhileItLeaves(t *testing.T) {
 // TestCallOffLooksAfresh has a leave take effect after the last look of anybody.
 func TestCallOffLooksAfresh(t *testing.T) {
 	b := leavingBench(t)
-	_, err := b.survey.Snapshot(context.Background(), types.NamespacedName{Namespace: namespace, Name: clusterName}, "uid-cp-4")
+	_, err := b.survey.Cache().WithTarget(context.Background(), types.NamespacedName{Namespace: namespace, Name: clusterName}, "uid-cp-4")
 	b.must(err)
 	close(b.Machine("cp-4").Leaving)
 	b.quiet("cp-4", b.background)

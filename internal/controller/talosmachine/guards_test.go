@@ -15,6 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/eviction"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -182,7 +183,7 @@ func TestNothingIsUndoneWithoutItsMark(t *testing.T) {
 func TestRemovalOfAClosedCluster(t *testing.T) {
 	b := newBench(t, 3, four, nil)
 	b.remove("cp-4")
-	b.conn.knock = func(context.Context, *v1alpha1.TalosCluster, bool) (Clients, error) {
+	b.conn.openCluster = func(context.Context, *v1alpha1.TalosCluster, bool) (wiring.Clients, error) {
 		return nil, &connect.NotReadyError{Cluster: clusterName, Message: "its PKI does not exist"}
 	}
 	m := b.get("cp-4")

@@ -45,7 +45,7 @@ func (b *bench) overlook(p process, names ...string) {
 		b.Machine(name).Unreachable = true
 		defer func() { b.Machine(name).Unreachable = false }()
 	}
-	_, err := p.survey.Overview(context.Background(), types.NamespacedName{Namespace: namespace, Name: clusterName}, 0)
+	_, err := p.survey.Cache().Cluster(context.Background(), types.NamespacedName{Namespace: namespace, Name: clusterName}, 0)
 	b.must(err)
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
@@ -13,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 )
 
 // An initializer makes each machine an object that its cluster owns, but does not control: the garbage collector then
@@ -30,22 +30,26 @@ func (i *initializer) Initialize(ctx context.Context, obj resource.Managed) erro
 		return nil
 	}
 	cluster := &v1alpha1.TalosCluster{}
-	if err := i.kube.Get(ctx, clusterOf(mg), cluster); err != nil {
-		return errors.Wrap(client.IgnoreNotFound(err), "cannot get the TalosCluster")
+	if err := i.kube.Get(ctx, clusterOf(mg), cluster); kerrors.IsNotFound(err) {
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("cannot get the TalosCluster: %w", err)
 	}
 	owned, err := controllerutil.HasOwnerReference(mg.GetOwnerReferences(), cluster, i.kube.Scheme())
-	if err != nil || owned || meta.WasDeleted(cluster) {
-		return errors.Wrap(err, "cannot read the owners of the TalosMachine")
+	if err != nil {
+		return fmt.Errorf("cannot read the owners of the TalosMachine: %w", err)
 	}
-	patch := client.MergeFromWithOptions(mg.DeepCopy(), client.MergeFromWithOptimisticLock{})
-	if err := controllerutil.SetOwnerReference(cluster, mg, i.kube.Scheme()); err != nil {
-		return errors.Wrap(err, "cannot make the TalosCluster an owner of the TalosMachine")
+	if owned || meta.WasDeleted(cluster) {
+		return nil
 	}
-	err = i.kube.Patch(ctx, mg, patch)
-	if kerrors.IsConflict(err) {
-		return err // Repeated silently.
+	modified := mg.DeepCopy()
+	if err = controllerutil.SetOwnerReference(cluster, modified, i.kube.Scheme()); err == nil {
+		err = optimistic.Patch(ctx, i.kube, mg, modified)
 	}
-	return errors.Wrap(err, "cannot make the TalosCluster an owner of the TalosMachine")
+	if err != nil {
+		return fmt.Errorf("cannot make the TalosCluster an owner of the TalosMachine: %w", err)
+	}
+	return nil
 }
 
 // resolveOnce leaves a machine alone that has its cluster. Crossplane's resolver compares the whole object to find out that nothing has

@@ -171,7 +171,7 @@ func (s siege) leavesForLong() *fakecluster.Machine {
 	x := s.Machine("cp-4")
 	x.Leaving = make(chan struct{})
 	s.remove("cp-4")
-	s.passUntil("cp-4", func() bool { return s.background.Running(disruptionOf(s.get("cp-4")).String()) })
+	s.passUntil("cp-4", func() bool { return s.background.Running(disruptionOf(s.get("cp-4"), purposeRemoval).String()) })
 	// The leave, and both that watch over its lock: one that renews it, and one that ends the leave at the deadline.
 	s.soon("cp-4 leaves", func() bool { return s.leaves("cp-4") == 1 && s.clock.Waiters() == 2 })
 	return x

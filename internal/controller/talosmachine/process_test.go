@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -20,6 +19,7 @@ import (
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	testclock "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -28,11 +28,14 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/controller/talosmachine/watch"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/survey/drift"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
@@ -231,6 +234,8 @@ func (d clusterClients) Maintenance(address, fingerprint string) act.Configurer 
 
 func (d clusterClients) Kubernetes() (kubernetes.Interface, error) { return d.b.Kube, d.b.closed }
 
+func (d clusterClients) Objects() (dynamic.Interface, error) { return d.b.Access().Objects() }
+
 func (d clusterClients) Bundle() *machineconfig.Bundle { return d.b.bundle }
 
 func (clusterClients) Watch(_ context.Context, _ string, _ talos.Kinds, _ func(talos.Glimpse), ended func(error)) {
@@ -251,6 +256,13 @@ func (clusterClients) GivenCredentials() bool { return false }
 
 func (d clusterClients) Look(ctx context.Context, mg *v1alpha1.TalosMachine) (survey.Observation, error) {
 	return d.s.Look(ctx, mg, d.b.Access())
+}
+
+// noIndexer keeps events from finding any TalosMachine. The tests reconcile explicitly.
+type noIndexer struct{}
+
+func (noIndexer) IndexField(context.Context, client.Object, string, client.IndexerFunc) error {
+	return errors.ErrUnsupported
 }
 
 type nopTracker struct{}
@@ -286,32 +298,30 @@ func (b *bench) newProcess() process {
 		p.cache = lagging.New(b.mgmt, b.history, b.before, &v1alpha1.TalosMachine{}, &v1alpha1.TalosCluster{})
 		cached = p.cache
 	}
-	p.survey = survey.NewWith(b.mgmt, b.Access(), b.clock).WithCache(cached)
+	p.survey = survey.NewWith(b.mgmt, b.Access(), b.clock)
+	p.survey.Cache().UseReader(cached)
 	hints := requeue.NewHints(0)
 	locks := disruption.NewLocker(clusterlock.New(cached, b.mgmt, b.clock, clusterlock.WithHolderGone(b.holderGone)), b.mgmt)
 	actor := act.New(cached, b.clock, p.background)
 	p.conn = &connector{
 		parts: parts{
-			kube: cached, reader: b.mgmt, survey: p.survey,
+			kube: cached, reader: b.mgmt, survey: p.survey, cache: p.survey.Cache(),
 			locks:   locks,
-			runner:  disruption.NewRunner(locks, p.survey, actor),
+			runner:  disruption.NewRunner(locks, p.survey, p.survey.Cache(), actor),
 			actor:   actor,
 			hints:   hints,
 			marker:  &marker{record: event.NewNopRecorder(), clock: b.clock},
-			watches: newMachineWatches(b.clock),
-			agreed:  &sync.Map{},
-			settle:  2 * pass,
-			tryFor:  tryPasses * pass,
+			watches: watch.New(nil, noIndexer{}, b.clock),
+			drift:   &drift.Detector{Clock: b.clock, Settle: 2 * pass, TryFor: tryPasses * pass},
 		},
 		usage: nopTracker{},
-		knock: func(context.Context, *v1alpha1.TalosCluster, bool) (Clients, error) {
+		openCluster: func(context.Context, *v1alpha1.TalosCluster, bool) (wiring.Clients, error) {
 			return clusterClients{b, p.survey}, nil
 		},
-		nodes: newNodeWatches(finder{}, p.survey),
 	}
 	p.final = &finalizer{parts: p.conn.parts, api: resource.NewAPIFinalizer(cached, v1alpha1.FinalizerMachine), connector: p.conn}
 	mgr := &fake.Manager{Client: cached, Scheme: b.mgmt.Scheme()}
-	o := Options{Options: kit.Controllers(poll)}
+	o := wiring.Options{Options: kit.Controllers(poll)}
 	options := append(reconcilerOptions(mgr, o, "machines", p.conn, event.NewNopRecorder()),
 		managed.WithCreationGracePeriod(0)) // It goes by the real clock.
 	p.reconciler = requeue.Wrap(managed.NewReconciler(mgr, resource.ManagedKind(v1alpha1.TalosMachineGroupVersionKind), options...), hints)

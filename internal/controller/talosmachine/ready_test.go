@@ -178,7 +178,7 @@ func TestEtcdServiceOfTheOverview(t *testing.T) {
 	f := facts.Cluster{Machines: []facts.Machine{{ID: "uid-cp-4", Live: facts.Of(before)}}}
 	now := facts.Live{Stage: "running", EtcdService: facts.Unknown[string]("it was not asked")}
 	mg := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{UID: "uid-cp-4"}}
-	m, _ := (&external{parts: parts{survey: &survey.Surveyor{}}}).now(f, mg, now).Machine("uid-cp-4")
+	m, _ := (&external{parts: parts{cache: &survey.Cache{}}}).now(f, mg, now).Machine("uid-cp-4")
 	got, _ := m.Live.Get()
 	if got.Stage != "running" || !facts.Is(got.EtcdService, "Failed") || got.EtcdSays != "no space" {
 		t.Errorf("now(...): got stage %q, and a service in state %+v that says %q", got.Stage, got.EtcdService, got.EtcdSays)

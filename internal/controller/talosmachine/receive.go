@@ -4,23 +4,22 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
-	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/machinepolicy"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// mayReceive returns an error unless the machine may be given a configuration, which holds keys of its cluster: it has to be the
+// checkMayReceive returns an error unless the machine may be given a configuration, which holds keys of its cluster: it has to be the
 // one that is approved at this moment, and the site has to allow it. Both are read afresh: the cache may not have heard yet that
 // an address was corrected, and an object may be older than the site's policy.
-func (e *external) mayReceive(ctx context.Context, mg *v1alpha1.TalosMachine) error {
+func (e *external) checkMayReceive(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	now := &v1alpha1.TalosMachine{}
 	if err := e.reader.Get(ctx, client.ObjectKeyFromObject(mg), now); err != nil {
-		return errors.Wrap(err, "cannot get the TalosMachine")
+		return fmt.Errorf("cannot get the TalosMachine: %w", err)
 	}
 	p, known := now.Spec.ForProvider, mg.Spec.ForProvider
 	if now.GetUID() != mg.GetUID() || !p.Approved || now.ClusterName() != mg.ClusterName() || p.Role != known.Role ||
@@ -33,9 +32,20 @@ func (e *external) mayReceive(ctx context.Context, mg *v1alpha1.TalosMachine) er
 		return err
 	}
 	if violation := machinepolicy.Check(policies, declared); violation != nil {
-		err := fmt.Errorf("no configuration is sent to the machine: %w", violation)
-		mark(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.MachineNotAllowed, sentence(err))
-		return err
+		return &conditionError{error: fmt.Errorf("no configuration is sent to the machine: %w", violation), config: reasons.MachineNotAllowed}
 	}
 	return nil
+}
+
+// checkDropIsRecorded returns an error for a control plane while the PKI is in phase Drop of a Kubernetes CA rotation and the TalosCluster
+// does not show that phase yet. The configuration is rendered from the PKI, but the rollout order follows the TalosCluster, so the control
+// plane would otherwise overtake the workers.
+func (e *external) checkDropIsRecorded(mg *v1alpha1.TalosMachine) error {
+	b := e.clients.Bundle()
+	if b == nil || mg.Spec.ForProvider.Role != v1alpha1.RoleControlPlane || b.Rotation().Label() != connect.KubernetesDrop ||
+		e.cluster.GetAnnotations()[v1alpha1.AnnotationRotation] == connect.KubernetesDrop {
+		return nil
+	}
+	return fmt.Errorf("cannot drop the old Kubernetes CA on %q: the RotateCA operation has not recorded phase Drop on TalosCluster %q yet",
+		mg.GetName(), e.cluster.GetName())
 }

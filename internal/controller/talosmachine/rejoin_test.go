@@ -111,7 +111,7 @@ func TestDeclaredAnewAfterItsRemoval(t *testing.T) {
 	old := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "w-0"}}
 	old.Status.NodeInfo.SystemUUID = x.UUID
 	b.must(index.Add(old))
-	b.survey.WithNodes(func(types.NamespacedName) cache.Indexer { return index })
+	b.survey.Cache().UseNodes(func(types.NamespacedName) cache.Indexer { return index })
 	b.passUntil("w-1", func() bool { return count(b.sent(), "ApplyConfig(1)") > 0 })
 	if got := b.get("w-1").GetAnnotations()[v1alpha1.AnnotationJoined]; got != "" {
 		t.Errorf("a new machine is said to have been a member: %q", got)

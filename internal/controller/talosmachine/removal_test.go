@@ -340,7 +340,7 @@ func TestRemovalWithoutPermissionIsRefused(t *testing.T) {
 func TestSnapshotFromBeforeThePermissionRefusesNothing(t *testing.T) {
 	b := newBench(t, 3, four, nil)
 	b.clock.SetTime(metav1.Now().Time)
-	_, err := b.survey.Snapshot(
+	_, err := b.survey.Cache().WithTarget(
 		context.Background(),
 		types.NamespacedName{Namespace: namespace, Name: clusterName},
 		facts.MachineID(b.get("cp-4").GetUID()),
@@ -402,7 +402,7 @@ func TestLongLeave(t *testing.T) {
 	x := b.Machine("cp-4")
 	x.Leaving = make(chan struct{})
 	b.remove("cp-4")
-	b.passUntil("cp-4", func() bool { return b.background.Running(disruptionOf(b.get("cp-4")).String()) })
+	b.passUntil("cp-4", func() bool { return b.background.Running(disruptionOf(b.get("cp-4"), purposeRemoval).String()) })
 	b.forget()
 	for range 10 {
 		if res := b.pass("cp-4"); res.RequeueAfter != pass {

@@ -2,13 +2,8 @@ package talosmachine
 
 import (
 	"context"
+	"fmt"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
-	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
-	corev1 "k8s.io/api/core/v1"
-
-	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/removal"
 )
@@ -16,14 +11,7 @@ import (
 // An object that is restored from a backup has another UID, no status, and is not being deleted any more, whatever it was before.
 // Its annotations tell: a removal writes its record only once the deletion was asked for, and that cannot be taken back. So a
 // record on an object that nobody deletes is of a removal that had begun before the restore.
-
-// observeBegun is for a machine whose removal had begun before its object was restored. Update goes on with it.
-func observeBegun(mg *v1alpha1.TalosMachine) managed.ExternalObservation {
-	mark(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.RemovalResumed,
-		"The removal of the machine had begun before this object was restored from a backup; see Removal for how it goes on")
-	return managed.ExternalObservation{ResourceExists: true}
-}
-
+//
 // resume goes on with a removal that had begun before the object was restored, if that is still allowed or there is only forward.
 // Else it is called off: what it did is undone, and the machine is what is declared.
 func (e *external) resume(ctx context.Context, mg *v1alpha1.TalosMachine) error {
@@ -32,7 +20,7 @@ func (e *external) resume(ctx context.Context, mg *v1alpha1.TalosMachine) error 
 	}
 	f, err := e.survey.Cluster(ctx, clusterOf(mg), idOf(mg))
 	if err != nil {
-		return errors.Wrap(err, "cannot tell whether the removal can still be called off")
+		return fmt.Errorf("cannot tell whether the removal can still be called off: %w", err)
 	}
 	switch {
 	case !removal.Irreversible(f, idOf(mg)):

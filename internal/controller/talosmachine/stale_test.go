@@ -10,6 +10,7 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"k8s.io/apimachinery/pkg/types"
+	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -133,7 +134,7 @@ func TestOverviewBehindAPerson(t *testing.T) {
 	b := newConfigured(t, four[:3], []string{"w-1"})
 	removable := func() xpv2.ConditionReason { return b.get("w-1").GetCondition(v1alpha1.TypeRemovable).Reason }
 	justBefore := func() {
-		_, err := b.survey.Overview(t.Context(), cluster, 0)
+		_, err := b.survey.Cache().Cluster(t.Context(), cluster, 0)
 		b.must(err)
 	}
 	b.passUntil("w-1", func() bool { return removable() == reasons.NotAllowed })
@@ -161,7 +162,7 @@ func TestOverviewBehindAPerson(t *testing.T) {
 func TestOverviewBehindAnAdoption(t *testing.T) {
 	b := newConfigured(t, four[:3], nil)
 	x := b.Join("w-1", false)
-	_, err := b.survey.Overview(t.Context(), cluster, 0)
+	_, err := b.survey.Cache().Cluster(t.Context(), cluster, 0)
 	b.must(err)
 	b.declare(x, v1alpha1.RoleWorker)
 	b.change("w-1", func(m *v1alpha1.TalosMachine) { m.SetAnnotations(nil) })
@@ -187,7 +188,7 @@ func TestOverviewBehindThePin(t *testing.T) {
 	b := newConfigured(t, four[:3], []string{"w-1"})
 	pinned := b.get("w-1").GetAnnotations()
 	b.change("w-1", func(m *v1alpha1.TalosMachine) { m.SetAnnotations(nil) })
-	_, err := b.survey.Overview(t.Context(), cluster, 0)
+	_, err := b.survey.Cache().Cluster(t.Context(), cluster, 0)
 	b.must(err)
 	b.change("w-1", func(m *v1alpha1.TalosMachine) { m.SetAnnotations(pinned) })
 	next, m := b.pass("w-1").RequeueAfter, b.get("w-1")
@@ -202,13 +203,16 @@ func TestOverviewBehindThePin(t *testing.T) {
 // TestNoRestWithoutTheNode: a worker whose Node cannot be read looks again with the next poll, and rests once it could.
 func TestNoRestWithoutTheNode(t *testing.T) {
 	b := newConfigured(t, four[:3], []string{"w-1"})
-	m, w := b.get("w-1"), b.conn.watches
-	w.base = t.Context()
-	w.Ensure(m, 0, func(context.Context, string, func(talos.Glimpse), func(error)) {})
+	m, w := b.get("w-1"), b.conn.watches.Machines
+	go func() { _ = w.Start(t.Context()) }()
+	b.soon("the machine is watched", func() bool {
+		w.Ensure(m, 0, func(context.Context, string, func(talos.Glimpse), func(error)) {})
+		return w.Has(m.GetUID())
+	})
 	longest := func() (d time.Duration) {
 		for range 10 { // Its poll at rest may be just ahead.
 			b.pass("w-1")
-			d = max(d, w.pollInterval(b.get("w-1"), time.Minute))
+			d = max(d, w.PollInterval(b.get("w-1"), time.Minute))
 		}
 		return d
 	}
@@ -219,5 +223,31 @@ func TestNoRestWithoutTheNode(t *testing.T) {
 	b.KubeErr = nil
 	if d := longest(); d <= 2*time.Minute {
 		t.Errorf("with its Node it is looked at again after %s", d)
+	}
+}
+
+var cluster = types.NamespacedName{Namespace: namespace, Name: clusterName}
+
+// TestOverviewsKnowWatchedNodes: an overview that lists the Nodes again costs as much as all of them, each minute.
+func TestOverviewsKnowWatchedNodes(t *testing.T) {
+	b := newBench(t, 3, four[:3], nil)
+	w := b.conn.watches.Nodes
+	go func() { _ = w.Start(t.Context()) }()
+	b.soon("the Nodes are known", func() bool { w.Ensure(cluster, b.Kube); return w.Of(cluster) != nil })
+	b.survey.Cache().UseNodes(w.Of)
+	b.Kube.ClearActions()
+	if _, err := b.survey.Cache().Cluster(t.Context(), cluster, 0); err != nil {
+		t.Fatal(err)
+	}
+	looks := 0
+	for _, a := range b.Kube.Actions() {
+		if l, ok := a.(clienttesting.ListActionImpl); ok && l.Matches("list", "nodes") {
+			if looks++; l.ListOptions.Limit != 1 {
+				t.Errorf("all Nodes were listed, though they are watched: %+v", l)
+			}
+		}
+	}
+	if looks == 0 {
+		t.Error("nobody asked whether the API answers")
 	}
 }

@@ -7,29 +7,23 @@ import (
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/compat"
-	"github.com/maesh/provider-ichor/internal/decide/configure"
-	"github.com/maesh/provider-ichor/internal/decide/deleteguard"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/install"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/survey"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/survey/drift"
 )
 
 // showLive writes what the machine itself told into the status.
 func showLive(mg *v1alpha1.TalosMachine, o survey.Observation) {
 	at := &mg.Status.AtProvider
 	showEarlier(at, o.Live)
-	if hasUnusedInstall(mg, o.Live) {
+	if r, err := mg.ChangeRecord(); err == nil && upgrade.ReplacedBootEntry(r.TalosVersion(), drift.InstallationOf(r), o.Live.TalosVersion) {
 		at.EarlierTalosVersion = ""
 	}
 	at.UUID = strings.ToLower(o.Live.UUID)
@@ -55,14 +49,6 @@ func showEarlier(at *v1alpha1.TalosMachineObservation, l facts.Live) {
 	case another && at.Stage != v1alpha1.StageMaintenance && at.Stage != "installing":
 		at.EarlierTalosVersion = at.TalosVersion
 	}
-}
-
-// hasUnusedInstall reports whether an upgrade installed a newer Talos version that the machine does not run. Talos has two boot entries,
-// so that installation has replaced the version that the machine ran before.
-func hasUnusedInstall(mg *v1alpha1.TalosMachine, l facts.Live) bool {
-	r, err := mg.ChangeRecord()
-	runs, known := l.TalosVersion.Get()
-	return err == nil && known && (r.Prepared || r.BootID != "") && compat.Newer(r.TalosVersion(), runs)
 }
 
 // showFacts writes what a survey of the cluster tells of this machine into the status.
@@ -146,51 +132,6 @@ func etcdOf(m facts.Machine, f facts.Cluster) *v1alpha1.MachineEtcdObservation {
 	return o
 }
 
-// markRemovable says what a removal would be told now. The annotation is asked for last: who wants to know whether a
-// removal is safe has not allowed it yet.
-func markRemovable(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) {
-	switch {
-	case !m.Approved:
-		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.NothingToUndo, "The machine was never approved")
-		return
-	case f.Teardown && f.Pace.Paused == "":
-		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.Teardown, "The whole cluster is being taken down")
-		return
-	}
-	if r := deleteguard.CheckRemoval(allowed(f, m.ID), m.ID); r != nil {
-		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), removalMessage(f, r))
-		return
-	}
-	if paused, ok := step.Look(f, m).Unpaused().(step.Wait); ok {
-		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(paused.Reason), paused.Message)
-		return
-	}
-	if r := deleteguard.CheckDelete(v1alpha1.TalosMachineKind, m.Name, m.AllowDelete); r != nil {
-		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), r.Error())
-		return
-	}
-	mark(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.Removable, "Every guard would let a removal through now")
-}
-
-// etcdStartReasons are the reasons for which the guards refuse a removal while etcd members are starting or joining.
-var etcdStartReasons = []reasons.Reason{
-	reasons.UnknownMembers, reasons.NoLeader, reasons.MembersDisagree, reasons.LearnerPresent, reasons.OtherMemberUnhealthy,
-	reasons.MemberUnmapped,
-}
-
-// removalMessage returns the message of a refusal for the Removable condition. It omits recovery advice while the cluster starts.
-func removalMessage(f facts.Cluster, r *guard.Refusal) string {
-	if slices.Contains(etcdStartReasons, r.Reason) && install.IsClusterStarting(f) {
-		return "The etcd checks cannot pass while the cluster is starting"
-	}
-	return r.Error()
-}
-
-// allowed returns the facts as they would be if a person had allowed the removal.
-func allowed(f facts.Cluster, id facts.MachineID) facts.Cluster {
-	return with(f, id, func(m *facts.Machine) { m.AllowDelete = true })
-}
-
 // now returns the facts with what the machine itself has just said, and its Node as it is: an overview is older, and does not ask workers.
 // The state of its etcd service, what that says, and the Nodename of a control plane are only known from the overview.
 func (e *external) now(f facts.Cluster, mg *v1alpha1.TalosMachine, live facts.Live) facts.Cluster {
@@ -202,7 +143,7 @@ func (e *external) now(f facts.Cluster, mg *v1alpha1.TalosMachine, live facts.Li
 			}
 		}
 		m.Live = facts.Of(live)
-		e.survey.NodeNow(clusterOf(mg), m, mg)
+		e.cache.RefreshNode(clusterOf(mg), m, mg)
 	})
 }
 
@@ -217,77 +158,14 @@ func with(f facts.Cluster, id facts.MachineID, change func(*facts.Machine)) fact
 	return f
 }
 
-// A shown is how the configuration of a machine is told.
-type shown struct {
-	state   v1alpha1.ConfigState
-	status  corev1.ConditionStatus
-	reason  xpv2.ConditionReason
-	message string
-}
-
-// differences are how a machine is shown that does not run what is declared.
-var differences = map[configure.State]shown{
-	configure.Drifted: {v1alpha1.ConfigDrifted, corev1.ConditionFalse, reasons.Drifted, "The running configuration differs; it is " +
-		"changed without a reboot, one machine at a time"},
-	configure.Trying: {v1alpha1.ConfigTrying, corev1.ConditionFalse, reasons.Verifying, "The machine tries the declared configuration"},
-	configure.Reverted: {v1alpha1.ConfigReverted, corev1.ConditionFalse, reasons.Reverted, "The machine did not work with what is " +
-		"declared, and has its earlier configuration again"},
-	configure.Staged: {v1alpha1.ConfigStaged, corev1.ConditionFalse, reasons.Staged, "The configuration on disk waits for a reboot"},
-	configure.NeedsReboot: {v1alpha1.ConfigNeedsReboot, corev1.ConditionFalse, reasons.NeedsReboot, "The declared configuration needs a " +
-		"reboot"},
-}
-
-// markConfig says how what the machine runs compares to what is declared, in one word and for people. Of a change that is
-// unfinished Update says how far it is: a machine that has what is declared may still be broken by it.
-func (e *external) markConfig(mg *v1alpha1.TalosMachine, unfinished bool) configure.State {
-	s := configure.Verdict(e.seen.config)
-	v, differs := differences[s]
-	switch {
-	case s == configure.InSync:
-		v = e.inSync()
-	case !differs:
-		v = shown{
-			v1alpha1.ConfigUnknown,
-			corev1.ConditionUnknown,
-			reasons.ConfigUnknown,
-			"The running configuration could not be compared: " + e.seen.config.Active.Why(),
-		}
-	case e.seen.config.Talos != "":
-		v.reason, v.message = e.talosDue()
+// showCordon writes into the status whether the machine's Node is cordoned by us: so that is known when the machine is given up while
+// the Kubernetes API of its cluster does not answer.
+func showCordon(mg *v1alpha1.TalosMachine, o step.Outcome) {
+	m, ok := o.Seen.Machine(idOf(mg))
+	if node, known := m.Node.Get(); ok && known {
+		mg.Status.AtProvider.Cordoned = node.Ours
 	}
-	if unfinished && s == configure.InSync {
-		v.state = e.unfinishedState()
+	if o.Result == step.Acted && (o.Step == step.Cordon || o.Step == step.Uncordon) {
+		mg.Status.AtProvider.Cordoned = o.Step == step.Cordon
 	}
-	mg.Status.AtProvider.Config.State = v.state
-	if unfinished && s == configure.InSync && mg.GetCondition(v1alpha1.TypeConfigApplied).Status == corev1.ConditionFalse {
-		return s
-	}
-	if config, _ := e.seen.Config.Get(); s == configure.InSync && !unfinished {
-		mg.Status.AtProvider.Config.APIServer = machineconfig.APIServerVersion(config.Active)
-	}
-	if v.status == corev1.ConditionTrue && isBeforeFirstBoot(mg) {
-		markNotInstalled(mg)
-		return s
-	}
-	mark(mg, v1alpha1.TypeConfigApplied, v.status, v.reason, v.message)
-	return s
-}
-
-// unfinishedState returns the state of a machine that has the desired configuration and is not done yet. Other machines wait for it.
-func (e *external) unfinishedState() v1alpha1.ConfigState {
-	if e.seen.ours || e.seen.cordoned || e.seen.config.Last.Open() {
-		return v1alpha1.ConfigTrying
-	}
-	return v1alpha1.ConfigDrifted // Only the labels or taints of its Node differ, and nothing was sent yet.
-}
-
-// inSync is how a machine is shown that has the declared configuration. One that runs other versions is never shown as in sync.
-func (e *external) inSync() shown {
-	if newer := e.otherVersions(); newer != "" {
-		return shown{v1alpha1.ConfigVersionDiffers, corev1.ConditionFalse, reasons.VersionDiffers, newer}
-	}
-	if e.seen.held != "" {
-		return shown{v1alpha1.ConfigVersionDiffers, corev1.ConditionFalse, reasons.WaitingForTurn, e.seen.held}
-	}
-	return shown{v1alpha1.ConfigInSync, corev1.ConditionTrue, reasons.InSync, "The machine runs the declared configuration"}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"github.com/google/go-cmp/cmp"
@@ -408,7 +409,7 @@ func TestInstallerWithoutItsCaller(t *testing.T) {
 	b.pass("cp-1")
 	b.beginInstallation("w-1")
 	b.start()
-	for begun := b.clock.Now(); b.clock.Since(begun) < installHangs/2; {
+	for begun := b.clock.Now(); b.clock.Since(begun) < 15*time.Minute; { // After 30 minutes, an installer counts as hanging.
 		b.pass("w-1")
 	}
 	if x := b.Machine("w-1"); x.Orphan == "" || x.Boots > 1 || count(b.sent(), "Reboot") > 0 {

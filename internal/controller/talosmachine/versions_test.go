@@ -11,7 +11,6 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
 // declareVersions changes what the cluster declares.
@@ -85,19 +84,6 @@ func TestKubernetesGoesOneMinorAtATime(t *testing.T) {
 	b.wantReason("cp-1", v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.ConfigRejected)
 	if c := b.condition("cp-1", v1alpha1.TypeConfigApplied); !strings.Contains(c.Message, "Declare a 1.34 version next") || len(b.sent()) > 0 {
 		t.Errorf("sent %q, and the condition says %q", b.sent(), c.Message)
-	}
-}
-
-// TestTalosThatIsTooNew must not be told to go back: its etcd may have written what an older one cannot read.
-func TestTalosThatIsTooNew(t *testing.T) {
-	b := newConfigured(t, []string{"cp-1"}, nil)
-	e, err := b.conn.open(context.Background(), b.get("cp-1"))
-	b.must(err)
-	e.seen.Live.TalosVersion = facts.Of("v1.15.0")
-	got := e.newerTalos()
-	if !strings.Contains(got, "It is not turned back. Update the provider: this version of the provider does not work with Talos 1.15") ||
-		strings.Contains(got, "talosctl") {
-		t.Errorf("got %q", got)
 	}
 }
 

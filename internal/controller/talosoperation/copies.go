@@ -11,6 +11,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/restore"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -27,7 +28,13 @@ func (p *pass) copyKey() string {
 
 // observeCopies adds the copies that this restore has saved, and the stopped members that have no data. The store is the only record of the
 // copies, so a crash cannot make the restore count a copy that does not exist.
-func (p *pass) observeCopies(ctx context.Context, clients Clients, f facts.Cluster, keeper Keeper, r *restore.Restore) error {
+func (p *pass) observeCopies(
+	ctx context.Context,
+	clients wiring.Clients,
+	f facts.Cluster,
+	keeper *snapshotstore.Keeper,
+	r *restore.Restore,
+) error {
 	// A copy that ends after the store was listed would otherwise be made twice.
 	p.copyRuns = p.background.Running(p.copyKey())
 	saved, err := keeper.Copies(ctx, snapshotName(p.op))
@@ -60,7 +67,13 @@ func (p *pass) observeCopies(ctx context.Context, clients Clients, f facts.Clust
 
 // saveNext starts to copy the etcd data of the next unsaved machine in the background, and reports the previous failure if there is one.
 func (p *pass) saveNext(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, clients Clients, f facts.Cluster, keeper Keeper, r restore.Restore, message string,
+	ctx context.Context,
+	cluster *v1alpha1.TalosCluster,
+	clients wiring.Clients,
+	f facts.Cluster,
+	keeper *snapshotstore.Keeper,
+	r restore.Restore,
+	message string,
 ) (reconcile.Result, error) {
 	if r.Named == "" && r.Snapshot != "" && !r.Begun(f) { // The new copy may be more recent than the selected snapshot.
 		p.record.Restore = v1alpha1.RestoreRecord{}
@@ -101,7 +114,7 @@ func (p *pass) describeCopy(cluster *v1alpha1.TalosCluster, source restore.Sourc
 }
 
 // saveCopy stores the etcd data of a machine. A damaged or foreign database is stored too, because the restore is about to wipe it.
-func saveCopy(ctx context.Context, keeper Keeper, m act.Machine, source restore.Source, s snapshotstore.Snapshot) error {
+func saveCopy(ctx context.Context, keeper *snapshotstore.Keeper, m act.Machine, source restore.Source, s snapshotstore.Snapshot) error {
 	db, err := fetchDatabase(ctx, m, source)
 	if err != nil {
 		live, _ := source.Machine.Live.Get()
@@ -140,7 +153,7 @@ func fetchDatabase(ctx context.Context, m act.Machine, source restore.Source) (*
 }
 
 // findSnapshot returns the snapshot that the operation names, or else the snapshot with the most recent data.
-func (p *pass) findSnapshot(ctx context.Context, f facts.Cluster, keeper Keeper) (snapshotstore.Snapshot, error) {
+func (p *pass) findSnapshot(ctx context.Context, f facts.Cluster, keeper *snapshotstore.Keeper) (snapshotstore.Snapshot, error) {
 	if name := p.op.Spec.Restore.Snapshot; name != "" {
 		return keeper.Get(ctx, name)
 	}
@@ -150,9 +163,7 @@ func (p *pass) findSnapshot(ctx context.Context, f facts.Cluster, keeper Keeper)
 	}
 	candidates := make([]restore.Candidate, 0, len(all))
 	for _, s := range all {
-		candidates = append(candidates, restore.Candidate{
-			Name: s.Name, Revision: s.Revision, SavedBy: s.Copy.SavedBy, Unusable: s.Copy.Damage != "" || s.Copy.Foreign,
-		})
+		candidates = append(candidates, candidateOf(s))
 	}
 	if name := restore.Select(f, snapshotName(p.op), candidates); name != "" {
 		return keeper.Get(ctx, name)
@@ -160,6 +171,13 @@ func (p *pass) findSnapshot(ctx context.Context, f facts.Cluster, keeper Keeper)
 	return snapshotstore.Snapshot{}, errors.New("the snapshot store has no usable snapshot, and the reachable control planes have no usable " +
 		"etcd data" + describeUnusable(all, snapshotName(p.op)) + ". Set spec.snapshots of the ProviderConfig to a store that has a " +
 		"snapshot of this cluster")
+}
+
+func candidateOf(s snapshotstore.Snapshot) restore.Candidate {
+	return restore.Candidate{
+		Name: s.Name, Revision: s.Revision, SavedBy: s.Copy.SavedBy, ClusterID: s.ClusterID, External: s.External,
+		Damage: s.Copy.Damage, Foreign: s.Copy.Foreign,
+	}
 }
 
 // describeUnusable lists the copies of a restore that cannot be selected, in parentheses. It is empty if there are none.

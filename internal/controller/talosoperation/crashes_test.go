@@ -256,14 +256,14 @@ func rotating(t *testing.T) ordeal {
 	talos, kubernetes := withPKI(t, w)
 	var phases []machineconfig.RotationPhase
 	takesOn := func() {
-		if r := (clients{w}).Bundle().Rotation(); r != nil && !slices.Contains(phases, r.Phase) {
+		if r := (clients{w: w}).Bundle().Rotation(); r != nil && !slices.Contains(phases, r.Phase) {
 			phases = append(phases, r.Phase)
 		}
 		w.takeOn()
 	}
 	return ordeal{world: w, besides: takesOn, holds: func() {
 		want := []machineconfig.RotationPhase{machineconfig.RotationAccept, machineconfig.RotationSwap, machineconfig.RotationDrop}
-		b := (clients{w}).Bundle()
+		b := (clients{w: w}).Bundle()
 		if !slices.Equal(phases, want) || b.Rotation() != nil || bytes.Equal(b.K8sCA(), kubernetes) || !bytes.Equal(b.OSCA(), talos) {
 			t.Errorf("phases %q, then %v, another authority: %t", phases, b.Rotation(), !bytes.Equal(b.K8sCA(), kubernetes))
 		}

@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/operation"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -179,7 +179,7 @@ func (p *pass) rollbackVersion(f facts.Cluster) string {
 		return ""
 	}
 	return cmp.Or(ptr.Deref(p.op.Spec.Rollback, v1alpha1.RollbackParameters{}).TalosVersion, p.record.RollbackTo,
-		operation.DefaultRollbackVersion(f, p.asked, compat.Newer))
+		operation.DefaultRollbackVersion(f, p.asked))
 }
 
 // failDeletedMachines fails the machines in progress whose TalosMachine is gone. A Reinstall also fails for one that is being deleted,
@@ -203,21 +203,21 @@ func (p *pass) runAll(
 	if len(next) == 0 {
 		return reconcile.Result{RequeueAfter: p.wait}, nil
 	}
-	clients, shut := p.open(ctx, cluster)
+	clients, shut := p.open(ctx, cluster, false)
 	var told []report
 	for _, id := range next {
 		mg := p.machines[id]
 		w := disruption.Work{
-			Cluster: clusterOf(p.op), Object: mg, By: p.holder(string(p.asked.Down)), Shut: shut, Access: p.asked.Access(),
-			Note: func(ctx context.Context, m facts.Machine) error { return p.begin(ctx, m) },
+			Cluster: clusterOf(p.op), By: p.holder(string(p.asked.Down)), ConnectErr: shut, Access: p.asked.Access(),
+			Inputs: act.Inputs{Object: mg},
 		}
 		if mg.Spec.ForProvider.Role == v1alpha1.RoleWorker {
-			w.Together, w.By.Part = together, types.UID(id)
+			w.MaxConcurrent, w.By.Part = together, types.UID(id)
 		}
 		if shut == nil {
 			w.Clients, w.Drain = clients, eviction.OptionsOf(mg.Spec.ForProvider.Drain, clients.Drain())
 		}
-		o, err := p.runner.Run(ctx, w, taking{asked: p.asked, id: id})
+		o, err := p.runner.Run(ctx, w, taking{p, id})
 		if o.Result == step.Finished && err == nil {
 			err = p.ended(ctx, o.Seen, id)
 		}
@@ -230,10 +230,16 @@ func (p *pass) runAll(
 	return p.tell(told...), nil
 }
 
-// taking is the verb of a machine that has its turn.
+// taking is the workflow of an operation for one machine.
 type taking struct {
-	asked operation.Operation
-	id    facts.MachineID
+	*pass
+	id facts.MachineID
+}
+
+// Record implements act.Recorder for the step Note.
+func (v taking) Record(ctx context.Context, d step.Act, f facts.Cluster) error {
+	m, _ := f.Machine(d.Machine)
+	return v.begin(ctx, m)
 }
 
 // Exempt is a turn that was begun: it goes on, or steps aside.

@@ -14,27 +14,32 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/operation"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
+	"github.com/maesh/provider-ichor/internal/snapshotstore"
+	"github.com/maesh/provider-ichor/internal/survey"
 )
 
 type reconciler struct {
 	kube client.Client
 	// reader is not cached: what was written down of an operation a moment ago must be seen.
 	reader client.Reader
-	survey disruption.Surveyor
+	survey survey.Reader
+	cache  survey.CacheReader
 	runner *disruption.Runner
 	locks  *disruption.Locker
 	clock  clock.PassiveClock
 	events event.Recorder
-	open   Opener
+	open   wiring.Opener
 	wait   time.Duration
 	// snapshots opens what keeps those of a cluster, and background takes them.
-	snapshots  func(ctx context.Context, cluster *v1alpha1.TalosCluster) (Keeper, error)
+	snapshots  func(ctx context.Context, cluster *v1alpha1.TalosCluster) (*snapshotstore.Keeper, error)
 	background *act.Background
 }
 
@@ -91,7 +96,7 @@ func (p *pass) next(ctx context.Context) (reconcile.Result, error) {
 	if err := p.kube.Get(ctx, key, cluster); client.IgnoreNotFound(err) != nil {
 		return reconcile.Result{}, fmt.Errorf("cannot get TalosCluster %q: %w", key.Name, err)
 	}
-	f, err := p.survey.Snapshot(ctx, key, "")
+	f, err := p.cache.WithTarget(ctx, key, "")
 	if err != nil {
 		return reconcile.Result{}, fmt.Errorf("cannot survey the cluster: %w", err)
 	}
@@ -115,7 +120,7 @@ func (p *pass) holder(purpose string) clusterlock.Holder {
 	return clusterlock.Holder{Kind: v1alpha1.TalosOperationKind, Name: p.op.GetName(), UID: p.op.GetUID(), Purpose: purpose}
 }
 
-// write the record, and what else was changed, unless somebody else has written the object since it was read.
+// write saves the record, after change has modified the metadata. It fails if the object has changed since it was read.
 func (p *pass) write(ctx context.Context, change func()) error {
 	before := p.op.DeepCopy()
 	if err := p.op.SetOperationRecord(p.record); err != nil {
@@ -123,7 +128,7 @@ func (p *pass) write(ctx context.Context, change func()) error {
 	}
 	change()
 	status := p.op.Status
-	err := p.kube.Patch(ctx, p.op, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
+	err := optimistic.Patch(ctx, p.kube, before, p.op)
 	p.op.Status = status
 	if err != nil {
 		return fmt.Errorf("cannot write down how far TalosOperation %q is: %w", p.op.GetName(), err)

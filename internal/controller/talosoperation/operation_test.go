@@ -27,6 +27,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/connect"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
@@ -148,7 +149,11 @@ func (w *world) counting() interceptor.Funcs {
 	}
 }
 
-type clients struct{ w *world }
+// clients panic on the methods that operations do not use.
+type clients struct {
+	wiring.Clients
+	w *world
+}
 
 func (c clients) Machine(address string) act.Machine { return c.w.API(address, false) }
 
@@ -191,10 +196,10 @@ func (w *world) start() {
 	s := survey.NewWith(w.mgmt, w.Access(), w.clock)
 	locks := disruption.NewLocker(clusterlock.New(w.mgmt, w.mgmt, w.clock), w.mgmt)
 	w.reconciler = &reconciler{
-		kube: w.mgmt, reader: w.mgmt, survey: s, clock: w.clock, events: event.NewNopRecorder(), wait: requeue.Interval,
-		locks: locks, runner: disruption.NewRunner(locks, s, act.New(w.mgmt, w.clock, background)),
-		background: background, snapshots: func(context.Context, *v1alpha1.TalosCluster) (Keeper, error) { return w.kept, w.shut },
-		open: func(context.Context, *v1alpha1.TalosCluster) (Clients, error) { return clients{w}, nil },
+		kube: w.mgmt, reader: w.mgmt, survey: s, cache: s.Cache(), clock: w.clock, events: event.NewNopRecorder(), wait: requeue.Interval,
+		locks: locks, runner: disruption.NewRunner(locks, s, s.Cache(), act.New(w.mgmt, w.clock, background)),
+		background: background, snapshots: func(context.Context, *v1alpha1.TalosCluster) (*snapshotstore.Keeper, error) { return w.kept, w.shut },
+		open: func(context.Context, *v1alpha1.TalosCluster, bool) (wiring.Clients, error) { return clients{w: w}, nil },
 	}
 }
 

@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 )
 
 // renew has the controller of the cluster issue its credentials anew. That is done once what asks for it was taken off.
@@ -31,9 +30,8 @@ func (p *pass) renew(ctx context.Context, cluster *v1alpha1.TalosCluster, f fact
 		p.planned(nil)
 		p.running("Credentials are being issued")
 	default:
-		after := cluster.DeepCopy()
-		meta.AddAnnotations(after, map[string]string{v1alpha1.AnnotationRenewCredentials: p.clock.Now().UTC().Format(time.RFC3339)})
-		if err := p.kube.Patch(ctx, after, client.MergeFromWithOptions(cluster, client.MergeFromWithOptimisticLock{})); err != nil {
+		request := map[string]string{v1alpha1.AnnotationRenewCredentials: p.clock.Now().UTC().Format(time.RFC3339)}
+		if err := optimistic.Annotate(ctx, p.kube, cluster, request); err != nil {
 			return reconcile.Result{}, fmt.Errorf("cannot ask for credentials of TalosCluster %q: %w", cluster.GetName(), err)
 		}
 		p.record.Asked = true

@@ -16,11 +16,13 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/restore"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
+	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 )
@@ -51,10 +53,10 @@ func (p *pass) restore(ctx context.Context, cluster *v1alpha1.TalosCluster, f fa
 
 // advanceRestore selects the snapshot, or performs the next step once the snapshot is selected.
 func (p *pass) advanceRestore(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper Keeper, r restore.Restore,
+	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper *snapshotstore.Keeper, r restore.Restore,
 	machines map[facts.MachineID]*v1alpha1.TalosMachine,
 ) (reconcile.Result, error) {
-	clients, err := p.open(ctx, cluster)
+	clients, err := p.open(ctx, cluster, false)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
@@ -65,10 +67,10 @@ func (p *pass) advanceRestore(
 		return p.runRestore(ctx, cluster, clients, f, keeper, r, machines)
 	}
 	// The default snapshot depends on the copies. Copying changes no machine, so it does not need the lock.
-	switch _, unsaved := restore.Unsaved(f, r); {
-	case r.Named != "", !unsaved && !p.copyRuns:
+	if restore.CanSelect(f, r, p.copyRuns) {
 		return p.choose(ctx, cluster, f, keeper)
-	case !unsaved: // A more recent survey has started another copy.
+	}
+	if _, unsaved := restore.Unsaved(f, r); !unsaved { // A more recent survey has started another copy.
 		return reconcile.Result{RequeueAfter: p.wait}, nil
 	}
 	d, _ := restore.Next(f, r).(step.Wait)
@@ -138,19 +140,18 @@ func (p *pass) restoring(
 }
 
 // choose selects the snapshot, verifies its checksum and records it.
-func (p *pass) choose(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper Keeper) (reconcile.Result, error) {
+func (p *pass) choose(
+	ctx context.Context,
+	cluster *v1alpha1.TalosCluster,
+	f facts.Cluster,
+	keeper *snapshotstore.Keeper,
+) (reconcile.Result, error) {
 	s, err := p.findSnapshot(ctx, f, keeper)
 	if err != nil {
 		return p.stuck(err), nil
 	}
-	if s.Copy.Damage != "" {
-		return p.stuck(fmt.Errorf("snapshot %q is a copy of a damaged database: %s. Set spec.cancel of this operation to true, and create "+
-			"an operation that names another snapshot", s.Name, s.Copy.Damage)), nil
-	}
-	// An external file records no cluster ID. The user has assigned it to this cluster by storing it in the cluster's folder and naming it.
-	if id := meta.GetExternalName(cluster); s.ClusterID != id && !s.External {
-		return p.stuck(fmt.Errorf("snapshot %q is of the cluster with ID %q, and the keys of this one (%q) do not fit what is in it",
-			s.Name, s.ClusterID, id)), nil
+	if err := restore.CheckSnapshot(candidateOf(s), meta.GetExternalName(cluster)); err != nil {
+		return p.stuck(err), nil
 	}
 	switch whole, err := p.verified(keeper, s); {
 	case err != nil:
@@ -164,7 +165,7 @@ func (p *pass) choose(ctx context.Context, cluster *v1alpha1.TalosCluster, f fac
 }
 
 // verified reports whether a snapshot was read to its end since this process began. That can take minutes.
-func (p *pass) verified(keeper Keeper, s snapshotstore.Snapshot) (bool, error) {
+func (p *pass) verified(keeper *snapshotstore.Keeper, s snapshotstore.Snapshot) (bool, error) {
 	by := facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(p.op.GetUID()), Purpose: verifying}.String()
 	call := act.Call{Step: step.Snapshot, With: s.Name}
 	last, failure := p.background.Last(by)
@@ -187,11 +188,16 @@ const verifying = "verification"
 
 // runRestore takes the restore one step further, by the engine.
 func (p *pass) runRestore(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, clients Clients, f facts.Cluster, keeper Keeper, r restore.Restore,
+	ctx context.Context,
+	cluster *v1alpha1.TalosCluster,
+	clients wiring.Clients,
+	f facts.Cluster,
+	keeper *snapshotstore.Keeper,
+	r restore.Restore,
 	machines map[facts.MachineID]*v1alpha1.TalosMachine,
 ) (reconcile.Result, error) {
 	if r.Founder != "" {
-		r.Behind = behind(revision(ctx, clients), p.record.Restore.Revision)
+		r.Behind = restore.Lag(revision(ctx, clients), p.record.Restore.Revision)
 	}
 	id := restore.Turn(f, r)
 	if machines[id] == nil {
@@ -201,17 +207,12 @@ func (p *pass) runRestore(
 	if err != nil {
 		return p.stuck(err), nil
 	}
+	snapshot := act.Snapshot{Name: s.Name, Read: func(ctx context.Context, to io.Writer) error { return keeper.Read(ctx, s, to) }}
 	w := disruption.Work{
-		Cluster: clusterOf(p.op), Object: machines[id], Clients: clients,
-		By:   p.holder(string(p.op.Spec.Kind)),
-		Note: func(ctx context.Context, m facts.Machine) error { return p.beginAnew(ctx, m) },
-		Snapshot: act.Snapshot{
-			Name: s.Name,
-			Read: func(ctx context.Context, to io.Writer) error { return keeper.Read(ctx, s, to) },
-			Told: func(ctx context.Context, m facts.Machine) error { return p.founds(ctx, cluster, m) },
-		},
+		Cluster: clusterOf(p.op), By: p.holder(string(p.op.Spec.Kind)),
+		Inputs: act.Inputs{Object: machines[id], Clients: clients, Snapshot: snapshot},
 	}
-	o, err := p.runner.Run(ctx, w, restores{r, id, restore.QuorumLost(f)})
+	o, err := p.runner.Run(ctx, w, restores{p, cluster, r, id, restore.QuorumLost(f)})
 	if o.Reason == reasons.SavingEtcdData && err == nil {
 		return p.saveNext(ctx, cluster, clients, o.Seen, keeper, r, o.Message)
 	}
@@ -224,32 +225,20 @@ func (p *pass) runRestore(
 	return p.tellOne(machines[id].GetName(), o, err)
 }
 
-// behind says what the Kubernetes API does not show of a snapshot yet, or is empty.
-func behind(is, want int64) string {
-	switch {
-	case is < 0:
-		return "it does not answer"
-	case is < want:
-		return fmt.Sprintf("it is at revision %d, and the snapshot at %d", is, want)
-	}
-	return ""
-}
-
 // beginAnew writes down in which boot a machine is told to wipe its data.
 func (p *pass) beginAnew(ctx context.Context, m facts.Machine) error {
 	p.record.Turns = slices.DeleteFunc(p.record.Turns, func(t v1alpha1.OperationTurn) bool { return t.Machine == m.Name })
 	return p.begin(ctx, m)
 }
 
-// founds writes down which machine is told to begin etcd.
-func (p *pass) founds(ctx context.Context, cluster *v1alpha1.TalosCluster, m facts.Machine) error {
+// recordRecoveryMachine records the machine on which etcd is about to start from the snapshot.
+func (p *pass) recordRecoveryMachine(ctx context.Context, cluster *v1alpha1.TalosCluster, m facts.Machine) error {
 	live, _ := m.Live.Get()
 	boot, _ := live.BootID.Get()
-	after := cluster.DeepCopy()
-	meta.AddAnnotations(after, map[string]string{
+	err := optimistic.Annotate(ctx, p.kube, cluster, map[string]string{
 		v1alpha1.AnnotationBootstrapped: m.UUID, v1alpha1.AnnotationBootstrapBoot: boot, v1alpha1.AnnotationRestored: p.record.Restore.Snapshot,
 	})
-	if err := p.kube.Patch(ctx, after, client.MergeFromWithOptions(cluster, client.MergeFromWithOptimisticLock{})); err != nil {
+	if err != nil {
 		return fmt.Errorf("cannot write down on which machine etcd begins: %w", err)
 	}
 	p.record.Restore.Founder, p.record.Restore.BootID, p.record.Restore.At = m.Name, boot, metav1.NewTime(p.clock.Now())
@@ -258,8 +247,10 @@ func (p *pass) founds(ctx context.Context, cluster *v1alpha1.TalosCluster, m fac
 
 // restores is the verb of a restore, for the machine whose turn it is.
 type restores struct {
-	r  restore.Restore
-	id facts.MachineID
+	*pass
+	cluster *v1alpha1.TalosCluster
+	r       restore.Restore
+	id      facts.MachineID
 	// lost is true if the cluster has no quorum.
 	lost bool
 }
@@ -272,11 +263,20 @@ func (v restores) Exempt(bool) disruption.Exemption {
 	return disruption.Restore
 }
 
-// Next step of the restore.
+// Next implements disruption.Workflow. The job is for one machine, so a step for another machine waits for the next reconcile.
 func (v restores) Next(f facts.Cluster) step.Decision {
 	d := restore.Next(f, v.r)
 	if a, ok := d.(step.Act); ok && a.Machine != v.id {
 		return step.Wait{Reason: reasons.RestoringEtcd, Message: "It is another machine's turn now", Lock: step.Keep}
 	}
 	return d
+}
+
+// Record implements act.Recorder for the steps Note and Recover.
+func (v restores) Record(ctx context.Context, d step.Act, f facts.Cluster) error {
+	m, _ := f.Machine(d.Machine)
+	if d.Step == step.Recover {
+		return v.recordRecoveryMachine(ctx, v.cluster, m)
+	}
+	return v.beginAnew(ctx, m)
 }

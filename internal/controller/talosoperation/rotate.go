@@ -10,15 +10,17 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/connect"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/rotation"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
+	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
@@ -31,7 +33,7 @@ func (p *pass) rotate(ctx context.Context, cluster *v1alpha1.TalosCluster, f fac
 	if f.Gone || (p.over() && !begun) {
 		return reconcile.Result{}, p.stop(ctx)
 	}
-	clients, err := p.open(ctx, cluster)
+	clients, err := p.open(ctx, cluster, false)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
@@ -62,9 +64,9 @@ func (p *pass) rotate(ctx context.Context, cluster *v1alpha1.TalosCluster, f fac
 }
 
 // rotation is how far it is.
-func (p *pass) rotation(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, c Clients) rotation.Rotation {
+func (p *pass) rotation(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, c wiring.Clients) rotation.Rotation {
 	r := rotation.Rotation{Of: string(p.op.Spec.Authority), Stopped: p.over(), Given: c.GivenCredentials()}
-	r.Missing, r.Progress = probeMachines(ctx, f, c)
+	r.Missing, r.Progress = survey.ProbeRotation(ctx, f, c, func(address string) survey.RotationMachine { return c.Machine(address) })
 	switch is := c.Bundle().Rotation(); {
 	case is == nil:
 		r.Ended = p.record.Replaces != "" && p.record.Replaces != fingerprint(c.Bundle(), p.op.Spec.Authority)
@@ -110,11 +112,7 @@ func (p *pass) notePhase(ctx context.Context, cluster *v1alpha1.TalosCluster, r 
 	if cluster.GetAnnotations()[v1alpha1.AnnotationRotation] == phase {
 		return true, nil
 	}
-	after := cluster.DeepCopy()
-	if meta.AddAnnotations(after, map[string]string{v1alpha1.AnnotationRotation: phase}); phase == "" {
-		meta.RemoveAnnotations(after, v1alpha1.AnnotationRotation)
-	}
-	if err := p.kube.Patch(ctx, after, client.MergeFromWithOptions(cluster, client.MergeFromWithOptimisticLock{})); err != nil {
+	if err := optimistic.Annotate(ctx, p.kube, cluster, map[string]string{v1alpha1.AnnotationRotation: phase}); err != nil {
 		return false, fmt.Errorf("cannot write down the phase of the rotation on TalosCluster %q: %w", cluster.GetName(), err)
 	}
 	return false, nil
@@ -122,29 +120,13 @@ func (p *pass) notePhase(ctx context.Context, cluster *v1alpha1.TalosCluster, r 
 
 // runRotation writes the next phase down under the lock, if it is time for that.
 func (p *pass) runRotation(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, clients Clients, r rotation.Rotation,
+	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, clients wiring.Clients, r rotation.Rotation,
 ) (reconcile.Result, error) {
-	machines, all := &v1alpha1.TalosMachineList{}, rotation.Targets(f)
-	if err := p.kube.List(ctx, machines, client.InNamespace(p.op.GetNamespace())); err != nil {
-		return reconcile.Result{}, fmt.Errorf("cannot list the TalosMachines of namespace %q: %w", p.op.GetNamespace(), err)
-	}
-	verb := &rotates{r: r}
-	w := disruption.Work{
-		Cluster: clusterOf(p.op), Clients: clients,
-		Rotate: func(ctx context.Context) error {
-			return p.nextPhase(ctx, cluster, clients.Bundle(), verb.repeatsAccept)
-		},
-		By: p.holder(string(p.op.Spec.Kind)),
-	}
-	for i := range machines.Items {
-		if len(all) > 0 && facts.MachineID(machines.Items[i].GetUID()) == all[0].ID {
-			w.Object = &machines.Items[i]
-		}
-	}
-	if w.Object == nil {
+	if len(rotation.Targets(f)) == 0 {
 		return p.stuck(errors.New("the cluster has no machine")), nil
 	}
-	o, err := p.runner.Run(ctx, w, verb)
+	w := disruption.Work{Cluster: clusterOf(p.op), By: p.holder(string(p.op.Spec.Kind)), Inputs: act.Inputs{Clients: clients}}
+	o, err := p.runner.Run(ctx, w, rotates{p, cluster, clients.Bundle(), r})
 	if o.Result == step.Finished && err == nil {
 		if !r.Ended {
 			return reconcile.Result{}, p.stop(ctx)
@@ -172,29 +154,34 @@ func (p *pass) nextPhase(ctx context.Context, cluster *v1alpha1.TalosCluster, ju
 	if err != nil {
 		return err
 	}
-	if err := p.kube.Patch(ctx, after, client.MergeFromWithOptions(s, client.MergeFromWithOptimisticLock{})); err != nil {
+	if err := optimistic.Patch(ctx, p.kube, s, after); err != nil {
 		return fmt.Errorf("cannot write the next phase into the PKI Secret %q: %w", nn.Name, err)
 	}
 	return nil
 }
 
-// rotates is the verb of a rotation.
+// rotates is the workflow of a CA rotation.
 type rotates struct {
-	r rotation.Rotation
-	// repeatsAccept is true if the latest decision returns the rotation to phase Accept.
-	repeatsAccept bool
+	*pass
+	cluster *v1alpha1.TalosCluster
+	// bundle is the PKI that the machines were checked against.
+	bundle *machineconfig.Bundle
+	r      rotation.Rotation
 }
 
-// Exempt is a rotation that has begun.
-func (v *rotates) Exempt(bool) disruption.Exemption {
+// Exempt implements disruption.Workflow.
+func (v rotates) Exempt(bool) disruption.Exemption {
 	if v.r.Phase != "" {
 		return disruption.Underway
 	}
 	return disruption.NotExempt
 }
 
-// Next step of the rotation.
-func (v *rotates) Next(f facts.Cluster) step.Decision {
-	_, v.repeatsAccept = rotation.NeedsAcceptAgain(f, v.r)
-	return rotation.Next(f, v.r)
+// Next implements disruption.Workflow.
+func (v rotates) Next(f facts.Cluster) step.Decision { return rotation.Next(f, v.r) }
+
+// Record implements act.Recorder for the step Rotate.
+func (v rotates) Record(ctx context.Context, _ step.Act, f facts.Cluster) error {
+	_, repeatAccept := rotation.NeedsAcceptAgain(f, v.r)
+	return v.nextPhase(ctx, v.cluster, v.bundle, repeatAccept)
 }

@@ -54,7 +54,7 @@ func (w *world) takeOn() {
 	for _, m := range w.declared() {
 		if is := &m.Status.AtProvider.Config; is.Rotation != c.GetAnnotations()[v1alpha1.AnnotationRotation] {
 			is.Rotation = c.GetAnnotations()[v1alpha1.AnnotationRotation]
-			data := w.render(clients{w}.Bundle(), m.GetName())
+			data := w.render(clients{w: w}.Bundle(), m.GetName())
 			w.Machine(m.GetName()).Active, w.Machine(m.GetName()).Persistent = data, data
 			w.elsewhere(func() { w.must(w.mgmt.Status().Update(context.Background(), &m)) })
 			return
@@ -80,7 +80,7 @@ func (w *world) rotated() []machineconfig.RotationPhase {
 	w.t.Helper()
 	var phases []machineconfig.RotationPhase
 	w.until("it is over", func(op *v1alpha1.TalosOperation) bool {
-		if r := (clients{w}).Bundle().Rotation(); r != nil && !slices.Contains(phases, r.Phase) {
+		if r := (clients{w: w}).Bundle().Rotation(); r != nil && !slices.Contains(phases, r.Phase) {
 			phases = append(phases, r.Phase)
 		}
 		w.takeOn()
@@ -97,7 +97,7 @@ func TestRotationWaits(t *testing.T) {
 	for range 5 {
 		w.pass()
 	}
-	if r, plan := (clients{w}).Bundle().Rotation(), w.operation().Status.Plan; r != nil || plan.Reason != reasons.MachineUnreachable {
+	if r, plan := (clients{w: w}).Bundle().Rotation(), w.operation().Status.Plan; r != nil || plan.Reason != reasons.MachineUnreachable {
 		t.Errorf("it has begun: %v; it plans %+v", r, plan)
 	}
 	w.change(func(op *v1alpha1.TalosOperation) { op.Spec.Cancel = true })
@@ -115,16 +115,16 @@ func TestRotationWaits(t *testing.T) {
 func TestRotationGoesOn(t *testing.T) {
 	w := newWorld(t, 3, rotatesCA("Talos"))
 	before, _ := withPKI(t, w)
-	w.until("it has begun", func(*v1alpha1.TalosOperation) bool { return (clients{w}).Bundle().Rotation() != nil })
+	w.until("it has begun", func(*v1alpha1.TalosOperation) bool { return (clients{w: w}).Bundle().Rotation() != nil })
 	w.change(func(op *v1alpha1.TalosOperation) { op.Spec.Cancel = true })
 	for range 3 {
 		w.pass()
 	}
-	if r := (clients{w}).Bundle().Rotation(); r.Phase != machineconfig.RotationAccept {
+	if r := (clients{w: w}).Bundle().Rotation(); r.Phase != machineconfig.RotationAccept {
 		t.Errorf("no machine has taken it on, and it is a %v", r)
 	}
 	w.rotated()
-	if b := (clients{w}).Bundle(); bytes.Equal(b.OSCA(), before) || b.Rotation() != nil {
+	if b := (clients{w: w}).Bundle(); bytes.Equal(b.OSCA(), before) || b.Rotation() != nil {
 		t.Errorf("it ended as %v", b.Rotation())
 	}
 }
@@ -175,7 +175,7 @@ func TestRotationWaitsForEveryDisk(t *testing.T) {
 			t.Run(name+"/"+string(phase), func(t *testing.T) {
 				w := newWorld(t, 1, rotatesCA("Talos"))
 				oldCA, _ := withPKI(t, w)
-				original := w.render(clients{w}.Bundle(), "w-1")
+				original := w.render(clients{w: w}.Bundle(), "w-1")
 				w.reachPhase(phase)
 				m := w.Machine("w-1")
 				applied, uuid := m.Active, m.UUID
@@ -183,7 +183,7 @@ func TestRotationWaitsForEveryDisk(t *testing.T) {
 				for range 5 {
 					w.pass()
 				}
-				b, message := clients{w}.Bundle(), w.operation().Status.Message
+				b, message := clients{w: w}.Bundle(), w.operation().Status.Message
 				if b.Rotation().Label() != "Talos/"+string(phase) || !bytes.Contains(b.OSCA(), oldCA) || !strings.Contains(message, tc.want) {
 					t.Fatalf("the PKI is in %q and the message is %q, want phase %s and %q", b.Rotation().Label(), message, phase, tc.want)
 				}
@@ -201,7 +201,7 @@ func inheritsDrop(t *testing.T) ordeal {
 	t.Helper()
 	w := newWorld(t, 1, rotatesCA("Talos"))
 	withPKI(t, w)
-	original := w.render(clients{w}.Bundle(), "w-1")
+	original := w.render(clients{w: w}.Bundle(), "w-1")
 	w.reachPhase(machineconfig.RotationDrop)
 	pki := &corev1.Secret{}
 	w.must(w.mgmt.Get(t.Context(), types.NamespacedName{Namespace: namespace, Name: connect.PKISecretName(clusterName)}, pki))
@@ -211,12 +211,12 @@ func inheritsDrop(t *testing.T) ordeal {
 		m.Persistent = original
 		m.PowerCycle()
 	}
-	newCA := clients{w}.Bundle().Rotation().CA.Crt
+	newCA := clients{w: w}.Bundle().Rotation().CA.Crt
 	w.Writes = nil
 
 	var phases []string
 	follow := func() {
-		r := clients{w}.Bundle().Rotation()
+		r := clients{w: w}.Bundle().Rotation()
 		phases = slices.Compact(append(phases, r.Label()))
 		if r != nil && !r.IsUnverified() {
 			w.takeOn()
@@ -226,7 +226,7 @@ func inheritsDrop(t *testing.T) ordeal {
 		if diff := cmp.Diff([]string{"Talos/Swap", "Talos/Accept", "Talos/Swap", "Talos/Drop", ""}, phases); diff != "" {
 			t.Errorf("phases: -want, +got:\n%s", diff)
 		}
-		if !bytes.Equal(clients{w}.Bundle().OSCA(), newCA) {
+		if !bytes.Equal(clients{w: w}.Bundle().OSCA(), newCA) {
 			t.Error("the rotation did not end with the CA that it started with")
 		}
 	}}

@@ -5,13 +5,9 @@ package talosoperation
 import (
 	"context"
 	"fmt"
-	"time"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/controller"
-	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/clock"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -19,73 +15,29 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/act"
-	"github.com/maesh/provider-ichor/internal/disruption"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
-	"github.com/maesh/provider-ichor/internal/kube/shard"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 const name = "talosoperation." + v1alpha1.Group
 
-// Clients open the machines of one cluster.
-type Clients interface {
-	act.Clients
-	// Drain is what a drain may do where a machine does not say.
-	Drain() v1alpha1.MachineDrain
-	// Bundle is the PKI of the cluster; nil if the provider does not have it.
-	Bundle() *machineconfig.Bundle
-	// GivenCredentials reports whether machines are reached with credentials that a person gave.
-	GivenCredentials() bool
-	// TakenOn returns an error unless a machine has taken on the phase of the rotation that the PKI is in.
-	TakenOn(ctx context.Context, machine string) error
-}
-
-// An Opener opens clusters.
-type Opener func(ctx context.Context, cluster *v1alpha1.TalosCluster) (Clients, error)
-
-// Options of the controller.
-type Options struct {
-	controller.Options
-
-	// Shard is the clusters that this replica works on.
-	Shard shard.Shard
-	// Pace of all controllers.
-	Pace *ratelimit.Pace
-	// Clock of everything that takes the time.
-	Clock clock.PassiveClock
-	// Wait is how long a pass that waits is put off; requeue.Interval if it is not positive.
-	Wait time.Duration
-	// Survey reads what is decided on.
-	Survey disruption.Surveyor
-	// Locks of clusters.
-	Locks *disruption.Locker
-	// Open clusters.
-	Open Opener
-	// Snapshots opens what keeps the snapshots of a cluster.
-	Snapshots func(ctx context.Context, cluster *v1alpha1.TalosCluster) (Keeper, error)
-}
-
 // Setup adds a controller that carries out TalosOperations.
-func Setup(mgr ctrl.Manager, o Options) error {
-	background := act.NewBackground()
-	if err := mgr.Add(background); err != nil {
-		return fmt.Errorf("cannot add a runnable of the controller of %s: %w", v1alpha1.TalosOperationKind, err)
+func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
+	engine, err := wiring.NewEngine(mgr, mgr.GetClient(), o, d)
+	if err != nil {
+		return err
 	}
 	if err := mgr.Add(farewell{reader: mgr.GetAPIReader(), kube: mgr.GetClient(), clock: o.Clock, shard: o.Shard}); err != nil {
 		return fmt.Errorf("cannot add a runnable of the controller of %s: %w", v1alpha1.TalosOperationKind, err)
 	}
-	o.Shard.Leaving(func(of client.Object) bool { return background.Leave(string(of.GetUID())) })
+	o.Shard.Leaving(func(of client.Object) bool { return engine.Background.Leave(string(of.GetUID())) })
 	r := &reconciler{
-		kube: mgr.GetClient(), reader: mgr.GetAPIReader(), survey: o.Survey, clock: o.Clock, open: o.Open,
-		snapshots: o.Snapshots, background: background,
-		wait: requeue.NewHints(o.Wait).Interval(), locks: o.Locks,
-		runner: disruption.NewRunner(o.Locks, o.Survey, act.New(mgr.GetClient(), o.Clock, background)),
-		// Crossplane grants providers core events, not those of events.k8s.io.
-		events: requeue.NewRecorder(event.NewAPIRecorder(mgr.GetEventRecorderFor(name)), o.Clock), //nolint:staticcheck // See above.
+		kube: mgr.GetClient(), reader: mgr.GetAPIReader(), survey: d.Survey, cache: d.Survey.Cache(), locks: d.Locks, open: d.Open,
+		snapshots: d.Snapshots, runner: engine.Runner, background: engine.Background,
+		clock: o.Clock, wait: requeue.NewHints(o.Wait).Interval(), events: wiring.NewRecorder(mgr, o, name),
 	}
-	err := ctrl.NewControllerManagedBy(mgr).
+	err = ctrl.NewControllerManagedBy(mgr).
 		Named(name).
 		WithOptions(o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosOperation{}, o.ForControllerRuntime())).
 		For(&v1alpha1.TalosOperation{}, builder.WithPredicates(resource.DesiredStateChanged())).

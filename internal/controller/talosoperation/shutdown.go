@@ -6,14 +6,13 @@ import (
 	"fmt"
 	"time"
 
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/kube/conditions"
 	"github.com/maesh/provider-ichor/internal/kube/shard"
 )
 
@@ -56,11 +55,8 @@ func (f farewell) Start(ctx context.Context) error {
 func (f farewell) pause(ctx context.Context, op *v1alpha1.TalosOperation) error {
 	const message = "The provider was stopped. This goes on by itself when it runs again"
 	op.Status.Phase, op.Status.Message = v1alpha1.OperationPaused, message
-	c := xpv2.Condition{
-		Type: v1alpha1.TypePaused, Status: corev1.ConditionTrue, Reason: reasons.ShuttingDown, Message: message,
-		LastTransitionTime: metav1.NewTime(f.clock.Now()),
-	}
-	op.Status.SetConditions(c.WithObservedGeneration(op.GetGeneration()))
+	paused := conditions.New(v1alpha1.TypePaused, corev1.ConditionTrue, reasons.ShuttingDown, message)
+	op.Status.SetConditions(conditions.Stamp(paused, op, f.clock.Now()))
 	if err := client.IgnoreNotFound(f.kube.Status().Update(ctx, op)); err != nil {
 		return fmt.Errorf("cannot write the status of TalosOperation %q: %w", op.GetName(), err)
 	}

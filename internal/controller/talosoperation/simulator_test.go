@@ -29,6 +29,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/connect"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
@@ -119,10 +120,20 @@ func newSimulation(t *testing.T) *simulation {
 	surveyor, locks := survey.New(mgmt, connector, now), disruption.NewLocker(clusterlock.New(mgmt, mgmt, now), mgmt)
 	keeper := snapshotstore.NewKeeper(snapshotstore.Directory(t.TempDir()), clusterName, snapshotstore.Keys{})
 	s.reconciler = &reconciler{
-		kube: mgmt, reader: mgmt, survey: surveyor, clock: now, events: event.NewNopRecorder(), wait: time.Second, locks: locks,
-		runner: disruption.NewRunner(locks, surveyor, act.New(mgmt, now, background)), background: background,
-		snapshots: func(context.Context, *v1alpha1.TalosCluster) (Keeper, error) { return keeper, nil },
-		open:      func(context.Context, *v1alpha1.TalosCluster) (Clients, error) { return simulatedClients{s: s}, nil },
+		kube:       mgmt,
+		reader:     mgmt,
+		survey:     surveyor,
+		cache:      surveyor.Cache(),
+		clock:      now,
+		events:     event.NewNopRecorder(),
+		wait:       time.Second,
+		locks:      locks,
+		runner:     disruption.NewRunner(locks, surveyor, surveyor.Cache(), act.New(mgmt, now, background)),
+		background: background,
+		snapshots:  func(context.Context, *v1alpha1.TalosCluster) (*snapshotstore.Keeper, error) { return keeper, nil },
+		open: func(context.Context, *v1alpha1.TalosCluster, bool) (wiring.Clients, error) {
+			return simulatedClients{s: s}, nil
+		},
 	}
 	return s
 }
@@ -219,7 +230,7 @@ func (s *simulation) operate(name string, spec v1alpha1.TalosOperationSpec) {
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, UID: types.UID(name), CreationTimestamp: metav1.Now()}, Spec: spec,
 	}
 	s.must(s.kube.Create(s.t.Context(), op))
-	s.survey.Changed(clusterOf(op)) // The cached survey may predate the outage.
+	s.cache.Invalidate(clusterOf(op)) // The cached survey may predate the outage.
 	last := ""
 	s.await(name+" has ended", func(ctx context.Context) error {
 		_, err := s.Reconcile(ctx, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(op)})

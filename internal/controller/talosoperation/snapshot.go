@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"slices"
 	"strconv"
@@ -12,27 +11,18 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/operation"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 )
-
-// A Keeper keeps the snapshots of one cluster. *snapshotstore.Keeper satisfies it.
-type Keeper interface {
-	Take(ctx context.Context, s snapshotstore.Snapshot, read func(ctx context.Context, to io.Writer) error) (snapshotstore.Snapshot, error)
-	Get(ctx context.Context, name string) (snapshotstore.Snapshot, error)
-	List(ctx context.Context) ([]snapshotstore.Snapshot, error)
-	Copies(ctx context.Context, savedBy string) ([]snapshotstore.Snapshot, error)
-	Read(ctx context.Context, s snapshotstore.Snapshot, to io.Writer) error
-	Prune(ctx context.Context, keep int) error
-}
 
 // snapshotName is the same in each pass, so that the store tells whether the snapshot of this operation was kept: a process may end right
 // after that.
@@ -58,7 +48,7 @@ func (p *pass) snapshot(ctx context.Context, cluster *v1alpha1.TalosCluster, f f
 
 // taken is the snapshot that this operation takes, once the store has it. It is nil until then.
 func (p *pass) taken(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper Keeper,
+	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper *snapshotstore.Keeper,
 ) (*snapshotstore.Snapshot, reconcile.Result, error) {
 	s, err := keeper.Get(ctx, snapshotName(p.op))
 	by := facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(p.op.GetUID()), Purpose: string(step.Snapshot)}.String()
@@ -97,14 +87,14 @@ func (p *pass) noteFailedSource(ctx context.Context, machine string) error {
 
 // take begins to take the snapshot, which can take minutes.
 func (p *pass) take(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper Keeper, by string,
+	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper *snapshotstore.Keeper, by string,
 ) (reconcile.Result, error) {
 	m, refusal := operation.Source(f, p.record.FailedSources...)
 	if refusal != nil {
 		p.blocked(refusal)
 		return reconcile.Result{RequeueAfter: p.wait}, nil
 	}
-	clients, err := p.open(ctx, cluster)
+	clients, err := p.open(ctx, cluster, false)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
@@ -125,7 +115,7 @@ func (p *pass) take(
 
 // revision that etcd is at, as the Kubernetes API tells it; negative if that does not answer. Whoever restores a snapshot sees by it that
 // etcd has what it had.
-func revision(ctx context.Context, c Clients) int64 {
+func revision(ctx context.Context, c wiring.Clients) int64 {
 	kube, err := c.Kubernetes()
 	if err != nil {
 		return -1
@@ -139,7 +129,7 @@ func revision(ctx context.Context, c Clients) int64 {
 }
 
 // kept writes down which snapshot there is. That older ones cannot be deleted keeps nobody from taking the next one.
-func (p *pass) kept(ctx context.Context, cluster *v1alpha1.TalosCluster, keeper Keeper, s snapshotstore.Snapshot) error {
+func (p *pass) kept(ctx context.Context, cluster *v1alpha1.TalosCluster, keeper *snapshotstore.Keeper, s snapshotstore.Snapshot) error {
 	o := v1alpha1.SnapshotObservation{
 		Name: s.Name, TakenAt: metav1.NewTime(s.TakenAt), Machine: s.Machine, Revision: s.Revision, Size: s.Size, SHA256: s.SHA256,
 	}
@@ -149,7 +139,7 @@ func (p *pass) kept(ctx context.Context, cluster *v1alpha1.TalosCluster, keeper 
 		if err := after.SetLastSnapshot(o); err != nil {
 			return err
 		}
-		if err := p.kube.Patch(ctx, after, client.MergeFromWithOptions(cluster, client.MergeFromWithOptimisticLock{})); err != nil {
+		if err := optimistic.Patch(ctx, p.kube, cluster, after); err != nil {
 			return fmt.Errorf("cannot write down that a snapshot of TalosCluster %q was kept: %w", cluster.GetName(), err)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/snapshotstore"
 )
 
 func snapshots(keep int) v1alpha1.TalosOperationSpec {
@@ -70,5 +69,3 @@ func TestSnapshotCutOff(t *testing.T) {
 	w.Machine("cp-2").CutsOff = false
 	w.until("it is over", w.is(v1alpha1.OperationSucceeded))
 }
-
-var _ Keeper = &snapshotstore.Keeper{}

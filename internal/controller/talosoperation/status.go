@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -22,6 +21,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/operation"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/kube/conditions"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 )
 
@@ -128,8 +128,7 @@ func (p *pass) tell(all ...report) reconcile.Result {
 
 // mark a condition of the generation that was looked at.
 func (p *pass) mark(t xpv2.ConditionType, status corev1.ConditionStatus, reason xpv2.ConditionReason, message string) {
-	c := xpv2.Condition{Type: t, Status: status, LastTransitionTime: metav1.NewTime(p.clock.Now()), Reason: reason, Message: message}
-	p.op.Status.SetConditions(c.WithObservedGeneration(p.op.GetGeneration()))
+	p.op.Status.SetConditions(conditions.Stamp(conditions.New(t, status, reason, message), p.op, p.clock.Now()))
 }
 
 // planned shows whether the operation may begin, or go on with its next machine.

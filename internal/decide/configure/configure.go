@@ -36,14 +36,14 @@ func Next(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 	}
 	h := change{Reboot: reboot.Reboot{Target: step.Look(f, m), For: " for its new configuration", Recent: c.Recent}, c: c}
 	h.NodeBefore = c.requiredReadiness()
-	if c.Talos != "" {
-		h.For = " into " + c.Talos
+	if c.IsUpgrade() {
+		h.For = " into Talos " + c.Upgrade.Version
 	}
-	if c.WithReboot {
+	if c.Upgrade.WithReboot {
 		h.By = step.UpgradeTalos
 	}
 	if c.Withdrawn { // A rollback switches to the other boot entry, which is the running version.
-		h.By, h.For = step.Rollback, " into its current version, because the spec no longer has "+c.Last.Talos
+		h.By, h.For = step.Rollback, " into its current version, because the spec no longer has Talos "+c.Last.Talos
 	}
 	if c.Underway {
 		h.Correct = c.correct(m.Role)
@@ -71,7 +71,7 @@ func Turn(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 	node, _ := m.Node.Get()
 	goes := f.Teardown || m.Deleting || m.Removed || !m.Approved
 	begun := c.Underway || c.Last.Open() || m.Config.Given || node.Ours
-	if s := Verdict(c); !ok || goes || begun || c.IsUnbootable() || (s != Drifted && s != NeedsReboot) || guard.Identity(f, t) != nil {
+	if !ok || goes || begun || c.IsUnbootable() || !c.IsPending() || guard.Identity(f, t) != nil {
 		return nil
 	}
 	h := change{Reboot: reboot.Reboot{Target: step.Look(f, m)}, c: c}
@@ -81,8 +81,8 @@ func Turn(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 // correct says what a person can do if a machine does not work with its last change, as the end of a sentence.
 func (c Config) correct(r facts.Role) string {
 	switch {
-	case c.Last.Talos != "" && c.Last.Open():
-		return fmt.Sprintf(". If it does not work with %s, turn it back: talosctl rollback%s. "+
+	case c.Last.IsOpenUpgrade():
+		return fmt.Sprintf(". If it does not work with Talos %s, turn it back: talosctl rollback%s. "+
 			"No other machine is changed before that", c.Last.Talos, exceptLast(r))
 	case c.Trying:
 		return correctConfig + ". If it does not work in a few minutes, it goes back to its earlier configuration by itself"
@@ -150,7 +150,7 @@ func (h change) unknown() step.Decision {
 	now, told := h.Live.BootID.Get()
 	why := h.c.BootID.Why()
 	switch {
-	case !h.c.Active.IsKnown() || !h.c.Persistent.IsKnown():
+	case Verdict(h.c) == Unknown:
 		return h.waitForComparison(cmp.Or(h.c.Active.Why(), h.c.Persistent.Why()))
 	case known && told && read != now:
 		return h.Wait(reasons.ConfigUnknown, "%s has rebooted since its configuration was read. "+
@@ -171,9 +171,9 @@ func (h change) waitForComparison(cause string) step.Decision {
 // silent is a machine that does not answer: one that we rebooted, one that a change has cut off, or any other.
 func (h change) silent() step.Decision {
 	node, _ := h.Machine.Node.Get()
-	if h.c.Last.Talos != "" && h.c.Last.Open() && (node.Ours || h.c.Underway) {
+	if h.c.Last.IsOpenUpgrade() && (node.Ours || h.c.Underway) {
 		// What is chosen in a boot menu counts for one boot, and the next installation would take the place of the version that works.
-		return h.Wait(reboot.WaitingForReboot, "%s was rebooted into %s and does not answer yet (%s). Waiting until it is back. "+
+		return h.Wait(reboot.WaitingForReboot, "%s was rebooted into Talos %s and does not answer yet (%s). Waiting until it is back. "+
 			"If it does not come back, see its console, choose the earlier version in its boot menu, and keep that with talosctl rollback%s. "+
 			"No other machine is changed before that",
 			h.Machine.Name, h.c.Last.Talos, h.Machine.Live.Why(), exceptLast(h.Machine.Role))
@@ -204,7 +204,7 @@ func (h change) turn() step.Decision {
 	if (h.c.Last.Open() || h.Machine.Config.Given) && (h.c.Underway || node.Ours) {
 		return nil
 	}
-	wait, ok := rollout.Turn(h.Target, h.c.Change).(step.Wait)
+	wait, ok := rollout.Turn(h.Target, h.c.ID()).(step.Wait)
 	if !ok {
 		return nil
 	}
@@ -229,7 +229,7 @@ func (h change) postpone() step.Decision {
 
 // givenBack reports whether the machine waits for its next turn, because it could not be drained.
 func (h change) givenBack() bool {
-	return h.c.Last.Postponed && (h.verdict() == Staged || (h.c.Drain && h.c.Last.Change == h.c.Change))
+	return h.c.Last.Postponed && (h.verdict() == Staged || (h.c.Drain && h.c.Last.Change == h.c.ID()))
 }
 
 // nextTurn of a machine that was given back begins as the first one did.
@@ -237,7 +237,7 @@ func (h change) nextTurn() step.Decision {
 	if !h.givenBack() {
 		return nil
 	}
-	if wait, ok := rollout.Turn(h.Target, h.c.Change).(step.Wait); ok {
+	if wait, ok := rollout.Turn(h.Target, h.c.ID()).(step.Wait); ok {
 		wait.Message = fmt.Sprintf("%s could not be drained in time and was given back. It has its next turn after the others. %s",
 			h.Machine.Name, wait.Message)
 		return wait
@@ -249,7 +249,7 @@ func (h change) nextTurn() step.Decision {
 // reboot for any other reason would boot it. Another minor version of Kubernetes ends with a reboot's worth of downtime in any case.
 func (h change) allowed() step.Decision {
 	judge := guard.Change
-	if h.c.Talos != "" || h.c.Drain || h.c.OneWay {
+	if h.c.IsUpgrade() || h.c.Drain || h.c.isOneWay() {
 		judge = guard.Reboot
 	}
 	if refusal := judge(h.Cluster, h.Machine.ID); refusal != nil {
@@ -263,7 +263,7 @@ func (h change) allowed() step.Decision {
 func (h change) save() step.Decision {
 	node, _ := h.Machine.Node.Get()
 	only := h.Cluster.ApprovedControlPlanes() == 1 && h.Cluster.Pace.AcceptDowntime && h.verdict() != Drifted
-	if !h.c.Saves || h.Machine.Role != facts.ControlPlane || (!only && !h.c.OneWay) || etcd.Fails(h.Cluster, h.Machine) || node.Ours ||
+	if !h.c.Saves || h.Machine.Role != facts.ControlPlane || (!only && !h.c.isOneWay()) || etcd.Fails(h.Cluster, h.Machine) || node.Ours ||
 		h.Cluster.TakenAt.Sub(h.Cluster.Saved) < facts.SavedFor {
 		return nil
 	}
@@ -273,27 +273,28 @@ func (h change) save() step.Decision {
 // checkWithdrawn refuses to restart a machine for a withdrawn upgrade if its default boot entry is unknown. A reboot and a rollback could
 // both boot another version then.
 func (h change) checkWithdrawn() step.Decision {
-	if !h.c.Withdrawn || h.c.Installed {
+	if !h.c.Withdrawn || h.c.Upgrade.IsDefaultBoot {
 		return nil
 	}
 	return step.Refuse{Refusal: guard.Refuse(reasons.Upgrading,
 		"Restore that version in the spec to finish the upgrade. A Rollback operation can undo it afterwards",
-		"%s may have %s installed for its next boot, and the spec no longer has that version. The provider does not restart the machine",
-		h.Machine.Name, h.c.Talos)}
+		"%s may have Talos %s installed for its next boot, and the spec no longer has that version. The provider does not restart the machine",
+		h.Machine.Name, h.c.Upgrade.Version)}
 }
 
 // fellBack writes down that the machine did not boot another Talos: its boot loader has the earlier one run again, without a word.
 func (h change) fellBack() step.Decision {
-	if !h.c.FellBack {
+	if !h.c.Upgrade.FellBack {
 		return nil
 	}
-	return h.Act(step.GiveUp, "%s did not work with %s, and went back to the version that it ran before", h.Machine.Name, h.c.Talos)
+	return h.Act(step.GiveUp, "%s did not work with Talos %s, and went back to the version that it ran before",
+		h.Machine.Name, h.c.Upgrade.Version)
 }
 
 // upgraded has a machine that runs another Talos since its last change show that it works, before it is given another configuration. One
 // that takes too long may need just that.
 func (h change) upgraded() step.Decision {
-	if h.c.Talos != "" || h.c.Last.Talos == "" || !h.c.Last.Open() {
+	if h.c.IsUpgrade() || !h.c.Last.IsOpenUpgrade() {
 		return nil
 	}
 	d := step.First(h.Back, h.confirm)
@@ -307,7 +308,7 @@ func (h change) upgraded() step.Decision {
 // another one it would go back to that one, and not to what has worked.
 func (h change) takeBack() step.Decision {
 	switch {
-	case h.c.Last.Change == h.c.Change:
+	case h.c.IsUpgrade(), h.c.Last.Change == h.c.Change:
 		return nil
 	case !h.c.Tentative:
 		return h.awaitRevert()
@@ -339,7 +340,7 @@ func (h change) drained() step.Decision {
 
 // begin the time that the machine has to be drained.
 func (h change) begin() step.Decision {
-	if h.c.Last.Change == h.c.Change && h.c.Last.Open() {
+	if h.c.Last.Change == h.c.ID() && h.c.Last.Open() {
 		return nil
 	}
 	return h.Act(step.Begin, "Draining %s for another version of its kubelet", h.Machine.Name)
@@ -348,14 +349,14 @@ func (h change) begin() step.Decision {
 // reverted writes down that the machine has its earlier configuration again. Within the time of the try it cannot have gone back: then the
 // declared one never got there.
 func (h change) reverted() step.Decision {
-	if h.c.Last.Change != h.c.Change || !h.c.Last.Open() || h.c.Trying || h.c.Last.Begun {
+	if h.c.Last.Change != h.c.ID() || !h.c.Last.Open() || h.c.Trying || h.c.Last.Begun {
 		return nil
 	}
 	return h.Act(step.GiveUp, "%s did not work with %s, and went back to its earlier configuration", h.Machine.Name, h.c.Last.With)
 }
 
 func (h change) refuse() step.Decision {
-	if h.c.Talos != "" {
+	if h.c.IsUpgrade() {
 		return h.refuseTalos()
 	}
 	return step.Refuse{Refusal: guard.Refuse(reasons.Reverted,
@@ -370,12 +371,14 @@ func (h change) refuseTalos() step.Decision {
 		return step.Refuse{Refusal: guard.Refuse(reasons.RolledBack,
 			"If its configuration is the cause, correct the declaration, and this goes on by itself. If not, see talosctl dmesg for what else "+
 				"the installer said, and correct that. Then, "+tryAgain+". Or declare another version",
-			"%s does not install %s: %s. It runs on as it was. No other machine is upgraded", h.Machine.Name, h.c.Talos, h.c.Last.Why)}
+			"%s does not install Talos %s: %s. It runs on as it was. No other machine is upgraded",
+			h.Machine.Name, h.c.Upgrade.Version, h.c.Last.Why)}
 	}
 	return step.Refuse{Refusal: guard.Refuse(reasons.RolledBack,
 		"See why on its console, or in what it wrote then: talosctl read /var/log/kernel.log. Correct that. Then, "+tryAgain+
 			". Or declare a newer version",
-		"%s did not work with %s, and went back to the version that it ran before. No other machine is upgraded", h.Machine.Name, h.c.Talos)}
+		"%s did not work with Talos %s, and went back to the version that it ran before. No other machine is upgraded",
+		h.Machine.Name, h.c.Upgrade.Version)}
 }
 
 const tryAgain = "to try the same again, give the annotation ichor.maesh.dev/retry a new value, such as the date"
@@ -386,13 +389,13 @@ func (h change) confirm() step.Decision {
 		return nil
 	}
 	if h.c.Withdrawn && h.Live.TalosVersion.IsKnown() { // Otherwise the machine may have booted the new version.
-		return h.Act(step.Discard, "The upgrade of %s to %s is cancelled", h.Machine.Name, h.c.Last.Talos)
+		return h.Act(step.Discard, "The upgrade of %s to Talos %s is cancelled", h.Machine.Name, h.c.Last.Talos)
 	}
-	if h.c.Last.Talos != "" && h.c.Last.Open() {
+	if h.c.Last.IsOpenUpgrade() {
 		if !h.Live.TalosVersion.IsKnown() {
 			return h.waitForComparison("its Talos version is unknown: " + h.Live.TalosVersion.Why())
 		}
-		return h.Act(step.Confirm, "%s runs %s and works", h.Machine.Name, h.c.Last.Talos)
+		return h.Act(step.Confirm, "%s runs Talos %s and works", h.Machine.Name, h.c.Last.Talos)
 	}
 	return h.Act(step.Confirm, "%s works with the declared configuration. Keeping it", h.Machine.Name)
 }
@@ -411,8 +414,8 @@ func (h change) updateNode() step.Decision {
 // stage puts the declared configuration on disk. The only control plane can be rebooted by nobody but a person, so its
 // configuration is staged all the same: then the reboot is all that is left to do by hand.
 func (h change) stage() step.Decision {
-	if h.c.Talos != "" {
-		return h.Act(step.InstallTalos, "Installing %s on %s, beside the version that it runs", h.c.Talos, h.Machine.Name)
+	if h.c.IsUpgrade() {
+		return h.Act(step.InstallTalos, "Installing Talos %s on %s, beside the version that it runs", h.c.Upgrade.Version, h.Machine.Name)
 	}
 	if h.verdict() == Drifted {
 		return h.Act(step.Begin, "Draining %s once more", h.Machine.Name)

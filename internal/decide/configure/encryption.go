@@ -40,7 +40,7 @@ func (v Volume) conflict() string {
 // IsUnbootable reports whether the machine could not boot with the desired configuration. A pending Talos upgrade does not apply that
 // configuration, so the upgrade is not affected.
 func (c Config) IsUnbootable() bool {
-	return c.Talos == "" && slices.ContainsFunc(c.Volumes, func(v Volume) bool { return v.conflict() != "" })
+	return !c.IsUpgrade() && slices.ContainsFunc(c.Volumes, func(v Volume) bool { return v.conflict() != "" })
 }
 
 // checkBootable refuses a configuration that would make the machine unbootable. Talos accepts such a configuration and keeps running with

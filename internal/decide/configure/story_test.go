@@ -20,16 +20,14 @@ func compared(active, persistent, needsReboot facts.Known[bool]) Config {
 	return Config{BootID: boot, Active: active, Persistent: persistent, NeedsReboot: needsReboot}
 }
 
-const talos = "Talos v1.14.1"
+const talos = "v1.14.1"
 
 var lastUpgrade = Last{Change: "image", Talos: talos}
 
-// upgrade is a machine that is to run another Talos.
-func upgrade(c Config) Config {
-	c.BootID, c.Active, c.NeedsReboot, c.Talos, c.Change = boot, facts.Of(false), facts.Of(true), talos, "image"
-	if !c.Persistent.IsKnown() {
-		c.Persistent = facts.Of(false)
-	}
+// upgrade returns c as an upgrade to the Talos version of the stories.
+func upgrade(u Upgrade, c Config) Config {
+	u.Version, u.Image = talos, "image"
+	c.Kind, c.Upgrade, c.BootID = TalosUpgrade, u, boot
 	return c
 }
 
@@ -51,8 +49,8 @@ func withVolume(active bool, v Volume) Config {
 
 // configs are the configurations that stories speak of.
 var configs = map[string]Config{
-	"withdrawn":         upgrade(Config{Persistent: facts.Of(true), Last: lastUpgrade, Withdrawn: true, Installed: true}),
-	"withdrawn-unknown": upgrade(Config{Persistent: facts.Of(true), Last: lastUpgrade, Withdrawn: true}),
+	"withdrawn":         upgrade(Upgrade{Prepared: true, IsDefaultBoot: true}, Config{Last: lastUpgrade, Withdrawn: true}),
+	"withdrawn-unknown": upgrade(Upgrade{Prepared: true}, Config{Last: lastUpgrade, Withdrawn: true}),
 	"withdrawn-booted":  {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Last: lastUpgrade, Withdrawn: true},
 
 	"same":    {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true)},
@@ -120,10 +118,10 @@ var configs = map[string]Config{
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(true), NeedsReboot: facts.Of(true),
 		Change: "c1", Last: Last{Change: "c1", Postponed: true}, Underway: true,
 	},
-	"older":           upgrade(Config{}),
-	"older-at-reboot": upgrade(Config{WithReboot: true}),
+	"older":           upgrade(Upgrade{}, Config{}),
+	"older-at-reboot": upgrade(Upgrade{WithReboot: true}, Config{}),
 	"saves":           {BootID: boot, Active: facts.Of(false), Persistent: facts.Of(true), NeedsReboot: facts.Of(true), Saves: true},
-	"new-etcd":        upgrade(Config{OneWay: true, Saves: true}),
+	"new-etcd":        upgrade(Upgrade{OneWay: true}, Config{Saves: true}),
 	"new-api-server": {
 		BootID:      boot,
 		Active:      facts.Of(false),
@@ -132,13 +130,13 @@ var configs = map[string]Config{
 		OneWay:      true,
 		Saves:       true,
 	},
-	"new-etcd-unsaved":    upgrade(Config{OneWay: true}),
-	"installed":           upgrade(Config{Persistent: facts.Of(true), Last: lastUpgrade, Underway: true}),
-	"installed-at-reboot": upgrade(Config{Persistent: facts.Of(true), Last: lastUpgrade, Underway: true, WithReboot: true}),
-	"fell-back":           upgrade(Config{Last: lastUpgrade, Underway: true, FellBack: true}),
-	"rolled-back":         upgrade(Config{Last: Last{Change: "image", Talos: talos, Reverted: true}}),
+	"new-etcd-unsaved":    upgrade(Upgrade{OneWay: true}, Config{}),
+	"installed":           upgrade(Upgrade{Prepared: true}, Config{Last: lastUpgrade, Underway: true}),
+	"installed-at-reboot": upgrade(Upgrade{Prepared: true, WithReboot: true}, Config{Last: lastUpgrade, Underway: true}),
+	"fell-back":           upgrade(Upgrade{FellBack: true}, Config{Last: lastUpgrade, Underway: true}),
+	"rolled-back":         upgrade(Upgrade{}, Config{Last: Last{Change: "image", Talos: talos, Reverted: true}}),
 	"refused": upgrade(
-		Config{Last: Last{Change: "image", Talos: talos, Reverted: true, Why: "the installer ended with exit code 4: no"}},
+		Upgrade{}, Config{Last: Last{Change: "image", Talos: talos, Reverted: true, Why: "the installer ended with exit code 4: no"}},
 	),
 	"upgraded": {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Last: lastUpgrade, Underway: true},
 	"upgraded-and-drifted": {

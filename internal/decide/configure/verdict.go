@@ -2,32 +2,50 @@ package configure
 
 import "github.com/maesh/provider-ichor/internal/decide/facts"
 
-// A Config says how what a machine has compares to what is declared.
+// A Kind is the kind of change that a machine gets next.
+type Kind int
+
+// Kinds of change. Both use the same step sequence.
+const (
+	// Configuration is a change of the machine configuration, or no change.
+	Configuration Kind = iota
+	// TalosUpgrade installs a Talos version. A pending configuration change waits until the upgrade is complete.
+	TalosUpgrade
+)
+
+// An Upgrade is a Talos upgrade of one machine, and its progress.
+type Upgrade struct {
+	// Version is the target, such as v1.14.1, and Image is its installer.
+	Version, Image string
+	// Prepared is true if only the reboot is missing.
+	Prepared bool
+	// IsDefaultBoot is true if the installer is known to have made the version the default boot entry in the current boot.
+	IsDefaultBoot bool
+	// FellBack is true if the machine has booted since the installation, and still runs the previous version.
+	FellBack bool
+	// WithReboot is true if the machine can only install a version in the call that reboots it.
+	WithReboot bool
+	// OneWay is true if the previous etcd version cannot read the data of the new one.
+	OneWay bool
+}
+
+// A Config compares a machine with its spec.
 type Config struct {
-	// BootID is the boot that the machine was in when it was asked. In any other one it may have another configuration: the one
-	// that waited on its disk.
+	Kind Kind
+	// Upgrade is set if Kind is TalosUpgrade.
+	Upgrade Upgrade
+	// BootID is the boot in which the machine was read. In a later boot, it may run the configuration that was on its disk.
 	BootID facts.Known[string]
-	// Active is whether the configuration that it runs is the declared one.
+	// Active is whether the machine runs the desired configuration.
 	Active facts.Known[bool]
 	// Persistent is whether the desired configuration is proven to be on disk for the next boot. It is false if Talos does not expose the
 	// configuration on disk, so that the desired one is applied permanently and can be read back.
 	Persistent facts.Known[bool]
-	// NeedsReboot is whether the running configuration can become the declared one only with a reboot.
+	// NeedsReboot is whether the desired configuration takes effect only after a reboot.
 	NeedsReboot facts.Known[bool]
-
-	// Talos is a version that the machine is to run first, such as Talos v1.14.1; empty if it runs what is declared. Active, Persistent and
-	// Change are about that version then, and no other configuration is given to the machine before.
-	Talos string
-	// FellBack is true if the machine has booted since that version was installed, and still runs the earlier one.
-	FellBack bool
 	// Withdrawn is true if the last change is a Talos upgrade that the machine has not booted, and the spec has an older version again.
 	Withdrawn bool
-	// Installed is true if the installer is known to have made that version the default boot entry in the current boot.
-	Installed bool
-	// WithReboot is true if the machine can only install a version in the call that reboots it.
-	WithReboot bool
-
-	// OneWay is true if the machine gets an etcd or an API server that writes what the one before cannot read.
+	// OneWay is true if the configuration has an API server whose data the previous one cannot read.
 	OneWay bool
 	// Saves is true if snapshots of etcd are kept somewhere.
 	Saves bool
@@ -35,7 +53,7 @@ type Config struct {
 	// Drain is true if the machine has to be drained before the change, though it needs no reboot.
 	Drain bool
 
-	// Change is what differs, by a name that machines have in common which change in the same way; empty if nothing differs.
+	// Change identifies the configuration difference. It is the same on all machines with that difference, and empty if there is none.
 	Change string
 	// Last is the last change that the machine was given.
 	Last Last
@@ -59,6 +77,24 @@ type Config struct {
 	Recent bool
 }
 
+// IsUpgrade reports whether the next change is a Talos upgrade.
+func (c Config) IsUpgrade() bool { return c.Kind == TalosUpgrade }
+
+// ID identifies the next change in the change record and in the rollout order.
+func (c Config) ID() string {
+	if c.IsUpgrade() {
+		return c.Upgrade.Image
+	}
+	return c.Change
+}
+
+func (c Config) isOneWay() bool {
+	if c.IsUpgrade() {
+		return c.Upgrade.OneWay
+	}
+	return c.OneWay
+}
+
 // Last is what became of the last change that a machine was given.
 type Last struct {
 	// Change by its name; empty if there was none.
@@ -70,7 +106,7 @@ type Last struct {
 	Postponed bool
 	// Begun is true if the machine is drained for it, and was not given it yet.
 	Begun bool
-	// Talos is the version that the machine got by it; empty if it got another configuration.
+	// Talos is the version that the change installs, such as v1.14.1. It is empty for a configuration change.
 	Talos string
 	// With is what the machine was given by it, and which revision of that, for people.
 	With string
@@ -84,6 +120,9 @@ type Last struct {
 
 // Open reports whether it is not known yet whether the machine works with its last change.
 func (l Last) Open() bool { return l.Change != "" && !l.Kept && !l.Reverted }
+
+// IsOpenUpgrade reports whether the last change is a Talos upgrade without an outcome.
+func (l Last) IsOpenUpgrade() bool { return l.Talos != "" && l.Open() }
 
 // A State is a Config in one word.
 type State int
@@ -108,6 +147,9 @@ const (
 
 // Verdict sums up how a machine's configuration compares to the declared one.
 func Verdict(c Config) State {
+	if c.IsUpgrade() {
+		return upgradeVerdict(c)
+	}
 	active, activeKnown := c.Active.Get()
 	persistent, persistentKnown := c.Persistent.Get()
 	immediate := facts.Is(c.NeedsReboot, false)
@@ -127,3 +169,16 @@ func Verdict(c Config) State {
 	}
 	return NeedsReboot
 }
+
+func upgradeVerdict(c Config) State {
+	switch {
+	case c.Last.Reverted && c.Last.Change == c.Upgrade.Image:
+		return Reverted
+	case c.Upgrade.Prepared:
+		return Staged
+	}
+	return NeedsReboot
+}
+
+// IsPending reports whether the machine has a change that it has not received yet.
+func (c Config) IsPending() bool { return Verdict(c) == Drifted || Verdict(c) == NeedsReboot }

@@ -27,6 +27,8 @@ type Cluster struct {
 	// Name of the TalosCluster, for messages.
 	Name string
 
+	// Source is how the facts were read. Only facts from a Survey can authorize a step.
+	Source Source
 	// TakenAt is when the survey was begun.
 	TakenAt time.Time
 
@@ -54,9 +56,6 @@ type Cluster struct {
 
 	// Generation of the TalosCluster: another one for each declaration.
 	Generation int64
-
-	// Overview is true if workers were not asked, so that Live says nothing of them.
-	Overview bool
 
 	// Pace is when and how fast machines may be disturbed.
 	Pace Pace

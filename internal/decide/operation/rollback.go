@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -13,12 +14,11 @@ import (
 
 // DefaultRollbackVersion returns the version that the targets with the newest Talos version ran before their last upgrade. It undoes a
 // partial upgrade without affecting the machines that the upgrade did not reach. It is empty if that version is not known.
-// isNewer compares two Talos versions.
-func DefaultRollbackVersion(f facts.Cluster, o Operation, isNewer func(a, b string) bool) string {
+func DefaultRollbackVersion(f facts.Cluster, o Operation) string {
 	newest, previous := "", ""
 	for _, m := range o.left(f) {
 		switch runs := talosVersion(m); {
-		case newest == "", isNewer(runs, newest):
+		case newest == "", compat.Newer(runs, newest):
 			newest, previous = runs, m.Earlier.Talos
 		case runs == newest:
 			previous = cmp.Or(previous, m.Earlier.Talos)

@@ -133,7 +133,7 @@ func withFlags(o Operation, d *datadriven.TestData, f facts.Cluster) Operation {
 	o.Abandoned = d.HasArg("abandoned")
 	o.Stopped = o.Abandoned || d.HasArg("stopped")
 	if d.Cmd == "plan" && o.Down == step.Rollback && o.RollbackTo == "" {
-		o.RollbackTo = DefaultRollbackVersion(f, o, func(a, b string) bool { return a > b })
+		o.RollbackTo = DefaultRollbackVersion(f, o)
 	}
 	return o
 }
@@ -170,6 +170,29 @@ func TestSteps(t *testing.T) {
 		}
 		if got := strings.Join(o.Steps(f), ", "); !strings.HasSuffix(got, want) {
 			t.Errorf("the steps of %s are %s, want them to end with %s", down, got, want)
+		}
+	}
+}
+
+func TestReinstall(t *testing.T) {
+	for _, tc := range []struct {
+		machine        string
+		started, ready bool
+		want           ReinstallState
+	}{
+		{"joined", false, true, NotInMaintenance},
+		{"blank joined", false, false, NeedsConfirmation},
+		{"blank joined rejoin", true, false, Reinstalling},
+		{"silent joined rejoin", true, true, Reinstalling},
+		{"joined", true, false, Reinstalling},
+		{"joined", true, true, Rejoined},
+	} {
+		f, err := fixture.Parse("prod\nw-1 worker " + tc.machine)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, refusal := Reinstall(f, f.Machines[0], tc.started, tc.ready); got != tc.want || (refusal != nil) != (got == NotInMaintenance) {
+			t.Errorf("%+v: got state %d and refusal %v", tc, got, refusal)
 		}
 	}
 }

@@ -45,6 +45,10 @@ func TestUnknown(t *testing.T) {
 			"BlocksRemoval": func(in input) fixture.Result {
 				return fixture.Decided(step.Refuse{Refusal: BlocksRemoval(in.Cluster, in.Machine(), []facts.Operation{{Name: "weekly"}})})
 			},
+			"Reinstall": func(in input) fixture.Result {
+				state, _ := Reinstall(in.Cluster, in.Machine(), true, true)
+				return fixture.AllowedIf(state == Rejoined)
+			},
 			"Source": func(in input) fixture.Result {
 				_, refusal := Source(in.Cluster)
 				return fixture.Decided(step.Refuse{Refusal: refusal})

@@ -401,7 +401,7 @@ func (r removal) end() step.Decision {
 		why = "%s never got a configuration, so there is nothing to undo"
 	}
 	last := r.Act(step.Release, why, r.Machine.Name)
-	last.Free = r.Machine.Untouched && r.Machine.Role == facts.Worker
+	last.Final, last.Free = true, r.Machine.Untouched && r.Machine.Role == facts.Worker
 	return last
 }
 

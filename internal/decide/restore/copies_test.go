@@ -1,6 +1,9 @@
 package restore
 
 import (
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -12,7 +15,7 @@ func TestSelect(t *testing.T) {
 		return Candidate{Name: name, Revision: revision, SavedBy: "own"}
 	}
 	nightly, weekly := Candidate{Name: "nightly", Revision: 50}, Candidate{Name: "weekly", Revision: 60}
-	damaged := Candidate{Name: "damaged", Revision: 99, SavedBy: "own", Unusable: true}
+	damaged := Candidate{Name: "damaged", Revision: 99, SavedBy: "own", Damage: "truncated"}
 	earlier := []Candidate{{Name: "lagging", Revision: 70, SavedBy: "earlier"}, {Name: "ahead", Revision: 80, SavedBy: "earlier"}, nightly}
 	for name, tc := range map[string]struct {
 		restored   string
@@ -87,5 +90,37 @@ func TestUnsavedAfterBootstrap(t *testing.T) {
 	}
 	if _, unsaved := Unsaved(f, Restore{Founder: f.Machines[0].ID}); unsaved {
 		t.Error("Unsaved() = true after the bootstrap, want false")
+	}
+}
+
+func TestCheckSnapshot(t *testing.T) {
+	for want, c := range map[string]Candidate{
+		"damaged database": {ClusterID: "ours", Damage: "truncated"}, `ID "theirs"`: {ClusterID: "theirs"}, "<nil>": {External: true},
+	} {
+		if got := fmt.Sprint(CheckSnapshot(c, "ours")); !strings.Contains(got, want) {
+			t.Errorf("CheckSnapshot(%+v) = %s, want %s", c, got, want)
+		}
+	}
+}
+
+func TestCanSelect(t *testing.T) {
+	unsaved, err := fixture.Parse("prod\ncp-1 voter")
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := []bool{
+		CanSelect(unsaved, Restore{Named: "nightly"}, true), CanSelect(unsaved, Restore{}, false),
+		CanSelect(facts.Cluster{}, Restore{}, true), CanSelect(facts.Cluster{}, Restore{}, false),
+	}
+	if want := []bool{true, false, false, true}; !slices.Equal(got, want) {
+		t.Errorf("named, unsaved, copying, all saved: got %v, want %v", got, want)
+	}
+}
+
+func TestLag(t *testing.T) {
+	for revision, want := range map[int64]string{-1: "it does not answer", 6: "it is at revision 6, and the snapshot at 7", 7: ""} {
+		if got := Lag(revision, 7); got != want {
+			t.Errorf("Lag(%d, 7) = %q, want %q", revision, got, want)
+		}
 	}
 }

@@ -184,7 +184,7 @@ func (r *turn) isThere(o *facts.Machine) bool {
 	switch {
 	case o.Role == facts.Worker && !o.Config.Given: // A failed change keeps stopping the rollout while the Node is unknown.
 		return (node.Ready || node.ReportsNotReady || (!known && o.Config.Reverted)) && !o.Config.Away
-	case o.Role == facts.Worker && r.Cluster.Overview:
+	case o.Role == facts.Worker && r.Cluster.Source == facts.Cache:
 		return !o.Config.Away // Its kubelet may just start anew: of dozens one always does.
 	}
 	live, answers := o.Live.Get()

@@ -10,6 +10,8 @@ type Outcome struct {
 	Result Result
 	// Step that was taken, or was to be.
 	Step Step
+	// Machine is the target of that step.
+	Machine facts.MachineID
 	// Reason of a wait or a refusal.
 	Reason  reasons.Reason
 	Message string

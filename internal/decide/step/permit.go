@@ -16,18 +16,21 @@ type Permit struct {
 	target   facts.MachineID
 	step     Step
 	surveyed time.Time
+	source   facts.Source
 }
 
-// grant makes a permit. Nobody else can, so a permit says that a decision was made.
-func grant(target facts.MachineID, step Step, surveyed time.Time) Permit {
-	return Permit{target: target, step: step, surveyed: surveyed}
+// grant creates a permit. It is unexported, so a permit proves that a decision was made.
+func grant(target facts.MachineID, step Step, surveyed time.Time, source facts.Source) Permit {
+	return Permit{target: target, step: step, surveyed: surveyed, source: source}
 }
 
-// Check returns an error unless the permit is for this machine and this step, and its survey is recent at time now.
+// Check returns an error unless the permit is for this machine and this step, and comes from an uncached survey that is recent at time now.
 func (p Permit) Check(target facts.MachineID, step Step, now time.Time) error {
 	switch {
 	case p.target == "" || p.step == "" || p.surveyed.IsZero():
 		return fmt.Errorf("no permit to %s", step)
+	case p.source != facts.Survey:
+		return fmt.Errorf("the permit to %s was not decided from an uncached survey (source: %q)", step, p.source)
 	case p.target != target:
 		return fmt.Errorf("the permit is for machine %q, not for %q", p.target, target)
 	case p.step != step:

@@ -106,6 +106,8 @@ type Act struct {
 	Irreversible bool
 	// Free is true if the step disturbs nobody, so that it waits for no lock.
 	Free bool
+	// Final is true for the last step of a workflow. It needs no access to the cluster, and the lock is released after it.
+	Final bool
 }
 
 // Wait says that nothing can be done now, for what is waited, and what a person can do.

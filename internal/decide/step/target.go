@@ -32,7 +32,8 @@ func Look(f facts.Cluster, m facts.Machine) Target {
 
 // Act permits one step. Only decide packages may ask for it, once every guard has passed.
 func (t Target) Act(s Step, format string, args ...any) Act {
-	return Act{Step: s, Machine: t.Machine.ID, Permit: grant(t.Machine.ID, s, t.Cluster.TakenAt), Message: fmt.Sprintf(format, args...)}
+	permit := grant(t.Machine.ID, s, t.Cluster.TakenAt, t.Cluster.Source)
+	return Act{Step: s, Machine: t.Machine.ID, Permit: permit, Message: fmt.Sprintf(format, args...)}
 }
 
 // Wait for something.

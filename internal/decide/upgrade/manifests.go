@@ -1,16 +1,59 @@
-// Package upgrade has the rules for upgrading a cluster. It must never change the source of the bootstrap manifests without need, because
-// two control planes with different manifests would overwrite each other.
 package upgrade
 
 import (
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
+	"github.com/maesh/provider-ichor/internal/decide/rollout"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// SyncManifests permits the update from the first reachable, configured control plane by name, and waits if there is none. The wait has no
-// reason because the Ready condition of the TalosCluster already reports the outage.
-func SyncManifests(f facts.Cluster) step.Decision {
+// A ManifestAction is the next action for the bootstrap manifests, such as CoreDNS and kube-proxy.
+type ManifestAction int
+
+// Actions for the manifests.
+const (
+	// KeepManifests means that the manifests are current, or that the rollout is not complete.
+	KeepManifests ManifestAction = iota
+	// RecordManifests only records the versions of a cluster without a record, which preserves manual changes.
+	RecordManifests
+	// ApplyManifests updates the objects in the cluster.
+	ApplyManifests
+)
+
+// ManifestVersions returns the Kubernetes and Talos versions of the oldest control plane. It is empty if one of them is unknown.
+func ManifestVersions(f facts.Cluster) string {
+	var all []string
+	for _, m := range f.APIServers() {
+		all = append(all, m.LastVersion)
+	}
+	kubernetes, talos := maxKubelet(f), compat.Oldest(all)
+	if kubernetes == "" || talos == "" {
+		return ""
+	}
+	return kubernetes + " " + talos
+}
+
+// NextManifests returns the next action, given the recorded result of ManifestVersions.
+func NextManifests(f facts.Cluster, recorded string, p rollout.Progress) ManifestAction {
+	switch current := ManifestVersions(f); {
+	case current == "" || current == recorded:
+		return KeepManifests
+	case recorded == "":
+		return RecordManifests
+	case !p.IsSettled():
+		return KeepManifests
+	}
+	return ApplyManifests
+}
+
+// SyncManifests permits the update from the first reachable, configured control plane by name, so that two control planes with different
+// manifests do not overwrite each other. It waits if there is none. The wait has no reason,
+// because the Ready condition of the TalosCluster already reports the outage.
+func SyncManifests(f facts.Cluster, p rollout.Progress) step.Decision {
+	if !p.IsSettled() {
+		return step.Wait{Message: "The rollout is not complete", Lock: step.GiveBack}
+	}
 	for _, m := range f.Machines {
 		live, answers := m.Live.Get()
 		if m.IsApprovedControlPlane() && !m.Deleting && answers && live.Mode == facts.Configured && guard.Identity(f, m.ID) == nil {

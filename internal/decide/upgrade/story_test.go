@@ -6,6 +6,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/rollout"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
@@ -14,7 +15,7 @@ import (
 // what changed and want it.
 func TestStories(t *testing.T) {
 	fixture.Stories(t, func(t *testing.T, _ *datadriven.TestData, f facts.Cluster, _ facts.MachineID) string {
-		act, ok := SyncManifests(f).(step.Act)
+		act, ok := SyncManifests(f, rollout.Progress{}).(step.Act)
 		if !ok {
 			return "nobody\n"
 		}

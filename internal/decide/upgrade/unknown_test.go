@@ -3,6 +3,7 @@ package upgrade
 import (
 	"testing"
 
+	"github.com/maesh/provider-ichor/internal/decide/rollout"
 	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
 
@@ -12,7 +13,7 @@ type input = fixture.Input[struct{}]
 func TestUnknown(t *testing.T) {
 	fixture.UnknownProperty[struct{}]{
 		Decisions: map[string]func(input) fixture.Result{
-			"SyncManifests": func(in input) fixture.Result { return fixture.Decided(SyncManifests(in.Cluster)) },
+			"SyncManifests": func(in input) fixture.Result { return fixture.Decided(SyncManifests(in.Cluster, rollout.Progress{})) },
 		},
 		Exceptions: unknownExceptions,
 	}.Check(t)

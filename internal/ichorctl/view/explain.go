@@ -102,9 +102,15 @@ func (c *chain) addWithPods(l Link, drain *v1alpha1.BlockedDrain) {
 			c.links = append(c.links, Link{Level: level, Message: b.Message})
 			continue
 		}
-		c.links = append(c.links,
+		c.links = append(
+			c.links,
 			Link{Level: level, Object: "Pod/" + b.Namespace + "/" + b.Pod},
-			Link{Level: level + 1, Object: "PodDisruptionBudget/" + b.Namespace + "/" + b.Budget, Message: "It protects that pod, which " + b.Message})
+			Link{
+				Level:   level + 1,
+				Object:  "PodDisruptionBudget/" + b.Namespace + "/" + b.Budget,
+				Message: "It protects that pod, which " + b.Message,
+			},
+		)
 	}
 	if drain.Omitted > 0 {
 		c.links = append(c.links, Link{Level: level, Message: fmt.Sprintf("and %d more", drain.Omitted)})

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 )
 
 // A work is what this replica does for clusters. Whoever gives one back must know that nothing is done for it any more.
@@ -77,10 +78,10 @@ func (s Shard) giveBack(ctx context.Context, kube client.Client, c *v1alpha1.Tal
 	if !settled {
 		return reconcile.Result{RequeueAfter: time.Second}, nil
 	}
-	before := c.DeepCopy()
-	delete(c.Labels, labelShardPrefix+s.ring.name)
-	delete(c.Labels, labelDrainPrefix+s.ring.name)
-	err = kube.Patch(ctx, c, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
+	released := c.DeepCopy()
+	delete(released.Labels, labelShardPrefix+s.ring.name)
+	delete(released.Labels, labelDrainPrefix+s.ring.name)
+	err = optimistic.Patch(ctx, kube, c, released)
 	if client.IgnoreNotFound(err) != nil {
 		return reconcile.Result{}, fmt.Errorf("cannot give TalosCluster %q back to ring %q: %w", key.Name, s.ring.name, err)
 	}

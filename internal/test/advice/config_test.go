@@ -497,6 +497,17 @@ var versionStories = []story{
 		ways: []follow{{words: "See the condition ConfigApplied of that TalosMachine"}},
 	},
 	{
+		name: "MissingKubernetesImages",
+		begin: func(w *world) {
+			w.grown(1, "cp-1", "w-1")
+			w.box("w-1").PullFails = true
+			w.kubernetes("v1.36.1")
+		},
+		told: configOf("cp-1"), ends: applied("w-1"),
+		ways: []follow{{words: "yet. See the condition ConfigApplied of that TalosMachine",
+			do: func(w *world, _ string) { w.box("w-1").PullFails = false }}},
+	},
+	{
 		name: "KubeletWaitsForDigest",
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1")

@@ -315,7 +315,10 @@ var restoreStories = []story{
 		name: "WipedAndHasData", begin: broken(func(_ *world, b *box) { b.Database.Leftover = true }),
 		told: saidBy("restore"), ends: succeeded("restore"),
 		ways: []follow{
-			{words: "Waiting until its etcd runs, to wipe it once more, or is known to have none", do: on(func(b *box) { b.Database.Leftover = false })},
+			{
+				words: "Waiting until its etcd runs, to wipe it once more, or is known to have none",
+				do:    on(func(b *box) { b.Database.Leftover = false }),
+			},
 			{words: "see its etcd service", do: on(func(b *box) { b.Database.Leftover = false })},
 		},
 	},

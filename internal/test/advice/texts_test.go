@@ -34,8 +34,10 @@ var speakers = []string{
 	"decide/rollout",
 	"decide/rotation",
 	"decide/step",
+	"decide/upgrade",
 	"disruption",
 	"eviction",
+	"survey/drift",
 	"topology",
 	"webhook",
 }

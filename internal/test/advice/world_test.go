@@ -47,8 +47,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/controller"
-	"github.com/maesh/provider-ichor/internal/controller/taloscluster"
-	"github.com/maesh/provider-ichor/internal/controller/talosmachine"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
@@ -234,8 +233,7 @@ func (w *world) start() {
 	o.Clock = w.clock
 	in := entrance{w: w, connect: connect.New(w.Client, o.Pool, w.clock)}
 	in.survey = survey.NewWith(w.Client, surveys(in), w.clock)
-	ways := controller.Ways{Survey: in.survey, Clusters: in, Machines: in.machines, Snapshots: controller.SnapshotsOf(in.connect)}
-	w.must(controller.SetupWith(d, o, ways))
+	w.must(controller.SetupWith(d, o, controller.NewDependencies(d, o, in.connect, in.survey, in.machines)))
 	w.must(webhook.Setup(d, w.Client))
 	w.hooks = d.server.WebhookMux()
 	w.t.Cleanup(w.background.Stop)
@@ -254,10 +252,9 @@ type (
 		*connect.Access
 		w *world
 	}
-	surveys          entrance
-	surveyAccess     struct{ access }
-	bootstrapClients struct{ access }
-	machineClients   struct {
+	surveys        entrance
+	surveyAccess   struct{ access }
+	machineClients struct {
 		access
 		survey *survey.Surveyor
 	}
@@ -286,20 +283,7 @@ func (a surveyAccess) Maintenance(address, fingerprint string) survey.Machine {
 	return a.w.MaintenanceAPI(address, fingerprint)
 }
 
-// Open is for the controller of TalosClusters.
-func (in entrance) Open(ctx context.Context, c *v1alpha1.TalosCluster) (taloscluster.Access, error) {
-	a, err := in.connect.Cluster(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	return bootstrapClients{access{a, in.w}}, nil
-}
-
-func (a bootstrapClients) Machine(address string) taloscluster.Machine {
-	return a.w.API(address, false)
-}
-
-func (in entrance) machines(ctx context.Context, c *v1alpha1.TalosCluster, removal bool) (talosmachine.Clients, error) {
+func (in entrance) machines(ctx context.Context, c *v1alpha1.TalosCluster, removal bool) (wiring.Clients, error) {
 	open := in.connect.Cluster
 	if removal {
 		open = in.connect.ForRemoval

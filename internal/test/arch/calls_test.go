@@ -59,35 +59,37 @@ var writes = []row{
 
 // steps are who may ask for what disturbs or destroys: one function each.
 var steps = []row{
-	{"internal/act.Bootstrapper.Bootstrap", []string{"internal/act.Actor.Bootstrap"}},
+	{"internal/act.Bootstrapper.Bootstrap", []string{"internal/act.Actor.bootstrap"}},
 	{"internal/act.Configurer.ApplyConfig", []string{"internal/act.applyConfig"}},
-	{"internal/act.Trier.TryConfig", []string{"internal/act.Actor.TryConfig"}},
-	{"internal/act.Leader.ForfeitLeadership", []string{"internal/act.Actor.MoveLeadership"}},
-	{"internal/act.Leaver.LeaveEtcd", []string{"internal/act.Actor.LeaveEtcd"}},
+	{"internal/act.Trier.TryConfig", []string{"internal/act.Actor.tryConfig"}},
+	{"internal/act.Leader.ForfeitLeadership", []string{"internal/act.Actor.moveLeadership"}},
+	{"internal/act.Leaver.LeaveEtcd", []string{"internal/act.Actor.leaveEtcd"}},
 	{"internal/act.MemberRemover.RemoveMember", []string{"internal/act.Actor.removeThrough"}},
-	{"internal/act.Rebooter.Reboot", []string{"internal/act.Actor.Reboot"}},
-	{"internal/act.Defragmenter.Defragment", []string{"internal/act.Actor.Defragment"}},
-	{"internal/act.Switch.Rollback", []string{"internal/act.Actor.Rollback"}},
-	{"internal/act.Switch.Shutdown", []string{"internal/act.Actor.Shutdown"}},
-	{"internal/act.Recoverer.Recover", []string{"internal/act.Actor.Recover"}},
-	{"internal/act.Recoverer.SendSnapshot", []string{"internal/act.Actor.Recover"}},
-	{"internal/act.Resetter.Reset", []string{"internal/act.Actor.Reset"}},
+	{"internal/act.Rebooter.Reboot", []string{"internal/act.Actor.reboot"}},
+	{"internal/act.Defragmenter.Defragment", []string{"internal/act.Actor.defragment"}},
+	{"internal/act.Switch.Rollback", []string{"internal/act.Actor.rollback"}},
+	{"internal/act.Switch.Shutdown", []string{"internal/act.Actor.shutdown"}},
+	{"internal/act.Recoverer.Recover", []string{"internal/act.Actor.recoverEtcd"}},
+	{"internal/act.Recoverer.SendSnapshot", []string{"internal/act.Actor.recoverEtcd"}},
+	{"internal/act.Resetter.Reset", []string{"internal/act.Actor.reset"}},
 	{"internal/act.Upgrader.InstallTalos", []string{"internal/act.Actor.prepare"}},
 	{"internal/act.Actor.prepare", []string{"internal/act.Actor.nextCall"}},
-	{"internal/act.Upgrader.UpgradeTalos", []string{"internal/act.Actor.UpgradeTalos"}},
+	{"internal/act.Upgrader.UpgradeTalos", []string{"internal/act.Actor.upgradeTalos"}},
 
 	// A configuration disturbs nothing on a blank machine: the first one needs no lock.
-	{"internal/act.applyConfig", []string{"internal/act.FirstConfig", "internal/act.Actor.ConfirmConfig", "internal/act.Actor.StageConfig"}},
-	{"internal/act.Actor.Pin", []string{"internal/controller/talosmachine.external.configure"}},
-	{"internal/act.Actor.TryConfig", []string{"internal/act.Actor.sendChange"}},
-	{"internal/act.Actor.ConfirmConfig", []string{"internal/act.Actor.change", "internal/act.Actor.confirm"}},
-	{"internal/act.Actor.StageConfig", []string{"internal/act.Actor.sendChange", "internal/act.Actor.exposeDiskConfig"}},
+	{
+		"internal/act.applyConfig",
+		[]string{"internal/act.Actor.FirstConfig", "internal/act.Actor.confirmConfig", "internal/act.Actor.stageConfig"},
+	},
+	{"internal/act.Actor.tryConfig", []string{"internal/act.Actor.sendChange"}},
+	{"internal/act.Actor.confirmConfig", []string{"internal/act.Actor.change", "internal/act.Actor.confirm"}},
+	{"internal/act.Actor.stageConfig", []string{"internal/act.Actor.sendChange", "internal/act.Actor.exposeDiskConfig"}},
 	{"internal/act.Actor.sendChange", []string{"internal/act.Actor.change"}},
 	{"internal/act.Actor.exposeDiskConfig", []string{"internal/act.Actor.sendChange"}},
 	{"internal/act.Actor.change", []string{"internal/act.Actor.Do"}},
 
 	// What is deleted or evicted from Kubernetes. A connection Secret is Crossplane's to delete.
-	{kube + "core/v1.NodeInterface.Delete", []string{"internal/act.Actor.DeleteNode"}},
+	{kube + "core/v1.NodeInterface.Delete", []string{"internal/act.Actor.deleteNode"}},
 	{"k8s.io/kubectl/pkg/drain.Helper.EvictPod", []string{"internal/act.evict"}},
 	{"sigs.k8s.io/controller-runtime/pkg/client.Writer.Delete", []string{
 		"internal/kube/clusterlock.Locks.delete", "internal/controller/taloscluster.keeper.remove",
@@ -101,6 +103,10 @@ var proofs = []row{
 	{"internal/kube/clusterlock.Locks.Join", nil},
 	{"internal/disruption.Locks.Acquire", []string{"internal/disruption.Locker.AcquireDisruptiveLock"}},
 	{"internal/disruption.Locks.Join", []string{"internal/disruption.Locker.AcquireDisruptiveLock"}},
+	{
+		"internal/disruption.Locker.AcquireDisruptiveLock",
+		[]string{"internal/disruption.Runner.acquire", "internal/disruption.Locker.takeOver"},
+	},
 	{"internal/decide/step.grant", []string{"internal/decide/step.Target.Act"}},
 	{"internal/decide/step.Target.Act", []string{
 		"internal/decide/bootstrap.choose",
@@ -133,19 +139,22 @@ var proofs = []row{
 		"internal/decide/step.Target.Drain",
 		"internal/decide/step.Target.Leadership",
 	}},
-	{"internal/decide/step.Permit.Check", []string{
-		"internal/act.Actor.permitted", "internal/act.Actor.irreversible", "internal/act.Actor.mayReboot",
-	}},
+	{"internal/decide/step.Permit.Check", []string{"internal/act.Actor.checkPermit"}},
 }
 
 // outside are the calls that change a machine, or give one back, and are not made by the Runner of internal/disruption. Whatever disturbs a
 // machine that runs belongs there.
 var outside = []row{
 	{"internal/act.Actor.Do", []string{"internal/disruption.Runner.do"}},
-	// Bootstrap has a way of its own: it is sent once in the life of a cluster, before there is an etcd to guard.
-	{"internal/controller/taloscluster.Actor.Bootstrap", []string{"internal/controller/taloscluster.external.sendBootstrap"}},
-	// A blank machine runs nothing that its first configuration could disturb.
-	{"internal/act.FirstConfig", []string{"internal/controller/talosmachine.external.configure"}},
+	// Three calls need no lock because they disrupt nothing: the first configuration, image pulls and etcd snapshots.
+	{"internal/act.Actor.FirstConfig", []string{"internal/controller/talosmachine.external.install", "internal/act.Actor.reinstall"}},
+	{"internal/act.Actor.FetchImages", []string{"internal/controller/talosmachine.external.pullImages"}},
+	{
+		"internal/act.Machine.Snapshot",
+		[]string{"internal/controller/talosoperation.pass.take", "internal/controller/talosoperation.fetchDatabase"},
+	},
+	// This removal sends nothing to the machine.
+	{"internal/act.Actor.CompleteUntouched", []string{"internal/controller/talosmachine.removing.FinishWithoutLock"}},
 	// An uncordoned Node disturbs nobody, and what gives it back may have no decision to show.
 	{"internal/act.Uncordon", []string{"internal/act.Actor.onNode", "internal/disruption.Runner.Undo"}},
 }
@@ -157,7 +166,7 @@ var counts = []row{
 		"internal/ichorctl/view.chain.other", // It shows which one makes the number even, and counts none.
 	}},
 	{"internal/survey.CountApprovedControlPlanes", []string{
-		"internal/disruption.Locker.AcquireDisruptiveLock", "internal/survey.Surveyor.ApprovedControlPlanes",
+		"internal/disruption.Locker.AcquireDisruptiveLock", "internal/survey.Cache.ApprovedControlPlanes",
 	}},
 }
 

@@ -9,8 +9,7 @@ import (
 
 // declared are the interfaces that may declare Acquire, and why.
 var declared = map[string]string{
-	"internal/disruption.Locks":              "the only way to a cluster's lock",
-	"internal/controller/taloscluster.Locks": "what stands before the gate: it takes the lock of a bootstrap through disruption",
+	"internal/disruption.Locks": "the only way to a cluster's lock",
 }
 
 // wrongInterfaces finds interfaces that declare a method which disturbs or destroys: a machine or a lock that is assigned to

@@ -46,12 +46,14 @@ var layout = map[string]layer{
 	},
 	"internal/decide/operation": {
 		imports: []string{
-			"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/reboot",
-			"internal/decide/step",
+			"apis/reasons", "internal/compat", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/reboot",
+			"internal/decide/rejoin", "internal/decide/step",
 		},
 	},
 	"internal/decide/rollout": {
-		imports: []string{"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/step"},
+		imports: []string{
+			"apis/reasons", "internal/compat", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/step",
+		},
 	},
 	"internal/decide/rotation": {
 		imports: []string{"apis/reasons", "internal/decide/facts", "internal/decide/guard", "internal/decide/operation", "internal/decide/step"},
@@ -82,7 +84,12 @@ var layout = map[string]layer{
 		},
 	},
 	"internal/decide/install": {imports: []string{"internal/decide/etcd", "internal/decide/facts"}},
-	"internal/decide/upgrade": {imports: []string{"internal/decide/facts", "internal/decide/guard", "internal/decide/step"}},
+	"internal/decide/upgrade": {
+		imports: []string{
+			"internal/compat", "internal/decide/configure", "internal/decide/facts", "internal/decide/guard", "internal/decide/rollout",
+			"internal/decide/step",
+		},
+	},
 	"internal/decide/rejoin": {
 		imports: []string{"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/step"},
 	},
@@ -99,25 +106,16 @@ var layout = map[string]layer{
 
 	"internal/survey": {
 		imports: []string{
-			"internal/eviction",
-			"apis/topology/v1alpha1",
-			"apis/reasons",
-			"apis/v1alpha1",
-			"internal/talos/address",
-			"internal/connect",
-			"internal/decide/facts",
-			"internal/decide/machinepolicy",
-			"internal/spec",
-			"internal/kube/consistent",
-			"internal/talos",
-			"internal/compat",
+			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/connect", "internal/decide/facts",
+			"internal/decide/machinepolicy", "internal/decide/rotation", "internal/decide/upgrade", "internal/eviction",
+			"internal/kube/consistent", "internal/spec", "internal/talos", "internal/talos/address", "internal/talos/machineconfig",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
 	"internal/act": {
 		imports: []string{
-			"internal/eviction",
-			"apis/v1alpha1", "internal/decide/facts", "internal/decide/guard", "internal/decide/step", "internal/spec", "internal/talos",
+			"apis/reasons", "apis/v1alpha1", "internal/decide/facts", "internal/decide/guard", "internal/decide/step", "internal/eviction",
+			"internal/kube/optimistic", "internal/spec", "internal/talos",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -129,16 +127,8 @@ var layout = map[string]layer{
 	},
 	"internal/disruption": {
 		imports: []string{
-			"internal/eviction",
-			"apis/reasons",
-			"apis/v1alpha1",
-			"internal/act",
-			"internal/kube/clusterlock",
-			"internal/decide/etcd",
-			"internal/decide/facts",
-			"internal/decide/step",
-			"internal/kube/consistent",
-			"internal/survey",
+			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard",
+			"internal/decide/step", "internal/kube/clusterlock", "internal/kube/conditions", "internal/kube/consistent", "internal/survey",
 			"internal/talos",
 		},
 		never: noTalosAPI,
@@ -193,120 +183,81 @@ var layout = map[string]layer{
 
 	"internal/controller": {
 		imports: []string{
-			"apis/v1alpha1",
-			"internal/kube/clusterlock",
-			"internal/connect",
-			"internal/disruption",
-			"internal/survey",
-			"internal/talos",
-			"internal/kube/ratelimit",
-			"internal/controller/providerconfig",
-			"internal/kube/shard",
-			"internal/controller/taloscluster",
-			"internal/controller/talosinventory",
-			"internal/controller/talosmachine",
-			"internal/controller/talosoperation",
+			"apis/v1alpha1", "internal/connect", "internal/controller/providerconfig", "internal/controller/taloscluster",
+			"internal/controller/talosinventory", "internal/controller/talosmachine", "internal/controller/talosoperation",
+			"internal/controller/wiring", "internal/disruption", "internal/kube/clusterlock", "internal/survey",
 		},
 		never: noTalosAPI,
 	},
 	"internal/controller/talosoperation": {
 		imports: []string{
-			"internal/compat",
-			"internal/eviction",
-			"apis/reasons",
-			"apis/v1alpha1",
-			"internal/act",
-			"internal/kube/clusterlock",
-			"internal/connect",
-			"internal/kube/ratelimit",
-			"internal/kube/requeue",
-			"internal/kube/shard",
-			"internal/decide/facts",
-			"internal/decide/guard",
-			"internal/decide/operation",
-			"internal/decide/rejoin",
-			"internal/decide/restore",
-			"internal/decide/rotation",
-			"internal/decide/step",
-			"internal/spec",
-			"internal/disruption",
-			"internal/talos/machineconfig",
-			"internal/snapshotstore",
-			"internal/survey",
-			"internal/talos",
+			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/connect", "internal/controller/wiring", "internal/decide/facts",
+			"internal/decide/guard", "internal/decide/operation", "internal/decide/rejoin", "internal/decide/restore", "internal/decide/rotation",
+			"internal/decide/step", "internal/disruption", "internal/eviction", "internal/kube/clusterlock", "internal/kube/conditions",
+			"internal/kube/optimistic", "internal/kube/ratelimit", "internal/kube/requeue", "internal/kube/shard", "internal/snapshotstore",
+			"internal/spec", "internal/survey", "internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
 	},
 	"internal/controller/talosinventory": {
 		imports: []string{
-			"apis/v1alpha1", "internal/talos/address", "internal/kube/ratelimit", "internal/kube/shard", "internal/decide/machinepolicy",
-			"internal/survey", "internal/talos",
+			"apis/v1alpha1", "internal/controller/wiring", "internal/decide/machinepolicy", "internal/kube/ratelimit", "internal/survey",
+			"internal/talos", "internal/talos/address",
 		},
 		never: noTalosAPI,
 	},
-	"internal/kube/shard":                {imports: []string{"apis/v1alpha1"}, never: noTalosAPI},
-	"internal/kube/ratelimit":            {imports: []string{"apis/reasons", "apis/v1alpha1"}, never: noTalosAPI},
-	"internal/test/fuzz":                 {},
-	"internal/test/lagging":              {never: noTalosAPI},
-	"internal/kube/requeue":              {never: noTalosAPI},
-	"internal/controller/providerconfig": {imports: []string{"apis/v1alpha1", "internal/kube/ratelimit"}, never: noTalosAPI},
+	"internal/kube/shard":     {imports: []string{"apis/v1alpha1", "internal/kube/optimistic"}, never: noTalosAPI},
+	"internal/kube/ratelimit": {imports: []string{"apis/reasons", "apis/v1alpha1"}, never: noTalosAPI},
+	"internal/test/fuzz":      {},
+	"internal/test/lagging":   {never: noTalosAPI},
+	"internal/kube/requeue":   {never: noTalosAPI},
+	"internal/controller/providerconfig": {
+		imports: []string{
+			"apis/v1alpha1", "internal/controller/wiring",
+		},
+		never: noTalosAPI,
+	},
 	"internal/controller/taloscluster": {
 		imports: []string{
-			"apis/reasons",
-			"apis/v1alpha1",
-			"internal/act",
-			"internal/kube/clusterlock",
-			"internal/connect",
-			"internal/kube/ratelimit",
-			"internal/kube/requeue",
-			"internal/kube/shard",
-			"internal/decide/bootstrap",
-			"internal/decide/deleteguard",
-			"internal/decide/etcd",
-			"internal/decide/facts",
-			"internal/decide/install",
-			"internal/decide/upgrade",
-			"internal/decide/rollout",
-			"internal/decide/step",
-			"internal/spec",
-			"internal/disruption",
-			"internal/talos/machineconfig",
-			"internal/metrics",
-			"internal/survey",
-			"internal/talos",
-			"internal/compat",
+			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/connect", "internal/controller/wiring", "internal/decide/bootstrap",
+			"internal/decide/deleteguard", "internal/decide/etcd", "internal/decide/facts", "internal/decide/install", "internal/decide/rollout",
+			"internal/decide/step", "internal/decide/upgrade", "internal/disruption", "internal/kube/clusterlock", "internal/kube/conditions",
+			"internal/kube/optimistic", "internal/kube/ratelimit", "internal/kube/requeue", "internal/kube/shard", "internal/metrics",
+			"internal/spec", "internal/survey", "internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
 	},
 	"internal/controller/talosmachine": {
 		imports: []string{
-			"internal/eviction",
-			"apis/reasons",
-			"apis/v1alpha1",
-			"internal/act",
-			"internal/kube/clusterlock",
-			"internal/connect",
-			"internal/kube/ratelimit",
-			"internal/kube/requeue",
-			"internal/kube/shard",
-			"internal/decide/configure",
-			"internal/decide/deleteguard",
-			"internal/decide/etcd",
-			"internal/decide/facts",
-			"internal/decide/guard",
-			"internal/decide/install",
-			"internal/decide/rejoin",
-			"internal/decide/removal",
-			"internal/decide/rollout",
-			"internal/decide/machinepolicy",
-			"internal/decide/step",
-			"internal/spec",
-			"internal/disruption",
+			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/connect", "internal/controller/talosmachine/watch",
+			"internal/controller/wiring", "internal/decide/configure", "internal/decide/deleteguard", "internal/decide/etcd",
+			"internal/decide/facts", "internal/decide/guard", "internal/decide/install", "internal/decide/machinepolicy",
+			"internal/decide/rejoin", "internal/decide/removal", "internal/decide/rollout", "internal/decide/step", "internal/decide/upgrade",
+			"internal/disruption", "internal/eviction", "internal/kube/clusterlock", "internal/kube/conditions", "internal/kube/optimistic",
+			"internal/kube/requeue", "internal/kube/shard", "internal/metrics", "internal/survey", "internal/survey/drift", "internal/talos",
 			"internal/talos/machineconfig",
-			"internal/metrics",
-			"internal/survey",
-			"internal/talos",
-			"internal/compat",
+		},
+		never: noTalosAPI,
+	},
+	"internal/controller/talosmachine/watch": {
+		imports: []string{
+			"apis/reasons", "apis/v1alpha1", "internal/kube/ratelimit", "internal/metrics", "internal/spec", "internal/survey", "internal/talos",
+		},
+		never: noTalosAPI,
+	},
+	"internal/controller/wiring": {
+		imports: []string{
+			"apis/v1alpha1", "internal/act", "internal/connect", "internal/disruption", "internal/kube/ratelimit", "internal/kube/requeue",
+			"internal/kube/shard", "internal/snapshotstore", "internal/survey", "internal/talos", "internal/talos/machineconfig",
+		},
+		never: noTalosAPI,
+	},
+	"internal/kube/conditions": {never: noTalosAPI},
+	"internal/kube/optimistic": {never: noTalosAPI},
+	"internal/survey/drift": {
+		imports: []string{
+			"apis/v1alpha1", "internal/connect", "internal/decide/configure", "internal/decide/facts", "internal/decide/upgrade",
+			"internal/eviction", "internal/spec", "internal/survey", "internal/talos", "internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
 	},
@@ -453,26 +404,11 @@ var layout = map[string]layer{
 	// What people run themselves. It asks machines what they are, and changes nothing on one.
 	"internal/ichorctl": {
 		imports: []string{
-			"internal/compat",
-			"internal/eviction",
-			"apis/reasons",
-			"apis/topology/v1alpha1",
-			"apis/v1alpha1",
-			"internal/talos/address",
-			"internal/ichorctl/adopt",
-			"internal/decide/facts",
-			"internal/decide/guard",
-			"internal/decide/operation",
-			"internal/spec",
-			"internal/ichorctl/scaffold",
-			"internal/ichorctl/preview",
-			"internal/ichorctl/support",
-			"internal/survey",
-			"internal/talos",
-			"internal/topology/roster",
-			"internal/ichorctl/ui",
-			"internal/version",
-			"internal/ichorctl/view",
+			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/facts", "internal/decide/guard",
+			"internal/decide/operation", "internal/eviction", "internal/ichorctl/adopt", "internal/ichorctl/preview",
+			"internal/ichorctl/scaffold", "internal/ichorctl/support", "internal/ichorctl/ui", "internal/ichorctl/view",
+			"internal/kube/optimistic", "internal/spec", "internal/survey", "internal/talos", "internal/talos/address",
+			"internal/topology/roster", "internal/version",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -639,8 +575,8 @@ func importPath(i *ast.ImportSpec) string {
 // imports only.
 var pure = []string{"cmp", "errors", "fmt", "maps", "net/netip", "slices", "strings", "time"}
 
-// impureDecisions finds what decide imports besides itself, the names of reasons and pure. Since it looks at all of decide, nothing else comes in by
-// way of others either. What decisions cannot import they cannot read: no clock but the survey's, no network, no log.
+// impureDecisions finds imports of decide other than decide itself, the reasons, the version tables of compat, and the pure packages.
+// A decision therefore cannot read a clock, a network or a log.
 func impureDecisions(t *tree) []problem {
 	const decide = module + "/internal/decide"
 	var found []problem
@@ -651,7 +587,7 @@ func impureDecisions(t *tree) []problem {
 		for _, syntax := range p.Syntax {
 			for _, i := range syntax.Imports {
 				path := importPath(i)
-				if slices.Contains(pure, path) || within(path, decide) || path == module+"/apis/reasons" {
+				if slices.Contains(pure, path) || within(path, decide) || path == module+"/apis/reasons" || path == module+"/internal/compat" {
 					continue
 				}
 				found = append(found, t.problem(i.Pos(), "a decision imports %s", path))

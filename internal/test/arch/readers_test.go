@@ -14,12 +14,12 @@ const clientPackage = "sigs.k8s.io/controller-runtime/pkg/client"
 
 // cached are the functions that are given a cached reader, and why that is right.
 var cached = map[string]string{
-	"internal/survey.Surveyor.WithCache":         "overviews are for status only, and each looks at every TalosMachine there is",
+	"internal/survey.Cache.UseReader":            "overviews are for status only, and each looks at every TalosMachine there is",
 	"internal/survey.Index":                      "it finds twins for status, and for a first judgement at admission",
 	"internal/webhook.atFirst":                   "what it refuses is judged again, and controllers look before they send anything",
-	"internal/survey.Told":                       "people are told in advance what they would be told, and nothing is done",
+	"internal/survey.FromStatus":                 "people are told in advance what they would be told, and nothing is done",
 	"internal/ichorctl/view.Read":                "the result is only displayed, never used in a decision",
-	"internal/controller/talosmachine.newFinder": "it tells which machines an event wakes, and each looks for itself",
+	"internal/controller/talosmachine/watch.New": "it tells which machines an event wakes, and each looks for itself",
 	"internal/ichorctl/view.Objects.ReadEvents":  "events are only displayed, never used in a decision",
 }
 

@@ -19,7 +19,7 @@ func TestTablesDoNotRot(t *testing.T) {
 			want:     "by internal/act.Actor.Erase of internal/act.Resetter.Erase",
 		},
 		"Caller": {
-			problems: tr.wrongCalls(append(calls(), row{"internal/act.evict", []string{"internal/act.Actor.Drain", "internal/act.Actor.Gone"}})),
+			problems: tr.wrongCalls(append(calls(), row{"internal/act.evict", []string{"internal/act.Actor.drain", "internal/act.Actor.Gone"}})),
 			want:     "by internal/act.Actor.Gone of internal/act.evict",
 		},
 		"Package": {

@@ -7,6 +7,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	decision "github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 )
 
 // A changeSet is a set of kinds of change.
@@ -154,31 +155,37 @@ func (s changeSet) name() string {
 	return strconv.Itoa(int(s))
 }
 
-// nextChange returns the change that the machine gets next. A Talos upgrade goes first, unless a configuration change is open.
+// nextChange returns the change that the machine gets next.
 func (d combinations) nextChange(w *healthyCluster, i uint8) changeSet {
-	m := w.machines[i]
-	missing := d.desired(w, i) &^ m.running
-	if missing&talosUpgrade != 0 && (!m.open || m.last == talosUpgrade) {
+	if d.config(w, i).IsUpgrade() {
 		return talosUpgrade
 	}
-	return missing & configChanges
+	return d.desired(w, i) &^ w.machines[i].running & configChanges
 }
 
 // config returns the comparison that Observe makes.
 func (d combinations) config(w *healthyCluster, i uint8) configure.Config {
-	m, next := w.machines[i], d.nextChange(w, i)
+	m := w.machines[i]
+	next := d.desired(w, i) &^ m.running & configChanges
 	c := configure.Config{
 		BootID: facts.Of(firstBoot), Change: next.name(), Underway: w.holder == i+1, Overdue: m.overdue,
 		Active: facts.Of(next == 0), Persistent: facts.Of(m.disk&configChanges == d.desired(w, i)&configChanges),
-		NeedsReboot: facts.Of(next&(rebootChange|talosUpgrade) != 0), Drain: next&kubeletUpgrade != 0,
+		NeedsReboot: facts.Of(next&rebootChange != 0), Drain: next&kubeletUpgrade != 0,
 		Trying: m.open && m.tried, Tentative: m.open && m.tried && m.running != m.disk,
 		Last: configure.Last{Change: m.last.name(), Kept: !m.open, Begun: m.begun, Postponed: m.deferred},
 	}
 	if m.last == talosUpgrade {
 		c.Last.Talos = talosNames[1]
 	}
-	if next == talosUpgrade {
-		c.Talos, c.Persistent = talosNames[1], facts.Of(m.disk&talosUpgrade != 0)
+	version := func(s changeSet) string { return talosNames[s&talosUpgrade/talosUpgrade] }
+	var last upgrade.Installation
+	if m.disk&^m.running&talosUpgrade != 0 {
+		last = upgrade.Installation{BootID: firstBoot, Prepared: true}
+	}
+	t := upgrade.Talos{Running: facts.Of(version(m.running)), Desired: version(w.spec), Image: talosUpgrade.name()}
+	c, err := upgrade.Plan(facts.Cluster{}, c, t, last)
+	if err != nil {
+		panic(err)
 	}
 	return c
 }

@@ -65,7 +65,7 @@ type rolled struct {
 	age uint8
 	// node is whether its Node is cordoned and drained, and apiServer the version that the status says it works with.
 	node, apiServer uint8
-	upgrade         upgrade
+	upgrade         upgradeState
 }
 
 // A rolling is a cluster whose declaration changes.
@@ -129,6 +129,7 @@ type glimpse struct {
 	together, finished           bool
 	upgrades, legacy, remembers  bool
 	cordoned, replacesTheKubelet bool
+	broken                       rollBlunder
 }
 
 // rollouts is the system of such clusters.
@@ -161,6 +162,9 @@ const (
 	installsBlindly
 	hurriesKubelets
 	trustsHiddenDisk
+	// These two falsify the input of upgrade.Plan, which disables one of its rules.
+	abandonsInstall
+	missesFallback
 )
 
 func (d rollouts) begin() rolling {

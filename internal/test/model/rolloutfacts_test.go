@@ -33,7 +33,7 @@ func (d rollouts) ask(w *rolling, i uint8, seen glimpse, booted bool) answer {
 	q := rollQuestion{machines: w.machines, edition: w.edition(), leader: w.leader, target: i, seen: seen, booted: booted}
 	for k := range q.machines {
 		q.machines[k].truth, q.machines[k].age, q.machines[k].apiServer = fate{}, 0, 0
-		q.machines[k].upgrade = upgrade{booting: q.machines[k].upgrade.booting}
+		q.machines[k].upgrade = upgradeState{booting: q.machines[k].upgrade.booting}
 	}
 	a, ok := d.known[q]
 	if !ok {
@@ -84,7 +84,7 @@ func (d rollouts) glimpse(w *rolling, i uint8) glimpse {
 	if g.hidden = m.hidden; g.hidden && d.broken == trustsHiddenDisk {
 		g.hidden, g.disk = false, g.runs
 	}
-	g.upgrades, g.legacy, g.remembers = d.of == talosVersions, d.legacy, m.upgrade.call != idle
+	g.upgrades, g.legacy, g.remembers, g.broken = d.of == talosVersions, d.legacy, m.upgrade.call != idle, d.broken
 	g.cordoned = m.node != inService && d.serves(w)
 	g.change = g.due()
 	g.replacesTheKubelet = d.of == kubernetesVersions && kubelet(g.runs) != kubelet(g.declared)
@@ -101,17 +101,14 @@ func (d rollouts) glimpse(w *rolling, i uint8) glimpse {
 	return g
 }
 
-// due is what the machine is changed by next. Another Talos is one change for all, whatever they run; one that was begun in this boot is
-// finished before, whatever is declared by then, and no machine gets an older one.
+// due returns the next change of the machine. A Talos upgrade is the same change for all machines, whatever they run.
 func (g *glimpse) due() change {
-	last := g.note.last()
 	switch {
-	case !g.upgrades && g.runs != g.declared:
+	case g.upgrades:
+		_, next := g.planUpgrade()
+		return next
+	case g.runs != g.declared:
 		return change{g.runs, g.declared}
-	case g.upgrades && last.Open() && g.note.install.boot == thisBoot:
-		return g.note.change
-	case g.upgrades && g.declared > g.runs:
-		return change{to: g.declared}
 	}
 	return change{}
 }
@@ -149,11 +146,12 @@ func (g *glimpse) config() configure.Config {
 	if !g.answers {
 		return c
 	}
-	c.BootID, c.NeedsReboot, c.Change = facts.Of(firstBoot), facts.Of(false), g.change.name()
 	if g.upgrades {
-		g.seeTalos(&c)
-		return c
+		plan, _ := g.planUpgrade()
+		plan.Underway, plan.Recent = c.Underway, c.Recent
+		return plan
 	}
+	c.BootID, c.NeedsReboot, c.Change = facts.Of(firstBoot), facts.Of(false), g.change.name()
 	c.Active, c.Persistent = facts.Of(g.runs == g.declared), facts.Of(g.disk == g.declared && !g.hidden)
 	c.Tentative, c.Drain = tried && g.runs != g.disk && !g.hidden, g.replacesTheKubelet
 	return c

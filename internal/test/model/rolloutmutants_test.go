@@ -53,6 +53,8 @@ func rolloutMutants() []mutantSearch {
 	unconfirmed := rollouts{cps: 1, workers: 1, replicas: 1, plan: []uint8{0, 1}, unconfirmed: true}
 	pair := rollouts{cps: 1, workers: 1, replicas: 2, plan: []uint8{0, 1}}
 	talos := rollouts{cps: 1, workers: 1, replicas: 1, plan: []uint8{0, 1}, of: talosVersions}
+	twoVersions, badVersion := talos, talos
+	twoVersions.plan, badVersion.wrong = []uint8{0, 1, 2}, bit(1)
 	kubernetes := rollouts{cps: 3, replicas: 1, plan: []uint8{0, 1}, of: kubernetesVersions}
 	with := func(d rollouts, b rollBlunder) rollouts { d.broken = b; return d }
 	lying := func(d rollouts, about func(c *facts.Config, f facts.Cluster, change string)) rollouts {
@@ -79,6 +81,8 @@ func rolloutMutants() []mutantSearch {
 		{"what a machine went back from is confirmed", with(small, confirmsBlindly)},
 		{"a disk that cannot be read counts as saved", with(unconfirmed, trustsHiddenDisk)},
 		{"Talos is installed twice in one boot", with(talos, installsBlindly)},
+		{"an installed upgrade is abandoned when the spec changes", with(twoVersions, abandonsInstall)},
+		{"a fallback to the previous Talos version is not detected", with(badVersion, missesFallback)},
 		{"kubelets do not wait for all API servers", with(kubernetes, hurriesKubelets)},
 	} {
 		m.in.known = map[rollQuestion]answer{}

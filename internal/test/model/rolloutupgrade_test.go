@@ -2,9 +2,12 @@ package model
 
 import (
 	"math/bits"
+	"slices"
+	"sync"
 
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 )
 
 // A matter is what a cluster declares.
@@ -46,8 +49,8 @@ const (
 	unsent
 )
 
-// An upgrade is how far a machine is with another Talos in truth.
-type upgrade struct {
+// An upgradeState is how far a machine is with another Talos in truth.
+type upgradeState struct {
 	// call is what the process knows; it forgets that when it is killed.
 	call uint8
 	// installs is true while an installer runs on the machine, touched once one has in this boot, and booting while it reboots.
@@ -62,7 +65,24 @@ type installation struct {
 	boot                        uint8
 }
 
-var talosNames = [...]string{"Talos v0", "Talos v1", "Talos v2", "Talos v3"}
+// The Talos and Kubernetes versions of the model, by number. The legacy Talos versions install only in the call that reboots.
+var (
+	talosNames      = [...]string{"v1.13.0", "v1.13.1", "v1.13.2", "v1.13.3"}
+	legacyNames     = [...]string{"v1.12.0", "v1.12.1", "v1.12.2", "v1.12.3"}
+	kubernetesNames = [...]string{"v1.35.0", "v1.36.0"}
+	bootNames       = [...]string{noBoot: "", thisBoot: firstBoot, earlierBoot: "an earlier boot"}
+)
+
+// An upgradeQuestion holds the inputs of upgrade.Plan.
+type upgradeQuestion struct {
+	note              note
+	runs, declared    uint8
+	legacy, remembers bool
+	broken            rollBlunder
+}
+
+// upgradePlans caches the result for each upgradeQuestion, because every move needs it.
+var upgradePlans sync.Map
 
 // declared is what machine i is to run.
 func (d rollouts) declared(w *rolling, i uint8) uint8 {
@@ -91,19 +111,23 @@ func (d rollouts) up(w *rolling) (up uint8) {
 
 func (d rollouts) serves(w *rolling) bool { return bits.OnesCount8(d.up(w)) > int(d.cps)/2 }
 
-// follow has kubelets get the version that the API servers of all control planes run, as their objects say.
+// follow lets the product decide, from the status of the control planes, which version the kubelets may get.
 func (d rollouts) follow(w rolling, f func(move[rolling])) {
-	if d.of != kubernetesVersions {
+	if d.of != kubernetesVersions || w.kubelets == d.plan[w.generation] {
 		return
 	}
-	oldest := d.plan[w.generation]
+	var cluster facts.Cluster
 	for i := range d.cps {
-		if d.broken != hurriesKubelets {
-			oldest = min(oldest, w.machines[i].apiServer)
+		if d.broken != hurriesKubelets || w.machines[i].apiServer == d.plan[w.generation] {
+			version := kubernetesNames[w.machines[i].apiServer]
+			cluster.Machines = append(
+				cluster.Machines,
+				facts.Machine{Role: facts.ControlPlane, Approved: true, Config: facts.Config{APIServer: version}},
+			)
 		}
 	}
-	if n := w; oldest > w.kubelets {
-		n.kubelets = oldest
+	if n, next := w, upgrade.NextKubelets(cluster, kubernetesNames[w.kubelets]); next != "" {
+		n.kubelets = uint8(slices.Index(kubernetesNames[:], next))
 		f(move[rolling]{to: n, did: d.rolls("the TalosCluster says that kubelets are next", 0, nobody), class: product})
 	}
 }
@@ -117,18 +141,42 @@ func (d rollouts) oldest(w *rolling) uint8 {
 	return oldest
 }
 
-// seeTalos says how far a machine is on its way to another Talos.
-func (g *glimpse) seeTalos(c *configure.Config) {
-	due := g.change != change{}
-	c.Active, c.Persistent = facts.Of(!due), facts.Of(!due)
-	if !due {
-		return
+// planUpgrade returns the product's decision about the next Talos upgrade of the machine, and that upgrade as a change.
+func (g *glimpse) planUpgrade() (configure.Config, change) {
+	type plan struct {
+		config configure.Config
+		change change
 	}
-	is, given := g.note.install, c.Last.Open() && g.note.change == g.change
-	ended := is.boot == thisBoot && is.old && !g.remembers
-	c.Talos, c.NeedsReboot, c.WithReboot = talosNames[g.change.to], facts.Of(true), g.legacy
-	c.Persistent = facts.Of(given && ((is.prepared && is.boot != earlierBoot) || (!is.prepared && ended)))
-	c.FellBack = given && is.boot == earlierBoot && (is.prepared || is.again)
+	q := upgradeQuestion{note: g.note, runs: g.runs, declared: g.declared, legacy: g.legacy, remembers: g.remembers, broken: g.broken}
+	if known, ok := upgradePlans.Load(q); ok {
+		return known.(*plan).config, known.(*plan).change
+	}
+	names, is := talosNames, g.note.install
+	if g.legacy {
+		names = legacyNames
+	}
+	c := configure.Config{BootID: facts.Of(firstBoot), Active: facts.Of(true), Persistent: facts.Of(true), Last: g.note.last()}
+	if c.Last.Talos != "" {
+		c.Last.Talos = names[g.note.change.to]
+	}
+	t := upgrade.Talos{Running: facts.Of(names[g.runs]), Desired: names[g.declared], Image: change{to: g.declared}.name()}
+	last := upgrade.Installation{BootID: bootNames[is.boot], Prepared: is.prepared, Again: is.again, Ended: is.old && !g.remembers}
+	switch {
+	case g.broken == abandonsInstall && g.note.change.to != g.declared:
+		last.BootID = ""
+	case g.broken == missesFallback && is.boot == earlierBoot:
+		last.Prepared, last.Again = false, false
+	}
+	c, err := upgrade.Plan(facts.Cluster{}, c, t, last)
+	if err != nil {
+		panic(err)
+	}
+	p := &plan{config: c}
+	if c.IsUpgrade() {
+		p.change.to = uint8(slices.Index(names[:], c.Upgrade.Version))
+	}
+	upgradePlans.Store(q, p)
+	return p.config, p.change
 }
 
 // ages has minutes pass since it was written down.
@@ -202,7 +250,7 @@ func (w *rolling) boots(i, falls uint8) {
 	if call != pulled {
 		call = idle
 	}
-	m.upgrade = upgrade{call: call, fell: m.upgrade.fell}
+	m.upgrade = upgradeState{call: call, fell: m.upgrade.fell}
 	if s := &m.note.install; s.boot == thisBoot {
 		s.boot, s.old = earlierBoot, false
 	}

@@ -1,4 +1,4 @@
-package talosmachine
+package watch
 
 import (
 	"context"
@@ -18,10 +18,10 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// nodeWatches wake machines up when the Nodes of their clusters change. There is one watch per cluster, begun by the first
+// Nodes wake machines up when the Nodes of their clusters change. There is one watch per cluster, begun by the first
 // pass that reaches the cluster's Kubernetes API. It only ever saves time: a watch that breaks is begun again by itself,
 // and whatever it misses is seen by the next poll.
-type nodeWatches struct {
+type Nodes struct {
 	machines finder
 	events   chan event.GenericEvent
 
@@ -36,21 +36,18 @@ type nodeWatch struct {
 	stop  context.CancelFunc
 }
 
-// newNodeWatches also has overviews take the Nodes that are watched: a list of thousands is tens of megabytes.
-func newNodeWatches(machines finder, overviews *survey.Surveyor) *nodeWatches {
-	w := &nodeWatches{
+func newNodeWatches(machines finder) *Nodes {
+	return &Nodes{
 		machines: machines,
 		events:   make(chan event.GenericEvent),
 		watches:  map[types.NamespacedName]nodeWatch{},
 	}
-	overviews.WithNodes(w.Of)
-	return w
 }
 
-// Start lets watches begin, and ends them all when ctx is done: it makes nodeWatches a runnable of a manager. It does not
+// Start lets watches begin, and ends them all when ctx is done: it makes Nodes a runnable of a manager. It does not
 // wait until they have ended: one whose API is down ends only after client-go's backoff, longer than a manager gives its
 // runnables, and the process would end with an error. After ctx none of them wakes anybody.
-func (w *nodeWatches) Start(ctx context.Context) error {
+func (w *Nodes) Start(ctx context.Context) error {
 	w.mu.Lock()
 	w.base = ctx
 	w.mu.Unlock()
@@ -60,7 +57,7 @@ func (w *nodeWatches) Start(ctx context.Context) error {
 
 // Ensure begins the watch of a cluster's Nodes through api, in the place of one through another api: credentials are
 // renewed now and then.
-func (w *nodeWatches) Ensure(cluster types.NamespacedName, api kubernetes.Interface) {
+func (w *Nodes) Ensure(cluster types.NamespacedName, api kubernetes.Interface) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.base == nil || w.base.Err() != nil || w.watches[cluster].api == api {
@@ -75,7 +72,7 @@ func (w *nodeWatches) Ensure(cluster types.NamespacedName, api kubernetes.Interf
 }
 
 // Of returns the Nodes of a cluster as its watch knows them, or nil if it does not yet.
-func (w *nodeWatches) Of(cluster types.NamespacedName) cache.Indexer {
+func (w *Nodes) Of(cluster types.NamespacedName) cache.Indexer {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	is := w.watches[cluster]
@@ -86,20 +83,20 @@ func (w *nodeWatches) Of(cluster types.NamespacedName) cache.Indexer {
 }
 
 // Forget ends the watch of a cluster that is gone.
-func (w *nodeWatches) Forget(cluster types.NamespacedName) {
+func (w *Nodes) Forget(cluster types.NamespacedName) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.forget(cluster)
 }
 
-func (w *nodeWatches) forget(cluster types.NamespacedName) {
+func (w *Nodes) forget(cluster types.NamespacedName) {
 	if old, ok := w.watches[cluster]; ok {
 		old.stop()
 		delete(w.watches, cluster)
 	}
 }
 
-func (w *nodeWatches) run(ctx context.Context, cluster types.NamespacedName, nodes cache.SharedIndexInformer) {
+func (w *Nodes) run(ctx context.Context, cluster types.NamespacedName, nodes cache.SharedIndexInformer) {
 	// An API that is down is told of where it matters, by the survey. Here it would only fill the log.
 	_ = nodes.SetWatchErrorHandlerWithContext(func(context.Context, *cache.Reflector, error) {})
 	_, err := nodes.AddEventHandler(cache.ResourceEventHandlerDetailedFuncs{
@@ -123,7 +120,7 @@ func (w *nodeWatches) run(ctx context.Context, cluster types.NamespacedName, nod
 }
 
 // wake the machine that a Node belongs to.
-func (w *nodeWatches) wake(ctx context.Context, cluster types.NamespacedName, o any) {
+func (w *Nodes) wake(ctx context.Context, cluster types.NamespacedName, o any) {
 	if gone, ok := o.(cache.DeletedFinalStateUnknown); ok {
 		o = gone.Obj
 	}

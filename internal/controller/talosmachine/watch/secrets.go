@@ -1,4 +1,4 @@
-package talosmachine
+package watch
 
 import (
 	"context"
@@ -21,7 +21,7 @@ import (
 type patchSecrets struct {
 	finder   finder
 	reader   client.Reader // uncached
-	machines *machineWatches
+	machines *Machines
 	clock    clock.WithTicker
 	poll     time.Duration
 
@@ -29,7 +29,7 @@ type patchSecrets struct {
 	versions map[types.NamespacedName]string
 }
 
-func newPatchSecrets(f finder, reader client.Reader, w *machineWatches, c clock.WithTicker, poll time.Duration) *patchSecrets {
+func newPatchSecrets(f finder, reader client.Reader, w *Machines, c clock.WithTicker, poll time.Duration) *patchSecrets {
 	return &patchSecrets{finder: f, reader: reader, machines: w, clock: c, poll: poll}
 }
 

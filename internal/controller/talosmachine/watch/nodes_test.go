@@ -1,4 +1,4 @@
-package talosmachine
+package watch
 
 import (
 	"context"
@@ -14,11 +14,11 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
 // woken waits until a machine is woken up, and returns its name.
-func woken(t *testing.T, w *nodeWatches) string {
+func woken(t *testing.T, w *Nodes) string {
 	t.Helper()
 	select {
 	case e := <-w.events:
@@ -30,9 +30,8 @@ func woken(t *testing.T, w *nodeWatches) string {
 }
 
 func TestNodeChangesWakeTheirMachine(t *testing.T) {
-	b := newBench(t, 3, four[:3], nil)
 	ctx := t.Context()
-	w := watchNodes(t, survey.NewWith(b.mgmt, b.Access(), b.clock), b.get("cp-1"), b.get("cp-2"), b.get("cp-3"))
+	w := watchNodes(t, pinned("cp-1", "uuid-1"), pinned("cp-2", "uuid-2"))
 	api, watched := newWatchedAPI()
 	ensure(t, w, cluster, api)
 	<-watched
@@ -43,12 +42,12 @@ func TestNodeChangesWakeTheirMachine(t *testing.T) {
 	}
 	n := &corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: "any-name"},
-		Status:     corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{SystemUUID: b.Machine("cp-2").UUID}},
+		Status:     corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{SystemUUID: "uuid-2"}},
 	}
 	n.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionFalse}}
 	for _, o := range []*corev1.Node{foreign, n} {
 		_, err := api.CoreV1().Nodes().Create(ctx, o, metav1.CreateOptions{})
-		b.must(err)
+		must(t, err)
 	}
 	if got := woken(t, w); got != "cp-2" {
 		t.Fatalf("%s was woken up: a Node belongs to the machine with its UUID, whatever its name", got)
@@ -74,7 +73,7 @@ func TestNodeChangesWakeTheirMachine(t *testing.T) {
 		t.Errorf("%s was woken up", got)
 	}
 
-	b.must(api.CoreV1().Nodes().Delete(ctx, n.Name, metav1.DeleteOptions{}))
+	must(t, api.CoreV1().Nodes().Delete(ctx, n.Name, metav1.DeleteOptions{}))
 	if got := woken(t, w); got != "cp-2" {
 		t.Errorf("%s was woken up", got)
 	}
@@ -84,36 +83,10 @@ func TestNodeChangesWakeTheirMachine(t *testing.T) {
 	}
 }
 
-// TestOverviewsKnowWatchedNodes: an overview that lists the Nodes again costs as much as all of them, each minute.
-func TestOverviewsKnowWatchedNodes(t *testing.T) {
-	b := newBench(t, 3, four[:3], nil)
-	s := survey.NewWith(b.mgmt, b.Access(), b.clock)
-	w := watchNodes(t, s)
-	ensure(t, w, cluster, b.Kube)
-	b.soon("the Nodes are known", func() bool { return w.Of(cluster) != nil })
-	b.Kube.ClearActions()
-	if _, err := s.Overview(t.Context(), cluster, 0); err != nil {
-		t.Fatal(err)
-	}
-	looks := 0
-	for _, a := range b.Kube.Actions() {
-		if l, ok := a.(clienttesting.ListActionImpl); ok && l.Matches("list", "nodes") {
-			if looks++; l.ListOptions.Limit != 1 {
-				t.Errorf("all Nodes were listed, though they are watched: %+v", l)
-			}
-		}
-	}
-	if looks == 0 {
-		t.Error("nobody asked whether the API answers")
-	}
-}
-
-var cluster = types.NamespacedName{Namespace: namespace, Name: clusterName}
-
 // watchNodes begins watches that live as long as the test, for a cache with these machines.
-func watchNodes(t *testing.T, s *survey.Surveyor, machines ...client.Object) *nodeWatches {
+func watchNodes(t *testing.T, machines ...client.Object) *Nodes {
 	t.Helper()
-	w := newNodeWatches(findsAmong(t, machines...), s)
+	w := newNodeWatches(findsAmong(t, machines...))
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() { defer close(ended); _ = w.Start(ctx) }()
@@ -140,7 +113,7 @@ func update(t *testing.T, api kubernetes.Interface, n *corev1.Node) {
 }
 
 // ensure begins a watch as soon as watches may begin.
-func ensure(t *testing.T, w *nodeWatches, cluster types.NamespacedName, api kubernetes.Interface) {
+func ensure(t *testing.T, w *Nodes, cluster types.NamespacedName, api kubernetes.Interface) {
 	t.Helper()
 	deadline := time.After(10 * time.Second)
 	tick := time.NewTicker(time.Millisecond)
@@ -158,5 +131,23 @@ func ensure(t *testing.T, w *nodeWatches, cluster types.NamespacedName, api kube
 			t.Fatal("the watch was not begun")
 		case <-tick.C:
 		}
+	}
+}
+
+const namespace, clusterName = "metal", "prod"
+
+var cluster = types.NamespacedName{Namespace: namespace, Name: clusterName}
+
+func pinned(name, uuid string) *v1alpha1.TalosMachine {
+	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, UID: types.UID(name)}}
+	m.Spec.ForProvider.ClusterRef, m.Spec.ForProvider.UUID = &v1alpha1.ClusterReference{Name: clusterName}, uuid
+	m.Spec.ForProvider.Address = name
+	return m
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -1,4 +1,4 @@
-package talosmachine
+package watch
 
 import (
 	"context"
@@ -55,10 +55,10 @@ func (m *watchedMachine) watch(ctx context.Context, address string, tell func(ta
 }
 
 // watchOver runs a test in a time of its own, with watches that count whom they wake.
-func watchOver(t *testing.T, test func(t *testing.T, w *machineWatches, m *watchedMachine, wakes func() int)) {
+func watchOver(t *testing.T, test func(t *testing.T, w *Machines, m *watchedMachine, wakes func() int)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w, m := newMachineWatches(clock.RealClock{}), &watchedMachine{moves: make(chan talos.Glimpse), breaks: make(chan struct{})}
+		w, m := NewMachines(clock.RealClock{}), &watchedMachine{moves: make(chan talos.Glimpse), breaks: make(chan struct{})}
 		ctx, stop := context.WithCancel(t.Context())
 		woken := 0
 		go func() { _ = w.Start(ctx) }()
@@ -81,7 +81,7 @@ func watchOver(t *testing.T, test func(t *testing.T, w *machineWatches, m *watch
 
 // TestMachineWatches: a machine is woken by each change, also by one back to what it was, and by nothing else.
 func TestMachineWatches(t *testing.T) {
-	watchOver(t, func(t *testing.T, w *machineWatches, m *watchedMachine, wakes func() int) {
+	watchOver(t, func(t *testing.T, w *Machines, m *watchedMachine, wakes func() int) {
 		mg := workerAt("192.0.2.9")
 		w.Ensure(mg, 7, m.watch)
 		for _, step := range []struct {
@@ -107,7 +107,7 @@ func TestMachineWatches(t *testing.T) {
 // TestBrokenWatches: a machine whose watch ends is looked at once and then watched again. One that never lets itself be watched is polled,
 // and is not woken by each vain attempt for ever.
 func TestBrokenWatches(t *testing.T) {
-	watchOver(t, func(t *testing.T, w *machineWatches, m *watchedMachine, wakes func() int) {
+	watchOver(t, func(t *testing.T, w *Machines, m *watchedMachine, wakes func() int) {
 		mg := workerAt("192.0.2.9")
 		w.Ensure(mg, 7, m.watch)
 		time.Sleep(2 * brief)
@@ -140,13 +140,13 @@ func TestRestPolls(t *testing.T) {
 		change(m)
 		return m
 	}
-	watchOver(t, func(t *testing.T, w *machineWatches, m *watchedMachine, _ func() int) {
+	watchOver(t, func(t *testing.T, w *Machines, m *watchedMachine, _ func() int) {
 		mg := rests(func(*v1alpha1.TalosMachine) {})
-		if got := w.pollInterval(mg, time.Minute); got > 2*time.Minute {
+		if got := w.PollInterval(mg, time.Minute); got > 2*time.Minute {
 			t.Errorf("one that nobody watches is looked at again after %s", got)
 		}
 		w.Ensure(mg, 7, m.watch)
-		<-time.After(w.pollInterval(mg, time.Minute)) // Its first poll comes at any time.
+		<-time.After(w.PollInterval(mg, time.Minute)) // Its first poll comes at any time.
 		for name, tc := range map[string]struct {
 			change func(*v1alpha1.TalosMachine)
 			rarely bool
@@ -158,31 +158,31 @@ func TestRestPolls(t *testing.T) {
 				m.SetConditions(xpv2.Condition{Type: v1alpha1.TypeConfigApplied, Status: corev1.ConditionFalse})
 			}},
 		} {
-			if got := w.pollInterval(rests(tc.change), time.Minute); got > 5*time.Minute != tc.rarely {
+			if got := w.PollInterval(rests(tc.change), time.Minute); got > 5*time.Minute != tc.rarely {
 				t.Errorf("%s: it is looked at again after %s", name, got)
 			}
 		}
 		waits := rests(func(m *v1alpha1.TalosMachine) {
 			m.SetConditions(xpv2.Condition{Type: v1alpha1.TypeConfigApplied, Status: corev1.ConditionFalse, Reason: reasons.WaitingForTurn})
 		})
-		if got := w.pollInterval(waits, time.Minute); got > 2*time.Minute {
+		if got := w.PollInterval(waits, time.Minute); got > 2*time.Minute {
 			t.Errorf("one of a few that wait for their turn is looked at again after %s", got)
 		}
 		for i := range 5000 {
 			other := rests(func(m *v1alpha1.TalosMachine) { m.UID = types.UID(strconv.Itoa(i)) })
 			w.Ensure(other, 7, func(context.Context, string, func(talos.Glimpse), func(error)) {})
 		}
-		if got := w.pollInterval(waits, time.Minute); got < 5*time.Minute {
+		if got := w.PollInterval(waits, time.Minute); got < 5*time.Minute {
 			t.Errorf("one of thousands that wait for their turn is looked at again after %s", got)
 		}
-		<-time.After(w.pollInterval(mg, time.Minute))
-		if got := w.pollInterval(mg, time.Minute); got != 30*time.Minute {
+		<-time.After(w.PollInterval(mg, time.Minute))
+		if got := w.PollInterval(mg, time.Minute); got != 30*time.Minute {
 			t.Errorf("one of thousands at rest is looked at again after %s", got)
 		}
 		for i := range 5000 {
 			w.Forget(types.UID(strconv.Itoa(i)))
 		}
-		if got := w.pollInterval(waits, time.Minute); got > 2*time.Minute {
+		if got := w.PollInterval(waits, time.Minute); got > 2*time.Minute {
 			t.Errorf("the one that is left of thousands is looked at again after %s", got)
 		}
 	})
@@ -209,8 +209,6 @@ func TestNoHerdAtRest(t *testing.T) {
 
 // tellingClients hand out what a watch tells and ends by.
 type tellingClients struct {
-	Clients
-
 	kinds talos.Kinds
 	tell  func(talos.Glimpse)
 	ended func(error)
@@ -221,12 +219,12 @@ func (c *tellingClients) Watch(_ context.Context, _ string, kinds talos.Kinds, t
 }
 
 type dropping struct {
-	Surveyor
+	Cache
 
 	times int
 }
 
-func (s *dropping) Changed(types.NamespacedName) { s.times++ }
+func (s *dropping) Invalidate(types.NamespacedName) { s.times++ }
 
 // TestWatcherOf: the overview is dropped before a control plane is woken. Thousands of workers must not drop it.
 func TestWatcherOf(t *testing.T) {
@@ -241,11 +239,34 @@ func TestWatcherOf(t *testing.T) {
 		mg.Spec.ForProvider.Role = role
 		var times []int
 		wake := func() { times = append(times, s.times) }
-		watcherOf(mg, c, s)(t.Context(), "", func(talos.Glimpse) { wake() }, func(error) { wake() })
+		WatcherOf(mg, c, s)(t.Context(), "", func(talos.Glimpse) { wake() }, func(error) { wake() })
 		c.tell(8)
 		c.ended(errors.New("the connection broke"))
 		if !slices.Equal(times, want.times) || !slices.Equal(c.kinds, want.kinds) {
 			t.Errorf("a %s is watched for %v, and is woken after %v dropped overviews; want %v", role, c.kinds, times, want)
 		}
+	}
+}
+
+// TestPollInterval: a machine on its way is looked at soon, since a person watches, and those of a large fleet that are up are not
+// all asked at once.
+func TestPollInterval(t *testing.T) {
+	mg, PollInterval := workerAt("192.0.2.9"), NewMachines(clock.RealClock{}).PollInterval
+	for poll, want := range map[time.Duration]time.Duration{time.Hour: 15 * time.Second, time.Second: time.Second} {
+		if got := PollInterval(mg, poll); got != want {
+			t.Errorf("one that is not ready is looked at again after %s of %s, want %s", got, poll, want)
+		}
+	}
+	mg.SetConditions(xpv2.Available())
+	seen := map[bool]int{}
+	for range 1000 {
+		got := PollInterval(mg, time.Hour)
+		if got < 54*time.Minute || got > 66*time.Minute {
+			t.Fatalf("one that is ready is looked at again after %s of an hour", got)
+		}
+		seen[got < time.Hour]++
+	}
+	if seen[true] < 300 || seen[false] < 300 {
+		t.Errorf("of 1000 looks %d came early and %d late: they come together", seen[true], seen[false])
 	}
 }

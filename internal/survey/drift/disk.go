@@ -1,4 +1,4 @@
-package talosmachine
+package drift
 
 import (
 	"bytes"
@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -15,71 +14,63 @@ import (
 )
 
 // compareDisk compares the configuration on disk with the desired one, and detects a try that is still open.
-func (e *external) compareDisk(mg *v1alpha1.TalosMachine, actual talos.Config) error {
-	c := &e.seen.config
-	r, err := mg.ChangeRecord()
-	if err != nil {
-		return err
-	}
-	disk, known := actual.OnDisk()
+func (c *comparison) compareDisk(context.Context) error {
+	config := &c.result.Config
+	disk, known := c.actual.OnDisk()
 	switch {
 	case !known:
-		c.Persistent = facts.Of(false)
-		c.AwaitsRevert = c.Last.Open() && c.Change != "" && e.mayStillRevert(r)
+		config.Persistent = facts.Of(false)
+		config.AwaitsRevert = config.Last.Open() && config.Change != "" && c.mayStillRevert()
 		return nil
-	case bytes.Equal(actual.Active, disk):
-		c.Persistent = c.Active
+	case bytes.Equal(c.actual.Active, disk):
+		config.Persistent = config.Active
 		return nil
 	}
-	persistent, err := machineconfig.Compare(e.seen.desired, disk)
+	persistent, err := machineconfig.Compare(c.result.Desired, disk)
 	if err != nil {
 		return fmt.Errorf("cannot compare the configuration on disk: %w", err)
 	}
-	c.Persistent = facts.Of(persistent.Equal)
-	if !r.Tried || !c.Last.Open() {
+	config.Persistent = facts.Of(persistent.Equal)
+	if !c.record.Tried || !config.Last.Open() {
 		return nil
 	}
-	running, err := machineconfig.Compare(actual.Active, disk)
+	running, err := machineconfig.Compare(c.actual.Active, disk)
 	if err != nil {
 		return fmt.Errorf("cannot compare the running configuration to the one on disk: %w", err)
 	}
-	if c.Tentative = !running.Equal; c.Tentative {
-		e.seen.before = disk
+	if config.Tentative = !running.Equal; config.Tentative {
+		c.result.Previous = disk
 	}
 	return nil
 }
 
 // mayStillRevert reports whether the timeout of a recorded try may not have expired yet. The record is written before the call, so the
 // timer of Talos expires later than the record suggests.
-func (e *external) mayStillRevert(r v1alpha1.ChangeRecord) bool {
-	return r.Tried && e.marker.clock.Since(r.At.Time) < e.tryFor+e.tryFor/5
+func (c *comparison) mayStillRevert() bool {
+	return c.record.Tried && c.Clock.Since(c.record.At.Time) < c.TryFor+c.TryFor/5
 }
 
-// observeVolumes reads the encryption of the system volumes, if there is a configuration to apply. The running configuration is not enough:
+// readVolumes reads the encryption of the system volumes, if there is a configuration to apply. The running configuration is not enough:
 // Talos accepts encryption settings that do not match an existing volume.
-func (e *external) observeVolumes(ctx context.Context, mg *v1alpha1.TalosMachine, actual talos.Config) error {
-	c := &e.seen.config
-	if configure.Verdict(*c) == configure.InSync {
+func (c *comparison) readVolumes(ctx context.Context) error {
+	config := &c.result.Config
+	if configure.Verdict(*config) == configure.InSync {
 		return nil
 	}
-	statuses, err := e.clients.Machine(mg.Spec.ForProvider.Address).Volumes(ctx)
+	statuses, err := c.API.Volumes(ctx)
 	if err != nil {
-		c.Active = facts.Unknown[bool](err.Error())
-		return nil // An unknown fact blocks the change, and the condition reports the cause.
+		config.Active = facts.Unknown[bool](err.Error())
+		return nil //nolint:nilerr // An unknown fact blocks the change, and the condition reports the cause.
 	}
-	if c.Volumes, err = systemVolumes(statuses, actual.Active, e.seen.desired); err != nil {
-		return err
-	}
-	r, err := mg.ChangeRecord()
-	if err != nil {
+	if config.Volumes, err = systemVolumes(statuses, c.actual.Active, c.result.Desired); err != nil {
 		return err
 	}
 	// Earlier provider versions, whose records have no digest, tried key changes without checking them. The previous keys are unreadable
 	// during such a try, so it is not confirmed on an encrypted machine. After the revert, the change is checked like any other.
-	_, known := actual.OnDisk()
-	encrypted := slices.ContainsFunc(c.Volumes, func(v configure.Volume) bool { return v.Encrypted })
-	if !known && r.Digest == "" && e.mayStillRevert(r) && encrypted {
-		c.AwaitsRevert = true
+	_, known := c.actual.OnDisk()
+	encrypted := slices.ContainsFunc(config.Volumes, func(v configure.Volume) bool { return v.Encrypted })
+	if !known && c.record.Digest == "" && c.mayStillRevert() && encrypted {
+		config.AwaitsRevert = true
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package talosmachine
+package watch
 
 import (
 	"context"
@@ -27,6 +27,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/survey"
 )
 
 // fleet is a cache with the machines of three clusters and one of none, of which two have the same name.
@@ -223,15 +224,14 @@ func TestNextInTurn(t *testing.T) {
 
 // TestWhoIsWokenByATwin: the machine that was there first, once. Both are blocked from then on, and would wake each other for ever.
 func TestWhoIsWokenByATwin(t *testing.T) {
-	b := newConfigured(t, four[:1], []string{"w-1", "w-2"})
-	fine := b.get("w-1")
-	fine.Name = "twin"
+	fine := pinned("twin", "uuid-1")
+	cache := survey.NewWith(findsAmong(t, pinned("w-1", "uuid-1"), pinned("w-2", "uuid-2")).cached, nil, nil).Cache()
 	blocked := fine.DeepCopy()
-	_ = singular(blocked, []string{"w-1"})
-	if got := wakes(ofTwin(b.survey), predicate.Funcs{}, fine, blocked); !slices.Equal(got, []string{"w-1"}) {
+	blocked.SetConditions(xpv2.Condition{Type: v1alpha1.TypeReachable, Status: corev1.ConditionFalse, Reason: reasons.DuplicateUUID})
+	if got := wakes(ofDuplicate(cache), predicate.Funcs{}, fine, blocked); !slices.Equal(got, []string{"w-1"}) {
 		t.Errorf("a twin that was found wakes %q", got)
 	}
-	if got := wakes(ofTwin(b.survey), predicate.Funcs{}, blocked, blocked); len(got) > 0 {
+	if got := wakes(ofDuplicate(cache), predicate.Funcs{}, blocked, blocked); len(got) > 0 {
 		t.Errorf("a twin that was known wakes %q", got)
 	}
 }

@@ -1,18 +1,16 @@
 package talosmachine
 
 import (
-	"context"
+	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/errors"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/kube/conditions"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -37,7 +35,7 @@ func markUnreachable(mg *v1alpha1.TalosMachine, err error) {
 	if !ok {
 		reason = reasons.Unreachable
 	}
-	notItself(mg, reason, sentence(err)+wayBack[reason])
+	notItself(mg, reason, conditions.Sentence(err)+wayBack[reason])
 }
 
 // wayBack is what a person can do about a machine that answers, and not as it should.
@@ -72,12 +70,14 @@ func (e *external) showTarget(mg *v1alpha1.TalosMachine, f facts.Cluster) {
 	e.showFacts(mg, f)
 	m, _ := f.Machine(idOf(mg))
 	live, answers := m.Live.Get()
-	switch {
+	switch mismatch := checkUUID(mg, live.UUID); {
 	case !answers && mg.GetCondition(v1alpha1.TypeReachable).Status == corev1.ConditionFalse:
 		mg.Status.AtProvider.Stage = v1alpha1.StageUnknown // Why it does not answer is said already, and with its reason.
 	case !answers:
-		notItself(mg, reasons.Unreachable, sentence(errors.New(m.Live.Why())))
-	case identify(mg, live.UUID) == nil:
+		notItself(mg, reasons.Unreachable, conditions.Sentence(errors.New(m.Live.Why())))
+	case mismatch != nil:
+		notItself(mg, reasons.IdentityMismatch, mismatch.Error())
+	default:
 		markAnswering(mg, live.Mode)
 		if live.Mode == facts.Maintenance {
 			markBlank(mg)
@@ -89,44 +89,4 @@ func (e *external) showTarget(mg *v1alpha1.TalosMachine, f facts.Cluster) {
 func markBlank(mg *v1alpha1.TalosMachine) {
 	mark(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.NotApplied, "The machine is blank")
 	mg.Status.AtProvider.Config = v1alpha1.MachineConfigObservation{}
-}
-
-// identify returns an error if another machine than the pinned one answers at the address.
-func identify(mg *v1alpha1.TalosMachine, uuid string) error {
-	pinned := mg.PinnedUUID()
-	if pinned == "" || strings.EqualFold(pinned, uuid) {
-		return nil
-	}
-	message := fmt.Sprintf("Another machine answers at %s: its SMBIOS UUID is %s and not %s. Nothing is sent to it. "+
-		"Correct spec.forProvider.address, or delete this TalosMachine and declare the other machine anew",
-		mg.Spec.ForProvider.Address, strings.ToLower(uuid), pinned)
-	notItself(mg, reasons.IdentityMismatch, message)
-	return errors.New(message)
-}
-
-// twins are the other TalosMachines that are the same machine as this one, by all that is declared and was seen. An overview
-// knows them, and may be older than the first look at this machine: until it is pinned it is compared with what it says now.
-func (e *external) twins(ctx context.Context, mg *v1alpha1.TalosMachine, f facts.Cluster) ([]string, error) {
-	if mg.PinnedUUID() == "" {
-		others, err := e.survey.Twins(ctx, mg)
-		return others, errors.Wrap(err, "cannot tell whether the machine is declared twice")
-	}
-	m, _ := f.Machine(idOf(mg))
-	return slices.Clone(m.SameMachine), nil
-}
-
-// singular returns an error if other TalosMachines are the same machine as this one: all of them are blocked.
-func singular(mg *v1alpha1.TalosMachine, twins []string) error {
-	if len(twins) == 0 {
-		return nil
-	}
-	for i, name := range twins {
-		twins[i] = strings.TrimPrefix(name, mg.GetNamespace()+"/")
-	}
-	message := fmt.Sprintf("This machine has the same UUID or address as %s. Nothing is sent to it. "+
-		"Correct the wrong one. Or take Delete out of its spec.managementPolicies and delete it; "+
-		"no machine is changed by that", strings.Join(twins, ", "))
-	notItself(mg, reasons.DuplicateUUID, message)
-	mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, message)
-	return errors.New(message)
 }

@@ -1,4 +1,4 @@
-package talosmachine
+package watch
 
 import (
 	"context"
@@ -30,9 +30,9 @@ const (
 	mostPatience = 30 * time.Minute
 )
 
-// machineWatches wake machines up when they change by themselves, so that they need not be asked all the time. The first pass that meets a
+// Machines wake machines up when they change by themselves, so that they need not be asked all the time. The first pass that meets a
 // machine begins its watch. It only ever saves time: one that cannot be watched is polled, and all others are polled as well, but rarely.
-type machineWatches struct {
+type Machines struct {
 	events chan event.GenericEvent
 	clock  clock.PassiveClock
 	tries  *flowcontrol.Backoff
@@ -58,18 +58,19 @@ type machineWatch struct {
 	missesNode bool
 }
 
-func newMachineWatches(c clock.Clock) *machineWatches {
+// NewMachines returns Machines that watch nothing before Start.
+func NewMachines(c clock.Clock) *Machines {
 	const jitter = 0.5 // Many end at the same moment, when a network does.
 	tries := flowcontrol.NewBackOffWithJitter(brief, mostPatience, jitter)
 	tries.Clock = c
-	return &machineWatches{
+	return &Machines{
 		events: make(chan event.GenericEvent), clock: c, tries: tries,
 		watches: map[types.UID]*machineWatch{}, numbers: map[types.NamespacedName]int{}, polled: map[types.UID]bool{},
 	}
 }
 
-// Start lets watches begin, and ends them all when ctx is done: it makes machineWatches a runnable of a manager.
-func (w *machineWatches) Start(ctx context.Context) error {
+// Start lets watches begin, and ends them all when ctx is done: it makes Machines a runnable of a manager.
+func (w *Machines) Start(ctx context.Context) error {
 	w.mu.Lock()
 	w.base = ctx
 	w.mu.Unlock()
@@ -89,10 +90,10 @@ const (
 	queuePolls = 10
 )
 
-// pollInterval is how long after this pass a machine is looked at again if nothing wakes it.
-func (w *machineWatches) pollInterval(mg resource.Managed, poll time.Duration) time.Duration {
+// PollInterval is how long after this pass a machine is looked at again if nothing wakes it.
+func (w *Machines) PollInterval(mg resource.Managed, poll time.Duration) time.Duration {
 	if mg.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue {
-		return min(poll, unreadyPoll)
+		return min(poll, UnreadyPoll)
 	}
 	m, ok := mg.(*v1alpha1.TalosMachine)
 	if ok && m.Spec.ForProvider.Role == v1alpha1.RoleWorker && w.Has(m.GetUID()) {
@@ -117,11 +118,11 @@ func untilSlot(machine types.UID, period time.Duration, now time.Time) time.Dura
 	return now.Add(-own).Truncate(period).Add(own + period).Sub(now)
 }
 
-// A watcher tells how the machine at an address is, and each change, until the context or the connection ends.
-type watcher func(ctx context.Context, address string, tell func(talos.Glimpse), ended func(error))
+// A Watcher tells how the machine at an address is, and each change, until the context or the connection ends.
+type Watcher func(ctx context.Context, address string, tell func(talos.Glimpse), ended func(error))
 
-// watcherOf a machine. What happens to a control plane concerns etcd, so the pass that it wakes must not get an overview from before.
-func watcherOf(mg *v1alpha1.TalosMachine, c Clients, s Surveyor) watcher {
+// WatcherOf a machine. What happens to a control plane concerns etcd, so the pass that it wakes must not get an overview from before.
+func WatcherOf(mg *v1alpha1.TalosMachine, c Client, s Cache) Watcher {
 	cluster, role := clusterOf(mg), mg.Spec.ForProvider.Role
 	return func(ctx context.Context, address string, tell func(talos.Glimpse), ended func(error)) {
 		if role == v1alpha1.RoleWorker {
@@ -129,13 +130,13 @@ func watcherOf(mg *v1alpha1.TalosMachine, c Clients, s Surveyor) watcher {
 			return
 		}
 		c.Watch(ctx, address, talos.ControlPlaneKinds(),
-			func(g talos.Glimpse) { s.Changed(cluster); tell(g) },
-			func(err error) { s.Changed(cluster); ended(err) })
+			func(g talos.Glimpse) { s.Invalidate(cluster); tell(g) },
+			func(err error) { s.Invalidate(cluster); ended(err) })
 	}
 }
 
 // Ensure that a machine is watched. What a pass has just seen of it is no news. One that could not be watched is tried again after a while.
-func (w *machineWatches) Ensure(mg *v1alpha1.TalosMachine, seen talos.Glimpse, watch watcher) {
+func (w *Machines) Ensure(mg *v1alpha1.TalosMachine, seen talos.Glimpse, watch Watcher) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	id, address := mg.GetUID(), mg.Spec.ForProvider.Address
@@ -166,7 +167,7 @@ func (w *machineWatches) Ensure(mg *v1alpha1.TalosMachine, seen talos.Glimpse, w
 }
 
 // ended has a machine looked at at once whose watch has broken, if the process lives: mostly it has begun to reboot.
-func (w *machineWatches) ended(ctx, life context.Context, mg client.Object, is *machineWatch) {
+func (w *Machines) ended(ctx, life context.Context, mg client.Object, is *machineWatch) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -182,7 +183,7 @@ func (w *machineWatches) ended(ctx, life context.Context, mg client.Object, is *
 }
 
 // news reports whether a machine is not as it was when somebody was last told.
-func (w *machineWatches) news(is *machineWatch, g talos.Glimpse) bool {
+func (w *Machines) news(is *machineWatch, g talos.Glimpse) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	was := is.last
@@ -190,7 +191,7 @@ func (w *machineWatches) news(is *machineWatch, g talos.Glimpse) bool {
 	return was != g
 }
 
-func (w *machineWatches) wake(ctx context.Context, mg client.Object) {
+func (w *Machines) wake(ctx context.Context, mg client.Object) {
 	select {
 	case w.events <- event.GenericEvent{Object: mg}:
 	case <-ctx.Done():
@@ -198,7 +199,7 @@ func (w *machineWatches) wake(ctx context.Context, mg client.Object) {
 }
 
 // Has reports whether a machine is watched.
-func (w *machineWatches) Has(id types.UID) bool {
+func (w *Machines) Has(id types.UID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.watches[id] != nil
@@ -206,7 +207,7 @@ func (w *machineWatches) Has(id types.UID) bool {
 
 // SawNode notes whether a pass could tell how the Node of a machine is. Nothing wakes a machine when the Kubernetes API answers again, and
 // its Node may lack labels that were declared meanwhile.
-func (w *machineWatches) SawNode(id types.UID, saw bool) {
+func (w *Machines) SawNode(id types.UID, saw bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if is := w.watches[id]; is != nil {
@@ -214,21 +215,21 @@ func (w *machineWatches) SawNode(id types.UID, saw bool) {
 	}
 }
 
-func (w *machineWatches) missesNode(id types.UID) bool {
+func (w *Machines) missesNode(id types.UID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.watches[id] != nil && w.watches[id].missesNode
 }
 
 // number of machines of a cluster that are watched.
-func (w *machineWatches) number(cluster types.NamespacedName) int {
+func (w *Machines) number(cluster types.NamespacedName) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.numbers[cluster]
 }
 
 // Forget ends the watch of a machine that is gone, or is not looked after any more.
-func (w *machineWatches) Forget(id types.UID) {
+func (w *Machines) Forget(id types.UID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	defer w.count()
@@ -237,9 +238,9 @@ func (w *machineWatches) Forget(id types.UID) {
 	w.tries.DeleteEntry(string(id))
 }
 
-func (w *machineWatches) count() { metrics.Watches(len(w.watches), len(w.polled)) }
+func (w *Machines) count() { metrics.Watches(len(w.watches), len(w.polled)) }
 
-func (w *machineWatches) forget(id types.UID) {
+func (w *Machines) forget(id types.UID) {
 	if is := w.watches[id]; is != nil {
 		is.stop()
 		delete(w.watches, id)

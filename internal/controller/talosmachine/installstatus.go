@@ -13,6 +13,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/install"
+	"github.com/maesh/provider-ichor/internal/kube/conditions"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -100,7 +101,7 @@ func (e *external) showUnreachable(mg *v1alpha1.TalosMachine, overview facts.Clu
 	if report.Stalled {
 		markInstall(mg, report, "")
 	} else {
-		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, sentence(err))
+		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, conditions.Sentence(err))
 	}
 	markUnreachable(mg, err) // This comes last because the overview may be from a time when the machine responded.
 	return false

@@ -1,4 +1,4 @@
-package talosmachine
+package watch
 
 import (
 	"context"

@@ -38,13 +38,8 @@ func markReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster)
 	case !live.Ready && f.Bootstrapped == "":
 		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, "The machine waits for the cluster to be bootstrapped")
 	case !live.Ready:
-		mark(
-			mg,
-			xpv2.TypeReady,
-			corev1.ConditionFalse,
-			xpv2.ReasonUnavailable,
-			"Talos says that the machine is not ready: "+strings.Join(o.Unmet, "; ")+trouble,
-		)
+		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable,
+			"Talos says that the machine is not ready: "+strings.Join(o.Unmet, "; ")+trouble)
 	case len(m.SameNodename) > 0:
 		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, guard.NodeUnknown(m))
 	default:

@@ -1,10 +1,12 @@
-package talosoperation
+package survey
 
 import (
 	"bytes"
 	"context"
 	"fmt"
 	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/rotation"
@@ -15,34 +17,45 @@ import (
 // maxProbes is how many machines are queried concurrently.
 const maxProbes = 32
 
-// probeMachines queries every machine of a rotation, uncached. It returns why machines do not serve clients as the current phase requires,
+// RotationClients give access to the PKI of a cluster during a CA rotation.
+type RotationClients interface {
+	Bundle() *machineconfig.Bundle
+	TakenOn(ctx context.Context, address string) error
+}
+
+// A RotationMachine is the part of the Talos API that ProbeRotation reads.
+type RotationMachine interface {
+	System(ctx context.Context) (talos.System, error)
+	Config(ctx context.Context) (talos.Config, error)
+}
+
+// ProbeRotation queries every machine of a rotation, uncached. It returns why machines do not serve clients as the current phase requires,
 // and the phases of their configurations. Before the first phase, it only checks that the machines are reachable.
-func probeMachines(
-	ctx context.Context, f facts.Cluster, c Clients,
+func ProbeRotation(
+	ctx context.Context, f facts.Cluster, c RotationClients, open func(address string) RotationMachine,
 ) (missing map[facts.MachineID]string, progress map[facts.MachineID]rotation.Progress) {
 	var mu sync.Mutex
-	var all sync.WaitGroup
+	var g errgroup.Group
+	g.SetLimit(maxProbes)
 	missing, progress = map[facts.MachineID]string{}, map[facts.MachineID]rotation.Progress{}
-	slots, bundle := make(chan struct{}, maxProbes), c.Bundle()
+	bundle := c.Bundle()
 	for _, m := range rotation.Targets(f) {
-		all.Go(func() {
-			slots <- struct{}{}
-			defer func() { <-slots }()
-			p, err := probeMachine(ctx, c, bundle, m)
+		g.Go(func() error {
+			p, err := probeMachine(ctx, c, open(m.Address), bundle, m)
 			mu.Lock()
 			defer mu.Unlock()
 			if progress[m.ID] = p; err != nil {
 				missing[m.ID] = err.Error()
 			}
+			return nil
 		})
 	}
-	all.Wait()
+	_ = g.Wait() // The errors are in the result.
 	return missing, progress
 }
 
 // probeMachine returns the phases of one machine, and an error unless the machine serves clients as the current phase requires.
-func probeMachine(ctx context.Context, c Clients, b *machineconfig.Bundle, m facts.Machine) (rotation.Progress, error) {
-	api := c.Machine(m.Address)
+func probeMachine(ctx context.Context, c RotationClients, api RotationMachine, b *machineconfig.Bundle, m facts.Machine) (rotation.Progress, error) {
 	system, err := api.System(ctx)
 	if err != nil || b.Rotation() == nil {
 		return rotation.Progress{}, err

@@ -1,4 +1,4 @@
-package talosmachine
+package watch
 
 import (
 	"context"
@@ -81,9 +81,9 @@ func (f finder) ofConfig(kind string) handler.EventHandler {
 	}
 }
 
-// ofTwin wakes up the other TalosMachines when one has found that they are the same machine. One that is at rest would go on saying that it
+// ofDuplicate wakes up the other TalosMachines when one has found that they are the same machine. One that is at rest would go on saying that it
 // is ready and can be removed.
-func ofTwin(s Surveyor) handler.EventHandler {
+func ofDuplicate(s Cache) handler.EventHandler {
 	blocked := func(o client.Object) bool {
 		m, ok := o.(*v1alpha1.TalosMachine)
 		return ok && m.GetCondition(v1alpha1.TypeReachable).Reason == reasons.DuplicateUUID
@@ -93,7 +93,7 @@ func ofTwin(s Surveyor) handler.EventHandler {
 		if !ok || !blocked(m) || blocked(e.ObjectOld) {
 			return
 		}
-		twins, _ := s.Twins(ctx, m) // Whoever is not found is seen by the next poll.
+		twins, _ := s.Duplicates(ctx, m) // Whoever is not found is seen by the next poll.
 		for _, twin := range twins {
 			namespace, name, _ := strings.Cut(twin, "/")
 			q.Add(reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: name}})

@@ -1,4 +1,4 @@
-package talosmachine
+package watch
 
 import (
 	"slices"
@@ -44,7 +44,7 @@ func TestPatchSecrets(t *testing.T) {
 		}
 	}
 
-	watchOver(t, func(t *testing.T, w *machineWatches, m *watchedMachine, wakes func() int) {
+	watchOver(t, func(t *testing.T, w *Machines, m *watchedMachine, wakes func() int) {
 		for _, o := range objects[3:] {
 			w.Ensure(o.(*v1alpha1.TalosMachine), talos.Glimpse(7), m.watch) //nolint:forcetypeassert // A test may panic.
 		}

@@ -1,0 +1,41 @@
+package act
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/kube/optimistic"
+	"github.com/maesh/provider-ichor/internal/talos"
+)
+
+// An Install is the first configuration of a machine in maintenance mode.
+type Install struct {
+	// UUID is the SMBIOS UUID that the machine must prove, because the configuration contains the keys of the cluster.
+	UUID   string
+	Config []byte
+}
+
+// FirstConfig pins the UUID in the TalosMachine and then applies the configuration. It needs no lock, because a machine in maintenance mode
+// runs no workload. If the TalosMachine has changed since it was read, the pin fails and nothing is sent.
+func (a *Actor) FirstConfig(ctx context.Context, mg *v1alpha1.TalosMachine, c Clients, in Install) error {
+	pinned := mg.DeepCopy()
+	meta.SetExternalName(pinned, in.UUID)
+	if err := optimistic.Patch(ctx, a.kube, mg, pinned); err != nil {
+		return fmt.Errorf("cannot write down the SMBIOS UUID of %q: %w", mg.GetName(), err)
+	}
+	m := c.Maintenance(mg.Spec.ForProvider.Address, mg.Spec.ForProvider.MaintenanceFingerprint)
+	// Auto is the only mode that the maintenance API of every supported Talos version accepts.
+	return applyConfig(ctx, Target{Name: mg.GetName(), UUID: in.UUID}, m, in.Config, talos.Auto)
+}
+
+// reinstall is FirstConfig under the lock, for a former member of the cluster.
+func (a *Actor) reinstall(ctx context.Context, j Job, d step.Act, t Target) error {
+	if err := a.permitted(ctx, j.Lock, d, t); err != nil {
+		return err
+	}
+	return a.FirstConfig(ctx, j.Object, j.Clients, j.Install)
+}

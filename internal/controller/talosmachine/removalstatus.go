@@ -1,0 +1,211 @@
+package talosmachine
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/deleteguard"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/guard"
+	"github.com/maesh/provider-ichor/internal/decide/install"
+	"github.com/maesh/provider-ichor/internal/decide/removal"
+	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/metrics"
+)
+
+// waiting shows a removal that waits, at a step or before one.
+func (m *marker) waiting(mg *v1alpha1.TalosMachine, o step.Outcome) {
+	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, xpv2.ConditionReason(o.Reason), o.Message)
+	m.step(mg, cmp.Or(string(o.Step), string(o.Reason)), o.Message, o.Irreversible)
+	m.record.Event(mg, event.Normal(eventRemovalWaits, fmt.Sprintf("%s: %s", o.Reason, o.Message)))
+}
+
+// refused shows a removal that a guard refuses. Crossplane makes an event of the refusal, which is returned as an error.
+func (m *marker) refused(mg *v1alpha1.TalosMachine, o step.Outcome) {
+	reason := xpv2.ConditionReason(o.Reason)
+	if was := mg.GetCondition(v1alpha1.TypeRemoval); was.Status != corev1.ConditionFalse || was.Reason != reason {
+		metrics.Refusal(string(reason))
+	}
+	message := o.Message
+	if r, ok := errors.AsType[*guard.Refusal](o.Cause); ok && meta.WasDeleted(mg) && !o.Irreversible && !r.CoversPolicies {
+		// The ways out of a refusal lead to the removal. Whoever deleted the object by mistake needs another one.
+		message += " If the deletion was a mistake, take Delete out of spec.managementPolicies. " +
+			"Only the object is deleted then, and you can create it again."
+	}
+	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, reason, message)
+	m.step(mg, string(reason), message, o.Irreversible)
+}
+
+// acted shows a step that a removal has taken.
+func (m *marker) acted(mg *v1alpha1.TalosMachine, o step.Outcome) {
+	name := string(o.Step)
+	if !m.isAt(mg, o.Step) {
+		metrics.Removal(name)
+	}
+	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, xpv2.ConditionReason(name), o.Message)
+	m.step(mg, name, o.Message, o.Irreversible)
+	m.record.Event(mg, event.Normal(eventRemoval, o.Message))
+}
+
+// failing shows a step that a removal could not take. Crossplane makes an event of the error, which is returned.
+func (m *marker) failing(mg *v1alpha1.TalosMachine, o step.Outcome) {
+	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, xpv2.ConditionReason(o.Step), o.Message)
+	m.step(mg, string(o.Step), o.Message, o.Irreversible)
+}
+
+// isAt reports whether the pass before this one left the removal at a step.
+func (m *marker) isAt(mg *v1alpha1.TalosMachine, s step.Step) bool {
+	was := mg.Status.AtProvider.Removal
+	return was != nil && was.Step == string(s)
+}
+
+// overdue says how long the step of a removal may take, if it has taken longer.
+func (m *marker) overdue(mg *v1alpha1.TalosMachine, s step.Step, limit time.Duration) string {
+	if !m.isAt(mg, s) || m.clock.Since(mg.Status.AtProvider.Removal.Since.Time) <= limit {
+		return ""
+	}
+	return fmt.Sprintf(". This has taken longer than %s", limit)
+}
+
+// underWay shows that the machine is leaving etcd.
+func (m *marker) underWay(mg *v1alpha1.TalosMachine) {
+	const message = "The machine is leaving etcd. This takes up to nine minutes; then the other members tell whether it did."
+	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, reasons.LeaveEtcd, message)
+	m.step(mg, reasons.LeaveEtcd, message, true)
+}
+
+// removed shows a machine whose removal is done.
+func (m *marker) removed(mg *v1alpha1.TalosMachine) {
+	const message = "The machine was removed from its cluster"
+	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, reasons.Removed, message)
+	m.step(mg, reasons.Removed, message, true)
+}
+
+// step writes where a removal is into the status. The time changes only when the step does. What a removal would be told is
+// said no more once there is one: it would be what was true before.
+func (m *marker) step(mg *v1alpha1.TalosMachine, step, message string, irreversible bool) {
+	if meta.WasDeleted(mg) {
+		mg.Status.Conditions = slices.DeleteFunc(mg.Status.Conditions, func(c xpv2.Condition) bool { return c.Type == v1alpha1.TypeRemovable })
+	}
+	since := metav1.NewTime(m.clock.Now().Truncate(time.Second))
+	if was := mg.Status.AtProvider.Removal; was != nil && was.Step == step {
+		since = was.Since
+	}
+	o := &v1alpha1.RemovalObservation{Step: step, Since: since, Irreversible: irreversible, Message: message}
+	if r, err := mg.RemovalRecord(); err == nil && r != nil {
+		o.MemberID = r.MemberID
+	}
+	mg.Status.AtProvider.Removal = o
+}
+
+func (v removing) report(o step.Outcome) {
+	if _, looked := o.Seen.Machine(idOf(v.mg)); looked {
+		v.showTarget(v.mg, o.Seen)
+	}
+	switch o.Result {
+	case step.Underway:
+		v.marker.underWay(v.mg)
+	case step.Acted:
+		again := v.marker.isAt(v.mg, o.Step)
+		o.Message += v.remark(o, again)
+		v.marker.acted(v.mg, o)
+		if again && o.Step == step.Reset {
+			v.wait(v.mg) // What keeps the machine from a reset does not end sooner for being asked each second.
+		}
+	case step.Waits:
+		if o.Reason == reasons.DrainBlocked {
+			o.Message += v.marker.overdue(v.mg, o.Step, v.drainTimeout(v.mg))
+		}
+		if o.Reason == reasons.WaitingForLock {
+			// The step was not taken, and a lock that somebody took away does not say any more whether there is only forward.
+			o.Irreversible = removal.Irreversible(o.Seen, idOf(v.mg)) || pastReturn(v.mg)
+		}
+		v.marker.waiting(v.mg, o)
+	case step.Refused:
+		v.marker.refused(v.mg, o)
+	case step.Rejected, step.Failed:
+		if o.Step != "" {
+			v.marker.failing(v.mg, o)
+		}
+	case step.Finished:
+		v.marker.removed(v.mg)
+	}
+}
+
+// remark says what the facts cannot: that a step was taken before and has not helped yet, and what a person can do.
+func (v removing) remark(o step.Outcome, again bool) string {
+	name := v.mg.GetName()
+	switch {
+	case o.Step == step.Drain:
+		late := v.marker.overdue(v.mg, o.Step, v.drainTimeout(v.mg))
+		if late == "" {
+			return ""
+		}
+		return late + ". See why these pods do not end. If the containers of a pod are gone for good, delete it: kubectl delete pod --force"
+	case o.Step == step.LeaveEtcd && o.Before != nil:
+		return fmt.Sprintf(". The last attempt failed: %s. If it fails again, see the etcd service of %s "+
+			"and of the other control planes", o.Before, name)
+	case o.Step == step.Reset && again:
+		return fmt.Sprintf(". The last reset did not begin, because Talos was busy with something else. "+
+			"If it does not begin now, see the console of %s and power-cycle it", name)
+	}
+	return ""
+}
+
+// pastReturn reports whether a removal was past the point of no return when that was last known.
+func pastReturn(mg *v1alpha1.TalosMachine) bool {
+	was := mg.Status.AtProvider.Removal
+	record, err := mg.RemovalRecord()
+	return (was != nil && was.Irreversible) || (err == nil && record != nil && record.Reset)
+}
+
+// markRemovable says what a removal would be told now. The annotation is asked for last: who wants to know whether a
+// removal is safe has not allowed it yet.
+func markRemovable(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) {
+	switch {
+	case !m.Approved:
+		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.NothingToUndo, "The machine was never approved")
+		return
+	case f.Teardown && f.Pace.Paused == "":
+		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.Teardown, "The whole cluster is being taken down")
+		return
+	}
+	if r := deleteguard.CheckRemoval(with(f, m.ID, func(m *facts.Machine) { m.AllowDelete = true }), m.ID); r != nil {
+		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), removalMessage(f, r))
+		return
+	}
+	if paused, ok := step.Look(f, m).Unpaused().(step.Wait); ok {
+		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(paused.Reason), paused.Message)
+		return
+	}
+	if r := deleteguard.CheckDelete(v1alpha1.TalosMachineKind, m.Name, m.AllowDelete); r != nil {
+		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), r.Error())
+		return
+	}
+	mark(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.Removable, "Every guard would let a removal through now")
+}
+
+// etcdStartReasons are the reasons for which the guards refuse a removal while etcd members are starting or joining.
+var etcdStartReasons = []reasons.Reason{
+	reasons.UnknownMembers, reasons.NoLeader, reasons.MembersDisagree, reasons.LearnerPresent, reasons.OtherMemberUnhealthy,
+	reasons.MemberUnmapped,
+}
+
+// removalMessage returns the message of a refusal for the Removable condition. It omits recovery advice while the cluster starts.
+func removalMessage(f facts.Cluster, r *guard.Refusal) string {
+	if slices.Contains(etcdStartReasons, r.Reason) && install.IsClusterStarting(f) {
+		return "The etcd checks cannot pass while the cluster is starting"
+	}
+	return r.Error()
+}

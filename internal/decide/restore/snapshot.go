@@ -1,0 +1,81 @@
+package restore
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+)
+
+// A Candidate is a snapshot in the store.
+type Candidate struct {
+	Name string
+	// Revision is zero if it is unknown.
+	Revision int64
+	// SavedBy identifies the restore that made this copy. It is empty for a regular snapshot.
+	SavedBy string
+	// ClusterID is the cluster that the snapshot was taken from. An External file records none.
+	ClusterID string
+	External  bool
+	// Damage describes the defect of a copied database, or is empty. Foreign is true for a copy of another etcd cluster.
+	Damage  string
+	Foreign bool
+}
+
+// Select returns the snapshot with the most recent data for the restore with the given identity. The candidates are ordered from the latest
+// to the oldest. The result is empty if no candidate is usable.
+//
+// The time of a copy does not show the age of its data, because a member may have been down for weeks. Copies are therefore compared by
+// revision, with each other and with the latest regular snapshot. A restore resets the revision, so a regular snapshot of a cluster that
+// was restored before cannot be compared.
+func Select(f facts.Cluster, identity string, candidates []Candidate) string {
+	usable := slices.DeleteFunc(slices.Clone(candidates), func(c Candidate) bool { return c.Damage != "" || c.Foreign })
+	savedBy := func(id string) []Candidate {
+		return slices.DeleteFunc(slices.Clone(usable), func(c Candidate) bool { return c.SavedBy != id })
+	}
+	copies := savedBy(identity)
+	switch {
+	case len(usable) == 0:
+		return ""
+	case len(copies) == 0 && usable[0].SavedBy == "":
+		return usable[0].Name
+	case len(copies) == 0:
+		copies = savedBy(usable[0].SavedBy)
+	}
+	if regular := savedBy(""); len(regular) > 0 && f.Restored == "" {
+		copies = append(copies, regular[0])
+	}
+	return slices.MaxFunc(copies, func(a, b Candidate) int { return cmp.Compare(a.Revision, b.Revision) }).Name
+}
+
+// CanSelect reports whether the snapshot may be selected now. The default snapshot depends on the copies, so all of them must be complete.
+func CanSelect(f facts.Cluster, r Restore, isCopying bool) bool {
+	_, unsaved := Unsaved(f, r)
+	return r.Named != "" || (!unsaved && !isCopying)
+}
+
+// CheckSnapshot returns an error if a snapshot must not be restored to the cluster with the given ID. The user assigns an external file to
+// the cluster by storing it in the cluster's folder and naming it.
+func CheckSnapshot(c Candidate, clusterID string) error {
+	switch {
+	case c.Damage != "":
+		return fmt.Errorf("snapshot %q is a copy of a damaged database: %s. Set spec.cancel of this operation to true, and create "+
+			"an operation that names another snapshot", c.Name, c.Damage)
+	case c.ClusterID != clusterID && !c.External:
+		return fmt.Errorf("snapshot %q is of the cluster with ID %q, and the keys of this one (%q) do not fit what is in it",
+			c.Name, c.ClusterID, clusterID)
+	}
+	return nil
+}
+
+// Lag describes why the Kubernetes API does not serve the snapshot yet, or is empty. A negative revision means that the API is unreachable.
+func Lag(revision, snapshot int64) string {
+	switch {
+	case revision < 0:
+		return "it does not answer"
+	case revision < snapshot:
+		return fmt.Sprintf("it is at revision %d, and the snapshot at %d", revision, snapshot)
+	}
+	return ""
+}

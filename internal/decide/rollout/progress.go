@@ -1,0 +1,90 @@
+package rollout
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+)
+
+// Progress is how far a spec has reached the machines of a cluster.
+type Progress struct {
+	// Total counts the machines of the rollout. Absent counts the outdated workers that are down; they follow when they return.
+	Total, Updated, Absent int
+	// Changing names the machines that hold the lock, and Failed those that have reverted their change.
+	Changing, Failed []string
+	// Failure describes the change that the first of Failed has reverted.
+	Failure string
+	// Stopped explains that a removed machine failed with the pending change, or is empty.
+	Stopped string
+	// Waits explains why no change starts, or is empty.
+	Waits string
+	// Active is true while machines are being updated or have not been compared yet.
+	Active bool
+}
+
+// Includes reports whether a machine takes part in rollouts. A machine that is being removed, paused or observe-only does not.
+func Includes(m facts.Machine) bool {
+	return m.Approved && !m.Removed && !m.Deleting && !m.Config.Frozen
+}
+
+// ProgressOf returns the progress toward a generation of the spec and its Kubernetes version. The facts may be older than that generation.
+// holders are the machines that hold the lock.
+func ProgressOf(f facts.Cluster, generation int64, kubernetes string, holders ...facts.MachineID) Progress {
+	p, hasOldKubelet := Progress{Waits: pacing(f.Pace)}, false
+	for _, m := range f.Machines {
+		if !Includes(m) {
+			continue
+		}
+		node, _ := m.Node.Get()
+		behind := compat.Newer(kubernetes, node.KubeletVersion)
+		hasOldKubelet = hasOldKubelet || behind
+		p.Waits, p.Stopped = cmp.Or(p.Waits, m.Config.Unmet), cmp.Or(p.Stopped, m.Config.Stopped)
+		p.count(m, behind, generation, slices.Contains(holders, m.ID))
+	}
+	if held := HoldsKubelets(f, kubernetes); hasOldKubelet && held != "" && p.Waits == "" && len(p.Changing) == 0 {
+		p.Waits = fmt.Sprintf("Kubelets get Kubernetes %s when all API servers run it. %s", kubernetes, held)
+	}
+	return p
+}
+
+// IsSettled reports whether every machine that is up has the spec, and nothing keeps further changes from starting.
+func (p Progress) IsSettled() bool { return p.Updated+p.Absent == p.Total && p.Waits == "" }
+
+func (p *Progress) count(m facts.Machine, hasOldKubelet bool, generation int64, holdsLock bool) {
+	p.Total++
+	node, _ := m.Node.Get()
+	up := node.Ready || node.ReportsNotReady
+	uncompared := m.Config.Compared != 0 && m.Config.Compared != generation && up
+	p.Active = p.Active || uncompared || ((m.Config.Pending || hasOldKubelet) && !m.Config.Reverted)
+	switch {
+	case m.Config.Reverted:
+		p.Failure = cmp.Or(p.Failure, fmt.Sprintf("%s did not work with %s", m.Name, m.Config.With))
+		p.Failed = append(p.Failed, m.Name)
+	case holdsLock:
+		p.Changing = append(p.Changing, m.Name)
+	case isUpdated(m, generation) && !hasOldKubelet:
+		p.Updated++
+	case m.Role == facts.Worker && !up && (m.Node.IsKnown() || m.Config.Away): // An unknown Node does not show that a worker is down.
+		p.Absent++
+	}
+}
+
+// isUpdated reports whether a machine runs the spec of this generation. A machine does not count before its install has finished.
+func isUpdated(m facts.Machine, generation int64) bool {
+	return !m.Config.Pending && m.Config.Compared == generation && m.Install.Phase == ""
+}
+
+func pacing(p facts.Pace) string {
+	switch {
+	case p.Paused != "":
+		return "Paused: " + p.Paused
+	case p.Closed != "":
+		return "Outside of the windows. " + p.Closed
+	case p.Unmet != "":
+		return "A check does not hold: " + p.Unmet
+	}
+	return ""
+}

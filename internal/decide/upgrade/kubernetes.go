@@ -1,0 +1,54 @@
+package upgrade
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/decide/configure"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/rollout"
+)
+
+// A Kubernetes upgrade has four phases:
+//
+//  1. Every machine pulls the images (NeedsImages), and the preflight checks pass (Preflight).
+//  2. The control planes get the new API server, as a configuration change.
+//  3. The kubelets follow (NextKubelets).
+//  4. CoreDNS and kube-proxy are updated (NextManifests).
+
+// NeedsImages reports whether a machine should pull the images of the desired version now. pulled is the version of its last pull.
+func NeedsImages(c configure.Config, node facts.Node, kubelet, pulled, desired string) bool {
+	return configure.CanPrefetch(c, node) && pulled != desired && compat.Newer(desired, kubelet)
+}
+
+// maxKubelet returns the version of the oldest API server, because a kubelet may connect to any. It is empty if one version is unknown.
+func maxKubelet(f facts.Cluster) string {
+	var all []string
+	for _, m := range f.APIServers() {
+		if m.Config.APIServer == "" {
+			return ""
+		}
+		all = append(all, m.Config.APIServer)
+	}
+	return compat.Oldest(all)
+}
+
+// NextKubelets returns the version that kubelets may now be upgraded to. It is empty if the allowed version stays as it is.
+func NextKubelets(f facts.Cluster, allowed string) string {
+	if v := maxKubelet(f); allowed == "" || compat.Newer(v, allowed) {
+		return v
+	}
+	return ""
+}
+
+// KubeletNotice explains why a kubelet is older than the desired version, or is empty.
+func KubeletNotice(f facts.Cluster, kubelet, desired string) string {
+	if !compat.Newer(desired, kubelet) {
+		return ""
+	}
+	held := rollout.HoldsKubelets(f, desired)
+	return strings.TrimSpace(
+		fmt.Sprintf("The kubelet gets Kubernetes %s when the API servers of all control planes run it. %s", desired, held),
+	)
+}

@@ -1,0 +1,156 @@
+// Package upgrade has the version rules for Talos and Kubernetes. It must never downgrade a machine implicitly.
+package upgrade
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/decide/configure"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+)
+
+const (
+	// installerStart is how long an install request of a process that has died may still be in transit.
+	installerStart = time.Minute
+	// installerHang is the time after which an installer is assumed to be done. It can block indefinitely on output that no caller reads.
+	installerHang = 30 * time.Minute
+)
+
+// Talos compares the Talos build of a machine with the desired one.
+type Talos struct {
+	// Cluster is the name of the TalosCluster, for messages.
+	Cluster string
+	// Running and Desired are Talos versions.
+	Running facts.Known[string]
+	Desired string
+	// Schematic is the image schematic of the machine. DesiredSchematic is empty if the spec accepts any.
+	Schematic        facts.Known[string]
+	DesiredSchematic string
+	// Deferred is true if the upgrade to this build waits for the user's confirmation.
+	Deferred bool
+
+	// The remaining fields are expensive to compute. Plan reads them only if IsDue is true or the last change is an open upgrade.
+
+	// Image is the installer for the desired version, and ImageVersion is the version in its tag, if any.
+	Image, ImageVersion string
+	// ImageErr is set if that installer does not fit the platform of the machine.
+	ImageErr error
+	// ExperimentalEtcdArgs are the experimental etcd flags in the running and the desired configuration.
+	ExperimentalEtcdArgs []string
+	// LosesKernelArgs is true if only the legacy upgrade call preserves the kernel arguments of the machine.
+	LosesKernelArgs bool
+}
+
+// An Installation is the recorded progress of the last upgrade.
+type Installation struct {
+	// BootID is the boot in which the installer was started, or empty.
+	BootID string
+	// Prepared is true if only the reboot is missing. Again is true if an installer was also started in an earlier boot.
+	Prepared, Again bool
+	// Ended is true if the installer has ended without a recorded result.
+	Ended bool
+}
+
+// IsNeeded reports whether the spec has a newer Talos version than the machine, or the same version with another schematic.
+func (t Talos) IsNeeded() bool {
+	running, known := t.Running.Get()
+	if !known || running != t.Desired {
+		return known && compat.Newer(t.Desired, running)
+	}
+	schematic, known := t.Schematic.Get()
+	return known && t.DesiredSchematic != "" && t.DesiredSchematic != schematic
+}
+
+// IsDue reports whether the machine needs an upgrade that is not deferred.
+func (t Talos) IsDue() bool { return t.IsNeeded() && !t.Deferred }
+
+// Plan returns the comparison c with the Talos upgrade that the machine gets next, if there is one.
+//
+// An upgrade precedes a configuration change, so that one edit can contain both the version and settings that need it. An installation in
+// the current boot is completed first, whatever the spec has by now, because the next boot loads it.
+func Plan(f facts.Cluster, c configure.Config, t Talos, last Installation) (configure.Config, error) {
+	if !c.Active.IsKnown() {
+		return c, nil
+	}
+	boot, _ := c.BootID.Get()
+	c.Withdrawn = c.Last.Open() && compat.Newer(c.Last.Talos, t.Desired) && !facts.Is(t.Running, c.Last.Talos)
+	if c.Last.IsOpenUpgrade() && boot != "" && last.BootID == boot {
+		return t.track(c, c.Last.Talos, c.Last.Change, last), nil
+	}
+	if isChanging(c) || !t.IsDue() {
+		return c, nil
+	}
+	if err := t.check(); err != nil || t.mayNeedCorrection(f, c) {
+		return c, err
+	}
+	c.Withdrawn = false // The next upgrade replaces the record.
+	return t.track(c, t.Desired, t.Image, last), nil
+}
+
+// isChanging reports whether a configuration change is in progress. The reboot of an upgrade would lose an unsaved configuration.
+func isChanging(c configure.Config) bool {
+	return (c.Last.Open() && c.Last.Talos == "") || configure.Verdict(c) == configure.Trying
+}
+
+// mayNeedCorrection reports whether a pending configuration change goes first, because a machine has failed with this installer.
+func (t Talos) mayNeedCorrection(f facts.Cluster, c configure.Config) bool {
+	return facts.Is(c.Active, false) && slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Config.Failed == t.Image })
+}
+
+// check returns an error if the upgrade must not start. Admission may have been bypassed, or may not have known the running version.
+func (t Talos) check() error {
+	running, _ := t.Running.Get()
+	switch {
+	case t.ImageVersion != "" && t.ImageVersion != t.Desired:
+		return fmt.Errorf("cannot upgrade Talos: spec.forProvider.installer.image of TalosCluster %q installs %s, "+
+			"and versions.talos is %s. Give it the tag %[3]s", t.Cluster, t.ImageVersion, t.Desired)
+	case t.ImageErr != nil:
+		return fmt.Errorf("cannot upgrade Talos with spec.forProvider.installer.image of TalosCluster %q: %w", t.Cluster, t.ImageErr)
+	case len(t.ExperimentalEtcdArgs) > 0 && compat.ChangesEtcd(running, t.Desired):
+		args := slices.Compact(slices.Sorted(slices.Values(t.ExperimentalEtcdArgs)))
+		return fmt.Errorf("cannot upgrade Talos: the etcd of %s does not start with %s. Declare %s again, take it out of "+
+			"cluster.etcd.extraArgs, and go on when all control planes run that", t.Desired, strings.Join(args, ", "), running)
+	}
+	return compat.CheckTalosStep([]string{running}, t.Desired)
+}
+
+// track returns c as an upgrade to a version, with the progress of that upgrade.
+func (t Talos) track(c configure.Config, version, image string, last Installation) configure.Config {
+	running, _ := t.Running.Get()
+	boot, _ := c.BootID.Get()
+	recorded, sameBoot := c.Last.Open() && c.Last.Change == image, last.BootID == boot
+	installed := (last.Prepared && last.BootID == "") || (sameBoot && (last.Prepared || last.Ended))
+	withReboot := compat.UpgradesWithReboot(running) || t.LosesKernelArgs
+	c.Kind, c.Upgrade = configure.TalosUpgrade, configure.Upgrade{
+		Version: version, Image: image, WithReboot: withReboot,
+		Prepared:      recorded && installed,
+		IsDefaultBoot: last.Prepared && sameBoot && !withReboot,
+		FellBack:      recorded && last.BootID != "" && !sameBoot && (last.Prepared || last.Again),
+		OneWay:        !c.Withdrawn && compat.ChangesEtcd(running, version),
+	}
+	return c
+}
+
+// InstallerEnded reports whether an installer without a recorded result has ended, from its age. tracked is true if this process knows
+// the result. If the answer is unknown, the machine must be queried.
+//
+// A second installation in one boot would overwrite the running version, and a reboot would interrupt the installer.
+func InstallerEnded(age time.Duration, tracked bool) facts.Known[bool] {
+	switch {
+	case age < installerStart || tracked:
+		return facts.Of(false)
+	case age > installerHang:
+		return facts.Of(true)
+	}
+	return facts.Unknown[bool]("the installer may still be running")
+}
+
+// ReplacedBootEntry reports whether an upgrade installed a version that the machine does not run. Talos has two boot entries, so that
+// installation has replaced the version that the machine ran before.
+func ReplacedBootEntry(version string, last Installation, running facts.Known[string]) bool {
+	v, known := running.Get()
+	return known && (last.Prepared || last.BootID != "") && compat.Newer(version, v)
+}

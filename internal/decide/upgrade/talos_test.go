@@ -1,0 +1,109 @@
+package upgrade
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/maesh/provider-ichor/internal/decide/configure"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+)
+
+const older, current, newer = "v1.12.11", "v1.13.9", "v1.14.1"
+
+// planInput holds the arguments of Plan.
+type planInput struct {
+	facts  facts.Cluster
+	config configure.Config
+	talos  Talos
+	last   Installation
+}
+
+func TestPlan(t *testing.T) {
+	recorded := func(last Installation, changes ...func(*planInput)) func(*planInput) {
+		return func(in *planInput) {
+			in.config.Last, in.last = configure.Last{Change: "image", Talos: newer}, last
+			for _, change := range changes {
+				change(in)
+			}
+		}
+	}
+	drifted := func(in *planInput) { in.config.Active = facts.Of(false) }
+	for name, tc := range map[string]struct {
+		change func(*planInput)
+		// want lists the version and the flags of the upgrade, or holds part of the error. It is empty without an upgrade.
+		want string
+	}{
+		"Due":             {drifted, newer + " one-way"},
+		"UnknownConfig":   {func(in *planInput) { in.config.Active = facts.Known[bool]{} }, ""},
+		"UnknownVersion":  {func(in *planInput) { in.talos.Running = facts.Known[string]{} }, ""},
+		"NoDowngrade":     {func(in *planInput) { in.talos.Desired = older }, ""},
+		"Deferred":        {func(in *planInput) { in.talos.Deferred = true }, ""},
+		"OpenChangeFirst": {func(in *planInput) { in.config.Last.Change = "c1" }, ""},
+		"UnsavedConfig":   {func(in *planInput) { in.config.Persistent = facts.Of(false) }, ""},
+		"CorrectionFirst": {func(in *planInput) {
+			drifted(in)
+			in.facts.Machines = []facts.Machine{{Config: facts.Config{Failed: "image"}}}
+		}, ""},
+		"Schematic":        {func(in *planInput) { in.talos.Desired, in.talos.DesiredSchematic = current, "other" }, current},
+		"Legacy":           {func(in *planInput) { in.talos.Running, in.talos.Desired = facts.Of(older), current }, current + " with-reboot"},
+		"WrongTag":         {func(in *planInput) { in.talos.ImageVersion = current }, "error: Give it the tag " + newer},
+		"WrongPlatform":    {func(in *planInput) { in.talos.ImageErr = errors.New("not for aws") }, "error: not for aws"},
+		"ExperimentalArgs": {func(in *planInput) { in.talos.ExperimentalEtcdArgs = []string{"b", "a", "b"} }, "error: start with a, b."},
+		"TwoMinors":        {func(in *planInput) { in.talos.Running = facts.Of(older) }, "error: one minor version at a time"},
+		"Installing":       {recorded(Installation{BootID: "boot"}), newer + " one-way"},
+		"EndedUnobserved":  {recorded(Installation{BootID: "boot", Ended: true}), newer + " one-way prepared"},
+		"Installed":        {recorded(Installation{BootID: "boot", Prepared: true}), newer + " default one-way prepared"},
+		"FellBack":         {recorded(Installation{BootID: "earlier", Prepared: true}), newer + " fell-back one-way"},
+		"Interrupted":      {recorded(Installation{BootID: "earlier"}), newer + " one-way"},
+		"InterruptedTwice": {recorded(Installation{BootID: "earlier", Again: true}), newer + " fell-back one-way"},
+		"Withdrawn": {
+			recorded(Installation{BootID: "boot", Prepared: true}, func(in *planInput) { in.talos.Desired = current }),
+			newer + " default prepared withdrawn",
+		},
+	} {
+		in := planInput{
+			config: configure.Config{BootID: facts.Of("boot"), Active: facts.Of(true), Persistent: facts.Of(true)},
+			talos:  Talos{Running: facts.Of(current), Desired: newer, Schematic: facts.Of("own"), Image: "image"},
+		}
+		tc.change(&in)
+		c, err := Plan(in.facts, in.config, in.talos, in.last)
+		if part, fails := strings.CutPrefix(tc.want, "error: "); fails || err != nil {
+			if !fails || err == nil || !strings.Contains(err.Error(), part) || c.IsUpgrade() {
+				t.Errorf("%s: error %v, want %q", name, err, tc.want)
+			}
+		} else if got := describe(c); got != tc.want || c.IsUpgrade() != (got != "") {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
+func describe(c configure.Config) string {
+	u := c.Upgrade
+	flags := map[string]bool{
+		"prepared": u.Prepared, "default": u.IsDefaultBoot, "fell-back": u.FellBack, "with-reboot": u.WithReboot, "one-way": u.OneWay,
+		"withdrawn": c.Withdrawn,
+	}
+	maps.DeleteFunc(flags, func(_ string, set bool) bool { return !set })
+	return strings.TrimSpace(u.Version + " " + strings.Join(slices.Sorted(maps.Keys(flags)), " "))
+}
+
+func TestInstallerEnded(t *testing.T) {
+	if !facts.Is(InstallerEnded(time.Second, false), false) || !facts.Is(InstallerEnded(time.Hour, true), false) {
+		t.Error("an installer that may not have started, or whose result this process knows, counts as ended")
+	}
+	if InstallerEnded(5*time.Minute, false).IsKnown() || !facts.Is(InstallerEnded(time.Hour, false), true) {
+		t.Error("the machine must be queried until the installer counts as hanging")
+	}
+}
+
+func TestReplacedBootEntry(t *testing.T) {
+	installed, running := Installation{Prepared: true}, facts.Of(current)
+	if !ReplacedBootEntry(newer, installed, running) || ReplacedBootEntry(current, installed, running) ||
+		ReplacedBootEntry(newer, Installation{}, running) {
+		t.Error("only an installed version that the machine does not run replaces the other boot entry")
+	}
+}

@@ -1,0 +1,133 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/rollout"
+)
+
+// Versions are the Talos and Kubernetes versions of a spec.
+type Versions struct{ Talos, Kubernetes string }
+
+// Observed returns the distinct versions that the machines run, sorted.
+func Observed(machines []facts.Machine) (talos, kubernetes []string) {
+	for _, m := range machines {
+		node, _ := m.Node.Get()
+		if node.KubeletVersion != "" {
+			kubernetes = append(kubernetes, node.KubeletVersion)
+		}
+		if m.Config.APIServer != "" && m.IsApprovedControlPlane() { // It is upgraded first, and an older one may not read its data.
+			kubernetes = append(kubernetes, m.Config.APIServer)
+		}
+		if version := talosVersion(m, node); version != "" {
+			talos = append(talos, version)
+		}
+	}
+	slices.Sort(talos)
+	slices.Sort(kubernetes)
+	return slices.Compact(talos), slices.Compact(kubernetes)
+}
+
+// talosVersion returns the version that a cluster member runs. A machine that was not queried counts with its last known version.
+func talosVersion(m facts.Machine, node facts.Node) string {
+	live, responded := m.Live.Get()
+	switch {
+	case responded && live.Mode == facts.Configured:
+		version, _ := live.TalosVersion.Get()
+		return cmp.Or(version, m.LastVersion)
+	case !responded && (node.Exists || (!m.Node.IsKnown() && m.Approved && !m.Removed && !m.Untouched)):
+		return m.LastVersion
+	}
+	return ""
+}
+
+// ForJoin returns the version for a new machine. If the whole cluster was upgraded manually, that is newer than the desired version.
+func ForJoin(desired string, running []string) string { return newest(desired, compat.Oldest(running)) }
+
+// KubeletForJoin returns the kubelet version for a new machine. The API servers may be as old as the oldest running version.
+func KubeletForJoin(allowed string, running []string) string {
+	return cmp.Or(allowed, compat.Oldest(running))
+}
+
+// IsBehind reports whether any of the running versions is older than the desired one.
+func IsBehind(desired string, running []string) bool {
+	return compat.Newer(desired, compat.Oldest(running))
+}
+
+// SameMinor reports whether two versions differ at most in their patch version.
+func SameMinor(a, b string) bool { return compat.Minor(a) == compat.Minor(b) }
+
+func newest(version string, others ...string) string {
+	for _, v := range others {
+		if compat.Newer(v, version) {
+			version = v
+		}
+	}
+	return version
+}
+
+// CheckMedium returns an error unless the Talos version of a boot medium supports each Kubernetes version.
+func CheckMedium(talos string, kubernetes []string) error {
+	for _, v := range kubernetes {
+		if err := compat.CheckKubernetes(talos, v); err != nil {
+			return fmt.Errorf("cannot use Kubernetes %s: %w", v, err)
+		}
+	}
+	return nil
+}
+
+// ClusterNotice explains how to update the spec after a manual upgrade of the cluster. It is empty if no machine is ahead of the spec.
+func ClusterNotice(f facts.Cluster, desired Versions) string {
+	machines := f.Machines
+	if excluded := func(m facts.Machine) bool { return !rollout.Includes(m) }; slices.ContainsFunc(machines, excluded) {
+		machines = slices.DeleteFunc(slices.Clone(machines), excluded)
+	}
+	talos, kubernetes := Observed(machines)
+	var lines []string
+	if v := newest(desired.Talos, talos...); v != desired.Talos {
+		lines = append(lines, "talos: "+v)
+	}
+	if v := newest(desired.Kubernetes, kubernetes...); v != desired.Kubernetes {
+		lines = append(lines, "kubernetes: "+v)
+	}
+	if len(lines) == 0 {
+		return ""
+	}
+	return "Newer versions run than are declared, and are not turned back. Write " + strings.Join(lines, " and ") + " under versions"
+}
+
+// Notice explains why the machine keeps another Talos build than the spec has, or is empty. secret is the name of the PKI Secret.
+func (t Talos) Notice(secret string) string {
+	running, _ := t.Running.Get()
+	switch {
+	case compat.Newer(running, t.Desired):
+		next := editSpec(t.Cluster, "talos", running)
+		if err := compat.CheckTalos(running); err != nil {
+			next = "Update the provider: " + err.Error()
+		}
+		return fmt.Sprintf("The machine runs Talos %s, which is newer than the declared %s. It is not turned back. %s", running, t.Desired, next)
+	case t.IsNeeded() && t.Deferred:
+		return fmt.Sprintf("The upgrade to Talos %s is deferred, because the spec had it before the provider could upgrade Talos. "+
+			"To start it, remove the annotation ichor.maesh.dev/deferred-upgrade from Secret %s", t.Desired, secret)
+	}
+	return ""
+}
+
+// KubernetesNotice explains how to update the spec after a manual Kubernetes upgrade of a machine, or is empty.
+func KubernetesNotice(cluster, desired string, running []string) string {
+	v := newest(desired, running...)
+	if v == desired {
+		return ""
+	}
+	return fmt.Sprintf("The machine runs Kubernetes %s, which is newer than the declared %s. It is not turned back. %s",
+		v, desired, editSpec(cluster, "kubernetes", v))
+}
+
+func editSpec(cluster, component, version string) string {
+	return fmt.Sprintf("Write %s: %s under versions of TalosCluster %s, or of the topology that it is made from", component, version, cluster)
+}

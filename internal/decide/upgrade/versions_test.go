@@ -1,0 +1,124 @@
+package upgrade
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/maesh/provider-ichor/internal/decide/configure"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/rollout"
+	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/test/fixture"
+)
+
+const oldKube, newKube = "v1.35.4", "v1.36.1"
+
+// withAPIServers returns a cluster with one control plane for each version, and a worker. All kubelets have the old version.
+func withAPIServers(t *testing.T, versions ...string) facts.Cluster {
+	t.Helper()
+	f, err := fixture.Parse(fmt.Sprintf("prod\ncp-1..%d\nw-1 worker", len(versions)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range f.Machines {
+		m := &f.Machines[i]
+		m.LastVersion, m.Config.Images, m.Node = current, newKube, facts.Of(facts.Node{Exists: true, Ready: true, KubeletVersion: oldKube})
+		if i < len(versions) {
+			m.Config.APIServer = versions[i]
+		}
+	}
+	return f
+}
+
+// TestVersionRules checks that each result contains the wanted text, or is empty if no text is wanted.
+func TestVersionRules(t *testing.T) {
+	mixed, upgraded, unknown := withAPIServers(t, newKube, oldKube), withAPIServers(t, newKube, newKube), withAPIServers(t, newKube, "")
+	frozen := withAPIServers(t, oldKube, newKube)
+	frozen.Machines[1].Config.Frozen = true
+	running := func(version string) Talos { return Talos{Running: facts.Of(version), Desired: current, Deferred: true} }
+	unreachable := []facts.Machine{{Approved: true, LastVersion: older}, {LastVersion: newer}}
+	for name, tc := range map[string]struct{ got, want string }{
+		"KubeletsStart":          {NextKubelets(mixed, ""), oldKube},
+		"KubeletsWaitForAll":     {NextKubelets(mixed, oldKube), ""},
+		"KubeletsWaitForUnknown": {NextKubelets(unknown, oldKube), ""},
+		"KubeletsFollow":         {NextKubelets(upgraded, oldKube), newKube},
+		"KubeletIsHeld":          {KubeletNotice(mixed, oldKube, newKube), "cp-2 runs " + oldKube},
+		"KubeletIsCurrent":       {KubeletNotice(mixed, newKube, newKube), ""},
+		"JoinAfterManualUpgrade": {ForJoin(older, []string{newer, current}), current},
+		"JoinDuringUpgrade":      {KubeletForJoin("", []string{newKube, oldKube}), oldKube},
+		"IsBehind":               {fmt.Sprint(IsBehind(newer, []string{newer, current}), IsBehind(current, nil)), "true false"},
+		"MediumTooOld":           {fmt.Sprint(CheckMedium(older, []string{newKube})), "cannot use Kubernetes " + newKube},
+		"MediumFits":             {fmt.Sprint(CheckMedium(current, []string{oldKube})), "<nil>"},
+		"LastVersionOfMembers":   {fmt.Sprint(Observed(unreachable)), "[" + older + "] []"},
+		"ClusterIsAhead":         {ClusterNotice(mixed, Versions{older, oldKube}), "talos: " + current + " and kubernetes: " + newKube},
+		"ExcludedMachineIsAhead": {ClusterNotice(frozen, Versions{current, oldKube}), ""},
+		"TalosIsAhead":           {running(newer).Notice("pki"), "Write talos: " + newer},
+		"TalosIsUnsupported":     {running("v1.99.0").Notice("pki"), "It is not turned back. Update the provider"},
+		"TalosIsDeferred":        {running(older).Notice("pki"), "ichor.maesh.dev/deferred-upgrade from Secret pki"},
+		"TalosIsCurrent":         {running(current).Notice("pki"), ""},
+		"KubernetesIsAhead":      {KubernetesNotice("prod", oldKube, []string{oldKube, newKube}), "Write kubernetes: " + newKube},
+		"KubernetesIsNotAhead":   {KubernetesNotice("prod", newKube, []string{oldKube}), ""},
+		"ImagesArePulledOnce": {fmt.Sprint(NeedsImages(configure.Config{}, facts.Node{}, oldKube, "", newKube),
+			NeedsImages(configure.Config{}, facts.Node{}, oldKube, newKube, newKube)), "true false"},
+	} {
+		if !strings.Contains(tc.got, tc.want) || (tc.got == "") != (tc.want == "") {
+			t.Errorf("%s: got %q, want %q", name, tc.got, tc.want)
+		}
+	}
+}
+
+func TestNextManifests(t *testing.T) {
+	f, settled, rolling := withAPIServers(t, newKube), rollout.Progress{}, rollout.Progress{Total: 1}
+	got := []ManifestAction{
+		NextManifests(f, "", rolling), NextManifests(f, "earlier", rolling), NextManifests(f, "earlier", settled),
+		NextManifests(f, newKube+" "+current, settled), NextManifests(withAPIServers(t, ""), "earlier", settled),
+	}
+	if want := []ManifestAction{RecordManifests, KeepManifests, ApplyManifests, KeepManifests, KeepManifests}; !slices.Equal(got, want) {
+		t.Errorf("no record, rolling out, settled, current, unknown: got %v, want %v", got, want)
+	}
+	if _, waits := SyncManifests(f, rolling).(step.Wait); !waits {
+		t.Error("the manifests are applied during a rollout")
+	}
+}
+
+func TestPreflight(t *testing.T) {
+	type input struct {
+		facts   facts.Cluster
+		target  int
+		desired Versions
+		found   Findings
+	}
+	unknownManager := func(in *input) { in.found.OtherManager = facts.Unknown[string]("cannot tell") }
+	for name, tc := range map[string]struct {
+		change        func(*input)
+		want          string
+		needsFeatures bool
+	}{
+		"Passes":        {func(*input) {}, "", true},
+		"NoUpgrade":     {func(in *input) { unknownManager(in); in.desired.Kubernetes = oldKube }, "", false},
+		"TalosOnly":     {func(in *input) { unknownManager(in); in.desired = Versions{newer, oldKube} }, "cannot tell", false},
+		"OtherManager":  {func(in *input) { in.found.OtherManager = facts.Of("Omni") }, "Omni", false},
+		"DowntimeIsOK":  {func(in *input) { unknownManager(in); in.facts.Pace.AcceptDowntime = true }, "", true},
+		"MissingImages": {func(in *input) { in.facts.Machines[1].Config.Images = "" }, "w-1 has not fetched", false},
+		"WorkerIsDown": {func(in *input) {
+			in.facts.Machines[1].Config.Images, in.facts.Machines[1].Node = "", facts.Of(facts.Node{})
+		}, "", true},
+		"Worker":          {func(in *input) { in.target, in.facts.Machines[1].Node = 1, facts.Known[facts.Node]{} }, "", false},
+		"Patch":           {func(in *input) { in.facts.Machines[0].Config.APIServer = "v1.36.0" }, "", false},
+		"TwoMinors":       {func(in *input) { in.facts.Machines[0].Config.APIServer = "v1.34.4" }, "one minor version at a time", false},
+		"RemovedFeature":  {func(in *input) { in.found.RemovedFeatures = facts.Of([]string{"a flag"}) }, "a flag", true},
+		"UnknownFeatures": {func(in *input) { in.found.RemovedFeatures = facts.Unknown[[]string]("timeout") }, "timeout", true},
+	} {
+		in := input{withAPIServers(t, oldKube), 0, Versions{current, newKube}, Findings{facts.Of(""), facts.Of[[]string](nil)}}
+		tc.change(&in)
+		got, needsFeatures := "", false
+		if p, required := PreflightFor(in.facts, in.facts.Machines[in.target], in.desired, false, []string{oldKube}); required {
+			got, needsFeatures = p.Blocked(in.found), p.NeedsFeatures(in.found)
+		}
+		if !strings.Contains(got, tc.want) || (got == "") != (tc.want == "") || needsFeatures != tc.needsFeatures {
+			t.Errorf("%s: blocked by %q, want %q; needs the features: %t", name, got, tc.want, needsFeatures)
+		}
+	}
+}

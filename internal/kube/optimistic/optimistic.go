@@ -1,0 +1,37 @@
+// Package optimistic patches objects with their resource version as a precondition. It must never retry: after a conflict, the caller has
+// to read the object and decide again.
+package optimistic
+
+import (
+	"context"
+	"maps"
+
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+// Patch writes the difference between current and modified, and fails with a conflict if the object has changed since current was read.
+// On success, current receives the new metadata. It keeps its status, which the reconcile may not have persisted yet.
+func Patch(ctx context.Context, c client.Writer, current, modified client.Object) error {
+	if err := c.Patch(ctx, modified, client.MergeFromWithOptions(current, client.MergeFromWithOptimisticLock{})); err != nil {
+		return err
+	}
+	current.SetAnnotations(modified.GetAnnotations())
+	current.SetLabels(modified.GetLabels())
+	current.SetFinalizers(modified.GetFinalizers())
+	current.SetOwnerReferences(modified.GetOwnerReferences())
+	current.SetResourceVersion(modified.GetResourceVersion())
+	return nil
+}
+
+// Annotate is Patch for annotations. An empty value removes the annotation.
+func Annotate(ctx context.Context, c client.Writer, o client.Object, annotations map[string]string) error {
+	modified, _ := o.DeepCopyObject().(client.Object)
+	meta.AddAnnotations(modified, maps.Clone(annotations))
+	for key, value := range annotations {
+		if value == "" {
+			meta.RemoveAnnotations(modified, key)
+		}
+	}
+	return Patch(ctx, c, o, modified)
+}

@@ -1,0 +1,213 @@
+// Package drift renders the desired configuration of a machine and compares it with the running one. It must never send a configuration,
+// not even as a dry run, which would cancel the automatic revert of a try.
+package drift
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/clock"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/configure"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/upgrade"
+	"github.com/maesh/provider-ichor/internal/eviction"
+	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+)
+
+// recoveryTries is how long, in try timeouts, a Node may stay affected after the start of a change that was reverted.
+const recoveryTries = 3
+
+// A Detector compares machines with their specs. It is safe for concurrent use.
+type Detector struct {
+	Clock clock.PassiveClock
+	// TryFor is the timeout of a try, after which Talos reverts it.
+	TryFor time.Duration
+	// Settle is how long a machine is monitored after a change. A kubelet or a static pod may fail only after some time.
+	Settle time.Duration
+
+	// matched maps the UID of a TalosMachine to the digest of the last input that rendered its running configuration.
+	matched sync.Map
+}
+
+// A Machine is the part of the Talos API that Detect reads in addition to the Subject's observation.
+type Machine interface {
+	Volumes(ctx context.Context) ([]talos.Volume, error)
+	InstallerRuns(ctx context.Context) (bool, error)
+}
+
+// Input is the input of Detect.
+type Input struct {
+	Subject
+	API   Machine
+	Facts facts.Cluster
+	// Locked is true if the machine holds the cluster lock for a change, and LockedSince is the start of that change.
+	Locked      bool
+	LockedSince time.Time
+	// TracksInstaller is true if this process knows the result of the machine's last installer.
+	TracksInstaller bool
+}
+
+// A Result is the comparison of a machine with its spec.
+type Result struct {
+	Config configure.Config
+	// Desired is the rendered configuration. Previous is the configuration on disk, if the machine is trying another one.
+	Desired, Previous []byte
+	// Diff is the redacted difference, if the configurations were compared.
+	Diff facts.Known[string]
+	// Contract is the Talos version that the running configuration was generated for. It is empty if the cluster has recorded its contract.
+	Contract facts.Known[string]
+	// VersionNotice explains why a machine with the desired configuration runs other versions. KubeletNotice does so for an older kubelet.
+	VersionNotice, KubeletNotice string
+	// Images are the Kubernetes images that the machine must pull now, or nil.
+	Images *Images
+}
+
+// Images are the images of a Kubernetes version, by image store.
+type Images struct{ Pods, System []string }
+
+// A comparison is one run of Detect.
+type comparison struct {
+	*Detector
+	Input
+
+	result Result
+	record v1alpha1.ChangeRecord
+	actual talos.Config
+	talos  upgrade.Talos
+}
+
+// Detect compares a configured machine with its spec. After an error, the result holds the fields that were computed before it.
+func (d *Detector) Detect(ctx context.Context, in Input) (Result, error) {
+	c := &comparison{Detector: d, Input: in, talos: in.talosBuild()}
+	err := c.run(ctx)
+	return c.result, err
+}
+
+// Forget drops the cache entry of a TalosMachine.
+func (d *Detector) Forget(machine types.UID) { d.matched.Delete(machine) }
+
+// LastChange returns the state of the recorded change alone, for a machine that is unreachable. A reverted change does not count after a
+// user has requested a retry.
+func (d *Detector) LastChange(mg *v1alpha1.TalosMachine, drain v1alpha1.MachineDrain) (configure.Config, error) {
+	r, err := mg.ChangeRecord()
+	return d.lastChange(mg, r, drain), err
+}
+
+func (d *Detector) lastChange(mg *v1alpha1.TalosMachine, r v1alpha1.ChangeRecord, drain v1alpha1.MachineDrain) configure.Config {
+	since := d.Clock.Since(r.At.Time)
+	before, recovering := facts.Readiness(r.NodeBefore), r.Outcome != v1alpha1.ChangeKept && since < recoveryTries*d.TryFor
+	if r.Outcome == v1alpha1.ChangeReverted && v1alpha1.IsRetried(mg.GetAnnotations(), r.Retry) {
+		return configure.Config{Last: configure.Last{NodeBefore: before, Recovering: recovering}}
+	}
+	return configure.Config{
+		Last: configure.Last{
+			Change: r.Change, Kept: r.Outcome == v1alpha1.ChangeKept, Reverted: r.Outcome == v1alpha1.ChangeReverted,
+			Postponed: r.Outcome == v1alpha1.ChangePostponed, Talos: r.TalosVersion(), Why: r.Why, Begun: r.Begun, With: r.With(),
+			NodeBefore: before, Recovering: recovering,
+		},
+		Trying:  r.Outcome == "" && r.Tried && since < d.TryFor,
+		Overdue: r.Change != "" && r.Outcome == "" && !r.Tried && since > eviction.Timeout(mg.Spec.ForProvider.Drain, drain),
+	}
+}
+
+func (c *comparison) run(ctx context.Context) (err error) {
+	if c.record, err = c.Machine.ChangeRecord(); err != nil {
+		return err
+	}
+	c.actual, _ = c.Config.Get()
+	c.result.Config = c.lastChange(c.Machine, c.record, c.Access.Drain())
+	config := &c.result.Config
+	config.BootID, config.Underway, config.Saves = c.Live.BootID, c.Locked, c.Access.KeepsSnapshots()
+	config.Recent = c.Locked && config.Last.Open() && c.Clock.Since(c.LockedSince) < c.Settle
+	if why := c.missingInput(); why != "" {
+		config.Active = facts.Unknown[bool](why)
+		return nil
+	}
+	if c.result.Contract = facts.Of(""); c.Access.Bundle().Contract() == "" {
+		return c.findContract(ctx)
+	}
+	for _, next := range []func(context.Context) error{c.compareActive, c.compareDisk, c.readVolumes, c.planUpgrade, c.compareKubernetes} {
+		if err := next(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// missingInput returns why the machine cannot be compared, or an empty string.
+func (c *comparison) missingInput() string {
+	switch {
+	case !c.Config.IsKnown():
+		return c.Config.Why()
+	case !c.Image.IsKnown() && (c.Live.BootID.IsKnown() || c.talos.DesiredSchematic != ""):
+		// The wrong installer would remove extensions or not boot, and a pending schematic change would go unnoticed.
+		return "what image it runs is not known: " + c.Image.Why()
+	case !c.Live.TalosVersion.IsKnown(): // A pending or failed upgrade would look complete.
+		return "its Talos version is unknown: " + c.Live.TalosVersion.Why()
+	case c.Access.Bundle() == nil:
+		return fmt.Sprintf("the provider does not have the PKI of TalosCluster %q", c.Cluster.GetName())
+	}
+	return ""
+}
+
+func (c *comparison) runningInput(ctx context.Context) (machineconfig.Input, error) {
+	version, _ := c.Live.TalosVersion.Get()
+	return c.input(ctx, version, c.actual.Active)
+}
+
+// findContract determines the Talos version that the running configuration was generated for. Nothing is rendered before the cluster has
+// recorded that version, because the defaults of another version would change the machine.
+func (c *comparison) findContract(ctx context.Context) error {
+	c.result.Config.Active = facts.Unknown[bool](fmt.Sprintf(
+		"TalosCluster %q has not written down yet which version of Talos it began with", c.Cluster.GetName()))
+	in, err := c.runningInput(ctx)
+	if err != nil {
+		return err
+	}
+	contract, err := machineconfig.FindContract(in)
+	c.result.Contract = facts.Of(contract)
+	return err
+}
+
+// compareActive compares the running configuration. Rendering is most of the cost of an idle machine, so it is skipped while neither side
+// has changed since the last match.
+func (c *comparison) compareActive(ctx context.Context) error {
+	in, err := c.runningInput(ctx)
+	if err != nil {
+		return err
+	}
+	digest, err := in.Digest()
+	if err != nil {
+		return err
+	}
+	running, desired := c.actual.Active, c.actual.Active
+	// A match ignores the installer image, but an upgrade needs the desired one.
+	if last, _ := c.matched.Load(c.Machine.GetUID()); last != digest || c.talos.IsDue() {
+		if desired, err = c.render(in); err != nil {
+			return err
+		}
+	}
+	active, err := machineconfig.Compare(desired, running)
+	if err != nil {
+		return fmt.Errorf("cannot compare the running configuration: %w", err)
+	}
+	if active.Equal {
+		c.matched.Store(c.Machine.GetUID(), digest)
+	}
+	c.result.Desired, c.result.Diff = desired, facts.Of(active.Diff)
+	config := &c.result.Config
+	config.Active, config.Change = facts.Of(active.Equal), c.Access.Bundle().ChangeName(active)
+	config.NeedsReboot = facts.Unknown[bool]("it is not known whether Talos can change this without a reboot")
+	if active.NeedsReboot == machineconfig.Yes || active.NeedsReboot == machineconfig.No {
+		config.NeedsReboot = facts.Of(active.NeedsReboot == machineconfig.Yes)
+	}
+	config.Drain = !active.Equal && machineconfig.ReplacesKubelet(desired, running)
+	config.OneWay = !upgrade.SameMinor(machineconfig.APIServerVersion(running), machineconfig.APIServerVersion(desired))
+	return nil
+}

@@ -1,0 +1,184 @@
+package drift
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/upgrade"
+	"github.com/maesh/provider-ichor/internal/spec"
+	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+)
+
+// Access holds the PKI and the settings of a cluster.
+type Access interface {
+	// Bundle is nil if the provider does not have the PKI.
+	Bundle() *machineconfig.Bundle
+	ImageFactory() string
+	Drain() v1alpha1.MachineDrain
+	KeepsSnapshots() bool
+	DefersUpgrade(build string) bool
+}
+
+// A Subject is one machine, with everything that its configuration is rendered from. No method modifies the objects.
+type Subject struct {
+	// Reader must be uncached, because the provider does not cache Secrets.
+	Reader  client.Reader
+	Access  Access
+	Cluster *v1alpha1.TalosCluster
+	Machine *v1alpha1.TalosMachine
+	survey.Observation
+}
+
+// A MediumError means that the boot medium of a machine is too old or too new for the configuration.
+type MediumError struct{ error }
+
+// FirstConfig returns the configuration for a machine in maintenance mode, or an error if the machine would reject it. Such a machine
+// validates a configuration against the Talos version of its boot medium, not against the version that it installs.
+func (s Subject) FirstConfig(ctx context.Context) ([]byte, error) {
+	medium, known := s.Live.TalosVersion.Get()
+	if !known {
+		return nil, fmt.Errorf("cannot configure %q: its Talos version is unknown: %s", s.Machine.GetName(), s.Live.TalosVersion.Why())
+	}
+	desired := upgrade.ForJoin(s.Cluster.Spec.ForProvider.Versions.Talos, s.Cluster.Status.AtProvider.Versions.Talos)
+	config, err := s.Render(ctx, medium)
+	if err == nil {
+		err = checkMedium(medium, config)
+	}
+	if err == nil || upgrade.SameMinor(medium, desired) {
+		return config, err
+	}
+	// The medium is the cause only if the desired Talos version accepts the configuration.
+	if _, otherErr := s.Render(ctx, desired); otherErr != nil {
+		return nil, otherErr
+	}
+	return nil, MediumError{fmt.Errorf(
+		"the machine runs Talos %s in maintenance mode and would reject its configuration: %w. Boot it from a Talos %s medium",
+		medium, err, desired)}
+}
+
+func checkMedium(medium string, config []byte) error {
+	all, err := machineconfig.KubernetesVersions(config)
+	if err != nil {
+		return err
+	}
+	return upgrade.CheckMedium(medium, all)
+}
+
+// Render returns the first configuration of a machine that runs the given Talos version.
+func (s Subject) Render(ctx context.Context, version string) ([]byte, error) {
+	in, err := s.input(ctx, version, nil)
+	if err != nil {
+		return nil, err
+	}
+	return s.render(in)
+}
+
+func (s Subject) render(in machineconfig.Input) ([]byte, error) {
+	config, err := machineconfig.Render(in)
+	if err != nil {
+		return nil, fmt.Errorf("cannot render the configuration of %q: %w", s.Machine.GetName(), err)
+	}
+	return config, nil
+}
+
+// input collects the inputs of a configuration. running is nil for a machine in maintenance mode.
+func (s Subject) input(ctx context.Context, version string, running []byte) (machineconfig.Input, error) {
+	in, installer := spec.Input(s.Cluster, s.Machine, s.Access.ImageFactory()), s.installer()
+	if in.Bundle = s.Access.Bundle(); in.Bundle == nil {
+		return in, fmt.Errorf("cannot render the configuration of %q: the provider does not have the PKI of TalosCluster %q",
+			s.Machine.GetName(), s.Cluster.GetName())
+	}
+	patches, err := s.patches(ctx)
+	if err != nil {
+		return in, err
+	}
+	last, err := s.Machine.ChangeRecord()
+	if err != nil {
+		return in, err
+	}
+	if running == nil {
+		cluster := s.Cluster.Status.AtProvider.Versions
+		installer.Version = upgrade.ForJoin(installer.Version, cluster.Talos)
+		in.KubernetesVersion = upgrade.ForJoin(in.KubernetesVersion, cluster.Kubernetes)
+		in.KubeletVersion = upgrade.KubeletForJoin(in.KubeletVersion, cluster.Kubernetes)
+		if err := s.checkInstaller(installer); err != nil {
+			return in, err
+		}
+	}
+	in.Given, in.Patches, in.Running, in.InstallImage, in.ContractVersion = last.Kubernetes, patches, running, installer.Ref(), version
+	return in, nil
+}
+
+// installer returns the installer of the desired Talos version for the platform of the machine.
+func (s Subject) installer() machineconfig.Installer {
+	i := spec.Installer(s.Cluster, s.Access.ImageFactory())
+	image, _ := s.Image.Get()
+	i.Platform, i.SecureBoot = image.Platform, image.SecureBoot
+	return i
+}
+
+// checkInstaller rejects an installer that may be for another platform. The machine would not boot, or would not find its network.
+func (s Subject) checkInstaller(i machineconfig.Installer) error {
+	if !s.Image.IsKnown() {
+		return fmt.Errorf("cannot choose an installer for %q: it does not say what image it runs: %s. It is asked again by itself",
+			s.Machine.GetName(), s.Image.Why())
+	}
+	if err := i.Fits(); err != nil {
+		return fmt.Errorf("cannot install Talos with spec.forProvider.installer.image of TalosCluster %q: %w", s.Cluster.GetName(), err)
+	}
+	return nil
+}
+
+// patches reads the patches of the machine in the order in which they apply.
+func (s Subject) patches(ctx context.Context) ([]machineconfig.Patch, error) {
+	var all []machineconfig.Patch
+	for _, p := range spec.Patches(s.Cluster, s.Machine) {
+		data := []byte(p.Inline)
+		if ref := p.SecretKeyRef; ref != nil {
+			secret := &corev1.Secret{}
+			if err := s.Reader.Get(ctx, types.NamespacedName{Namespace: s.Machine.GetNamespace(), Name: ref.Name}, secret); err != nil {
+				return nil, fmt.Errorf("cannot read %s: cannot get Secret %q: %w", p.Name, ref.Name, err)
+			}
+			var ok bool
+			if data, ok = secret.Data[ref.Key]; !ok {
+				return nil, fmt.Errorf("cannot read %s: there is no key %q in Secret %q", p.Name, ref.Key, ref.Name)
+			}
+		}
+		all = append(all, machineconfig.Patch{Name: p.Name, Data: data})
+	}
+	return all, nil
+}
+
+// CheckIdentity returns an error unless the running configuration has the cluster ID, the role and the hostname of the TalosMachine.
+func (s Subject) CheckIdentity() error {
+	config, ok := s.Config.Get()
+	if !ok {
+		return fmt.Errorf("its configuration cannot be read: %s", s.Config.Why())
+	}
+	is, err := machineconfig.Identify(config.Active)
+	if err != nil {
+		return err
+	}
+	role := v1alpha1.MachineRole(is.Role)
+	if is.Role == "init" { // The first control plane of an old cluster.
+		role = v1alpha1.RoleControlPlane
+	}
+	switch bundle := s.Access.Bundle(); {
+	case bundle == nil:
+		return errors.New("the PKI of its cluster is not known, so it must be pinned by its UUID")
+	case is.ClusterID != bundle.ClusterID():
+		return fmt.Errorf("it belongs to the cluster with ID %q", is.ClusterID)
+	case role != s.Machine.Spec.ForProvider.Role:
+		return fmt.Errorf("its role is %q", is.Role)
+	case is.Hostname != s.Machine.Hostname():
+		return fmt.Errorf("its hostname is %q", is.Hostname)
+	}
+	return nil
+}

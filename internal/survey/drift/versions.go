@@ -1,0 +1,89 @@
+package drift
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/connect"
+	"github.com/maesh/provider-ichor/internal/decide/configure"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/upgrade"
+	"github.com/maesh/provider-ichor/internal/spec"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+)
+
+// talosBuild returns the inexpensive fields of the Talos comparison.
+func (s Subject) talosBuild() upgrade.Talos {
+	t := upgrade.Talos{
+		Cluster: s.Cluster.GetName(), Running: s.Live.TalosVersion, Desired: s.Cluster.Spec.ForProvider.Versions.Talos,
+		DesiredSchematic: s.installer().MadeFrom(), Deferred: s.Access.DefersUpgrade(spec.Build(s.Cluster)),
+	}
+	if image, known := s.Image.Get(); known {
+		t.Schematic = facts.Of(image.Schematic)
+	}
+	return t
+}
+
+// InstallationOf returns the progress of the upgrade in a change record.
+func InstallationOf(r v1alpha1.ChangeRecord) upgrade.Installation {
+	return upgrade.Installation{BootID: r.BootID, Prepared: r.Prepared, Again: r.Again}
+}
+
+// planUpgrade reads the remaining inputs of upgrade.Plan.
+func (c *comparison) planUpgrade(ctx context.Context) (err error) {
+	t, last, config := c.talos, InstallationOf(c.record), c.result.Config
+	if t.IsDue() || config.Last.IsOpenUpgrade() {
+		i := c.installer()
+		if c.Cluster.Spec.ForProvider.Installer == nil {
+			i.Schematic, _ = t.Schematic.Get() // The machine keeps its extensions.
+		}
+		t.Image, t.ImageVersion, t.ImageErr = i.Ref(), machineconfig.ImageVersion(i.Ref()), i.Fits()
+		t.ExperimentalEtcdArgs = slices.Concat(
+			machineconfig.ExperimentalEtcdArgs(c.actual.Active),
+			machineconfig.ExperimentalEtcdArgs(c.result.Desired),
+		)
+		t.LosesKernelArgs = machineconfig.LosesKernelArgs(c.actual.Active)
+	}
+	if config.Active.IsKnown() && config.Last.IsOpenUpgrade() && !last.Prepared && facts.Is(config.BootID, last.BootID) {
+		if last.Ended, err = c.installerEnded(ctx); err != nil {
+			return err
+		}
+	}
+	c.result.Config, err = upgrade.Plan(c.Facts, config, t, last)
+	return err
+}
+
+func (c *comparison) installerEnded(ctx context.Context) (bool, error) {
+	if ended, known := upgrade.InstallerEnded(c.Clock.Since(c.record.At.Time), c.TracksInstaller).Get(); known {
+		return ended, nil
+	}
+	running, err := c.API.InstallerRuns(ctx)
+	if err != nil {
+		return false, fmt.Errorf("cannot tell whether %q still installs another version of Talos: %w", c.Machine.GetName(), err)
+	}
+	return !running, nil
+}
+
+// compareKubernetes sets the version notices, and the images to pull.
+func (c *comparison) compareKubernetes(context.Context) error {
+	desired, kubelet := c.Cluster.Spec.ForProvider.Versions.Kubernetes, machineconfig.KubeletVersion(c.actual.Active)
+	if configure.Verdict(c.result.Config) == configure.InSync {
+		running, _ := machineconfig.KubernetesVersions(c.actual.Active) // The comparison has already parsed this configuration.
+		c.result.VersionNotice = cmp.Or(c.talos.Notice(connect.PKISecretName(c.Cluster.GetName())),
+			upgrade.KubernetesNotice(c.Cluster.GetName(), desired, running))
+		c.result.KubeletNotice = upgrade.KubeletNotice(c.Facts, kubelet, desired)
+	}
+	m, _ := c.Facts.Machine(facts.MachineID(c.Machine.GetUID()))
+	node, _ := m.Node.Get()
+	if !upgrade.NeedsImages(c.result.Config, node, kubelet, c.Machine.Status.AtProvider.Config.Images, desired) {
+		return nil
+	}
+	pods, system, err := machineconfig.NextImages(c.result.Desired, c.actual.Active, desired)
+	if err == nil {
+		c.result.Images = &Images{Pods: pods, System: system}
+	}
+	return err
+}
