@@ -81,11 +81,14 @@ test-unit: ## Run the tests that need no external program, without the crash swe
 
 .PHONY: test
 test: tools ## Run all tests that must always pass; TEST_FLAGS=-count=1 ignores cached results
-	@$(IN_TMPDIR) $(MAKE) --no-print-directory --keep-going -j3 test-suites test-race test-cpu
+	@$(IN_TMPDIR) $(MAKE) --no-print-directory --keep-going -j2 test-with-deadlines test-cpu
 
-# The three parts of make test run at the same time, because the suites on real etcd members and API servers mostly wait. The CPU-bound
-# part has a low priority, and the others run two packages at a time: under more load, etcd members miss their heartbeats.
-.PHONY: test-suites test-race test-cpu
+# Tests on real etcd members and API servers have deadlines, so only two packages run at a time: under more load, etcd members miss their
+# heartbeats. These tests mostly wait, and test-cpu uses the idle time at the lowest priority.
+.PHONY: test-with-deadlines test-suites test-race test-cpu
+test-with-deadlines:
+	@$(MAKE) --no-print-directory test-suites; status=$$?; $(MAKE) --no-print-directory test-race && exit $$status
+
 test-suites:
 	@$(TEST) -p $(TEST_PARALLEL) -skip $(SWEEPS) ./internal/test/misuse $(filter-out $(CONCURRENT) $(CPU_BOUND),$(PACKAGES))
 
@@ -94,8 +97,8 @@ test-race:
 	@$(TEST_RACE) -run '^TestRemovalSurvivesCrashes$$|Watch' ./internal/controller/talosmachine
 
 test-cpu:
-	@GOGC=400 nice -n 5 env $(TEST) -run $(SWEEPS) $(SWEPT)
-	@GOGC=400 nice -n 5 env $(TEST) $(CPU_BOUND)
+	@GOGC=400 nice -n 19 env $(TEST) -run $(SWEEPS) $(SWEPT)
+	@GOGC=400 nice -n 19 env $(TEST) $(CPU_BOUND)
 
 .PHONY: compat
 compat: ## Check that programs and stored data of the released commits keep working; needs the Git history
