@@ -26,8 +26,8 @@ type Recoverer interface {
 	Recover(ctx context.Context) error
 }
 
-// recoverEtcd has the target begin a new etcd with a snapshot. It is sent in the background, and a later pass tells the machine to begin, after
-// that was written down: a second time in the same boot would destroy what the first one began.
+// recoverEtcd has the target begin a new etcd with a snapshot. It is sent in the background, and a later pass tells the machine to begin,
+// after that was written down: a second time in the same boot would destroy what the first one began.
 func (a *Actor) recoverEtcd(ctx context.Context, j Job, d step.Act, t Target, m Recoverer) error {
 	if err := a.irreversible(ctx, j.Lock, d, t, m); err != nil {
 		return err

@@ -26,8 +26,8 @@ func (e *SaveError) Error() string {
 		"TalosOperation %s says why. To go on without one, remove spec.snapshots from the ProviderConfig", e.Name, e.Operation)
 }
 
-// requestSnapshot has a snapshot of etcd taken, by an operation like those that people ask for. The error is always set: what comes next has to wait
-// for that.
+// requestSnapshot has a snapshot of etcd taken, by an operation like those that people ask for. The error is always set: what comes next
+// has to wait for that.
 func (a *Actor) requestSnapshot(ctx context.Context, lock Lock, d step.Act, t Target, mg *v1alpha1.TalosMachine) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err

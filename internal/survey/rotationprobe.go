@@ -55,7 +55,9 @@ func ProbeRotation(
 }
 
 // probeMachine returns the phases of one machine, and an error unless the machine serves clients as the current phase requires.
-func probeMachine(ctx context.Context, c RotationClients, api RotationMachine, b *machineconfig.Bundle, m facts.Machine) (rotation.Progress, error) {
+func probeMachine(
+	ctx context.Context, c RotationClients, api RotationMachine, b *machineconfig.Bundle, m facts.Machine,
+) (rotation.Progress, error) {
 	system, err := api.System(ctx)
 	if err != nil || b.Rotation() == nil {
 		return rotation.Progress{}, err

@@ -60,7 +60,7 @@ func (c *comparison) readVolumes(ctx context.Context) error {
 	statuses, err := c.API.Volumes(ctx)
 	if err != nil {
 		config.Active = facts.Unknown[bool](err.Error())
-		return nil //nolint:nilerr // An unknown fact blocks the change, and the condition reports the cause.
+		return nil // An unknown fact blocks the change, and the condition reports the cause.
 	}
 	if config.Volumes, err = systemVolumes(statuses, c.actual.Active, c.result.Desired); err != nil {
 		return err

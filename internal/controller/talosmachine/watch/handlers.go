@@ -81,8 +81,8 @@ func (f finder) ofConfig(kind string) handler.EventHandler {
 	}
 }
 
-// ofDuplicate wakes up the other TalosMachines when one has found that they are the same machine. One that is at rest would go on saying that it
-// is ready and can be removed.
+// ofDuplicate wakes up the other TalosMachines when one has found that they are the same machine. One that is at rest would go on saying
+// that it is ready and can be removed.
 func ofDuplicate(s Cache) handler.EventHandler {
 	blocked := func(o client.Object) bool {
 		m, ok := o.(*v1alpha1.TalosMachine)
