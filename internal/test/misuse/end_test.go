@@ -74,7 +74,7 @@ func (w *world) pkiSecretDeleted(s *transcript) {
 	if got := w.members("m1"); !slices.Equal(got, voters) {
 		w.t.Errorf("the members of etcd are %q, were %q", got, voters)
 	}
-	w.apply(w.workerManifest())
+	w.apply(workerManifest())
 	w.awaitReady(worker)
 }
 
@@ -152,9 +152,9 @@ func (w *world) clusterDeletedAfterALeave(s *transcript) {
 	names := []string{"first", "second", "third"} // on m1, m2 and m3
 	w.startProvider()
 	w.createNamespace(space)
-	w.apply(clusterConfig, w.clusterManifest(space, small, v1alpha1.ClusterProviderConfigKind+", name: default", 1))
+	w.apply(clusterConfig, clusterManifest(space, small, v1alpha1.ClusterProviderConfigKind+", name: default", 1))
 	for i, name := range names {
-		w.apply(w.machineManifest(space, small, name, "controlplane", i+1))
+		w.apply(machineManifest(space, small, name, "controlplane", i+1))
 		w.awaitReason(m, space, name, xpv2.TypeReady, xpv2.ReasonAvailable)
 	}
 	w.learnSecrets(space, small)
@@ -216,8 +216,8 @@ func (w *world) namespaceDeleted(s *transcript) {
 	w.createNamespace(doomed)
 	w.apply(
 		clusterConfig,
-		w.clusterManifest(doomed, lone, v1alpha1.ClusterProviderConfigKind+", name: default", 1),
-		w.machineManifest(doomed, lone, "only", "controlplane", 1),
+		clusterManifest(doomed, lone, v1alpha1.ClusterProviderConfigKind+", name: default", 1),
+		machineManifest(doomed, lone, "only", "controlplane", 1),
 	)
 	c, m := &v1alpha1.TalosCluster{}, &v1alpha1.TalosMachine{}
 	w.awaitReason(c, doomed, lone, xpv2.TypeReady, xpv2.ReasonAvailable)

@@ -21,7 +21,7 @@ const hold = v1alpha1.AnnotationHoldPrefix + "storage"
 
 func (w *world) createNamespace(name string) {
 	w.t.Helper()
-	w.must(client.IgnoreAlreadyExists(w.Create(w.ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}})))
+	w.must(w.Create(w.ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
 }
 
 // removeHeld has the worker removed, up to where it is held.
@@ -76,7 +76,7 @@ func (w *world) managementPoliciesWithoutDelete(s *transcript) {
 	if w.cordoned(worker) {
 		w.t.Error("the removal was called off, and the Node is still cordoned")
 	}
-	w.apply(w.workerManifest())
+	w.apply(workerManifest())
 	w.awaitReady(worker)
 	o.nothing("m4")
 }
@@ -110,7 +110,7 @@ func (w *world) pausedMidRemoval(s *transcript) {
 	if stage := w.fleet.Machine("m4").Stage(); stage != "maintenance" {
 		w.t.Errorf("the finalizer is gone, and the machine is in stage %q", stage)
 	}
-	w.apply(w.workerManifest())
+	w.apply(workerManifest())
 	w.awaitReady(worker)
 }
 
@@ -124,7 +124,7 @@ func (w *world) recreatedWhileReset(s *transcript) {
 	w.must(w.Delete(w.ctx, m))
 	w.awaitReason(m, ns, worker, v1alpha1.TypeRemoval, reasons.WaitingForReset)
 	s.condition("TalosMachine worker-1, while the reset hangs", m, v1alpha1.TypeRemoval)
-	if out, err := w.kubectl(w.workerManifest(), "create", "-f", "-"); err == nil {
+	if out, err := w.kubectl(workerManifest(), "create", "-f", "-"); err == nil {
 		w.t.Error("a second object of the same name was created")
 	} else {
 		s.says("kubectl create, of the same name", out)
@@ -132,7 +132,7 @@ func (w *world) recreatedWhileReset(s *transcript) {
 
 	w.change(m, ns, worker, func() { m.SetFinalizers(nil) })
 	w.awaitGone(&v1alpha1.TalosMachine{}, ns, worker)
-	w.apply(w.workerManifest())
+	w.apply(workerManifest())
 	w.await("the new object is observed", func() error {
 		w.find(m, ns, worker)
 		if m.GetCondition(xpv2.TypeReady).Reason == "" {
@@ -164,7 +164,7 @@ func (w *world) lockIsFree(s *transcript) {
 	w.awaitReason(m, ns, worker, v1alpha1.TypeRemoval, reasons.Held)
 	s.condition("TalosMachine worker-1, deleted again", m, v1alpha1.TypeRemoval)
 	w.letGo(worker)
-	w.apply(w.workerManifest())
+	w.apply(workerManifest())
 	w.awaitReady(worker)
 	o.expect()
 }

@@ -65,7 +65,7 @@ func (w *world) ownPodOnTheVictim(s *transcript) {
 	w.letPodEnd(slow)
 	w.awaitGone(m, ns, worker)
 	o.expect("m4 Reset")
-	w.apply(w.workerManifest())
+	w.apply(workerManifest())
 	w.awaitReady(worker)
 }
 

@@ -66,7 +66,7 @@ func (w *world) fromThreeToOne(s *transcript) {
 	s.says("kubectl delete, of the last control plane", out)
 	w.change(m, ns, "cp-1", func() { meta.RemoveAnnotations(m, v1alpha1.AnnotationAllowDelete) })
 
-	w.apply(append(w.controlPlaneManifests(), w.prodManifest())...)
+	w.apply(append(controlPlaneManifests(), prodManifest())...)
 	w.awaitReady(controlPlanes...)
 	if n := len(w.members("m1")); n != len(controlPlanes) {
 		w.t.Errorf("etcd has %d voters again", n)
@@ -79,7 +79,7 @@ func (w *world) neverJoins(s *transcript) {
 	c, m, voters := &v1alpha1.TalosCluster{}, &v1alpha1.TalosMachine{}, w.members("m1")
 	w.change(c, ns, cluster, func() { c.Spec.ForProvider.ControlPlane.Count = 5 })
 	w.must(w.fleet.Machine("m5").SetFault(simulator.FaultEtcdNoPromote, true))
-	w.apply(w.machineManifest(ns, cluster, fourth, "controlplane", 5))
+	w.apply(machineManifest(ns, cluster, fourth, "controlplane", 5))
 	w.await(fourth+" is a learner", func() error {
 		if !w.find(m, ns, fourth) || m.Status.AtProvider.Etcd == nil || m.Status.AtProvider.Etcd.State != v1alpha1.EtcdLearner {
 			return fmt.Errorf("etcd of it is %+v", m.Status.AtProvider.Etcd)
@@ -128,7 +128,7 @@ func (w *world) neverWiped(s *transcript) {
 	}
 
 	w.must(w.fleet.Machine("m5").SetFault(simulator.FaultWipeFails, false)) // Another disk.
-	w.resetByHand(w.address(5))
+	w.resetByHand("127.91.0.15")
 	w.awaitGone(m, ns, fourth)
 }
 

@@ -23,7 +23,7 @@ var left = xpv2.ManagementPolicies{
 // yet to keep it, so admission alone stands in the way; past it the object goes, and with it all that was to be done.
 func (w *world) deletedBeforeTheFirstObserve(s *transcript) {
 	w.createNamespace(ns)
-	w.apply(w.workerManifest())
+	w.apply(workerManifest())
 	out, err := w.kubectl("", "delete", "talosmachine", worker, "-n", ns)
 	if err == nil {
 		w.t.Error("nobody was there to allow it, and the delete was admitted")
@@ -38,7 +38,7 @@ func (w *world) deletedBeforeTheFirstObserve(s *transcript) {
 	w.startProvider()
 	defer w.stop()
 	// Another object is observed, so this one would have been.
-	w.apply(w.machineManifest(ns, cluster, "canary", "worker", 1))
+	w.apply(machineManifest(ns, cluster, "canary", "worker", 1))
 	w.awaitReason(&v1alpha1.TalosMachine{}, ns, "canary", xpv2.TypeReady, reasons.AwaitingCluster)
 	observer{w: w}.expect()
 	w.letGo("canary")
@@ -67,7 +67,7 @@ func (w *world) removeWebhooks() {
 // prune applies what a bad merge has left of the manifests: everything but the control planes.
 func (w *world) prune() (string, error) {
 	w.t.Helper()
-	return w.kubectl(w.prodManifest()+"---\n"+w.workerManifest(),
+	return w.kubectl(prodManifest()+"---\n"+workerManifest(),
 		"apply", "-f", "-", "--prune", "-l", "app="+cluster, "-n", ns, "--prune-allowlist=ichor.maesh.dev/v1alpha1/TalosMachine")
 }
 
@@ -122,7 +122,7 @@ func (w *world) prunePastTheWebhooks(s *transcript) {
 
 	w.letGo(controlPlanes...)
 	w.installWebhooks()
-	w.apply(w.controlPlaneManifests()...)
+	w.apply(controlPlaneManifests()...)
 	w.awaitReady(controlPlanes...)
 	w.unharmed(o, voters)
 }

@@ -72,10 +72,9 @@ func permission(verb, res, group string) string {
 	return strings.TrimSuffix(verb+" "+res+"."+group, ".")
 }
 
-// usedPermissions returns the permissions that the provider has used so far. It fails the test if any was denied.
-func (w *world) usedPermissions() []string {
+// used are the permissions that the provider has asked for so far, and those of them that it did not have.
+func (w *world) used() (all, forbidden []string) {
 	w.t.Helper()
-	var all, forbidden []string
 	file, err := os.Open(w.path("audit.log"))
 	w.must(err)
 	defer file.Close()
@@ -103,15 +102,18 @@ func (w *world) usedPermissions() []string {
 		}
 	}
 	w.must(lines.Err())
-	if slices.Sort(forbidden); len(forbidden) > 0 {
-		w.t.Errorf("the role does not grant what the provider needs: %q", slices.Compact(forbidden))
-	}
-	return all
+	slices.Sort(all)
+	slices.Sort(forbidden)
+	return slices.Compact(all), slices.Compact(forbidden)
 }
 
-// expectLeastPrivilege checks that the role grants exactly the permissions that the provider used.
-func expectLeastPrivilege(t *testing.T, used []string) {
-	t.Helper()
+// expectLeastPrivilege checks that the provider could do all that it tried, and may do nothing that it did not.
+func (w *world) expectLeastPrivilege() {
+	w.t.Helper()
+	used, forbidden := w.used()
+	if len(forbidden) > 0 {
+		w.t.Errorf("the role does not grant what the provider needs: %q", forbidden)
+	}
 	// Before it watches for kinds, the provider's command asks whether it may do this to them as well.
 	want := append(used, "get customresourcedefinitions.apiextensions.k8s.io")
 	for _, p := range used {
@@ -120,8 +122,8 @@ func expectLeastPrivilege(t *testing.T, used []string) {
 		}
 	}
 	slices.Sort(want)
-	if diff := cmp.Diff(slices.Compact(want), granted(role(t))); diff != "" {
-		t.Errorf("permissions: -needed, +granted:\n%s", diff)
+	if diff := cmp.Diff(slices.Compact(want), granted(role(w.t))); diff != "" {
+		w.t.Errorf("permissions: -needed, +granted:\n%s", diff)
 	}
 }
 

@@ -3,8 +3,6 @@ package misuse
 import (
 	"errors"
 	"fmt"
-	"net"
-	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -12,7 +10,6 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -27,82 +24,51 @@ const (
 
 var controlPlanes = []string{"cp-1", "cp-2", "cp-3"}
 
-// An accident is one mistake. It happens to the cluster that the previous accident of its scenario left.
-type accident struct {
-	name   string
-	happen func(*world, *transcript)
-}
-
-// scenarios run in parallel, each with its own management cluster and machines, because they mostly wait.
-var scenarios = []struct {
-	name string
-	// subnet contains the machines. The files in testdata contain addresses of the first scenario.
-	subnet    string
-	accidents []accident
-}{
-	{"Deletions", "127.91.0.0/24", []accident{
-		{"DeletedBeforeTheFirstObserve", (*world).deletedBeforeTheFirstObserve},
-		{"ComesUp", (*world).comesUp},
-		{"Operates", (*world).operates},
-		{"PruneOfAllControlPlanes", (*world).pruneOfAllControlPlanes},
-		{"PrunePastTheWebhooks", (*world).prunePastTheWebhooks},
-		{"ManagementPoliciesWithoutDelete", (*world).managementPoliciesWithoutDelete},
-		{"PausedMidRemoval", (*world).pausedMidRemoval},
-		{"RecreatedWhileReset", (*world).recreatedWhileReset},
-		{"OwnPodOnTheVictim", (*world).ownPodOnTheVictim},
-		{"UnreachableMachine", (*world).unreachableMachine},
-		{"DiskThatIsNotWiped", (*world).diskThatIsNotWiped},
-		{"PKISecretDeleted", (*world).pkiSecretDeleted},
-		{"ClusterDeletedMidRemoval", (*world).clusterDeletedMidRemoval},
-		{"NamespaceDeleted", (*world).namespaceDeleted},
-	}},
-	{"Membership", "127.91.1.0/24", []accident{
-		{"ComesUp", (*world).comesUp},
-		{"FromThreeToOne", (*world).fromThreeToOne},
-		{"NeverJoins", (*world).neverJoins},
-		{"NeverWiped", (*world).neverWiped},
-		{"HandedOverMidRemoval", (*world).handedOverMidRemoval},
-	}},
-	{"Teardown", "127.91.2.0/24", []accident{
-		{"ClusterDeletedAfterALeave", (*world).clusterDeletedAfterALeave},
-	}},
-}
-
-// TestAccidents runs all scenarios. Together they use every permission that the provider needs, so the test then checks its role.
+// TestAccidents is one story: each accident happens to the cluster that the one before it left behind, unharmed. In the
+// end the provider has done all that it ever does, and is asked which permissions that took.
 func TestAccidents(t *testing.T) {
-	log := &logbook{}
-	ctrl.SetLogger(log.logger())
-	used := make([][]string, len(scenarios))
-	t.Cleanup(func() {
-		if !slices.ContainsFunc(used, func(u []string) bool { return u == nil }) { // Every scenario ran completely.
-			expectLeastPrivilege(t, slices.Concat(used...))
+	w := newWorld(t)
+	all := []struct {
+		name   string
+		happen func(*transcript)
+	}{
+		{"DeletedBeforeTheFirstObserve", w.deletedBeforeTheFirstObserve},
+		{"ComesUp", w.comesUp},
+		{"PruneOfAllControlPlanes", w.pruneOfAllControlPlanes},
+		{"PrunePastTheWebhooks", w.prunePastTheWebhooks},
+		{"ManagementPoliciesWithoutDelete", w.managementPoliciesWithoutDelete},
+		{"PausedMidRemoval", w.pausedMidRemoval},
+		{"RecreatedWhileReset", w.recreatedWhileReset},
+		{"OwnPodOnTheVictim", w.ownPodOnTheVictim},
+		{"UnreachableMachine", w.unreachableMachine},
+		{"DiskThatIsNotWiped", w.diskThatIsNotWiped},
+		{"FromThreeToOne", w.fromThreeToOne},
+		{"NeverJoins", w.neverJoins},
+		{"NeverWiped", w.neverWiped},
+		{"HandedOverMidRemoval", w.handedOverMidRemoval},
+		{"PKISecretDeleted", w.pkiSecretDeleted},
+		{"ClusterDeletedMidRemoval", w.clusterDeletedMidRemoval},
+		{"ClusterDeletedAfterALeave", w.clusterDeletedAfterALeave},
+		{"NamespaceDeleted", w.namespaceDeleted},
+	}
+	for _, a := range all {
+		if !t.Run(a.name, func(t *testing.T) { w.tell(t, a.name, a.happen) }) {
+			t.FailNow() // What follows is the story of another world.
 		}
-	})
-	for i, s := range scenarios {
-		t.Run(s.name, func(t *testing.T) {
-			t.Parallel()
-			w := newWorld(t, netip.MustParsePrefix(s.subnet), log)
-			for _, a := range s.accidents {
-				if !t.Run(a.name, func(t *testing.T) { w.tell(t, a) }) {
-					t.FailNow() // The next accident depends on this one.
-				}
-			}
-			permissions := w.usedPermissions()
-			if w.told == len(s.accidents) { // -run may have excluded some.
-				w.tellsNoSecret()
-				used[i] = permissions
-			}
-		})
+	}
+	if w.told == len(all) { // Not if -run has picked some.
+		w.tellsNoSecret()
+		w.expectLeastPrivilege()
 	}
 }
 
 // tell one accident, and compare what people were told with what was reviewed.
-func (w *world) tell(t *testing.T, a accident) {
+func (w *world) tell(t *testing.T, name string, happen func(*transcript)) {
 	whole := w.t
 	w.t = t
 	defer func() { w.t = whole }()
-	s := w.transcript(a.name)
-	a.happen(w, s)
+	s := w.transcript(name)
+	happen(s)
 	w.told++
 	if s.text.Len() > 0 {
 		s.check(t)
@@ -129,7 +95,7 @@ spec: {credentials: {source: None}}
 `
 )
 
-func (w *world) clusterManifest(namespace, name, config string, count int) string {
+func clusterManifest(namespace, name, config string, count int) string {
 	return fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosCluster
 metadata: {namespace: %s, name: %s, labels: {app: %s}}
@@ -140,16 +106,16 @@ spec:
     versions: {talos: v1.13.9, kubernetes: v1.35.4}
   providerConfigRef: {kind: %s}
   writeConnectionSecretToRef: {name: %s-connection}
-`, namespace, name, name, "https://"+net.JoinHostPort(w.address(0), "6443"), count, config, name)
+`, namespace, name, name, endpoint, count, config, name)
 }
 
 // prodManifest declares the first cluster.
-func (w *world) prodManifest() string {
-	return w.clusterManifest(ns, cluster, v1alpha1.ProviderConfigKind+", name: "+site, 3)
+func prodManifest() string {
+	return clusterManifest(ns, cluster, v1alpha1.ProviderConfigKind+", name: "+site, 3)
 }
 
 // machineManifest declares the i-th machine.
-func (w *world) machineManifest(namespace, of, name, role string, i int) string {
+func machineManifest(namespace, of, name, role string, i int) string {
 	return fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachine
 metadata: {namespace: %s, name: %s, labels: {app: %s}}
@@ -158,36 +124,37 @@ spec:
     clusterRef: {name: %s}
     role: %s
     approved: true
-    address: %s
+    address: 127.91.0.%d
     install: {disk: /dev/sda}
-`, namespace, name, of, of, role, w.address(i))
+`, namespace, name, of, of, role, 10+i)
 }
 
-func (w *world) controlPlaneManifests() []string {
+func controlPlaneManifests() []string {
 	var all []string
 	for i, name := range controlPlanes {
-		all = append(all, w.machineManifest(ns, cluster, name, "controlplane", i+1))
+		all = append(all, machineManifest(ns, cluster, name, "controlplane", i+1))
 	}
 	return all
 }
 
-func (w *world) workerManifest() string { return w.machineManifest(ns, cluster, worker, "worker", 4) }
+func workerManifest() string { return machineManifest(ns, cluster, worker, "worker", 4) }
 
 // comesUp: the cluster that all accidents happen to.
 func (w *world) comesUp(*transcript) {
-	w.createNamespace(ns)
 	w.startProvider()
-	w.apply(append(w.controlPlaneManifests(), clusterConfig, siteConfig, inventoryManifest, w.prodManifest(), w.workerManifest())...)
+	w.apply(append(controlPlaneManifests(), clusterConfig, siteConfig, inventoryManifest, prodManifest(), workerManifest())...)
 	w.awaitReady(append([]string{worker}, controlPlanes...)...)
 	w.usesAnotherConfig()
 	w.learnSecrets(ns, cluster)
 	if got := strings.Join(observer{w: w}.sent(), "\n"); strings.Count(got, "Bootstrap") != 1 {
 		w.t.Errorf("Bootstrap was not sent exactly once:\n%s", got)
 	}
+	w.operates()
 }
 
 // operates: somebody asks for an operation, which needs permissions of its own.
-func (w *world) operates(*transcript) {
+func (w *world) operates() {
+	w.t.Helper()
 	op := &v1alpha1.TalosOperation{
 		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "defragment"},
 		Spec: v1alpha1.TalosOperationSpec{

@@ -77,7 +77,7 @@ func (w *world) diskThatIsNotWiped(s *transcript) {
 	left := w.members("m1")
 
 	w.fleet.Machine("m5").PowerOn()
-	w.apply(w.machineManifest(ns, cluster, fourth, "controlplane", 5))
+	w.apply(machineManifest(ns, cluster, fourth, "controlplane", 5))
 	// Its boot waits for its etcd, and etcd wants it no more.
 	w.awaitReason(m, ns, fourth, v1alpha1.TypeReachable, reasons.Answering)
 	w.awaitReason(m, ns, fourth, xpv2.TypeReady, reasons.Booting)
@@ -102,7 +102,7 @@ func (w *world) diskThatIsNotWiped(s *transcript) {
 // fourthControlPlane declares it, and waits until it votes and that is known.
 func (w *world) fourthControlPlane() *v1alpha1.TalosMachine {
 	w.t.Helper()
-	w.apply(w.machineManifest(ns, cluster, fourth, "controlplane", 5))
+	w.apply(machineManifest(ns, cluster, fourth, "controlplane", 5))
 	m := &v1alpha1.TalosMachine{}
 	w.await(fourth+" votes", func() error {
 		if !w.find(m, ns, fourth) || m.GetCondition(xpv2.TypeReady).Reason != xpv2.ReasonAvailable {

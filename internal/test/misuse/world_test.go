@@ -14,6 +14,7 @@ import (
 
 	"k8s.io/client-go/rest"
 	"k8s.io/utils/clock"
+	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/internal/test/kit"
@@ -26,6 +27,10 @@ import (
 const (
 	// scale divides the waits of the simulated machines.
 	scale = 20
+	// subnet of the machines, away from that of the demo.
+	subnet = "127.91.0.0/24"
+	// endpoint of every cluster of this package: there is one after another.
+	endpoint = "https://127.91.0.10:6443"
 	// user is who the provider is to the API server: somebody who may do what its role says and nothing else.
 	user = "provider-ichor"
 )
@@ -35,16 +40,15 @@ const (
 type world struct {
 	client.Client
 
-	t      *testing.T      // of the accident that is told
-	life   *testing.T      // of all of them
-	ctx    context.Context //nolint:containedctx // It is the life of one test.
-	dir    string
-	subnet netip.Prefix
-	api    *labkube.ControlPlane
-	fleet  *simulator.Fleet
-	clock  *shiftedClock
-	hook   *kit.Hook
-	log    *logbook
+	t     *testing.T      // of the accident that is told
+	life  *testing.T      // of all of them
+	ctx   context.Context //nolint:containedctx // It is the life of one test.
+	dir   string
+	api   *labkube.ControlPlane
+	fleet *simulator.Fleet
+	clock *shiftedClock
+	hook  *kit.Hook
+	log   *logbook
 	// secrets of all clusters, which nothing that people see may have.
 	secrets probe.Secrets
 
@@ -54,7 +58,7 @@ type world struct {
 }
 
 // newWorld starts everything but the provider.
-func newWorld(t *testing.T, subnet netip.Prefix, log *logbook) *world {
+func newWorld(t *testing.T) *world {
 	t.Helper()
 	end, limited := t.Deadline()
 	if !limited {
@@ -62,8 +66,8 @@ func newWorld(t *testing.T, subnet netip.Prefix, log *logbook) *world {
 	}
 	ctx, cancel := context.WithDeadline(context.Background(), end.Add(-time.Minute)) // Before go test gives up, and leaves all this running.
 	t.Cleanup(cancel)
-	w := &world{t: t, life: t, ctx: ctx, dir: t.TempDir(), clock: &shiftedClock{}, log: log, secrets: probe.Secrets{}, stop: func() {}}
-	w.subnet = subnet
+	w := &world{t: t, life: t, ctx: ctx, dir: t.TempDir(), clock: &shiftedClock{}, log: &logbook{}, secrets: probe.Secrets{}, stop: func() {}}
+	ctrl.SetLogger(w.log.logger())
 	w.write("audit-policy.yaml", auditPolicy)
 	w.api = kit.Management(ctx, t, labkube.Options{
 		Controllers:   labkube.ManagementControllers(),
@@ -76,7 +80,7 @@ func newWorld(t *testing.T, subnet netip.Prefix, log *logbook) *world {
 	w.Client = product.Client(t, w.api.RESTConfig())
 
 	w.fleet, err = simulator.NewFleet(simulator.Options{
-		Dir: w.path("machines"), Subnet: subnet, Scale: scale, Kubernetes: true, Binaries: binaries,
+		Dir: w.path("machines"), Subnet: netip.MustParsePrefix(subnet), Scale: scale, Kubernetes: true, Binaries: binaries,
 		SharedAPIServer: true, // a world for each mistake, none of which reaches an API server
 	})
 	w.must(err)
@@ -88,13 +92,6 @@ func newWorld(t *testing.T, subnet netip.Prefix, log *logbook) *world {
 	w.prepareProvider()
 	t.Cleanup(func() { w.stop() })
 	return w
-}
-
-// address returns the address of the i-th machine, or of the cluster endpoint if i is 0.
-func (w *world) address(i int) string {
-	a := w.subnet.Addr().As4()
-	a[3] = byte(10 + i)
-	return netip.AddrFrom4(a).String()
 }
 
 // uuid of the i-th machine.
