@@ -57,9 +57,9 @@ func (e *external) observeMaintenance(ctx context.Context, mg *v1alpha1.TalosMac
 	return nil
 }
 
-// confirmDiskLost reads everything afresh if a blank machine seems to have been a member, and nobody has written that down yet: it would be
-// for good. A machine that is declared anew right after its removal may still have a Node as far as a watch knows. It does the same if the
-// overview refuses the machine and is older than the TalosMachine or its first observation.
+// confirmDiskLost repeats the survey without a cache before a lost disk is recorded, because that record is permanent. The Node informer
+// may still list a machine that was recreated right after its removal. It also repeats the survey if the cached state refuses the machine
+// and is older than the TalosMachine or its first observation.
 func (e *external) confirmDiskLost(ctx context.Context, mg *v1alpha1.TalosMachine, f facts.Cluster) (facts.Cluster, error) {
 	noted, _, _ := strings.Cut(mg.GetAnnotations()[v1alpha1.AnnotationJoined], "/")
 	seemsLost := !strings.EqualFold(noted, mg.ClaimedUUID()) && mayNote(mg) && rejoin.Lost(withNotes(f, mg), idOf(mg))

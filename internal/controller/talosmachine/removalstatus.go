@@ -39,7 +39,7 @@ func (m *marker) refused(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	}
 	message := o.Message
 	if r, ok := errors.AsType[*guard.Refusal](o.Cause); ok && meta.WasDeleted(mg) && !o.Irreversible && !r.CoversPolicies {
-		// The ways out of a refusal lead to the removal. Whoever deleted the object by mistake needs another one.
+		// The refusal's advice completes the removal. A user who deleted the object by mistake needs different advice.
 		message += " If the deletion was a mistake, take Delete out of spec.managementPolicies. " +
 			"Only the object is deleted then, and you can create it again."
 	}
@@ -128,7 +128,7 @@ func (v removing) report(o step.Outcome) {
 			o.Message += v.marker.overdue(v.mg, o.Step, v.drainTimeout(v.mg))
 		}
 		if o.Reason == reasons.WaitingForLock {
-			// The step was not taken, and a lock that somebody took away does not say any more whether there is only forward.
+			// The step did not run, and a lost lock no longer shows whether the removal is irreversible.
 			o.Irreversible = removal.Irreversible(o.Seen, idOf(v.mg)) || pastReturn(v.mg)
 		}
 		v.marker.waiting(v.mg, o)

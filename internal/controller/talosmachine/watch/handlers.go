@@ -93,7 +93,7 @@ func ofDuplicate(s Cache) handler.EventHandler {
 		if !ok || !blocked(m) || blocked(e.ObjectOld) {
 			return
 		}
-		twins, _ := s.Duplicates(ctx, m) // Whoever is not found is seen by the next poll.
+		twins, _ := s.Duplicates(ctx, m) // The next poll detects any duplicate that this lookup misses.
 		for _, twin := range twins {
 			namespace, name, _ := strings.Cut(twin, "/")
 			q.Add(reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: name}})
