@@ -410,18 +410,20 @@ func TestUpgradeTo114(t *testing.T) {
 	f := newTestFleet(t, Options{})
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
-	etcd := func() (protocol, storage string) {
+	// etcd updates its storage version asynchronously, after the members have agreed on the cluster version.
+	awaitEtcd := func(protocolPrefix, storage string) {
 		t.Helper()
-		status, err := c.client(t, m).EtcdStatus(testContext(t))
-		if err != nil {
-			t.Fatal(err)
-		}
-		member := status.GetMessages()[0].GetMemberStatus()
-		return member.GetProtocolVersion(), member.GetStorageVersion()
+		api := c.client(t, m)
+		eventually(t, "etcd "+protocolPrefix+" with storage version "+storage, func() bool {
+			status, err := api.EtcdStatus(testContext(t))
+			if err != nil {
+				t.Fatal(err)
+			}
+			member := status.GetMessages()[0].GetMemberStatus()
+			return strings.HasPrefix(member.GetProtocolVersion(), protocolPrefix) && member.GetStorageVersion() == storage
+		})
 	}
-	if protocol, storage := etcd(); !strings.HasPrefix(protocol, "3.6.") || storage != "3.6.0" {
-		t.Errorf("Talos 1.13 has etcd %s on %s", protocol, storage)
-	}
+	awaitEtcd("3.6.", "3.6.0")
 	boot := m.BootID()
 	if code, output, err := install(t, c.client(t, m), factoryImage(schematicA, "v1.14.1")); err != nil || code != 0 {
 		t.Fatalf("exit code %d, error %v, output\n%s", code, err, output)
@@ -434,9 +436,7 @@ func TestUpgradeTo114(t *testing.T) {
 		t.Errorf("the API before the configuration is loaded: %v", err)
 	}
 	awaitReady(t, m)
-	if protocol, storage := etcd(); protocol != "3.7.1" || storage != "3.7.0" {
-		t.Errorf("Talos 1.14 has etcd %s on %s", protocol, storage)
-	}
+	awaitEtcd("3.7.1", "3.7.0")
 
 	apply(t, c.client(t, m), under(t, m.InstalledConfig(), "    etcd:", "        extraArgs: {experimental-compaction-batch-limit: \"100\"}\n"))
 	await(t, m, "the configuration on disk", func(m *Machine) bool { return strings.Contains(string(m.InstalledConfig()), "experimental-") })
