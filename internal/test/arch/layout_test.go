@@ -484,8 +484,10 @@ var layout = map[string]layer{
 	},
 
 	"internal/test/arch":     {},
+	"hack/release":           {imports: []string{"internal/flags", "internal/xpkg"}},
 	"hack/xrd":               {imports: []string{"apis/topology/v1alpha1"}},
-	"hack/reference":         {},
+	"hack/reference":         {imports: []string{"internal/ichorctl"}},
+	"hack/links":             {},
 	"internal/test/misuse":   {},
 	"internal/test/advice":   {},
 	"internal/test/releases": {},
