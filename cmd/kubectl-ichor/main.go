@@ -1,4 +1,4 @@
-// Command kubectl-ichor is ichorctl as a plugin: kubectl ichor status.
+// Command kubectl-ichor runs ichorctl as a kubectl plugin, for example "kubectl ichor status".
 package main
 
 import (

@@ -96,6 +96,7 @@ func (c *Call) root() *cobra.Command {
 	root.AddCommand(c.status(), c.diff(), c.plan(), c.ui())
 	root.AddCommand(c.approve(), c.remove(), c.operation(), c.pause(), c.resume(), c.retry(), c.explain(), c.wait())
 	root.AddCommand(c.adopt(), c.draft(), c.support())
+	root.AddCommand(c.newVersionCommand())
 	return root
 }
 

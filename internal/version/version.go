@@ -1,5 +1,24 @@
-// Package version says which version of the provider this is. It must never be used to decide anything.
+// Package version reports the version of the build. The version is informational and must never change behavior.
 package version
 
-// Version of the provider; set when it is linked.
-var Version = "v0.0.0"
+import "runtime/debug"
+
+// unknown is the version of a build without linker flags and without version control information.
+const unknown = "v0.0.0"
+
+// Version is the version of this build. The Makefile sets it with a linker flag. Otherwise it comes from the Go build information.
+var Version = unknown
+
+func init() {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		Version = resolve(Version, info.Main.Version)
+	}
+}
+
+// resolve prefers the version from the linker flag to the module version, which Go derives from the Git tag or commit.
+func resolve(linked, module string) string {
+	if linked != unknown || module == "" || module == "(devel)" {
+		return linked
+	}
+	return module
+}
