@@ -23,10 +23,10 @@ func main() {
 	}
 }
 
-// A request is what the command line asks for.
+// request holds the parsed command line.
 type request struct {
 	options xpkg.Options
-	// dir is where the packages are put as files; empty if they are pushed.
+	// dir is the output directory of the build command. It is empty for the push command.
 	dir string
 	// names selects packages; empty selects all.
 	names []string
@@ -45,12 +45,12 @@ func packageNames(packages []xpkg.Package) []string {
 	return names
 }
 
-// parse reads the command line. A flag called --version would be taken for kingpin's own, and no default would be set any more.
+// parse reads the command line. The version flag is named --tag, because kingpin skips all defaults when it finds --version.
 func parse(args []string) (request, error) {
 	var r request
-	app := kingpin.New("xpkg", "Builds and pushes the packages of provider-ichor: the same source gives the same bytes.")
+	app := kingpin.New("xpkg", "Build and push the Crossplane packages of provider-ichor. Builds are reproducible.")
 	app.Flag("root", "Root of the source tree.").Default(".").StringVar(&r.options.Root)
-	const helpRegistry = "Where the packages go, and where they look for each other: registry.example.org/ichor."
+	const helpRegistry = "Registry and organization of the packages and their dependencies, such as registry.example.org/ichor."
 	app.Flag("registry", helpRegistry).Required().StringVar(&r.options.Registry)
 	app.Flag("tag", "Semantic version of the packages.").Required().StringVar(&r.options.Version)
 	arch := app.Flag("arch", "Architecture to build for; repeatable. amd64 is always included, because Crossplane reads that image.")
@@ -58,7 +58,7 @@ func parse(args []string) (request, error) {
 	names := packageNames(xpkg.All())
 	app.Flag("package", "Package to build: "+strings.Join(names, ", ")+". Repeatable. Default: all.").EnumsVar(&r.names, names...)
 	build := app.Command("build", "Build the packages into files.")
-	dir := build.Flag("output", "Directory of the files.").Default("bin/packages").String()
+	dir := build.Flag("output", "Output directory.").Default("bin/packages").String()
 	app.Command("push", "Build the packages and push them.")
 	flags.NameFlags(app)
 	command, err := app.Parse(args)

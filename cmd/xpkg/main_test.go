@@ -29,7 +29,7 @@ func TestParse(t *testing.T) {
 		})
 	}
 	if _, err := parse([]string{"build"}); err == nil {
-		t.Error("packages without an address are no error")
+		t.Error("a build without --registry and --tag was accepted")
 	}
 }
 

@@ -1,5 +1,5 @@
-// Command xrd turns the CRD that controller-gen makes of the Go types of a topology, on standard input, into the two XRDs of
-// the configuration package, so that types, XRDs and claims cannot drift apart. It must never be part of a package.
+// Command xrd generates the two XRDs of the configuration package. It reads the topology CRD that controller-gen generates from standard
+// input, so the XRDs and the claim always match the Go types. It is a build tool and is not shipped in any package.
 package main
 
 import (
@@ -30,7 +30,7 @@ func main() {
 	}
 }
 
-// run reads the CRD and writes definition.yaml of each XR below dir.
+// run reads the CRD and writes the definition.yaml of each XR into a subdirectory of dir.
 func run(in io.Reader, dir string) error {
 	raw, err := io.ReadAll(in)
 	if err != nil {
@@ -57,7 +57,7 @@ func run(in io.Reader, dir string) error {
 	return nil
 }
 
-// modernXRD is the namespaced XR.
+// modernXRD returns the XRD of the namespaced XR.
 func modernXRD(s *extv1.JSONSchemaProps) (*xpv2ext.CompositeResourceDefinition, error) {
 	raw, err := schemaOf(s, s.XValidations)
 	if err != nil {
@@ -81,8 +81,8 @@ func modernXRD(s *extv1.JSONSchemaProps) (*xpv2ext.CompositeResourceDefinition, 
 	}, nil
 }
 
-// legacyXRD is the cluster-scoped XR with its claim. The name of the XR is that of the claim and a random suffix, so the
-// function checks the length of the claim's.
+// legacyXRD returns the XRD of the cluster-scoped XR and its claim. It omits the top-level rules, because Crossplane appends a random
+// suffix to the claim name to name the XR. The function validates the length of the claim name instead.
 func legacyXRD(s *extv1.JSONSchemaProps) (*xpv1.CompositeResourceDefinition, error) {
 	raw, err := schemaOf(s, nil)
 	if err != nil {
@@ -130,11 +130,11 @@ func namesOf(kind, singular, plural string) extv1.CustomResourceDefinitionNames 
 	}
 }
 
-// schemaOf keeps of a CRD's schema what an XRD may say: spec, status and rules about the whole.
+// schemaOf returns the parts of a CRD schema that an XRD supports: spec, status and the top-level validation rules.
 func schemaOf(s *extv1.JSONSchemaProps, rules extv1.ValidationRules) (runtime.RawExtension, error) {
 	spec := s.Properties["spec"].Properties
-	withoutRules(spec["pools"].Items.Schema.Properties)
-	withoutRules(spec["controlPlanes"].Properties["machines"].Items.Schema.Properties["drain"].Properties)
+	removeRules(spec["pools"].Items.Schema.Properties)
+	removeRules(spec["controlPlanes"].Properties["machines"].Items.Schema.Properties["drain"].Properties)
 	out := extv1.JSONSchemaProps{
 		Type:         "object",
 		Description:  s.Description,
@@ -149,21 +149,21 @@ func schemaOf(s *extv1.JSONSchemaProps, rules extv1.ValidationRules) (runtime.Ra
 	return runtime.RawExtension{Raw: raw}, nil
 }
 
-// withoutRules takes the rules in CEL off fields that there can be tens of thousands of: an API server refuses a schema whose rules
-// might take long for the largest object. The webhook judges them for the whole topology, and the CRD for each machine that is made.
-func withoutRules(properties map[string]extv1.JSONSchemaProps) {
+// removeRules removes the CEL rules from fields that can occur tens of thousands of times, because their estimated cost exceeds the
+// limit of the API server. The webhook validates these fields in the topology, and the TalosMachine CRD validates each composed machine.
+func removeRules(properties map[string]extv1.JSONSchemaProps) {
 	for name, s := range properties {
 		s.XValidations = nil
-		withoutRules(s.Properties)
+		removeRules(s.Properties)
 		if s.Items != nil && s.Items.Schema != nil {
 			s.Items.Schema.XValidations = nil
-			withoutRules(s.Items.Schema.Properties)
+			removeRules(s.Items.Schema.Properties)
 		}
 		properties[name] = s
 	}
 }
 
-// write an XRD as YAML, without the status that Crossplane gives it.
+// write stores an XRD as YAML. It omits the status, which Crossplane sets.
 func write(path string, xrd any) error {
 	raw, err := json.Marshal(xrd)
 	if err != nil {
@@ -171,7 +171,7 @@ func write(path string, xrd any) error {
 	}
 	var object map[string]any
 	if err := json.Unmarshal(raw, &object); err != nil {
-		return fmt.Errorf("cannot read %q back: %w", path, err)
+		return fmt.Errorf("cannot unmarshal %q: %w", path, err)
 	}
 	delete(object, "status")
 	out, err := yaml.Marshal(object)
@@ -179,7 +179,7 @@ func write(path string, xrd any) error {
 		return fmt.Errorf("cannot write %q as YAML: %w", path, err)
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return fmt.Errorf("cannot make the directory of %q: %w", path, err)
+		return fmt.Errorf("cannot create the directory of %q: %w", path, err)
 	}
 	return os.WriteFile(path, append([]byte(header), out...), 0o644)
 }

@@ -16,22 +16,22 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 )
 
-// Build builds a package: one image for each architecture, and one manifest more for what marketplaces show. It fails if
-// Crossplane's own linter finds anything wrong. The same source, toolchain and options give the same digest.
+// Build builds a package: one image for each architecture, and one manifest for the marketplace extensions. It fails if Crossplane's
+// package linter reports an error. The same source, toolchain and options produce the same digest.
 func Build(ctx context.Context, o Options, p Package) (v1.ImageIndex, error) {
-	if err := o.validate(); err != nil {
+	if err := o.Validate(); err != nil {
 		return nil, fmt.Errorf("cannot build %s: %w", p.Name, err)
 	}
 	work, err := os.MkdirTemp("", "ichor-xpkg-")
 	if err != nil {
-		return nil, fmt.Errorf("cannot make a place for binaries: %w", err)
+		return nil, fmt.Errorf("cannot create a temporary directory for binaries: %w", err)
 	}
-	defer os.RemoveAll(work) //nolint:errcheck // everything in it is in the images by then
+	defer os.RemoveAll(work) //nolint:errcheck // The images hold copies of the binaries.
 
 	index := v1.ImageIndex(empty.Index)
 	for _, arch := range o.architectures() {
 		for _, command := range p.binaries() {
-			if err := o.compile(ctx, command, arch, filepath.Join(work, arch, command)); err != nil {
+			if err := o.Compile(ctx, command, "linux", arch, filepath.Join(work, arch, command)); err != nil {
 				return nil, err
 			}
 		}
@@ -39,19 +39,21 @@ func Build(ctx context.Context, o Options, p Package) (v1.ImageIndex, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cannot build %s for %s: %w", p.Name, arch, err)
 		}
-		index = mutate.AppendManifests(index, mutate.IndexAddendum{
-			Add: image, Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: arch}},
-		})
+		index = appendImage(index, image, arch)
 	}
-	more, err := o.extensions(p, filepath.Join(work, o.Architectures[0]))
+	files, err := o.extensionFiles(p, filepath.Join(work, o.Architectures[0]))
 	if err != nil {
 		return nil, err
 	}
-	return mutate.AppendManifests(index, more), nil
+	return appendExtensions(index, files)
 }
 
-// image is a package for one architecture, whose binaries are built: its runtime, and above it the layers that Crossplane and marketplaces
-// read.
+func appendImage(index v1.ImageIndex, image v1.Image, arch string) v1.ImageIndex {
+	platform := &v1.Platform{OS: "linux", Architecture: arch}
+	return mutate.AppendManifests(index, mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{Platform: platform}})
+}
+
+// image builds the image for one architecture: the runtime with the binaries from the directory built, then the package and examples layers.
 func (o Options) image(ctx context.Context, p Package, arch, built string) (v1.Image, error) {
 	base, err := o.runtimeImage(p, arch, built)
 	if err != nil {
@@ -61,7 +63,7 @@ func (o Options) image(ctx context.Context, p Package, arch, built string) (v1.I
 	if err != nil {
 		return nil, err
 	}
-	shown, err := o.examples(p)
+	exampleSource, err := o.examples(p)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +75,7 @@ func (o Options) image(ctx context.Context, p Package, arch, built string) (v1.I
 	if err != nil {
 		return nil, err
 	}
-	builder := xpkg.New(parser.NewEchoBackend(content), shown, parser.New(metaScheme, objectScheme), examples.New())
+	builder := xpkg.New(parser.NewEchoBackend(content), exampleSource, parser.New(metaScheme, objectScheme), examples.New())
 	image, _, err := builder.Build(ctx, xpkg.WithBase(base))
 	if err != nil {
 		return nil, err
@@ -81,7 +83,7 @@ func (o Options) image(ctx context.Context, p Package, arch, built string) (v1.I
 	return xpkg.AnnotateLayers(image)
 }
 
-// examples are the source of what marketplaces show. A package without any gets no layer for them.
+// examples returns the source of the examples layer. A package without examples has no such layer.
 func (o Options) examples(p Package) (parser.Backend, error) {
 	if len(p.Examples) == 0 {
 		return noExamples{}, nil
@@ -90,7 +92,7 @@ func (o Options) examples(p Package) (parser.Backend, error) {
 	return parser.NewEchoBackend(text), err
 }
 
-// noExamples is a source that does not exist, in the words that the builder understands.
+// noExamples returns os.ErrNotExist, which makes Crossplane's builder omit the examples layer.
 type noExamples struct{}
 
 func (noExamples) Init(context.Context, ...parser.BackendOption) (io.ReadCloser, error) {

@@ -11,14 +11,14 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
-// A file in a layer. One whose path ends with a slash is a directory.
+// file is an entry of a layer. A path that ends with a slash is a directory.
 type file struct {
 	path    string
 	mode    int64
 	content []byte
 }
 
-// layerOf packs files in the given order. The entries bear no time and no owner, so the same files are the same bytes.
+// layerOf packs files in the given order. The entries have no timestamp or owner, so the layer is reproducible.
 func layerOf(files []file) (v1.Layer, error) {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)

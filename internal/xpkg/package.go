@@ -1,6 +1,5 @@
-// Package xpkg builds the Crossplane packages of this repository, without a container engine and byte for byte the same from
-// the same source, Go toolchain, version and registry. It must never know a registry by name: where packages go is told to
-// it, and what one package needs of another is found under the same registry.
+// Package xpkg builds the Crossplane packages of this repository without a container engine. The same source, Go toolchain, version and
+// registry produce identical packages. It must never hard-code a registry: the caller provides one, and dependencies use the same registry.
 package xpkg
 
 import (
@@ -9,31 +8,33 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/crossplane/crossplane-runtime/v2/pkg/xpkg"
+	"github.com/google/go-containerregistry/pkg/name"
 	"golang.org/x/mod/semver"
 )
 
-// A Package is one of the packages that this repository makes. Its paths are relative to the root of the source tree.
+// Package describes one Crossplane package. Its paths are relative to the root of the source tree.
 type Package struct {
-	// Name of the package, which is the last part of its address: "provider-ichor".
+	// Name is the last part of the repository path, such as "provider-ichor".
 	Name string
 
-	// Meta is the crossplane.yaml.
+	// Meta is the path of the crossplane.yaml file.
 	Meta string
 
-	// Objects are the YAML files, and the directories of such files, whose objects Crossplane installs.
+	// Objects are the YAML files and directories with the objects that Crossplane installs.
 	Objects []string
 
-	// Examples are the YAML files, and the directories of such files, that marketplaces show.
+	// Examples are the YAML files and directories with the examples that marketplaces show.
 	Examples []string
 
-	// Command in cmd/ whose binary the package runs. Empty if the package runs nothing.
+	// Command is the directory under cmd/ of the entrypoint. It is empty for a package without a runtime.
 	Command string
 
-	// Tools in cmd/ whose binaries lie beside that one, for those who run the image as something else.
+	// Tools are the directories under cmd/ of additional binaries in the image.
 	Tools []string
 }
 
-// binaries that are in the image: what it runs comes first.
+// binaries returns the commands in the image, with the entrypoint first.
 func (p Package) binaries() []string {
 	if p.Command == "" {
 		return nil
@@ -41,7 +42,7 @@ func (p Package) binaries() []string {
 	return append([]string{p.Command}, p.Tools...)
 }
 
-// The packages.
+// The packages of this repository.
 var (
 	Provider = Package{
 		Name:     "provider-ichor",
@@ -49,7 +50,7 @@ var (
 		Objects:  []string{"package/crds", "package/webhooks.yaml"},
 		Examples: []string{"examples/cluster"},
 		Command:  "provider",
-		Tools:    []string{"ichorctl"}, // It serves the page: examples/ui.
+		Tools:    []string{"ichorctl"}, // Serves the web UI; see examples/ui.
 	}
 	Function = Package{
 		Name:    "function-ichor-topology",
@@ -65,30 +66,29 @@ var (
 	}
 )
 
-// icon of all packages, shown by marketplaces.
+// icon is the path of the marketplace icon that all packages share.
 const icon = "package/icon.svg"
 
-// All are the packages in the order in which they must be pushed: what others need comes first.
+// All returns the packages in push order, with dependencies first.
 func All() []Package { return []Package{Provider, Function, Configuration} }
 
-// Options say what to build.
+// Options configures a build.
 type Options struct {
-	// Root of the source tree.
+	// Root is the root directory of the source tree.
 	Root string
 
-	// Registry is the address that the packages are found under, such as "registry.example.org/ichor". A package that
-	// needs another one asks for it there.
+	// Registry is the registry and organization of the packages and their dependencies, such as "registry.example.org/ichor".
 	Registry string
 
-	// Version of the packages, such as "v0.1.0". It must be a semantic version, or nothing could depend on it.
+	// Version is the package version, such as "v0.1.0". Dependency constraints require a semantic version.
 	Version string
 
-	// Architectures of the runtimes, such as "amd64". The build always includes amd64, because Crossplane reads a package's
+	// Architectures lists the image architectures, such as "amd64". The build always includes amd64, because Crossplane reads a package's
 	// objects from the linux/amd64 image on every platform.
 	Architectures []string
 }
 
-// DefaultArchitectures are those that management clusters run on.
+// DefaultArchitectures returns the supported architectures of management clusters.
 func DefaultArchitectures() []string { return []string{"amd64", "arm64"} }
 
 // architectures returns the architectures to build for.
@@ -99,24 +99,37 @@ func (o Options) architectures() []string {
 	return append([]string{"amd64"}, o.Architectures...)
 }
 
-// Reference is the address of a package, such as "registry.example.org/ichor/provider-ichor:v0.1.0".
+// Reference returns the OCI reference of a package, such as "registry.example.org/ichor/provider-ichor:v0.1.0".
 func (o Options) Reference(p Package) string { return o.repository(p.Name) + ":" + o.Version }
 
-func (o Options) repository(name string) string {
-	return strings.TrimSuffix(o.Registry, "/") + "/" + name
+func (o Options) repository(pkg string) string {
+	return strings.TrimSuffix(o.Registry, "/") + "/" + pkg
 }
 
-func (o Options) validate() error {
+// InstalledName returns the name that Crossplane gives to a package that it installs as a dependency: the repository path as a DNS label.
+func (o Options) InstalledName(pkg string) (string, error) {
+	repository, err := name.NewRepository(o.repository(pkg))
+	if err != nil {
+		return "", fmt.Errorf("cannot parse the repository of %s: %w", pkg, err)
+	}
+	return xpkg.ToDNSLabel(repository.RepositoryStr()), nil
+}
+
+// Validate returns an error if Crossplane could not install packages that are built with these options.
+func (o Options) Validate() error {
 	if !semver.IsValid(o.Version) || semver.Canonical(o.Version) != o.Version {
-		return fmt.Errorf("the version %q is no semantic version such as v0.1.0", o.Version)
+		return fmt.Errorf("version %q is not a semantic version such as v0.1.0 or v0.1.0-rc.1", o.Version)
 	}
 	host, _, _ := strings.Cut(o.Registry, "/")
 	if !strings.Contains(host, ".") {
-		// Crossplane refuses such an address only when somebody installs the package.
-		return fmt.Errorf("the registry %q does not begin with a host that contains a dot", o.Registry)
+		// Crossplane would reject the reference only at install time.
+		return fmt.Errorf("registry %q must start with a hostname that contains a dot", o.Registry)
+	}
+	if _, err := name.NewTag(o.Reference(Provider), name.StrictValidation); err != nil {
+		return fmt.Errorf("registry %q and version %q do not form a valid OCI reference: %w", o.Registry, o.Version, err)
 	}
 	if len(o.Architectures) == 0 {
-		return errors.New("there is no architecture to build for")
+		return errors.New("at least one architecture is required")
 	}
 	return nil
 }

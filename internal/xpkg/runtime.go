@@ -15,36 +15,36 @@ import (
 )
 
 const (
-	// modulePath of this repository.
+	// modulePath is the Go module path of this repository.
 	modulePath = "github.com/maesh/provider-ichor"
 
-	// binaries is where the binaries of a runtime lie in its image.
+	// binaries is the directory of the binaries in a runtime image.
 	binaries = "/usr/local/bin/"
 
-	// nonroot is the user of a runtime unless Crossplane sets another: a number, so that runAsNonRoot can be checked.
+	// nonroot is the default user of a runtime. It is numeric so that the kubelet can verify runAsNonRoot.
 	nonroot = "65532:65532"
 
 	// interruptGrace is how long an interrupted Go command may take to stop its compilers.
 	interruptGrace = 10 * time.Second
 )
 
-// compile builds a command for Linux into a file. Whatever could make the result depend on this machine is fixed.
-func (o Options) compile(ctx context.Context, command, arch, output string) error {
+// Compile builds a command into a static binary. It overrides the Go settings that would make the result depend on the build host.
+func (o Options) Compile(ctx context.Context, command, goos, arch, output string) error {
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath",
 		"-ldflags=-s -w -X "+modulePath+"/internal/version.Version="+o.Version, "-o", output, "./cmd/"+command)
 	cmd.Dir = o.Root
-	cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH="+arch, "CGO_ENABLED=0", "GOAMD64=v1", "GOARM64=v8.0", "GOEXPERIMENT=",
+	cmd.Env = append(os.Environ(), "GOOS="+goos, "GOARCH="+arch, "CGO_ENABLED=0", "GOAMD64=v1", "GOARM64=v8.0", "GOEXPERIMENT=",
 		"GOWORK=off", "GOFLAGS=-mod=readonly -buildvcs=false")
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = interruptGrace
-	if said, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("cannot compile %s for %s: %w: %s", command, arch, err, bytes.TrimSpace(said))
+	if log, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("cannot compile %s for %s/%s: %w: %s", command, goos, arch, err, bytes.TrimSpace(log))
 	}
 	return nil
 }
 
-// runtimeImage is the image that runs a package: static binaries and a place for temporary files, nothing else. A package
-// without a command gets an image without files.
+// runtimeImage returns the base image of a package, which contains only static binaries and /tmp. The base image of a package without
+// a command is empty.
 func (o Options) runtimeImage(p Package, arch, built string) (v1.Image, error) {
 	config := &v1.ConfigFile{
 		OS: "linux", Architecture: arch,

@@ -10,8 +10,8 @@ import (
 	cdx "github.com/CycloneDX/cyclonedx-go"
 )
 
-// sbom lists what the binaries of a package were linked from, as they say themselves: a CycloneDX document in JSON. It has neither a time
-// nor a serial number, since both would make every build differ.
+// sbom returns a CycloneDX JSON document that lists the Go modules in the build information of a package's binaries. It has no timestamp
+// or serial number, so that builds are reproducible.
 func sbom(p Package, version, built string) ([]byte, error) {
 	components, needs := []cdx.Component{}, []string{}
 	add := func(path, version string) {
@@ -25,7 +25,7 @@ func sbom(p Package, version, built string) ([]byte, error) {
 	for _, command := range p.binaries() {
 		info, err := buildinfo.ReadFile(filepath.Join(built, command))
 		if err != nil {
-			return nil, fmt.Errorf("cannot read what %s was linked from: %w", command, err)
+			return nil, fmt.Errorf("cannot read the build information of %s: %w", command, err)
 		}
 		main = purl(info.Main.Path, version)
 		add("stdlib", info.GoVersion)
@@ -49,7 +49,7 @@ func sbom(p Package, version, built string) ([]byte, error) {
 	var out bytes.Buffer
 	encoder := cdx.NewBOMEncoder(&out, cdx.BOMFileFormatJSON).SetPretty(true)
 	if err := encoder.Encode(bom); err != nil {
-		return nil, fmt.Errorf("cannot write the bill of materials of %s: %w", p.Name, err)
+		return nil, fmt.Errorf("cannot write the SBOM of %s: %w", p.Name, err)
 	}
 	return out.Bytes(), nil
 }

@@ -8,20 +8,18 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/xpkg"
-	"github.com/google/go-containerregistry/pkg/name"
 	"golang.org/x/mod/semver"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 )
 
-// separator of YAML documents.
+// separator separates YAML documents.
 const separator = "\n---\n"
 
 // versionPlaceholder stands for the version of the build in a dependency constraint.
 const versionPlaceholder = "${VERSION}"
 
-// stream is a package's content as one YAML stream: the metadata, then the objects in the order of their files' names.
+// stream returns the content of a package as one YAML stream: the metadata, then the objects in file name order.
 func (o Options) stream(p Package) (string, error) {
 	meta, err := o.meta(p)
 	if err != nil {
@@ -38,8 +36,7 @@ func (o Options) stream(p Package) (string, error) {
 	return string(text) + separator + objects, nil
 }
 
-// meta is the package's metadata. A package that it depends on is named there without a registry; since no registry is named
-// in this repository, it is looked for where this package goes.
+// meta returns the package metadata. It prefixes each dependency that has no registry with the registry of the build.
 func (o Options) meta(p Package) (*unstructured.Unstructured, error) {
 	text, err := os.ReadFile(filepath.Join(o.Root, p.Meta))
 	if err != nil {
@@ -66,7 +63,7 @@ func (o Options) meta(p Package) (*unstructured.Unstructured, error) {
 }
 
 // expandConstraint inserts the version of the build into a dependency constraint. A pre-release requires exactly its own version:
-// development builds are pre-releases, and their order is not that of their commits.
+// development builds are pre-releases, and they do not sort in commit order.
 func (o Options) expandConstraint(constraint string) string {
 	if semver.Prerelease(o.Version) != "" {
 		return o.Version
@@ -74,7 +71,7 @@ func (o Options) expandConstraint(constraint string) string {
 	return strings.ReplaceAll(constraint, versionPlaceholder, o.Version)
 }
 
-// concatenate returns the YAML files under the paths as one stream, without those of the name skip.
+// concatenate returns the YAML files under the paths as one stream, except for files named skip.
 func (o Options) concatenate(paths []string, skip string) (string, error) {
 	var documents []string
 	for _, path := range paths {
@@ -86,7 +83,7 @@ func (o Options) concatenate(paths []string, skip string) (string, error) {
 			if err != nil {
 				return err
 			}
-			text, err = o.installedNames(bytes.TrimSpace(bytes.TrimPrefix(text, []byte("---\n"))))
+			text, err = o.resolveFunctionNames(bytes.TrimSpace(bytes.TrimPrefix(text, []byte("---\n"))))
 			documents = append(documents, string(text))
 			return err
 		})
@@ -97,13 +94,12 @@ func (o Options) concatenate(paths []string, skip string) (string, error) {
 	return strings.Join(documents, separator), nil
 }
 
-// installedNames makes a Composition call functions by the names that Crossplane gives them when it installs what a package
-// depends on: the path in their registry as a DNS label. Here they are named without a registry, as in the metadata; a Composition
-// that names them otherwise waits for ever. Other objects stay as they are.
-func (o Options) installedNames(text []byte) ([]byte, error) {
+// resolveFunctionNames replaces each function reference of a Composition with the InstalledName of the function. With any other name,
+// the Composition would wait for the function indefinitely. Other objects are returned unchanged.
+func (o Options) resolveFunctionNames(text []byte) ([]byte, error) {
 	composition := &unstructured.Unstructured{}
 	if err := yaml.Unmarshal(text, &composition.Object); err != nil || composition.GetKind() != "Composition" {
-		return text, nil //nolint:nilerr // No single object, so no Composition; what it is shows when the package is read.
+		return text, nil //nolint:nilerr // The text is not a Composition. The package parser reports invalid YAML.
 	}
 	steps, _, err := unstructured.NestedSlice(composition.Object, "spec", "pipeline")
 	if err != nil {
@@ -115,12 +111,12 @@ func (o Options) installedNames(text []byte) ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the pipeline of Composition %q: %w", composition.GetName(), err)
 		}
-		repository, err := name.NewRepository(o.repository(function))
+		installed, err := o.InstalledName(function)
 		if err != nil {
-			return nil, fmt.Errorf("cannot read the address of function %q: %w", function, err)
+			return nil, err
 		}
-		if err := unstructured.SetNestedField(step, xpkg.ToDNSLabel(repository.RepositoryStr()), "functionRef", "name"); err != nil {
-			return nil, fmt.Errorf("cannot name function %q: %w", function, err)
+		if err := unstructured.SetNestedField(step, installed, "functionRef", "name"); err != nil {
+			return nil, fmt.Errorf("cannot set the reference to function %q: %w", function, err)
 		}
 	}
 	if err := unstructured.SetNestedSlice(composition.Object, steps, "spec", "pipeline"); err != nil {

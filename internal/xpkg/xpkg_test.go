@@ -35,7 +35,7 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 )
 
-// toy is a source tree with a function that compiles in a moment, and a configuration that needs it.
+// toy creates a source tree with a minimal function and a configuration that depends on it.
 func toy(t *testing.T) (root string, function, configuration Package) {
 	t.Helper()
 	root = t.TempDir()
@@ -84,9 +84,9 @@ func options(root string) Options {
 	return Options{Root: root, Registry: "registry.example.org/ichor", Version: "v0.1.0", Architectures: DefaultArchitectures()}
 }
 
-func TestSameSourceSameBytes(t *testing.T) {
+func TestBuildIsReproducible(t *testing.T) {
 	root, function, _ := toy(t)
-	again, _, _ := toy(t) // elsewhere, and later
+	again, _, _ := toy(t) // The directory and the file times differ.
 	first, second := digest(t, build(t, options(root), function)), digest(t, build(t, options(again), function))
 	if first != second {
 		t.Errorf("two builds of the same source: %s and %s", first, second)
@@ -95,7 +95,7 @@ func TestSameSourceSameBytes(t *testing.T) {
 	newer := options(root)
 	newer.Version = "v0.1.1"
 	if d := digest(t, build(t, newer, function)); d == first {
-		t.Errorf("another version is the same package %s", d)
+		t.Errorf("two versions have the same digest %s", d)
 	}
 }
 
@@ -145,7 +145,7 @@ func TestRuntimeIsOneStaticBinary(t *testing.T) {
 	}
 }
 
-func TestContentIsWhereCrossplaneLooksForIt(t *testing.T) {
+func TestPackageAndExamplesLayers(t *testing.T) {
 	root, function, configuration := toy(t)
 
 	found := annotated(t, imageFor(t, build(t, options(root), function), "amd64"))
@@ -167,7 +167,7 @@ func TestContentIsWhereCrossplaneLooksForIt(t *testing.T) {
 	}
 }
 
-func TestDependenciesAreLookedForInTheSameRegistry(t *testing.T) {
+func TestDependenciesUseTheSameRegistry(t *testing.T) {
 	root, _, configuration := toy(t)
 	found := annotated(t, imageFor(t, build(t, options(root), configuration), "amd64"))
 	meta := parse(t, found[xpkg.PackageAnnotation][xpkg.StreamFile]).GetMeta()[0].(*pkgmetav1.Configuration)
@@ -217,8 +217,7 @@ func TestIndexAlwaysHasAMD64(t *testing.T) {
 	}
 }
 
-// TestCompositionsCallFunctionsAsInstalled installs under several registries: Crossplane names what it installs for another
-// package after the path in the registry.
+// TestCompositionsCallFunctionsAsInstalled uses several registries, because Crossplane names a dependency after its repository path.
 func TestCompositionsCallFunctionsAsInstalled(t *testing.T) {
 	for registry, want := range map[string]string{
 		"registry.example.org/ichor":      "ichor-toy",
@@ -245,7 +244,7 @@ spec:
 	}
 }
 
-func TestExtensionsSayWhatIsInside(t *testing.T) {
+func TestExtensionsHaveIconReadmeAndSBOM(t *testing.T) {
 	root, function, _ := toy(t)
 	built := build(t, options(root), function)
 	manifest, err := built.IndexManifest()
@@ -284,24 +283,24 @@ func TestBadPackagesAreRefused(t *testing.T) {
 		want   string
 	}{
 		"Version": {
-			reason: "Nothing can depend on a version that does not compare.",
+			reason: "Dependency constraints require a semantic version.",
 			change: func(o *Options, _ *Package, _ string) { o.Version = "861b0ad" },
-			want:   "no semantic version",
+			want:   "not a semantic version",
 		},
 		"Registry": {
 			reason: "Crossplane refuses a host without a dot.",
 			change: func(o *Options, _ *Package, _ string) { o.Registry = "localhost:5000/ichor" },
 			want:   "contains a dot",
 		},
-		"Objects": {reason: "A function may bring CRDs only.", change: func(_ *Options, p *Package, _ string) {
+		"Objects": {reason: "A function may contain only CRDs.", change: func(_ *Options, p *Package, _ string) {
 			p.Objects = append(p.Objects, "examples")
 		}, want: "ConfigMap"},
 		"Binary": {
-			reason: "What does not compile is no package.",
+			reason: "A compile error fails the build.",
 			change: func(_ *Options, p *Package, _ string) { p.Command = "none" },
-			want:   "cannot compile none for amd64",
+			want:   "cannot compile none for linux/amd64",
 		},
-		"Readme": {reason: "What people read first may not be missing.", change: func(_ *Options, p *Package, root string) {
+		"Readme": {reason: "The readme is required.", change: func(_ *Options, p *Package, root string) {
 			p.Meta, p.Objects = "silent/crossplane.yaml", nil
 			write(t, filepath.Join(root, p.Meta), "apiVersion: meta.pkg.crossplane.io/v1\nkind: Function\nmetadata: {name: toy}\n")
 		}, want: "has no annotation meta.crossplane.io/readme"},
@@ -318,7 +317,7 @@ func TestBadPackagesAreRefused(t *testing.T) {
 	}
 }
 
-func TestPushedPackageIsWhatWasBuilt(t *testing.T) {
+func TestPushKeepsTheDigest(t *testing.T) {
 	root, function, _ := toy(t)
 	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	defer server.Close()
@@ -345,7 +344,7 @@ func TestPushedPackageIsWhatWasBuilt(t *testing.T) {
 	}
 }
 
-func TestSavedPackagesCanBePushedByOthers(t *testing.T) {
+func TestSaveWritesXpkgFiles(t *testing.T) {
 	root, function, _ := toy(t)
 	o := options(root)
 	paths, err := Save(o, function, build(t, o, function), filepath.Join(root, "out"))
@@ -379,7 +378,7 @@ func TestSavedPackagesCanBePushedByOthers(t *testing.T) {
 	}
 }
 
-// TestProvider builds the real provider, for one architecture: it is the content that is looked at.
+// TestProvider builds the real provider, for one architecture and checks its content.
 func TestProvider(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the provider")
@@ -432,8 +431,7 @@ func TestProvider(t *testing.T) {
 	}
 }
 
-// TestEveryPackage builds the real packages that TestProvider does not look at: Crossplane's linter finds nothing wrong, and
-// both say what they can do.
+// TestEveryPackage builds the real packages that TestProvider does not cover, and checks their capabilities and objects.
 func TestEveryPackage(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the function")
@@ -510,7 +508,7 @@ func layers(t *testing.T, image v1.Image) []v1.Layer {
 	return all
 }
 
-// annotated are the files of the layers that Crossplane finds by annotation: by annotation, then by path.
+// annotated returns the files of the annotated layers, by annotation and then by path.
 func annotated(t *testing.T, image v1.Image) map[string]map[string]string {
 	t.Helper()
 	manifest, err := image.Manifest()

@@ -8,10 +8,10 @@ metadata:
     meta.crossplane.io/maintainer: The provider-ichor maintainers
     meta.crossplane.io/source: github.com/maesh/provider-ichor
     meta.crossplane.io/license: Apache-2.0
-    meta.crossplane.io/description: Whole Kubernetes clusters on Talos Linux machines from one claim or composite resource.
+    meta.crossplane.io/description: Defines a Kubernetes cluster on Talos Linux machines with one claim or composite resource.
     meta.crossplane.io/readme: |
-      TalosTopology (namespaced) and TalosTopologyClaim: endpoint, versions, control planes and pools of workers become one
-      TalosCluster and its TalosMachines. See examples/topology.
+      Provides the namespaced TalosTopology and the TalosTopologyClaim. Each specifies an endpoint, versions, control plane nodes and
+      worker pools, and composes one TalosCluster and its TalosMachines. See examples/topology.
     friendly-name.meta.crossplane.io: configuration-ichor
 spec:
   crossplane:

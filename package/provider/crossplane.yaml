@@ -7,17 +7,17 @@ metadata:
     meta.crossplane.io/source: github.com/maesh/provider-ichor
     meta.crossplane.io/license: Apache-2.0
     meta.crossplane.io/description: |
-      Turns Talos Linux machines into Kubernetes clusters, and removes or reboots control planes only if etcd keeps its quorum.
+      Builds and operates Kubernetes clusters on Talos Linux machines. Removes or reboots a control plane node only if etcd keeps quorum.
     meta.crossplane.io/readme: |
-      Turns [Talos Linux](https://www.talos.dev) machines into Kubernetes clusters, and keeps them so for years: created from a
-      claim, changed by GitOps, and never brought below etcd's quorum by anything that the provider does.
+      Builds and operates Kubernetes clusters on [Talos Linux](https://www.talos.dev) machines. You create a cluster from a claim and
+      change it through GitOps. Before the provider disrupts a control plane node, it checks that etcd will keep quorum.
 
-      - **TalosCluster** renders the configuration, creates the PKI once, bootstraps etcd exactly once and publishes a kubeconfig and
-        a talosconfig.
-      - **TalosMachine** is one machine. Nothing is sent to it before it is approved. Its removal drains the node, leaves etcd, resets
-        the disks and proves that the machine is blank.
-      - Removals and reboots pass guards that ask etcd itself under a lock, and what is not known refuses. A refusal says why, and
-        what to do about it.
+      - **TalosCluster** renders the machine configuration, creates the PKI, bootstraps etcd exactly once, and publishes a kubeconfig
+        and a talosconfig.
+      - **TalosMachine** manages one machine. The provider sends nothing to a machine until you approve it. A removal drains the Node,
+        removes the etcd member, resets the disks and verifies that the machine is in maintenance mode.
+      - Before a removal or reboot, the provider takes a cluster-wide lock and checks etcd health. If a check fails or its result is
+        unknown, the action is blocked, and a condition gives the reason and the next step.
 
       ```yaml
       apiVersion: pkg.crossplane.io/v1
@@ -30,21 +30,21 @@ metadata:
           name: provider-ichor
       ```
 
-      The DeploymentRuntimeConfig, with two replicas, probes and resources, and a ManagedResourceActivationPolicy are in
-      `examples/install`. For whole clusters from one claim, install `configuration-ichor` instead: it brings this provider along.
+      `examples/install` has the DeploymentRuntimeConfig, with two replicas, probes and resources, and a ManagedResourceActivationPolicy.
+      To define a cluster with one claim, also install `configuration-ichor`, which depends on this provider.
 
-      A TalosMachine or a TalosCluster is deleted only if it bears the annotation `ichor.maesh.dev/allow-delete: "true"`. **Deleting the
-      Provider deletes its kinds**, and marks every object as deleted without asking. Nothing happens to machines then, but it cannot be
-      taken back: first give machines up, by taking `Delete` out of their `managementPolicies`, or take the clusters down.
+      You can delete a TalosMachine or a TalosCluster only if it has the annotation `ichor.maesh.dev/allow-delete: "true"`. **Deleting the
+      Provider deletes its CRDs** and marks every object as deleted, without calling the webhook. Machines are not affected, but the
+      deletion is irreversible. First tear down the clusters, or orphan the machines by removing `Delete` from their `managementPolicies`.
     friendly-name.meta.crossplane.io: Provider Ichor
     friendly-group-name.meta.crossplane.io/ichor.maesh.dev: Talos clusters
     friendly-kind-name.meta.crossplane.io/taloscluster.ichor.maesh.dev: Talos cluster
     friendly-kind-name.meta.crossplane.io/talosmachine.ichor.maesh.dev: Talos machine
-    friendly-kind-name.meta.crossplane.io/providerconfig.ichor.maesh.dev: Provider configuration of a namespace
-    friendly-kind-name.meta.crossplane.io/clusterproviderconfig.ichor.maesh.dev: Provider configuration of all namespaces
+    friendly-kind-name.meta.crossplane.io/providerconfig.ichor.maesh.dev: Namespaced provider configuration
+    friendly-kind-name.meta.crossplane.io/clusterproviderconfig.ichor.maesh.dev: Cluster-wide provider configuration
 spec:
   crossplane:
     version: ">=v2.4.0-0"
   capabilities:
-    # The provider waits for its kinds to be activated and starts their controllers only then.
+    # The provider starts each controller only after its kind is activated.
     - safe-start
