@@ -1,4 +1,4 @@
-# Activates the kinds of the provider. Not needed where Crossplane's default policy activates all kinds, as it does out of the box.
+# Activates the managed resource kinds of the provider. It is optional with Crossplane's default policy, which activates all kinds.
 apiVersion: apiextensions.crossplane.io/v1alpha1
 kind: ManagedResourceActivationPolicy
 metadata:

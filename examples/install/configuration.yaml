@@ -4,5 +4,7 @@ apiVersion: pkg.crossplane.io/v1
 kind: Configuration
 metadata:
   name: configuration-ichor
+  labels:
+    app.kubernetes.io/part-of: provider-ichor
 spec:
   package: registry.example.org/ichor/configuration-ichor:v0.1.0

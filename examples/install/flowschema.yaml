@@ -1,5 +1,5 @@
-# For large estates, or a management cluster that is busy: its API server answers the renewals of locks while everything else has to wait,
-# what the provider asks itself included. It does the same for its own leader elections.
+# Apply this for large fleets or a busy management cluster. It gives the provider's Lease requests the same priority as Kubernetes leader
+# election, so lock renewals are not queued behind other requests, including those of the provider.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:
@@ -13,7 +13,7 @@ spec:
   rules:
     - subjects:
         - kind: ServiceAccount
-          serviceAccount: {namespace: crossplane-system, name: provider-ichor} # The one in runtimeconfig.yaml.
+          serviceAccount: {namespace: crossplane-system, name: provider-ichor} # Defined in runtimeconfig.yaml.
       resourceRules:
         - verbs: [get, create, update, delete]
           apiGroups: [coordination.k8s.io]

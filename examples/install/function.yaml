@@ -30,6 +30,8 @@ apiVersion: pkg.crossplane.io/v1
 kind: Function
 metadata:
   name: ichor-function-ichor-topology
+  labels:
+    app.kubernetes.io/part-of: provider-ichor
 spec:
   package: registry.example.org/ichor/function-ichor-topology:v0.1.0
   runtimeConfigRef:

@@ -1,9 +1,11 @@
-# The provider, with the settings of runtimeconfig.yaml. It has the name that Crossplane would give it for configuration.yaml, made from
-# the organisation and the package: under another one there would be two, and neither of them healthy.
+# The provider, with the settings of runtimeconfig.yaml. Keep the name <organization>-<package>, which Crossplane uses for
+# dependencies. With another name, Crossplane can install the provider twice, and both Providers become unhealthy.
 apiVersion: pkg.crossplane.io/v1
 kind: Provider
 metadata:
   name: ichor-provider-ichor
+  labels:
+    app.kubernetes.io/part-of: provider-ichor
 spec:
   package: registry.example.org/ichor/provider-ichor:v0.1.0
   runtimeConfigRef:

@@ -1,5 +1,5 @@
-# Has kubernetes-controller-sharding (v0.9 or later) spread the TalosClusters over all replicas that run with --controller-ring=ichor:
-# https://github.com/timebertt/kubernetes-controller-sharding. Machines and operations go with their cluster, so only clusters are listed.
+# Distributes TalosClusters over all replicas that run with --controller-ring=ichor. Requires kubernetes-controller-sharding v0.9 or later:
+# https://github.com/timebertt/kubernetes-controller-sharding. Machines and operations use their cluster's shard, so they are not listed.
 apiVersion: sharding.timebertt.dev/v1alpha1
 kind: ControllerRing
 metadata:
@@ -9,7 +9,7 @@ spec:
     - group: ichor.maesh.dev
       resource: talosclusters
 ---
-# It writes labels on TalosClusters, and has no right to that by itself.
+# Allows the sharder to set labels on TalosClusters.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,6 +1,6 @@
-# How Crossplane runs the provider: two replicas of which one works, and the other takes over within a minute. Every flag of the
-# provider can be set here, as an argument or as an environment variable (PROVIDER_ICHOR_POLL=30s for --poll=30s).
-# The provider needs no rights beyond those that Crossplane grants every provider.
+# Runs two provider replicas with leader election. The standby replica becomes the leader within a minute of a failure.
+# Set any provider flag here, as an argument or as an environment variable (PROVIDER_ICHOR_POLL=30s for --poll=30s).
+# The provider runs with the RBAC permissions that Crossplane grants to every provider.
 apiVersion: pkg.crossplane.io/v1beta1
 kind: DeploymentRuntimeConfig
 metadata:
@@ -8,7 +8,7 @@ metadata:
 spec:
   serviceAccountTemplate:
     metadata:
-      # Without a name of its own, the account changes with every version, and whatever somebody bound to it is lost.
+      # A fixed name keeps role bindings valid across upgrades. By default, each revision has a different ServiceAccount.
       name: provider-ichor
   deploymentTemplate:
     spec:
@@ -16,7 +16,7 @@ spec:
       selector: {}
       template:
         spec:
-          # One node that fails must not take both replicas: deletes are refused while no webhook answers.
+          # Spreads the replicas over nodes, because deletes are refused while no replica serves the webhooks.
           topologySpreadConstraints:
             - maxSkew: 1
               topologyKey: kubernetes.io/hostname
