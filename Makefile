@@ -1,4 +1,4 @@
-# Two commands matter most: `make demo` shows the main job, `make test` runs everything that must always pass.
+# Start with `make demo` to try the provider on simulated machines, and `make test` to run the tests. `make help` lists all targets.
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
@@ -7,20 +7,29 @@ GO            ?= go
 GEN            = $(GO) tool -modfile=hack/tools/controller-gen/go.mod controller-gen
 PROMTOOL       = $(GO) tool -modfile=hack/tools/promtool/go.mod promtool
 LINT           = $(GO) tool -modfile=hack/tools/golangci-lint/go.mod golangci-lint
-# Packages need a semantic version, also between releases.
+ACTIONLINT     = $(GO) tool -modfile=hack/tools/actionlint/go.mod actionlint
+# Uses the build configuration of make build, so that both share the build cache.
+RUN            = CGO_ENABLED=0 $(GO) run -trimpath
+# Packages require a semantic version, so a build between releases gets a pre-release version.
 VERSION       ?= $(shell git describe --tags --match 'v*' --dirty 2>/dev/null || echo v0.1.0-0.g$$(git rev-parse --short HEAD 2>/dev/null || echo 0))
-# Where packages go and look for each other.
+# The registry and organization of the packages and their dependencies. The default is a placeholder.
 REGISTRY      ?= registry.example.org/ichor
-XPKG           = $(GO) run ./cmd/xpkg --registry '$(REGISTRY)' --tag '$(VERSION)'
+XPKG           = $(RUN) ./cmd/xpkg --registry '$(REGISTRY)' --tag '$(VERSION)'
+RELEASE_DIR   ?= dist
+# The platforms of ichorctl. The packages are built for amd64 and for each architecture in this list.
+PLATFORMS     ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
+# The krew manifest downloads the ichorctl archives from this URL.
+DOWNLOAD_URL  ?= https://github.com/maesh/provider-ichor/releases/download/$(VERSION)
+COSIGN        ?= cosign
 LDFLAGS        = -s -w -X github.com/maesh/provider-ichor/internal/version.Version=$(VERSION)
-PREPARE        = CGO_ENABLED=0 $(GO) run -trimpath ./internal/test/lab/tools/prepare
+PREPARE        = $(RUN) ./internal/test/lab/tools/prepare
 DEMO_COMMANDS  = lab provider talossim ichorctl
 # The short demo compiles without inlining and debug information, like the external programs (see internal/test/lab/tools).
 # Set DEMO_GCFLAGS to an empty value to reuse the objects of make build instead.
 DEMO_GCFLAGS  ?= -gcflags='all=-l -dwarf=false -c=1' -gcflags=std=
 # The short path is the default, unless FULL or DEMO_FLAGS selects the chapters.
 DEMO_SHORT     = $(or $(SHORT),$(if $(FULL)$(filter --only% --short,$(DEMO_FLAGS)),,1))
-# Where generated files and what go mod tidy writes lie. A kind that is new shows there as an untracked file, not as a difference.
+# The paths that make generate and go mod tidy write. A new kind appears there as an untracked file, which git diff does not report.
 GENERATED      = apis package docs/reference go.mod go.sum
 TEST_TIMEOUT  ?= 45m
 TEST_PARALLEL ?= 2
@@ -31,7 +40,7 @@ MINUTES       ?= 10
 
 .PHONY: help
 help: ## Show this help
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: demo
 demo: ## Run the short demo on simulated machines; FULL=1 runs every chapter, KEEP=1 leaves the cluster running
@@ -50,8 +59,8 @@ demo-commands:
 		-o bin/ $(addprefix ./cmd/,$(DEMO_COMMANDS))
 
 .PHONY: e2e
-e2e: build tools ## Go a user's way on real Crossplane: install the packages, write a claim, edit it, delete it; each step a check
-	@bin/lab e2e
+e2e: build tools ## Install a release on real Crossplane, then create, edit and delete a claim; E2E_FLAGS=--part=short runs the main steps
+	@bin/lab e2e $(E2E_FLAGS)
 
 .PHONY: e2e-talos
 e2e-talos: build ## Test the provider against real Talos in QEMU; needs root; SCENARIOS="a b" selects scenarios
@@ -73,14 +82,14 @@ NOT_UNIT       = ./internal/webhook $(addprefix ./internal/test/,advice model mi
 CONCURRENT     = ./internal/test/faults ./internal/webhook ./internal/survey ./internal/controller ./internal/act ./internal/connect \
                  ./internal/disruption ./internal/snapshotstore ./internal/talos $(filter ./internal/kube/% %/watch,$(PACKAGES))
 # Packages that only compute and have no deadlines.
-CPU_BOUND      = $(addprefix ./internal/test/,model advice arch) ./internal/xpkg $(filter ./internal/decide/%,$(PACKAGES))
+CPU_BOUND      = $(addprefix ./internal/test/,model advice arch) ./internal/xpkg ./hack/release $(filter ./internal/decide/%,$(PACKAGES))
 
 .PHONY: test-unit
 test-unit: ## Run the tests that need no external program, without the crash sweeps and the model check
 	@$(IN_TMPDIR) GOGC=400 $(TEST) -short -skip $(SWEEPS) $(SWEPT) $(filter-out $(NOT_UNIT),$(PACKAGES))
 
 .PHONY: test
-test: tools ## Run all tests that must always pass; TEST_FLAGS=-count=1 ignores cached results
+test: tools ## Run all required tests; TEST_FLAGS=-count=1 ignores cached results
 	@$(IN_TMPDIR) $(MAKE) --no-print-directory --keep-going -j2 test-with-deadlines test-cpu
 
 # Tests on real etcd members and API servers have deadlines, so only two packages run at a time: under more load, etcd members miss their
@@ -105,34 +114,38 @@ compat: ## Check that programs and stored data of the released commits keep work
 	@CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout $(TEST_TIMEOUT) ./internal/test/releases -compat
 
 .PHONY: bench
-bench: build tools ## Measure what the provider costs and how soon it acts, at up to 10,000 machines: two hours; SHORT=1 the main figures in 5 minutes
+bench: build tools ## Measure resource usage and latency with up to 10,000 machines (two hours); SHORT=1 takes 5 minutes
 	@bin/lab bench --sizes=$(BENCH_SIZES) $(if $(SHORT),--part=rest --settle=30s --window=1m) $(BENCH_FLAGS)
 	@$(if $(SHORT),,bin/lab e2e --part=times)
 
 .PHONY: soak
-soak: build tools ## Run random campaigns for MINUTES, from SEED on (0: a random one); prints the seed and shrinks what breaks a rule
+soak: build tools ## Run random requests and faults for MINUTES, starting at SEED (0 is random); prints the seed and minimizes failures
 	@bin/lab soak --seed=$(SEED) --minutes=$(MINUTES) $(SOAK_FLAGS)
 
 .PHONY: prove
-prove: build tools ## Run the full model check, the crash sweeps, the fault catalogue and the slow race detector runs, and print one table
+prove: build tools ## Run the full model check, the crash sweeps, the fault catalog and the slow race tests, and print a summary
 	@tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT; TMPDIR=$$tmp bin/lab prove $(PROVE_FLAGS)
 
 .PHONY: sweep
-sweep: build tools ## Kill the provider after every write of every job in every variant, on real parts; hours, so see SWEEP_FLAGS=--help
+sweep: build tools ## Kill the provider after each write of each workflow and check that it recovers (hours); see SWEEP_FLAGS=--help
 	@bin/lab crashsweep --labs 4 $(SWEEP_FLAGS)
 
 .PHONY: talosctl
-talosctl: ## Run an unmodified talosctl against simulated machines and check internal/test/simulator/TALOSCTL.md; builds it once
+talosctl: ## Run an unmodified talosctl against simulated machines and check internal/test/simulator/TALOSCTL.md
 	@$(GO) test -v -count=1 -timeout $(TEST_TIMEOUT) -run '^TestTalosctl$$' ./internal/test/simulator -talosctl
 
 .PHONY: tools
-tools: ## Build the external binaries that tests and the demo need, once
+tools: ## Build and cache the external programs for the tests and the demo
 	@$(PREPARE) -all
 
 .PHONY: build
 build: ## Build the commands into bin/
 	@echo "building the commands into bin/"
 	@CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/ ./cmd/...
+
+.PHONY: install
+install: ## Install ichorctl and the kubectl plugin into GOBIN (default: ~/go/bin)
+	@CGO_ENABLED=0 $(GO) install -trimpath -ldflags '$(LDFLAGS)' ./cmd/ichorctl ./cmd/kubectl-ichor
 
 .PHONY: package
 package: ## Build the Crossplane packages into bin/packages
@@ -142,17 +155,49 @@ package: ## Build the Crossplane packages into bin/packages
 publish: ## Build the packages and push them: make publish REGISTRY=... VERSION=v0.1.0
 	@$(XPKG) push
 
+.PHONY: release
+release: ## Build the packages, ichorctl, manifests and schemas into dist/: make release VERSION=v0.1.0 REGISTRY=...
+	@$(RUN) ./hack/release build --dir='$(RELEASE_DIR)' --registry='$(REGISTRY)' --tag='$(VERSION)' --platforms='$(PLATFORMS)' \
+		--download-url='$(DOWNLOAD_URL)'
+
+.PHONY: release-push
+release-push: ## Push the packages in dist/ to the registry that they were built for
+	@$(RUN) ./hack/release push --dir='$(RELEASE_DIR)'
+
+# Crossplane 2.4 verifies only the signature format of cosign 2, so the two format flags override the defaults of cosign 3.
+.PHONY: release-sign
+release-sign: ## Sign the pushed packages with cosign; COSIGN_KEY=... selects a key, otherwise signing is keyless
+	@packages=$$(cat '$(RELEASE_DIR)/packages.txt'); \
+		$(COSIGN) sign --yes --new-bundle-format=false --use-signing-config=false $(if $(COSIGN_KEY),--key='$(COSIGN_KEY)') \
+		$(COSIGN_FLAGS) $$packages
+
+.PHONY: release-github
+release-github: ## Create a draft GitHub release for the tag VERSION with the files in dist/; needs the GitHub CLI
+	@grep -qF ':$(VERSION)@' '$(RELEASE_DIR)/packages.txt' || { echo "$(RELEASE_DIR) has no release $(VERSION); run make release"; exit 1; }
+	@gh release create '$(VERSION)' --verify-tag --draft $(if $(findstring -,$(VERSION)),--prerelease) --title '$(VERSION)' \
+		--notes 'See CHANGELOG.md for changes and upgrade steps, and docs/install.md for installation.' '$(RELEASE_DIR)'/*
+
+.PHONY: test-sign
+test-sign: ## Test make release-sign with a temporary key and a loopback registry; needs cosign
+	@$(TEST) -count=1 -run '^TestSign$$' ./hack/release -cosign='$(COSIGN)'
+
 .PHONY: lint
-lint: ## Lint
+lint: ## Run the wording check and the Go linters
+	@CGO_ENABLED=0 $(GO) test -trimpath -count=1 -run '^TestWording' ./internal/test/arch
 	@$(LINT) run ./...
 
+# The optional external linters are disabled, so that the result does not depend on the installed programs.
+.PHONY: lint-workflows
+lint-workflows: ## Check the GitHub workflows with actionlint
+	@$(ACTIONLINT) -shellcheck= -pyflakes= .github/workflows/*.yaml
+
 .PHONY: monitoring
-monitoring: ## Check the Prometheus alerts, and that each fires when it should
+monitoring: ## Validate the Prometheus alerts and run their tests
 	@$(PROMTOOL) check rules cluster/monitoring/alerts.yaml
 	@$(PROMTOOL) test rules cluster/monitoring/alerts_test.yaml
 
 .PHONY: generate
-generate: ## Regenerate deep copies, CRDs, XRDs and the reference of reasons
+generate: ## Regenerate deep copy methods, CRDs, XRDs and the reference pages
 	@rm -rf package/crds
 	@$(GEN) object:headerFile=hack/boilerplate.go.txt paths=./apis/...
 	@$(GEN) crd:crdVersions=v1 paths=./apis/v1alpha1/... output:crd:artifacts:config=package/crds
@@ -160,8 +205,9 @@ generate: ## Regenerate deep copies, CRDs, XRDs and the reference of reasons
 	@$(GO) run ./hack/reference
 
 .PHONY: verify
-verify: generate ## Regenerate and tidy; fail if anything differs from what is committed
+verify: generate ## Check the links in the manual, and that the generated files and go.mod are up to date
+	@$(GO) run ./hack/links
 	@$(GO) mod tidy
-	@git diff --exit-code -- $(GENERATED) || { echo "verify: what is generated differs: run 'make generate' and 'go mod tidy' and commit"; exit 1; }
+	@git diff --exit-code -- $(GENERATED) || { echo "verify: generated files are out of date; commit the changes above"; exit 1; }
 	@new=$$(git ls-files --others --exclude-standard -- $(GENERATED)); \
-		test -z "$$new" || { echo "verify: not under version control:" $$new; exit 1; }
+		test -z "$$new" || { echo "verify: generated files are not under version control:" $$new; exit 1; }
