@@ -70,6 +70,7 @@ func TestMaintenanceCalls(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	a := l.bootstrapped("a")
+	l.await("etcd has updated its storage version", func() bool { return a.runs("3.6", "3.6") })
 	ctx := l.within(patience)
 
 	st, err := a.EtcdStatus(ctx, &emptypb.Empty{})
