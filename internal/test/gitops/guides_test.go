@@ -2,6 +2,7 @@ package gitops
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -11,8 +12,12 @@ import (
 // if the name of its field manager starts with "kubectl".
 func TestGuidesNameAFieldManager(t *testing.T) {
 	edit := regexp.MustCompile(`kubectl (annotate|edit|label|patch) talos.*`)
-	for _, guide := range []string{"README.md", "examples/README.md", "examples/gitops/README.md"} {
-		text, err := os.ReadFile("../../../" + guide)
+	guides, err := filepath.Glob("../../../docs/*.md")
+	if err != nil || len(guides) == 0 {
+		t.Fatalf("found no pages in docs: %v", err)
+	}
+	for _, guide := range append(guides, "../../../README.md") {
+		text, err := os.ReadFile(guide)
 		if err != nil {
 			t.Fatal(err)
 		}
