@@ -1,5 +1,5 @@
-# For people, and GitOps controllers, who decide which machines are given the keys of a cluster: they set approved: true, and change
-# what an approval was given for. Bind it by a RoleBinding, or by a ClusterRoleBinding for all namespaces.
+# For users and GitOps controllers that decide which machines receive a cluster's keys. They can set approved: true and change the identity
+# of an approved machine. Use a RoleBinding for one namespace, or a ClusterRoleBinding for all namespaces.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -8,7 +8,7 @@ rules:
   - apiGroups: [ichor.maesh.dev]
     resources: [talosmachines]
     verbs: [approve, get, list, watch, update, patch]
-  # Machines that clusters of the namespace may take by themselves, when whoever runs them scales a pool.
+  # Inventories list approved machines that pools in the namespace take automatically when they scale up.
   - apiGroups: [ichor.maesh.dev]
     resources: [talosinventories]
     verbs: [get, list, watch, create, update, patch, delete]

@@ -1,13 +1,12 @@
-# All that the provider may do in the management cluster, and no more. Crossplane grants each of these by itself when it
-# installs the package, so there is nothing to add to an installation. Apply and bind this role where no RBAC manager runs,
-# or where less should be granted. Tests run the provider under exactly this role (internal/test/misuse).
+# The minimum permissions of the provider in the management cluster. Crossplane grants them automatically when it installs the package.
+# Apply and bind this role only if you run without Crossplane's RBAC manager. internal/test/misuse runs the provider with exactly this role.
 # With the admission plugin OwnerReferencesPermissionEnforcement, also apply examples/install/owner-references.yaml.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: provider-ichor
 rules:
-  # Its own kinds. It deletes none of them: what goes, goes because somebody else has deleted it.
+  # The provider's own kinds. It never deletes them directly.
   - apiGroups: [ichor.maesh.dev]
     resources: [talosclusters, talosmachines]
     verbs: [get, list, watch, update, patch]
@@ -35,18 +34,18 @@ rules:
   - apiGroups: [ichor.maesh.dev]
     resources: [providerconfigusages]
     verbs: [list, watch, create, update]
-  # The PKI of each cluster, credentials that are published, and secrets that objects refer to.
+  # PKI Secrets, connection Secrets and Secrets that resources reference.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
     resources: [events]
     verbs: [create, patch]
-  # The lock of each cluster, and the election of a leader.
+  # Cluster locks and leader election.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, list, watch, create, update, delete]
-  # Whether its kinds are activated: with safe-start they appear when somebody wants them.
+  # With safe-start, the provider watches CRDs and starts each controller when its kind is activated.
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
     verbs: [get, list, watch]

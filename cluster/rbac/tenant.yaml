@@ -1,5 +1,5 @@
-# For people who run clusters in a namespace of their own: they declare clusters and machines, and approve none. Bind it by a
-# RoleBinding. Do not bind Crossplane's own crossplane-edit or crossplane-admin to them: those grant every verb, approve included.
+# For users who manage clusters in their own namespace. They can create clusters and machines, but cannot approve machines. Use a RoleBinding.
+# Do not bind crossplane-edit or crossplane-admin to tenants: those roles grant every verb, including approve.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -11,7 +11,7 @@ rules:
   - apiGroups: [ichor.maesh.dev]
     resources: [talosclusters, talosmachines, talosoperations]
     verbs: [get, list, watch, create, update, patch, delete]
-  # They see which machines there are to take, and take them by the replicas of a pool.
+  # Tenants can list the available machines, and use them by raising the replicas of a pool.
   - apiGroups: [ichor.maesh.dev]
     resources: [talosinventories]
     verbs: [get, list, watch]

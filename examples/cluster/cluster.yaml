@@ -1,4 +1,4 @@
-# A cluster of three control planes. The addresses are those of `make demo`, which runs on loopback.
+# A cluster with three control planes. The loopback addresses belong to `make demo`.
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosCluster
 metadata:

@@ -1,4 +1,4 @@
-# Machines get nothing before they are approved: look at what answers at each address, then set approved to true.
+# The provider configures a machine only after approval. Check the UUID with `kubectl get talosmachines -o wide`, then set approved: true.
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachine
 metadata:

@@ -1,4 +1,4 @@
-# What a site decides once. Credentials are made from each cluster's own PKI and live for a day.
+# The default settings for all clusters. The provider derives its client certificates from each cluster's PKI; they are valid for 24 hours.
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: ClusterProviderConfig
 metadata:

@@ -1,4 +1,4 @@
-# Reboots the control planes of a cluster, one after the other: each is drained, and has to work again before the next one goes down.
+# Drains and reboots the control planes one at a time. Each machine must be healthy again before the next one starts.
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosOperation
 metadata:
@@ -8,4 +8,4 @@ spec:
   kind: Reboot                       # or Shutdown, Rollback, EtcdDefragment
   clusterRef: {name: demo}
   targets: {role: controlplane}      # or machines: [cp-1], or selector: {matchLabels: {rack: a}}
-  ttlSecondsAfterFinished: 604800   # leave this out where Git holds the file: it would be carried out once more
+  ttlSecondsAfterFinished: 604800    # omit this in Git, or the operation is created and run again

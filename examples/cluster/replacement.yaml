@@ -1,4 +1,4 @@
-# A fourth control plane: approve it first, and remove the one that it replaces when it has joined.
+# A fourth control plane. After it has joined, remove the control plane that it replaces.
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachine
 metadata:

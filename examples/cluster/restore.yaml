@@ -1,5 +1,5 @@
-# Takes a cluster that has lost the quorum of its etcd back to what is left of it. Where snapshots are kept has to be said before: see
-# snapshots.yaml. Each control plane has to answer, or be named here because it is destroyed or turned off for good.
+# Restores etcd after quorum loss, and wipes the etcd and pod data of the control planes. It needs a snapshot store: see snapshots.yaml.
+# Every control plane must be reachable, or be listed in lost because it is destroyed or permanently off.
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosOperation
 metadata:

@@ -1,5 +1,5 @@
-# Where snapshots of etcd are kept, who may read them, and one that is taken now. To have them taken again and again, set
-# spec.forProvider.snapshots of the TalosCluster, such as schedule: "0 */6 * * *".
+# Configures a snapshot store and takes one etcd snapshot. For a schedule, set spec.forProvider.snapshots of the TalosCluster.
+# This file replaces the ClusterProviderConfig from providerconfig.yaml, so it repeats those settings. Add your own settings too.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -16,6 +16,8 @@ metadata:
 spec:
   credentials:
     source: None
+  drain:
+    deleteEmptyDirData: true
   snapshots:
     s3:
       endpoint: https://s3.example.org

@@ -9,10 +9,10 @@ metadata:
   labels:
     app.kubernetes.io/part-of: argocd
 data:
-  # With a label, what Crossplane composes would inherit it and be pruned: it is not in Git.
+  # With label tracking, composed resources inherit the label, and Argo CD tries to prune them because they are not in Git.
   application.resourceTrackingMethod: annotation
 
-  # Degraded is what needs a person, and fails a sync. What goes on, or waits and goes on by itself, is Progressing.
+  # Degraded needs user action and fails a sync. Progressing covers work in progress and waits that end automatically.
   resource.customizations.health.ichor.maesh.dev_TalosCluster: &provider |
     local conditions = {}
     for _, c in ipairs((obj.status or {}).conditions or {}) do
@@ -32,13 +32,13 @@ data:
       return { status = status, message = c.reason .. ": " .. c.message }
     end
 
-    -- A removal that waits for one of these goes on by itself. Whatever else it waits for is refused, or needs a person.
+    -- A removal with one of these reasons resumes automatically. Any other reason needs user action.
     local waits = {
       AwaitingMachines = true, AwaitingOtherMachines = true, AwaitingWorkers = true, ClusterTransitioning = true,
       DrainBlocked = true, Held = true, MachineBusy = true, OutcomeUnknown = true, WaitingForAbsence = true,
       WaitingForLock = true, WaitingForReset = true, WaitingForVolumes = true,
     }
-    -- Machines of a cluster that is taken down show a removal without being deleted themselves.
+    -- During a teardown, machines report a removal although their TalosMachines are not being deleted.
     if conditions.Removal ~= nil then
       if is("Removal", "True") or because("Removal", waits) then
         return health("Progressing", "Removal")
@@ -60,7 +60,7 @@ data:
       return { status = "Progressing", message = "The provider has not looked at the last change yet" }
     end
 
-    -- What no amount of waiting cures.
+    -- These reasons do not resolve without user action.
     local foreign = {
       ClockSkew = true, DuplicateUUID = true, FingerprintMismatch = true, ForeignCluster = true, IdentityMismatch = true,
     }
@@ -84,7 +84,7 @@ data:
     if because("ConfigApplied", { Rebooting = true }) then
       return health("Progressing", "ConfigApplied")
     end
-    -- A machine that never was a Node may still be installing.
+    -- A machine that has never had a Node may still be installing.
     local node = ((obj.status or {}).atProvider or {}).nodeName
     if is("Ready", "False") and because("Ready", { Unavailable = true }) and node ~= nil then
       return health("Degraded", "Ready")
@@ -178,8 +178,8 @@ data:
       return health("Degraded", "MachinesUpToDate")
     end
 
-    -- A removal that a guard refuses, and a machine that is kept although Git does not list it any more: nothing is lost,
-    -- and nothing goes on before somebody commits what was meant.
+    -- A refused removal, or a machine that is kept although Git no longer lists it, loses no data.
+    -- Both need a commit that states the intended change.
     if because("Removal", { BelowCount = true, Refused = true }) then
       return health("Degraded", "Removal")
     end

@@ -1,4 +1,4 @@
-# What is needed first, and is never pruned: the namespace of the clusters and what a site decides once.
+# Prerequisites that must never be pruned: the namespace, provider configs and Secrets. See docs/gitops.md.
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
 metadata:
@@ -12,7 +12,7 @@ spec:
   wait: true
   timeout: 5m
 ---
-# The clusters. A prune reaches the guards of the provider and of the topology, which refuse what nobody allowed.
+# The clusters. A prune is refused unless the resource has the allow-delete annotation.
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
 metadata:
@@ -22,17 +22,17 @@ spec:
   dependsOn:
     - name: clusters-base
   interval: 10m
-  # What failed is tried again soon; every attempt is an event.
+  # Flux retries a failure after this interval, and emits an event for each attempt.
   retryInterval: 2m
   # Must be longer than your longest rollout, cluster creation or control plane replacement.
   timeout: 60m
   sourceRef: {kind: GitRepository, name: fleet}
   path: ./clusters
   prune: true
-  # Deleting this Kustomization leaves the clusters alone, whatever their annotations say.
+  # Deleting this Kustomization keeps the clusters, even if they have the allow-delete annotation.
   deletionPolicy: Orphan
   wait: true
-  # Failed is what needs a person. What is neither failed nor current goes on, or waits and goes on by itself.
+  # A failed resource needs user action. A resource that is neither failed nor current is in progress or resumes automatically.
   healthCheckExprs:
     - apiVersion: ichor.maesh.dev/v1alpha1
       kind: TalosCluster

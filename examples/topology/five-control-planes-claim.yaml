@@ -1,4 +1,4 @@
-# Five control planes survive two machines. The disk is chosen by what it is, and what a drain may do is said once for all.
+# Five control planes tolerate two failures. The install disk is selected by type and size, and one drain timeout applies to all machines.
 apiVersion: topology.ichor.maesh.dev/v1alpha1
 kind: TalosTopologyClaim
 metadata:

@@ -1,5 +1,5 @@
-# A pool that is scaled by a number. Whoever may approve machines lists them in the inventory; whoever runs the cluster changes replicas.
-# Those with a disk that fits are told apart by labels: kubectl get talosinventory rack-1 -o yaml shows the disks of each.
+# A pool that takes machines from an inventory. An approver lists the machines, and the cluster owner changes replicas.
+# The pool selects machines by label. `kubectl get talosinventory rack-1 -o yaml` shows the disks of each machine.
 apiVersion: topology.ichor.maesh.dev/v1alpha1
 kind: TalosTopology
 metadata:

@@ -1,5 +1,5 @@
-# Workers in pools, each with settings of its own. What a machine sets itself wins over its pool; labels and patches add up.
-# gpu-2 is declared and not approved: nothing is sent to it before it is.
+# Worker pools with different settings. A setting on a machine overrides its pool; labels and patches are combined.
+# gpu-2 is not approved, so the provider does not configure it.
 apiVersion: topology.ichor.maesh.dev/v1alpha1
 kind: TalosTopology
 metadata:
@@ -16,7 +16,7 @@ spec:
     serviceCIDRs:
       - 10.96.0.0/12
     cni: none
-  # Changes begin on Friday nights: one control plane at a time, then one worker, then up to half of the workers at once.
+  # Changes start on Friday nights: one control plane at a time, then one worker, then up to half of the workers at once.
   rollout:
     maxUnavailable: 50%
     windows:

@@ -1,5 +1,5 @@
-# The cluster of three-control-planes.yaml while cp-2 is replaced: cp-4 is listed in its place and joins first; then cp-2,
-# whose removal is asked for by name, leaves etcd and is wiped. Take cp-2 out of removals once it is gone.
+# The cluster from three-control-planes.yaml while cp-4 replaces cp-2. cp-4 joins first. Then cp-2, which is named in removals, leaves etcd
+# and is wiped. Remove cp-2 from removals when its TalosMachine is gone.
 apiVersion: topology.ichor.maesh.dev/v1alpha1
 kind: TalosTopologyClaim
 metadata:

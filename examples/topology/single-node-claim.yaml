@@ -1,4 +1,4 @@
-# One machine that is everything: control plane and, as its taint is lifted, worker.
+# One control plane that also runs workloads.
 apiVersion: topology.ichor.maesh.dev/v1alpha1
 kind: TalosTopologyClaim
 metadata:
@@ -9,7 +9,7 @@ spec:
   versions:
     talos: v1.13.9
     kubernetes: v1.35.4
-  # A cluster that begins with Talos 1.14 has taints in a document of their own. The patch is this one then:
+  # A cluster that is created with Talos 1.14 has a separate document for taints. Use this patch instead:
   #   {apiVersion: v1alpha1, kind: KubeNodeConfig, taints: {$patch: delete}}
   configPatches:
     - scope: ControlPlane

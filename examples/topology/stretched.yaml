@@ -1,5 +1,5 @@
-# Three control planes and a pool stretched over three zones: each Node carries the zone of its machine, so that workloads can be
-# spread. The endpoint is a load balancer that all zones reach.
+# Three control planes and a worker pool across three zones. Each Node gets a zone label, so workloads can be spread.
+# The endpoint is a load balancer that is reachable from all zones.
 apiVersion: topology.ichor.maesh.dev/v1alpha1
 kind: TalosTopology
 metadata:

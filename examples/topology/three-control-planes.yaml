@@ -1,4 +1,4 @@
-# Three control planes and a worker: the smallest cluster that survives a machine. The addresses are those of the demo.
+# Three control planes and one worker. etcd tolerates one control plane failure. The loopback addresses belong to the demo.
 apiVersion: topology.ichor.maesh.dev/v1alpha1
 kind: TalosTopology
 metadata:

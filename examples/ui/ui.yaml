@@ -1,10 +1,10 @@
-# The page of ichorctl for a whole site, in the management cluster. It is optional, only reads, and has no login of its own: put the one that
-# your site has in front (oauth2-proxy, Authelia, an ingress that authenticates), and let nobody else reach the port.
+# An optional, read-only web UI for all clusters. It has no authentication. Put an authenticating proxy in front of it, such as oauth2-proxy or
+# Authelia, and block all other access to its port.
 #
-# Whoever gets past that login sees what the ServiceAccount may see: the state of all clusters, and events about them. No Secret is among it.
-# To show some namespaces only, bind the ClusterRole there with RoleBindings, and give --namespace=<one> instead of --all-namespaces.
+# Every authenticated user sees the status and events of all clusters, but no Secrets. To show one namespace, bind the ClusterRole with a
+# RoleBinding there, and replace --all-namespaces with --namespace=<namespace>.
 #
-# Change three things: the image, the host that people ask for, and which pods the proxy is (at the NetworkPolicy).
+# Before you apply this file, set the image, the host in --behind-proxy, and the proxy's pods in the NetworkPolicy.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -26,7 +26,7 @@ rules:
   - apiGroups: [ichor.maesh.dev]
     resources: [talosclusters, talosmachines, talosoperations]
     verbs: [list]
-  # Kubernetes cannot allow events about some kinds only. The page asks for those about the kinds above.
+  # RBAC cannot restrict events by kind. The UI requests only events for the kinds above.
   - apiGroups: [""]
     resources: [events]
     verbs: [list]
@@ -62,14 +62,14 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: ui
-          # The image of the provider has ichorctl in it, so the two always fit.
+          # The provider image contains ichorctl. Use the same version as the provider.
           image: registry.example.org/ichor/provider-ichor:v0.1.0
           command: [/usr/local/bin/ichorctl]
           args:
             - ui
             - --all-namespaces
             - --listen=:8080
-            # The host that the proxy passes on, with its port if that is not the usual one. All others are refused.
+            # The Host header that the proxy forwards, including any non-default port. Other hosts are refused.
             - --behind-proxy=clusters.example.org
           ports:
             - {name: http, containerPort: 8080}
@@ -93,7 +93,7 @@ spec:
   ports:
     - {name: http, port: 80, targetPort: http}
 ---
-# Who reaches the port needs no login any more: only the proxy may.
+# The UI has no authentication, so only the proxy may reach its port.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
