@@ -1,4 +1,4 @@
-# Each alert fires on what it is for, and is silent beside it.
+# Checks that each alert fires in its own scenario and stays silent in similar scenarios.
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
 tests:
@@ -14,18 +14,21 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: default, cluster: prod}
             exp_annotations:
-              summary: 1 etcd voters of default/prod are not healthy
-              description: Removals and reboots of other machines are refused (OtherMemberUnhealthy) until they are.
+              summary: The etcd cluster of default/prod has unhealthy voters
+              description: >-
+                Unhealthy voters: 1. Disruptions of other control planes are refused (OtherMemberUnhealthy) until all voters are healthy.
+              runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichoretcdvoterunhealthy
       - {eval_time: 30m, alertname: IchorEtcdQuorumLost}
       - eval_time: 30m
         alertname: IchorEtcdNoSpareVoter
         exp_alerts:
           - exp_labels: {severity: critical, namespace: default, cluster: prod}
             exp_annotations:
-              summary: etcd of default/prod survives no further failure
+              summary: The etcd cluster of default/prod cannot tolerate another failure
               description: >-
-                2 voters are healthy, which is just the quorum. Look at the unhealthy member before anything else is
-                touched; `kubectl get talosmachines` shows it.
+                Only 2 voters are healthy, which is the minimum for quorum. Repair or replace the unhealthy member before you make other
+                changes. `ichorctl status` lists the members.
+              runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichoretcdnosparevoter
   - name: two of three voters are down
     interval: 1m
     input_series:
@@ -37,10 +40,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, namespace: default, cluster: prod}
             exp_annotations:
-              summary: etcd of default/prod has lost its quorum
+              summary: The etcd cluster of default/prod has lost quorum
               description: >-
-                Only 1 voters are healthy. The Kubernetes API of the cluster does not serve, and the provider removes and
-                reboots nothing. Bring voters back first; `kubectl describe taloscluster` names the members that do not answer.
+                Healthy voters: 1. The Kubernetes API is down, and the provider does not remove or reboot control planes. Start or repair
+                the unhealthy members, which `kubectl describe taloscluster` lists.
+              runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichoretcdquorumlost
   - name: all control planes are down, beside a healthy cluster with the same name and a short reboot
     interval: 1m
     input_series:
@@ -56,8 +60,9 @@ tests:
             exp_annotations:
               summary: No etcd member of a/prod responds
               description: >-
-                All control planes are down, or the provider cannot reach them. The EtcdHealthy condition of the TalosCluster gives the cause
-                for each machine.
+                All control planes are down, or the provider cannot reach them. The EtcdHealthy condition of the TalosCluster gives the
+                cause for each machine.
+              runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichoretcdunreachable
   - name: control planes serve two etcd clusters
     interval: 1m
     input_series:
@@ -72,9 +77,10 @@ tests:
             exp_annotations:
               summary: The control planes of a/prod serve two different etcd clusters
               description: >-
-                Kubernetes API clients can read and write different data, depending on the control plane that they reach. The Ready condition
-                of the TalosCluster gives the next step.
-  - name: a single control plane has no spare by choice, and four voters have one
+                Kubernetes API clients can read and write different data, depending on the control plane that they reach. The Ready
+                condition of the TalosCluster gives the next step.
+              runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichoretcdsplit
+  - name: a single control plane and four healthy voters raise no alert
     interval: 1m
     input_series:
       - {series: 'ichor_etcd_voters{namespace="default",cluster="small",healthy="true"}', values: '1x60'}
@@ -90,7 +96,7 @@ tests:
     input_series:
       - {series: 'ichor_lock_held{namespace="default",cluster="prod",holder="TalosMachine"}', values: '1x10 _x80'}
       - {series: 'ichor_lock_held{namespace="default",cluster="prod",holder="TalosMachine/cp-2"}', values: '_x10 1x80'}
-      # Many machines, one after the other.
+      # A rollout holds the lock for many machines in sequence.
       - {series: 'ichor_lock_held{namespace="default",cluster="changing",holder="TalosMachine"}', values: '1x90'}
     alert_rule_test:
       - {eval_time: 55m, alertname: IchorDisruptionStuck}
@@ -101,9 +107,9 @@ tests:
             exp_annotations:
               summary: TalosMachine/cp-2 has held the lock of default/prod for an hour
               description: >-
-                Its condition Removal (or ConfigApplied) says what it waits for and what a person can do. Nothing else is removed or
-                rebooted in that cluster meanwhile.
-  - name: a change is taken back, another one stands still, a third one goes on, and a fourth one has just begun
+                Other disruptions of this cluster are blocked. The conditions of the lock holder give the cause and the next step.
+              runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichordisruptionstuck
+  - name: rollouts that are reverted, stalled, progressing and just started
     interval: 5m
     input_series:
       - {series: 'ichor_rollout_machines{namespace="default",cluster="broken",state="failed"}', values: '0x3 1x60'}
@@ -124,19 +130,21 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: default, cluster: broken}
             exp_annotations:
-              summary: A change of default/broken broke a machine and was taken back there
+              summary: The rollout in default/broken stopped after a machine failed
               description: >-
-                1 of its machines went back to their earlier configuration, and no other machine is given the new one. The condition
-                RolledOut of the TalosCluster names them; correct the declaration.
+                Failed machines: 1. No other machine receives the change. The RolledOut condition of the TalosCluster names the failed
+                machines. Correct the spec, or fix the cause and retry.
+              runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorrolloutstopped
       - eval_time: 125m
         alertname: IchorRolloutStandsStill
         exp_alerts:
           - exp_labels: {severity: warning, namespace: default, cluster: stuck}
             exp_annotations:
-              summary: A change of default/stuck has reached no further machine for two hours
+              summary: The rollout in default/stuck has made no progress for two hours
               description: >-
-                2 machines do not run what is declared. The condition ConfigApplied of each says what it waits for, such as a drain that
-                is blocked, or a rollout that is paused.
+                Pending machines: 2. The ConfigApplied condition of each TalosMachine gives the cause, such as a blocked drain or a paused
+                rollout.
+              runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorrolloutstandsstill
   - name: the credentials are not renewed
     interval: 4m
     input_series:
@@ -149,8 +157,10 @@ tests:
           - exp_labels: {severity: warning, namespace: default, cluster: prod}
             exp_annotations:
               summary: The kubeconfig of default/prod expires in 5d 0h 0m 0s
-              description: The provider renews it long before. Look at the condition Synced of the TalosCluster.
-  - name: a guard begins to refuse, machines are not ready, a bootstrap is repeated
+              description: >-
+                The provider has not renewed the published credentials. Check the Synced condition of the TalosCluster.
+              runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorcredentialsexpire
+  - name: a guard refuses, machines are not ready, a bootstrap is repeated
     interval: 1m
     input_series:
       - {series: 'ichor_refusals_total{reason="QuorumWouldBreak"}', values: '0x10 1x50'}
@@ -167,22 +177,29 @@ tests:
         exp_alerts:
           - exp_labels: {severity: info, reason: QuorumWouldBreak}
             exp_annotations:
-              summary: A guard refuses a removal or a reboot (QuorumWouldBreak)
-              description: The condition of the machine holds the numbers and the way out.
+              summary: A guard refused a disruption (QuorumWouldBreak)
+              description: >-
+                The conditions of the TalosMachine or TalosOperation give the cause and the next step.
+              runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichordisruptionrefused
       - eval_time: 12m
         alertname: IchorBootstrapRepeated
         exp_alerts:
           - exp_labels: {severity: warning, namespace: default, cluster: prod}
             exp_annotations:
               summary: Bootstrap was sent 2 times to default/prod
-              description: It only ever goes to one machine, but each repetition means that an answer was lost.
+              description: >-
+                The provider repeated the call to the same machine because a response was lost. No action is needed if the TalosCluster is
+                Ready.
+              runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorbootstraprepeated
       - eval_time: 40m
         alertname: IchorResourcesNotReady
         exp_alerts:
           - exp_labels: {severity: warning, gvk: 'ichor.maesh.dev/v1alpha1, Kind=TalosMachine'}
             exp_annotations:
-              summary: 1 objects of ichor.maesh.dev/v1alpha1, Kind=TalosMachine are not Ready
-              description: Their condition Ready says why.
+              summary: Resources of ichor.maesh.dev/v1alpha1, Kind=TalosMachine are not Ready
+              description: >-
+                Affected resources: 1. The Ready condition of each resource gives the cause.
+              runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorresourcesnotready
   - name: snapshots
     interval: 5m
     input_series:
@@ -197,13 +214,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: default, cluster: prod}
             exp_annotations:
-              summary: No snapshot of the etcd of default/prod was kept for 1h 10m 0s after one was due
-              description: The TalosOperation of kind EtcdSnapshot says what keeps it from being taken.
-  - name: passes lag behind, and a tenth of the machines cannot be watched
+              summary: The scheduled etcd snapshot of default/prod is overdue by 1h 10m 0s
+              description: >-
+                The status of the latest TalosOperation of kind EtcdSnapshot gives the cause.
+              runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorsnapshotmissed
+  - name: reconciles are delayed, and a tenth of the machines cannot be watched
     interval: 1m
     input_series:
       - {series: 'ichor_pass_overdue_seconds{controller="machines",pod="a"}', values: '0x10 600x80'}
-      - {series: 'ichor_pass_overdue_seconds{controller="clusters",pod="a"}', values: '0x10 200x80'} # As after a start.
+      - {series: 'ichor_pass_overdue_seconds{controller="clusters",pod="a"}', values: '0x10 200x80'} # Normal after a restart.
       - {series: 'ichor_observed_machines{by="watch",pod="a"}', values: '400x90'}
       - {series: 'ichor_observed_machines{by="poll",pod="a"}', values: '10x90'}
       - {series: 'ichor_observed_machines{by="watch",pod="b"}', values: '100x10 30x80'}
@@ -215,10 +234,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, controller: machines}
             exp_annotations:
-              summary: Passes of machines begin 10m 0s after they are due
+              summary: Reconciles of machines are delayed by 10m 0s
               description: >-
-                Whatever is under way goes first, but what has changed at the others is seen that much later. Either the provider has too little CPU,
-                or the management API answers slowly or with 429 (both are on the dashboard), or there are more machines than one replica can take.
+                Work in progress has priority, but other changes are detected late. Check the dashboard for CPU use and throttled requests
+                (HTTP 429). If both are normal, shard the clusters across more replicas.
+              runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorpasseslate
       - {eval_time: 60m, alertname: IchorMachinesNotWatched}
       - eval_time: 80m
         alertname: IchorMachinesNotWatched
@@ -227,8 +247,9 @@ tests:
             exp_annotations:
               summary: 80 machines cannot be watched
               description: >-
-                They are polled: a change there is seen a poll later, and each costs more than one that is watched. Their watches end within a minute:
-                see whether something on the way to them ends long calls, such as a proxy.
+                Their watches end within a minute, so the provider polls them. Polling detects changes later and uses more CPU. Check for
+                a proxy or firewall that closes long-lived connections.
+              runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichormachinesnotwatched
   - name: a few machines that cannot be watched
     interval: 1m
     input_series:
@@ -236,7 +257,7 @@ tests:
       - {series: 'ichor_observed_machines{by="poll"}', values: '3x90'}
     alert_rule_test:
       - {eval_time: 80m, alertname: IchorMachinesNotWatched}
-  - name: the provider is gone
+  - name: the provider is absent
     interval: 1m
     input_series: []
     alert_rule_test:
@@ -245,5 +266,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations:
-              summary: provider-ichor reports nothing
-              description: Without it no deletion of a machine is admitted, and nothing that waits goes on.
+              summary: provider-ichor exports no metrics
+              description: >-
+                If the provider is down, nothing is reconciled and deletions are refused. Check the provider pods and the scrape
+                configuration.
+              runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorproviderabsent

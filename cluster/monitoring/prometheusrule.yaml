@@ -16,10 +16,11 @@ spec:
           for: 1m
           labels: {severity: critical}
           annotations:
-            summary: etcd of {{ $labels.namespace }}/{{ $labels.cluster }} has lost its quorum
+            summary: The etcd cluster of {{ $labels.namespace }}/{{ $labels.cluster }} has lost quorum
             description: >-
-              Only {{ $value }} voters are healthy. The Kubernetes API of the cluster does not serve, and the provider removes and
-              reboots nothing. Bring voters back first; `kubectl describe taloscluster` names the members that do not answer.
+              Healthy voters: {{ $value }}. The Kubernetes API is down, and the provider does not remove or reboot control planes. Start
+              or repair the unhealthy members, which `kubectl describe taloscluster` lists.
+            runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichoretcdquorumlost
         - alert: IchorEtcdUnreachable
           expr: max by (namespace, cluster) (ichor_etcd_unreachable) == 1
           for: 5m
@@ -27,8 +28,9 @@ spec:
           annotations:
             summary: No etcd member of {{ $labels.namespace }}/{{ $labels.cluster }} responds
             description: >-
-              All control planes are down, or the provider cannot reach them. The EtcdHealthy condition of the TalosCluster gives the cause
-              for each machine.
+              All control planes are down, or the provider cannot reach them. The EtcdHealthy condition of the TalosCluster gives the
+              cause for each machine.
+            runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichoretcdunreachable
         - alert: IchorEtcdSplit
           expr: max by (namespace, cluster) (ichor_etcd_split) == 1
           for: 1m
@@ -36,8 +38,9 @@ spec:
           annotations:
             summary: The control planes of {{ $labels.namespace }}/{{ $labels.cluster }} serve two different etcd clusters
             description: >-
-              Kubernetes API clients can read and write different data, depending on the control plane that they reach. The Ready condition
-              of the TalosCluster gives the next step.
+              Kubernetes API clients can read and write different data, depending on the control plane that they reach. The Ready
+              condition of the TalosCluster gives the next step.
+            runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichoretcdsplit
         - alert: IchorEtcdNoSpareVoter
           expr: |
             sum by (namespace, cluster) (ichor_etcd_voters{healthy="true"})
@@ -46,36 +49,41 @@ spec:
           for: 15m
           labels: {severity: critical}
           annotations:
-            summary: etcd of {{ $labels.namespace }}/{{ $labels.cluster }} survives no further failure
+            summary: The etcd cluster of {{ $labels.namespace }}/{{ $labels.cluster }} cannot tolerate another failure
             description: >-
-              {{ $value }} voters are healthy, which is just the quorum. Look at the unhealthy member before anything else is
-              touched; `kubectl get talosmachines` shows it.
+              Only {{ $value }} voters are healthy, which is the minimum for quorum. Repair or replace the unhealthy member before you
+              make other changes. `ichorctl status` lists the members.
+            runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichoretcdnosparevoter
         - alert: IchorEtcdVoterUnhealthy
           expr: sum by (namespace, cluster) (ichor_etcd_voters{healthy="false"}) > 0
           for: 10m
           labels: {severity: warning}
           annotations:
-            summary: '{{ $value }} etcd voters of {{ $labels.namespace }}/{{ $labels.cluster }} are not healthy'
-            description: Removals and reboots of other machines are refused (OtherMemberUnhealthy) until they are.
+            summary: The etcd cluster of {{ $labels.namespace }}/{{ $labels.cluster }} has unhealthy voters
+            description: >-
+              Unhealthy voters: {{ $value }}. Disruptions of other control planes are refused (OtherMemberUnhealthy) until all voters
+              are healthy.
+            runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichoretcdvoterunhealthy
         - alert: IchorDisruptionStuck
-          # Who has held it for ten minutes is told by name.
+          # The holder label includes the resource name after the lock has been held for ten minutes.
           expr: max by (namespace, cluster, holder) (ichor_lock_held{holder=~".+/.+"}) == 1
           for: 50m
           labels: {severity: warning}
           annotations:
             summary: '{{ $labels.holder }} has held the lock of {{ $labels.namespace }}/{{ $labels.cluster }} for an hour'
             description: >-
-              Its condition Removal (or ConfigApplied) says what it waits for and what a person can do. Nothing else is removed or
-              rebooted in that cluster meanwhile.
+              Other disruptions of this cluster are blocked. The conditions of the lock holder give the cause and the next step.
+            runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichordisruptionstuck
         - alert: IchorRolloutStopped
           expr: sum by (namespace, cluster) (ichor_rollout_machines{state="failed"}) > 0
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: A change of {{ $labels.namespace }}/{{ $labels.cluster }} broke a machine and was taken back there
+            summary: The rollout in {{ $labels.namespace }}/{{ $labels.cluster }} stopped after a machine failed
             description: >-
-              {{ $value }} of its machines went back to their earlier configuration, and no other machine is given the new one. The condition
-              RolledOut of the TalosCluster names them; correct the declaration.
+              Failed machines: {{ $value }}. No other machine receives the change. The RolledOut condition of the TalosCluster names the
+              failed machines. Correct the spec, or fix the cause and retry.
+            runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorrolloutstopped
         - alert: IchorRolloutStandsStill
           expr: |
             sum by (namespace, cluster) (ichor_rollout_machines{state="pending"}) > 0
@@ -83,35 +91,45 @@ spec:
             and time() - min by (namespace, cluster) (ichor_rollout_since_timestamp_seconds) > 2 * 3600
           labels: {severity: warning}
           annotations:
-            summary: A change of {{ $labels.namespace }}/{{ $labels.cluster }} has reached no further machine for two hours
+            summary: The rollout in {{ $labels.namespace }}/{{ $labels.cluster }} has made no progress for two hours
             description: >-
-              {{ $value }} machines do not run what is declared. The condition ConfigApplied of each says what it waits for, such as a drain that
-              is blocked, or a rollout that is paused.
+              Pending machines: {{ $value }}. The ConfigApplied condition of each TalosMachine gives the cause, such as a blocked drain
+              or a paused rollout.
+            runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorrolloutstandsstill
         - alert: IchorDisruptionRefused
           expr: sum by (reason) (increase(ichor_refusals_total[15m])) > 0
           labels: {severity: info}
           annotations:
-            summary: A guard refuses a removal or a reboot ({{ $labels.reason }})
-            description: The condition of the machine holds the numbers and the way out.
+            summary: A guard refused a disruption ({{ $labels.reason }})
+            description: >-
+              The conditions of the TalosMachine or TalosOperation give the cause and the next step.
+            runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichordisruptionrefused
         - alert: IchorCredentialsExpire
           expr: min by (namespace, cluster) (ichor_credentials_expiry_timestamp_seconds) - time() < 7 * 24 * 3600
           for: 1h
           labels: {severity: warning}
           annotations:
             summary: The kubeconfig of {{ $labels.namespace }}/{{ $labels.cluster }} expires in {{ $value | humanizeDuration }}
-            description: The provider renews it long before. Look at the condition Synced of the TalosCluster.
+            description: >-
+              The provider has not renewed the published credentials. Check the Synced condition of the TalosCluster.
+            runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorcredentialsexpire
         - alert: IchorSnapshotMissed
           expr: time() - min by (namespace, cluster) (ichor_etcd_snapshot_due_timestamp_seconds) > 3600
           labels: {severity: warning}
           annotations:
-            summary: No snapshot of the etcd of {{ $labels.namespace }}/{{ $labels.cluster }} was kept for {{ $value | humanizeDuration }} after one was due
-            description: The TalosOperation of kind EtcdSnapshot says what keeps it from being taken.
+            summary: The scheduled etcd snapshot of {{ $labels.namespace }}/{{ $labels.cluster }} is overdue by {{ $value | humanizeDuration }}
+            description: >-
+              The status of the latest TalosOperation of kind EtcdSnapshot gives the cause.
+            runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorsnapshotmissed
         - alert: IchorBootstrapRepeated
           expr: sum by (namespace, cluster) (ichor_bootstraps_total) > 1
           labels: {severity: warning}
           annotations:
             summary: Bootstrap was sent {{ $value }} times to {{ $labels.namespace }}/{{ $labels.cluster }}
-            description: It only ever goes to one machine, but each repetition means that an answer was lost.
+            description: >-
+              The provider repeated the call to the same machine because a response was lost. No action is needed if the TalosCluster is
+              Ready.
+            runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorbootstraprepeated
         - alert: IchorResourcesNotReady
           expr: |
             sum by (gvk) (crossplane_managed_resource_exists{gvk=~"ichor.maesh.dev/.*"})
@@ -119,17 +137,20 @@ spec:
           for: 30m
           labels: {severity: warning}
           annotations:
-            summary: '{{ $value }} objects of {{ $labels.gvk }} are not Ready'
-            description: Their condition Ready says why.
+            summary: Resources of {{ $labels.gvk }} are not Ready
+            description: >-
+              Affected resources: {{ $value }}. The Ready condition of each resource gives the cause.
+            runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorresourcesnotready
         - alert: IchorPassesLate
           expr: max by (controller) (ichor_pass_overdue_seconds) > 300
           for: 10m
           labels: {severity: warning}
           annotations:
-            summary: Passes of {{ $labels.controller }} begin {{ $value | humanizeDuration }} after they are due
+            summary: Reconciles of {{ $labels.controller }} are delayed by {{ $value | humanizeDuration }}
             description: >-
-              Whatever is under way goes first, but what has changed at the others is seen that much later. Either the provider has too little CPU,
-              or the management API answers slowly or with 429 (both are on the dashboard), or there are more machines than one replica can take.
+              Work in progress has priority, but other changes are detected late. Check the dashboard for CPU use and throttled requests
+              (HTTP 429). If both are normal, shard the clusters across more replicas.
+            runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorpasseslate
         - alert: IchorMachinesNotWatched
           expr: |
             sum(ichor_observed_machines{by="poll"}) > 10
@@ -139,12 +160,16 @@ spec:
           annotations:
             summary: '{{ $value }} machines cannot be watched'
             description: >-
-              They are polled: a change there is seen a poll later, and each costs more than one that is watched. Their watches end within a minute:
-              see whether something on the way to them ends long calls, such as a proxy.
+              Their watches end within a minute, so the provider polls them. Polling detects changes later and uses more CPU. Check for
+              a proxy or firewall that closes long-lived connections.
+            runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichormachinesnotwatched
         - alert: IchorProviderAbsent
           expr: absent(crossplane_managed_resource_exists{gvk=~"ichor.maesh.dev/.*"})
           for: 15m
           labels: {severity: warning}
           annotations:
-            summary: provider-ichor reports nothing
-            description: Without it no deletion of a machine is admitted, and nothing that waits goes on.
+            summary: provider-ichor exports no metrics
+            description: >-
+              If the provider is down, nothing is reconciled and deletions are refused. Check the provider pods and the scrape
+              configuration.
+            runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorproviderabsent

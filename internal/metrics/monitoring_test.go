@@ -52,6 +52,45 @@ func TestPrometheusRuleHasAllAlerts(t *testing.T) {
 	}
 }
 
+// TestAlertsHaveRunbooks checks that each alert links to a section of the manual that exists.
+func TestAlertsHaveRunbooks(t *testing.T) {
+	const page = "docs/troubleshooting.md"
+	manual, err := os.ReadFile(filepath.Join("..", "..", page))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var file struct {
+		Groups []struct {
+			Rules []struct {
+				Alert       string
+				Annotations map[string]string
+			}
+		}
+	}
+	if err := yaml.Unmarshal([]byte(readMonitoring(t, "alerts.yaml")), &file); err != nil {
+		t.Fatal(err)
+	}
+	var alerts, sections []string
+	for _, group := range file.Groups {
+		for _, rule := range group.Rules {
+			alerts = append(alerts, rule.Alert)
+			want := "https://github.com/maesh/provider-ichor/blob/main/" + page + "#" + strings.ToLower(rule.Alert)
+			if got := rule.Annotations["runbook_url"]; got != want {
+				t.Errorf("%s: runbook_url = %q, want %q", rule.Alert, got, want)
+			}
+		}
+	}
+	if len(alerts) == 0 {
+		t.Fatal("alerts.yaml has no alerts")
+	}
+	for _, heading := range regexp.MustCompile(`(?m)^#+ (Ichor\w+)$`).FindAllStringSubmatch(string(manual), -1) {
+		sections = append(sections, heading[1])
+	}
+	if diff := cmp.Diff(alerts, sections); diff != "" {
+		t.Errorf("%s needs one section per alert, in the same order: -alerts, +sections:\n%s", page, diff)
+	}
+}
+
 // TestPodMonitorHonorsLabels checks that Prometheus does not replace the namespace of a cluster with the namespace of the provider pod.
 func TestPodMonitorHonorsLabels(t *testing.T) {
 	var monitor struct {
