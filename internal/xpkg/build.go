@@ -53,7 +53,7 @@ func appendImage(index v1.ImageIndex, image v1.Image, arch string) v1.ImageIndex
 	return mutate.AppendManifests(index, mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{Platform: platform}})
 }
 
-// image builds the image for one architecture: the runtime with the binaries from the directory built, then the package and examples layers.
+// image builds the image for one architecture: the runtime with the compiled binaries, then the package and examples layers.
 func (o Options) image(ctx context.Context, p Package, arch, built string) (v1.Image, error) {
 	base, err := o.runtimeImage(p, arch, built)
 	if err != nil {

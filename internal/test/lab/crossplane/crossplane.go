@@ -109,11 +109,11 @@ func Start(ctx context.Context, o Options) (_ *Crossplane, err error) {
 func newClient(config *rest.Config) (client.Client, error) {
 	scheme := runtime.NewScheme()
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), pkgv1.AddToScheme(scheme), pkgv1beta1.AddToScheme(scheme)); err != nil {
-		return nil, fmt.Errorf("cannot make a scheme: %w", err)
+		return nil, fmt.Errorf("cannot build the scheme: %w", err)
 	}
 	kube, err := client.New(config, client.Options{Scheme: scheme})
 	if err != nil {
-		return nil, fmt.Errorf("cannot make a client: %w", err)
+		return nil, fmt.Errorf("cannot create a client: %w", err)
 	}
 	return kube, nil
 }
@@ -201,7 +201,7 @@ func (c *Crossplane) startCore(ctx context.Context, binary, source string) error
 	c.metrics = ports[1]
 	cache := filepath.Join(c.o.Dir, "xpkg-cache")
 	if err := os.MkdirAll(cache, 0o700); err != nil { // Without it, core says that packages cannot be parsed.
-		return fmt.Errorf("cannot make a cache for packages: %w", err)
+		return fmt.Errorf("cannot create the package cache: %w", err)
 	}
 	c.command = labkube.Command{
 		Name: "crossplane", Path: binary, Log: filepath.Join(c.o.Dir, "crossplane.log"), Grace: 10 * time.Second,
@@ -244,7 +244,7 @@ func (c *Crossplane) prepareNamespace(ctx context.Context) error {
 		loopbackService(webhookService, "localhost"),
 	} {
 		if err := c.kube.Create(ctx, o); err != nil && !kerrors.IsAlreadyExists(err) {
-			return fmt.Errorf("cannot make what Crossplane needs: %w", err)
+			return fmt.Errorf("cannot create the prerequisites of Crossplane: %w", err)
 		}
 	}
 	return nil
@@ -308,7 +308,7 @@ func (c *Crossplane) dump(ctx context.Context, name, dir string) error {
 
 func writeFiles(dir string, contents map[string][]byte) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("cannot make a place for certificates: %w", err)
+		return fmt.Errorf("cannot create the certificate directory: %w", err)
 	}
 	for name, content := range contents {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {

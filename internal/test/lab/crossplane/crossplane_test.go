@@ -56,11 +56,11 @@ func TestProviderWorksAsInstalled(t *testing.T) {
 	install(t, c, "activation.yaml")
 
 	var cluster *unstructured.Unstructured
-	within(t, c, "a cluster can be declared", func(ctx context.Context) error {
+	within(t, c, "a TalosCluster can be created", func(ctx context.Context) error {
 		cluster = object(t, "../../../../examples/cluster/cluster.yaml")
 		return c.kube.Create(ctx, cluster)
 	})
-	within(t, c, "the provider has looked at the cluster", func(ctx context.Context) error {
+	within(t, c, "the provider has reconciled the cluster", func(ctx context.Context) error {
 		if err := c.kube.Get(ctx, client.ObjectKeyFromObject(cluster), cluster); err != nil {
 			return err
 		}
@@ -108,15 +108,15 @@ func checkPod(t *testing.T, c *Crossplane, cluster *unstructured.Unstructured) {
 	}
 }
 
-// TestConfigurationBringsTheRest installs one package, and wants all three: healthy, and able to compose together.
-func TestConfigurationBringsTheRest(t *testing.T) {
+// TestConfigurationInstallsItsDependencies installs one package, and wants all three: healthy, and able to compose together.
+func TestConfigurationInstallsItsDependencies(t *testing.T) {
 	c := start(t)
 	for _, p := range xpkg.All() {
 		publish(t, c, p)
 	}
 	install(t, c, "configuration.yaml")
 	within(t, c, "three packages are healthy", func(ctx context.Context) error { return healthy(ctx, c, 3) })
-	within(t, c, "a topology can be declared", func(ctx context.Context) error { return c.kube.Create(ctx, nowhere(t)) })
+	within(t, c, "a topology can be created", func(ctx context.Context) error { return c.kube.Create(ctx, nowhere(t)) })
 	within(t, c, "the topology is composed", func(ctx context.Context) error {
 		cluster := object(t, "../../../../examples/cluster/cluster.yaml")
 		return c.kube.Get(ctx, client.ObjectKeyFromObject(nowhere(t)), cluster)
@@ -246,7 +246,7 @@ func within(t *testing.T, c *Crossplane, what string, check func(context.Context
 		select {
 		case <-ticker.C:
 		case <-deadline.C:
-			t.Fatalf("waited too long until %s: %v", what, errors.Join(err, c.Err()))
+			t.Fatalf("timed out waiting until %s: %v", what, errors.Join(err, c.Err()))
 		}
 	}
 }

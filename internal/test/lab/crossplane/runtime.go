@@ -24,7 +24,7 @@ const (
 )
 
 // ErrNotRunning is that of a package for which nothing runs just now.
-var ErrNotRunning = errors.New("nothing runs for it")
+var ErrNotRunning = errors.New("no process is running")
 
 // A packageRuntime runs the active revisions of providers and functions, as Crossplane's own package runtime and a kubelet do.
 type packageRuntime struct {
@@ -138,7 +138,7 @@ func (r *packageRuntime) revisions(ctx context.Context) ([]pkgv1.PackageRevision
 	var all []pkgv1.PackageRevisionWithRuntime
 	for _, list := range []pkgv1.PackageRevisionList{&pkgv1.ProviderRevisionList{}, &pkgv1.FunctionRevisionList{}} {
 		if err := r.kube.List(ctx, list); err != nil {
-			return nil, fmt.Errorf("cannot list the revisions of packages: %w", err)
+			return nil, fmt.Errorf("cannot list package revisions: %w", err)
 		}
 		for _, rev := range list.GetRevisions() {
 			if rev, ok := rev.(pkgv1.PackageRevisionWithRuntime); ok {

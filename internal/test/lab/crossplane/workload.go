@@ -63,7 +63,7 @@ func (w *workload) endpoint() netip.AddrPort { return netip.AddrPortFrom(w.addre
 func (r *packageRuntime) prepare(ctx context.Context, rev pkgv1.PackageRevisionWithRuntime) (*workload, error) {
 	ref, err := name.ParseReference(rev.GetSource())
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the address of a package: %w", err)
+		return nil, fmt.Errorf("cannot parse the package reference: %w", err)
 	}
 	w := &workload{
 		revision: rev.GetName(), pkg: rev.GetLabels()[pkgv1.LabelParentPackage], repository: path.Base(ref.Context().RepositoryStr()),
@@ -147,7 +147,7 @@ func (r *packageRuntime) configure(ctx context.Context, rev pkgv1.PackageRevisio
 func (r *packageRuntime) certify(ctx context.Context, w *workload, dir string) error {
 	root := &corev1.Secret{}
 	if err := r.kube.Get(ctx, client.ObjectKey{Namespace: Namespace, Name: caSecret}, root); err != nil {
-		return fmt.Errorf("cannot get Crossplane's authority: %w", err)
+		return fmt.Errorf("cannot get Crossplane's CA: %w", err)
 	}
 	ca := labkube.KeyPair{Cert: root.Data[corev1.TLSCertKey], Key: root.Data[corev1.TLSPrivateKeyKey]}
 	service := w.pkg + "." + Namespace
@@ -216,14 +216,14 @@ func (w *workload) ensureProcess() error {
 func (w *workload) serves(ctx context.Context) error {
 	select {
 	case <-w.process.Died():
-		return errors.New("the program has ended and is started again")
+		return errors.New("the process exited and is restarting")
 	default:
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", w.endpoint().String())
 	if err != nil {
-		return errors.New("nothing answers at " + w.endpoint().String() + " yet")
+		return errors.New(w.endpoint().String() + " does not accept connections yet")
 	}
 	return c.Close()
 }

@@ -34,14 +34,14 @@ func (e *E2E) claimed(ctx context.Context) (err error) {
 	if err := e.write(ctx, e.claim); err != nil {
 		return err
 	}
-	if err := e.await(ctx, "the claim is Ready, and its Secret opens the cluster", e.serves); err != nil {
+	if err := e.await(ctx, "the claim is Ready, and the kubeconfig in its Secret works", e.serves); err != nil {
 		return err
 	}
-	e.sayf("        it serves after %s\n", time.Since(begun).Round(time.Second))
+	e.sayf("        the Kubernetes API responds after %s\n", time.Since(begun).Round(time.Second))
 	if err := e.await(ctx, "all of its machines are ready and up to date", e.claimReady); err != nil {
 		return err
 	}
-	e.sayf("        it is whole after %s\n", time.Since(begun).Round(time.Second))
+	e.sayf("        all machines are ready after %s\n", time.Since(begun).Round(time.Second))
 	if err := e.voters(ctx, 3); err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func (e *E2E) claimed(ctx context.Context) (err error) {
 		return err
 	}
 	if n := probe.Count(sent, probe.CallBootstrap); n != 1 {
-		return fmt.Errorf("the call Bootstrap was sent %d times", n)
+		return fmt.Errorf("Bootstrap was called %d times", n)
 	}
 	return nil
 }
@@ -187,7 +187,7 @@ func (e *E2E) versions(ctx context.Context) (map[string]string, error) {
 		out["TalosMachine "+machines[i].GetName()] = machines[i].GetResourceVersion()
 	}
 	if len(machines) == 0 {
-		return nil, errors.New("there are no machines")
+		return nil, errors.New("no TalosMachines exist")
 	}
 	return out, nil
 }

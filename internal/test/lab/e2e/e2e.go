@@ -1,6 +1,6 @@
-// Package e2e goes the way of a user on a lab with real Crossplane: packages from a registry, one claim, edits of it, its
-// delete. It checks each promise from outside of the product, at the machines and in both Kubernetes APIs. It must never
-// touch a managed resource itself: everything is asked for through the topology.
+// Package e2e tests a release with real Crossplane. It installs the packages from a registry, then creates, edits and deletes a claim.
+// It verifies each result on the machines and in both Kubernetes APIs. It must never change a managed resource directly: all changes
+// are made to the topology.
 package e2e
 
 import (

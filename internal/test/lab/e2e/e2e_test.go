@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -8,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-func TestWants(t *testing.T) {
+func TestWantsChecksStatusAndWords(t *testing.T) {
 	u := &unstructured.Unstructured{
 		Object: map[string]any{"kind": "Claim", "metadata": map[string]any{"name": "three"}, "status": map[string]any{
 			"conditions": []any{map[string]any{"type": "Ready", "status": "False", "reason": "Creating", "message": "cp-1 boots"}},
@@ -22,12 +23,33 @@ func TestWants(t *testing.T) {
 	}{
 		"Holds":       {kind: "Ready", status: corev1.ConditionFalse, words: []string{"Creating", "cp-1"}},
 		"OtherStatus": {kind: "Ready", status: corev1.ConditionTrue, want: "is False (Creating: cp-1 boots), want True"},
-		"OtherWords":  {kind: "Ready", status: corev1.ConditionFalse, words: []string{"cp-2"}, want: `does not say "cp-2"`},
-		"NotThere":    {kind: "Synced", status: corev1.ConditionTrue, want: "is Unknown"},
+		"OtherWords":  {kind: "Ready", status: corev1.ConditionFalse, words: []string{"cp-2"}, want: `"cp-2"`},
+		"Missing":     {kind: "Synced", status: corev1.ConditionTrue, want: "is Unknown"},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) { complains(t, wants(u, tc.kind, tc.status, tc.words...), tc.want) })
 	}
+}
+
+// TestManualInstallsOnlyReleaseFiles guards the commands that the end-to-end test runs outside the checkout.
+func TestManualInstallsOnlyReleaseFiles(t *testing.T) {
+	manual, err := os.ReadFile("../../../../docs/install.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	commands, err := parseInstallCommands(string(manual))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, args := range commands {
+		for i, arg := range args {
+			if arg == "-f" && !strings.HasPrefix(args[i+1], "dist/") {
+				t.Errorf("kubectl %s: %s is not a release file", args[0], args[i+1])
+			}
+		}
+	}
+	_, err = parseInstallCommands("# Install\n\n## Renamed\n\nkubectl get pkg\n")
+	complains(t, err, "no kubectl commands")
 }
 
 // complains wants an error with these words, or none if there are no words.

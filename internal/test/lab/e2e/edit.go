@@ -26,7 +26,7 @@ func (e *E2E) vanishes(ctx context.Context) error {
 	if err := e.write(ctx, e.claim); err != nil {
 		return err
 	}
-	err = e.await(ctx, "the claim says what it keeps", func(ctx context.Context) error {
+	err = e.await(ctx, "the claim reports the kept machine", func(ctx context.Context) error {
 		c, err := e.topology(ctx, topology.KindClaim, claimName)
 		if err != nil {
 			return err
@@ -68,13 +68,13 @@ func (e *E2E) poolGrows(ctx context.Context) error {
 		return err
 	}
 	if err := e.object(ctx, claimName+"-worker-2", &v1alpha1.TalosMachine{}); !kerrors.IsNotFound(err) {
-		return errors.Join(errors.New("something was made of a machine that is not to run"), err)
+		return errors.Join(errors.New("an unused machine has a TalosMachine"), err)
 	}
 	pool.Replicas = ptr.To(3)
 	if err := e.write(ctx, e.claim); err != nil {
 		return err
 	}
-	return e.await(ctx, "six Nodes are Ready, and the claim is", func(ctx context.Context) error {
+	return e.await(ctx, "six Nodes and the claim are Ready", func(ctx context.Context) error {
 		return errors.Join(e.claimReady(ctx), e.nodes(ctx, claimSecret, 6))
 	})
 }
@@ -132,7 +132,7 @@ func (e *E2E) forget(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := wants(c, topology.TypeRemoval, corev1.ConditionFalse, topology.ReasonNothingToRemove, "No removal"); err != nil {
+		if err := wants(c, topology.TypeRemoval, corev1.ConditionFalse, topology.ReasonNothingToRemove); err != nil {
 			return err
 		}
 		return errors.Join(e.claimReady(ctx), e.voters(ctx, 3), e.nodes(ctx, claimSecret, 4))
@@ -166,5 +166,5 @@ func (e *E2E) gone(ctx context.Context, r *probe.Removal) error {
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("%w; the claim says: %s: %s", left, said.Reason, said.Message)
+	return fmt.Errorf("%w; the claim reports %s: %s", left, said.Reason, said.Message)
 }

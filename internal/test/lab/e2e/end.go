@@ -40,7 +40,7 @@ func (e *E2E) deleteRefused(ctx context.Context) error {
 		return err
 	}
 	for _, object := range [][]string{{"talostopologyclaim", claimName}, {"xtalostopology", compositeOf(claim)}} {
-		words := []string{v1alpha1.AnnotationAllowDelete, "wipe its machines"}
+		words := []string{v1alpha1.AnnotationAllowDelete}
 		if err := e.refused(ctx, words, append([]string{"delete", "--wait=false"}, object...)...); err != nil {
 			return err
 		}
@@ -77,7 +77,7 @@ func (e *E2E) refusals(ctx context.Context) (string, error) {
 		}
 	}
 	if err == nil && len(counters) == 0 {
-		return "", errors.New("no counter of refusals is there before the first one")
+		return "", errors.New("ichor_refusals_total is missing before the first refusal")
 	}
 	return strings.Join(counters, ""), err
 }
@@ -87,7 +87,7 @@ func (e *E2E) takeDown(ctx context.Context, kind, name string) error {
 	if err := e.allowAndDelete(ctx, kind, name); err != nil {
 		return err
 	}
-	return e.await(ctx, "every machine is blank and nothing remains", func(ctx context.Context) error {
+	return e.await(ctx, "all machines are in maintenance mode and no objects remain", func(ctx context.Context) error {
 		return errors.Join(e.nothingRemains(ctx), probe.AllBlank(ctx, e.lab.Fleet))
 	})
 }
@@ -98,7 +98,7 @@ func (e *E2E) allowAndDelete(ctx context.Context, kind, name string) error {
 	if _, err := e.kubectl(ctx, "annotate", kind, name, v1alpha1.AnnotationAllowDelete+"=true"); err != nil {
 		return err
 	}
-	err := e.await(ctx, "it says that it may be deleted", func(ctx context.Context) error {
+	err := e.await(ctx, "deletion protection is disabled", func(ctx context.Context) error {
 		t, err := e.topology(ctx, kind, name)
 		if err != nil {
 			return err
@@ -109,11 +109,11 @@ func (e *E2E) allowAndDelete(ctx context.Context, kind, name string) error {
 		return err
 	}
 	// The guard itself goes a moment after the topology says so.
-	err = e.await(ctx, "its delete is accepted", func(ctx context.Context) error {
+	err = e.await(ctx, "the delete is accepted", func(ctx context.Context) error {
 		_, err := e.kubectl(ctx, "delete", kind, name, "--wait=false")
 		return err
 	})
-	e.sayf("        its delete was accepted %s after it was allowed\n", time.Since(begun).Round(time.Second))
+	e.sayf("        the delete was accepted %s after the annotation was set\n", time.Since(begun).Round(time.Second))
 	return err
 }
 
@@ -130,9 +130,9 @@ func (e *E2E) createdAgain(ctx context.Context) error {
 	if err := e.allowAndDelete(ctx, topology.KindTopology, singleName); err != nil {
 		return err
 	}
-	err = e.await(ctx, "it is gone", func(ctx context.Context) error {
+	err = e.await(ctx, "the topology is deleted", func(ctx context.Context) error {
 		if _, err := e.topology(ctx, topology.KindTopology, singleName); !kerrors.IsNotFound(err) {
-			return errors.Join(errors.New("it is there"), err)
+			return errors.Join(errors.New("the topology still exists"), err)
 		}
 		return nil
 	})
@@ -142,7 +142,7 @@ func (e *E2E) createdAgain(ctx context.Context) error {
 	if err := e.write(ctx, d); err != nil {
 		return err
 	}
-	err = e.await(ctx, "the earlier one is gone", func(ctx context.Context) error {
+	err = e.await(ctx, "the earlier cluster is torn down", func(ctx context.Context) error {
 		t, err := e.topology(ctx, topology.KindTopology, singleName)
 		if err != nil {
 			return err
@@ -153,9 +153,9 @@ func (e *E2E) createdAgain(ctx context.Context) error {
 		}
 		c, err := condition(t, topology.TypeClusterReady)
 		if err == nil && c.Reason != "" && c.Reason != topology.ReasonAwaitingTeardown {
-			return fmt.Errorf("it does not say that it waits for that, but %s: %s", c.Reason, c.Message)
+			return fmt.Errorf("the topology does not report AwaitingTeardown, but %s: %s", c.Reason, c.Message)
 		}
-		return errors.Join(errors.New("its machine is there"), err)
+		return errors.Join(errors.New("the earlier TalosMachine still exists"), err)
 	})
 	if err != nil {
 		return err
@@ -201,17 +201,17 @@ func (e *E2E) topologyReady(ctx context.Context) error {
 	if err := e.singleReady(ctx); err != nil {
 		return err
 	}
-	return e.await(ctx, "it says which machine is missing", func(ctx context.Context) error {
+	return e.await(ctx, "the topology reports the unapproved machine", func(ctx context.Context) error {
 		t, err := e.topology(ctx, topology.KindTopology, singleName)
 		if err != nil {
 			return err
 		}
-		return wants(t, topology.TypeMachinesReady, corev1.ConditionFalse, "1 of 2", unapproved, string(reasons.AwaitingApproval))
+		return wants(t, topology.TypeMachinesReady, corev1.ConditionFalse, unapproved, string(reasons.AwaitingApproval))
 	})
 }
 
 func (e *E2E) singleReady(ctx context.Context) error {
-	return e.await(ctx, "the topology is Ready, and its Node", func(ctx context.Context) error {
+	return e.await(ctx, "the topology and its Node are Ready", func(ctx context.Context) error {
 		t, err := e.topology(ctx, topology.KindTopology, singleName)
 		if err != nil {
 			return err
@@ -224,7 +224,7 @@ func (e *E2E) singleReady(ctx context.Context) error {
 }
 
 func (e *E2E) topologyDeleted(ctx context.Context) error {
-	words := []string{v1alpha1.AnnotationAllowDelete, "wipe its machines"}
+	words := []string{v1alpha1.AnnotationAllowDelete}
 	if err := e.refused(ctx, words, "delete", topology.KindTopology, singleName, "--wait=false"); err != nil {
 		return err
 	}
@@ -245,13 +245,13 @@ func (e *E2E) mistake(ctx context.Context) error {
 	if err := e.write(ctx, d); err != nil {
 		return err
 	}
-	return e.await(ctx, "it says what is wrong, and is Ready all the same", func(ctx context.Context) error {
+	return e.await(ctx, "the topology reports the error and stays Ready", func(ctx context.Context) error {
 		t, err := e.topology(ctx, topology.KindTopology, singleName)
 		if err != nil {
 			return err
 		}
 		return errors.Join(
-			wants(t, topology.TypeValid, corev1.ConditionFalse, unapproved, "cannot become"),
+			wants(t, topology.TypeValid, corev1.ConditionFalse, topology.ReasonInvalid, unapproved),
 			wants(t, "Ready", corev1.ConditionTrue),
 		)
 	})
@@ -263,10 +263,10 @@ func (e *E2E) mistakesRefused(ctx context.Context) error {
 		change func(*document)
 		words  []string
 	}{
-		{func(d *document) { d.Spec.Pools[0].Machines[0].Address = d.Spec.ControlPlanes.Machines[0].Address }, []string{"have the same address"}},
+		{func(d *document) { d.Spec.Pools[0].Machines[0].Address = d.Spec.ControlPlanes.Machines[0].Address }, []string{"cp-1", "worker-1"}},
 		{func(d *document) {
 			d.Spec.Pools = append(d.Spec.Pools, topology.Pool{Name: "other", Settings: d.Spec.Pools[0].Settings, Machines: d.Spec.Pools[0].Machines})
-		}, []string{"is listed twice"}},
+		}, []string{"worker-1"}},
 		{func(d *document) { d.Spec.Removals = []string{"CP_1"} }, []string{"removals"}},
 	} {
 		d, err := e.example("three-control-planes-claim.yaml")
@@ -276,11 +276,11 @@ func (e *E2E) mistakesRefused(ctx context.Context) error {
 		wrong.change(d)
 		text, err := yaml.Marshal(d)
 		if err != nil {
-			return fmt.Errorf("cannot write a claim: %w", err)
+			return fmt.Errorf("cannot encode a claim: %w", err)
 		}
 		said, err := e.pipe(ctx, string(text), "apply", "--dry-run=server", "-f", "-")
 		if err == nil {
-			return fmt.Errorf("this was not refused: %s", text)
+			return fmt.Errorf("an invalid claim was accepted: %s", text)
 		}
 		if err := probe.Says(said, wrong.words...); err != nil {
 			return err

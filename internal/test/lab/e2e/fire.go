@@ -52,7 +52,7 @@ func (e *E2E) replacesUnderFire(ctx context.Context) error {
 func (e *E2E) goesOn(ctx context.Context, r *probe.Removal) error {
 	if err := e.await(
 		ctx,
-		r.Object.Name+" was told to leave etcd",
+		r.Object.Name+" received the call to leave etcd",
 		func(ctx context.Context) error { return e.sent(ctx, r, probe.CallLeave) },
 	); err != nil {
 		return err
@@ -139,7 +139,7 @@ func (e *E2E) upgrade(ctx context.Context) error {
 
 // next is the address of the version that is upgraded to.
 func (e *E2E) next() string {
-	return e.crossplane.Registry.Address + "/" + organisation + "/" + providerPackage + ":" + nextVersion
+	return e.registry() + "/" + providerPackage + ":" + nextVersion
 }
 
 // upgraded wants the new version to be what is installed and healthy, and to be what runs.

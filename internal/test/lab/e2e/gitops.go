@@ -128,13 +128,13 @@ func (e *E2E) commits(ctx context.Context, files map[string]string, status corev
 		return err
 	}
 	e.sayf("      commit %s\n", revision)
-	return e.await(ctx, "Flux says what becomes of it", func(ctx context.Context) error {
+	return e.await(ctx, "Flux reports the result of the commit", func(ctx context.Context) error {
 		k, err := e.kustomization(ctx)
 		if err != nil {
 			return err
 		}
 		if tried, _, _ := unstructured.NestedString(k.Object, "status", "lastAttemptedRevision"); tried != revision {
-			return fmt.Errorf("it has tried %q last", tried)
+			return fmt.Errorf("the last attempted revision is %q", tried)
 		}
 		return wants(k, "Ready", status, words...)
 	})
@@ -148,7 +148,7 @@ func (e *E2E) released(ctx context.Context) error {
 	err := e.await(ctx, "the Kustomization is gone", func(ctx context.Context) error {
 		_, err := e.kustomization(ctx)
 		if err == nil {
-			return errors.New("it is there")
+			return errors.New("the Kustomization still exists")
 		}
 		if kerrors.IsNotFound(err) {
 			return nil

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -20,21 +19,15 @@ import (
 
 // The names of the Crossplane packages.
 const (
-	providerPackage      = "provider-ichor"
-	functionPackage      = "function-ichor-topology"
-	configurationPackage = "configuration-ichor"
+	providerPackage = "provider-ichor"
+	functionPackage = "function-ichor-topology"
 )
 
 const (
-	// publishGrace is how long an interrupted xpkg command may take to exit.
-	publishGrace = 15 * time.Second
-
-	// organisation of the packages in the lab's registry, as in the examples.
-	organisation = "ichor"
+	// organization differs from that of the examples, so the installation fails unless the release renames the packages.
+	organization = "acme/platform"
 	// version is that of the examples, and nextVersion the one that the provider is upgraded to.
 	version, nextVersion = "v0.1.0", "v0.1.1"
-	// exampleRegistry is where the examples say that the packages are.
-	exampleRegistry = "registry.example.org"
 
 	// metricsPort is where provider and function tell their metrics.
 	metricsPort = ":8080"
@@ -63,21 +56,25 @@ func environment() map[string]func(netip.Addr) []string {
 	}
 }
 
-// install pushes all packages, and then does what the operator's guide says, to the letter, up to the first cluster.
+// install builds and pushes a release, and runs the install commands of the manual in the directory that contains the release.
 func (e *E2E) install(ctx context.Context) error {
-	if err := e.publish(ctx, version, providerPackage, functionPackage, configurationPackage); err != nil {
-		return err
+	manual, err := os.ReadFile(filepath.Join(e.lab.Root(), "docs", "install.md"))
+	if err != nil {
+		return fmt.Errorf("cannot read the manual: %w", err)
 	}
-	commands, err := e.guide()
+	commands, err := parseInstallCommands(string(manual))
 	if err != nil {
 		return err
 	}
+	if err := e.buildRelease(ctx); err != nil {
+		return err
+	}
 	for _, args := range commands {
-		if err := e.follow(ctx, args); err != nil {
+		if _, err := e.run(ctx, e.workDir(), "", e.lab.Kubectl, args...); err != nil {
 			return err
 		}
 	}
-	return e.await(ctx, "there is one package of each kind, and all are healthy", func(ctx context.Context) error {
+	return e.await(ctx, "one healthy package of each kind exists", func(ctx context.Context) error {
 		for _, kind := range []string{"Provider", "Function", "Configuration"} {
 			if _, err := e.installed(ctx, kind); err != nil {
 				return err
@@ -87,39 +84,21 @@ func (e *E2E) install(ctx context.Context) error {
 	})
 }
 
-// guide returns the commands of the section Install of the operator's guide, without the last one, which declares a cluster.
-func (e *E2E) guide() ([][]string, error) {
-	text, err := os.ReadFile(filepath.Join(e.lab.Root(), "examples", "README.md"))
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the operator's guide: %w", err)
-	}
-	_, section, _ := strings.Cut(string(text), "\n## Install\n")
-	section, _, _ = strings.Cut(section, "\n## ")
+// parseInstallCommands returns the arguments of each kubectl command in the install section of docs/install.md.
+func parseInstallCommands(manual string) ([][]string, error) {
+	const heading = "## Install the packages"
+	_, section, _ := strings.Cut(manual, "\n"+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n#")
 	var commands [][]string
 	for line := range strings.Lines(section) {
-		if command, ok := strings.CutPrefix(line, "    kubectl "); ok {
-			command, _, _ = strings.Cut(command, " #")
-			commands = append(commands, strings.Fields(command))
+		if args, ok := strings.CutPrefix(strings.TrimSpace(line), "kubectl "); ok {
+			commands = append(commands, strings.Fields(args))
 		}
 	}
-	if len(commands) < 2 || !strings.Contains(strings.Join(commands[len(commands)-1], " "), "examples/topology/") {
-		return nil, fmt.Errorf("the section Install of the operator's guide does not end with a cluster: %q", commands)
+	if len(commands) == 0 {
+		return nil, fmt.Errorf("docs/install.md has no kubectl commands under %q", heading)
 	}
-	return commands[:len(commands)-1], nil
-}
-
-// follow carries out one command of the guide. Packages come from the registry of the lab instead of the one that the examples name.
-func (e *E2E) follow(ctx context.Context, args []string) error {
-	if len(args) == 3 && args[0] == "apply" {
-		manifest, err := os.ReadFile(filepath.Join(e.lab.Root(), args[2]))
-		if err != nil {
-			return fmt.Errorf("cannot read what the guide applies: %w", err)
-		}
-		e.sayf("      %s\n", args[2])
-		return e.apply(ctx, strings.ReplaceAll(string(manifest), exampleRegistry, e.crossplane.Registry.Address))
-	}
-	_, err := e.kubectl(ctx, args...)
-	return err
+	return commands, nil
 }
 
 // publish builds the named packages for this machine and pushes them to the lab's registry. It runs the xpkg command instead of
@@ -132,17 +111,13 @@ func (e *E2E) publish(ctx context.Context, version string, names ...string) erro
 		return err
 	}
 	args := []string{
-		"push", "--root=" + e.lab.Root(), "--registry=" + e.crossplane.Registry.Address + "/" + organisation,
+		"push", "--root=" + e.lab.Root(), "--registry=" + e.registry(),
 		"--tag=" + version, "--arch=" + runtime.GOARCH,
 	}
 	for _, name := range names {
 		args = append(args, "--package="+name)
 	}
-	cmd := exec.CommandContext(ctx, paths[xpkg.Name], args...)
-	// On an interrupt, xpkg stops its compilers and removes its temporary files.
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-	cmd.WaitDelay = publishGrace
-	if output, err := cmd.CombinedOutput(); err != nil {
+	if output, err := newCommand(ctx, paths[xpkg.Name], args...).CombinedOutput(); err != nil {
 		return fmt.Errorf("cannot publish the packages: %w: %s", err, strings.TrimSpace(string(output)))
 	}
 	return nil
@@ -170,7 +145,7 @@ func (e *E2E) only(ctx context.Context, kind string) (*unstructured.Unstructured
 		return nil, err
 	}
 	if len(list.Items) != 1 {
-		return nil, fmt.Errorf("there are %d packages of kind %s, want 1", len(list.Items), kind)
+		return nil, fmt.Errorf("found %d packages of kind %s, want 1", len(list.Items), kind)
 	}
 	return &list.Items[0], nil
 }

@@ -34,7 +34,7 @@ func (e *E2E) scales(ctx context.Context) error {
 	if err := write(1); err != nil {
 		return err
 	}
-	err := e.await(ctx, "five Nodes are Ready, and the claim is", func(ctx context.Context) error {
+	err := e.await(ctx, "five Nodes and the claim are Ready", func(ctx context.Context) error {
 		return errors.Join(e.claimReady(ctx), e.nodes(ctx, claimSecret, 5))
 	})
 	if err != nil {

@@ -4,7 +4,10 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"strings"
+	"syscall"
+	"time"
 
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
@@ -21,17 +24,37 @@ func (e *E2E) apply(ctx context.Context, manifest string) error {
 }
 
 func (e *E2E) pipe(ctx context.Context, stdin string, args ...string) (string, error) {
-	e.sayf("      $ kubectl %s\n", strings.Join(args, " "))
-	cmd := exec.CommandContext(ctx, e.lab.Kubectl, append([]string{"--kubeconfig", e.lab.Kubeconfig}, args...)...)
-	cmd.Dir, cmd.Stdin = e.lab.Root(), strings.NewReader(stdin)
+	return e.run(ctx, e.lab.Root(), stdin, e.lab.Kubectl, args...)
+}
+
+// run runs a program in dir with the kubeconfig of the management cluster. It prints the command and its output, and returns the output.
+func (e *E2E) run(ctx context.Context, dir, stdin, program string, args ...string) (string, error) {
+	name := filepath.Base(program)
+	e.sayf("      $ %s %s\n", name, strings.Join(args, " "))
+	cmd := newCommand(ctx, program, args...)
+	cmd.Dir, cmd.Stdin = dir, strings.NewReader(stdin)
+	cmd.Env = append(cmd.Environ(), "KUBECONFIG="+e.lab.Kubeconfig)
 	text, err := cmd.CombinedOutput()
 	for line := range strings.Lines(string(text)) {
 		e.sayf("        %s\n", strings.TrimRight(line, "\n"))
 	}
 	if err != nil {
-		return string(text), fmt.Errorf("cannot kubectl %s: %w: %s", args[0], err, strings.TrimSpace(string(text)))
+		return string(text), fmt.Errorf("cannot run %s %s: %w: %s", name, args[0], err, strings.TrimSpace(string(text)))
 	}
 	return string(text), nil
+}
+
+// interruptGrace is how long an interrupted command may take to exit.
+const interruptGrace = 15 * time.Second
+
+// newCommand returns a command whose process group is interrupted when ctx ends. Builds can then stop their compilers and remove their
+// temporary files. make does not forward the signal to its children.
+func newCommand(ctx context.Context, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
+	cmd.WaitDelay = interruptGrace
+	return cmd
 }
 
 // refused runs kubectl and wants it to be refused with every one of these words.

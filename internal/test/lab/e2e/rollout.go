@@ -29,7 +29,7 @@ func (e *E2E) stopsAtTheFirst(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return wants(c, topology.TypeMachinesUpToDate, corev1.ConditionFalse, "did not work with what is declared")
+		return wants(c, topology.TypeMachinesUpToDate, corev1.ConditionFalse, topology.ReasonUpdateFailed)
 	})
 	if err != nil {
 		return err
@@ -41,7 +41,7 @@ func (e *E2E) stopsAtTheFirst(ctx context.Context) error {
 	if err := e.write(ctx, e.claim); err != nil {
 		return err
 	}
-	return e.await(ctx, "every machine runs what is declared", e.rolledOut)
+	return e.await(ctx, "every machine runs the desired configuration", e.rolledOut)
 }
 
 // A machine is sent a configuration twice: to try it, and to keep it. The next provider leads a minute after one that was killed, which is
@@ -66,14 +66,14 @@ func (e *E2E) goesOut(
 	if err := e.write(ctx, e.claim); err != nil {
 		return nil, err
 	}
-	err = e.await(ctx, "the first machine has its turn", func(ctx context.Context) error { return r.Sent(ctx, sent) })
+	err = e.await(ctx, "the first machine is being updated", func(ctx context.Context) error { return r.Sent(ctx, sent) })
 	if err != nil {
 		return nil, err
 	}
 	if err := e.kill(providerPackage); err != nil {
 		return nil, err
 	}
-	if err := e.await(ctx, "the change is done", end); err != nil {
+	if err := e.await(ctx, "the rollout ends", end); err != nil {
 		return nil, err
 	}
 	return r, r.Answered(e.out)

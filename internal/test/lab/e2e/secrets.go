@@ -26,7 +26,7 @@ func (e *E2E) noSecrets(ctx context.Context) error {
 	}
 	logs, err := filepath.Glob(filepath.Join(e.lab.Dir, "crossplane", "*.log"))
 	if err != nil || len(logs) < 4 { // Core, its RBAC manager, the provider and the function.
-		return fmt.Errorf("%d logs were found, want 4 or more: %w", len(logs), err)
+		return fmt.Errorf("found %d logs, want 4 or more: %w", len(logs), err)
 	}
 	if err := e.secrets.ScanLogs(logs...); err != nil {
 		return err
@@ -37,10 +37,10 @@ func (e *E2E) noSecrets(ctx context.Context) error {
 			return err
 		}
 		if secret := e.secrets.Find(text); secret != "" {
-			return fmt.Errorf("the metrics of %s have %s", name, secret)
+			return fmt.Errorf("the metrics of %s contain %s", name, secret)
 		}
 	}
-	e.sayf("        looked for %d texts in %d objects of %d kinds, %d logs and all metrics\n", len(e.secrets), objects, kinds, len(logs))
+	e.sayf("        searched for %d secrets in %d objects of %d kinds, %d logs and all metrics\n", len(e.secrets), objects, kinds, len(logs))
 	return nil
 }
 
@@ -57,18 +57,18 @@ func (e *E2E) metrics(ctx context.Context, name string) (string, error) {
 func scrape(ctx context.Context, who, address string) (string, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/metrics", nil)
 	if err != nil {
-		return "", fmt.Errorf("cannot ask %s for its metrics: %w", who, err)
+		return "", fmt.Errorf("cannot query the metrics of %s: %w", who, err)
 	}
 	answer, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return "", fmt.Errorf("cannot ask %s for its metrics: %w", who, err)
+		return "", fmt.Errorf("cannot query the metrics of %s: %w", who, err)
 	}
 	text, err := io.ReadAll(answer.Body)
 	if err := errors.Join(err, answer.Body.Close()); err != nil {
 		return "", fmt.Errorf("cannot read the metrics of %s: %w", who, err)
 	}
 	if answer.StatusCode != http.StatusOK || len(text) == 0 {
-		return "", fmt.Errorf("%s answers with status %d and %d bytes of metrics", who, answer.StatusCode, len(text))
+		return "", fmt.Errorf("%s returned status %d and %d bytes of metrics", who, answer.StatusCode, len(text))
 	}
 	return string(text), nil
 }

@@ -19,12 +19,12 @@ var sizes = []int{5, 9, 16}
 // times of the steps that the owner of a claim waits for, and what core counted until all machines were ready.
 type times struct {
 	serves, whole, edited, allowed, gone time.Duration
-	heard                                heard
+	counts                               breakerCounts
 }
 
 // timed makes a claim of each size, edits it and deletes it, and prints how long its owner waits for what.
 func (e *E2E) timed(ctx context.Context) error {
-	e.sayf("        %8s %10s %10s %10s %10s %10s %8s   breaker\n", "machines", "serves", "whole", "edit acted", "delete ok", "gone", "events")
+	e.sayf("        %8s %10s %10s %10s %10s %10s %8s   breaker\n", "machines", "API up", "ready", "edited", "delete ok", "deleted", "events")
 	for _, n := range sizes {
 		t, err := e.timesOf(ctx, n)
 		if err != nil {
@@ -39,8 +39,8 @@ func (e *E2E) timed(ctx context.Context) error {
 			s(t.edited),
 			s(t.allowed),
 			s(t.gone),
-			t.heard.events,
-			t.heard.breaker(),
+			t.counts.events,
+			t.counts.breaker(),
 		)
 	}
 	return nil
@@ -59,7 +59,7 @@ func (e *E2E) timesOf(ctx context.Context, n int) (t times, err error) {
 		*into = time.Since(begun)
 		return err
 	}
-	before, err := e.heard(ctx)
+	before, err := e.readBreakerCounts(ctx)
 	if err != nil {
 		return t, err
 	}
@@ -73,7 +73,7 @@ func (e *E2E) timesOf(ctx context.Context, n int) (t times, err error) {
 	); err != nil {
 		return t, err
 	}
-	if t.heard, err = e.heardSince(ctx, before); err != nil {
+	if t.counts, err = e.breakerCountsSince(ctx, before); err != nil {
 		return t, err
 	}
 	pool.Node = &v1alpha1.MachineNode{Labels: map[string]string{"example.org/edited": "true"}}
@@ -87,7 +87,7 @@ func (e *E2E) timesOf(ctx context.Context, n int) (t times, err error) {
 			return err
 		}
 		if m.Spec.ForProvider.Node.Labels["example.org/edited"] == "" {
-			return errors.New("its Node is to have the labels that it had")
+			return errors.New("the TalosMachine does not have the new Node label")
 		}
 		return nil
 	})
@@ -100,7 +100,7 @@ func (e *E2E) timesOf(ctx context.Context, n int) (t times, err error) {
 	if err != nil {
 		return t, err
 	}
-	return t, since(begun, &t.gone, "every machine is blank and nothing remains", func(ctx context.Context) error {
+	return t, since(begun, &t.gone, "all machines are in maintenance mode and no objects remain", func(ctx context.Context) error {
 		return errors.Join(e.nothingRemains(ctx), probe.AllBlank(ctx, e.lab.Fleet))
 	})
 }
@@ -122,7 +122,7 @@ func (e *E2E) composed(ctx context.Context) error {
 	for i := range many - len(d.Spec.ControlPlanes.Machines) {
 		pool.Machines = append(pool.Machines, topology.Machine{Name: fmt.Sprintf("worker-%d", i+1), Address: fmt.Sprintf("127.10.1.%d", i+1)})
 	}
-	before, err := e.heard(ctx)
+	before, err := e.readBreakerCounts(ctx)
 	if err != nil {
 		return err
 	}
@@ -130,10 +130,10 @@ func (e *E2E) composed(ctx context.Context) error {
 	if err := e.write(ctx, d); err != nil {
 		return err
 	}
-	err = e.await(ctx, fmt.Sprintf("there are %d TalosMachines", many), func(ctx context.Context) error {
+	err = e.await(ctx, fmt.Sprintf("%d TalosMachines exist", many), func(ctx context.Context) error {
 		machines, err := e.machines(ctx)
 		if err == nil && len(machines) != many {
-			return fmt.Errorf("there are %d", len(machines))
+			return fmt.Errorf("found %d", len(machines))
 		}
 		return err
 	})
@@ -144,16 +144,16 @@ func (e *E2E) composed(ctx context.Context) error {
 	if err := e.listensAgain(ctx); err != nil {
 		return err
 	}
-	h, err := e.heardSince(ctx, before)
+	h, err := e.breakerCountsSince(ctx, before)
 	if err != nil {
 		return err
 	}
-	e.sayf("        core counted %d events, and its breaker %s\n", h.events, h.breaker())
+	e.sayf("        Crossplane counted %d events, and its circuit breaker %s\n", h.events, h.breaker())
 	begun = time.Now()
 	if err := e.takeDown(ctx, topology.KindClaim, claimName); err != nil {
 		return err
 	}
-	e.sayf("        nothing remains %s after it was allowed to be deleted\n", time.Since(begun).Round(time.Second))
+	e.sayf("        all objects were deleted %s after the annotation was set\n", time.Since(begun).Round(time.Second))
 	return nil
 }
 
@@ -164,19 +164,19 @@ const patienceWithCore = 6*time.Minute + 30*time.Second
 func (e *E2E) listensAgain(ctx context.Context) error {
 	err := e.await(
 		ctx,
-		"core says that it leaves out events",
+		"the circuit breaker opens",
 		func(ctx context.Context) error { return e.responsive(ctx, corev1.ConditionFalse) },
 	)
 	if err != nil {
 		return err
 	}
 	begun := time.Now()
-	err = e.lab.Await(ctx, "core says that it listens again", patienceWithCore, func(ctx context.Context) error {
+	err = e.lab.Await(ctx, "the circuit breaker closes", patienceWithCore, func(ctx context.Context) error {
 		return e.responsive(ctx, corev1.ConditionTrue)
 	})
 	if err != nil {
 		return errors.Join(err, e.crossplane.Err())
 	}
-	e.sayf("        core left out events, and says %s later that it listens again\n", time.Since(begun).Round(time.Second))
+	e.sayf("        the circuit breaker opened, and closed after %s\n", time.Since(begun).Round(time.Second))
 	return nil
 }

@@ -27,46 +27,32 @@ func (e *E2E) story() []step {
 	}
 	return []step{
 		{Check: probe.Check{
-			Says: "the commands of the operator's guide install provider, function and configuration, and all three are healthy", Hold: e.install,
+			Says: "the commands in the manual install a release, and all three packages are healthy", Hold: e.install,
 		}, main: true, measures: true},
-		road("one claim becomes a cluster, and the claim is Ready", e.claimed),
-		road("the Secret that the claim names opens it, and every Node is Ready", e.nodesReady),
-		check("at rest nothing writes to a managed resource during five polls", e.atRest),
-		check("no secret of the cluster is in any other object, and none in a log or a metric", e.noSecrets),
-		check("a machine that vanishes from its list is kept, nothing is sent to it, and the claim says so", e.vanishes),
-		check("a pool is scaled up by a number: nothing is made of a machine that is listed and not to run", e.poolGrows),
-		check("a change of the claim reaches one of six machines after the other, each when the one before serves; the Kubernetes API "+
-			"answers all the while, and the provider is killed", e.goesOutOneByOne),
-		check("one that cuts a machine off reaches one, which goes back by itself although the provider is killed; the claim says so until "+
-			"the change is taken back", e.stopsAtTheFirst),
-		check("a pool is scaled down by a number: the youngest machines are drained and wiped", e.poolShrinks),
-		check("a pool that takes machines from an inventory is scaled up and down by one number", e.scales),
-		road("one edit of the claim replaces a control plane: the new one joins, then the old one leaves etcd and is wiped", e.replaces),
-		check(
-			"another one is replaced while Crossplane, provider and function are killed at random, and the provider is upgraded in its midst",
-			e.replacesUnderFire,
-		),
-		check("values that could only fail later are refused when they are applied", e.mistakesRefused),
-		check("Flux prunes what a commit has lost: the delete is refused, Flux says by what, and nothing happens", e.pruned),
-		check("a commit upgrades Talos by a minor version, and the next one Kubernetes; one that skips a minor version is refused before "+
-			"anything moves, and Flux says which one is possible", e.followsCommits),
-		check("a delete of the claim without permission is refused with the way out, and nothing happens", e.deleteRefused),
-		road("with permission the claim's delete takes the cluster down: every machine is blank, and nothing remains", e.deleteAllowed),
-		check(
-			"a tenant who may declare and not approve gets nothing: not by a claim, a topology, or a machine with an address of his own",
-			e.tenantGetsNothing,
-		),
-		check(
-			"an administrator approves his topology, and it becomes a cluster: its Secret is there although one worker is not approved",
-			e.topologyReady,
-		),
-		check("deleted and created again at once under its name, it waits for the end of the earlier one, says so, and comes up", e.createdAgain),
-		check("it is guarded alike, and can be deleted with a mistake in it: its machine ends blank", e.topologyDeleted),
-		measure("with 5, 9 and 16 machines, this is how long the owner of a claim waits", e.timed),
-		measure(
-			"two hundred machines are declared in one claim and composed, core says in time that it listens again, and they are taken away",
-			e.composed,
-		),
+		road("a claim creates a cluster and becomes Ready", e.claimed),
+		road("the kubeconfig in the claim's Secret works, and every Node is Ready", e.nodesReady),
+		road("ichorctl from the release reports its version and the cluster status", e.checkReleasedCLI),
+		check("no managed resource of an idle cluster is written during five poll intervals", e.atRest),
+		check("no cluster secret appears in another object, a log or a metric", e.noSecrets),
+		check("a machine that is deleted from its list is kept unchanged, and the claim reports it", e.vanishes),
+		check("raising replicas scales a pool up, and unused machines get no TalosMachine", e.poolGrows),
+		check("a change rolls out to six machines one at a time despite a provider crash, and the Kubernetes API stays up", e.goesOutOneByOne),
+		check("a change that disconnects the first machine is reverted despite a provider crash, and the claim reports it", e.stopsAtTheFirst),
+		check("lowering replicas drains and wipes the most recently added machines", e.poolShrinks),
+		check("replicas scales a pool that uses an inventory up and down", e.scales),
+		road("one edit replaces a control plane node: the new node joins, then the old node leaves etcd and is wiped", e.replaces),
+		check("a replacement completes during a provider upgrade and random crashes of Crossplane and the packages", e.replacesUnderFire),
+		check("admission refuses invalid claims", e.mistakesRefused),
+		check("a Flux prune of the claim is refused, Flux reports the cause, and no machine changes", e.pruned),
+		check("commits upgrade Talos and Kubernetes; skipping a minor version is refused, and Flux reports the next version", e.followsCommits),
+		check("deleting the claim without the annotation is refused with the next step, and no machine changes", e.deleteRefused),
+		road("deleting the annotated claim tears down the cluster: all machines are in maintenance mode, and no objects remain", e.deleteAllowed),
+		check("a tenant without the approve permission cannot approve through a claim, a topology or a TalosMachine", e.tenantGetsNothing),
+		check("an approved topology creates a cluster and its Secret, although one worker is not approved", e.topologyReady),
+		check("a topology that is deleted and re-created immediately waits for the teardown, then becomes Ready", e.createdAgain),
+		check("a topology has the same deletion protection, and can be deleted while it is invalid", e.topologyDeleted),
+		measure("claim latencies are measured with 5, 9 and 16 machines", e.timed),
+		measure("a claim with 200 machines is composed and deleted, and Crossplane's circuit breaker closes in time", e.composed),
 	}
 }
 

@@ -97,13 +97,13 @@ func (e *E2E) awaitsApproval(ctx context.Context) (string, error) {
 		return "", err
 	}
 	composed := singleName + "-cp-1"
-	err = e.await(ctx, "the machine waits for its approval", func(ctx context.Context) error {
+	err = e.await(ctx, "the machine awaits approval", func(ctx context.Context) error {
 		m := &v1alpha1.TalosMachine{}
 		if err := e.object(ctx, composed, m); err != nil {
 			return err
 		}
 		if c := m.GetCondition("Ready"); c.Status != corev1.ConditionFalse || c.Reason != reasons.AwaitingApproval {
-			return fmt.Errorf("TalosMachine %q says %s: %s", composed, c.Reason, c.Message)
+			return fmt.Errorf("TalosMachine %q reports %s: %s", composed, c.Reason, c.Message)
 		}
 		return nil
 	})
@@ -114,7 +114,7 @@ func (e *E2E) awaitsApproval(ctx context.Context) (string, error) {
 func (e *E2E) tenantRefused(ctx context.Context, stdin string, args ...string) error {
 	text, err := e.pipe(ctx, stdin, slices.Concat(args, []string{"--namespace=" + namespace, "--as=" + tenant})...)
 	if err == nil {
-		return fmt.Errorf("the tenant was let through")
+		return fmt.Errorf("the tenant's request was accepted")
 	}
-	return probe.Says(text, string(reasons.MayNotApprove), "the verb approve on talosmachines."+v1alpha1.Group, tenant)
+	return probe.Says(text, string(reasons.MayNotApprove), "approve", "talosmachines."+v1alpha1.Group, tenant)
 }

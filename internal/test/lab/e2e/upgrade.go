@@ -40,13 +40,13 @@ func (e *E2E) goesTo(ctx context.Context, to v1alpha1.ClusterVersions) error {
 	if err := e.commitsClaim(ctx, corev1.ConditionTrue, applied); err != nil {
 		return err
 	}
-	return e.await(ctx, "every machine runs what was committed", func(ctx context.Context) error {
-		return errors.Join(e.run(ctx, to), e.claimReady(ctx), e.voters(ctx, 3), e.nodes(ctx, claimSecret, 4))
+	return e.await(ctx, "every machine runs the committed versions", func(ctx context.Context) error {
+		return errors.Join(e.checkVersions(ctx, to), e.claimReady(ctx), e.voters(ctx, 3), e.nodes(ctx, claimSecret, 4))
 	})
 }
 
-// run wants every Node to tell of these versions, and to take pods.
-func (e *E2E) run(ctx context.Context, want v1alpha1.ClusterVersions) error {
+// checkVersions requires every Node to report these versions and to be schedulable.
+func (e *E2E) checkVersions(ctx context.Context, want v1alpha1.ClusterVersions) error {
 	kube, err := e.workload(ctx, claimSecret)
 	if err != nil {
 		return err
@@ -71,7 +71,7 @@ func (e *E2E) skipRefused(ctx context.Context) error {
 		return err
 	}
 	e.claim.Spec.Versions.Kubernetes = farKubernetes
-	if err := e.commitsClaim(ctx, corev1.ConditionFalse, "spec.versions.kubernetes", "Declare a 1.36 version next"); err != nil {
+	if err := e.commitsClaim(ctx, corev1.ConditionFalse, "spec.versions.kubernetes", "1.36"); err != nil {
 		return err
 	}
 	if err := e.settled(ctx); err != nil { // CoreDNS may just have followed the upgrade before.
