@@ -11,8 +11,9 @@ func (c Config) requiredReadiness() facts.Readiness {
 	return c.Last.NodeBefore
 }
 
-// nextBaseline returns the state of the Node to record with a change. A change that follows a failed or unfinished one keeps the earlier
-// baseline if the Node is now worse. Otherwise a correction that leaves the Node broken would count as healthy and reach other machines.
+// nextBaseline returns the Node readiness to record with a change. A change that follows a failed or unfinished change keeps the earlier
+// baseline if the Node is now in a worse state. Otherwise a correction that leaves the Node broken would count as healthy and reach other
+// machines.
 func (h change) nextBaseline() facts.Readiness {
 	now, last := h.Machine.Readiness(), h.c.Last
 	if (last.Open() || last.Recovering) && last.NodeBefore != "" && !now.Meets(last.NodeBefore) {

@@ -1,5 +1,5 @@
-// Package configure says how a machine's configuration compares to the declared one, and which single step of a change comes next,
-// with a reboot or without. It must never know what a configuration is: others compare.
+// Package configure classifies a machine's configuration against the desired one and decides the next step of a change, with or without a
+// reboot. It must never parse a machine configuration: the caller supplies the result of the comparison.
 package configure
 
 import (
@@ -15,26 +15,26 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// Next returns the one thing to do now for a change of machine t's configuration, or to clean up after one. A change that
-// needs no reboot passes the same guards as one that does: it restarts what the machine serves with, and a mistake in it
-// takes the machine down. So the machine tries it first, and goes back by itself unless it is seen to work.
+// Next returns the next step to change the configuration of machine t, or to clean up after a change. A change without a reboot passes
+// the same guards as a change with a reboot, because it restarts services and a mistake can make the machine unavailable. The change is
+// therefore applied in try mode first, and Talos reverts it automatically unless the provider confirms that the machine is healthy.
 //
-//	without a reboot    turn, guard, try, works, confirm
-//	another API server  turn, guard, save, try, works, confirm
-//	another kubelet     turn, guard, drain, try, works, confirm
-//	with a reboot       turn, guard, save, stage, the steps of package reboot, works, confirm
-//	another Talos       turn, guard, save, install, the steps of package reboot, works, confirm
+//	without a reboot    rollout order, guard, try, health check, confirm
+//	API server upgrade  rollout order, guard, snapshot, try, health check, confirm
+//	kubelet upgrade     rollout order, guard, drain, try, health check, confirm
+//	with a reboot       rollout order, guard, snapshot, stage, the steps of package reboot, health check, confirm
+//	Talos upgrade       rollout order, guard, snapshot, install, the steps of package reboot, health check, confirm
 //
-// A worker that cannot be drained is given back after a while, and the next one has its turn.
+// If the drain of a worker times out, the worker is uncordoned and the rollout continues with the next one.
 func Next(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 	m, ok := f.Machine(t)
 	if ok && (f.Teardown || m.Deleting || m.Removed || !m.Approved) {
-		return step.Done{} // What is left of the change is for the removal to finish.
+		return step.Done{} // The removal workflow cleans up any unfinished change.
 	}
 	if !ok {
 		return step.Refuse{Refusal: guard.Identity(f, t), Lock: step.GiveBack}
 	}
-	h := change{Reboot: reboot.Reboot{Target: step.Look(f, m), For: " for its new configuration", Recent: c.Recent}, c: c}
+	h := change{Reboot: reboot.Reboot{Target: step.Look(f, m), For: " to apply its new configuration", Recent: c.Recent}, c: c}
 	h.NodeBefore = c.requiredReadiness()
 	if c.IsUpgrade() {
 		h.For = " into Talos " + c.Upgrade.Version
@@ -51,7 +51,7 @@ func Next(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 	return h.decide()
 }
 
-// decide returns the next step, with the baseline to record or with what happens to the lock.
+// decide returns the next decision. It adds the Node baseline to a step, and the lock handling to a wait or refusal.
 func (h change) decide() step.Decision {
 	switch d := h.next().(type) {
 	case nil:
@@ -64,45 +64,45 @@ func (h change) decide() step.Decision {
 	}
 }
 
-// Turn says why others are changed before machine t, as Next would; nil if there is something else to say. It needs no word of the machine
-// itself.
+// CheckOrder returns the wait that Next would return because other machines are updated before machine t. It returns nil in all other
+// cases. It does not need a response from the machine itself.
 func Turn(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 	m, ok := f.Machine(t)
 	node, _ := m.Node.Get()
-	goes := f.Teardown || m.Deleting || m.Removed || !m.Approved
-	begun := c.Underway || c.Last.Open() || m.Config.Given || node.Ours
-	if !ok || goes || begun || c.IsUnbootable() || !c.IsPending() || guard.Identity(f, t) != nil {
+	leaving := f.Teardown || m.Deleting || m.Removed || !m.Approved
+	started := c.Underway || c.Last.Open() || m.Config.Given || node.Ours
+	if !ok || leaving || started || c.IsUnbootable() || !c.IsPending() || guard.Identity(f, t) != nil {
 		return nil
 	}
 	h := change{Reboot: reboot.Reboot{Target: step.Look(f, m)}, c: c}
 	return step.First(h.Undisturbed, h.turn)
 }
 
-// correct says what a person can do if a machine does not work with its last change, as the end of a sentence.
+// remediation returns the next step for a machine that is unhealthy after its last change, as a message suffix.
 func (c Config) correct(r facts.Role) string {
 	switch {
 	case c.Last.IsOpenUpgrade():
-		return fmt.Sprintf(". If it does not work with Talos %s, turn it back: talosctl rollback%s. "+
-			"No other machine is changed before that", c.Last.Talos, exceptLast(r))
+		return fmt.Sprintf(". If the machine is unhealthy with Talos %s, roll it back: talosctl rollback%s. No other machine is changed "+
+			"in the meantime", c.Last.Talos, exceptLast(r))
 	case c.Trying:
-		return correctConfig + ". If it does not work in a few minutes, it goes back to its earlier configuration by itself"
+		return correctConfig + ". If the machine is not healthy within a few minutes, Talos reverts the configuration automatically"
 	}
 	return correctConfig
 }
 
-// exceptLast says which machine must not go back to its earlier Talos, as the end of a sentence; empty for workers. When all members of
-// etcd run another minor version, their data soon becomes what the one before cannot read.
+// rollbackCaveat returns a message suffix about the control plane that cannot be rolled back. It is empty for workers. Soon after all
+// etcd members run a new minor version, etcd migrates its data to a format that the previous version cannot read.
 func exceptLast(r facts.Role) string {
 	if r != facts.ControlPlane {
 		return ""
 	}
-	return ". Only the last control plane that gets another minor version cannot go back: replace it instead"
+	return ". The last control plane to get a new minor version cannot be rolled back: replace it instead"
 }
 
-const correctConfig = ". If the new configuration is wrong, correct the declaration. " +
-	"This machine gets it first, and no other machine is changed before that"
+const correctConfig = ". If the new configuration is wrong, correct the spec. This machine receives the correction first, and no " +
+	"other machine is changed in the meantime"
 
-// A change is a cluster, looked at from the machine that is given another configuration.
+// A change holds the cluster facts and the configuration comparison for the machine that is being updated.
 type change struct {
 	reboot.Reboot
 
@@ -134,8 +134,8 @@ func (h change) next() step.Decision {
 	return h.unknown()
 }
 
-// verdict is how the configuration compares to the declared one, in the boot that the machine is in now. What it had before it
-// booted says nothing: a reboot for that would be one too many.
+// verdict returns the configuration state for the machine's current boot. A comparison from an earlier boot is Unknown, because acting on
+// it could cause an unnecessary reboot.
 func (h change) verdict() State {
 	read, known := h.c.BootID.Get()
 	if now, ok := h.Live.BootID.Get(); !known || !ok || now != read {
@@ -144,61 +144,63 @@ func (h change) verdict() State {
 	return Verdict(h.c)
 }
 
-// unknown waits for what the verdict lacks, and names it.
+// waitForVerdict returns a wait that names the fact that is missing for a verdict.
 func (h change) unknown() step.Decision {
 	read, known := h.c.BootID.Get()
-	now, told := h.Live.BootID.Get()
+	now, hasBootID := h.Live.BootID.Get()
 	why := h.c.BootID.Why()
 	switch {
 	case Verdict(h.c) == Unknown:
 		return h.waitForComparison(cmp.Or(h.c.Active.Why(), h.c.Persistent.Why()))
-	case known && told && read != now:
-		return h.Wait(reasons.ConfigUnknown, "%s has rebooted since its configuration was read. "+
-			"It is read again, and this goes on by itself", h.Machine.Name)
+	case known && hasBootID && read != now:
+		return h.Wait(reasons.ConfigUnknown, "%s has rebooted since its configuration was read. Resumes automatically when the "+
+			"configuration has been read again", h.Machine.Name)
 	case known:
 		why = h.Live.BootID.Why()
 	}
-	return h.Wait(reasons.ConfigUnknown, "The boot ID of %s cannot be read (%s), so nothing is changed on it. "+
-		"Resumes automatically when it can be read. For that %s must answer, and the provider "+
-		"needs the Talos role os:admin", h.Machine.Name, why, h.Machine.Name)
+	return h.Wait(reasons.ConfigUnknown, "The boot ID of %s cannot be read (%s), so the machine is not changed. Resumes "+
+		"automatically when the boot ID can be read. This requires that %s is reachable and that the provider has the Talos role "+
+		"os:admin", h.Machine.Name, why, h.Machine.Name)
 }
 
 func (h change) waitForComparison(cause string) step.Decision {
-	return h.Wait(reasons.ConfigUnknown, "The configuration of %s could not be compared to the declared one (%s). "+
-		"Resumes automatically when it can be read", h.Machine.Name, cause)
+	return h.Wait(reasons.ConfigUnknown, "The configuration of %s cannot be compared with the desired configuration (%s). Resumes "+
+		"automatically when it can be read", h.Machine.Name, cause)
 }
 
-// silent is a machine that does not answer: one that we rebooted, one that a change has cut off, or any other.
+// waitForUnreachable returns the wait for an unreachable machine. The message depends on whether the provider rebooted the machine,
+// applied a change to it, or did neither.
 func (h change) silent() step.Decision {
 	node, _ := h.Machine.Node.Get()
 	if h.c.Last.IsOpenUpgrade() && (node.Ours || h.c.Underway) {
-		// What is chosen in a boot menu counts for one boot, and the next installation would take the place of the version that works.
-		return h.Wait(reboot.WaitingForReboot, "%s was rebooted into Talos %s and does not answer yet (%s). Waiting until it is back. "+
-			"If it does not come back, see its console, choose the earlier version in its boot menu, and keep that with talosctl rollback%s. "+
-			"No other machine is changed before that",
+		// A boot menu selection lasts for one boot. Without a rollback, the next installation would overwrite the working version.
+		return h.Wait(reboot.WaitingForReboot, "%s was rebooted into Talos %s and is not reachable yet (%s). Waiting until it is "+
+			"reachable. If it stays unreachable, check its console, choose the previous version in its boot menu, and keep that version "+
+			"with talosctl rollback%s. No other machine is changed in the meantime",
 			h.Machine.Name, h.c.Last.Talos, h.Machine.Live.Why(), exceptLast(h.Machine.Role))
 	}
 	if node.Ours {
-		return h.Wait(reboot.WaitingForReboot, "%s was rebooted and does not answer yet (%s). Waiting until it is back. "+
-			"If it does not come back, see its console", h.Machine.Name, h.Machine.Live.Why())
+		return h.Wait(reboot.WaitingForReboot, "%s was rebooted and is not reachable yet (%s). Waiting until it is reachable. If it "+
+			"stays unreachable, check its console", h.Machine.Name, h.Machine.Live.Why())
 	}
 	if h.c.Trying {
-		return h.Wait(reboot.WaitingForMachine, "%s tries its new configuration and does not answer since then (%s). "+
-			"No other machine is changed. In a few minutes it has its earlier configuration again, and this goes on by itself",
+		return h.Wait(reboot.WaitingForMachine, "%s has been unreachable since its new configuration was applied in try mode (%s). No "+
+			"other machine is changed. Resumes automatically when Talos reverts the configuration, which takes a few minutes",
 			h.Machine.Name, h.Machine.Live.Why())
 	}
 	if h.c.Underway {
-		return h.Wait(reboot.WaitingForMachine, "%s got its new configuration and does not answer since then (%s). "+
-			"No other machine is changed before it works. See its console and power-cycle it. "+
-			"If it does not come back, correct the declaration. Then reset the machine from another boot medium, and set the annotation "+
-			"ichor.maesh.dev/rejoin that Ready shows. Or remove the machine", h.Machine.Name, h.Machine.Live.Why())
+		return h.Wait(reboot.WaitingForMachine, "%s has been unreachable since its new configuration was applied (%s). No other machine "+
+			"is changed until it is healthy. Check its console and power-cycle it. If it stays unreachable, correct the spec. Then reset "+
+			"the machine from another boot medium, and set the annotation ichor.maesh.dev/rejoin to the value in the Ready condition. Or "+
+			"remove the machine", h.Machine.Name, h.Machine.Live.Why())
 	}
-	return h.Wait(reasons.MachineUnreachable, "%s does not answer (%s), so nothing is changed on it. "+
-		"Bring it back", h.Machine.Name, h.Machine.Live.Why())
+	return h.Wait(reasons.MachineUnreachable, "%s is unreachable (%s), so its configuration is not changed. Bring it back online",
+		h.Machine.Name, h.Machine.Live.Why())
 }
 
-// turn waits for the machines that go first. What was begun goes on. Whoever only has the lock, or a Node that is still cordoned for a
-// change that failed, gives that back: another machine may have been given a change since.
+// awaitOrder waits for the machines that are ahead in the rollout order. A change in progress continues. A machine that only holds the
+// lock, or whose Node is still cordoned for a failed change, releases the lock and is uncordoned, because another machine may have
+// received a change since.
 func (h change) turn() step.Decision {
 	node, _ := h.Machine.Node.Get()
 	if (h.c.Last.Open() || h.Machine.Config.Given) && (h.c.Underway || node.Ours) {
@@ -215,51 +217,53 @@ func (h change) turn() step.Decision {
 	return wait
 }
 
-// postpone gives a worker back that cannot be drained. Nobody waits for the pods of one machine for ever; control planes go first in any
-// case, and what keeps one of them keeps all.
+// postpone defers the change of a worker whose drain has timed out, so that the pods of one machine cannot block the rollout
+// indefinitely. Control planes are never postponed: they are updated first, so a blocked control plane blocks the whole rollout.
 func (h change) postpone() step.Decision {
 	node, _ := h.Machine.Node.Get()
 	proceeds := !node.ProceedAt.IsZero() && h.verdict() == Staged
 	if !h.c.Overdue || h.Machine.Role != facts.Worker || !node.Ours || len(node.Evictable) == 0 || proceeds {
 		return nil
 	}
-	return h.Act(step.Postpone, "Node %s could not be drained in time (spec.forProvider.drain.timeout). Giving it back. Pods left (%d): %s",
+	return h.Act(step.Postpone, "The drain of Node %s timed out (spec.forProvider.drain.timeout). Postponing the change and "+
+		"uncordoning the Node. Remaining pods (%d): %s",
 		node.Name, len(node.Evictable), step.Some(node.Evictable))
 }
 
-// givenBack reports whether the machine waits for its next turn, because it could not be drained.
+// isPostponed reports whether the change was deferred because the drain of the machine timed out.
 func (h change) givenBack() bool {
 	return h.c.Last.Postponed && (h.verdict() == Staged || (h.c.Drain && h.c.Last.Change == h.c.ID()))
 }
 
-// nextTurn of a machine that was given back begins as the first one did.
+// retryPostponed restarts a postponed change, with the same checks as the first attempt.
 func (h change) nextTurn() step.Decision {
 	if !h.givenBack() {
 		return nil
 	}
 	if wait, ok := rollout.Turn(h.Target, h.c.ID()).(step.Wait); ok {
-		wait.Message = fmt.Sprintf("%s could not be drained in time and was given back. It has its next turn after the others. %s",
+		wait.Message = fmt.Sprintf("The drain of %s timed out, so its change was postponed and is retried after the other machines. %s",
 			h.Machine.Name, wait.Message)
 		return wait
 	}
 	return step.First(h.allowed, h.stage)
 }
 
-// allowed says why the machine may not be changed now, or is nil. Another Talos is not even installed where the machine may not reboot: a
-// reboot for any other reason would boot it. Another minor version of Kubernetes ends with a reboot's worth of downtime in any case.
+// checkGuards returns a refusal if the machine must not be changed now, or nil. A Talos upgrade must pass the reboot guards before it is
+// installed, because any later reboot would boot the new version. So must a Kubernetes minor upgrade, which causes as much downtime as a
+// reboot.
 func (h change) allowed() step.Decision {
-	judge := guard.Change
+	check := guard.Change
 	if h.c.IsUpgrade() || h.c.Drain || h.c.isOneWay() {
-		judge = guard.Reboot
+		check = guard.Reboot
 	}
-	if refusal := judge(h.Cluster, h.Machine.ID); refusal != nil {
+	if refusal := check(h.Cluster, h.Machine.ID); refusal != nil {
 		return step.Refuse{Refusal: refusal}
 	}
 	return nil
 }
 
-// save has a snapshot of etcd taken before the machine goes down with the only member, or gets an etcd or an API server from which there is
-// no way back. An etcd that does not serve gives none: whoever corrects what has stopped it must get through.
+// takeSnapshot requests an etcd snapshot before the only etcd member is rebooted, and before an irreversible etcd or API server upgrade.
+// It skips the snapshot if etcd is not serving, because the change may be the fix.
 func (h change) save() step.Decision {
 	node, _ := h.Machine.Node.Get()
 	only := h.Cluster.ApprovedControlPlanes() == 1 && h.Cluster.Pace.AcceptDowntime && h.verdict() != Drifted
@@ -267,11 +271,11 @@ func (h change) save() step.Decision {
 		h.Cluster.TakenAt.Sub(h.Cluster.Saved) < facts.SavedFor {
 		return nil
 	}
-	return h.Act(step.Snapshot, "Taking a snapshot of etcd before %s is changed", h.Machine.Name)
+	return h.Act(step.Snapshot, "Taking an etcd snapshot before changing %s", h.Machine.Name)
 }
 
-// checkWithdrawn refuses to restart a machine for a withdrawn upgrade if its default boot entry is unknown. A reboot and a rollback could
-// both boot another version then.
+// checkWithdrawn refuses to restart a machine for a withdrawn upgrade if its default boot entry is unknown. In that case, either a reboot
+// or a rollback could boot the wrong version.
 func (h change) checkWithdrawn() step.Decision {
 	if !h.c.Withdrawn || h.c.Upgrade.IsDefaultBoot {
 		return nil
@@ -282,17 +286,18 @@ func (h change) checkWithdrawn() step.Decision {
 		h.Machine.Name, h.c.Upgrade.Version)}
 }
 
-// fellBack writes down that the machine did not boot another Talos: its boot loader has the earlier one run again, without a word.
+// recordFallback records that the machine failed to boot the new Talos version. The boot loader falls back to the previous version
+// without reporting an error.
 func (h change) fellBack() step.Decision {
 	if !h.c.Upgrade.FellBack {
 		return nil
 	}
-	return h.Act(step.GiveUp, "%s did not work with Talos %s, and went back to the version that it ran before",
+	return h.Act(step.GiveUp, "%s failed to boot Talos %s and fell back to its previous version",
 		h.Machine.Name, h.c.Upgrade.Version)
 }
 
-// upgraded has a machine that runs another Talos since its last change show that it works, before it is given another configuration. One
-// that takes too long may need just that.
+// verifyUpgrade waits until a machine is healthy after a Talos upgrade, before the machine gets a new configuration. It stops waiting
+// after the timeout, because the machine may need that configuration to become healthy.
 func (h change) upgraded() step.Decision {
 	if h.c.IsUpgrade() || !h.c.Last.IsOpenUpgrade() {
 		return nil
@@ -304,8 +309,8 @@ func (h change) upgraded() step.Decision {
 	return d
 }
 
-// takeBack ends the try of what is not declared any more. The machine has its earlier configuration again then: from a try that followed
-// another one it would go back to that one, and not to what has worked.
+// revertStaleTry restores the previous configuration if the machine runs a try that no longer matches the spec. If a second try followed
+// directly, Talos would revert to the first try instead of the last working configuration.
 func (h change) takeBack() step.Decision {
 	switch {
 	case h.c.IsUpgrade(), h.c.Last.Change == h.c.Change:
@@ -313,10 +318,11 @@ func (h change) takeBack() step.Decision {
 	case !h.c.Tentative:
 		return h.awaitRevert()
 	}
-	return h.Act(step.TakeBack, "%s tries an earlier declaration. Giving it back what it had before", h.Machine.Name)
+	return h.Act(step.TakeBack, "%s runs an outdated configuration in try mode. Restoring its previous configuration", h.Machine.Name)
 }
 
-// awaitRevert waits for the timeout of a try. Any apply before then would cancel the revert or make the tried configuration its target.
+// awaitRevert waits until a try times out. Applying a configuration earlier would cancel the revert, or make Talos revert to the
+// unconfirmed configuration.
 func (h change) awaitRevert() step.Decision {
 	if !h.c.AwaitsRevert {
 		return nil
@@ -325,12 +331,13 @@ func (h change) awaitRevert() step.Decision {
 		"and its previous configuration cannot be read. Waiting until Talos reverts the try, which takes a few minutes", h.Machine.Name)
 }
 
-// try has the machine take the declared configuration on for a while.
+// try applies the desired configuration in try mode.
 func (h change) try() step.Decision {
-	return h.Act(step.Try, "Changing the configuration of %s without a reboot. It goes back by itself if it does not work", h.Machine.Name)
+	return h.Act(step.Try, "Applying the new configuration to %s in try mode, without a reboot. Talos reverts it automatically if "+
+		"the machine is unhealthy", h.Machine.Name)
 }
 
-// drained takes the pods off a machine that gets another minor version of its kubelet. Kubernetes supports that on an empty Node only.
+// drainForKubelet drains a machine before a minor upgrade of its kubelet. Kubernetes supports such an upgrade only on a drained Node.
 func (h change) drained() step.Decision {
 	if !h.c.Drain {
 		return nil
@@ -338,21 +345,21 @@ func (h change) drained() step.Decision {
 	return step.First(h.begin, h.nextTurn, h.postpone, h.NodeKnown, h.Cordon, h.Drain)
 }
 
-// begin the time that the machine has to be drained.
+// startDrainTimer records the change, which starts the drain timeout.
 func (h change) begin() step.Decision {
 	if h.c.Last.Change == h.c.ID() && h.c.Last.Open() {
 		return nil
 	}
-	return h.Act(step.Begin, "Draining %s for another version of its kubelet", h.Machine.Name)
+	return h.Act(step.Begin, "Draining %s for a kubelet upgrade", h.Machine.Name)
 }
 
-// reverted writes down that the machine has its earlier configuration again. Within the time of the try it cannot have gone back: then the
-// declared one never got there.
+// recordRevert records that Talos has restored the previous configuration. Talos cannot revert before the try times out, so a mismatch
+// before then means that the machine never received the change.
 func (h change) reverted() step.Decision {
 	if h.c.Last.Change != h.c.ID() || !h.c.Last.Open() || h.c.Trying || h.c.Last.Begun {
 		return nil
 	}
-	return h.Act(step.GiveUp, "%s did not work with %s, and went back to its earlier configuration", h.Machine.Name, h.c.Last.With)
+	return h.Act(step.GiveUp, "%s was unhealthy with %s and reverted to its previous configuration", h.Machine.Name, h.c.Last.With)
 }
 
 func (h change) refuse() step.Decision {
@@ -360,65 +367,67 @@ func (h change) refuse() step.Decision {
 		return h.refuseTalos()
 	}
 	return step.Refuse{Refusal: guard.Refuse(reasons.Reverted,
-		"Correct the declaration: status.atProvider.config.diff shows the change, and the events of this TalosMachine what did not work. "+
+		"Correct the spec. The change is in status.atProvider.config.diff, and the events of this TalosMachine describe the failure. "+
 			"Or, "+tryAgain,
-		"%s did not work with %s, and has its earlier configuration again. No other machine is given it", h.Machine.Name, h.c.Last.With)}
+		"%s was unhealthy with %s and reverted to its previous configuration. The change is not applied to any other machine",
+		h.Machine.Name, h.c.Last.With)}
 }
 
-// refuseTalos says why a machine is not upgraded once more. What it printed in a boot that failed is not in the log of this one.
+// refuseFailedUpgrade refuses to repeat a failed Talos upgrade. The log of the current boot does not contain the output of the failed
+// boot.
 func (h change) refuseTalos() step.Decision {
 	if h.c.Last.Why != "" {
 		return step.Refuse{Refusal: guard.Refuse(reasons.RolledBack,
-			"If its configuration is the cause, correct the declaration, and this goes on by itself. If not, see talosctl dmesg for what else "+
-				"the installer said, and correct that. Then, "+tryAgain+". Or declare another version",
-			"%s does not install Talos %s: %s. It runs on as it was. No other machine is upgraded",
+			"If the configuration is the cause, correct the spec. Resumes automatically when the spec is corrected. Otherwise, check "+
+				"talosctl dmesg for the full installer output, and correct the cause. Then, "+tryAgain+". Or specify a different version",
+			"%s failed to install Talos %s: %s. The machine is unchanged, and no other machine is upgraded",
 			h.Machine.Name, h.c.Upgrade.Version, h.c.Last.Why)}
 	}
 	return step.Refuse{Refusal: guard.Refuse(reasons.RolledBack,
-		"See why on its console, or in what it wrote then: talosctl read /var/log/kernel.log. Correct that. Then, "+tryAgain+
-			". Or declare a newer version",
-		"%s did not work with Talos %s, and went back to the version that it ran before. No other machine is upgraded",
+		"Check its console or the log of the failed boot: talosctl read /var/log/kernel.log. Correct the cause. Then, "+tryAgain+". "+
+			"Or specify a newer version",
+		"%s failed to boot Talos %s and fell back to its previous version. No other machine is upgraded",
 		h.Machine.Name, h.c.Upgrade.Version)}
 }
 
-const tryAgain = "to try the same again, give the annotation ichor.maesh.dev/retry a new value, such as the date"
+const tryAgain = "to retry the same change, set the annotation ichor.maesh.dev/retry to a new value, such as the current date"
 
-// confirm has the machine boot with what it works with, too, and writes down that it works.
+// confirm persists the running configuration for the next boot, and records that the machine is healthy with the change.
 func (h change) confirm() step.Decision {
 	if h.verdict() == InSync && !h.c.Last.Open() {
 		return nil
 	}
 	if h.c.Withdrawn && h.Live.TalosVersion.IsKnown() { // Otherwise the machine may have booted the new version.
-		return h.Act(step.Discard, "The upgrade of %s to Talos %s is cancelled", h.Machine.Name, h.c.Last.Talos)
+		return h.Act(step.Discard, "The upgrade of %s to Talos %s is canceled", h.Machine.Name, h.c.Last.Talos)
 	}
 	if h.c.Last.IsOpenUpgrade() {
 		if !h.Live.TalosVersion.IsKnown() {
 			return h.waitForComparison("its Talos version is unknown: " + h.Live.TalosVersion.Why())
 		}
-		return h.Act(step.Confirm, "%s runs Talos %s and works", h.Machine.Name, h.c.Last.Talos)
+		return h.Act(step.Confirm, "%s is healthy with Talos %s", h.Machine.Name, h.c.Last.Talos)
 	}
-	return h.Act(step.Confirm, "%s works with the declared configuration. Keeping it", h.Machine.Name)
+	return h.Act(step.Confirm, "%s is healthy with the desired configuration. Making the configuration permanent", h.Machine.Name)
 }
 
-// updateNode comes last, since a taint may evict pods: from one machine after the other, each of which works.
+// updateNode sets the Node's labels and taints. A taint may evict pods, so this step runs last, on one healthy machine at a time.
 func (h change) updateNode() step.Decision {
 	node, _ := h.Machine.Node.Get()
 	if !node.Outdated {
 		return nil
 	}
 	return step.First(h.turn, func() step.Decision {
-		return h.Act(step.UpdateNode, "Setting the declared labels and taints of Node %s", node.Name)
+		return h.Act(step.UpdateNode, "Setting the desired labels and taints on Node %s", node.Name)
 	})
 }
 
-// stage puts the declared configuration on disk. The only control plane can be rebooted by nobody but a person, so its
-// configuration is staged all the same: then the reboot is all that is left to do by hand.
+// stage writes the desired configuration to disk. The configuration is also staged on a single control plane that the provider may not
+// reboot, so that the user only has to reboot the machine.
 func (h change) stage() step.Decision {
 	if h.c.IsUpgrade() {
-		return h.Act(step.InstallTalos, "Installing Talos %s on %s, beside the version that it runs", h.c.Upgrade.Version, h.Machine.Name)
+		return h.Act(step.InstallTalos, "Installing Talos %s on %s alongside the running version", h.c.Upgrade.Version, h.Machine.Name)
 	}
 	if h.verdict() == Drifted {
-		return h.Act(step.Begin, "Draining %s once more", h.Machine.Name)
+		return h.Act(step.Begin, "Retrying the drain of %s", h.Machine.Name)
 	}
-	return h.Act(step.Stage, "Writing the declared configuration to the disk of %s, for its next boot", h.Machine.Name)
+	return h.Act(step.Stage, "Staging the desired configuration on %s for its next boot", h.Machine.Name)
 }

@@ -19,7 +19,7 @@ type Volume struct {
 	Running, Desired []string
 }
 
-// conflict describes why Talos could not open the volume with the desired configuration. It is empty if Talos could.
+// conflict describes why Talos could not open the volume with the desired configuration. It is empty if there is no conflict.
 func (v Volume) conflict() string {
 	kept := slices.DeleteFunc(slices.Clone(v.Running), func(key string) bool { return !slices.Contains(v.Desired, key) })
 	switch {

@@ -3,8 +3,8 @@ package configure
 import "github.com/maesh/provider-ichor/internal/decide/facts"
 
 // CanPrefetch reports whether a machine may pull the images of a Kubernetes upgrade before its other pending changes. Only a change in
-// progress goes first. A change that waits in the rollout order must not delay the pull: the control planes are ahead of it in that order,
-// and they wait until every machine has the images.
+// progress takes precedence. A change that waits in the rollout order must not delay the pull, because the control planes are ahead in
+// that order and wait until every machine has the images.
 func CanPrefetch(c Config, node facts.Node) bool {
 	inProgress := c.Underway || node.Ours || (c.Last.Open() && !c.Last.Postponed) || Verdict(c) == Trying
 	return !inProgress

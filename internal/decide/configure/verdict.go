@@ -17,7 +17,7 @@ const (
 type Upgrade struct {
 	// Version is the target, such as v1.14.1, and Image is its installer.
 	Version, Image string
-	// Prepared is true if only the reboot is missing.
+	// Prepared is true if only the reboot remains.
 	Prepared bool
 	// IsDefaultBoot is true if the installer is known to have made the version the default boot entry in the current boot.
 	IsDefaultBoot bool
@@ -25,43 +25,44 @@ type Upgrade struct {
 	FellBack bool
 	// WithReboot is true if the machine can only install a version in the call that reboots it.
 	WithReboot bool
-	// OneWay is true if the previous etcd version cannot read the data of the new one.
+	// Irreversible is true if the previous etcd version cannot read the data of the new version.
 	OneWay bool
 }
 
-// A Config compares a machine with its spec.
+// A Config is the result of comparing a machine with its spec.
 type Config struct {
 	Kind Kind
 	// Upgrade is set if Kind is TalosUpgrade.
 	Upgrade Upgrade
-	// BootID is the boot in which the machine was read. In a later boot, it may run the configuration that was on its disk.
+	// BootID identifies the boot in which the configuration was read. After a reboot, the machine may run the configuration that was on its
+	// disk.
 	BootID facts.Known[string]
-	// Active is whether the machine runs the desired configuration.
+	// Active reports whether the machine runs the desired configuration.
 	Active facts.Known[bool]
-	// Persistent is whether the desired configuration is proven to be on disk for the next boot. It is false if Talos does not expose the
-	// configuration on disk, so that the desired one is applied permanently and can be read back.
+	// Persistent reports whether the desired configuration is verified to be on disk for the next boot. It is false if Talos does not expose
+	// the configuration on disk. The provider then applies the desired configuration permanently and reads it back.
 	Persistent facts.Known[bool]
-	// NeedsReboot is whether the desired configuration takes effect only after a reboot.
+	// NeedsReboot reports whether the desired configuration takes effect only after a reboot.
 	NeedsReboot facts.Known[bool]
 	// Withdrawn is true if the last change is a Talos upgrade that the machine has not booted, and the spec has an older version again.
 	Withdrawn bool
-	// OneWay is true if the configuration has an API server whose data the previous one cannot read.
+	// Irreversible is true if the configuration upgrades the API server to a version whose data the previous version cannot read.
 	OneWay bool
-	// Saves is true if snapshots of etcd are kept somewhere.
+	// HasSnapshotStore is true if a store for etcd snapshots is configured.
 	Saves bool
 
-	// Drain is true if the machine has to be drained before the change, though it needs no reboot.
+	// Drain is true if the machine must be drained before the change, although no reboot is needed.
 	Drain bool
 
 	// Change identifies the configuration difference. It is the same on all machines with that difference, and empty if there is none.
 	Change string
-	// Last is the last change that the machine was given.
+	// Last is the last change that was applied to the machine.
 	Last Last
-	// Trying is true as long as the machine may still go back from its last change by itself.
+	// Trying is true while Talos may still revert the last change automatically.
 	Trying bool
-	// Overdue is true once the drain for the last change takes longer than it may.
+	// Overdue is true once the last change has exceeded the drain timeout.
 	Overdue bool
-	// Tentative is true if the machine runs another configuration than it would boot with, because it tries one.
+	// Tentative is true if the machine runs a configuration in try mode that differs from the configuration on its disk.
 	Tentative bool
 	// AwaitsRevert is true if the machine runs a try that must not be confirmed or replaced, and that the provider cannot revert because the
 	// previous configuration is unreadable. Talos reverts the try when its timeout expires.
@@ -70,10 +71,10 @@ type Config struct {
 	// Volumes are the machine's system volumes. They are read only if there is a configuration to apply.
 	Volumes []Volume
 
-	// Underway is true once a change of this machine was begun: the lock is held for it since an earlier pass.
+	// Underway is true if a change of this machine is in progress, which means that an earlier reconcile acquired the lock for it.
 	Underway bool
-	// Recent is true for a moment after the machine was given a configuration: what it tells, and what others tell of it, may
-	// still be from before.
+	// Recent is true for a short time after a configuration was applied. The status of the machine and its Node may still predate the
+	// change.
 	Recent bool
 }
 
@@ -95,57 +96,57 @@ func (c Config) isOneWay() bool {
 	return c.OneWay
 }
 
-// Last is what became of the last change that a machine was given.
+// Last describes the last change that was applied to a machine, and its outcome.
 type Last struct {
-	// Change by its name; empty if there was none.
+	// Change identifies the change. It is empty if there was none.
 	Change string
-	// Kept is true if the machine works with it, and Reverted if it did not and has its earlier configuration again. Until one of the
-	// two is written down it is not known.
+	// Kept is true if the machine is healthy with the change. Reverted is true if it was unhealthy and runs its previous configuration
+	// again. The outcome is unknown until one of the two is recorded.
 	Kept, Reverted bool
-	// Postponed is true if the machine was given back since, because it could not be drained.
+	// Postponed is true if the change was deferred because the drain timed out.
 	Postponed bool
-	// Begun is true if the machine is drained for it, and was not given it yet.
+	// Started is true if the drain for the change has started, but the change has not been applied yet.
 	Begun bool
 	// Talos is the version that the change installs, such as v1.14.1. It is empty for a configuration change.
 	Talos string
-	// With is what the machine was given by it, and which revision of that, for people.
+	// With describes the change and its revision, for messages.
 	With string
 	// NodeBefore is the state of the Node before the change.
 	NodeBefore facts.Readiness
 	// Recovering is true for some minutes after a change that was reverted. The Node may still be affected by that change.
 	Recovering bool
-	// Why the machine did not take it, in its own words, or empty.
+	// Why is the error with which the machine rejected the change, or empty.
 	Why string
 }
 
-// Open reports whether it is not known yet whether the machine works with its last change.
+// IsOpen reports whether the outcome of the last change is still unknown.
 func (l Last) Open() bool { return l.Change != "" && !l.Kept && !l.Reverted }
 
 // IsOpenUpgrade reports whether the last change is a Talos upgrade without an outcome.
 func (l Last) IsOpenUpgrade() bool { return l.Talos != "" && l.Open() }
 
-// A State is a Config in one word.
+// A State summarizes a Config.
 type State int
 
-// States.
+// Configuration states of a machine.
 const (
-	// InSync: the machine runs the desired configuration and has it on disk.
+	// InSync means that the machine runs the desired configuration and has it on disk.
 	InSync State = 1 + iota
-	// Trying: it runs the desired configuration, which is not proven to be on disk.
+	// Trying means that the machine runs the desired configuration, which is not verified to be on disk.
 	Trying
-	// Drifted: it does not, and can without a reboot.
+	// Drifted means that the machine does not run the desired configuration and can apply it without a reboot.
 	Drifted
-	// Reverted: it does not, because it did not work with it.
+	// Reverted means that the machine was unhealthy with the desired configuration and no longer runs it.
 	Reverted
-	// Staged: it does not, and the declared one is on its disk for the next boot.
+	// Staged means that the desired configuration is on disk and takes effect at the next boot.
 	Staged
-	// NeedsReboot: it does not, and only can with a reboot, or it is not known that it can without.
+	// NeedsReboot means that the machine does not run the desired configuration, and that applying it needs or may need a reboot.
 	NeedsReboot
-	// Unknown: what it runs could not be compared.
+	// Unknown means that the running configuration could not be compared.
 	Unknown
 )
 
-// Verdict sums up how a machine's configuration compares to the declared one.
+// Verdict summarizes how a machine's configuration compares with the desired configuration.
 func Verdict(c Config) State {
 	if c.IsUpgrade() {
 		return upgradeVerdict(c)
