@@ -1,5 +1,6 @@
-// Package operation judges what people ask for once, such as a reboot of some machines: whether it may begin, whose turn it is, and what
-// comes next for that machine. It must never know who asks: admission, the controller and a command line are told the same.
+// Package operation decides one-time operations, such as a reboot of several machines. It determines whether an operation may start,
+// which machine is next, and the next step for that machine. It must never depend on its caller: the webhook, the controller and the CLI
+// get the same result.
 package operation
 
 import (
@@ -15,74 +16,75 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// An Operation is what was asked for, and how far it is.
+// An Operation is a requested operation and its progress.
 type Operation struct {
-	// Down is the step that takes a machine out of service: Reboot, Shutdown, Rollback, Defragment or Reset. Install brings one back instead.
+	// Down is the step that takes a machine out of service: Reboot, Shutdown, Rollback, Defragment or Reset. Install instead returns a
+	// machine to service.
 	Down step.Step
-	// Targets are the machines that it is for, and Missing the names of those that the cluster does not have.
+	// Targets are the selected machines. Missing lists the requested names that do not exist in the cluster.
 	Targets []facts.MachineID
 	Missing []string
-	// Turns are those of machines that have had theirs, or have it.
+	// Turns holds the progress of each machine that is in progress or finished.
 	Turns map[facts.MachineID]Turn
-	// Stopped is true if nothing more may begin: a person has paused it, or called it off.
+	// Stopped is true if the user has paused or canceled the operation, so no new disruption may start.
 	Stopped bool
-	// Abandoned is true once an operation that is ending has waited long enough for a machine that it took down.
+	// Abandoned is true once an ending operation has timed out waiting for a disrupted machine to recover.
 	Abandoned bool
 	// RollbackTo is the Talos version that a rollback must reach. It is empty if no target is known to have an older version.
 	RollbackTo string
 }
 
-// A Turn is how far one machine is.
+// A MachineProgress is the progress of an operation on one machine.
 type Turn struct {
-	// BootID is the boot that the machine was in when its turn began.
+	// BootID is the boot ID of the machine when the operation started on it.
 	BootID string
-	// Talos that the machine ran then.
+	// Talos is the Talos version that the machine ran at that time.
 	Talos string
 	// NodeBefore is the state of its Node at that time.
 	NodeBefore facts.Readiness
-	// Done is true once it was seen to end.
+	// Done is true once the operation has finished with the machine.
 	Done bool
 }
 
-// Steps that each machine takes, for people. What is written anew is named.
+// Steps describes the steps for each machine, for display in the plan. It names the disks that are overwritten.
 func (o Operation) Steps(f facts.Cluster) []string {
-	down := []string{"acquire the lock", "check that etcd keeps its quorum", "cordon", "drain", "move the leadership of etcd"}
+	down := []string{"acquire the lock", "check that etcd keeps quorum", "cordon", "drain", "transfer etcd leadership"}
 	switch o.Down {
 	case step.Snapshot:
-		return []string{"read what a member of etcd has", "keep it", "verify that all of it is there"}
+		return []string{"stream a snapshot from an etcd member", "store the snapshot", "verify that the snapshot is complete"}
 	case step.Defragment:
-		return []string{"acquire the lock", "check that etcd keeps its quorum", "defragment", "verify that nothing is left to give back"}
+		return []string{"acquire the lock", "check that etcd keeps quorum", "defragment", "verify that the unused space is reclaimed"}
 	case step.Shutdown:
-		return append(down, "shut down", "verify that it is off")
+		return append(down, "shut down", "verify that the machine is powered off")
 	case step.Reset:
 		return append(down[:4], "wipe STATE, EPHEMERAL and the volumes in reset.wipe", "verify maintenance mode")
 	case step.Rollback:
 		for _, m := range f.Machines {
 			if slices.Contains(o.Targets, m.ID) && !o.Turns[m.ID].Done && m.Earlier.Talos != "" && !o.isRolledBack(m) {
 				boot := fmt.Sprintf("boot Talos %s on %s", m.Earlier.Talos, m.Name)
-				if !m.Config.Upgraded { // Talos does not say what an older version can read.
-					boot += ", which was given another configuration since it ran that"
+				if !m.Config.Upgraded { // Talos does not guarantee that an older version can read a newer configuration.
+					boot += ", whose configuration has changed since it ran that version"
 				}
 				down = append(down, boot)
 			}
 		}
-		return append(down, "verify that it runs that and works", "uncordon")
+		return append(down, "verify the Talos version and machine health", "uncordon")
 	case step.Install:
-		steps := []string{"its old member of etcd is removed, if it has one"}
+		steps := []string{"remove the machine's old etcd member, if any"}
 		for _, m := range f.Machines {
 			if slices.Contains(o.Targets, m.ID) && !o.Turns[m.ID].Done {
 				steps = append(steps,
 					fmt.Sprintf("configure %s (this overwrites %s unless Talos is still installed, as after a reset)", m.Name, m.Disk))
 			}
 		}
-		return append(steps, "verify that it works")
+		return append(steps, "verify that the machine is healthy")
 	default:
-		return append(down, "reboot", "verify that it works", "uncordon")
+		return append(down, "reboot", "verify that the machine is healthy", "uncordon")
 	}
 }
 
-// Judge says why an operation may not begin now, or go on with its next machine, and what a person can do about it; nil if it may. It is
-// asked before anything is done, and each guard again under the lock.
+// Validate returns a refusal if the operation cannot start or continue with its next machine, or nil. It is a precheck: each guard runs
+// again under the lock.
 func Judge(f facts.Cluster, o Operation, others []facts.Operation) *guard.Refusal {
 	if r := CheckObjects(f, o, others); r != nil {
 		return r
@@ -95,7 +97,7 @@ func Judge(f facts.Cluster, o Operation, others []facts.Operation) *guard.Refusa
 	return nil
 }
 
-// Never reports whether an operation that is refused for this reason can never begin, so that another one has to be created.
+// IsPermanent reports whether a refusal can never be resolved, so that the user must create a new operation.
 func Never(r *guard.Refusal) bool {
 	return r != nil && slices.Contains([]reasons.Reason{
 		reasons.NoTargets, reasons.RemoveInstead, reasons.NotOffered, reasons.NotAcknowledged,
@@ -124,23 +126,23 @@ func (o Operation) checkTarget(f facts.Cluster, t facts.MachineID) *guard.Refusa
 	return guard.Policy(m, o.Access())
 }
 
-// resetsControlPlane refuses to wipe a control plane: without its member etcd would have one vote less, for as long as it likes.
+// checkResetRole refuses to reset a control plane, because etcd would be missing a voter indefinitely.
 func (o Operation) resetsControlPlane(f facts.Cluster, t facts.MachineID) *guard.Refusal {
 	if m, _ := f.Machine(t); o.Down == step.Reset && m.Role == facts.ControlPlane {
 		return guard.Refuse(reasons.RemoveInstead,
-			"Remove the machine instead: approve another one first, and delete its TalosMachine when that one votes",
-			"%s is a control plane", m.Name)
+			"Remove the machine instead: approve a replacement first, and delete the old TalosMachine when the replacement is an etcd voter",
+			"Cannot reset %s: it is a control plane", m.Name)
 	}
 	return nil
 }
 
-// guard is what is asked before a machine is taken out of service.
+// runGuards runs the guards that must pass before a machine is taken out of service.
 func (o Operation) guard(f facts.Cluster, t facts.MachineID) *guard.Refusal {
 	if r := o.resetsControlPlane(f, t); r != nil {
 		return r
 	}
 	switch o.Down {
-	case step.Install: // It is out of service already. Whether it may join again is asked then.
+	case step.Install: // The machine is already out of service. The rejoin workflow runs its own guards.
 		return nil
 	case step.Defragment:
 		return guard.Defragment(f, t)
@@ -151,15 +153,15 @@ func (o Operation) guard(f facts.Cluster, t facts.MachineID) *guard.Refusal {
 	}
 }
 
-// CheckObjects is what objects alone can say about an operation, so that admission can ask it.
+// CheckObjects runs the checks that need only Kubernetes objects, so that the webhook can use them.
 func CheckObjects(f facts.Cluster, o Operation, others []facts.Operation) *guard.Refusal {
 	switch {
 	case len(o.Missing) > 0:
-		return guard.Refuse(reasons.NoTargets, "Create another operation with the names of TalosMachines of this cluster",
-			"TalosCluster %s has no machine %s", f.Name, strings.Join(o.Missing, ", "))
+		return guard.Refuse(reasons.NoTargets, "Create a new operation that names existing TalosMachines of this cluster",
+			"TalosCluster %s has no machine named %s", f.Name, strings.Join(o.Missing, ", "))
 	case len(o.Targets) == 0:
-		return guard.Refuse(reasons.NoTargets, "Create another operation for machines that there are",
-			"TalosCluster %s has no machine that this operation is for", f.Name)
+		return guard.Refuse(reasons.NoTargets, "Create a new operation that selects existing machines",
+			"The operation selects no machine of TalosCluster %s", f.Name)
 	}
 	for _, t := range o.Targets {
 		if r := o.checkTarget(f, t); r != nil {
@@ -170,24 +172,24 @@ func CheckObjects(f facts.Cluster, o Operation, others []facts.Operation) *guard
 		return r
 	}
 	if n := f.ApprovedControlPlanes(); n > 0 && n%2 == 0 {
-		return guard.Refuse(reasons.ClusterTransitioning, etcd.WayToOdd(n)+". This goes on by itself then",
-			"TalosCluster %s has %d approved control planes, an even number", f.Name, n)
+		return guard.Refuse(reasons.ClusterTransitioning, etcd.WayToOdd(n)+". Resumes automatically when the number is odd",
+			"TalosCluster %s has an even number of approved control planes (%d)", f.Name, n)
 	}
 	return nil
 }
 
-// Unfinished refuses what may not begin beside another operation. One that only waits for an odd number of control planes holds nothing,
-// so it does not keep that from being reached: it is no reason against what endsTransition.
+// CheckUnfinished returns a refusal if another operation is unfinished. endsTransition is true for an action that makes the number of
+// control planes odd again. An operation that only waits for an odd number holds no lock, and does not block such an action.
 func Unfinished(others []facts.Operation, endsTransition bool) *guard.Refusal {
 	for _, o := range others {
 		switch {
 		case o.Parked && endsTransition:
 		case o.Parked:
-			return guard.Refuse(reasons.OperationUnfinished, "Remove or approve a control plane to end the replacement",
-				"TalosOperation %s (%s) waits for the control-plane count to be odd again. It resumes by itself then", o.Name, o.Kind)
+			return guard.Refuse(reasons.OperationUnfinished, "Remove or approve a control plane to complete the replacement",
+				"TalosOperation %s (%s) is waiting for an odd number of control planes, and then resumes automatically", o.Name, o.Kind)
 		default:
 			return guard.Refuse(reasons.OperationUnfinished,
-				"Wait until it is. Or call it off: set its spec.cancel to true",
+				"Wait until it finishes. Or, to cancel it, set its spec.cancel to true",
 				"TalosOperation %s (%s) is not finished (phase %s)", o.Name, o.Kind, o.Phase)
 		}
 	}
@@ -216,16 +218,16 @@ func AlarmNotice(f facts.Cluster) string {
 	return ""
 }
 
-// Next are the machines that are worked on now: those whose turns have begun, and who comes next. There are none once all had theirs.
-// Control planes go first, one at a time and the leader of etcd last among them, so that it moves once. Of the workers one goes first, and
-// then as many together as may. Whoever does not answer keeps nobody waiting.
+// Next returns the machines that are in progress or start next. It returns none once all machines are finished. Control planes are first,
+// one at a time, with the etcd leader last so that leadership moves only once. One worker follows alone, and then the other workers
+// follow concurrently, up to the limit. Unreachable machines are last, so they do not block others.
 func Next(f facts.Cluster, o Operation) []facts.MachineID {
 	left := o.left(f)
 	if len(left) == 0 {
 		return nil
 	}
-	n, together := 1, Together(f, o)
-	for n < len(left) && left[0].Role == facts.Worker && left[n].Role == facts.Worker && (n < together || o.Turns[left[n].ID].BootID != "") {
+	n, limit := 1, Together(f, o)
+	for n < len(left) && left[0].Role == facts.Worker && left[n].Role == facts.Worker && (n < limit || o.Turns[left[n].ID].BootID != "") {
 		n++
 	}
 	var next []facts.MachineID
@@ -235,7 +237,8 @@ func Next(f facts.Cluster, o Operation) []facts.MachineID {
 	return next
 }
 
-// Together is how many workers may have their turns at the same time. What takes one down for good reaches no second one.
+// MaxConcurrent returns how many workers may be in progress at the same time. It is 1 until one worker has finished, so that an operation
+// that breaks a worker does not reach a second one.
 func Together(f facts.Cluster, o Operation) int {
 	proven := slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Role == facts.Worker && o.Turns[m.ID].Done })
 	if !proven || o.Down == step.Install {
@@ -244,7 +247,7 @@ func Together(f facts.Cluster, o Operation) int {
 	return max(f.Pace.Together, 1)
 }
 
-// left are the machines that did not have their turns yet, the next one first.
+// remaining returns the unfinished machines in processing order.
 func (o Operation) left(f facts.Cluster) []facts.Machine {
 	var left []facts.Machine
 	for _, m := range f.Machines {
@@ -271,7 +274,7 @@ func (o Operation) left(f facts.Cluster) []facts.Machine {
 	return left
 }
 
-// Progress is how many machines had their turn, of all. It is empty if the operation is for none.
+// Progress returns the number of finished machines and the total, such as 2/5. It is empty if the operation has no targets.
 func (o Operation) Progress() string {
 	if len(o.Targets) == 0 {
 		return ""

@@ -33,8 +33,8 @@ func Reinstall(f facts.Cluster, m facts.Machine, started, ready bool) (Reinstall
 		return Rejoined, nil
 	case !started && configured:
 		return NotInMaintenance, guard.Refuse(reasons.NotBlank,
-			"If it is to be wiped before, call this operation off and create another one of kind Reset first",
-			"%s runs, and is not installed again", m.Name)
+			"To wipe the machine first, cancel this operation and create a Reset operation",
+			"Cannot reinstall %s: it is not in maintenance mode", m.Name)
 	case rejoin.Lost(f, m.ID) && !strings.EqualFold(m.Rejoin, rejoin.Life(m)):
 		return NeedsConfirmation, nil
 	}

@@ -12,8 +12,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// DefaultRollbackVersion returns the version that the targets with the newest Talos version ran before their last upgrade. It undoes a
-// partial upgrade without affecting the machines that the upgrade did not reach. It is empty if that version is not known.
+// DefaultRollbackVersion returns the version that the targets with the newest Talos version ran before their last upgrade. A rollback to
+// this version undoes a partial upgrade without affecting the machines that the upgrade did not reach. The result is empty if the version
+// is unknown.
 func DefaultRollbackVersion(f facts.Cluster, o Operation) string {
 	newest, previous := "", ""
 	for _, m := range o.left(f) {
@@ -54,33 +55,35 @@ func (o Operation) checkRollback(f facts.Cluster, t facts.MachineID) *guard.Refu
 	return cmp.Or(goesBack(f, t), guard.Reboot(f, t))
 }
 
-// goesBack refuses a rollback to a Talos version that is unknown, that would be upgraded again, or whose etcd would not start.
+// checkPreviousVersion refuses a rollback to a Talos version that is unknown, that would be upgraded again, or whose etcd would not
+// start.
 func goesBack(f facts.Cluster, t facts.MachineID) *guard.Refusal {
 	m, _ := f.Machine(t)
 	switch {
 	case m.Earlier.Talos == "" || m.Earlier.Etcd == "" || m.Config.Given:
 		return guard.Refuse(reasons.NothingToRollBack,
-			"If it was upgraded by hand, take it back by hand: talosctl rollback",
-			"%s is not known to have run an older Talos before, or is being changed", m.Name)
-	case m.Earlier.Outgrown: // Kubernetes never goes back.
+			"If it was upgraded manually, roll it back manually: talosctl rollback",
+			"%s has no recorded previous Talos version, or has a change in progress", m.Name)
+	case m.Earlier.Outgrown: // Kubernetes is never downgraded.
 		return guard.Refuse(reasons.KubernetesTooNew,
-			"Set spec.cancel of this operation to true, and declare a newer Talos instead",
-			"Talos %s, which %s ran before, does not run the Kubernetes that TalosCluster %s runs by now", m.Earlier.Talos, m.Name, f.Name)
+			"Set spec.cancel of this operation to true, and specify a newer Talos version instead",
+			"Talos %s, the previous version of %s, does not support the current Kubernetes version of TalosCluster %s",
+			m.Earlier.Talos, m.Name, f.Name)
 	case f.Pace.Paused == "":
 		return guard.Refuse(reasons.NotPausedYet,
-			"Set spec.forProvider.rollout.paused of TalosCluster "+f.Name+" to the reason. When all machines run the earlier version, declare it, "+
-				"and remove paused",
-			"%s would be upgraded again as soon as it ran %s", m.Name, m.Earlier.Talos)
+			"Set spec.forProvider.rollout.paused of TalosCluster "+f.Name+" to a reason. When all machines run the previous version, "+
+				"specify that version in the spec, and remove the paused field",
+			"%s would be upgraded again immediately after a rollback to %s", m.Name, m.Earlier.Talos)
 	case m.Role != facts.ControlPlane:
 		return nil
 	}
-	told := slices.ContainsFunc(f.Etcd.Views, func(v facts.View) bool { return v.Machine == t })
+	reported := slices.ContainsFunc(f.Etcd.Views, func(v facts.View) bool { return v.Machine == t })
 	newer := slices.ContainsFunc(f.Etcd.Views, func(v facts.View) bool { return !strings.HasPrefix(v.Storage, m.Earlier.Etcd+".") })
-	if told && !newer {
+	if reported && !newer {
 		return nil
 	}
 	return guard.Refuse(reasons.EtcdTooNew,
-		"Take a snapshot of etcd, and downgrade it: talosctl etcd downgrade enable "+m.Earlier.Etcd+". This goes on by itself when "+
+		"Take an etcd snapshot, and downgrade etcd: talosctl etcd downgrade enable "+m.Earlier.Etcd+". Resumes automatically when "+
 			"talosctl etcd status shows that storage version for all members",
-		"The etcd of Talos %s starts only with what etcd %s can read, and that is not known of all members", m.Earlier.Talos, m.Earlier.Etcd)
+		"Talos %s needs etcd storage version %s, and not all etcd members are known to have that version", m.Earlier.Talos, m.Earlier.Etcd)
 }

@@ -9,15 +9,18 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 )
 
-// Source is the control plane whose member of etcd gives a snapshot. Of members that serve it is rather not the leader, which has enough to
-// do. Without a quorum it is whoever has heard the most: what is not in its log is lost.
+// SnapshotSource returns the control plane to take an etcd snapshot from. Among healthy members it prefers a follower, to keep load off
+// the leader. Without quorum it selects the member with the most recent Raft log, because entries that are missing from that log are
+// lost.
 //
-// failed names the machines whose snapshot failed, the latest last. A healthy member that has not failed, or failed earlier, goes first.
+// failed lists the machines whose snapshot failed, with the latest failure last. A healthy member that has not failed, or failed earlier,
+// is preferred.
 func Source(f facts.Cluster, failed ...string) (facts.Machine, *guard.Refusal) {
 	views := slices.DeleteFunc(slices.Clone(f.Etcd.Views), func(v facts.View) bool { return v.Learner })
 	if len(views) == 0 {
-		return facts.Machine{}, guard.Refuse(reasons.NoLeader, "Bring a control plane back. This goes on by itself then",
-			"No member of etcd of TalosCluster %s answers", f.Name)
+		return facts.Machine{}, guard.Refuse(reasons.NoLeader, "Bring a control plane back online. Resumes automatically when an etcd "+
+			"member is reachable",
+			"No etcd member of TalosCluster %s is reachable", f.Name)
 	}
 	rank := func(v facts.View) int {
 		switch {

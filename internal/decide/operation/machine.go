@@ -11,24 +11,25 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// Took reports whether a machine had its turn, once nothing is left to do for it. One that was given back before it went down did not.
+// IsMachineDone reports whether a machine counts as finished once it has no steps left. A machine that was uncordoned before it was
+// disrupted does not count.
 func Took(f facts.Cluster, t facts.MachineID, o Operation) bool {
 	m, _ := f.Machine(t)
-	live, answers := m.Live.Get()
+	live, reachable := m.Live.Get()
 	boot, known := live.BootID.Get()
-	switch begun := o.Turns[t].BootID; {
-	case !o.Stopped, begun != "" && (isRemoved(f, m) || isAbandoned(f, m, o)):
+	switch startBoot := o.Turns[t].BootID; {
+	case !o.Stopped, startBoot != "" && (isRemoved(f, m) || isAbandoned(f, m, o)):
 		return true
-	case begun == "", o.Down == step.Defragment: // A stopped defragmentation is not verified, so it is checked again when it resumes.
+	case startBoot == "", o.Down == step.Defragment: // A stopped defragmentation is not verified, so it is checked again when it resumes.
 		return false
-	case !answers:
+	case !reachable:
 		return o.Down == step.Shutdown
 	default:
-		return live.Mode == facts.Maintenance || (known && boot != begun)
+		return live.Mode == facts.Maintenance || (known && boot != startBoot)
 	}
 }
 
-// Failure says why a machine that had its turn did not end up as it was to; it is empty if it did.
+// Failure returns why a finished machine did not reach the goal of the operation, or an empty string.
 func Failure(f facts.Cluster, t facts.MachineID, o Operation) string {
 	m, _ := f.Machine(t)
 	switch {
@@ -44,7 +45,7 @@ func Failure(f facts.Cluster, t facts.MachineID, o Operation) string {
 
 // RemovedFailure is the failure of a machine whose TalosMachine was deleted while the operation was changing it.
 func RemovedFailure(machine string) string {
-	return machine + " was deleted before the operation had finished with it, so no other machine was started"
+	return machine + " was deleted while the operation was in progress on it, so the operation did not continue with other machines"
 }
 
 // isRemoved reports whether a machine is being removed from a cluster that continues to exist.
@@ -65,62 +66,62 @@ func isAbandoned(f facts.Cluster, m facts.Machine, o Operation) bool {
 	return false
 }
 
-// checkResult returns why a machine that was taken down did not reach the goal of the operation, or an empty string.
+// checkResult returns why a disrupted machine did not reach the goal of the operation, or an empty string.
 func checkResult(m facts.Machine, o Operation) string {
-	live, answers := m.Live.Get()
+	live, reachable := m.Live.Get()
 	boot, known := live.BootID.Get()
 	talos, _ := live.TalosVersion.Get()
 	turn := o.Turns[m.ID]
 	switch {
 	case live.Mode == facts.Maintenance && o.Down != step.Reset:
-		return m.Name + " came back blank: its disk is lost, or it has booted from another medium. The next one might, too. " +
-			"See the boot order of the machines"
-	case !answers || live.Mode != facts.Configured || !known || boot == turn.BootID:
+		return m.Name + " restarted in maintenance mode: it lost its disk or booted from another medium. The same could happen to the " +
+			"next machine. Check the boot order of the machines"
+	case !reachable || live.Mode != facts.Configured || !known || boot == turn.BootID:
 		return ""
 	case o.Down == step.Reset:
-		return m.Name + " was wiped, and came back with its configuration. See its console, and talosctl dmesg"
+		return m.Name + " still has its configuration after the reset. Check its console and talosctl dmesg"
 	case o.Down == step.Rollback && talos == turn.Talos:
-		return fmt.Sprintf("%s was rolled back, and runs Talos %s again. See its console, and talosctl dmesg", m.Name, talos)
+		return fmt.Sprintf("%s still runs Talos %s after the rollback. Check its console and talosctl dmesg", m.Name, talos)
 	case o.Down == step.Rollback && o.RollbackTo != "" && talos != o.RollbackTo:
-		return fmt.Sprintf("%s was rolled back, and runs Talos %s instead of %s", m.Name, talos, o.RollbackTo)
+		return fmt.Sprintf("%s runs Talos %s instead of %s after the rollback", m.Name, talos, o.RollbackTo)
 	}
 	return ""
 }
 
-// A turn is a cluster, looked at from the machine whose turn it is.
+// A machineRun holds the cluster facts and the operation for the machine that is in progress.
 type turn struct {
 	reboot.Reboot
 
 	o     Operation
-	begun string // the boot in which its turn began, or empty
+	begun string // The boot ID when the operation started on the machine, or empty.
 }
 
-// replaceIt is the next step for a machine that does not recover, as the end of a message.
+// replaceAdvice is the next step for a machine that does not recover, as a message suffix.
 const replaceIt = ". If it cannot be repaired, add a replacement and delete its TalosMachine, which ends this operation"
 
 func newTurn(f facts.Cluster, m facts.Machine, o Operation) turn {
 	h := turn{
 		Reboot: reboot.Reboot{
-			Target: step.Look(f, m), For: ", as was asked for", By: o.Down, NodeBefore: o.Turns[m.ID].NodeBefore, Correct: replaceIt,
+			Target: step.Look(f, m), For: " as requested", By: o.Down, NodeBefore: o.Turns[m.ID].NodeBefore, Correct: replaceIt,
 		},
 		o: o, begun: o.Turns[m.ID].BootID,
 	}
 	if o.Down == step.Rollback {
-		h.For = " into Talos " + m.Earlier.Talos + ", which it ran before"
+		h.For = " into its previous version, Talos " + m.Earlier.Talos
 	}
 	return h
 }
 
-// Take returns the one thing to do now for machine t, whose turn it is.
+// NextStep returns the next step for machine t, which is in progress or starts next.
 //
-//	reboot      guard, note the boot, the steps of package reboot, works, uncordon
-//	shutdown    guard, note the boot, the same steps, off
+//	reboot      guard, record the boot ID, the steps of package reboot, health check, uncordon
+//	shutdown    guard, record the boot ID, the same steps, verify that the machine is off
 //	rollback    the same as reboot
-//	reset       the same, blank: it is given its configuration again by nobody but a person
-//	defragment  guard, note the boot, defragment, nothing left to give back
+//	reset       the same, ending in maintenance mode; only a user can have the machine configured again
+//	defragment  guard, record the boot ID, defragment, verify that the space is reclaimed
 //
-// In which boot it was is written down first: in any other one it was rebooted. A machine that is being removed, or
-// is blank, needs no turn any more: what becomes of it may need the lock.
+// The boot ID is recorded first, so that a different boot ID proves the reboot. A machine that is being removed or is in maintenance mode
+// is done, because its removal or rejoin may need the lock.
 func Take(f facts.Cluster, t facts.MachineID, o Operation) step.Decision {
 	m, ok := f.Machine(t)
 	if !ok {
@@ -135,7 +136,7 @@ func Take(f facts.Cluster, t facts.MachineID, o Operation) step.Decision {
 	h := newTurn(f, m, o)
 	d := h.next()
 	if a, ok := d.(step.Act); ok && a.Step == step.Shutdown {
-		a.Message = fmt.Sprintf("Shutting %s down", m.Name)
+		a.Message = fmt.Sprintf("Shutting down %s", m.Name)
 		return a
 	}
 	if a, ok := d.(step.Act); ok && a.Step == step.Reset {
@@ -159,8 +160,8 @@ func (h turn) next() step.Decision {
 	case !h.Answers:
 		return h.silent()
 	case !known:
-		return h.Wait(reasons.MachineUnreachable, "The boot ID of %s cannot be read (%s), so it is not taken down. "+
-			"Resumes automatically when it can be read", h.Machine.Name, h.Live.BootID.Why())
+		return h.Wait(reasons.MachineUnreachable, "The boot ID of %s cannot be read (%s), so the operation does not disrupt the "+
+			"machine. Resumes automatically when the boot ID can be read", h.Machine.Name, h.Live.BootID.Why())
 	case h.begun == "":
 		return step.First(h.stopped, h.tellsTalos, h.skip, h.Undisturbed, h.unpaused, h.held, h.allowed, h.checked, h.note)
 	case h.begun == boot:
@@ -169,17 +170,17 @@ func (h turn) next() step.Decision {
 	return step.First(h.Back, h.tellsTalos)
 }
 
-// tellsTalos waits for the Talos version if the operation depends on it. A rollback is verified by the version, and the version determines
-// which volumes a reset wipes.
+// awaitTalosVersion waits for the Talos version if the operation depends on it. A rollback is verified by the version, and the version
+// determines which volumes a reset wipes.
 func (h turn) tellsTalos() step.Decision {
 	if talos := h.Live.TalosVersion; (h.o.Down == step.Rollback || h.o.Down == step.Reset) && !talos.IsKnown() {
-		return h.Wait(reboot.WaitingForMachine, "%s does not tell which Talos it runs (%s). Waiting until it does. "+
-			"If it does not, see its console", h.Machine.Name, talos.Why())
+		return h.Wait(reboot.WaitingForMachine, "The Talos version of %s cannot be read (%s). Waiting until it can be read. If this "+
+			"persists, check the machine's console", h.Machine.Name, talos.Why())
 	}
 	return nil
 }
 
-// skip finishes with a machine that already runs the target version of a rollback.
+// skipRolledBack skips a machine that already runs the target version of a rollback.
 func (h turn) skip() step.Decision {
 	if h.o.isRolledBack(h.Machine) {
 		return step.Done{}
@@ -187,7 +188,8 @@ func (h turn) skip() step.Decision {
 	return nil
 }
 
-// checked waits for the rollout checks. A defragmentation does not wait during an etcd alarm: no status can be updated without writes.
+// awaitChecks waits for the rollout checks. A defragmentation does not wait during an etcd alarm, because the checked objects cannot
+// update their status while etcd rejects writes.
 func (h turn) checked() step.Decision {
 	if alarms, _ := h.Cluster.Etcd.Alarms.Get(); h.o.Down == step.Defragment && len(alarms) > 0 {
 		return nil
@@ -195,7 +197,7 @@ func (h turn) checked() step.Decision {
 	return h.Checked()
 }
 
-// stopped gives the machine back, if it was not taken down yet.
+// undoIfStopped uncordons the machine if the operation was stopped before the machine was disrupted.
 func (h turn) stopped() step.Decision {
 	switch {
 	case !h.o.Stopped:
@@ -209,26 +211,27 @@ func (h turn) stopped() step.Decision {
 	return step.Done{}
 }
 
-// defragmented is nil once at most a tenth of the database is unused. Right after a defragmentation nothing is.
+// defragment returns nil once at most a tenth of the database is unused. Directly after a defragmentation, no space is unused.
 func (h turn) defragmented() step.Decision {
 	if h.o.Stopped || h.Machine.Role == facts.Worker {
 		return nil
 	}
 	i := slices.IndexFunc(h.Cluster.Etcd.Views, func(v facts.View) bool { return v.Machine == h.Machine.ID })
 	if i < 0 {
-		return h.Wait(reboot.WaitingForMachine, "The etcd of %s does not say how much of its database it uses. Waiting until it does. "+
-			"If it does not, see its etcd service", h.Machine.Name)
+		return h.Wait(reboot.WaitingForMachine, "The etcd member on %s does not report its database usage. Waiting until it does. If "+
+			"this persists, check its etcd service", h.Machine.Name)
 	}
 	v := h.Cluster.Etcd.Views[i]
 	if v.Unused <= v.Size/10 {
 		return nil
 	}
 	return step.First(h.Undisturbed, h.allowed, func() step.Decision {
-		return h.Act(step.Defragment, "Defragmenting the etcd of %s: %d of %d MiB are unused", h.Machine.Name, v.Unused>>20, v.Size>>20)
+		return h.Act(step.Defragment, "Defragmenting the etcd member on %s: %d of %d MiB are unused", h.Machine.Name, v.Unused>>20, v.Size>>20)
 	})
 }
 
-// unpaused waits while nothing may begin. What has to be paused to last goes on.
+// awaitUnpaused waits while the cluster is paused. A rollback ignores rollout.paused, because that pause keeps the machine from being
+// upgraded again.
 func (h turn) unpaused() step.Decision {
 	if h.o.Down == step.Rollback {
 		return h.Unsuspended()
@@ -236,7 +239,7 @@ func (h turn) unpaused() step.Decision {
 	return h.Unpaused()
 }
 
-func (h turn) held() step.Decision { return h.Unheld(h.Machine.Name, "It was not taken down") }
+func (h turn) held() step.Decision { return h.Unheld(h.Machine.Name, "The machine was not disrupted") }
 
 func (h turn) allowed() step.Decision {
 	if refusal := h.o.guard(h.Cluster, h.Machine.ID); refusal != nil {
@@ -246,29 +249,30 @@ func (h turn) allowed() step.Decision {
 }
 
 func (h turn) note() step.Decision {
-	return h.Act(step.Note, "It is the turn of %s", h.Machine.Name)
+	return h.Act(step.Note, "Starting the operation on %s", h.Machine.Name)
 }
 
-// silent is a machine that does not answer: one that was taken down, or any other.
+// handleUnreachable returns the decision for an unreachable machine, depending on whether the operation has disrupted it.
 func (h turn) silent() step.Decision {
 	node, known := h.Machine.Node.Get()
 	switch {
 	case h.begun == "" && h.o.Stopped:
 		return step.Done{}
 	case h.begun == "":
-		return h.Wait(reasons.MachineUnreachable, "%s does not answer (%s), so it is not taken down. Bring it back",
+		return h.Wait(reasons.MachineUnreachable, "%s is unreachable (%s), so the operation cannot start on it. Bring it back online",
 			h.Machine.Name, h.Machine.Live.Why())
 	case h.o.Down == step.Shutdown && ((known && !node.Ready) || h.isOnly()):
 		return nil
 	case h.o.Down == step.Shutdown:
-		return h.Wait(reboot.WaitingForReboot, "%s does not answer any more. Waiting until its Node is not Ready either. "+
-			"If it stays Ready, see its console", h.Machine.Name)
+		return h.Wait(reboot.WaitingForReboot, "%s is no longer reachable. Waiting until its Node is NotReady. If the Node stays Ready, "+
+			"check the machine's console", h.Machine.Name)
 	}
-	return h.Wait(reboot.WaitingForReboot, "%s was rebooted and does not answer yet (%s). Waiting until it is back. "+
-		"If it does not come back, see its console%s", h.Machine.Name, h.Machine.Live.Why(), replaceIt)
+	return h.Wait(reboot.WaitingForReboot, "%s was rebooted and is not reachable yet (%s). Waiting until it is reachable. If it "+
+		"stays unreachable, check its console%s", h.Machine.Name, h.Machine.Live.Why(), replaceIt)
 }
 
-// isOnly reports whether nobody else can tell anything of the machine: without the only control plane there is no Kubernetes.
+// isOnlyControlPlane reports whether the machine is the only control plane. While that machine is down, no Kubernetes API reports its
+// Node.
 func (h turn) isOnly() bool {
 	return h.Machine.Role == facts.ControlPlane && h.Cluster.ApprovedControlPlanes() == 1
 }
