@@ -12,14 +12,14 @@ import (
 )
 
 // liveCopyAge is how long a copy of a serving etcd cluster counts as current. Such a cluster accepts writes continuously, so no copy is
-// exact. Each further copy doubles the age, so that a restore also completes when one copy takes longer.
+// exact. Each further copy doubles the limit, so that a restore completes even if one copy takes longer than liveCopyAge.
 const liveCopyAge = 2 * time.Minute
 
-// A Position identifies the state of the etcd data on a machine. The data cannot change without a quorum. A member that has had a quorum
-// since its start responds and reports its raft index, so the data is unchanged as long as the position is.
+// A Position identifies the state of the etcd data on a machine. The data cannot change without quorum. A member that has had quorum
+// since it started responds and reports its Raft index, so an unchanged position means unchanged data.
 type Position struct {
 	BootID string
-	// Responds is true if the etcd member reports its status, and Index is the raft index in that status.
+	// Responds is true if the etcd member reports its status, and Index is the Raft index in that status.
 	Responds bool
 	Index    uint64
 }
@@ -87,7 +87,7 @@ func Unsaved(f facts.Cluster, r Restore) (Source, bool) {
 	return unsaved[max(slices.IndexFunc(unsaved, func(s Source) bool { return s.Serves }), 0)], true
 }
 
-// save returns nil unless etcd data must be copied before the next wipe.
+// copyData waits while etcd data must be copied before the next wipe. Otherwise it returns nil.
 func (r Restore) save(f facts.Cluster) step.Decision {
 	s, unsaved := Unsaved(f, r)
 	if !unsaved {
@@ -137,7 +137,7 @@ func hasEnded(live facts.Live) bool {
 	return facts.Is(live.EtcdService, "Failed") || facts.Is(live.EtcdService, "Finished")
 }
 
-// IsForeign reports whether a database that lists these members belongs to another etcd cluster than the machine. The database must list
+// IsForeign reports whether a database with these members belongs to a different etcd cluster than the machine. A matching database lists
 // the last known member ID of the machine, or its hostname if no ID is known.
 func IsForeign(m facts.Machine, members []facts.Member) bool {
 	ids := etcd.IDs(m)

@@ -1,13 +1,13 @@
-// Package restore takes a cluster back to a snapshot of its etcd. It must never begin a second etcd: whoever may have data of the old one
-// is wiped before the first member of the new one begins, and that one is chosen once.
+// Package restore decides the steps that restore a cluster from an etcd snapshot. It must never bootstrap a second etcd cluster. Every
+// machine that may have old etcd data is wiped before the first new member starts, and that member is selected only once.
 //
-//	guard     who is there, who is lost by a person's word, and what is lost with them
-//	save      copy the etcd data of each control plane to the snapshot store, whether or not its member serves
-//	wipe      each control plane that may have data: note the boot, reset what etcd and pods keep, wait for its etcd service to prepare
-//	recover   one of them gets the snapshot and begins a new etcd with it; it is written down first that it is told so
-//	join      the others join by themselves, and vote
+//	guard     check which machines are reachable, which ones the user has marked as lost, and which data is lost with them
+//	save      copy the etcd data of each control plane to the snapshot store, whether or not its member is serving
+//	wipe      on each control plane that may have data: record the boot ID, wipe etcd and pod data, wait for etcd to be Preparing
+//	recover   send the snapshot to one control plane, record that machine, and bootstrap a new etcd cluster on it
+//	join      wait until the other control planes have joined automatically and are voters
 //
-// Nothing can be taken back from the first wipe on. The configuration of each machine stays, and so do its keys.
+// The restore is irreversible from the first wipe. Each machine keeps its configuration and keys.
 package restore
 
 import (
@@ -23,59 +23,61 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// patience is how long a machine may unpack a snapshot before it counts as one that was never told to. It says the same meanwhile.
+// recoverTimeout is how long a machine may take to unpack a snapshot before the provider assumes that the bootstrap request was lost. The
+// machine reports the same state in both cases.
 const patience = 15 * time.Minute
 
-// preparing is the state of an etcd service that waits to be begun, or is about to run.
+// preparing is the state of an etcd service that waits for bootstrap or is about to run.
 const preparing = "Preparing"
 
-// settling is how long etcd may take to serve again by itself, once it was seen not to. It does not serve while it elects a leader, nor
-// right after all control planes have booted: a power cut must not cost what was written since the snapshot.
+// settleTime is how long etcd may take to recover automatically after it was observed not to serve. etcd does not serve during a leader
+// election, or directly after all control planes have booted. A power cut must not cause the loss of the writes since the snapshot.
 const settling = 2 * time.Minute
 
-// A Restore is what was asked for, and how far it is.
+// A Restore is a requested restore and its progress.
 type Restore struct {
-	// Acknowledged is true if whoever asks knows the ID of the cluster.
+	// Acknowledged is true if the request contains the correct cluster ID.
 	Acknowledged bool
-	// Snapshot that etcd is taken back to, and Named the one that a person has chosen, if any.
+	// Snapshot is the snapshot to restore. Named is the snapshot that the user specified, if any.
 	Snapshot, Named string
-	// TakenAt is when that snapshot was taken, and Revision what etcd had by then, as far as that is known.
+	// TakenAt is the time of that snapshot, and Revision is its etcd revision. Each is zero if it is unknown.
 	TakenAt  time.Time
 	Revision int64
-	// Lost are control planes that are destroyed, or turned off for good, by a person's word.
+	// Lost are the control planes that the user has confirmed to be destroyed or permanently powered off.
 	Lost []facts.MachineID
 	// Copies are the copies of etcd data that this restore has saved.
 	Copies []Copy
 	// Empty maps each machine whose stopped etcd service has an empty data directory to the boot in which that was observed.
 	Empty map[facts.MachineID]string
-	// Wiped are machines whose data was told to go, by the boot in which that was.
+	// Wiped maps each machine that is recorded for a wipe to its boot ID at that time.
 	Wiped map[facts.MachineID]string
-	// Since is when the first of them was written down; zero before.
+	// Since is when the first machine was added to Wiped, or zero.
 	Since time.Time
-	// Founder is the machine that was told to begin etcd, in the boot Told and at the time At; empty before.
+	// RecoveryMachine is the machine that received the bootstrap request, RecoveryBootID is its boot ID then, and At is the time of the
+	// request. They are empty before that request.
 	Founder facts.MachineID
 	Told    string
 	At      time.Time
-	// Stopped is true if a person has called it off. That counts before the first wipe, and once etcd did not begin with the snapshot: another
-	// restore begins then. In between the cluster has no etcd at all, and nobody is helped.
+	// Stopped is true if the user has canceled the restore. It has an effect before the first wipe, and after etcd has failed to start from
+	// the snapshot, so that another restore can follow. In between, canceling would leave the cluster without etcd.
 	Stopped bool
-	// Behind says what of the snapshot the Kubernetes API does not show yet, or is empty.
+	// Behind explains why the Kubernetes API does not serve the whole snapshot yet, or is empty.
 	Behind string
 }
 
-// Begun reports whether anything was done that cannot be taken back, or may have been. What is to be wiped is written down before: a
-// machine that runs on in that boot was not, and its etcd may serve again by now.
+// HasStarted reports whether an irreversible step has happened or may have happened. A wipe is recorded before it is sent. A machine that
+// still runs in the recorded boot was not wiped, and its etcd member may be serving again.
 func (r Restore) Begun(f facts.Cluster) bool {
-	for id, told := range r.Wiped {
+	for id, wipeBoot := range r.Wiped {
 		m, _ := f.Machine(id)
-		if t := step.Look(f, m); !t.Answers || t.Busy() || !facts.Is(t.Live.BootID, told) {
+		if t := step.Look(f, m); !t.Answers || t.Busy() || !facts.Is(t.Live.BootID, wipeBoot) {
 			return true
 		}
 	}
 	return r.Founder != ""
 }
 
-// Steps that are taken, for people.
+// Steps describes the steps of the restore, for display in the plan.
 func Steps(f facts.Cluster, r Restore) []string {
 	var wiped []string
 	for _, m := range r.planes(f) {
@@ -94,13 +96,14 @@ func Steps(f facts.Cluster, r Restore) []string {
 	}
 	return []string{
 		"copy the etcd data of " + strings.Join(wiped, ", ") + " to the snapshot store",
-		from, "acquire the lock", "wipe the data of etcd and pods on " + strings.Join(wiped, ", "),
-		"begin a new etcd on one of them with the snapshot: what was written since " + since + " is lost", "the others join, and vote",
+		from, "acquire the lock", "wipe the etcd and pod data on " + strings.Join(wiped, ", "),
+		"bootstrap a new etcd cluster from the snapshot on one of them: all writes since " + since + " are lost", "wait for the other control " +
+			"planes to join as voters",
 	}
 }
 
-// planes are the control planes that take part. One that is said to be lost and answers before etcd has begun is wiped, too: it would go on
-// with the old one.
+// controlPlanes returns the control planes that take part in the restore. A machine that is marked as lost but responds before the
+// bootstrap is included and wiped, because it would otherwise keep running the old etcd cluster.
 func (r Restore) planes(f facts.Cluster) []facts.Machine {
 	var all []facts.Machine
 	for _, m := range f.Machines {
@@ -112,29 +115,29 @@ func (r Restore) planes(f facts.Cluster) []facts.Machine {
 	return all
 }
 
-// Judge says why a restore may not begin, and what a person can do about it; nil if it may.
+// Validate returns a refusal if the restore cannot start, or nil.
 func Judge(f facts.Cluster, r Restore) *guard.Refusal {
 	if !r.Acknowledged {
 		return guard.Refuse(reasons.NotAcknowledged,
-			"Read status.atProvider.clusterID of the TalosCluster. If that is the cluster that you mean, create another operation with it",
-			"The cluster ID that was given is not that of TalosCluster %s", f.Name)
+			"Read status.atProvider.clusterID of the TalosCluster. If this is the intended cluster, create a new operation with that ID",
+			"The specified cluster ID does not match TalosCluster %s", f.Name)
 	}
 	h := etcd.HealthOf(f)
 	serves := h.Serves()
-	// Without a member list there is no verdict. A healthy voter follows a leader, so etcd serves then too.
+	// Without a member list there is no health verdict. A healthy voter follows a leader, which also proves that etcd is serving.
 	if healthy := len(etcd.Healthy(etcd.Voters(f, ""))); h.Verdict == etcd.Untold && healthy > 0 {
 		serves, h.Serving, h.Voters = true, healthy, f.ApprovedControlPlanes()
 	}
 	switch {
 	case serves && r.Named == "":
 		return guard.Refuse(reasons.EtcdServes,
-			"Repair or replace what does not work. To take a cluster that works back to an earlier time, create another operation that names the "+
-				"snapshot in spec.restore.snapshot",
-			"The etcd of TalosCluster %s serves: %d of %d voters are healthy", f.Name, h.Serving, h.Voters)
-	case serves && r.Named == f.Restored: // The same operation, created again, would wipe what was written since.
+			"Repair or replace the unhealthy machines. To restore a working cluster to an earlier state, create a new operation that names "+
+				"the snapshot in spec.restore.snapshot",
+			"etcd is still serving in TalosCluster %s: %d of %d voters are healthy", f.Name, h.Serving, h.Voters)
+	case serves && r.Named == f.Restored: // A re-created operation would otherwise wipe all writes since the restore.
 		return guard.Refuse(reasons.EtcdServes,
-			"To take it back once more, remove the annotation ichor.maesh.dev/restored from the TalosCluster",
-			"The etcd of TalosCluster %s was taken back to snapshot %s already, and serves", f.Name, r.Named)
+			"To restore the same snapshot again, remove the annotation ichor.maesh.dev/restored from the TalosCluster",
+			"TalosCluster %s was already restored from snapshot %s, and etcd is serving", f.Name, r.Named)
 	}
 	for _, m := range f.Machines {
 		if r := r.plane(f, m); r != nil {
@@ -143,14 +146,15 @@ func Judge(f facts.Cluster, r Restore) *guard.Refusal {
 	}
 	if !slices.ContainsFunc(r.planes(f), isConfigured) {
 		return guard.Refuse(reasons.NoTargets,
-			"Have one of them join again, with another disk if it has to be, as its TalosMachine says. Then create another operation without it "+
-				"in spec.restore.lost",
-			"TalosCluster %s has no control plane left on which etcd could begin", f.Name)
+			"Rejoin one control plane as described in the conditions of its TalosMachine, with a new disk if necessary. Then create a new "+
+				"operation that does not list it in spec.restore.lost",
+			"TalosCluster %s has no control plane left on which to bootstrap etcd", f.Name)
 	}
 	return guard.Suspended(f)
 }
 
-// plane refuses a control plane of which nobody knows whether it has data of the old etcd: with another one it would go on with that.
+// checkControlPlane refuses the restore if it is unknown whether a control plane has old etcd data. Together with a second such machine,
+// it could keep the old etcd cluster running.
 func (r Restore) plane(f facts.Cluster, m facts.Machine) *guard.Refusal {
 	if !m.IsApprovedControlPlane() || m.IsKeptOut() {
 		return nil
@@ -160,12 +164,12 @@ func (r Restore) plane(f facts.Cluster, m facts.Machine) *guard.Refusal {
 	}
 	switch lost := slices.Contains(r.Lost, m.ID); {
 	case lost && m.Live.IsKnown():
-		return guard.Refuse(reasons.MachineAnswers, "Create another operation without it",
-			"%s answers, and is said to be lost", m.Name)
+		return guard.Refuse(reasons.MachineAnswers, "Create a new operation that does not list it",
+			"%s is listed in spec.restore.lost but is reachable", m.Name)
 	case !lost && !m.Live.IsKnown():
 		return guard.Refuse(reasons.MachineUnreachable,
-			"Bring it back. If it is destroyed, or turned off for good, add its name to spec.restore.lost of this operation",
-			"%s does not answer (%s), so it may have data of the old etcd, and could go on with it", m.Name, m.Live.Why())
+			"Bring it back online. If it is destroyed or permanently powered off, add its name to spec.restore.lost of this operation",
+			"%s is unreachable (%s). It may still have etcd data and could continue to run the old etcd cluster", m.Name, m.Live.Why())
 	case !lost:
 		return guard.Policy(m, facts.Update)
 	}
@@ -177,7 +181,7 @@ func isConfigured(m facts.Machine) bool {
 	return live.Mode == facts.Configured
 }
 
-// Next returns the one thing to do now. Its machine is that of the step.
+// Next returns the next step of the restore. The step names its target machine.
 func Next(f facts.Cluster, r Restore) step.Decision {
 	if !r.Begun(f) {
 		if r.Stopped {
@@ -211,45 +215,45 @@ func Next(f facts.Cluster, r Restore) step.Decision {
 		}
 	}
 	if r.Behind != "" {
-		return wait("Etcd serves again, and the Kubernetes API does not show all of the snapshot yet: %s. "+
-			"If it stays so, see the logs of the API servers", r.Behind)
+		return wait("etcd is serving again, but the Kubernetes API does not serve the whole snapshot yet: %s. If this persists, check "+
+			"the API server logs", r.Behind)
 	}
 	return step.Done{}
 }
 
-// settles waits, before anything is wiped, as long as etcd may serve again by itself. Whoever wants a cluster back at an earlier time has
-// named it.
+// awaitSelfRecovery delays the first wipe while etcd may still recover automatically. It does not wait if the user has named a snapshot,
+// because the user then wants the earlier state.
 func (r Restore) settles(f facts.Cluster) step.Decision {
 	since := f.TakenAt.Sub(r.Since)
 	if r.Since.IsZero() || since >= settling || r.isNamed(f) || !mayServe(f) {
 		return nil
 	}
-	return step.Wait{Reason: reasons.RestoringEtcd, Lock: step.GiveBack, Message: "Etcd does not serve, and so many control planes answer " +
-		"that it may again by itself. Waiting until it does, for two minutes, before anything is wiped"}
+	return step.Wait{Reason: reasons.RestoringEtcd, Lock: step.GiveBack, Message: "etcd is not serving, but enough control planes " +
+		"are reachable that it may recover automatically. Waiting until it recovers, for up to two minutes, before any data is wiped"}
 }
 
-// isNamed reports whether a person has chosen a snapshot to which etcd was not taken back already.
+// isNamed reports whether the user has specified a snapshot that was not already restored.
 func (r Restore) isNamed(f facts.Cluster) bool { return r.Named != "" && r.Named != f.Restored }
 
-// mayServe reports whether so many control planes may run etcd with data that they have a quorum once they have found each other.
+// mayServe reports whether enough control planes may run etcd with data to form a quorum once they connect to each other.
 func mayServe(f facts.Cluster) bool {
 	up := 0
 	for _, m := range f.Machines {
-		live, answers := m.Live.Get()
-		if m.IsApprovedControlPlane() && !m.IsKeptOut() && answers && etcd.MayHaveData(live) && !hasEnded(live) {
+		live, reachable := m.Live.Get()
+		if m.IsApprovedControlPlane() && !m.IsKeptOut() && reachable && etcd.MayHaveData(live) && !hasEnded(live) {
 			up++
 		}
 	}
 	return etcd.HasQuorum(up, f.ApprovedControlPlanes())
 }
 
-// IsOver reports whether a restore that was refused for this reason is not needed any more: etcd serves, and nobody has chosen a snapshot.
-// Left there, it would begin whenever etcd did not serve for a moment.
+// IsObsolete reports whether a refusal means that the restore is no longer needed: etcd is serving, and the user has not specified a
+// snapshot. If such a restore stayed pending, any short etcd outage would start it.
 func IsOver(r Restore, refusal *guard.Refusal) bool {
 	return refusal != nil && refusal.Reason == reasons.EtcdServes && r.Named == ""
 }
 
-// Turn is the machine that the next step is for. While nothing can be done it is one of those that take part, if there are any.
+// NextMachine returns the target of the next step. If there is no step now, it returns any control plane that takes part, or an empty ID.
 func Turn(f facts.Cluster, r Restore) facts.MachineID {
 	if a, ok := Next(f, r).(step.Act); ok {
 		return a.Machine
@@ -260,18 +264,18 @@ func Turn(f facts.Cluster, r Restore) facts.MachineID {
 	return ""
 }
 
-// founderLost reports whether the machine on which etcd was to begin is gone, and nobody else can have anything of the new etcd. It begins
-// on another one then. That no member serves is not enough: they do not for a moment while they elect a leader.
+// isRecoveryMachineLost reports whether the recovery machine is lost and no other machine can have data from the new etcd cluster. The
+// restore then selects another machine. It is not enough that no member is serving, because that also happens during a leader election.
 func (r Restore) founderLost(f facts.Cluster) bool {
 	m, _ := f.Machine(r.Founder)
 	return r.Founder != "" && slices.Contains(r.Lost, r.Founder) && !m.Live.IsKnown() &&
 		!slices.ContainsFunc(r.planes(f), func(o facts.Machine) bool {
-			live, answers := o.Live.Get()
-			return !answers || etcd.MayHaveData(live)
+			live, reachable := o.Live.Get()
+			return !reachable || etcd.MayHaveData(live)
 		})
 }
 
-// withoutFounder is nil if the others go on without the machine on which etcd began.
+// checkSurvivors returns nil if the other control planes keep etcd serving without the recovery machine.
 func (r Restore) withoutFounder(f facts.Cluster) step.Decision {
 	switch {
 	case len(etcd.Healthy(etcd.Voters(f, ""))) > 0:
@@ -280,31 +284,33 @@ func (r Restore) withoutFounder(f facts.Cluster) step.Decision {
 		return step.Done{}
 	}
 	return step.Refuse{Irreversible: true, Lock: step.Keep, Refusal: guard.Refuse(reasons.RestoreFailed,
-		"Bring control planes back. If they are gone for good, set spec.cancel of this operation to true, and create another one",
-		"The machine on which etcd began is lost, and the others do not serve without it")}
+		"Bring the control planes back online. If they are permanently lost, set spec.cancel of this operation to true, and create a "+
+			"new operation",
+		"The machine on which etcd was bootstrapped is lost, and etcd is not serving on the other control planes")}
 }
 
-// QuorumLost reports whether nobody gets any further in the cluster before it has an etcd again.
-// A member that was restarted without a quorum does not respond, so there may be no member left to report the loss.
+// QuorumLost reports whether etcd has lost quorum, so that nothing in the cluster can make progress until etcd is restored. A member that
+// was restarted without quorum does not respond, so there may be no member left to report the loss.
 func QuorumLost(f facts.Cluster) bool {
 	verdict := etcd.HealthOf(f).Verdict
 	return verdict == etcd.QuorumLost || (verdict == etcd.Untold && len(f.Etcd.Views) == 0 && !mayServe(f))
 }
 
-// wait keeps the lock: nothing else may meet a cluster without its etcd.
+// wait returns a wait that keeps the lock, because no other disruption may run while the cluster has no etcd.
 func wait(format string, args ...any) step.Decision {
 	return step.Wait{Reason: reasons.RestoringEtcd, Message: fmt.Sprintf(format, args...), Irreversible: true, Lock: step.Keep}
 }
 
-// ready waits until a machine can be told anything.
+// awaitMachine waits until a machine can accept a request.
 func ready(t step.Target) step.Decision {
 	boot := t.Live.BootID
 	switch {
 	case !t.Answers:
-		return wait("%s does not answer (%s). Waiting until it is back. If it does not come back, see its console. If it is destroyed, or "+
-			"turned off for good, add its name to spec.restore.lost of this operation", t.Machine.Name, t.Machine.Live.Why())
+		return wait("%s is unreachable (%s). Waiting until it is reachable. If it stays unreachable, check its console. If it is "+
+			"destroyed or permanently powered off, add its name to spec.restore.lost of this operation", t.Machine.Name, t.Machine.Live.Why())
 	case t.Busy():
-		return wait("%s is in stage %q. Waiting until that is over. If it hangs, see its console", t.Machine.Name, t.Live.Stage)
+		return wait("%s is in stage %q. Waiting until that stage is complete. If the machine is stuck, check its console",
+			t.Machine.Name, t.Live.Stage)
 	case !boot.IsKnown():
 		return waitForFact(t, "boot ID", boot.Why())
 	case t.Live.Mode == facts.Configured && !t.Live.TalosVersion.IsKnown(): // The version determines which volumes hold the etcd data.
@@ -314,7 +320,7 @@ func ready(t step.Target) step.Decision {
 }
 
 func waitForFact(t step.Target, name, cause string) step.Decision {
-	return wait("The %s of %s cannot be read (%s), so nothing is sent to it. Resumes automatically when it can be read",
+	return wait("The %s of %s cannot be read (%s), so no request is sent to the machine. Resumes automatically when it can be read",
 		name, t.Machine.Name, cause)
 }
 
@@ -353,7 +359,7 @@ func (r Restore) wipeNext(f facts.Cluster, planes []facts.Machine) step.Decision
 	return earliest(refusal, wipe, note)
 }
 
-// earliest returns the first decision that is not nil.
+// firstNonNil returns the first decision that is not nil.
 func earliest(all ...step.Decision) step.Decision {
 	for _, d := range all {
 		if d != nil {
@@ -363,7 +369,8 @@ func earliest(all ...step.Decision) step.Decision {
 	return nil
 }
 
-// wipe is nil once a control plane has no data of etcd. A reset that did not help is noted anew, with the boot that it left.
+// wipe returns nil once a control plane has no etcd data. If a reset has left data behind, the new boot ID is recorded and the wipe is
+// repeated.
 func (r Restore) wipe(f facts.Cluster, m facts.Machine) step.Decision {
 	t := step.Look(f, m)
 	if r.isEmpty(t) {
@@ -375,43 +382,45 @@ func (r Restore) wipe(f facts.Cluster, m facts.Machine) step.Decision {
 	if d := ready(t); d != nil {
 		return d
 	}
-	told, boot := r.Wiped[m.ID], t.Live.BootID
+	wipeBoot, boot := r.Wiped[m.ID], t.Live.BootID
 	switch {
-	case facts.Is(boot, told):
-		a := t.Act(step.WipeData, "Wiping the data of etcd and pods on %s", m.Name)
+	case facts.Is(boot, wipeBoot):
+		a := t.Act(step.WipeData, "Wiping the etcd and pod data on %s", m.Name)
 		a.Irreversible = true
 		return a
-	case told == "" || etcd.Running(m) != 0 || facts.Is(t.Live.EtcdService, "Running") || facts.Is(t.Live.EtcdService, "Failed"):
-		return t.Act(step.Note, "It is the turn of %s", m.Name)
+	case wipeBoot == "" || etcd.Running(m) != 0 || facts.Is(t.Live.EtcdService, "Running") || facts.Is(t.Live.EtcdService, "Failed"):
+		return t.Act(step.Note, "Preparing to wipe the etcd data on %s", m.Name)
 	}
 	state, _ := t.Live.EtcdService.Get()
 	if data := t.Live.EtcdData; state == preparing {
-		why := "it has some"
+		why := "the data directory is not empty"
 		if !data.IsKnown() {
 			why = data.Why()
 		}
-		return wait("%s was told to wipe its data, has booted, and may have data of etcd still (%s). Waiting until its etcd runs, to wipe it "+
-			"once more, or is known to have none. If it stays so, see its etcd service", m.Name, why)
+		return wait("%s has rebooted after the wipe request but may still have etcd data (%s). Waiting until the data is confirmed to "+
+			"be gone, or until etcd runs so that the wipe can be repeated. If this persists, check its etcd service", m.Name, why)
 	}
-	return wait("%s was wiped, and its etcd service is in state %q. Waiting until it prepares. If it does not, see that service",
+	return wait("%s was wiped, and its etcd service is in state %q. Waiting until the state is Preparing. If this persists, check "+
+		"its etcd service",
 		m.Name, state)
 }
 
-// isEmpty reports whether a control plane has no data of etcd since it was told to wipe it.
+// isEmpty reports whether a control plane has no etcd data after its wipe, or is in maintenance mode.
 func (r Restore) isEmpty(t step.Target) bool {
-	told, boot := r.Wiped[t.Machine.ID], t.Live.BootID
-	wiped := told != "" && boot.IsKnown() && !facts.Is(boot, told)
+	wipeBoot, boot := r.Wiped[t.Machine.ID], t.Live.BootID
+	wiped := wipeBoot != "" && boot.IsKnown() && !facts.Is(boot, wipeBoot)
 	return t.Answers && !etcd.MayHaveData(t.Live) && (wiped || t.Live.Mode == facts.Maintenance)
 }
 
-// recover is nil once the new etcd serves on the machine that it began on.
+// recoverEtcd returns nil once the new etcd cluster is serving on the recovery machine.
 func (r Restore) recover(f facts.Cluster, planes []facts.Machine) step.Decision {
 	i := slices.IndexFunc(planes, func(m facts.Machine) bool { return m.ID == r.Founder || (r.Founder == "" && isConfigured(m)) })
 	if i < 0 && r.Founder != "" {
 		return r.withoutFounder(f)
 	}
 	if i < 0 {
-		return wait("No control plane has a configuration, so etcd cannot begin. See what their TalosMachines say, and have one join again")
+		return wait("Cannot bootstrap etcd: no control plane is configured. Check the conditions of the control plane TalosMachines, " +
+			"and rejoin one of them")
 	}
 	m := planes[i]
 	if votes(f, m) {
@@ -421,52 +430,53 @@ func (r Restore) recover(f facts.Cluster, planes []facts.Machine) step.Decision 
 	if d := ready(t); d != nil {
 		return d
 	}
-	// One that has unpacked data goes on with that. Told to begin once more, or rebooted in the middle, it would lose it.
+	// A machine that has unpacked data continues with that data. A second bootstrap request, or a reboot during unpacking, would destroy it.
 	failed, prepares := facts.Is(t.Live.EtcdService, "Failed"), !etcd.MayHaveData(t.Live)
 	switch {
-	case r.Founder == "", prepares && !facts.Is(t.Live.BootID, r.Told): // What it is told is lost with the boot.
-		a := t.Act(step.Recover, "Sending snapshot %s to %s, where etcd begins with it", r.Snapshot, m.Name)
+	case r.Founder == "", prepares && !facts.Is(t.Live.BootID, r.Told): // A bootstrap request does not survive a reboot.
+		a := t.Act(step.Recover, "Sending snapshot %s to %s to bootstrap etcd from it", r.Snapshot, m.Name)
 		a.Irreversible = true
 		return a
 	case failed && r.Stopped:
 		return step.Done{}
 	case failed:
 		return step.Refuse{Irreversible: true, Lock: step.Keep, Refusal: guard.Refuse(reasons.RestoreFailed,
-			"To try another snapshot, set spec.cancel of this operation to true, and create another one",
-			"The etcd of %s does not begin with snapshot %s: %s", m.Name, r.Snapshot, t.Live.EtcdSays)}
-	case facts.Is(t.Live.EtcdService, "Running"): // It has begun.
+			"To try another snapshot, set spec.cancel of this operation to true, and create a new operation",
+			"etcd on %s failed to start from snapshot %s: %s", m.Name, r.Snapshot, t.Live.EtcdSays)}
+	case facts.Is(t.Live.EtcdService, "Running"): // The bootstrap has succeeded.
 		return r.withoutQuorum(m)
 	case prepares && f.TakenAt.Sub(r.At) > patience:
-		return t.Act(step.Reboot, "%s was told to begin etcd and does not. Rebooting it, to tell it once more", m.Name)
+		return t.Act(step.Reboot, "%s has not started etcd after the bootstrap request. Rebooting it to repeat the request", m.Name)
 	}
-	return wait("%s unpacks the snapshot. Waiting until its etcd serves", m.Name)
+	return wait("%s is unpacking the snapshot. Waiting until etcd is serving", m.Name)
 }
 
-// withoutQuorum waits for the new etcd to serve. It never does if control planes have joined it that are gone since.
+// awaitQuorum waits until the new etcd cluster is serving. That never happens if control planes joined it and were lost afterwards.
 func (r Restore) withoutQuorum(m facts.Machine) step.Decision {
 	if r.Stopped {
 		return step.Done{}
 	}
-	return wait("The etcd of %s runs and does not serve. Waiting until it does. If control planes had joined it that are gone for good, "+
-		"set spec.cancel of this operation to true, and create another one", m.Name)
+	return wait("etcd is running on %s but is not serving. Waiting until it is serving. If control planes joined it and are now "+
+		"permanently lost, set spec.cancel of this operation to true, and create a new operation", m.Name)
 }
 
 func votes(f facts.Cluster, m facts.Machine) bool {
 	return slices.ContainsFunc(etcd.Healthy(etcd.Voters(f, "")), func(v facts.View) bool { return v.Machine == m.ID })
 }
 
-// joined waits until a control plane votes in the new etcd. A blank one needs the word of a person first, as always.
+// awaitJoin waits until a control plane is a voter in the new etcd cluster. It skips a machine in maintenance mode, which needs the
+// user's confirmation to rejoin.
 func joined(f facts.Cluster, m facts.Machine) step.Decision {
-	if live, answers := m.Live.Get(); (answers && live.Mode == facts.Maintenance) || votes(f, m) {
+	if live, reachable := m.Live.Get(); (reachable && live.Mode == facts.Maintenance) || votes(f, m) {
 		return nil
 	}
 	for _, other := range etcd.HealthOf(f).Members {
 		if other.Learner && !other.Serves.IsKnown() { // etcd allows only one learner.
-			return wait("%s does not vote yet, and no control plane can join while the unreachable etcd member %x is a learner. "+
-				"This is normal while that member starts. If its machine is destroyed, add its name to spec.restore.lost of this operation. "+
-				"Then remove the member: talosctl etcd remove-member %x", m.Name, other.ID, other.ID)
+			return wait("%s is not a voter yet, and no control plane can join while the unreachable etcd member %x is a learner. This is "+
+				"normal while that member starts. If its machine is destroyed, add its name to spec.restore.lost of this operation. Then "+
+				"remove the member: talosctl etcd remove-member %x", m.Name, other.ID, other.ID)
 		}
 	}
-	return wait("Etcd serves again. Waiting until %s has joined it and votes. If it does not, see its etcd service. If it is destroyed, or "+
-		"turned off for good, add its name to spec.restore.lost of this operation", m.Name)
+	return wait("etcd is serving again. Waiting until %s has joined as a voter. If it does not join, check its etcd service. If it "+
+		"is destroyed or permanently powered off, add its name to spec.restore.lost of this operation", m.Name)
 }

@@ -15,7 +15,7 @@ type Candidate struct {
 	Revision int64
 	// SavedBy identifies the restore that made this copy. It is empty for a regular snapshot.
 	SavedBy string
-	// ClusterID is the cluster that the snapshot was taken from. An External file records none.
+	// ClusterID identifies the cluster that the snapshot was taken from. An External file has no cluster ID.
 	ClusterID string
 	External  bool
 	// Damage describes the defect of a copied database, or is empty. Foreign is true for a copy of another etcd cluster.
@@ -63,7 +63,7 @@ func CheckSnapshot(c Candidate, clusterID string) error {
 		return fmt.Errorf("snapshot %q is a copy of a damaged database: %s. Set spec.cancel of this operation to true, and create "+
 			"an operation that names another snapshot", c.Name, c.Damage)
 	case c.ClusterID != clusterID && !c.External:
-		return fmt.Errorf("snapshot %q is of the cluster with ID %q, and the keys of this one (%q) do not fit what is in it",
+		return fmt.Errorf("snapshot %q belongs to the cluster with ID %q, and its data does not match the keys of this cluster (%q)",
 			c.Name, c.ClusterID, clusterID)
 	}
 	return nil
@@ -73,9 +73,9 @@ func CheckSnapshot(c Candidate, clusterID string) error {
 func Lag(revision, snapshot int64) string {
 	switch {
 	case revision < 0:
-		return "it does not answer"
+		return "the API is unreachable"
 	case revision < snapshot:
-		return fmt.Sprintf("it is at revision %d, and the snapshot at %d", revision, snapshot)
+		return fmt.Sprintf("the API is at revision %d, and the snapshot is at revision %d", revision, snapshot)
 	}
 	return ""
 }
