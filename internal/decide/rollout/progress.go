@@ -9,9 +9,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// Progress is how far a spec has reached the machines of a cluster.
+// Progress summarizes the rollout of a spec to the machines of a cluster.
 type Progress struct {
-	// Total counts the machines of the rollout. Absent counts the outdated workers that are down; they follow when they return.
+	// Total counts the machines of the rollout. Absent counts the outdated workers that are down; they are updated when they return.
 	Total, Updated, Absent int
 	// Changing names the machines that hold the lock, and Failed those that have reverted their change.
 	Changing, Failed []string
@@ -45,12 +45,12 @@ func ProgressOf(f facts.Cluster, generation int64, kubernetes string, holders ..
 		p.count(m, behind, generation, slices.Contains(holders, m.ID))
 	}
 	if held := HoldsKubelets(f, kubernetes); hasOldKubelet && held != "" && p.Waits == "" && len(p.Changing) == 0 {
-		p.Waits = fmt.Sprintf("Kubelets get Kubernetes %s when all API servers run it. %s", kubernetes, held)
+		p.Waits = fmt.Sprintf("Kubelets are upgraded to Kubernetes %s after all API servers run that version. %s", kubernetes, held)
 	}
 	return p
 }
 
-// IsSettled reports whether every machine that is up has the spec, and nothing keeps further changes from starting.
+// IsSettled reports whether every machine that is up runs the spec, and nothing blocks further changes.
 func (p Progress) IsSettled() bool { return p.Updated+p.Absent == p.Total && p.Waits == "" }
 
 func (p *Progress) count(m facts.Machine, hasOldKubelet bool, generation int64, holdsLock bool) {
@@ -61,7 +61,7 @@ func (p *Progress) count(m facts.Machine, hasOldKubelet bool, generation int64, 
 	p.Active = p.Active || uncompared || ((m.Config.Pending || hasOldKubelet) && !m.Config.Reverted)
 	switch {
 	case m.Config.Reverted:
-		p.Failure = cmp.Or(p.Failure, fmt.Sprintf("%s did not work with %s", m.Name, m.Config.With))
+		p.Failure = cmp.Or(p.Failure, fmt.Sprintf("%s was unhealthy with %s", m.Name, m.Config.With))
 		p.Failed = append(p.Failed, m.Name)
 	case holdsLock:
 		p.Changing = append(p.Changing, m.Name)
@@ -82,9 +82,9 @@ func pacing(p facts.Pace) string {
 	case p.Paused != "":
 		return "Paused: " + p.Paused
 	case p.Closed != "":
-		return "Outside of the windows. " + p.Closed
+		return "Outside the rollout windows. " + p.Closed
 	case p.Unmet != "":
-		return "A check does not hold: " + p.Unmet
+		return "A rollout check is failing: " + p.Unmet
 	}
 	return ""
 }

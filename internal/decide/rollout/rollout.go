@@ -1,13 +1,14 @@
-// Package rollout says whose turn it is to be changed, so that a mistake in a declaration reaches one machine and no second one. It must
-// never know what is changed.
+// Package rollout decides which machine is updated next, so that a mistake in the spec reaches only one machine. It must never depend on
+// the content of a change.
 //
-//	pace       nothing is paused, held or outside its window, and all checks hold, those before another Kubernetes among them
-//	stopped    no machine has gone back to its earlier configuration
-//	order      control planes one at a time, the leader of etcd last; then one worker alone; then the other workers
+//	policy   nothing is paused, on hold or outside its window, and all rollout checks and upgrade preflight checks pass
+//	failure  no machine has reverted to its previous configuration
+//	order    control planes one at a time, with the etcd leader last; then one worker alone; then the other workers
 //
-// With facts.Pace.WorkersFirst the workers go first, and the control planes wait for all of them.
+// With facts.RolloutPolicy.WorkersFirst, the workers are updated first and the control planes wait for all of them.
 //
-// What machines run is known from their objects. One whose object was not compared to this declaration yet may have to go first.
+// The state of other machines comes from their TalosMachines. A machine that was not yet compared with the current spec counts as
+// outdated, so it may be ahead in the order.
 package rollout
 
 import (
@@ -21,14 +22,15 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// Turn says why a change may not begin on a machine now, or is nil. Machines that change in the same way have the same change.
+// CheckOrder returns a wait if a change may not start on a machine now, or nil. change has the same value on all machines that get the
+// same change.
 func Turn(t step.Target, change string) step.Decision {
 	r := &turn{Target: t, change: change, leaders: leaders(t.Cluster), proven: Together(t.Cluster, t.Machine, change) > 0}
 	return step.First(t.Unpaused, r.held, r.closed, r.unmet, r.blocked, r.failedBefore, r.stopped, r.awaitWorkers, r.order)
 }
 
-// Together is how many workers may be changed at the same time as this machine, itself included; zero if it has to be changed alone. Each
-// change reaches one worker alone first.
+// MaxConcurrent returns how many workers, including this machine, may be updated at the same time. It returns zero if the machine must be
+// updated alone. Each change is applied to a single worker first.
 func Together(f facts.Cluster, m facts.Machine, change string) int {
 	if m.Role != facts.Worker || !proven(f, m, change) {
 		return 0
@@ -36,7 +38,8 @@ func Together(f facts.Cluster, m facts.Machine, change string) int {
 	return max(f.Pace.Together, 1)
 }
 
-// proven reports whether another worker works with the same change. A worker whose Node was not Ready proves nothing for one that is.
+// isProven reports whether another worker is healthy with the same change. A worker whose Node was not Ready before the change is no
+// evidence for a worker whose Node is Ready.
 func proven(f facts.Cluster, m facts.Machine, change string) bool {
 	for i := range f.Machines {
 		o := &f.Machines[i]
@@ -48,7 +51,8 @@ func proven(f facts.Cluster, m facts.Machine, change string) bool {
 	return false
 }
 
-// few is how many may go before a machine that looks again and again whether it has its turn. All others wait to be woken.
+// maxAheadToPoll is the largest number of machines ahead at which a waiting machine polls for its place in the rollout order. Machines
+// further back wait to be enqueued.
 const few = 5
 
 type turn struct {
@@ -62,15 +66,15 @@ type turn struct {
 }
 
 func (r *turn) held() step.Decision {
-	return r.Unheld(r.Machine.Name, "Its configuration is not changed")
+	return r.Unheld(r.Machine.Name, "Its configuration was not changed")
 }
 
 func (r *turn) closed() step.Decision {
 	if r.Cluster.Pace.Closed == "" {
 		return nil
 	}
-	return r.Wait(reasons.OutsideWindow, "No change begins outside of spec.forProvider.rollout.windows of TalosCluster %s. %s. "+
-		"This goes on by itself then",
+	return r.Wait(reasons.OutsideWindow, "Changes start only within spec.forProvider.rollout.windows of TalosCluster %s. %s. Resumes "+
+		"automatically when a window opens",
 		r.Cluster.Name, r.Cluster.Pace.Closed)
 }
 
@@ -78,22 +82,23 @@ func (r *turn) unmet() step.Decision {
 	if r.Cluster.Pace.Unmet == "" {
 		return nil
 	}
-	return r.Wait(reasons.CheckUnmet, "No change begins before spec.forProvider.rollout.checks of TalosCluster %s hold: %s. "+
-		"This goes on by itself then",
+	return r.Wait(reasons.CheckUnmet, "Changes start only when spec.forProvider.rollout.checks of TalosCluster %s pass: %s. Resumes "+
+		"automatically when the checks pass",
 		r.Cluster.Name, r.Cluster.Pace.Unmet)
 }
 
-// blocked waits until nothing is in the way of other versions. A machine that does not start is too late to tell.
+// awaitPreflight waits until the upgrade preflight checks pass. Without them, a problem would show only when an upgraded machine fails to
+// start.
 func (r *turn) blocked() step.Decision {
 	if r.Cluster.Pace.Blocked == "" {
 		return nil
 	}
-	return r.Wait(reasons.CheckUnmet, "The way to the versions that TalosCluster %s declares is not begun: %s. "+
-		"This goes on by itself when that is settled",
+	return r.Wait(reasons.CheckUnmet, "The upgrade of TalosCluster %s is blocked by a preflight check: %s. Resumes automatically "+
+		"when the check passes",
 		r.Cluster.Name, r.Cluster.Pace.Blocked)
 }
 
-// failedBefore keeps a change from all machines after a machine that failed with it was removed.
+// checkRemovedFailures blocks a change on all machines after a machine that failed with that change was removed.
 func (r *turn) failedBefore() step.Decision {
 	for _, f := range r.Cluster.FailedChanges {
 		if f.Change == r.change {
@@ -105,31 +110,32 @@ func (r *turn) failedBefore() step.Decision {
 	return nil
 }
 
-// stopped keeps a declaration from all others once one machine did not work with it, or has been silent since it was given it.
+// checkFailures blocks the rollout if another machine was unhealthy with the change, or has been unreachable since it received a change.
 func (r *turn) stopped() step.Decision {
-	for i := range r.Cluster.Machines { // There are thousands, and each is large.
+	for i := range r.Cluster.Machines { // Avoid copies: there can be thousands of large entries.
 		o := &r.Cluster.Machines[i]
 		switch {
 		case !r.counts(o):
 		case r.failed(o):
-			return r.Wait(reasons.WaitingForTurn, "%s did not work with %s, and no other machine is given it. "+
-				"See the condition ConfigApplied of TalosMachine %[1]s, and correct the declaration", o.Name, o.Config.With)
+			return r.Wait(reasons.WaitingForTurn, "%s was unhealthy with %s, so the change is not applied to any other machine. Check the "+
+				"ConfigApplied condition of TalosMachine %[1]s, and correct the spec", o.Name, o.Config.With)
 		case o.Config.Given && !r.isThere(o):
-			return r.Wait(reasons.WaitingForTurn, "%s was given %s and does not answer, so no other machine is given it. "+
-				"See the condition ConfigApplied of TalosMachine %[1]s, and bring the machine back", o.Name, o.Config.With)
+			return r.Wait(reasons.WaitingForTurn, "%s received %s and is unreachable, so the change is not applied to any other machine. "+
+				"Check the ConfigApplied condition of TalosMachine %[1]s, and bring the machine back online", o.Name, o.Config.With)
 		}
 	}
 	return nil
 }
 
-// failed reports whether a machine did not work with this change, whatever became of it since, or with what was declared when it was last
-// compared. Nobody waits for one that is not there to be compared again.
+// hasFailed reports whether a machine has failed with this change, regardless of its current state, or with the spec of its last
+// comparison. The second case counts only for an available machine, because an unavailable machine cannot be compared again.
 func (r *turn) failed(o *facts.Machine) bool {
 	return (r.change != "" && o.Config.Failed == r.change) || (o.Config.Reverted && r.isThere(o))
 }
 
-// awaitWorkers blocks a control plane until every worker has the desired configuration, if workers go first. Unlike order, it also waits
-// for workers that are held, paused, unreachable or being removed, because changing a control plane would disconnect their kubelets.
+// awaitWorkers blocks a control plane until every worker has the desired configuration, if workers are updated first. Unlike awaitOrder,
+// it also waits for workers that are on hold, paused, unreachable or being removed, because changing a control plane would disconnect
+// their kubelets.
 func (r *turn) awaitWorkers() step.Decision {
 	if !r.Cluster.Pace.WorkersFirst || r.Machine.Role == facts.Worker || r.Machine.Config.Given {
 		return nil
@@ -137,8 +143,8 @@ func (r *turn) awaitWorkers() step.Decision {
 	for i := range r.Cluster.Machines {
 		o := &r.Cluster.Machines[i]
 		if o.Role == facts.Worker && o.Approved && !o.Removed && !o.IsKeptOut() && r.needsChange(o) {
-			return r.Wait(reasons.WaitingForTurn, "Worker %s is changed first, because its kubelet needs a certificate of the new "+
-				"Kubernetes CA before the API servers stop trusting the old CA. See the conditions of TalosMachine %[1]s", o.Name)
+			return r.Wait(reasons.WaitingForTurn, "Worker %s is updated first, because its kubelet needs a certificate signed by the new "+
+				"Kubernetes CA before the API servers stop trusting the old CA. Check the conditions of TalosMachine %[1]s", o.Name)
 		}
 	}
 	return nil
@@ -149,13 +155,14 @@ func (r *turn) needsChange(o *facts.Machine) bool {
 	return o.Config.Pending || o.Config.Given || o.Config.Compared != r.Cluster.Generation
 }
 
-// order waits for the machines that go before this one. Workers do not wait for each other once one of them works with the same change.
+// awaitOrder waits for the machines that are ahead in the rollout order. Workers do not wait for each other once one of them is healthy
+// with the same change.
 func (r *turn) order() step.Decision {
 	var first *facts.Machine
 	ahead := 0
 	for i := range r.Cluster.Machines {
 		o := &r.Cluster.Machines[i]
-		held := len(o.Holds) > 0 && !o.Config.Given // For as long as somebody likes.
+		held := len(o.Holds) > 0 && !o.Config.Given // A hold can last indefinitely.
 		if (o.Role == facts.Worker && r.proven) || !r.needsChange(o) || held || !r.counts(o) || !r.isThere(o) || r.compare(o, &r.Machine) > 0 {
 			continue
 		}
@@ -167,33 +174,34 @@ func (r *turn) order() step.Decision {
 	if first == nil {
 		return nil
 	}
-	return step.Wait{Reason: reasons.WaitingForTurn, Next: ahead <= few, Message: first.Name + " is changed first. " +
-		"This goes on by itself when it works with what is declared. " +
-		"The condition ConfigApplied of that TalosMachine says what it waits for"}
+	return step.Wait{Reason: reasons.WaitingForTurn, Next: ahead <= few, Message: first.Name + " is updated first. Resumes " +
+		"automatically when that machine is healthy with the desired configuration. The ConfigApplied condition of its TalosMachine " +
+		"shows its progress"}
 }
 
-// counts reports whether another machine is to run what is declared. One that goes, or is left as it is, is not.
+// participates reports whether another machine takes part in the rollout. A machine that is being removed, paused or observe-only does
+// not.
 func (r *turn) counts(o *facts.Machine) bool {
 	return o.ID != r.Machine.ID && o.Approved && !o.Deleting && !o.Removed && !o.Config.Frozen
 }
 
-// isThere reports whether a machine can be changed. Nobody waits for one that was not there before it was given anything. Workers are only
-// asked themselves if they were given a change, and not for an overview.
+// isAvailable reports whether a machine can be updated. The rollout does not wait for a machine that was unavailable before it received a
+// change. A worker is queried directly only if it has received a change, and never for the cached cluster state.
 func (r *turn) isThere(o *facts.Machine) bool {
 	node, known := o.Node.Get()
 	switch {
 	case o.Role == facts.Worker && !o.Config.Given: // A failed change keeps stopping the rollout while the Node is unknown.
 		return (node.Ready || node.ReportsNotReady || (!known && o.Config.Reverted)) && !o.Config.Away
 	case o.Role == facts.Worker && r.Cluster.Source == facts.Cache:
-		return !o.Config.Away // Its kubelet may just start anew: of dozens one always does.
+		return !o.Config.Away // Ignore the Node: among dozens of workers, some kubelet is always restarting.
 	}
-	live, answers := o.Live.Get()
-	return answers && live.Mode == facts.Configured && guard.Identity(r.Cluster, o.ID) == nil
+	live, reachable := o.Live.Get()
+	return reachable && live.Mode == facts.Configured && guard.Identity(r.Cluster, o.ID) == nil
 }
 
-// compare says which of two machines is changed first. One that was given a change is finished before all others, whoever leads etcd by
-// then and whoever is back: if its lock was lost, nothing else keeps the change from a second machine. One that could not be drained is
-// tried again after those that were not tried since.
+// compare sorts two machines in rollout order. A machine that has received a change is first, even if etcd leadership has moved or
+// another machine has returned. If its lock was lost, only this rule keeps the change from reaching a second machine. A machine whose
+// drain timed out is retried after the machines that have not been tried since.
 func (r *turn) compare(a, b *facts.Machine) int {
 	return cmp.Or(
 		cmp.Compare(waits(a), waits(b)), r.compareRoles(a, b), a.Config.Postponed.Compare(b.Config.Postponed),
@@ -201,7 +209,7 @@ func (r *turn) compare(a, b *facts.Machine) int {
 	)
 }
 
-// compareRoles puts control planes before workers, unless workers go first.
+// compareRoles sorts control planes before workers, unless workers are updated first.
 func (r *turn) compareRoles(a, b *facts.Machine) int {
 	if r.Cluster.Pace.WorkersFirst {
 		return cmp.Compare(b.Role, a.Role)
@@ -209,7 +217,7 @@ func (r *turn) compareRoles(a, b *facts.Machine) int {
 	return cmp.Compare(a.Role, b.Role)
 }
 
-// waits is 0 for a machine that was given a change and is not known yet to work with it.
+// progressRank returns 0 for a machine that has received a change and is not yet known to be healthy with it, and 1 otherwise.
 func waits(m *facts.Machine) int {
 	if m.Config.Given {
 		return 0
@@ -217,7 +225,7 @@ func waits(m *facts.Machine) int {
 	return 1
 }
 
-// leads is 1 for the machine whose member of etcd is the leader.
+// leaderRank returns 1 for the machine that runs the etcd leader, and 0 otherwise.
 func (r *turn) leads(m *facts.Machine) int {
 	if slices.Contains(r.leaders, m.ID) {
 		return 1
@@ -225,7 +233,7 @@ func (r *turn) leads(m *facts.Machine) int {
 	return 0
 }
 
-// leaders are the machines whose members of etcd lead, by the word of healthy ones.
+// findLeaders returns the machines that healthy etcd members report as their leader.
 func leaders(f facts.Cluster) []facts.MachineID {
 	var all []facts.MachineID
 	for _, v := range etcd.Healthy(f.Etcd.Views) {
