@@ -6,7 +6,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// Progress holds the phases of a machine's two configurations. An empty phase is a configuration without the new CA.
+// Progress holds the rotation phases of a machine's running and on-disk configurations. An empty phase means that the configuration does
+// not have the new CA.
 type Progress struct {
 	// Running is the phase of the active configuration.
 	Running facts.Known[string]
@@ -15,7 +16,7 @@ type Progress struct {
 	Disk facts.Known[string]
 }
 
-// lacks returns why the machine is not proven to stay in a phase after a reboot, or an empty string.
+// incompleteReason returns why the machine is not verified to stay in a phase after a reboot, or an empty string.
 func (p Progress) lacks(phase string) string {
 	running, isRunningKnown := p.Running.Get()
 	disk, isDiskKnown := p.Disk.Get()
@@ -40,7 +41,7 @@ func describe(phase string) string {
 }
 
 // NeedsAcceptAgain reports whether an unverified phase Swap must return to phase Accept, and for which machine. A machine that has booted
-// without the new CA does not trust the control planes while they issue certificates of that CA.
+// without the new CA does not trust the control planes while they issue certificates signed by that CA.
 func NeedsAcceptAgain(f facts.Cluster, r Rotation) (facts.Machine, bool) {
 	if !r.Unverified {
 		return facts.Machine{}, false
@@ -53,8 +54,8 @@ func NeedsAcceptAgain(f facts.Cluster, r Rotation) (facts.Machine, bool) {
 	return all[i], true
 }
 
-// mayLackNewCA reports whether a machine may run without the new CA. A worker that boots without the new Talos CA cannot get a certificate
-// for its Talos API from the control planes, so it is indistinguishable from a worker that is off.
+// mayLackNewCA reports whether a machine may run without the new CA. A worker that boots without the new Talos CA cannot get a
+// certificate for its Talos API from the control planes. Such a worker is indistinguishable from one that is powered off.
 func (r Rotation) mayLackNewCA(m facts.Machine) bool {
 	running, known := r.Progress[m.ID].Running.Get()
 	if !known {
@@ -63,8 +64,8 @@ func (r Rotation) mayLackNewCA(m facts.Machine) bool {
 	return running == ""
 }
 
-// mayLackOldCA reports whether a machine needs phase Swap before the old CA may issue certificates again. Unreachable workers do not count,
-// because phase Accept is what brings them back.
+// mayLackOldCA reports whether a machine needs phase Swap before the old CA may issue certificates again. Unreachable workers are
+// ignored, because phase Accept makes them reachable again.
 func (r Rotation) mayLackOldCA(m facts.Machine) bool {
 	const drop = "Drop"
 	p := r.Progress[m.ID]

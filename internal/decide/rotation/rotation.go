@@ -1,12 +1,12 @@
-// Package rotation replaces an authority of a cluster, one phase after the other. It must never let a phase begin before every machine has
-// taken the one before on: whoever had missed it could never be reached again.
+// Package rotation decides the steps of a CA rotation, one phase at a time. It must never start a phase before every machine has
+// completed the previous one, because a machine that missed a phase would be permanently unreachable.
 //
-//	accept  machines accept clients of the new authority, too
-//	swap    machines show certificates of the new one, and accept clients of both
-//	drop    machines forget the old one
+//	accept  machines also trust client certificates signed by the new CA
+//	swap    machines serve certificates signed by the new CA, and trust both CAs
+//	drop    machines stop trusting the old CA
 //
-// Each phase is rolled out like any configuration change, and is complete when every machine runs it and has it on its disk. The lock is
-// held only to record the next phase.
+// Each phase is rolled out like any configuration change, and is complete when every machine runs it and has it on disk. The lock is held
+// only to record the next phase.
 package rotation
 
 import (
@@ -21,31 +21,31 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// Etcd is the authority that nobody can replace.
+// Etcd names the etcd CA, which cannot be rotated.
 const Etcd = "Etcd"
 
-// A Rotation is how far it is.
+// A Rotation is the request for a CA rotation and its progress.
 type Rotation struct {
-	// Of is the authority that is to be replaced, and Other the one that is being replaced already, if that is another one.
+	// Of names the CA to rotate. Other names a different CA whose rotation is already in progress, if any.
 	Of, Other string
-	// Given is true if the provider reaches machines with credentials that a person gave it.
+	// UserCredentials is true if the provider connects to machines with credentials that the user supplied.
 	Given bool
-	// Phase that is written down; empty before the first one, and Ended after the last one.
+	// Phase is the recorded phase. It is empty before the first phase. Ended is true after the last phase.
 	Phase string
 	Ended bool
-	// Missing are the machines that do not answer as in this phase, each with why.
+	// Missing maps each machine that does not respond as expected in this phase to the cause.
 	Missing map[facts.MachineID]string
 	// Progress has the phases that were read from each machine. A machine without an entry counts as unknown.
 	Progress map[facts.MachineID]Progress
 	// Unverified is true if the phase started without proof that every disk has the previous phase.
 	Unverified bool
-	// Unpublished says why clients have no credentials of the new authority yet, or is empty.
+	// Unpublished explains why the connection Secret has no credentials for the new CA yet, or is empty.
 	Unpublished string
-	// Stopped is true if a person has called it off. That counts before the first phase.
+	// Stopped is true if the user has canceled the rotation. It has an effect only before the first phase.
 	Stopped bool
 }
 
-// Steps lists the phases for the plan, and what users of copied credentials need to do in each phase.
+// Steps lists the phases for the plan, including the action that users of copied credentials must take in each phase.
 func (r Rotation) Steps() []string {
 	credentials, pods := "talosconfig", ""
 	if r.Of == "Kubernetes" {
@@ -55,32 +55,34 @@ func (r Rotation) Steps() []string {
 		"generate and store a new CA",
 		fmt.Sprintf("phase Accept: every machine trusts both CAs.%s Replace each copied %s from the connection Secret in this phase, "+
 			"because earlier copies stop working in phase Swap", pods, credentials),
-		fmt.Sprintf("phase Swap: every machine serves certificates of the new CA. Replace each copied %s again in this phase, "+
+		fmt.Sprintf("phase Swap: every machine serves certificates signed by the new CA. Replace each copied %s again in this phase, "+
 			"because copies from phase Accept stop working in phase Drop", credentials),
 		"phase Drop: every machine stops trusting the old CA",
 		"discard the old CA after every machine has phase Drop on its disk",
 	}
 }
 
-// Judge says why a rotation may not begin now, and what a person can do about it; nil if it may.
+// Validate returns a refusal if the rotation cannot start now, or nil.
 func Judge(f facts.Cluster, r Rotation, others []facts.Operation) *guard.Refusal {
 	switch {
-	case r.Phase != "": // It goes on, unless somebody else takes it further.
+	case r.Phase != "": // A rotation in progress continues unless another operation is unfinished.
 		return operation.Unfinished(others, false)
 	case r.Of == Etcd:
-		return guard.Refuse(reasons.NotOffered, "Create another cluster if it must have another one",
-			"Talos does not offer to replace the authority of etcd")
+		return guard.Refuse(reasons.NotOffered, "Create a new cluster if you need a different etcd CA",
+			"Talos does not support rotating the etcd CA")
 	case r.Given && r.Of == "Talos":
 		return guard.Refuse(
 			reasons.CredentialsGiven,
-			"Set spec.credentials.source of the ProviderConfig to None: the provider has the PKI and makes its own credentials then",
-			"The provider reaches the machines of TalosCluster %s with credentials that were given to it, and those are of the old authority",
+			"Set spec.credentials.source of the ProviderConfig to None, so that the provider issues its own credentials from the cluster "+
+				"PKI",
+			"The provider connects to the machines of TalosCluster %s with user-supplied credentials, which are signed by the old CA",
 			f.Name,
 		)
 	case r.Other != "":
 		return guard.Refuse(reasons.OperationUnfinished,
-			"Set spec.cancel of this operation to true, and create another one whose authority is "+r.Other+". That ends what was begun",
-			"The authority of the %s API is half replaced", r.Other)
+			"Set spec.cancel of this operation to true, and create a new operation to rotate the "+r.Other+" CA. The new operation "+
+				"completes the unfinished rotation",
+			"An earlier rotation of the %s API CA is unfinished", r.Other)
 	}
 	all := Targets(f)
 	o := operation.Operation{}
@@ -93,30 +95,32 @@ func Judge(f facts.Cluster, r Rotation, others []facts.Operation) *guard.Refusal
 	for _, m := range all {
 		switch why, missing := r.Missing[m.ID]; {
 		case missing:
-			return guard.Refuse(reasons.MachineUnreachable, "Bring it back, or remove it",
-				"%s does not answer (%s). Who misses a change of the authority can never be reached again", m.Name, why)
+			return guard.Refuse(reasons.MachineUnreachable, "Bring it back online, or remove it",
+				"Cannot rotate the CA: %s is unreachable (%s). A machine that misses the rotation becomes permanently unreachable", m.Name, why)
 		case m.Config.Frozen:
-			return guard.Refuse(reasons.NotRolledOut, "Add Update to its spec.managementPolicies, and take the annotation crossplane.io/paused off",
-				"Nobody may change %s, so it would never know of another authority", m.Name)
+			return guard.Refuse(reasons.NotRolledOut, "Add Update to its spec.managementPolicies, and remove the annotation "+
+				"crossplane.io/paused",
+				"Cannot rotate the CA: TalosMachine %s is paused or does not allow updates, so it would not receive the new CA", m.Name)
 		case behind(f, m):
-			return guard.Refuse(reasons.NotRolledOut, "See the condition ConfigApplied of its TalosMachine. This goes on by itself when it does",
-				"%s does not run what is declared", m.Name)
+			return guard.Refuse(reasons.NotRolledOut, "Check the ConfigApplied condition of its TalosMachine. Resumes automatically when "+
+				"the machine is up to date",
+				"Cannot rotate the CA: %s does not run the desired configuration", m.Name)
 		}
 	}
 	return guard.Suspended(f)
 }
 
-// Targets are the machines that have to take each phase on.
+// Targets returns the machines that must complete each phase.
 func Targets(f facts.Cluster) []facts.Machine {
 	return slices.DeleteFunc(slices.Clone(f.Machines), func(m facts.Machine) bool { return !m.Approved || m.Removed || m.IsKeptOut() })
 }
 
-// behind reports whether a machine is not known to work with what is declared now.
+// isOutOfDate reports whether a machine is not known to be healthy with the current spec.
 func behind(f facts.Cluster, m facts.Machine) bool {
 	return m.Config.Pending || m.Config.Given || m.Config.Compared != f.Generation
 }
 
-// Next returns the one thing to do now.
+// Next returns the next step of the rotation.
 func Next(f facts.Cluster, r Rotation) step.Decision {
 	all := Targets(f)
 	if r.Ended || len(all) == 0 || (r.Phase == "" && r.Stopped) {
@@ -135,9 +139,9 @@ func Next(f facts.Cluster, r Rotation) step.Decision {
 			return d
 		}
 	}
-	if r.Phase != "" && r.Unpublished != "" { // Who does not trust the new authority yet would not trust the machines in the next one.
-		return waits("Phase %s: waiting until the connection Secret has the credentials of it (%s). "+
-			"If it does not get them, see the conditions of TalosCluster %s", r.Phase, r.Unpublished, f.Name)
+	if r.Phase != "" && r.Unpublished != "" { // Clients need the new CA before the next phase, or they would not trust the machines.
+		return waits("Phase %s: waiting until the connection Secret has the credentials for this phase (%s). If the Secret is not "+
+			"updated, check the conditions of TalosCluster %s", r.Phase, r.Unpublished, f.Name)
 	}
 	return step.Look(f, all[0]).Act(step.Rotate, "Every machine is ready for the next phase of the rotation")
 }
@@ -149,17 +153,17 @@ func (r Rotation) awaitMachine(f facts.Cluster, m facts.Machine) step.Decision {
 	case why == "":
 		return nil
 	case m.Config.Frozen:
-		return waits("Phase %s: %s has not completed this phase (%s), and the provider may not change it. "+
-			"Add Update to its spec.managementPolicies, and remove the annotation crossplane.io/paused", r.Phase, m.Name, why)
+		return waits("Phase %s: %s has not completed this phase (%s), and is paused or does not allow updates. Add Update to its "+
+			"spec.managementPolicies, and remove the annotation crossplane.io/paused", r.Phase, m.Name, why)
 	}
-	return waits("Phase %s: waiting until %s runs this phase and has it on its disk (%s). "+
-		"If it does not, see the condition ConfigApplied of its TalosMachine", r.Phase, m.Name, why)
+	return waits("Phase %s: waiting until %s runs this phase and has it on disk (%s). If this persists, check the ConfigApplied "+
+		"condition of its TalosMachine", r.Phase, m.Name, why)
 }
 
-// lacks returns why a machine has not completed the current phase, or an empty string.
+// incompleteReason returns why a machine has not completed the current phase, or an empty string.
 func (r Rotation) lacks(f facts.Cluster, m facts.Machine) string {
 	if r.Phase == "" {
-		return "" // Judge has checked the machines.
+		return "" // Validate has already checked the machines.
 	}
 	if behind(f, m) {
 		return "it does not run the desired configuration yet"
