@@ -22,7 +22,8 @@ func NeedsImages(c configure.Config, node facts.Node, kubelet, pulled, desired s
 	return configure.CanPrefetch(c, node) && pulled != desired && compat.Newer(desired, kubelet)
 }
 
-// maxKubelet returns the version of the oldest API server, because a kubelet may connect to any. It is empty if one version is unknown.
+// maxKubelet returns the version of the oldest API server, because a kubelet may connect to any of them. It is empty if a version is
+// unknown.
 func maxKubelet(f facts.Cluster) string {
 	var all []string
 	for _, m := range f.APIServers() {
@@ -34,7 +35,7 @@ func maxKubelet(f facts.Cluster) string {
 	return compat.Oldest(all)
 }
 
-// NextKubelets returns the version that kubelets may now be upgraded to. It is empty if the allowed version stays as it is.
+// NextKubelets returns the version that kubelets may now be upgraded to. It is empty if the allowed version is unchanged.
 func NextKubelets(f facts.Cluster, allowed string) string {
 	if v := maxKubelet(f); allowed == "" || compat.Newer(v, allowed) {
 		return v
@@ -49,6 +50,6 @@ func KubeletNotice(f facts.Cluster, kubelet, desired string) string {
 	}
 	held := rollout.HoldsKubelets(f, desired)
 	return strings.TrimSpace(
-		fmt.Sprintf("The kubelet gets Kubernetes %s when the API servers of all control planes run it. %s", desired, held),
+		fmt.Sprintf("The kubelet is upgraded to Kubernetes %s after all API servers run that version. %s", desired, held),
 	)
 }

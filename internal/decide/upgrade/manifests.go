@@ -15,9 +15,9 @@ type ManifestAction int
 const (
 	// KeepManifests means that the manifests are current, or that the rollout is not complete.
 	KeepManifests ManifestAction = iota
-	// RecordManifests only records the versions of a cluster without a record, which preserves manual changes.
+	// RecordManifests means that the cluster has no recorded versions yet. They are recorded without an update, to preserve manual changes.
 	RecordManifests
-	// ApplyManifests updates the objects in the cluster.
+	// ApplyManifests means that the objects in the cluster must be updated.
 	ApplyManifests
 )
 
@@ -55,9 +55,9 @@ func SyncManifests(f facts.Cluster, p rollout.Progress) step.Decision {
 		return step.Wait{Message: "The rollout is not complete", Lock: step.GiveBack}
 	}
 	for _, m := range f.Machines {
-		live, answers := m.Live.Get()
-		if m.IsApprovedControlPlane() && !m.Deleting && answers && live.Mode == facts.Configured && guard.Identity(f, m.ID) == nil {
-			return step.Look(f, m).Act(step.SyncManifests, "Bringing what %s carries for Kubernetes up to date", m.Name)
+		live, reachable := m.Live.Get()
+		if m.IsApprovedControlPlane() && !m.Deleting && reachable && live.Mode == facts.Configured && guard.Identity(f, m.ID) == nil {
+			return step.Look(f, m).Act(step.SyncManifests, "Applying the bootstrap manifests from %s", m.Name)
 		}
 	}
 	return step.Wait{Message: "No configured control plane is reachable", Lock: step.GiveBack}

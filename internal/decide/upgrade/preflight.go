@@ -13,7 +13,8 @@ import (
 type Preflight struct {
 	// From and To are Kubernetes versions.
 	From, To string
-	// Machines must be able to run the new Kubernetes version. The list is set only for a control plane, because control planes go first.
+	// Machines lists the machines that must be able to run the new Kubernetes version. It is set only for a control plane, because control
+	// planes are upgraded first.
 	Machines []facts.Machine
 	// isOnly is true for the only control plane, if the user accepts its downtime.
 	isOnly bool
@@ -27,8 +28,8 @@ type Findings struct {
 	RemovedFeatures facts.Known[[]string]
 }
 
-// PreflightFor returns the checks for a machine, or false if it is not about to start an upgrade. changesSchematic is true if the spec has
-// another schematic than the machine. running lists the Kubernetes versions in the cluster status.
+// PreflightFor returns the checks for a machine, or false if it is not about to start an upgrade. changesSchematic is true if the
+// schematic in the spec differs from that of the machine. running lists the Kubernetes versions in the cluster status.
 func PreflightFor(f facts.Cluster, m facts.Machine, desired Versions, changesSchematic bool, running []string) (Preflight, bool) {
 	p := Preflight{From: kubernetesVersion(m, running), To: desired.Kubernetes}
 	kubernetes, talos := compat.Newer(p.To, p.From), changesSchematic || compat.Newer(desired.Talos, m.LastVersion)
@@ -100,7 +101,7 @@ func (p Preflight) missingImages() string {
 		node, _ := m.Node.Get()
 		upgraded := node.KubeletVersion == p.To || compat.Newer(node.KubeletVersion, p.To)
 		if !m.Config.Frozen && m.Config.Images != p.To && !upgraded {
-			return fmt.Sprintf("%s has not fetched the images of Kubernetes %s yet. See the condition ConfigApplied of that TalosMachine",
+			return fmt.Sprintf("%s has not pulled the images for Kubernetes %s yet. Check the ConfigApplied condition of its TalosMachine",
 				m.Name, p.To)
 		}
 	}

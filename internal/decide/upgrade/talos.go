@@ -1,4 +1,4 @@
-// Package upgrade has the version rules for Talos and Kubernetes. It must never downgrade a machine implicitly.
+// Package upgrade implements the version rules for Talos and Kubernetes. It must never downgrade a machine implicitly.
 package upgrade
 
 import (
@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	// installerStart is how long an install request of a process that has died may still be in transit.
+	// installerStart is how long an install request from a terminated process may still be in transit.
 	installerStart = time.Minute
-	// installerHang is the time after which an installer is assumed to be done. It can block indefinitely on output that no caller reads.
+	// installerHang is the time after which an installer is assumed to be done. An installer can block indefinitely on output that no caller
+	// reads.
 	installerHang = 30 * time.Minute
 )
 
@@ -48,13 +49,13 @@ type Talos struct {
 type Installation struct {
 	// BootID is the boot in which the installer was started, or empty.
 	BootID string
-	// Prepared is true if only the reboot is missing. Again is true if an installer was also started in an earlier boot.
+	// Prepared is true if only the reboot remains. Again is true if an installer was also started in an earlier boot.
 	Prepared, Again bool
 	// Ended is true if the installer has ended without a recorded result.
 	Ended bool
 }
 
-// IsNeeded reports whether the spec has a newer Talos version than the machine, or the same version with another schematic.
+// IsNeeded reports whether the spec has a newer Talos version than the machine, or the same version with a different schematic.
 func (t Talos) IsNeeded() bool {
 	running, known := t.Running.Get()
 	if !known || running != t.Desired {
@@ -70,7 +71,7 @@ func (t Talos) IsDue() bool { return t.IsNeeded() && !t.Deferred }
 // Plan returns the comparison c with the Talos upgrade that the machine gets next, if there is one.
 //
 // An upgrade precedes a configuration change, so that one edit can contain both the version and settings that need it. An installation in
-// the current boot is completed first, whatever the spec has by now, because the next boot loads it.
+// the current boot is completed first, even if the spec has changed since, because the next boot loads it.
 func Plan(f facts.Cluster, c configure.Config, t Talos, last Installation) (configure.Config, error) {
 	if !c.Active.IsKnown() {
 		return c, nil
@@ -95,7 +96,7 @@ func isChanging(c configure.Config) bool {
 	return (c.Last.Open() && c.Last.Talos == "") || configure.Verdict(c) == configure.Trying
 }
 
-// mayNeedCorrection reports whether a pending configuration change goes first, because a machine has failed with this installer.
+// mayNeedCorrection reports whether a pending configuration change takes precedence, because a machine has failed with this installer.
 func (t Talos) mayNeedCorrection(f facts.Cluster, c configure.Config) bool {
 	return facts.Is(c.Active, false) && slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Config.Failed == t.Image })
 }
@@ -105,14 +106,15 @@ func (t Talos) check() error {
 	running, _ := t.Running.Get()
 	switch {
 	case t.ImageVersion != "" && t.ImageVersion != t.Desired:
-		return fmt.Errorf("cannot upgrade Talos: spec.forProvider.installer.image of TalosCluster %q installs %s, "+
-			"and versions.talos is %s. Give it the tag %[3]s", t.Cluster, t.ImageVersion, t.Desired)
+		return fmt.Errorf("cannot upgrade Talos: spec.forProvider.installer.image of TalosCluster %q installs %s, but versions.talos is "+
+			"%s. Set the image tag to %[3]s", t.Cluster, t.ImageVersion, t.Desired)
 	case t.ImageErr != nil:
 		return fmt.Errorf("cannot upgrade Talos with spec.forProvider.installer.image of TalosCluster %q: %w", t.Cluster, t.ImageErr)
 	case len(t.ExperimentalEtcdArgs) > 0 && compat.ChangesEtcd(running, t.Desired):
 		args := slices.Compact(slices.Sorted(slices.Values(t.ExperimentalEtcdArgs)))
-		return fmt.Errorf("cannot upgrade Talos: the etcd of %s does not start with %s. Declare %s again, take it out of "+
-			"cluster.etcd.extraArgs, and go on when all control planes run that", t.Desired, strings.Join(args, ", "), running)
+		return fmt.Errorf("cannot upgrade Talos: etcd in Talos %s does not start with %s. Set the version back to %s, remove the listed "+
+			"flags from cluster.etcd.extraArgs, and retry the upgrade when all control planes run that configuration",
+			t.Desired, strings.Join(args, ", "), running)
 	}
 	return compat.CheckTalosStep([]string{running}, t.Desired)
 }
@@ -134,8 +136,8 @@ func (t Talos) track(c configure.Config, version, image string, last Installatio
 	return c
 }
 
-// InstallerEnded reports whether an installer without a recorded result has ended, from its age. tracked is true if this process knows
-// the result. If the answer is unknown, the machine must be queried.
+// InstallerEnded uses the age of an installer without a recorded result to determine whether it has ended. tracked is true if this
+// process knows the result. If the return value is unknown, the caller must query the machine.
 //
 // A second installation in one boot would overwrite the running version, and a reboot would interrupt the installer.
 func InstallerEnded(age time.Duration, tracked bool) facts.Known[bool] {

@@ -21,7 +21,7 @@ func Observed(machines []facts.Machine) (talos, kubernetes []string) {
 		if node.KubeletVersion != "" {
 			kubernetes = append(kubernetes, node.KubeletVersion)
 		}
-		if m.Config.APIServer != "" && m.IsApprovedControlPlane() { // It is upgraded first, and an older one may not read its data.
+		if m.Config.APIServer != "" && m.IsApprovedControlPlane() { // The API server is upgraded first, and an older one may not read its data.
 			kubernetes = append(kubernetes, m.Config.APIServer)
 		}
 		if version := talosVersion(m, node); version != "" {
@@ -98,10 +98,11 @@ func ClusterNotice(f facts.Cluster, desired Versions) string {
 	if len(lines) == 0 {
 		return ""
 	}
-	return "Newer versions run than are declared, and are not turned back. Write " + strings.Join(lines, " and ") + " under versions"
+	return "The cluster runs newer versions than the spec, and the provider does not downgrade them. Set " + strings.Join(lines, " and ") +
+		" under versions"
 }
 
-// Notice explains why the machine keeps another Talos build than the spec has, or is empty. secret is the name of the PKI Secret.
+// Notice explains why the machine keeps a Talos build that differs from the spec, or is empty. secret is the name of the PKI Secret.
 func (t Talos) Notice(secret string) string {
 	running, _ := t.Running.Get()
 	switch {
@@ -110,10 +111,11 @@ func (t Talos) Notice(secret string) string {
 		if err := compat.CheckTalos(running); err != nil {
 			next = "Update the provider: " + err.Error()
 		}
-		return fmt.Sprintf("The machine runs Talos %s, which is newer than the declared %s. It is not turned back. %s", running, t.Desired, next)
+		return fmt.Sprintf("The machine runs Talos %s, which is newer than the desired version %s. The provider does not downgrade it. "+
+			"%s", running, t.Desired, next)
 	case t.IsNeeded() && t.Deferred:
-		return fmt.Sprintf("The upgrade to Talos %s is deferred, because the spec had it before the provider could upgrade Talos. "+
-			"To start it, remove the annotation ichor.maesh.dev/deferred-upgrade from Secret %s", t.Desired, secret)
+		return fmt.Sprintf("The upgrade to Talos %s is deferred, because that version was in the spec before the provider supported "+
+			"Talos upgrades. To start it, remove the annotation ichor.maesh.dev/deferred-upgrade from Secret %s", t.Desired, secret)
 	}
 	return ""
 }
@@ -124,10 +126,11 @@ func KubernetesNotice(cluster, desired string, running []string) string {
 	if v == desired {
 		return ""
 	}
-	return fmt.Sprintf("The machine runs Kubernetes %s, which is newer than the declared %s. It is not turned back. %s",
+	return fmt.Sprintf("The machine runs Kubernetes %s, which is newer than the desired version %s. The provider does not downgrade "+
+		"it. %s",
 		v, desired, editSpec(cluster, "kubernetes", v))
 }
 
 func editSpec(cluster, component, version string) string {
-	return fmt.Sprintf("Write %s: %s under versions of TalosCluster %s, or of the topology that it is made from", component, version, cluster)
+	return fmt.Sprintf("Set %s: %s under versions in TalosCluster %s, or in the topology that composes it", component, version, cluster)
 }
