@@ -1,6 +1,6 @@
-// Package act carries out one decided step: it has the only call sites of calls that disturb or destroy. It must never
-// decide: each call that cannot be taken back demands the held lock of the cluster and a permit from the decide packages,
-// and the machine at the address proves by its SMBIOS UUID that it is the one.
+// Package act executes the steps that the decide packages return. It contains the only call sites of disruptive and destructive calls. It
+// must never make decisions. Each irreversible call requires the cluster lock, a permit from the decide packages, and a matching SMBIOS
+// UUID from the machine at the address.
 package act
 
 import (
@@ -18,17 +18,17 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// A Target is the machine that a step is done to.
+// A Target is the machine that a step applies to.
 type Target struct {
-	// By is the disruption that the step belongs to: it signs what is to be undone, and names what runs for long.
+	// By is the disruption that the step belongs to. It marks changes that must be undone later, and is the key of background calls.
 	By facts.Disruption
 	// ID is the UID of its TalosMachine.
 	ID facts.MachineID
-	// Name of its TalosMachine, for messages.
+	// Name is the name of its TalosMachine, for messages.
 	Name string
-	// UUID is the SMBIOS UUID that the machine must prove.
+	// UUID is the SMBIOS UUID that the machine must report.
 	UUID string
-	// BootID is the boot that it was in when the step was decided; empty if that is not known.
+	// BootID is the boot ID of the machine when the step was decided, or empty if it is unknown.
 	BootID string
 	// Node is the name of its Kubernetes Node; empty if it has none.
 	Node string
@@ -36,40 +36,40 @@ type Target struct {
 	CordonedAt time.Time
 }
 
-// A Lock is the held lock of the cluster. *clusterlock.Held satisfies it.
+// A Lock is a held cluster lock. *clusterlock.Held implements it.
 type Lock interface {
-	// Check reads the lock afresh and returns an error unless it is still held.
+	// Check reads the lock without a cache and returns an error unless it is still held.
 	Check(ctx context.Context) error
-	// Begin restarts the time for which the lock has been held.
+	// Begin resets the recorded start time of the lock.
 	Begin(ctx context.Context) error
-	// MarkIrreversible writes down that what comes next cannot be taken back.
+	// MarkIrreversible records that the following steps are irreversible.
 	MarkIrreversible(ctx context.Context) error
-	// RenewWhile renews the lock while fn runs and cancels fn's context when that fails for too long.
+	// RenewWhile renews the lock while fn runs. It cancels the context of fn if renewal fails for too long.
 	RenewWhile(ctx context.Context, fn func(ctx context.Context) error) error
 }
 
-// A Prover is a machine that can prove which one it is.
+// A SystemReader reads the identity of a machine.
 type Prover interface {
 	System(ctx context.Context) (talos.System, error)
 }
 
-// An IdentityError says that another machine than the target answers at its address. Nothing was sent to it.
+// An IdentityError means that a machine other than the target responded at the target's address. No change was sent to that machine.
 type IdentityError struct {
 	Name, Want, Got string
 }
 
 func (e *IdentityError) Error() string {
-	return fmt.Sprintf("the machine at the address of %q has SMBIOS UUID %q, not %q: nothing was sent to it", e.Name, e.Got, e.Want)
+	return fmt.Sprintf("the machine at the address of %q has SMBIOS UUID %q, not %q; no change was sent to it", e.Name, e.Got, e.Want)
 }
 
 // A Blocked error means that a step has to wait. It is not a failure.
 type Blocked interface {
 	error
-	// Wait returns the reason, and what happens to the cluster lock meanwhile.
+	// Wait returns the reason for the wait, and how to handle the cluster lock in the meantime.
 	Wait() (reasons.Reason, step.Lock)
 }
 
-// An Actor carries out decided steps.
+// An Actor executes steps.
 type Actor struct {
 	kube       client.Client
 	clock      clock.PassiveClock
@@ -81,10 +81,11 @@ func New(kube client.Client, clk clock.PassiveClock, background *Background) *Ac
 	return &Actor{kube: kube, clock: clk, background: background}
 }
 
-// Running reports whether a long call of a disruption is under way in this process. Its outcome is read from the world.
+// Running reports whether this process is running a background call for a disruption. The outcome of the call comes from observed state.
 func (a *Actor) Running(by facts.Disruption) bool { return a.background.Running(by.String()) }
 
-// Underway is the step whose long call runs in this process for a disruption, or for another one of the same object, or empty.
+// RunningStep returns the step whose background call runs in this process, or an empty step. own is true if the call belongs to this
+// disruption, and false if it belongs to another disruption of the same object.
 func (a *Actor) Underway(by facts.Disruption) (s step.Step, own bool) {
 	if s = a.background.Current(by.String()).Step; s != "" {
 		return s, true
@@ -93,14 +94,14 @@ func (a *Actor) Underway(by facts.Disruption) (s step.Step, own bool) {
 	return a.background.of(by.String()), false
 }
 
-// Remembers reports whether this process knows how the last long call of a disruption ended, and has not written that down.
+// HasUnrecordedResult reports whether this process holds the result of a disruption's last background call and has not recorded it yet.
 func (a *Actor) Remembers(by facts.Disruption) bool {
 	last, _ := a.background.Last(by.String())
 	return last != Call{}
 }
 
-// CallFailed is what the last attempt of a machine to leave etcd, or to defragment it, answered, if that was an error. It is for people:
-// whether it was done is for the world to tell.
+// CallFailed returns the error of the last LeaveEtcd or Defragment call, or nil. The error is only for display: observed state determines
+// whether the call took effect.
 func (a *Actor) CallFailed(by facts.Disruption) error {
 	last, err := a.background.Last(by.String())
 	if last.Step != step.LeaveEtcd && last.Step != step.Defragment {
@@ -117,7 +118,7 @@ func (a *Actor) checkPermit(d step.Act, t Target) error {
 	return nil
 }
 
-// permitted is what stands before a step that disturbs but can be taken back.
+// checkPermitAndLock runs before a step that is disruptive but reversible.
 func (a *Actor) permitted(ctx context.Context, lock Lock, d step.Act, t Target) error {
 	if err := a.checkPermit(d, t); err != nil {
 		return err
@@ -128,8 +129,8 @@ func (a *Actor) permitted(ctx context.Context, lock Lock, d step.Act, t Target) 
 	return nil
 }
 
-// irreversible is what stands before a step that cannot be taken back. The lock is read last, right before the call: it
-// is the only one of these facts that somebody else can change at any moment.
+// prepareIrreversible runs the checks for an irreversible step and marks the lock. It reads the lock last, directly before the call,
+// because the lock is the only precondition that another process can change at any time.
 func (a *Actor) irreversible(ctx context.Context, lock Lock, d step.Act, t Target, m Prover) error {
 	if err := a.checkPermit(d, t); err != nil {
 		return err
@@ -148,7 +149,7 @@ func (a *Actor) irreversible(ctx context.Context, lock Lock, d step.Act, t Targe
 	return nil
 }
 
-// prove returns an error unless the machine proves to be the target.
+// verifyIdentity returns an error unless the machine reports the SMBIOS UUID of the target.
 func prove(ctx context.Context, t Target, m Prover) error {
 	s, err := m.System(ctx)
 	if err != nil {

@@ -18,30 +18,30 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// A Configurer can be given a machine configuration. *talos.Client satisfies it.
+// A Configurer applies a machine configuration. *talos.Client implements it.
 type Configurer interface {
 	Prover
 	ApplyConfig(ctx context.Context, config []byte, mode talos.Mode) (talos.ApplyResult, error)
 }
 
-// A Change is another configuration, or another version of Talos, for a machine that runs.
+// A Change is a new configuration or Talos version for a running machine.
 type Change struct {
-	// Talos is the other version; its image is empty if the configuration is what changes.
+	// Talos is the new Talos version. Its image is empty for a configuration change.
 	Talos Upgrade
 
-	// Config is the declared configuration.
+	// Config is the desired configuration.
 	Config []byte
-	// Before is what the machine would boot with. It goes back to that if it tries what is not declared any more.
+	// Before is the configuration on the machine's disk. It is restored if the machine runs a try that no longer matches the spec.
 	Before []byte
-	// Runs is the configuration that the machine ran when that was compared.
+	// Runs is the configuration that the machine ran at the time of the comparison.
 	Runs []byte
-	// Record of the change, to be written down before it is sent.
+	// Record is the change record, which is persisted before the change is sent.
 	Record v1alpha1.ChangeRecord
-	// TryFor is how long the machine has to show that it works before it goes back by itself.
+	// TryFor is the try mode timeout, after which Talos reverts an unconfirmed configuration.
 	TryFor time.Duration
 }
 
-// A Trier can be given a machine configuration for a while. *talos.Client satisfies it.
+// A TryConfigurer applies a machine configuration in try mode. *talos.Client implements it.
 type Trier interface {
 	Configurer
 	Config(ctx context.Context) (talos.Config, error)
@@ -49,8 +49,8 @@ type Trier interface {
 	TryConfig(ctx context.Context, config []byte, revertAfter time.Duration) error
 }
 
-// tryConfig gives the target a configuration that it takes on without a reboot, and from which it goes back by itself. What the cluster
-// lives on may be restarted by it, or ended by a mistake, and all at once if all machines got it at once.
+// tryConfig applies a configuration in try mode: it takes effect without a reboot, and Talos reverts it automatically. The call needs the
+// lock because it can restart or break essential services, which must not happen on all machines at once.
 func (a *Actor) tryConfig(ctx context.Context, lock Lock, d step.Act, t Target, m Trier, c Change) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err
@@ -99,7 +99,7 @@ func (a *Actor) confirmConfig(ctx context.Context, lock Lock, d step.Act, t Targ
 	return nil
 }
 
-// stageConfig gives the target a configuration for its next boot. The machine goes on with the one that it runs.
+// stageConfig writes a configuration for the target's next boot. The running configuration is unchanged.
 func (a *Actor) stageConfig(ctx context.Context, lock Lock, d step.Act, t Target, m Configurer, c Change) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err
@@ -117,8 +117,8 @@ func applyConfig(ctx context.Context, t Target, m Configurer, config []byte, mod
 	return nil
 }
 
-// change carries out the steps of a change of configuration, and writes down what becomes of it. That it is given to the machine is
-// written before the call: one that went back looks like one that never had it.
+// changeConfig executes the steps of a configuration change and records their outcome. The change is recorded before it is sent, because
+// a machine that reverted a change is indistinguishable from one that never received it.
 func (a *Actor) change(ctx context.Context, j Job, t Target, d step.Act) error {
 	before, err := j.Object.ChangeRecord()
 	if err != nil {
@@ -154,8 +154,8 @@ func (a *Actor) change(ctx context.Context, j Job, t Target, d step.Act) error {
 func (a *Actor) sendChange(ctx context.Context, j Job, t Target, d step.Act, before, given v1alpha1.ChangeRecord) error {
 	m := j.machine()
 	if d.Step == step.Try {
-		if err := j.Lock.Begin(ctx); err != nil { // A correction gets the full time to prove itself, too.
-			return fmt.Errorf("cannot renew the lock of the cluster: %w", err)
+		if err := j.Lock.Begin(ctx); err != nil { // A corrected configuration also gets the full timeout.
+			return fmt.Errorf("cannot renew the cluster lock: %w", err)
 		}
 		if err := a.exposeDiskConfig(ctx, j.Lock, d, t, m); err != nil {
 			return err
@@ -171,12 +171,12 @@ func (a *Actor) sendChange(ctx context.Context, j Job, t Target, d step.Act, bef
 		err = a.tryConfig(ctx, j.Lock, d, t, m, j.Change)
 	}
 	if class := talos.ClassOf(err); class == 0 || class == talos.Ambiguous {
-		return err // Without the lock, too: another process may be about to send the same, and has written the same.
+		return err // Keep the record even if the lock was lost: another process may have recorded the same change and be about to send it.
 	}
-	return errors.Join(err, a.noteChange(ctx, j.Object, before)) // It never got there.
+	return errors.Join(err, a.noteChange(ctx, j.Object, before)) // The machine did not receive the change.
 }
 
-// noted is what is written down of a change without a call to the machine.
+// recordAfter returns the change record after a step that makes no call to the machine.
 func noted(s step.Step, last, given v1alpha1.ChangeRecord) v1alpha1.ChangeRecord {
 	switch s {
 	case step.GiveUp:
@@ -191,8 +191,8 @@ func noted(s step.Step, last, given v1alpha1.ChangeRecord) v1alpha1.ChangeRecord
 	return last
 }
 
-// confirmed returns the change record after a confirmation. The last change counts as kept only if the machine runs it. The machine may
-// instead run its previous configuration or version, if the spec was reverted to that.
+// confirmedRecord returns the change record after a confirmation. The last change counts as kept only if the machine runs it. The machine
+// may instead run its previous configuration or version, if the spec was reverted.
 func confirmed(last v1alpha1.ChangeRecord, m facts.Machine, running []byte) v1alpha1.ChangeRecord {
 	live, _ := m.Live.Get()
 	version, _ := live.TalosVersion.Get()
@@ -217,8 +217,8 @@ func digest(config []byte) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// confirm has a machine boot with the configuration with which it works. If it works with another Talos, another configuration comes after
-// that.
+// confirm persists the configuration that the machine is healthy with. After a Talos upgrade it applies no configuration, because a
+// pending configuration change follows separately.
 func (a *Actor) confirm(ctx context.Context, j Job, t Target, d step.Act, last v1alpha1.ChangeRecord) error {
 	if isOpen(last) && (last.Talos != "" || last.Begun) {
 		j.Change.Config = nil
@@ -230,18 +230,19 @@ func (a *Actor) confirm(ctx context.Context, j Job, t Target, d step.Act, last v
 	return a.confirmConfig(ctx, j.Lock, d, t, m, j.Change)
 }
 
-// stillRuns returns an error if the target does not run any more what is to be confirmed. It may have gone back after that was compared and
-// before it was seen to work: then it works without the change, and would be given for good what breaks it.
+// checkStillRunning returns an error if the target no longer runs the configuration to confirm. Talos may have reverted the try between
+// the comparison and the health check. The machine is then healthy without the change, and a confirmation could persist a configuration
+// that breaks it.
 func stillRuns(ctx context.Context, t Target, m Trier, c Change) error {
 	if len(c.Config) == 0 {
-		return nil // It has that for good.
+		return nil // The configuration is already persistent.
 	}
 	now, err := m.Config(ctx)
 	if err != nil {
 		return fmt.Errorf("cannot confirm the configuration of %q: %w", t.Name, err)
 	}
 	if !bytes.Equal(now.Active, c.Runs) {
-		return fmt.Errorf("cannot confirm the configuration of %q: it does not run it any more", t.Name)
+		return fmt.Errorf("cannot confirm the configuration of %q: the machine no longer runs it", t.Name)
 	}
 	return nil
 }

@@ -10,34 +10,34 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// An ownedError says that an object, or a field of it, is somebody else's to write.
+// An ownedError means that another manager owns an object or one of its fields.
 type ownedError struct{ by, field string }
 
 func (e *ownedError) Error() string {
 	if e.field == "" {
-		return "it belongs to " + e.by
+		return "it is owned by " + e.by
 	}
-	return fmt.Sprintf("%s keeps applying its field %s", e.by, e.field)
+	return fmt.Sprintf("field manager %s also applies the field %s", e.by, e.field)
 }
 
-// explain says why an object could not be applied, and what a person can do.
+// explainApplyError wraps an apply error with the name of the object and the next step.
 func explain(o *unstructured.Unstructured, err error) error {
-	return fmt.Errorf("cannot apply %s, which Talos carries: %w%s", title(o), discreet(o, err), wayOut(o, err))
+	return fmt.Errorf("cannot apply %s from the Talos bootstrap manifests: %w%s", title(o), discreet(o, err), wayOut(o, err))
 }
 
 func wayOut(o *unstructured.Unstructured, err error) string {
 	text := err.Error()
 	switch owned := (*ownedError)(nil); {
 	case errors.As(err, &owned):
-		return "; have one of the two write it: take it out there, or out of the configuration of the control planes"
+		return "; choose one owner: remove it from the other manager, or from the control plane configuration"
 	case errors.Is(err, errNoKind):
-		return "; what defines it must be there first"
+		return "; its CustomResourceDefinition must exist first"
 	case byWebhook(err):
-		return "; have the webhook that refuses let it pass"
+		return "; configure the rejecting webhook to allow it"
 	case kerrors.IsInvalid(err) && (strings.Contains(text, "immutable") || strings.Contains(text, "cannot change roleRef")):
-		return "; delete it, and it is made anew: " + deletion(o)
+		return "; delete it so that the provider re-creates it: " + deletion(o)
 	case kerrors.IsInvalid(err), kerrors.IsBadRequest(err):
-		return "; correct it where the configuration of the control planes names it"
+		return "; correct it in the control plane configuration"
 	default:
 		return ""
 	}
@@ -51,12 +51,12 @@ func deletion(o *unstructured.Unstructured) string {
 	return command
 }
 
-// byWebhook reports whether a webhook refused, or did not answer.
+// isWebhookError reports whether an admission webhook denied the request or was unreachable.
 func byWebhook(err error) bool {
 	return strings.Contains(err.Error(), "admission webhook") || strings.Contains(err.Error(), "failed calling webhook")
 }
 
-// concerns reports whether an error is about the one object that it came for, and not about the API server.
+// isObjectError reports whether an error is specific to one object, as opposed to a failure of the API server.
 func concerns(err error) bool {
 	if errors.Is(err, errNoKind) || errors.As(err, new(*ownedError)) || byWebhook(err) {
 		return true
@@ -68,15 +68,15 @@ func concerns(err error) bool {
 	switch s.Status().Code {
 	case http.StatusUnauthorized, http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		return false
-	default: // An API server also answers 500 to an object that it cannot decode.
+	default: // The API server also returns 500 for an object that it cannot decode.
 		return true
 	}
 }
 
-// discreet keeps what the API server quotes of a Secret out of an error.
+// redactSecretError drops the API server's message from an error about a Secret, because the message may quote the Secret's data.
 func discreet(o *unstructured.Unstructured, err error) error {
 	if s := kerrors.APIStatus(nil); o.GetKind() == "Secret" && errors.As(err, &s) {
-		return fmt.Errorf("the API server answers %d %s", s.Status().Code, s.Status().Reason)
+		return fmt.Errorf("the API server returned %d %s", s.Status().Code, s.Status().Reason)
 	}
 	return err
 }

@@ -9,21 +9,21 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// maxBackground bounds how many long calls run at once. There is one disruption per cluster at a time, so this is a
-// number of clusters; a call beyond it waits for a later pass.
+// maxBackground limits the number of concurrent background calls. Each cluster has one disruption at a time, so this is in effect a
+// number of clusters. A call above the limit waits for a later reconcile.
 const maxBackground = 64
 
-// A Call is one that takes longer than a reconcile pass: the step that it carries out, and what with, if there is a choice.
+// A Call identifies a call that outlasts a reconcile. Step is the step that it executes, and With distinguishes calls of the same step.
 type Call struct {
 	Step step.Step
 	With string
 }
 
-// Background runs calls that take longer than a reconcile pass, at most one for each key. What a call did is read from the world where
-// that tells it, which is all that a restarted process has, too. How the last one ended is remembered besides: a process that does not
-// know it calls again.
+// Background runs calls that outlast a reconcile, at most one for each key. Where possible, callers determine the effect of a call from
+// observed state, which is all that a restarted process has. Background also keeps the result of the last call in memory. A process
+// without that result repeats the call.
 type Background struct {
-	base   context.Context //nolint:containedctx // The calls outlive the passes that start them; this ends them.
+	base   context.Context //nolint:containedctx // The calls outlive their reconciles. This context cancels them.
 	cancel context.CancelFunc
 
 	mu      sync.Mutex
@@ -38,30 +38,30 @@ type outcome struct {
 	err  error
 }
 
-// NewBackground returns a Background without calls. It must be added to a manager, or be stopped with Stop.
+// NewBackground returns an empty Background. The caller must add it to a manager or call Stop.
 func NewBackground() *Background {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Background{base: ctx, cancel: cancel, running: map[string]Call{}, ended: map[string]outcome{}}
 }
 
-// Running reports whether a call for this key runs.
+// Running reports whether a call for this key is running.
 func (b *Background) Running(key string) bool { return b.Current(key) != Call{} }
 
-// Busy reports whether so many calls run that only those should begin which a lock waits for.
+// Busy reports whether so many calls are running that the remaining capacity is reserved for calls that hold a lock.
 func (b *Background) Busy() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.running) >= maxBackground/2
 }
 
-// Current is the call that runs for this key; zero if there is none.
+// Current returns the running call for this key, or the zero Call.
 func (b *Background) Current(key string) Call {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.running[key]
 }
 
-// of is the step of a call that runs for any key that begins so, or empty.
+// stepByPrefix returns the step of a running call whose key has this prefix, or an empty step.
 func (b *Background) of(prefix string) step.Step {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -73,7 +73,7 @@ func (b *Background) of(prefix string) step.Step {
 	return ""
 }
 
-// Last is the last call for this key that has ended, and what it failed with; zero if none has.
+// Last returns the last finished call for this key and its error. It returns the zero Call if there is none.
 func (b *Background) Last(key string) (Call, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -81,7 +81,8 @@ func (b *Background) Last(key string) (Call, error) {
 	return last.call, last.err
 }
 
-// Go runs fn unless a call for this key runs already, too many run, or everything was stopped. It tells whether it did.
+// Go starts fn and returns true. It returns false if a call for this key is already running, the limit is reached, or Background is
+// stopped.
 func (b *Background) Go(key string, c Call, fn func(ctx context.Context) error) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -98,20 +99,20 @@ func (b *Background) finish(key string, e outcome) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.running, key)
-	if e.err != nil || e.call.With != "" { // Nobody asks for others that went well.
+	if e.err != nil || e.call.With != "" { // No caller reads the result of other successful calls.
 		b.ended[key] = e
 	}
 }
 
-// Forget how the last call for this key has ended.
+// Forget discards the result of the last call for this key.
 func (b *Background) Forget(key string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.ended, key)
 }
 
-// Leave forgets how calls for the object with this UID ended, which another process works on from now on, and reports whether none runs
-// any more. What it remembered would be of another time if the object ever came back.
+// Leave discards the call results for the object with this UID, which another process now reconciles. It reports whether all calls for
+// the object have finished. The results would be stale if the object returned to this process.
 func (b *Background) Leave(uid string) (settled bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -124,14 +125,14 @@ func (b *Background) Leave(uid string) (settled bool) {
 	return true
 }
 
-// Start waits until ctx is done and stops everything: it makes Background a runnable of a manager.
+// Start blocks until ctx is done and then calls Stop. It implements manager.Runnable.
 func (b *Background) Start(ctx context.Context) error {
 	<-ctx.Done()
 	b.Stop()
 	return nil
 }
 
-// Stop cancels every call and waits for their ends.
+// Stop cancels all calls and waits for them to return.
 func (b *Background) Stop() {
 	b.mu.Lock()
 	b.stopped = true

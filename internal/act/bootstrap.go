@@ -16,18 +16,17 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// A Bootstrapper can begin a new etcd cluster. *talos.Client satisfies it.
+// A Bootstrapper bootstraps a new etcd cluster. *talos.Client implements it.
 type Bootstrapper interface {
 	Prover
 	Bootstrap(ctx context.Context) error
 }
 
-// bootstrap begins the cluster's etcd on the target. It happens once in a cluster's life: a second etcd cluster with the
-// same PKI would split the cluster in two without an error anywhere. What it answers proves nothing; the member list of
-// the target tells.
+// bootstrap bootstraps etcd on the target. This must happen only once per cluster, because a second etcd cluster with the same PKI would
+// split the cluster without any error. The response proves nothing; only the target's member list confirms the bootstrap.
 //
-// The call continues after ctx has ended, because Talos leaves etcd stopped if it is canceled. Only its own deadline or the loss of the
-// lock ends it.
+// The call continues after ctx is canceled, because Talos leaves etcd stopped if the call is canceled. Only its own deadline or the loss
+// of the lock ends it.
 func (a *Actor) bootstrap(ctx context.Context, lock Lock, d step.Act, t Target, m Bootstrapper) error {
 	if err := a.irreversible(ctx, lock, d, t, m); err != nil {
 		return err
@@ -42,19 +41,20 @@ func (a *Actor) bootstrap(ctx context.Context, lock Lock, d step.Act, t Target, 
 const recordTimeout = 10 * time.Second
 
 // ErrBootNotRecorded means that the machine accepted Bootstrap, but its boot ID was not saved.
-var ErrBootNotRecorded = errors.New("cannot write down in which boot Bootstrap was answered")
+var ErrBootNotRecorded = errors.New("cannot record the boot ID after the Bootstrap call")
 
 // bootstrapOnce records the target in the TalosCluster or, if the facts already show that record, sends Bootstrap. The record, not the
 // lock, keeps Bootstrap from reaching a second machine.
 func (a *Actor) bootstrapOnce(ctx context.Context, j Job, d step.Act, t Target) error {
 	switch recorded := j.Facts.Bootstrapped; {
 	case t.UUID == "":
-		return fmt.Errorf("cannot bootstrap the cluster: the machine that was chosen (%q) has no SMBIOS UUID that could be written down", t.Name)
+		return fmt.Errorf("cannot bootstrap the cluster: the selected machine %q has no SMBIOS UUID to record", t.Name)
 	case recorded == "":
 		return a.recordBootstrapTarget(ctx, j, d, t)
 	case !strings.EqualFold(recorded, t.UUID):
-		return fmt.Errorf("cannot bootstrap the cluster on %q (SMBIOS UUID %q): annotation %s says that Bootstrap was sent to the machine "+
-			"with SMBIOS UUID %q, and it is never sent to another one", t.Name, t.UUID, v1alpha1.AnnotationBootstrapped, recorded)
+		return fmt.Errorf("cannot bootstrap the cluster on %q (SMBIOS UUID %q): annotation %s records that Bootstrap was sent to the "+
+			"machine with SMBIOS UUID %q, and the provider never bootstraps a second machine",
+			t.Name, t.UUID, v1alpha1.AnnotationBootstrapped, recorded)
 	}
 	switch err := a.bootstrap(ctx, j.Lock, d, t, j.machine()); {
 	case talos.ClassOf(err) == talos.AlreadyExists:
@@ -72,7 +72,7 @@ func (a *Actor) recordBootstrapTarget(ctx context.Context, j Job, d step.Act, t 
 	}
 	record := map[string]string{v1alpha1.AnnotationBootstrapped: t.UUID, v1alpha1.AnnotationBootstrapBoot: ""}
 	if err := optimistic.Annotate(ctx, a.kube, j.TalosCluster, record); err != nil {
-		return fmt.Errorf("cannot write down which machine is bootstrapped: %w", err)
+		return fmt.Errorf("cannot record the bootstrap machine: %w", err)
 	}
 	return nil
 }

@@ -22,8 +22,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// cordon keeps new pods off the target's Node and signs the cordon with its disruption, so that only a cordon of our
-// own is ever undone. A Node that somebody else cordoned stays theirs.
+// cordon marks the target's Node unschedulable and annotates it with the disruption, so that the provider undoes only its own cordons. A
+// Node that is already cordoned is left unchanged.
 func (a *Actor) cordon(ctx context.Context, lock Lock, d step.Act, t Target, k kubernetes.Interface) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err
@@ -38,8 +38,8 @@ func (a *Actor) cordon(ctx context.Context, lock Lock, d step.Act, t Target, k k
 	return patchNode(ctx, k, n, "cordon", true, ptr.To(t.By.String()), ptr.To(a.clock.Now().UTC().Format(time.RFC3339)))
 }
 
-// Uncordon undoes every cordon that we made for a machine, one of the facts, and no other. It needs neither lock nor permit:
-// nothing is disturbed by it. A Node that somebody cordoned anew keeps its signature until it is undone here, too.
+// Uncordon removes every cordon that the provider set for a machine in f, and no other cordon. It is not disruptive, so it needs no lock
+// or permit. A Node that a user has cordoned again keeps the provider's annotation until Uncordon removes that cordon too.
 func Uncordon(ctx context.Context, k kubernetes.Interface, f facts.Cluster, id facts.MachineID) error {
 	list, err := k.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -54,8 +54,9 @@ func Uncordon(ctx context.Context, k kubernetes.Interface, f facts.Cluster, id f
 	return errors.Join(errs...)
 }
 
-// isCordonedFor reports whether the provider cordoned a Node for this machine. The signature of an operation, or of an object from before
-// a restore, does not name the machine. The Node is then identified by its UUID, or by its name if it reports no UUID.
+// isCordonedFor reports whether the provider cordoned a Node for this machine. The cordon annotation does not name the machine if it
+// comes from an operation, or from an object that predates a restore. The Node is then identified by its UUID, or by its name if it
+// reports no UUID.
 func isCordonedFor(f facts.Cluster, id facts.MachineID, n *corev1.Node) bool {
 	signature := n.GetAnnotations()[v1alpha1.AnnotationCordonedBy]
 	m, _ := f.Machine(id)
@@ -67,9 +68,9 @@ func isCordonedFor(f facts.Cluster, id facts.MachineID, n *corev1.Node) bool {
 	return facts.SignerOf(signature) == id || (f.Signs(id, signature) && isOwn)
 }
 
-// patchNode changes both the cordon and its signature at once, or neither: a cordon without a signature would stay
-// forever, a signature without a cordon would undo somebody else's. Talos's own mark goes too: left by an earlier cordon, it would have
-// Talos take ours back while the machine is drained. A Node that is gone has no cordon to undo.
+// patchNode changes the cordon and its annotation atomically. A cordon without the annotation would never be removed, and an annotation
+// without a cordon would later undo a user's cordon. The patch also removes Talos's own cordon annotation, because a leftover one would
+// make Talos uncordon the Node during the drain. Uncordoning a deleted Node is not an error.
 func patchNode(ctx context.Context, k kubernetes.Interface, n *corev1.Node, verb string, unschedulable bool, by, at *string) error {
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{
@@ -90,7 +91,7 @@ func patchNode(ctx context.Context, k kubernetes.Interface, n *corev1.Node, verb
 	return nil
 }
 
-// nodeOf reads the target's Node, which proves to be its.
+// getNode reads the target's Node and verifies its identity.
 func nodeOf(ctx context.Context, k kubernetes.Interface, t Target) (*corev1.Node, error) {
 	n, err := k.CoreV1().Nodes().Get(ctx, t.Node, metav1.GetOptions{})
 	if err != nil {
@@ -99,8 +100,8 @@ func nodeOf(ctx context.Context, k kubernetes.Interface, t Target) (*corev1.Node
 	return n, proveNode(t, n)
 }
 
-// proveNode returns an error if the Node tells that it is another machine than the target. A Node that tells nothing is
-// known by its name, which the survey found.
+// verifyNode returns an error if the Node reports a different system UUID than the target. A Node without a UUID is identified by the
+// name that the survey found.
 func proveNode(t Target, n *corev1.Node) error {
 	if uuid := n.Status.NodeInfo.SystemUUID; uuid != "" && t.UUID != "" && !strings.EqualFold(uuid, t.UUID) {
 		return &IdentityError{Name: t.Name, Want: t.UUID, Got: uuid}

@@ -7,20 +7,20 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// A Defragmenter can write the database of its member of etcd anew. *talos.Client satisfies it.
+// A Defragmenter defragments the database of its etcd member. *talos.Client implements it.
 type Defragmenter interface {
 	Prover
 	Defragment(ctx context.Context) error
 }
 
-// defragment starts the defragmentation of the target's member of etcd and returns. The member serves nobody meanwhile, which can take
-// minutes. How much of its database it does not use tells whether it was done.
+// defragment starts the defragmentation of the target's etcd member in the background. The member serves no requests until it is done,
+// which can take minutes. The unused size of its database shows whether the call succeeded.
 func (a *Actor) defragment(ctx context.Context, lock Lock, d step.Act, t Target, m Defragmenter) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err
 	}
 	if err := prove(ctx, t, m); err != nil {
-		return fmt.Errorf("cannot defragment the etcd of %q: %w", t.Name, err)
+		return fmt.Errorf("cannot defragment etcd on %q: %w", t.Name, err)
 	}
 	return a.inBackground(lock, t, Call{Step: d.Step}, m.Defragment)
 }

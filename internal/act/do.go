@@ -16,7 +16,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// A Machine is everything that can be done to a configured machine.
+// A Machine combines all calls to a configured machine.
 type Machine interface {
 	Trier
 	Leader
@@ -29,29 +29,29 @@ type Machine interface {
 	Recoverer
 	Bootstrapper
 	ManifestCarrier
-	// Snapshot writes the database of the machine's own member of etcd, with its hash behind. It changes nothing.
+	// Snapshot streams the database of the machine's etcd member, followed by its hash. It is read-only.
 	Snapshot(ctx context.Context, to io.Writer) error
-	// EtcdDatabase streams the database file of the machine's etcd member. It changes nothing.
+	// EtcdDatabase streams the database file of the machine's etcd member. It is read-only.
 	EtcdDatabase(ctx context.Context, to io.Writer) error
 	// HasEtcdData reports whether the etcd data directory has any entries.
 	HasEtcdData(ctx context.Context) (bool, error)
 }
 
-// Clients open the machines and the Kubernetes API of one cluster.
+// Clients provides the Talos and Kubernetes API clients of one cluster.
 type Clients interface {
-	// Machine opens the Talos API of a configured machine.
+	// Machine returns a Talos API client for a configured machine.
 	Machine(address string) Machine
-	// Maintenance opens the Talos API of a blank machine. The fingerprint pins its certificate unless it is empty.
+	// Maintenance returns a Talos API client for a machine in maintenance mode. A non-empty fingerprint pins the machine's certificate.
 	Maintenance(address, fingerprint string) Configurer
-	// Kubernetes opens the API of the cluster that the machines form.
+	// Kubernetes returns a client for the Kubernetes API of the workload cluster.
 	Kubernetes() (kubernetes.Interface, error)
-	// Objects opens the same API for objects of any kind.
+	// Objects returns a dynamic client for the same API.
 	Objects() (dynamic.Interface, error)
 }
 
 // A Recorder persists a step in the TalosOperation that requested it, or in the objects of that operation.
 type Recorder interface {
-	// Record is the whole effect of Note and Rotate. For Recover, it runs before the call to the machine.
+	// Record persists the step. It is the only effect of Note and Rotate. For Recover, it runs before the call to the machine.
 	Record(ctx context.Context, d step.Act, f facts.Cluster) error
 }
 
@@ -68,7 +68,7 @@ type Job struct {
 
 // Inputs are the parts of a Job that a workflow supplies. It sets only those that its steps use.
 type Inputs struct {
-	// Clients of the cluster.
+	// Clients provides the API clients of the cluster.
 	Clients Clients
 	// Object is the TalosMachine of the target. Steps write its annotations, but not its status.
 	Object *v1alpha1.TalosMachine
@@ -103,7 +103,7 @@ func (j Job) machine() Machine {
 	return j.Clients.Machine(j.Object.Spec.ForProvider.Address)
 }
 
-// peers are the other control planes whose own member of etcd is a healthy voter, and that may receive mutating calls.
+// peers returns the other control planes that are healthy etcd voters and may receive mutating calls.
 func (j Job) peers() []MemberRemover {
 	var peers []MemberRemover
 	for _, v := range j.Facts.Etcd.Views {
@@ -150,7 +150,7 @@ func (a *Actor) Do(ctx context.Context, j Job, d step.Act) error {
 	case step.Note, step.Rotate:
 		return a.record(ctx, j, d, t)
 	}
-	return fmt.Errorf("cannot carry out step %q: it is not known", d.Step)
+	return fmt.Errorf("cannot execute step %q: unknown step", d.Step)
 }
 
 func (a *Actor) record(ctx context.Context, j Job, d step.Act, t Target) error {
@@ -160,7 +160,7 @@ func (a *Actor) record(ctx context.Context, j Job, d step.Act, t Target) error {
 	return j.Recorder.Record(ctx, d, j.Facts)
 }
 
-// onEtcd carries out what concerns etcd.
+// doEtcdStep executes a step that affects etcd.
 func (a *Actor) onEtcd(ctx context.Context, j Job, t Target, d step.Act) error {
 	switch d.Step {
 	case step.MoveLeadership:
@@ -180,7 +180,7 @@ func (a *Actor) onEtcd(ctx context.Context, j Job, t Target, d step.Act) error {
 	case step.Recover:
 		return a.recoverEtcd(ctx, j, d, t, j.machine())
 	default:
-		return fmt.Errorf("cannot carry out step %q: it does not concern etcd", d.Step)
+		return fmt.Errorf("cannot execute step %q: not an etcd step", d.Step)
 	}
 }
 
@@ -195,7 +195,7 @@ func (a *Actor) takeDown(ctx context.Context, j Job, d step.Act, t Target) error
 	}
 }
 
-// wipe all that the machine has, or what etcd and pods keep.
+// wipe resets the whole machine, or only its etcd and pod data.
 func (a *Actor) wipe(ctx context.Context, j Job, d step.Act, t Target) error {
 	live, _ := j.Target.Live.Get()
 	labels := DataLabels(live.TalosVersion)
@@ -205,7 +205,8 @@ func (a *Actor) wipe(ctx context.Context, j Job, d step.Act, t Target) error {
 	return a.reset(ctx, j.Lock, d, t, j.machine(), talos.ResetOptions{Wipe: labels})
 }
 
-// blank is the target where nothing is pinned: it has to be the machine that was looked at.
+// withObservedUUID returns the target with the UUID from the survey if no UUID is pinned, so that the step applies only to the observed
+// machine.
 func (j Job) blank(t Target) Target {
 	if live, _ := j.Target.Live.Get(); t.UUID == "" {
 		t.UUID = live.UUID
@@ -230,6 +231,6 @@ func (a *Actor) onNode(ctx context.Context, j Job, t Target, d step.Act) error {
 	case step.DeleteNode:
 		return a.deleteNode(ctx, j.Lock, d, t, k)
 	default:
-		return fmt.Errorf("cannot %s %q: that is no step on a Node", d.Step, t.Name)
+		return fmt.Errorf("cannot %s %q: not a Node step", d.Step, t.Name)
 	}
 }

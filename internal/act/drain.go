@@ -26,10 +26,10 @@ const (
 	// drainBudget is how long one reconcile requests evictions. The next reconcile requests the remaining ones.
 	drainBudget = 20 * time.Second
 
-	// evictionsAtOnce bounds how many evictions are asked for at the same time.
+	// maxConcurrentEvictions limits the number of concurrent eviction requests.
 	evictionsAtOnce = 8
 
-	// blockersNamed bounds how many blockers a message names: a condition is read by people.
+	// maxListedBlockers limits how many blockers a message lists, to keep conditions readable.
 	blockersNamed = 5
 )
 
@@ -63,8 +63,8 @@ func (e *DrainBlockedError) Error() string {
 	return fmt.Sprintf("the drain of Node %q is blocked: %s", e.Node, strings.Join(causes, "; "))
 }
 
-// drain asks once for the eviction of every pod that kubectl drain would evict, and does not wait for them to end: the
-// next survey sees what is left. It returns *DrainBlockedError if a pod cannot be evicted now.
+// drain requests the eviction of every pod that kubectl drain would evict. It does not retry or wait for the pods to terminate; the next
+// survey finds the remaining pods. It returns a *DrainBlockedError if a pod cannot be evicted now.
 func (a *Actor) drain(ctx context.Context, lock Lock, d step.Act, t Target, k kubernetes.Interface, o eviction.Options) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err
@@ -134,6 +134,6 @@ func describeRefusal(ctx context.Context, k kubernetes.Interface, pod *corev1.Po
 		return *b
 	}
 	return v1alpha1.DrainBlocker{
-		Message: fmt.Sprintf("the API server refuses the eviction of pod %s for now (%.300s)", eviction.Name(pod), refusal.Error()),
+		Message: fmt.Sprintf("the API server temporarily refuses the eviction of pod %s (%.300s)", eviction.Name(pod), refusal.Error()),
 	}
 }

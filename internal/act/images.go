@@ -7,16 +7,16 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// Images that a machine is to have before it needs them.
+// Images lists the images that a machine pulls in advance.
 type Images struct {
-	// For names what they are for.
+	// For identifies the upgrade that needs the images.
 	For string
-	// Pods and System are those of pods, and those that Talos runs itself.
+	// Pods are the images for pods, and System are the images for Talos system services.
 	Pods, System []string
 }
 
-// FetchImages has a machine fetch images, which takes minutes, and reports whether it has them all. It disturbs nothing that runs, so it
-// takes no lock, and all machines of a cluster may do it at the same time.
+// FetchImages pulls images on a machine in the background, which takes minutes, and reports whether all pulls are complete. A pull is not
+// disruptive, so it needs no lock and all machines of a cluster may pull concurrently.
 func (a *Actor) FetchImages(ctx context.Context, t Target, m Upgrader, i Images) (done bool, err error) {
 	key, call := "images of "+string(t.ID), Call{With: i.For}
 	last, err := a.background.Last(key)
@@ -33,7 +33,7 @@ func (a *Actor) FetchImages(ctx context.Context, t Target, m Upgrader, i Images)
 		return false, nil
 	}
 	if err := prove(ctx, t, m); err != nil {
-		return false, fmt.Errorf("cannot have %q fetch images: %w", t.Name, err)
+		return false, fmt.Errorf("cannot pull images on %q: %w", t.Name, err)
 	}
 	a.background.Go(key, call, func(ctx context.Context) error {
 		for store, images := range map[talos.ImageStore][]string{talos.PodImages: i.Pods, talos.SystemImages: i.System} {

@@ -14,7 +14,7 @@ import (
 
 // An Install is the first configuration of a machine in maintenance mode.
 type Install struct {
-	// UUID is the SMBIOS UUID that the machine must prove, because the configuration contains the keys of the cluster.
+	// UUID is the SMBIOS UUID that the machine must report, because the configuration contains the keys of the cluster.
 	UUID   string
 	Config []byte
 }
@@ -25,14 +25,14 @@ func (a *Actor) FirstConfig(ctx context.Context, mg *v1alpha1.TalosMachine, c Cl
 	pinned := mg.DeepCopy()
 	meta.SetExternalName(pinned, in.UUID)
 	if err := optimistic.Patch(ctx, a.kube, mg, pinned); err != nil {
-		return fmt.Errorf("cannot write down the SMBIOS UUID of %q: %w", mg.GetName(), err)
+		return fmt.Errorf("cannot record the SMBIOS UUID of %q: %w", mg.GetName(), err)
 	}
 	m := c.Maintenance(mg.Spec.ForProvider.Address, mg.Spec.ForProvider.MaintenanceFingerprint)
 	// Auto is the only mode that the maintenance API of every supported Talos version accepts.
 	return applyConfig(ctx, Target{Name: mg.GetName(), UUID: in.UUID}, m, in.Config, talos.Auto)
 }
 
-// reinstall is FirstConfig under the lock, for a former member of the cluster.
+// reinstall runs FirstConfig under the lock, for a former member of the cluster.
 func (a *Actor) reinstall(ctx context.Context, j Job, d step.Act, t Target) error {
 	if err := a.permitted(ctx, j.Lock, d, t); err != nil {
 		return err

@@ -7,15 +7,15 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// A Leaver can take its own member out of etcd. *talos.Client satisfies it.
+// A Leaver removes its own member from etcd. *talos.Client implements it.
 type Leaver interface {
 	Prover
 	LeaveEtcd(ctx context.Context) error
 }
 
-// leaveEtcd starts the target's leave from etcd and returns. The call may take nine minutes, in which the lock is
-// renewed; if the lock is lost, the call is cancelled. Whatever it answers proves nothing: an error may hide a leave that
-// happened, and a second leave would hang. Only the member lists of the others tell.
+// leaveEtcd starts the target's LeaveEtcd call in the background. The call may take nine minutes. The lock is renewed during that time,
+// and the call is canceled if the lock is lost. The response proves nothing: the member may have left despite an error, and a second call
+// would hang. Only the member lists of the other control planes confirm the result.
 func (a *Actor) leaveEtcd(ctx context.Context, lock Lock, d step.Act, t Target, m Leaver) error {
 	if a.Running(t.By) {
 		return nil
@@ -26,11 +26,11 @@ func (a *Actor) leaveEtcd(ctx context.Context, lock Lock, d step.Act, t Target, 
 	return a.inBackground(lock, t, Call{Step: d.Step}, m.LeaveEtcd)
 }
 
-// inBackground starts a long call and returns. The lock is renewed while it runs.
+// inBackground starts a background call and renews the lock while the call runs.
 func (a *Actor) inBackground(lock Lock, t Target, c Call, fn func(ctx context.Context) error) error {
 	started := a.background.Go(t.By.String(), c, func(ctx context.Context) error { return lock.RenewWhile(ctx, fn) })
 	if !started && !a.Running(t.By) {
-		return fmt.Errorf("cannot %s %q: too many long calls run already", c.Step, t.Name)
+		return fmt.Errorf("cannot %s %q: too many background calls are running", c.Step, t.Name)
 	}
 	return nil
 }

@@ -15,29 +15,30 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// A ManifestCarrier is a control plane that tells what it carries for Kubernetes. *talos.Client satisfies it.
+// A ManifestSource is a control plane that provides its Kubernetes bootstrap manifests. *talos.Client implements it.
 type ManifestCarrier interface {
 	Prover
 	Manifests(ctx context.Context) ([]talos.Manifest, error)
 }
 
-// syncManifests brings CoreDNS, kube-proxy and whatever else the target carries for Kubernetes up to date there, which machines never do:
-// they create what is missing, once. What is turned off in its configuration it does not carry, so that stays as it is. Nothing is ever
-// deleted: another control plane may carry it. If all was written, and pods still are as they were before, the error is a *RollingOutError.
+// syncManifests applies the target's bootstrap manifests, such as CoreDNS and kube-proxy. Talos never updates them; it only creates
+// missing objects once. A component that is disabled in the target's configuration has no manifest and is left unchanged. No object is
+// ever deleted, because another control plane may have a manifest for it. If all objects were applied but pods are still outdated, the
+// error is a *RollingOutError.
 //
-// One object that is refused does not keep the others from theirs. Of several control planes the same one should be asked each time, or two
-// that carry different things take turns.
+// A rejected object does not block the other objects. Callers should always use the same control plane, because two control planes with
+// different manifests would overwrite each other.
 func (a *Actor) syncManifests(
 	ctx context.Context, lock Lock, d step.Act, t Target, m ManifestCarrier, k kubernetes.Interface, objects dynamic.Interface,
 ) error {
 	if err := prove(ctx, t, m); err != nil {
 		return fmt.Errorf("cannot %s of %q: %w", d.Step, t.Name, err)
 	}
-	carried, err := m.Manifests(ctx)
+	manifests, err := m.Manifests(ctx)
 	if err != nil {
 		return fmt.Errorf("cannot %s of %q: %w", d.Step, t.Name, err)
 	}
-	wanted, err := objectsIn(carried)
+	wanted, err := objectsIn(manifests)
 	if err != nil {
 		return err
 	}
@@ -56,7 +57,7 @@ func (a *Actor) syncManifests(
 		}
 		errs = append(errs, explain(o, err))
 		if !concerns(err) {
-			break // The next one would fail with the same.
+			break // The remaining objects would fail with the same error.
 		}
 	}
 	return cmp.Or(errors.Join(append(errs, w.remember(ctx, applied))...), pods)

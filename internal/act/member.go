@@ -10,14 +10,14 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// A MemberRemover is a control plane that can remove a member of its etcd. *talos.Client satisfies it.
+// A MemberRemover is a control plane that can remove an etcd member. *talos.Client implements it.
 type MemberRemover interface {
 	RemoveMember(ctx context.Context, id uint64) error
 }
 
-// removeMember removes a member of etcd through the first of the peers that answers. Peers are other machines than the
-// one whose member it is. A member that is gone is no error. A call whose outcome is not known is not repeated through
-// another peer: the next survey tells.
+// removeMember removes an etcd member through the first reachable peer. The peers do not include the member's own machine. A member that
+// no longer exists is not an error. A call with an unknown outcome is not repeated through another peer; the next survey shows the
+// result.
 func (a *Actor) removeMember(ctx context.Context, lock Lock, d step.Act, t Target, member facts.MemberID, peers []MemberRemover) error {
 	if err := a.irreversible(ctx, lock, d, t, nil); err != nil {
 		return err
@@ -25,27 +25,27 @@ func (a *Actor) removeMember(ctx context.Context, lock Lock, d step.Act, t Targe
 	return a.removeThrough(ctx, lock, d, t, member, peers)
 }
 
-// removeLostMember removes the member that the target was before it lost its disk. The target proves right before that it is
-// blank: one that has booted from its old disk since is a member again. Nothing has to follow this, so the lock stays one that
-// can be given up.
+// removeLostMember removes the etcd member that the target had before it lost its disk. It first verifies that the target is still in
+// maintenance mode, because a machine that has booted from its old disk is a member again. No further step has to follow, so the lock is
+// not marked irreversible.
 func (a *Actor) removeLostMember(
-	ctx context.Context, lock Lock, d step.Act, t Target, blank Prover, member facts.MemberID, peers []MemberRemover,
+	ctx context.Context, lock Lock, d step.Act, t Target, m Prover, member facts.MemberID, peers []MemberRemover,
 ) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err
 	}
-	if err := prove(ctx, t, blank); err != nil {
+	if err := prove(ctx, t, m); err != nil {
 		return fmt.Errorf("cannot %s %q: %w", d.Step, t.Name, err)
 	}
 	return a.removeThrough(ctx, lock, d, t, member, peers)
 }
 
-// removeThrough asks one peer after the other.
+// removeThrough tries each peer in order.
 func (a *Actor) removeThrough(
 	ctx context.Context, lock Lock, d step.Act, t Target, member facts.MemberID, peers []MemberRemover,
 ) error {
 	if member == 0 {
-		return fmt.Errorf("cannot %s %q: no member is named", d.Step, t.Name)
+		return fmt.Errorf("cannot %s %q: no member ID is specified", d.Step, t.Name)
 	}
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err
@@ -53,7 +53,7 @@ func (a *Actor) removeThrough(
 	var errs []error
 	for i, peer := range peers {
 		if i > 0 {
-			// A peer that does not answer takes its time to say so, in which the lock may have been lost.
+			// The lock may have been lost while the call to the previous peer timed out.
 			if err := lock.Check(ctx); err != nil {
 				return fmt.Errorf("cannot %s %q: %w", d.Step, t.Name, err)
 			}
@@ -70,7 +70,7 @@ func (a *Actor) removeThrough(
 		}
 	}
 	if len(errs) == 0 {
-		errs = append(errs, errors.New("no other control plane of the cluster answers"))
+		errs = append(errs, errors.New("no other control plane of the cluster is reachable"))
 	}
 	return fmt.Errorf("cannot remove etcd member %x of %q: %w", uint64(member), t.Name, errors.Join(errs...))
 }

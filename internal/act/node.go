@@ -14,15 +14,15 @@ import (
 	"github.com/maesh/provider-ichor/internal/spec"
 )
 
-// updateNode sets what the target's Node is declared to carry and what its machine may not set itself. It fails if the Node was changed
-// since it was read.
+// updateNode sets the desired labels and taints that the machine may not set on its own Node. It fails if the Node has changed since it
+// was read.
 func (a *Actor) updateNode(
 	ctx context.Context,
 	lock Lock,
 	d step.Act,
 	t Target,
 	k kubernetes.Interface,
-	declares *v1alpha1.TalosMachine,
+	mg *v1alpha1.TalosMachine,
 ) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err
@@ -31,7 +31,7 @@ func (a *Actor) updateNode(
 	if err != nil {
 		return fmt.Errorf("cannot update Node %q: %w", t.Node, err)
 	}
-	want, differs := spec.Node(declares, n)
+	want, differs := spec.Node(mg, n)
 	if !differs {
 		return nil
 	}
@@ -41,8 +41,8 @@ func (a *Actor) updateNode(
 	return nil
 }
 
-// deleteNode deletes the target's Node object, which Talos never does. The very Node that proved to be the target's is
-// deleted, and no other of the same name that may have registered since. A Node that is gone is no error.
+// deleteNode deletes the target's Node object, which Talos never does. A UID precondition ensures that only the verified Node is deleted,
+// not a newer Node with the same name. A Node that no longer exists is not an error.
 func (a *Actor) deleteNode(ctx context.Context, lock Lock, d step.Act, t Target, k kubernetes.Interface) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err

@@ -10,12 +10,11 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 )
 
-// recordRemoval writes down what the world cannot tell any more after the next steps. It is written, with the object's version
-// as a precondition, before the step that makes it necessary: a record that was lost would leave a machine that cannot
-// be told from one that was never a member.
+// recordRemoval persists the facts that can no longer be observed after the next steps. It writes the record before those steps, with the
+// resource version as a precondition. Without the record, the machine would be indistinguishable from one that was never a member.
 func (a *Actor) recordRemoval(ctx context.Context, lock Lock, mg *v1alpha1.TalosMachine, r facts.Record) error {
 	if r.Reset {
-		// There is only forward from here, so nobody else may begin anything, though the reset itself comes later.
+		// The removal is irreversible from here, so no other disruption may start, although the reset itself is sent later.
 		if err := lock.MarkIrreversible(ctx); err != nil {
 			return fmt.Errorf("cannot record the removal of %q: %w", mg.GetName(), err)
 		}
@@ -33,8 +32,8 @@ func (a *Actor) recordRemoval(ctx context.Context, lock Lock, mg *v1alpha1.Talos
 	})
 }
 
-// complete writes down that nothing is left to do for the removal of this machine. From then on it is no machine of its
-// cluster, whether its object still exists or not.
+// completeRemoval records that the removal of this machine is complete. The machine is then no longer part of its cluster, even if its
+// TalosMachine still exists.
 func (a *Actor) complete(ctx context.Context, lock Lock, mg *v1alpha1.TalosMachine) error {
 	if err := lock.Check(ctx); err != nil {
 		return fmt.Errorf("cannot complete the removal of %q: %w", mg.GetName(), err)
@@ -74,10 +73,10 @@ func (a *Actor) writeRecord(ctx context.Context, mg *v1alpha1.TalosMachine, r v1
 	return nil
 }
 
-// Forget takes back what the removal of a machine wrote down: it was called off, and the machine stays.
+// ClearRemovalRecord deletes the removal record of a machine whose removal was canceled.
 func (a *Actor) Forget(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	if err := optimistic.Annotate(ctx, a.kube, mg, map[string]string{v1alpha1.AnnotationRemovalRecord: ""}); err != nil {
-		return fmt.Errorf("cannot forget the removal of %q: %w", mg.GetName(), err)
+		return fmt.Errorf("cannot clear the removal record of %q: %w", mg.GetName(), err)
 	}
 	return nil
 }

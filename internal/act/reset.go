@@ -12,17 +12,17 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// dedicatedVolumes is the first Talos version that keeps what earlier ones kept on EPHEMERAL on volumes of their own.
+// dedicatedVolumes is the first Talos version with dedicated volumes for data that earlier versions store on EPHEMERAL.
 var dedicatedVolumes = version.MustParseSemantic("v1.14.0-beta.1")
 
-// A Resetter can be wiped. *talos.Client satisfies it.
+// A Resetter wipes a machine. *talos.Client implements it.
 type Resetter interface {
 	Prover
 	Reset(ctx context.Context, o talos.ResetOptions) error
 }
 
-// reset wipes the target. The call returns at once and its success proves nothing: Talos answers OK to a reset that it
-// refuses. That the machine answers in maintenance mode is the proof.
+// reset wipes the target. The call returns immediately, and success proves nothing, because Talos also returns OK for a reset that it
+// refuses. The reset is confirmed when the machine responds in maintenance mode.
 func (a *Actor) reset(ctx context.Context, lock Lock, d step.Act, t Target, m Resetter, o talos.ResetOptions) error {
 	if err := a.irreversible(ctx, lock, d, t, m); err != nil {
 		return err
@@ -33,9 +33,9 @@ func (a *Actor) reset(ctx context.Context, lock Lock, d step.Act, t Target, m Re
 	return nil
 }
 
-// WipeLabels returns the volumes that a reset wipes: STATE and EPHEMERAL always, since a machine that keeps one of them
-// keeps keys or old etcd data, those that the machine's Talos version keeps apart from EPHEMERAL, and what was declared
-// besides, each once. Talos refuses a label that it does not know, so none is added on a version that is not known.
+// WipeLabels returns the volumes that a reset wipes, without duplicates. STATE and EPHEMERAL are always included, because they hold keys
+// and old etcd data. The result also has the dedicated volumes of the machine's Talos version and the volumes from the spec. Talos
+// rejects unknown labels, so no dedicated volume is added if the version is unknown.
 func WipeLabels(role facts.Role, talosVersion facts.Known[string], declared []string) []string {
 	labels := []string{"STATE", "EPHEMERAL"}
 	if text, ok := talosVersion.Get(); ok {

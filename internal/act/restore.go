@@ -11,23 +11,24 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// A Snapshot of etcd that a machine is to begin with.
+// A Snapshot is an etcd snapshot to bootstrap from.
 type Snapshot struct {
-	// Name of it.
+	// Name is the name of the snapshot in the store.
 	Name string
-	// Read writes it to somebody. It fails if it is not whole.
+	// Read streams the snapshot to a writer. It returns an error if the snapshot is incomplete or corrupt.
 	Read func(ctx context.Context, to io.Writer) error
 }
 
-// A Recoverer can begin etcd with a snapshot. *talos.Client satisfies it.
+// A Recoverer bootstraps etcd from a snapshot. *talos.Client implements it.
 type Recoverer interface {
 	Prover
 	SendSnapshot(ctx context.Context, read func(to io.Writer) error) error
 	Recover(ctx context.Context) error
 }
 
-// recoverEtcd has the target begin a new etcd with a snapshot. It is sent in the background, and a later pass tells the machine to begin,
-// after that was written down: a second time in the same boot would destroy what the first one began.
+// recoverEtcd bootstraps a new etcd cluster from a snapshot on the target. The snapshot is uploaded in the background, and a later
+// reconcile requests the bootstrap. That request is recorded first, because a second request in the same boot would destroy the result of
+// the first.
 func (a *Actor) recoverEtcd(ctx context.Context, j Job, d step.Act, t Target, m Recoverer) error {
 	if err := a.irreversible(ctx, j.Lock, d, t, m); err != nil {
 		return err
@@ -44,16 +45,16 @@ func (a *Actor) recoverEtcd(ctx context.Context, j Job, d step.Act, t Target, m 
 		return fmt.Errorf("cannot send snapshot %q to %q: %w", j.Snapshot.Name, t.Name, err)
 	}
 	if err := j.Recorder.Record(ctx, d, j.Facts); err != nil {
-		return err // It has to be sent once more, which disturbs nothing.
+		return err // The snapshot must be uploaded again, which is harmless.
 	}
 	// The call outlives the reconcile, because Talos leaves etcd stopped if it is canceled.
 	if err := j.Lock.RenewWhile(context.WithoutCancel(ctx), m.Recover); err != nil {
-		return fmt.Errorf("cannot have %q begin etcd with snapshot %q: %w", t.Name, j.Snapshot.Name, err)
+		return fmt.Errorf("cannot bootstrap etcd on %q from snapshot %q: %w", t.Name, j.Snapshot.Name, err)
 	}
 	return nil
 }
 
-// DataLabels returns the volumes on which etcd and pods keep what they have.
+// DataLabels returns the volumes that hold etcd and pod data.
 func DataLabels(talosVersion facts.Known[string]) []string {
 	labels := []string{"EPHEMERAL"}
 	if text, ok := talosVersion.Get(); ok {

@@ -28,14 +28,16 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// talosManager is who Talos says it is when it writes objects: what it created once and what is applied now have one owner.
+// talosManager is the field manager that Talos uses. The provider uses it too, so that objects that Talos created keep a single owner.
 const talosManager = constants.KubernetesFieldManagerName
 
-// inventoryKey is the annotation that says to which inventory an object belongs. Talos has one, and so have others who apply manifests.
+// inventoryKey is the annotation that names the inventory that owns an object. Talos and other tools that apply manifests each have an
+// inventory.
 const inventoryKey = "config.k8s.io/owning-inventory"
 
-// errNoKind says that a cluster has no such kind. It may have it soon: what defines a kind can be among the manifests.
-var errNoKind = errors.New("the cluster has no such kind")
+// errNoKind means that the cluster does not serve a kind. This may be temporary, because the manifests can include its
+// CustomResourceDefinition.
+var errNoKind = errors.New("the cluster does not serve this kind")
 
 // A workload applies manifests to the Kubernetes API of a cluster. The ssa package of siderolabs/go-kubernetes cannot replace it, even
 // with NoPrune: that package always forces conflicts, so it resets scaled replica counts and takes over the fields of other appliers.
@@ -49,11 +51,11 @@ func newWorkload(k kubernetes.Interface, objects dynamic.Interface) *workload {
 	return &workload{kube: k, objects: objects, mapper: restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(k.Discovery()))}
 }
 
-// objectsIn are all objects of manifests, in an order in which they can be created: what others need comes first. Of two that are one
-// object the last counts, as it would if all were written in turn.
-func objectsIn(carried []talos.Manifest) ([]*unstructured.Unstructured, error) {
+// parseManifests returns the objects of all manifests in creation order, with dependencies first. If an object appears twice, the last
+// definition wins, as it would if all were applied in order.
+func objectsIn(manifests []talos.Manifest) ([]*unstructured.Unstructured, error) {
 	var out []*unstructured.Unstructured
-	for _, m := range carried {
+	for _, m := range manifests {
 		for _, tree := range m.Objects {
 			o := &unstructured.Unstructured{}
 			data, err := json.Marshal(tree)
@@ -61,7 +63,7 @@ func objectsIn(carried []talos.Manifest) ([]*unstructured.Unstructured, error) {
 				err = o.UnmarshalJSON(data)
 			}
 			if err != nil || o.GetName() == "" {
-				return nil, fmt.Errorf("cannot read manifest %q of Talos: it has something that is no object of Kubernetes", m.Name)
+				return nil, fmt.Errorf("cannot read Talos manifest %q: it contains an entry that is not a Kubernetes object", m.Name)
 			}
 			out = slices.DeleteFunc(out, func(other *unstructured.Unstructured) bool {
 				return title(other) == title(o) && other.GroupVersionKind().Group == o.GroupVersionKind().Group
@@ -80,13 +82,13 @@ func rank(o *unstructured.Unstructured) int {
 	case "CustomResourceDefinition":
 		return 1
 	case "Deployment", "DaemonSet", "StatefulSet", "Job", "CronJob", "Pod":
-		return 3 // They may not start without what they read.
+		return 3 // Workloads may need the other objects to start.
 	default:
 		return 2
 	}
 }
 
-// title names an object as people do.
+// displayName returns the kind, namespace and name of an object, for messages.
 func title(o *unstructured.Unstructured) string {
 	if o.GetNamespace() == "" {
 		return o.GetKind() + " " + o.GetName()
@@ -94,7 +96,7 @@ func title(o *unstructured.Unstructured) string {
 	return o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName()
 }
 
-// place returns the client for an object, and defaults the object's namespace as Talos does.
+// clientFor returns the client for an object, and defaults the object's namespace as Talos does.
 func (w *workload) place(o *unstructured.Unstructured) (dynamic.ResourceInterface, error) {
 	kind := o.GroupVersionKind()
 	mapping, err := w.mapper.RESTMapping(kind.GroupKind(), kind.Version)
@@ -117,8 +119,8 @@ func (w *workload) place(o *unstructured.Unstructured) (dynamic.ResourceInterfac
 	return r.Namespace(o.GetNamespace()), nil
 }
 
-// apply writes an object, and returns it as it is then. Fields that somebody changed by hand are taken back, as talosctl does it; those
-// that another program keeps applying are not, since the two would take turns.
+// apply applies an object and returns the result. Like talosctl, it overwrites manual changes. It does not overwrite fields that another
+// field manager applies, because the two managers would keep reverting each other.
 func (w *workload) apply(ctx context.Context, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	at, err := w.place(o)
 	if err != nil {
@@ -156,9 +158,9 @@ func (w *workload) apply(ctx context.Context, o *unstructured.Unstructured) (*un
 	return at.Apply(ctx, o.GetName(), want, metav1.ApplyOptions{FieldManager: talosManager, Force: true})
 }
 
-// A RollingOutError says that a Deployment was brought up to date, and that its pods still are as they were before.
+// A RollingOutError means that a Deployment was updated but its pods are still outdated.
 type RollingOutError struct {
-	// Object by its kind and name, and what it says of its pods.
+	// Object is the kind and name of the Deployment, and Status describes the state of its pods.
 	Object, Says string
 }
 
@@ -166,22 +168,22 @@ func (e *RollingOutError) Error() string {
 	return fmt.Sprintf("the pods of %s are not up to date yet: %s", e.Object, e.Says)
 }
 
-// rollingOut returns a *RollingOutError if an object is a Deployment whose pods are not up to date, as its status tells. A DaemonSet has a
-// pod on each Node, also where a machine is dead, and nobody should wait for those.
+// checkRollout returns a *RollingOutError if an object is a Deployment whose status shows outdated pods. It ignores DaemonSets, because
+// they also have pods on the Nodes of dead machines, which would block indefinitely.
 func rollingOut(o *unstructured.Unstructured) error {
 	if o.GetKind() != "Deployment" {
 		return nil
 	}
 	is, err := status.Compute(o)
 	if err != nil || is.Status == status.CurrentStatus {
-		return nil //nolint:nilerr // What cannot be told is no reason to wait for ever.
+		return nil //nolint:nilerr // An unreadable status must not block indefinitely.
 	}
 	return &RollingOutError{Object: title(o), Says: strings.TrimRight(is.Message, ".")}
 }
 
-// adopt makes what Talos 1.12 created look as if it had been applied. Without that a container which is no longer in the manifest would
-// stay.
-// Other kinds are left: some have fields that were set for them once, and may not lose them.
+// upgradeManagedFields migrates an object that Talos 1.12 created to server-side apply. Otherwise a container that was removed from the
+// manifest would remain. Only Deployments and DaemonSets are migrated, because some other kinds have fields that were set once and must
+// not be removed.
 func adopt(ctx context.Context, at dynamic.ResourceInterface, live *unstructured.Unstructured) error {
 	if kind := live.GetKind(); kind != "Deployment" && kind != "DaemonSet" {
 		return nil
@@ -194,14 +196,15 @@ func adopt(ctx context.Context, at dynamic.ResourceInterface, live *unstructured
 	return err
 }
 
-// keepScale leaves the number of pods to whoever scales them: an autoscaler would set it back at once.
+// keepScale omits the replica count if it is managed through the scale subresource, because an autoscaler would revert it immediately.
 func keepScale(want, live *unstructured.Unstructured) {
 	if slices.ContainsFunc(live.GetManagedFields(), func(f metav1.ManagedFieldsEntry) bool { return f.Subresource == "scale" }) {
 		unstructured.RemoveNestedField(want.Object, "spec", "replicas")
 	}
 }
 
-// applier is the program that keeps applying a field which is in conflict; nil if it was only changed by hand.
+// findConflictingManager returns the field manager that applies a conflicting field. It returns nil if the field was only changed
+// manually.
 func applier(live *unstructured.Unstructured, conflict error) *ownedError {
 	s := kerrors.APIStatus(nil)
 	if !errors.As(conflict, &s) || s.Status().Details == nil {
@@ -218,8 +221,8 @@ func applier(live *unstructured.Unstructured, conflict error) *ownedError {
 	return nil
 }
 
-// remember writes into Talos's inventory what was applied, and takes nothing out of it. Machines create nothing that is there, so that what
-// somebody deletes on purpose stays away.
+// addToInventory adds the applied objects to the Talos inventory, and never removes an entry. Talos does not create objects that are in
+// the inventory, so an object that a user deletes stays deleted.
 func (w *workload) remember(ctx context.Context, applied []*unstructured.Unstructured) error {
 	if len(applied) == 0 {
 		return nil
@@ -240,12 +243,12 @@ func (w *workload) remember(ctx context.Context, applied []*unstructured.Unstruc
 		_, err = maps.Create(ctx, inventory, metav1.CreateOptions{FieldManager: talosManager})
 	}
 	if err != nil {
-		return fmt.Errorf("cannot write ConfigMap %s/%s, the inventory of Talos: %w", constants.KubernetesInventoryNamespace, name, err)
+		return fmt.Errorf("cannot write the Talos inventory ConfigMap %s/%s: %w", constants.KubernetesInventoryNamespace, name, err)
 	}
 	return nil
 }
 
-// entry is how an inventory names an object. A key of a ConfigMap has no colon, and names of roles may.
+// inventoryEntry returns the inventory key of an object. It escapes colons, which are valid in RBAC names but not in ConfigMap keys.
 func entry(o *unstructured.Unstructured) string {
 	kind := o.GroupVersionKind().GroupKind()
 	name := o.GetName()

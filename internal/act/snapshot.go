@@ -13,7 +13,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// A SaveError says that a snapshot of etcd is taken before anything is done to a machine.
+// A SnapshotPendingError means that a change to a machine is waiting for an etcd snapshot.
 type SaveError struct{ Name, Operation string }
 
 // Wait implements Blocked.
@@ -22,21 +22,22 @@ func (*SaveError) Wait() (reasons.Reason, step.Lock) {
 }
 
 func (e *SaveError) Error() string {
-	return fmt.Sprintf("a snapshot of etcd is taken before %s is changed. This goes on by itself when it is kept. If it is not, "+
-		"TalosOperation %s says why. To go on without one, remove spec.snapshots from the ProviderConfig", e.Name, e.Operation)
+	return fmt.Sprintf("an etcd snapshot is being taken before %s is changed. Resumes automatically when the snapshot is stored. If "+
+		"this persists, the status of TalosOperation %s shows the cause. To continue without a snapshot, remove spec.snapshots from the "+
+		"ProviderConfig", e.Name, e.Operation)
 }
 
-// requestSnapshot has a snapshot of etcd taken, by an operation like those that people ask for. The error is always set: what comes next
-// has to wait for that.
+// requestSnapshot creates a regular TalosOperation that takes an etcd snapshot. It always returns an error, because the next step must
+// wait for the snapshot.
 func (a *Actor) requestSnapshot(ctx context.Context, lock Lock, d step.Act, t Target, mg *v1alpha1.TalosMachine) error {
 	if err := a.permitted(ctx, lock, d, t); err != nil {
 		return err
 	}
 	cluster := types.NamespacedName{Namespace: mg.GetNamespace(), Name: mg.ClusterName()}
-	// One for as long as it counts, whoever asks.
+	// All callers share one operation for as long as its snapshot counts as current.
 	op := v1alpha1.SnapshotOperation(cluster, a.clock.Now().Truncate(facts.SavedFor), v1alpha1.DefaultSnapshotsKept)
 	if err := a.kube.Create(ctx, op); err != nil && !kerrors.IsAlreadyExists(err) {
-		return fmt.Errorf("cannot have a snapshot of etcd taken before %q is changed: %w", t.Name, err)
+		return fmt.Errorf("cannot request an etcd snapshot before changing %q: %w", t.Name, err)
 	}
 	return &SaveError{Name: t.Name, Operation: op.GetName()}
 }

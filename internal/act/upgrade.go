@@ -14,33 +14,33 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// An Upgrade is another version of Talos for a machine that runs.
+// An Upgrade is a new Talos version for a running machine.
 type Upgrade struct {
-	// Image of its installer.
+	// Image is the installer image.
 	Image string
-	// WithReboot is true if the machine installs it only in the call that reboots it.
+	// WithReboot is true if the machine can install the version only in the call that reboots it.
 	WithReboot bool
 }
 
-// An Upgrader can run another version of Talos. *talos.Client satisfies it.
+// An Upgrader upgrades Talos on a machine. *talos.Client implements it.
 type Upgrader interface {
 	Rebooter
 	PullImage(ctx context.Context, image string, store talos.ImageStore) error
 	InstallTalos(ctx context.Context, image string) error
-	// InstallerRuns reports whether any installer runs, whoever began it.
+	// InstallerRuns reports whether an installer is running, regardless of which client started it.
 	InstallerRuns(ctx context.Context) (bool, error)
 	UpgradeTalos(ctx context.Context, image string) error
 }
 
-// A PullError says that a machine does not get an image. It is as it was.
+// A PullError means that a machine failed to pull an image. The machine is unchanged.
 type PullError struct {
 	Name, Image string
 	Err         error
 }
 
 func (e *PullError) Error() string {
-	return fmt.Sprintf("cannot get the image %s on %s: %v. This goes on by itself when it can. See that the registry has the image, "+
-		"and that the machine reaches it", e.Image, e.Name, e.Err)
+	return fmt.Sprintf("cannot pull image %s on %s: %v. Resumes automatically when the pull succeeds. Check that the registry has "+
+		"the image and is reachable from the machine", e.Image, e.Name, e.Err)
 }
 
 // Wait implements Blocked. The machine is unchanged, so the lock is released.
@@ -49,12 +49,12 @@ func (*PullError) Wait() (reasons.Reason, step.Lock) { return reasons.ImageUnava
 // Unwrap returns the cause.
 func (e *PullError) Unwrap() error { return e.Err }
 
-// installTalos has the target install another version of Talos beside the one that it runs. That takes minutes and disturbs nobody, so it
-// goes on in the background, first the image and then the installation, and later passes write down how they ended. Any reboot boots the
-// other version from then on.
+// installTalos installs a new Talos version alongside the running one. This takes minutes and is not disruptive, so the image pull and
+// then the installation run in the background, and later reconciles record their results. After the installation, any reboot boots the
+// new version.
 //
-// Nothing is installed twice in one boot: the second time it would take the place of the version that runs, and the machine could not go
-// back any more. So it is written down before it begins, and what the installer refuses it is not asked again.
+// The installer never runs twice in one boot, because the second run would overwrite the running version and make a rollback impossible.
+// The installation is therefore recorded before it starts, and an installation that the installer rejected is not retried.
 func (a *Actor) installTalos(ctx context.Context, j Job, d step.Act, t Target, m Upgrader) error {
 	if err := a.permitted(ctx, j.Lock, d, t); err != nil {
 		return err
@@ -66,13 +66,13 @@ func (a *Actor) installTalos(ctx context.Context, j Job, d step.Act, t Target, m
 	record := j.Change.Record
 	record.At, record.NodeBefore = metav1.NewTime(a.clock.Now()), string(d.NodeBefore)
 	if before.Change == record.Change && before.Prepared && (before.BootID == "" || before.BootID == t.BootID) {
-		record.Prepared, record.BootID = true, before.BootID // It was given back and has its next turn.
+		record.Prepared, record.BootID = true, before.BootID // The change was postponed and is now retried.
 		return a.noteChange(ctx, j.Object, record)
 	}
 	return a.nextCall(ctx, j, d, t, m, before, record)
 }
 
-// nextCall begins the next of the long calls that install another version, or writes down how the last one has ended.
+// advanceInstall starts the next background call of an installation, or records the result of the last call.
 func (a *Actor) nextCall(
 	ctx context.Context, j Job, d step.Act, t Target, m Upgrader, before, record v1alpha1.ChangeRecord,
 ) error {
@@ -85,8 +85,8 @@ func (a *Actor) nextCall(
 	case same && before.BootID != "" && before.BootID == t.BootID:
 		a.background.Forget(key)
 		return &talos.Error{
-			Op: "install another version of Talos", Address: j.Object.Spec.ForProvider.Address, Class: talos.Ambiguous,
-			Err: errors.New("another process has begun that"),
+			Op: "install a new Talos version", Address: j.Object.Spec.ForProvider.Address, Class: talos.Ambiguous,
+			Err: errors.New("another process has already started the installation"),
 		}
 	case last != pull:
 		return a.prepare(ctx, j, t, m, pull)
@@ -105,7 +105,8 @@ func (a *Actor) nextCall(
 	return a.prepare(ctx, j, t, m, install)
 }
 
-// noteEnd writes down how a long call ended. Until that is done this process remembers it: nobody else knows.
+// recordResult records the result of a background call. The result exists only in this process, so it stays in memory until the write
+// succeeds.
 func (a *Actor) noteEnd(ctx context.Context, j Job, key string, record v1alpha1.ChangeRecord) error {
 	if err := a.noteChange(ctx, j.Object, record); err != nil {
 		return err
@@ -114,7 +115,7 @@ func (a *Actor) noteEnd(ctx context.Context, j Job, key string, record v1alpha1.
 	return nil
 }
 
-// prepare begins one of the two long calls that make a machine ready for another version.
+// startInstallCall starts the image pull or the installation in the background.
 func (a *Actor) prepare(ctx context.Context, j Job, t Target, m Upgrader, c Call) error {
 	if err := prove(ctx, t, m); err != nil {
 		return fmt.Errorf("cannot %s %q: %w", c.Step, t.Name, err)
@@ -128,12 +129,13 @@ func (a *Actor) prepare(ctx context.Context, j Job, t Target, m Upgrader, c Call
 	})
 }
 
-// installed writes down how an installation ended. One whose end nobody knows may have been done: the next boot tells.
+// recordInstallResult records the result of an installation. An installation with an unknown result may have succeeded, which the next
+// boot shows.
 func (a *Actor) installed(ctx context.Context, j Job, t Target, record v1alpha1.ChangeRecord, err error) error {
 	record.At = metav1.NewTime(a.clock.Now())
 	switch talos.ClassOf(err) {
 	case talos.Rejected:
-		// The machine boots what it ran, so that a person may have it tried again in this boot.
+		// The boot entry is unchanged, so the user may retry the installation in this boot.
 		record.Outcome, record.Why, record.BootID = v1alpha1.ChangeReverted, talos.Says(err), ""
 		err = nil
 	case talos.Ambiguous:
@@ -141,16 +143,16 @@ func (a *Actor) installed(ctx context.Context, j Job, t Target, record v1alpha1.
 		return nil
 	default:
 		if record.Prepared = err == nil; err != nil {
-			record.BootID = "" // It never began.
-			err = fmt.Errorf("cannot install another version of Talos on %q: %w", t.Name, err)
+			record.BootID = "" // The installation did not start.
+			err = fmt.Errorf("cannot install the new Talos version on %q: %w", t.Name, err)
 		}
 	}
 	return errors.Join(err, a.noteEnd(ctx, j, t.By.String(), record))
 }
 
-// upgradeTalos makes the target install another Talos version and reboot into it. The boot ID is recorded first, because a machine that
-// rolled back looks like one that was never upgraded. Talos downloads the installer before it responds, so the call runs in the background
-// and a later reconcile reports its failure.
+// upgradeTalos makes the target install a new Talos version and reboot into it. The boot ID is recorded first, because a machine that
+// rolled back is indistinguishable from one that was never upgraded. Talos downloads the installer before it responds, so the call runs
+// in the background and a later reconcile reports its failure.
 func (a *Actor) upgradeTalos(ctx context.Context, j Job, d step.Act, t Target, m Upgrader) error {
 	record, err := j.Object.ChangeRecord()
 	if err != nil {
