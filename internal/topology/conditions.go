@@ -17,8 +17,8 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// Conditions say what the topology waits for. Each is told in every pass: one that is not told keeps its last value. They
-// hold nothing that changes while the cluster does not, or every poll would wake the topology.
+// Conditions returns the conditions of the topology. It returns all of them on every reconcile, because an omitted condition keeps its
+// last value. A message must not change while the cluster is unchanged, or every poll would trigger another reconcile.
 func Conditions(f Facts, p Plan) []*fnv1.Condition {
 	valid := condition(topology.TypeValid, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonValid, "")
 	if f.Wrong != nil {
@@ -35,9 +35,10 @@ func Conditions(f Facts, p Plan) []*fnv1.Condition {
 	}
 }
 
-// invalid says that nothing is changed, and why.
+// invalidCondition returns the Valid condition for a topology that is not applied because of err.
 func invalid(err error) *fnv1.Condition {
-	return condition(topology.TypeValid, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "Nothing is changed: "+err.Error())
+	return condition(topology.TypeValid, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "No changes are applied: "+
+		err.Error())
 }
 
 func clusterReady(f Facts) *fnv1.Condition {
@@ -45,16 +46,16 @@ func clusterReady(f Facts) *fnv1.Condition {
 	switch {
 	case f.replaces():
 		return condition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonAwaitingTeardown,
-			"Objects of an earlier topology with this name still exist. This one begins by itself when they are gone: "+some(f.Earlier))
+			"Objects from an earlier topology with this name still exist. Resumes automatically when they are deleted: "+some(f.Earlier))
 	case !c.Exists && f.Wrong != nil:
-		return condition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "There is no TalosCluster "+
-			"before the topology is valid")
+		return condition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "The TalosCluster is "+
+			"not created until the topology is valid")
 	case c.Ready.True():
 		return condition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_TRUE, string(c.Ready.Reason), c.Ready.Message)
 	case (c.Ready.Reason == "" || c.Ready.Stale) && c.Synced.Status == corev1.ConditionFalse:
-		// A pass that fails early, as without a ProviderConfig, says why nowhere else.
+		// A reconcile that fails early, for example without a ProviderConfig, reports its error only in Synced.
 		return condition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotObserved, "The TalosCluster "+
-			"cannot go on: "+c.Synced.Message)
+			"cannot be reconciled: "+c.Synced.Message)
 	case c.Ready.Reason == "" || c.Ready.Stale:
 		return condition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_UNKNOWN, topology.ReasonNotObserved, "The TalosCluster has "+
 			"no status yet")
@@ -71,13 +72,13 @@ func machinesReady(p Plan) *fnv1.Condition {
 		return condition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllReady, "")
 	}
 	return condition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotReady,
-		fmt.Sprintf("Not ready, %d of %d: %s", len(waiting), len(p.Machines), worst(waiting)))
+		fmt.Sprintf("%d of %d machines are not ready: %s", len(waiting), len(p.Machines), worst(waiting)))
 }
 
-// upToDate says whether the machines run what is declared. One that is not approved is not to run anything.
+// upToDate returns the condition that reports whether the machines run the spec. Unapproved machines are ignored.
 func upToDate(f Facts, p Plan) *fnv1.Condition {
 	if f.Wrong != nil {
-		return condition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "The declaration is not "+
+		return condition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "The spec is not "+
 			"applied: "+f.Wrong.Error())
 	}
 	approved, behind := p.approved()
@@ -98,7 +99,7 @@ func upToDate(f Facts, p Plan) *fnv1.Condition {
 		reason = topology.ReasonUpdateFailed
 	}
 	return condition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, reason,
-		fmt.Sprintf("Not up to date, %d of %d: %s", len(behind), approved, worst(behind)))
+		fmt.Sprintf("%d of %d machines are not up to date: %s", len(behind), approved, worst(behind)))
 }
 
 // updateFailures are the reasons of ConfigApplied that persist until a user acts.
@@ -111,7 +112,7 @@ func (p Planned) hasFailedUpdate() bool {
 	return p.Seen != nil && p.Seen.Configured.False() && slices.Contains(updateFailures, string(p.Seen.Configured.Reason))
 }
 
-// approved counts the approved machines, and returns those that do not say that they run the configuration that is declared now.
+// countApproved counts the approved machines, and returns those that do not report the desired configuration as applied.
 func (p Plan) approved() (n int, behind []Planned) {
 	for _, m := range p.Machines {
 		if !m.approved() {
@@ -125,25 +126,25 @@ func (p Plan) approved() (n int, behind []Planned) {
 	return n, behind
 }
 
-// worst names a few machines: first those that do not get on by themselves, and what is the matter with them. Of the others there is
-// nothing to say that would not be another thing a moment later: each other message is one more write of the topology.
+// summarizeMachines names a few machines, starting with the stuck ones and their causes. It omits the state of the other machines,
+// because that state changes often and each new message causes a write to the topology.
 func worst(machines []Planned) string {
 	slices.SortStableFunc(machines, func(a, b Planned) int {
 		return cmp.Or(before(a.hasFailedUpdate(), b.hasFailedUpdate()), before(a.isStuck(), b.isStuck()))
 	})
-	said := make([]string, 0, len(machines))
+	items := make([]string, 0, len(machines))
 	for _, m := range machines {
 		if m.isStuck() {
-			said = append(said, m.Name+because(m.trouble()))
+			items = append(items, m.Name+because(m.trouble()))
 		} else {
-			said = append(said, m.Name)
+			items = append(items, m.Name)
 		}
 	}
-	return some(said)
+	return some(items)
 }
 
-// trouble is what a machine says that explains best why it is not as it should be: a configuration that it does not take, then a pass
-// that failed. Whatever else is the matter mostly follows from those.
+// primaryProblem returns the condition that best explains why a machine is unhealthy: a configuration failure first, then a failed
+// reconcile. Other problems usually follow from those two.
 func (p Planned) trouble() Condition {
 	if p.Seen == nil {
 		return Condition{}
@@ -166,7 +167,7 @@ func (p Planned) isStuck() bool {
 	return !slices.Contains(normal, reason) || (reason == reasons.Booting && p.Seen.EtcdBlocked)
 }
 
-// some of many.
+// joinTruncated joins the first few items and counts the rest.
 func some(all []string) string {
 	const few = 3
 	if len(all) <= few {
@@ -179,8 +180,8 @@ func machinesListed(f Facts, p Plan) *fnv1.Condition {
 	switch {
 	case len(f.Sourceless) > 0:
 		return condition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInventoryUnknown,
-			"The inventory of a pool does not exist or cannot be read, so its machines stay as they are: "+strings.Join(f.Sourceless, ", ")+
-				". Create it in the namespace of the cluster, or correct from of the pool")
+			"The inventory of these pools does not exist or cannot be read, so their machines are left unchanged: "+
+				strings.Join(f.Sourceless, ", ")+". Create the inventory in the namespace of the cluster, or correct the pool's from field")
 	case len(p.Kept) > 0:
 	case len(f.Short) > 0:
 		return condition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonTooFew,
@@ -189,8 +190,8 @@ func machinesListed(f Facts, p Plan) *fnv1.Condition {
 		return condition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllListed, "")
 	}
 	return condition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonKept,
-		fmt.Sprintf("Not listed, but kept: %s. To remove a machine, name it in spec.removals. "+
-			"To keep it, list it again", strings.Join(p.Kept, ", ")))
+		fmt.Sprintf("These machines are no longer listed but are kept: %s. To remove a machine, add its name to spec.removals. To keep "+
+			"it, list it again", strings.Join(p.Kept, ", ")))
 }
 
 func removal(r Removal) *fnv1.Condition {
@@ -207,13 +208,13 @@ func deletionProtected(f Facts) *fnv1.Condition {
 			topology.TypeDeletionProtected,
 			fnv1.Status_STATUS_CONDITION_FALSE,
 			topology.ReasonNothingToProtect,
-			"Nothing was made of it, so it can be deleted",
+			"The topology has not composed any resources, so it can be deleted",
 		)
 	}
 	if f.Owner.AllowDelete {
 		return condition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonAllowed,
-			"Deleting the topology takes the whole cluster down and wipes its machines. "+
-				"Take the annotation "+v1alpha1.AnnotationAllowDelete+" off to protect it again")
+			"Deleting the topology tears down the cluster and wipes its machines. Remove the annotation "+v1alpha1.AnnotationAllowDelete+" "+
+				"to protect it again")
 	}
 	wanted := []string{nameGuard}
 	if f.Owner.Claim != "" {
@@ -221,12 +222,12 @@ func deletionProtected(f Facts) *fnv1.Condition {
 	}
 	for _, name := range wanted {
 		if !f.Guards[name].True() {
-			return condition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonProtecting, "Its Usage is not "+
-				"in place yet")
+			return condition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonProtecting, "The Usage "+
+				"that protects the topology is not ready yet")
 		}
 	}
 	return condition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonProtected,
-		"To take the whole cluster down, annotate it with "+v1alpha1.AnnotationAllowDelete+": \"true\" and delete it")
+		"To tear down the cluster, annotate this resource with "+v1alpha1.AnnotationAllowDelete+": \"true\" and delete it")
 }
 
 func condition(t string, s fnv1.Status, reason, message string) *fnv1.Condition {
@@ -237,7 +238,7 @@ func condition(t string, s fnv1.Status, reason, message string) *fnv1.Condition 
 	return c
 }
 
-// versions says in one word what runs, and what is declared if that is something else.
+// formatVersions returns the running versions, followed by the desired version if it differs.
 func versions(running []string, declared string) string {
 	is := cmp.Or(strings.Join(running, ","), "none")
 	if declared == "" || is == declared {
@@ -246,7 +247,7 @@ func versions(running []string, declared string) string {
 	return is + " -> " + declared
 }
 
-// Status of the topology.
+// Status returns the status of the topology.
 func Status(f Facts, p Plan) (*structpb.Struct, error) {
 	s := topology.TalosTopologyStatus{
 		Cluster: f.Owner.Base(), Kept: p.Kept,
@@ -259,7 +260,7 @@ func Status(f Facts, p Plan) (*structpb.Struct, error) {
 		s.Removing = p.Removal.Machine
 	}
 	if !f.LookedAt.IsZero() {
-		// Crossplane hears only by a change that its break is over. At rest there is no other one, and it would go on to say that it is deaf.
+		// Crossplane closes its circuit breaker only on an event. An idle topology has no other events and would stay Responsive=False.
 		s.LookedAt = &metav1.Time{Time: f.LookedAt}
 	}
 	for _, m := range p.Machines {

@@ -10,35 +10,35 @@ import (
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
-// A Plan is what is desired of the machines.
+// A Plan is the desired state of the machines.
 type Plan struct {
-	// Machines that are desired, in the order of their names.
+	// Machines are the desired machines, sorted by name.
 	Machines []Planned
-	// Kept names those of them that are not listed and that nobody asked to remove.
+	// Kept names the desired machines that are neither listed nor requested for removal.
 	Kept []string
-	// Removal is what becomes of the machines whose removal was asked for.
+	// Removal is the progress of the requested removals.
 	Removal Removal
 }
 
-// Planned is a machine that is desired: as it is listed, or as it is.
+// Planned is a desired machine. Its spec comes from the topology if it is listed, and from the observed TalosMachine otherwise.
 type Planned struct {
 	Name   string
 	Listed *roster.Machine
-	// Seen is the TalosMachine, if there is one.
+	// Observed is the existing TalosMachine, or nil.
 	Seen *Machine
-	// Allow is true if the machine is to carry the permission to be deleted.
+	// Allow is true if the machine should have the allow-delete annotation.
 	Allow bool
 }
 
-// Ready reports whether the machine says of itself that it is ready.
+// Ready reports whether the machine's Ready condition is true.
 func (p Planned) Ready() bool { return p.Seen != nil && p.Seen.Ready.True() }
 
-// approved reports whether the machine is to become a part of the cluster, or is one.
+// isApproved reports whether the machine is approved in the topology or in its TalosMachine.
 func (p Planned) approved() bool {
 	return (p.Listed != nil && p.Listed.Parameters.Approved) || (p.Seen != nil && p.Seen.Approved)
 }
 
-// Role of the machine.
+// Role returns the role of the machine.
 func (p Planned) Role() v1alpha1.MachineRole {
 	if p.Listed != nil {
 		return p.Listed.Role
@@ -46,31 +46,31 @@ func (p Planned) Role() v1alpha1.MachineRole {
 	return p.Seen.Role
 }
 
-// A Step is what is done about a removal in one pass.
+// A Step is the action for a removal in one reconcile.
 type Step int
 
 // Steps of a removal.
 const (
-	// Nothing is done: there is no removal, or it waits.
+	// Nothing means that no removal is requested, or that the removal is waiting.
 	Nothing Step = 1 + iota
-	// Allow writes the permission to the machine.
+	// Allow sets the allow-delete annotation on the machine.
 	Allow
-	// Drop takes the machine out of the desired state, so that Crossplane deletes it.
+	// Drop removes the machine from the desired state, so that Crossplane deletes it.
 	Drop
-	// Watch is for a machine that was dropped and is not gone.
+	// Watch waits until a dropped machine is deleted.
 	Watch
 )
 
-// Removal is what becomes of the machines whose removal was asked for: at most one of them moves.
+// Removal is the progress of the requested removals. At most one machine is removed at a time.
 type Removal struct {
-	// Machine that moves; empty if none does.
+	// Machine names the machine that is being removed, or is empty.
 	Machine string
 	Step    Step
-	// Reason and Message say what is done, or what is waited for.
+	// Reason and Message describe the current action or wait.
 	Reason, Message string
 }
 
-// Decide what is desired. It is pure: the same facts give the same plan.
+// Decide returns the desired state. It is a pure function: the same facts give the same plan.
 func Decide(f Facts) Plan {
 	switch {
 	case f.replaces():
@@ -81,18 +81,18 @@ func Decide(f Facts) Plan {
 	plan := Plan{Removal: decideRemoval(f)}
 	for i := range f.Listed {
 		l := &f.Listed[i]
-		m, there := f.machine(l.Name)
-		if f.asked(l.Name) && (!there || f.going(m)) {
-			continue // Removed, or on its way out: it would be created again.
+		m, exists := f.machine(l.Name)
+		if f.asked(l.Name) && (!exists || f.going(m)) {
+			continue // The machine is removed or being removed. Desiring it would re-create it.
 		}
 		p := Planned{Name: l.Name, Listed: l}
-		if there {
+		if exists {
 			p.Seen = &m
 		}
 		plan.Machines = append(plan.Machines, p)
 	}
 	for _, m := range f.Machines {
-		// What is being deleted already is not protected by desiring it, but would be created again when it is gone.
+		// Desiring a machine that is already being deleted does not protect it, and would re-create it afterwards.
 		if f.listed(m.Name) || f.going(m) {
 			continue
 		}
@@ -115,11 +115,13 @@ func Decide(f Facts) Plan {
 	return plan
 }
 
-// asItIs keeps everything while what is declared is wrong, and lets no removal through. What is being deleted goes on.
+// keepObserved returns the plan for an invalid spec. It keeps all machines unchanged and starts no removal. Deletions in progress
+// continue.
 func asItIs(f Facts) Plan {
 	plan := Plan{Removal: decideRemoval(f)}
 	if plan.Removal.Step == Allow || plan.Removal.Step == Drop {
-		plan.Removal = Removal{Step: Nothing, Reason: topology.ReasonInvalid, Message: "No machine is removed before the topology is valid"}
+		plan.Removal = Removal{Step: Nothing, Reason: topology.ReasonInvalid, Message: "No machine is removed until the topology is " +
+			"valid"}
 	}
 	for _, m := range f.Machines {
 		if m.Referenced && !m.Deleting {
@@ -129,7 +131,7 @@ func asItIs(f Facts) Plan {
 	return plan
 }
 
-// decideRemoval finds the one machine that moves, if any does, and says why not if none does.
+// decideRemoval selects the machine to remove, or explains why none is removed.
 func decideRemoval(f Facts) Removal {
 	var going, gone []string
 	var candidates []Machine
@@ -139,8 +141,8 @@ func decideRemoval(f Facts) Removal {
 		}
 	}
 	for _, name := range f.removals() {
-		switch m, there := f.machine(name); {
-		case !there:
+		switch m, exists := f.machine(name); {
+		case !exists:
 			gone = append(gone, name)
 		case !f.going(m):
 			candidates = append(candidates, m)
@@ -152,22 +154,23 @@ func decideRemoval(f Facts) Removal {
 			Step:    Watch,
 			Machine: firstGoing(f),
 			Reason:  topology.ReasonRemoving,
-			Message: "Being removed: " + strings.Join(going, "; ") + alsoWaiting(candidates),
+			Message: "Removal in progress: " + strings.Join(going, "; ") + alsoWaiting(candidates),
 		}
 	case len(candidates) == 0 && len(gone) > 0:
 		return Removal{
-			Step:    Nothing,
-			Reason:  topology.ReasonNothingToRemove,
-			Message: "Gone, or never there: " + strings.Join(gone, ", ") + ". Take them out of spec.removals",
+			Step:   Nothing,
+			Reason: topology.ReasonNothingToRemove,
+			Message: "These machines were already removed or never existed: " + strings.Join(gone, ", ") + ". Remove them from " +
+				"spec.removals",
 		}
 	case len(candidates) == 0:
-		return Removal{Step: Nothing, Reason: topology.ReasonNothingToRemove, Message: "No removal is asked for"}
+		return Removal{Step: Nothing, Reason: topology.ReasonNothingToRemove, Message: "No removal is requested"}
 	}
 	return choose(f, candidates)
 }
 
-// choose lets one candidate through: one that carries the permission already before the others, then in the order in which
-// they were asked for. One that waits does not hold up one that does not: the sick go first.
+// selectRemoval selects one candidate. A machine that already has the allow-delete annotation is first, and the others follow in request
+// order. A blocked candidate does not delay the others, so unhealthy machines are removed first.
 func choose(f Facts, candidates []Machine) Removal {
 	var waits []string
 	reason := ""
@@ -185,7 +188,7 @@ func choose(f Facts, candidates []Machine) Removal {
 	return Removal{Step: Nothing, Reason: reason, Message: "Waiting to remove " + strings.Join(waits, "; ")}
 }
 
-// let a machine go: its permission is written first, and it is dropped once the provider has seen that.
+// advanceRemoval sets the allow-delete annotation first, and drops the machine once the provider has observed the annotation.
 func let(m Machine) Removal {
 	if m.Allowed && m.Referenced && m.Removable.True() {
 		return Removal{Step: Drop, Machine: m.Name, Reason: topology.ReasonRemoving, Message: fmt.Sprintf("Removing %s", m.Name)}
@@ -194,7 +197,7 @@ func let(m Machine) Removal {
 		"TalosMachine %s", m.Name)}
 }
 
-// goingAs says where the removal of a machine is, in the provider's own words.
+// describeRemoval returns the name of a machine with the reason and message of its Removal condition.
 func goingAs(m Machine) string {
 	if m.Removal.Message == "" {
 		return m.Name
@@ -217,7 +220,7 @@ func alsoWaiting(candidates []Machine) string {
 	return ". One machine is removed at a time. Waiting: " + strings.Join(names, ", ")
 }
 
-// before orders what is true before what is false.
+// trueFirst is a comparison function that sorts true before false.
 func before(a, b bool) int {
 	switch {
 	case a == b:

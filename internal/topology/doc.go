@@ -1,29 +1,37 @@
-// Package topology is the composition function of a TalosTopology: it turns one document into a TalosCluster and its
-// TalosMachines. It must never let a machine fall out of the desired state unless a person asked for its removal by name.
+// Package topology is the composition function for a TalosTopology. It composes a TalosCluster and its TalosMachines from one resource.
+// It must never drop a machine from the desired state unless the user has requested its removal.
 //
-// Crossplane deletes what a function stops to desire, at once and without asking. So what is desired may only ever shrink
-// on purpose, and everything else that could shrink it is kept out here:
+// Crossplane immediately deletes any resource that a function no longer desires. This package therefore ensures that the desired state
+// shrinks only on request. A request is processed in three stages:
 //
-//	the document  ── request.go ──► Facts ── decide.go, gate.go ──► Plan ── render.go, conditions.go ──► the response
-//	what there is                   parsed, checked                pure                     objects, readiness, conditions
+//	request.go                parses and validates the spec and the observed resources into Facts
+//	decide.go, gate.go        compute a Plan from the Facts, without side effects
+//	render.go, conditions.go  build the objects, readiness and conditions of the response
 //
-// While a value is missing or wrong, everything is desired as it is, and only what does not depend on it goes on: such a topology can be
-// deleted. Nothing is desired before an earlier topology of the same name is gone, whose parts would be taken for its own.
+// While the spec is invalid, all observed resources stay desired and unchanged. Only behavior that does not depend on the spec continues,
+// so an invalid topology can still be deleted. Nothing is desired until an earlier topology with the same name is deleted, because its
+// resources would be mistaken for those of the new topology.
 //
-// # How a removal flows
+// # Machine removal
 //
-//	listed ──(vanishes from its list)──► kept, and said so
-//	   └──(named in spec.removals)──► the gate ──► allow-delete is desired ──► seen on the object, gate still open ──► dropped
-//	                                    │                                                                               │
-//	                                    └ waits, and says for what                       deleted by Crossplane, removed by the
-//	                                                                                     provider; in nobody's desired state
+// A machine that only disappears from its list is kept, and a condition reports it. A machine in spec.removals is removed in these steps:
 //
-// The gate lets one removal through at a time, and only when no other machine is going, everything that was added has
-// joined, enough control planes would be left, the cluster is settled and the provider's own guards would let the machine
-// go (the condition Removable of the TalosMachine). It opens twice: for the annotation, and for the drop. In between it may
-// close again, which takes the annotation back. The gate is there so that nothing is asked for in vain; the provider's
-// guards have the last word.
+//  1. The removal waits at the gate, and a condition reports the reason.
+//  2. The function sets the allow-delete annotation.
+//  3. When the annotation is observed and the gate is still open, the function drops the machine from the desired state.
+//  4. Crossplane deletes the TalosMachine, and the provider removes the machine.
 //
-// Once it is dropped, a machine is no longer among the observed resources. It is found by its label, through the
-// resources that the function requires, until it is gone: meanwhile no other is let through.
+// The gate admits one removal at a time, and only if all of these are true:
+//
+//   - No other machine is being removed.
+//   - All added machines have joined.
+//   - Enough control planes would remain.
+//   - The cluster is ready and has no disruption in progress.
+//   - The provider's guards would allow the removal, as reported by the Removable condition of the TalosMachine.
+//
+// The gate is checked before the annotation and again before the drop. If it closes in between, the annotation is removed. The gate only
+// avoids deletions that would be refused; the provider's guards make the final decision.
+//
+// A dropped machine is no longer among the observed resources. Until it is deleted, the function finds it by label among its required
+// resources and admits no other removal.
 package topology

@@ -13,55 +13,56 @@ import (
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
-// Facts are everything that is decided on: what is declared, and what there is.
+// Facts are the inputs of a decision: the spec and the observed state.
 type Facts struct {
 	// Owner is the topology itself.
 	Owner Owner
-	// Spec is what is declared.
+	// Spec is the spec of the topology.
 	Spec topology.TalosTopologySpec
-	// Wrong is what is wrong with what is declared, or nil. While there is something, everything stays as it is.
+	// SpecErr is the validation error of the spec, or nil. While it is set, all composed resources stay unchanged.
 	Wrong error
-	// Earlier names what is left of another topology of this name that is being taken down.
+	// Earlier lists the remaining objects of an earlier topology with this name that is being torn down.
 	Earlier []string
-	// LookedAt is zero, or the last full minute since Crossplane began to leave out events of this topology.
+	// LookedAt is zero unless Crossplane's circuit breaker is dropping events for this topology. It then advances in whole minutes from the
+	// time the breaker opened.
 	LookedAt time.Time
-	// Listed are the machines that are declared, in the order of the document.
+	// Listed are the machines in the spec, in spec order.
 	Listed []roster.Machine
-	// Surplus names machines that run although their pool is to have fewer, and Short the pools that have fewer than they are to.
+	// Surplus names the running machines that exceed their pool's replicas. Short describes the pools with fewer machines than replicas.
 	Surplus, Short []string
-	// Inventories that pools take machines from, by name. What is not among them is not there, or cannot be read.
+	// Inventories holds the inventories that pools refer to, by name. An inventory that does not exist or cannot be read has no entry.
 	Inventories map[string]*v1alpha1.TalosInventory
-	// Sourceless names the pools whose inventory is not known.
+	// MissingInventory names the pools whose inventory is unavailable.
 	Sourceless []string
-	// Cluster is what is seen of the TalosCluster.
+	// Cluster is the observed TalosCluster.
 	Cluster Cluster
-	// Machines are the TalosMachines that there are, in the order of their names.
+	// Machines are the existing TalosMachines, sorted by name.
 	Machines []Machine
-	// Complete is true if machines that were dropped and are still being removed are among Machines. It is false until
-	// Crossplane has looked for them.
+	// Complete is true if Machines includes the machines that were dropped and are still being removed. It is false until Crossplane has
+	// supplied the required resources.
 	Complete bool
-	// Secret is the data of the connection Secret that was composed before; nil if there is none.
+	// Secret is the data of the previously composed connection Secret, or nil.
 	Secret map[string][]byte
-	// Guards are the protections against deletion that there are, by the names of their composed resources.
+	// Guards holds the Ready conditions of the Usages that protect against deletion, by composed resource name.
 	Guards map[string]Condition
 }
 
-// An Owner is the topology as an object.
+// An Owner holds the metadata of the topology.
 type Owner struct {
 	APIVersion, Kind, Name, UID string
-	// Claim is the claim that the topology belongs to; empty for a namespaced one.
+	// Claim names the claim that the topology belongs to. It is empty for a namespaced topology.
 	Claim string
-	// ClaimAPIVersion and ClaimKind of that claim.
+	// ClaimAPIVersion and ClaimKind identify the type of that claim.
 	ClaimAPIVersion, ClaimKind string
-	// Namespace that everything is composed in.
+	// Namespace is the namespace of the composed resources.
 	Namespace string
-	// AllowDelete is true if a person allowed the deletion of the whole cluster.
+	// AllowDelete is true if the user has allowed the deletion of the whole cluster.
 	AllowDelete bool
 	// Unsynced is true if Crossplane's last reconcile failed or used an earlier spec. The composed resources may then have that earlier spec.
 	Unsynced bool
 }
 
-// Base is the name of the cluster, and what the names of everything else begin with.
+// Base returns the name of the cluster, which is also the name prefix of the other composed resources.
 func (o Owner) Base() string {
 	if o.Claim != "" {
 		return o.Claim
@@ -69,12 +70,12 @@ func (o Owner) Base() string {
 	return o.Name
 }
 
-// A Condition is what an object says of itself. The zero Condition says nothing.
+// A Condition is a status condition of an object. The zero Condition means that it is not reported.
 type Condition struct {
 	Status  corev1.ConditionStatus
 	Reason  xpv2.ConditionReason
 	Message string
-	// Stale is true if the condition tells about an older version of the object than there is.
+	// Stale is true if the condition was observed at an older generation of the object.
 	Stale bool
 }
 
@@ -84,59 +85,60 @@ func (c Condition) True() bool { return c.Status == corev1.ConditionTrue && !c.S
 // False reports whether the condition is known to be false now.
 func (c Condition) False() bool { return c.Status == corev1.ConditionFalse && !c.Stale }
 
-// Cluster is what is seen of the TalosCluster.
+// Cluster is the observed state of the TalosCluster.
 type Cluster struct {
-	// Exists and Deleting tell whether there is one, and whether it is being deleted.
+	// Exists is true if the TalosCluster exists, and Deleting is true if it is being deleted.
 	Exists, Deleting bool
 	// Bootstrapped is true once etcd was bootstrapped, or may have been.
 	Bootstrapped bool
 	// Ready, Synced and Transitioning are its conditions.
 	Ready, Synced, Transitioning Condition
-	// Approved is how many approved control planes it has counted.
+	// Approved is the number of approved control planes in its status.
 	Approved int
-	// Disruption is who holds its lock, and for what; empty if nobody does.
+	// Disruption describes the holder and purpose of the cluster lock. It is empty if the lock is free.
 	Disruption string
-	// Connection is what it published: kubeconfig, talosconfig, endpoint and CA. Empty if it did not.
+	// Connection holds the published connection details: kubeconfig, talosconfig, endpoint and CA. It is empty until they are published.
 	Connection map[string][]byte
 	// Behind is true if the TalosCluster counts machines that are not known to run its spec.
 	Behind bool
 	// Running are the versions that its machines run.
 	Running v1alpha1.ObservedVersions
-	// Spec is its spec as it is.
+	// Spec is the observed spec.
 	Spec map[string]any
 }
 
-// A Machine is a TalosMachine that there is.
+// A Machine is an existing TalosMachine.
 type Machine struct {
-	// Name within the topology.
+	// Name is the name of the machine within the topology.
 	Name     string
 	Role     v1alpha1.MachineRole
 	Pool     string
 	Created  time.Time
 	Approved bool
-	// Referenced is true while the topology refers to it: Crossplane deletes what is referred to and not desired.
+	// Referenced is true while the topology has a resource reference to the machine. Crossplane deletes referenced resources that are not
+	// desired.
 	Referenced bool
-	// Deleting and Allowed tell whether it is being deleted, and whether it carries the permission.
+	// Deleting is true if the machine is being deleted, and Allowed is true if it has the allow-delete annotation.
 	Deleting, Allowed bool
-	// Joined is true if it works in its cluster, or did and does not answer now: it is no addition that is awaited.
+	// Joined is true if the machine is ready, or joined earlier and is now unreachable. Removals do not wait for such a machine to join.
 	Joined bool
-	// Voteless is true of a control plane that has no vote in etcd, as far as its object knows.
+	// Voteless is true for a control plane that is not an etcd voter, according to its status.
 	Voteless bool
 	// EtcdBlocked is true if its etcd member cannot start.
 	EtcdBlocked bool
 	// Ready, Synced, Configured, Removable and Removal are its conditions.
 	Ready, Synced, Configured, Removable, Removal Condition
-	// Spec is its spec as it is, so that a machine can be kept whatever version of its kind it was made with.
+	// Spec is the observed spec. It is unstructured, so that a machine is kept intact regardless of the API version that created it.
 	Spec map[string]any
 }
 
-// forProvider is the text in a field of the machine's parameters as they are.
+// forProvider returns a string field of the observed spec.forProvider.
 func (m Machine) forProvider(field string) string {
 	text, _, _ := unstructured.NestedString(m.Spec, "forProvider", field)
 	return text
 }
 
-// machine returns the TalosMachine of that name.
+// machine returns the TalosMachine with the given name.
 func (f Facts) machine(name string) (Machine, bool) {
 	i := slices.IndexFunc(f.Machines, func(m Machine) bool { return m.Name == name })
 	if i < 0 {
@@ -145,20 +147,20 @@ func (f Facts) machine(name string) (Machine, bool) {
 	return f.Machines[i], true
 }
 
-// listed reports whether a machine of that name is declared.
+// isListed reports whether the spec lists a machine with the given name.
 func (f Facts) listed(name string) bool {
 	return slices.ContainsFunc(f.Listed, func(l roster.Machine) bool { return l.Name == name })
 }
 
-// asked reports whether a person asked for the removal of the machine of that name, be it by number.
+// isRemovalRequested reports whether the user has requested the removal of a machine, by name or by reducing replicas.
 func (f Facts) asked(name string) bool { return slices.Contains(f.removals(), name) }
 
-// going reports whether a machine is on its way out: it is being deleted, or it was dropped and the deletion is not seen yet.
+// isLeaving reports whether a machine is being deleted, or was dropped and its deletion is not observed yet.
 func (f Facts) going(m Machine) bool {
 	return m.Deleting || (!m.Referenced && m.Allowed && f.asked(m.Name))
 }
 
-// approvedControlPlanes counts the approved control planes that are there to stay.
+// approvedControlPlanes counts the approved control planes that are not being removed.
 func (f Facts) approvedControlPlanes() int {
 	n := 0
 	for _, m := range f.Machines {
@@ -169,22 +171,22 @@ func (f Facts) approvedControlPlanes() int {
 	return n
 }
 
-// replaces reports whether an earlier topology of this name is still being taken down, or may be. Nothing is composed before it is
-// gone: what it has left would be taken for parts of this one.
+// awaitsTeardown reports whether an earlier topology with this name is still being torn down, or may be. Nothing is composed until then,
+// because its remaining resources would be mistaken for those of this topology.
 func (f Facts) replaces() bool { return f.isNew() && (len(f.Earlier) > 0 || !f.Complete) }
 
-// isNew reports whether nothing was made of the topology yet. If only the TalosCluster is missing, somebody has deleted that: its
-// machines are there, and would be taken for unwanted if they were not desired.
+// isNew reports whether the topology has not composed any resources yet. If only the TalosCluster is missing, it was deleted externally.
+// Its machines still exist, and Crossplane would delete them if they were not desired.
 func (f Facts) isNew() bool {
 	return !f.Cluster.Exists && f.Secret == nil && !slices.ContainsFunc(f.Machines, func(m Machine) bool { return m.Referenced })
 }
 
-// serves reports whether people can use the cluster. Machines that are missing, or not ready, do not change that.
+// isUsable reports whether clients can use the cluster. Missing or unready machines do not affect the result.
 func (f Facts) serves() bool {
 	return f.Cluster.Exists && f.Cluster.Ready.True() && (len(f.Cluster.Connection) > 0 || len(f.Secret) > 0)
 }
 
-// isSettled reports whether nothing is on its way.
+// isSettled reports whether no change is in progress.
 func (f Facts) isSettled(p Plan) bool {
 	return f.serves() && f.LookedAt.IsZero() && !f.Owner.AllowDelete && !f.Owner.Unsynced &&
 		p.Removal.Reason == topology.ReasonNothingToRemove &&

@@ -16,10 +16,10 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// reasonRemoving is the reason of the event that a removal was let through.
+// reasonRemoving is the reason of the event that is emitted when a machine is dropped from the desired state.
 const reasonRemoving = "RemovingMachine"
 
-// A Function serves the composition of topologies. It keeps nothing between two requests.
+// A Function is the composition function for topologies. It keeps no state between requests.
 type Function struct {
 	fnv1.UnimplementedFunctionRunnerServiceServer
 
@@ -27,30 +27,30 @@ type Function struct {
 	clock clock.PassiveClock
 }
 
-// NewFunction returns a Function that logs what it decided, for debugging.
+// NewFunction returns a Function that logs its results at debug level.
 func NewFunction(log logging.Logger, clk clock.PassiveClock) *Function {
 	return &Function{log: log, clock: clk}
 }
 
-// soon is after how long Crossplane asks again while something is on its way. It hears of most changes at once; but when there are
-// many, it stops to listen for minutes, and then this is how long a step takes at most.
+// activeTTL is the response TTL, and thus the requeue interval, while a change is in progress. Crossplane normally reacts to events
+// immediately. After a burst of events its circuit breaker drops them for minutes, and activeTTL then bounds the delay of each step.
 const soon = 6 * time.Second
 
-// RunFunction composes one topology. What cannot be read is a fatal result, on which Crossplane changes nothing; it is never an
-// error, which Crossplane would repeat without showing it to the owner of the claim.
+// RunFunction composes one topology. It reports unreadable input as a fatal result, which makes Crossplane change nothing. It never
+// returns an error, because Crossplane would retry without showing the error to the owner of the claim.
 func (fn *Function) RunFunction(_ context.Context, req *fnv1.RunFunctionRequest) (*fnv1.RunFunctionResponse, error) {
 	rsp := response.To(req, response.DefaultTTL)
 	if err := compose(req, rsp, fn.clock.Now()); err != nil {
-		fn.log.Debug("Refused a topology", "tag", req.GetMeta().GetTag(), "error", err)
+		fn.log.Debug("Cannot compose topology", "tag", req.GetMeta().GetTag(), "error", err)
 		rsp.Conditions = append(rsp.GetConditions(), invalid(err))
 		response.Fatal(rsp, err)
 		return rsp, nil
 	}
-	fn.log.Debug("Composed a topology", "tag", req.GetMeta().GetTag(), "resources", len(rsp.GetDesired().GetResources()))
+	fn.log.Debug("Composed topology", "tag", req.GetMeta().GetTag(), "resources", len(rsp.GetDesired().GetResources()))
 	return rsp, nil
 }
 
-// compose fills the response, or leaves it as it is and returns an error.
+// compose fills in the response. If it returns an error, the desired state in the response is unchanged.
 func compose(req *fnv1.RunFunctionRequest, rsp *fnv1.RunFunctionResponse, now time.Time) error {
 	f, err := Parse(req, now)
 	if err != nil {
@@ -80,7 +80,7 @@ func compose(req *fnv1.RunFunctionRequest, rsp *fnv1.RunFunctionResponse, now ti
 	return nil
 }
 
-// desire adds the objects and the status to what the functions before this one desire.
+// mergeDesired adds the objects and the status to the desired state from earlier functions in the pipeline.
 func desire(f Facts, before *fnv1.State, objects map[string]*fnv1.Resource, status *structpb.Struct) *fnv1.State {
 	composite := &fnv1.Resource{Resource: status, Ready: ready(f.serves() && before.GetComposite().GetReady() != fnv1.Ready_READY_FALSE)}
 	for key, value := range before.GetComposite().GetResource().GetFields()["status"].GetStructValue().GetFields() {
@@ -98,8 +98,8 @@ func desire(f Facts, before *fnv1.State, objects map[string]*fnv1.Resource, stat
 	return &fnv1.State{Composite: composite, Resources: resources}
 }
 
-// requirements make Crossplane look for every TalosMachine of the topology: what was dropped is among them until it is gone. What an
-// earlier topology of the same name has left is found too, and so are the inventories that it takes machines from.
+// requirements requests every TalosMachine with the label of the topology, which includes dropped machines until they are deleted. It
+// also requests the remaining objects of an earlier topology with the same name, and the inventories that the pools refer to.
 func requirements(f Facts) *fnv1.Requirements {
 	all := map[string]*fnv1.ResourceSelector{
 		requiredCluster: {

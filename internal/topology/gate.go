@@ -10,23 +10,23 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// A wait is why a removal is not let through now.
+// A wait is the reason why a removal cannot start now.
 type wait struct{ reason, message string }
 
 func waitFor(reason, format string, args ...any) *wait {
 	return &wait{reason: reason, message: fmt.Sprintf(format, args...)}
 }
 
-// gate lets the removal of one machine through, or says what it waits for. Nobody else is going: that was seen before.
-// What is not known makes it wait.
+// checkGate returns nil if a machine may be removed now, or the reason to wait. Unknown facts cause a wait. The caller has already
+// checked that no other machine is being removed.
 func gate(f Facts, m Machine) *wait {
 	if !f.Complete {
 		return waitFor(topology.ReasonAwaitingRemoval, "it is not known yet whether another machine is being removed")
 	}
 	checks := []func(Facts, Machine) *wait{additionIsMissing, countWouldBreak, clusterIsUnsettled, providerRefuses}
 	if !m.Approved || m.Voteless {
-		// It never became part of the cluster, so its removal disturbs nothing; and one that never gets a vote may be what keeps
-		// others from joining, and the cluster from being ready. Whether that is still so the provider asks etcd.
+		// The machine never became part of the cluster, so its removal is not disruptive. A member that is never promoted may also block other
+		// joins and cluster readiness. The provider verifies against etcd that the machine is still not a voter.
 		checks = checks[len(checks)-1:]
 	}
 	for _, check := range checks {
@@ -37,17 +37,17 @@ func gate(f Facts, m Machine) *wait {
 	return nil
 }
 
-// additionIsMissing waits for the machines that are listed and have not joined; only a control plane does not wait for
-// workers. Before etcd was bootstrapped nobody can join, and a machine that never came up may be what keeps it from being
-// bootstrapped.
+// awaitAdditions waits for the listed machines that have not joined. The removal of a control plane does not wait for workers. Before the
+// etcd bootstrap it waits only for the TalosMachines to exist, because no machine can join yet and a broken machine may be blocking the
+// bootstrap.
 func additionIsMissing(f Facts, m Machine) *wait {
 	var missing []string
 	for _, l := range f.Listed {
 		if !l.Parameters.Approved || f.asked(l.Name) || (l.Role == v1alpha1.RoleWorker && m.Role == v1alpha1.RoleControlPlane) {
 			continue
 		}
-		seen, there := f.machine(l.Name)
-		if !there || (f.Cluster.Bootstrapped && !seen.Joined) {
+		seen, exists := f.machine(l.Name)
+		if !exists || (f.Cluster.Bootstrapped && !seen.Joined) {
 			missing = append(missing, l.Name)
 		}
 	}
@@ -55,50 +55,51 @@ func additionIsMissing(f Facts, m Machine) *wait {
 		return nil
 	}
 	slices.Sort(missing)
-	return waitFor(topology.ReasonAwaitingAdditions, "new machines join first, and these have not joined: %s", strings.Join(missing, ", "))
+	return waitFor(topology.ReasonAwaitingAdditions, "new machines must join first, and these have not joined yet: %s",
+		strings.Join(missing, ", "))
 }
 
-// countWouldBreak keeps as many control planes as are declared.
+// checkControlPlaneCount keeps the number of control planes from falling below the desired count.
 func countWouldBreak(f Facts, m Machine) *wait {
 	n, declared := f.approvedControlPlanes(), f.Spec.ControlPlanes.Count
 	switch {
 	case m.Role != v1alpha1.RoleControlPlane:
 		return nil
 	case n-1 < declared:
-		return waitFor(topology.ReasonBelowCount, "%d control planes are approved. %d would be left, and %d are declared. "+
+		return waitFor(topology.ReasonBelowCount, "%d control planes are approved, so %d would remain, but the desired count is %d. "+
 			"List a replacement first, or lower spec.controlPlanes.count",
 			n, n-1, declared)
 	case f.Cluster.Bootstrapped && f.Cluster.Approved-1 < declared:
-		return waitFor(topology.ReasonAwaitingCluster, "the TalosCluster has counted %d control "+
-			"planes so far, and %d are approved", f.Cluster.Approved, n)
+		return waitFor(topology.ReasonAwaitingCluster, "the TalosCluster reports only %d of the %d approved control planes so far",
+			f.Cluster.Approved, n)
 	}
 	return nil
 }
 
-// clusterIsUnsettled waits until the cluster serves and nothing else disturbs it. The removal of a control plane may begin or
-// end a transition to another count of them; that of a worker waits for its end.
+// awaitSettledCluster waits until the cluster is ready and has no other disruption. The removal of a control plane may start or end a
+// change of the control plane count. The removal of a worker waits until that change is complete.
 func clusterIsUnsettled(f Facts, m Machine) *wait {
 	c := f.Cluster
 	switch {
 	case !c.Exists:
-		return waitFor(topology.ReasonAwaitingCluster, "the TalosCluster is not there yet")
+		return waitFor(topology.ReasonAwaitingCluster, "the TalosCluster does not exist yet")
 	case c.Deleting:
 		return waitFor(topology.ReasonAwaitingCluster, "the TalosCluster is being deleted")
 	case !c.Bootstrapped:
-		return nil // Nothing is kept serving yet, and the cluster may not become ready before this machine is gone.
+		return nil // There is no availability to protect yet, and the cluster may not become ready until this machine is removed.
 	case !c.Ready.True():
 		return waitFor(topology.ReasonAwaitingCluster, "the TalosCluster is not known to be ready%s", because(c.Ready))
 	case c.Disruption != "":
-		return waitFor(topology.ReasonAwaitingCluster, "the cluster is being disrupted: %s", c.Disruption)
+		return waitFor(topology.ReasonAwaitingCluster, "another disruption is in progress: %s", c.Disruption)
 	case m.Role == v1alpha1.RoleWorker && (!c.Transitioning.False() || f.approvedControlPlanes()%2 == 0):
-		return waitFor(topology.ReasonAwaitingCluster, "the number of control planes is even. "+
-			"Finish the change of control planes first%s", because(c.Transitioning))
+		return waitFor(topology.ReasonAwaitingCluster, "the number of control planes is even. Finish the control plane change first%s",
+			because(c.Transitioning))
 	}
 	return nil
 }
 
-// providerRefuses asks the provider's own guards, as the machine shows them. That the permission is missing is no refusal:
-// it is about to be given.
+// checkRemovable checks the result of the provider's guards in the machine's Removable condition. A missing allow-delete annotation does
+// not block, because the function sets it next.
 func providerRefuses(_ Facts, m Machine) *wait {
 	r := m.Removable
 	switch {
@@ -107,10 +108,10 @@ func providerRefuses(_ Facts, m Machine) *wait {
 	case r.False():
 		return waitFor(topology.ReasonRefused, "%s: %s", r.Reason, r.Message)
 	}
-	return waitFor(topology.ReasonAwaitingVerdict, "its TalosMachine does not say yet whether it can be removed")
+	return waitFor(topology.ReasonAwaitingVerdict, "its TalosMachine does not report yet whether it can be removed")
 }
 
-// because is the reason of a condition as the end of a sentence.
+// reasonSuffix formats the reason and message of a condition as a message suffix.
 func because(c Condition) string {
 	switch {
 	case c.Reason == "":

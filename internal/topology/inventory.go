@@ -12,10 +12,10 @@ import (
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
-// prefixInventory begins the names of the requirements under which Crossplane looks for inventories.
+// prefixInventory is the prefix of the requirement names for inventories.
 const prefixInventory = "inventory-"
 
-// requireInventories adds those that the pools of a topology take machines from.
+// requireInventories adds a requirement for each inventory that a pool refers to.
 func requireInventories(f Facts, all map[string]*fnv1.ResourceSelector) {
 	for _, p := range f.Spec.Pools {
 		if p.From != nil {
@@ -29,7 +29,7 @@ func requireInventories(f Facts, all map[string]*fnv1.ResourceSelector) {
 	}
 }
 
-// readInventories keeps those that Crossplane has found and that can be read. Of the others nothing is known.
+// readInventories stores the inventories that Crossplane has supplied. It skips those that cannot be decoded.
 func (f *Facts) readInventories(req *fnv1.RunFunctionRequest) {
 	f.Inventories = map[string]*v1alpha1.TalosInventory{}
 	for _, p := range f.Spec.Pools {
@@ -45,15 +45,15 @@ func (f *Facts) readInventories(req *fnv1.RunFunctionRequest) {
 	}
 }
 
-// knowsSource reports whether it is known which machines a pool may take.
+// isSourceKnown reports whether the machines that are available to a pool are known.
 func (f *Facts) knowsSource(p topology.Pool) bool {
 	return p.From == nil || f.Inventories[p.From.Inventory] != nil
 }
 
-// offer puts the machines of its inventory on the list of a pool: those that it has taken, and those that it can take.
+// addInventoryMachines adds inventory machines to the list of a pool: those that the pool already uses, and those that it can use.
 //
-// Invariant: an approval comes from an approved entry, and only when the machine is taken. Afterwards it stays the machine that was
-// approved: what it is given for is read off the TalosMachine, so that whoever edits the entry moves no approval to another machine.
+// An approval is copied from an approved entry only when the machine is allocated. After that, the approved identity is read from the
+// TalosMachine, so that editing the entry cannot transfer the approval to another machine.
 func (f *Facts) offer(p topology.Pool) {
 	if p.From == nil || !f.knowsSource(p) {
 		return
@@ -61,21 +61,21 @@ func (f *Facts) offer(p topology.Pool) {
 	inventory := f.Inventories[p.From.Inventory]
 	for _, e := range inventory.Spec.Machines {
 		l := roster.Taken(p, e)
-		m, there := f.machine(l.Name)
+		m, exists := f.machine(l.Name)
 		switch {
 		case f.listed(l.Name):
 			continue
-		case there && m.Pool == p.Name && address.Normal(m.forProvider("address")) == address.Normal(e.Address):
+		case exists && m.Pool == p.Name && address.Normal(m.forProvider("address")) == address.Normal(e.Address):
 			l.Parameters.Approved, l.Parameters.Address = m.Approved, m.forProvider("address")
 			l.Parameters.UUID, l.Parameters.MaintenanceFingerprint = m.forProvider("uuid"), m.forProvider("maintenanceFingerprint")
-		case there || !isFree(inventory, e) || !selects(p.From, e) || f.holds(e.Address) || f.checkMachineName(l.Name) != nil:
+		case exists || !isFree(inventory, e) || !selects(p.From, e) || f.holds(e.Address) || f.checkMachineName(l.Name) != nil:
 			continue
 		}
 		f.Listed = append(f.Listed, l)
 	}
 }
 
-// isFree reports whether a machine was seen to wait, at the address that it has now.
+// isFree reports whether the inventory status shows the machine as free at its current address.
 func isFree(inventory *v1alpha1.TalosInventory, e v1alpha1.InventoryMachine) bool {
 	return slices.ContainsFunc(inventory.Status.Machines, func(s v1alpha1.InventoryMachineStatus) bool {
 		return s.Name == e.Name && s.Address == e.Address && s.State == v1alpha1.InventoryFree
@@ -87,21 +87,21 @@ func selects(from *topology.Source, e v1alpha1.InventoryMachine) bool {
 		return true
 	}
 	for key, value := range from.Selector.MatchLabels {
-		if had, there := e.Labels[key]; !there || had != value {
+		if had, exists := e.Labels[key]; !exists || had != value {
 			return false
 		}
 	}
 	return true
 }
 
-// holds reports whether a machine of the topology is at an address already. The inventory may not have heard of that yet.
+// usesAddress reports whether a machine of the topology already has an address. The inventory status may not reflect that yet.
 func (f *Facts) holds(at string) bool {
 	at = address.Normal(at)
 	return slices.ContainsFunc(f.Machines, func(m Machine) bool { return address.Normal(m.forProvider("address")) == at }) ||
 		slices.ContainsFunc(f.Listed, func(l roster.Machine) bool { return address.Normal(l.Parameters.Address) == at })
 }
 
-// short says that a pool runs fewer machines than it is to, and what to do.
+// describeShortage describes a pool with fewer machines than replicas, and the next step.
 func (f *Facts) short(p topology.Pool, has int) string {
 	if p.From == nil {
 		return fmt.Sprintf("%s (%d of %d)", p.Name, has, *p.Replicas)
@@ -110,9 +110,9 @@ func (f *Facts) short(p topology.Pool, has int) string {
 	why := "has no other machine that is free, approved and selected"
 	for _, e := range inventory.Spec.Machines {
 		if err := f.checkMachineName(roster.Taken(p, e).Name); err != nil && isFree(inventory, e) {
-			why = "has one that cannot be taken, since " + err.Error()
+			why = "has a free machine that cannot be used because " + err.Error()
 		}
 	}
-	return fmt.Sprintf("%s (%d of %d: TalosInventory %q %s. Add machines there, approve them, or lower replicas)",
+	return fmt.Sprintf("%s (%d of %d: TalosInventory %q %s. Add machines to the inventory, approve them, or lower replicas)",
 		p.Name, has, *p.Replicas, p.From.Inventory, why)
 }

@@ -18,14 +18,14 @@ import (
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
-// secretType is that of every connection Secret of Crossplane.
+// secretType is the type of every Crossplane connection Secret.
 const secretType corev1.SecretType = "connection.crossplane.io/v1alpha1"
 
-// Render the objects of a plan, each under its name within the topology.
+// Render returns the composed resources of a plan, by composed resource name.
 func Render(f Facts, p Plan) (map[string]*fnv1.Resource, error) {
 	out := map[string]*fnv1.Resource{}
 	if f.replaces() || (f.Wrong != nil && f.isNew()) {
-		return out, nil // There is nothing that would have to be kept, or protected.
+		return out, nil // There is nothing to keep or protect.
 	}
 	objects := guards(f)
 	if f.Wrong == nil {
@@ -58,7 +58,7 @@ func Render(f Facts, p Plan) (map[string]*fnv1.Resource, error) {
 	return out, nil
 }
 
-// An object and whether it is ready.
+// An object is a composed resource and its readiness.
 type object struct {
 	object any
 	ready  bool
@@ -90,7 +90,7 @@ func cluster(f Facts) *v1alpha1.TalosCluster {
 	}
 }
 
-// listed is a machine as it is declared.
+// renderMachine returns the TalosMachine for a listed machine.
 func listed(f Facts, p Planned) *v1alpha1.TalosMachine {
 	parameters := p.Listed.Parameters
 	parameters.ClusterRef = &v1alpha1.ClusterReference{Name: f.Owner.Base()}
@@ -108,11 +108,12 @@ func listed(f Facts, p Planned) *v1alpha1.TalosMachine {
 	}
 }
 
-// kept is an object as it is, without what is not ours to say: its policies, its status, annotations of other people.
+// renderKept returns an object with its observed spec. It omits the fields that the function does not own: policies, status and foreign
+// annotations.
 func kept(f Facts, kind, name, pool string, allow bool, was map[string]any) *unstructured.Unstructured {
 	spec := map[string]any{}
 	for _, field := range []string{"forProvider", "providerConfigRef", "writeConnectionSecretToRef"} {
-		if value, there := was[field]; there {
+		if value, exists := was[field]; exists {
 			spec[field] = value
 		}
 	}
@@ -145,8 +146,8 @@ func permission(allow bool) map[string]string {
 	return map[string]string{v1alpha1.AnnotationAllowDelete: "true"}
 }
 
-// connection is the Secret with what the cluster published, for a topology without a claim: Crossplane publishes that of a
-// claim itself. What was published once is kept while the cluster tells nothing.
+// renderConnectionSecret returns the connection Secret for a topology without a claim. Crossplane publishes the Secret of a claim. The
+// last published data is kept while the cluster reports no connection details.
 func connection(f Facts) *corev1.Secret {
 	data := details(f)
 	if f.Owner.Claim != "" || (len(data) == 0 && f.Secret == nil) {
@@ -163,7 +164,7 @@ func connection(f Facts) *corev1.Secret {
 	}
 }
 
-// details are what the cluster published, or had.
+// connectionDetails returns the current connection details of the cluster, or the last published ones.
 func details(f Facts) map[string][]byte {
 	if len(f.Cluster.Connection) > 0 {
 		return f.Cluster.Connection
@@ -171,9 +172,9 @@ func details(f Facts) map[string][]byte {
 	return f.Secret
 }
 
-// guards protect the topology, and its claim, from being deleted until a person allows that. Crossplane drops a topology at
-// once and leaves what it composed to the garbage collector: without a guard, a refused teardown would leave a running
-// cluster without its topology.
+// renderUsages returns the Usages that protect the topology and its claim from deletion until the user allows it. Crossplane deletes a
+// topology immediately and leaves its composed resources to the garbage collector. Without a Usage, a refused teardown would leave a
+// running cluster without its topology.
 func guards(f Facts) map[string]object {
 	if f.Owner.AllowDelete {
 		return map[string]object{}
@@ -209,12 +210,13 @@ func usage(f Facts, name, apiVersion, kind string) *protection.Usage {
 }
 
 func guardReason(kind, name string) string {
-	return fmt.Sprintf("It is a running Talos cluster. To take the whole cluster down and wipe its machines, annotate the %s %s with %s: "+
+	return fmt.Sprintf("This is a running Talos cluster. To tear down the cluster and wipe its machines, annotate the %s %s with %s: "+
 		"\"true\" and delete it again",
 		kind, name, v1alpha1.AnnotationAllowDelete)
 }
 
-// structOf turns a Go object into what Crossplane applies: only what is set, since it would own every empty value as well.
+// structOf converts a Go object to the form that Crossplane applies. It omits empty values, because Crossplane would own those fields
+// too.
 func structOf(o any) (*structpb.Struct, error) {
 	if u, ok := o.(*unstructured.Unstructured); ok {
 		return structpb.NewStruct(u.Object)
@@ -227,7 +229,7 @@ func structOf(o any) (*structpb.Struct, error) {
 	return structpb.NewStruct(withoutEmpty(m))
 }
 
-// withoutEmpty takes out what is null, an empty object or an empty list.
+// withoutEmpty removes nulls, empty objects and empty lists.
 func withoutEmpty(m map[string]any) map[string]any {
 	for key, value := range m {
 		switch v := value.(type) {

@@ -8,8 +8,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
-// take leaves those machines listed that are to run, where a pool says how many: whoever runs goes on doing so, the next ones of the list
-// join them, and what is too many is removed, the youngest first. The others wait in maintenance mode, and nothing is sent to them.
+// applyReplicas reduces the machine list of each pool with replicas to the machines that should run. Running machines stay, new machines
+// are added in list order, and surplus machines are removed, most recently added first. Unused machines remain in maintenance mode and
+// receive no calls.
 func (f *Facts) take() {
 	for _, p := range f.Spec.Pools {
 		if p.Replicas == nil {
@@ -30,18 +31,18 @@ func (f *Facts) take() {
 	}
 }
 
-// pick n machines of a pool, and those that run and are too many. Whoever is named in spec.removals is neither: another one takes its
-// place.
+// selectMachines returns up to n machines of a pool, and the running machines that exceed n. A machine in spec.removals is in neither
+// list, so another machine replaces it.
 func (f *Facts) pick(p topology.Pool, n int) (taken, surplus []string) {
 	var running []Machine
 	var free []string
 	for _, l := range f.candidates(p) {
-		m, there := f.machine(l.Name)
+		m, exists := f.machine(l.Name)
 		switch {
 		case f.asked(l.Name), m.Deleting:
-		case there && m.Allowed && !m.Referenced:
-			surplus = append(surplus, l.Name) // It was dropped a moment ago.
-		case there:
+		case exists && m.Allowed && !m.Referenced:
+			surplus = append(surplus, l.Name) // The machine was just dropped.
+		case exists:
 			running = append(running, m)
 		case l.Parameters.Approved:
 			free = append(free, l.Name)
@@ -49,7 +50,7 @@ func (f *Facts) pick(p topology.Pool, n int) (taken, surplus []string) {
 	}
 	slices.SortStableFunc(running, func(a, b Machine) int { return a.Created.Compare(b.Created) })
 	if !f.knowsSource(p) {
-		n = max(n, len(running)) // Nothing shrinks on what is not known.
+		n = max(n, len(running)) // Never scale down while the inventory is unavailable.
 	}
 	for _, m := range running[:min(n, len(running))] {
 		taken = append(taken, m.Name)
@@ -60,7 +61,7 @@ func (f *Facts) pick(p topology.Pool, n int) (taken, surplus []string) {
 	return append(taken, free[:min(n-len(taken), len(free))]...), surplus
 }
 
-// candidates are the machines on the list of a pool. What was taken from an inventory belongs to them without its entry, too.
+// candidates returns the listed machines of a pool. It includes machines from an inventory even if their entry was deleted.
 func (f *Facts) candidates(p topology.Pool) []roster.Machine {
 	var out []roster.Machine
 	for _, l := range f.Listed {
@@ -76,5 +77,5 @@ func (f *Facts) candidates(p topology.Pool) []roster.Machine {
 	return out
 }
 
-// removals names the machines that are to go: those that a person named, and those that are too many.
+// removals returns the names of the machines to remove: those in spec.removals and those that exceed replicas.
 func (f Facts) removals() []string { return slices.Concat(f.Spec.Removals, f.Surplus) }

@@ -20,8 +20,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
-// Names of composed resources within the topology. They are what ties an object to its place in the desired state, so they
-// must never change.
+// Composed resource names. Crossplane uses them to match objects to the desired state, so they must never change.
 const (
 	nameCluster    = "cluster"
 	nameConnection = "connection"
@@ -29,15 +28,15 @@ const (
 	nameClaimGuard = "claim-deletion-guard"
 	prefixMachine  = "machine-"
 
-	// annotationResourceName is where Crossplane writes the name of a composed resource.
+	// annotationResourceName is the annotation in which Crossplane stores the name of a composed resource.
 	annotationResourceName = "crossplane.io/composition-resource-name"
 
-	// requiredMachines and requiredCluster are the requirements under which Crossplane looks for every TalosMachine with the label
-	// of the topology, and for the TalosCluster of its name, whoever made them.
+	// requiredMachines and requiredCluster name the requirements for all TalosMachines with the label of the topology and for the
+	// TalosCluster with its name, regardless of their owner.
 	requiredMachines, requiredCluster = "machines", "cluster"
 )
 
-// An xr is what is read of a topology, whichever of its kinds it has.
+// An xr holds the fields that are read from every kind of topology.
 type xr struct {
 	metav1.TypeMeta `json:",inline"`
 	Metadata        metav1.ObjectMeta `json:"metadata"`
@@ -52,11 +51,11 @@ type xr struct {
 	Status xpv2.ConditionedStatus `json:"status"`
 }
 
-// typeResponsive is the condition by which Crossplane says whether it takes every event of a topology's parts.
+// typeResponsive is the condition that Crossplane sets to False while its circuit breaker drops events of composed resources.
 const typeResponsive xpv2.ConditionType = "Responsive"
 
-// Parse a request. What is wrong with what is declared is a fact: whatever does not depend on it is told and done all the same, or a
-// topology with a mistake in it could not even be deleted. An error says that what was observed cannot be read.
+// Parse converts a request to Facts. It returns an error only if the observed state cannot be read. An invalid spec is reported in
+// Facts.SpecErr instead, so that behavior that does not depend on the spec continues and the topology can still be deleted.
 func Parse(req *fnv1.RunFunctionRequest, now time.Time) (Facts, error) {
 	x := &xr{}
 	composite := req.GetObserved().GetComposite().GetResource()
@@ -68,8 +67,8 @@ func Parse(req *fnv1.RunFunctionRequest, now time.Time) (Facts, error) {
 		return Facts{}, err
 	}
 	f := Facts{Owner: owner, Guards: map[string]Condition{}}
-	if heard := x.Status.GetCondition(typeResponsive); heard.Status == corev1.ConditionFalse {
-		since := heard.LastTransitionTime.Time // The break is of five minutes: one of the minutes from here on ends right after it.
+	if responsive := x.Status.GetCondition(typeResponsive); responsive.Status == corev1.ConditionFalse {
+		since := responsive.LastTransitionTime.Time // The breaker stays open for five minutes, so one whole-minute tick falls just after that.
 		f.LookedAt = since.Add(now.Sub(since).Truncate(time.Minute))
 	}
 	for name, r := range req.GetObserved().GetResources() {
@@ -96,7 +95,7 @@ func Parse(req *fnv1.RunFunctionRequest, now time.Time) (Facts, error) {
 	return f, nil
 }
 
-// ownerOf the composed resources.
+// ownerOf returns the owner of the composed resources.
 func ownerOf(x *xr) (Owner, error) {
 	o := Owner{
 		APIVersion:  x.APIVersion,
@@ -122,7 +121,7 @@ func ownerOf(x *xr) (Owner, error) {
 	return o, nil
 }
 
-// observe one composed resource. Those of other functions are none of ours.
+// observe adds one composed resource to the facts. It ignores the resources of other functions.
 func (f *Facts) observe(name string, r *fnv1.Resource) error {
 	machine, isMachine := strings.CutPrefix(name, prefixMachine)
 	switch {
@@ -147,8 +146,8 @@ func (f *Facts) observe(name string, r *fnv1.Resource) error {
 	return nil
 }
 
-// complete the machines by those that Crossplane found by their label: what was dropped and is not gone. Whoever else wears
-// the label is left alone, and noted if it belongs to an earlier topology of this name.
+// observeRequired adds the machines that Crossplane found by label, which were dropped but still exist. Other objects with the label are
+// not changed, and are listed in Earlier if they belong to an earlier topology with this name.
 func (f *Facts) complete(req *fnv1.RunFunctionRequest) error {
 	machines, ok := req.GetRequiredResources()[requiredMachines]
 	cluster, knowsCluster := req.GetRequiredResources()[requiredCluster]
@@ -156,7 +155,8 @@ func (f *Facts) complete(req *fnv1.RunFunctionRequest) error {
 	for _, r := range slices.Concat(cluster.GetItems(), machines.GetItems()) {
 		u := &unstructured.Unstructured{Object: r.GetResource().AsMap()}
 		if u.GetKind() == v1alpha1.TalosClusterKind && !f.Cluster.Exists && controlledBy(u, f.Owner.UID) {
-			// Crossplane has lost its reference, as in a restore. What is not desired would not get it back while the topology is invalid.
+			// Crossplane has lost its reference, for example in a restore. While the topology is invalid, only an observed cluster is desired and
+			// regains it.
 			if err := f.observeCluster(r); err != nil {
 				return err
 			}
@@ -177,7 +177,7 @@ func (f *Facts) complete(req *fnv1.RunFunctionRequest) error {
 	return nil
 }
 
-// removalOf an object is what its removal says, whatever its kind and version; or nothing.
+// removalOf returns the Removal condition of an object of any kind and version, or the zero Condition.
 func removalOf(s *structpb.Struct) Condition {
 	o := struct {
 		Status xpv2.ConditionedStatus `json:"status"`
@@ -189,7 +189,7 @@ func removalOf(s *structpb.Struct) Condition {
 	return Condition{Reason: c.Reason, Message: c.Message}
 }
 
-// isEarlier reports whether an object belongs to another topology than the one with this UID, or to none and is being deleted.
+// isEarlier reports whether an object belongs to a topology with a different UID, or has no controller and is being deleted.
 func isEarlier(u *unstructured.Unstructured, uid string) bool {
 	if c := metav1.GetControllerOf(u); c != nil {
 		return string(c.UID) != uid
@@ -266,10 +266,10 @@ func machineOf(name string, s *structpb.Struct) (Machine, error) {
 		Spec:       specOf(s),
 	}
 	if m.Role != v1alpha1.RoleControlPlane && m.Role != v1alpha1.RoleWorker {
-		return Machine{}, fmt.Errorf("TalosMachine %q has the role %q", o.GetName(), m.Role)
+		return Machine{}, fmt.Errorf("TalosMachine %q has the unknown role %q", o.GetName(), m.Role)
 	}
-	silent := conditionOf(o, v1alpha1.TypeReachable).Status == corev1.ConditionFalse
-	m.Joined = m.Ready.True() || (silent && o.Status.AtProvider.NodeName != "")
+	unreachable := conditionOf(o, v1alpha1.TypeReachable).Status == corev1.ConditionFalse
+	m.Joined = m.Ready.True() || (unreachable && o.Status.AtProvider.NodeName != "")
 	m.EtcdBlocked = o.Status.AtProvider.Etcd != nil && o.Status.AtProvider.Etcd.Blocked
 	m.Voteless = m.Role == v1alpha1.RoleControlPlane && o.IsVoteless()
 	return m, nil
@@ -280,12 +280,13 @@ func specOf(s *structpb.Struct) map[string]any {
 	return spec
 }
 
-// intoKind reads an object of one of our kinds. A composed resource under a name of ours that is of another kind was made by
-// somebody else, and must not be changed into ours.
+// decodeKind decodes an object of one of the provider's kinds. A composed resource that has a reserved name but a different kind was
+// created by another function, and must not be overwritten.
 func intoKind(s *structpb.Struct, o any, name, kind string) error {
 	u := &unstructured.Unstructured{Object: s.AsMap()}
 	if u.GetKind() != kind || !strings.HasPrefix(u.GetAPIVersion(), v1alpha1.Group+"/") {
-		return fmt.Errorf("the composed resource %q is a %s of %s and not a %s of %s", name, u.GetKind(), u.GetAPIVersion(), kind, v1alpha1.Group)
+		return fmt.Errorf("the composed resource %q is a %s (%s), but must be a %s (%s)",
+			name, u.GetKind(), u.GetAPIVersion(), kind, v1alpha1.Group)
 	}
 	if err := into(s, o); err != nil {
 		return fmt.Errorf("cannot read %s %q: %w", kind, u.GetName(), err)
@@ -293,7 +294,7 @@ func intoKind(s *structpb.Struct, o any, name, kind string) error {
 	return nil
 }
 
-// into reads a JSON object into a Go value. What a newer version has added is left out of the value.
+// decode converts a JSON object to a Go value. It ignores unknown fields, which a newer version may have added.
 func into(s *structpb.Struct, o any) error {
 	raw, err := json.Marshal(s.AsMap())
 	if err != nil {
@@ -302,24 +303,24 @@ func into(s *structpb.Struct, o any) error {
 	return json.Unmarshal(raw, o)
 }
 
-// A conditioned object says something of itself.
+// A conditioned object has status conditions.
 type conditioned interface {
 	GetGeneration() int64
 	GetCondition(t xpv2.ConditionType) xpv2.Condition
 }
 
-// conditionOf an object. One that was observed at an older generation than the object has is stale.
+// conditionOf returns a condition of an object. The condition is stale if it was observed at an older generation.
 func conditionOf(o conditioned, t xpv2.ConditionType) Condition {
 	c := o.GetCondition(t)
 	return Condition{Status: c.Status, Reason: c.Reason, Message: c.Message, Stale: c.ObservedGeneration < o.GetGeneration()}
 }
 
-// A guard is what is read of a Usage or a ClusterUsage.
+// A guard holds the fields that are read from a Usage or ClusterUsage.
 type guard struct {
 	metav1.ObjectMeta `json:"metadata"`
 
 	Status xpv2.ConditionedStatus `json:"status"`
 }
 
-// GetCondition of this guard.
+// GetCondition returns the condition with the given type.
 func (g *guard) GetCondition(t xpv2.ConditionType) xpv2.Condition { return g.Status.GetCondition(t) }

@@ -11,13 +11,13 @@ import (
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
-// maxMachineName is the longest name of a TalosMachine: it is the default hostname.
+// maxMachineName is the maximum length of a TalosMachine name, which is also the default hostname.
 const maxMachineName = 63
 
 var label = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
 
-// check what is declared. The XRDs say most of it already; it is asked again, because what passes an older XRD, or none, as
-// when a Composition is rendered, would otherwise become a smaller or a broken cluster.
+// validate checks the spec. The XRDs enforce most of these rules, but a spec may have passed an older XRD, or none when a Composition is
+// rendered locally. Such a spec could otherwise shrink or break the cluster.
 func (f *Facts) check() error {
 	s := f.Spec
 	endpoint, err := url.Parse(s.Endpoint)
@@ -29,7 +29,7 @@ func (f *Facts) check() error {
 	case !slices.Contains([]int{1, 3, 5}, s.ControlPlanes.Count):
 		return fmt.Errorf("spec.controlPlanes.count %d must be 1, 3 or 5", s.ControlPlanes.Count)
 	case len(s.ControlPlanes.Machines) == 0:
-		return errors.New("spec.controlPlanes.machines must list the control planes, and is empty")
+		return errors.New("spec.controlPlanes.machines must list at least one control plane")
 	}
 	if err := roster.CheckName(f.Owner.Base()); err != nil {
 		return err
@@ -41,7 +41,7 @@ func (f *Facts) check() error {
 	}
 	for _, name := range s.Removals {
 		if !label.MatchString(name) {
-			return fmt.Errorf("spec.removals has the entry %q, which cannot be the name of a machine", name)
+			return fmt.Errorf("spec.removals contains %q, which is not a valid machine name", name)
 		}
 	}
 	return f.checkMachines()
@@ -52,7 +52,7 @@ func checkPool(p topology.Pool) error {
 		return fmt.Errorf("the pool name %q must consist of lower-case letters, digits and hyphens", p.Name)
 	}
 	if p.From != nil && (p.From.Inventory == "" || p.Replicas == nil || p.Install == nil) {
-		return fmt.Errorf("pool %q takes machines from an inventory: set from.inventory, replicas and install of it", p.Name)
+		return fmt.Errorf("pool %q uses an inventory: set its from.inventory, replicas and install", p.Name)
 	}
 	return nil
 }
@@ -64,23 +64,24 @@ func (f *Facts) checkMachines() error {
 	for i := range f.Listed {
 		l := &f.Listed[i]
 		p := &l.Parameters
-		seen, there := f.machine(l.Name)
+		seen, exists := f.machine(l.Name)
 		switch {
 		case f.checkMachineName(l.Name) != nil:
 			return f.checkMachineName(l.Name)
 		case p.Address == "":
 			return fmt.Errorf("machine %q has no address", l.Name)
 		case p.Install.Disk == "" && p.Install.DiskSelector == nil:
-			return fmt.Errorf("machine %q has no install disk: set install.disk or install.diskSelector of it, or of all of them", l.Name)
-		case there && seen.Role != l.Role:
-			return fmt.Errorf("machine %q is a %s and cannot become a %s: take it off the list and name %q in spec.removals; when it is gone, "+
-				"list it under another name", l.Name, seen.Role, l.Role, l.Name)
+			return fmt.Errorf("machine %q has no install disk: set install.disk or install.diskSelector on the machine, or on its pool or "+
+				"spec.controlPlanes", l.Name)
+		case exists && seen.Role != l.Role:
+			return fmt.Errorf("machine %q is a %s and cannot become a %s: remove it from the list and add %q to spec.removals; after it is "+
+				"deleted, list it under a new name", l.Name, seen.Role, l.Role, l.Name)
 		}
-		if there && seen.Approved && !p.Approved {
+		if exists && seen.Approved && !p.Approved {
 			if err := seen.sameAs(l); err != nil {
 				return err
 			}
-			p.Approved = true // It cannot be taken back: the machine has its configuration.
+			p.Approved = true // An approval is irreversible, because the machine already has its configuration.
 		}
 	}
 	return nil
@@ -91,22 +92,22 @@ func (f *Facts) checkMachineName(name string) error {
 		return fmt.Errorf("the machine name %q must consist of lower-case letters, digits and hyphens", name)
 	}
 	if base := f.Owner.Base(); len(base)+1+len(name) > maxMachineName {
-		return fmt.Errorf("the names of the topology and of machine %q are too long together: %s-%s must be at most %d characters", name, base,
+		return fmt.Errorf("the combined name of the topology and machine %q is too long: %s-%s must be at most %d characters", name, base,
 			name, maxMachineName)
 	}
 	return nil
 }
 
-// sameAs returns an error unless an approved machine is listed as it was approved. The approval would else hold for whatever
-// machine the topology names now, though nobody with the right to approve has written that.
+// checkApprovedIdentity returns an error unless an approved machine is listed with the identity that was approved. Otherwise a user
+// without permission to approve could transfer the approval to another machine.
 func (m Machine) sameAs(l *roster.Machine) error {
 	p := l.Parameters
 	for _, field := range []struct{ name, listed string }{
 		{"address", p.Address}, {"uuid", p.UUID}, {"maintenanceFingerprint", p.MaintenanceFingerprint},
 	} {
 		if was := m.forProvider(field.name); was != field.listed {
-			return fmt.Errorf("machine %q was approved with %s %q and is listed with %q, without approved: true. Set approved: true for it, "+
-				"which needs the right to approve machines, or set %s back to %q",
+			return fmt.Errorf("machine %q was approved with %s %q but is now listed with %q and without approved: true. Set approved: true "+
+				"for it, which requires permission to approve machines, or set %s back to %q",
 				l.Name, field.name, was, field.listed, field.name, was)
 		}
 	}
