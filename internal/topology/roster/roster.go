@@ -1,5 +1,5 @@
-// Package roster reads off a topology what it declares: one cluster, and machines with everything that they inherit. The
-// composition function makes objects of it, and admission judges the same. It must never know what is there already.
+// Package roster expands a topology spec into one cluster and its machines, including their inherited settings. The composition function
+// renders objects from the result, and the webhook validates the same result. It must never depend on observed state.
 package roster
 
 import (
@@ -15,31 +15,31 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
-// A Machine as it is declared.
+// A Machine is a machine in the spec of a topology.
 type Machine struct {
 	Name string
 	Role v1alpha1.MachineRole
-	// Pool of a worker; empty for a control plane.
+	// Pool is the pool of a worker. It is empty for a control plane.
 	Pool string
-	// Parameters of its TalosMachine, with everything that it inherits.
+	// Parameters are the parameters of its TalosMachine, including inherited settings.
 	Parameters v1alpha1.TalosMachineParameters
 }
 
-// maxName is the longest name of a TalosCluster: names of Secrets and Leases are made from it.
+// maxName is the maximum length of a TalosCluster name, from which the names of Secrets and Leases are derived.
 const maxName = 50
 
 var label = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
 
-// CheckName returns an error unless a topology, or a claim, can have this name.
+// CheckName returns an error unless the name is valid for a topology or claim.
 func CheckName(name string) error {
 	if len(name) > maxName || !label.MatchString(name) {
-		return fmt.Errorf("the name %q must be at most %d lower-case letters, digits and hyphens: the names of the cluster and its "+
-			"machines are made from it", name, maxName)
+		return fmt.Errorf("the name %q must be at most %d lower-case letters, digits and hyphens, because the names of the cluster and "+
+			"its machines are derived from it", name, maxName)
 	}
 	return nil
 }
 
-// Cluster is what the TalosCluster of a topology declares.
+// Cluster returns the parameters of the topology's TalosCluster.
 func Cluster(s topology.TalosTopologySpec) v1alpha1.TalosClusterParameters {
 	return v1alpha1.TalosClusterParameters{
 		Endpoint:      s.Endpoint,
@@ -56,7 +56,7 @@ func Cluster(s topology.TalosTopologySpec) v1alpha1.TalosClusterParameters {
 	}
 }
 
-// List every machine that is declared, with what it inherits.
+// List returns every machine in the spec, including its inherited settings.
 func List(s topology.TalosTopologySpec) []Machine {
 	var out []Machine
 	for _, m := range s.ControlPlanes.Machines {
@@ -72,14 +72,14 @@ func List(s topology.TalosTopologySpec) []Machine {
 	return out
 }
 
-// Taken is a machine that a pool takes from an inventory. Its name is made from those of both.
+// FromInventory returns the machine for an inventory entry in a pool. Its name combines the pool name and the entry name.
 func Taken(p topology.Pool, m v1alpha1.InventoryMachine) Machine {
 	return Machine{Name: p.Name + "-" + m.Name, Role: v1alpha1.RoleWorker, Pool: p.Name, Parameters: parameters(p.Settings, topology.Machine{
 		Address: m.Address, Approved: m.Approved, UUID: m.UUID, MaintenanceFingerprint: m.MaintenanceFingerprint, Zone: m.Zone,
 	}, v1alpha1.RoleWorker)}
 }
 
-// parameters of a machine: its own settings over those of its pool.
+// parameters returns the parameters of a machine. Its own settings override those of its pool.
 func parameters(pool topology.Settings, m topology.Machine, role v1alpha1.MachineRole) v1alpha1.TalosMachineParameters {
 	return v1alpha1.TalosMachineParameters{
 		Role:                   role,
@@ -97,7 +97,7 @@ func parameters(pool topology.Settings, m topology.Machine, role v1alpha1.Machin
 	}
 }
 
-// first of the values that is set.
+// firstSet returns the first value that is not nil, or the zero value.
 func first[T any](values ...*T) T {
 	for _, v := range values {
 		if v != nil {
@@ -108,7 +108,7 @@ func first[T any](values ...*T) T {
 	return zero
 }
 
-// node adds what the Node of a machine carries to what those of its pool do.
+// mergeNode merges the labels, annotations and taints of a machine into those of its pool.
 func node(pool, own *v1alpha1.MachineNode, zone string) v1alpha1.MachineNode {
 	out := v1alpha1.MachineNode{Labels: map[string]string{}, Annotations: map[string]string{}}
 	for _, n := range []*v1alpha1.MachineNode{pool, own} {
@@ -125,14 +125,14 @@ func node(pool, own *v1alpha1.MachineNode, zone string) v1alpha1.MachineNode {
 	return out
 }
 
-// Twice returns an error if a name or an address is declared for two machines.
+// CheckDuplicates returns an error if two machines have the same name or address.
 func Twice(machines []Machine) error {
 	names, addresses := map[string]bool{}, map[string]string{}
 	for _, m := range machines {
 		at := address.Normal(m.Parameters.Address)
 		switch other := addresses[at]; {
 		case names[m.Name]:
-			return fmt.Errorf("machine %q is listed twice: names are unique over control planes and all pools", m.Name)
+			return fmt.Errorf("machine %q is listed twice: names must be unique across control planes and all pools", m.Name)
 		case other != "" && at != "":
 			return fmt.Errorf("machines %q and %q have the same address %s", other, m.Name, at)
 		}

@@ -20,8 +20,8 @@ const (
 	fieldOverhead = 12
 )
 
-// Size estimates the bytes of the objects that a topology composes. Each machine has its own copy of the settings of its pool, so a small
-// topology can compose far more than its own size. The result is at most MaxMeasured, which also bounds the work of this function.
+// Size estimates the size in bytes of the objects that a topology composes. Each machine has its own copy of the settings of its pool, so
+// the result can be far larger than the topology itself. The result is at most MaxMeasured, which also bounds the work of this function.
 func Size(name string, s topology.TalosTopologySpec) int {
 	cluster := Cluster(s)
 	size := 0
@@ -60,7 +60,7 @@ func Size(name string, s topology.TalosTopologySpec) int {
 // uuidExample has the length of the UUID that a machine from an inventory may have.
 const uuidExample = "00000000-0000-0000-0000-000000000000"
 
-// patchSize counts the text of a patch as it is, because protobuf does not escape it.
+// patchSize counts the unescaped text of a patch, because protobuf does not escape it.
 func patchSize(p v1alpha1.ConfigPatch) int {
 	return 2*fieldOverhead + len(p.Inline) + jsonSize(p.SecretKeyRef)
 }
