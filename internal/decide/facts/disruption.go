@@ -2,20 +2,20 @@ package facts
 
 import "strings"
 
-// A Disruption is one piece of work that disturbs machines: the object that it is for and the purpose, not the process that carries it
-// out. The lock of the cluster is held for it, cordons are signed with it, and long calls are known by it.
+// A Disruption identifies work that disrupts machines by its object and purpose, independent of the process that runs it. It identifies
+// the holder of the cluster lock, the owner of a cordon, and background calls.
 type Disruption struct {
-	// Kind and UID of the object.
+	// Kind and UID identify the object.
 	Kind, UID string
-	// Purpose such as removal.
+	// Purpose is the lock purpose, such as removal.
 	Purpose string
 }
 
-// An Operation is one that people asked for and that is not finished.
+// An Operation is an unfinished TalosOperation.
 type Operation struct {
-	// Name and Kind of it, and Phase in a word.
+	// Name, Kind and Phase are copied from the TalosOperation.
 	Name, Kind, Phase string
-	// Parked is true if it only waits for an odd number of control planes. It holds nothing then.
+	// Deferred is true if the operation is only waiting for an odd control plane count. A deferred operation holds no lock.
 	Parked bool
 	// InProgress names the machines that the operation has started and not finished.
 	InProgress []string
@@ -23,10 +23,10 @@ type Operation struct {
 	Rotating bool
 }
 
-// String is what a cordon is signed with.
+// String returns the signature that marks a cordon as owned by the disruption.
 func (d Disruption) String() string { return d.Kind + "/" + d.UID + "/" + d.Purpose }
 
-// SignerOf is the object that a cordon was made for. Earlier versions signed with its UID alone.
+// CordonOwner returns the UID of the object in a cordon signature. Earlier provider versions used only the UID as the signature.
 func SignerOf(signature string) MachineID {
 	parts := strings.SplitN(signature, "/", 3)
 	if len(parts) == 3 {
@@ -35,9 +35,9 @@ func SignerOf(signature string) MachineID {
 	return MachineID(signature)
 }
 
-// Signs reports whether a cordon of the Node of a machine, with this signature, is for this machine to undo. Its object has another
-// UID once it was restored from a backup. So a signature that belongs to no object any more counts as its own: nobody else would ever
-// undo that cordon.
+// OwnsCordon reports whether a machine is responsible for removing the cordon with this signature from its Node. A TalosMachine has a new
+// UID after a restore from backup. A signature that matches no existing machine therefore also counts, or the cordon would never be
+// removed.
 func (c Cluster) Signs(id MachineID, signature string) bool {
 	signer := SignerOf(signature)
 	if signer == "" {

@@ -1,188 +1,188 @@
-// Package facts says what is known of a cluster at one moment, and what is not known. It holds values only: it must never
-// import anything that can read a clock, a network or a log, so that the same facts always give the same verdict.
+// Package facts defines a point-in-time view of a cluster, including which values are unknown. It contains only values and must never
+// import a package that accesses a clock, a network or a log, so that the same facts always produce the same decision.
 package facts
 
 import "time"
 
-// A MachineID is the UID of a TalosMachine object. It tells one declaration from another of the same name.
+// A MachineID is the UID of a TalosMachine. It distinguishes a re-created object from an earlier one with the same name.
 type MachineID string
 
-// A MemberID is the ID that etcd gives a member. Zero is no member.
+// A MemberID is the ID of an etcd member. Zero means no member.
 type MemberID uint64
 
-// A Role is what a machine does in its cluster.
+// A Role is the role of a machine in its cluster.
 type Role int
 
-// Roles.
+// Machine roles.
 const (
 	ControlPlane Role = 1 + iota
 	Worker
 )
 
-// SavedFor is how long a snapshot of etcd counts as one of what it has now.
+// MaxSnapshotAge is how long an etcd snapshot is considered current.
 const SavedFor = time.Hour
 
-// A Cluster is what one survey found.
+// A Cluster is the observed state of a cluster from one survey.
 type Cluster struct {
-	// Name of the TalosCluster, for messages.
+	// Name is the name of the TalosCluster. It is used in messages.
 	Name string
 
 	// Source is how the facts were read. Only facts from a Survey can authorize a step.
 	Source Source
-	// TakenAt is when the survey was begun.
+	// TakenAt is when the survey started.
 	TakenAt time.Time
 
-	// Declared is the declared number of control planes. Unknown while the TalosCluster cannot be read.
+	// DesiredCount is the desired number of control planes. It is unknown if the TalosCluster cannot be read.
 	Declared Known[int]
 
-	// Gone is true if there is no TalosCluster.
+	// Gone is true if the TalosCluster does not exist.
 	Gone bool
 
-	// Teardown is true while the TalosCluster is being deleted with permission: the whole cluster goes.
+	// Teardown is true while the TalosCluster is being deleted with permission, which tears down the whole cluster.
 	Teardown bool
 
-	// Bootstrapped is the SMBIOS UUID that Bootstrap was recorded for, or empty if there is no record.
+	// Bootstrapped is the SMBIOS UUID of the machine that was recorded as the target of Bootstrap, or empty.
 	Bootstrapped string
-	// Restored is the snapshot that etcd was last taken back to, or empty.
+	// Restored is the snapshot from which etcd was last restored, or empty.
 	Restored string
 	// Restoring is true if the cluster status shows that an EtcdRestore holds the lock. It may be stale, so only messages use it.
 	Restoring bool
 
-	// BootstrapBoot is the boot ID of the boot in which that machine answered Bootstrap, or empty if it is not known to have.
+	// BootstrapBoot is the boot ID that the target of Bootstrap had when it acknowledged the call. It is empty if no acknowledgement is
+	// recorded.
 	BootstrapBoot string
 
-	// Saved is when the last snapshot of etcd was taken that is kept; zero if there is none.
+	// LastSnapshot is when the latest stored etcd snapshot was taken, or zero if there is none.
 	Saved time.Time
 
-	// Generation of the TalosCluster: another one for each declaration.
+	// Generation is the generation of the TalosCluster, which changes with its spec.
 	Generation int64
 
-	// Pace is when and how fast machines may be disturbed.
+	// Rollout controls when machines may be disrupted, and how many at a time.
 	Pace Pace
 
-	// FailedChanges are the changes that removed machines had failed with, and that a user has not retried.
+	// FailedChanges are the changes that failed on machines that have since been removed, and that a user has not retried.
 	FailedChanges []FailedChange
 
-	// Machines are all TalosMachines of the cluster, in the order of their names.
+	// Machines are all TalosMachines of the cluster, sorted by name.
 	Machines []Machine
 
-	// Etcd is what the members of etcd say.
+	// Etcd is the state that the etcd members report.
 	Etcd Etcd
 }
 
-// A FailedChange is a change that a machine received before it was removed, and never passed its health checks with.
+// A FailedChange is a change that was applied to a machine and did not pass its health checks before the machine was removed.
 type FailedChange struct {
-	// Machine is the name of the machine, Change identifies the change, and With describes it.
+	// Machine is the name of the machine. Change identifies the change, and Description describes it in messages.
 	Machine, Change, With string
 }
 
-// A Pace is when and how fast the machines of a cluster may be disturbed, as people declared it.
+// A RolloutPolicy specifies when the machines of a cluster may be disrupted, and how many at a time.
 type Pace struct {
-	// Paused says why nothing may begin, or is empty.
+	// Paused is the reason why no disruption may start, or empty.
 	Paused string
 	// Suspended names the object whose crossplane.io/paused annotation stops new disruptions, such as "TalosCluster prod", or is empty.
 	Suspended string
-	// Closed says why no change may begin now, though others may, or is empty.
+	// WindowClosed explains that changes are outside their maintenance window, or is empty. Other disruptions may still start.
 	Closed string
-	// Unmet says which check keeps a change from beginning now, though others may begin, or is empty.
+	// UnmetCheck describes the rollout check that prevents a change from starting, or is empty. Other disruptions may still start.
 	Unmet string
-	// Blocked says what keeps the machine that was looked at from the declared versions, or is empty.
+	// Blocked explains why the surveyed machine cannot move to the desired versions, or is empty.
 	Blocked string
-	// Together is how many workers may be changed at the same time.
+	// MaxConcurrent is the number of workers that may be updated at the same time.
 	Together int
-	// AcceptDowntime lets the only control plane be rebooted, or get another minor version of Kubernetes.
+	// AcceptDowntime allows a reboot or a Kubernetes minor version upgrade of the only control plane.
 	AcceptDowntime bool
 	// WorkersFirst is true if every worker must have the desired configuration before a control plane is changed.
 	WorkersFirst bool
 }
 
-// A Machine is what is known of one TalosMachine and of the machine behind it.
+// A Machine is the observed state of one TalosMachine and of the Talos machine that it manages.
 type Machine struct {
 	ID   MachineID
 	Name string
 	Role Role
 
-	// Address of its Talos API as declared.
+	// Address is the Talos API address in the spec.
 	Address string
 
-	// Approved, Deleting and AllowDelete are what the object says: that it may be given its configuration, that it is
-	// being deleted, and that a person allowed its deletion.
+	// Approved, Deleting and AllowDelete are read from the TalosMachine. They report that the machine may be configured, that the object is
+	// being deleted, and that a user has allowed the deletion.
 	Approved, Deleting, AllowDelete bool
 
-	// Removed is true once the removal of this machine was completed: its object may still exist (in a teardown the
-	// garbage collector takes it), but it is no machine of the cluster any more.
+	// Removed is true after the removal has completed. The machine is no longer part of the cluster, although its object may still exist
+	// until the garbage collector deletes it during a teardown.
 	Removed bool
 
-	// UUID is the SMBIOS UUID that is pinned for the machine: declared, or seen when it got its first configuration.
-	// Empty if the machine was never given a configuration and none was declared.
+	// UUID is the pinned SMBIOS UUID, either from the spec or observed when the machine was first configured. It is empty if the spec has no
+	// UUID and the machine was never configured.
 	UUID string
 
-	// Untouched is true if it is certain that nothing was ever sent to the machine for this object, and that it was not seen with a
-	// configuration: nothing of it has to be undone. It has no Node then, whether Kubernetes answers or not, unless there are
-	// LeftoverNodes.
+	// Untouched is true if the provider is certain that it never changed the machine for this object and never observed it configured. Such
+	// a machine needs no cleanup. Unless LeftoverNodes is set, it has no Node, even if the Kubernetes API is unreachable.
 	Untouched bool
 
 	// SameMachine names other TalosMachines, in any namespace, that block this machine because they have the same UUID or address.
 	SameMachine []string
 
-	// SameHostname names other approved machines of the cluster that are declared with the same hostname, in order.
+	// SameHostname lists the other approved machines of the cluster that have the same hostname in their spec, sorted by name.
 	SameHostname []string
 
-	// Hostname that is declared. The machine's member of etcd has this name, and a machine that joins throws out whatever member
-	// has its own.
+	// Hostname is the desired hostname, which is also the name of the etcd member. A joining machine removes any existing etcd member that
+	// has its hostname.
 	Hostname string
 
-	// Disk says in words on which disk the machine would be installed.
+	// Disk describes the install disk for use in messages.
 	Disk string
 
-	// Joined is what was written down when the machine was last seen running as a member of the cluster, or empty.
+	// Joined is the membership ID that was recorded when the machine was last observed running in the cluster, or empty.
 	Joined string
 
-	// Rejoin is what a person gave as their word that the machine may be installed and join again, or empty.
+	// Rejoin is the value of the annotation with which a user allows the machine to be reinstalled and to rejoin, or empty.
 	Rejoin string
 
-	// Nodename is the name of the machine's Node: as the machine itself says, else as its Node is or was last called. Empty
-	// for one that is blank or never had a Node. It proves nothing of which machine a Node is.
+	// Nodename is the Node name that the machine reports, or else the current or last known name of its Node. It is empty if the machine is
+	// in maintenance mode or never had a Node. It does not prove that a Node belongs to the machine.
 	Nodename string
 
-	// SameNodename names other machines of the cluster that run under the same Nodename: the kubelets of all of them write
-	// to one Node in turns, so that Node is unknown. All sides are blocked where a Node is to be touched.
+	// SameNodename lists the other machines of the cluster that use the same Nodename. Their kubelets overwrite one shared Node, so Node is
+	// unknown, and steps that change the Node are blocked for all of these machines.
 	SameNodename []string
 
-	// LeftoverNodes are Nodes that Kubernetes has for the machine beside the right one, in order: several of its UUID, or
-	// one of its name and another UUID. Node is unknown as long as there are any.
+	// LeftoverNodes lists stale Nodes that also match the machine, sorted by name: several Nodes with its UUID, or a Node with its name and
+	// a different UUID. Node is unknown while the list is not empty.
 	LeftoverNodes []string
 
 	// Restrictions are the changes that the TalosMachine forbids.
 	Restrictions Restrictions
 
-	// Holds are the holds on a removal, in the order of who holds.
+	// Holds are the holds on the machine, sorted by owner.
 	Holds []Hold
 
-	// RemoveUnreachable is true if the member of this machine may be removed through a peer while it does not answer.
+	// RemoveUnreachable is true if the etcd member of the machine may be removed through a peer while the machine is unreachable.
 	RemoveUnreachable bool
 
-	// AcceptedUnwiped is the SMBIOS UUID for which a person accepted an unwiped disk, or empty.
+	// AcceptedUnwiped is the SMBIOS UUID for which a user has accepted that the disk is not wiped, or empty.
 	AcceptedUnwiped string
 
-	// Record is what a removal wrote down before it went on, or nil. See Record.
+	// Record is the recorded state of a removal, or nil.
 	Record *Record
 
-	// LastMember is the ID of the member that this machine was last seen to be, or zero.
+	// LastMember is the last observed etcd member ID of the machine, or zero.
 	LastMember MemberID
 
-	// Voteless is true if the object says that the machine had no vote in etcd when that was last looked at. It is a hint for
-	// admission, which can ask nobody, and never evidence.
+	// NonVoting is true if the TalosMachine records that the machine was not an etcd voter when it was last observed. It is only a hint for
+	// the admission webhook, which cannot query etcd.
 	Voteless bool
 
-	// Earlier is the older Talos that the machine ran before the last upgrade, with the minor version of etcd that comes with it. Both are
-	// empty if that is not known. Outgrown is true if it does not run the Kubernetes of the cluster.
+	// Previous holds the Talos version from before the last upgrade and its etcd minor version. Both are empty if unknown. Outgrown is true
+	// if that Talos version does not support the Kubernetes version of the cluster.
 	Earlier struct {
 		Talos, Etcd string
 		Outgrown    bool
 	}
 
-	// LastVersion of Talos that this machine was last seen to run, or empty. It is shown, and never decided on.
+	// LastVersion is the last observed Talos version, or empty. It is only displayed and never affects a decision.
 	LastVersion string
 
 	// ClaimedUUID is the pinned SMBIOS UUID, or else the UUID in the status. It is not proof of identity.
@@ -191,124 +191,125 @@ type Machine struct {
 	// Install is the install progress in the status.
 	Install Install
 
-	// Config is what the object says of the machine's configuration.
+	// Config is the configuration state that the TalosMachine records.
 	Config Config
 
-	// Live is what the machine itself answered; unknown if it did not answer, or not as a machine of this cluster.
+	// Live is the state that the machine reports. It is unknown if the machine is unreachable or does not belong to this cluster.
 	Live Known[Live]
 
-	// Lacks says what a control plane lacks to serve Kubernetes, or is empty. It is only asked for of the target of a survey.
+	// ServingProblem explains why a control plane cannot serve the Kubernetes API, or is empty. It is only set for the target of a survey.
 	Lacks string
 
-	// Node is what the Kubernetes API of the cluster tells of the machine's Node.
+	// Node is the Node of the machine, read from the Kubernetes API of the workload cluster.
 	Node Known[Node]
 }
 
-// A Config is how the configuration of a machine compared to the declared one when that was last looked at.
+// A Config is the result of the last comparison between the running and the desired configuration of a machine.
 type Config struct {
-	// Compared is the Generation of the cluster that it was compared to; none if something else has changed since then what machines of that
-	// generation run.
+	// Compared is the cluster generation that was used for the comparison. It matches no generation if the desired configuration has since
+	// changed without a spec change.
 	Compared int64
-	// APIServer is the version of the API server with which the machine was last seen to work; empty if it has none, or was not seen.
+	// APIServer is the API server version with which the machine was last healthy. It is empty if there is no API server or none was
+	// observed.
 	APIServer string
-	// Changed is when the machine was last seen to work with a change, and Took how long it had its turn for that. They are shown.
+	// Changed is when the machine last passed its health checks after a change, and Took is how long that change took. Both are only
+	// displayed.
 	Changed time.Time
 	Took    time.Duration
-	// Images is the version of Kubernetes whose images the machine has fetched in advance; empty if it had not to.
+	// Images is the Kubernetes version whose images the machine has pre-pulled, or empty if no pull was needed.
 	Images string
-	// Pending is true if the machine does not run what is declared, or is not known yet to work with it.
+	// Pending is true if the machine does not run the desired configuration, or has not yet passed its health checks with it.
 	Pending bool
-	// Reverted is true if the machine did not work with it and has its earlier configuration again.
+	// Reverted is true if the machine failed its health checks and runs its previous configuration again.
 	Reverted bool
-	// Given is true if the machine was given a change and is not known yet to work with it.
+	// Unverified is true if a change was applied and the machine has not yet passed its health checks.
 	Given bool
-	// Kept is the last change that the machine was given and works with.
+	// Kept identifies the last applied change, if the machine passed its health checks after it.
 	Kept string
 	// KeptUnready is true if the Node was not Ready before that change, so that the change is not proven to keep a Node Ready.
 	KeptUnready bool
-	// Upgraded is true if the last change that the machine was given was another Talos: its configuration is the one from before.
+	// Upgraded is true if the last applied change was a Talos upgrade, which leaves the configuration unchanged.
 	Upgraded bool
-	// Failed is the last change that it was given, if it did not work with it. That is written down before Reverted can be seen.
+	// Failed identifies the last applied change, if the machine failed its health checks after it. It is recorded before Reverted becomes
+	// true.
 	Failed string
-	// With is what the machine was given last, and which revision of that, for people.
+	// Description describes the last applied change and its revision for use in messages.
 	With string
-	// Unmet says what in the cluster keeps its change from beginning, for people; empty if nothing does.
+	// UnmetCheck describes the rollout check that prevents the change from starting, or is empty.
 	Unmet string
-	// Stopped explains that a removed machine failed with the change that this machine is waiting for, or is empty.
+	// Stopped explains that the pending change has failed on a machine that was since removed, or is empty.
 	Stopped string
-	// Postponed is when the machine was given back because it could not be drained in time; zero if it was not.
+	// Postponed is when the change was postponed because the drain timed out, or zero.
 	Postponed time.Time
-	// Away is true if the machine did not answer as one of its cluster when it was last looked at.
+	// Unreachable is true if the machine did not respond as a member of its cluster when it was last observed.
 	Away bool
-	// Contract is the version of Talos that it was generated for, as far as that was found out; empty if nobody had to.
+	// Contract is the Talos version for which the configuration was generated. It is empty if it was not determined.
 	Contract string
-	// Frozen is true if nobody changes the machine: its object says so.
+	// Frozen is true if the TalosMachine is paused or does not allow updates.
 	Frozen bool
 }
 
-// A Hold keeps a machine from changes, and its removal from anything irreversible, until its owner takes it off.
+// A Hold blocks changes to a machine and the irreversible steps of its removal until the owner removes the hold.
 type Hold struct{ Who, Why string }
 
-// A Record is what the world cannot tell any more once a removal has begun, written down before it goes on.
+// A Record stores the state that can no longer be observed once a removal is in progress. It is persisted before the removal continues.
 type Record struct {
 	UUID string
-	// BootID is the boot that the machine was in when its last reset was written down, or this, if none was; empty if that was
-	// not known.
+	// BootID is the boot ID at the time of the last recorded reset, or at the time of this record if there was no reset. It is empty if the
+	// boot ID was unknown.
 	BootID string
-	// Member is the ID of the machine's etcd member before the removal; zero for a machine that was none.
+	// Member is the etcd member ID of the machine before the removal, or zero if the machine was not a member.
 	Member MemberID
-	// Reset is true once a reset was about to be sent. Written before the call.
+	// Reset is true if a reset may have been sent. It is recorded before the call.
 	Reset bool
-	// Resets is how many resets were begun so far, this one included. One that is sent again in the same boot, since it did not
-	// begin, is the same reset.
+	// Resets is the number of reset attempts, including the current one. Resending a reset within the same boot is not a new attempt.
 	Resets int
-	// KeptOut is true once nobody tries to reset the machine any more: it came back each time with everything as it was. It is
-	// only kept out of etcd from then on.
+	// KeptOut is true if the provider has stopped resetting the machine because no reset wiped it. The provider then only keeps the machine
+	// out of etcd.
 	KeptOut bool
 }
 
-// A Mode is how a machine's Talos API is served.
+// A Mode is the mode in which a machine serves the Talos API.
 type Mode int
 
-// Modes.
+// Talos API modes.
 const (
-	// Maintenance: the machine is blank and has no configuration.
+	// Maintenance means that the machine is in maintenance mode and has no configuration.
 	Maintenance Mode = 1 + iota
-	// Configured: the machine has a configuration, with the PKI of this cluster.
+	// Configured means that the machine has a configuration with the PKI of this cluster.
 	Configured
 )
 
-// Live is what a machine answered about itself.
+// Live is the state that a machine reports through the Talos API.
 type Live struct {
 	Mode   Mode
 	UUID   string
 	BootID Known[string]
-	// Stage as Talos names it, such as running or resetting.
+	// Stage is the Talos machine stage, such as running or resetting.
 	Stage string
-	// Ready is Talos's own readiness; only meaningful in stage running.
+	// Ready is the readiness that Talos reports. It is only meaningful in stage running.
 	Ready bool
-	// AwaitsNode is true if the Node's Ready condition is the only readiness check of Talos that fails.
+	// AwaitsNode is true if the Node's Ready condition is the only failing Talos readiness check.
 	AwaitsNode bool
-	// TalosVersion that runs, with the leading v.
+	// TalosVersion is the running Talos version, with the leading v.
 	TalosVersion Known[string]
-	// Nodename is the name under which the machine's kubelet runs, the hostname as a rule. Unknown for blank machines and
-	// where it was not asked for.
+	// Nodename is the node name that the kubelet uses, usually the hostname. It is unknown in maintenance mode or if it was not queried.
 	Nodename Known[string]
-	// EtcdService is the state of the machine's etcd service, such as Preparing, Running, Finished or Failed.
-	// Unknown for workers and while it cannot be read.
+	// EtcdService is the state of the etcd service, such as Preparing, Running, Finished or Failed. It is unknown for workers and if it
+	// cannot be read.
 	EtcdService Known[string]
-	// EtcdData reports whether anything lies where the machine's etcd keeps its data. It is asked only while that service prepares: it does
-	// so without data until it is begun or joins, and with data for some seconds after each boot.
+	// EtcdData reports whether the etcd data directory has any content. It is only queried in state Preparing. Without data, the service
+	// stays in that state until it is bootstrapped or joins. With data, it stays there for a few seconds after each boot.
 	EtcdData Known[bool]
-	// EtcdSays is what that service said last, in Talos's words, or empty. It is shown, and never decided on.
+	// EtcdLastEvent is the last event of the etcd service, or empty. It is only displayed and never affects a decision.
 	EtcdSays string
 	// InstallError is the error that keeps Talos 1.14 or later from installing, or empty. It is only displayed.
 	InstallError string
-	// Member is the ID of the machine's own etcd member as its etcd says; unknown if its etcd does not answer.
+	// Member is the member ID that the etcd on this machine reports. It is unknown if that etcd does not respond.
 	Member Known[MemberID]
 }
 
-// A Node is what the Kubernetes API of the cluster tells of a machine's Node.
+// A Node is the state of a machine's Node in the Kubernetes API of the workload cluster.
 type Node struct {
 	// Exists is false if no Node has the machine's UUID or recorded name.
 	Exists bool
@@ -316,66 +317,66 @@ type Node struct {
 	Ready  bool
 	// ReportsNotReady is true if the kubelet itself set the Ready condition to False, for example because no CNI is installed.
 	ReportsNotReady bool
-	// KubeletVersion that runs, with the leading v.
+	// KubeletVersion is the running kubelet version, with the leading v.
 	KubeletVersion string
-	// Addresses of the Node as the kubelet reports them, each once, in order. For status; not deciding.
+	// Addresses are the addresses that the kubelet reports, sorted and without duplicates. They are only used for the status.
 	Addresses []string
-	// Cordoned is true if the Node is unschedulable; Ours if we cordoned it for this machine: see Signs.
+	// Cordoned is true if the Node is unschedulable. OwnCordon is true if the provider cordoned it for this machine; see Cluster.OwnsCordon.
 	Cordoned, Ours bool
 	// CordonedAt is when the Node was cordoned, or zero if that is unknown.
 	CordonedAt time.Time
 	// ProceedAt is when a reboot stops waiting for the drain. It is zero if the reboot waits indefinitely.
 	ProceedAt time.Time
-	// Outdated is true if the Node lacks labels or taints that are declared for it, or has some of ours that are not any more.
+	// Outdated is true if the Node lacks desired labels or taints, or has provider-managed ones that are no longer desired.
 	Outdated bool
-	// Evictable are the pods that a drain has still to evict, as namespace/name, in order.
+	// Evictable is the sorted list of pods that a drain must still evict, as namespace/name.
 	Evictable []string
-	// Attached are the volumes that are still attached to the Node, in order.
+	// Attached is the sorted list of volumes that are still attached to the Node.
 	Attached []string
 }
 
-// Etcd is what the members of etcd say.
+// Etcd is the state that the etcd members report.
 type Etcd struct {
-	// Views are the answers of every machine whose etcd was asked, in the order of machine names.
+	// Views holds the response of each queried etcd member, sorted by machine name.
 	Views []View
-	// Alarms that are raised; unknown if no voter could be asked.
+	// Alarms are the active etcd alarms. They are unknown if no voter could be queried.
 	Alarms Known[[]Alarm]
 }
 
-// A View is what the etcd of one machine answered when it alone was asked.
+// A View is the response of a single etcd member to a direct query.
 type View struct {
 	Machine MachineID
-	// Self is the ID of the member that answered.
+	// Self is the ID of the responding member.
 	Self MemberID
-	// Learner is true if the member that answered has no vote.
+	// Learner is true if the responding member is a learner.
 	Learner bool
-	// Members is the member list as this member has it; unknown if it did not give it.
+	// Members is this member's copy of the member list. It is unknown if the member did not return the list.
 	Members Known[[]Member]
-	// Leader is the leader that this member follows; zero if it has none.
+	// Leader is the leader that this member follows, or zero.
 	Leader MemberID
-	// Term is the raft term that this member is in.
+	// Term is the current Raft term of this member.
 	Term uint64
-	// Index of the last change that it has in its log, in that term.
+	// Index is the last Raft log index of this member in that term.
 	Index uint64
-	// Storage is the version of etcd that can read its database, such as 3.6.0, or empty.
+	// Storage is the storage version of the database, such as 3.6.0, or empty.
 	Storage string
-	// Size of its database in bytes, and how many of them it does not use.
+	// Size is the database size in bytes, and Unused is the number of those bytes that are not in use.
 	Size, Unused int64
-	// Healthy reports whether the member serves: it has a leader and reports no errors.
+	// Healthy is true if the member has a leader and reports no errors.
 	Healthy Known[bool]
 }
 
-// A Member is one entry of etcd's own member list.
+// A Member is one entry in the etcd member list.
 type Member struct {
 	ID MemberID
-	// Name is empty while the member was added but never started.
+	// Name is empty if the member was added but has never started.
 	Name    string
 	Learner bool
-	// PeerHosts are the hosts of its peer URLs.
+	// PeerHosts are the hosts in the peer URLs of the member.
 	PeerHosts []string
 }
 
-// An Alarm is raised by etcd for one member.
+// An Alarm is an active etcd alarm for one member.
 type Alarm struct {
 	Member MemberID
 	// Name is NOSPACE or CORRUPT.
@@ -384,7 +385,7 @@ type Alarm struct {
 
 // Machine returns the machine with the given ID.
 func (c Cluster) Machine(id MachineID) (Machine, bool) {
-	for i := range c.Machines { // There are thousands, and each is large.
+	for i := range c.Machines { // Indexing avoids copying thousands of large structs.
 		if c.Machines[i].ID == id {
 			return c.Machines[i], true
 		}
@@ -392,18 +393,17 @@ func (c Cluster) Machine(id MachineID) (Machine, bool) {
 	return Machine{}, false
 }
 
-// IsApprovedControlPlane reports whether the machine counts as a control plane. One that is being deleted counts until it is
-// gone; one whose removal was completed does not. It is the only place that says so: whoever counted otherwise would let
-// through, or park, what the guards do not.
+// IsApprovedControlPlane reports whether the machine counts as a control plane. A machine that is being deleted counts until its removal
+// completes. Every count must use this method, or it could allow or defer work differently from the guards.
 func (m Machine) IsApprovedControlPlane() bool {
 	return m.Role == ControlPlane && m.Approved && !m.Removed
 }
 
-// IsKeptOut reports whether the machine is being removed, cannot be wiped, and is kept out of etcd instead. It may stay so for as long
-// as a person likes, so nothing waits for it, and it counts for nothing.
+// IsKeptOut reports whether the machine is being removed but cannot be wiped, so that the provider keeps it out of etcd instead. This
+// state can last indefinitely, so the machine is not counted and no workflow waits for it.
 func (m Machine) IsKeptOut() bool { return m.Record != nil && m.Record.KeptOut }
 
-// APIServers are the machines that serve Kubernetes, or did before they went down.
+// APIServers returns the machines that run a Kubernetes API server, including those that are currently down.
 func (c Cluster) APIServers() []Machine {
 	var all []Machine
 	for _, m := range c.Machines {
@@ -414,12 +414,13 @@ func (c Cluster) APIServers() []Machine {
 	return all
 }
 
-// ApprovedControlPlanes returns how many approved control planes the cluster has. One that is kept out is none: the number
-// would stay even because of it.
+// ApprovedControlPlanes returns the number of approved control planes. It excludes machines that are kept out of etcd, which would
+// otherwise keep the count even.
 func (c Cluster) ApprovedControlPlanes() int {
 	n := 0
 	for i := range c.Machines {
-		if m := &c.Machines[i]; m.Role == ControlPlane && m.IsApprovedControlPlane() && !m.IsKeptOut() { // No worker is copied.
+		// The first check avoids copying workers.
+		if m := &c.Machines[i]; m.Role == ControlPlane && m.IsApprovedControlPlane() && !m.IsKeptOut() {
 			n++
 		}
 	}
