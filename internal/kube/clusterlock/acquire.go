@@ -13,29 +13,29 @@ import (
 	"k8s.io/apimachinery/pkg/util/uuid"
 )
 
-// Acquire takes the lock of this Lease for h alone, or renews it if h holds it, be it from before a restart. If others hold
-// it, the error is a *HeldError. If they hold it together, h has a mark in the Lease then: nobody new gets in before it
-// while it asks again, once in five minutes at least. Who no longer wants the lock says so with Withdraw.
+// Acquire takes the exclusive lock for h, or renews it if h already holds it, also after a restart. It returns a *HeldError if the lock
+// has other holders. If those holders share the lock, h is queued in the Lease and no new holder is admitted before it. The caller must
+// retry at least every five minutes to stay in the queue, and calls Withdraw when it no longer needs the lock.
 func (l *Locks) Acquire(ctx context.Context, key types.NamespacedName, h Holder) (*Held, error) {
 	return l.enter(ctx, key, h, 0)
 }
 
-// Join takes the lock together with others, at most limit of them in all, or renews it if h holds it. If it is full, or
-// somebody has it alone or waits for that, the error is a *HeldError.
+// Join takes a shared lock with at most limit holders, or renews it if h already holds it. It returns a *HeldError if the lock is full,
+// is held exclusively, or has a queued request for exclusive access.
 func (l *Locks) Join(ctx context.Context, key types.NamespacedName, h Holder, limit int) (*Held, error) {
 	if limit < 1 {
-		return nil, fmt.Errorf("cannot take lock %q together: at most %d may have it", key.Name, limit)
+		return nil, fmt.Errorf("cannot take shared lock %q: invalid holder limit %d", key.Name, limit)
 	}
 	return l.enter(ctx, key, h, limit)
 }
 
-// Seize takes the lock for h alone from whoever has it. They find that out before their next irreversible call.
+// Seize takes the exclusive lock for h, regardless of the current holders. They detect the loss before their next irreversible call.
 func (l *Locks) Seize(ctx context.Context, key types.NamespacedName, h Holder) (*Held, error) {
 	return l.take(ctx, key, h, true, State.Seize)
 }
 
-// Withdraw takes away the mark of a holder that no longer waits. Under one who has the lock alone the mark stays, and
-// expires five minutes after that: nobody else writes such a Lease.
+// Withdraw removes h from the queue. Only the holder may write an exclusively held Lease, so in that case the entry remains and expires
+// five minutes after the lock is released.
 func (l *Locks) Withdraw(ctx context.Context, key types.NamespacedName, h Holder) error {
 	_, err := l.change(ctx, key, func(_ *coordinationv1.Lease, now State) (*State, error) {
 		i := slices.IndexFunc(now.Waiters, func(w Slot) bool { return w.Holder.Is(h) })
@@ -48,8 +48,8 @@ func (l *Locks) Withdraw(ctx context.Context, key types.NamespacedName, h Holder
 	return err
 }
 
-// enter goes on with a lock that h holds already in the session of this process if it has one, else in a new one, so that
-// the process before this one, should it still live, finds out.
+// enter acquires the lock, or renews it in this process's session if there is one. Otherwise it starts a new session, so that a previous
+// process that is still running detects that it has lost the lock.
 func (l *Locks) enter(ctx context.Context, key types.NamespacedName, h Holder, limit int) (*Held, error) {
 	if h.Kind == "" || h.UID == "" {
 		return nil, fmt.Errorf("cannot take lock %q: holder %q has no kind or no UID", key.Name, h.Name)
@@ -70,14 +70,15 @@ func (l *Locks) enter(ctx context.Context, key types.NamespacedName, h Holder, l
 	return l.take(ctx, key, h, limit == 0, func(s State, want Slot) (State, error) { return s.Enter(want, limit) })
 }
 
-// take writes h into the Lease if it is let in.
+// take writes h into the Lease in a new session, if the enter function admits it.
 func (l *Locks) take(
 	ctx context.Context, key types.NamespacedName, h Holder, alone bool, enter func(State, Slot) (State, error),
 ) (*Held, error) {
 	want := Slot{Info: Info{Holder: h}, Session: string(uuid.NewUUID())}
 	lease, err := l.change(ctx, key, func(lease *coordinationv1.Lease, now State) (*State, error) {
 		if lease.GetDeletionTimestamp() != nil {
-			return nil, fmt.Errorf("cannot take lock %q: its Lease is being deleted and finalizers %q keep it", key.Name, lease.GetFinalizers())
+			return nil, fmt.Errorf("cannot take lock %q: its Lease is being deleted and is blocked by finalizers %q",
+				key.Name, lease.GetFinalizers())
 		}
 		if err := l.findGone(ctx, key, now, h); err != nil {
 			return nil, err
@@ -101,7 +102,8 @@ func (l *Locks) take(
 	return &Held{locks: l, session: s, holder: h}, nil
 }
 
-// findGone asks whether the objects of holders are gone who vanished half way: only then others may take their places.
+// markGoneHolders checks whether the objects of expired holders with irreversible work still exist. Such a holder can be replaced only
+// after its object is deleted.
 func (l *Locks) findGone(ctx context.Context, key types.NamespacedName, s State, h Holder) error {
 	for i, o := range s.Holders {
 		if l.gone == nil || !o.Expired || !o.Irreversible || o.Holder.Is(h) {
@@ -109,7 +111,7 @@ func (l *Locks) findGone(ctx context.Context, key types.NamespacedName, s State,
 		}
 		gone, err := l.gone(ctx, key.Namespace, o.Holder)
 		if err != nil {
-			return fmt.Errorf("cannot find out whether %s %q, which holds lock %q, is gone: %w", o.Holder.Kind, o.Holder.Name, key.Name, err)
+			return fmt.Errorf("cannot check whether %s %q, which holds lock %q, still exists: %w", o.Holder.Kind, o.Holder.Name, key.Name, err)
 		}
 		s.Holders[i].Gone = gone
 	}

@@ -17,69 +17,69 @@ import (
 const (
 	// leaseDuration is how long a Lease must stay unchanged before another holder may take it.
 	leaseDuration = 5 * time.Minute
-	// renewDeadline is how long after its last renewal a holder may still act. What is left of leaseDuration is the
-	// margin for clocks that run at different speeds and for a call that was sent at the last moment.
+	// renewDeadline is how long a holder may still act after its last renewal. The remainder of leaseDuration is a margin for clock drift
+	// and for calls that are sent just before the deadline.
 	renewDeadline = 4 * time.Minute
-	// renewEvery is how old the last renewal gets while work goes on.
+	// renewEvery is the renewal interval while work is in progress.
 	renewEvery = time.Minute
-	// retryEvery is how soon a renewal that failed is tried again.
+	// retryEvery is the retry interval after a failed renewal.
 	retryEvery = 10 * time.Second
-	// requestTimeout bounds one request to the API server, so that one that hangs leaves time for others. A busy API server has requests
-	// wait for up to 15 seconds before it begins with them: with less than that it would answer no renewal.
+	// requestTimeout limits each API server request, so that a hanging request leaves time for a retry. A busy API server queues requests
+	// for up to 15 seconds, so a shorter timeout could fail every renewal.
 	requestTimeout = 20 * time.Second
-	// maxRaces is how often a write is tried again after another one came in between. All who hold a lock together write the
-	// same Lease, and of those that write at once one gets through.
+	// maxRaces is the maximum number of attempts for a write that conflicts. All holders of a shared lock write the same Lease, and only one
+	// of several concurrent writes succeeds.
 	maxRaces = 10
 )
 
 const leaseSuffix = "-disruption"
 
-// LeaseName is the name of the Lease for the cluster of this name.
+// LeaseName returns the name of a cluster's Lease.
 func LeaseName(cluster string) string { return cluster + leaseSuffix }
 
-// ClusterName is the name of the cluster whose Lease has this name.
+// ClusterName returns the name of the cluster that a Lease belongs to.
 func ClusterName(lease string) string { return strings.TrimSuffix(lease, leaseSuffix) }
 
-// A Holder is the work that a lock is held for. Two holders are the same if kind, UID and part are.
+// A Holder identifies the work that holds a lock. Two holders are the same if their Kind, UID and Part are equal.
 type Holder struct {
-	// Kind, Name and UID of the object that is worked on, in the namespace of the Lease.
+	// Kind, Name and UID identify the object of the work, which is in the namespace of the Lease.
 	Kind string    `json:"kind"`
 	Name string    `json:"name"`
 	UID  types.UID `json:"uid"`
-	// Part of the work, such as the UID of one of its machines, if several of them have the lock together.
+	// Part distinguishes several holders of a shared lock that belong to one object, for example by machine UID.
 	Part types.UID `json:"part,omitempty"`
-	// Purpose of the work, for people.
+	// Purpose describes the work to users.
 	Purpose string `json:"purpose,omitempty"`
 }
 
-// Is reports whether both are the same work's holder, whatever they are called now.
+// Is reports whether h and other are the same holder, ignoring Name and Purpose.
 func (h Holder) Is(other Holder) bool {
 	return h.Kind == other.Kind && h.UID == other.UID && h.Part == other.Part
 }
 
-// work is what a holder does, as part of a sentence.
+// describe returns a noun phrase for the holder's work, for use in messages.
 func (h Holder) work() string {
 	return fmt.Sprintf("%s of %s %q", cmp.Or(h.Purpose, "work"), h.Kind, h.Name)
 }
 
-// Info is what a Lease tells about who holds it.
+// Info describes the holders of a lock, as recorded in its Lease.
 type Info struct {
 	Holder Holder `json:"holder"`
-	// Since is when the holder took the lock, by its own clock; of one who waits, when it began to.
+	// Since is when the holder acquired the lock, or when a waiter joined the queue, by its own clock.
 	Since time.Time `json:"since"`
-	// Irreversible is true once the holder has said that its work can only go on.
+	// Irreversible is true once the holder has recorded that its work is past the point of no return.
 	Irreversible bool `json:"irreversible,omitempty"`
-	// Expired is true if this process has seen that the holder no longer renews the lock.
+	// Expired is true if this process has observed that the holder no longer renews the lock.
 	Expired bool `json:"-"`
 
-	// Together is true if others may have the lock, too, and Others are those who have.
+	// Shared is true for a shared lock, and Others lists its other holders.
 	Together bool   `json:"-"`
 	Others   []Info `json:"-"`
-	// Waiting are those who wait to have it alone, the next one first. Nobody new gets in together before them.
+	// Waiting lists the queued requests for exclusive access, in order. They take precedence over new shared holders.
 	Waiting []Info `json:"-"`
 }
 
-// Of returns what is told of one who has the lock, alone or with others; nil if h has not.
+// Of returns the Info of holder h, or nil if h does not hold the lock.
 func (i *Info) Of(h Holder) *Info {
 	if i == nil || i.Holder.Is(h) {
 		return i
@@ -92,12 +92,12 @@ func (i *Info) Of(h Holder) *Info {
 	return nil
 }
 
-// Waits reports whether h is in line to have the lock alone.
+// IsWaiting reports whether h is queued for exclusive access.
 func (i *Info) Waits(h Holder) bool {
 	return i != nil && slices.ContainsFunc(i.Waiting, func(w Info) bool { return w.Holder.Is(h) })
 }
 
-// Full says that as many have the lock together as may, and how many that is; nil if one more may ask for it.
+// Full returns a *HeldError with the effective limit if the shared lock is full, or nil if another holder may try to join.
 func (i *Info) Full(limit int) *HeldError {
 	limit = min(limit, maxHolders)
 	if i == nil || !i.Together || limit > len(i.Others)+1 {
@@ -105,13 +105,13 @@ func (i *Info) Full(limit int) *HeldError {
 	}
 	for _, o := range append([]Info{*i}, i.Others...) {
 		if o.Expired {
-			return nil // Whoever asks takes its place.
+			return nil // A new holder replaces the expired one.
 		}
 	}
 	return &HeldError{Info: *i, Limit: limit}
 }
 
-// Locks are the locks in one API server. They are safe for concurrent use.
+// Locks manages the cluster locks in one API server. It is safe for concurrent use.
 type Locks struct {
 	client client.Client
 	reader client.Reader
@@ -122,11 +122,11 @@ type Locks struct {
 	mu       sync.Mutex
 	sessions map[place]*session
 	edits    map[types.NamespacedName]*edits
-	// seen is when this process first saw each version of a slot, by its own monotonic clock.
+	// seen records when this process first observed each version of a slot, by its monotonic clock.
 	seen map[types.NamespacedName]map[string]time.Time
 }
 
-// A place is that of one piece of work in one lock.
+// A sessionKey identifies one holder of one lock.
 type place struct {
 	lock types.NamespacedName
 	kind string
@@ -134,21 +134,21 @@ type place struct {
 	part types.UID
 }
 
-// An Option changes how Locks work.
+// An Option configures Locks.
 type Option func(*Locks)
 
-// WithHolderGone says how to find out whether the object of a holder is gone for good. It is asked before an expired
-// lock is taken whose holder is past the point of no return; without it such a lock stays with its holder.
+// WithHolderGone sets the function that reports whether the object of a holder was deleted. It is called before taking over an expired
+// lock whose holder is past the point of no return. Without this option, such a lock is never taken over.
 func WithHolderGone(gone func(ctx context.Context, namespace string, h Holder) (bool, error)) Option {
 	return func(l *Locks) { l.gone = gone }
 }
 
-// WithLabels says which labels a Lease gets. The key is that of the Lease.
+// WithLabels sets the function that returns the labels for the Lease with the given key.
 func WithLabels(labels func(key types.NamespacedName) map[string]string) Option {
 	return func(l *Locks) { l.labels = labels }
 }
 
-// New returns the locks that c writes. The reader must be uncached: a lock that is read from a cache excludes nobody.
+// New returns Locks that write Leases with c. The reader must be uncached, because cached reads do not guarantee mutual exclusion.
 func New(c client.Client, uncached client.Reader, clk clock.WithTicker, opts ...Option) *Locks {
 	l := &Locks{
 		client:   c,
@@ -164,7 +164,7 @@ func New(c client.Client, uncached client.Reader, clk clock.WithTicker, opts ...
 	return l
 }
 
-// Peek tells who holds a lock, expired or not, and who waits to have it alone. It is nil if nobody holds it.
+// Peek returns the holders of a lock, including expired ones, and its queue. It returns nil if the lock has no holder.
 func (l *Locks) Peek(ctx context.Context, key types.NamespacedName) (*Info, error) {
 	_, s, err := l.read(ctx, key)
 	if err != nil || len(s.Holders) == 0 {

@@ -1,18 +1,17 @@
-// Package clusterlock is a lock between disruptions, kept in a Lease: one has it alone, or some have it together. It must never
-// know what is disrupted.
+// Package clusterlock implements the Lease-based lock that serializes disruptions. The lock is either exclusive or shared. The package
+// must never depend on the kind of disruption.
 //
-// The holder is a piece of work on an object, not a process: a restarted process goes on with its own work at once, and
-// two pieces of work in one process exclude each other. Each holder has a slot of its own in the Lease (State says who gets
-// one), renews it and loses it by itself. What keeps that safe:
+// A holder is a unit of work on an object, not a process. A restarted process therefore resumes its own work immediately, and two units
+// of work in one process exclude each other. Each holder has its own slot in the Lease, and each slot is renewed and expires
+// independently. State decides which holders are admitted. These mechanisms keep the lock safe:
 //
-//	who             writes or compares              what it stops
-//	any write       resourceVersion                 two takers of one place
-//	every taking    a new session in its slot       an older process that still believes in the same work
-//	a holder        renews every minute, and stops  acting on a slot that may have expired: its clock starts before
-//	                4 minutes after the last time   the write, and it does not read the wall clock
-//	another taker   5 minutes after it first saw    taking a slot that is alive: its clock starts after the write, the
-//	                the last write of that slot     clock of the holder does not matter, nor what others write beside it
-//	Check           reads the Lease again           what the others missed, right before a call that cannot be undone
-//	who waits to    a mark, renewed while it asks   those that have it together from following each other for ever: nobody
-//	have it alone                                   new gets in before a mark, and marks go in the order of coming
+//   - Every write is conditional on the resourceVersion, so two candidates cannot take the same slot.
+//   - Every acquisition writes a new session ID into its slot, which fences off an older process that runs the same work.
+//   - A holder renews its slot every minute and stops acting four minutes after the last renewal, so it never acts on an expired slot.
+//     Its timer starts before the write and does not use the wall clock.
+//   - A candidate takes over a slot five minutes after it first observed the slot's last write, so it never takes a live slot. Its timer
+//     starts after the write and is independent of the holder's clock and of writes to other slots.
+//   - Check reads the Lease again right before an irreversible call, to detect any loss that the other mechanisms missed.
+//   - A request for exclusive access is queued in the Lease and renewed on retries. The queue is served in order and before new shared
+//     holders, so shared holders cannot starve it.
 package clusterlock

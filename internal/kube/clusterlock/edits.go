@@ -12,19 +12,19 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// Edits are what this process is about to write into one Lease. One writes for all who wait: in a rollout over thousands a hundred hold the
-// lock together, and if each wrote for itself they would spend their time waiting for each other.
+// editQueue batches this process's pending edits of one Lease into a single write. In a rollout across thousands of machines, about a
+// hundred holders share the lock, and separate writes would spend most of their time waiting for each other.
 type edits struct {
-	// writing has a place for whoever writes.
+	// writing is a semaphore that admits one writer.
 	writing chan struct{}
 
 	mu   sync.Mutex
 	wait []*edit
 }
 
-// An edit is one change of a lock. What came of it may be read when it is done.
+// An edit is one change to a lock. Its result is valid after done is closed.
 type edit struct {
-	ctx context.Context //nolint:containedctx // Another one may write it.
+	ctx context.Context //nolint:containedctx // Another goroutine may write this edit.
 	how func(*coordinationv1.Lease, State) (*State, error)
 
 	done  chan struct{}
@@ -46,7 +46,7 @@ func (w *edits) take() []*edit {
 	return all
 }
 
-// withdraw an edit, and report whether nobody has begun to write it.
+// withdraw removes an edit from the queue. It returns false if a writer has already taken the edit.
 func (w *edits) withdraw(e *edit) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -57,8 +57,8 @@ func (w *edits) withdraw(e *edit) bool {
 	return i >= 0
 }
 
-// change writes what how makes of a lock, and tries again if another write comes in between. Nothing is written if that is
-// nil. The error is that of how, or says why it was not written.
+// change applies how to the lock state and writes the result, retrying on conflicts. Nothing is written if how returns a nil state. It
+// returns the error from how, or the error that prevented the write.
 func (l *Locks) change(
 	ctx context.Context, key types.NamespacedName, how func(*coordinationv1.Lease, State) (*State, error),
 ) (*coordinationv1.Lease, error) {
@@ -73,7 +73,7 @@ func (l *Locks) change(
 	select {
 	case w.writing <- struct{}{}:
 		defer func() { <-w.writing }()
-		l.writeAll(key, w.take()) //nolint:contextcheck // It goes on for as long as one of them waits.
+		l.writeAll(key, w.take()) //nolint:contextcheck // The write continues while any caller waits.
 	case <-e.done:
 	case <-ctx.Done():
 		if w.withdraw(e) {
@@ -84,14 +84,14 @@ func (l *Locks) change(
 	return e.lease, e.err
 }
 
-// writeAll edits at once, each as if those before it had been written.
+// writeAll applies a batch of edits in order and writes the Lease once.
 func (l *Locks) writeAll(key types.NamespacedName, all []*edit) {
 	if len(all) == 0 {
-		return // Somebody has written for the one who came to write.
+		return // A previous writer has already written the caller's edit.
 	}
 	ctx, cancel := lastOf(all)
 	defer cancel()
-	err := errRace // Also if one of them panics: what was not written came to nothing.
+	err := errRace // If an edit panics, all edits of the batch fail with this error.
 	defer func() {
 		for _, e := range all {
 			if err != nil {
@@ -108,7 +108,7 @@ func (l *Locks) writeAll(key types.NamespacedName, all []*edit) {
 	err = fmt.Errorf("cannot write Lease %q: %w", key.Name, err)
 }
 
-// tryAll returns an error if the Lease could not be read or written. Then nothing counts that an edit has found.
+// tryAll makes one attempt to write the edits. If the Lease cannot be read or written, it returns an error and their results are invalid.
 func (l *Locks) tryAll(ctx context.Context, key types.NamespacedName, all []*edit) error {
 	lease, now, err := l.read(ctx, key)
 	if err != nil {
@@ -128,7 +128,7 @@ func (l *Locks) tryAll(ctx context.Context, key types.NamespacedName, all []*edi
 	return l.write(ctx, key, lease, now)
 }
 
-// lastOf returns a context that ends when nobody waits for the edits any more.
+// batchContext returns a context that is canceled when the contexts of all edits are done.
 func lastOf(all []*edit) (context.Context, context.CancelFunc) {
 	if len(all) == 1 {
 		return context.WithCancel(all[0].ctx)

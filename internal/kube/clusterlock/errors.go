@@ -8,11 +8,11 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// A HeldError says who has the lock, and who waits to have it alone and goes first. If only the latter is the reason there is
-// no Holder.
+// A HeldError reports the current holders of a lock and the requests that are queued ahead of the caller. Holder is empty if only the
+// queue blocks the caller.
 type HeldError struct {
 	Info
-	// Limit is how many may have the lock together, if it is full; else 0.
+	// Limit is the maximum number of holders if the shared lock is full, and 0 otherwise.
 	Limit int
 }
 
@@ -23,29 +23,29 @@ func (e *HeldError) Error() string {
 	case e.Holder == (Holder{}):
 		s, holders = "the lock is free", nil
 	case e.Limit > 0:
-		s = fmt.Sprintf("the lock is held by %d of at most %d, for ", len(holders), min(e.Limit, maxHolders))
+		s = fmt.Sprintf("the lock has %d of at most %d holders: ", len(holders), min(e.Limit, maxHolders))
 	}
 	s += list(holders)
 	if len(e.Waiting) > 0 {
-		s += "; next in line: " + list(e.Waiting)
+		s += "; queued: " + list(e.Waiting)
 	}
 	for _, h := range holders {
-		what := "that"
+		subject := "that"
 		if len(holders) > 1 {
-			what = "the " + h.Holder.work()
+			subject = "the " + h.Holder.work()
 		}
 		switch {
 		case h.Irreversible && h.Expired:
-			return s + "; " + what + " is past the point of no return and must be finished first"
+			return s + "; " + subject + " is past the point of no return and must finish first"
 		case h.Irreversible && len(holders) == 1:
-			return s + "; that is past the point of no return. If that object is gone, the lock can be taken five " +
-				"minutes after it was last renewed"
+			return s + "; that work is past the point of no return. If its object no longer exists, the lock can be taken five minutes " +
+				"after its last renewal"
 		}
 	}
 	return s
 }
 
-// list tells of each what it is and since when.
+// describeAll lists the work and the start time of each holder or waiter.
 func list(all []Info) string {
 	var texts []string
 	for _, i := range all {
@@ -58,13 +58,13 @@ func list(all []Info) string {
 	return strings.Join(texts, ", ")
 }
 
-// A LostError says that a lock is held no longer, or not surely. Whoever sees it must not act.
+// A LostError reports that a lock is no longer held, or that ownership is uncertain. The caller must not act.
 type LostError struct {
 	Key    types.NamespacedName
 	Holder Holder
-	// Why it is lost, as the end of a sentence.
+	// Why is the cause, phrased as the end of a sentence.
 	Why string
-	// Elsewhere is true if another process goes on with the same work.
+	// Elsewhere is true if another process has taken over the same work.
 	Elsewhere bool
 }
 

@@ -6,37 +6,36 @@ import (
 	"sync"
 )
 
-// A Held is a lock that was taken. It may have been lost since: what it returns is an error of type *LostError then.
-// It is safe for concurrent use.
+// A Held is an acquired lock. Its methods return a *LostError if the lock has been lost since. It is safe for concurrent use.
 type Held struct {
 	locks   *Locks
 	session *session
 	holder  Holder
 }
 
-// Holder is what the lock was taken for.
+// Holder returns the holder that acquired the lock.
 func (h *Held) Holder() Holder { return h.holder }
 
-// Check reads the Lease afresh and returns an error unless the lock is held now and for another minute. It belongs right
-// before each call that cannot be taken back; a call that takes longer belongs into RenewWhile.
+// Check reads the Lease uncached and returns an error unless the lock is held for at least another minute. Call it right before each
+// irreversible call. Use RenewWhile for calls that take longer than a minute.
 func (h *Held) Check(ctx context.Context) error {
 	h.session.mu.Lock()
 	defer h.session.mu.Unlock()
 	return h.session.check(ctx, h.locks)
 }
 
-// Renew says that the work goes on.
+// Renew extends the lock.
 func (h *Held) Renew(ctx context.Context) error {
 	return h.rewrite(ctx, func(*Info) {})
 }
 
-// Begin renews the lock and says that its work begins anew: from then on it is held since now.
+// Restart renews the lock and resets its acquisition time to the current time.
 func (h *Held) Begin(ctx context.Context) error {
 	return h.rewrite(ctx, func(i *Info) { i.Since = h.locks.clock.Now() })
 }
 
-// MarkIrreversible renews the lock and writes down that the work can only go on from here: from then on nobody takes its
-// place, expired or not, while the object that is worked on exists.
+// MarkIrreversible renews the lock and records that the work is past the point of no return. From then on the slot cannot be taken over
+// while the holder's object exists, even if it expires.
 func (h *Held) MarkIrreversible(ctx context.Context) error {
 	return h.rewrite(ctx, func(i *Info) { i.Irreversible = true })
 }
@@ -47,7 +46,7 @@ func (h *Held) rewrite(ctx context.Context, how func(*Info)) error {
 	return h.session.rewrite(ctx, h.locks, how)
 }
 
-// Release gives the lock up, or this holder's place in it. It does nothing to a Lease that is another holder's by now.
+// Release releases the lock, or this holder's slot in a shared lock. It does not change a Lease that now belongs to another holder.
 func (h *Held) Release(ctx context.Context) error {
 	s, l := h.session, h.locks
 	s.mu.Lock()
@@ -63,8 +62,8 @@ func (h *Held) Release(ctx context.Context) error {
 	return nil
 }
 
-// RenewWhile renews the lock while fn runs. It cancels fn's context as soon as the lock is known to be lost, and at the
-// latest when it could not be renewed for four minutes. If so the error is a *LostError, besides that of fn.
+// RenewWhile renews the lock while fn runs. It cancels fn's context when the lock is lost, or after four minutes without a successful
+// renewal. In that case it returns a *LostError, combined with any error from fn.
 func (h *Held) RenewWhile(ctx context.Context, fn func(ctx context.Context) error) error {
 	if err := h.Renew(ctx); err != nil {
 		return err
@@ -86,7 +85,7 @@ func (h *Held) RenewWhile(ctx context.Context, fn func(ctx context.Context) erro
 	return err
 }
 
-// keep renews the lock until ctx is done.
+// renewLoop renews the lock until ctx is done.
 func (h *Held) keep(ctx context.Context, cancel context.CancelCauseFunc) {
 	tick := h.locks.clock.NewTicker(retryEvery)
 	defer tick.Stop()
@@ -103,9 +102,9 @@ func (h *Held) keep(ctx context.Context, cancel context.CancelCauseFunc) {
 	}
 }
 
-// renewIfDue renews the lock if the last renewal is old. Only a lock that is lost is an error; other errors pass, and if
-// they do not, the deadline comes. A renewal that comes after the deadline does not count, as after a process was paused:
-// the lock may have had another holder meanwhile.
+// renewIfDue renews the lock if the renewal interval has elapsed. It returns an error only if the lock is lost; other errors are retried
+// until the deadline. It does not renew after the deadline, for example when the process was suspended, because the lock may have had
+// another holder in the meantime.
 func (h *Held) renewIfDue(ctx context.Context) error {
 	s := h.session
 	s.mu.Lock()
@@ -122,7 +121,7 @@ func (h *Held) renewIfDue(ctx context.Context) error {
 	return nil
 }
 
-// expire cancels the work when the deadline has come, whatever a renewal is doing.
+// cancelAtDeadline cancels the work at the renewal deadline, even if a renewal request hangs.
 func (h *Held) expire(ctx context.Context, cancel context.CancelCauseFunc) {
 	s := h.session
 	for left := s.left(h.locks); left > 0; left = s.left(h.locks) {

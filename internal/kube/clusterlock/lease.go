@@ -18,7 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// What a Lease has no fields for is in its annotations.
+// These annotations store the lock state for which a Lease has no fields.
 const (
 	annotationPrefix       = "clusterlock.ichor.maesh.dev/"
 	annotationName         = annotationPrefix + "holder-name"
@@ -29,14 +29,14 @@ const (
 	annotationWaiting      = annotationPrefix + "waiting"
 )
 
-// together is the identity of all who hold a lock together. A version that knows only who holds it alone takes it for a
-// holder that is nobody's work, and waits.
+// sharedIdentity is the holder identity of a shared lock. A provider version that supports only exclusive locks treats it as an unknown
+// holder and waits.
 const together = "together"
 
-// errRace says that another write came between reading a Lease and writing it.
-var errRace = errors.New("it was written by somebody else at the same time")
+// errRace indicates that the Lease was modified between the read and the write.
+var errRace = errors.New("it was modified concurrently")
 
-// decode reads a Lease. What it does not understand makes it hold longer, never shorter.
+// decode returns the lock state of a Lease. Unrecognized content can only make the lock last longer, never shorter.
 func decode(lease *coordinationv1.Lease) State {
 	a, identity := lease.GetAnnotations(), ptr.Deref(lease.Spec.HolderIdentity, "")
 	s := State{Waiters: decodeSlots(lease, annotationWaiting)}
@@ -63,7 +63,7 @@ func decode(lease *coordinationv1.Lease) State {
 	return s
 }
 
-// decodeSlots reads the slots in an annotation, or none if one of them cannot be read.
+// decodeSlots returns the slots in an annotation, or nil if any slot cannot be parsed.
 func decodeSlots(lease *coordinationv1.Lease, annotation string) []Slot {
 	var texts []json.RawMessage
 	if json.Unmarshal([]byte(lease.GetAnnotations()[annotation]), &texts) != nil {
@@ -80,7 +80,7 @@ func decodeSlots(lease *coordinationv1.Lease, annotation string) []Slot {
 	return all
 }
 
-// encode writes who holds it, and who waits, into a Lease.
+// encode writes the holders and the queue into a Lease.
 func encode(lease *coordinationv1.Lease, s State, now time.Time) error {
 	a := maps.Clone(lease.GetAnnotations())
 	maps.DeleteFunc(a, func(k, _ string) bool { return strings.HasPrefix(k, annotationPrefix) })
@@ -128,7 +128,7 @@ func encodeSlots(annotations map[string]string, annotation string, all []Slot) e
 	return err
 }
 
-// read reads a Lease, which has no version if there is none, and judges who has expired.
+// read returns a Lease and its state, with expired slots marked. If the Lease does not exist, its resourceVersion is empty.
 func (l *Locks) read(ctx context.Context, key types.NamespacedName) (*coordinationv1.Lease, State, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -144,12 +144,11 @@ func (l *Locks) read(ctx context.Context, key types.NamespacedName) (*coordinati
 	return lease, s, nil
 }
 
-// judge notes in each slot whether this process has seen it stay unchanged for as long as it lasts, by its own monotonic
-// clock.
+// markExpired marks each slot that this process has observed unchanged for the lease duration, measured by its monotonic clock.
 func (l *Locks) judge(key types.NamespacedName, s State, lasts time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// The time is read after the answer: it may only be later than the write, never earlier.
+	// Read the clock after the response, so that the time is never earlier than the write.
 	now, seen := l.clock.Now(), map[string]time.Time{}
 	for _, slots := range [][]Slot{s.Holders, s.Waiters} {
 		for i := range slots {
@@ -161,7 +160,7 @@ func (l *Locks) judge(key types.NamespacedName, s State, lasts time.Duration) {
 			slots[i].Expired, slots[i].Due = now.Sub(at) >= lasts, now.Sub(at) >= renewEvery
 		}
 		if s.Alone {
-			break // Who waits cannot renew its mark meanwhile.
+			break // Waiters cannot renew their entries while the lock is exclusive.
 		}
 	}
 	if l.seen[key] = seen; len(seen) == 0 {
@@ -169,8 +168,8 @@ func (l *Locks) judge(key types.NamespacedName, s State, lasts time.Duration) {
 	}
 }
 
-// write puts a state into a Lease, which is created if it has no version yet, and deleted if nobody is left in it. The
-// error is errRace if the Lease has been written, created or deleted since it was read.
+// write stores a state in a Lease. It creates the Lease if necessary, and deletes it if there are no holders or waiters. It returns
+// errRace if the Lease was updated, created or deleted since it was read.
 func (l *Locks) write(ctx context.Context, key types.NamespacedName, lease *coordinationv1.Lease, s State) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -198,7 +197,7 @@ func (l *Locks) write(ctx context.Context, key types.NamespacedName, lease *coor
 	return nil
 }
 
-// delete this very version of the Lease and no other.
+// delete deletes the Lease only if its UID and resourceVersion are unchanged.
 func (l *Locks) delete(ctx context.Context, key types.NamespacedName, lease *coordinationv1.Lease) error {
 	err := l.client.Delete(ctx, lease, client.Preconditions(metav1.Preconditions{
 		UID:             ptr.To(lease.GetUID()),

@@ -13,27 +13,26 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// A session is one taking of a lock by this process. All that holds the lock for the same work shares it, so that a pass
-// that takes the lock again does not put out the work that an earlier pass has started.
+// A session is one acquisition of a lock by this process. All handles for the same holder share the session, so a reconcile that acquires
+// the lock again does not cancel work that an earlier reconcile started.
 type session struct {
 	key   types.NamespacedName
 	alone bool
 
-	// mu is held through the requests of a session: its writes must know of each other.
+	// mu is held during API requests to serialize the writes of the session.
 	mu sync.Mutex
-	// slot as this session wrote it last, and the UID of the Lease that it is in.
+	// slot is the slot that this session last wrote, and uid is the UID of its Lease.
 	slot Slot
 	uid  types.UID
-	// renewed is when the last write that succeeded was sent, or earlier. It was not answered earlier, so whoever counts
-	// from the answer, or from reading it, counts from later.
-	// It is read without mu, so that a request that hangs cannot hide that the deadline has come.
+	// renewed is no later than the time at which the last successful write was sent. Other processes start their expiry timers after that
+	// write, so this session's deadline comes first. It is read without mu, so that a hanging request cannot hide the deadline.
 	renewed atomic.Pointer[time.Time]
-	// unsure is true while a write may have succeeded without an answer.
+	// unsure is true if a write may have succeeded although no response was received.
 	unsure bool
 }
 
-// written notes what a write of this session, sent then, has left in the Lease. The same write may have given its place to another session:
-// that is not noted, so that this one finds out.
+// recordWrite stores the result of a write that was sent at the given time. If the same batch assigned the slot to another session, the
+// slot is not stored, so that this session detects the loss.
 func (s *session) written(lease *coordinationv1.Lease, sent time.Time) {
 	if mine := s.mine(decode(lease)); mine != nil && mine.Session == s.slot.Session {
 		s.slot = *mine
@@ -42,7 +41,7 @@ func (s *session) written(lease *coordinationv1.Lease, sent time.Time) {
 	s.renewed.Store(&sent)
 }
 
-// mine is the slot of this session's work, or nil.
+// holderSlot returns the slot of this session's holder, or nil.
 func (s *session) mine(now State) *Slot {
 	i := slices.IndexFunc(now.Holders, func(o Slot) bool { return o.Holder.Is(s.slot.Holder) })
 	if i < 0 {
@@ -51,7 +50,7 @@ func (s *session) mine(now State) *Slot {
 	return &now.Holders[i]
 }
 
-// find returns the slot of this session, whatever else was changed in its Lease, or a *LostError.
+// find returns the slot of this session, or a *LostError. It ignores other changes to the Lease.
 func (s *session) find(lease *coordinationv1.Lease, now State) (*Slot, error) {
 	mine := s.mine(now)
 	switch {
@@ -64,15 +63,15 @@ func (s *session) find(lease *coordinationv1.Lease, now State) (*Slot, error) {
 	case mine == nil:
 		return nil, s.lost("it is held for the " + now.Holders[0].Holder.work())
 	case mine.Session != s.slot.Session || lease.GetUID() != s.uid:
-		err := s.lost("another process goes on with this work")
+		err := s.lost("another process has taken over this work")
 		err.Elsewhere = true
 		return nil, err
 	}
 	return mine, nil
 }
 
-// rewrite renews the slot of this session with a change of what it says, unless it is lost. If that fails the change is
-// forgotten: whoever gets an error does not act.
+// rewrite applies how to the slot and renews it, unless the lock is lost. After an error the change is discarded, and the caller must not
+// act.
 func (s *session) rewrite(ctx context.Context, l *Locks, how func(*Info)) error {
 	want := s.slot
 	how(&want.Info)
@@ -94,7 +93,7 @@ func (s *session) rewrite(ctx context.Context, l *Locks, how func(*Info)) error 
 	return nil
 }
 
-// check returns an error unless the lock is surely held now.
+// check returns an error unless it can confirm that the lock is held.
 func (s *session) check(ctx context.Context, l *Locks) error {
 	lease, now, err := l.read(ctx, s.key)
 	if err != nil {
@@ -105,26 +104,26 @@ func (s *session) check(ctx context.Context, l *Locks) error {
 		return err
 	}
 	if mine.version != s.slot.version && !s.unsure {
-		return s.lost("its Lease was changed by somebody else")
+		return s.lost("its Lease was modified by another client")
 	}
-	// Last, since the reading may have taken long.
+	// Check the deadline last, because the read may have been slow.
 	if s.left(l) <= 0 {
 		return overdue(s.key, s.slot.Holder)
 	}
 	return nil
 }
 
-// left is for how long the holder may still act without another renewal, by the monotonic clock.
+// timeLeft returns how long the holder may still act without another renewal, by the monotonic clock.
 func (s *session) left(l *Locks) time.Duration {
 	return renewDeadline - l.clock.Since(*s.renewed.Load())
 }
 
-// overdue is the error of a lock that was not renewed in time.
+// overdueError returns the error for a lock that was not renewed in time.
 func overdue(key types.NamespacedName, h Holder) *LostError {
 	return &LostError{Key: key, Holder: h, Why: fmt.Sprintf("it was not renewed for %s", renewDeadline)}
 }
 
-// release takes the slot of this session out of the Lease. One that is not there any more was released, or taken.
+// release removes this session's slot from the Lease. A missing slot is not an error: it was already released or taken over.
 func (s *session) release(ctx context.Context, l *Locks) error {
 	_, err := l.change(ctx, s.key, func(lease *coordinationv1.Lease, now State) (*State, error) {
 		if _, err := s.find(lease, now); err != nil {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// All annotations of a Lease may have 256 KiB together. These limits keep it below that size, also with names of 253 characters.
+// The annotations of a Lease may total at most 256 KiB. These limits keep them below that size, even with names of 253 characters.
 const (
 	// maxHolders limits the holders of a shared lock, regardless of the limit that a caller requests.
 	maxHolders = 250
@@ -13,38 +13,38 @@ const (
 	maxWaiters = 50
 )
 
-// A State is what a Lease says of a lock. What becomes of it is decided here, without a clock or a request.
+// A State is the lock state that a Lease stores. Its methods compute transitions without a clock or API requests.
 type State struct {
-	// Holders have the lock, the first to come first. Invariant: there is one if Alone.
+	// Holders lists the holders in order of arrival. It has exactly one element if Exclusive is true.
 	Holders []Slot
 	Alone   bool
-	// Waiters want to have it alone and found it held together. The first to come goes first.
+	// Waiters is the FIFO queue of requests for exclusive access that found the lock shared.
 	Waiters []Slot
 }
 
-// A Slot is the place of one piece of work in a lock, or its mark among those who wait.
+// A Slot is the entry of one holder or waiter in a lock.
 type Slot struct {
 	Info
-	// Session is new with every taking, so two processes with the same work do not take each other for themselves.
+	// Session is unique to each acquisition. It distinguishes two processes that run the same work.
 	Session string `json:"session,omitempty"`
-	// Beat counts the writes of this slot: a time would not do, since clocks are set back.
+	// Beat counts the writes of this slot. A timestamp would be unreliable, because clocks can be set back.
 	Beat int `json:"beat"`
 
-	// Gone is true if the object that is worked on is known to be gone for good.
+	// Gone is true if the holder's object is known to be deleted.
 	Gone bool `json:"-"`
-	// Due is true if nobody has written this slot for as long as its owner leaves it alone.
+	// Due is true if the slot has not been written for one renewal interval.
 	Due bool `json:"-"`
-	// version differs after each write of this slot. All of the Lease counts if one has it alone.
+	// version changes with each write of this slot. For an exclusive lock, it changes with each write of the Lease.
 	version string
 }
 
-// Enter gives want a place: the lock alone if limit is 0, else together with others, at most limit in all. Who is not let
-// in gets a *HeldError, and may have left a mark: the state is to be written all the same if it is another one.
+// Enter admits want as the exclusive holder if limit is 0, and otherwise as one of at most limit shared holders. It returns a *HeldError
+// if want is not admitted. The request may have been queued, so the caller must write a changed state even after an error.
 //
-//   - Who is in goes on. Who is in together and wants it alone gives its place up and waits like anybody else, unless it is
-//     the only one. Half done work cannot give it up: it is told to go on together, or two of them would wait for each other.
-//   - Who waits to have it alone goes in the order of coming, and before anybody new.
-//   - Who has vanished is passed over: expired, and not half way through the work on an object that exists.
+//   - A current holder keeps its slot. A shared holder that requests exclusive access loses its slot and joins the queue, unless it is
+//     the only holder. A holder with irreversible work must stay a shared holder, because two such holders would deadlock.
+//   - Queued requests for exclusive access are served in order, and before any new holder.
+//   - Expired slots are dropped, unless their work is irreversible and their object still exists.
 func (s State) Enter(want Slot, limit int) (State, error) {
 	limit = min(limit, maxHolders)
 	is := func(o Slot) bool { return o.Holder.Is(want.Holder) }
@@ -53,20 +53,20 @@ func (s State) Enter(want Slot, limit int) (State, error) {
 	others := len(rest.Holders)
 	fits := others == 0 || !rest.Alone && others < limit
 
-	inside, turn := slices.IndexFunc(s.Holders, is), slices.IndexFunc(s.Waiters, is)
-	if turn < 0 {
-		turn = len(s.Waiters)
+	inside, position := slices.IndexFunc(s.Holders, is), slices.IndexFunc(s.Waiters, is)
+	if position < 0 {
+		position = len(s.Waiters)
 	}
-	mark := s.mark(turn, want.Info)
+	mark := s.mark(position, want.Info)
 	if inside >= 0 {
 		want.Since, want.Irreversible = s.Holders[inside].Since, s.Holders[inside].Irreversible
 		fits = limit > 0 || others == 0
 	}
-	if fits && (turn == 0 || inside >= 0) {
+	if fits && (position == 0 || inside >= 0) {
 		rest.Holders, rest.Alone = append(rest.Holders, want), limit == 0
 		return rest, nil
 	}
-	held := &HeldError{Info: State{Holders: rest.Holders, Waiters: s.Waiters[:turn]}.info()}
+	held := &HeldError{Info: State{Holders: rest.Holders, Waiters: s.Waiters[:position]}.info()}
 	switch {
 	case rest.Alone:
 		return s, held
@@ -76,36 +76,37 @@ func (s State) Enter(want Slot, limit int) (State, error) {
 		}
 		return rest, held
 	case want.Irreversible:
-		return s, fmt.Errorf("the %s is past the point of no return in a shared lock: it can only go on together with others", want.Holder.work())
+		return s, fmt.Errorf("the %s is past the point of no return under a shared lock and cannot switch to an exclusive lock",
+			want.Holder.work())
 	}
-	rest.Waiters = slices.Insert(rest.Waiters, turn, mark)
+	rest.Waiters = slices.Insert(rest.Waiters, position, mark)
 	rest.Waiters = rest.Waiters[:min(len(rest.Waiters), maxWaiters)]
 	return rest, held
 }
 
-// Seize gives want the lock alone, whoever has it.
+// Seize makes want the exclusive holder and drops all current holders.
 func (s State) Seize(want Slot) (State, error) {
 	s = s.without(func(o Slot) bool { return o.Holder.Is(want.Holder) })
 	s.Holders, s.Alone = []Slot{want}, true
 	return s, nil
 }
 
-// vanished reports whether a place may be given to another.
+// isAbandoned reports whether the slot may be given to another holder.
 func (s Slot) vanished() bool { return s.Expired && (!s.Irreversible || s.Gone) }
 
-// mark is what who waits has at this turn: a new mark, or the one that is there, renewed if it is time.
-func (s State) mark(turn int, waits Info) Slot {
-	if turn == len(s.Waiters) {
+// queueEntry returns the waiter's entry at a queue position: a new entry, or the existing one, renewed if it is due.
+func (s State) mark(position int, waits Info) Slot {
+	if position == len(s.Waiters) {
 		return Slot{Info: waits}
 	}
-	m := s.Waiters[turn]
+	m := s.Waiters[position]
 	if m.Due {
 		m.Beat, m.Due = m.Beat+1, false
 	}
 	return m
 }
 
-// Leave is the lock without this holder.
+// Leave returns the state without holder h.
 func (s State) Leave(h Holder) State {
 	return s.without(func(o Slot) bool { return o.Holder.Is(h) })
 }
@@ -116,13 +117,13 @@ func (s State) without(out func(Slot) bool) State {
 	if s.Alone && len(s.Holders) == 0 {
 		s.Alone = false
 		for i := range s.Waiters {
-			s.Waiters[i].Beat++ // Nobody writes the Lease of one who has it alone: their time begins anew.
+			s.Waiters[i].Beat++ // Waiters could not renew under the exclusive lock, so restart their expiry timers.
 		}
 	}
 	return s
 }
 
-// info is what people are told of it.
+// info returns the summary of the state that is reported to users.
 func (s State) info() Info {
 	var all Info
 	for i, h := range s.Holders {
