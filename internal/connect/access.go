@@ -20,58 +20,58 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// A source is what an Access was made from. Two equal ones make the same Access.
+// A source identifies the inputs of an Access. Equal sources produce equivalent Access values.
 type source struct{ site, pki, endpoint, began string }
 
-// An Access holds the keys to one cluster, for as long as its certificates are valid. It is safe for concurrent use, and
-// need not be closed.
+// An Access holds the credentials and clients of one cluster, and is usable until its certificates expire. It is safe for concurrent use
+// and does not need to be closed.
 type Access struct {
-	// Settings of the site.
+	// Settings are the effective settings of the ProviderConfig.
 	Settings Settings
 
 	source      source
 	renewAt     time.Time
 	pool        *talos.Pool
 	credentials talos.Credentials
-	given       bool // by a person, in the ProviderConfig
+	given       bool // true if the credentials come from the ProviderConfig
 	bundle      *machineconfig.Bundle
 	kube        kubernetes.Interface
 	objects     dynamic.Interface
-	direct      *http.Client // for one API server, whatever its address
+	direct      *http.Client // connects to an individual API server at any address
 
 	pkiAnnotations map[string]string
 
-	// answered and refused are the clients that a machine answers, and does not any more, once it has taken on the phase of a rotation.
+	// accepted and rejected are the probe clients that a machine must accept and reject after it has applied the current rotation phase.
 	answered, refused *witness
 }
 
-// Machine opens the Talos API of a machine of this cluster. Nothing is dialled before the first call.
+// Machine returns a Talos API client for a machine of this cluster. The client connects on its first call.
 func (a *Access) Machine(address string) *talos.Client {
 	return a.pool.Machine(address, a.credentials).WithTimeouts(a.Settings.RequestTimeout, a.Settings.DialTimeout)
 }
 
-// Watch tells how the machine at an address is, and each change, until the context or the connection ends.
-func (a *Access) Watch(ctx context.Context, address string, kinds talos.Kinds, tell func(talos.Glimpse), ended func(error)) {
-	a.Machine(address).Watch(ctx, kinds, tell, ended)
+// Watch reports the state of the machine at an address and each change, until the context or the connection ends.
+func (a *Access) Watch(ctx context.Context, address string, kinds talos.Kinds, notify func(talos.Glimpse), ended func(error)) {
+	a.Machine(address).Watch(ctx, kinds, notify, ended)
 }
 
-// Maintenance opens the Talos API of a blank machine. The fingerprint pins its certificate unless it is empty.
+// Maintenance returns a Talos API client for a machine in maintenance mode. A non-empty fingerprint pins the machine's certificate.
 func (a *Access) Maintenance(address, fingerprint string) *talos.Client {
 	return a.pool.Maintenance(address, fingerprint).WithTimeouts(a.Settings.RequestTimeout, a.Settings.DialTimeout)
 }
 
-// Kubernetes opens the Kubernetes API of this cluster as an administrator. It is one client for as long as the Access is
-// used; another Access has another one. Calls have no deadline but that of their context.
+// Kubernetes returns an admin client for the cluster's Kubernetes API. Each Access has its own client and always returns the same one.
+// Calls are limited only by the deadline of their context.
 func (a *Access) Kubernetes() (kubernetes.Interface, error) {
 	return a.kube, a.hasPKI()
 }
 
-// Objects opens the same API for objects of any kind.
+// Objects returns a dynamic client for the cluster's Kubernetes API.
 func (a *Access) Objects() (dynamic.Interface, error) { return a.objects, a.hasPKI() }
 
-// Ready asks the API server at an address itself whether it is ready. It is not answered if nothing there can be reached: a firewall may
-// let the provider through to the endpoint only. One that refuses, or accepts and does not answer, is not ready.
-func (a *Access) Ready(ctx context.Context, at string) (ready, answered bool) {
+// Ready queries the readiness endpoint of the API server at an address. The second result is false if the address is unreachable, because
+// a firewall may allow only the cluster endpoint. A server that refuses the connection or does not respond is not ready.
+func (a *Access) Ready(ctx context.Context, at string) (ready, reachable bool) {
 	if a.direct == nil {
 		return false, false
 	}
@@ -81,7 +81,7 @@ func (a *Access) Ready(ctx context.Context, at string) (ready, answered bool) {
 	if err != nil {
 		return false, errors.Is(err, syscall.ECONNREFUSED)
 	}
-	_ = conn.Close() // That it is there is all.
+	_ = conn.Close() // The connection only tests reachability.
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+at+"/readyz", http.NoBody)
 	if err != nil {
 		return false, true
@@ -90,11 +90,11 @@ func (a *Access) Ready(ctx context.Context, at string) (ready, answered bool) {
 	if err != nil {
 		return false, true
 	}
-	_ = res.Body.Close() // Its status says it all.
+	_ = res.Body.Close() // Only the status code is needed.
 	return res.StatusCode == http.StatusOK, true
 }
 
-// hasPKI returns an error unless the Kubernetes API can be opened.
+// checkPKI returns an error if there is no PKI, and therefore no Kubernetes client.
 func (a *Access) hasPKI() error {
 	if a.kube == nil {
 		return errors.New("the provider does not have the PKI of the cluster; " +
@@ -103,13 +103,13 @@ func (a *Access) hasPKI() error {
 	return nil
 }
 
-// GivenCredentials reports whether machines are reached with credentials that a person gave, and not with ones that are made from the PKI.
+// GivenCredentials reports whether the Talos credentials come from the ProviderConfig instead of being issued from the PKI.
 func (a *Access) GivenCredentials() bool { return a.given }
 
-// Bundle is the PKI of this cluster; nil if the provider does not have it.
+// Bundle returns the PKI of the cluster, or nil if the provider does not have it.
 func (a *Access) Bundle() *machineconfig.Bundle { return a.bundle }
 
-// issue makes an Access: from the talosconfig of the site if it has one, else from the cluster's own PKI.
+// newAccess creates an Access. It uses the talosconfig from the ProviderConfig if there is one, and otherwise the cluster's PKI.
 func (c *Connector) issue(cluster *v1alpha1.TalosCluster, s site, pki *corev1.Secret, now time.Time) (*Access, error) {
 	a := &Access{Settings: s.settings, pool: c.pool, renewAt: now.Add(CredentialsTTL / 2)}
 	var err error
@@ -119,11 +119,11 @@ func (c *Connector) issue(cluster *v1alpha1.TalosCluster, s site, pki *corev1.Se
 			return nil, err
 		}
 		if err = a.openKubernetes(cluster, now); err != nil {
-			return nil, fmt.Errorf("cannot make a client for the Kubernetes API of TalosCluster %q: %w", cluster.GetName(), err)
+			return nil, fmt.Errorf("cannot create a Kubernetes API client for TalosCluster %q: %w", cluster.GetName(), err)
 		}
 		if a.bundle.Rotation() != nil {
 			if err = a.bearWitness(now); err != nil {
-				return nil, fmt.Errorf("cannot make the clients for a rotation: %w", err)
+				return nil, fmt.Errorf("cannot create the probe clients for the CA rotation: %w", err)
 			}
 		}
 	}
@@ -138,20 +138,20 @@ func (c *Connector) issue(cluster *v1alpha1.TalosCluster, s site, pki *corev1.Se
 	return a, err
 }
 
-// apiServerName is what every API server is called, whatever else.
+// apiServerName is a name that the certificate of every API server includes.
 const apiServerName = "kubernetes.default.svc"
 
-// readyTimeout is how long one API server may take to say whether it is ready.
+// readyTimeout limits the readiness check of one API server.
 const readyTimeout = 5 * time.Second
 
-// The rates at which one cluster's Kubernetes API is asked. client-go's own default of five a second makes a drain of a
-// full Node wait for its own evictions.
+// These rate limits apply to the Kubernetes API client of each cluster. The client-go default of five requests per second would throttle
+// the evictions when a full Node is drained.
 const (
 	kubeQPS   = 50
 	kubeBurst = 100
 )
 
-// openKubernetes makes the clients of the Kubernetes API. They share their connections, but for those to a single API server.
+// openKubernetes creates the Kubernetes API clients. They share connections, except for the client for individual API servers.
 func (a *Access) openKubernetes(cluster *v1alpha1.TalosCluster, now time.Time) error {
 	kubeconfig, err := a.bundle.Kubeconfig(cluster.GetName(), cluster.Spec.ForProvider.Endpoint, CredentialsTTL, now)
 	if err != nil {
@@ -165,8 +165,8 @@ func (a *Access) openKubernetes(cluster *v1alpha1.TalosCluster, now time.Time) e
 		return err
 	}
 	cfg.QPS, cfg.Burst = kubeQPS, kubeBurst
-	// With a function in it the transport is not put into client-go's cache, which keeps one for every certificate that
-	// ever was. This one goes when the Access goes.
+	// Setting a proxy function keeps the transport out of client-go's cache, which retains one transport per certificate indefinitely. This
+	// transport is garbage collected with the Access.
 	cfg.Proxy = http.ProxyFromEnvironment
 	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return discreet{next} })
 	shared, err := rest.HTTPClientFor(cfg)
@@ -184,8 +184,7 @@ func (a *Access) openKubernetes(cluster *v1alpha1.TalosCluster, now time.Time) e
 	return err
 }
 
-// talosRoles are the roles of the client certificate that is used for machines: there is no lesser one that may read the
-// machine configuration.
+// talosRoles are the roles of the Talos API client certificate. No less privileged role may read the machine configuration.
 var talosRoles = []string{"os:admin"}
 
 func talosCredentials(b *machineconfig.Bundle, now time.Time) (talos.Credentials, error) {

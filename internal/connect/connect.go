@@ -1,5 +1,5 @@
-// Package connect turns a TalosCluster and its ProviderConfig into credentials and clients: of the Talos API of its machines
-// and to its Kubernetes API. It must never decide or change anything, and never make a PKI where there is none.
+// Package connect builds credentials and clients for the Talos and Kubernetes APIs from a TalosCluster and its ProviderConfig. It must
+// never make decisions, change anything, or generate a missing PKI.
 package connect
 
 import (
@@ -24,35 +24,36 @@ import (
 )
 
 const (
-	// PKISecretSuffix ends the name of the Secret with a cluster's PKI.
+	// PKISecretSuffix is the name suffix of a cluster's PKI Secret.
 	PKISecretSuffix = "-talos-pki"
 
-	// PKISecretKey is the key in that Secret whose value is the Talos secrets bundle, in YAML.
+	// PKISecretKey is the key of the PKI Secret that holds the Talos secrets bundle as YAML.
 	PKISecretKey = "secrets.yaml"
 
-	// PKIRotationKey is the key in that Secret whose value is the rotation of an authority, while there is one.
+	// PKIRotationKey is the key of the PKI Secret that holds the state of a CA rotation in progress.
 	PKIRotationKey = "rotation.yaml"
 
-	// CredentialsTTL is how long the client certificates live that are made from a cluster's PKI. They stay in memory.
+	// CredentialsTTL is the lifetime of the provider's own client certificates. They are issued from a cluster's PKI and kept only in
+	// memory.
 	CredentialsTTL = 24 * time.Hour
 )
 
-// PKISecretName is the name of the Secret with the PKI of the cluster of the given name, in its namespace.
+// PKISecretName returns the name of a cluster's PKI Secret, which is in the cluster's namespace.
 func PKISecretName(cluster string) string { return cluster + PKISecretSuffix }
 
-// A NotReadyError says that a cluster cannot be opened yet, because it has no PKI. It is a wait and not a failure.
+// A NotReadyError indicates that a cluster has no PKI to connect with yet. Callers should wait instead of failing.
 type NotReadyError struct {
 	// Cluster is the name of the TalosCluster.
 	Cluster string
-	// Message says what is missing.
+	// Message describes the missing prerequisite.
 	Message string
 }
 
 func (e *NotReadyError) Error() string {
-	return fmt.Sprintf("TalosCluster %q cannot be opened yet: %s", e.Cluster, e.Message)
+	return fmt.Sprintf("cannot connect to TalosCluster %q yet: %s", e.Cluster, e.Message)
 }
 
-// A Connector opens clusters. It is safe for concurrent use.
+// A Connector creates and caches the Access of each cluster. It is safe for concurrent use.
 type Connector struct {
 	reader client.Reader
 	pool   *talos.Pool
@@ -67,34 +68,33 @@ type Connector struct {
 	opened map[types.UID]*Access
 }
 
-// New returns a Connector. The reader must not be cached: Secrets are never kept in a cache, and a PKI that a cache has not
-// seen yet would look like one that does not exist.
+// New returns a Connector. The reader must be uncached: Secrets are never cached, and a stale cache would make a new PKI appear missing.
 func New(reader client.Reader, pool *talos.Pool, c clock.PassiveClock) *Connector {
 	return &Connector{reader: reader, pool: pool, clock: c, identity: snapshotstore.NewPodIdentity(), opened: map[types.UID]*Access{}}
 }
 
-// Cluster opens a cluster, by what its ProviderConfig says. A cluster without a PKI is a *NotReadyError. A missing
-// ProviderConfig is an error unless the cluster is being deleted: a deletion must not wait for what was deleted before it.
+// Cluster returns the Access of a cluster, using its ProviderConfig. It returns a *NotReadyError if the cluster has no PKI. A missing
+// ProviderConfig is an error unless the cluster is being deleted, so that deleting the ProviderConfig first cannot block a teardown.
 func (c *Connector) Cluster(ctx context.Context, cluster *v1alpha1.TalosCluster) (*Access, error) {
 	return c.open(ctx, cluster, meta.WasDeleted(cluster))
 }
 
-// ForRemoval opens a cluster also if its ProviderConfig is gone: with defaults, which force nothing. It is meant for
-// surveys and for the removal of a machine, which must not wait for what was deleted before it.
+// ForRemoval is like Cluster, but falls back to the default settings if the ProviderConfig does not exist. The defaults force nothing.
+// Surveys and machine removals use it, because a deleted ProviderConfig must not block them.
 func (c *Connector) ForRemoval(ctx context.Context, cluster *v1alpha1.TalosCluster) (*Access, error) {
 	return c.open(ctx, cluster, true)
 }
 
-// An opening is the same for all who open one version of a cluster in the same way.
+// An accessKey groups the callers that request the same version of a cluster in the same mode.
 type opening struct {
 	cluster types.NamespacedName
 	version string
 	lenient bool
 }
 
-// open a cluster by what its ProviderConfig and its PKI are now. Every pass does, so those of the same moment share the reads.
+// open returns the Access for the current ProviderConfig and PKI. Every reconcile calls it, so concurrent callers share the reads.
 func (c *Connector) open(ctx context.Context, cluster *v1alpha1.TalosCluster, lenient bool) (*Access, error) {
-	cluster = cluster.DeepCopy() // The read may outlast its caller.
+	cluster = cluster.DeepCopy() // The read may outlive its caller.
 	key := opening{cluster: client.ObjectKeyFromObject(cluster), version: cluster.GetResourceVersion(), lenient: lenient}
 	return c.reads.Next(ctx, key, func(ctx context.Context) (*Access, error) { return c.read(ctx, cluster, lenient) })
 }
@@ -110,7 +110,7 @@ func missingPKI(cluster *v1alpha1.TalosCluster) error {
 }
 
 func (c *Connector) read(ctx context.Context, cluster *v1alpha1.TalosCluster, lenient bool) (*Access, error) {
-	site, err := c.site(ctx, cluster, lenient)
+	config, err := c.site(ctx, cluster, lenient)
 	if err != nil {
 		return nil, err
 	}
@@ -118,10 +118,10 @@ func (c *Connector) read(ctx context.Context, cluster *v1alpha1.TalosCluster, le
 	if err != nil {
 		return nil, err
 	}
-	if pki == nil && site.talosconfig == nil {
+	if pki == nil && config.talosconfig == nil {
 		return nil, missingPKI(cluster)
 	}
-	of := source{site: site.version, endpoint: cluster.Spec.ForProvider.Endpoint}
+	of := source{site: config.version, endpoint: cluster.Spec.ForProvider.Endpoint}
 	if ref := cluster.Spec.ForProvider.SecretsRef; ref != nil {
 		of.began = ref.TalosVersion
 	}
@@ -135,7 +135,7 @@ func (c *Connector) read(ctx context.Context, cluster *v1alpha1.TalosCluster, le
 	if a := c.opened[cluster.GetUID()]; a != nil && a.source == of && now.Before(a.renewAt) {
 		return a, nil
 	}
-	a, err := c.issue(cluster, site, pki, now)
+	a, err := c.issue(cluster, config, pki, now)
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +145,8 @@ func (c *Connector) read(ctx context.Context, cluster *v1alpha1.TalosCluster, le
 	return a, nil
 }
 
-// forgetOld drops what is due for renewal: a cluster that is still there is opened anew, one that is gone takes no room.
+// evictStale drops the entries that are due for renewal. Existing clusters get a new entry on next use, and deleted ones free their
+// memory.
 func (c *Connector) forgetOld(now time.Time) {
 	for uid, a := range c.opened {
 		if !now.Before(a.renewAt) {
@@ -154,7 +155,7 @@ func (c *Connector) forgetOld(now time.Time) {
 	}
 }
 
-// pki reads the Secret with the cluster's PKI; nil if there is none.
+// getPKISecret returns the cluster's PKI Secret, or nil if it does not exist.
 func (c *Connector) pki(ctx context.Context, cluster *v1alpha1.TalosCluster) (*corev1.Secret, error) {
 	s := &corev1.Secret{}
 	nn := types.NamespacedName{Namespace: cluster.GetNamespace(), Name: PKISecretName(cluster.GetName())}
@@ -168,20 +169,20 @@ func (c *Connector) pki(ctx context.Context, cluster *v1alpha1.TalosCluster) (*c
 	return s, nil
 }
 
-// bundle reads the PKI out of its Secret, and makes sure that it is the one of this cluster: another one would open the
-// wrong machines.
+// parsePKI parses the PKI Secret and verifies that it belongs to this cluster. Another cluster's PKI would give access to the wrong
+// machines.
 func bundle(cluster *v1alpha1.TalosCluster, s *corev1.Secret) (*machineconfig.Bundle, error) {
 	b, err := machineconfig.ParseBundle(s.Data[PKISecretKey])
 	if err != nil {
-		return nil, fmt.Errorf("cannot use key %q of the PKI Secret %q, which is left as it is; restore it from a backup: "+
-			"%w", PKISecretKey, s.GetName(), err)
+		return nil, fmt.Errorf("cannot use key %q of the PKI Secret %q (the Secret was not modified; restore it from a backup): %w",
+			PKISecretKey, s.GetName(), err)
 	}
 	if b, err = b.Rotating(s.Data[PKIRotationKey]); err != nil {
 		return nil, fmt.Errorf("cannot use key %q of the PKI Secret %q: %w", PKIRotationKey, s.GetName(), err)
 	}
 	if id := meta.GetExternalName(cluster); id != "" && id != b.ClusterID() {
-		return nil, fmt.Errorf("the PKI Secret %q is of the cluster with ID %q, but TalosCluster %q has the ID %q; "+
-			"restore its own PKI from a backup",
+		return nil, fmt.Errorf("the PKI Secret %q belongs to cluster ID %q, but TalosCluster %q has the ID %q; restore the correct PKI "+
+			"Secret from a backup",
 			s.GetName(), b.ClusterID(), cluster.GetName(), id)
 	}
 	contract, endpoints := s.GetAnnotations()[v1alpha1.AnnotationTalosContract], []string(nil)

@@ -16,20 +16,20 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// DefaultImageFactory is the image factory of a site that names none.
+// DefaultImageFactory is the image factory that is used if the ProviderConfig does not specify one.
 const DefaultImageFactory = "factory.talos.dev"
 
-// Settings are what a site decides once for all of its clusters, with defaults filled in.
+// Settings holds the ProviderConfig settings that apply to all of its clusters, with defaults applied.
 type Settings struct {
-	// RequestTimeout is the deadline of one quick call to a machine.
+	// RequestTimeout is the timeout of a short Talos API call.
 	RequestTimeout time.Duration
-	// DialTimeout is the deadline for a connection to a machine.
+	// DialTimeout is the timeout for connecting to a machine.
 	DialTimeout time.Duration
-	// Drain holds what applies to machines that declare nothing themselves.
+	// Drain holds the default drain settings for machines that do not specify their own.
 	Drain v1alpha1.MachineDrain
 	// ImageFactory is the host of the image factory.
 	ImageFactory string
-	// KeepsSnapshots is true if snapshots of etcd are kept somewhere.
+	// KeepsSnapshots is true if an etcd snapshot store is configured.
 	KeepsSnapshots bool
 }
 
@@ -50,12 +50,12 @@ func settingsOf(s v1alpha1.ProviderConfigSpec) Settings {
 	return out
 }
 
-// A site is what a ProviderConfig says.
+// A resolvedConfig holds the settings and credentials of a ProviderConfig.
 type site struct {
 	settings Settings
-	// talosconfig holds credentials that a person gave; nil if they are made from the cluster's own PKI.
+	// talosconfig holds user-supplied credentials. It is nil if credentials are issued from the cluster's PKI.
 	talosconfig []byte
-	// version changes whenever any of this may have changed.
+	// version changes whenever the settings or credentials may have changed.
 	version string
 }
 
@@ -65,7 +65,7 @@ func providerConfigRef(cluster *v1alpha1.TalosCluster) *xpv2.ProviderConfigRefer
 	return cmp.Or(cluster.GetProviderConfigReference(), fallback)
 }
 
-// site reads the ProviderConfig of a cluster. If it is gone and that is tolerated, the defaults stand in.
+// resolveConfig reads the ProviderConfig of a cluster. If lenient is true, a missing ProviderConfig yields the defaults.
 func (c *Connector) site(ctx context.Context, cluster *v1alpha1.TalosCluster, lenient bool) (site, error) {
 	ref := providerConfigRef(cluster)
 	spec, version, err := c.spec(ctx, cluster.GetNamespace(), ref)
@@ -81,12 +81,13 @@ func (c *Connector) site(ctx context.Context, cluster *v1alpha1.TalosCluster, le
 		return out, nil
 	case xpv2.CredentialsSourceSecret:
 	default:
-		return site{}, fmt.Errorf("%s %q asks for credentials from %q; None and Secret are possible", ref.Kind, ref.Name, spec.Credentials.Source)
+		return site{}, fmt.Errorf("%s %q has the unsupported credentials source %q; supported sources are None and Secret",
+			ref.Kind, ref.Name, spec.Credentials.Source)
 	}
 
 	s, err := c.talosconfig(ctx, cluster.GetNamespace(), ref, spec.Credentials.SecretRef)
 	if kerrors.IsNotFound(err) && lenient {
-		// The cluster's own PKI is tried instead. If there is none either, that is what is said to be missing.
+		// Fall back to the cluster's PKI. If that is missing too, the caller reports the missing PKI.
 		return out, nil
 	}
 	if err != nil {
@@ -95,13 +96,13 @@ func (c *Connector) site(ctx context.Context, cluster *v1alpha1.TalosCluster, le
 	out.talosconfig = s.Data[spec.Credentials.SecretRef.Key]
 	out.version += "+" + string(s.GetUID()) + "/" + s.GetResourceVersion()
 	if len(out.talosconfig) == 0 {
-		return site{}, fmt.Errorf("the Secret %q with the credentials of %s %q has nothing under key %q", s.GetName(), ref.Kind, ref.Name,
+		return site{}, fmt.Errorf("the credentials Secret %q of %s %q has no data in key %q", s.GetName(), ref.Kind, ref.Name,
 			spec.Credentials.SecretRef.Key)
 	}
 	return out, nil
 }
 
-// spec reads either kind of config, and what changes with each change of its spec.
+// getConfigSpec returns the spec of a ProviderConfig or ClusterProviderConfig, and a version that changes with the spec.
 func (c *Connector) spec(
 	ctx context.Context, namespace string, ref *xpv2.ProviderConfigReference,
 ) (v1alpha1.ProviderConfigSpec, string, error) {
@@ -116,14 +117,14 @@ func (c *Connector) spec(
 		p := &v1alpha1.ClusterProviderConfig{}
 		o, spec = p, &p.Spec.ProviderConfigSpec
 	default:
-		return v1alpha1.ProviderConfigSpec{}, "", fmt.Errorf("there is no such kind; %s and %s are possible", v1alpha1.ProviderConfigKind,
+		return v1alpha1.ProviderConfigSpec{}, "", fmt.Errorf("unsupported kind; supported kinds are %s and %s", v1alpha1.ProviderConfigKind,
 			v1alpha1.ClusterProviderConfigKind)
 	}
 	err := c.reader.Get(ctx, nn, o)
 	return *spec, fmt.Sprintf("%s/%d", o.GetUID(), o.GetGeneration()), err
 }
 
-// talosconfig reads the Secret with the credentials that a config names.
+// getCredentialsSecret reads the credentials Secret that a provider config references.
 func (c *Connector) talosconfig(
 	ctx context.Context, namespace string, ref *xpv2.ProviderConfigReference, sel *xpv2.SecretKeySelector,
 ) (*corev1.Secret, error) {

@@ -19,17 +19,17 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// KubernetesDrop is the label of the only rotation phase in which workers go first. A kubelet keeps its client certificate of the old CA
-// until its own machine drops that CA, and an API server that has dropped the CA rejects the certificate.
+// KubernetesDrop is the label of the only rotation phase in which workers are updated first. A kubelet keeps its client certificate from
+// the old CA until its own machine drops that CA, and an API server that has dropped the CA rejects the certificate.
 const KubernetesDrop = string(machineconfig.AuthorityKubernetes) + "/" + string(machineconfig.RotationDrop)
 
-// errRefused means that a machine does not accept the authority of a client.
-var errRefused = errors.New("it does not accept the client")
+// errRefused indicates that a machine does not trust the CA of the client certificate.
+var errRefused = errors.New("the client certificate was rejected")
 
-// A witness is a client by which a machine shows how far it is in a rotation.
+// A probeClient holds the credentials that test whether a machine has applied a rotation phase.
 type witness struct {
 	talos talos.Credentials
-	kube  *http.Client // for one API server, whatever its address
+	kube  *http.Client // connects to an individual API server at any address
 }
 
 func newWitness(b *machineconfig.Bundle, now time.Time) (*witness, error) {
@@ -53,39 +53,40 @@ func newWitness(b *machineconfig.Bundle, now time.Time) (*witness, error) {
 	return &witness{talos: credentials, kube: client}, err
 }
 
-// bearWitness makes the clients for the phase of the rotation that the PKI is in.
+// initProbeClients creates the probe clients for the current rotation phase.
 func (a *Access) bearWitness(now time.Time) (err error) {
-	answered, refused := a.bundle.Witnesses()
-	if a.answered, err = newWitness(answered, now); err == nil {
-		a.refused, err = newWitness(refused, now)
+	accepted, rejected := a.bundle.Witnesses()
+	if a.answered, err = newWitness(accepted, now); err == nil {
+		a.refused, err = newWitness(rejected, now)
 	}
 	return err
 }
 
-// TakenOn returns an error unless a machine has taken on the phase of the rotation that the PKI is in. It asks the machine itself, as a
-// client that is answered only then. A worker shows nothing of the authority of Kubernetes: what it has is in its configuration.
+// TakenOn returns an error unless a machine has applied the current rotation phase. It probes the machine with a client that is accepted
+// only after the phase is applied. Workers have no API server to probe for the Kubernetes CA, so only their configuration shows the
+// phase.
 func (a *Access) TakenOn(ctx context.Context, machine string) error {
-	greet := a.greetTalos
+	probe := a.greetTalos
 	if a.bundle.Rotation().Of == machineconfig.AuthorityKubernetes {
 		at, err := a.apiServer(ctx, machine)
 		if err != nil || at == "" {
 			return err
 		}
-		machine, greet = at, greetKubernetes
+		machine, probe = at, greetKubernetes
 	}
-	if err := greet(ctx, machine, a.answered); err != nil || a.refused == nil {
+	if err := probe(ctx, machine, a.answered); err != nil || a.refused == nil {
 		return err
 	}
-	switch err := greet(ctx, machine, a.refused); {
+	switch err := probe(ctx, machine, a.refused); {
 	case err == nil:
-		return errors.New("it still answers clients of the old authority")
+		return errors.New("the machine still accepts client certificates from the old CA")
 	case !errors.Is(err, errRefused):
-		return fmt.Errorf("cannot tell whether it still answers clients of the old authority: %w", err)
+		return fmt.Errorf("cannot check whether the machine still accepts client certificates from the old CA: %w", err)
 	}
 	return nil
 }
 
-// greetTalos asks over a connection of its own: one that was open before goes on, whomever the machine accepts by now.
+// probeTalos calls the Talos API over a new connection, because an existing connection survives a change of the trusted CAs.
 func (a *Access) greetTalos(ctx context.Context, machine string, as *witness) error {
 	pool := talos.NewPool(talos.Options{})
 	defer pool.Close()
@@ -96,7 +97,7 @@ func (a *Access) greetTalos(ctx context.Context, machine string, as *witness) er
 	return err
 }
 
-// apiServer is where that of a machine can be asked itself; empty if it has none, or if nothing there can be reached.
+// apiServerAddress returns the address of a machine's own API server. It is empty if the machine has none or the address is unreachable.
 func (a *Access) apiServer(ctx context.Context, machine string) (string, error) {
 	pods, err := a.Machine(machine).StaticPods(ctx)
 	i := slices.IndexFunc(pods, func(p talos.StaticPod) bool { return p.Port != "" })
@@ -104,8 +105,8 @@ func (a *Access) apiServer(ctx context.Context, machine string) (string, error) 
 		return "", err
 	}
 	at := net.JoinHostPort(address.Host(machine), pods[i].Port)
-	switch ready, answered := a.Ready(ctx, at); {
-	case !answered:
+	switch ready, reachable := a.Ready(ctx, at); {
+	case !reachable:
 		return "", nil
 	case !ready:
 		return "", errors.New("its API server is not ready")
@@ -120,25 +121,25 @@ func greetKubernetes(ctx context.Context, at string, as *witness) error {
 	if err != nil {
 		return err
 	}
-	req.Close = true // The next one has to show its certificate, too.
+	req.Close = true // Force a new TLS handshake for the next probe.
 	res, err := as.kube.Do(req)
 	if err != nil {
 		return err
 	}
-	_ = res.Body.Close() // Its status says it all.
+	_ = res.Body.Close() // Only the status code is needed.
 	switch res.StatusCode {
 	case http.StatusOK:
 		return nil
 	case http.StatusUnauthorized:
 		return errRefused
 	}
-	return fmt.Errorf("its API server answers %s", res.Status)
+	return fmt.Errorf("its API server returned %s", res.Status)
 }
 
-// Advance the rotation in a PKI Secret by one phase, or begin one. After the last phase the new authority is the only one. Judged are the
-// secrets whose phase every machine was seen to have taken on: from any other phase, machines that have not would be lost.
-func Advance(pki map[string][]byte, judged *machineconfig.Bundle, of machineconfig.Authority) error {
-	b, err := unchangedBundle(pki, judged)
+// Advance starts a rotation in a PKI Secret, or advances it by one phase. After the last phase, only the new CA remains. checked is the
+// bundle whose phase every machine has applied. Advancing from any other phase would lock the provider out of machines that lag behind.
+func Advance(pki map[string][]byte, checked *machineconfig.Bundle, of machineconfig.Authority) error {
+	b, err := unchangedBundle(pki, checked)
 	if err != nil {
 		return err
 	}
@@ -200,7 +201,7 @@ func withCrossCertificate(crt []byte, b *machineconfig.Bundle, of machineconfig.
 	return slices.Concat(crt, cross), err
 }
 
-// samePhase reports whether two PKIs trust the same authorities, in the same phase of a rotation.
+// samePhase reports whether two PKIs trust the same CAs and are in the same rotation phase.
 func samePhase(a, b *machineconfig.Bundle) bool {
 	phase := func(b *machineconfig.Bundle) (p machineconfig.RotationPhase) {
 		if r := b.Rotation(); r != nil {
@@ -211,7 +212,7 @@ func samePhase(a, b *machineconfig.Bundle) bool {
 	return phase(a) == phase(b) && bytes.Equal(a.OSCA(), b.OSCA()) && bytes.Equal(a.K8sCA(), b.K8sCA())
 }
 
-// Published returns an error unless a connection Secret has the credentials of the phase of the rotation that a PKI is in.
+// CheckPublished returns an error unless a connection Secret has the credentials for the current rotation phase.
 func Published(connection map[string][]byte, b *machineconfig.Bundle) error {
 	has, want := connection[xpv2.CredentialsSecretCAKey], b.K8sCA()
 	if b.Rotation().Of == machineconfig.AuthorityTalos {
@@ -222,7 +223,7 @@ func Published(connection map[string][]byte, b *machineconfig.Bundle) error {
 		has, want = credentials.CA, b.OSCA()
 	}
 	if !bytes.Equal(has, want) {
-		return errors.New("it has those of the earlier one")
+		return errors.New("it still has the credentials of the previous phase")
 	}
 	return nil
 }

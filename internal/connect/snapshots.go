@@ -18,10 +18,10 @@ import (
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 )
 
-// ErrNoSnapshotStore says that a site keeps no snapshots of etcd.
-var ErrNoSnapshotStore = errors.New("nothing says where snapshots of etcd are kept: set spec.snapshots of the ProviderConfig")
+// ErrNoSnapshotStore indicates that the ProviderConfig has no etcd snapshot store.
+var ErrNoSnapshotStore = errors.New("no etcd snapshot store is configured: set spec.snapshots of the ProviderConfig")
 
-// Keys of the Secret with what an S3 service asks for.
+// These are the keys of the S3 credentials Secret.
 const (
 	keyAccess = "accesskey"
 	keySecret = "secretkey"
@@ -29,8 +29,8 @@ const (
 	keyCA     = "ca.crt"
 )
 
-// Snapshots opens what keeps the snapshots of a cluster. Each has a folder of its own, by its namespace and name, out of which no name of a
-// snapshot leads: what is in the Kubernetes API of one cluster is nothing for the owner of another.
+// Snapshots opens the snapshot store of a cluster. Each cluster has its own folder, <namespace>/<name>, and snapshot names cannot escape
+// it. A snapshot contains all Kubernetes objects of its cluster, so the owners of other clusters must not be able to read it.
 func (c *Connector) Snapshots(ctx context.Context, cluster *v1alpha1.TalosCluster) (*snapshotstore.Keeper, error) {
 	ref := providerConfigRef(cluster)
 	spec, _, err := c.spec(ctx, cluster.GetNamespace(), ref)
@@ -56,7 +56,7 @@ func (c *Connector) Snapshots(ctx context.Context, cluster *v1alpha1.TalosCluste
 		}
 		return snapshotstore.NewKeeper(bucket, folder, keys).WithUploads(&c.uploads, cluster.GetNamespace()), nil
 	case ref.Kind != v1alpha1.ClusterProviderConfigKind:
-		return nil, errors.New("only a ClusterProviderConfig can keep snapshots in a directory of the provider")
+		return nil, errors.New("only a ClusterProviderConfig can store snapshots in a local directory of the provider")
 	}
 	return snapshotstore.NewKeeper(snapshotstore.Directory(s.Directory), folder, keys), nil
 }
@@ -94,7 +94,7 @@ func (c *Connector) bucket(
 	}
 	for _, key := range []string{keyAccess, keySecret} {
 		if len(bytes.TrimSpace(s.Data[key])) == 0 {
-			return nil, fmt.Errorf("the Secret %q that spec.snapshots.s3.secretRef of %s %q names has nothing under key %q",
+			return nil, fmt.Errorf("the Secret %q, referenced by spec.snapshots.s3.secretRef of %s %q, has no data in key %q",
 				s.GetName(), ref.Kind, ref.Name, key)
 		}
 	}
@@ -126,7 +126,7 @@ func (c *Connector) checkTenantBucket(ctx context.Context, b *v1alpha1.SnapshotB
 func normalEndpoint(endpoint string) string {
 	u, err := url.Parse(endpoint)
 	if err != nil {
-		return endpoint // NewBucket refuses it.
+		return endpoint // NewBucket rejects it.
 	}
 	if u.Scheme == "https" {
 		return "https://" + strings.TrimSuffix(strings.ToLower(u.Host), ":443")
@@ -134,22 +134,22 @@ func normalEndpoint(endpoint string) string {
 	return "http://" + strings.TrimSuffix(strings.ToLower(u.Host), ":80")
 }
 
-// siteSecret reads a Secret that a config names. That of a ProviderConfig is in that config's own namespace. The provider may read Secrets
-// anywhere, so following a reference elsewhere would let whoever may write a ProviderConfig use the Secrets of others.
+// getConfigSecret reads a Secret that a provider config references. A namespaced ProviderConfig may reference only its own namespace. The
+// provider can read all Secrets, so a cross-namespace reference would let the author of a ProviderConfig use other tenants' Secrets.
 func (c *Connector) siteSecret(
 	ctx context.Context, namespace string, ref *xpv2.ProviderConfigReference, field string, of xpv2.SecretReference,
 ) (*corev1.Secret, error) {
 	nn := types.NamespacedName{Namespace: of.Namespace, Name: of.Name}
 	if ref.Kind == v1alpha1.ProviderConfigKind {
 		if of.Namespace != "" && of.Namespace != namespace {
-			return nil, fmt.Errorf("%s names namespace %q, but the Secret of a ProviderConfig must be in its own namespace %q",
+			return nil, fmt.Errorf("%s references namespace %q, but the Secret of a ProviderConfig must be in its own namespace %q",
 				field, of.Namespace, namespace)
 		}
 		nn.Namespace = namespace
 	}
 	s := &corev1.Secret{}
 	if err := c.reader.Get(ctx, nn, s); err != nil {
-		return nil, fmt.Errorf("cannot read the Secret that %s of %s %q names: %w", field, ref.Kind, ref.Name, err)
+		return nil, fmt.Errorf("cannot read the Secret referenced by %s of %s %q: %w", field, ref.Kind, ref.Name, err)
 	}
 	return s, nil
 }

@@ -7,29 +7,28 @@ import (
 	"strings"
 )
 
-// discreet keeps what a stranger says from whoever declared its address: spec.forProvider.endpoint can lead to any service that
-// the provider reaches. Only who has a certificate of the cluster is listened to, which crypto/tls sees to; its error would quote
-// the names in the certificate of anybody else. And who has one may not send us on to others: a redirect would be followed, also
-// to a service without TLS, and what that answers would be shown.
+// restrictedTransport prevents information leaks through spec.forProvider.endpoint, which can point to any service that the provider can
+// reach. crypto/tls rejects a server without a certificate from the cluster's CA, but its error quotes the names in that certificate, so
+// the error is replaced. Redirects are rejected too, because they could lead to a service without TLS and expose its response.
 type discreet struct{ next http.RoundTripper }
 
 var (
-	errStranger = errors.New("another server than the Kubernetes API of this cluster answers there: its certificate is not one of this " +
-		"cluster for this address")
-	errRedirect = errors.New("it answers with a redirect, which a Kubernetes API never does, and which is not followed")
+	errStranger = errors.New("the server at the endpoint is not the Kubernetes API of this cluster: its certificate was not issued " +
+		"by this cluster for this address")
+	errRedirect = errors.New("the server returned a redirect, which is not followed because a Kubernetes API server does not redirect")
 )
 
-// RoundTrip makes one request.
+// RoundTrip implements http.RoundTripper.
 func (d discreet) RoundTrip(r *http.Request) (*http.Response, error) {
-	answer, err := d.next.RoundTrip(r)
+	res, err := d.next.RoundTrip(r)
 	switch unverified := (*tls.CertificateVerificationError)(nil); {
 	case errors.As(err, &unverified) || (err != nil && strings.Contains(err.Error(), "tls: failed to parse certificate")):
 		return nil, errStranger
 	case err != nil:
 		return nil, err
-	case answer.StatusCode >= 300 && answer.StatusCode < 400 && answer.Header.Get("Location") != "":
-		_ = answer.Body.Close() // Nothing of it is wanted.
+	case res.StatusCode >= 300 && res.StatusCode < 400 && res.Header.Get("Location") != "":
+		_ = res.Body.Close() // The body is discarded.
 		return nil, errRedirect
 	}
-	return answer, nil
+	return res, nil
 }
