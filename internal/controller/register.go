@@ -1,5 +1,5 @@
-// Package controller wires the controllers of every kind to one manager. It must never decide or do anything itself: it
-// is where the parts are put together, for the provider and for tests alike.
+// Package controller adds the controllers of all kinds to a manager, for both the provider and tests. It must never make decisions or
+// perform actions; it only wires the components together.
 package controller
 
 import (
@@ -54,12 +54,12 @@ func NewScheme() (*runtime.Scheme, error) {
 	return s, nil
 }
 
-// CacheOptions keep the caches of a manager small and free of secrets: of Secrets (metadata only) and Leases, only those
-// of our clusters are watched, and not the heartbeats of every node of the management cluster.
+// CacheOptions returns options that keep the manager's cache small and free of secret data. Only Secrets (metadata only) and Leases with
+// the cluster label are watched, which excludes the Node heartbeat Leases of the management cluster.
 func CacheOptions(sync *time.Duration) (cache.Options, error) {
 	ours, err := labels.NewRequirement(v1alpha1.LabelCluster, selection.Exists, nil)
 	if err != nil {
-		return cache.Options{}, fmt.Errorf("cannot select the Secrets and Leases of clusters: %w", err)
+		return cache.Options{}, fmt.Errorf("cannot build the label selector for Secrets and Leases: %w", err)
 	}
 	selector := labels.NewSelector().Add(*ours)
 	return cache.Options{
@@ -73,8 +73,8 @@ func CacheOptions(sync *time.Duration) (cache.Options, error) {
 	}, nil
 }
 
-// ClientOptions make the client of a manager read afresh what must not be cached: a Get of one Secret would otherwise
-// bring every Secret of the cluster into memory.
+// ClientOptions returns options that make the manager's client read Secrets and Leases uncached. Otherwise, a Get of one Secret would
+// load every Secret of the management cluster into memory.
 func ClientOptions() client.Options {
 	return client.Options{Cache: &client.CacheOptions{DisableFor: []client.Object{
 		&corev1.Secret{}, &coordinationv1.Lease{},
@@ -129,7 +129,7 @@ func SetupWith(mgr ctrl.Manager, o Options, d wiring.Dependencies) error {
 // SetupGated is Setup for Crossplane's safe start: it adds each group when its kinds are activated, and reports errors to failed.
 func SetupGated(mgr ctrl.Manager, o Options, failed func(error)) error {
 	if err := customresourcesgate.Setup(mgr, controller.Options{Logger: o.Logger, Gate: o.Gate, MaxConcurrentReconciles: 1}); err != nil {
-		return fmt.Errorf("cannot watch for the kinds of the provider: %w", err)
+		return fmt.Errorf("cannot watch the CRDs of the provider: %w", err)
 	}
 	d := networkDependencies(mgr, o)
 	for _, g := range groups() {
@@ -155,18 +155,18 @@ func NewDependencies(mgr ctrl.Manager, o Options, c *connect.Connector, s *surve
 	return wiring.Dependencies{Survey: s, Locks: locks, Open: open, Snapshots: c.Snapshots}
 }
 
-// newLocks returns the locks of our clusters: each Lease has a label by which it is watched, and none is held for what is gone.
+// newLocks returns the cluster locks. Each Lease is labeled for the watch, and a deleted object cannot hold a lock indefinitely.
 func newLocks(c client.Client, uncached client.Reader, clk clock.WithTicker) *clusterlock.Locks {
 	return clusterlock.New(c, uncached, clk, clusterlock.WithLabels(leaseLabels), clusterlock.WithHolderGone(holderGone(uncached)))
 }
 
-// leaseLabels are the labels by which the Leases of our clusters are watched and no others.
+// leaseLabels returns the labels that select a cluster's Lease for the watch.
 func leaseLabels(lease types.NamespacedName) map[string]string {
 	return map[string]string{v1alpha1.LabelCluster: clusterlock.ClusterName(lease.Name)}
 }
 
-// holderGone reports whether the object that a lock is held for is gone for good: it, or what has its name, has another UID.
-// A kind that is not ours is never said to be gone.
+// holderGone returns a function that reports whether the object of a lock holder was deleted, or re-created with another UID. Holders of
+// unknown kinds are never reported as deleted.
 func holderGone(uncached client.Reader) func(ctx context.Context, namespace string, h clusterlock.Holder) (bool, error) {
 	return func(ctx context.Context, namespace string, h clusterlock.Holder) (bool, error) {
 		var o client.Object
@@ -185,7 +185,7 @@ func holderGone(uncached client.Reader) func(ctx context.Context, namespace stri
 			return true, nil
 		}
 		if err != nil {
-			return false, fmt.Errorf("cannot look for %s %q: %w", h.Kind, h.Name, err)
+			return false, fmt.Errorf("cannot get %s %q: %w", h.Kind, h.Name, err)
 		}
 		return o.GetUID() != h.UID, nil
 	}

@@ -1,5 +1,5 @@
-// Package providerconfig keeps ProviderConfigs and ClusterProviderConfigs from going while managed resources use them. It
-// must never look into a configuration: that is what connect is for.
+// Package providerconfig blocks the deletion of ProviderConfigs and ClusterProviderConfigs while managed resources use them. It must
+// never read their spec; package connect does that.
 package providerconfig
 
 import (
@@ -16,11 +16,10 @@ import (
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 )
 
-// Setup adds a controller for each of the two kinds of configuration. Usages of both are ProviderConfigUsages, in the
-// namespace of the managed resource: a controller that watched anything else would count no users and let a
-// configuration go that is in use.
+// Setup adds a controller for each of the two provider config kinds. Both kinds track usage with ProviderConfigUsages in the namespace of
+// the managed resource. A controller that watched another usage kind would count no users and allow a config in use to be deleted.
 func Setup(mgr ctrl.Manager, o wiring.Options) error {
-	o.MaxConcurrentReconciles = 1 // These passes wait for no machine, and each idle worker keeps a stack.
+	o.MaxConcurrentReconciles = 1 // These reconciles never wait for a machine, and each idle worker costs a stack.
 	kinds := []struct {
 		config client.Object
 		gvk    schema.GroupVersionKind
@@ -49,7 +48,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options) error {
 			Watches(&v1alpha1.ProviderConfigUsage{}, o.Pace.Gathered(&resource.EnqueueRequestForProviderConfig{Kind: k.gvk.Kind})).
 			Complete(r)
 		if err != nil {
-			return fmt.Errorf("cannot set up the controller of %s: %w", k.gvk.Kind, err)
+			return fmt.Errorf("cannot set up the %s controller: %w", k.gvk.Kind, err)
 		}
 	}
 	return nil

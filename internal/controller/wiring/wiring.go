@@ -75,7 +75,7 @@ func NewRecorder(mgr ctrl.Manager, o Options, name string) event.Recorder {
 // ManagedOptions returns the reconciler options that both managed kinds use.
 func ManagedOptions(o Options, name string, record event.Recorder) []managed.ReconcilerOption {
 	opts := []managed.ReconcilerOption{
-		// Both kinds find their external resource again after an interrupted Create: a cluster by its PKI, and a machine by its UUID.
+		// Both kinds can find their external resource after an interrupted Create: a cluster by its PKI, and a machine by its UUID.
 		managed.WithDeterministicExternalName(true),
 		managed.WithLogger(o.Logger.WithValues("controller", name)),
 		managed.WithRecorder(record),
