@@ -26,15 +26,15 @@ import (
 	"github.com/maesh/provider-ichor/internal/metrics"
 )
 
-// purposeBootstrap is what the lock is held for.
+// purposeBootstrap is the lock purpose of a bootstrap.
 const purposeBootstrap = "bootstrap"
 
-// holderOf is the holder of the lock for the bootstrap of a cluster.
+// holderOf returns the lock holder for the bootstrap of a cluster.
 func holderOf(c *v1alpha1.TalosCluster) clusterlock.Holder {
 	return clusterlock.Holder{Kind: v1alpha1.TalosClusterKind, Name: c.GetName(), UID: c.GetUID(), Purpose: purposeBootstrap}
 }
 
-// readiness says whether the cluster is ready, or how far its bootstrap is.
+// readiness returns the Ready condition, which reports the bootstrap progress until the cluster is bootstrapped.
 func (e *external) readiness(f facts.Cluster, h etcdHealth, d step.Decision) xpv2.Condition {
 	no := func(message string) xpv2.Condition {
 		var r xpv2.ConditionReason = reasons.AwaitingControlPlanes
@@ -47,17 +47,17 @@ func (e *external) readiness(f facts.Cluster, h etcdHealth, d step.Decision) xpv
 	case step.Done:
 		return ready(f, h)
 	case step.Act:
-		return no("Bootstrap is due: " + d.Message)
+		return no("Bootstrap is pending: " + d.Message)
 	case step.Wait:
 		return no(d.Message)
 	case step.Refuse:
 		return conditions.New(xpv2.TypeReady, corev1.ConditionFalse, xpv2.ConditionReason(d.Refusal.Reason), d.Refusal.Error())
 	}
-	return no("It is not known whether bootstrap is due")
+	return no("Cannot determine whether the cluster needs a bootstrap")
 }
 
-// bootstrapTask bootstraps etcd if the last survey says that it is due. That survey may be some seconds old, so it only
-// says that it is worth to take the lock and look again.
+// bootstrapTask returns the task that bootstraps etcd, or nil if the last survey shows no need for it. That survey may be several seconds
+// old, so the bootstrap repeats the checks under the lock.
 func (e *external) bootstrapTask(c *v1alpha1.TalosCluster, d step.Decision) task {
 	if _, due := d.(step.Act); !due {
 		return nil
@@ -68,10 +68,10 @@ func (e *external) bootstrapTask(c *v1alpha1.TalosCluster, d step.Decision) task
 	return e.bootstrap
 }
 
-// beginRestored has etcd begin with a snapshot, by an operation like those that people ask for. An empty one is never begun beside it.
+// bootstrapFromSnapshot creates an EtcdRestore operation that starts etcd from a snapshot. It never also bootstraps an empty etcd.
 func (e *external) beginRestored(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
 	op := &v1alpha1.TalosOperation{
-		// That of an earlier cluster of this name may be there still.
+		// The name includes the UID, because the operation of an earlier cluster with the same name may still exist.
 		ObjectMeta: metav1.ObjectMeta{Namespace: c.GetNamespace(), Name: fmt.Sprintf("%s-restore-%.8s", c.GetName(), c.GetUID())},
 		Spec: v1alpha1.TalosOperationSpec{
 			Kind: v1alpha1.OperationRestore, ClusterRef: v1alpha1.ClusterReference{Name: c.GetName()},
@@ -83,11 +83,11 @@ func (e *external) beginRestored(ctx context.Context, c *v1alpha1.TalosCluster) 
 		err = e.kube.Create(ctx, op)
 	}
 	if err != nil {
-		return managed.ExternalUpdate{}, fmt.Errorf("cannot have etcd begin with a snapshot: %w", err)
+		return managed.ExternalUpdate{}, fmt.Errorf("cannot create the TalosOperation that restores etcd from a snapshot: %w", err)
 	}
 	e.hints.Give(name(c))
 	e.mark(c, conditions.New(xpv2.TypeReady, corev1.ConditionFalse, reasons.Bootstrapping,
-		fmt.Sprintf("Etcd begins with a snapshot. TalosOperation %s says how far that is", op.GetName())))
+		fmt.Sprintf("etcd is being restored from a snapshot. TalosOperation %s reports the progress", op.GetName())))
 	return managed.ExternalUpdate{}, nil
 }
 
@@ -101,13 +101,13 @@ func (w clusterWorkflow) Next(f facts.Cluster) step.Decision { return w(f) }
 func (e *external) runStep(ctx context.Context, c *v1alpha1.TalosCluster, purpose string, w clusterWorkflow) (step.Outcome, error) {
 	work := disruption.Work{
 		Cluster: name(c), By: holderOf(c), SingleStep: true, Inputs: act.Inputs{TalosCluster: c, Clients: e.access},
-		ConnectErr: errors.New("it has no credentials"),
+		ConnectErr: errors.New("the cluster has no credentials"),
 	}
 	work.By.Purpose = purpose
 	return e.runner.Run(ctx, work, w)
 }
 
-// bootstrap records the machine in one reconcile, and sends Bootstrap in the next. Only the next survey shows whether that worked.
+// bootstrap records the machine in one reconcile and sends Bootstrap in the next. Only a later survey shows whether it succeeded.
 func (e *external) bootstrap(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
 	o, err := e.runStep(ctx, c, purposeBootstrap, bootstrap.Next)
 	switch {
@@ -120,11 +120,11 @@ func (e *external) bootstrap(ctx context.Context, c *v1alpha1.TalosCluster) (man
 		if o.Reason == reasons.ClusterTransitioning {
 			reason = reasons.EvenControlPlaneCount
 		}
-		e.mark(c, conditions.New(xpv2.TypeReady, corev1.ConditionFalse, reason, "Bootstrap is due and waits: "+o.Cause.Error()))
+		e.mark(c, conditions.New(xpv2.TypeReady, corev1.ConditionFalse, reason, "Bootstrap is blocked: "+o.Cause.Error()))
 	default:
 		e.mark(c, e.readiness(o.Seen, healthOf(o.Seen), bootstrap.Next(o.Seen)))
 		if errors.Is(err, o.Cause) {
-			err = nil // The Ready condition has the refusal.
+			err = nil // The Ready condition reports the refusal.
 		}
 	}
 	e.hints.Give(name(c))
@@ -142,15 +142,15 @@ func (e *external) reportBootstrap(c *v1alpha1.TalosCluster, o step.Outcome) {
 	e.mark(c, bootstrapping(m, "Bootstrap was sent to"))
 }
 
-func bootstrapping(m facts.Machine, what string) xpv2.Condition {
-	message := fmt.Sprintf("%s %s; waiting until its etcd is up", what, m.Name)
+func bootstrapping(m facts.Machine, prefix string) xpv2.Condition {
+	message := fmt.Sprintf("%s %s; waiting until its etcd is up", prefix, m.Name)
 	return conditions.New(xpv2.TypeReady, corev1.ConditionFalse, reasons.Bootstrapping, message)
 }
 
-// giveBackLock releases the lock if a pass that never ended holds it still for this cluster.
+// releaseLock releases the lock if an interrupted reconcile of this cluster still holds it.
 func (e *external) giveBackLock(ctx context.Context, c *v1alpha1.TalosCluster) error {
 	if err := e.locks.Release(ctx, name(c), holderOf(c)); err != nil {
-		return fmt.Errorf("cannot give back the lock of the cluster: %w", err)
+		return fmt.Errorf("cannot release the cluster lock: %w", err)
 	}
 	return nil
 }

@@ -1,5 +1,5 @@
-// Package taloscluster adapts the kind TalosCluster to survey, decide and act: its PKI, its bootstrap, its credentials and
-// its teardown. It must never touch a machine by itself: the only calls that it has made are act's.
+// Package taloscluster reconciles TalosClusters: their PKI, bootstrap, credentials and teardown. It must never change a machine directly;
+// all such calls go through package act.
 package taloscluster
 
 import (
@@ -22,34 +22,34 @@ import (
 
 // Locks is the part of disruption.Locker that is used outside the runner.
 type Locks interface {
-	// Peek tells who holds the lock; nil if nobody does.
+	// Peek returns the holders of the lock, or nil if it is free.
 	Peek(ctx context.Context, cluster types.NamespacedName) (*clusterlock.Info, error)
-	// Release the lock if h holds it.
+	// Release releases the lock if h holds it.
 	Release(ctx context.Context, cluster types.NamespacedName, h clusterlock.Holder) error
 }
 
-// A connector makes one external per pass. It is shared by all passes and never changes.
+// A connector creates one external client per reconcile. It is immutable and shared by all reconciles.
 type connector struct {
 	usage Tracker
 	open  wiring.Opener
 	with  external
 }
 
-// A Tracker notes that a managed resource uses its ProviderConfig.
+// A Tracker records that a managed resource uses its ProviderConfig.
 type Tracker interface {
 	Track(ctx context.Context, mg resource.ModernManaged) error
 }
 
-// Connect opens the cluster. It asks for nothing when the cluster is being deleted: a teardown needs no ProviderConfig, and
-// in a namespace that is terminating the note of its use could not be created, so that the cluster could never go.
+// Connect tracks the ProviderConfig usage and creates the clients of the cluster. It skips both for a cluster that is being deleted. A
+// teardown needs no ProviderConfig, and creating the usage in a terminating namespace would fail and block the deletion.
 func (c *connector) Connect(ctx context.Context, mg *v1alpha1.TalosCluster) (managed.TypedExternalClient[*v1alpha1.TalosCluster], error) {
 	e := c.with
 	if meta.WasDeleted(mg) {
 		return &e, nil
 	}
-	// The same holds for a cluster that nobody allowed to be deleted while its namespace was: it says what is the matter.
+	// A deletion-protected cluster can remain in a terminating namespace, and must still report its status there.
 	if err := c.usage.Track(ctx, mg); err != nil && !kerrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
-		return nil, fmt.Errorf("cannot track the use of the ProviderConfig: %w", err)
+		return nil, fmt.Errorf("cannot track the ProviderConfig usage: %w", err)
 	}
 	access, err := c.open(ctx, mg, false)
 	if notReady := (*connect.NotReadyError)(nil); errors.As(err, &notReady) {
@@ -61,5 +61,5 @@ func (c *connector) Connect(ctx context.Context, mg *v1alpha1.TalosCluster) (man
 	return &e, nil
 }
 
-// Disconnect does nothing: connections are pooled across passes.
+// Disconnect does nothing, because connections are pooled across reconciles.
 func (c *connector) Disconnect(context.Context) error { return nil }

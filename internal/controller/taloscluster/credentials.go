@@ -23,7 +23,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// Keys of the connection Secret.
+// These are the keys of the connection Secret.
 const (
 	keyKubeconfig  = xpv2.CredentialsSecretKubeconfigKey
 	keyEndpoint    = xpv2.CredentialsSecretEndpointKey
@@ -31,25 +31,25 @@ const (
 	keyTalosconfig = "talosconfig"
 )
 
-// credentialsTTL is how long published credentials are valid. They are renewed at half of it, so that whoever copied
-// them has six weeks to notice, and so that a provider that is down for a month breaks nobody.
+// credentialsTTL is the lifetime of published credentials. They are renewed at half of their lifetime, so copies stay valid for another
+// six weeks, and a provider outage of a month does not break clients.
 const credentialsTTL = 90 * 24 * time.Hour
 
-// wanted is what published credentials should lead to.
+// desiredCredentials holds the endpoints and CAs that the published credentials must contain.
 type wanted struct {
 	endpoint  string   // URL of the Kubernetes API.
-	clusterCA []byte   // Certificate of the CA of Kubernetes, in PEM.
-	talosCA   []byte   // Certificate of the CA of Talos, in PEM.
-	endpoints []string // Addresses of Talos APIs: those of all approved control planes, in order.
+	clusterCA []byte   // Kubernetes CA certificate, in PEM.
+	talosCA   []byte   // Talos CA certificate, in PEM.
+	endpoints []string // Sorted Talos API addresses of all approved control planes.
 }
 
-// published is what is known of the credentials in a connection Secret.
+// publishedCredentials describes the credentials in a connection Secret.
 type published struct {
-	notBefore, notAfter time.Time // Of whichever expires first.
-	problem             string    // Why they cannot be used or lead elsewhere; empty if they are as wanted.
+	notBefore, notAfter time.Time // Validity of the certificate that expires first.
+	problem             string    // Why the credentials are unusable or outdated, or empty.
 }
 
-// talosEndpoints are the addresses that a talosconfig should name.
+// talosEndpoints returns the endpoints for a talosconfig.
 func talosEndpoints(f facts.Cluster) []string {
 	var addresses []string
 	for _, m := range f.Machines {
@@ -61,7 +61,7 @@ func talosEndpoints(f facts.Cluster) []string {
 	return addresses
 }
 
-// inspect the credentials in a connection Secret.
+// inspectCredentials compares the credentials in a connection Secret with the desired values.
 func inspect(s *corev1.Secret, w wanted) published {
 	kube, kubeProblem := inspectKubeconfig(s.Data[keyKubeconfig], w)
 	talos, talosProblem := inspectTalosconfig(s.Data[keyTalosconfig], w)
@@ -72,9 +72,9 @@ func inspect(s *corev1.Secret, w wanted) published {
 	case talosProblem != "":
 		p.problem = talosProblem
 	case string(s.Data[keyEndpoint]) != w.endpoint:
-		p.problem = "endpoint is another one"
+		p.problem = "the endpoint has changed"
 	case !bytes.Equal(s.Data[keyClusterCA], w.clusterCA):
-		p.problem = "clusterCA is another one"
+		p.problem = "clusterCA has changed"
 	}
 	for _, cert := range []*x509.Certificate{kube, talos} {
 		if cert != nil && (p.notAfter.IsZero() || cert.NotAfter.Before(p.notAfter)) {
@@ -84,22 +84,22 @@ func inspect(s *corev1.Secret, w wanted) published {
 	return p
 }
 
-// due reports whether the credentials are to be issued anew at a time, and why.
+// needsRenewal reports whether the credentials must be reissued at the given time, and why.
 func (p published) due(now time.Time) (string, bool) {
 	if p.problem != "" {
 		return p.problem, true
 	}
 	half := p.notBefore.Add(p.notAfter.Sub(p.notBefore) / 2)
 	if !now.Before(half) {
-		return "half of their life is over", true
+		return "half of their lifetime has elapsed", true
 	}
 	return "", false
 }
 
-// issuedAt is when that was, to the second.
+// issuedAt returns when the credentials were issued, to the second.
 func (p published) issuedAt() time.Time { return p.notAfter.Add(-credentialsTTL) }
 
-// askedAnew is from when on the credentials have to be, if somebody asked for that; nil if nobody did.
+// renewalRequestTime returns the time of a pending renewal request, or nil. Credentials issued before that time must be replaced.
 func askedAnew(c *v1alpha1.TalosCluster) (*time.Time, error) {
 	text, ok := c.GetAnnotations()[v1alpha1.AnnotationRenewCredentials]
 	if !ok {
@@ -112,22 +112,22 @@ func askedAnew(c *v1alpha1.TalosCluster) (*time.Time, error) {
 	return &at, nil
 }
 
-// renewed takes off what asked for other credentials: they are published.
+// clearRenewalRequest removes the renewal annotation after new credentials have been published.
 func (e *external) renewed(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
 	if err := e.annotate(ctx, c, v1alpha1.AnnotationRenewCredentials, ""); err != nil {
-		return managed.ExternalUpdate{}, fmt.Errorf("cannot write down that the credentials were issued anew: %w", err)
+		return managed.ExternalUpdate{}, fmt.Errorf("cannot record that the credentials were renewed: %w", err)
 	}
 	return managed.ExternalUpdate{}, nil
 }
 
-// inspectKubeconfig returns the client certificate in a kubeconfig, and what is wrong with it.
+// inspectKubeconfig returns the client certificate in a kubeconfig, and a description of any problem with the kubeconfig.
 func inspectKubeconfig(data []byte, w wanted) (*x509.Certificate, string) {
 	if len(data) == 0 {
 		return nil, "kubeconfig is missing"
 	}
 	cfg, err := clientcmd.Load(data)
 	if err != nil {
-		return nil, "kubeconfig cannot be read"
+		return nil, "kubeconfig cannot be parsed"
 	}
 	cluster, user := current(cfg)
 	if cluster == nil || user == nil {
@@ -138,9 +138,9 @@ func inspectKubeconfig(data []byte, w wanted) (*x509.Certificate, string) {
 	case cert == nil:
 		return nil, "kubeconfig has no client certificate"
 	case cluster.Server != w.endpoint:
-		return cert, "kubeconfig leads to another endpoint"
+		return cert, "kubeconfig points to a different endpoint"
 	case !bytes.Equal(cluster.CertificateAuthorityData, w.clusterCA):
-		return cert, "kubeconfig trusts another CA"
+		return cert, "kubeconfig trusts a different CA"
 	}
 	return cert, ""
 }
@@ -153,12 +153,12 @@ func current(cfg *clientcmdapi.Config) (*clientcmdapi.Cluster, *clientcmdapi.Aut
 	return cfg.Clusters[ctx.Cluster], cfg.AuthInfos[ctx.AuthInfo]
 }
 
-// inspectTalosconfig returns the client certificate in a talosconfig, and what is wrong with it.
+// inspectTalosconfig returns the client certificate in a talosconfig, and a description of any problem with the talosconfig.
 func inspectTalosconfig(data []byte, w wanted) (*x509.Certificate, string) {
 	if len(data) == 0 {
 		return nil, "talosconfig is missing"
 	}
-	// The part of a talosconfig that matters here. The type of it belongs to the client, which only internal/talos uses.
+	// Parse only the required fields. The full type is part of the Talos client, which only internal/talos may import.
 	var cfg struct {
 		Context  string `json:"context"`
 		Contexts map[string]struct {
@@ -168,7 +168,7 @@ func inspectTalosconfig(data []byte, w wanted) (*x509.Certificate, string) {
 		} `json:"contexts"`
 	}
 	if err := yaml.Unmarshal(data, &cfg); err != nil {
-		return nil, "talosconfig cannot be read"
+		return nil, "talosconfig cannot be parsed"
 	}
 	ctx, ok := cfg.Contexts[cfg.Context]
 	if !ok {
@@ -179,14 +179,14 @@ func inspectTalosconfig(data []byte, w wanted) (*x509.Certificate, string) {
 	case cert == nil:
 		return nil, "talosconfig has no client certificate"
 	case !slices.Equal(slices.Sorted(slices.Values(ctx.Endpoints)), w.endpoints):
-		return cert, "talosconfig leads to other control planes"
+		return cert, "talosconfig points to different control planes"
 	case !bytes.Equal(decoded(ctx.CA), w.talosCA):
-		return cert, "talosconfig trusts another CA"
+		return cert, "talosconfig trusts a different CA"
 	}
 	return cert, ""
 }
 
-// decoded returns what a base64 text holds, or nothing if it is none.
+// decodeBase64 returns the decoded text, or nil if it is not valid base64.
 func decoded(text string) []byte {
 	data, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
@@ -195,7 +195,7 @@ func decoded(text string) []byte {
 	return data
 }
 
-// certificate returns the first certificate of a PEM text, or nil if there is none that can be read.
+// parseCertificate returns the first certificate in PEM data, or nil if it cannot be parsed.
 func certificate(text []byte) *x509.Certificate {
 	block, _ := pem.Decode(text)
 	if block == nil {
@@ -208,7 +208,6 @@ func certificate(text []byte) *x509.Certificate {
 	return cert
 }
 
-// wantedOf is what the credentials of a cluster should lead to now.
 func wantedOf(c *v1alpha1.TalosCluster, f facts.Cluster, p *pki) wanted {
 	return wanted{
 		endpoint:  c.Spec.ForProvider.Endpoint,
@@ -218,7 +217,7 @@ func wantedOf(c *v1alpha1.TalosCluster, f facts.Cluster, p *pki) wanted {
 	}
 }
 
-// published reads what is known of the credentials that are published. It is nil if none are to be.
+// getPublishedCredentials reads and inspects the connection Secret. It returns nil if the cluster does not specify one.
 func (e *external) published(ctx context.Context, c *v1alpha1.TalosCluster, w wanted) (*published, error) {
 	ref := c.GetWriteConnectionSecretToReference()
 	if ref == nil {
@@ -233,7 +232,7 @@ func (e *external) published(ctx context.Context, c *v1alpha1.TalosCluster, w wa
 	return &p, nil
 }
 
-// issue makes new credentials. What was published before stays valid until it expires: nothing is revoked.
+// issueCredentials issues a new kubeconfig and talosconfig. Earlier credentials are not revoked and stay valid until they expire.
 func (e *external) issue(c *v1alpha1.TalosCluster, p *pki, w wanted) (managed.ConnectionDetails, error) {
 	now := e.clock.Now()
 	kubeconfig, err := p.bundle.Kubeconfig(c.GetName(), w.endpoint, credentialsTTL, now)

@@ -16,23 +16,23 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/install"
 )
 
-// unknown is what status shows for whatever is not known.
+// unknown is the status value for information that is not available.
 const unknown = "unknown"
 
-// unknownCount is a count that is not known.
+// unknownCount represents a count that is not available.
 const unknownCount = -1
 
-// etcdHealth is the health of etcd as status, conditions and metrics show it. What it is, is for decide/etcd to say.
+// etcdHealth holds the etcd health for the status, conditions and metrics. Package decide/etcd evaluates it.
 type etcdHealth struct {
 	leader          string
 	term            int64
 	members         []v1alpha1.EtcdMemberObservation
-	voters, healthy int // unknownCount if no voter gave its list.
+	voters, healthy int // unknownCount if no voter returned the member list.
 	reason          xpv2.ConditionReason
 	message         string
 }
 
-// healthOf says in words how etcd is.
+// healthOf summarizes the etcd health, with a condition reason and message.
 func healthOf(f facts.Cluster) etcdHealth {
 	is := etcd.HealthOf(f)
 	h := etcdHealth{voters: unknownCount, healthy: unknownCount}
@@ -45,7 +45,7 @@ func healthOf(f facts.Cluster) etcdHealth {
 	}
 	switch is.Verdict {
 	case etcd.NotBegun:
-		h.reason, h.message = reasons.EtcdNotBootstrapped, "Etcd is not bootstrapped yet"
+		h.reason, h.message = reasons.EtcdNotBootstrapped, "etcd is not bootstrapped yet"
 		return h
 	case etcd.Untold:
 		h.reason, h.message = reasons.EtcdUnknown, "No control plane returns the etcd member list"+whyNoMemberList(f)
@@ -53,7 +53,7 @@ func healthOf(f facts.Cluster) etcdHealth {
 	case etcd.QuorumLost, etcd.Degraded, etcd.Well, etcd.Split:
 	}
 	h.voters, h.healthy, h.leader = is.Voters, is.Serving, leaderOf(f, is.Leader)
-	h.term = int64(is.Term) //nolint:gosec // one more each election
+	h.term = int64(is.Term) //nolint:gosec // The term increases by one per election.
 	for _, m := range is.Members {
 		h.members = append(h.members, v1alpha1.EtcdMemberObservation{
 			ID: memberHex(m.ID), Machine: m.Machine, Learner: m.Learner, Healthy: healthWord(m.Serves), Alarms: m.Alarms,
@@ -64,8 +64,8 @@ func healthOf(f facts.Cluster) etcdHealth {
 	switch is.Verdict {
 	case etcd.QuorumLost:
 		h.reason = reasons.QuorumLost
-		h.message = fmt.Sprintf("Etcd has no leader: %s, %d are needed. Bring control planes back. If too many are gone for good, create a "+
-			"TalosOperation of kind EtcdRestore", count, etcd.Majority(h.voters))
+		h.message = fmt.Sprintf("etcd has no leader: %s, and %d are required. Bring the failed control planes back online. If too many "+
+			"are permanently lost, create a TalosOperation of kind EtcdRestore", count, etcd.Majority(h.voters))
 	case etcd.Split:
 		h.reason, h.message = reasons.EtcdSplit, splitMessage(etcd.Stale(f))
 	case etcd.Degraded:
@@ -97,7 +97,7 @@ func alarmMessage(f facts.Cluster) string {
 		"When the cause is fixed, disarm the alarm: talosctl etcd alarm disarm", etcd.Name(f, alarms[0].Member), alarms[0].Name)
 }
 
-// viewOf is what a member said of itself; empty if it did not answer.
+// viewOf returns the status that a member reported about itself, or an empty view if it did not respond.
 func viewOf(f facts.Cluster, id facts.MemberID) facts.View {
 	i := slices.IndexFunc(f.Etcd.Views, func(v facts.View) bool { return v.Self == id })
 	if i < 0 {
@@ -106,14 +106,15 @@ func viewOf(f facts.Cluster, id facts.MemberID) facts.View {
 	return f.Etcd.Views[i]
 }
 
-// databaseOf is how many MiB the database of a member has, rounded up to about an eighth: each change of a status wakes whoever watches it.
+// databaseMiB returns the database size of a member in MiB. It rounds up by at most about an eighth, because every status change triggers
+// the watchers of the object.
 func databaseOf(f facts.Cluster, id facts.MemberID) int64 {
 	mib := (viewOf(f, id).Size + 1<<20 - 1) >> 20
 	step := int64(1) << max(bits.Len64(uint64(max(mib, 0)))-4, 0)
 	return (mib + step - 1) / step * step
 }
 
-// leaderOf names the leader by its machine, or else by its ID.
+// leaderOf returns the machine name of the leader, or its member ID if the machine is unknown.
 func leaderOf(f facts.Cluster, id facts.MemberID) string {
 	if m, ok := etcd.Owner(f, id); ok && id != 0 {
 		return m.Name
@@ -121,49 +122,48 @@ func leaderOf(f facts.Cluster, id facts.MemberID) string {
 	return memberHex(id)
 }
 
-// troublesOf says what is not well, member by member.
+// etcdProblems describes the problems of each etcd member.
 func troublesOf(f facts.Cluster, h etcd.Health) []string {
-	var troubles []string
+	var problems []string
 	for _, m := range h.Members {
 		if m.Unstarted {
-			troubles = append(troubles, unstartedLearner(f, m))
+			problems = append(problems, unstartedLearner(f, m))
 			continue
 		}
-		troubles = append(troubles, troublesOfMember(m)...)
+		problems = append(problems, troublesOfMember(m)...)
 	}
 	switch {
 	case !f.Etcd.Alarms.IsKnown():
-		troubles = append(troubles, "its alarms are not known: "+f.Etcd.Alarms.Why())
-	case len(troubles) == 0:
-		troubles = append(troubles, "an alarm is raised for no member that is listed")
+		problems = append(problems, "cannot read the etcd alarms: "+f.Etcd.Alarms.Why())
+	case len(problems) == 0:
+		problems = append(problems, "an alarm is active for a member that is not in the member list")
 	}
-	return troubles
+	return problems
 }
 
-// unstartedLearner says what a learner is that was added and is not started yet. It is what every control plane is for some
-// seconds while it joins. Talos before 1.14 does not go on with one that was left behind, etcd takes one learner at a time, and
-// removing one that is just starting breaks its machine: so a person decides, after a while.
+// describeUnstartedLearner describes a learner that was added but has not started. Every control plane is in this state for a few seconds
+// while it joins. Talos before 1.14 does not resume an abandoned learner, and etcd allows only one learner at a time. Removing a learner
+// that is still starting breaks its machine, so the decision is left to the user.
 func unstartedLearner(f facts.Cluster, m etcd.Condition) string {
 	if slices.ContainsFunc(f.Machines, func(o facts.Machine) bool { return o.Name == m.AddedFor && install.Check(f, o).IsNormal() }) {
 		return m.AddedFor + " is joining as a learner"
 	}
-	by, ask := "", "<a control plane that runs etcd>"
+	by, address := "", "<a control plane that runs etcd>"
 	if m.AddedFor != "" {
 		by = " for " + m.AddedFor
 	}
 	if voters := etcd.Voters(f, ""); len(voters) > 0 {
 		machine, _ := f.Machine(voters[0].Machine)
-		ask = machine.Address
+		address = machine.Address
 	}
-	return fmt.Sprintf("member %s was added%s as a learner and is not started yet. No other can join meanwhile. If it stays so for more "+
-		"than ten minutes, "+
-		"remove it with: talosctl -n %s etcd remove-member %s", memberHex(m.ID), by, ask, memberHex(m.ID))
+	return fmt.Sprintf("member %s was added%s as a learner and has not started yet, which blocks other members from joining. If this "+
+		"lasts longer than ten minutes, remove it with: talosctl -n %s etcd remove-member %s", memberHex(m.ID), by, address, memberHex(m.ID))
 }
 
 func troublesOfMember(m etcd.Condition) []string {
 	name := m.Machine
 	if name == "" {
-		name = "member " + memberHex(m.ID) + ", which no TalosMachine runs,"
+		name = "member " + memberHex(m.ID) + ", which belongs to no TalosMachine,"
 	}
 	var ts []string
 	switch {
@@ -172,7 +172,7 @@ func troublesOfMember(m etcd.Condition) []string {
 	case facts.Is(m.Serves, false):
 		ts = append(ts, name+" is unhealthy")
 	case !m.Serves.IsKnown():
-		ts = append(ts, name+" does not answer")
+		ts = append(ts, name+" does not respond")
 	}
 	for _, a := range m.Alarms {
 		ts = append(ts, name+" has alarm "+a)
@@ -216,7 +216,7 @@ func healthWord(k facts.Known[bool]) string {
 
 func memberHex(id facts.MemberID) string { return v1alpha1.FormatMemberID(uint64(id)) }
 
-// joinDetails joins a statement and what qualifies it.
+// joinDetails appends a list of details to a statement.
 func joinDetails(statement string, more []string) string {
 	if len(more) == 0 {
 		return statement

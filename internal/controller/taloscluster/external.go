@@ -32,10 +32,10 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// A task is the one thing that a pass has left to do to a cluster.
+// A task is the single action that a reconcile performs on a cluster.
 type task func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error)
 
-// An external is one pass over one TalosCluster: Observe looks and picks at most one task, Update carries it out.
+// An external holds the state of one reconcile of a TalosCluster. Observe selects at most one task, and Update runs it.
 type external struct {
 	kube     client.Client
 	uncached client.Reader
@@ -48,10 +48,10 @@ type external struct {
 	record   event.Recorder
 	hints    *requeue.Hints
 
-	// access to the machines; nil while the cluster has no PKI or is being deleted.
+	// access holds the clients of the cluster. It is nil while the cluster has no PKI or is being deleted.
 	access wiring.Clients
 
-	// What Observe found, for the rest of the same pass.
+	// Observe sets these fields for Update and Delete.
 	todo task
 	pki  *pki
 	left []facts.Machine
@@ -59,8 +59,8 @@ type external struct {
 
 var _ managed.TypedExternalClient[*v1alpha1.TalosCluster] = &external{}
 
-// Observe reports whether the PKI exists, which is what a TalosCluster makes, and what its machines say. It makes nothing
-// and changes nothing: a PKI that is made while looking is made again whenever somebody looks at the wrong moment.
+// Observe reports whether the PKI exists, which is the external resource of a TalosCluster, and updates the status from its machines. It
+// never creates or changes anything, so that a badly timed observation cannot generate a second PKI.
 func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalObservation, error) {
 	p, err := e.keeper.get(ctx, c)
 	if err != nil {
@@ -78,7 +78,7 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	}
 	c.Status.AtProvider.ClusterID, c.Status.AtProvider.BeganWith = p.bundle.ClusterID(), p.beganWith(c)
 
-	// No rest is granted: this is the poll that makes the overview for all machines of the cluster.
+	// Do not accept the long-lived entry of an idle cluster: this poll refreshes the cached state for all machines of the cluster.
 	f, err := e.cache.Cluster(ctx, name(c), 0)
 	if err != nil {
 		return managed.ExternalObservation{}, fmt.Errorf("cannot survey the cluster: %w", err)
@@ -96,7 +96,7 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	measure(c, h, lock, e.clock.Now())
 	ready := e.readiness(f, h, d)
 	if err := p.checkKept(); err != nil {
-		// Beside whatever Synced says: in a namespace that is being deleted, nothing can be published and nothing else tells.
+		// Report this in Ready as well as Synced. In a terminating namespace, publishing fails and its error would hide this one.
 		ready.Message = strings.TrimPrefix(ready.Message+"; "+err.Error(), "; ")
 	}
 	r := rolloutOf(f, c, lock)
@@ -106,8 +106,7 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	e.mark(c, transitioning(approved), etcdHealthy(h), r.condition(), ready)
 	if c.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue || h.voters < approved || approved != f.ApprovedControlPlanes() ||
 		r.Active {
-		// A cluster that is on its way is looked at more often than one that is there, and again if the survey is older
-		// than what woke this pass up.
+		// Requeue sooner while the cluster is changing, or if the survey is older than the event that triggered this reconcile.
 		e.hints.Give(name(c))
 	}
 	if e.todo, err = e.next(ctx, c, f, p, d, lock); err != nil {
@@ -116,7 +115,7 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	return managed.ExternalObservation{ResourceExists: true, ResourceUpToDate: e.todo == nil}, nil
 }
 
-// next picks the one thing to do now, or nothing. What keeps the PKI comes before anything that relies on it.
+// nextTask returns the next task, or nil. Tasks that protect the PKI come before tasks that depend on it.
 func (e *external) next(
 	ctx context.Context,
 	c *v1alpha1.TalosCluster,
@@ -137,9 +136,9 @@ func (e *external) next(
 			return managed.ExternalUpdate{}, e.keeper.protect(ctx, p)
 		}, nil
 	}
-	if birth := p.birth(c, f); len(birth) > 0 {
+	if history := p.birth(c, f); len(history) > 0 {
 		return func(ctx context.Context, _ *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-			return managed.ExternalUpdate{}, e.keeper.note(ctx, p, birth)
+			return managed.ExternalUpdate{}, e.keeper.note(ctx, p, history)
 		}, nil
 	}
 	if t := e.bootstrapTask(c, d); t != nil {
@@ -165,27 +164,27 @@ func (e *external) next(
 	return e.complaintTask(ctx, c, p)
 }
 
-// nameCluster makes up for a process that died between creating the PKI and writing down the external name.
+// externalNameTask sets the external name if the provider crashed after creating the PKI and before recording the name.
 func (e *external) nameCluster(p *pki) task {
 	return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
 		if err := e.annotate(ctx, c, meta.AnnotationKeyExternalName, p.bundle.ClusterID()); err != nil {
-			return managed.ExternalUpdate{}, fmt.Errorf("cannot write down the ID of the cluster: %w", err)
+			return managed.ExternalUpdate{}, fmt.Errorf("cannot record the cluster ID: %w", err)
 		}
 		return managed.ExternalUpdate{}, nil
 	}
 }
 
-// releaseKubelets writes down which version of Kubernetes kubelets may run now. That wakes up all machines.
+// kubeletVersionTask records the Kubernetes version that kubelets may now run. The annotation triggers a reconcile of all machines.
 func (e *external) releaseKubelets(version string) task {
 	return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
 		if err := e.annotate(ctx, c, v1alpha1.AnnotationKubelets, version); err != nil {
-			return managed.ExternalUpdate{}, fmt.Errorf("cannot write down which version of Kubernetes kubelets may run: %w", err)
+			return managed.ExternalUpdate{}, fmt.Errorf("cannot record the Kubernetes version that kubelets may run: %w", err)
 		}
 		return managed.ExternalUpdate{}, nil
 	}
 }
 
-// credentialsTask issues credentials if those that are published are due. Their expiry is shown in any case.
+// credentialsTask returns a task that renews the published credentials if necessary. It always reports their expiry in the status.
 func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster, p *pki) (task, error) {
 	w := wantedOf(c, f, p)
 	pub, err := e.published(ctx, c, w)
@@ -202,15 +201,15 @@ func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster
 		metrics.CredentialsExpiry(c.GetNamespace(), c.GetName(), pub.notAfter)
 	}
 	why, due := pub.due(e.clock.Now())
-	asked, err := askedAnew(c)
+	requested, err := askedAnew(c)
 	if err != nil {
 		return nil, err
 	}
-	if !due && asked != nil {
-		if !pub.issuedAt().Before(*asked) {
+	if !due && requested != nil {
+		if !pub.issuedAt().Before(*requested) {
 			return e.renewed, nil
 		}
-		why, due = "that was asked for", true
+		why, due = "a renewal was requested", true
 	}
 	if !due {
 		return nil, nil
@@ -225,8 +224,8 @@ func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster
 	}, nil
 }
 
-// complaintTask shows what is wrong with the PKI or with what it was imported from. It comes last and changes nothing:
-// such trouble must not keep a cluster from anything else.
+// pkiErrorTask returns a task that only reports a problem with the PKI Secret or its import source. It has the lowest priority, because
+// such a problem must not block other tasks.
 func (e *external) complaintTask(ctx context.Context, c *v1alpha1.TalosCluster, p *pki) (task, error) {
 	err := p.checkKept()
 	if err == nil {
@@ -240,13 +239,12 @@ func (e *external) complaintTask(ctx context.Context, c *v1alpha1.TalosCluster, 
 	}, nil
 }
 
-// Create makes the PKI, once in a cluster's life.
+// Create generates or imports the PKI. This happens once in the lifetime of a cluster.
 func (e *external) Create(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalCreation, error) {
 	if e.access != nil && c.Spec.ForProvider.SecretsRef == nil {
-		// The ProviderConfig opens a cluster that has no PKI here: somebody else made it.
-		return managed.ExternalCreation{}, errors.New("spec.forProvider.secretsRef must be set: " +
-			"the ProviderConfig has credentials for an existing cluster (spec.credentials.source Secret), and a new " +
-			"PKI would not fit its machines")
+		// The ProviderConfig has credentials although there is no PKI Secret, so the cluster was created elsewhere.
+		return managed.ExternalCreation{}, errors.New("spec.forProvider.secretsRef must be set: the ProviderConfig has credentials for " +
+			"an existing cluster (spec.credentials.source Secret), and its machines would not trust a new PKI")
 	}
 	p, err := e.keeper.create(ctx, c)
 	if err != nil {
@@ -256,7 +254,7 @@ func (e *external) Create(ctx context.Context, c *v1alpha1.TalosCluster) (manage
 	return managed.ExternalCreation{}, nil
 }
 
-// Update carries out the one thing that Observe found to do.
+// Update runs the task that Observe selected.
 func (e *external) Update(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
 	if e.todo == nil {
 		return managed.ExternalUpdate{}, nil
@@ -264,7 +262,7 @@ func (e *external) Update(ctx context.Context, c *v1alpha1.TalosCluster) (manage
 	return e.todo(ctx, c)
 }
 
-// Disconnect does nothing: connections are pooled across passes.
+// Disconnect does nothing, because connections are pooled across reconciles.
 func (e *external) Disconnect(context.Context) error { return nil }
 
 // annotate sets one annotation, or removes it if the value is empty. It fails if the object has changed since it was read.

@@ -18,7 +18,7 @@ import (
 
 const purposeManifests = "update of CoreDNS and kube-proxy"
 
-// manifestsTask updates the bootstrap manifests after an upgrade, or returns nil.
+// manifestsTask returns a task that updates the bootstrap manifests after an upgrade, or nil.
 func (e *external) manifestsTask(c *v1alpha1.TalosCluster, f facts.Cluster) task {
 	switch upgrade.NextManifests(f, c.GetAnnotations()[v1alpha1.AnnotationManifests], progressOf(f, c, nil)) {
 	case upgrade.RecordManifests:
@@ -34,7 +34,7 @@ func (e *external) manifestsTask(c *v1alpha1.TalosCluster, f facts.Cluster) task
 
 func (e *external) recordManifests(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster) error {
 	if err := e.annotate(ctx, c, v1alpha1.AnnotationManifests, upgrade.ManifestVersions(f)); err != nil {
-		return fmt.Errorf("cannot write down of which versions CoreDNS and kube-proxy are: %w", err)
+		return fmt.Errorf("cannot record the CoreDNS and kube-proxy versions: %w", err)
 	}
 	return nil
 }
@@ -51,12 +51,13 @@ func (e *external) syncManifests(ctx context.Context, c *v1alpha1.TalosCluster) 
 		m, _ := o.Seen.Machine(o.Machine)
 		e.record.Event(
 			c,
-			event.Normal("UpdatedManifests", fmt.Sprintf("Brought CoreDNS, kube-proxy and what else %s carries up to date", m.Name)),
+			event.Normal("UpdatedManifests", fmt.Sprintf("Updated CoreDNS, kube-proxy and the other bootstrap manifests from %s", m.Name)),
 		)
 		return managed.ExternalUpdate{}, e.recordManifests(ctx, c, o.Seen)
 	case o.Reason == reasons.RollingOut:
 		c.SetConditions(conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.RollingOut, fmt.Sprintf(
-			"All machines run what is declared, but %s. This goes on by itself. If it does not, see kubectl describe for those pods", o.Cause)))
+			"All machines are up to date, but %s. Resumes automatically when those pods are ready. If it does not, see kubectl describe "+
+				"for those pods", o.Cause)))
 	}
 	e.hints.Give(name(c))
 	return managed.ExternalUpdate{}, nil

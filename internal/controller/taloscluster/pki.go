@@ -25,25 +25,25 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// A pki is the PKI of a cluster as it was read back from its Secret.
+// A pki is the PKI of a cluster, as read from its Secret.
 type pki struct {
 	secret *corev1.Secret
 	bundle *machineconfig.Bundle
 }
 
-// A keeper keeps the PKI of clusters, each in a Secret of its own. No owner reference points from that Secret anywhere,
-// or the garbage collector could take it while machines still need it.
+// A pkiStore stores the PKI of each cluster in its own Secret. The Secret has no owner reference, because the garbage collector could
+// otherwise delete it while machines still need it.
 //
-// Invariant: the keys in a PKI Secret are written by one create, and by a rotation that somebody asks for. There is no update of them here,
-// and what is there already is never overwritten, whatever it is.
+// Invariant: only the initial create and a requested CA rotation write the keys of a PKI Secret. The pkiStore never updates them and
+// never overwrites an existing Secret, regardless of its content.
 type keeper struct {
 	kube client.Client
-	// uncached reads: a cache that has not seen the Secret yet would be a reason to make another one.
+	// uncached is used for all reads, because a stale cache could cause a second PKI to be generated.
 	uncached client.Reader
 }
 
-// get reads the PKI of a cluster back. It is nil if there is no Secret. A Secret that cannot be used, or that is not
-// this cluster's, is an error and never nothing.
+// get returns the PKI of a cluster, or nil if the Secret does not exist. An unusable Secret, or the Secret of another cluster, is an
+// error and is never treated as missing.
 func (k *keeper) get(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, error) {
 	s := &corev1.Secret{}
 	nn := types.NamespacedName{Namespace: c.GetNamespace(), Name: connect.PKISecretName(c.GetName())}
@@ -54,8 +54,8 @@ func (k *keeper) get(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, error
 	}
 	b, err := machineconfig.ParseBundle(s.Data[connect.PKISecretKey])
 	if err != nil {
-		return nil, fmt.Errorf("cannot use key %q of the PKI Secret %q, which is left as it is; "+
-			"restore it from a backup: %w", connect.PKISecretKey, nn.Name, err)
+		return nil, fmt.Errorf("cannot use key %q of the PKI Secret %q (the Secret was not modified; restore it from a backup): %w",
+			connect.PKISecretKey, nn.Name, err)
 	}
 	if b, err = b.Rotating(s.Data[connect.PKIRotationKey]); err != nil {
 		return nil, fmt.Errorf("cannot use key %q of the PKI Secret %q: %w", connect.PKIRotationKey, nn.Name, err)
@@ -67,28 +67,28 @@ func (k *keeper) get(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, error
 	return p, nil
 }
 
-// checkBelongs returns an error unless this is the PKI of this very cluster. A restore from a backup gives the cluster
-// another UID, so the ID of the cluster proves it as well: it is in the PKI, and was written to the external name.
+// checkBelongs returns an error unless the PKI belongs to this cluster. A restore from a backup changes the UID of the TalosCluster, so
+// an external name that matches the cluster ID in the PKI is also accepted.
 func (p *pki) checkBelongs(c *v1alpha1.TalosCluster) error {
 	name, id := p.secret.GetName(), p.bundle.ClusterID()
 	if got := p.secret.GetLabels()[v1alpha1.LabelCluster]; got != c.GetName() {
-		return fmt.Errorf("the Secret %q has label %s=%q, not %q, so it is not used as the PKI of this cluster. "+
-			"If it is that PKI, set the label. If not, rename the TalosCluster", name, v1alpha1.LabelCluster, got, c.GetName())
+		return fmt.Errorf("the Secret %q has label %s=%q instead of %q, so it is not used as the PKI of this cluster. If it is the PKI "+
+			"of this cluster, set the label. Otherwise, rename the TalosCluster", name, v1alpha1.LabelCluster, got, c.GetName())
 	}
 	switch en := meta.GetExternalName(c); {
 	case en != "" && en != id:
-		return fmt.Errorf("the PKI Secret %q belongs to cluster ID %q, and annotation %s says that this cluster is %q. "+
-			"The Secret is not used. Restore the right one from a backup", name, id, meta.AnnotationKeyExternalName, en)
+		return fmt.Errorf("the PKI Secret %q belongs to cluster ID %q, but annotation %s specifies cluster ID %q, so the Secret is not "+
+			"used. Restore the correct Secret from a backup", name, id, meta.AnnotationKeyExternalName, en)
 	case en == "" && p.secret.GetAnnotations()[v1alpha1.AnnotationClusterUID] != string(c.GetUID()):
-		return fmt.Errorf("the PKI Secret %q was left by an earlier TalosCluster of this name, with cluster ID %q. "+
-			"To resume that cluster, set annotation %s: %q. To begin a new one, delete "+
-			"the Secret and its finalizer", name, id, meta.AnnotationKeyExternalName, id)
+		return fmt.Errorf("the PKI Secret %q belongs to an earlier TalosCluster with this name and cluster ID %q. To resume managing "+
+			"that cluster, set annotation %s: %q. To start a new cluster, delete the Secret and its finalizer",
+			name, id, meta.AnnotationKeyExternalName, id)
 	}
 	return nil
 }
 
-// refuseSecond returns an error if anything says that this cluster had a PKI before. Its machines trust that one alone:
-// with another one nobody could ever talk to them again.
+// checkNoPreviousPKI returns an error if there is evidence that this cluster already had a PKI. Its machines trust only that PKI, so a
+// new one would make them permanently inaccessible.
 func refuseSecond(c *v1alpha1.TalosCluster) error {
 	var evidence string
 	switch {
@@ -103,14 +103,14 @@ func refuseSecond(c *v1alpha1.TalosCluster) error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("the PKI Secret %q is gone. %s says that this cluster had one, and its machines trust no other. "+
-		"Restore the Secret (key %q, label %s=%s) from a backup. If this cluster never had a machine, delete this "+
-		"TalosCluster and create it again",
+	return fmt.Errorf("the PKI Secret %q does not exist. %s shows that this cluster had a PKI, and its machines trust only that PKI. "+
+		"Restore the Secret (key %q, label %s=%s) from a backup. If this cluster never had a machine, delete this TalosCluster and "+
+		"create it again",
 		connect.PKISecretName(c.GetName()), evidence, connect.PKISecretKey, v1alpha1.LabelCluster, c.GetName())
 }
 
-// create makes the PKI of a cluster, or copies the one to import, and reads it back. If somebody was faster, or a
-// process before this one died right after it, what they made is the PKI.
+// create generates or imports the PKI of a cluster and reads it back. If a concurrent or crashed process has already created the Secret,
+// that PKI is used.
 func (k *keeper) create(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, error) {
 	if p, err := k.get(ctx, c); p != nil || err != nil {
 		return p, err
@@ -140,17 +140,17 @@ func (k *keeper) create(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, er
 		return nil, err
 	}
 	if p == nil {
-		return nil, fmt.Errorf("cannot read the PKI Secret %q back: it was deleted right after it was created", s.GetName())
+		return nil, fmt.Errorf("cannot read the PKI Secret %q: it was deleted immediately after it was created", s.GetName())
 	}
 	return p, nil
 }
 
-// material returns what goes into a new PKI Secret: a copy of the bundle to import, noted on the Secret, or a new bundle.
+// newBundleData returns the bundle for a new PKI Secret, either imported or generated, and records its origin in the annotations of s.
 func (k *keeper) material(ctx context.Context, c *v1alpha1.TalosCluster, s *corev1.Secret) ([]byte, error) {
 	if c.Spec.ForProvider.SecretsRef == nil {
 		b, err := machineconfig.NewBundle(c.Spec.ForProvider.Versions.Talos)
 		if err != nil {
-			return nil, fmt.Errorf("cannot make a PKI: %w", err)
+			return nil, fmt.Errorf("cannot generate a PKI: %w", err)
 		}
 		s.Annotations[v1alpha1.AnnotationTalosContract] = c.Spec.ForProvider.Versions.Talos
 		data, err := b.Marshal()
@@ -171,7 +171,7 @@ func (k *keeper) material(ctx context.Context, c *v1alpha1.TalosCluster, s *core
 	return data, nil
 }
 
-// source reads the bundle to import.
+// readSource reads the bundle to import.
 func (k *keeper) source(ctx context.Context, c *v1alpha1.TalosCluster) ([]byte, error) {
 	ref, key := c.Spec.ForProvider.SecretsRef, sourceKey(c)
 	s := &corev1.Secret{}
@@ -185,46 +185,46 @@ func (k *keeper) source(ctx context.Context, c *v1alpha1.TalosCluster) ([]byte, 
 	return data, nil
 }
 
-// checkSource returns an error if the PKI could not be imported today as it was when it was created. The PKI is not
-// touched by any of it: what an import decided, it decided once.
+// checkSource returns an error if the import source no longer matches the source that the PKI was created from. The import happens only
+// once, so such a change never modifies the PKI.
 func (k *keeper) checkSource(ctx context.Context, c *v1alpha1.TalosCluster, p *pki) error {
 	imported, kept := p.secret.GetAnnotations()[v1alpha1.AnnotationInputsDigest], p.secret.GetName()
 	switch ref := c.Spec.ForProvider.SecretsRef; {
 	case ref == nil && imported == "":
 		return nil
 	case ref == nil:
-		return fmt.Errorf("spec.forProvider.secretsRef was removed, but the PKI in Secret %q was imported and stays as it is. "+
-			"Set secretsRef again", kept)
+		return fmt.Errorf("spec.forProvider.secretsRef was removed, but the PKI in Secret %q was imported and remains unchanged. Set "+
+			"secretsRef again", kept)
 	case imported == "":
-		return fmt.Errorf("spec.forProvider.secretsRef (%q) was added, but the PKI in Secret %q was made without it and stays as it is. "+
-			"Remove secretsRef", ref.Name, kept)
+		return fmt.Errorf("spec.forProvider.secretsRef (%q) was added, but the PKI in Secret %q was generated without it and remains "+
+			"unchanged. Remove secretsRef", ref.Name, kept)
 	}
 	data, err := k.source(ctx, c)
 	if err != nil {
-		return fmt.Errorf("the PKI in Secret %q was imported and stays as it is: %w", kept, err)
+		return fmt.Errorf("the PKI in Secret %q was imported and remains unchanged: %w", kept, err)
 	}
 	if digest(data) != imported {
 		return fmt.Errorf("spec.forProvider.secretsRef: the bundle in Secret %q has changed since it was imported, but the PKI in "+
-			"Secret %q stays as it is. Put the old bundle back", c.Spec.ForProvider.SecretsRef.Name, kept)
+			"Secret %q remains unchanged. Restore the original bundle", c.Spec.ForProvider.SecretsRef.Name, kept)
 	}
 	return nil
 }
 
-// protected reports whether the Secret has everything that keeps it.
+// isProtected reports whether the Secret has its finalizer and no owner references.
 func (p *pki) protected() bool {
 	return controllerutil.ContainsFinalizer(p.secret, v1alpha1.FinalizerPKI) && len(p.secret.GetOwnerReferences()) == 0
 }
 
-// checkKept returns an error if somebody has deleted the Secret: its finalizer keeps it, and nothing can undo a delete.
+// checkNotDeleted returns an error if the Secret is being deleted. Its finalizer retains it, but a deletion cannot be undone.
 func (p *pki) checkKept() error {
 	if p.secret.GetDeletionTimestamp() == nil {
 		return nil
 	}
-	return fmt.Errorf("somebody deleted the PKI Secret %q, and only its finalizer keeps it. Save its contents now. "+
-		"Then remove its finalizer, and create the Secret again with its labels", p.secret.GetName())
+	return fmt.Errorf("the PKI Secret %q was deleted and is retained only by its finalizer. Save its contents now. Then remove its "+
+		"finalizer, and create the Secret again with its labels", p.secret.GetName())
 }
 
-// protect puts back what keeps the Secret, such as after a restore from a backup. The keys are not touched.
+// protect adds the finalizer and removes owner references, for example after a restore from a backup. It does not change the keys.
 func (k *keeper) protect(ctx context.Context, p *pki) error {
 	return k.patch(ctx, p, func(s *corev1.Secret) {
 		controllerutil.AddFinalizer(s, v1alpha1.FinalizerPKI)
@@ -232,16 +232,17 @@ func (k *keeper) protect(ctx context.Context, p *pki) error {
 	})
 }
 
-// beganWith is the version of Talos that the cluster began with, if the declared one would be rendered for in another way.
+// initialTalosVersion returns the Talos version that the cluster was created with. It is empty if the desired version has the same
+// configuration contract.
 func (p *pki) beganWith(c *v1alpha1.TalosCluster) string {
-	began := p.secret.GetAnnotations()[v1alpha1.AnnotationTalosContract]
+	initial := p.secret.GetAnnotations()[v1alpha1.AnnotationTalosContract]
 	if ref := c.Spec.ForProvider.SecretsRef; ref != nil && ref.TalosVersion != "" {
-		began = ref.TalosVersion
+		initial = ref.TalosVersion
 	}
-	if machineconfig.SameContract(began, c.Spec.ForProvider.Versions.Talos) {
+	if machineconfig.SameContract(initial, c.Spec.ForProvider.Versions.Talos) {
 		return ""
 	}
-	return began
+	return initial
 }
 
 // defersUpgrade reports whether a machine runs an older Talos version than the spec, and the Secret forbids its upgrade.
@@ -250,8 +251,9 @@ func (p *pki) defersUpgrade(c *v1alpha1.TalosCluster) bool {
 		connect.DefersUpgrade(p.secret.GetAnnotations(), spec.Build(c))
 }
 
-// birth is what has to be written down of how the cluster began, or nothing: the version of Talos, as its machines tell it if the PKI was
-// imported, and every endpoint that it had. None is ever forgotten: nobody here knows since when an adopted cluster is used.
+// missingHistory returns the annotations that the Secret still lacks about the cluster's history: its initial Talos version and every
+// endpoint that it has had. For an imported PKI, the version comes from the machines. Endpoints are never removed, because the age of an
+// adopted cluster is unknown.
 func (p *pki) birth(c *v1alpha1.TalosCluster, f facts.Cluster) map[string]string {
 	note, is, endpoint := map[string]string{}, p.secret.GetAnnotations(), c.Spec.ForProvider.Endpoint
 	if is[v1alpha1.AnnotationTalosContract] == "" {
@@ -272,12 +274,12 @@ func (p *pki) birth(c *v1alpha1.TalosCluster, f facts.Cluster) map[string]string
 	return note
 }
 
-// note writes down how the cluster began.
-func (k *keeper) note(ctx context.Context, p *pki, birth map[string]string) error {
-	return k.patch(ctx, p, func(s *corev1.Secret) { meta.AddAnnotations(s, birth) })
+// recordHistory adds the annotations from missingHistory to the Secret.
+func (k *keeper) note(ctx context.Context, p *pki, history map[string]string) error {
+	return k.patch(ctx, p, func(s *corev1.Secret) { meta.AddAnnotations(s, history) })
 }
 
-// remove deletes the Secret for good. Its finalizer goes last, so that a process that dies in between finds it again.
+// remove permanently deletes the Secret. It removes the finalizer last, so that the next process finds the Secret after a crash.
 func (k *keeper) remove(ctx context.Context, p *pki) error {
 	uid := p.secret.GetUID()
 	if p.secret.GetDeletionTimestamp() == nil {
@@ -286,7 +288,7 @@ func (k *keeper) remove(ctx context.Context, p *pki) error {
 			return fmt.Errorf("cannot delete the PKI Secret %q: %w", p.secret.GetName(), err)
 		}
 	}
-	// The delete changed the version of the Secret, so the finalizer is not taken from the one that was read before it.
+	// The deletion changed the resourceVersion, so read the Secret again before removing the finalizer.
 	now := &corev1.Secret{}
 	if err := k.uncached.Get(ctx, client.ObjectKeyFromObject(p.secret), now); err != nil {
 		if err := client.IgnoreNotFound(err); err != nil {
@@ -295,13 +297,13 @@ func (k *keeper) remove(ctx context.Context, p *pki) error {
 		return nil
 	}
 	if now.GetUID() != uid {
-		return fmt.Errorf("the PKI Secret %q was replaced while it was being deleted: nothing more is done with it", now.GetName())
+		return fmt.Errorf("the PKI Secret %q was replaced while it was being deleted; the new Secret was not modified", now.GetName())
 	}
 	err := k.patch(ctx, &pki{secret: now}, func(s *corev1.Secret) { controllerutil.RemoveFinalizer(s, v1alpha1.FinalizerPKI) })
 	return client.IgnoreNotFound(err)
 }
 
-// patch changes the metadata of the Secret that was read, and fails if it was changed since.
+// patch changes the metadata of the Secret. It fails if the Secret has changed since it was read.
 func (k *keeper) patch(ctx context.Context, p *pki, change func(*corev1.Secret)) error {
 	after := p.secret.DeepCopy()
 	change(after)
@@ -311,7 +313,7 @@ func (k *keeper) patch(ctx context.Context, p *pki, change func(*corev1.Secret))
 	return nil
 }
 
-// sourceKey is the key of the Secret that holds the bundle to import.
+// sourceKey returns the Secret key that holds the bundle to import.
 func sourceKey(c *v1alpha1.TalosCluster) string {
 	if key := c.Spec.ForProvider.SecretsRef.Key; key != "" {
 		return key
@@ -319,7 +321,7 @@ func sourceKey(c *v1alpha1.TalosCluster) string {
 	return connect.PKISecretKey
 }
 
-// digest of a bundle, which says nothing about the keys in it.
+// digest returns the SHA-256 hash of a bundle, which does not reveal its keys.
 func digest(data []byte) string {
 	sum := sha256.Sum256(data)
 	return hex.EncodeToString(sum[:])

@@ -54,10 +54,10 @@ func progressOf(f facts.Cluster, c *v1alpha1.TalosCluster, lock *clusterlock.Inf
 	return rollout.ProgressOf(f, c.GetGeneration(), c.Spec.ForProvider.Versions.Kubernetes, holders...)
 }
 
-// lastTurns are the three machines that were changed last, with how long that took.
+// recentChanges lists the three most recently changed machines, with the duration of each change.
 func lastTurns(f facts.Cluster) []string {
 	const most = 3
-	var changed []*facts.Machine // There are thousands, and each is large.
+	var changed []*facts.Machine // Use pointers, because there can be thousands of large structs.
 	for i := range f.Machines {
 		if m := &f.Machines[i]; !m.Config.Changed.IsZero() {
 			changed = append(changed, m)
@@ -73,21 +73,21 @@ func lastTurns(f facts.Cluster) []string {
 	return all
 }
 
-// shownVersion is a declared version, after those that run instead of it.
-func shownVersion(runs []string, declared string) string {
-	others := slices.DeleteFunc(slices.Clone(runs), func(v string) bool { return v == declared })
+// formatVersions returns the desired version, preceded by any other versions that are running, as in "v1, v2 -> v3".
+func shownVersion(runs []string, desired string) string {
+	others := slices.DeleteFunc(slices.Clone(runs), func(v string) bool { return v == desired })
 	if len(others) == 0 && len(runs) > 0 {
-		return declared
+		return desired
 	}
-	return strings.TrimSpace(strings.Join(others, ", ") + " -> " + declared)
+	return strings.TrimSpace(strings.Join(others, ", ") + " -> " + desired)
 }
 
-// observation of the rollout. The time is that of the first look at which a machine was not updated.
+// observation returns the rollout status. Since is when an outdated machine was first observed.
 func (r rolloutStatus) observation(c *v1alpha1.TalosCluster, now time.Time) *v1alpha1.RolloutObservation {
-	before, declared, runs := c.Status.AtProvider.Rollout, c.Spec.ForProvider.Versions, c.Status.AtProvider.Versions
+	before, desired, runs := c.Status.AtProvider.Rollout, c.Spec.ForProvider.Versions, c.Status.AtProvider.Versions
 	o := &v1alpha1.RolloutObservation{
 		Machines: r.Total, Updated: r.Updated, Progress: fmt.Sprintf("%d/%d", r.Updated, r.Total), Changing: r.Changing, Failed: r.Failed,
-		Took: r.took, Talos: shownVersion(runs.Talos, declared.Talos), Kubernetes: shownVersion(runs.Kubernetes, declared.Kubernetes),
+		Took: r.took, Talos: shownVersion(runs.Talos, desired.Talos), Kubernetes: shownVersion(runs.Kubernetes, desired.Kubernetes),
 	}
 	switch {
 	case r.Updated == r.Total:
@@ -100,22 +100,22 @@ func (r rolloutStatus) observation(c *v1alpha1.TalosCluster, now time.Time) *v1a
 	return o
 }
 
-// measure the rollout as it was observed.
+// recordMetrics exports the observed rollout progress.
 func (r rolloutStatus) measure(c *v1alpha1.TalosCluster) {
 	since := ptr.Deref(c.Status.AtProvider.Rollout.Since, metav1.Time{})
 	metrics.Rollout(c.GetNamespace(), c.GetName(), r.Updated, r.Total-r.Updated-len(r.Failed), len(r.Failed), since.Time)
 }
 
 func (r rolloutStatus) condition() xpv2.Condition {
-	progress := fmt.Sprintf("%d of %d machines run what is declared", r.Updated, r.Total)
+	progress := fmt.Sprintf("%d of %d machines are up to date", r.Updated, r.Total)
 	switch {
 	case len(r.Failed) > 0:
 		others := ""
 		if len(r.Failed) > 1 {
-			others = ". These went back, too: " + step.Some(r.Failed[1:])
+			others = ". These machines were also reverted: " + step.Some(r.Failed[1:])
 		}
-		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.Reverted, fmt.Sprintf("%s. %s, and no other machine is "+
-			"given it. See the condition ConfigApplied of that TalosMachine%s", progress, r.Failure, others))
+		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.Reverted, fmt.Sprintf("%s. %s, so the change is "+
+			"not applied to other machines. See the ConfigApplied condition of that TalosMachine%s", progress, r.Failure, others))
 	case r.Stopped != "":
 		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.RolloutStopped, progress+". "+r.Stopped)
 	case r.isNew:
@@ -130,7 +130,7 @@ func (r rolloutStatus) condition() xpv2.Condition {
 	case r.Waits != "":
 		progress += ". " + r.Waits
 	case len(r.Changing) > 0:
-		progress += ". Being changed: " + strings.Join(r.Changing, ", ")
+		progress += ". Updating: " + strings.Join(r.Changing, ", ")
 	}
 	return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.RollingOut, progress)
 }

@@ -30,8 +30,8 @@ import (
 func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 	controllerName := managed.ControllerName(v1alpha1.TalosClusterGroupKind.String())
 	hints, record := requeue.NewHints(o.Wait), wiring.NewRecorder(mgr, o, controllerName)
-	noticing := hints.Manager(mgr)
-	engine, err := wiring.NewEngine(mgr, noticing.GetClient(), o, d)
+	hinted := hints.Manager(mgr)
+	engine, err := wiring.NewEngine(mgr, hinted.GetClient(), o, d)
 	if err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		usage: resource.NewProviderConfigUsageTracker(mgr.GetClient(), &v1alpha1.ProviderConfigUsage{}),
 		open:  d.Open,
 		with: external{
-			kube: noticing.GetClient(), uncached: mgr.GetAPIReader(), keeper: &keeper{kube: mgr.GetClient(), uncached: mgr.GetAPIReader()},
+			kube: hinted.GetClient(), uncached: mgr.GetAPIReader(), keeper: &keeper{kube: mgr.GetClient(), uncached: mgr.GetAPIReader()},
 			survey: d.Survey, cache: d.Survey.Cache(), locks: d.Locks, runner: engine.Runner, clock: o.Clock, record: record, hints: hints,
 		},
 	}
@@ -49,7 +49,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		}
 		return true
 	})
-	r := newReconciler(noticing, o, conn, record)
+	r := newReconciler(hinted, o, conn, record)
 	if err := shard.CountStates(mgr, o.Options, o.Shard, &v1alpha1.TalosClusterList{}); err != nil {
 		return err
 	}
@@ -60,11 +60,11 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		For(&v1alpha1.TalosCluster{}, builder.WithPredicates(resource.DesiredStateChanged())).
 		Watches(&v1alpha1.TalosMachine{}, ofMachines, builder.WithPredicates(ratelimit.Later())).
 		Watches(&coordinationv1.Lease{}, handler.EnqueueRequestsFromMapFunc(clusterOfLabel), builder.WithPredicates(holderChanged())).
-		// Metadata only: no key ever gets into a cache.
+		// Watch only metadata, so that private keys are never cached.
 		WatchesMetadata(&corev1.Secret{}, handler.EnqueueRequestsFromMapFunc(clusterOfLabel)).
 		Complete(o.Shard.Only(mgr.GetClient(), &v1alpha1.TalosCluster{}, requeue.Wrap(r, hints)))
 	if err != nil {
-		return fmt.Errorf("cannot set up the controller of TalosClusters: %w", err)
+		return fmt.Errorf("cannot set up the TalosCluster controller: %w", err)
 	}
 	return nil
 }
@@ -89,7 +89,7 @@ func clusterOfMachine(_ context.Context, o client.Object) []reconcile.Request {
 	return []reconcile.Request{{NamespacedName: types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}}}
 }
 
-// clusterOfLabel maps a Secret or a Lease to the TalosCluster that its label names.
+// clusterOfLabel maps a Secret or a Lease to the TalosCluster in its cluster label.
 func clusterOfLabel(_ context.Context, o client.Object) []reconcile.Request {
 	cluster := o.GetLabels()[v1alpha1.LabelCluster]
 	if cluster == "" {
@@ -98,7 +98,7 @@ func clusterOfLabel(_ context.Context, o client.Object) []reconcile.Request {
 	return []reconcile.Request{{NamespacedName: types.NamespacedName{Namespace: o.GetNamespace(), Name: cluster}}}
 }
 
-// holderChanged lets a Lease through when it got another holder or none, and not whenever it is renewed.
+// holderChanged filters out Lease updates that do not change the holder, such as renewals.
 func holderChanged() predicate.Predicate {
 	holder := func(o client.Object) string {
 		l, ok := o.(*coordinationv1.Lease)

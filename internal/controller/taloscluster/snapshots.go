@@ -17,8 +17,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/spec"
 )
 
-// snapshotTask has a snapshot of etcd taken if one is due: by an operation, like those that people ask for. One that was missed while the
-// provider was away is made up for once. It shows the last one in any case.
+// snapshotTask returns a task that creates a TalosOperation if a scheduled etcd snapshot is due. Snapshots that were missed during a
+// provider outage result in a single catch-up snapshot. It always reports the latest snapshot in the status.
 func (e *external) snapshotTask(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster) (task, error) {
 	last, err := c.LastSnapshot()
 	if err != nil {
@@ -51,18 +51,18 @@ func (e *external) snapshotTask(ctx context.Context, c *v1alpha1.TalosCluster, f
 	return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
 		err := e.kube.Create(ctx, v1alpha1.SnapshotOperation(client.ObjectKeyFromObject(c), due, schedule.Keep))
 		if err := resource.Ignore(kerrors.IsAlreadyExists, err); err != nil {
-			return managed.ExternalUpdate{}, fmt.Errorf("cannot have a snapshot of etcd taken: %w", err)
+			return managed.ExternalUpdate{}, fmt.Errorf("cannot create the TalosOperation for a scheduled etcd snapshot: %w", err)
 		}
 		return managed.ExternalUpdate{}, nil
 	}, nil
 }
 
-// snapshotTried is when somebody last asked for a snapshot of the cluster, called off or not, or else since. It is nil while one is being
-// taken.
+// lastSnapshotAttempt returns the creation time of the cluster's latest snapshot operation, including canceled ones, or since if that is
+// later. It returns nil while a snapshot is in progress.
 func (e *external) snapshotTried(ctx context.Context, c *v1alpha1.TalosCluster, since time.Time) (*time.Time, error) {
 	l := &v1alpha1.TalosOperationList{}
 	if err := e.uncached.List(ctx, l, client.InNamespace(c.GetNamespace())); err != nil {
-		return nil, fmt.Errorf("cannot tell whether a snapshot of etcd is being taken: %w", err)
+		return nil, fmt.Errorf("cannot check whether an etcd snapshot is in progress: %w", err)
 	}
 	for i := range l.Items {
 		o := &l.Items[i]

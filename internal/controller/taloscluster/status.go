@@ -22,11 +22,11 @@ import (
 	"github.com/maesh/provider-ichor/internal/metrics"
 )
 
-// namedAfter is how long somebody has a lock before metrics tell who it is.
+// holderNameDelay is how long a lock must be held before the metric includes the name of the holder.
 const namedAfter = 10 * time.Minute
 
-// fill status.atProvider from what a survey found. Nothing in it changes while the cluster does not: no time of the
-// survey, no counters, or every poll would wake whatever watches the object.
+// setObservation fills status.atProvider from a survey. It sets no survey timestamps or counters, so that the status is stable while the
+// cluster is unchanged. Otherwise every poll would trigger the watchers of the object.
 func fill(c *v1alpha1.TalosCluster, f facts.Cluster, h etcdHealth, approved int, lock *clusterlock.Info) {
 	o := &c.Status.AtProvider
 	o.BootstrappedBy = c.GetAnnotations()[v1alpha1.AnnotationBootstrapped]
@@ -52,7 +52,7 @@ func fill(c *v1alpha1.TalosCluster, f facts.Cluster, h etcdHealth, approved int,
 	}
 }
 
-// measure what a survey found.
+// recordClusterMetrics exports the etcd and lock metrics.
 func measure(c *v1alpha1.TalosCluster, h etcdHealth, lock *clusterlock.Info, now time.Time) {
 	metrics.Voters(c.GetNamespace(), c.GetName(), h.voters, h.healthy)
 	metrics.EtcdUnreachable(c.GetNamespace(), c.GetName(), h.reason == reasons.EtcdUnknown)
@@ -60,8 +60,8 @@ func measure(c *v1alpha1.TalosCluster, h etcdHealth, lock *clusterlock.Info, now
 	measureLock(c, lock, now)
 }
 
-// measureLock tells who holds the lock, in a teardown too. In a rollout thousands of machines hold it one after the other, and each name is
-// another series for whoever keeps the metrics. So only who has held it for long is told by name.
+// recordLockMetric exports the lock holder, also during a teardown. In a rollout, thousands of machines hold the lock in succession, and
+// each name would create a time series. The name is therefore included only for a long-held lock.
 func measureLock(c *v1alpha1.TalosCluster, lock *clusterlock.Info, now time.Time) {
 	holder := ""
 	if lock != nil {
@@ -75,17 +75,17 @@ func measureLock(c *v1alpha1.TalosCluster, lock *clusterlock.Info, now time.Time
 
 func holderName(h clusterlock.Holder) string { return h.Kind + "/" + h.Name }
 
-// transitioning says whether a change of the number of control planes is half done, from how many are approved now.
+// transitioningCondition returns the Transitioning condition, which is true if the number n of approved control planes is even.
 func transitioning(n int) xpv2.Condition {
 	if n > 0 && n%2 == 0 {
 		return conditions.New(v1alpha1.TypeTransitioning, corev1.ConditionTrue, reasons.EvenControlPlaneCount,
-			fmt.Sprintf("%d control planes are approved, an even number: disruptive work is parked. %s", n, etcd.WayToOdd(n)))
+			fmt.Sprintf("%d control planes are approved, which is an even number, so disruptive changes are blocked. %s", n, etcd.WayToOdd(n)))
 	}
 	return conditions.New(v1alpha1.TypeTransitioning, corev1.ConditionFalse, reasons.StableControlPlaneCount,
 		fmt.Sprintf("Approved control planes: %d", n))
 }
 
-// etcdHealthy says whether every member is a started, healthy voter without alarms.
+// etcdHealthyCondition returns the EtcdHealthy condition, which is true if every member is a started, healthy voter without alarms.
 func etcdHealthy(h etcdHealth) xpv2.Condition {
 	status := corev1.ConditionFalse
 	switch h.reason {
@@ -93,13 +93,13 @@ func etcdHealthy(h etcdHealth) xpv2.Condition {
 		status = corev1.ConditionTrue
 	case reasons.EtcdUnknown:
 		status = corev1.ConditionUnknown
-	default: // Everything else is known not to be well.
+	default: // All other reasons mean that etcd is unhealthy.
 	}
 	return conditions.New(v1alpha1.TypeEtcdHealthy, status, h.reason, h.message)
 }
 
-// ready says whether people can use the cluster: etcd has its quorum, and the Kubernetes API answers. A machine that fails, or that has
-// not joined yet, does not make a cluster unready: what makes machines ready, such as a CNI, may have to be installed first.
+// readyCondition returns a true Ready condition if etcd has quorum and the Kubernetes API is reachable. A failed or joining machine does
+// not make the cluster unready, because machines may need a CNI or other components that can only be installed in a ready cluster.
 func ready(f facts.Cluster, h etcdHealth) xpv2.Condition {
 	no := func(r xpv2.ConditionReason, message string) xpv2.Condition {
 		return conditions.New(xpv2.TypeReady, corev1.ConditionFalse, r, message)
@@ -112,24 +112,24 @@ func ready(f facts.Cluster, h etcdHealth) xpv2.Condition {
 	case !etcd.HasQuorum(h.healthy, h.voters):
 		return no(
 			reasons.AwaitingMembers,
-			fmt.Sprintf("%d of %d voters in etcd are healthy, and %d are needed", h.healthy, h.voters, etcd.Majority(h.voters)),
+			fmt.Sprintf("%d of %d etcd voters are healthy, and %d are required", h.healthy, h.voters, etcd.Majority(h.voters)),
 		)
 	case alarmMessage(f) != "":
 		return no(reasons.EtcdAlarm, alarmMessage(f))
 	case !apiAnswers(f) && install.IsClusterStarting(f):
 		return no(reasons.Bootstrapping, "etcd is up, and the Kubernetes API is starting")
 	case !apiAnswers(f):
-		return no(reasons.APIUnavailable, "The Kubernetes API of the cluster does not answer"+whyNoNodes(f))
+		return no(reasons.APIUnavailable, "The Kubernetes API of the cluster is unreachable"+whyNoNodes(f))
 	}
 	return conditions.New(xpv2.TypeReady, corev1.ConditionTrue, xpv2.ReasonAvailable, "")
 }
 
-// apiAnswers reports whether the Kubernetes API of the cluster told anything about the Node of any machine.
+// isAPIReachable reports whether the Node of any machine could be looked up in the cluster's Kubernetes API.
 func apiAnswers(f facts.Cluster) bool {
 	return slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Node.IsKnown() })
 }
 
-// whyNoNodes says why the Kubernetes API does not answer. All machines know the same of it.
+// apiErrorDetail returns why the Kubernetes API is unreachable. The cause is the same for all machines.
 func whyNoNodes(f facts.Cluster) string {
 	if len(f.Machines) == 0 {
 		return ""
@@ -137,7 +137,7 @@ func whyNoNodes(f facts.Cluster) string {
 	return ": " + f.Machines[0].Node.Why()
 }
 
-// mark sets conditions, and records one Event for each that came to another reason than before.
+// setConditions sets conditions, and records an event for each condition whose reason has changed.
 func (e *external) mark(c *v1alpha1.TalosCluster, all ...xpv2.Condition) {
 	for _, cond := range all {
 		if before := c.GetCondition(cond.Type); before.Reason != cond.Reason && cond.Message != "" {

@@ -18,15 +18,15 @@ import (
 	"github.com/maesh/provider-ichor/internal/metrics"
 )
 
-// Steps of a teardown, as status shows them. Machines take themselves down, each through its own object: the provider
-// may not delete objects of its own kinds. The PKI goes last, since without it nothing can talk to a machine.
+// These are the teardown steps in the status. The provider may not delete objects of its own kinds, so each machine is torn down by the
+// reconcile of its own TalosMachine. The PKI is deleted last, because the machines are inaccessible without it.
 const (
 	stepMachines = "TakeDownMachines"
 	stepPKI      = "DeletePKI"
 )
 
-// observeTeardown answers whether anything of the cluster is left, and asks as little as it can: whatever a teardown
-// does not need may be gone by now.
+// observeTeardown reports whether the PKI or any machine remains. It reads as few objects as possible, because any object that the
+// teardown does not need may already be deleted.
 func (e *external) observeTeardown(ctx context.Context, c *v1alpha1.TalosCluster, p *pki) (managed.ExternalObservation, error) {
 	f, err := e.survey.Objects(ctx, name(c))
 	if err != nil {
@@ -40,8 +40,8 @@ func (e *external) observeTeardown(ctx context.Context, c *v1alpha1.TalosCluster
 	return managed.ExternalObservation{ResourceExists: p != nil || len(e.left) > 0, ResourceUpToDate: true}, nil
 }
 
-// awaited are the machines that still have to be taken down: those that may ever have been given a configuration, until
-// their removal is completed or their object is gone.
+// remainingMachines returns the machines that must still be torn down: approved machines, which may have been configured, whose removal
+// is not complete.
 func awaited(f facts.Cluster) []facts.Machine {
 	var left []facts.Machine
 	for _, m := range f.Machines {
@@ -52,7 +52,7 @@ func awaited(f facts.Cluster) []facts.Machine {
 	return left
 }
 
-// Delete goes on with the teardown of a cluster by at most one effect: the end of its PKI, once no machine needs it.
+// Delete advances the teardown of a cluster. It deletes the PKI once no machine needs it.
 func (e *external) Delete(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalDelete, error) {
 	allowed := c.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true"
 	if refusal := deleteguard.CheckDelete(v1alpha1.TalosClusterKind, c.GetName(), allowed); refusal != nil {
@@ -75,7 +75,7 @@ func (e *external) Delete(ctx context.Context, c *v1alpha1.TalosCluster) (manage
 	case e.pki == nil:
 		return managed.ExternalDelete{}, nil
 	}
-	e.markRemoval(c, stepPKI, corev1.ConditionTrue, reasons.Teardown, "Every machine is taken down; deleting the PKI")
+	e.markRemoval(c, stepPKI, corev1.ConditionTrue, reasons.Teardown, "All machines are torn down; deleting the PKI")
 	if err := e.keeper.remove(ctx, e.pki); err != nil {
 		return managed.ExternalDelete{}, err
 	}
@@ -83,7 +83,7 @@ func (e *external) Delete(ctx context.Context, c *v1alpha1.TalosCluster) (manage
 	return managed.ExternalDelete{}, nil
 }
 
-// markRemoval shows where a teardown stands, in its own condition: Ready is overwritten while an object is deleted.
+// markRemoval reports the teardown progress in the Removal condition, because Crossplane overwrites Ready during a deletion.
 func (e *external) markRemoval(c *v1alpha1.TalosCluster, step string, s corev1.ConditionStatus, r xpv2.ConditionReason, message string) {
 	if before := c.GetCondition(v1alpha1.TypeRemoval); s == corev1.ConditionFalse && before.Reason != r {
 		metrics.Refusal(string(r))
@@ -102,7 +102,7 @@ func (e *external) markRemoval(c *v1alpha1.TalosCluster, step string, s corev1.C
 	}
 }
 
-// awaiting says which machines are waited for, in the order in which they go.
+// remainingMessage lists the remaining machines in teardown order.
 func awaiting(left []facts.Machine) string {
 	workers, controlPlanes := byRole(left)
 	var parts []string
@@ -110,18 +110,17 @@ func awaiting(left []facts.Machine) string {
 		parts = append(parts, fmt.Sprintf("workers %s (first)", strings.Join(workers, ", ")))
 	}
 	if len(controlPlanes) > 0 {
-		parts = append(parts, fmt.Sprintf("control planes %s (one by one)", strings.Join(controlPlanes, ", ")))
+		parts = append(parts, fmt.Sprintf("control planes %s (one at a time)", strings.Join(controlPlanes, ", ")))
 	}
-	return "Waiting until these are taken down: " + strings.Join(parts, "; ") +
-		". The condition Removal of each TalosMachine says what it waits for. To leave a machine as it is, take Delete out of its " +
-		"spec.managementPolicies and delete it"
+	return "Waiting until these machines are torn down: " + strings.Join(parts, "; ") + ". The Removal condition of each " +
+		"TalosMachine reports its progress. To orphan a machine, remove Delete from its spec.managementPolicies and delete it"
 }
 
-// pkiMissing says why a teardown cannot go on, and the ways out.
+// pkiMissingMessage explains that a missing PKI blocks the teardown, and lists the next steps.
 func pkiMissing(c *v1alpha1.TalosCluster, left []facts.Machine) string {
 	workers, controlPlanes := byRole(left)
-	return fmt.Sprintf("The PKI is gone, and without it nothing can talk to %s. Restore the PKI Secret from a backup. "+
-		"Or, to leave these machines as they are, take Delete out of spec.managementPolicies of TalosCluster %s",
+	return fmt.Sprintf("The PKI Secret does not exist, so the provider cannot connect to %s. Restore the PKI Secret from a backup. "+
+		"Or, to orphan these machines, remove Delete from spec.managementPolicies of TalosCluster %s",
 		strings.Join(append(workers, controlPlanes...), ", "), c.GetName())
 }
 
