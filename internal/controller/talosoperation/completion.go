@@ -14,7 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// over reports whether the operation is to end before all machines had their turns.
+// isEnding reports whether the operation was canceled or has failed, and must end without processing its remaining machines.
 func (p *pass) over() bool { return p.calledOff() || p.failure() != "" }
 
 func (p *pass) calledOff() bool { return p.op.Spec.Cancel || meta.WasDeleted(p.op) }
@@ -22,10 +22,10 @@ func (p *pass) calledOff() bool { return p.op.Spec.Cancel || meta.WasDeleted(p.o
 // isPaused reports whether a user has paused the operation, in its spec or with the Crossplane annotation.
 func (p *pass) isPaused() bool { return p.op.Spec.Paused || meta.IsPaused(p.op) }
 
-// recoveryTime is how long an operation that is ending waits for a machine that it took down.
+// recoveryTime is how long an operation that is ending waits for a disrupted machine to recover.
 const recoveryTime = 5 * time.Minute
 
-// noteEnding records when an operation with a machine in progress was first observed to be ending.
+// recordEnding records when an operation with a machine in progress was first observed to be ending.
 func (p *pass) noteEnding(ctx context.Context) error {
 	inProgress := slices.ContainsFunc(p.record.Turns, func(t v1alpha1.OperationTurn) bool { return t.Ended == nil })
 	if !p.over() || !inProgress || !p.record.EndingSince.IsZero() {
@@ -40,7 +40,7 @@ func (p *pass) hasWaitedEnough() bool {
 	return !p.record.EndingSince.IsZero() && p.clock.Since(p.record.EndingSince.Time) > recoveryTime
 }
 
-// failure says why the operation cannot be brought to its end; it is empty if it may be.
+// failureMessage returns why the operation has failed, or an empty string.
 func (p *pass) failure() string {
 	if why := p.inVain(); why != "" {
 		return why
@@ -50,12 +50,12 @@ func (p *pass) failure() string {
 		since = p.record.RetriedAt.Time
 	}
 	if s := p.op.Spec.ActiveDeadlineSeconds; s != nil && p.clock.Since(since) > time.Duration(*s)*time.Second {
-		return fmt.Sprintf("It was not finished after %d seconds, as its spec.activeDeadlineSeconds says", *s)
+		return fmt.Sprintf("The operation did not finish within %d seconds (spec.activeDeadlineSeconds)", *s)
 	}
 	return ""
 }
 
-// inVain says why a machine had its turn in vain; it is empty if none had.
+// firstMachineFailure returns the failure message of the first failed machine, or an empty string.
 func (p *pass) inVain() string {
 	for _, t := range p.record.Turns {
 		if t.Failed != "" {
@@ -65,7 +65,7 @@ func (p *pass) inVain() string {
 	return ""
 }
 
-// stop ends an operation before all machines had their turns: it has failed, or a person has called it off, with its cluster maybe.
+// stop ends the operation early, as Failed or Cancelled. The deletion of its cluster counts as a cancellation.
 func (p *pass) stop(ctx context.Context) error {
 	if p.record.Why = p.failure(); p.record.Why == "" || p.calledOff() {
 		return p.end(ctx, v1alpha1.OperationCancelled)
@@ -73,7 +73,7 @@ func (p *pass) stop(ctx context.Context) error {
 	return p.end(ctx, v1alpha1.OperationFailed)
 }
 
-// end writes down how the operation ended, and lets its object go.
+// end releases the locks, records the final phase and removes the finalizer.
 func (p *pass) end(ctx context.Context, phase v1alpha1.OperationPhase) error {
 	if err := p.giveAllBack(ctx); err != nil {
 		return err
@@ -84,25 +84,25 @@ func (p *pass) end(ctx context.Context, phase v1alpha1.OperationPhase) error {
 	return p.write(ctx, func() { meta.RemoveFinalizer(p.op, v1alpha1.FinalizerOperation) })
 }
 
-// again has an operation that failed go on, if a person has said so since: with the machines that did not have their turns, or had them
-// in vain. It reports whether it does.
+// retryIfRequested restarts a failed operation if its retry annotation has a new value, and reports whether it did. The retry covers the
+// machines that failed or were not processed.
 func (p *pass) again(ctx context.Context) (bool, error) {
-	word := p.op.GetAnnotations()[v1alpha1.AnnotationRetry]
-	if p.record.Phase != v1alpha1.OperationFailed || word == "" || word == p.record.Retry || p.calledOff() {
+	retry := p.op.GetAnnotations()[v1alpha1.AnnotationRetry]
+	if p.record.Phase != v1alpha1.OperationFailed || retry == "" || retry == p.record.Retry || p.calledOff() {
 		return false, nil
 	}
 	p.record.Turns = slices.DeleteFunc(p.record.Turns, func(t v1alpha1.OperationTurn) bool { return t.Failed != "" })
 	p.record.Phase, p.record.At, p.record.Why, p.record.EndingSince = "", nil, "", metav1.Time{}
-	p.record.Retry, p.record.RetriedAt = word, metav1.NewTime(p.clock.Now())
+	p.record.Retry, p.record.RetriedAt = retry, metav1.NewTime(p.clock.Now())
 	p.op.Status.FinishedAt = nil
 	return true, p.write(ctx, func() {})
 }
 
-// retire deletes an operation that was finished long enough ago. A provider may not delete its own kinds, so it is given an owner that is
-// gone: the garbage collector takes whatever has no other one.
+// deleteAfterTTL has a finished operation deleted when its TTL has expired. A provider may not delete its own kinds, so it adds a
+// reference to a nonexistent owner. The garbage collector then deletes the operation, unless it has another owner.
 func (p *pass) retire(ctx context.Context) (reconcile.Result, error) {
 	before := p.op.Status.DeepCopy()
-	p.finished() // The process may have ended before it was shown.
+	p.finished() // The provider may have stopped before it updated the status.
 	ttl := p.op.Spec.TTLSecondsAfterFinished
 	if err := p.show(ctx, before); err != nil || ttl == nil || meta.WasDeleted(p.op) {
 		return reconcile.Result{}, err

@@ -19,7 +19,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 )
 
-// copying is the purpose of the background call that copies etcd data.
+// purposeCopy is the purpose of the background call that copies etcd data.
 const copying = "copy"
 
 func (p *pass) copyKey() string {
@@ -35,7 +35,7 @@ func (p *pass) observeCopies(
 	keeper *snapshotstore.Keeper,
 	r *restore.Restore,
 ) error {
-	// A copy that ends after the store was listed would otherwise be made twice.
+	// Check this before listing the store. Otherwise, a copy that finishes in between would be made twice.
 	p.copyRuns = p.background.Running(p.copyKey())
 	saved, err := keeper.Copies(ctx, snapshotName(p.op))
 	if err != nil {

@@ -27,9 +27,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// inTurns takes each machine whose turn it is one step further.
+// reconcileMachines advances an operation that processes machines in order, by one step for each current machine.
 func (p *pass) inTurns(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
-	if late, err := p.ask(ctx, f); err != nil || late {
+	if stale, err := p.ask(ctx, f); err != nil || stale {
 		return reconcile.Result{RequeueAfter: min(requeue.Soon, p.wait)}, err
 	}
 	if err := p.noteEnding(ctx); err != nil {
@@ -37,26 +37,26 @@ func (p *pass) inTurns(ctx context.Context, cluster *v1alpha1.TalosCluster, f fa
 	}
 	p.steps = p.asked.Steps(f)
 	next := operation.Next(f, p.asked)
-	begun := slices.DeleteFunc(slices.Clone(next), func(id facts.MachineID) bool { return p.asked.Turns[id].BootID == "" })
-	return p.advance(ctx, cluster, f, next, begun)
+	started := slices.DeleteFunc(slices.Clone(next), func(id facts.MachineID) bool { return p.asked.Turns[id].BootID == "" })
+	return p.advance(ctx, cluster, f, next, started)
 }
 
-// advance ends the operation, or continues with the next machines. begun are those of them that are already in progress.
+// advance ends the operation, or continues with the machines in next. started is the subset of next that is already in progress.
 func (p *pass) advance(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, next, begun []facts.MachineID,
+	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, next, started []facts.MachineID,
 ) (reconcile.Result, error) {
 	switch {
-	case len(next) == 0 && p.achieved(): // No deadline counts any more.
+	case len(next) == 0 && p.achieved(): // The deadline no longer applies.
 		return reconcile.Result{}, p.succeed(ctx, f)
-	case p.over() && len(begun) == 0, f.Gone && (p.over() || len(begun) > 0):
+	case p.over() && len(started) == 0, f.Gone && (p.over() || len(started) > 0):
 		return reconcile.Result{}, p.breakOff(ctx)
-	case p.over(): // Who was to be next would take the lock only to give it back.
-		next = begun
-	case len(next) > len(begun) || len(begun) == 0:
+	case p.over(): // Start no more machines: they would only acquire and release the lock.
+		next = started
+	case len(next) > len(started) || len(started) == 0:
 		if held, err := p.judged(ctx, f); err != nil {
 			return reconcile.Result{}, err
 		} else if held {
-			next = begun
+			next = started
 		}
 	}
 	if p.asked.Down == step.Install && len(next) > 0 {
@@ -73,12 +73,12 @@ func (p *pass) succeed(ctx context.Context, f facts.Cluster) error {
 	return p.end(ctx, v1alpha1.OperationSucceeded)
 }
 
-// achieved reports whether the turns so far brought what they were for, and nobody has called the operation off.
+// hasSucceeded reports whether at least one machine was processed, none has failed, and the operation is not canceled.
 func (p *pass) achieved() bool {
 	return len(p.record.Turns) > 0 && p.inVain() == "" && !p.calledOff()
 }
 
-// breakOff ends the operation once no machine waits for it any more.
+// abort withdraws pending reinstall confirmations and ends the operation early. It is called when no machine needs further steps.
 func (p *pass) breakOff(ctx context.Context) error {
 	if err := p.withdraw(ctx); err != nil {
 		return err
@@ -86,27 +86,28 @@ func (p *pass) breakOff(ctx context.Context) error {
 	return p.stop(ctx)
 }
 
-// giveBack the lock where it was taken for a turn that was never written down. Others would wait until it expires.
+// releaseUnusedLocks releases the reversible locks of machines that are not recorded as in progress. Otherwise, other work would be
+// blocked until those locks expire.
 func (p *pass) giveBack(ctx context.Context) error {
 	return p.eachLock(ctx, func(has clusterlock.Holder) error {
 		if turn := p.asked.Turns[facts.MachineID(has.Part)]; turn.BootID != "" && !turn.Done {
 			return nil
 		}
-		half := (*disruption.IrreversibleError)(nil)
-		if err := p.locks.ReleaseIfReversible(ctx, clusterOf(p.op), has); !errors.As(err, &half) {
+		irreversible := (*disruption.IrreversibleError)(nil)
+		if err := p.locks.ReleaseIfReversible(ctx, clusterOf(p.op), has); !errors.As(err, &irreversible) {
 			return err
 		}
 		return nil
 	})
 }
 
-// giveAllBack is for an operation that ends: nobody goes on with anything for it. A lock that was taken for what can only go on never
-// expires as long as its object is there.
+// releaseAllLocks releases every lock of an operation that ends. This includes irreversible locks, which do not expire while the
+// operation object exists.
 func (p *pass) giveAllBack(ctx context.Context) error {
 	return p.eachLock(ctx, func(has clusterlock.Holder) error { return p.locks.Release(ctx, clusterOf(p.op), has) })
 }
 
-// eachLock is what the operation has of the lock of its cluster: that, or a part for each of some workers.
+// forEachLock calls do for each lock holder of this operation: the operation itself, or one holder per worker in a shared lock.
 func (p *pass) eachLock(ctx context.Context, do func(clusterlock.Holder) error) error {
 	now, err := p.locks.Peek(ctx, clusterOf(p.op))
 	if err != nil || now == nil {
@@ -123,7 +124,7 @@ func (p *pass) eachLock(ctx context.Context, do func(clusterlock.Holder) error) 
 	return nil
 }
 
-// judged reports whether the next machine may not have its turn now, and shows why.
+// checkBlocked reports whether the next machine is blocked. If so, it sets the reason in the status and releases unused locks.
 func (p *pass) judged(ctx context.Context, f facts.Cluster) (bool, error) {
 	others, err := survey.Operations(ctx, p.reader, clusterOf(p.op), p.op)
 	if err != nil {
@@ -136,8 +137,8 @@ func (p *pass) judged(ctx context.Context, f facts.Cluster) (bool, error) {
 	return true, p.giveBack(ctx)
 }
 
-// ask finds out which machines the operation is for, and how far they are. It is late if one of them is younger than what was seen.
-func (p *pass) ask(ctx context.Context, f facts.Cluster) (late bool, err error) {
+// loadTargets determines the target machines and their progress. It reports whether the cached facts predate one of the targets.
+func (p *pass) ask(ctx context.Context, f facts.Cluster) (stale bool, err error) {
 	l := &v1alpha1.TalosMachineList{}
 	if err := p.reader.List(ctx, l, client.InNamespace(p.op.GetNamespace())); err != nil {
 		return false, fmt.Errorf("cannot list the TalosMachines of namespace %q: %w", p.op.GetNamespace(), err)
@@ -157,7 +158,7 @@ func (p *pass) ask(ctx context.Context, f facts.Cluster) (late bool, err error) 
 	for _, m := range targets {
 		id := facts.MachineID(m.GetUID())
 		if _, known := f.Machine(id); !known {
-			late = !f.Gone
+			stale = !f.Gone
 			continue
 		}
 		p.machines[id] = m
@@ -166,11 +167,11 @@ func (p *pass) ask(ctx context.Context, f facts.Cluster) (late bool, err error) 
 			p.asked.Turns[id] = operation.Turn{BootID: t.BootID, Talos: t.Talos, NodeBefore: facts.Readiness(t.NodeBefore), Done: t.Ended != nil}
 		}
 	}
-	if len(p.record.Turns) == 0 { // One that is missing later was removed since.
+	if len(p.record.Turns) == 0 { // A machine that is missing after the start was removed in the meantime.
 		p.asked.Missing = missing
 	}
 	p.asked.RollbackTo = p.rollbackVersion(f)
-	return late, nil
+	return stale, nil
 }
 
 // rollbackVersion returns the target version of a rollback, or an empty string for other operations.
@@ -196,25 +197,25 @@ func (p *pass) failDeletedMachines(machines []v1alpha1.TalosMachine) {
 	}
 }
 
-// runAll takes machines one step further, at most so many workers of the cluster at the same time.
+// runAll advances the given machines by one step. maxConcurrent limits how many workers of the cluster are disrupted at once.
 func (p *pass) runAll(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, next []facts.MachineID, together int,
+	ctx context.Context, cluster *v1alpha1.TalosCluster, next []facts.MachineID, maxConcurrent int,
 ) (reconcile.Result, error) {
 	if len(next) == 0 {
 		return reconcile.Result{RequeueAfter: p.wait}, nil
 	}
-	clients, shut := p.open(ctx, cluster, false)
-	var told []report
+	clients, connectErr := p.open(ctx, cluster, false)
+	var reports []report
 	for _, id := range next {
 		mg := p.machines[id]
 		w := disruption.Work{
-			Cluster: clusterOf(p.op), By: p.holder(string(p.asked.Down)), ConnectErr: shut, Access: p.asked.Access(),
+			Cluster: clusterOf(p.op), By: p.holder(string(p.asked.Down)), ConnectErr: connectErr, Access: p.asked.Access(),
 			Inputs: act.Inputs{Object: mg},
 		}
 		if mg.Spec.ForProvider.Role == v1alpha1.RoleWorker {
-			w.MaxConcurrent, w.By.Part = together, types.UID(id)
+			w.MaxConcurrent, w.By.Part = maxConcurrent, types.UID(id)
 		}
-		if shut == nil {
+		if connectErr == nil {
 			w.Clients, w.Drain = clients, eviction.OptionsOf(mg.Spec.ForProvider.Drain, clients.Drain())
 		}
 		o, err := p.runner.Run(ctx, w, taking{p, id})
@@ -225,12 +226,12 @@ func (p *pass) runAll(
 		if err != nil {
 			return reconcile.Result{}, err
 		}
-		told = append(told, r)
+		reports = append(reports, r)
 	}
-	return p.tell(told...), nil
+	return p.tell(reports...), nil
 }
 
-// taking is the workflow of an operation for one machine.
+// machineWorkflow is the workflow of an operation for one machine.
 type taking struct {
 	*pass
 	id facts.MachineID
@@ -242,7 +243,7 @@ func (v taking) Record(ctx context.Context, d step.Act, f facts.Cluster) error {
 	return v.begin(ctx, m)
 }
 
-// Exempt is a turn that was begun: it goes on, or steps aside.
+// Exempt exempts a machine that is already in progress, so that its steps can be completed or undone.
 func (v taking) Exempt(bool) disruption.Exemption {
 	if v.asked.Turns[v.id].BootID != "" {
 		return disruption.Underway
@@ -250,10 +251,11 @@ func (v taking) Exempt(bool) disruption.Exemption {
 	return disruption.NotExempt
 }
 
-// Next step of the turn.
+// Next implements disruption.Workflow.
 func (v taking) Next(f facts.Cluster) step.Decision { return operation.Take(f, v.id, v.asked) }
 
-// begin writes down that the turn of a machine has begun, and in which boot it is. From then on the object stays until that is over.
+// recordMachineStart records the start time and boot ID of a machine. It also adds the finalizer, which retains the operation until it
+// ends.
 func (p *pass) begin(ctx context.Context, m facts.Machine) error {
 	live, _ := m.Live.Get()
 	boot, _ := live.BootID.Get()
@@ -265,7 +267,8 @@ func (p *pass) begin(ctx context.Context, m facts.Machine) error {
 	return p.write(ctx, func() { meta.AddFinalizer(p.op, v1alpha1.FinalizerOperation) })
 }
 
-// ended writes down that nothing is left to do for a machine. One that was given back has its turn anew.
+// recordMachineEnd records that the workflow of a machine has finished. If the machine was deferred, its entry is removed so that it is
+// processed again.
 func (p *pass) ended(ctx context.Context, f facts.Cluster, id facts.MachineID) error {
 	name := p.machines[id].GetName()
 	if !operation.Took(f, id, p.asked) {
@@ -273,7 +276,7 @@ func (p *pass) ended(ctx context.Context, f facts.Cluster, id facts.MachineID) e
 		return p.write(ctx, func() {})
 	}
 	now := metav1.NewTime(p.clock.Now())
-	if p.record.Turn(name) == nil { // It is being removed, and needed none.
+	if p.record.Turn(name) == nil { // The machine is being removed and was skipped.
 		p.record.Turns = append(p.record.Turns, v1alpha1.OperationTurn{Machine: name, Began: now})
 	}
 	p.record.RollbackTo = p.asked.RollbackTo

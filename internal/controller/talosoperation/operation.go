@@ -28,7 +28,7 @@ import (
 
 type reconciler struct {
 	kube client.Client
-	// reader is not cached: what was written down of an operation a moment ago must be seen.
+	// reader is uncached, because each reconcile must observe the progress that the previous one recorded.
 	reader client.Reader
 	survey survey.Reader
 	cache  survey.CacheReader
@@ -38,27 +38,27 @@ type reconciler struct {
 	events event.Recorder
 	open   wiring.Opener
 	wait   time.Duration
-	// snapshots opens what keeps those of a cluster, and background takes them.
+	// snapshots opens the snapshot store of a cluster, and background runs the snapshot transfers.
 	snapshots  func(ctx context.Context, cluster *v1alpha1.TalosCluster) (*snapshotstore.Keeper, error)
 	background *act.Background
 }
 
-// A pass is one over one operation.
+// reconcileState holds the state of one reconcile of a TalosOperation.
 type pass struct {
 	*reconciler
 
 	op     *v1alpha1.TalosOperation
 	record v1alpha1.OperationRecord
-	// machines of the cluster by their IDs.
+	// machines holds the target TalosMachines by ID.
 	machines map[facts.MachineID]*v1alpha1.TalosMachine
 	asked    operation.Operation
-	// steps that are taken, for people.
+	// steps describes the planned steps to users.
 	steps []string
 	// copyRuns is true if etcd data was being copied when the snapshot store was listed.
 	copyRuns bool
 }
 
-// Reconcile takes one operation one step further.
+// Reconcile advances an operation by one step.
 func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	op := &v1alpha1.TalosOperation{}
 	if err := r.reader.Get(ctx, req.NamespacedName, op); err != nil {
@@ -81,7 +81,7 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 		}
 	}
 	after, err := p.next(ctx)
-	if p.isPaused() || p.over() { // Who stays in line for the lock without need keeps others waiting.
+	if p.isPaused() || p.over() { // Leave the lock queue, because an unneeded entry blocks other work.
 		err = errors.Join(err, r.locks.Withdraw(ctx, clusterOf(op), p.holder("")))
 	}
 	if kerrors.IsConflict(err) {
@@ -90,7 +90,7 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 	return after, errors.Join(err, p.show(ctx, before))
 }
 
-// next takes the operation one step further.
+// runNextStep runs the next step for the kind of the operation.
 func (p *pass) next(ctx context.Context) (reconcile.Result, error) {
 	key, cluster := clusterOf(p.op), &v1alpha1.TalosCluster{}
 	if err := p.kube.Get(ctx, key, cluster); client.IgnoreNotFound(err) != nil {
@@ -115,7 +115,7 @@ func (p *pass) next(ctx context.Context) (reconcile.Result, error) {
 	}
 }
 
-// holder of the lock for what is done for this purpose.
+// holder returns the lock holder of the operation with the given purpose.
 func (p *pass) holder(purpose string) clusterlock.Holder {
 	return clusterlock.Holder{Kind: v1alpha1.TalosOperationKind, Name: p.op.GetName(), UID: p.op.GetUID(), Purpose: purpose}
 }
@@ -131,7 +131,7 @@ func (p *pass) write(ctx context.Context, change func()) error {
 	err := optimistic.Patch(ctx, p.kube, before, p.op)
 	p.op.Status = status
 	if err != nil {
-		return fmt.Errorf("cannot write down how far TalosOperation %q is: %w", p.op.GetName(), err)
+		return fmt.Errorf("cannot record the progress of TalosOperation %q: %w", p.op.GetName(), err)
 	}
 	return nil
 }

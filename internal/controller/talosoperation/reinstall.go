@@ -17,10 +17,10 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 )
 
-// reinstall gives the word for one machine that it may be installed and join again. The controller of machines does the rest, with the
-// guards of that.
+// reinstall sets the rejoin annotation, which confirms that a machine may be reinstalled. The TalosMachine controller performs the
+// install and applies its own guards.
 func (p *pass) reinstall(ctx context.Context, id facts.MachineID) (reconcile.Result, error) {
-	f, err := p.survey.Cluster(ctx, clusterOf(p.op), id) // Workers are asked only if they are what a survey is for.
+	f, err := p.survey.Cluster(ctx, clusterOf(p.op), id) // A survey queries a worker only if it is the target.
 	if err != nil {
 		return reconcile.Result{}, fmt.Errorf("cannot survey the cluster: %w", err)
 	}
@@ -31,16 +31,16 @@ func (p *pass) reinstall(ctx context.Context, id facts.MachineID) (reconcile.Res
 	switch state, refusal := operation.Reinstall(f, m, turn != nil, ready.Status == corev1.ConditionTrue); state {
 	case operation.Rejoined:
 		turn.Ended = new(metav1.NewTime(p.clock.Now()))
-		p.running(m.Name + " has joined again")
+		p.running(m.Name + " has rejoined the cluster")
 		return reconcile.Result{RequeueAfter: p.wait}, p.write(ctx, func() {})
 	case operation.NotInMaintenance:
 		p.blocked(refusal)
 	case operation.NeedsConfirmation:
-		if err := p.beginAnew(ctx, m); err != nil { // Without the record, a reinstalled machine looks like one that was never lost.
+		if err := p.beginAnew(ctx, m); err != nil { // Without the record, a reinstalled machine appears never to have been lost.
 			return reconcile.Result{}, err
 		}
 		if err := optimistic.Annotate(ctx, p.kube, mg, map[string]string{v1alpha1.AnnotationRejoin: rejoin.Life(m)}); err != nil {
-			return reconcile.Result{}, fmt.Errorf("cannot have %q installed again: %w", m.Name, err)
+			return reconcile.Result{}, fmt.Errorf("cannot request the reinstall of %q: %w", m.Name, err)
 		}
 		p.planned(nil)
 		p.running(fmt.Sprintf("Installing %s on %s", m.Name, m.Disk))
@@ -51,7 +51,7 @@ func (p *pass) reinstall(ctx context.Context, id facts.MachineID) (reconcile.Res
 	return reconcile.Result{RequeueAfter: p.wait}, nil
 }
 
-// withdraw takes back the word for machines that are still blank. Without a boot nothing else shows that they had their turn.
+// cancelReinstalls removes the rejoin annotation from the machines whose reinstall has started and is not finished.
 func (p *pass) withdraw(ctx context.Context) error {
 	for _, mg := range p.machines {
 		turn := p.record.Turn(mg.GetName())
@@ -60,7 +60,7 @@ func (p *pass) withdraw(ctx context.Context) error {
 			continue
 		}
 		if err := optimistic.Annotate(ctx, p.kube, mg, map[string]string{v1alpha1.AnnotationRejoin: ""}); err != nil {
-			return fmt.Errorf("cannot call off that %q is installed again: %w", mg.GetName(), err)
+			return fmt.Errorf("cannot cancel the reinstall of %q: %w", mg.GetName(), err)
 		}
 	}
 	return nil

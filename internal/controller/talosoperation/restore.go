@@ -27,7 +27,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 )
 
-// restore takes the cluster back to a snapshot of its etcd. The snapshot is in the store, and known to be whole, before anything is wiped.
+// restore restores the cluster's etcd from a snapshot. No data is wiped until the snapshot is stored and its checksum is verified.
 func (p *pass) restore(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
 	r, machines, err := p.restoring(ctx, cluster, f)
 	if err != nil {
@@ -81,11 +81,11 @@ func (p *pass) advanceRestore(
 	return reconcile.Result{RequeueAfter: p.wait}, nil
 }
 
-// holdsRestore is holds for a restore that has not begun.
+// reportRestoreIfBlocked is the variant of reportIfBlocked for a restore that has not started.
 func (p *pass) holdsRestore(
 	ctx context.Context, cluster *v1alpha1.TalosCluster, r restore.Restore, refusal *guard.Refusal,
 ) (bool, error) {
-	if refusal != nil && len(p.record.Turns) > 0 { // What was to be wiped was not, and counts for nothing later.
+	if refusal != nil && len(p.record.Turns) > 0 { // The recorded wipes never happened, so discard their records.
 		p.record.Turns = nil
 		if err := p.write(ctx, func() {}); err != nil {
 			return false, err
@@ -95,13 +95,13 @@ func (p *pass) holdsRestore(
 	case restore.IsOver(r, refusal):
 		return true, p.reject(ctx, refusal)
 	case refusal != nil && refusal.Reason == reasons.NotAcknowledged && meta.GetExternalName(cluster) == "":
-		p.blocked(refusal) // It does not show its ID yet, so nobody can tell that it is another one.
+		p.blocked(refusal) // The cluster has no ID yet, so a mismatch cannot be confirmed.
 		return true, nil
 	}
 	return p.holds(ctx, refusal)
 }
 
-// restoring is how far the restore is.
+// loadRestore returns the progress of the restore and the TalosMachines of the cluster.
 func (p *pass) restoring(
 	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster,
 ) (restore.Restore, map[facts.MachineID]*v1alpha1.TalosMachine, error) {
@@ -109,9 +109,9 @@ func (p *pass) restoring(
 	if err := p.kube.List(ctx, l, client.InNamespace(p.op.GetNamespace())); err != nil {
 		return restore.Restore{}, nil, fmt.Errorf("cannot list the TalosMachines of namespace %q: %w", p.op.GetNamespace(), err)
 	}
-	asked, done := p.op.Spec.Restore, p.record.Restore
+	params, done := p.op.Spec.Restore, p.record.Restore
 	r := restore.Restore{
-		Acknowledged: asked.ClusterID == meta.GetExternalName(cluster), Snapshot: done.Snapshot, Named: asked.Snapshot,
+		Acknowledged: params.ClusterID == meta.GetExternalName(cluster), Snapshot: done.Snapshot, Named: params.Snapshot,
 		TakenAt: done.TakenAt.Time, Revision: done.Revision,
 		Wiped: map[facts.MachineID]string{}, Told: done.BootID, At: done.At.Time,
 	}
@@ -123,7 +123,7 @@ func (p *pass) restoring(
 			continue
 		}
 		machines[id] = m
-		if slices.Contains(asked.Lost, m.GetName()) {
+		if slices.Contains(params.Lost, m.GetName()) {
 			r.Lost = append(r.Lost, id)
 		}
 		if t := p.record.Turn(m.GetName()); t != nil {
@@ -135,11 +135,11 @@ func (p *pass) restoring(
 			r.Founder = id
 		}
 	}
-	r.Stopped = p.calledOff() || (!r.Begun(f) && p.over()) // No deadline leaves a cluster without its etcd.
+	r.Stopped = p.calledOff() || (!r.Begun(f) && p.over()) // A deadline never interrupts a restore that has started.
 	return r, machines, nil
 }
 
-// choose selects the snapshot, verifies its checksum and records it.
+// selectSnapshot selects the snapshot, verifies its checksum and records it.
 func (p *pass) choose(
 	ctx context.Context,
 	cluster *v1alpha1.TalosCluster,
@@ -153,18 +153,18 @@ func (p *pass) choose(
 	if err := restore.CheckSnapshot(candidateOf(s), meta.GetExternalName(cluster)); err != nil {
 		return p.stuck(err), nil
 	}
-	switch whole, err := p.verified(keeper, s); {
+	switch verified, err := p.verified(keeper, s); {
 	case err != nil:
 		return p.stuck(err), nil
-	case !whole:
+	case !verified:
 		return reconcile.Result{RequeueAfter: min(requeue.Soon, p.wait)}, nil
 	}
 	p.record.Restore.Snapshot, p.record.Restore.Revision, p.record.Restore.TakenAt = s.Name, s.Revision, metav1.NewTime(s.TakenAt)
-	p.running("Snapshot " + s.Name + " is whole")
+	p.running("Verified the checksum of snapshot " + s.Name)
 	return reconcile.Result{RequeueAfter: time.Second}, p.write(ctx, func() { meta.AddFinalizer(p.op, v1alpha1.FinalizerOperation) })
 }
 
-// verified reports whether a snapshot was read to its end since this process began. That can take minutes.
+// verifySnapshot reads a snapshot in the background, which can take minutes. It reports whether this process has verified the snapshot.
 func (p *pass) verified(keeper *snapshotstore.Keeper, s snapshotstore.Snapshot) (bool, error) {
 	by := facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(p.op.GetUID()), Purpose: verifying}.String()
 	call := act.Call{Step: step.Snapshot, With: s.Name}
@@ -174,19 +174,19 @@ func (p *pass) verified(keeper *snapshotstore.Keeper, s snapshotstore.Snapshot) 
 	case last == call && failure == nil:
 		return true, nil
 	case failure != nil:
-		p.background.Forget(by) // It is tried again in the next pass.
+		p.background.Forget(by) // The next reconcile retries.
 		return false, failure
 	default:
 		p.background.Go(by, call, func(ctx context.Context) error { return keeper.Read(ctx, s, io.Discard) })
 	}
-	p.running("Reading snapshot " + s.Name + " to its end")
+	p.running("Verifying snapshot " + s.Name)
 	return false, nil
 }
 
-// verifying is the purpose of what reads a snapshot before it counts.
+// purposeVerify is the purpose of the background call that verifies a snapshot.
 const verifying = "verification"
 
-// runRestore takes the restore one step further, by the engine.
+// runRestore advances the restore by one step through the runner.
 func (p *pass) runRestore(
 	ctx context.Context,
 	cluster *v1alpha1.TalosCluster,
@@ -201,7 +201,7 @@ func (p *pass) runRestore(
 	}
 	id := restore.Turn(f, r)
 	if machines[id] == nil {
-		return p.stuck(errors.New("no control plane is left on which etcd could begin")), nil
+		return p.stuck(errors.New("no control plane is available to restore etcd on")), nil
 	}
 	s, err := keeper.Get(ctx, r.Snapshot)
 	if err != nil {
@@ -225,7 +225,7 @@ func (p *pass) runRestore(
 	return p.tellOne(machines[id].GetName(), o, err)
 }
 
-// beginAnew writes down in which boot a machine is told to wipe its data.
+// recordMachineRestart replaces any earlier entry of a machine with a new entry that has its current boot ID.
 func (p *pass) beginAnew(ctx context.Context, m facts.Machine) error {
 	p.record.Turns = slices.DeleteFunc(p.record.Turns, func(t v1alpha1.OperationTurn) bool { return t.Machine == m.Name })
 	return p.begin(ctx, m)
@@ -239,13 +239,13 @@ func (p *pass) recordRecoveryMachine(ctx context.Context, cluster *v1alpha1.Talo
 		v1alpha1.AnnotationBootstrapped: m.UUID, v1alpha1.AnnotationBootstrapBoot: boot, v1alpha1.AnnotationRestored: p.record.Restore.Snapshot,
 	})
 	if err != nil {
-		return fmt.Errorf("cannot write down on which machine etcd begins: %w", err)
+		return fmt.Errorf("cannot record the machine on which etcd is restored: %w", err)
 	}
 	p.record.Restore.Founder, p.record.Restore.BootID, p.record.Restore.At = m.Name, boot, metav1.NewTime(p.clock.Now())
 	return p.write(ctx, func() {})
 }
 
-// restores is the verb of a restore, for the machine whose turn it is.
+// restoreWorkflow is the workflow of a restore for the current machine.
 type restores struct {
 	*pass
 	cluster *v1alpha1.TalosCluster
@@ -255,7 +255,7 @@ type restores struct {
 	lost bool
 }
 
-// Exempt is always: without its etcd a cluster has no other cure.
+// Exempt always exempts a restore, because it is the only way to recover a cluster that has lost etcd.
 func (v restores) Exempt(bool) disruption.Exemption {
 	if v.lost {
 		return disruption.Recovery
@@ -267,7 +267,7 @@ func (v restores) Exempt(bool) disruption.Exemption {
 func (v restores) Next(f facts.Cluster) step.Decision {
 	d := restore.Next(f, v.r)
 	if a, ok := d.(step.Act); ok && a.Machine != v.id {
-		return step.Wait{Reason: reasons.RestoringEtcd, Message: "It is another machine's turn now", Lock: step.Keep}
+		return step.Wait{Reason: reasons.RestoringEtcd, Message: "The restore continues on another machine", Lock: step.Keep}
 	}
 	return d
 }

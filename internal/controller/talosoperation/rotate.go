@@ -26,11 +26,11 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// rotate takes the rotation of an authority one phase further, once every machine has taken the last one on.
+// rotate advances a CA rotation to its next phase once every machine has applied the current phase.
 func (p *pass) rotate(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
 	soon := reconcile.Result{RequeueAfter: min(requeue.Soon, p.wait)}
-	begun := p.record.Replaces != ""
-	if f.Gone || (p.over() && !begun) {
+	started := p.record.Replaces != ""
+	if f.Gone || (p.over() && !started) {
 		return reconcile.Result{}, p.stop(ctx)
 	}
 	clients, err := p.open(ctx, cluster, false)
@@ -40,12 +40,12 @@ func (p *pass) rotate(ctx context.Context, cluster *v1alpha1.TalosCluster, f fac
 	if clients.Bundle() == nil {
 		return p.stuck(errors.New("the provider does not have the PKI of the cluster")), nil
 	}
-	if noted, err := p.notePhase(ctx, cluster, clients.Bundle().Rotation()); err != nil || !noted {
+	if recorded, err := p.notePhase(ctx, cluster, clients.Bundle().Rotation()); err != nil || !recorded {
 		return soon, err
 	}
 	r := p.rotation(ctx, cluster, f, clients)
 	p.steps = r.Steps()
-	if !begun {
+	if !started {
 		others, err := survey.Operations(ctx, p.reader, clusterOf(p.op), p.op)
 		if err != nil {
 			return reconcile.Result{}, err
@@ -63,7 +63,7 @@ func (p *pass) rotate(ctx context.Context, cluster *v1alpha1.TalosCluster, f fac
 	return p.runRotation(ctx, cluster, f, clients, r)
 }
 
-// rotation is how far it is.
+// observeRotation returns the progress of the rotation.
 func (p *pass) rotation(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, c wiring.Clients) rotation.Rotation {
 	r := rotation.Rotation{Of: string(p.op.Spec.Authority), Stopped: p.over(), Given: c.GivenCredentials()}
 	r.Missing, r.Progress = survey.ProbeRotation(ctx, f, c, func(address string) survey.RotationMachine { return c.Machine(address) })
@@ -79,7 +79,7 @@ func (p *pass) rotation(ctx context.Context, cluster *v1alpha1.TalosCluster, f f
 	return r
 }
 
-// fingerprint of the authorities that clients of an API trust.
+// fingerprint returns a hash of the CAs that clients of the given API trust.
 func fingerprint(b *machineconfig.Bundle, of v1alpha1.Authority) string {
 	trusted := b.OSCA()
 	if machineconfig.Authority(of) == machineconfig.AuthorityKubernetes {
@@ -89,7 +89,7 @@ func fingerprint(b *machineconfig.Bundle, of v1alpha1.Authority) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// unpublished says why the connection Secret does not have the credentials of this phase, or is empty.
+// checkConnectionSecret returns why the connection Secret lacks the credentials of the current phase, or an empty string.
 func (p *pass) unpublished(ctx context.Context, cluster *v1alpha1.TalosCluster, b *machineconfig.Bundle) string {
 	ref := cluster.GetWriteConnectionSecretToReference()
 	if ref == nil {
@@ -106,24 +106,25 @@ func (p *pass) unpublished(ctx context.Context, cluster *v1alpha1.TalosCluster, 
 	return ""
 }
 
-// notePhase has machines compare their configurations anew, and reports whether they were told before.
+// recordPhase annotates the TalosCluster with the current phase, which makes its machines compare their configurations again. It reports
+// whether the annotation was already up to date.
 func (p *pass) notePhase(ctx context.Context, cluster *v1alpha1.TalosCluster, r *machineconfig.Rotation) (bool, error) {
 	phase := r.Label()
 	if cluster.GetAnnotations()[v1alpha1.AnnotationRotation] == phase {
 		return true, nil
 	}
 	if err := optimistic.Annotate(ctx, p.kube, cluster, map[string]string{v1alpha1.AnnotationRotation: phase}); err != nil {
-		return false, fmt.Errorf("cannot write down the phase of the rotation on TalosCluster %q: %w", cluster.GetName(), err)
+		return false, fmt.Errorf("cannot record the rotation phase on TalosCluster %q: %w", cluster.GetName(), err)
 	}
 	return false, nil
 }
 
-// runRotation writes the next phase down under the lock, if it is time for that.
+// runRotation records the next phase under the lock, if the current phase is complete.
 func (p *pass) runRotation(
 	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, clients wiring.Clients, r rotation.Rotation,
 ) (reconcile.Result, error) {
 	if len(rotation.Targets(f)) == 0 {
-		return p.stuck(errors.New("the cluster has no machine")), nil
+		return p.stuck(errors.New("the cluster has no machines")), nil
 	}
 	w := disruption.Work{Cluster: clusterOf(p.op), By: p.holder(string(p.op.Spec.Kind)), Inputs: act.Inputs{Clients: clients}}
 	o, err := p.runner.Run(ctx, w, rotates{p, cluster, clients.Bundle(), r})
@@ -136,9 +137,9 @@ func (p *pass) runRotation(
 	return p.tellOne(cluster.GetName(), o, err)
 }
 
-// nextPhase writes the next phase into the PKI Secret, from where all configurations are made. The new authority is there before any
-// machine hears of it. Judged is the PKI that the machines were asked about: another process may have written the next phase since.
-func (p *pass) nextPhase(ctx context.Context, cluster *v1alpha1.TalosCluster, judged *machineconfig.Bundle, repeatAccept bool) error {
+// nextPhase writes the next phase to the PKI Secret, from which all configurations are rendered. The new CA is therefore stored before
+// any machine receives it. checked is the PKI that the machines were checked against; another process may have advanced the phase since.
+func (p *pass) nextPhase(ctx context.Context, cluster *v1alpha1.TalosCluster, checked *machineconfig.Bundle, repeatAccept bool) error {
 	s := &corev1.Secret{}
 	nn := types.NamespacedName{Namespace: cluster.GetNamespace(), Name: connect.PKISecretName(cluster.GetName())}
 	if err := p.reader.Get(ctx, nn, s); err != nil {
@@ -147,20 +148,20 @@ func (p *pass) nextPhase(ctx context.Context, cluster *v1alpha1.TalosCluster, ju
 	after := s.DeepCopy()
 	var err error
 	if repeatAccept {
-		err = connect.RepeatAccept(after.Data, judged)
+		err = connect.RepeatAccept(after.Data, checked)
 	} else {
-		err = connect.Advance(after.Data, judged, machineconfig.Authority(p.op.Spec.Authority))
+		err = connect.Advance(after.Data, checked, machineconfig.Authority(p.op.Spec.Authority))
 	}
 	if err != nil {
 		return err
 	}
 	if err := optimistic.Patch(ctx, p.kube, s, after); err != nil {
-		return fmt.Errorf("cannot write the next phase into the PKI Secret %q: %w", nn.Name, err)
+		return fmt.Errorf("cannot write the next rotation phase to the PKI Secret %q: %w", nn.Name, err)
 	}
 	return nil
 }
 
-// rotates is the workflow of a CA rotation.
+// rotationWorkflow is the workflow of a CA rotation.
 type rotates struct {
 	*pass
 	cluster *v1alpha1.TalosCluster

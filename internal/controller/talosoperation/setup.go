@@ -1,5 +1,5 @@
-// Package talosoperation adapts the kind TalosOperation to survey, decide and act: what people ask for once. It must never decide whether a
-// machine may be disturbed, nor send it anything but through the one runner of all disruptions.
+// Package talosoperation reconciles TalosOperations, which are one-time actions that users request. It must never decide whether a
+// machine may be disrupted, and it changes machines only through the disruption runner.
 package talosoperation
 
 import (
@@ -22,14 +22,14 @@ import (
 
 const name = "talosoperation." + v1alpha1.Group
 
-// Setup adds a controller that carries out TalosOperations.
+// Setup adds the TalosOperation controller.
 func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 	engine, err := wiring.NewEngine(mgr, mgr.GetClient(), o, d)
 	if err != nil {
 		return err
 	}
 	if err := mgr.Add(farewell{reader: mgr.GetAPIReader(), kube: mgr.GetClient(), clock: o.Clock, shard: o.Shard}); err != nil {
-		return fmt.Errorf("cannot add a runnable of the controller of %s: %w", v1alpha1.TalosOperationKind, err)
+		return fmt.Errorf("cannot add a runnable of the %s controller: %w", v1alpha1.TalosOperationKind, err)
 	}
 	o.Shard.Leaving(func(of client.Object) bool { return engine.Background.Leave(string(of.GetUID())) })
 	r := &reconciler{
@@ -46,7 +46,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 			handler.EnqueueRequestsFromMapFunc(r.ofMachine),
 			builder.WithPredicates(resource.DesiredStateChanged(), ratelimit.Later()),
 		).
-		// Labels of a cluster say which replica carries out its operations.
+		// The labels of a cluster determine which replica runs its operations.
 		Watches(
 			&v1alpha1.TalosCluster{},
 			handler.EnqueueRequestsFromMapFunc(r.ofCluster),
@@ -54,12 +54,13 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		).
 		Complete(o.Shard.Only(mgr.GetClient(), &v1alpha1.TalosOperation{}, r))
 	if err != nil {
-		return fmt.Errorf("cannot set up the controller of %s: %w", v1alpha1.TalosOperationKind, err)
+		return fmt.Errorf("cannot set up the %s controller: %w", v1alpha1.TalosOperationKind, err)
 	}
 	return nil
 }
 
-// ofMachine wakes the operations of the cluster of a machine up, such as those that wait for another number of control planes.
+// operationsForMachine maps a TalosMachine to the unfinished operations of its cluster, which may be waiting for the control plane count
+// to change.
 func (r *reconciler) ofMachine(ctx context.Context, o client.Object) []reconcile.Request {
 	m, ok := o.(*v1alpha1.TalosMachine)
 	if !ok {
@@ -68,7 +69,7 @@ func (r *reconciler) ofMachine(ctx context.Context, o client.Object) []reconcile
 	return r.of(ctx, m.GetNamespace(), m.ClusterName())
 }
 
-// ofCluster wakes the operations of a cluster up.
+// operationsForCluster maps a TalosCluster to its unfinished operations.
 func (r *reconciler) ofCluster(ctx context.Context, c client.Object) []reconcile.Request {
 	return r.of(ctx, c.GetNamespace(), c.GetName())
 }
@@ -76,7 +77,7 @@ func (r *reconciler) ofCluster(ctx context.Context, c client.Object) []reconcile
 func (r *reconciler) of(ctx context.Context, namespace, cluster string) []reconcile.Request {
 	l := &v1alpha1.TalosOperationList{}
 	if err := r.kube.List(ctx, l, client.InNamespace(namespace)); err != nil {
-		return nil // They look again by themselves.
+		return nil // Unfinished operations are requeued periodically.
 	}
 	var requests []reconcile.Request
 	for i := range l.Items {

@@ -16,27 +16,27 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/shard"
 )
 
-// farewellTime is how long the last words may take. Kubernetes kills a process 30 seconds after it was told to stop.
+// shutdownTimeout limits the final status updates. Kubernetes kills a process 30 seconds after it sends SIGTERM.
 const farewellTime = 5 * time.Second
 
-// A farewell says of each operation that is under way that nobody takes it any further, once the provider was told to stop. Whoever looks
-// at one would wait for it in vain otherwise.
+// A shutdownReporter marks running operations as paused when the provider stops. Otherwise, their status would suggest that they are
+// still making progress.
 type farewell struct {
 	reader client.Reader
 	kube   client.Client
 	clock  clock.PassiveClock
-	// shard is whose operations this replica carries out.
+	// shard selects the operations of this replica.
 	shard shard.Shard
 }
 
-// Start waits for the end of the process.
+// Start blocks until ctx is done, and then marks the running operations as paused.
 func (f farewell) Start(ctx context.Context) error {
 	<-ctx.Done()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewellTime)
 	defer cancel()
 	l := &v1alpha1.TalosOperationList{}
 	if err := f.reader.List(ctx, l); err != nil {
-		return fmt.Errorf("cannot list the TalosOperations that are under way: %w", err)
+		return fmt.Errorf("cannot list the running TalosOperations: %w", err)
 	}
 	var errs []error
 	for i := range l.Items {
@@ -53,7 +53,7 @@ func (f farewell) Start(ctx context.Context) error {
 }
 
 func (f farewell) pause(ctx context.Context, op *v1alpha1.TalosOperation) error {
-	const message = "The provider was stopped. This goes on by itself when it runs again"
+	const message = "The provider was stopped. Resumes automatically when the provider is running again"
 	op.Status.Phase, op.Status.Message = v1alpha1.OperationPaused, message
 	paused := conditions.New(v1alpha1.TypePaused, corev1.ConditionTrue, reasons.ShuttingDown, message)
 	op.Status.SetConditions(conditions.Stamp(paused, op, f.clock.Now()))

@@ -24,13 +24,12 @@ import (
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 )
 
-// snapshotName is the same in each pass, so that the store tells whether the snapshot of this operation was kept: a process may end right
-// after that.
+// snapshotName returns a name that is stable across reconciles. After a crash, the store therefore shows whether the snapshot was saved.
 func snapshotName(op *v1alpha1.TalosOperation) string {
 	return op.GetCreationTimestamp().UTC().Format("20060102T150405Z") + "-" + op.GetName()
 }
 
-// snapshot takes one of etcd. It disturbs nobody, so it needs no lock and waits for no odd number of control planes.
+// snapshot takes an etcd snapshot. This is not disruptive, so it requires neither the lock nor an odd number of control planes.
 func (p *pass) snapshot(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
 	if f.Gone || p.over() {
 		return reconcile.Result{}, p.stop(ctx)
@@ -46,7 +45,7 @@ func (p *pass) snapshot(ctx context.Context, cluster *v1alpha1.TalosCluster, f f
 	return reconcile.Result{}, p.kept(ctx, cluster, keeper, *s)
 }
 
-// taken is the snapshot that this operation takes, once the store has it. It is nil until then.
+// ensureSnapshot returns the snapshot of this operation once it is stored. Until then it starts or monitors the transfer and returns nil.
 func (p *pass) taken(
 	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper *snapshotstore.Keeper,
 ) (*snapshotstore.Snapshot, reconcile.Result, error) {
@@ -60,12 +59,12 @@ func (p *pass) taken(
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, p.stuck(err), nil
 	case p.background.Running(by):
-		p.running("Taking a snapshot of etcd")
+		p.running("Taking an etcd snapshot")
 	case p.isPaused():
 		_, refusal := operation.Source(f)
 		p.paused(refusal)
 	case failure != nil:
-		p.background.Forget(by) // It is tried again in the next pass.
+		p.background.Forget(by) // The next reconcile retries.
 		return nil, p.stuck(fmt.Errorf("the snapshot from %s failed: %w", call.With, failure)), p.noteFailedSource(ctx, call.With)
 	default:
 		result, err := p.take(ctx, cluster, f, keeper, by)
@@ -74,7 +73,7 @@ func (p *pass) taken(
 	return nil, reconcile.Result{RequeueAfter: p.wait}, nil
 }
 
-// noteFailedSource records that a machine did not deliver the snapshot, so that the next attempt prefers another etcd member.
+// recordFailedSource records that a machine did not deliver the snapshot, so that the next attempt prefers another etcd member.
 func (p *pass) noteFailedSource(ctx context.Context, machine string) error {
 	others := slices.DeleteFunc(slices.Clone(p.record.FailedSources), func(name string) bool { return name == machine })
 	failed := slices.Concat(others, []string{machine})
@@ -85,7 +84,7 @@ func (p *pass) noteFailedSource(ctx context.Context, machine string) error {
 	return p.write(ctx, func() {})
 }
 
-// take begins to take the snapshot, which can take minutes.
+// startSnapshot starts the snapshot in the background, because it can take minutes.
 func (p *pass) take(
 	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper *snapshotstore.Keeper, by string,
 ) (reconcile.Result, error) {
@@ -109,12 +108,12 @@ func (p *pass) take(
 		return err
 	})
 	p.planned(nil)
-	p.running("Taking a snapshot of the etcd of " + m.Name)
+	p.running("Taking an etcd snapshot from " + m.Name)
 	return reconcile.Result{RequeueAfter: p.wait}, nil
 }
 
-// revision that etcd is at, as the Kubernetes API tells it; negative if that does not answer. Whoever restores a snapshot sees by it that
-// etcd has what it had.
+// etcdRevision returns the etcd revision as reported by the Kubernetes API, or a negative value if the API is unreachable. A restore uses
+// it to verify that etcd has reached the revision of the snapshot.
 func revision(ctx context.Context, c wiring.Clients) int64 {
 	kube, err := c.Kubernetes()
 	if err != nil {
@@ -124,11 +123,12 @@ func revision(ctx context.Context, c wiring.Clients) int64 {
 	if err != nil {
 		return -1
 	}
-	r, _ := strconv.ParseInt(l.ResourceVersion, 10, 64) // Zero says nothing.
+	r, _ := strconv.ParseInt(l.ResourceVersion, 10, 64) // Zero means unknown.
 	return r
 }
 
-// kept writes down which snapshot there is. That older ones cannot be deleted keeps nobody from taking the next one.
+// finishSnapshot records the stored snapshot, prunes older ones and ends the operation. A pruning failure is only a warning, so that it
+// cannot block the next snapshot.
 func (p *pass) kept(ctx context.Context, cluster *v1alpha1.TalosCluster, keeper *snapshotstore.Keeper, s snapshotstore.Snapshot) error {
 	o := v1alpha1.SnapshotObservation{
 		Name: s.Name, TakenAt: metav1.NewTime(s.TakenAt), Machine: s.Machine, Revision: s.Revision, Size: s.Size, SHA256: s.SHA256,
@@ -140,7 +140,7 @@ func (p *pass) kept(ctx context.Context, cluster *v1alpha1.TalosCluster, keeper 
 			return err
 		}
 		if err := optimistic.Patch(ctx, p.kube, cluster, after); err != nil {
-			return fmt.Errorf("cannot write down that a snapshot of TalosCluster %q was kept: %w", cluster.GetName(), err)
+			return fmt.Errorf("cannot record the latest snapshot on TalosCluster %q: %w", cluster.GetName(), err)
 		}
 	}
 	if of := p.op.Spec.Snapshot; of != nil && of.Keep > 0 {
@@ -152,7 +152,7 @@ func (p *pass) kept(ctx context.Context, cluster *v1alpha1.TalosCluster, keeper 
 	return p.end(ctx, v1alpha1.OperationSucceeded)
 }
 
-// stuck shows what keeps a step from being done. It is tried again.
+// markStepFailed reports the error of a step in the status, and returns a result that retries the step.
 func (p *pass) stuck(err error) reconcile.Result {
 	p.waits(v1alpha1.OperationPaused, reasons.StepFailed, err.Error())
 	return reconcile.Result{RequeueAfter: p.wait}

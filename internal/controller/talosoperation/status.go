@@ -25,13 +25,13 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 )
 
-// Reasons of events.
+// These are the event reasons.
 const (
 	eventStep     event.Reason = "OperationStep"
 	eventFinished event.Reason = "OperationFinished"
 )
 
-// show writes the status if it has changed.
+// updateStatus writes the status if it has changed.
 func (p *pass) show(ctx context.Context, before *v1alpha1.TalosOperationStatus) error {
 	s := &p.op.Status
 	s.Turns, s.Snapshot = p.record.Turns, p.record.Snapshot
@@ -47,19 +47,19 @@ func (p *pass) show(ctx context.Context, before *v1alpha1.TalosOperationStatus) 
 	return nil
 }
 
-// A report is what became of the turn of one machine in a pass.
+// A report is the result of one reconcile for one machine.
 type report struct {
 	machine string
-	// reason why the operation is paused for it; empty if it runs.
+	// reason is why the machine is blocked, or empty if it is making progress.
 	reason  xpv2.ConditionReason
 	message string
 	refusal *guard.Refusal
 	drain   *v1alpha1.BlockedDrain
-	// soon is true if there may be more to do at once.
+	// soon is true if the next step may be possible immediately.
 	soon bool
 }
 
-// told makes a report of an outcome. The error is that somebody else has written the object meanwhile.
+// newReport converts an outcome into a report. It returns an error only for an update conflict.
 func (p *pass) told(machine string, o step.Outcome, err error) (report, error) {
 	r := report{machine: machine, message: o.Message, drain: act.BlockedDrain(o.Cause)}
 	switch {
@@ -71,10 +71,10 @@ func (p *pass) told(machine string, o step.Outcome, err error) (report, error) {
 	case kerrors.IsConflict(err):
 		return r, err
 	case err != nil:
-		r.reason, r.message = reasons.StepFailed, fmt.Sprintf("%s: %s. It is tried again by itself", machine, err)
+		r.reason, r.message = reasons.StepFailed, fmt.Sprintf("%s: %s. The provider retries automatically", machine, err)
 		p.events.Event(p.op, event.Warning(eventStep, err))
 	case o.Result == step.Underway:
-		r.message = fmt.Sprintf("%s: %s is under way. That can take some minutes", machine, o.Step)
+		r.message = fmt.Sprintf("%s: %s is in progress and can take several minutes", machine, o.Step)
 	case o.Result == step.Acted:
 		if o.Before != nil {
 			r.message += fmt.Sprintf(". The last attempt failed: %s", o.Before)
@@ -82,7 +82,7 @@ func (p *pass) told(machine string, o step.Outcome, err error) (report, error) {
 		r.soon = true
 		p.events.Event(p.op, event.Normal(eventStep, r.message))
 	case o.Result == step.Finished:
-		r.soon, r.message = true, machine+" had its turn"
+		r.soon, r.message = true, "Finished with "+machine
 	case o.Reason == reasons.WaitingForLock, o.Reason == reasons.WaitingForTurn:
 		r.reason = reasons.LockHeld
 	case o.Reason == reasons.ClusterTransitioning:
@@ -91,7 +91,7 @@ func (p *pass) told(machine string, o step.Outcome, err error) (report, error) {
 	return r, nil
 }
 
-// tellOne shows what became of the only turn in a pass.
+// applyOutcome sets the status from the outcome of a single machine.
 func (p *pass) tellOne(machine string, o step.Outcome, err error) (reconcile.Result, error) {
 	r, err := p.told(machine, o, err)
 	if err != nil {
@@ -100,7 +100,7 @@ func (p *pass) tellOne(machine string, o step.Outcome, err error) (reconcile.Res
 	return p.tell(r), nil
 }
 
-// tell shows what became of turns, and says when the next pass follows. Of several machines it shows what is in the way of one of them.
+// applyReports sets the status from the reports and returns when to requeue. With several reports, it prefers a refusal or a failure.
 func (p *pass) tell(all ...report) reconcile.Result {
 	shown, after := all[0], p.wait
 	paused := !slices.ContainsFunc(all, func(r report) bool { return r.reason == "" })
@@ -115,7 +115,7 @@ func (p *pass) tell(all ...report) reconcile.Result {
 		}
 	}
 	if len(all) > 1 {
-		shown.message = fmt.Sprintf("%d workers have their turns: %s. %s", len(all), step.Some(names), shown.message)
+		shown.message = fmt.Sprintf("%d workers are in progress: %s. %s", len(all), step.Some(names), shown.message)
 	}
 	p.op.Status.BlockedDrain = shown.drain
 	if p.planned(shown.refusal); paused {
@@ -126,12 +126,12 @@ func (p *pass) tell(all ...report) reconcile.Result {
 	return reconcile.Result{RequeueAfter: after}
 }
 
-// mark a condition of the generation that was looked at.
+// setCondition sets a condition with the observed generation.
 func (p *pass) mark(t xpv2.ConditionType, status corev1.ConditionStatus, reason xpv2.ConditionReason, message string) {
 	p.op.Status.SetConditions(conditions.Stamp(conditions.New(t, status, reason, message), p.op, p.clock.Now()))
 }
 
-// planned shows whether the operation may begin, or go on with its next machine.
+// markPlanned reports whether the operation may start or continue with its next machine.
 func (p *pass) planned(r *guard.Refusal) {
 	plan := &v1alpha1.OperationPlan{Verdict: v1alpha1.PlanReady, Steps: p.steps}
 	if p.op.Status.Plan = plan; r == nil {
@@ -142,7 +142,7 @@ func (p *pass) planned(r *guard.Refusal) {
 	p.mark(v1alpha1.TypePlanned, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), r.Error())
 }
 
-// blocked shows what keeps the next machine from having its turn.
+// markBlocked reports the refusal that blocks the next machine.
 func (p *pass) blocked(r *guard.Refusal) {
 	if r.Reason == reasons.ClusterTransitioning {
 		p.waits(v1alpha1.OperationPaused, reasons.ClusterTransitioning, r.Error())
@@ -152,18 +152,18 @@ func (p *pass) blocked(r *guard.Refusal) {
 	p.planned(r)
 }
 
-// paused shows that a person keeps the next machine from having its turn, and whether it could have it.
+// markPaused reports that a user has paused the operation, and whether the next machine could otherwise start.
 func (p *pass) paused(r *guard.Refusal) {
 	p.planned(r)
-	message := "No machine is taken down before spec.paused is false"
+	message := "The operation is paused. No machine is disrupted before spec.paused is false"
 	if meta.IsPaused(p.op) {
 		message = "The operation is paused. Remove its crossplane.io/paused annotation to resume"
 	}
 	p.waits(v1alpha1.OperationPaused, reasons.PausedByUser, message)
 }
 
-// holds reports whether a person, or what was found, keeps the next machine from having its turn, and shows that. An operation that can
-// never begin ends here, so that it is in nobody's way.
+// reportIfBlocked returns true and updates the status if a pause or a refusal blocks the next machine. It rejects an operation that can
+// never start, so that the operation does not block others.
 func (p *pass) holds(ctx context.Context, r *guard.Refusal) (bool, error) {
 	switch {
 	case operation.Never(r) && len(p.record.Turns) == 0:
@@ -178,14 +178,14 @@ func (p *pass) holds(ctx context.Context, r *guard.Refusal) (bool, error) {
 	return true, nil
 }
 
-// reject ends an operation that is not to begin any more, and says why.
+// reject ends an operation that can no longer start, and records the reason.
 func (p *pass) reject(ctx context.Context, r *guard.Refusal) error {
 	p.planned(r)
 	p.record.Why = r.Error()
 	return p.end(ctx, v1alpha1.OperationRejected)
 }
 
-// running shows what happens now, or what is waited for.
+// markRunning reports the current activity or wait.
 func (p *pass) running(message string) {
 	phase := v1alpha1.OperationRunning
 	if len(p.record.Turns) == 0 && p.record.Replaces == "" {
@@ -195,12 +195,12 @@ func (p *pass) running(message string) {
 }
 
 func (p *pass) waits(phase v1alpha1.OperationPhase, reason xpv2.ConditionReason, message string) {
-	status, told := corev1.ConditionFalse, ""
+	status, pausedMessage := corev1.ConditionFalse, ""
 	if phase == v1alpha1.OperationPaused {
-		status, told = corev1.ConditionTrue, message
+		status, pausedMessage = corev1.ConditionTrue, message
 	}
 	p.op.Status.Phase, p.op.Status.Message = phase, message
-	p.mark(v1alpha1.TypePaused, status, reason, told)
+	p.mark(v1alpha1.TypePaused, status, reason, pausedMessage)
 	if p.record.Phase != "" {
 		return
 	}
@@ -209,27 +209,28 @@ func (p *pass) waits(phase v1alpha1.OperationPhase, reason xpv2.ConditionReason,
 	}
 }
 
-// finished shows how the operation ended. Whoever composes it knows that by Ready.
+// markFinished reports the result of the operation. It also sets Ready, which Compositions use to detect success.
 func (p *pass) finished() {
-	status, reason, message := corev1.ConditionTrue, xpv2.ConditionReason(reasons.OperationSucceeded), "Every machine had its turn"
+	status, reason, message := corev1.ConditionTrue, xpv2.ConditionReason(reasons.OperationSucceeded), "All machines were processed"
 	switch {
 	case p.record.Phase == v1alpha1.OperationCancelled:
-		status, reason, message = corev1.ConditionFalse, reasons.OperationCancelled, "It was called off. Who had a turn stays as it is"
+		status, reason, message = corev1.ConditionFalse, reasons.OperationCancelled, "The operation was canceled. Machines that were "+
+			"already processed are not reverted"
 	case p.record.Phase == v1alpha1.OperationRejected:
 		status, reason, message = corev1.ConditionFalse, reasons.OperationRejected, p.record.Why
 	case p.record.Phase == v1alpha1.OperationFailed:
 		status, reason, message = corev1.ConditionFalse, reasons.OperationFailed, fmt.Sprintf(
-			"%s. To have it tried again, set the annotation %s of this operation to a new value, such as the date",
+			"%s. To retry, set the annotation %s of this operation to a new value, such as the date",
 			p.record.Why, v1alpha1.AnnotationRetry)
 	case p.record.Notice != "":
 		message += ". " + p.record.Notice
 	case p.record.Replaces != "":
-		message = fmt.Sprintf("The new authority of the %s API is the only one", p.op.Spec.Authority)
+		message = fmt.Sprintf("The CA of the %s API was rotated, and only the new CA is trusted", p.op.Spec.Authority)
 	case p.record.Restore.Founder != "":
-		message = fmt.Sprintf("Etcd serves what snapshot %s had. Reboot the workers if their pods behave as if nothing had happened",
+		message = fmt.Sprintf("etcd was restored from snapshot %s. Reboot the workers if their pods do not reflect the restored state",
 			p.record.Restore.Snapshot)
 	case p.record.Snapshot != nil:
-		message = fmt.Sprintf("Snapshot %s was kept, with %d bytes", p.record.Snapshot.Name, p.record.Snapshot.Size)
+		message = fmt.Sprintf("Stored snapshot %s (%d bytes)", p.record.Snapshot.Name, p.record.Snapshot.Size)
 	}
 	p.waits(p.record.Phase, reasons.NotPaused, message)
 	for _, t := range []xpv2.ConditionType{v1alpha1.TypeSucceeded, xpv2.TypeReady} {
