@@ -21,7 +21,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/conditions"
 )
 
-// Reasons of events.
+// These are the event reasons.
 const (
 	eventRemoval       event.Reason = "MachineRemoval"
 	eventRemovalWaits  event.Reason = "MachineRemovalWaits"
@@ -29,13 +29,12 @@ const (
 	eventRebootWaits   event.Reason = "MachineRebootWaits"
 	eventUpgrade       event.Reason = "MachineUpgrade"
 	eventConfigChanged event.Reason = "ChangedMachineConfig"
-	// eventConfigReverted warns: the declaration is wrong, or the machine is.
+	// eventConfigReverted indicates a problem with either the desired configuration or the machine.
 	eventConfigReverted event.Reason = "RevertedMachineConfig"
 	eventRejoin         event.Reason = "MachineRejoins"
 )
 
-// A marker shows decisions: it is the only place that turns them into conditions, events and metrics. The recorder holds
-// back what says nothing new, so a wait is one event however long it lasts.
+// A marker converts decisions into conditions, events and metrics. Its recorder omits repeated events, so a wait produces only one event.
 type marker struct {
 	record event.Recorder
 	clock  clock.PassiveClock
@@ -45,8 +44,8 @@ func mark(mg *v1alpha1.TalosMachine, t xpv2.ConditionType, s corev1.ConditionSta
 	mg.SetConditions(conditions.Stamp(conditions.New(t, s, r, message), mg, metav1.Now().Time))
 }
 
-// keepSince gives each condition that says the same as before its time back. Observe says that a machine differs, and Update what it waits
-// for. If that counted as a transition, thousands that wait would be written in every pass, and nobody could tell since when they do.
+// keepTransitionTimes restores the transition time of unchanged conditions. Observe reports drift and Update then reports the wait. If
+// that counted as a transition, every reconcile would write thousands of waiting machines and lose the start time of the wait.
 func keepSince(mg *v1alpha1.TalosMachine, before []xpv2.Condition) {
 	for i, c := range mg.Status.Conditions {
 		if same := slices.IndexFunc(before, c.Equal); same >= 0 {
@@ -55,7 +54,7 @@ func keepSince(mg *v1alpha1.TalosMachine, before []xpv2.Condition) {
 	}
 }
 
-// A phase is the state of a machine as far as it selects conditions. The zero value leaves them unchanged.
+// A phase selects the conditions of a machine. The zero value leaves them unchanged.
 type phase int
 
 const (
@@ -80,20 +79,21 @@ var notReady = map[phase]struct {
 	reason  xpv2.ConditionReason
 	message string
 }{
-	phaseRemoved:  {reasons.Removed, "The machine was removed from its cluster. If this object stays, delete it"},
-	phaseTeardown: {reasons.Teardown, "The machine goes with its cluster"},
+	phaseRemoved:  {reasons.Removed, "The machine was removed from its cluster. If this object remains, delete it"},
+	phaseTeardown: {reasons.Teardown, "The machine is being torn down with its cluster"},
 	phaseRemovalResumed: {
 		reasons.RemovalResumed,
-		"The removal of the machine had begun before this object was restored from a backup; see Removal for how it goes on",
+		"The removal of the machine started before this object was restored from a backup; see the Removal condition for its progress",
 	},
 	phaseAwaitingCluster:     {reason: reasons.AwaitingCluster},
-	phaseUnapproved:          {reasons.AwaitingApproval, "Nothing is sent to the machine before spec.forProvider.approved is true"},
+	phaseUnapproved:          {reasons.AwaitingApproval, "The machine is not configured before spec.forProvider.approved is true"},
 	phaseUnapprovedDuplicate: {reason: xpv2.ReasonUnavailable},
-	phaseUnconfigured:        {xpv2.ReasonCreating, "The machine waits for its configuration"},
-	phaseClusterDeleting:     {reasons.AwaitingCluster, "The TalosCluster is being deleted: nothing is sent to a blank machine"},
-	phaseClusterStarting:     {reasons.AwaitingCluster, "The machine receives its configuration when the cluster has started"},
-	phaseMembershipUnknown:   {reason: reasons.MembershipUnknown},
-	phaseDiskLost:            {reason: reasons.DiskLost},
+	phaseUnconfigured:        {xpv2.ReasonCreating, "The machine is waiting for its configuration"},
+	phaseClusterDeleting: {reasons.AwaitingCluster, "The TalosCluster is being deleted, so machines in maintenance mode are not " +
+		"configured"},
+	phaseClusterStarting:   {reasons.AwaitingCluster, "The machine receives its configuration when the cluster has started"},
+	phaseMembershipUnknown: {reason: reasons.MembershipUnknown},
+	phaseDiskLost:          {reason: reasons.DiskLost},
 }
 
 // report sets the conditions from the observation and from the error of Observe.
@@ -125,7 +125,7 @@ func markPhase(mg *v1alpha1.TalosMachine, p phase, detail string) {
 		notItself(mg, reasons.DuplicateUUID, detail)
 	}
 	if p == phaseDiskLost {
-		const see = "The machine was a member of its cluster and is blank now; the condition Ready says how it goes on"
+		const see = "The machine was a cluster member and is now in maintenance mode; the Ready condition has the next step"
 		mark(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reasons.DiskLost, see)
 		mark(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.DiskLost, see)
 	}
@@ -165,7 +165,7 @@ func (v rejoining) report(o step.Outcome) {
 	}
 }
 
-// A conditionError is an error that also appears in other conditions than Synced.
+// A conditionError is an error that is reported in other conditions in addition to Synced.
 type conditionError struct {
 	error
 	// config, if set, is the reason for ConfigApplied. Otherwise Ready becomes false, and reachable, if set, is the reason for Reachable.

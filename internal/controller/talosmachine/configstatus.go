@@ -18,7 +18,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// showDrift writes the result of the comparison into the status.
 func (e *external) showDrift(mg *v1alpha1.TalosMachine) {
 	c, annotations := &mg.Status.AtProvider.Config, e.cluster.GetAnnotations()
 	c.ClusterGeneration = e.cluster.GetGeneration()
@@ -39,11 +38,11 @@ func showPull(mg *v1alpha1.TalosMachine, version string, done bool, err error) {
 		mg.Status.AtProvider.Config.Images = version
 	default:
 		mark(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.Upgrading,
-			"The machine fetches the images of Kubernetes "+version+". No machine is upgraded before all have them")
+			"The machine is pulling the images for Kubernetes "+version+". The upgrade starts when all machines have them")
 	}
 }
 
-// A shown is how the configuration of a machine is told.
+// A configStatus holds the configuration state of a machine and its ConfigApplied condition.
 type shown struct {
 	state   v1alpha1.ConfigState
 	status  corev1.ConditionStatus
@@ -51,20 +50,22 @@ type shown struct {
 	message string
 }
 
-// differences are how a machine is shown that does not run what is declared.
+// outOfSyncStatuses holds the status for each state in which a machine does not run the desired configuration.
 var differences = map[configure.State]shown{
-	configure.Drifted: {v1alpha1.ConfigDrifted, corev1.ConditionFalse, reasons.Drifted, "The running configuration differs; it is " +
-		"changed without a reboot, one machine at a time"},
-	configure.Trying: {v1alpha1.ConfigTrying, corev1.ConditionFalse, reasons.Verifying, "The machine tries the declared configuration"},
-	configure.Reverted: {v1alpha1.ConfigReverted, corev1.ConditionFalse, reasons.Reverted, "The machine did not work with what is " +
-		"declared, and has its earlier configuration again"},
-	configure.Staged: {v1alpha1.ConfigStaged, corev1.ConditionFalse, reasons.Staged, "The configuration on disk waits for a reboot"},
-	configure.NeedsReboot: {v1alpha1.ConfigNeedsReboot, corev1.ConditionFalse, reasons.NeedsReboot, "The declared configuration needs a " +
-		"reboot"},
+	configure.Drifted: {v1alpha1.ConfigDrifted, corev1.ConditionFalse, reasons.Drifted, "The running configuration differs from the " +
+		"spec; it will be updated without a reboot, one machine at a time"},
+	configure.Trying: {v1alpha1.ConfigTrying, corev1.ConditionFalse, reasons.Verifying, "The machine is running the desired " +
+		"configuration in try mode"},
+	configure.Reverted: {v1alpha1.ConfigReverted, corev1.ConditionFalse, reasons.Reverted, "The machine was unhealthy with the " +
+		"desired configuration and was reverted to its previous configuration"},
+	configure.Staged: {v1alpha1.ConfigStaged, corev1.ConditionFalse, reasons.Staged, "The configuration is staged and takes effect " +
+		"after a reboot"},
+	configure.NeedsReboot: {v1alpha1.ConfigNeedsReboot, corev1.ConditionFalse, reasons.NeedsReboot, "The desired configuration " +
+		"requires a reboot"},
 }
 
-// markConfig says how what the machine runs compares to what is declared, in one word and for people. Of a change that is
-// unfinished Update says how far it is: a machine that has what is declared may still be broken by it.
+// markConfig sets the configuration state and the ConfigApplied condition. Update reports the progress of an unfinished change, because a
+// machine that runs the desired configuration may still turn out to be unhealthy.
 func (e *external) markConfig(mg *v1alpha1.TalosMachine, unfinished bool) {
 	s := configure.Verdict(e.seen.drift.Config)
 	v, differs := differences[s]
@@ -73,7 +74,7 @@ func (e *external) markConfig(mg *v1alpha1.TalosMachine, unfinished bool) {
 		v = e.inSync()
 	case !differs:
 		v = shown{v1alpha1.ConfigUnknown, corev1.ConditionUnknown, reasons.ConfigUnknown,
-			"The running configuration could not be compared: " + e.seen.drift.Config.Active.Why()}
+			"Cannot compare the running configuration with the spec: " + e.seen.drift.Config.Active.Why()}
 	case e.seen.drift.Config.IsUpgrade():
 		v.reason, v.message = e.upgradeProgress(s)
 	}
@@ -102,7 +103,7 @@ func (e *external) unfinishedState() v1alpha1.ConfigState {
 	return v1alpha1.ConfigDrifted // Only the labels or taints of its Node differ, and nothing was sent yet.
 }
 
-// inSync is how a machine is shown that has the declared configuration. One that runs other versions is never shown as in sync.
+// inSyncStatus returns the status of a machine with the desired configuration. A machine that runs other versions is never in sync.
 func (e *external) inSync() shown {
 	if newer := e.seen.drift.VersionNotice; newer != "" {
 		return shown{v1alpha1.ConfigVersionDiffers, corev1.ConditionFalse, reasons.VersionDiffers, newer}
@@ -110,7 +111,7 @@ func (e *external) inSync() shown {
 	if e.seen.drift.KubeletNotice != "" {
 		return shown{v1alpha1.ConfigVersionDiffers, corev1.ConditionFalse, reasons.WaitingForTurn, e.seen.drift.KubeletNotice}
 	}
-	return shown{v1alpha1.ConfigInSync, corev1.ConditionTrue, reasons.InSync, "The machine runs the declared configuration"}
+	return shown{v1alpha1.ConfigInSync, corev1.ConditionTrue, reasons.InSync, "The machine runs the desired configuration"}
 }
 
 // upgradeProgress describes a Talos upgrade before Update has run.
@@ -118,11 +119,12 @@ func (e *external) upgradeProgress(s configure.State) (reason xpv2.ConditionReas
 	running, _ := e.seen.Live.TalosVersion.Get()
 	switch version := e.seen.drift.Config.Upgrade.Version; s {
 	case configure.Staged:
-		return reasons.Upgrading, "Talos " + version + " is installed beside the version that runs. It waits for a reboot"
+		return reasons.Upgrading, "Talos " + version + " is installed alongside the running version and takes effect after a reboot"
 	case configure.Reverted:
-		return reasons.RolledBack, "The machine did not work with Talos " + version + ", and runs the earlier version again"
+		return reasons.RolledBack, "The machine was unhealthy with Talos " + version + " and was rolled back to the previous version"
 	default:
-		return reasons.Upgrading, fmt.Sprintf("The machine runs Talos %s, and gets Talos %s in its turn, with a reboot", running, version)
+		return reasons.Upgrading, fmt.Sprintf("The machine runs Talos %s and will be upgraded to Talos %s in rollout order, with a "+
+			"reboot", running, version)
 	}
 }
 
@@ -142,13 +144,13 @@ func (v configuring) report(o step.Outcome) {
 			reason, done = reasons.NeedsReboot, eventRebootWaits
 		case step.InstallTalos:
 			reason, done = reasons.Upgrading, eventUpgrade
-		default: // What a reboot takes.
+		default: // The remaining steps belong to a reboot.
 		}
 		v.show(reason, o.Message)
 		v.marker.record.Event(v.mg, event.Normal(done, o.Message))
 	case step.Waits:
 		v.show(v.reason(o), o.Message)
-		if o.Reason != reasons.WaitingForTurn || o.Next { // Thousands wait, and their conditions say so.
+		if o.Reason != reasons.WaitingForTurn || o.Next { // Thousands may be queued, so only the next one gets an event.
 			v.marker.record.Event(v.mg, event.Normal(eventRebootWaits, o.Message))
 		}
 	case step.Refused:
@@ -162,12 +164,13 @@ func (v configuring) report(o step.Outcome) {
 	case step.Finished:
 		v.markConfig(v.mg, false)
 	case step.Underway:
-		v.show(reasons.Upgrading, fmt.Sprintf("The machine installs Talos %s beside the version that it runs. That takes some minutes",
+		v.show(reasons.Upgrading, fmt.Sprintf("The machine is installing Talos %s alongside the running version. This takes several "+
+			"minutes",
 			v.config.Upgrade.Version))
 	}
 }
 
-// tookTurn writes down how long the change took since the machine got the lock for it.
+// recordDuration records how long the change took from the time the machine acquired the lock.
 func (v configuring) tookTurn() {
 	if now := v.marker.clock.Now(); !v.seen.lockedSince.IsZero() {
 		at := metav1.NewTime(now).Rfc3339Copy()
@@ -180,13 +183,13 @@ func (v configuring) show(reason, message string) {
 	mark(v.mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, xpv2.ConditionReason(reason), message)
 }
 
-// othersFirst are the reasons for which a machine waits that could be changed.
+// clusterWaitReasons are the reasons for which a machine waits although it is ready to be changed.
 var othersFirst = []reasons.Reason{
 	reasons.WaitingForLock, reasons.WaitingForTurn, reasons.RolloutPaused, reasons.OutsideWindow, reasons.CheckUnmet,
 	reasons.Held, reasons.ClusterTransitioning, reasons.NamespaceTerminating, reasons.RolloutStopped,
 }
 
-// reason of a wait: what the whole cluster waits for, or else what is due.
+// waitReason returns the condition reason for a wait: the external cause if there is one, and otherwise the pending change.
 func (v configuring) reason(o step.Outcome) string {
 	switch {
 	case v.seen.cordoned:
@@ -199,7 +202,7 @@ func (v configuring) reason(o step.Outcome) string {
 	return v.due()
 }
 
-// due is the reason for which a machine that does not run what is declared, or does not work with it yet, is changed.
+// pendingReason returns the condition reason for a change that is not yet applied or verified.
 func (v configuring) due() string {
 	switch s := configure.Verdict(v.config); {
 	case v.config.IsUnbootable():
@@ -216,7 +219,6 @@ func (v configuring) due() string {
 	return reasons.NeedsReboot
 }
 
-// reverted is the reason for which a machine has what it had before.
 func (v configuring) reverted() string {
 	if v.config.IsUpgrade() {
 		return reasons.RolledBack

@@ -22,7 +22,7 @@ type tracker interface {
 	Track(ctx context.Context, mg resource.ModernManaged) error
 }
 
-// A connector begins each pass over a machine.
+// A connector creates the external client for each reconcile of a machine.
 type connector struct {
 	parts
 
@@ -30,14 +30,13 @@ type connector struct {
 	openCluster wiring.Opener
 }
 
-// Connect begins a pass. A cluster that does not exist, or that has no PKI yet, is no failure: what that means depends on
-// the machine.
+// Connect returns the external client. A missing cluster or PKI is not an error here, because its effect depends on the machine's state.
 func (c *connector) Connect(ctx context.Context, mg *v1alpha1.TalosMachine) (managed.TypedExternalClient[*v1alpha1.TalosMachine], error) {
-	// The usage of an object that goes matters to nobody. In a namespace that is being deleted nothing can be created, and
-	// what nobody allowed to be deleted lives on there and must go on saying what is the matter.
+	// A deleted object needs no usage record. In a terminating namespace the usage cannot be created, but a deletion-protected machine
+	// remains there and must still report its status.
 	if !meta.WasDeleted(mg) {
 		if err := c.usage.Track(ctx, mg); err != nil && !kerrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
-			return nil, fmt.Errorf("cannot track the usage of the provider config: %w", err)
+			return nil, fmt.Errorf("cannot track the ProviderConfig usage: %w", err)
 		}
 	}
 	return c.open(ctx, mg)
@@ -46,7 +45,7 @@ func (c *connector) Connect(ctx context.Context, mg *v1alpha1.TalosMachine) (man
 func (c *connector) open(ctx context.Context, mg *v1alpha1.TalosMachine) (*external, error) {
 	e := &external{parts: c.parts}
 	if mg.ClusterName() == "" {
-		e.connectErr = errors.New("the machine belongs to no TalosCluster yet")
+		e.connectErr = errors.New("the machine does not belong to a TalosCluster yet")
 		return e, nil
 	}
 	cluster := &v1alpha1.TalosCluster{}
@@ -66,14 +65,14 @@ func (c *connector) open(ctx context.Context, mg *v1alpha1.TalosMachine) (*exter
 		return e, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot open the cluster: %w", err)
+		return nil, fmt.Errorf("cannot connect to the cluster: %w", err)
 	}
 	e.clients = clients
-	c.watchNodes(cluster, clients) //nolint:contextcheck // The watch outlives the pass.
+	c.watchNodes(cluster, clients) //nolint:contextcheck // The watch outlives the reconcile.
 	return e, nil
 }
 
-// watchNodes watches the Nodes of a cluster for as long as the cluster is meant to be there.
+// watchNodes watches the Nodes of a cluster until the cluster is deleted.
 func (c *connector) watchNodes(cluster *v1alpha1.TalosCluster, d wiring.Clients) {
 	key := client.ObjectKeyFromObject(cluster)
 	if meta.WasDeleted(cluster) {
@@ -82,7 +81,7 @@ func (c *connector) watchNodes(cluster *v1alpha1.TalosCluster, d wiring.Clients)
 	}
 	api, err := d.Kubernetes()
 	if err != nil {
-		return // Told of where it matters, by the survey.
+		return // The survey reports this error.
 	}
 	c.watches.Nodes.Ensure(key, api)
 }

@@ -35,7 +35,7 @@ func (e *external) install(ctx context.Context, mg *v1alpha1.TalosMachine) error
 		if markPhase(mg, p, detail); p == phaseClusterStarting {
 			return errClusterStarting
 		}
-		return fmt.Errorf("TalosMachine %q is not what it was a moment ago: nothing is sent to it, and it is looked at again", mg.GetName())
+		return fmt.Errorf("the state of TalosMachine %q changed before its configuration was applied; retrying", mg.GetName())
 	}
 	e.wait(mg)
 	in, err := e.firstConfig(ctx, mg)
@@ -52,7 +52,7 @@ func (e *external) install(ctx context.Context, mg *v1alpha1.TalosMachine) error
 // firstConfig renders the first configuration, after the checks for sending it have passed.
 func (e *external) firstConfig(ctx context.Context, mg *v1alpha1.TalosMachine) (act.Install, error) {
 	if e.clients == nil || e.seen.Live.Mode != facts.Maintenance {
-		return act.Install{}, errors.New("the machine is not known to be blank")
+		return act.Install{}, errors.New("cannot confirm that the machine is in maintenance mode")
 	}
 	if err := e.checkMayConfigure(ctx, mg); err != nil {
 		return act.Install{}, err
@@ -80,22 +80,22 @@ func (e *external) checkMayConfigure(ctx context.Context, mg *v1alpha1.TalosMach
 	case err != nil:
 		return err
 	case now.GetUID() != mg.GetUID() || meta.WasDeleted(now):
-		return fmt.Errorf("TalosMachine %q is being deleted: nothing is sent to it", mg.GetName())
+		return fmt.Errorf("cannot configure TalosMachine %q: it is being deleted", mg.GetName())
 	case !now.Spec.ForProvider.Approved:
-		return fmt.Errorf("TalosMachine %q is not approved: nothing is sent to it", mg.GetName())
+		return fmt.Errorf("cannot configure TalosMachine %q: it is not approved", mg.GetName())
 	case record != nil:
-		return fmt.Errorf("TalosMachine %q was removed from its cluster, or is about to be: nothing is sent to it", mg.GetName())
+		return fmt.Errorf("cannot configure TalosMachine %q: its removal from the cluster has started or is complete", mg.GetName())
 	}
 	cluster := &v1alpha1.TalosCluster{}
 	if err := e.reader.Get(ctx, clusterOf(mg), cluster); err != nil {
 		return fmt.Errorf("cannot get the TalosCluster: %w", err)
 	}
 	if meta.WasDeleted(cluster) {
-		return fmt.Errorf("TalosCluster %q is being deleted: nothing is sent to a blank machine", cluster.GetName())
+		return fmt.Errorf("cannot configure the machine: TalosCluster %q is being deleted", cluster.GetName())
 	}
 	if uuid := strings.ToLower(e.seen.Live.UUID); now.ClaimedUUID() != uuid {
-		return fmt.Errorf("the SMBIOS UUID %q of the machine at %s is not written down yet, and nothing is sent to it before: "+
-			"this is tried again", uuid, mg.Spec.ForProvider.Address)
+		return fmt.Errorf("the SMBIOS UUID %q of the machine at %s must be recorded before the machine is configured; retrying",
+			uuid, mg.Spec.ForProvider.Address)
 	}
 	f, err := e.survey.Objects(ctx, clusterOf(mg))
 	if err != nil {
@@ -103,7 +103,7 @@ func (e *external) checkMayConfigure(ctx context.Context, mg *v1alpha1.TalosMach
 	}
 	m, ok := f.Machine(idOf(mg))
 	if !ok {
-		return fmt.Errorf("TalosMachine %q is gone: nothing is sent to it", mg.GetName())
+		return fmt.Errorf("cannot configure TalosMachine %q: it no longer exists", mg.GetName())
 	}
 	return cmp.Or(checkNoDuplicate(mg, m.SameMachine), checkUniqueHostname(mg, f))
 }

@@ -25,7 +25,7 @@ type workflow interface {
 	report(o step.Outcome)
 }
 
-// run takes a disruption of the machine one step further, and shows what became of it.
+// run advances a disruption of the machine by one step and reports the outcome.
 func (e *external) run(ctx context.Context, mg *v1alpha1.TalosMachine, w disruption.Work, v workflow) error {
 	o, err := e.runner.Run(ctx, w, v)
 	e.pace(mg, o)
@@ -34,33 +34,32 @@ func (e *external) run(ctx context.Context, mg *v1alpha1.TalosMachine, w disrupt
 	markError(mg, err)
 	v.report(o)
 	if o.Elsewhere && err == nil && !meta.WasDeleted(mg) {
-		return errors.New(o.Message) // An update that went well is repeated at the pace of the poll, and not after a backoff.
+		return errors.New(o.Message) // Without an error, the retry would wait for the next poll instead of the backoff.
 	}
 	return err
 }
 
-// patient are the reasons for which hundreds of machines may wait at the same time, for hours. Whoever is done, or changes the cluster,
-// wakes those who may be next; if all looked for that at a fixed pace, it would take ever longer.
+// longWaitReasons are the reasons for which hundreds of machines may wait for hours. Polling them all at the wait interval would not
+// scale, so a finished machine or a change to the cluster enqueues the next ones.
 var patient = []reasons.Reason{
 	reasons.WaitingForTurn, reasons.OutsideWindow, reasons.CheckUnmet, reasons.RolloutPaused, reasons.RolloutStopped,
 }
 
-// pace says when the next pass follows: soon after a step, at a fixed pace in a wait. A pass that failed is repeated after its backoff.
-// So is one whose lock went to another process that does the same work, as two that run at once have it: at a fixed pace they would
-// take the lock from each other before either is done.
+// scheduleRequeue requeues soon after a step, and at the wait interval during a wait. A failed reconcile uses the backoff. So does one
+// that lost its lock to another process with the same work: at a fixed interval, the two would keep taking the lock from each other.
 func (e *external) pace(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	switch {
 	case o.Elsewhere:
 		e.hints.TakeBack(client.ObjectKeyFromObject(mg))
 	case o.Result == step.Acted:
 		e.soon(mg)
-	case slices.Contains(patient, o.Reason) && !o.Next && !meta.WasDeleted(mg): // A deletion without a pace is repeated after a backoff.
+	case slices.Contains(patient, o.Reason) && !o.Next && !meta.WasDeleted(mg): // A deletion would otherwise use the backoff.
 	case o.Result == step.Waits, o.Result == step.Refused, o.Result == step.Underway:
 		e.wait(mg)
 	}
 }
 
-// work is what a disruption of the machine has to know.
+// newWork returns the runner's inputs for a disruption of the machine.
 func (e *external) work(mg *v1alpha1.TalosMachine, purpose string) disruption.Work {
 	w := disruption.Work{Cluster: clusterOf(mg), By: holderOf(mg, purpose), ConnectErr: e.connectErr, Inputs: act.Inputs{Object: mg}}
 	if e.clients != nil {
@@ -69,13 +68,12 @@ func (e *external) work(mg *v1alpha1.TalosMachine, purpose string) disruption.Wo
 	return w
 }
 
-// holderOf is the identity of a disruption of this machine: the object that it is for, not the process that works on it,
-// so that a restarted provider goes on with its own.
+// holderOf returns the lock holder for the machine. It identifies the object, not the process, so a restarted provider keeps its lock.
 func holderOf(mg *v1alpha1.TalosMachine, purpose string) clusterlock.Holder {
 	return clusterlock.Holder{Kind: v1alpha1.TalosMachineKind, Name: mg.GetName(), UID: mg.GetUID(), Purpose: purpose}
 }
 
-// drainTimeout is how long a drain may take before it shows as overdue.
+// drainTimeout returns how long a drain may take before it is reported as overdue.
 func (e *external) drainTimeout(mg *v1alpha1.TalosMachine) time.Duration {
 	return eviction.Timeout(mg.Spec.ForProvider.Drain, e.clients.Drain())
 }

@@ -28,7 +28,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey/drift"
 )
 
-// parts are the dependencies that all reconciles share.
+// parts holds the dependencies that all reconciles share.
 type parts struct {
 	kube    client.Client
 	reader  client.Reader // uncached
@@ -41,8 +41,8 @@ type parts struct {
 	hints   *requeue.Hints
 	marker  *marker
 	watches watch.Sources
-	// rest is the maximum age of the cached state of an idle cluster. It exceeds the poll interval, so that the poll of the TalosCluster
-	// refreshes the cache for all of its machines.
+	// idleMaxAge is the maximum age of the cached state of an idle cluster. It exceeds the poll interval, so that the poll of the
+	// TalosCluster refreshes the cache for all of its machines.
 	rest time.Duration
 }
 
@@ -52,7 +52,7 @@ type external struct {
 
 	// cluster is nil if the TalosCluster does not exist.
 	cluster *v1alpha1.TalosCluster
-	// clients is nil while the cluster cannot be opened, for the cause in connectErr.
+	// clients is nil while the provider cannot connect to the cluster, and connectErr holds the cause.
 	clients    wiring.Clients
 	connectErr error
 	// before holds the conditions from the start of the reconcile.
@@ -115,7 +115,7 @@ func (e *external) Delete(ctx context.Context, mg *v1alpha1.TalosMachine) (manag
 // Disconnect does nothing, because connections are pooled.
 func (e *external) Disconnect(context.Context) error { return nil }
 
-// tearingDown reports whether the machine is removed because its cluster is being deleted.
+// isTearingDown reports whether the machine is removed because its cluster is being deleted.
 func (e *external) tearingDown(mg *v1alpha1.TalosMachine) bool {
 	return e.cluster != nil && e.cluster.TearingDown() && mg.Spec.ForProvider.Approved && !mg.LeftAlone()
 }
@@ -146,8 +146,8 @@ func clusterOf(mg *v1alpha1.TalosMachine) types.NamespacedName {
 
 func idOf(mg *v1alpha1.TalosMachine) facts.MachineID { return facts.MachineID(mg.GetUID()) }
 
-// wait requeues the machine after the fixed wait interval.
+// requeueAfterWait requeues the machine after the fixed wait interval.
 func (e *external) wait(mg *v1alpha1.TalosMachine) { e.hints.Give(client.ObjectKeyFromObject(mg)) }
 
-// soon requeues the machine as soon as the cache can show this reconcile's write.
+// requeueSoon requeues the machine as soon as the cache can reflect this reconcile's write.
 func (e *external) soon(mg *v1alpha1.TalosMachine) { e.hints.GiveSoon(client.ObjectKeyFromObject(mg)) }

@@ -17,8 +17,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 )
 
-// A finalizer keeps a TalosMachine until its machine was removed, or was given up while that could still be undone. It is
-// the only thing of ours that Crossplane calls when a machine is given up by taking Delete out of its management policies.
+// A finalizer retains a TalosMachine until its machine is removed, or is orphaned while the removal is still reversible. It is the only
+// provider code that Crossplane calls for a deleted machine whose management policies lack Delete.
 type finalizer struct {
 	parts
 
@@ -36,7 +36,7 @@ func (f *finalizer) AddFinalizer(ctx context.Context, obj resource.Object) error
 	return optimistic.Patch(ctx, f.kube, obj, modified)
 }
 
-// RemoveFinalizer from the TalosMachine, unless its removal is past the point of no return and not at its end.
+// RemoveFinalizer removes the finalizer, unless the removal is past the point of no return and not complete.
 func (f *finalizer) RemoveFinalizer(ctx context.Context, obj resource.Object) error {
 	mg, ok := obj.(*v1alpha1.TalosMachine)
 	if !ok {
@@ -54,7 +54,7 @@ func (f *finalizer) RemoveFinalizer(ctx context.Context, obj resource.Object) er
 	return f.api.RemoveFinalizer(ctx, mg)
 }
 
-// letGo ends whatever holds the object.
+// finalize releases the lock of a completed removal, or orphans the machine. It returns an error if the finalizer must stay.
 func (f *finalizer) letGo(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	record, err := mg.RemovalRecord()
 	if err != nil {
@@ -65,12 +65,12 @@ func (f *finalizer) letGo(ctx context.Context, mg *v1alpha1.TalosMachine) error 
 		return f.locks.Release(ctx, clusterOf(mg), holder)
 	}
 	if !mg.LeftAlone() {
-		return errors.New("the removal of the machine was not completed")
+		return errors.New("the removal of the machine is not complete")
 	}
 	return f.giveUp(ctx, mg, record, holder)
 }
 
-// giveUp ends what was begun with a machine that is to be left as it is, if it can still be undone.
+// orphan cancels any disruption in progress on a machine that is being orphaned, if the disruption is still reversible.
 func (f *finalizer) giveUp(
 	ctx context.Context,
 	mg *v1alpha1.TalosMachine,
@@ -83,7 +83,7 @@ func (f *finalizer) giveUp(
 	}
 	cordoned := record != nil || mg.Status.AtProvider.Cordoned
 	if lock == nil && !cordoned {
-		return nil // Nothing was begun.
+		return nil // No disruption has started.
 	}
 	if accepted(mg) {
 		return f.locks.Release(ctx, clusterOf(mg), holder)
@@ -92,7 +92,7 @@ func (f *finalizer) giveUp(
 		return tooLate(mg)
 	}
 	if lock != nil {
-		// So that another process in the middle of a pass does nothing more to the machine.
+		// Take over the lock, so that a reconcile in another process makes no further changes to the machine.
 		if err := f.locks.TakeOver(ctx, clusterOf(mg), holder); err != nil {
 			return err
 		}
@@ -100,7 +100,7 @@ func (f *finalizer) giveUp(
 	return f.callOff(ctx, mg, cordoned)
 }
 
-// callOff undoes a removal, or a reboot, that was begun.
+// undoDisruption reverts a removal or a reboot that has started.
 func (f *finalizer) callOff(ctx context.Context, mg *v1alpha1.TalosMachine, cordoned bool) error {
 	e, err := f.connector.open(ctx, mg)
 	if err != nil {
@@ -111,7 +111,7 @@ func (f *finalizer) callOff(ctx context.Context, mg *v1alpha1.TalosMachine, cord
 	}
 	facts, err := f.survey.Cluster(ctx, clusterOf(mg), idOf(mg))
 	if err != nil {
-		return fmt.Errorf("cannot tell whether the removal can still be called off: %w", err)
+		return fmt.Errorf("cannot check whether the removal can still be canceled: %w", err)
 	}
 	if removal.Irreversible(facts, idOf(mg)) {
 		return tooLate(mg)
@@ -121,21 +121,20 @@ func (f *finalizer) callOff(ctx context.Context, mg *v1alpha1.TalosMachine, cord
 		return tooLate(mg)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot undo what was done to %q (bring the Kubernetes API of its cluster back. "+
-			"Or, to leave it as it is, set the annotation %s: %q): %w", mg.GetName(), v1alpha1.AnnotationAcceptUnwipedDisk, mg.PinnedUUID(), err)
+		return fmt.Errorf("cannot undo the changes to %q (restore access to the Kubernetes API of its cluster. Or, to leave the machine "+
+			"in its current state, set the annotation %s: %q): %w", mg.GetName(), v1alpha1.AnnotationAcceptUnwipedDisk, mg.PinnedUUID(), err)
 	}
 	return nil
 }
 
-// accepted reports whether a person accepts in writing that the machine's disk is not wiped.
+// isUnwipedDiskAccepted reports whether a user has acknowledged with an annotation that the machine's disk is not wiped.
 func accepted(mg *v1alpha1.TalosMachine) bool {
 	uuid := mg.GetAnnotations()[v1alpha1.AnnotationAcceptUnwipedDisk]
 	return uuid != "" && strings.EqualFold(uuid, mg.PinnedUUID())
 }
 
 func tooLate(mg *v1alpha1.TalosMachine) error {
-	return fmt.Errorf("the removal of %q is past the point of no return and cannot be called off. "+
-		"Put Delete back into spec.managementPolicies, "+
-		"and it finishes. Or accept that the disk is not wiped: set the annotation %s: "+
-		"%q", mg.GetName(), v1alpha1.AnnotationAcceptUnwipedDisk, mg.PinnedUUID())
+	return fmt.Errorf("the removal of %q is past the point of no return and cannot be canceled. Add Delete to "+
+		"spec.managementPolicies again to complete the removal. Or accept that the disk is not wiped: set the annotation %s: %q",
+		mg.GetName(), v1alpha1.AnnotationAcceptUnwipedDisk, mg.PinnedUUID())
 }

@@ -20,13 +20,13 @@ func (e *external) adopt(mg *v1alpha1.TalosMachine) (bool, error) {
 	if mg.PinnedUUID() == "" {
 		if err := e.subject(mg).CheckIdentity(); err != nil {
 			return false, unavailable(reasons.ForeignCluster,
-				"A configured machine answers at %s, and it is not the one that is declared: %s. Nothing is sent to it. "+
-					"Correct the declaration, pin the machine with spec.forProvider.uuid, or reset it. "+
-					"If Ready asks for the annotation ichor.maesh.dev/rejoin then, set that", mg.Spec.ForProvider.Address, err)
+				"The machine at %s is already configured and does not match the spec: %s. The provider does not change it. Correct the spec, "+
+					"pin the machine with spec.forProvider.uuid, or reset it. If the Ready condition then requires the annotation "+
+					"ichor.maesh.dev/rejoin, set it", mg.Spec.ForProvider.Address, err)
 		}
 	}
 	if e.seen.Live.UUID == "" {
-		return false, errors.New("the machine does not tell its SMBIOS UUID")
+		return false, errors.New("the machine does not report its SMBIOS UUID")
 	}
 	meta.SetExternalName(mg, strings.ToLower(e.seen.Live.UUID))
 	return true, nil
@@ -38,8 +38,9 @@ func checkUUID(mg *v1alpha1.TalosMachine, uuid string) error {
 	if pinned == "" || strings.EqualFold(pinned, uuid) {
 		return nil
 	}
-	return unavailable(reasons.IdentityMismatch, "Another machine answers at %s: its SMBIOS UUID is %s and not %s. Nothing is sent to it. "+
-		"Correct spec.forProvider.address, or delete this TalosMachine and declare the other machine anew",
+	return unavailable(reasons.IdentityMismatch, "A different machine responds at %s: its SMBIOS UUID is %s instead of %s. The "+
+		"provider does not change it. Correct spec.forProvider.address, or delete this TalosMachine and create a new one for the other "+
+		"machine",
 		mg.Spec.ForProvider.Address, strings.ToLower(uuid), pinned)
 }
 
@@ -52,9 +53,9 @@ func checkNoDuplicate(mg *v1alpha1.TalosMachine, others []string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	return unavailable(reasons.DuplicateUUID, "This machine has the same UUID or address as %s. Nothing is sent to it. "+
-		"Correct the wrong one. Or take Delete out of its spec.managementPolicies and delete it; "+
-		"no machine is changed by that", strings.Join(names, ", "))
+	return unavailable(reasons.DuplicateUUID, "This machine has the same UUID or address as %s, so the provider does not change it. "+
+		"Correct the TalosMachine that is wrong. Or remove Delete from its spec.managementPolicies and delete it; this does not affect "+
+		"any machine", strings.Join(names, ", "))
 }
 
 // checkUniqueHostname returns an error if another machine of the cluster has the same hostname. When Talos joins etcd, it removes a member
@@ -64,7 +65,7 @@ func checkUniqueHostname(mg *v1alpha1.TalosMachine, f facts.Cluster) error {
 	if len(m.SameHostname) == 0 {
 		return nil
 	}
-	return unavailable("", "Hostname %q is also that of %s. They would share one Node and one name in etcd, so "+
-		"neither gets a new configuration. "+
-		"Set another spec.forProvider.hostname, or remove one of them first", mg.Hostname(), strings.Join(m.SameHostname, ", "))
+	return unavailable("", "Hostname %q is also used by %s. The machines would share one Node and one etcd member name, so neither "+
+		"receives a new configuration. Set a different spec.forProvider.hostname, or remove one of the machines first",
+		mg.Hostname(), strings.Join(m.SameHostname, ", "))
 }

@@ -15,12 +15,11 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 )
 
-// An initializer makes each machine an object that its cluster owns, but does not control: the garbage collector then
-// takes the objects of the machines of a cluster that was taken down. It holds up nothing: a cluster's deletion does not
-// wait for it.
+// An initializer adds a non-controller owner reference from each TalosMachine to its TalosCluster, so that the TalosMachines are garbage
+// collected after a teardown. The reference does not block the deletion of the cluster.
 type initializer struct{ kube client.Client }
 
-// Initialize a TalosMachine.
+// Initialize implements managed.Initializer.
 func (i *initializer) Initialize(ctx context.Context, obj resource.Managed) error {
 	mg, ok := obj.(*v1alpha1.TalosMachine)
 	if !ok {
@@ -37,7 +36,7 @@ func (i *initializer) Initialize(ctx context.Context, obj resource.Managed) erro
 	}
 	owned, err := controllerutil.HasOwnerReference(mg.GetOwnerReferences(), cluster, i.kube.Scheme())
 	if err != nil {
-		return fmt.Errorf("cannot read the owners of the TalosMachine: %w", err)
+		return fmt.Errorf("cannot read the owner references of the TalosMachine: %w", err)
 	}
 	if owned || meta.WasDeleted(cluster) {
 		return nil
@@ -52,8 +51,8 @@ func (i *initializer) Initialize(ctx context.Context, obj resource.Managed) erro
 	return nil
 }
 
-// resolveOnce leaves a machine alone that has its cluster. Crossplane's resolver compares the whole object to find out that nothing has
-// changed, which is a fifth of a pass at rest.
+// resolveOnce skips reference resolution for a machine whose cluster is already resolved. Crossplane's resolver compares the whole object
+// to detect changes, which costs a fifth of an idle reconcile.
 func resolveOnce(kube client.Client) managed.ReferenceResolverFn {
 	resolver := managed.NewAPISimpleReferenceResolver(kube)
 	return func(ctx context.Context, obj resource.Managed) error {

@@ -57,7 +57,7 @@ func (e *external) trackInstall(mg *v1alpha1.TalosMachine, f facts.Cluster) fact
 	})
 }
 
-// installReport reports on the install of the machine, from facts that trackInstall has returned.
+// installReport returns the install progress of the machine, from facts that trackInstall has returned.
 func installReport(mg *v1alpha1.TalosMachine, f facts.Cluster) install.Report {
 	m, _ := f.Machine(idOf(mg))
 	return install.Check(f, m)
@@ -82,15 +82,15 @@ func isBeforeFirstBoot(mg *v1alpha1.TalosMachine) bool {
 	return slices.Contains([]facts.InstallPhase{facts.Starting, facts.Installing, facts.Rebooting}, survey.RecordedInstall(mg).Phase)
 }
 
-// showUnreachable reports a machine that did not respond, and returns true if its install phase explains that. The overview is empty if
-// it could not be read.
-func (e *external) showUnreachable(mg *v1alpha1.TalosMachine, overview facts.Cluster, err error) (expected bool) {
+// reportUnreachable reports a machine that did not respond, and returns true if its install phase explains that. The cached facts are
+// empty if they could not be read.
+func (e *external) showUnreachable(mg *v1alpha1.TalosMachine, cached facts.Cluster, err error) (expected bool) {
 	var report install.Report
 	if mg.Status.AtProvider.Install != nil {
-		unreachable := with(overview, idOf(mg), func(m *facts.Machine) { m.Live = facts.Unknown[facts.Live](err.Error()) })
+		unreachable := with(cached, idOf(mg), func(m *facts.Machine) { m.Live = facts.Unknown[facts.Live](err.Error()) })
 		report = installReport(mg, e.trackInstall(mg, unreachable))
 	}
-	e.showFacts(mg, overview) // Removable depends on the other machines, and matters most for a machine that is down.
+	e.showFacts(mg, cached) // Removable depends on the other machines, and matters most for a machine that is down.
 	if report.IsNormal() && slices.Contains(bootErrors, talos.ClassOf(err)) {
 		mg.Status.AtProvider.Stage = v1alpha1.StageUnknown
 		markInstall(mg, report, "")
@@ -103,6 +103,6 @@ func (e *external) showUnreachable(mg *v1alpha1.TalosMachine, overview facts.Clu
 	} else {
 		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, conditions.Sentence(err))
 	}
-	markUnreachable(mg, err) // This comes last because the overview may be from a time when the machine responded.
+	markUnreachable(mg, err) // This comes last, because the cached facts may be from a time when the machine responded.
 	return false
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// An action is what Update does.
+// An action is the work that Observe selects for Update.
 type action int
 
 const (
@@ -62,11 +62,11 @@ type observation struct {
 	cordoned bool
 	// unfinished is true if the change record, the lock, a cordon or the Node's metadata still needs a step.
 	unfinished bool
-	// maxConcurrent is how many workers may be changed together with this machine, or zero.
+	// maxConcurrent is how many workers may be changed concurrently with this machine, or zero.
 	maxConcurrent int
 }
 
-// observe fills e.seen.
+// observe fills e.observed.
 func (e *external) observe(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	record, err := mg.RemovalRecord()
 	removed := record != nil && record.Completed
@@ -91,7 +91,7 @@ func (e *external) observe(ctx context.Context, mg *v1alpha1.TalosMachine) error
 	case e.clients != nil:
 		return e.observeApproved(ctx, mg)
 	case meta.GetExternalName(mg) != "":
-		return fmt.Errorf("cannot open the machine: %w", e.connectErr)
+		return fmt.Errorf("cannot connect to the machine: %w", e.connectErr)
 	default:
 		e.seen.phase, e.seen.detail = phaseAwaitingCluster, conditions.Sentence(e.connectErr)
 	}
@@ -119,11 +119,11 @@ func (e *external) observeUnapproved(ctx context.Context, mg *v1alpha1.TalosMach
 func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	lock, err := e.locks.Peek(ctx, clusterOf(mg))
 	if err != nil {
-		return fmt.Errorf("cannot read the lock of the cluster: %w", err)
+		return fmt.Errorf("cannot read the cluster lock: %w", err)
 	}
 	if own := lock.Of(holderOf(mg, purposeConfig)); own != nil {
 		e.seen.locked, e.seen.lockedSince = true, own.Since
-		e.wait(mg) // A change in progress is polled at the wait interval, above all during its reboot.
+		e.wait(mg) // Poll a change in progress at the wait interval, especially during its reboot.
 	}
 	o, err := e.clients.Look(ctx, mg)
 	e.recoverInstallRecord(mg, o)
@@ -175,7 +175,7 @@ func (e *external) identify(ctx context.Context, mg *v1alpha1.TalosMachine, firs
 func (e *external) duplicates(ctx context.Context, mg *v1alpha1.TalosMachine) ([]string, error) {
 	others, err := e.cache.Duplicates(ctx, mg)
 	if err != nil {
-		return nil, fmt.Errorf("cannot tell whether the machine is declared twice: %w", err)
+		return nil, fmt.Errorf("cannot check for duplicate TalosMachines: %w", err)
 	}
 	return others, nil
 }
@@ -204,7 +204,7 @@ func (e *external) observeUnreachable(ctx context.Context, mg *v1alpha1.TalosMac
 		e.seen.action, e.seen.drift.Config.Underway, e.seen.lockedSince = actionReconfigure, true, time.Time{}
 		e.seen.cordoned = mg.Status.AtProvider.Cordoned
 	case !expected:
-		err = fmt.Errorf("cannot look at the machine: %w", cause)
+		err = fmt.Errorf("cannot observe the machine: %w", cause)
 	}
 	return err
 }

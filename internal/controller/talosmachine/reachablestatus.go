@@ -14,16 +14,16 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// markAnswering says that the machine answers, and as what.
 func markAnswering(mg *v1alpha1.TalosMachine, mode facts.Mode) {
 	if mode == facts.Maintenance {
-		mark(mg, v1alpha1.TypeReachable, corev1.ConditionTrue, reasons.Maintenance, "The machine is blank and answers in maintenance mode")
+		mark(mg, v1alpha1.TypeReachable, corev1.ConditionTrue, reasons.Maintenance, "The machine is reachable in maintenance mode")
 		return
 	}
-	mark(mg, v1alpha1.TypeReachable, corev1.ConditionTrue, reasons.Answering, "The machine answers as a member of its cluster")
+	mark(mg, v1alpha1.TypeReachable, corev1.ConditionTrue, reasons.Answering, "The machine is reachable with the credentials of its "+
+		"cluster")
 }
 
-// markUnreachable says why a machine does not answer as the one that it should be.
+// markUnreachable reports a connection error in the Reachable condition.
 func markUnreachable(mg *v1alpha1.TalosMachine, err error) {
 	classes := map[talos.Class]xpv2.ConditionReason{
 		talos.WrongCluster:        reasons.ForeignCluster,
@@ -38,19 +38,18 @@ func markUnreachable(mg *v1alpha1.TalosMachine, err error) {
 	notItself(mg, reason, conditions.Sentence(err)+wayBack[reason])
 }
 
-// wayBack is what a person can do about a machine that answers, and not as it should.
+// unreachableAdvice holds the next step for a machine that responds but fails authentication.
 var wayBack = map[xpv2.ConditionReason]string{
-	reasons.ForeignCluster: ". Nothing is sent to it. Correct spec.forProvider.address. " +
-		"Or, to let the machine join this cluster, reset it",
-	reasons.FingerprintMismatch: ". Nothing is sent to it. Talos replaces this certificate during each boot, " +
-		"so the fingerprint in the talosctl command on the console is usually outdated. If it is the right machine, " +
-		"set spec.forProvider.maintenanceFingerprint to the value in the last \"server certificate issued\" line on the console",
-	reasons.ClockSkew: ". The clock of the machine and that of the provider differ. Set the one that is wrong",
+	reasons.ForeignCluster: ". The provider does not change this machine. Correct spec.forProvider.address. Or, to let the machine " +
+		"join this cluster, reset it",
+	reasons.FingerprintMismatch: ". The provider does not change this machine. Talos replaces this certificate during each boot, so " +
+		"the fingerprint in the talosctl command on the console is usually outdated. If it is the right machine, set " +
+		"spec.forProvider.maintenanceFingerprint to the value in the last \"server certificate issued\" line on the console",
+	reasons.ClockSkew: ". The clocks of the machine and the provider differ. Set the incorrect clock to the current time",
 }
 
-// notItself says that the machine does not answer as the one that it should be. What it told of itself before is what was
-// last known from then on, and is not shown as if it were so now. Its UUID, its Node and the like stay: they say which
-// machine it is, and not how it is.
+// markStateUnknown sets Reachable to false and marks the previously observed state as last known. The UUID, the Node name and similar
+// fields remain, because they identify the machine and do not describe its state.
 func notItself(mg *v1alpha1.TalosMachine, reason xpv2.ConditionReason, message string) {
 	mark(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reason, message)
 	at := &mg.Status.AtProvider
@@ -62,18 +61,19 @@ func notItself(mg *v1alpha1.TalosMachine, reason xpv2.ConditionReason, message s
 	}
 	at.Config = v1alpha1.MachineConfigObservation{State: v1alpha1.ConfigUnknown}
 	mark(mg, v1alpha1.TypeConfigApplied, corev1.ConditionUnknown, reasons.LastKnown,
-		fmt.Sprintf("The machine does not answer as itself, see Reachable. Last known: %s: %s", was.Reason, was.Message))
+		fmt.Sprintf("The machine is unreachable or cannot be identified; see the Reachable condition. Last known: %s: %s",
+			was.Reason, was.Message))
 }
 
-// showTarget writes what the survey of a removal, which has asked the machine itself, tells into the status.
+// setTargetStatus updates the status from the survey of a removal, which has queried the machine directly.
 func (e *external) showTarget(mg *v1alpha1.TalosMachine, f facts.Cluster) {
 	e.showFacts(mg, f)
 	m, _ := f.Machine(idOf(mg))
-	live, answers := m.Live.Get()
+	live, reachable := m.Live.Get()
 	switch mismatch := checkUUID(mg, live.UUID); {
-	case !answers && mg.GetCondition(v1alpha1.TypeReachable).Status == corev1.ConditionFalse:
-		mg.Status.AtProvider.Stage = v1alpha1.StageUnknown // Why it does not answer is said already, and with its reason.
-	case !answers:
+	case !reachable && mg.GetCondition(v1alpha1.TypeReachable).Status == corev1.ConditionFalse:
+		mg.Status.AtProvider.Stage = v1alpha1.StageUnknown // Reachable already reports the cause, with a more specific reason.
+	case !reachable:
 		notItself(mg, reasons.Unreachable, conditions.Sentence(errors.New(m.Live.Why())))
 	case mismatch != nil:
 		notItself(mg, reasons.IdentityMismatch, mismatch.Error())
@@ -85,8 +85,8 @@ func (e *external) showTarget(mg *v1alpha1.TalosMachine, f facts.Cluster) {
 	}
 }
 
-// markBlank says that the machine has no configuration.
 func markBlank(mg *v1alpha1.TalosMachine) {
-	mark(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.NotApplied, "The machine is blank")
+	mark(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.NotApplied, "The machine is in maintenance mode and has no "+
+		"configuration")
 	mg.Status.AtProvider.Config = v1alpha1.MachineConfigObservation{}
 }

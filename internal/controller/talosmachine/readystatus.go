@@ -16,30 +16,30 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// stageRunning is the stage in which Talos's own readiness means something.
+// stageRunning is the only stage in which the readiness that Talos reports is meaningful.
 const stageRunning = "running"
 
-// markReady says whether the machine is a working member of its cluster. Talos's own readiness covers its services, its
-// static pods, its etcd and its Node; but a Node that another machine writes to as well looks right to both of them.
+// markReady reports whether the machine is a working member of its cluster. Talos readiness covers services, static pods, etcd and the
+// Node, but does not detect that two machines share one Node.
 func markReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster) {
 	live := o.Live
 	m, _ := f.Machine(idOf(mg))
-	trouble := etcdTrouble(mg, f, m)
+	problem := etcdTrouble(mg, f, m)
 	if member := mg.Status.AtProvider.Etcd; member != nil {
-		member.Blocked = trouble != "" && !live.Ready
+		member.Blocked = problem != "" && !live.Ready
 	}
 	switch report := installReport(mg, f); {
-	case report.Phase != "" && trouble == "" && (live.Stage != stageRunning || !live.Ready):
+	case report.Phase != "" && problem == "" && (live.Stage != stageRunning || !live.Ready):
 		markInstall(mg, report, unmetDetail(o))
 	case live.Stage == "booting" || live.Stage == "installing":
-		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, fmt.Sprintf("The machine is in stage %q", live.Stage)+trouble)
+		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, fmt.Sprintf("The machine is in stage %q", live.Stage)+problem)
 	case live.Stage != stageRunning:
 		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, fmt.Sprintf("The machine is in stage %q", live.Stage))
 	case !live.Ready && f.Bootstrapped == "":
-		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, "The machine waits for the cluster to be bootstrapped")
+		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, "The machine is waiting for the cluster to be bootstrapped")
 	case !live.Ready:
 		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable,
-			"Talos says that the machine is not ready: "+strings.Join(o.Unmet, "; ")+trouble)
+			"Talos reports that the machine is not ready: "+strings.Join(o.Unmet, "; ")+problem)
 	case len(m.SameNodename) > 0:
 		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, guard.NodeUnknown(m))
 	default:
@@ -55,41 +55,40 @@ func unmetDetail(o survey.Observation) string {
 	return ". Talos reports: " + strings.Join(o.Unmet, "; ")
 }
 
-// etcdTrouble says of a control plane that is not ready what its etcd lacks, if Talos does not say it.
+// etcdProblem describes an etcd problem of a control plane that the Talos readiness checks do not explain, or returns an empty string.
 func etcdTrouble(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) string {
 	if old := oldData(mg); old != "" {
 		return old
 	}
 	live, _ := m.Live.Get()
-	// The state of the etcd service comes from the overview, and may be from before etcd started on this machine.
+	// The state of the etcd service comes from the cached facts, and may predate the start of etcd on this machine.
 	hasStarted := live.Member.IsKnown() || (f.BootstrapBoot != "" && facts.Is(live.BootID, f.BootstrapBoot))
 	if !hasStarted && rejoin.AwaitsRestore(f, m) {
 		if f.Restoring {
 			return ". An EtcdRestore operation is in progress, and etcd starts automatically when the snapshot is restored"
 		}
-		return ". The data of etcd is lost. Create a TalosOperation of kind EtcdRestore, which takes the youngest snapshot that was kept. Or " +
-			"restore it from one of your own, on one control plane: talosctl bootstrap --recover-from=<snapshot>"
+		return ". The etcd data is lost. Create a TalosOperation of kind EtcdRestore, which uses the latest stored snapshot. Or restore " +
+			"etcd from your own snapshot on one control plane: talosctl bootstrap --recover-from=<snapshot>"
 	}
 	if m.Role != facts.ControlPlane || !facts.Is(live.EtcdService, "Failed") {
 		return ""
 	}
-	says := cmp.Or(live.EtcdSays, "it does not say why")
+	cause := cmp.Or(live.EtcdSays, "no cause reported")
 	if f.Bootstrapped == "" {
 		return fmt.Sprintf(". Its etcd service has failed (%s), because the cluster was not bootstrapped in time. "+
-			"Reboot the machine when the cluster is ready for Bootstrap", says)
+			"Reboot the machine when the cluster is ready for Bootstrap", cause)
 	}
-	return fmt.Sprintf(". Its etcd service has failed (%s). Talos does not start it again before a reboot. "+
-		"See talosctl service etcd and talosctl dmesg, correct the cause, and reboot the machine", says)
+	return fmt.Sprintf(". Its etcd service has failed (%s), and Talos restarts it only after a reboot. See talosctl service etcd and "+
+		"talosctl dmesg, correct the cause, and reboot the machine", cause)
 }
 
-// oldData says of a control plane whose etcd does not come up what it may have, and what a person does about that.
+// removedMemberMessage returns the likely causes and the next steps for a control plane that is no longer an etcd member.
 func oldData(mg *v1alpha1.TalosMachine) string {
 	if e := mg.Status.AtProvider.Etcd; e == nil || e.State != v1alpha1.EtcdRemoved {
 		return ""
 	}
-	return fmt.Sprintf(". Its etcd does not start, and the other members do not list it. "+
-		"It may have the data of a removed member, or it could not join. "+
-		"Delete this TalosMachine with the annotation %s: \"true\", which resets the machine, and declare it again. "+
-		"Or reset it by hand (talosctl reset --graceful=false --reboot --system-labels-to-wipe=STATE,EPHEMERAL), and set the annotation "+
-		"ichor.maesh.dev/rejoin that Ready shows then", v1alpha1.AnnotationAllowDelete)
+	return fmt.Sprintf(". Its etcd does not start, and it is not in the etcd member list. It may have the data of a removed member, "+
+		"or it failed to join. Delete this TalosMachine with the annotation %s: \"true\", which resets the machine, and create it "+
+		"again. Or reset the machine manually (talosctl reset --graceful=false --reboot --system-labels-to-wipe=STATE,EPHEMERAL), and "+
+		"set the annotation ichor.maesh.dev/rejoin to the value that the Ready condition then shows", v1alpha1.AnnotationAllowDelete)
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// checkMayReceive returns an error unless the machine may be given a configuration, which holds keys of its cluster: it has to be the
-// one that is approved at this moment, and the site has to allow it. Both are read afresh: the cache may not have heard yet that
-// an address was corrected, and an object may be older than the site's policy.
+// checkMayReceive returns an error unless the machine may receive a configuration, which contains the cluster's keys. The machine must
+// match the currently approved spec, and the machine policy must allow it. Both are read uncached, because the cache may lack a corrected
+// address, and the object may predate the policy.
 func (e *external) checkMayReceive(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	now := &v1alpha1.TalosMachine{}
 	if err := e.reader.Get(ctx, client.ObjectKeyFromObject(mg), now); err != nil {
@@ -24,15 +24,14 @@ func (e *external) checkMayReceive(ctx context.Context, mg *v1alpha1.TalosMachin
 	p, known := now.Spec.ForProvider, mg.Spec.ForProvider
 	if now.GetUID() != mg.GetUID() || !p.Approved || now.ClusterName() != mg.ClusterName() || p.Role != known.Role ||
 		p.Address != known.Address || p.UUID != known.UUID || p.MaintenanceFingerprint != known.MaintenanceFingerprint {
-		return fmt.Errorf("TalosMachine %q was changed a moment ago: nothing is sent to it before it is looked at again, which happens by "+
-			"itself", mg.GetName())
+		return fmt.Errorf("TalosMachine %q was modified before its configuration was applied; retrying", mg.GetName())
 	}
-	policies, declared, err := survey.Site(ctx, e.reader, now)
+	policies, machine, err := survey.Site(ctx, e.reader, now)
 	if err != nil {
 		return err
 	}
-	if violation := machinepolicy.Check(policies, declared); violation != nil {
-		return &conditionError{error: fmt.Errorf("no configuration is sent to the machine: %w", violation), config: reasons.MachineNotAllowed}
+	if violation := machinepolicy.Check(policies, machine); violation != nil {
+		return &conditionError{error: fmt.Errorf("cannot configure the machine: %w", violation), config: reasons.MachineNotAllowed}
 	}
 	return nil
 }

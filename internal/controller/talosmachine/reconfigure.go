@@ -53,7 +53,7 @@ func (e *external) pullImages(ctx context.Context, mg *v1alpha1.TalosMachine) er
 	return err
 }
 
-// configuring is the workflow of a configuration change or a Talos upgrade. It implements disruption.Rollout.
+// configWorkflow is the workflow of a configuration change or a Talos upgrade. It implements disruption.Rollout.
 type configuring struct {
 	*external
 	mg     *v1alpha1.TalosMachine

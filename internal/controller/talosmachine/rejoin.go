@@ -36,7 +36,7 @@ func (e *external) observeMaintenance(ctx context.Context, mg *v1alpha1.TalosMac
 	f = withNotes(f, mg)
 	lost, d := rejoin.Lost(f, idOf(mg)), rejoin.Next(f, idOf(mg))
 	if o.locked {
-		o.action = actionRejoin // It releases a lock that is no longer needed.
+		o.action = actionRejoin // The rejoin workflow releases a lock that is no longer needed.
 	}
 	switch send, ok := d.(step.Act); {
 	case !ok:
@@ -77,14 +77,13 @@ func isRefusedByStaleFacts(mg *v1alpha1.TalosMachine, f facts.Cluster) bool {
 	return refused
 }
 
-// canUpdateInstall reports whether the policies let Update do what Create would.
+// canUpdateInstall reports whether the management policies allow Update to send the first configuration instead of Create.
 func canUpdateInstall(p xpv2.ManagementPolicies) bool {
 	return slices.Contains(p, xpv2.ManagementActionAll) ||
 		(slices.Contains(p, xpv2.ManagementActionCreate) && slices.Contains(p, xpv2.ManagementActionUpdate))
 }
 
-// withNotes returns the facts with what the object itself says now: an overview may be some seconds older than the word of a
-// person, or than what was written down last.
+// withAnnotations returns the facts with the current joined and rejoin annotations, which may be newer than the cached facts.
 func withNotes(f facts.Cluster, mg *v1alpha1.TalosMachine) facts.Cluster {
 	return with(f, idOf(mg), func(m *facts.Machine) {
 		m.Joined = cmp.Or(strings.ToLower(mg.GetAnnotations()[v1alpha1.AnnotationJoined]), m.Joined)
@@ -92,10 +91,10 @@ func withNotes(f facts.Cluster, mg *v1alpha1.TalosMachine) facts.Cluster {
 	})
 }
 
-// noteJoined has Crossplane's late initialization write down that a machine runs as a member of its cluster. It tells whether
-// that is news.
+// annotateJoined sets the annotation that records the machine's cluster membership, which Crossplane saves as a late initialization. It
+// reports whether the annotation changed.
 func noteJoined(mg *v1alpha1.TalosMachine, f facts.Cluster, live facts.Live) bool {
-	if _, known := f.Machine(idOf(mg)); !known { // It was declared a moment ago. If it were wiped now, it would count as new.
+	if _, known := f.Machine(idOf(mg)); !known { // The TalosMachine is not cached yet. If wiped now, it would count as new.
 		f.Machines = []facts.Machine{{Live: facts.Of(live)}}
 		survey.Declare(&f.Machines[0], mg)
 	}
@@ -103,48 +102,47 @@ func noteJoined(mg *v1alpha1.TalosMachine, f facts.Cluster, live facts.Live) boo
 	return note(mg, rejoin.Note(m))
 }
 
-// noteLost writes down of a blank machine that it was a member, where only its status or what is left of it in the cluster said
-// so. A person whose policies forbid that goes on without it.
+// annotateLost records the former membership of a machine in maintenance mode, if only its status or its leftovers in the cluster showed
+// it. The annotation is skipped if the management policies forbid it.
 func noteLost(mg *v1alpha1.TalosMachine, f facts.Cluster) bool {
 	m, _ := f.Machine(idOf(mg))
 	return mayNote(mg) && note(mg, rejoin.Life(m))
 }
 
-// mayNote reports whether the policies let anything be written down.
+// canLateInitialize reports whether the management policies allow Crossplane to save annotations.
 func mayNote(mg *v1alpha1.TalosMachine) bool {
 	allowed := []xpv2.ManagementAction{xpv2.ManagementActionAll, xpv2.ManagementActionLateInitialize}
 	return slices.ContainsFunc(mg.GetManagementPolicies(), func(a xpv2.ManagementAction) bool { return slices.Contains(allowed, a) })
 }
 
-func note(mg *v1alpha1.TalosMachine, life string) bool {
-	if life == "" || strings.EqualFold(life, mg.GetAnnotations()[v1alpha1.AnnotationJoined]) {
+func note(mg *v1alpha1.TalosMachine, value string) bool {
+	if value == "" || strings.EqualFold(value, mg.GetAnnotations()[v1alpha1.AnnotationJoined]) {
 		return false
 	}
-	meta.AddAnnotations(mg, map[string]string{v1alpha1.AnnotationJoined: life})
+	meta.AddAnnotations(mg, map[string]string{v1alpha1.AnnotationJoined: value})
 	return true
 }
 
-// rejoining is the verb of a machine that has lost its disk and comes back.
+// rejoinWorkflow is the workflow that returns a machine to its cluster after it has lost its disk.
 type rejoining struct {
 	*external
 	mg *v1alpha1.TalosMachine
 }
 
-// Exempt is always: a dead member keeps every other cure of an even number from passing the guards.
+// Exempt always exempts a rejoin, because with a dead member the guards refuse every other way to correct an even control plane count.
 func (v rejoining) Exempt(bool) disruption.Exemption { return disruption.Restore }
 
-// Next step of the return.
 func (v rejoining) Next(f facts.Cluster) step.Decision {
 	switch d := rejoin.Next(f, idOf(v.mg)).(type) {
 	case step.Act:
 		if d.Free {
-			return step.Done{} // It is for Create.
+			return step.Done{} // Create performs this step.
 		}
 		return d
 	case step.Done:
 		return step.Wait{
 			Reason:  reasons.DiskLost,
-			Message: "The machine is not known to be blank any more; it is looked at again",
+			Message: "Cannot confirm that the machine is still in maintenance mode; retrying",
 			Lock:    step.Keep,
 		}
 	default:

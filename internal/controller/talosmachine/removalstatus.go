@@ -24,14 +24,13 @@ import (
 	"github.com/maesh/provider-ichor/internal/metrics"
 )
 
-// waiting shows a removal that waits, at a step or before one.
 func (m *marker) waiting(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, xpv2.ConditionReason(o.Reason), o.Message)
 	m.step(mg, cmp.Or(string(o.Step), string(o.Reason)), o.Message, o.Irreversible)
 	m.record.Event(mg, event.Normal(eventRemovalWaits, fmt.Sprintf("%s: %s", o.Reason, o.Message)))
 }
 
-// refused shows a removal that a guard refuses. Crossplane makes an event of the refusal, which is returned as an error.
+// markRefused reports a removal that a guard refuses. Crossplane records the event, because the refusal is returned as an error.
 func (m *marker) refused(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	reason := xpv2.ConditionReason(o.Reason)
 	if was := mg.GetCondition(v1alpha1.TypeRemoval); was.Status != corev1.ConditionFalse || was.Reason != reason {
@@ -40,14 +39,13 @@ func (m *marker) refused(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	message := o.Message
 	if r, ok := errors.AsType[*guard.Refusal](o.Cause); ok && meta.WasDeleted(mg) && !o.Irreversible && !r.CoversPolicies {
 		// The refusal's advice completes the removal. A user who deleted the object by mistake needs different advice.
-		message += " If the deletion was a mistake, take Delete out of spec.managementPolicies. " +
-			"Only the object is deleted then, and you can create it again."
+		message += " If the deletion was a mistake, remove Delete from spec.managementPolicies. Only the object is then deleted, and " +
+			"you can create it again."
 	}
 	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, reason, message)
 	m.step(mg, string(reason), message, o.Irreversible)
 }
 
-// acted shows a step that a removal has taken.
 func (m *marker) acted(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	name := string(o.Step)
 	if !m.isAt(mg, o.Step) {
@@ -58,42 +56,41 @@ func (m *marker) acted(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	m.record.Event(mg, event.Normal(eventRemoval, o.Message))
 }
 
-// failing shows a step that a removal could not take. Crossplane makes an event of the error, which is returned.
+// markFailed reports a removal step that failed. Crossplane records the event from the returned error.
 func (m *marker) failing(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, xpv2.ConditionReason(o.Step), o.Message)
 	m.step(mg, string(o.Step), o.Message, o.Irreversible)
 }
 
-// isAt reports whether the pass before this one left the removal at a step.
+// isAt reports whether the previous reconcile left the removal at step s.
 func (m *marker) isAt(mg *v1alpha1.TalosMachine, s step.Step) bool {
 	was := mg.Status.AtProvider.Removal
 	return was != nil && was.Step == string(s)
 }
 
-// overdue says how long the step of a removal may take, if it has taken longer.
+// overdueMessage returns a sentence with the time limit if step s has exceeded it, or an empty string.
 func (m *marker) overdue(mg *v1alpha1.TalosMachine, s step.Step, limit time.Duration) string {
 	if !m.isAt(mg, s) || m.clock.Since(mg.Status.AtProvider.Removal.Since.Time) <= limit {
 		return ""
 	}
-	return fmt.Sprintf(". This has taken longer than %s", limit)
+	return fmt.Sprintf(". This step has taken longer than %s", limit)
 }
 
-// underWay shows that the machine is leaving etcd.
 func (m *marker) underWay(mg *v1alpha1.TalosMachine) {
-	const message = "The machine is leaving etcd. This takes up to nine minutes; then the other members tell whether it did."
+	const message = "The machine is leaving etcd, which takes up to nine minutes. The provider then verifies the result with the " +
+		"other members."
 	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, reasons.LeaveEtcd, message)
 	m.step(mg, reasons.LeaveEtcd, message, true)
 }
 
-// removed shows a machine whose removal is done.
 func (m *marker) removed(mg *v1alpha1.TalosMachine) {
 	const message = "The machine was removed from its cluster"
 	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, reasons.Removed, message)
 	m.step(mg, reasons.Removed, message, true)
 }
 
-// step writes where a removal is into the status. The time changes only when the step does. What a removal would be told is
-// said no more once there is one: it would be what was true before.
+// setStep records the removal step in the status. The timestamp changes only with the step. The Removable condition is dropped from a
+// deleted machine, because it would be stale once the removal has started.
 func (m *marker) step(mg *v1alpha1.TalosMachine, step, message string, irreversible bool) {
 	if meta.WasDeleted(mg) {
 		mg.Status.Conditions = slices.DeleteFunc(mg.Status.Conditions, func(c xpv2.Condition) bool { return c.Type == v1alpha1.TypeRemovable })
@@ -110,7 +107,7 @@ func (m *marker) step(mg *v1alpha1.TalosMachine, step, message string, irreversi
 }
 
 func (v removing) report(o step.Outcome) {
-	if _, looked := o.Seen.Machine(idOf(v.mg)); looked {
+	if _, surveyed := o.Seen.Machine(idOf(v.mg)); surveyed {
 		v.showTarget(v.mg, o.Seen)
 	}
 	switch o.Result {
@@ -121,7 +118,7 @@ func (v removing) report(o step.Outcome) {
 		o.Message += v.remark(o, again)
 		v.marker.acted(v.mg, o)
 		if again && o.Step == step.Reset {
-			v.wait(v.mg) // What keeps the machine from a reset does not end sooner for being asked each second.
+			v.wait(v.mg) // Retrying every second would not unblock the reset sooner.
 		}
 	case step.Waits:
 		if o.Reason == reasons.DrainBlocked {
@@ -143,7 +140,7 @@ func (v removing) report(o step.Outcome) {
 	}
 }
 
-// remark says what the facts cannot: that a step was taken before and has not helped yet, and what a person can do.
+// retryAdvice returns the part of the message that the facts cannot provide: that a repeated step has not worked yet, and the next step.
 func (v removing) remark(o step.Outcome, again bool) string {
 	name := v.mg.GetName()
 	switch {
@@ -152,33 +149,34 @@ func (v removing) remark(o step.Outcome, again bool) string {
 		if late == "" {
 			return ""
 		}
-		return late + ". See why these pods do not end. If the containers of a pod are gone for good, delete it: kubectl delete pod --force"
+		return late + ". See why these pods are not terminating. If the containers of a pod are permanently gone, delete the pod: " +
+			"kubectl delete pod --force"
 	case o.Step == step.LeaveEtcd && o.Before != nil:
 		return fmt.Sprintf(". The last attempt failed: %s. If it fails again, see the etcd service of %s "+
 			"and of the other control planes", o.Before, name)
 	case o.Step == step.Reset && again:
-		return fmt.Sprintf(". The last reset did not begin, because Talos was busy with something else. "+
-			"If it does not begin now, see the console of %s and power-cycle it", name)
+		return fmt.Sprintf(". The last reset did not start, because Talos was busy with another operation. If it does not start now, "+
+			"see the console of %s and power-cycle it", name)
 	}
 	return ""
 }
 
-// pastReturn reports whether a removal was past the point of no return when that was last known.
+// wasIrreversible reports whether the status or the removal record shows that the removal is past the point of no return.
 func pastReturn(mg *v1alpha1.TalosMachine) bool {
 	was := mg.Status.AtProvider.Removal
 	record, err := mg.RemovalRecord()
 	return (was != nil && was.Irreversible) || (err == nil && record != nil && record.Reset)
 }
 
-// markRemovable says what a removal would be told now. The annotation is asked for last: who wants to know whether a
-// removal is safe has not allowed it yet.
+// markRemovable reports whether a removal would be allowed now. The allow-delete annotation is checked last, because users want to know
+// whether a removal is safe before they allow it.
 func markRemovable(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) {
 	switch {
 	case !m.Approved:
 		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.NothingToUndo, "The machine was never approved")
 		return
 	case f.Teardown && f.Pace.Paused == "":
-		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.Teardown, "The whole cluster is being taken down")
+		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.Teardown, "The cluster is being torn down")
 		return
 	}
 	if r := deleteguard.CheckRemoval(with(f, m.ID, func(m *facts.Machine) { m.AllowDelete = true }), m.ID); r != nil {
@@ -193,7 +191,8 @@ func markRemovable(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) 
 		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), r.Error())
 		return
 	}
-	mark(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.Removable, "Every guard would let a removal through now")
+	mark(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.Removable, "All guards would currently allow the removal of this "+
+		"machine")
 }
 
 // etcdStartReasons are the reasons for which the guards refuse a removal while etcd members are starting or joining.

@@ -14,7 +14,7 @@ import (
 
 const purposeRemoval = "removal"
 
-// remove takes a removal one step further.
+// remove advances the removal by one step.
 func (e *external) remove(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	if err := e.recordFailedChange(ctx, mg); err != nil {
 		return err
@@ -24,13 +24,13 @@ func (e *external) remove(ctx context.Context, mg *v1alpha1.TalosMachine) error 
 	return e.run(ctx, mg, w, removing{e, mg})
 }
 
-// removing is the verb of a machine that goes.
+// removalWorkflow is the workflow that removes a machine from its cluster.
 type removing struct {
 	*external
 	mg *v1alpha1.TalosMachine
 }
 
-// Exempt is a removal that makes the number of control planes odd again, one that takes them all, and one that can only go on.
+// Exempt exempts a teardown, an irreversible removal, and a removal that can make the control plane count odd again.
 func (v removing) Exempt(irreversible bool) disruption.Exemption {
 	record, err := v.mg.RemovalRecord()
 	switch {
@@ -44,7 +44,6 @@ func (v removing) Exempt(irreversible bool) disruption.Exemption {
 	return disruption.NotExempt
 }
 
-// Next step of the removal.
 func (v removing) Next(f facts.Cluster) step.Decision { return removal.Next(f, idOf(v.mg)) }
 
 var _ disruption.Removal = removing{}

@@ -8,19 +8,18 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/removal"
 )
 
-// An object that is restored from a backup has another UID, no status, and is not being deleted any more, whatever it was before.
-// Its annotations tell: a removal writes its record only once the deletion was asked for, and that cannot be taken back. So a
-// record on an object that nobody deletes is of a removal that had begun before the restore.
+// resumeRemoval continues a removal that started before the object was restored from a backup, if the removal is still allowed or is
+// irreversible. Otherwise it undoes the removal, and the machine returns to its desired state.
 //
-// resume goes on with a removal that had begun before the object was restored, if that is still allowed or there is only forward.
-// Else it is called off: what it did is undone, and the machine is what is declared.
+// A restored object has a new UID, no status and no deletion timestamp. A removal record is written only after a deletion request, which
+// cannot be revoked. A record on an object that is not being deleted therefore predates the restore.
 func (e *external) resume(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	if mg.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true" && !mg.LeftAlone() {
 		return e.remove(ctx, mg)
 	}
 	f, err := e.survey.Cluster(ctx, clusterOf(mg), idOf(mg))
 	if err != nil {
-		return fmt.Errorf("cannot tell whether the removal can still be called off: %w", err)
+		return fmt.Errorf("cannot check whether the removal can still be canceled: %w", err)
 	}
 	switch {
 	case !removal.Irreversible(f, idOf(mg)):

@@ -18,10 +18,10 @@ import (
 
 // These durations are multiples of the wait interval, which is 15 seconds by default.
 const (
-	// settlePasses is how long a machine is monitored after a change.
+	// settleIntervals is how long a machine is monitored after a change.
 	settlePasses = 4
-	// tryPasses is the timeout of a try. It must cover a kubelet restart, the static pods and the monitoring. A shorter timeout would revert
-	// good changes, and a longer one would leave a machine broken.
+	// tryIntervals is the try mode timeout. It must cover a kubelet restart, the static pods and the monitoring. A shorter timeout would
+	// revert good changes, and a longer one would leave a machine broken.
 	tryPasses = 20
 )
 
@@ -29,19 +29,19 @@ const (
 func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 	name := managed.ControllerName(v1alpha1.TalosMachineGroupKind.String())
 	hints, record, cache := requeue.NewHints(o.Wait), wiring.NewRecorder(mgr, o, name), d.Survey.Cache()
-	noticing := hints.Manager(mgr)
-	engine, err := wiring.NewEngine(mgr, noticing.GetClient(), o, d)
+	hinted := hints.Manager(mgr)
+	engine, err := wiring.NewEngine(mgr, hinted.GetClient(), o, d)
 	if err != nil {
 		return err
 	}
 	watches := watch.New(mgr.GetClient(), mgr.GetFieldIndexer(), o.Clock)
-	cache.UseNodes(watches.Nodes.Of) // A list of thousands of Nodes has tens of megabytes.
+	cache.UseNodes(watches.Nodes.Of) // Listing thousands of Nodes would transfer tens of megabytes.
 	if err := watches.Start(mgr, o.Clock, o.PollInterval); err != nil {
 		return err
 	}
 	c := &connector{
 		parts: parts{
-			kube: noticing.GetClient(), reader: mgr.GetAPIReader(), survey: d.Survey, cache: cache, locks: d.Locks,
+			kube: hinted.GetClient(), reader: mgr.GetAPIReader(), survey: d.Survey, cache: cache, locks: d.Locks,
 			runner: engine.Runner, actor: engine.Actor, hints: hints, marker: &marker{record: record, clock: o.Clock}, watches: watches,
 			drift: &drift.Detector{Clock: o.Clock, Settle: settlePasses * hints.Interval(), TryFor: tryPasses * hints.Interval()},
 			rest:  o.PollInterval + o.PollInterval/4,
@@ -57,7 +57,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		return engine.Background.Leave(string(of.GetUID()))
 	})
 	kind := resource.ManagedKind(v1alpha1.TalosMachineGroupVersionKind)
-	r := managed.NewReconciler(noticing, kind, reconcilerOptions(noticing, o, name, c, record)...)
+	r := managed.NewReconciler(hinted, kind, reconcilerOptions(hinted, o, name, c, record)...)
 	if err := shard.CountStates(mgr, o.Options, o.Shard, &v1alpha1.TalosMachineList{}); err != nil {
 		return err
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey/drift"
 )
 
-// showLive writes what the machine itself told into the status.
+// setLiveStatus copies the state that the machine reported into the status.
 func showLive(mg *v1alpha1.TalosMachine, o survey.Observation) {
 	at := &mg.Status.AtProvider
 	showEarlier(at, o.Live)
@@ -38,8 +38,8 @@ func showLive(mg *v1alpha1.TalosMachine, o survey.Observation) {
 	markAnswering(mg, o.Live.Mode)
 }
 
-// showEarlier notes which Talos a machine goes back to if it is rolled back: the last other one that it ran. A blank machine has none, and
-// neither has one that was just installed: it ran what it was booted from.
+// setEarlierVersion records the previously running Talos version, which is the target of a rollback. A machine in maintenance mode has
+// none. Neither does a newly installed machine, whose previous version was that of its boot medium.
 func showEarlier(at *v1alpha1.TalosMachineObservation, l facts.Live) {
 	runs, known := l.TalosVersion.Get()
 	another := known && at.TalosVersion != "" && at.TalosVersion != runs && strings.EqualFold(at.UUID, l.UUID)
@@ -51,26 +51,26 @@ func showEarlier(at *v1alpha1.TalosMachineObservation, l facts.Live) {
 	}
 }
 
-// showFacts writes what a survey of the cluster tells of this machine into the status.
+// setSurveyStatus copies the surveyed facts about this machine into the status.
 func (e *external) showFacts(mg *v1alpha1.TalosMachine, f facts.Cluster) {
-	f = with(f, idOf(mg), func(m *facts.Machine) { survey.Declare(m, mg) }) // An overview may be older than the edit that woke this pass.
+	f = with(f, idOf(mg), func(m *facts.Machine) { survey.Declare(m, mg) }) // The cached facts may predate the latest spec change.
 	m, ok := f.Machine(idOf(mg))
 	if !ok {
 		return
 	}
 	at := &mg.Status.AtProvider
-	live, answers := m.Live.Get()
-	if answers {
+	live, reachable := m.Live.Get()
+	if reachable {
 		at.Stage = live.Stage
 	}
 	n, _ := m.Node.Get()
 	if n.Exists {
 		at.Addresses = n.Addresses
 	}
-	// What the machine itself tells comes first: if it shares the name with another machine, the Node may be of that one
-	// whenever it is looked at, and an overview, which does not ask workers, knows their names from here.
-	told, _ := live.Nodename.Get()
-	at.NodeName = cmp.Or(told, n.Name, at.NodeName)
+	// Prefer the name that the machine reports. If two machines share a name, the Node may belong to the other machine at any time. The
+	// cached survey does not query workers, and reads their Node names from this field.
+	reported, _ := live.Nodename.Get()
+	at.NodeName = cmp.Or(reported, n.Name, at.NodeName)
 	if m.Role == facts.ControlPlane {
 		showEtcd(mg, m, f, e.marker.clock.Now())
 	}
@@ -79,13 +79,13 @@ func (e *external) showFacts(mg *v1alpha1.TalosMachine, f facts.Cluster) {
 	}
 }
 
-// absentFor is how long a control plane may be none of the members of etcd while its etcd service waits: it does so while the machine
-// boots.
+// maxAbsentTime is how long a control plane may be missing from the etcd member list while its etcd service waits, as it does during
+// boot.
 const absentFor = 5 * time.Minute
 
-// showEtcd writes what is known of the etcd member of a machine into the status, and since when. One whose etcd was started, or has
-// failed, and that the members do not list has the data of a member that was removed, or could not join. One that joins waits until it is
-// listed, and only then starts. The service waits between two starts, which is most of the time, and before the first one.
+// setEtcdStatus records the state of the machine's etcd member and when it changed. A joining member starts etcd only after it is listed.
+// An unlisted machine whose etcd has started or failed therefore has the data of a removed member, or could not join. The service state
+// is Waiting before the first start and between restarts, which is most of the time.
 func showEtcd(mg *v1alpha1.TalosMachine, m facts.Machine, f facts.Cluster, now time.Time) {
 	was, is := mg.Status.AtProvider.Etcd, etcdOf(m, f)
 	live, _ := m.Live.Get()
@@ -104,9 +104,8 @@ func showEtcd(mg *v1alpha1.TalosMachine, m facts.Machine, f facts.Cluster, now t
 	mg.Status.AtProvider.Etcd = is
 }
 
-// etcdOf says what is known of the etcd member of a machine. The ID that the machine was last seen to have is kept while
-// it does not answer, or another machine may do so in its place: a removal may need it, and would take out the member of the
-// other one. Before its UUID is pinned, anybody may.
+// etcdOf returns the etcd member status of a machine. It keeps the last known member ID while the machine is unreachable or its UUID is
+// not pinned. Another machine may respond at that address, and a removal that used the reported ID would remove the wrong member.
 func etcdOf(m facts.Machine, f facts.Cluster) *v1alpha1.MachineEtcdObservation {
 	o := &v1alpha1.MachineEtcdObservation{Healthy: "unknown", State: "unknown", MemberID: v1alpha1.FormatMemberID(uint64(m.LastMember))}
 	if id := etcd.Running(m); id != 0 && m.UUID != "" {
@@ -132,8 +131,9 @@ func etcdOf(m facts.Machine, f facts.Cluster) *v1alpha1.MachineEtcdObservation {
 	return o
 }
 
-// now returns the facts with what the machine itself has just said, and its Node as it is: an overview is older, and does not ask workers.
-// The state of its etcd service, what that says, and the Nodename of a control plane are only known from the overview.
+// withLiveState returns the facts with the current state of the machine and its Node, because the cached survey is older and does not
+// query workers. The state and message of the etcd service, and the Node name of a control plane, are available only from the cached
+// survey.
 func (e *external) now(f facts.Cluster, mg *v1alpha1.TalosMachine, live facts.Live) facts.Cluster {
 	return with(f, idOf(mg), func(m *facts.Machine) {
 		if before, ok := m.Live.Get(); ok {
@@ -147,7 +147,7 @@ func (e *external) now(f facts.Cluster, mg *v1alpha1.TalosMachine, live facts.Li
 	})
 }
 
-// with returns the facts with one machine changed. The facts are shared, so it is a copy that is changed.
+// withMachine returns a copy of the facts with one machine changed. The original is shared and must not be modified.
 func with(f facts.Cluster, id facts.MachineID, change func(*facts.Machine)) facts.Cluster {
 	f.Machines = slices.Clone(f.Machines)
 	for i := range f.Machines {
@@ -158,8 +158,8 @@ func with(f facts.Cluster, id facts.MachineID, change func(*facts.Machine)) fact
 	return f
 }
 
-// showCordon writes into the status whether the machine's Node is cordoned by us: so that is known when the machine is given up while
-// the Kubernetes API of its cluster does not answer.
+// setCordonStatus records whether the provider has cordoned the Node. The finalizer needs this if the machine is orphaned while the
+// Kubernetes API of its cluster is unreachable.
 func showCordon(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	m, ok := o.Seen.Machine(idOf(mg))
 	if node, known := m.Node.Get(); ok && known {
