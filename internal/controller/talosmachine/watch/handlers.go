@@ -23,18 +23,18 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// A queue of machines that are due.
+// A queue is the work queue of the TalosMachine controller.
 type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
-// wakeCluster wakes up every machine of a TalosCluster. Control planes come first, as they do in a rollout. Thousands of workers take
-// minutes: they come in the order of their turns, and after whatever else happens.
+// enqueueCluster enqueues every machine of a TalosCluster. Control planes come first, as in a rollout. Reconciling thousands of workers
+// takes minutes, so they are enqueued in rollout order and with low priority.
 func (f finder) wakeCluster(ctx context.Context, cluster client.Object, q queue, workersAfter time.Duration) {
 	planes, workers := byRole(f.find(ctx, client.ObjectKeyFromObject(cluster), all))
 	for _, r := range planes {
 		q.Add(r)
 	}
 	if pq, ok := q.(priorityqueue.PriorityQueue[reconcile.Request]); ok {
-		// With the priority that their next poll has they would keep the order of that.
+		// At the priority of their pending polls, the workers would keep the order of those polls.
 		pq.AddWithOpts(priorityqueue.AddOpts{After: workersAfter, Priority: ptr.To(handler.LowPriority + 1)}, workers...)
 		return
 	}
@@ -43,7 +43,7 @@ func (f finder) wakeCluster(ctx context.Context, cluster client.Object, q queue,
 	}
 }
 
-// ofCluster wakes up the machines of a TalosCluster that changed.
+// clusterHandler enqueues the machines of a TalosCluster that has changed.
 func (f finder) ofCluster() handler.EventHandler {
 	return handler.Funcs{
 		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) { f.wakeCluster(ctx, e.Object, q, 0) },
@@ -52,15 +52,16 @@ func (f finder) ofCluster() handler.EventHandler {
 	}
 }
 
-// headStart is how long control planes have to show that a change is due. No generation of the cluster tells workers to wait for them.
+// headStart delays workers, so that control planes can report a pending change first. A provider config change does not increase the
+// cluster's generation, so nothing else makes workers wait for them.
 const headStart = 5 * time.Second
 
-// ofConfig wakes up the machines of the clusters that use a provider config of this kind, when it is created or its spec has changed. Its
-// image factory is in their configuration.
+// configHandler enqueues the machines of the clusters that use a provider config of this kind, when the config is created or its spec
+// changes. The machine configuration includes its image factory.
 func (f finder) ofConfig(kind string) handler.EventHandler {
-	wake := func(ctx context.Context, config client.Object, q queue) {
+	enqueue := func(ctx context.Context, config client.Object, q queue) {
 		l := &v1alpha1.TalosClusterList{}
-		_ = f.cached.List(ctx, l, client.InNamespace(config.GetNamespace())) // Whoever is not found is seen by the next poll.
+		_ = f.cached.List(ctx, l, client.InNamespace(config.GetNamespace())) // After an error, the next poll detects the change.
 		for i := range l.Items {
 			if ref := l.Items[i].GetProviderConfigReference(); ref != nil && ref.Kind == kind && ref.Name == config.GetName() {
 				f.wakeCluster(ctx, &l.Items[i], q, headStart)
@@ -69,20 +70,20 @@ func (f finder) ofConfig(kind string) handler.EventHandler {
 	}
 	return handler.Funcs{
 		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) {
-			if !e.IsInInitialList { // At the start all have their first look anyway.
-				wake(ctx, e.Object, q)
+			if !e.IsInInitialList { // All machines are reconciled at startup anyway.
+				enqueue(ctx, e.Object, q)
 			}
 		},
 		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) {
 			if e.ObjectNew.GetGeneration() != e.ObjectOld.GetGeneration() {
-				wake(ctx, e.ObjectNew, q)
+				enqueue(ctx, e.ObjectNew, q)
 			}
 		},
 	}
 }
 
-// ofDuplicate wakes up the other TalosMachines when one has found that they are the same machine. One that is at rest would go on saying
-// that it is ready and can be removed.
+// duplicateHandler enqueues the duplicates of a TalosMachine that has just detected them. An idle duplicate would otherwise continue to
+// report that it is ready and removable.
 func ofDuplicate(s Cache) handler.EventHandler {
 	blocked := func(o client.Object) bool {
 		m, ok := o.(*v1alpha1.TalosMachine)
@@ -93,15 +94,15 @@ func ofDuplicate(s Cache) handler.EventHandler {
 		if !ok || !blocked(m) || blocked(e.ObjectOld) {
 			return
 		}
-		twins, _ := s.Duplicates(ctx, m) // The next poll detects any duplicate that this lookup misses.
-		for _, twin := range twins {
-			namespace, name, _ := strings.Cut(twin, "/")
+		duplicates, _ := s.Duplicates(ctx, m) // The next poll detects any duplicate that this lookup misses.
+		for _, duplicate := range duplicates {
+			namespace, name, _ := strings.Cut(duplicate, "/")
 			q.Add(reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: name}})
 		}
 	}}
 }
 
-// byRole are the requests for machines of each role, by name.
+// byRole returns the requests for control planes and for workers, each sorted by name.
 func byRole(machines []v1alpha1.TalosMachine) (planes, workers []reconcile.Request) {
 	for i := range machines {
 		r := reconcile.Request{NamespacedName: client.ObjectKeyFromObject(&machines[i])}
@@ -117,8 +118,8 @@ func byRole(machines []v1alpha1.TalosMachine) (planes, workers []reconcile.Reque
 	return planes, workers
 }
 
-// waitingForLock wakes up the machines of a cluster that wait for its lock, when the lock was given back. One that gave
-// it back itself is not among them, or it would wake itself up forever.
+// lockWaitersHandler enqueues the machines that wait for a cluster's lock when it is released. This excludes the machine that released
+// the lock, which would otherwise trigger itself in a loop.
 func (f finder) waitingForLock() handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
 		cluster := types.NamespacedName{Namespace: o.GetNamespace(), Name: o.GetLabels()[v1alpha1.LabelCluster]}
@@ -126,28 +127,28 @@ func (f finder) waitingForLock() handler.EventHandler {
 	})
 }
 
-// nextInTurn wakes up who may be changed now that a machine has begun, or works with what is declared: all control planes that wait, of
-// which the leader of etcd is the last, and two workers: the first one, and any other one, since several machines may be done at the same
-// moment. All that wait would mostly find that it is not their turn. Whoever begins wakes the next, until as many are changed as may be at
-// the same time. The next poll sees whoever is left out.
+// rolloutHandler enqueues the next candidates when a machine starts or completes a change. It enqueues all waiting control planes, of
+// which the etcd leader is updated last. It enqueues only two workers, because most would find that they are not next: the first one, and
+// an arbitrary one in case several machines finish at once. Each machine that starts triggers the next, up to the concurrency limit. The
+// next poll covers any machine that is missed.
 func (f finder) nextInTurn() handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
 		done, ok := o.(*v1alpha1.TalosMachine)
 		if !ok {
 			return nil
 		}
-		wake, workers := byRole(f.find(ctx, clusterOf(done), waiting(reasons.WaitingForTurn)))
+		next, workers := byRole(f.find(ctx, clusterOf(done), waiting(reasons.WaitingForTurn)))
 		if len(workers) > 0 {
 			other := fnv.New32a()
 			_, _ = other.Write([]byte(done.GetName())) // It never fails.
-			wake = append(wake, workers[0], workers[other.Sum32()%uint32(len(workers))])
+			next = append(next, workers[0], workers[other.Sum32()%uint32(len(workers))])
 		}
-		return wake
+		return next
 	})
 }
 
-// movesOn lets through only that a machine has its turn, that it runs what is declared now and was not known to before, or that its object
-// says something else: nobody waits any more for one that is left as it is.
+// rolloutProgressed accepts the events that can unblock other machines: a machine stops waiting in the rollout, becomes up to date, or is
+// deleted. It also accepts a change of the spec or the pause annotation, because the rollout skips machines that it may not update.
 func movesOn() predicate.Predicate {
 	synced := []v1alpha1.ConfigState{v1alpha1.ConfigInSync, v1alpha1.ConfigVersionDiffers}
 	waits := func(m *v1alpha1.TalosMachine) bool {
@@ -164,14 +165,14 @@ func movesOn() predicate.Predicate {
 				return false
 			}
 			was, is := before.Status.AtProvider.Config, after.Status.AtProvider.Config
-			declared := before.GetGeneration() != after.GetGeneration() || meta.IsPaused(before) != meta.IsPaused(after)
-			return declared || waits(before) && !waits(after) ||
+			edited := before.GetGeneration() != after.GetGeneration() || meta.IsPaused(before) != meta.IsPaused(after)
+			return edited || waits(before) && !waits(after) ||
 				slices.Contains(synced, is.State) && (!slices.Contains(synced, was.State) || was.ClusterGeneration != is.ClusterGeneration)
 		},
 	}
 }
 
-// released lets through only that a lock was given back, not that it was taken or renewed.
+// lockReleased accepts only the release of a lock, not its acquisition or renewal.
 func released() predicate.Predicate {
 	return predicate.Funcs{
 		CreateFunc:  func(event.CreateEvent) bool { return false },

@@ -15,15 +15,15 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// A finder tells whom an event wakes, by an index of the cache. With thousands of machines something changes all the time, and to look
-// through all of them each time would keep a core busy.
+// A finder uses a cache index to find the machines that an event affects. With thousands of machines, events are constant, and scanning
+// all machines for each event would keep a CPU core busy.
 type finder struct {
 	cached client.Reader
-	// index makes the index, unless there is one.
+	// index creates the index on first use.
 	index func(context.Context) error
 }
 
-// concerns is the name of the index.
+// indexName is the name of the field index.
 const concerns = "concerns"
 
 func newFinder(cached client.Reader, indexer client.FieldIndexer) finder {
@@ -41,13 +41,13 @@ func newFinder(cached client.Reader, indexer client.FieldIndexer) finder {
 	}}
 }
 
-// A trait is what machines of a cluster are found by.
+// A trait is an indexed property by which the machines of a cluster are found.
 type trait string
 
 const (
-	// all machines of a cluster.
+	// allMachines matches every machine of a cluster.
 	all trait = ""
-	// secretPatch is a patch of the machine's own that is in a Secret.
+	// secretPatch matches machines whose own spec references a patch in a Secret.
 	secretPatch trait = "patch in a Secret"
 )
 
@@ -57,7 +57,7 @@ func systemUUID(uuid string) trait           { return trait("uuid " + strings.To
 
 func (t trait) in(cluster string) string { return cluster + " " + string(t) }
 
-// concernsOf are all traits of a machine.
+// indexKeys returns the index keys for all traits of a machine.
 func concernsOf(o client.Object) []string {
 	m, ok := o.(*v1alpha1.TalosMachine)
 	if !ok || m.ClusterName() == "" {
@@ -87,11 +87,11 @@ func concernsOf(o client.Object) []string {
 	return keys
 }
 
-// find the machines of a cluster with a trait. They are those of the cache, and must not be changed.
+// find returns the machines of a cluster that have a trait. They are shared with the cache and must not be modified.
 func (f finder) find(ctx context.Context, cluster types.NamespacedName, t trait) []v1alpha1.TalosMachine {
 	l := &v1alpha1.TalosMachineList{}
 	if f.index(ctx) != nil {
-		return nil // Whoever is not found is seen by the next poll.
+		return nil // The next poll detects the change.
 	}
 	_ = f.cached.List(ctx, l, client.InNamespace(cluster.Namespace), client.MatchingFields{concerns: t.in(cluster.Name)},
 		client.UnsafeDisableDeepCopy)

@@ -18,15 +18,15 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// Nodes wake machines up when the Nodes of their clusters change. There is one watch per cluster, begun by the first
-// pass that reaches the cluster's Kubernetes API. It only ever saves time: a watch that breaks is begun again by itself,
-// and whatever it misses is seen by the next poll.
+// Nodes enqueues machines when their Nodes change. It runs one watch per cluster, started by the first reconcile that reaches the
+// cluster's Kubernetes API. This only reduces latency: a broken watch restarts automatically, and the next poll detects any missed
+// change.
 type Nodes struct {
 	machines finder
 	events   chan event.GenericEvent
 
 	mu      sync.Mutex
-	base    context.Context //nolint:containedctx // It is the life of the manager, which begins after this is made.
+	base    context.Context //nolint:containedctx // This is the manager's context, which is set later by Start.
 	watches map[types.NamespacedName]nodeWatch
 }
 
@@ -44,9 +44,9 @@ func newNodeWatches(machines finder) *Nodes {
 	}
 }
 
-// Start lets watches begin, and ends them all when ctx is done: it makes Nodes a runnable of a manager. It does not
-// wait until they have ended: one whose API is down ends only after client-go's backoff, longer than a manager gives its
-// runnables, and the process would end with an error. After ctx none of them wakes anybody.
+// Start implements manager.Runnable. It enables watches and cancels them when ctx is done, after which they send no events. It does not
+// wait for them to exit. A watch on an unreachable API exits only after client-go's backoff, which exceeds the manager's shutdown timeout
+// and would make the process exit with an error.
 func (w *Nodes) Start(ctx context.Context) error {
 	w.mu.Lock()
 	w.base = ctx
@@ -55,8 +55,8 @@ func (w *Nodes) Start(ctx context.Context) error {
 	return nil
 }
 
-// Ensure begins the watch of a cluster's Nodes through api, in the place of one through another api: credentials are
-// renewed now and then.
+// Ensure starts watching the Nodes of a cluster through api. It replaces a watch that uses another client, because credentials are
+// renewed periodically.
 func (w *Nodes) Ensure(cluster types.NamespacedName, api kubernetes.Interface) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -66,12 +66,12 @@ func (w *Nodes) Ensure(cluster types.NamespacedName, api kubernetes.Interface) {
 	w.forget(cluster)
 	ctx, stop := context.WithCancel(w.base)
 	nodes := coreinformers.NewNodeInformer(api, 0, survey.NodeIndexers())
-	_ = nodes.SetTransform(lighten) // It only fails once the informer runs.
+	_ = nodes.SetTransform(lighten) // It fails only after the informer has started.
 	w.watches[cluster] = nodeWatch{api: api, nodes: nodes, stop: stop}
 	go w.run(ctx, cluster, nodes)
 }
 
-// Of returns the Nodes of a cluster as its watch knows them, or nil if it does not yet.
+// Of returns the cached Nodes of a cluster, or nil if its watch has not synced yet.
 func (w *Nodes) Of(cluster types.NamespacedName) cache.Indexer {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -82,7 +82,7 @@ func (w *Nodes) Of(cluster types.NamespacedName) cache.Indexer {
 	return is.nodes.GetIndexer()
 }
 
-// Forget ends the watch of a cluster that is gone.
+// Forget stops the watch of a cluster.
 func (w *Nodes) Forget(cluster types.NamespacedName) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -97,11 +97,12 @@ func (w *Nodes) forget(cluster types.NamespacedName) {
 }
 
 func (w *Nodes) run(ctx context.Context, cluster types.NamespacedName, nodes cache.SharedIndexInformer) {
-	// An API that is down is told of where it matters, by the survey. Here it would only fill the log.
+	// The survey reports an unreachable API, so do not fill the log with watch errors.
 	_ = nodes.SetWatchErrorHandlerWithContext(func(context.Context, *cache.Reflector, error) {})
 	_, err := nodes.AddEventHandler(cache.ResourceEventHandlerDetailedFuncs{
 		AddFunc: func(o any, first bool) {
-			// Each machine has a pass at the start in any case. What that was told of its Node may be older than this list.
+			// Skip healthy Nodes in the initial list, because each machine is reconciled at startup anyway. For other Nodes, that reconcile may
+			// have used older data than this list.
 			if n, ok := o.(*corev1.Node); !first || !ok || !survey.IsReady(n) || n.Spec.Unschedulable {
 				w.wake(ctx, cluster, o)
 			}
@@ -119,7 +120,7 @@ func (w *Nodes) run(ctx context.Context, cluster types.NamespacedName, nodes cac
 	nodes.RunWithContext(ctx)
 }
 
-// wake the machine that a Node belongs to.
+// enqueue triggers a reconcile of the machine that a Node belongs to.
 func (w *Nodes) wake(ctx context.Context, cluster types.NamespacedName, o any) {
 	if gone, ok := o.(cache.DeletedFinalStateUnknown); ok {
 		o = gone.Obj
@@ -142,21 +143,21 @@ func (w *Nodes) wake(ctx context.Context, cluster types.NamespacedName, o any) {
 	}
 }
 
-// matters reports whether a Node changed in a way that a machine shows or may wait for: heartbeats and images do not.
+// isRelevantChange reports whether a Node update affects the status or a wait of its machine. Heartbeats and image lists do not.
 func matters(was, is any) bool {
 	a, ok := was.(*corev1.Node)
 	b, also := is.(*corev1.Node)
 	if !ok || !also {
 		return true
 	}
-	// Whoever changes labels and taints by hand changes what is declared, perhaps.
+	// A manual change to labels or taints may cause drift from the spec.
 	return a.GetUID() != b.GetUID() || !maps.Equal(a.Labels, b.Labels) || !equality.Semantic.DeepEqual(a.Spec.Taints, b.Spec.Taints) ||
 		a.Spec.Unschedulable != b.Spec.Unschedulable || survey.IsReady(a) != survey.IsReady(b) ||
 		survey.ReportsNotReady(a) != survey.ReportsNotReady(b) ||
 		!slices.Equal(a.Status.VolumesAttached, b.Status.VolumesAttached) || !slices.Equal(a.Status.Addresses, b.Status.Addresses)
 }
 
-// lighten drops what nothing looks at: a Node is mostly a list of images.
+// trimNode drops unused fields. The image list accounts for most of a Node's size.
 func lighten(o any) (any, error) {
 	if n, ok := o.(*corev1.Node); ok {
 		return survey.Lighten(n), nil

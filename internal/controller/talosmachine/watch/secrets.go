@@ -16,8 +16,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/spec"
 )
 
-// patchSecrets wake machines up whose patches are in a Secret that has changed. Those Secrets are anybody's, so they are not cached: once a
-// poll each of them is asked for its version, however many machines use it.
+// patchSecrets enqueues machines when a Secret with their patches changes. These Secrets belong to users and are not cached. Instead, the
+// version of each Secret is read once per poll interval, regardless of how many machines use it.
 type patchSecrets struct {
 	finder   finder
 	reader   client.Reader // uncached
@@ -25,7 +25,7 @@ type patchSecrets struct {
 	clock    clock.WithTicker
 	poll     time.Duration
 
-	// versions that were seen last. It is nil before the first look.
+	// versions holds the last observed version of each Secret. It is nil before the first poll.
 	versions map[types.NamespacedName]string
 }
 
@@ -33,7 +33,7 @@ func newPatchSecrets(f finder, reader client.Reader, w *Machines, c clock.WithTi
 	return &patchSecrets{finder: f, reader: reader, machines: w, clock: c, poll: poll}
 }
 
-// Start looks once a poll until ctx is done: it makes patchSecrets a runnable of a manager.
+// Start implements manager.Runnable. It checks the Secrets at each poll interval until ctx is done.
 func (s *patchSecrets) Start(ctx context.Context) error {
 	tick := s.clock.NewTicker(s.poll)
 	defer tick.Stop()
@@ -47,13 +47,13 @@ func (s *patchSecrets) Start(ctx context.Context) error {
 	}
 }
 
-// look wakes the machines whose Secrets are not as they were. A Secret that is new to us may have changed since a pass read it; only at the
-// start nobody has read any.
+// checkSecrets enqueues the machines whose Secrets have changed. A newly tracked Secret counts as changed, because it may have changed
+// since a reconcile read it. The first poll is an exception, because no reconcile has read a Secret yet.
 func (s *patchSecrets) look(ctx context.Context) {
 	seen := map[types.NamespacedName]string{}
 	for secret, machines := range s.users(ctx) {
 		is, err := s.version(ctx, secret)
-		if err != nil { // Whoever needs it says so.
+		if err != nil { // A reconcile that needs the Secret reports the error.
 			is = s.versions[secret]
 		}
 		seen[secret] = is
@@ -67,7 +67,7 @@ func (s *patchSecrets) look(ctx context.Context) {
 	s.versions = seen
 }
 
-// version of a Secret; none if it does not exist.
+// version returns the resourceVersion of a Secret, or "none" if it does not exist.
 func (s *patchSecrets) version(ctx context.Context, secret types.NamespacedName) (string, error) {
 	o := &metav1.PartialObjectMetadata{}
 	o.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Secret"))
@@ -78,7 +78,7 @@ func (s *patchSecrets) version(ctx context.Context, secret types.NamespacedName)
 	return o.GetResourceVersion(), err
 }
 
-// users are the machines with patches in each Secret. One that is not watched is polled, and sees for itself.
+// machinesBySecret returns the watched machines that use each Secret. Unwatched machines detect changes in their own polls.
 func (s *patchSecrets) users(ctx context.Context) map[types.NamespacedName][]*v1alpha1.TalosMachine {
 	clusters := &v1alpha1.TalosClusterList{}
 	if err := s.finder.cached.List(ctx, clusters, client.UnsafeDisableDeepCopy); err != nil {

@@ -24,43 +24,43 @@ import (
 )
 
 const (
-	// brief is how long a watch has to last to count as one that works: some machines accept a watch and end it at once.
+	// minWatchDuration is how long a watch must last to count as successful. Some machines accept a watch and close it immediately.
 	brief = time.Minute
-	// mostPatience is the longest time for which a machine is left alone that could not be watched.
+	// maxWatchBackoff is the maximum delay before a failed watch is retried.
 	mostPatience = 30 * time.Minute
 )
 
-// Machines wake machines up when they change by themselves, so that they need not be asked all the time. The first pass that meets a
-// machine begins its watch. It only ever saves time: one that cannot be watched is polled, and all others are polled as well, but rarely.
+// Machines watches the Talos API and enqueues a machine when its state changes, which avoids frequent polling. The first reconcile of a
+// machine starts its watch. This is only an optimization: a machine that cannot be watched is polled, and watched machines are polled
+// less often.
 type Machines struct {
 	events chan event.GenericEvent
 	clock  clock.PassiveClock
 	tries  *flowcontrol.Backoff
 
 	mu      sync.Mutex
-	base    context.Context //nolint:containedctx // It is the life of the manager, which begins after this is made.
+	base    context.Context //nolint:containedctx // This is the manager's context, which is set later by Start.
 	watches map[types.UID]*machineWatch
-	// numbers of watches by cluster.
+	// counts holds the number of watches per cluster.
 	numbers map[types.NamespacedName]int
-	// polled are the machines that could not be watched, for now.
+	// polled holds the machines that currently cannot be watched.
 	polled map[types.UID]bool
 }
 
-// A machineWatch is the watch of one machine.
 type machineWatch struct {
 	cluster types.NamespacedName
 	address string
 	stop    context.CancelFunc
 	began   time.Time
-	// last is how the machine was when somebody was last told: at first the pass that began the watch.
+	// last is the most recently reported state. Initially, it is the state that the reconcile observed when it started the watch.
 	last talos.Glimpse
-	// missesNode is true if the last pass could not tell how the machine's Node is.
+	// missesNode is true if the last reconcile could not read the machine's Node.
 	missesNode bool
 }
 
-// NewMachines returns Machines that watch nothing before Start.
+// NewMachines returns a Machines that starts no watches until Start is called.
 func NewMachines(c clock.Clock) *Machines {
-	const jitter = 0.5 // Many end at the same moment, when a network does.
+	const jitter = 0.5 // A network outage ends many watches at once.
 	tries := flowcontrol.NewBackOffWithJitter(brief, mostPatience, jitter)
 	tries.Clock = c
 	return &Machines{
@@ -69,7 +69,7 @@ func NewMachines(c clock.Clock) *Machines {
 	}
 }
 
-// Start lets watches begin, and ends them all when ctx is done: it makes Machines a runnable of a manager.
+// Start implements manager.Runnable. It enables watches and cancels them when ctx is done.
 func (w *Machines) Start(ctx context.Context) error {
 	w.mu.Lock()
 	w.base = ctx
@@ -78,19 +78,21 @@ func (w *Machines) Start(ctx context.Context) error {
 	return nil
 }
 
-// restPolls is how many times rarer a worker is polled that is watched and at rest. A pass costs about ten times as much as one call:
-// with fewer, these polls would be most of the cost at rest. Control planes are few, and most of what their etcd does cannot be watched.
+// idlePollFactor multiplies the poll interval of a watched, idle worker. A reconcile costs about ten times as much as one call, so with a
+// smaller factor these polls would dominate the steady-state cost. It does not apply to control planes, which are few and whose etcd
+// state mostly cannot be watched.
 const restPolls = 30
 
 const (
-	// mayQueue is how many workers of a cluster may look at every poll whether it is their turn, or whether their Node can be read. If
-	// thousands did, those that have their turn would have no time left. In a rollout, whoever begins or is done wakes the next.
+	// maxPollingWorkers is how many waiting workers of a cluster may poll at the normal interval for their rollout position or their Node.
+	// Thousands of such polls would starve the machines that are being updated. In a rollout, each machine that starts or finishes enqueues
+	// the next.
 	mayQueue = 500
-	// queuePolls is how many times rarer they look at most. It bounds how long a rollout stalls when a wake-up is lost.
+	// maxWaitPollFactor caps the poll interval multiplier of waiting workers. It limits how long a rollout stalls after a lost event.
 	queuePolls = 10
 )
 
-// PollInterval is how long after this pass a machine is looked at again if nothing wakes it.
+// PollInterval returns the delay until the next reconcile of a machine if no event occurs.
 func (w *Machines) PollInterval(mg resource.Managed, poll time.Duration) time.Duration {
 	if mg.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue {
 		return min(poll, UnreadyPoll)
@@ -107,35 +109,37 @@ func (w *Machines) PollInterval(mg resource.Managed, poll time.Duration) time.Du
 	return poll + time.Duration((rand.Float64()*2-1)*pollJitter*float64(poll))
 }
 
-// slots is into how many moments the polls at rest are divided. With ten thousand machines some thirty have the same one, and share what
-// they read at the management API.
+// pollSlots is the number of time slots across which idle polls are spread. With 10,000 machines, about 30 use the same slot and share
+// their reads of the management cluster's API.
 const slots = 300
 
-// untilSlot is how long it is until a machine's own moment in each period. After a start or a changed cluster all machines have a pass
-// within two minutes. If each counted from that, they would come as a herd for ever.
+// untilSlot returns the time until the machine's fixed slot in each period. After a restart or a cluster change, all machines are
+// reconciled within two minutes. If each interval started from that reconcile, their polls would stay synchronized indefinitely.
 func untilSlot(machine types.UID, period time.Duration, now time.Time) time.Duration {
 	own := period / slots * time.Duration(crc32.ChecksumIEEE([]byte(machine))%slots)
 	return now.Add(-own).Truncate(period).Add(own + period).Sub(now)
 }
 
-// A Watcher tells how the machine at an address is, and each change, until the context or the connection ends.
-type Watcher func(ctx context.Context, address string, tell func(talos.Glimpse), ended func(error))
+// A Watcher reports the state of the machine at an address and each change, until the context or the connection ends.
+type Watcher func(ctx context.Context, address string, notify func(talos.Glimpse), ended func(error))
 
-// WatcherOf a machine. What happens to a control plane concerns etcd, so the pass that it wakes must not get an overview from before.
+// WatcherOf returns the Watcher for a machine. Events of a control plane affect etcd, so they invalidate the cached cluster state before
+// they trigger a reconcile.
 func WatcherOf(mg *v1alpha1.TalosMachine, c Client, s Cache) Watcher {
 	cluster, role := clusterOf(mg), mg.Spec.ForProvider.Role
-	return func(ctx context.Context, address string, tell func(talos.Glimpse), ended func(error)) {
+	return func(ctx context.Context, address string, notify func(talos.Glimpse), ended func(error)) {
 		if role == v1alpha1.RoleWorker {
-			c.Watch(ctx, address, talos.WorkerKinds(), tell, ended)
+			c.Watch(ctx, address, talos.WorkerKinds(), notify, ended)
 			return
 		}
 		c.Watch(ctx, address, talos.ControlPlaneKinds(),
-			func(g talos.Glimpse) { s.Invalidate(cluster); tell(g) },
+			func(g talos.Glimpse) { s.Invalidate(cluster); notify(g) },
 			func(err error) { s.Invalidate(cluster); ended(err) })
 	}
 }
 
-// Ensure that a machine is watched. What a pass has just seen of it is no news. One that could not be watched is tried again after a while.
+// Ensure starts the watch of a machine if it is not running. The state that the caller has just observed does not trigger a reconcile. A
+// failed watch is retried with backoff.
 func (w *Machines) Ensure(mg *v1alpha1.TalosMachine, seen talos.Glimpse, watch Watcher) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -155,19 +159,19 @@ func (w *Machines) Ensure(mg *v1alpha1.TalosMachine, seen talos.Glimpse, watch W
 	is := &machineWatch{cluster: clusterOf(mg), address: address, stop: stop, began: now, last: seen}
 	w.watches[id] = is
 	w.numbers[is.cluster]++
-	// The machine is woken by its name. Nothing else of it is kept.
-	woken := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: mg.GetNamespace(), Name: mg.GetName(), UID: id}}
-	tell := func(g talos.Glimpse) {
+	// Retain only the metadata that is needed to enqueue the machine.
+	ref := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: mg.GetNamespace(), Name: mg.GetName(), UID: id}}
+	notify := func(g talos.Glimpse) {
 		if w.news(is, g) {
-			w.wake(ctx, woken)
+			w.wake(ctx, ref)
 		}
 	}
-	life := w.base
-	go watch(ctx, address, tell, func(error) { w.ended(ctx, life, woken, is) }) // The pass that follows finds out how the machine is.
+	base := w.base
+	go watch(ctx, address, notify, func(error) { w.ended(ctx, base, ref, is) }) // The next reconcile observes the machine.
 }
 
-// ended has a machine looked at at once whose watch has broken, if the process lives: mostly it has begun to reboot.
-func (w *Machines) ended(ctx, life context.Context, mg client.Object, is *machineWatch) {
+// handleWatchEnd enqueues a machine whose watch has broken, which usually indicates a reboot. It ignores a watch that was canceled.
+func (w *Machines) ended(ctx, base context.Context, mg client.Object, is *machineWatch) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -179,10 +183,10 @@ func (w *Machines) ended(ctx, life context.Context, mg client.Object, is *machin
 		w.forget(id)
 	}
 	w.mu.Unlock()
-	w.wake(life, mg)
+	w.wake(base, mg)
 }
 
-// news reports whether a machine is not as it was when somebody was last told.
+// updateState stores the state of a machine and reports whether it has changed.
 func (w *Machines) news(is *machineWatch, g talos.Glimpse) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -205,8 +209,8 @@ func (w *Machines) Has(id types.UID) bool {
 	return w.watches[id] != nil
 }
 
-// SawNode notes whether a pass could tell how the Node of a machine is. Nothing wakes a machine when the Kubernetes API answers again, and
-// its Node may lack labels that were declared meanwhile.
+// SetNodeObserved records whether a reconcile could read the machine's Node. If not, the machine is polled more often: no event signals
+// the recovery of the Kubernetes API, and the Node may lack labels that were added to the spec in the meantime.
 func (w *Machines) SawNode(id types.UID, saw bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -221,14 +225,14 @@ func (w *Machines) missesNode(id types.UID) bool {
 	return w.watches[id] != nil && w.watches[id].missesNode
 }
 
-// number of machines of a cluster that are watched.
+// watchCount returns the number of watched machines in a cluster.
 func (w *Machines) number(cluster types.NamespacedName) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.numbers[cluster]
 }
 
-// Forget ends the watch of a machine that is gone, or is not looked after any more.
+// Forget stops the watch of a machine that was deleted or is no longer managed by this replica.
 func (w *Machines) Forget(id types.UID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

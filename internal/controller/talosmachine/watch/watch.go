@@ -1,5 +1,5 @@
-// Package watch provides the events that trigger a TalosMachine reconcile, and the poll interval without an event. It must never be needed
-// for correctness: a poll detects whatever a watch has missed.
+// Package watch provides the events that trigger a TalosMachine reconcile, and the poll interval without an event. It must never be
+// needed for correctness: a poll detects any change that a watch has missed.
 package watch
 
 import (
@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// UnreadyPoll is the poll interval of a machine that is not ready. Users follow the progress of an install.
+	// UnreadyPoll is the poll interval of a machine that is not ready. It is short, so that users can follow the progress of an install.
 	UnreadyPoll = 15 * time.Second
 	// pollJitter is the fraction of the poll interval that spreads the polls of a large fleet.
 	pollJitter = 0.1
@@ -31,7 +31,7 @@ const (
 
 // A Client watches the Talos API of machines.
 type Client interface {
-	Watch(ctx context.Context, address string, kinds talos.Kinds, tell func(talos.Glimpse), ended func(error))
+	Watch(ctx context.Context, address string, kinds talos.Kinds, notify func(talos.Glimpse), ended func(error))
 }
 
 // A Cache is the part of survey.Cache that events use.
