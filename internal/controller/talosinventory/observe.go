@@ -15,17 +15,17 @@ import (
 )
 
 const (
-	// atOnce is how many machines are asked at the same time. Those that do not answer take five seconds each, and a pass over the longest
-	// inventory is to take less than a minute.
+	// maxConcurrentProbes limits how many machines are queried concurrently. An unreachable machine takes five seconds, and a reconcile of
+	// the largest inventory should take less than a minute.
 	atOnce = 64
 
-	// maxDisks keeps an inventory of large storage servers within what the API server stores.
+	// maxDisks keeps an inventory of large storage servers within the object size limit of the API server.
 	maxDisks = 16
 
 	stageMaintenance = "maintenance"
 )
 
-// talosAPI is what a blank machine is asked through.
+// talosAPI is the part of the Talos API that is used to query a machine in maintenance mode.
 type talosAPI interface {
 	Status(ctx context.Context) (talos.Status, error)
 	System(ctx context.Context) (talos.System, error)
@@ -33,19 +33,19 @@ type talosAPI interface {
 	Disks(ctx context.Context) ([]talos.Disk, error)
 }
 
-// look at every machine of a list that nobody has taken.
+// observeMachines returns the status of each listed machine. It queries only the machines that no TalosMachine has claimed.
 func (r *reconciler) look(
 	ctx context.Context, namespace string, listed []v1alpha1.InventoryMachine,
 ) ([]v1alpha1.InventoryMachineStatus, error) {
-	declared := &v1alpha1.TalosMachineList{}
-	if err := r.kube.List(ctx, declared); err != nil {
+	machines := &v1alpha1.TalosMachineList{}
+	if err := r.kube.List(ctx, machines); err != nil {
 		return nil, fmt.Errorf("cannot list TalosMachines: %w", err)
 	}
 	policies, err := survey.Policies(ctx, r.reader)
 	if err != nil {
 		return nil, err
 	}
-	claims := survey.ClaimsOf(declared.Items, namespace)
+	claims := survey.ClaimsOf(machines.Items, namespace)
 	out := make([]v1alpha1.InventoryMachineStatus, len(listed))
 	var g errgroup.Group
 	g.SetLimit(atOnce)
@@ -62,12 +62,12 @@ func (r *reconciler) look(
 			return nil
 		})
 	}
-	_ = g.Wait() // What a machine does not tell is its state, and no error.
+	_ = g.Wait() // Query errors are reported in the state of each machine.
 	refuseTwins(out)
 	return out, ctx.Err()
 }
 
-// ask one machine what it is. Nobody has declared it by its address.
+// probeMachine queries a machine whose address no TalosMachine has claimed, and fills in its status.
 func ask(ctx context.Context, d talosAPI, m v1alpha1.InventoryMachine, claims survey.Claims, s *v1alpha1.InventoryMachineStatus) {
 	status, err := d.Status(ctx)
 	var system talos.System
@@ -77,21 +77,23 @@ func ask(ctx context.Context, d talosAPI, m v1alpha1.InventoryMachine, claims su
 	s.UUID = system.UUID
 	switch class := talos.ClassOf(err); {
 	case class == talos.CertificateRequired:
-		s.State, s.Message = v1alpha1.InventoryNotBlank, "It has a configuration already. Reset it, or take it off the list"
+		s.State, s.Message = v1alpha1.InventoryNotBlank, "The machine is already configured. Reset it, or remove it from the inventory"
 	case class == talos.FingerprintMismatch:
 		s.State = v1alpha1.InventoryRefused
-		s.Message = fmt.Sprintf("It is not the machine that maintenanceFingerprint pins, or has booted since: %v", err)
+		s.Message = fmt.Sprintf("The certificate does not match maintenanceFingerprint, so this is another machine or it has rebooted: "+
+			"%v", err)
 	case err != nil:
 		s.State, s.Message = v1alpha1.InventoryUnreachable, err.Error()
 	case status.Stage != stageMaintenance:
-		s.State, s.Message = v1alpha1.InventoryNotBlank, fmt.Sprintf("It is in stage %q, and not in maintenance mode", status.Stage)
+		s.State, s.Message = v1alpha1.InventoryNotBlank, fmt.Sprintf("The machine is in stage %q, not in maintenance mode", status.Stage)
 	case m.UUID != "" && !strings.EqualFold(m.UUID, system.UUID):
-		s.State, s.Message = v1alpha1.InventoryRefused, fmt.Sprintf("The machine there has the UUID %s. Correct address or uuid", system.UUID)
+		s.State, s.Message = v1alpha1.InventoryRefused, fmt.Sprintf("The machine at this address has the UUID %s. Correct the address "+
+			"or uuid field", system.UUID)
 	case claims.By("", system.UUID) != "":
 		s.State, s.TakenBy = v1alpha1.InventoryTaken, claims.By("", system.UUID)
 	case !m.Approved:
 		s.State = v1alpha1.InventoryNotApproved
-		s.Message = "Nobody takes it before somebody with the right to approve machines sets approved: true"
+		s.Message = "The machine is not available to pools until a user with permission to approve machines sets approved: true"
 	default:
 		s.State = v1alpha1.InventoryFree
 	}
@@ -108,7 +110,7 @@ func ask(ctx context.Context, d talosAPI, m v1alpha1.InventoryMachine, claims su
 	}
 }
 
-// refuseTwins leaves of entries that are the same machine the first alone: two pools would else take one each.
+// refuseDuplicates refuses all but the first entry for the same machine. Otherwise, two pools could each claim one of the entries.
 func refuseTwins(machines []v1alpha1.InventoryMachineStatus) {
 	first := map[string]string{}
 	for i := range machines {
@@ -118,7 +120,8 @@ func refuseTwins(machines []v1alpha1.InventoryMachineStatus) {
 		}
 		for _, key := range []string{address.Normal(m.Address), m.UUID} {
 			if other := first[key]; other != "" && other != m.Name {
-				m.State, m.Message = v1alpha1.InventoryRefused, fmt.Sprintf("It is the same machine as %q: take one of them off the list", other)
+				m.State, m.Message = v1alpha1.InventoryRefused, fmt.Sprintf("This entry is the same machine as %q: remove one of them from "+
+					"the inventory", other)
 				break
 			}
 			first[key] = m.Name

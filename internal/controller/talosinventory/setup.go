@@ -1,5 +1,5 @@
-// Package talosinventory says of each machine of a TalosInventory whether a pool can take it. It must never change a machine, or pick
-// one: topologies do that.
+// Package talosinventory reports whether each machine of a TalosInventory is available to a pool. It must never change or select a
+// machine; topologies select machines.
 package talosinventory
 
 import (
@@ -26,7 +26,7 @@ import (
 
 const name = "talosinventory." + v1alpha1.Group
 
-// Setup adds a controller that reconciles TalosInventories. It looks at machines through the pool.
+// Setup adds the TalosInventory controller, which queries machines through the connection pool.
 func Setup(mgr ctrl.Manager, o wiring.Options) error {
 	r := &reconciler{
 		kube: mgr.GetClient(), reader: mgr.GetAPIReader(), poll: o.PollInterval,
@@ -43,21 +43,21 @@ func Setup(mgr ctrl.Manager, o wiring.Options) error {
 		).
 		Complete(o.Shard.Only(mgr.GetClient(), &v1alpha1.TalosInventory{}, r))
 	if err != nil {
-		return fmt.Errorf("cannot set up the controller of %s: %w", v1alpha1.TalosInventoryKind, err)
+		return fmt.Errorf("cannot set up the %s controller: %w", v1alpha1.TalosInventoryKind, err)
 	}
 	return nil
 }
 
 type reconciler struct {
-	// kube reads from a cache: what is shown may lag behind. The last word on a machine that two want is the webhook's.
+	// kube reads from a cache, so the status may be stale. The webhook rejects a second claim on the same machine.
 	kube client.Client
-	// reader is not cached.
+	// reader is uncached.
 	reader client.Reader
 	poll   time.Duration
 	open   func(address, fingerprint string) talosAPI
 }
 
-// Reconcile looks at the machines of one inventory, and writes down what has changed.
+// Reconcile observes the machines of one inventory and updates its status if it has changed.
 func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	inventory := &v1alpha1.TalosInventory{}
 	if err := r.kube.Get(ctx, req.NamespacedName, inventory); err != nil {
@@ -66,7 +66,7 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 	before := inventory.Status.DeepCopy()
 	machines, err := r.look(ctx, inventory.GetNamespace(), inventory.Spec.Machines)
 	if err != nil {
-		return reconcile.Result{}, fmt.Errorf("cannot look at the machines of TalosInventory %q: %w", req.Name, err)
+		return reconcile.Result{}, fmt.Errorf("cannot observe the machines of TalosInventory %q: %w", req.Name, err)
 	}
 	inventory.Status.Machines = machines
 	inventory.Status.Free = count(machines, v1alpha1.InventoryFree)
@@ -95,12 +95,12 @@ func count(machines []v1alpha1.InventoryMachineStatus, state v1alpha1.InventoryS
 	return n
 }
 
-// listing names the inventories that list a TalosMachine, or did when they were looked at: it takes a machine, or gives it back.
+// inventoriesForMachine maps a TalosMachine to the inventories that list its machine or that show it as the claimant in their status.
 func (r *reconciler) listing(ctx context.Context, o client.Object) []reconcile.Request {
 	m, ok := o.(*v1alpha1.TalosMachine)
 	l := &v1alpha1.TalosInventoryList{}
 	if err := r.kube.List(ctx, l); err != nil || !ok {
-		return nil // The next poll sees it.
+		return nil // The next poll detects the change.
 	}
 	claims := survey.ClaimsOf([]v1alpha1.TalosMachine{*m}, m.GetNamespace())
 	var requests []reconcile.Request
