@@ -1,124 +1,123 @@
 package v1alpha1
 
-// Annotations, labels and finalizers that people and the provider put on objects.
+// Annotations, labels and finalizers.
 const (
-	// AnnotationAllowDelete must be "true" on a TalosMachine or TalosCluster before a delete of it is admitted. It
-	// says that a person meant the delete (a GitOps prune does not); it never overrides the quorum guards.
+	// AnnotationAllowDelete must be "true" on a TalosMachine or TalosCluster before the webhook admits its deletion. It confirms that the
+	// deletion is intended and is not an accidental GitOps prune. It never overrides the quorum guards.
 	AnnotationAllowDelete = Group + "/allow-delete"
 
-	// AnnotationAcceptUnwipedDisk on a TalosMachine holds the SMBIOS UUID of that machine when a person accepts in
-	// writing that its disk was not wiped, so that its object may go although its reset could not be verified.
+	// AnnotationAcceptUnwipedDisk on a TalosMachine acknowledges that the disk was not wiped, so that the object can be deleted without a
+	// verified reset. Set it to the SMBIOS UUID of the machine.
 	AnnotationAcceptUnwipedDisk = Group + "/accept-unwiped-disk"
 
-	// AnnotationHoldPrefix begins every hold on a machine: while `hold.ichor.maesh.dev/<who>: <why>` is on a TalosMachine, no change of
-	// its configuration begins, and its removal stops after the drain and before anything irreversible. Its owner takes it off.
+	// AnnotationHoldPrefix is the prefix of hold annotations, which have the form `hold.ichor.maesh.dev/<owner>: <reason>`. While a
+	// TalosMachine has a hold, no configuration change starts, and a removal stops after the drain and before any irreversible step. The
+	// owner of the hold must remove it.
 	AnnotationHoldPrefix = "hold." + Group + "/"
 
-	// AnnotationRemovalRecord on a TalosMachine is the provider's own note of what the world cannot tell any more once
-	// a removal has begun: the machine's UUID, boot ID and etcd member ID. It is an annotation and not status because
-	// status is lost when a management cluster is restored from a backup.
+	// AnnotationRemovalRecord on a TalosMachine records the UUID, boot ID and etcd member ID, which cannot be observed after a removal has
+	// started. The provider writes it. It is an annotation because the status is lost when a management cluster is restored from a backup.
 	AnnotationRemovalRecord = Group + "/removal-record"
 
-	// AnnotationChangeRecord on a TalosMachine is the provider's own note of the last change of its configuration: see ChangeRecord.
+	// AnnotationChangeRecord on a TalosMachine records its last configuration change or Talos upgrade, as a ChangeRecord in JSON. The
+	// provider writes it.
 	AnnotationChangeRecord = Group + "/change-record"
 
-	// AnnotationFailedChange on a TalosCluster records a change that a removed machine had received and never passed its health checks
-	// with: see FailedChange. The provider writes it. The change reaches no other machine until AnnotationRetry on the TalosCluster gets a
-	// new value.
+	// AnnotationFailedChange on a TalosCluster records a change after which a machine was removed without ever passing its health checks, as
+	// a FailedChange in JSON. The provider writes it. The change is not applied to other machines until you set AnnotationRetry on the
+	// TalosCluster to a new value.
 	AnnotationFailedChange = Group + "/failed-change"
 
-	// AnnotationOperationRecord on a TalosOperation is the provider's own note of how far it is: see OperationRecord. Restored from a backup
-	// without it, an operation would begin anew.
+	// AnnotationOperationRecord on a TalosOperation records its progress, as an OperationRecord in JSON. The provider writes it. An
+	// operation that is restored from a backup without this annotation starts again.
 	AnnotationOperationRecord = Group + "/operation-record"
 
-	// AnnotationRetry on a TalosMachine is the word of a person that a change with which the machine did not work is tried again, and on a
-	// TalosOperation that one which failed is. It may hold anything, such as a date; each new value is good for one time, whoever sets it
-	// again and again.
+	// AnnotationRetry retries a failed change when you set it on a TalosMachine, and a failed operation when you set it on a TalosOperation.
+	// Use any value, such as a date. Each new value triggers one retry; applying the same value again has no effect.
 	AnnotationRetry = Group + "/retry"
 
-	// AnnotationJoined on a TalosMachine is the provider's own note that the machine was seen running as a member of its
-	// cluster. It holds the SMBIOS UUID of the machine, and from the second time that it joined on a number behind that, such
-	// as <uuid>/2. A machine that is blank after it was a member has lost its disk, or boots from another medium, and is not
-	// written to unasked. It is an annotation because status is lost when a management cluster is restored from a backup.
+	// AnnotationJoined on a TalosMachine records that the machine was observed running as a cluster member. The provider sets it to the
+	// SMBIOS UUID, and appends a counter from the second join onwards, such as `<uuid>/2`. A former member in maintenance mode has lost its
+	// disk or booted from another medium, so it is not reinstalled without confirmation. This is an annotation because the status is lost
+	// when a management cluster is restored from a backup.
 	AnnotationJoined = Group + "/joined"
 
-	// AnnotationRejoin on a TalosMachine is the word of a person that a machine which was a member of its cluster, and is blank
-	// now, may be installed and join again. It holds what AnnotationJoined holds, so that it is good for one time, whoever
-	// sets it again and again.
+	// AnnotationRejoin on a TalosMachine confirms that a former cluster member in maintenance mode may be reinstalled and rejoin the
+	// cluster. Set it to the value of AnnotationJoined on the same object. The value is single-use; applying it again has no effect.
 	AnnotationRejoin = Group + "/rejoin"
 
-	// AnnotationCordonedBy on a workload Node holds the UID of the object for which the provider cordoned it, so that
-	// only cordons of our own are ever undone.
+	// AnnotationCordonedBy on a workload Node holds the UID of the object for which the provider cordoned the Node. The provider only
+	// uncordons Nodes that it cordoned.
 	AnnotationCordonedBy = Group + "/cordoned-by"
 
 	// AnnotationCordonedAt on a workload Node holds the time of the provider's cordon, in RFC 3339 format.
 	AnnotationCordonedAt = Group + "/cordoned-at"
 
-	// AnnotationNodeOwned on a workload Node lists the labels and taints that the provider has set on it, so that only those are ever
-	// taken away.
+	// AnnotationNodeOwned on a workload Node lists the labels and taints that the provider has set. The provider never removes any others.
 	AnnotationNodeOwned = Group + "/owned"
 
-	// AnnotationInputsDigest on the PKI Secret holds the SHA-256 of the imported secrets bundle it was made from.
+	// AnnotationInputsDigest on the PKI Secret holds the SHA-256 digest of the imported secrets bundle.
 	AnnotationInputsDigest = Group + "/imported-digest"
 
-	// AnnotationTalosContract on the PKI Secret holds the version of Talos that the cluster began with. The configuration of its machines
-	// is generated as for that version, for ever: what newer versions add by default would change machines that nobody wants changed.
+	// AnnotationTalosContract on the PKI Secret holds the Talos version that the cluster was created with. Machine configurations are always
+	// generated for that version, so that the defaults of newer versions do not cause unintended changes.
 	AnnotationTalosContract = Group + "/talos-contract"
 
-	// AnnotationEndpoints on the PKI Secret lists all endpoints that the cluster had, from the first one on, with commas between them. Tokens
-	// and clients of earlier ones stay valid.
+	// AnnotationEndpoints on the PKI Secret is a comma-separated list of all endpoints that the cluster has had, oldest first. Tokens and
+	// clients that use an earlier endpoint stay valid.
 	AnnotationEndpoints = Group + "/endpoints"
 
 	// AnnotationDeferredUpgrade on the PKI Secret holds the Talos version and schematic that the spec had when the provider was upgraded
 	// from its first release, which did not upgrade Talos. No machine is upgraded to that build until you remove the annotation.
 	AnnotationDeferredUpgrade = Group + "/deferred-upgrade"
 
-	// AnnotationClusterUID on the PKI Secret holds the UID of the TalosCluster that it was made for.
+	// AnnotationClusterUID on the PKI Secret holds the UID of the TalosCluster that the Secret was created for.
 	AnnotationClusterUID = Group + "/cluster-uid"
 
-	// AnnotationBootstrapped on a TalosCluster holds the UUID of the one machine that Bootstrap was sent to. It is
-	// written before the call and never cleared but by a restore.
+	// AnnotationBootstrapped on a TalosCluster holds the UUID of the only machine that may receive the Bootstrap call. The provider writes
+	// it before the call. Only an etcd restore changes it.
 	AnnotationBootstrapped = Group + "/bootstrapped-by"
 
-	// AnnotationKubelets on a TalosCluster is the provider's own note of the newest version of Kubernetes that kubelets may run: the API
-	// servers of all control planes do. A kubelet may talk to any of them, and must not be newer.
+	// AnnotationKubelets on a TalosCluster records the newest Kubernetes version that kubelets may run, which is the version that all API
+	// servers have reached. A kubelet can connect to any API server and must not be newer than it. The provider writes this annotation.
 	AnnotationKubelets = Group + "/kubelets"
 
-	// AnnotationRotation on a TalosCluster is the provider's own note of how far the rotation of an authority is, while there is one. The keys
-	// are in the PKI Secret.
+	// AnnotationRotation on a TalosCluster records the state of a CA rotation that is in progress. The provider writes it. The keys are
+	// stored in the PKI Secret.
 	AnnotationRotation = Group + "/rotation"
 
-	// AnnotationManifests on a TalosCluster is the provider's own note of the versions of Kubernetes and Talos with which CoreDNS, kube-proxy
-	// and whatever else control planes carry was brought up to date last. Without it, what there is counts as up to date.
+	// AnnotationManifests on a TalosCluster records the Kubernetes and Talos versions for which CoreDNS, kube-proxy and the other bootstrap
+	// manifests were last updated. The provider writes it. If it is missing, the existing manifests are treated as up to date.
 	AnnotationManifests = Group + "/manifests"
 
-	// AnnotationSnapshot on a TalosCluster is the provider's own note of the last snapshot of etcd that was kept: see SnapshotObservation.
+	// AnnotationSnapshot on a TalosCluster records the latest stored etcd snapshot, as a SnapshotObservation in JSON. The provider writes
+	// it.
 	AnnotationSnapshot = Group + "/last-snapshot"
 
-	// AnnotationRenewCredentials on a TalosCluster has its published credentials issued anew if they are from before the time that it holds.
-	// It is taken off then.
+	// AnnotationRenewCredentials on a TalosCluster holds a timestamp. The provider reissues published credentials that are older than that
+	// time, and then removes the annotation.
 	AnnotationRenewCredentials = Group + "/renew-credentials"
 
-	// AnnotationBootstrapBoot on a TalosCluster holds the boot ID of the boot in which that machine answered Bootstrap. It is
-	// written after the answer: Bootstrap is not sent again in that boot, where the second would end what the first began.
+	// AnnotationBootstrapBoot on a TalosCluster holds the boot ID of the machine at the time that it responded to the Bootstrap call. The
+	// provider writes it after the response. The call is not repeated in that boot, because a second call would abort the first bootstrap.
 	AnnotationBootstrapBoot = Group + "/bootstrap-boot"
 
-	// AnnotationRestored on a TalosCluster holds the name of the snapshot that its etcd was last taken back to. An operation which asks for
-	// the same once more, such as one that was kept in Git and deleted here, does nothing while it is there.
+	// AnnotationRestored on a TalosCluster holds the name of the snapshot that etcd was last restored from. While it is set, the provider
+	// does not restore a working cluster from the same snapshot again, for example when a GitOps controller re-creates a deleted operation.
 	AnnotationRestored = Group + "/restored"
 
 	// LabelCluster on Secrets and Leases names the TalosCluster that they belong to.
 	LabelCluster = Group + "/cluster"
 
-	// FinalizerMachine is the one finalizer of a TalosMachine. A second one would stop Delete from being called.
+	// FinalizerMachine is the only finalizer of a TalosMachine. A second finalizer would prevent Crossplane from calling Delete.
 	FinalizerMachine = Group + "/machine-removal"
 
-	// FinalizerOperation keeps a TalosOperation until what it did to a machine that did not have its turn is undone.
+	// FinalizerOperation keeps a TalosOperation until the provider has reverted its changes, such as a cordon, on unfinished machines.
 	FinalizerOperation = Group + "/operation"
 
-	// FinalizerCluster is the one finalizer of a TalosCluster.
+	// FinalizerCluster is the only finalizer of a TalosCluster.
 	FinalizerCluster = Group + "/cluster-teardown"
 
-	// FinalizerPKI keeps the Secret with a cluster's PKI until the last machine of that cluster is gone.
+	// FinalizerPKI keeps the PKI Secret of a cluster until the last machine of that cluster is gone.
 	FinalizerPKI = Group + "/pki"
 )

@@ -6,17 +6,17 @@ import "fmt"
 type BlockedDrain struct {
 	// Node is the name of the Node.
 	Node string `json:"node"`
-	// Blockers are the first five causes, in the order of pod names.
+	// Blockers lists the first five causes, sorted by pod name.
 	// +listType=atomic
 	Blockers []DrainBlocker `json:"blockers"`
-	// Omitted is the number of further causes.
+	// Omitted is the number of additional causes that are not listed.
 	// +optional
 	Omitted int `json:"omitted,omitempty"`
 }
 
 // A DrainBlocker is one cause of a blocked drain.
 type DrainBlocker struct {
-	// Namespace of the pod and its PodDisruptionBudget. It is set only if a budget is the cause.
+	// Namespace is the namespace of the pod and its PodDisruptionBudget. It is set only if a budget is the cause.
 	// +optional
 	Namespace string `json:"namespace,omitempty"`
 	// Pod is the name of the protected pod. It is set only if a budget is the cause.

@@ -9,53 +9,54 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// A ChangeOutcome is what became of a change.
+// A ChangeOutcome is the result of a change.
 type ChangeOutcome string
 
-// Outcomes of a change. One that is not known yet has none.
+// Change outcomes. The outcome is empty while the change is in progress.
 const (
-	// ChangeKept means that the machine works with it.
+	// ChangeKept means that the machine is healthy after the change.
 	ChangeKept ChangeOutcome = "Kept"
-	// ChangeReverted means that the machine did not work with it, and went back to what it had before.
+	// ChangeReverted means that the machine was unhealthy after the change and returned to its previous state.
 	ChangeReverted ChangeOutcome = "Reverted"
-	// ChangePostponed means that the machine could not be drained for it in time, and has its next turn after the others.
+	// ChangePostponed means that the drain timed out. The change is retried after the other machines.
 	ChangePostponed ChangeOutcome = "Postponed"
 )
 
-// A ChangeRecord is the value of AnnotationChangeRecord, in JSON: the last change of its configuration, or of its version of Talos, that a
-// machine was given. It is written before the change is sent, since a machine that went back looks like one that never had it.
+// A ChangeRecord describes the last configuration change or Talos upgrade of a machine. It is stored as JSON in AnnotationChangeRecord.
+// It is written before the change is sent, because a machine that reverted a change is indistinguishable from one that never received it.
 type ChangeRecord struct {
-	// Change is a keyed hash of what differed, or the image of another Talos. Machines that change in the same way have the same one.
+	// Change is a keyed hash of the configuration difference, or the installer image of a Talos upgrade. It is equal for machines that
+	// receive the same change.
 	Change string `json:"change"`
 	// Digest identifies the configuration that was sent. It is empty for a Talos upgrade and in records of earlier provider versions.
 	Digest string `json:"digest,omitempty"`
-	// ClusterGeneration and Generation are those of the TalosCluster and the TalosMachine that declared it.
+	// ClusterGeneration and Generation are the generations of the TalosCluster and the TalosMachine that specified the change.
 	ClusterGeneration int64 `json:"clusterGeneration,omitempty"`
 	Generation        int64 `json:"generation,omitempty"`
-	// Kubernetes is the version that was declared then. A machine goes back from no other one.
+	// Kubernetes is the desired Kubernetes version at the time of the change. A machine can be reverted only from this version.
 	Kubernetes string `json:"kubernetes,omitempty"`
-	// Tried is true if the machine goes back from it by itself unless it is confirmed.
+	// Tried is true if the change was applied in try mode, in which Talos reverts it automatically unless it is confirmed.
 	Tried bool `json:"tried,omitempty"`
-	// Begun is true if the machine was not given it yet, because it is drained before.
+	// Begun is true if the machine is being drained and has not received the change yet.
 	Begun bool `json:"begun,omitempty"`
-	// At is when the machine was given it, or when it was postponed.
+	// At is when the change was sent or postponed.
 	At metav1.Time `json:"at,omitzero"`
 	// NodeBefore is the state of the Node before the change: Ready, NotReady or Unreachable. The change fails only if the Node ends up in a
 	// worse state. If it is empty, the Node must be Ready.
 	NodeBefore string `json:"nodeBefore,omitempty"`
-	// Outcome of the change; empty as long as it is not known.
+	// Outcome is the result of the change. It is empty while the change is in progress.
 	Outcome ChangeOutcome `json:"outcome,omitempty"`
-	// Retry is what AnnotationRetry said when the change was sent.
+	// Retry is the value of AnnotationRetry when the change was sent.
 	Retry string `json:"retry,omitempty"`
-	// Talos is the version that the change installs; empty if it is a change of configuration.
+	// Talos is the version that the change installs. It is empty for a configuration change.
 	Talos string `json:"talos,omitempty"`
-	// Prepared is true once the machine has that version at hand, and only has to reboot for it.
+	// Prepared is true once the new Talos version is installed and only the reboot remains.
 	Prepared bool `json:"prepared,omitempty"`
-	// BootID is the boot in which that version was installed, or was begun to be. Any later boot runs it, or went back from it.
+	// BootID identifies the boot in which the installation started. In any later boot, the machine runs the new version or has rolled back.
 	BootID string `json:"bootID,omitempty"`
-	// Again is true if that was begun in an earlier boot, too, and nobody knows how it ended there.
+	// Again is true if the installation was also started in an earlier boot, with an unknown result.
 	Again bool `json:"again,omitempty"`
-	// Why the installer refused, in its own words.
+	// Why is the error message of the installer, if the installation failed.
 	Why string `json:"why,omitempty"`
 }
 
@@ -65,27 +66,27 @@ const talosPrefix = "Talos "
 // TalosVersion returns the version that the change installs, such as v1.14.1. It is empty for a configuration change.
 func (r ChangeRecord) TalosVersion() string { return strings.TrimPrefix(r.Talos, talosPrefix) }
 
-// WithTalosVersion returns the record as an upgrade to a Talos version.
+// WithTalosVersion returns a copy of the record that describes an upgrade to the given Talos version.
 func (r ChangeRecord) WithTalosVersion(version string) ChangeRecord {
 	r.Talos = talosPrefix + version
 	return r
 }
 
-// With is what the machine was given, for people who look for the revision that broke it: "it did not work with" that.
+// With describes the change as a noun phrase for messages, so that a user can find the revision that caused a failure.
 func (r ChangeRecord) With() string {
 	switch {
 	case r.Talos != "" && r.Why != "":
 		return fmt.Sprintf("%s (%s)", r.Talos, r.Why)
 	case r.Talos != "":
 		return r.Talos
-	case r.ClusterGeneration == 0 || r.Generation == 0: // It was written down by an earlier version of the provider.
-		return "what is declared"
+	case r.ClusterGeneration == 0 || r.Generation == 0: // An earlier provider version wrote the record.
+		return "the desired configuration"
 	}
-	return fmt.Sprintf("what is declared (generation %d of the TalosCluster, %d of the TalosMachine)", r.ClusterGeneration, r.Generation)
+	return fmt.Sprintf("the desired configuration (TalosCluster generation %d, TalosMachine generation %d)", r.ClusterGeneration, r.Generation)
 }
 
-// ChangeRecord returns the last change that the machine was given; one without a name if it was given none. A record that cannot be read
-// is an error: it must not be taken for none.
+// ChangeRecord returns the last change of the machine, or an empty record if there was none. It returns an error if the record is
+// invalid, so that callers cannot mistake it for a missing record.
 func (m *TalosMachine) ChangeRecord() (ChangeRecord, error) {
 	r := ChangeRecord{}
 	text, ok := m.GetAnnotations()[AnnotationChangeRecord]
@@ -98,7 +99,7 @@ func (m *TalosMachine) ChangeRecord() (ChangeRecord, error) {
 	return r, nil
 }
 
-// SetChangeRecord writes r into the annotations of this object, in memory only.
+// SetChangeRecord stores r in the annotations of the in-memory object.
 func (m *TalosMachine) SetChangeRecord(r ChangeRecord) error {
 	text, err := json.Marshal(r)
 	if err != nil {

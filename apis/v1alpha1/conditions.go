@@ -4,36 +4,36 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 )
 
-// Condition types besides Crossplane's Ready and Synced.
+// Condition types. The provider sets these conditions in addition to Crossplane's Ready and Synced.
 const (
-	// TypeTransitioning on a TalosCluster is True while the number of approved control planes is even. All disruptive
-	// work but the removal that ends it waits meanwhile.
+	// TypeTransitioning on a TalosCluster is True while the number of approved control plane nodes is even. All disruptions wait during that
+	// time, except the removal that makes the number odd again.
 	TypeTransitioning xpv2.ConditionType = "Transitioning"
 
-	// TypeEtcdHealthy on a TalosCluster is True while every member of etcd is a started, healthy voter without alarms.
+	// TypeEtcdHealthy on a TalosCluster is True while every etcd member is a started, healthy voter without alarms.
 	TypeEtcdHealthy xpv2.ConditionType = "EtcdHealthy"
 
-	// TypeRolledOut on a TalosCluster is True while every machine runs what is declared.
+	// TypeRolledOut on a TalosCluster is True while every machine runs the desired configuration and versions.
 	TypeRolledOut xpv2.ConditionType = "RolledOut"
 
-	// TypeReachable on a TalosMachine tells whether its Talos API answers, and as the machine that it should be.
+	// TypeReachable on a TalosMachine reports whether its Talos API responds with the expected identity.
 	TypeReachable xpv2.ConditionType = "Reachable"
 
-	// TypeConfigApplied on a TalosMachine tells whether it runs the machine configuration that is declared.
+	// TypeConfigApplied on a TalosMachine reports whether the machine runs the desired configuration.
 	TypeConfigApplied xpv2.ConditionType = "ConfigApplied"
 
-	// TypeRemoval on a TalosMachine or TalosCluster being deleted tells what the removal is doing, or why it waits.
+	// TypeRemoval on a TalosMachine or TalosCluster that is being deleted reports the current removal step, or why the removal is blocked.
 	TypeRemoval xpv2.ConditionType = "Removal"
 
-	// TypeRemovable on a TalosMachine tells what a removal would be told now, before anybody asks for one.
+	// TypeRemovable on a TalosMachine reports whether the guards would allow its removal now. Check it before you delete the machine.
 	TypeRemovable xpv2.ConditionType = "Removable"
 
-	// TypePlanned on a TalosOperation tells whether it may begin, or go on with the next machine.
+	// TypePlanned on a TalosOperation reports whether the operation may start, or continue with the next machine.
 	TypePlanned xpv2.ConditionType = "Planned"
 
-	// TypePaused on a TalosOperation is True while it waits. The reason says for whom.
+	// TypePaused on a TalosOperation is True while the operation is waiting. The reason identifies the cause.
 	TypePaused xpv2.ConditionType = "Paused"
 
-	// TypeSucceeded on a TalosOperation is True once every machine had its turn and works.
+	// TypeSucceeded on a TalosOperation is True once the operation has completed on every target.
 	TypeSucceeded xpv2.ConditionType = "Succeeded"
 )

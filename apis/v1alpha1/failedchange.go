@@ -8,8 +8,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// A FailedChange is the value of AnnotationFailedChange, in JSON. It keeps a rollout stopped after the TalosMachine with the failure is
-// gone.
+// A FailedChange keeps a rollout stopped after the TalosMachine on which the change failed is deleted. It is stored as JSON in
+// AnnotationFailedChange.
 type FailedChange struct {
 	// Machine is the name of the TalosMachine.
 	Machine string `json:"machine"`
@@ -43,7 +43,7 @@ func (c *TalosCluster) FailedChange() (*FailedChange, error) {
 	return f, nil
 }
 
-// SetFailedChange writes f into the annotations of this object, in memory only.
+// SetFailedChange stores f in the annotations of the in-memory object.
 func (c *TalosCluster) SetFailedChange(f FailedChange) error {
 	text, err := json.Marshal(f)
 	if err != nil {

@@ -1,6 +1,5 @@
-// Package v1alpha1 holds the kinds that users of provider-ichor write and read, their conditions and their reasons.
-// It must never import anything under internal: what users depend on may not depend on how it is done.
-//
+// Package v1alpha1 contains the API types, condition types and annotations of provider-ichor. It must never import a package under
+// internal, so that the public API does not depend on the implementation.
 // +kubebuilder:object:generate=true
 // +groupName=ichor.maesh.dev
 // +versionName=v1alpha1
@@ -11,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/scheme"
 )
 
-// Group and Version of all kinds in this package.
+// API group and version of all kinds in this package.
 const (
 	Group   = "ichor.maesh.dev"
 	Version = "v1alpha1"
@@ -21,7 +20,7 @@ var (
 	// SchemeGroupVersion is the API group and version of all kinds in this package.
 	SchemeGroupVersion = schema.GroupVersion{Group: Group, Version: Version}
 
-	// SchemeBuilder collects the kinds of this package.
+	// SchemeBuilder registers the kinds of this package.
 	SchemeBuilder = &scheme.Builder{GroupVersion: SchemeGroupVersion}
 
 	// AddToScheme adds the kinds of this package to a scheme.

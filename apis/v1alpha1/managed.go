@@ -5,8 +5,8 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 )
 
-// The methods that make managed resources of our kinds are written by hand: the generator that knows the current types
-// cannot be verified against the checksum database. The assertions keep them complete.
+// The managed resource methods are written by hand, because the generator version that supports the current Crossplane types cannot be
+// verified against the Go checksum database. These assertions ensure that no method is missing.
 var (
 	_ resource.ModernManaged            = &TalosCluster{}
 	_ resource.ManagedList              = &TalosClusterList{}
@@ -20,47 +20,47 @@ var (
 	_ resource.ProviderConfigUsageList  = &ProviderConfigUsageList{}
 )
 
-// A reconcileRequestHandler acknowledges the annotation crossplane.io/reconcile-requested-at. The managed reconciler
-// looks for these methods on the managed resource itself; without them a request is served but never acknowledged.
+// A reconcileRequestHandler acknowledges the crossplane.io/reconcile-requested-at annotation. The managed reconciler expects these
+// methods on the managed resource. Without them, it handles a request but never acknowledges it.
 type reconcileRequestHandler interface {
 	GetLastHandledReconcileAt() string
 	SetLastHandledReconcileAt(token string)
 }
 
-// GetCondition of this TalosCluster.
+// GetCondition returns the condition of the given type from this TalosCluster.
 func (c *TalosCluster) GetCondition(ct xpv2.ConditionType) xpv2.Condition {
 	return c.Status.GetCondition(ct)
 }
 
-// SetConditions of this TalosCluster.
+// SetConditions sets the given conditions on this TalosCluster.
 func (c *TalosCluster) SetConditions(cs ...xpv2.Condition) { c.Status.SetConditions(cs...) }
 
-// GetManagementPolicies of this TalosCluster.
+// GetManagementPolicies returns the management policies of this TalosCluster.
 func (c *TalosCluster) GetManagementPolicies() xpv2.ManagementPolicies {
 	return c.Spec.ManagementPolicies
 }
 
-// SetManagementPolicies of this TalosCluster.
+// SetManagementPolicies sets the management policies of this TalosCluster.
 func (c *TalosCluster) SetManagementPolicies(p xpv2.ManagementPolicies) {
 	c.Spec.ManagementPolicies = p
 }
 
-// GetProviderConfigReference of this TalosCluster.
+// GetProviderConfigReference returns the provider config reference of this TalosCluster.
 func (c *TalosCluster) GetProviderConfigReference() *xpv2.ProviderConfigReference {
 	return c.Spec.ProviderConfigReference
 }
 
-// SetProviderConfigReference of this TalosCluster.
+// SetProviderConfigReference sets the provider config reference of this TalosCluster.
 func (c *TalosCluster) SetProviderConfigReference(p *xpv2.ProviderConfigReference) {
 	c.Spec.ProviderConfigReference = p
 }
 
-// GetWriteConnectionSecretToReference of this TalosCluster.
+// GetWriteConnectionSecretToReference returns the connection Secret reference of this TalosCluster.
 func (c *TalosCluster) GetWriteConnectionSecretToReference() *xpv2.LocalSecretReference {
 	return c.Spec.WriteConnectionSecretToReference
 }
 
-// SetWriteConnectionSecretToReference of this TalosCluster.
+// SetWriteConnectionSecretToReference sets the connection Secret reference of this TalosCluster.
 func (c *TalosCluster) SetWriteConnectionSecretToReference(s *xpv2.LocalSecretReference) {
 	c.Spec.WriteConnectionSecretToReference = s
 }
@@ -75,7 +75,7 @@ func (c *TalosCluster) SetLastHandledReconcileAt(token string) {
 	c.Status.SetLastHandledReconcileAt(token)
 }
 
-// GetItems of this TalosClusterList.
+// GetItems returns the items of this TalosClusterList.
 func (l *TalosClusterList) GetItems() []resource.Managed {
 	items := make([]resource.Managed, len(l.Items))
 	for i := range l.Items {
@@ -84,40 +84,40 @@ func (l *TalosClusterList) GetItems() []resource.Managed {
 	return items
 }
 
-// GetCondition of this TalosMachine.
+// GetCondition returns the condition of the given type from this TalosMachine.
 func (m *TalosMachine) GetCondition(ct xpv2.ConditionType) xpv2.Condition {
 	return m.Status.GetCondition(ct)
 }
 
-// SetConditions of this TalosMachine.
+// SetConditions sets the given conditions on this TalosMachine.
 func (m *TalosMachine) SetConditions(cs ...xpv2.Condition) { m.Status.SetConditions(cs...) }
 
-// GetManagementPolicies of this TalosMachine.
+// GetManagementPolicies returns the management policies of this TalosMachine.
 func (m *TalosMachine) GetManagementPolicies() xpv2.ManagementPolicies {
 	return m.Spec.ManagementPolicies
 }
 
-// SetManagementPolicies of this TalosMachine.
+// SetManagementPolicies sets the management policies of this TalosMachine.
 func (m *TalosMachine) SetManagementPolicies(p xpv2.ManagementPolicies) {
 	m.Spec.ManagementPolicies = p
 }
 
-// GetProviderConfigReference of this TalosMachine.
+// GetProviderConfigReference returns the provider config reference of this TalosMachine.
 func (m *TalosMachine) GetProviderConfigReference() *xpv2.ProviderConfigReference {
 	return m.Spec.ProviderConfigReference
 }
 
-// SetProviderConfigReference of this TalosMachine.
+// SetProviderConfigReference sets the provider config reference of this TalosMachine.
 func (m *TalosMachine) SetProviderConfigReference(p *xpv2.ProviderConfigReference) {
 	m.Spec.ProviderConfigReference = p
 }
 
-// GetWriteConnectionSecretToReference of this TalosMachine.
+// GetWriteConnectionSecretToReference returns the connection Secret reference of this TalosMachine.
 func (m *TalosMachine) GetWriteConnectionSecretToReference() *xpv2.LocalSecretReference {
 	return m.Spec.WriteConnectionSecretToReference
 }
 
-// SetWriteConnectionSecretToReference of this TalosMachine.
+// SetWriteConnectionSecretToReference sets the connection Secret reference of this TalosMachine.
 func (m *TalosMachine) SetWriteConnectionSecretToReference(s *xpv2.LocalSecretReference) {
 	m.Spec.WriteConnectionSecretToReference = s
 }
@@ -132,7 +132,7 @@ func (m *TalosMachine) SetLastHandledReconcileAt(token string) {
 	m.Status.SetLastHandledReconcileAt(token)
 }
 
-// GetItems of this TalosMachineList.
+// GetItems returns the items of this TalosMachineList.
 func (l *TalosMachineList) GetItems() []resource.Managed {
 	items := make([]resource.Managed, len(l.Items))
 	for i := range l.Items {
@@ -141,51 +141,51 @@ func (l *TalosMachineList) GetItems() []resource.Managed {
 	return items
 }
 
-// GetCondition of this ProviderConfig.
+// GetCondition returns the condition of the given type from this ProviderConfig.
 func (p *ProviderConfig) GetCondition(ct xpv2.ConditionType) xpv2.Condition {
 	return p.Status.GetCondition(ct)
 }
 
-// SetConditions of this ProviderConfig.
+// SetConditions sets the given conditions on this ProviderConfig.
 func (p *ProviderConfig) SetConditions(cs ...xpv2.Condition) { p.Status.SetConditions(cs...) }
 
-// GetUsers of this ProviderConfig.
+// GetUsers returns the user count of this ProviderConfig.
 func (p *ProviderConfig) GetUsers() int64 { return p.Status.Users }
 
-// SetUsers of this ProviderConfig.
+// SetUsers sets the user count of this ProviderConfig.
 func (p *ProviderConfig) SetUsers(i int64) { p.Status.Users = i }
 
-// GetCondition of this ClusterProviderConfig.
+// GetCondition returns the condition of the given type from this ClusterProviderConfig.
 func (p *ClusterProviderConfig) GetCondition(ct xpv2.ConditionType) xpv2.Condition {
 	return p.Status.GetCondition(ct)
 }
 
-// SetConditions of this ClusterProviderConfig.
+// SetConditions sets the given conditions on this ClusterProviderConfig.
 func (p *ClusterProviderConfig) SetConditions(cs ...xpv2.Condition) { p.Status.SetConditions(cs...) }
 
-// GetUsers of this ClusterProviderConfig.
+// GetUsers returns the user count of this ClusterProviderConfig.
 func (p *ClusterProviderConfig) GetUsers() int64 { return p.Status.Users }
 
-// SetUsers of this ClusterProviderConfig.
+// SetUsers sets the user count of this ClusterProviderConfig.
 func (p *ClusterProviderConfig) SetUsers(i int64) { p.Status.Users = i }
 
-// GetProviderConfigReference of this ProviderConfigUsage.
+// GetProviderConfigReference returns the provider config reference of this ProviderConfigUsage.
 func (p *ProviderConfigUsage) GetProviderConfigReference() xpv2.ProviderConfigReference {
 	return p.ProviderConfigReference
 }
 
-// SetProviderConfigReference of this ProviderConfigUsage.
+// SetProviderConfigReference sets the provider config reference of this ProviderConfigUsage.
 func (p *ProviderConfigUsage) SetProviderConfigReference(r xpv2.ProviderConfigReference) {
 	p.ProviderConfigReference = r
 }
 
-// GetResourceReference of this ProviderConfigUsage.
+// GetResourceReference returns the managed resource reference of this ProviderConfigUsage.
 func (p *ProviderConfigUsage) GetResourceReference() xpv2.TypedReference { return p.ResourceReference }
 
-// SetResourceReference of this ProviderConfigUsage.
+// SetResourceReference sets the managed resource reference of this ProviderConfigUsage.
 func (p *ProviderConfigUsage) SetResourceReference(r xpv2.TypedReference) { p.ResourceReference = r }
 
-// GetItems of this ProviderConfigUsageList.
+// GetItems returns the items of this ProviderConfigUsageList.
 func (l *ProviderConfigUsageList) GetItems() []resource.ProviderConfigUsage {
 	items := make([]resource.ProviderConfigUsage, len(l.Items))
 	for i := range l.Items {

@@ -8,52 +8,53 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// An OperationRecord is the value of AnnotationOperationRecord, in JSON: how far an operation is. The status says the same for people.
+// An OperationRecord is the persisted progress of an operation, stored as JSON in AnnotationOperationRecord. The status is derived from
+// it.
 type OperationRecord struct {
-	// Turns of machines, in their order.
+	// Turns lists the progress on each machine, in the order in which the machines were started.
 	Turns []OperationTurn `json:"turns,omitempty"`
-	// Snapshot that was kept.
+	// Snapshot describes the snapshot that the operation stored.
 	Snapshot *SnapshotObservation `json:"snapshot,omitempty"`
-	// Asked is true once something was asked of the TalosCluster.
+	// Asked is true once the operation has requested new credentials from the TalosCluster.
 	Asked bool `json:"asked,omitempty"`
-	// Replaces is the fingerprint of the authority that there was when its rotation began; empty before.
+	// Replaces is the fingerprint of the CA that the rotation replaces. It is empty until the rotation starts.
 	Replaces string `json:"replaces,omitempty"`
-	// Restore is how far a restore of etcd is.
+	// Restore is the progress of an etcd restore.
 	Restore RestoreRecord `json:"restore,omitzero"`
 	// RollbackTo is the Talos version that a rollback must reach. It is recorded before the first machine is changed.
 	RollbackTo string `json:"rollbackTo,omitempty"`
-	// FailedSources names the machines that failed to deliver the snapshot, the latest last.
+	// FailedSources lists the machines that failed to deliver the snapshot, with the most recent failure last.
 	FailedSources []string `json:"failedSources,omitempty"`
-	// EndingSince is when the provider first observed that the operation was cancelled or had failed while a machine was in progress.
+	// EndingSince is when the provider first observed that the operation was canceled or had failed while a machine was in progress.
 	EndingSince metav1.Time `json:"endingSince,omitzero"`
 	// Notice is added to the message of an operation that succeeded.
 	Notice string `json:"notice,omitempty"`
-	// Phase in which the operation ended, and At when; empty before.
+	// Phase is the final phase, and At is when the operation reached it. Both are unset until then.
 	Phase OperationPhase `json:"phase,omitempty"`
 	At    *metav1.Time   `json:"at,omitempty"`
-	// Why it failed or was rejected.
+	// Why describes why the operation failed or was rejected.
 	Why string `json:"why,omitempty"`
-	// Retry is what AnnotationRetry said when it was tried again, and RetriedAt is when that was.
+	// Retry is the value of AnnotationRetry at the last retry, and RetriedAt is the time of that retry.
 	Retry     string      `json:"retry,omitempty"`
 	RetriedAt metav1.Time `json:"retriedAt,omitzero"`
 }
 
-// A RestoreRecord is how far a restore of etcd is.
+// A RestoreRecord is the persisted progress of an etcd restore.
 type RestoreRecord struct {
-	// Snapshot that was found to be whole, and Revision that it has at least.
+	// Snapshot is the name of the verified snapshot, and Revision is a lower bound for its etcd revision.
 	Snapshot string `json:"snapshot,omitempty"`
 	Revision int64  `json:"revision,omitempty"`
-	// TakenAt is when that was.
+	// TakenAt is when the snapshot was taken.
 	TakenAt metav1.Time `json:"takenAt,omitzero"`
-	// Founder is the machine that was told to begin etcd, in the boot BootID, at the time At. Told twice in one boot it would lose what it
-	// has.
+	// Founder is the machine that received the request to bootstrap etcd, and BootID and At record the boot and the time of that request. A
+	// second request in the same boot would destroy the restored data.
 	Founder string      `json:"founder,omitempty"`
 	BootID  string      `json:"bootID,omitempty"`
 	At      metav1.Time `json:"at,omitzero"`
 }
 
-// OperationRecord returns how far the operation is. A record that cannot be read is an error: taken for none, machines would have their
-// turns again.
+// OperationRecord returns the persisted progress of the operation. It returns an error if the record is invalid, because treating it as
+// empty would repeat the operation on finished machines.
 func (o *TalosOperation) OperationRecord() (OperationRecord, error) {
 	r := OperationRecord{}
 	text, ok := o.GetAnnotations()[AnnotationOperationRecord]
@@ -66,7 +67,7 @@ func (o *TalosOperation) OperationRecord() (OperationRecord, error) {
 	return r, nil
 }
 
-// SetOperationRecord writes r into the annotations of this object, in memory only.
+// SetOperationRecord stores r in the annotations of the in-memory object.
 func (o *TalosOperation) SetOperationRecord(r OperationRecord) error {
 	text, err := json.Marshal(r)
 	if err != nil {
@@ -76,7 +77,7 @@ func (o *TalosOperation) SetOperationRecord(r OperationRecord) error {
 	return nil
 }
 
-// Turn is that of a machine by its name, or nil if it has not begun.
+// Turn returns the progress on the named machine, or nil if the operation has not started on it.
 func (r *OperationRecord) Turn(machine string) *OperationTurn {
 	for i := range r.Turns {
 		if r.Turns[i].Machine == machine {

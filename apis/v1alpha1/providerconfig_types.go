@@ -8,68 +8,67 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// A ProviderConfigSpec holds what a site decides once for all of its clusters.
+// A ProviderConfigSpec defines settings that are shared by all clusters that use the provider config.
 type ProviderConfigSpec struct {
-	// Credentials for the Talos API of clusters.
+	// Credentials specifies how the provider authenticates to the Talos API. Required.
 	Credentials ProviderCredentials `json:"credentials"`
 
-	// Timeouts of calls to machines.
+	// Timeouts configures the timeouts of Talos API calls.
 	// +optional
 	Timeouts Timeouts `json:"timeouts,omitzero"`
 
-	// Drain holds defaults for machines that declare none.
+	// Drain specifies the default drain settings. A TalosMachine can override them in spec.forProvider.drain.
 	// +optional
 	Drain MachineDrain `json:"drain,omitzero"`
 
-	// ImageFactory is the image factory for installers that are specified by schematic: a host with an optional port and path, and
+	// ImageFactory is the Image Factory for installers that are specified by schematic. Use a host with an optional port and path, and
 	// without a scheme. Default: factory.talos.dev.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
 	// +kubebuilder:validation:XValidation:rule="self.matches('^(([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|[[][0-9A-Fa-f:.]+[]])(:[0-9]+)?(/[0-9A-Za-z._-]+)*)?$')",message="must be a host with an optional port and path, and without https://, such as factory.talos.dev or registry.example.org:5000/factory"
 	ImageFactory string `json:"imageFactory,omitempty"`
 
-	// Snapshots says where snapshots of etcd are kept. Default: nowhere, so that none can be taken.
+	// Snapshots specifies where etcd snapshots are stored. Set exactly one of s3 and directory. A snapshot contains all Kubernetes API
+	// objects of a cluster, including Secrets. If unset, no snapshots can be taken.
 	// +optional
 	Snapshots *SnapshotStore `json:"snapshots,omitempty"`
 }
 
-// ProviderCredentials say where the credentials for the Talos API come from.
-//
-// +kubebuilder:validation:XValidation:rule="(self.source == 'Secret') == has(self.secretRef)",message="spec.credentials.secretRef must be set if spec.credentials.source is Secret, and only then"
+// ProviderCredentials specify the source of the Talos API credentials.
+// +kubebuilder:validation:XValidation:rule="(self.source == 'Secret') == has(self.secretRef)",message="spec.credentials.secretRef must be set if spec.credentials.source is Secret, and is not allowed otherwise"
 type ProviderCredentials struct {
-	// Source of the credentials: None (short-lived client certificates made from the cluster's own PKI) or Secret (a
-	// talosconfig, for clusters that someone else created).
+	// Source is None or Secret. With None, the provider issues short-lived client certificates from the PKI of each cluster. With Secret, it
+	// uses the talosconfig in secretRef, which is intended for clusters that were created by another tool. Required.
 	// +kubebuilder:validation:XValidation:rule="self in ['None', 'Secret']",message="must be None or Secret"
 	Source xpv2.CredentialsSource `json:"source"`
 
-	// SecretRef selects the key of a Secret whose value is a talosconfig. The Secret of a ProviderConfig must be in the
-	// namespace of that ProviderConfig.
+	// SecretRef selects the Secret key that contains a talosconfig. For a ProviderConfig, the Secret must be in the same namespace. Required
+	// if source is Secret, and not allowed otherwise.
 	// +optional
 	SecretRef *xpv2.SecretKeySelector `json:"secretRef,omitempty"`
 }
 
-// Timeouts of calls to machines.
+// Timeouts configures the timeouts of Talos API calls.
 type Timeouts struct {
-	// Request is the deadline of one call that reads or changes something quickly. Default: 10s. All reads from one machine in a
-	// reconcile share at most 45s, so a longer value has no further effect on reads. Slow calls, such as Bootstrap, have longer deadlines.
+	// Request is the timeout of a single short call. All reads from one machine in a reconcile share at most 45s, so a longer value has no
+	// further effect on reads. Slow calls, such as Bootstrap, have longer timeouts. Default: 10s.
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$') && duration(self) > duration('0s')",message="must be a positive time, such as 10m or 1h30m"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$') && duration(self) > duration('0s')",message="must be a positive duration, such as 10m or 1h30m"
 	Request *metav1.Duration `json:"request,omitempty"`
 
-	// Dial is the deadline for a connection. Default: 5s.
+	// Dial is the timeout for establishing a connection. Default: 5s.
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$') && duration(self) > duration('0s')",message="must be a positive time, such as 10m or 1h30m"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$') && duration(self) > duration('0s')",message="must be a positive duration, such as 10m or 1h30m"
 	Dial *metav1.Duration `json:"dial,omitempty"`
 }
 
-// A ClusterProviderConfigSpec holds what a site decides for machines in any namespace.
+// A ClusterProviderConfigSpec defines settings and policies for clusters in any namespace.
 type ClusterProviderConfigSpec struct {
 	ProviderConfigSpec `json:",inline"`
 
-	// MachinePolicy says which machines the site allows. Unlike everything else in here it holds for every TalosMachine,
-	// whichever provider config that refers to: a tenant chooses his reference. Where several ClusterProviderConfigs have
-	// one, each of them holds. Nothing secret is sent to a machine that it does not allow, also if the machine was declared
-	// before. Default: any machine.
+	// MachinePolicy restricts which machines may be used. It applies to every TalosMachine, regardless of its providerConfigRef, because
+	// tenants control that reference. If several ClusterProviderConfigs have a policy, each policy must allow the machine. The provider
+	// sends no secrets to a machine that is not allowed, even if its TalosMachine predates the policy. Default: all machines are allowed.
 	// +optional
 	MachinePolicy *MachinePolicy `json:"machinePolicy,omitempty"`
 
@@ -79,20 +78,20 @@ type ClusterProviderConfigSpec struct {
 	SnapshotPolicy *SnapshotPolicy `json:"snapshotPolicy,omitempty"`
 }
 
-// A MachinePolicy says which machines a site allows.
+// A MachinePolicy restricts which machines may be used.
 //
-// It is a field of a ClusterProviderConfig, which tenants cannot write, and no kind of its own: Crossplane takes every other
-// kind of a provider for one that somebody has to activate first, and a policy that is not there yet would allow everything.
+// It is a field of ClusterProviderConfig, which tenants cannot write. It is not a separate kind, because Crossplane would require that
+// kind to be activated first, and all machines would be allowed until then.
 type MachinePolicy struct {
-	// Addresses are the ranges that spec.forProvider.address of a machine must be in, such as 192.0.2.0/24. With a range,
-	// host names are refused: whoever owns a name would decide where it leads. Default: any address.
+	// Addresses lists the CIDRs that spec.forProvider.address of a machine must be in, such as 192.0.2.0/24. If set, hostnames are rejected,
+	// because the owner of a DNS name could point it to any address. Default: any address.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=256
 	// +kubebuilder:validation:items:Format=cidr
 	Addresses []string `json:"addresses,omitempty"`
 
-	// Ports that the Talos API of machines may be at. Default: 50000 alone.
+	// Ports lists the allowed Talos API ports. Default: only 50000.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=64
@@ -100,18 +99,18 @@ type MachinePolicy struct {
 	// +kubebuilder:validation:items:Maximum=65535
 	Ports []int32 `json:"ports,omitempty"`
 
-	// RequiredPins are what each machine must be pinned by: uuid, maintenanceFingerprint or both. Only the fingerprint
-	// proves anything of a machine in maintenance mode, where anybody may claim any UUID. Default: none.
+	// RequiredPins lists the fields that every TalosMachine must set: uuid, maintenanceFingerprint or both. Only the fingerprint
+	// authenticates a machine in maintenance mode, because the UUID can be forged. Default: none.
 	// +optional
 	// +listType=set
 	RequiredPins []MachinePin `json:"requiredPins,omitempty"`
 }
 
-// A MachinePin is a field of a TalosMachine that pins the machine.
+// A MachinePin is the name of a TalosMachine field that pins the identity of the machine.
 // +kubebuilder:validation:Enum=uuid;maintenanceFingerprint
 type MachinePin string
 
-// Pins of a machine.
+// Machine pins.
 const (
 	// PinUUID is spec.forProvider.uuid.
 	PinUUID MachinePin = "uuid"
@@ -119,7 +118,7 @@ const (
 	PinMaintenanceFingerprint MachinePin = "maintenanceFingerprint"
 )
 
-// A ProviderConfigStatus is the status of a ProviderConfig.
+// A ProviderConfigStatus represents the observed state of a provider config.
 type ProviderConfigStatus struct {
 	xpv2.ProviderConfigStatus `json:",inline"`
 }
@@ -137,7 +136,7 @@ type ProviderConfig struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	// +kubebuilder:validation:XValidation:rule="!has(self.snapshots) || !has(self.snapshots.directory)",message="only a ClusterProviderConfig can keep snapshots in a directory of the provider: set spec.snapshots.s3"
+	// +kubebuilder:validation:XValidation:rule="!has(self.snapshots) || !has(self.snapshots.directory)",message="only a ClusterProviderConfig can store snapshots in a directory of the provider pod: set spec.snapshots.s3"
 	// +kubebuilder:validation:XValidation:rule="!has(self.snapshots) || !has(self.snapshots.s3) || !has(self.snapshots.s3.podIdentity) || !self.snapshots.s3.podIdentity",message="only a ClusterProviderConfig can use the identity of the provider's pod: set spec.snapshots.s3.secretRef"
 	Spec   ProviderConfigSpec   `json:"spec"`
 	Status ProviderConfigStatus `json:"status,omitempty"`
@@ -178,8 +177,7 @@ type ClusterProviderConfigList struct {
 	Items           []ClusterProviderConfig `json:"items"`
 }
 
-// A ProviderConfigUsage says that a managed resource uses a ProviderConfig or a ClusterProviderConfig.
-//
+// A ProviderConfigUsage records that a managed resource uses a ProviderConfig or a ClusterProviderConfig.
 // +kubebuilder:object:root=true
 // +kubebuilder:resource:scope=Namespaced,categories={crossplane,provider,ichor}
 // +kubebuilder:printcolumn:name="CONFIG-NAME",type="string",JSONPath=".providerConfigRef.name"
@@ -202,7 +200,7 @@ type ProviderConfigUsageList struct {
 	Items           []ProviderConfigUsage `json:"items"`
 }
 
-// Kind metadata of the configuration kinds.
+// Provider config type metadata.
 var (
 	ProviderConfigKind                    = reflect.TypeFor[ProviderConfig]().Name()
 	ProviderConfigGroupKind               = schema.GroupKind{Group: Group, Kind: ProviderConfigKind}

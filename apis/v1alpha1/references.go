@@ -10,10 +10,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// ResolveReferences writes the name of the one TalosCluster that spec.forProvider.clusterSelector selects to
-// spec.forProvider.clusterRef and persists it. A reference that is there already is never changed: a machine does not
-// move to another cluster because labels moved. None and more than one are errors: guessing could give a machine to the
-// wrong cluster.
+// ResolveReferences resolves spec.forProvider.clusterSelector and writes the name of the matching TalosCluster to
+// spec.forProvider.clusterRef. It never changes an existing reference, so a label change cannot move a machine to another cluster. It
+// returns an error unless exactly one cluster matches, because a guess could add the machine to the wrong cluster.
 func (m *TalosMachine) ResolveReferences(ctx context.Context, c client.Reader) error {
 	p := &m.Spec.ForProvider
 	if p.ClusterRef != nil || p.ClusterSelector == nil {
@@ -40,7 +39,7 @@ func (m *TalosMachine) ResolveReferences(ctx context.Context, c client.Reader) e
 	return fmt.Errorf("cannot resolve spec.forProvider.clusterSelector: more than one TalosCluster matches it: %s", strings.Join(names, ", "))
 }
 
-// mayReferTo reports whether the selector's matchControllerRef lets the machine refer to c.
+// canReference reports whether the matchControllerRef setting of the selector allows the machine to reference c.
 func (m *TalosMachine) mayReferTo(c *TalosCluster) bool {
 	match := m.Spec.ForProvider.ClusterSelector.MatchControllerRef
 	if match == nil || !*match {

@@ -10,33 +10,32 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 )
 
-// A RemovalRecord is the value of AnnotationRemovalRecord, in JSON: what the world cannot tell any more once a removal
-// has begun, and that the removal was completed.
+// A RemovalRecord is the persisted state of a removal, stored as JSON in AnnotationRemovalRecord. It holds the facts that cannot be
+// observed after the removal has started, and records its completion.
 type RemovalRecord struct {
 	// UUID is the SMBIOS UUID of the machine.
 	UUID string `json:"uuid"`
-	// BootID is the boot that the machine was in when this was written down. Empty if it could not be read.
+	// BootID is the boot ID of the machine when the record was written. It is empty if it could not be read.
 	BootID string `json:"bootID,omitempty"`
-	// MemberID of the machine's etcd member in hexadecimal, as it was before the removal. Empty for a machine that was
-	// no member.
+	// MemberID is the ID that the machine's etcd member had before the removal, in hexadecimal. It is empty if the machine was not a member.
 	MemberID string `json:"memberID,omitempty"`
-	// Reset is true once a reset was about to be sent.
+	// Reset is set to true before the first reset request is sent.
 	Reset bool `json:"reset,omitempty"`
-	// Resets is how many resets were begun so far. One that is sent again in the same boot is the same reset.
+	// Resets is the number of resets that were started. Repeated requests in the same boot count as one reset.
 	Resets int `json:"resets,omitempty"`
-	// KeptOut is true once the machine is not reset any more, because it came back from each reset with its configuration. It
-	// is kept out of etcd instead, and does not count as a control plane.
+	// KeptOut is true if the provider has stopped resetting the machine because it still had its configuration after each reset. The machine
+	// is kept out of etcd instead, and does not count as a control plane node.
 	KeptOut bool `json:"keptOut,omitempty"`
-	// Completed is true once nothing is left to do: the machine is no machine of the cluster any more and is never
-	// given a configuration again for this object.
+	// Completed is true once the removal has finished. The machine is no longer part of the cluster, and this object never configures it
+	// again.
 	Completed bool `json:"completed,omitempty"`
 }
 
-// Member returns the ID of the machine's etcd member; zero for a machine that was no member.
+// Member returns the ID of the machine's etcd member, or zero if the machine was not a member.
 func (r *RemovalRecord) Member() (uint64, error) { return ParseMemberID(r.MemberID) }
 
-// RemovalRecord returns what the removal of this machine wrote down, or nil if no removal has begun. A record that
-// cannot be read is an error: it must not be taken for none.
+// RemovalRecord returns the persisted state of the removal, or nil if no removal has started. It returns an error if the record is
+// invalid, so that callers cannot mistake it for a missing record.
 func (m *TalosMachine) RemovalRecord() (*RemovalRecord, error) {
 	text, ok := m.GetAnnotations()[AnnotationRemovalRecord]
 	if !ok {
@@ -52,7 +51,7 @@ func (m *TalosMachine) RemovalRecord() (*RemovalRecord, error) {
 	return r, nil
 }
 
-// SetRemovalRecord writes r into the annotations of this object, in memory only.
+// SetRemovalRecord stores r in the annotations of the in-memory object.
 func (m *TalosMachine) SetRemovalRecord(r RemovalRecord) error {
 	text, err := json.Marshal(r)
 	if err != nil {
@@ -62,9 +61,9 @@ func (m *TalosMachine) SetRemovalRecord(r RemovalRecord) error {
 	return nil
 }
 
-// PinnedUUID is the SMBIOS UUID that the machine must prove before anything is done to it, in lower case: the declared
-// one, else the external name, which is written before the machine gets its first configuration (or is given by a person to
-// import it). Empty if no machine was ever sent a configuration for this object and none was declared.
+// PinnedUUID returns the lowercase SMBIOS UUID that the machine must report before the provider acts on it. This is the UUID in the spec,
+// or else the external name. The provider sets the external name before it sends the first configuration, and a user sets it to import a
+// machine. The result is empty if neither is set.
 func (m *TalosMachine) PinnedUUID() string {
 	if m.Spec.ForProvider.UUID != "" {
 		return strings.ToLower(m.Spec.ForProvider.UUID)
@@ -72,14 +71,13 @@ func (m *TalosMachine) PinnedUUID() string {
 	return strings.ToLower(meta.GetExternalName(m))
 }
 
-// ClaimedUUID is the SMBIOS UUID of the machine that this object is about, in lower case, as far as it is written down: the
-// pinned one, else the one that was seen last. Two objects with the same one are the same machine, or two that cannot be told
-// apart, and neither may be touched.
+// ClaimedUUID returns the pinned SMBIOS UUID, or else the last observed one, in lowercase. Two objects with the same UUID refer to the
+// same machine or to indistinguishable machines, and the provider must not act on either.
 func (m *TalosMachine) ClaimedUUID() string {
 	return cmp.Or(m.PinnedUUID(), strings.ToLower(m.Status.AtProvider.UUID))
 }
 
-// FormatMemberID writes the ID of an etcd member as etcdctl does: in hexadecimal. No member (zero) is empty.
+// FormatMemberID formats an etcd member ID in hexadecimal, as etcdctl does. It returns an empty string for zero, which means no member.
 func FormatMemberID(id uint64) string {
 	if id == 0 {
 		return ""
@@ -87,7 +85,7 @@ func FormatMemberID(id uint64) string {
 	return strconv.FormatUint(id, 16)
 }
 
-// ParseMemberID reads what FormatMemberID wrote.
+// ParseMemberID is the inverse of FormatMemberID.
 func ParseMemberID(text string) (uint64, error) {
 	if text == "" {
 		return 0, nil

@@ -5,128 +5,129 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// A Rollout says when and how fast a changed declaration reaches the machines of a cluster. It reaches control planes first, one at a time,
-// then one worker alone, then the other workers. It stops at the first machine that does not work with it.
-// In phase Drop of a Kubernetes CA rotation, all workers are updated before the control planes.
+// A Rollout controls when and how fast spec changes are applied to the machines of a cluster. The provider updates the control plane
+// nodes one at a time, then one worker, then the remaining workers. The rollout stops at the first machine that fails its health checks.
+// In phase Drop of a Kubernetes CA rotation, all workers are updated before the control plane nodes.
 type Rollout struct {
-	// Paused says why no machine may be disturbed now, such as "no changes before Monday". While it is set no change, reboot or removal
-	// begins; what has begun is finished. Default: not paused.
+	// Paused pauses all disruptions. Set it to a one-line reason, such as "no changes before Monday". While it is set, no change, reboot or
+	// removal starts. Work that is in progress is completed. Default: not paused.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[^[:cntrl:]]*$')",message="must be text of one line that says why, such as no changes before Monday"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[^[:cntrl:]]*$')",message="must be a single line that gives the reason, such as no changes before Monday"
 	Paused string `json:"paused,omitempty"`
 
-	// MaxUnavailable is how many workers may be changed at the same time, as a number or as a percentage of all workers. It is rounded
-	// down, to 1 at least. Control planes are always changed one at a time. Default: 1.
+	// MaxUnavailable is the maximum number of workers that are updated at the same time: 1 to 1000, or a percentage of all workers, such as
+	// 10%. A percentage is rounded down, to a minimum of 1. Control plane nodes are always updated one at a time. Default: 1.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="type(self) == int ? self >= 1 && self <= 1000 : self.matches('^([1-9][0-9]?|100)%$')",message="must be a number from 1 to 1000, or a percentage such as 10%"
 	MaxUnavailable *intstr.IntOrString `json:"maxUnavailable,omitempty"`
 
-	// AcceptDowntime lets the only control plane of a cluster reboot for a change, or get another minor version of Kubernetes. Its
-	// Kubernetes API is down meanwhile.
-	// Default: false.
+	// AcceptDowntime allows the provider to reboot the only control plane node of a cluster for a change, or to upgrade it to a new
+	// Kubernetes minor version. The Kubernetes API is unavailable during that time. Default: false.
 	// +optional
 	AcceptDowntime bool `json:"acceptDowntime,omitempty"`
 
-	// Windows are the times in which a change may begin on a machine. What has begun is finished after them. Default: always.
+	// Windows lists the maintenance windows in which a change may start on a machine. A change that is in progress when a window closes is
+	// completed. Default: changes may start at any time.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=16
 	Windows []RolloutWindow `json:"windows,omitempty"`
 
-	// Checks must hold in the cluster before a change begins on a machine, such as that a storage system is healthy. Default: none.
+	// Checks lists conditions that must be true in the workload cluster before a change starts on a machine, for example that a storage
+	// system is healthy. Default: none.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=16
 	Checks []RolloutCheck `json:"checks,omitempty"`
 }
 
-// A RolloutCheck is a condition on objects of the cluster that the machines form.
-//
+// A RolloutCheck is a CEL condition on objects in the workload cluster.
 // +kubebuilder:validation:XValidation:rule="has(self.apiVersion) && has(self.kind) && has(self.expression)",message="apiVersion, kind and expression must be set, such as apiVersion: ceph.rook.io/v1, kind: CephCluster and expression: object.status.ceph.health == 'HEALTH_OK'"
 type RolloutCheck struct {
-	// APIVersion of the objects, such as ceph.rook.io/v1.
+	// APIVersion is the API version of the objects to check, such as ceph.rook.io/v1. Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9a-z]([-0-9a-z.]*[0-9a-z])?/)?[a-z]([-0-9a-z]*[0-9a-z])?$')",message="must be the API version of the objects, such as ceph.rook.io/v1"
 	APIVersion string `json:"apiVersion"`
 
-	// Kind of the objects, such as CephCluster.
+	// Kind is the kind of the objects to check, such as CephCluster. Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[A-Za-z]([-0-9A-Za-z]*[0-9A-Za-z])?$')",message="must be the kind of the objects, such as CephCluster"
 	Kind string `json:"kind"`
 
-	// Namespace of the objects. Default: all.
+	// Namespace limits the check to one namespace. Default: all namespaces.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9a-z]([-0-9a-z]*[0-9a-z])?)?$')",message="must be the name of a namespace"
 	Namespace string `json:"namespace,omitempty"`
 
-	// Name of one object. Default: all of the kind.
+	// Name limits the check to the object with this name. Default: all objects of the kind.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[^/%[:space:]]*$')",message="must be the name of an object"
 	Name string `json:"name,omitempty"`
 
-	// Expression in CEL that must be true of each of the objects, and of one at least. The variable object is the object, as in
-	// object.status.ceph.health == 'HEALTH_OK'.
+	// Expression is a CEL expression over the variable object, such as object.status.ceph.health == 'HEALTH_OK'. The check passes if at
+	// least one object exists and the expression is true for every object. Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=4096
-	// +kubebuilder:validation:XValidation:rule="self.matches('[^[:space:]]')",message="must be a condition in CEL, such as object.status.ceph.health == 'HEALTH_OK'"
+	// +kubebuilder:validation:XValidation:rule="self.matches('[^[:space:]]')",message="must be a CEL expression, such as object.status.ceph.health == 'HEALTH_OK'"
 	Expression string `json:"expression"`
 }
 
-// A RolloutWindow is a time that comes again and again.
-//
+// A RolloutWindow is a recurring maintenance window.
 // +kubebuilder:validation:XValidation:rule="has(self.start) && has(self.duration)",message="start and duration must be set, such as start: 0 22 * * 5 and duration: 4h"
 type RolloutWindow struct {
-	// Start of the window as a cron expression: minute, hour, day of the month, month, day of the week. For example "0 22 * * 5": Fridays
-	// at 22:00.
+	// Start is when the window opens, as a cron expression: minute, hour, day of month, month, day of week. For example, "0 22 * * 5" is
+	// every Friday at 22:00. Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=128
 	// +kubebuilder:validation:XValidation:rule="self.matches('^([-0-9A-Za-z*/,?]+ +){4}[-0-9A-Za-z*/,?]+$')",message="must be a cron expression of five fields, such as 0 22 * * 5 for Fridays at 22:00"
 	Start string `json:"start"`
 
-	// Duration of the window, such as 4h.
+	// Duration is how long the window stays open, from 1m to 168h, such as 4h. Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
-	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$') && duration(self) >= duration('1m') && duration(self) <= duration('168h')",message="must be a time from 1m to 168h, such as 4h"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$') && duration(self) >= duration('1m') && duration(self) <= duration('168h')",message="must be a duration from 1m to 168h, such as 4h"
 	Duration string `json:"duration"`
 
-	// TimeZone of start, such as Europe/Vienna. Default: UTC.
+	// TimeZone is the IANA time zone of start, such as Europe/Vienna. Default: UTC.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9A-Za-z_+/-]*$') && self != 'Local'",message="must be the name of a time zone, such as Europe/Vienna"
 	TimeZone string `json:"timeZone,omitempty"`
 }
 
-// RolloutObservation is how far the declaration of a cluster has reached its machines.
+// RolloutObservation is the progress of applying the spec of a cluster to its machines.
 type RolloutObservation struct {
-	// Machines that are to run what is declared.
+	// Machines is the number of machines that the rollout applies to.
 	Machines int `json:"machines"`
-	// Updated is how many of them do.
+	// Updated is the number of machines that run the desired configuration and versions.
 	Updated int `json:"updated"`
-	// Progress is both, for people: 3/6.
+	// Progress is updated/machines, such as 3/6.
 	Progress string `json:"progress"`
-	// Changing are the machines that are being changed now, in order.
+	// Changing lists the machines that are being updated, in sorted order.
 	// +optional
 	// +listType=set
 	Changing []string `json:"changing,omitempty"`
-	// Failed are the machines that did not work with what is declared and have their earlier configuration again, in order.
+	// Failed lists the machines that failed their health checks after the change and run their previous configuration, in sorted order.
 	// +optional
 	// +listType=set
 	Failed []string `json:"failed,omitempty"`
-	// Talos and Kubernetes are the declared versions, each after those that machines still run instead: v1.13.9 -> v1.14.1.
+	// Talos is the desired Talos version, preceded by any other versions that machines still run, such as v1.13.9 -> v1.14.1.
 	// +optional
 	Talos string `json:"talos,omitempty"`
+
+	// Kubernetes is the desired Kubernetes version, preceded by any other versions that machines still run, such as v1.34.2 -> v1.35.4.
 	// +optional
 	Kubernetes string `json:"kubernetes,omitempty"`
-	// Took is how long each of the three machines that were changed last had its turn, the last one first.
+	// Took lists the update durations of the three most recently updated machines, latest first.
 	// +optional
 	// +listType=atomic
 	Took []string `json:"took,omitempty"`
-	// Since is when the first of the machines that are not updated was seen not to be.
+	// Since is when the provider first observed that a machine was out of date. It is unset while all machines are up to date.
 	// +optional
 	Since *metav1.Time `json:"since,omitempty"`
 }

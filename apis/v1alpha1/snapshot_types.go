@@ -11,41 +11,39 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// A SnapshotStore says where snapshots of etcd are kept. They hold everything that is in the Kubernetes API of a cluster.
-//
-// +kubebuilder:validation:XValidation:rule="has(self.s3) != has(self.directory)",message="set one of s3 and directory"
+// A SnapshotStore specifies where etcd snapshots are stored. A snapshot contains all Kubernetes API objects of a cluster.
+// +kubebuilder:validation:XValidation:rule="has(self.s3) != has(self.directory)",message="set exactly one of s3 and directory"
 type SnapshotStore struct {
-	// S3 keeps them in a bucket.
+	// S3 stores snapshots in an S3-compatible bucket. Mutually exclusive with directory.
 	// +optional
 	S3 *SnapshotBucket `json:"s3,omitempty"`
 
-	// Directory keeps them in a directory of the provider's own pod, such as where a volume is mounted by its DeploymentRuntimeConfig. Only a
-	// ClusterProviderConfig can have one.
+	// Directory stores snapshots at an absolute path in the provider pod, such as a volume mounted by its DeploymentRuntimeConfig. Allowed
+	// only in a ClusterProviderConfig. Mutually exclusive with s3.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
 	// +kubebuilder:validation:XValidation:rule="self.matches('^/[^/].*$')",message="must be an absolute path, such as /snapshots"
 	Directory string `json:"directory,omitempty"`
 
-	// Encryption with age, before they leave the provider. Default: none beside that of the store.
+	// Encryption encrypts snapshots with age before they are stored. Default: no client-side encryption.
 	// +optional
 	Encryption *SnapshotEncryption `json:"encryption,omitempty"`
 }
 
-// Exists reports whether there is one.
+// Exists reports whether a store is configured.
 func (s *SnapshotStore) Exists() bool { return s != nil && (s.S3 != nil || s.Directory != "") }
 
-// A SnapshotBucket is a bucket of a service that speaks S3.
-//
+// A SnapshotBucket is a bucket in an S3-compatible service.
 // +kubebuilder:validation:XValidation:rule="has(self.endpoint) && has(self.bucket)",message="endpoint and bucket must be set, such as endpoint: https://s3.example.org and bucket: etcd"
 // +kubebuilder:validation:XValidation:rule="has(self.secretRef) != (has(self.podIdentity) && self.podIdentity)",message="set exactly one of secretRef and podIdentity"
 type SnapshotBucket struct {
-	// Endpoint is the URL of the service, such as https://s3.eu-central-1.amazonaws.com.
+	// Endpoint is the URL of the S3 service, without a path, such as https://s3.eu-central-1.amazonaws.com. Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
 	// +kubebuilder:validation:XValidation:rule="self.matches('^https?://[^/@]+/?$')",message="must be a URL with only a host, such as https://s3.example.org"
 	Endpoint string `json:"endpoint"`
 
-	// Bucket that exists already.
+	// Bucket is the name of an existing bucket. Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-z][-0-9a-z.]{1,61}[0-9a-z]$')",message="must be the name of a bucket, such as etcd-snapshots"
@@ -57,7 +55,8 @@ type SnapshotBucket struct {
 	// +kubebuilder:validation:MaxLength=512
 	Prefix string `json:"prefix,omitempty"`
 
-	// Region is the region of the bucket. Default: the region in an AWS endpoint, else the region that the service reports, else us-east-1.
+	// Region is the region of the bucket. Default: the region in an AWS endpoint, otherwise the region that the service reports, otherwise
+	// us-east-1.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	Region string `json:"region,omitempty"`
@@ -87,53 +86,53 @@ type SnapshotPolicy struct {
 	Endpoints []string `json:"endpoints,omitempty"`
 }
 
-// SnapshotEncryption says for whom snapshots are encrypted.
+// SnapshotEncryption configures the age encryption of snapshots.
 type SnapshotEncryption struct {
-	// Recipients are public keys of age, such as age1…. Whoever has the secret key of one of them can read a snapshot.
+	// Recipients lists age public keys, which start with age1. The private key of any recipient can decrypt a snapshot. Required.
 	// +listType=set
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:items:MaxLength=128
-	// +kubebuilder:validation:items:XValidation:rule="self.matches('^age1[02-9ac-hj-np-z]{58}$')",message="must be a public key of age, as age-keygen shows it"
+	// +kubebuilder:validation:items:XValidation:rule="self.matches('^age1[02-9ac-hj-np-z]{58}$')",message="must be an age public key, as printed by age-keygen"
 	Recipients []string `json:"recipients"`
 
-	// IdentitySecretRef selects a key of a Secret that has the secret key, as age-keygen writes it. It is only needed to restore, so it can be
-	// added then.
+	// IdentitySecretRef selects the Secret key that contains an age private key, in the format of age-keygen. It is only needed for a
+	// restore, so you can add it at that time.
 	// +optional
 	IdentitySecretRef *xpv2.SecretKeySelector `json:"identitySecretRef,omitempty"`
 }
 
-// A SnapshotSchedule says how often a snapshot of etcd is taken.
-//
+// A SnapshotSchedule configures periodic etcd snapshots.
 // +kubebuilder:validation:XValidation:rule="has(self.schedule)",message="schedule must be set, such as 0 */6 * * *"
 type SnapshotSchedule struct {
-	// Schedule as a cron expression: minute, hour, day of the month, month, day of the week. For example "0 */6 * * *": every six hours.
+	// Schedule is a cron expression: minute, hour, day of month, month, day of week. For example, "0 */6 * * *" is every six hours.
+	// Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=128
 	// +kubebuilder:validation:XValidation:rule="self.matches('^([-0-9A-Za-z*/,?]+ +){4}[-0-9A-Za-z*/,?]+$')",message="must be a cron expression of five fields, such as 0 */6 * * * for every six hours"
 	Schedule string `json:"schedule"`
 
-	// TimeZone of schedule, such as Europe/Vienna. Default: UTC.
+	// TimeZone is the IANA time zone of schedule, such as Europe/Vienna. Default: UTC.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9A-Za-z_+/-]*$') && self != 'Local'",message="must be the name of a time zone, such as Europe/Vienna"
 	TimeZone string `json:"timeZone,omitempty"`
 
-	// Keep is how many of these snapshots are kept. Older ones are deleted once a new one is there. Default: 28.
+	// Keep is the number of scheduled snapshots to retain, from 1 to 1000. Older ones are deleted after a new one is stored. Default: 28.
 	// +optional
 	// +kubebuilder:default=28
 	// +kubebuilder:validation:XValidation:rule="self >= 1 && self <= 1000",message="must be a number from 1 to 1000"
 	Keep int `json:"keep,omitempty"`
 }
 
-// DefaultSnapshotsKept is how many snapshots are kept of those that are taken unasked.
+// DefaultSnapshotsKept is the default number of automatic snapshots to retain.
 const DefaultSnapshotsKept = 28
 
-// snapshotTTL is how long the operation that took one of them can be looked at.
+// snapshotTTL is how long the TalosOperation of an automatic snapshot is kept after it finishes, in seconds.
 const snapshotTTL = int32(24 * time.Hour / time.Second)
 
-// SnapshotOperation has a snapshot of etcd taken unasked, in the way of those that people ask for. It has the same name for the same time:
-// a cache that is behind makes no second one.
+// SnapshotOperation returns the TalosOperation for an automatic etcd snapshot. Its name is derived from the due time, so a stale cache
+// cannot cause a duplicate operation.
 func SnapshotOperation(cluster types.NamespacedName, due time.Time, keep int) *TalosOperation {
 	ttl := snapshotTTL
 	return &TalosOperation{
@@ -145,33 +144,34 @@ func SnapshotOperation(cluster types.NamespacedName, due time.Time, keep int) *T
 	}
 }
 
-// A SnapshotReference names a snapshot of etcd of the same cluster.
+// A SnapshotReference references an etcd snapshot of the same cluster.
 type SnapshotReference struct {
-	// Snapshot by its name in the store. Default: the youngest.
+	// Snapshot is the name of the snapshot in the store. Default: the latest snapshot.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	Snapshot string `json:"snapshot,omitempty"`
 }
 
-// A SnapshotObservation is what is known of a snapshot of etcd that was kept.
+// A SnapshotObservation describes a stored etcd snapshot.
 type SnapshotObservation struct {
-	// Name of the snapshot in the store.
+	// Name is the name of the snapshot in the store.
 	Name string `json:"name"`
-	// TakenAt is when it was begun.
+	// TakenAt is when the snapshot was started.
 	TakenAt metav1.Time `json:"takenAt"`
-	// Machine whose member of etcd gave it.
+	// Machine is the name of the TalosMachine that the snapshot was taken from.
 	// +optional
 	Machine string `json:"machine,omitempty"`
-	// Revision that etcd was at, at least. Absent if the Kubernetes API could not tell.
+	// Revision is a lower bound for the etcd revision of the snapshot. It is unset if the revision could not be read from the Kubernetes
+	// API.
 	// +optional
 	Revision int64 `json:"revision,omitempty"`
-	// Size in bytes.
+	// Size is the size of the snapshot in bytes.
 	Size int64 `json:"size"`
-	// SHA256 of its database.
+	// SHA256 is the SHA-256 checksum of the etcd database in the snapshot.
 	SHA256 string `json:"sha256"`
 }
 
-// LastSnapshot returns the last snapshot of etcd that was kept, or nil.
+// LastSnapshot returns the latest stored etcd snapshot, or nil if there is none.
 func (c *TalosCluster) LastSnapshot() (*SnapshotObservation, error) {
 	text, ok := c.GetAnnotations()[AnnotationSnapshot]
 	if !ok {
@@ -184,7 +184,7 @@ func (c *TalosCluster) LastSnapshot() (*SnapshotObservation, error) {
 	return s, nil
 }
 
-// SetLastSnapshot writes s into the annotations of this object, in memory only.
+// SetLastSnapshot stores s in the annotations of the in-memory object.
 func (c *TalosCluster) SetLastSnapshot(s SnapshotObservation) error {
 	text, err := json.Marshal(s)
 	if err != nil {

@@ -7,54 +7,54 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// An InventoryMachine is one machine that clusters may take.
-//
-// +kubebuilder:validation:XValidation:rule="has(self.address)",message="address must be set: an IP address or a host name, such as 192.0.2.11"
+// An InventoryMachine is a machine that a worker pool can use.
+// +kubebuilder:validation:XValidation:rule="has(self.address)",message="address must be set: an IP address or a hostname, such as 192.0.2.11"
 type InventoryMachine struct {
-	// Name of the machine within the inventory. The TalosMachine that is made of it is named after the topology, the pool and this.
+	// Name identifies the machine within the inventory. Its TalosMachine is named after the topology, the pool and this name. Required.
 	// +kubebuilder:validation:MaxLength=40
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
 	Name string `json:"name"`
 
-	// Address of the machine's Talos API: an IP address or a host name, with a port if it is not 50000.
+	// Address is the IP address or hostname of the machine's Talos API, with an optional port. The default port is 50000. Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
-	// +kubebuilder:validation:XValidation:rule="isIP(self) || self.matches('^[[][0-9A-Fa-f:.]+[]](:[0-9]+)?$') || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z.])?(:[0-9]+)?$') && (!self.matches('^[0-9.]+(:[0-9]+)?$') || isIP(self.split(':')[0])))",message="must be an IP address or a host name, with a port if it is not 50000, such as 192.0.2.11 or [2001:db8::11]:50001"
+	// +kubebuilder:validation:XValidation:rule="isIP(self) || self.matches('^[[][0-9A-Fa-f:.]+[]](:[0-9]+)?$') || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z.])?(:[0-9]+)?$') && (!self.matches('^[0-9.]+(:[0-9]+)?$') || isIP(self.split(':')[0])))",message="must be an IP address or a hostname, with an optional port (default 50000), such as 192.0.2.11 or [2001:db8::11]:50001"
 	Address string `json:"address"`
 
-	// Approved says that the machine may be given the keys of any cluster of this namespace that takes it. Who sets it needs the verb
-	// approve on talosmachines in the namespace, and so does who changes address, uuid or maintenanceFingerprint while it is set.
-	// Default: false; nobody takes the machine then.
+	// Approved allows any cluster in this namespace to use the machine and send it cluster secrets. Setting it requires the RBAC verb
+	// approve on talosmachines in the namespace. So does changing the address, uuid or maintenanceFingerprint of an approved machine.
+	// Default: false.
 	// +optional
 	Approved bool `json:"approved,omitempty"`
 
-	// UUID pins the machine by its SMBIOS UUID.
+	// UUID pins the machine to its SMBIOS UUID.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$') && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')",message="must be the SMBIOS UUID of one machine, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that its maker set no UUID"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$') && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')",message="must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that the manufacturer did not set a UUID"
 	UUID string `json:"uuid,omitempty"`
 
-	// MaintenanceFingerprint pins the certificate that the machine shows in maintenance mode. It changes with every boot.
+	// MaintenanceFingerprint pins the SPKI fingerprint of the certificate that the machine serves in maintenance mode. The certificate
+	// changes with every boot.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9A-Za-z+/]{43}=$')",message="must be the fingerprint that Talos prints on the machine's console: the base64 of a SHA-256, 44 characters"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9A-Za-z+/]{43}=$')",message="must be the fingerprint that Talos prints on the machine's console: a base64-encoded SHA-256 digest of 44 characters"
 	MaintenanceFingerprint string `json:"maintenanceFingerprint,omitempty"`
 
-	// Zone that the machine is in. It becomes the label topology.kubernetes.io/zone of its Node.
+	// Zone sets the topology.kubernetes.io/zone label of the machine's Node.
 	// +optional
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9]([-._A-Za-z0-9]*[A-Za-z0-9])?$`
 	Zone string `json:"zone,omitempty"`
 
-	// Labels by which a pool selects machines. They are no labels of the Node.
+	// Labels are matched by the selector of a pool. They are not added to the Node.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=32
 	Labels map[string]string `json:"labels,omitempty"`
 }
 
-// A TalosInventorySpec lists machines.
+// A TalosInventorySpec defines the desired state of a TalosInventory.
 type TalosInventorySpec struct {
-	// Machines that clusters may take, in this order.
+	// Machines lists the machines that pools can use. They are allocated in list order.
 	// +optional
 	// +listType=map
 	// +listMapKey=name
@@ -62,94 +62,100 @@ type TalosInventorySpec struct {
 	Machines []InventoryMachine `json:"machines,omitempty"`
 }
 
-// InventoryState is what a machine of an inventory is good for now.
+// InventoryState is the availability of an inventory machine.
 // +kubebuilder:validation:Enum=Free;NotApproved;Taken;Unreachable;NotBlank;Refused
 type InventoryState string
 
-// States of a machine of an inventory.
+// Inventory machine states.
 const (
-	// InventoryFree is a machine that waits in maintenance mode and may be taken.
+	// InventoryFree means that the machine is approved, in maintenance mode and available.
 	InventoryFree InventoryState = "Free"
-	// InventoryNotApproved waits as well, and nobody has approved it.
+	// InventoryNotApproved means that the machine is in maintenance mode but is not approved.
 	InventoryNotApproved InventoryState = "NotApproved"
-	// InventoryTaken is a machine that is declared as a TalosMachine.
+	// InventoryTaken means that a TalosMachine exists for the machine.
 	InventoryTaken InventoryState = "Taken"
-	// InventoryUnreachable does not answer.
+	// InventoryUnreachable means that the machine does not respond.
 	InventoryUnreachable InventoryState = "Unreachable"
-	// InventoryNotBlank has a configuration, or is not in maintenance mode for another reason.
+	// InventoryNotBlank means that the machine is not in maintenance mode, usually because it has a configuration.
 	InventoryNotBlank InventoryState = "NotBlank"
-	// InventoryRefused answers as another machine than the declared one, is listed twice, or is none that the site allows.
+	// InventoryRefused means that the machine has an unexpected identity, is listed twice, or is not allowed by the machine policy.
 	InventoryRefused InventoryState = "Refused"
 )
 
-// An InventoryDisk is a disk that a machine says it has.
+// An InventoryDisk is a disk that a machine reports.
 type InventoryDisk struct {
-	// Device, such as /dev/sda.
+	// Device is the device path, such as /dev/sda.
 	Device string `json:"device"`
-	// Size in the words of Talos, such as 480 GB.
+	// Size is the disk size as formatted by Talos, such as 480 GB.
 	// +optional
 	Size string `json:"size,omitempty"`
-	// Model of the disk.
+	// Model is the disk model.
 	// +optional
 	Model string `json:"model,omitempty"`
-	// Transport, such as nvme or sata.
+	// Transport is the disk interface, such as nvme or sata.
 	// +optional
 	Transport string `json:"transport,omitempty"`
-	// Rotational is true of a disk that turns.
+	// Rotational is true for a spinning disk.
 	// +optional
 	Rotational bool `json:"rotational,omitempty"`
 }
 
-// An InventoryMachineStatus is what is observed of one machine.
+// An InventoryMachineStatus is the observed state of an inventory machine.
 type InventoryMachineStatus struct {
-	// Name of the machine within the inventory.
+	// Name identifies the machine within the inventory.
 	Name string `json:"name"`
-	// Address that it was looked for at.
+	// Address is the address that the provider probed.
 	// +optional
 	Address string `json:"address,omitempty"`
-	// State of the machine.
+	// State is the availability of the machine.
+	//
+	//   - Free: approved, in maintenance mode and available.
+	//   - NotApproved: in maintenance mode, but not approved.
+	//   - Taken: in use by a TalosMachine.
+	//   - Unreachable: does not respond.
+	//   - NotBlank: not in maintenance mode.
+	//   - Refused: has an unexpected identity, is listed twice, or is not allowed by the machine policy.
 	State InventoryState `json:"state"`
-	// Message says why it cannot be taken, and what to do.
+	// Message describes why the machine is unavailable, and the next step.
 	// +optional
 	Message string `json:"message,omitempty"`
-	// TakenBy names the TalosMachine that is this machine, as namespace/name.
+	// TakenBy is the TalosMachine that uses this machine, as namespace/name.
 	// +optional
 	TakenBy string `json:"takenBy,omitempty"`
-	// UUID is the machine's SMBIOS UUID.
+	// UUID is the SMBIOS UUID that the machine reports.
 	// +optional
 	UUID string `json:"uuid,omitempty"`
-	// TalosVersion that waits on it. Talos 1.12 does not tell it in maintenance mode.
+	// TalosVersion is the Talos version that the machine runs in maintenance mode. Talos 1.12 does not report it.
 	// +optional
 	TalosVersion string `json:"talosVersion,omitempty"`
-	// Disks that Talos could be installed on, at most 16.
+	// Disks lists up to 16 disks on which Talos can be installed.
 	// +optional
 	// +listType=atomic
 	Disks []InventoryDisk `json:"disks,omitempty"`
 }
 
-// A TalosInventoryStatus is what is observed of an inventory.
+// A TalosInventoryStatus represents the observed state of a TalosInventory.
 type TalosInventoryStatus struct {
 	xpv2.ConditionedStatus `json:",inline"`
 
-	// Machines of the inventory, in its order.
+	// Machines lists the state of each machine, in the order of spec.machines.
 	// +optional
 	// +listType=map
 	// +listMapKey=name
 	Machines []InventoryMachineStatus `json:"machines,omitempty"`
-	// Free is how many machines can be taken now.
+	// Free is the number of available machines.
 	// +optional
 	Free int `json:"free"`
-	// Taken is how many are taken.
+	// Taken is the number of machines in use.
 	// +optional
 	Taken int `json:"taken"`
-	// Summary is how many are free, of all: free/total.
+	// Summary is the number of available machines, as free/total.
 	// +optional
 	Summary string `json:"summary,omitempty"`
 }
 
-// A TalosInventory lists machines that wait in maintenance mode. A pool of a topology takes as many of them as it is to run, so that
-// whoever may not approve machines can scale with those that were approved here.
-//
+// A TalosInventory lists spare machines in maintenance mode. Worker pools of a topology take machines from it to reach their replica
+// count. This lets users who cannot approve machines scale a pool with machines that were approved in advance.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:scope=Namespaced,categories={crossplane,ichor},shortName=ti
@@ -174,7 +180,7 @@ type TalosInventoryList struct {
 	Items           []TalosInventory `json:"items"`
 }
 
-// Kind metadata of TalosInventory.
+// TalosInventory type metadata.
 var (
 	TalosInventoryKind             = reflect.TypeFor[TalosInventory]().Name()
 	TalosInventoryGroupVersionKind = SchemeGroupVersion.WithKind(TalosInventoryKind)

@@ -9,12 +9,12 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// MachineRole is what a machine does in its cluster.
+// MachineRole is the role of a machine in its cluster.
 // +kubebuilder:validation:MaxLength=253
 // +kubebuilder:validation:XValidation:rule="self in ['controlplane', 'worker']",message="must be controlplane or worker"
 type MachineRole string
 
-// Roles of a machine.
+// Machine roles.
 const (
 	// RoleControlPlane machines run etcd and the Kubernetes control plane.
 	RoleControlPlane MachineRole = "controlplane"
@@ -22,160 +22,159 @@ const (
 	RoleWorker MachineRole = "worker"
 )
 
-// TalosMachineParameters are what a user declares of a Talos machine.
-//
+// TalosMachineParameters are the configurable fields of a TalosMachine.
 // +kubebuilder:validation:XValidation:rule="has(self.clusterRef) || has(self.clusterSelector)",message="one of spec.forProvider.clusterRef and spec.forProvider.clusterSelector must be set"
-// +kubebuilder:validation:XValidation:rule="!has(oldSelf.clusterRef) || (has(self.clusterRef) && self.clusterRef.name == oldSelf.clusterRef.name)",messageExpression="'spec.forProvider.clusterRef is immutable and cannot become ' + (has(self.clusterRef) ? self.clusterRef.name : 'unset') + '. To move the machine to another cluster, delete this TalosMachine and declare the machine again'",message="spec.forProvider.clusterRef is immutable. To move the machine to another cluster, delete this TalosMachine and declare the machine again"
-// +kubebuilder:validation:XValidation:rule="!has(oldSelf.approved) || !oldSelf.approved || (has(self.approved) && self.approved)",message="spec.forProvider.approved cannot go back to false: the machine has its configuration. To remove the machine, delete the TalosMachine"
+// +kubebuilder:validation:XValidation:rule="!has(oldSelf.clusterRef) || (has(self.clusterRef) && self.clusterRef.name == oldSelf.clusterRef.name)",messageExpression="'spec.forProvider.clusterRef is immutable and cannot become ' + (has(self.clusterRef) ? self.clusterRef.name : 'unset') + '. To move the machine to another cluster, delete this TalosMachine and create a new one'",message="spec.forProvider.clusterRef is immutable. To move the machine to another cluster, delete this TalosMachine and create a new one"
+// +kubebuilder:validation:XValidation:rule="!has(oldSelf.approved) || !oldSelf.approved || (has(self.approved) && self.approved)",message="spec.forProvider.approved cannot be changed back to false: the machine may already have its configuration. To remove the machine, delete the TalosMachine"
 // +kubebuilder:validation:XValidation:rule="has(self.role)",message="role must be set: controlplane or worker"
-// +kubebuilder:validation:XValidation:rule="has(self.address)",message="address must be set: an IP address or a host name, such as 192.0.2.11"
+// +kubebuilder:validation:XValidation:rule="has(self.address)",message="address must be set: an IP address or a hostname, such as 192.0.2.11"
 // +kubebuilder:validation:XValidation:rule="has(self.install)",message="install must be set: either install.disk, such as /dev/sda, or install.diskSelector"
 type TalosMachineParameters struct {
-	// ClusterRef names the TalosCluster, in the same namespace, that the machine belongs to.
+	// ClusterRef references the TalosCluster that the machine belongs to, in the same namespace. Required unless clusterSelector is set.
+	// Immutable once set.
 	// +optional
 	ClusterRef *ClusterReference `json:"clusterRef,omitempty"`
 
-	// ClusterSelector selects the TalosCluster, in the same namespace, by its labels. The name that it finds is written
-	// to clusterRef.
+	// ClusterSelector selects the TalosCluster by label, in the same namespace. Exactly one cluster must match. The provider writes its name
+	// to clusterRef and ignores the selector afterwards. Required unless clusterRef is set.
 	// +optional
 	ClusterSelector *xpv2.Selector `json:"clusterSelector,omitempty"`
 
-	// Role of the machine: controlplane or worker. Immutable.
+	// Role is the role of the machine: controlplane or worker. Required. Immutable.
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec.forProvider.role is immutable. To change the role, delete this TalosMachine and declare the machine again"
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec.forProvider.role is immutable. To change the role, delete this TalosMachine and create a new one"
 	Role MachineRole `json:"role"`
 
-	// Approved says that the machine may be given its configuration. Nothing is sent to a machine before it is true.
-	// It cannot be taken back.
+	// Approved allows the provider to send the machine its configuration, which contains cluster secrets. Setting it requires the RBAC verb
+	// approve on talosmachines. It cannot be changed back to false. Default: false.
 	// +optional
 	Approved bool `json:"approved,omitempty"`
 
-	// Address of the machine's Talos API: an IP address or a host name, with a port if it is not 50000.
+	// Address is the IP address or hostname of the machine's Talos API, with an optional port. The default port is 50000. Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
-	// +kubebuilder:validation:XValidation:rule="isIP(self) || self.matches('^[[][0-9A-Fa-f:.]+[]](:[0-9]+)?$') || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z.])?(:[0-9]+)?$') && (!self.matches('^[0-9.]+(:[0-9]+)?$') || isIP(self.split(':')[0])))",message="must be an IP address or a host name, with a port if it is not 50000, such as 192.0.2.11 or [2001:db8::11]:50001"
+	// +kubebuilder:validation:XValidation:rule="isIP(self) || self.matches('^[[][0-9A-Fa-f:.]+[]](:[0-9]+)?$') || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z.])?(:[0-9]+)?$') && (!self.matches('^[0-9.]+(:[0-9]+)?$') || isIP(self.split(':')[0])))",message="must be an IP address or a hostname, with an optional port (default 50000), such as 192.0.2.11 or [2001:db8::11]:50001"
 	Address string `json:"address"`
 
-	// UUID pins the machine by its SMBIOS UUID. Without it, the UUID that is seen when the machine gets its first
-	// configuration is pinned.
+	// UUID pins the machine to its SMBIOS UUID. The provider does not act on a machine that reports a different UUID. Default: the UUID that
+	// the machine reports when it receives its first configuration.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$') && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')",message="must be the SMBIOS UUID of one machine, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that its maker set no UUID"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$') && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')",message="must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that the manufacturer did not set a UUID"
 	UUID string `json:"uuid,omitempty"`
 
-	// MaintenanceFingerprint pins the certificate that the machine serves in maintenance mode. Use the SPKI fingerprint in the last
-	// "server certificate issued" line on the console. Talos replaces the certificate during each boot, usually just after it has
-	// printed an example talosctl command, so the fingerprint in that command is outdated.
+	// MaintenanceFingerprint pins the certificate that the machine serves in maintenance mode. Use the SPKI fingerprint in the last "server
+	// certificate issued" line on the console. Talos replaces the certificate during each boot, usually just after it prints an example
+	// talosctl command, so the fingerprint in that command is outdated. Default: the certificate is not verified.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9A-Za-z+/]{43}=$')",message="must be the fingerprint that Talos prints on the machine's console: the base64 of a SHA-256, 44 characters"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9A-Za-z+/]{43}=$')",message="must be the fingerprint that Talos prints on the machine's console: a base64-encoded SHA-256 digest of 44 characters"
 	MaintenanceFingerprint string `json:"maintenanceFingerprint,omitempty"`
 
-	// Hostname of the machine. Default: the name of the TalosMachine.
+	// Hostname is the hostname of the machine, as a single DNS label. Default: the name of the TalosMachine.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-z]([-0-9a-z]{0,61}[0-9a-z])?$')",message="must be one label of a host name: at most 63 lower-case letters, digits and hyphens, without dots"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-z]([-0-9a-z]{0,61}[0-9a-z])?$')",message="must be a single DNS label: at most 63 lowercase letters, digits and hyphens, without dots"
 	Hostname string `json:"hostname,omitempty"`
 
-	// Install selects the disk that the Talos installer overwrites. Required. It has no effect on a machine that already has Talos on
-	// a disk, which includes a machine after a reset or removal: Talos skips the installer there.
+	// Install selects the disk that the Talos installer overwrites. Set exactly one of disk and diskSelector. Talos skips the installer if
+	// it is already installed on a disk, which is also the case after a reset or removal. Required.
 	// +optional
 	Install MachineInstall `json:"install"`
 
-	// Node is what the machine's Kubernetes Node carries.
+	// Node specifies the labels, annotations and taints of the machine's Kubernetes Node. The provider sets those that the machine is not
+	// permitted to set, such as the label node-role.kubernetes.io/worker.
 	// +optional
 	Node MachineNode `json:"node,omitzero"`
 
-	// ConfigPatches change the configuration of this machine, after those of its cluster, in order.
+	// ConfigPatches are applied to the configuration of this machine in order, after the patches of the TalosCluster.
 	// +optional
 	// +kubebuilder:validation:MaxItems=64
 	ConfigPatches []ConfigPatch `json:"configPatches,omitempty"`
 
-	// Drain says how the machine's Node is drained before a removal or a reboot.
+	// Drain configures how the machine's Node is drained before a removal or a reboot. PodDisruptionBudgets are always respected. Unset
+	// fields default to spec.drain of the provider config.
 	// +optional
 	Drain MachineDrain `json:"drain,omitzero"`
 
-	// Reset says what a removal wipes.
+	// Reset configures which volumes are wiped when the machine is removed.
 	// +optional
 	Reset MachineReset `json:"reset,omitzero"`
 
-	// Unreachable says what a removal does with a machine that does not answer.
+	// Unreachable configures how a removal handles a machine that is unreachable.
 	// +optional
 	Unreachable MachineUnreachable `json:"unreachable,omitzero"`
 }
 
-// A ClusterReference names a TalosCluster in the same namespace.
-//
+// A ClusterReference references a TalosCluster in the same namespace.
 // +kubebuilder:validation:XValidation:rule="has(self.name)",message="name must be set: the name of a TalosCluster in the same namespace"
 type ClusterReference struct {
-	// Name of the TalosCluster.
+	// Name is the name of the TalosCluster. Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-z]([-0-9a-z.]*[0-9a-z])?$')",message="must be the name of a TalosCluster in the same namespace"
 	Name string `json:"name"`
 }
 
-// MachineInstall says where Talos is installed.
-//
+// MachineInstall selects the disk on which Talos is installed.
 // +kubebuilder:validation:XValidation:rule="has(self.disk) != has(self.diskSelector)",messageExpression="(has(self.disk) ? 'disk ' + self.disk + ' and a diskSelector are set' : 'neither disk nor diskSelector is set') + '. Set exactly one of them, such as disk: /dev/sda'",message="exactly one of disk, such as /dev/sda, and diskSelector must be set"
 type MachineInstall struct {
-	// Disk is the device path, such as /dev/sda.
+	// Disk is the device path of the install disk, such as /dev/sda. Mutually exclusive with diskSelector.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
-	// +kubebuilder:validation:XValidation:rule="self.matches('^/dev/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*(/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*)*$')",message="must be the path of a device, such as /dev/sda"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^/dev/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*(/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*)*$')",message="must be a device path, such as /dev/sda"
 	Disk string `json:"disk,omitempty"`
 
-	// DiskSelector selects the disk by what is known of it.
+	// DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. Mutually
+	// exclusive with disk.
 	// +optional
 	DiskSelector *DiskSelector `json:"diskSelector,omitempty"`
 }
 
-// A DiskSelector selects a disk; every field that is set must match.
-//
-// +kubebuilder:validation:XValidation:rule="has(self.size) || has(self.model) || has(self.serial) || has(self.wwid) || has(self.type) || has(self.busPath)",message="must set at least one of size, model, serial, wwid, type and busPath: an empty one would select any disk"
+// A DiskSelector selects the disk that matches all fields that are set.
+// +kubebuilder:validation:XValidation:rule="has(self.size) || has(self.model) || has(self.serial) || has(self.wwid) || has(self.type) || has(self.busPath)",message="must set at least one of size, model, serial, wwid, type and busPath: an empty selector would match any disk"
 type DiskSelector struct {
-	// Size condition, such as ">= 100GB".
+	// Size matches the disk size, with an optional comparison operator, such as ">= 100GB".
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^(?i) *(<=|>=|<|>|==)? *([0-9][0-9,]*[.]?[0-9]*|[.][0-9]+) *([kmgtpe]i?)?b? *$')",message="must be a size, or a condition on it, such as >= 100GB"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^(?i) *(<=|>=|<|>|==)? *([0-9][0-9,]*[.]?[0-9]*|[.][0-9]+) *([kmgtpe]i?)?b? *$')",message="must be a size with an optional comparison operator, such as >= 100GB"
 	Size string `json:"size,omitempty"`
-	// Model of the disk; `*` matches anything.
+	// Model matches the disk model. Use `*` as a wildcard.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[^[:cntrl:]]+$')",message="must be text of one line, in which * matches anything"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[^[:cntrl:]]+$')",message="must be a single line of text, with * as a wildcard"
 	Model string `json:"model,omitempty"`
-	// Serial number; `*` matches anything.
+	// Serial matches the disk serial number. Use `*` as a wildcard.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[^[:cntrl:]]+$')",message="must be text of one line, in which * matches anything"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[^[:cntrl:]]+$')",message="must be a single line of text, with * as a wildcard"
 	Serial string `json:"serial,omitempty"`
-	// WWID of the disk; `*` matches anything.
+	// WWID matches the disk WWID (worldwide identifier). Use `*` as a wildcard.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[^[:cntrl:]]+$')",message="must be text of one line, in which * matches anything"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[^[:cntrl:]]+$')",message="must be a single line of text, with * as a wildcard"
 	WWID string `json:"wwid,omitempty"`
-	// Type of the disk: ssd, hdd, nvme or sd.
+	// Type matches the disk type: ssd, hdd, nvme or sd.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:XValidation:rule="self in ['ssd', 'hdd', 'nvme', 'sd']",message="must be ssd, hdd, nvme or sd"
 	Type string `json:"type,omitempty"`
-	// BusPath of the disk; `*` matches anything.
+	// BusPath matches the bus path of the disk. Use `*` as a wildcard.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[^[:cntrl:]]+$')",message="must be text of one line, in which * matches anything"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[^[:cntrl:]]+$')",message="must be a single line of text, with * as a wildcard"
 	BusPath string `json:"busPath,omitempty"`
 }
 
-// MachineNode is what the Kubernetes Node of a machine carries. What its machine may not set itself, such as the label
-// node-role.kubernetes.io/worker, is set by the provider.
+// MachineNode specifies the labels, annotations and taints of a machine's Kubernetes Node.
 type MachineNode struct {
-	// Labels of the Node.
+	// Labels are added to the Node.
 	// +optional
 	Labels map[string]string `json:"labels,omitempty"`
-	// Annotations of the Node.
+	// Annotations are added to the Node.
 	// +optional
 	Annotations map[string]string `json:"annotations,omitempty"`
-	// Taints of the Node.
+	// Taints are added to the Node. The effect must be NoSchedule, PreferNoSchedule or NoExecute.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
@@ -183,11 +182,10 @@ type MachineNode struct {
 	Taints []corev1.Taint `json:"taints,omitempty"`
 }
 
-// MachineReset says what a removal wipes.
+// MachineReset configures which volumes are wiped when a machine is removed.
 type MachineReset struct {
-	// Wipe lists further volumes to wipe besides STATE and EPHEMERAL, by the labels that Talos gives them, such as META
-	// or u-data. STATE and EPHEMERAL are always wiped: a machine that keeps one of them keeps old etcd data or keys.
-	// User volumes that are not listed here keep their data, and Talos stays installed.
+	// Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
+	// because they contain keys and etcd data. User volumes that are not listed keep their data, and Talos stays installed.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=32
@@ -196,69 +194,71 @@ type MachineReset struct {
 	Wipe []string `json:"wipe,omitempty"`
 }
 
-// UnreachablePolicy says what the removal of a machine does while the machine does not answer.
+// UnreachablePolicy specifies how a removal handles a machine that is unreachable.
 // +kubebuilder:validation:MaxLength=253
 // +kubebuilder:validation:XValidation:rule="self in ['Wait', 'RemoveMember']",message="must be Wait or RemoveMember"
 type UnreachablePolicy string
 
-// Policies for machines that do not answer.
+// Policies for unreachable machines.
 const (
-	// UnreachableWait waits for the machine, and says so.
+	// UnreachableWait blocks the removal until the machine is reachable.
 	UnreachableWait UnreachablePolicy = "Wait"
-	// UnreachableRemoveMember removes the machine's etcd member through a healthy one if the gate holds, and its Node.
-	// The TalosMachine stays until the machine comes back and is reset, or until a person accepts an unwiped disk.
+	// UnreachableRemoveMember removes the machine's etcd member through a healthy member, if the quorum guards allow it, and deletes its
+	// Node. The TalosMachine remains until the machine is reachable and reset, or until a user accepts the unwiped disk.
 	UnreachableRemoveMember UnreachablePolicy = "RemoveMember"
 )
 
-// MachineUnreachable says what a removal does with a machine that does not answer.
+// MachineUnreachable configures how a removal handles a machine that is unreachable.
 type MachineUnreachable struct {
-	// Policy: Wait (default) or RemoveMember.
+	// Policy is Wait or RemoveMember. Wait blocks the removal until the machine is reachable. RemoveMember removes its etcd member, if the
+	// quorum checks pass, and deletes its Node. The TalosMachine then remains until the machine is reset or you set the
+	// ichor.maesh.dev/accept-unwiped-disk annotation. Default: Wait.
 	// +optional
 	// +kubebuilder:default=Wait
 	Policy UnreachablePolicy `json:"policy,omitempty"`
 }
 
-// TalosMachineObservation is what is observed of a Talos machine.
+// TalosMachineObservation is the observed state of a Talos machine.
 type TalosMachineObservation struct {
-	// Cordoned is true while the provider has cordoned the machine's Node, as far as that was last seen.
+	// Cordoned is true if the machine's Node was cordoned by the provider when it was last observed.
 	// +optional
 	Cordoned bool `json:"cordoned,omitempty"`
-	// UUID is the machine's SMBIOS UUID.
+	// UUID is the SMBIOS UUID that the machine reports.
 	// +optional
 	UUID string `json:"uuid,omitempty"`
-	// BootID changes with every boot.
+	// BootID identifies the current boot. It changes with every reboot.
 	// +optional
 	BootID string `json:"bootID,omitempty"`
-	// TalosVersion that runs.
+	// TalosVersion is the Talos version that the machine runs.
 	// +optional
 	TalosVersion string `json:"talosVersion,omitempty"`
-	// EarlierTalosVersion ran before the last upgrade, and is what the machine goes back to.
+	// EarlierTalosVersion is the Talos version that the machine ran before its last upgrade. A rollback boots this version.
 	// +optional
 	EarlierTalosVersion string `json:"earlierTalosVersion,omitempty"`
-	// Schematic of the image factory that the running image was made from.
+	// Schematic is the ID of the Image Factory schematic of the running Talos image.
 	// +optional
 	Schematic string `json:"schematic,omitempty"`
-	// Stage of the machine as Talos names it: maintenance, installing, booting, running, rebooting, resetting, upgrading; and
-	// unknown while it does not answer.
+	// Stage is the machine stage that Talos reports: maintenance, installing, booting, running, rebooting, resetting or upgrading. It is
+	// unknown while the machine is unreachable.
 	// +optional
 	Stage string `json:"stage,omitempty"`
 	// Install is the progress of the machine from its first configuration until it has joined the cluster. It is unset at other times.
 	// +optional
 	Install *MachineInstallObservation `json:"install,omitempty"`
-	// NodeName is the name under which the machine's kubelet runs: that of its Kubernetes Node.
+	// NodeName is the name of the machine's Kubernetes Node.
 	// +optional
 	NodeName string `json:"nodeName,omitempty"`
-	// Addresses of the machine's Kubernetes Node.
+	// Addresses lists the addresses of the machine's Kubernetes Node.
 	// +optional
 	// +listType=set
 	Addresses []string `json:"addresses,omitempty"`
-	// Etcd is what is observed of the machine's etcd member. Control planes only.
+	// Etcd is the observed state of the machine's etcd member. It is set only for control plane nodes.
 	// +optional
 	Etcd *MachineEtcdObservation `json:"etcd,omitempty"`
-	// Config is what is observed of the machine's configuration.
+	// Config is the observed state of the machine configuration.
 	// +optional
 	Config MachineConfigObservation `json:"config,omitempty"`
-	// Removal is the state of the removal of a machine that is being deleted.
+	// Removal is the progress of the removal. It is set only while the TalosMachine is being deleted.
 	// +optional
 	Removal *RemovalObservation `json:"removal,omitempty"`
 	// BlockedDrain lists the pods that block the drain of the machine's Node. It is set only while the drain is blocked.
@@ -266,51 +266,52 @@ type TalosMachineObservation struct {
 	BlockedDrain *BlockedDrain `json:"blockedDrain,omitempty"`
 }
 
-// MachineEtcdObservation is what is observed of the etcd member of a machine.
+// MachineEtcdObservation is the observed state of a machine's etcd member.
 type MachineEtcdObservation struct {
-	// MemberID in hexadecimal.
+	// MemberID is the etcd member ID, in hexadecimal.
 	// +optional
 	MemberID string `json:"memberID,omitempty"`
-	// Voter is true if the member has a vote.
+	// Voter is true if the member is a voting member.
 	// +optional
 	Voter bool `json:"voter,omitempty"`
-	// Healthy is yes, no or unknown.
+	// Healthy reports whether the member is healthy: yes, no or unknown.
 	// +kubebuilder:validation:Enum=yes;no;unknown
 	Healthy string `json:"healthy"`
-	// State in one word for people: voter, learner, unhealthy, absent, removed or unknown.
+	// State summarizes the member: voter, learner, unhealthy, absent (not in the member list), removed (not in the member list, but etcd
+	// still tries to run) or unknown.
 	// +optional
 	State string `json:"state,omitempty"`
-	// Blocked is true if the member cannot start, although the machine is running. The Ready condition has the cause and the next step.
+	// Blocked is true if the member cannot start although the machine is running. The Ready condition gives the cause and the next step.
 	// +optional
 	Blocked bool `json:"blocked,omitempty"`
-	// Since is when the member was first seen in this state.
+	// Since is when the member was first observed in this state.
 	// +optional
 	Since *metav1.Time `json:"since,omitempty"`
 }
 
-// Stages of a machine besides those of a configured one.
+// Stages of a machine that is unconfigured or unreachable.
 const (
-	// StageMaintenance is a blank machine.
+	// StageMaintenance means that the machine is in maintenance mode.
 	StageMaintenance = "maintenance"
-	// StageUnknown is a machine that does not answer as itself.
+	// StageUnknown means that the machine is unreachable, or that a different machine responds at its address.
 	StageUnknown = "unknown"
 )
 
-// States of a machine's etcd member that say that it has no vote.
+// States of a control plane node that is not an etcd voter.
 const (
-	// EtcdLearner is a member that has joined and has no vote yet.
+	// EtcdLearner means that the member has joined and is not a voter yet.
 	EtcdLearner = "learner"
-	// EtcdAbsent is a machine that the members of etcd do not know.
+	// EtcdAbsent means that the machine is not in the etcd member list.
 	EtcdAbsent = "absent"
-	// EtcdRemoved is a machine whose etcd tries to run although the members of etcd do not know it.
+	// EtcdRemoved means that the machine tries to run etcd although it is not in the member list.
 	EtcdRemoved = "removed"
 )
 
-// ConfigState tells how a machine's configuration compares to the declared one.
+// ConfigState describes how the configuration of a machine compares to the desired configuration.
 // +kubebuilder:validation:Enum=InSync;Drifted;Trying;Reverted;Staged;NeedsReboot;VersionDiffers;Unknown
 type ConfigState string
 
-// States of a machine's configuration.
+// Configuration states. MachineConfigObservation.State describes each value.
 const (
 	ConfigInSync         ConfigState = "InSync"
 	ConfigDrifted        ConfigState = "Drifted"
@@ -322,76 +323,86 @@ const (
 	ConfigUnknown        ConfigState = "Unknown"
 )
 
-// MachineConfigObservation is what is observed of a machine's configuration.
+// MachineConfigObservation is the observed state of a machine configuration.
 type MachineConfigObservation struct {
-	// State: InSync, Drifted, Trying, Reverted, Staged, NeedsReboot, VersionDiffers or Unknown.
+	// State compares the machine to the desired configuration.
+	//
+	//   - InSync: the machine runs the desired configuration.
+	//   - Drifted: the configuration differs and can be updated without a reboot.
+	//   - NeedsReboot: the configuration differs and the update requires a reboot.
+	//   - Staged: the configuration on disk takes effect at the next reboot.
+	//   - Trying: the desired configuration is applied and is being verified.
+	//   - Reverted: the machine failed its health checks and runs its previous configuration.
+	//   - VersionDiffers: the machine runs a different Talos version or a newer Kubernetes version.
+	//   - Unknown: the configuration could not be read or compared.
 	// +optional
 	State ConfigState `json:"state,omitempty"`
-	// ClusterGeneration is the metadata.generation of the TalosCluster that the configuration was last compared to.
+	// ClusterGeneration is the metadata.generation of the TalosCluster at the last comparison.
 	// +optional
 	ClusterGeneration int64 `json:"clusterGeneration,omitempty"`
-	// Kubelets is the newest version of Kubernetes that kubelets of the cluster could run when the configuration was last compared.
+	// Kubelets is the newest Kubernetes version that the kubelets of the cluster were allowed to run at the last comparison.
 	// +optional
 	Kubelets string `json:"kubelets,omitempty"`
-	// Rotation is how far the rotation of an authority of the cluster was then; empty if there was none.
+	// Rotation is the state of the cluster's CA rotation at the last comparison. It is empty if no rotation was in progress.
 	// +optional
 	Rotation string `json:"rotation,omitempty"`
-	// APIServer is the version of the API server with which the machine was last seen to work. Empty for workers.
+	// APIServer is the kube-apiserver version with which the machine was last healthy. It is empty for workers.
 	// +optional
 	APIServer string `json:"apiServer,omitempty"`
-	// Images is the version of Kubernetes whose images the machine has fetched before the cluster is upgraded to it.
+	// Images is the Kubernetes version whose images the machine has pulled in preparation for an upgrade.
 	// +optional
 	Images string `json:"images,omitempty"`
-	// Changed is when the machine was last seen to work with another configuration or version, and Took how long that took since it had
-	// its turn.
+	// Changed is when the machine last became healthy after a configuration change or an upgrade.
 	// +optional
 	Changed *metav1.Time `json:"changed,omitempty"`
+
+	// Took is how long that change or upgrade took, measured from when the machine acquired the cluster lock.
 	// +optional
 	Took *metav1.Duration `json:"took,omitempty"`
-	// Diff from the running to the declared configuration, with every secret redacted.
+	// Diff is the difference between the running and the desired configuration. Secrets are redacted.
 	// +optional
 	Diff string `json:"diff,omitempty"`
-	// Contract is the version of Talos that the configuration was generated for, as long as it is not written down which one the cluster
-	// began with.
+	// Contract is the Talos version that the running configuration was generated for. It is set only until the provider has recorded the
+	// Talos version that the cluster was created with.
 	// +optional
 	Contract string `json:"contract,omitempty"`
 }
 
-// RemovalObservation is the state of a removal.
+// RemovalObservation is the progress of a machine removal or a cluster teardown.
 type RemovalObservation struct {
-	// Step that the removal is at.
+	// Step is the current step.
 	Step string `json:"step"`
-	// Since when it is at that step.
+	// Since is when the current step started.
 	Since metav1.Time `json:"since"`
-	// Irreversible is true once the machine has left etcd or was reset: from there is only forward.
+	// Irreversible is true once the machine has left etcd or was reset. The removal can no longer be undone.
 	// +optional
 	Irreversible bool `json:"irreversible,omitempty"`
-	// MemberID of the machine's etcd member, in hexadecimal, as it was before the removal.
+	// MemberID is the ID that the machine's etcd member had before the removal, in hexadecimal.
 	// +optional
 	MemberID string `json:"memberID,omitempty"`
-	// Message says what is done, or what is waited for and what a person can do.
+	// Message describes the current step. If the step is blocked, it gives the cause and the next step.
 	// +optional
 	Message string `json:"message,omitempty"`
 }
 
-// A TalosMachineSpec declares a Talos machine.
+// A TalosMachineSpec defines the desired state of a TalosMachine.
 type TalosMachineSpec struct {
 	xpv2.ManagedResourceSpec `json:",inline"`
+	// ForProvider is the desired state of the machine. Required.
 	// +optional
 	ForProvider TalosMachineParameters `json:"forProvider"`
 }
 
-// A TalosMachineStatus is what is observed of a Talos machine.
+// A TalosMachineStatus represents the observed state of a TalosMachine.
 type TalosMachineStatus struct {
 	xpv2.ManagedResourceStatus `json:",inline"`
-	// AtProvider is what was observed.
+	// AtProvider is the observed state of the machine.
 	// +optional
 	AtProvider TalosMachineObservation `json:"atProvider,omitempty"`
 }
 
-// A TalosMachine is one machine of a Talos cluster. Deleting it removes the machine from its cluster, safely, and leaves
-// it blank in maintenance mode.
-//
+// A TalosMachine is a machine in a Talos cluster. Deleting it drains the machine, removes it from the cluster and resets it to
+// maintenance mode.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:scope=Namespaced,categories={crossplane,managed,ichor},shortName=tm
@@ -429,14 +440,14 @@ type TalosMachineList struct {
 	Items           []TalosMachine `json:"items"`
 }
 
-// Kind metadata of TalosMachine.
+// TalosMachine type metadata.
 var (
 	TalosMachineKind             = reflect.TypeFor[TalosMachine]().Name()
 	TalosMachineGroupKind        = schema.GroupKind{Group: Group, Kind: TalosMachineKind}
 	TalosMachineGroupVersionKind = SchemeGroupVersion.WithKind(TalosMachineKind)
 )
 
-// ClusterName is the name of the TalosCluster that the machine belongs to, or empty while a selector is not resolved.
+// ClusterName returns the name of the machine's TalosCluster. It is empty until the cluster selector is resolved.
 func (m *TalosMachine) ClusterName() string {
 	if m.Spec.ForProvider.ClusterRef == nil {
 		return ""
@@ -444,7 +455,7 @@ func (m *TalosMachine) ClusterName() string {
 	return m.Spec.ForProvider.ClusterRef.Name
 }
 
-// Hostname is the declared hostname of the machine, or its default: the name of the object.
+// Hostname returns the hostname from the spec, or the object name if the spec has none.
 func (m *TalosMachine) Hostname() string {
 	if h := m.Spec.ForProvider.Hostname; h != "" {
 		return h
@@ -452,15 +463,14 @@ func (m *TalosMachine) Hostname() string {
 	return m.GetName()
 }
 
-// IsApprovedControlPlane reports whether the machine counts as a control plane of the named cluster: its role says so and
-// it is approved, since only an approved machine can have become a member of etcd. One that is being deleted counts
-// until it is gone.
+// IsApprovedControlPlane reports whether the machine is an approved control plane node of the named cluster. Only approved machines can
+// be etcd members. A machine that is being deleted counts until its object is gone.
 func (m *TalosMachine) IsApprovedControlPlane(cluster string) bool {
 	return m.Spec.ForProvider.Role == RoleControlPlane && m.Spec.ForProvider.Approved && m.ClusterName() == cluster
 }
 
-// IsVoteless reports whether the members of etcd, when they were last heard, said that the machine has no vote among them: it never
-// got as far as to join, or is a learner. A status that was lost says nothing.
+// IsVoteless reports whether the last observed etcd member list shows that the machine is a learner or is not a member. It returns false
+// if the status is missing, for example after a restore from a backup.
 func (m *TalosMachine) IsVoteless() bool {
 	e := m.Status.AtProvider.Etcd
 	return e != nil && (e.State == EtcdAbsent || e.State == EtcdRemoved || e.State == EtcdLearner)

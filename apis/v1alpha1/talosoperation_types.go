@@ -7,50 +7,50 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// An OperationKind is what happens to the machines of an operation.
+// An OperationKind is the action that an operation performs.
 // +kubebuilder:validation:Enum=Reboot;Shutdown;Rollback;EtcdDefragment;EtcdSnapshot;EtcdRestore;Reset;Reinstall;RenewCredentials;RotateCA
 type OperationKind string
 
-// Kinds of operations.
+// Operation kinds.
 const (
-	// OperationReboot drains each machine, reboots it, and waits until it works again.
+	// OperationReboot drains and reboots each machine, and waits until it is healthy.
 	OperationReboot OperationKind = "Reboot"
-	// OperationShutdown drains each machine and turns it off. Its Node stays cordoned until the machine is turned on again and works.
+	// OperationShutdown drains and powers off each machine. The Node stays cordoned until the machine is powered on and healthy.
 	OperationShutdown OperationKind = "Shutdown"
-	// OperationRollback drains each machine and has it boot the Talos that it ran before the last upgrade. The rollout of the cluster has to
-	// be paused: it would upgrade the machine again.
+	// OperationRollback drains each machine and boots the Talos version that it ran before its last upgrade. The cluster rollout must be
+	// paused, or it would upgrade the machine again.
 	OperationRollback OperationKind = "Rollback"
-	// OperationReset drains each worker and wipes it. It is blank then, and stays so until it is reinstalled or removed. Control planes are
-	// removed instead.
+	// OperationReset drains and wipes each worker. The worker stays in maintenance mode until it is reinstalled or removed. Control plane
+	// nodes cannot be reset and must be removed instead.
 	OperationReset OperationKind = "Reset"
-	// OperationReinstall has machines join again that were members of the cluster and are blank now, such as with a new disk. Their plan
-	// names the disk that is written.
+	// OperationReinstall installs and rejoins former cluster members that are in maintenance mode, for example after a disk replacement. The
+	// plan names the disk that is overwritten.
 	OperationReinstall OperationKind = "Reinstall"
-	// OperationRenewCredentials issues the published kubeconfig and talosconfig anew. Earlier ones stay valid until they expire.
+	// OperationRenewCredentials reissues the published kubeconfig and talosconfig. Earlier credentials stay valid until they expire.
 	OperationRenewCredentials OperationKind = "RenewCredentials"
 	// OperationRotateCA replaces the CA of the Talos API or the Kubernetes API in three phases: Accept, Swap and Drop. The credentials in
 	// the connection Secret work in every phase. Copies must be replaced in phase Accept and again in phase Swap.
 	OperationRotateCA OperationKind = "RotateCA"
-	// OperationDefragment has the member of etcd of each control plane give back the disk space that it does not use. It does not serve
-	// meanwhile.
+	// OperationDefragment defragments the etcd member of each control plane node to release unused disk space. A member does not serve
+	// requests while it is being defragmented.
 	OperationDefragment OperationKind = "EtcdDefragment"
-	// OperationSnapshot keeps a snapshot of etcd where the ProviderConfig says. It disturbs nobody, so it waits for nobody either.
+	// OperationSnapshot saves an etcd snapshot to the store of the provider config. It is not disruptive, so it does not wait for other
+	// work.
 	OperationSnapshot OperationKind = "EtcdSnapshot"
-	// OperationRestore takes a cluster that has lost its etcd back to a snapshot. The control planes keep their configuration, and lose all
-	// else. Once the first of them is wiped it can only go on.
+	// OperationRestore restores etcd from a snapshot. The control plane nodes keep their configuration and lose all other data. The restore
+	// is irreversible once the first node is wiped.
 	OperationRestore OperationKind = "EtcdRestore"
 )
 
-// Disturbs reports whether an operation of this kind disturbs machines, so that nothing else may begin beside it.
+// Disturbs reports whether an operation of this kind disrupts machines and therefore excludes other disruptions.
 func (k OperationKind) Disturbs() bool {
 	return k != OperationSnapshot && k != OperationRenewCredentials
 }
 
-// OperationTargets say which machines an operation is for.
-//
-// +kubebuilder:validation:XValidation:rule="(has(self.machines) ? 1 : 0) + (has(self.role) ? 1 : 0) + (has(self.selector) ? 1 : 0) == 1",message="set one of machines, role and selector"
+// OperationTargets select the machines of an operation.
+// +kubebuilder:validation:XValidation:rule="(has(self.machines) ? 1 : 0) + (has(self.role) ? 1 : 0) + (has(self.selector) ? 1 : 0) == 1",message="set exactly one of machines, role and selector"
 type OperationTargets struct {
-	// Machines by the names of their TalosMachines.
+	// Machines lists the names of the target TalosMachines.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MinItems=1
@@ -58,84 +58,102 @@ type OperationTargets struct {
 	// +kubebuilder:validation:items:MaxLength=253
 	Machines []string `json:"machines,omitempty"`
 
-	// Role takes all machines with it.
+	// Role selects all machines of the cluster with this role: controlplane or worker.
 	// +optional
 	Role MachineRole `json:"role,omitempty"`
 
-	// Selector takes all machines of the cluster whose TalosMachines have these labels. Those that get them later are taken as well, as long
-	// as the operation is not finished.
+	// Selector selects the TalosMachines of the cluster by label. Machines that start to match before the operation finishes are included.
 	// +optional
 	Selector *metav1.LabelSelector `json:"selector,omitempty"`
 }
 
-// A TalosOperationSpec says what is to happen once. Only paused and cancel can be changed, and restore.lost can grow.
-//
-// +kubebuilder:validation:XValidation:rule="self.kind == oldSelf.kind && self.clusterRef == oldSelf.clusterRef && has(self.targets) == has(oldSelf.targets) && (!has(self.targets) || self.targets == oldSelf.targets) && has(self.snapshot) == has(oldSelf.snapshot) && (!has(self.snapshot) || self.snapshot == oldSelf.snapshot) && has(self.restore) == has(oldSelf.restore) && has(self.authority) == has(oldSelf.authority) && (!has(self.authority) || self.authority == oldSelf.authority)",message="kind, clusterRef, targets, snapshot, restore and authority cannot be changed: create another operation"
+// A TalosOperationSpec defines a one-time operation. It is immutable, except that you can change paused, set cancel and add names to
+// restore.lost.
+// +kubebuilder:validation:XValidation:rule="self.kind == oldSelf.kind && self.clusterRef == oldSelf.clusterRef && has(self.targets) == has(oldSelf.targets) && (!has(self.targets) || self.targets == oldSelf.targets) && has(self.snapshot) == has(oldSelf.snapshot) && (!has(self.snapshot) || self.snapshot == oldSelf.snapshot) && has(self.restore) == has(oldSelf.restore) && has(self.authority) == has(oldSelf.authority) && (!has(self.authority) || self.authority == oldSelf.authority)",message="spec.kind, spec.clusterRef, spec.targets, spec.snapshot, spec.restore and spec.authority cannot be changed: create another operation"
 // +kubebuilder:validation:XValidation:rule="has(self.ttlSecondsAfterFinished) == has(oldSelf.ttlSecondsAfterFinished) && (!has(self.ttlSecondsAfterFinished) || self.ttlSecondsAfterFinished == oldSelf.ttlSecondsAfterFinished) && has(self.activeDeadlineSeconds) == has(oldSelf.activeDeadlineSeconds) && (!has(self.activeDeadlineSeconds) || self.activeDeadlineSeconds == oldSelf.activeDeadlineSeconds)",message="activeDeadlineSeconds and ttlSecondsAfterFinished cannot be changed"
-// +kubebuilder:validation:XValidation:rule="!has(oldSelf.cancel) || !oldSelf.cancel || (has(self.cancel) && self.cancel)",message="cancel cannot be taken back: create another operation"
-// +kubebuilder:validation:XValidation:rule="has(self.targets) != (self.kind in ['EtcdSnapshot', 'EtcdRestore', 'RenewCredentials', 'RotateCA'])",messageExpression="self.kind in ['EtcdSnapshot', 'EtcdRestore', 'RenewCredentials', 'RotateCA'] ? self.kind + ' is for the whole cluster: leave targets out' : self.kind + ' needs targets: the machines that it is for'",message="targets must be set if the operation is for machines, and only then"
+// +kubebuilder:validation:XValidation:rule="!has(oldSelf.cancel) || !oldSelf.cancel || (has(self.cancel) && self.cancel)",message="cancel cannot be unset: create another operation"
+// +kubebuilder:validation:XValidation:rule="has(self.targets) != (self.kind in ['EtcdSnapshot', 'EtcdRestore', 'RenewCredentials', 'RotateCA'])",messageExpression="self.kind in ['EtcdSnapshot', 'EtcdRestore', 'RenewCredentials', 'RotateCA'] ? self.kind + ' applies to the whole cluster: remove targets' : self.kind + ' requires targets: set machines, role or selector'",message="targets is required for operations on machines, and not allowed for operations on the whole cluster"
 // +kubebuilder:validation:XValidation:rule="!has(self.snapshot) || self.kind == 'EtcdSnapshot'",message="snapshot can only be set for EtcdSnapshot"
 // +kubebuilder:validation:XValidation:rule="!has(self.rollback) || self.kind == 'Rollback'",message="rollback can only be set for Rollback"
 // +kubebuilder:validation:XValidation:rule="has(self.rollback) == has(oldSelf.rollback) && (!has(self.rollback) || self.rollback == oldSelf.rollback)",message="rollback cannot be changed: create another operation"
-// +kubebuilder:validation:XValidation:rule="has(self.restore) == (self.kind == 'EtcdRestore')",message="restore must be set for EtcdRestore, and only then"
-// +kubebuilder:validation:XValidation:rule="has(self.authority) == (self.kind == 'RotateCA')",message="authority must be set for RotateCA, and only then: Talos or Kubernetes"
+// +kubebuilder:validation:XValidation:rule="has(self.restore) == (self.kind == 'EtcdRestore')",message="restore must be set for EtcdRestore, and is not allowed for other kinds"
+// +kubebuilder:validation:XValidation:rule="has(self.authority) == (self.kind == 'RotateCA')",message="spec.authority must be set to Talos or Kubernetes for RotateCA, and is not allowed for other kinds"
 type TalosOperationSpec struct {
-	// Kind of the operation.
+	// Kind is the action to perform. Required. Immutable.
+	//
+	// These kinds require targets:
+	//
+	//   - Reboot: drains and reboots each machine, and waits until it is healthy.
+	//   - Shutdown: drains and powers off each machine. The Node stays cordoned until the machine is powered on and healthy.
+	//   - Rollback: drains each machine and boots its previous Talos version. Pause the cluster rollout first.
+	//   - Reset: drains and wipes each worker, and leaves it in maintenance mode. Not allowed for control plane nodes.
+	//   - Reinstall: installs and rejoins former members that are in maintenance mode, for example after a disk replacement.
+	//   - EtcdDefragment: defragments each etcd member. The member does not serve requests during that time.
+	//
+	// These kinds apply to the whole cluster:
+	//
+	//   - EtcdSnapshot: saves an etcd snapshot to the store of the provider config.
+	//   - EtcdRestore: wipes the control plane nodes, except for their configuration, and restores etcd from a snapshot. Requires restore.
+	//   - RenewCredentials: reissues the published kubeconfig and talosconfig. Earlier credentials stay valid until they expire.
+	//   - RotateCA: replaces the Talos or Kubernetes CA in three phases: Accept, Swap and Drop. Requires the field `authority`.
 	Kind OperationKind `json:"kind"`
 
-	// ClusterRef names the TalosCluster whose machines it is for, in the namespace of the operation.
+	// ClusterRef references the TalosCluster to operate on, in the same namespace. Required. Immutable.
 	ClusterRef ClusterReference `json:"clusterRef"`
 
-	// Targets are the machines that it is for. They have their turns one after the other: control planes first, the leader of etcd last
-	// among them. Once the first worker had its turn, as many others have theirs at the same time as rollout.maxUnavailable of the
-	// TalosCluster says. What is for the whole cluster, such as EtcdSnapshot, has none.
+	// Targets selects the machines. Set exactly one of machines, role and selector. Control plane nodes are processed first, one at a time,
+	// with the etcd leader last. One worker follows, then the other workers in parallel, up to rollout.maxUnavailable of the TalosCluster.
+	// Not allowed for EtcdSnapshot, EtcdRestore, RenewCredentials and RotateCA; required for all other kinds. Immutable.
 	// +optional
 	Targets OperationTargets `json:"targets,omitzero"`
 
-	// Snapshot says how long a snapshot is kept, for EtcdSnapshot.
+	// Snapshot configures snapshot retention. Allowed only for kind EtcdSnapshot. Immutable.
 	// +optional
 	Snapshot *SnapshotParameters `json:"snapshot,omitempty"`
 
-	// Restore says what etcd is taken back to, for EtcdRestore.
+	// Restore configures the etcd restore. Required for kind EtcdRestore, and not allowed for other kinds.
 	// +optional
 	Restore *RestoreParameters `json:"restore,omitempty"`
 
-	// Rollback configures an operation of kind Rollback. Immutable.
+	// Rollback configures the rollback. Allowed only for kind Rollback. Immutable.
 	// +optional
 	Rollback *RollbackParameters `json:"rollback,omitempty"`
 
-	// Authority is the CA that RotateCA replaces: Talos or Kubernetes. Talos cannot replace the Etcd CA. Required for RotateCA only.
-	// Credentials copied before the rotation stop working in phase Swap, and copies from phase Accept stop working in phase Drop. To
-	// replace them without an outage, set paused in phase Accept and again in phase Swap, and copy the connection Secret each time.
-	// For Kubernetes, restart pods that read the CA only at startup after every machine has phase Accept.
+	// Authority is the CA to replace: Talos or Kubernetes. The provider rejects Etcd, because Talos cannot replace the etcd CA. Required for
+	// kind RotateCA, and not allowed for other kinds. Immutable.
+	//
+	// Credentials copied before the rotation stop working in phase Swap, and copies from phase Accept stop working in phase Drop. To replace
+	// them without an outage, set paused in phase Accept and again in phase Swap, and copy the connection Secret each time. For Kubernetes,
+	// wait until every machine has completed phase Accept, then restart pods that read the CA only at startup.
 	// +optional
 	Authority Authority `json:"authority,omitempty"`
 
-	// Paused keeps other machines from having their turn, and undoes what was done to one that did not have it yet. A machine that goes down
-	// or up is finished first. Default: false.
+	// Paused stops the operation from starting on further machines. A machine that is already restarting or shutting down is completed
+	// first. For a machine that was only being prepared, the provider reverts its changes, such as the cordon. Default: false.
 	// +optional
 	Paused bool `json:"paused,omitempty"`
 
-	// Cancel ends the operation permanently. The provider waits up to five minutes for a machine that is restarting. If the machine has not
-	// recovered by then, the cluster lock is released and its Node stays cordoned until the machine is healthy. Default: false.
+	// Cancel ends the operation permanently and cannot be unset. The provider waits up to five minutes for a machine that is restarting. If
+	// the machine has not recovered by then, the cluster lock is released and its Node stays cordoned until the machine is healthy. Default:
+	// false.
 	// +optional
 	Cancel bool `json:"cancel,omitempty"`
 
-	// ActiveDeadlineSeconds is how many seconds after its creation the operation may still begin with a machine. One that is not finished
-	// then gives back what it has not taken down yet, and ends as Failed. So what was parked for days does not reboot anybody by surprise.
-	// Default: there is no end.
+	// ActiveDeadlineSeconds is the number of seconds after creation during which the operation may start on a machine. After the deadline,
+	// an unfinished operation uncordons the machines that it has not disrupted yet and ends as Failed. Use it to prevent unexpected reboots
+	// by an operation that was blocked for days. Immutable. Default: no deadline.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	ActiveDeadlineSeconds *int64 `json:"activeDeadlineSeconds,omitempty"`
 
-	// TTLSecondsAfterFinished is after how many seconds a finished operation is deleted. Default: it stays. Leave it out where Git holds the
-	// operation: it would be created, and carried out, once more.
+	// TTLSecondsAfterFinished is the number of seconds after which a finished operation is deleted. Do not set it on an operation that is
+	// stored in Git, because the GitOps controller would re-create it and it would run again. Immutable. Default: the operation is kept.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	TTLSecondsAfterFinished *int32 `json:"ttlSecondsAfterFinished,omitempty"`
 }
 
-// An Authority signs the certificates of an API and of its clients.
+// An Authority identifies the CA that signs the server and client certificates of an API.
 // +kubebuilder:validation:Enum=Talos;Kubernetes;Etcd
 type Authority string
 
@@ -150,34 +168,35 @@ type RollbackParameters struct {
 	TalosVersion string `json:"talosVersion,omitempty"`
 }
 
-// SnapshotParameters say how long a snapshot is kept.
+// SnapshotParameters configure snapshot retention.
 type SnapshotParameters struct {
-	// Keep is how many snapshots of the cluster that have this field are kept. Older ones are deleted once this one is there. Default: this
-	// one stays until somebody deletes it.
+	// Keep is the number of snapshots to retain, from 1 to 1000. It counts only snapshots of this cluster that were taken with keep set.
+	// Older ones are deleted after this snapshot is stored. Default: this snapshot is retained until you delete it.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self >= 1 && self <= 1000",message="must be a number from 1 to 1000"
 	Keep int `json:"keep,omitempty"`
 }
 
-// RestoreParameters say what etcd is taken back to.
-//
-// +kubebuilder:validation:XValidation:rule="self.clusterID == oldSelf.clusterID && has(self.snapshot) == has(oldSelf.snapshot) && (!has(self.snapshot) || self.snapshot == oldSelf.snapshot) && (!has(oldSelf.lost) || (has(self.lost) && oldSelf.lost.all(m, m in self.lost)))",message="only names can be added to lost: create another operation"
+// RestoreParameters configure an etcd restore.
+// +kubebuilder:validation:XValidation:rule="self.clusterID == oldSelf.clusterID && has(self.snapshot) == has(oldSelf.snapshot) && (!has(self.snapshot) || self.snapshot == oldSelf.snapshot) && (!has(oldSelf.lost) || (has(self.lost) && oldSelf.lost.all(m, m in self.lost)))",message="restore cannot be changed, except to add names to lost: create another operation"
 // +kubebuilder:validation:XValidation:rule="has(self.clusterID)",message="clusterID must be set: the status.atProvider.clusterID of the TalosCluster"
 type RestoreParameters struct {
-	// ClusterID of the cluster, as status.atProvider.clusterID shows it: your word that this is the cluster which loses what is younger than
-	// the snapshot.
+	// ClusterID must equal status.atProvider.clusterID of the TalosCluster. It confirms that this cluster may lose all data that is newer
+	// than the snapshot. Required. Immutable.
 	// +optional
 	// +kubebuilder:validation:MaxLength=128
 	ClusterID string `json:"clusterID"`
 
-	// Snapshot is the name of a snapshot in the store. The provider always copies the etcd data of the control planes to the store before it
-	// wipes them. Default: the copy with the highest revision, or the latest stored snapshot if that is more recent or no copy is usable.
+	// Snapshot is the name of the stored snapshot to restore. The provider always copies the etcd data of the control plane nodes to the
+	// store before it wipes them. Immutable. Default: the copy with the highest revision, or the latest stored snapshot if that is more
+	// recent or no copy is usable.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	Snapshot string `json:"snapshot,omitempty"`
 
-	// Lost are the names of control planes that are destroyed, or turned off for good. All others have to answer. Names can be added while
-	// the operation runs. If one of these came back with its data, it would go on with the old etcd: wipe it before.
+	// Lost lists the control plane TalosMachines that are destroyed or permanently powered off. All other control plane nodes must be
+	// reachable. You can add names while the operation runs, but not remove them. Wipe a lost machine before you power it on again, or it
+	// continues to run the old etcd cluster.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=16
@@ -185,114 +204,114 @@ type RestoreParameters struct {
 	Lost []string `json:"lost,omitempty"`
 }
 
-// An OperationPhase is how far an operation is, in a word.
+// An OperationPhase summarizes the state of an operation.
 type OperationPhase string
 
-// Phases of an operation. The last four are final, but a failed one can be tried again: see AnnotationRetry.
+// Operation phases. The last four are final, but a failed operation can be retried with AnnotationRetry.
 const (
-	// OperationPending has not begun: the plan says what it waits for.
+	// OperationPending means that the operation has not started. The plan gives the reason.
 	OperationPending OperationPhase = "Pending"
-	// OperationRunning has begun with a machine.
+	// OperationRunning means that the operation has started on at least one machine.
 	OperationRunning OperationPhase = "Running"
-	// OperationPaused waits: the condition Paused says for what.
+	// OperationPaused means that the operation is waiting. The Paused condition gives the reason.
 	OperationPaused OperationPhase = "Paused"
-	// OperationSucceeded is over: every machine had its turn and works.
+	// OperationSucceeded means that the operation completed on every target.
 	OperationSucceeded OperationPhase = "Succeeded"
-	// OperationCancelled was called off.
+	// OperationCancelled means that a user canceled the operation.
 	OperationCancelled OperationPhase = "Cancelled"
-	// OperationFailed could not be brought to its end. Its message says why.
+	// OperationFailed means that the operation could not be completed. The message gives the cause.
 	OperationFailed OperationPhase = "Failed"
-	// OperationRejected can never begin, whatever becomes of the cluster: another one has to be created.
+	// OperationRejected means that the operation can never start, regardless of the cluster state. The user must create a new operation.
 	OperationRejected OperationPhase = "Rejected"
 )
 
-// A PlanVerdict says whether an operation may begin.
+// A PlanVerdict reports whether an operation may start.
 type PlanVerdict string
 
-// Verdicts of a plan.
+// Plan verdicts.
 const (
 	PlanReady   PlanVerdict = "Ready"
 	PlanBlocked PlanVerdict = "Blocked"
 )
 
-// An OperationPlan says whether an operation may go on now, and if not, why and what to do.
+// An OperationPlan reports whether an operation may proceed. If it is blocked, the plan gives the cause and the next step.
 type OperationPlan struct {
-	// Verdict is Ready or Blocked.
+	// Verdict is Ready if the operation may proceed, and Blocked otherwise.
 	Verdict PlanVerdict `json:"verdict"`
-	// Reason why it is blocked, in a word.
+	// Reason is the machine-readable reason why the operation is blocked.
 	// +optional
 	Reason string `json:"reason,omitempty"`
-	// Message says what was found, with the numbers.
+	// Message describes the result of the checks.
 	// +optional
 	Message string `json:"message,omitempty"`
-	// WayOut says what a person can do about it.
+	// WayOut describes how to unblock the operation.
 	// +optional
 	WayOut string `json:"wayOut,omitempty"`
-	// Steps that each machine takes, in their order.
+	// Steps lists the steps that the provider performs for each machine, in order.
 	// +optional
 	// +listType=atomic
 	Steps []string `json:"steps,omitempty"`
 }
 
-// An OperationTurn is how far one machine is.
+// An OperationTurn is the progress of an operation on one machine.
 type OperationTurn struct {
-	// Machine by the name of its TalosMachine.
+	// Machine is the name of the TalosMachine.
 	Machine string `json:"machine"`
-	// BootID is the boot that the machine was in when its turn began. Any other one is from after that.
+	// BootID is the boot ID of the machine when the operation started on it. A different boot ID shows that the machine has rebooted.
 	// +optional
 	BootID string `json:"bootID,omitempty"`
-	// Talos that the machine ran then.
+	// Talos is the Talos version that the machine ran when the operation started on it.
 	// +optional
 	Talos string `json:"talos,omitempty"`
 	// NodeBefore is the state of the machine's Node before the operation: Ready, NotReady or Unreachable. The operation waits until the
 	// Node is at least in that state again. If it is empty, the Node must be Ready.
 	// +optional
 	NodeBefore string `json:"nodeBefore,omitempty"`
-	// Began is when its turn did.
+	// Began is when the operation started on this machine.
 	Began metav1.Time `json:"began"`
-	// Ended is when the machine was seen to work again, or to be off; empty before.
+	// Ended is when the machine was observed to be healthy again, or powered off. It is unset until then.
 	// +optional
 	Ended *metav1.Time `json:"ended,omitempty"`
-	// Failed says why the machine did not end up as it was to; empty if it did.
+	// Failed describes why the machine did not reach the intended state. It is empty on success.
 	// +optional
 	Failed string `json:"failed,omitempty"`
 }
 
-// A TalosOperationStatus is what is observed of an operation.
+// A TalosOperationStatus represents the observed state of a TalosOperation.
 type TalosOperationStatus struct {
 	xpv2.ConditionedStatus `json:",inline"`
 
-	// Phase of the operation.
+	// Phase is Pending, Running, Paused, Succeeded, Cancelled, Failed or Rejected. The last four are final. To retry a failed operation, set
+	// the ichor.maesh.dev/retry annotation to a new value. A rejected operation can never start.
 	// +optional
 	Phase OperationPhase `json:"phase,omitempty"`
-	// Plan says whether it may go on now.
+	// Plan reports whether the operation may proceed, and lists its steps.
 	// +optional
 	Plan *OperationPlan `json:"plan,omitempty"`
-	// Turns of machines that had theirs, or have it, in that order.
+	// Turns lists the machines that are finished or in progress, in the order in which they were started.
 	// +optional
 	// +listType=map
 	// +listMapKey=machine
 	Turns []OperationTurn `json:"turns,omitempty"`
-	// Progress is how many machines had their turn, of all: done/total.
+	// Progress is the number of finished machines, as done/total.
 	// +optional
 	Progress string `json:"progress,omitempty"`
-	// Snapshot that was kept, of EtcdSnapshot.
+	// Snapshot describes the snapshot that an EtcdSnapshot operation stored.
 	// +optional
 	Snapshot *SnapshotObservation `json:"snapshot,omitempty"`
-	// Message says what happens now, or what is waited for.
+	// Message describes the current step, or the reason why the operation is waiting.
 	// +optional
 	Message string `json:"message,omitempty"`
 	// BlockedDrain lists the pods that block the drain of a target's Node. It is set only while that drain is blocked.
 	// +optional
 	BlockedDrain *BlockedDrain `json:"blockedDrain,omitempty"`
-	// FinishedAt is when it was over.
+	// FinishedAt is when the operation reached a final phase.
 	// +optional
 	FinishedAt *metav1.Time `json:"finishedAt,omitempty"`
 }
 
-// A TalosOperation is what happens once to some machines of a cluster, such as a reboot. Each machine passes the same guards as in a
-// change of its configuration.
-//
+// A TalosOperation is a one-time action on a cluster or some of its machines, such as a reboot or an etcd snapshot. The provider runs the
+// same safety checks for each machine as it does for a configuration change.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:scope=Namespaced,categories={crossplane,ichor},shortName=to
@@ -319,7 +338,7 @@ type TalosOperationList struct {
 	Items           []TalosOperation `json:"items"`
 }
 
-// Kind metadata of TalosOperation.
+// TalosOperation type metadata.
 var (
 	TalosOperationKind             = reflect.TypeFor[TalosOperation]().Name()
 	TalosOperationGroupVersionKind = SchemeGroupVersion.WithKind(TalosOperationKind)
