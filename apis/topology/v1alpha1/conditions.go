@@ -1,47 +1,49 @@
 package v1alpha1
 
-// Condition types of a topology, besides Crossplane's Ready and Synced.
+// Topology condition types. A topology has these conditions in addition to Crossplane's Ready and Synced.
 const (
-	// TypeValid reports whether the topology is one that can be composed. While it is not, nothing is changed.
+	// TypeValid reports whether the topology can be composed. While it is False, the composed resources are not changed.
 	TypeValid = "Valid"
-	// TypeClusterReady is the condition Ready of the composed TalosCluster.
+	// TypeClusterReady mirrors the Ready condition of the composed TalosCluster.
 	TypeClusterReady = "ClusterReady"
-	// TypeMachinesReady reports whether every composed TalosMachine is ready, and names those that are not.
+	// TypeMachinesReady reports whether every composed TalosMachine is ready. The message names the machines that are not ready.
 	TypeMachinesReady = "MachinesReady"
-	// TypeMachinesUpToDate reports whether every machine runs what is declared, and names the first that do not, and why.
+	// TypeMachinesUpToDate reports whether every machine runs the desired configuration and versions. The message names the first outdated
+	// machines and the cause.
 	TypeMachinesUpToDate = "MachinesUpToDate"
-	// TypeMachinesListed reports whether every composed TalosMachine is listed, and names those that are kept although they
-	// are not.
+	// TypeMachinesListed reports whether every composed TalosMachine is listed in the spec. The message names unlisted machines that are
+	// kept.
 	TypeMachinesListed = "MachinesListed"
-	// TypeRemoval tells what becomes of the machines in spec.removals: which is let through, or why none is.
+	// TypeRemoval reports which machine in spec.removals is being removed, or why no removal can start.
 	TypeRemoval = "Removal"
-	// TypeDeletionProtected reports whether a deletion of the topology is refused, and how to allow it.
+	// TypeDeletionProtected reports whether the topology is protected from deletion. The message explains how to allow the deletion.
 	TypeDeletionProtected = "DeletionProtected"
 )
 
-// Reasons of Valid of a topology.
+// Valid reasons (topology).
 const (
 	// ReasonValid means that the topology can be composed.
 	ReasonValid = "Valid"
-	// ReasonInvalid means that a value is missing or wrong; the message of Valid says which. Nothing is changed meanwhile.
+	// ReasonInvalid means that a value is missing or invalid. The message names the field. The composed resources are not changed.
 	ReasonInvalid = "Invalid"
 )
 
-// Reasons of ClusterReady and MachinesReady of a topology, besides those of the condition Ready of a TalosCluster.
+// ClusterReady and MachinesReady reasons (topology). These conditions can also have the Ready reasons of a TalosCluster.
 const (
 	// ReasonAllReady means that every machine is ready.
 	ReasonAllReady = "AllReady"
-	// ReasonNotReady means that some machine is not ready.
+	// ReasonNotReady means that at least one machine is not ready.
 	ReasonNotReady = "NotReady"
-	// ReasonNotObserved means that an object was not seen yet, or does not tell.
+	// ReasonNotObserved means that a composed resource has not been observed yet, or does not report its state.
 	ReasonNotObserved = "NotObserved"
-	// ReasonAwaitingTeardown means that what another topology of the same name has made is still there, mostly since it is being taken down.
+	// ReasonAwaitingTeardown means that resources of another topology with the same name still exist, usually because they are being torn
+	// down.
 	ReasonAwaitingTeardown = "AwaitingTeardown"
 )
 
-// Reasons of MachinesUpToDate of a topology, besides those above.
+// MachinesUpToDate reasons (topology). The condition can also have the reasons in the previous section.
 const (
-	// ReasonAllUpToDate means that every machine runs what is declared.
+	// ReasonAllUpToDate means that every machine runs the desired configuration and versions.
 	ReasonAllUpToDate = "AllUpToDate"
 	// ReasonBehind means that a machine does not run the current spec yet, or that the provider has not checked this yet.
 	ReasonBehind = "Behind"
@@ -50,48 +52,49 @@ const (
 	ReasonUpdateFailed = "UpdateFailed"
 )
 
-// Reasons of MachinesListed of a topology.
+// MachinesListed reasons (topology).
 const (
-	// ReasonAllListed means that every machine is listed.
+	// ReasonAllListed means that every machine is listed in the spec.
 	ReasonAllListed = "AllListed"
-	// ReasonInventoryUnknown means that the TalosInventory that a pool takes machines from is not there, or cannot be read.
+	// ReasonInventoryUnknown means that the TalosInventory of a pool does not exist or cannot be read.
 	ReasonInventoryUnknown = "InventoryUnknown"
-	// ReasonTooFew means that a pool is to run more machines than are approved on its list, or free in its inventory.
+	// ReasonTooFew means that the replica count of a pool exceeds the number of approved machines in its list and free machines in its
+	// inventory.
 	ReasonTooFew = "TooFewListed"
-	// ReasonKept means that a machine is kept although it is not listed: nobody asked for its removal.
+	// ReasonKept means that a machine is no longer listed, but is kept because it is not in spec.removals.
 	ReasonKept = "KeptUnlisted"
 )
 
-// Reasons of Removal of a topology. The condition is True while a removal goes on.
+// Removal reasons (topology). The condition is True while a removal is in progress.
 const (
-	// ReasonNothingToRemove means that no machine is to be removed.
+	// ReasonNothingToRemove means that no removal is pending.
 	ReasonNothingToRemove = "NothingToRemove"
-	// ReasonAllowing means that a removal is let through: its permission is written to the TalosMachine first.
+	// ReasonAllowing means that a removal is starting. The TalosMachine is annotated to allow its deletion first.
 	ReasonAllowing = "Allowing"
 	// ReasonRemoving means that a machine is being removed.
 	ReasonRemoving = "Removing"
-	// ReasonAwaitingRemoval means that another machine is being removed: one goes at a time.
+	// ReasonAwaitingRemoval means that another machine is being removed. Machines are removed one at a time.
 	ReasonAwaitingRemoval = "AwaitingRemoval"
-	// ReasonAwaitingAdditions means that a listed machine has not joined yet: additions come before removals.
+	// ReasonAwaitingAdditions means that a listed machine has not joined yet. Machines are added before any are removed.
 	ReasonAwaitingAdditions = "AwaitingAdditions"
-	// ReasonAwaitingCluster means that the cluster is not settled.
+	// ReasonAwaitingCluster means that the cluster is not in a stable state.
 	ReasonAwaitingCluster = "AwaitingCluster"
-	// ReasonAwaitingVerdict means that the machine does not tell yet whether it can be removed.
+	// ReasonAwaitingVerdict means that the TalosMachine does not report yet whether it can be removed.
 	ReasonAwaitingVerdict = "AwaitingVerdict"
-	// ReasonBelowCount means that fewer control planes than spec.controlPlanes.count would be left.
+	// ReasonBelowCount means that fewer control plane nodes than spec.controlPlanes.count would remain.
 	ReasonBelowCount = "BelowCount"
-	// ReasonRefused means that a guard of the provider refuses the removal; the message is the guard's own.
+	// ReasonRefused means that a guard of the provider refuses the removal. The message is copied from the guard.
 	ReasonRefused = "Refused"
 )
 
-// Reasons of DeletionProtected of a topology.
+// DeletionProtected reasons (topology).
 const (
-	// ReasonProtected means that a deletion is refused.
+	// ReasonProtected means that requests to delete the topology are denied.
 	ReasonProtected = "Protected"
 	// ReasonProtecting means that the protection is not in place yet.
 	ReasonProtecting = "Protecting"
-	// ReasonNothingToProtect means that nothing was made of the topology.
+	// ReasonNothingToProtect means that the topology has no composed resources.
 	ReasonNothingToProtect = "NothingToProtect"
-	// ReasonAllowed means that a person allowed the deletion of the topology and of its cluster.
+	// ReasonAllowed means that a user allowed the deletion of the topology and its cluster.
 	ReasonAllowed = "Allowed"
 )

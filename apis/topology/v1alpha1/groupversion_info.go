@@ -1,6 +1,5 @@
-// Package v1alpha1 holds what users write in a TalosTopology, or in a TalosTopologyClaim: one document for a whole cluster.
-// The XRDs in package/configuration are generated from it. It must never import anything under internal.
-//
+// Package v1alpha1 contains the API types of TalosTopology and TalosTopologyClaim, which describe a whole cluster in one object. The XRDs
+// in package/configuration are generated from these types. It must never import a package under internal.
 // +kubebuilder:object:generate=true
 // +groupName=topology.ichor.maesh.dev
 // +versionName=v1alpha1
@@ -8,13 +7,13 @@ package v1alpha1
 
 import "k8s.io/apimachinery/pkg/runtime/schema"
 
-// Group and Version of all kinds in this package.
+// API group and version of all kinds in this package.
 const (
 	Group   = "topology.ichor.maesh.dev"
 	Version = "v1alpha1"
 )
 
-// Kinds that a topology can have. Crossplane makes them from the XRDs.
+// Topology kinds. Crossplane creates their CRDs from the XRDs.
 const (
 	// KindTopology is the namespaced XR.
 	KindTopology = "TalosTopology"
@@ -27,9 +26,9 @@ const (
 // SchemeGroupVersion is the API group and version of all kinds in this package.
 var SchemeGroupVersion = schema.GroupVersion{Group: Group, Version: Version}
 
-// LabelTopology on a TalosMachine names the topology that it was composed for. What was dropped from a topology and is still
-// being removed is found by it.
+// LabelTopology on a TalosMachine names the topology that composed it. The function uses it to find machines that were dropped from the
+// topology and are still being removed.
 const LabelTopology = Group + "/name"
 
-// LabelPool on a TalosMachine names the pool that it was listed in.
+// LabelPool on a TalosMachine names its pool.
 const LabelPool = Group + "/pool"

@@ -7,11 +7,10 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// A TalosTopology is a whole Kubernetes cluster on Talos machines: its endpoint, its versions, its control planes and its
-// pools of workers.
-//
+// A TalosTopology describes a whole Kubernetes cluster on Talos machines: its endpoint, versions, control plane nodes and worker pools.
+// Crossplane composes a TalosCluster and its TalosMachines from it.
 // +kubebuilder:object:root=true
-// +kubebuilder:validation:XValidation:rule="size(self.metadata.name) <= 50",message="metadata.name of a TalosTopology must be at most 50 characters: the names of its cluster and machines are made from it"
+// +kubebuilder:validation:XValidation:rule="size(self.metadata.name) <= 50",message="metadata.name of a TalosTopology must be at most 50 characters: the names of its cluster and machines are derived from it"
 type TalosTopology struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
@@ -20,41 +19,39 @@ type TalosTopology struct {
 	Status TalosTopologyStatus `json:"status,omitempty"`
 }
 
-// A TalosTopologySpec declares a cluster and its machines.
-//
+// A TalosTopologySpec defines the desired state of a cluster and its machines.
 // +kubebuilder:validation:XValidation:rule="has(self.secretsRef) == has(oldSelf.secretsRef) && (!has(self.secretsRef) || self.secretsRef == oldSelf.secretsRef)",message="spec.secretsRef is immutable: a cluster keeps the PKI that it was created with"
 // +kubebuilder:validation:XValidation:rule="!has(oldSelf.network) || (has(self.network) && self.network == oldSelf.network)",message="spec.network is immutable once set: Kubernetes cannot change its networks in place"
 // +kubebuilder:validation:XValidation:rule="has(self.endpoint)",message="endpoint must be set: the https URL of the Kubernetes API of the cluster, such as https://192.0.2.10:6443"
 // +kubebuilder:validation:XValidation:rule="has(self.versions)",message="versions.talos and versions.kubernetes must be set, such as v1.13.9 and v1.35.4"
 // +kubebuilder:validation:XValidation:rule="has(self.controlPlanes)",message="controlPlanes must be set: a count and a list of machines"
-// +kubebuilder:validation:XValidation:rule="!has(self.restoreFrom) || has(self.secretsRef)",message="restoreFrom needs secretsRef: a snapshot can only be used with the PKI of its cluster"
+// +kubebuilder:validation:XValidation:rule="!has(self.restoreFrom) || has(self.secretsRef)",message="restoreFrom requires secretsRef: a snapshot can only be used with the PKI of its cluster"
 type TalosTopologySpec struct {
-	// Endpoint is the https URL of the Kubernetes API of the cluster, as nodes and users reach it: a virtual IP, a load
-	// balancer or, for a single control plane, the machine itself. For example https://192.0.2.10:6443.
+	// Endpoint is the HTTPS URL, with a port, at which nodes and users reach the Kubernetes API, such as https://192.0.2.10:6443. Use a
+	// virtual IP, a load balancer or the address of the only control plane node. Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
 	// +kubebuilder:validation:XValidation:rule="self.matches('^https://([0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z])?|[[][0-9A-Fa-f:.]+[]]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])/?$') && (self.matches('^https://((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9]):') || !self.matches('^https://([^/]*[.])?[0-9]+:'))",message="must be an https URL with only a host and a port, such as https://192.0.2.10:6443"
 	Endpoint string `json:"endpoint"`
 
-	// Versions of Talos and Kubernetes that the machines should run.
+	// Versions specifies the desired Talos and Kubernetes versions. Raising a version starts a rolling upgrade. Required.
 	// +optional
 	Versions v1alpha1.ClusterVersions `json:"versions"`
 
-	// ControlPlanes of the cluster.
+	// ControlPlanes specifies the control plane nodes and their common settings. Required.
 	// +optional
 	ControlPlanes ControlPlanes `json:"controlPlanes"`
 
-	// Pools of workers. Default: none.
+	// Pools lists the worker pools. Default: none.
 	// +optional
 	// +listType=map
 	// +listMapKey=name
 	// +kubebuilder:validation:MaxItems=64
 	Pools []Pool `json:"pools,omitempty"`
 
-	// Removals names the machines that are to be removed from the cluster and left blank. A machine that merely vanishes
-	// from its list is kept: only a name in here removes it. Removals are let through one at a time, in this order, when
-	// the cluster is settled and what was added has joined. Whoever is named here is not created again, even if listed:
-	// take the name out once its machine is gone.
+	// Removals lists the machines to remove from the cluster and reset to maintenance mode. Deleting a machine from its list does not remove
+	// it; you must name it here. Machines are removed one at a time, in this order, after the cluster is stable and all added machines have
+	// joined. A machine that is named here is not created again, even if it is still listed. Delete the name after the machine is gone.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=256
@@ -62,15 +59,16 @@ type TalosTopologySpec struct {
 	// +kubebuilder:validation:items:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
 	Removals []string `json:"removals,omitempty"`
 
-	// Installer names the image that installs Talos. Without it, the official installer of versions.talos is used.
+	// Installer selects the Talos installer image. Set exactly one of image and schematic. Default: the official installer for
+	// versions.talos.
 	// +optional
 	Installer *v1alpha1.Installer `json:"installer,omitempty"`
 
-	// Network of the cluster. Immutable once set.
+	// Network configures the pod and Service networks, the DNS domain and the CNI. Immutable once set.
 	// +optional
 	Network *v1alpha1.ClusterNetwork `json:"network,omitempty"`
 
-	// CertSANs are further names and addresses that the Kubernetes API and Talos API certificates are valid for.
+	// CertSANs lists additional DNS names and IP addresses for the Kubernetes API and Talos API certificates.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=64
@@ -78,31 +76,32 @@ type TalosTopologySpec struct {
 	// +kubebuilder:validation:items:XValidation:rule="isIP(self) || (self.matches('^([*][.])?[0-9A-Za-z_]([-0-9A-Za-z_.]*[0-9A-Za-z_.])?$') && !self.matches('(^|[.])[0-9]+$'))",message="must be an IP address or a DNS name, such as api.example.org or *.example.org"
 	CertSANs []string `json:"certSANs,omitempty"`
 
-	// SecretsRef names a Secret in the namespace of the cluster with an existing Talos secrets bundle, to import the PKI
-	// of a cluster that exists already. Immutable. Without it a new PKI is created, once.
+	// SecretsRef references a Talos secrets bundle (`talosctl gen secrets`) in a Secret in the namespace of the cluster. Use it to import
+	// the PKI of an existing cluster. Immutable. Default: the provider generates a new PKI once.
 	// +optional
 	SecretsRef *v1alpha1.SecretsBundleReference `json:"secretsRef,omitempty"`
 
-	// RestoreFrom starts the cluster from an etcd snapshot, for example after all control planes were lost. The topology must have the
-	// namespace, the name and the PKI (secretsRef) of the original cluster. Default: etcd starts empty.
+	// RestoreFrom bootstraps the cluster from an etcd snapshot, for example after all control plane nodes were lost. The topology must have
+	// the namespace, the name and the PKI (secretsRef) of the original cluster. Default: etcd starts empty.
 	// +optional
 	RestoreFrom *v1alpha1.SnapshotReference `json:"restoreFrom,omitempty"`
 
-	// Snapshots schedules etcd snapshots. The ProviderConfig specifies where they are stored. Default: no scheduled snapshots.
+	// Snapshots schedules etcd snapshots. The provider config specifies where they are stored. Default: no scheduled snapshots.
 	// +optional
 	Snapshots *v1alpha1.SnapshotSchedule `json:"snapshots,omitempty"`
 
-	// ConfigPatches change the generated configuration of the machines in their scope, in order.
+	// ConfigPatches are applied in order to the generated configuration of the machines in their scope.
 	// +optional
 	// +kubebuilder:validation:MaxItems=64
 	ConfigPatches []v1alpha1.ClusterConfigPatch `json:"configPatches,omitempty"`
 
-	// Rollout says when and how fast a change of this declaration reaches the machines.
+	// Rollout controls when and how fast spec changes are applied to the machines. The provider updates the control plane nodes one at a
+	// time, then one worker, then the remaining workers. The rollout stops at the first machine that fails its health checks.
 	// +optional
 	Rollout v1alpha1.Rollout `json:"rollout,omitzero"`
 
-	// ProviderConfigRef names the ProviderConfig, in the namespace of the cluster, or the ClusterProviderConfig that the
-	// cluster and its machines use. Default: the ClusterProviderConfig default.
+	// ProviderConfigRef references the provider config of the cluster and its machines: a ProviderConfig in the namespace of the cluster, or
+	// a ClusterProviderConfig. Default: the ClusterProviderConfig named default.
 	// +optional
 	ProviderConfigRef *xpv2.ProviderConfigReference `json:"providerConfigRef,omitempty"`
 }
@@ -111,15 +110,15 @@ type TalosTopologySpec struct {
 //
 // +kubebuilder:validation:XValidation:rule="has(self.install) || self.machines.all(m, has(m.install))",message="install must be set: in spec.controlPlanes, or for each of its machines"
 type ControlPlanes struct {
-	// Count of control planes that the cluster has when nothing is being replaced: 1, 3 or 5. To replace one, list the new
-	// one beside it, and name the old one in removals: it goes when the new one has joined, and never before.
+	// Count is the number of control plane nodes outside of a replacement: 1, 3 or 5. To replace a node, add the new machine to machines and
+	// name the old one in spec.removals. The old machine is removed only after the new one has joined. Required.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self in [1, 3, 5]",message="must be 1, 3 or 5"
 	Count int `json:"count"`
 
 	Settings `json:",inline"`
 
-	// Machines are the control planes.
+	// Machines lists the control plane nodes. Required.
 	// +listType=map
 	// +listMapKey=name
 	// +kubebuilder:validation:MinItems=1
@@ -130,32 +129,32 @@ type ControlPlanes struct {
 // A Pool is a set of workers with common settings.
 //
 // +kubebuilder:validation:XValidation:rule="has(self.install) || (!has(self.from) && (!has(self.machines) || self.machines.all(m, has(m.install))))",message="install must be set: in the pool, or for each of its machines"
-// +kubebuilder:validation:XValidation:rule="has(self.from) || !has(self.replicas) || self.replicas <= (has(self.machines) ? size(self.machines) : 0)",message="replicas of a pool cannot be more than the machines that it lists. List more machines, or lower replicas"
+// +kubebuilder:validation:XValidation:rule="has(self.from) || !has(self.replicas) || self.replicas <= (has(self.machines) ? size(self.machines) : 0)",message="replicas cannot exceed the number of machines in the pool. List more machines, or lower replicas"
 // +kubebuilder:validation:XValidation:rule="has(self.from) || has(self.machines)",message="a pool needs machines: list them in machines, or set from.inventory to the name of a TalosInventory"
 // +kubebuilder:validation:XValidation:rule="!has(self.from) || has(self.from.inventory)",message="from.inventory of a pool must be the name of a TalosInventory"
-// +kubebuilder:validation:XValidation:rule="!has(self.from) || has(self.replicas)",message="a pool with from needs replicas: the number of machines to take from the TalosInventory"
+// +kubebuilder:validation:XValidation:rule="!has(self.from) || has(self.replicas)",message="a pool that sets from must also set replicas: the number of machines to take from the TalosInventory"
 type Pool struct {
-	// Name of the pool. It becomes the label topology.ichor.maesh.dev/pool of its TalosMachines.
+	// Name is the name of the pool. It sets the topology.ichor.maesh.dev/pool label of the pool's TalosMachines. Required.
 	// +kubebuilder:validation:MaxLength=40
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
 	Name string `json:"name"`
 
 	Settings `json:",inline"`
 
-	// Replicas is how many of the machines run. Default: all. Whoever runs goes on, and the next ones of the list join; the others
-	// wait in maintenance mode, and nothing is sent to them. A lower number removes machines as spec.removals does, the youngest
-	// first, one at a time: they are drained, and wiped.
+	// Replicas is the number of machines to run, from 0 to 512. Machines that are already in the cluster stay in it, and further machines
+	// join in list order. Unused machines remain in maintenance mode. If you reduce replicas, the provider drains and wipes the most
+	// recently added machines, one at a time, as for spec.removals. Required if from is set. Default: all listed machines.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=512
 	Replicas *int `json:"replicas,omitempty"`
 
-	// From names machines that the pool takes besides those on its own list: as many as are missing to replicas, of those that are free
-	// and approved there. Whoever was taken stays until replicas is lowered, also when the inventory changes.
+	// From specifies a TalosInventory that supplies free, approved machines when the pool lists fewer machines than replicas. A machine
+	// stays in the pool until you reduce replicas, even if the inventory changes.
 	// +optional
 	From *Source `json:"from,omitempty"`
 
-	// Machines of the pool. They may be left out where from is set.
+	// Machines lists the machines of the pool. Required unless from is set.
 	// +optional
 	// +listType=map
 	// +listMapKey=name
@@ -163,155 +162,161 @@ type Pool struct {
 	Machines []Machine `json:"machines,omitempty"`
 }
 
-// A Source is where a pool takes machines from.
+// A Source specifies the inventory that supplies machines to a pool.
 type Source struct {
-	// Inventory is the name of a TalosInventory in the namespace of the cluster.
+	// Inventory is the name of a TalosInventory in the namespace of the cluster. Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$`
 	Inventory string `json:"inventory"`
 
-	// Selector says which of its machines are taken. Default: any.
+	// Selector restricts which inventory machines the pool uses. Default: any machine.
 	// +optional
 	Selector *Selector `json:"selector,omitempty"`
 }
 
-// A Selector of machines.
+// A Selector selects inventory machines by label.
 type Selector struct {
-	// MatchLabels are the labels that a machine must have in the inventory, all of them.
+	// MatchLabels are the labels that a machine must have in the inventory. All labels must match.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=32
 	MatchLabels map[string]string `json:"matchLabels,omitempty"`
 }
 
-// Settings of machines. Those of a machine win over those of its pool as a whole, but for node, whose labels, annotations
-// and taints are added, and configPatches, which come after those of the pool.
+// Settings are the machine settings of a pool, the control plane or a single machine. A field that is set on a machine replaces the field
+// of its pool, with two exceptions. Node labels, annotations and taints are merged, and configPatches are appended.
 type Settings struct {
-	// Install says where Talos is installed.
+	// Install selects the disk that the Talos installer overwrites. Required on each machine or on its pool or controlPlanes. The value on a
+	// machine takes precedence.
 	// +optional
 	Install *v1alpha1.MachineInstall `json:"install,omitempty"`
 
-	// Node is what the Kubernetes Nodes carry.
+	// Node specifies the labels, annotations and taints of the Kubernetes Node. Values on a machine are merged with those of its pool or
+	// controlPlanes.
 	// +optional
 	Node *v1alpha1.MachineNode `json:"node,omitempty"`
 
-	// ConfigPatches change the machine configuration, after those of the cluster, in order.
+	// ConfigPatches are applied to the machine configuration in order: first those of the cluster, then those of the pool or controlPlanes,
+	// then those of the machine.
 	// +optional
 	// +kubebuilder:validation:MaxItems=64
 	ConfigPatches []v1alpha1.ConfigPatch `json:"configPatches,omitempty"`
 
-	// Drain says how a Node is drained before a removal or a reboot.
+	// Drain configures how the Node is drained before a removal or a reboot. The value on a machine replaces that of its pool or
+	// controlPlanes.
 	// +optional
 	Drain *v1alpha1.MachineDrain `json:"drain,omitempty"`
 
-	// Reset says what a removal wipes.
+	// Reset configures which volumes are wiped when a machine is removed. The value on a machine replaces that of its pool or controlPlanes.
 	// +optional
 	Reset *v1alpha1.MachineReset `json:"reset,omitempty"`
 
-	// Unreachable says what a removal does with a machine that does not answer.
+	// Unreachable configures how a removal handles an unreachable machine. The value on a machine replaces that of its pool or
+	// controlPlanes.
 	// +optional
 	Unreachable *v1alpha1.MachineUnreachable `json:"unreachable,omitempty"`
 }
 
 // A Machine is one machine of the cluster.
 type Machine struct {
-	// Name of the machine within the topology, such as cp-1: unique over control planes and all pools. Its TalosMachine is
-	// named after the topology and the machine, such as prod-cp-1.
+	// Name identifies the machine, such as cp-1. It must be unique across the control plane and all pools. The TalosMachine is named after
+	// the topology and the machine, such as prod-cp-1. Required.
 	// +kubebuilder:validation:MaxLength=40
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
 	Name string `json:"name"`
 
-	// Address of the machine's Talos API: an IP address or a host name, with a port if it is not 50000.
+	// Address is the IP address or hostname of the machine's Talos API, with an optional port. The default port is 50000. Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
-	// +kubebuilder:validation:XValidation:rule="isIP(self) || self.matches('^[[][0-9A-Fa-f:.]+[]](:[0-9]+)?$') || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z.])?(:[0-9]+)?$') && (!self.matches('^[0-9.]+(:[0-9]+)?$') || isIP(self.split(':')[0])))",message="must be an IP address or a host name, with a port if it is not 50000, such as 192.0.2.11 or [2001:db8::11]:50001"
+	// +kubebuilder:validation:XValidation:rule="isIP(self) || self.matches('^[[][0-9A-Fa-f:.]+[]](:[0-9]+)?$') || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z.])?(:[0-9]+)?$') && (!self.matches('^[0-9.]+(:[0-9]+)?$') || isIP(self.split(':')[0])))",message="must be an IP address or a hostname, with an optional port (default 50000), such as 192.0.2.11 or [2001:db8::11]:50001"
 	Address string `json:"address"`
 
-	// Approved says that the machine may be given its configuration. Nothing is sent to a machine before it is true. It
-	// cannot be taken back. Default: false.
+	// Approved allows the provider to send the machine its configuration, which contains cluster secrets. Setting it requires the RBAC verb
+	// approve on talosmachines. An approval cannot be revoked. Default: false.
 	// +optional
 	Approved bool `json:"approved,omitempty"`
 
-	// Zone that the machine is in. It becomes the label topology.kubernetes.io/zone of its Node.
+	// Zone sets the topology.kubernetes.io/zone label of the machine's Node.
 	// +optional
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9]([-._A-Za-z0-9]*[A-Za-z0-9])?$`
 	Zone string `json:"zone,omitempty"`
 
-	// UUID pins the machine by its SMBIOS UUID.
+	// UUID pins the machine to its SMBIOS UUID. Default: the UUID that the machine reports when it receives its first configuration.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$') && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')",message="must be the SMBIOS UUID of one machine, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that its maker set no UUID"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$') && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')",message="must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that the manufacturer did not set a UUID"
 	UUID string `json:"uuid,omitempty"`
 
-	// MaintenanceFingerprint pins the certificate that the machine shows in maintenance mode.
+	// MaintenanceFingerprint pins the SPKI fingerprint of the certificate that the machine serves in maintenance mode. The certificate
+	// changes with every boot. Default: the certificate is not verified.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9A-Za-z+/]{43}=$')",message="must be the fingerprint that Talos prints on the machine's console: the base64 of a SHA-256, 44 characters"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9A-Za-z+/]{43}=$')",message="must be the fingerprint that Talos prints on the machine's console: a base64-encoded SHA-256 digest of 44 characters"
 	MaintenanceFingerprint string `json:"maintenanceFingerprint,omitempty"`
 
-	// Hostname of the machine. Default: the name of its TalosMachine.
+	// Hostname is the hostname of the machine, as a single DNS label. Default: the name of its TalosMachine.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-z]([-0-9a-z]{0,61}[0-9a-z])?$')",message="must be one label of a host name: at most 63 lower-case letters, digits and hyphens, without dots"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-z]([-0-9a-z]{0,61}[0-9a-z])?$')",message="must be a single DNS label: at most 63 lowercase letters, digits and hyphens, without dots"
 	Hostname string `json:"hostname,omitempty"`
 
 	Settings `json:",inline"`
 }
 
-// A TalosTopologyStatus is what is observed of a topology.
+// A TalosTopologyStatus represents the observed state of a topology.
 type TalosTopologyStatus struct {
 	// Cluster is the name of the TalosCluster, in the namespace of the topology or of its claim.
 	// +optional
 	Cluster string `json:"cluster,omitempty"`
 
-	// ControlPlanes counts the control planes that are composed.
+	// ControlPlanes counts the composed control plane nodes.
 	// +optional
 	ControlPlanes Counts `json:"controlPlanes,omitempty"`
 
-	// Workers counts the workers that are composed.
+	// Workers counts the composed workers.
 	// +optional
 	Workers Counts `json:"workers,omitempty"`
 
-	// UpToDate is how many machines run what is declared, of all that are approved.
+	// UpToDate is the number of machines that run the desired configuration and versions, as updated/approved.
 	// +optional
 	UpToDate string `json:"upToDate,omitempty"`
 
-	// Versions that the machines run, and those that are declared if they run others.
+	// Versions shows the running versions, followed by the desired versions if they differ.
 	// +optional
 	Versions VersionsSummary `json:"versions,omitempty"`
 
-	// Kept names the machines that are kept although they are not listed.
+	// Kept lists the machines that are no longer listed in the spec, but are kept because they are not in spec.removals.
 	// +optional
 	// +listType=set
 	Kept []string `json:"kept,omitempty"`
 
-	// Removing is the name of the machine whose removal is let through now.
+	// Removing is the name of the machine that is being removed.
 	// +optional
 	Removing string `json:"removing,omitempty"`
 
-	// LookedAt is when the topology was looked at last, to the minute, while Crossplane leaves out changes of its parts (Responsive=False).
-	// Crossplane begins to listen again with the next change after its break, and this is one.
+	// LookedAt is when the topology was last reconciled, to the minute. It is updated only while Crossplane's circuit breaker drops events
+	// of the composed resources (Responsive=False). Each update is an event that lets the circuit breaker close after its cooldown.
 	// +optional
 	LookedAt *metav1.Time `json:"lookedAt,omitempty"`
 }
 
-// A VersionsSummary is what a cluster runs, such as v1.35.4, or v1.34.2 -> v1.35.4 if the second one is declared.
+// A VersionsSummary shows the running versions of a cluster, followed by the desired versions if they differ.
 type VersionsSummary struct {
-	// Talos on the machines.
+	// Talos is the Talos version, such as v1.14.1, or v1.13.9 -> v1.14.1 during an upgrade.
 	// +optional
 	Talos string `json:"talos,omitempty"`
-	// Kubernetes on the machines.
+	// Kubernetes is the Kubernetes version, such as v1.35.4, or v1.34.2 -> v1.35.4 during an upgrade.
 	// +optional
 	Kubernetes string `json:"kubernetes,omitempty"`
 }
 
-// Counts of machines.
+// Counts are the machine counts of the control plane or the workers.
 type Counts struct {
-	// Composed is how many there are, with those that are kept.
+	// Composed is the number of TalosMachines, including unlisted machines that are kept.
 	Composed int `json:"composed"`
-	// Ready is how many of them are ready.
+	// Ready is the number of ready TalosMachines.
 	Ready int `json:"ready"`
-	// Summary is both, as ready/composed.
+	// Summary is ready/composed, such as 2/3.
 	Summary string `json:"summary"`
 }
