@@ -1,24 +1,24 @@
 package reasons
 
-// Reasons of Planned of a TalosOperation. Where it is False, the reason is that of the guard or of the wait which keeps the operation from
-// beginning, and the message holds the way out.
+// Planned reasons (TalosOperation). If the condition is False, the reason identifies the guard or wait that blocks the operation, and the
+// message gives the next step.
 const (
-	// PlanReady means that nothing keeps the operation from beginning.
+	// PlanReady means that the operation can start.
 	PlanReady = "PlanReady"
-	// NoTargets means that the operation names machines that the cluster does not have, or selects none.
+	// NoTargets means that the operation names machines that are not in the cluster, or selects no machines.
 	NoTargets = "NoTargets"
-	// RemoveInstead means that control planes are not reset, but removed.
+	// RemoveInstead means that the operation would reset a control plane node. Remove the machine instead.
 	RemoveInstead = "RemoveInstead"
-	// NotBlank means that a machine that is to be installed again runs.
+	// NotBlank means that a machine to reinstall is not in maintenance mode.
 	NotBlank = "NotBlank"
-	// NothingToRollBack means that it is not known which Talos a machine ran before the last upgrade, or that it is still to show that it
-	// works with a change.
+	// NothingToRollBack means that the previous Talos version of a machine is unknown or is not the target version, or that a change to the
+	// machine is still being verified.
 	NothingToRollBack = "NothingToRollBack"
-	// NotPausedYet means that a machine which is rolled back would be upgraded again at once.
+	// NotPausedYet means that the cluster rollout is not paused, so a machine would be upgraded again immediately after its rollback.
 	NotPausedYet = "NotPausedYet"
-	// EtcdTooNew means that the etcd of the earlier Talos cannot read what the newer one has written.
+	// EtcdTooNew means that the etcd version in the previous Talos version cannot read the current etcd data.
 	EtcdTooNew = "EtcdTooNew"
-	// KubernetesTooNew means that the earlier Talos does not run the Kubernetes of the cluster.
+	// KubernetesTooNew means that the previous Talos version does not support the Kubernetes version of the cluster.
 	KubernetesTooNew = "KubernetesTooNew"
 	// MachineReadOnly means that a TalosMachine is paused, or that its management policies do not allow the change.
 	MachineReadOnly = "MachineReadOnly"
@@ -26,54 +26,60 @@ const (
 	OperationUnfinished = "OperationUnfinished"
 )
 
-// Reasons that keep a restore of etcd from beginning, or from going on.
+// etcd restore reasons (TalosOperation). These reasons report the progress of an EtcdRestore operation, or why it is blocked.
 const (
-	// NotAcknowledged means that the ID of the cluster in the operation is another one.
+	// NotAcknowledged means that spec.restore.clusterID does not match the ID of the cluster.
 	NotAcknowledged = "NotAcknowledged"
-	// EtcdServes means that etcd has its quorum, and nobody has named a snapshot to go back to.
+	// EtcdServes means that etcd has quorum, and that the operation names no snapshot or names the snapshot that was already restored.
 	EtcdServes = "EtcdServes"
-	// MachineAnswers means that a machine which is said to be lost answers.
+	// MachineAnswers means that a machine in spec.restore.lost is reachable.
 	MachineAnswers = "MachineAnswers"
-	// NotOffered means that Talos cannot do it.
-	NotOffered = "NotOffered"
-	// CredentialsGiven means that the provider would lock itself out.
-	CredentialsGiven = "CredentialsGiven"
-	// NotRolledOut means that a machine does not run what is declared.
-	NotRolledOut = "NotRolledOut"
-	// RotatingCA means that machines take on what they have to know of another authority.
-	RotatingCA = "RotatingCA"
-	// RestoringEtcd means that a machine, or etcd, is on its way.
+	// RestoringEtcd means that the restore is waiting for a machine or for etcd.
 	RestoringEtcd = "RestoringEtcd"
-	// SavingEtcdData means that the restore copies the etcd data of a control plane to the snapshot store before it wipes that machine.
+	// SavingEtcdData means that the restore is copying the etcd data of a control plane node to the snapshot store before it wipes that
+	// node.
 	SavingEtcdData = "SavingEtcdData"
-	// RestoreFailed means that etcd does not begin with the snapshot.
+	// RestoreFailed means that etcd failed to start from the snapshot.
 	RestoreFailed = "RestoreFailed"
 )
 
-// Reasons of Paused of a TalosOperation. ClusterTransitioning, of Removal, is one of them, too: the operation holds nothing then, and
-// resumes by itself.
+// CA rotation reasons (TalosOperation). These reasons report the progress of a RotateCA operation, or why it is blocked.
 const (
-	// PausedByUser means that spec.paused is true. What was done to a machine that did not have its turn yet is undone.
+	// NotOffered means that Talos does not support the request: it cannot replace the etcd CA.
+	NotOffered = "NotOffered"
+	// CredentialsGiven means that the provider uses a talosconfig from a Secret, and would lose access when the Talos CA is replaced.
+	CredentialsGiven = "CredentialsGiven"
+	// NotRolledOut means that a machine does not run the desired configuration, or does not allow updates.
+	NotRolledOut = "NotRolledOut"
+	// RotatingCA means that the current rotation phase is being rolled out to the machines.
+	RotatingCA = "RotatingCA"
+)
+
+// Paused reasons (TalosOperation). The condition can also have the reason ClusterTransitioning from the Removal condition. In that case,
+// the operation holds no lock and resumes automatically.
+const (
+	// PausedByUser means that spec.paused is true. The provider reverts its changes, such as a cordon, on machines that it has not disrupted
+	// yet.
 	PausedByUser = "PausedByUser"
-	// LockHeld means that another disruption of the cluster has its lock. The operation goes on by itself when that is over.
+	// LockHeld means that another disruption holds the cluster lock. The operation resumes automatically when the lock is released.
 	LockHeld = "LockHeld"
-	// StepFailed means that a machine does not take a step. The step is tried again by itself.
+	// StepFailed means that a step failed on a machine. The provider retries the step automatically.
 	StepFailed = "StepFailed"
-	// ShuttingDown means that the provider was stopped in the midst of the operation. It goes on by itself when the provider runs again.
+	// ShuttingDown means that the provider was stopped during the operation. The operation resumes automatically when the provider restarts.
 	ShuttingDown = "ShuttingDown"
-	// NotPaused means that nothing keeps the operation from going on.
+	// NotPaused means that the operation is not blocked.
 	NotPaused = "NotPaused"
 )
 
-// Reasons of Succeeded of a TalosOperation, and of its Ready.
+// Succeeded and Ready reasons (TalosOperation).
 const (
-	// OperationSucceeded means that every machine had its turn and works.
+	// OperationSucceeded means that the operation completed on every target.
 	OperationSucceeded = "OperationSucceeded"
-	// OperationCancelled means that a person called the operation off. Machines that had their turn before stay as they are.
+	// OperationCancelled means that a user canceled the operation. Machines that were already finished are not reverted.
 	OperationCancelled = "OperationCancelled"
-	// OperationFailed means that the operation could not be brought to its end. The message says why, and how to try it again.
+	// OperationFailed means that the operation could not be completed. The message gives the cause and explains how to retry.
 	OperationFailed = "OperationFailed"
-	// OperationRejected means that the operation can never begin. The message says why, and what to ask for instead.
+	// OperationRejected means that the operation can never start. The message gives the cause and an alternative.
 	OperationRejected = "OperationRejected"
 	// OperationRunning means that the operation is not finished.
 	OperationRunning = "OperationRunning"

@@ -1,179 +1,178 @@
-// Package reasons lists every reason that the provider tells: in conditions, refusals and metrics. Reasons are stable: people and
-// programs may match them. The constants have no type, so that conditions and decisions use the same ones.
+// Package reasons defines every reason that the provider reports in conditions, refusals and metrics. Reasons are stable, so users and
+// programs can match on them. The constants are untyped so that conditions and decisions can share them.
 package reasons
 
-// A Reason tells one wait or refusal from another.
+// A Reason is the machine-readable cause of a wait or a refusal.
 type Reason string
 
-// Reasons of Transitioning.
+// Transitioning reasons (TalosCluster).
 const (
-	// StableControlPlaneCount means that the number of approved control planes is odd.
+	// StableControlPlaneCount means that the number of approved control plane nodes is odd.
 	StableControlPlaneCount = "StableControlPlaneCount"
-	// EvenControlPlaneCount means that the number of approved control planes is even: a change is half done.
+	// EvenControlPlaneCount means that the number of approved control plane nodes is even, because a replacement or resize is incomplete.
 	EvenControlPlaneCount = "EvenControlPlaneCount"
 )
 
-// Reasons of EtcdHealthy.
+// EtcdHealthy reasons (TalosCluster).
 const (
 	// EtcdAllHealthy means that every member is a started, healthy voter without alarms.
 	EtcdAllHealthy = "AllMembersHealthy"
-	// EtcdDegraded means that etcd has quorum and that at least one member is a learner, unhealthy or alarmed.
+	// EtcdDegraded means that etcd has quorum, but at least one member is a learner, is unhealthy or has an alarm.
 	EtcdDegraded = "Degraded"
-	// QuorumLost means that too few healthy voters answer to form a quorum. It is a reason of Ready, too.
+	// QuorumLost means that too few voters are healthy and reachable to form a quorum. It is also a reason of Ready.
 	QuorumLost = "QuorumLost"
-	// EtcdSplit means that the control planes serve two different etcd clusters. The message names the machines with old data. It is also a
-	// reason of Ready.
+	// EtcdSplit means that the control plane nodes serve two different etcd clusters. The message names the machines with old data. It is
+	// also a reason of Ready.
 	EtcdSplit = "EtcdSplit"
-	// EtcdNotBootstrapped means that etcd was not bootstrapped yet.
+	// EtcdNotBootstrapped means that etcd has not been bootstrapped yet.
 	EtcdNotBootstrapped = "NotBootstrapped"
-	// EtcdUnknown means that no control plane told the state of etcd.
+	// EtcdUnknown means that no control plane node reported the state of etcd.
 	EtcdUnknown = "EtcdUnknown"
 )
 
-// Reasons of Ready of a TalosCluster and of a TalosMachine that are more precise than Crossplane's own.
+// Ready reasons (TalosCluster and TalosMachine). The provider uses these reasons in addition to those of Crossplane.
 const (
-	// AwaitingControlPlanes means that fewer control planes are approved and blank-or-configured than declared,
-	// so that the cluster cannot be bootstrapped yet.
+	// AwaitingControlPlanes means that the cluster cannot be bootstrapped yet. Fewer control plane nodes than desired are approved and
+	// either configured or in maintenance mode.
 	AwaitingControlPlanes = "AwaitingControlPlanes"
-	// Bootstrapping means that Bootstrap was sent and that etcd or the Kubernetes API is still starting. It is also a reason of EtcdHealthy.
+	// Bootstrapping means that the Bootstrap call was sent, and that etcd or the Kubernetes API is still starting. It is also a reason of
+	// EtcdHealthy.
 	Bootstrapping = "Bootstrapping"
-	// AwaitingApproval means that nothing is sent to the machine before spec.forProvider.approved is true.
+	// AwaitingApproval means that the machine is not configured until you set spec.forProvider.approved to true.
 	AwaitingApproval = "AwaitingApproval"
 	// AwaitingCluster means that the machine's TalosCluster or its PKI does not exist yet, or that the cluster is still starting.
 	AwaitingCluster = "AwaitingCluster"
-	// RemovalResumed means that the removal of the machine had begun before its object was restored from a backup, and
-	// goes on.
+	// RemovalResumed means that the TalosMachine was restored from a backup during its removal, and that the removal continues.
 	RemovalResumed = "RemovalResumed"
 	// Booting means that the machine is installing Talos, booting or joining. No action is needed. It is also a reason of Reachable.
 	Booting = "Booting"
-	// InstallStalled means that a phase of the machine's install is overdue, or that the install restarts repeatedly. The message names
-	// the phase and the next step.
+	// InstallStalled means that an installation phase is overdue, or that the installation restarts repeatedly. The message names the phase
+	// and the next step.
 	InstallStalled = "InstallStalled"
-	// AwaitingMembers means that fewer voters of etcd are healthy than its quorum needs, or known to be.
+	// AwaitingMembers means that too few etcd voters are known to be healthy to form a quorum.
 	AwaitingMembers = "AwaitingMembers"
-	// DiskLost means that the machine was a member of its cluster and is blank now: its disk was wiped or replaced, or it
-	// has booted from another medium. Nothing is sent to it before a person says so. It is a reason of Reachable and of
-	// ConfigApplied, too.
+	// DiskLost means that a former cluster member is in maintenance mode. Its disk was wiped or replaced, or it booted from another medium.
+	// The provider does not reinstall it without your confirmation. It is also a reason of Reachable and ConfigApplied.
 	DiskLost = "DiskLost"
-	// MembershipUnknown means that the machine is blank and that nobody can tell whether it was a member of its cluster.
+	// MembershipUnknown means that the machine is in maintenance mode, and that the provider cannot determine whether it was a cluster
+	// member.
 	MembershipUnknown = "MembershipUnknown"
-	// APIUnavailable means that the Kubernetes API of the cluster does not answer.
+	// APIUnavailable means that the Kubernetes API of the cluster is unreachable.
 	APIUnavailable = "APIUnavailable"
 )
 
-// Reasons of RolledOut. Reverted, of ConfigApplied, is one of them, too.
+// RolledOut reasons (TalosCluster). The condition can also have reasons of ConfigApplied, such as Reverted and VersionDiffers.
 const (
-	// AllUpdated means that every machine runs what is declared.
+	// AllUpdated means that every machine runs the desired configuration and versions.
 	AllUpdated = "AllUpdated"
-	// RollingOut means that machines are being changed to what is declared, or wait for their turn.
+	// RollingOut means that machines are being updated or are waiting to be updated.
 	RollingOut = "RollingOut"
 )
 
-// Reasons of Reachable.
+// Reachable reasons (TalosMachine).
 const (
-	// Answering means that the machine answers as a member of its cluster.
+	// Answering means that the machine responds as a member of its cluster.
 	Answering = "Answering"
-	// Maintenance means that the machine is blank and answers in maintenance mode.
+	// Maintenance means that the machine responds in maintenance mode.
 	Maintenance = "Maintenance"
-	// Unreachable means that nothing answers at the address.
+	// Unreachable means that no machine responds at the address.
 	Unreachable = "Unreachable"
-	// ForeignCluster means that a machine of another cluster (or of another PKI) answers at the address.
+	// ForeignCluster means that the machine at the address belongs to another cluster or uses a different PKI.
 	ForeignCluster = "ForeignCluster"
-	// IdentityMismatch means that another machine, by its SMBIOS UUID, answers at the address.
+	// IdentityMismatch means that the machine at the address has an unexpected SMBIOS UUID.
 	IdentityMismatch = "IdentityMismatch"
-	// DuplicateUUID means that two TalosMachines are the same machine by SMBIOS UUID or address. Both are blocked.
+	// DuplicateUUID means that two TalosMachines have the same SMBIOS UUID or address. Both are blocked.
 	DuplicateUUID = "DuplicateUUID"
-	// FingerprintMismatch means that the maintenance certificate is not the pinned one.
+	// FingerprintMismatch means that the certificate served in maintenance mode does not match spec.forProvider.maintenanceFingerprint.
 	FingerprintMismatch = "FingerprintMismatch"
-	// ClockSkew means that the machine refuses our client certificate because of its validity period.
+	// ClockSkew means that the machine rejects the provider's client certificate as expired or not yet valid, because their clocks differ.
 	ClockSkew = "ClockSkew"
 )
 
-// Reasons of ConfigApplied.
+// ConfigApplied reasons (TalosMachine).
 const (
-	// InSync means that the machine runs the declared configuration.
+	// InSync means that the machine runs the desired configuration.
 	InSync = "InSync"
-	// Verifying means that the machine has the declared configuration, and is not known yet to work with it. No other
-	// machine of the cluster is changed before it does.
+	// Verifying means that the machine has the desired configuration but has not passed its health checks yet. The rollout waits for the
+	// result.
 	Verifying = "Verifying"
-	// Reverted means that the machine did not work with what is declared, and has its earlier configuration again. No other machine
-	// is given what is declared before that is corrected.
+	// Reverted means that the machine failed its health checks after a change and runs its previous configuration. The change is not applied
+	// to other machines until it is corrected.
 	Reverted = "Reverted"
-	// WaitingForTurn means that other machines are changed before this one.
+	// WaitingForTurn means that other machines are ahead of this machine in the rollout order.
 	WaitingForTurn = "WaitingForTurn"
-	// RolloutPaused means that no machine of the cluster may be disturbed now, by spec.forProvider.rollout.paused. It is a reason of
-	// Removal, too.
+	// RolloutPaused means that spec.forProvider.rollout.paused of the TalosCluster blocks all disruptions. It is also a reason of Removal.
 	RolloutPaused = "RolloutPaused"
 	// RolloutStopped means that a machine was removed before it became healthy with this change. The rollout continues when the spec changes
 	// or when the TalosCluster gets a new retry annotation. It is also a reason of RolledOut.
 	RolloutStopped = "RolloutStopped"
-	// OutsideWindow means that no change may begin before the next of spec.forProvider.rollout.windows opens.
+	// OutsideWindow means that the change waits for the next window in spec.forProvider.rollout.windows.
 	OutsideWindow = "OutsideWindow"
-	// CheckUnmet means that no change may begin before what spec.forProvider.rollout.checks demand is true.
+	// CheckUnmet means that the change waits until all checks in spec.forProvider.rollout.checks pass.
 	CheckUnmet = "CheckUnmet"
-	// Drifted means that the running configuration differs and that it can be changed without a reboot.
+	// Drifted means that the running configuration differs from the desired configuration and can be updated without a reboot.
 	Drifted = "Drifted"
-	// Staged means that the configuration on disk differs from the running one: it waits for a reboot.
+	// Staged means that the configuration on disk differs from the running configuration and takes effect at the next reboot.
 	Staged = "Staged"
-	// NeedsReboot means that the declared configuration can only be applied with a reboot, which goes through the
-	// gate like any other disruption.
+	// NeedsReboot means that the desired configuration requires a reboot. Like any disruption, the reboot requires the cluster lock and must
+	// pass the guards.
 	NeedsReboot = "NeedsReboot"
-	// ConfigUnknown means that the running configuration could not be read, or not be compared.
+	// ConfigUnknown means that the running configuration could not be read or compared.
 	ConfigUnknown = "ConfigUnknown"
-	// LastKnown means that the machine does not answer, or not as the one that it should be. The message says what was
-	// known of its configuration before.
+	// LastKnown means that the machine is unreachable or has an unexpected identity. The message gives the last known configuration state.
 	LastKnown = "LastKnown"
-	// ConfigRejected means that the declared configuration is not valid, that Talos refused it, or that the machine could not
-	// boot with it.
+	// ConfigRejected means that the desired configuration is invalid, that Talos rejected it, or that the machine could not boot with it.
 	ConfigRejected = "ConfigRejected"
-	// VersionDiffers means that the machine has the declared configuration and runs another version of Talos than the
-	// declared one, or a newer Kubernetes. The message says how to upgrade it, or what to declare.
+	// VersionDiffers means that the machine has the desired configuration, but runs a different Talos version or a newer Kubernetes version.
+	// The message explains how to upgrade the machine or correct the spec.
 	VersionDiffers = "VersionDiffers"
-	// Upgrading means that the machine runs an older version of Talos than the declared one, and gets that in its turn.
+	// Upgrading means that the machine runs an older Talos version than desired and is upgraded in rollout order. It is also reported while
+	// the machine pulls the images for a Kubernetes upgrade.
 	Upgrading = "Upgrading"
-	// ImageUnavailable means that the machine cannot get the image that installs the declared version of Talos.
+	// ImageUnavailable means that the machine cannot pull the Talos installer image, or an image of the desired Kubernetes version.
 	ImageUnavailable = "ImageUnavailable"
-	// WaitingForSnapshot means that a snapshot of etcd is taken before the machine is changed: its reboot may end the only member, or it gets
-	// an etcd or an API server from which there is no way back.
+	// WaitingForSnapshot means that the change waits for an etcd snapshot. A snapshot is taken before the only etcd member reboots, and
+	// before an irreversible etcd or API server upgrade.
 	WaitingForSnapshot = "WaitingForSnapshot"
-	// RolledBack means that the machine did not work with the declared version of Talos and runs the earlier one again, or that it did not
-	// install it. No other machine is upgraded before a person has looked.
+	// RolledBack means that the machine failed to install the desired Talos version, or was unhealthy with it and runs the previous version.
+	// No other machine is upgraded until you resolve the failure.
 	RolledBack = "RolledBack"
 	// NotApplied means that the machine has not received its first configuration, or has not booted with it yet.
 	NotApplied = "NotApplied"
-	// Rebooting means that the machine was drained and is being rebooted for its new configuration.
+	// Rebooting means that the machine was drained and is rebooting to apply its new configuration.
 	Rebooting = "Rebooting"
 )
 
-// Reasons of Removable=True and of a Removal that goes on.
+// Removable reasons (TalosMachine). These reasons appear when the condition is True, and on a Removal condition that is not blocked.
 const (
-	// Removable means that a removal would be let through by every guard now.
+	// Removable means that every guard would currently allow the removal.
 	Removable = "Removable"
-	// NothingToUndo means that the machine was never approved, so that a removal has nothing to undo.
+	// NothingToUndo means that the machine was never approved, so its removal requires no cleanup.
 	NothingToUndo = "NothingToUndo"
-	// Teardown means that the whole cluster is being taken down, where quorum guards stand aside.
+	// Teardown means that the whole cluster is being torn down, so the quorum guards do not apply.
 	Teardown = "Teardown"
 )
 
-// Reasons of Removal of a TalosCluster that waits.
+// Removal reasons (TalosCluster). These reasons explain why a teardown is waiting.
 const (
-	// AwaitingMachines means that machines of the cluster are still being taken down.
+	// AwaitingMachines means that machines of the cluster are still being removed.
 	AwaitingMachines = "AwaitingMachines"
-	// PKIMissing means that machines of the cluster are still there and that its PKI, without which nothing can
-	// talk to them, is not.
+	// PKIMissing means that the cluster still has machines, but the PKI that is needed to connect to them is missing.
 	PKIMissing = "PKIMissing"
 )
 
-// Reasons of refused writes. kubectl shows them, and the condition Synced of a topology; MachineNotAllowed is one of ConfigApplied, too.
+// Admission denial reasons. These reasons appear in kubectl errors and in the Synced condition of a topology. MachineNotAllowed is also a
+// reason of ConfigApplied.
 const (
-	// MayNotApprove means that a machine would be approved, or an approved one changed into another, by somebody without
-	// the verb approve on talosmachines in its namespace.
+	// MayNotApprove means that the request approves a machine or changes the identity of an approved machine, and that the user lacks the
+	// RBAC verb approve on talosmachines in its namespace.
 	MayNotApprove = "MayNotApprove"
-	// ApprovalNotDeclared means that a topology would move an approval to a machine that it does not approve itself.
+	// ApprovalNotDeclared means that a topology change would transfer an approval to a machine that the topology does not approve.
 	ApprovalNotDeclared = "ApprovalNotDeclared"
-	// ApprovalComposed means that a Composition would approve a machine: nobody can tell who is behind that.
+	// ApprovalComposed means that a Composition would approve a machine. The webhook cannot determine which user is responsible for the
+	// approval.
 	ApprovalComposed = "ApprovalComposed"
-	// MachineNotAllowed means that the site does not allow the machine, by the machinePolicy of a ClusterProviderConfig.
-	// Nothing is sent to it.
+	// MachineNotAllowed means that the machinePolicy of a ClusterProviderConfig does not allow the machine. The provider does not configure
+	// it.
 	MachineNotAllowed = "MachineNotAllowed"
 )

@@ -1,107 +1,107 @@
 package reasons
 
-// Reasons of Removal=True: the step that a removal has taken.
+// Removal steps. When the Removal condition is True, its reason is the most recent step.
 const (
-	// Record means that it was written down which machine and which member of etcd this is.
+	// Record means that the provider recorded the identity of the machine and its etcd member ID.
 	Record = "Record"
 	// Cordon means that the machine's Node was cordoned.
 	Cordon = "Cordon"
 	// Drain means that the machine's Node is being drained.
 	Drain = "Drain"
-	// MoveLeadership means that the leadership of etcd was moved to another member.
+	// MoveLeadership means that etcd leadership was transferred to another member.
 	MoveLeadership = "MoveLeadership"
-	// LeaveEtcd means that the machine is leaving etcd: the point of no return.
+	// LeaveEtcd means that the machine is leaving etcd. This is the point of no return.
 	LeaveEtcd = "LeaveEtcd"
-	// RemoveMember means that another control plane took the machine's member out of etcd.
+	// RemoveMember means that the machine's etcd member was removed through another control plane node.
 	RemoveMember = "RemoveMember"
 	// Reset means that the machine is being wiped.
 	Reset = "Reset"
 	// DeleteNode means that the machine's Node was deleted.
 	DeleteNode = "DeleteNode"
-	// Release means that nothing is left to do but to give the lock back.
+	// Release means that the removal is complete, except for releasing the cluster lock.
 	Release = "Release"
 	// Removed means that the machine was removed from its cluster.
 	Removed = "Removed"
 )
 
-// Reasons of Removal=False: what a removal waits for. The first two are reasons of ConfigApplied as well, where a change
-// that needs a reboot waits for the same.
+// Removal wait reasons. When the Removal condition is False, these reasons explain why the removal is waiting. The first two are also
+// reasons of ConfigApplied, for a change that requires a reboot.
 const (
-	// ClusterTransitioning means that the number of approved control planes is even. Nothing is held meanwhile.
+	// ClusterTransitioning means that the number of approved control plane nodes is even. The cluster lock is not held during this wait.
 	ClusterTransitioning = "ClusterTransitioning"
-	// WaitingForLock means that another disruption of the cluster holds its lock; the message says which.
+	// WaitingForLock means that another disruption holds the cluster lock. The message names the holder.
 	WaitingForLock = "WaitingForLock"
-	// NamespaceTerminating means that the namespace is being deleted, so that the lock of the cluster cannot be
-	// created there: no machine can be disturbed any more.
+	// NamespaceTerminating means that the namespace is being deleted. The cluster lock cannot be created in it, so no machine can be
+	// disrupted.
 	NamespaceTerminating = "NamespaceTerminating"
-	// DrainBlocked means that a pod cannot be evicted now; the message says which, and what protects it.
+	// DrainBlocked means that a pod cannot be evicted. The message names the pod and the cause.
 	DrainBlocked = "DrainBlocked"
-	// OutcomeUnknown means that the answer of a call was lost. The world is looked at before anything else.
+	// OutcomeUnknown means that the response to a call was lost. The provider observes the machine again before it takes another step.
 	OutcomeUnknown = "OutcomeUnknown"
 	// WaitingForVolumes means that volumes are still attached to the drained Node.
 	WaitingForVolumes = "WaitingForVolumes"
-	// Held means that somebody holds the removal with an annotation; the message says who and why.
+	// Held means that a hold annotation blocks the removal. The message gives the owner and the reason of the hold.
 	Held = "Held"
-	// WaitingForAbsence means that etcd has removed the member and that a voter still lists it.
+	// WaitingForAbsence means that the etcd member was removed, but a voter still lists it.
 	WaitingForAbsence = "WaitingForAbsence"
-	// MachineBusy means that the machine is rebooting, upgrading or the like, and would refuse what comes next.
+	// MachineBusy means that the machine would reject the next step, for example because it is rebooting or upgrading.
 	MachineBusy = "MachineBusy"
-	// WaitingForReset means that a reset was sent, or cannot be yet, and that the machine is not blank yet.
+	// WaitingForReset means that the machine is not in maintenance mode yet. The reset request was sent, or cannot be sent yet.
 	WaitingForReset = "WaitingForReset"
-	// MachineUnreachable means that the machine does not answer.
+	// MachineUnreachable means that the machine does not respond.
 	MachineUnreachable = "MachineUnreachable"
-	// DiskNotWiped means that the machine is gone from etcd and Kubernetes, but could not be wiped.
+	// DiskNotWiped means that the machine was removed from etcd and Kubernetes, but could not be wiped.
 	DiskNotWiped = "DiskNotWiped"
-	// KeptOut means that the machine came back from each reset with its configuration: its disk fails, or its platform gives
-	// the configuration back. It is not reset again, only kept out of etcd, and holds no lock.
+	// KeptOut means that the machine still had its configuration after each reset, because its disk is failing or its platform supplies the
+	// configuration. The provider stops resetting the machine, keeps it out of etcd and releases the cluster lock.
 	KeptOut = "KeptOut"
-	// NodeUnknown means that nobody can tell which Node is the machine's: the Kubernetes API of the cluster does not
-	// answer, or another machine has the same hostname, or Nodes are left over.
+	// NodeUnknown means that the provider cannot identify the machine's Node. The Kubernetes API is unreachable, another machine has the
+	// same hostname, or stale Nodes exist.
 	NodeUnknown = "NodeUnknown"
-	// AwaitingWorkers means that a teardown takes the workers first.
+	// AwaitingWorkers means that the teardown removes the workers before this machine.
 	AwaitingWorkers = "AwaitingWorkers"
-	// AwaitingOtherMachines means that another machine is in the way of this one in a teardown.
+	// AwaitingOtherMachines means that another machine blocks the removal of this machine during a teardown.
 	AwaitingOtherMachines = "AwaitingOtherMachines"
 )
 
-// Reasons of Removal=False and of Removable=False: why a guard refuses. The message holds the numbers and the way out.
-// IdentityMismatch, of Reachable, is one of them, too.
+// Guard refusal reasons. These reasons explain why a guard refuses a disruption, and appear when the Removal or `Removable` condition is
+// False. The message gives the details and the next step. A guard can also refuse with the reason IdentityMismatch.
 const (
-	// NotAllowed means that nobody allowed the deletion.
+	// NotAllowed means that the deletion was not confirmed with the AnnotationAllowDelete annotation.
 	NotAllowed = "NotAllowed"
-	// LastControlPlane means that no control plane would be left.
+	// LastControlPlane means that no control plane node would remain.
 	LastControlPlane = "LastControlPlane"
-	// QuorumWouldBreak means that too few voters would be left, or would be up, for etcd to serve.
+	// QuorumWouldBreak means that too few healthy voters would remain for etcd to keep quorum.
 	QuorumWouldBreak = "QuorumWouldBreak"
-	// BelowDeclaredCount means that fewer control planes than declared would be left.
+	// BelowDeclaredCount means that fewer control plane nodes than spec.forProvider.controlPlane.count would remain.
 	BelowDeclaredCount = "BelowDeclaredCount"
-	// UnknownCount means that the declared number of control planes is not known.
+	// UnknownCount means that the desired number of control plane nodes is unknown.
 	UnknownCount = "UnknownCount"
-	// LearnerPresent means that a member of etcd has no vote yet: somebody is joining.
+	// LearnerPresent means that an etcd member is still joining and is not a voter yet.
 	LearnerPresent = "LearnerPresent"
-	// MemberUnmapped means that etcd has a member that no known machine runs.
+	// MemberUnmapped means that an etcd member does not belong to any known machine.
 	MemberUnmapped = "MemberUnmapped"
-	// MembersDisagree means that the voters of etcd do not tell the same members, leader and term.
+	// MembersDisagree means that the etcd voters report different member lists, leaders or terms.
 	MembersDisagree = "MembersDisagree"
-	// OtherMemberUnhealthy means that another voter than the one in question is not known to serve.
+	// OtherMemberUnhealthy means that another etcd voter is unhealthy, or that its health is unknown.
 	OtherMemberUnhealthy = "OtherMemberUnhealthy"
-	// OtherMachineCordoned means that another control plane is cordoned for a removal or a reboot that was begun before.
+	// OtherMachineCordoned means that another control plane node is cordoned for an unfinished removal or reboot.
 	OtherMachineCordoned = "OtherMachineCordoned"
 	// EtcdAlarm means that etcd has raised an alarm. It is also a reason of Ready of a TalosCluster, because etcd rejects writes.
 	EtcdAlarm = "EtcdAlarm"
-	// NoLeader means that etcd has no leader, so that it does not serve.
+	// NoLeader means that etcd has no leader and cannot serve requests.
 	NoLeader = "NoLeader"
-	// UnknownMembers means that the members of etcd are not known.
+	// UnknownMembers means that the etcd member list could not be read.
 	UnknownMembers = "UnknownMembers"
-	// UnknownAlarms means that the alarms of etcd are not known.
+	// UnknownAlarms means that the etcd alarms could not be read.
 	UnknownAlarms = "UnknownAlarms"
-	// UnknownIdentity means that it is not known which machine it is.
+	// UnknownIdentity means that the identity of the machine could not be determined.
 	UnknownIdentity = "UnknownIdentity"
-	// DuplicateMachine means that two TalosMachines are the same machine.
+	// DuplicateMachine means that two TalosMachines refer to the same machine.
 	DuplicateMachine = "DuplicateMachine"
 )
 
-// Refusals are the reasons for which a guard refuses: all of the last block, and IdentityMismatch.
+// Refusals returns every reason that a guard can refuse with, including IdentityMismatch.
 func Refusals() []string {
 	return []string{
 		NotAllowed,
