@@ -1,5 +1,5 @@
-// Package metrics declares each metric of the provider once. It must never be read to decide anything, and none of its
-// labels may hold what a machine or a person chose freely: reasons, steps and names of objects only.
+// Package metrics defines the Prometheus metrics of the provider. A metric must never be the input to a decision. Labels must never
+// contain free-form text from a machine or a user, only reasons, steps and object names.
 package metrics
 
 import (
@@ -16,93 +16,93 @@ var (
 	removals = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: namespace,
 		Name:      "removals_total",
-		Help:      "Steps of machine removals that were carried out, by step.",
+		Help:      "Number of completed machine removal steps, by step.",
 	}, []string{"step"})
 
 	refusals = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: namespace,
 		Name:      "refusals_total",
-		Help:      "Disruptions that a guard began to refuse, by reason.",
+		Help:      "Number of disruptions that a guard refused, by reason. A refusal that persists is counted once.",
 	}, []string{"reason"})
 
 	bootstraps = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: namespace,
 		Name:      "bootstraps_total",
-		Help:      "Bootstrap calls that were sent to a machine of a cluster. More than one means that a call was repeated to the same machine.",
+		Help:      "Number of Bootstrap calls for a cluster. A value above 1 means that the call was repeated on the same machine.",
 	}, []string{"namespace", "cluster"})
 
 	lockHeld = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace,
 		Name:      "lock_held",
-		Help: "1 while the disruption lock of a cluster is held, by its holder: kind/name if it has had it for ten minutes, else the kind. " +
-			"Absent while it is free.",
+		Help: "1 while the cluster lock is held, and absent otherwise. The holder label is the kind of the holder, or kind/name after " +
+			"ten minutes.",
 	}, []string{"namespace", "cluster", "holder"})
 
 	voters = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace,
 		Name:      "etcd_voters",
-		Help:      "Voters in the etcd of a cluster, by whether they are healthy (true, false). Absent while unknown.",
+		Help:      "Number of etcd voters in a cluster, by health (true, false). Absent while the number is unknown.",
 	}, []string{"namespace", "cluster", "healthy"})
 
 	etcdUnreachable = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace,
 		Name:      "etcd_unreachable",
-		Help:      "1 while no control plane of a cluster returns the etcd member list, otherwise 0. A cluster that is being created reports 0.",
+		Help: "1 while no control plane node of a cluster returns the etcd member list, otherwise 0. A cluster that is being " +
+			"created reports 0.",
 	}, []string{"namespace", "cluster"})
 
 	etcdSplit = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace,
 		Name:      "etcd_split",
-		Help:      "1 while the control planes of a cluster serve two different etcd clusters, otherwise 0.",
+		Help:      "1 while the control plane nodes of a cluster serve two different etcd clusters, otherwise 0.",
 	}, []string{"namespace", "cluster"})
 
 	rollout = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace,
 		Name:      "rollout_machines",
-		Help:      "Machines of a cluster by whether they run what is declared: updated, pending, or failed if they went back from it.",
+		Help:      "Number of machines in a cluster, by rollout state: updated, pending, or failed (the change was reverted).",
 	}, []string{"namespace", "cluster", "state"})
 
 	rolloutSince = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace,
 		Name:      "rollout_since_timestamp_seconds",
-		Help:      "Since when not all machines of a cluster run what is declared, in seconds since 1970. Absent while they do.",
+		Help:      "Unix time at which the current rollout of a cluster started. Absent while all machines are up to date.",
 	}, []string{"namespace", "cluster"})
 
 	snapshotTaken = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace,
 		Name:      "etcd_snapshot_timestamp_seconds",
-		Help: "When the last snapshot of the etcd of a cluster with a schedule was taken, or else the cluster was declared, in seconds since " +
-			"1970.",
+		Help: "Unix time of the latest etcd snapshot of a cluster with a snapshot schedule, or of the cluster's creation if it has no " +
+			"snapshot.",
 	}, []string{"namespace", "cluster"})
 
 	snapshotDue = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace,
 		Name:      "etcd_snapshot_due_timestamp_seconds",
-		Help:      "When the first snapshot after that one is due by the schedule, in seconds since 1970.",
+		Help:      "Unix time at which the next scheduled etcd snapshot is due, counted from the latest snapshot.",
 	}, []string{"namespace", "cluster"})
 
 	credentialsExpiry = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace,
 		Name:      "credentials_expiry_timestamp_seconds",
-		Help:      "When the published kubeconfig and talosconfig of a cluster expire, in seconds since 1970.",
+		Help:      "Unix time at which the published kubeconfig and talosconfig of a cluster expire.",
 	}, []string{"namespace", "cluster"})
 
 	observed = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace,
 		Name:      "observed_machines",
-		Help: "Machines that this replica looks after, by how it learns that one has changed: from a watch of the machine, or at the next " +
-			"poll if it cannot be watched.",
+		Help:      "Number of machines that this replica manages, by how it detects changes: watch, or poll if the machine cannot be watched.",
 	}, []string{"by"})
 
 	overdue = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace,
 		Name:      "pass_overdue_seconds",
-		Help:      "For how long the pass has been due that waits the longest, by controller.",
+		Help:      "Delay of the most overdue reconcile in seconds, by controller.",
 	}, []string{"controller"})
 )
 
-// Register every metric of this package. The counters of these refusals start at zero: an increase is seen only of what was there before,
-// so the first refusal of each sort would else alert nobody.
+// Register registers every metric of this package. It initializes the refusal counter of each reason to zero, because Prometheus detects
+// an increase only in an existing series. Otherwise, the first refusal would not trigger an alert.
 func Register(r prometheus.Registerer, reasons ...string) error {
 	for _, reason := range reasons {
 		refusals.WithLabelValues(reason)
@@ -118,16 +118,16 @@ func Register(r prometheus.Registerer, reasons ...string) error {
 	return nil
 }
 
-// Removal counts one step of a removal that was carried out.
+// Removal counts a completed removal step.
 func Removal(step string) { removals.WithLabelValues(step).Inc() }
 
-// Refusal counts one disruption that a guard began to refuse: not each pass in which it still does.
+// Refusal counts a refused disruption. Call it when the refusal first occurs, and not in every reconcile.
 func Refusal(reason string) { refusals.WithLabelValues(reason).Inc() }
 
-// Bootstrap counts one Bootstrap call to a machine of a cluster.
+// Bootstrap counts a Bootstrap call for a cluster.
 func Bootstrap(ns, cluster string) { bootstraps.WithLabelValues(ns, cluster).Inc() }
 
-// LockHeld says who holds the disruption lock of a cluster, as kind/name or as kind; nobody if holder is empty.
+// LockHeld records the holder of a cluster lock, as kind/name or kind. An empty holder means that the lock is free.
 func LockHeld(ns, cluster, holder string) {
 	lockHeld.DeletePartialMatch(labels(ns, cluster))
 	if holder != "" {
@@ -135,7 +135,7 @@ func LockHeld(ns, cluster, holder string) {
 	}
 }
 
-// Voters says how many voters the etcd of a cluster has, and how many of them are healthy. Unknown if negative.
+// Voters records the total and healthy number of etcd voters in a cluster. A negative number means unknown.
 func Voters(ns, cluster string, all, healthy int) {
 	if all < 0 || healthy < 0 {
 		voters.DeletePartialMatch(labels(ns, cluster))
@@ -145,12 +145,13 @@ func Voters(ns, cluster string, all, healthy int) {
 	voters.WithLabelValues(ns, cluster, "false").Set(float64(all - healthy))
 }
 
-// EtcdUnreachable records whether no control plane of a cluster returns the etcd member list. The voter counts are absent in that state.
+// EtcdUnreachable records whether no control plane node of a cluster returns the etcd member list. The voter counts are absent in that
+// state.
 func EtcdUnreachable(ns, cluster string, isUnreachable bool) {
 	etcdUnreachable.WithLabelValues(ns, cluster).Set(boolValue(isUnreachable))
 }
 
-// EtcdSplit records whether the control planes of a cluster serve two different etcd clusters.
+// EtcdSplit records whether the control plane nodes of a cluster serve two different etcd clusters.
 func EtcdSplit(ns, cluster string, isSplit bool) {
 	etcdSplit.WithLabelValues(ns, cluster).Set(boolValue(isSplit))
 }
@@ -162,8 +163,8 @@ func boolValue(b bool) float64 {
 	return 0
 }
 
-// Rollout says how many machines of a cluster run what is declared, how many do not yet, how many went back from it, and since when not
-// all of them do: a zero time if they do.
+// Rollout records the number of updated, pending and failed machines in a cluster, and when the rollout started. A zero time means that
+// all machines are up to date.
 func Rollout(ns, cluster string, updated, pending, failed int, since time.Time) {
 	for state, n := range map[string]int{"updated": updated, "pending": pending, "failed": failed} {
 		rollout.WithLabelValues(ns, cluster, state).Set(float64(n))
@@ -175,12 +176,12 @@ func Rollout(ns, cluster string, updated, pending, failed int, since time.Time) 
 	rolloutSince.WithLabelValues(ns, cluster).Set(float64(since.Unix()))
 }
 
-// CredentialsExpiry says when the published credentials of a cluster expire.
+// CredentialsExpiry records when the published credentials of a cluster expire.
 func CredentialsExpiry(ns, cluster string, at time.Time) {
 	credentialsExpiry.WithLabelValues(ns, cluster).Set(float64(at.Unix()))
 }
 
-// Snapshot says when the last snapshot of etcd was taken, and when the next one is due. Nothing is said where none is ever due.
+// Snapshot records when the latest etcd snapshot was taken and when the next one is due. A zero due time deletes both series.
 func Snapshot(ns, cluster string, taken, due time.Time) {
 	if due.IsZero() {
 		snapshotTaken.DeletePartialMatch(labels(ns, cluster))
@@ -191,16 +192,16 @@ func Snapshot(ns, cluster string, taken, due time.Time) {
 	snapshotDue.WithLabelValues(ns, cluster).Set(float64(due.Unix()))
 }
 
-// Watches says how many machines are watched, and how many are polled because they cannot be.
+// Watches records the number of watched machines, and of machines that are polled because they cannot be watched.
 func Watches(watched, polled int) {
 	observed.WithLabelValues("watch").Set(float64(watched))
 	observed.WithLabelValues("poll").Set(float64(polled))
 }
 
-// Overdue says whom to ask, whenever metrics are read, for how long the oldest pass of each controller has been due.
-func Overdue(ask func() map[string]time.Duration) { passes.ask.Store(&ask) }
+// Overdue sets the function that returns the delay of the most overdue reconcile of each controller. It is called at every scrape.
+func Overdue(delays func() map[string]time.Duration) { passes.ask.Store(&delays) }
 
-// passes that are due are counted when somebody wants to know: one that nobody begins tells nothing by itself.
+// overdueReconciles computes the delays at scrape time, because a reconcile that never starts cannot update a metric.
 var passes due
 
 type due struct {
@@ -210,8 +211,8 @@ type due struct {
 func (*due) Describe(to chan<- *prometheus.Desc) { overdue.Describe(to) }
 
 func (d *due) Collect(to chan<- prometheus.Metric) {
-	if ask := d.ask.Load(); ask != nil {
-		for controller, since := range (*ask)() {
+	if delays := d.ask.Load(); delays != nil {
+		for controller, since := range (*delays)() {
 			overdue.WithLabelValues(controller).Set(since.Seconds())
 		}
 	}
