@@ -1,4 +1,4 @@
-// Package flags has what is wrong on a command line named by its flag. It must never know what any flag means.
+// Package flags adds the flag name to command-line parse errors. It must never depend on the meaning of a flag.
 package flags
 
 import (
@@ -7,14 +7,14 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 )
 
-// A group has flags and commands: an application, or one of its commands.
+// A group is a kingpin application or command, both of which have flags and subcommands.
 type group interface {
 	GetFlag(name string) *kingpin.FlagClause
 	GetCommand(name string) *kingpin.CmdClause
 }
 
-// NameFlags has each error about the value of a flag name that flag and the value, which kingpin leaves out, whether it comes
-// from the command line or from the environment. Call it when all flags are there, before Parse.
+// NameFlags adds the flag name and the value to each invalid-value error, because kingpin omits them. This applies to values from both
+// the command line and the environment. Call it after all flags are defined and before Parse.
 func NameFlags(app *kingpin.Application) {
 	m := app.Model()
 	nameFlags(app, m.Flags, m.Commands)
@@ -29,7 +29,7 @@ func nameFlags(g group, flags []*kingpin.FlagModel, commands []*kingpin.CmdModel
 	}
 }
 
-// named is a value that knows of which flag it is.
+// namedValue is a flag value that includes its flag name in errors.
 type named struct {
 	kingpin.Value
 
@@ -43,7 +43,8 @@ func (n named) Set(text string) error {
 	return nil
 }
 
-// IsBoolFlag reports whether the flag stands without a value. Kingpin looks for this method, and would not find the value's own.
+// IsBoolFlag reports whether the flag takes no value. Kingpin detects this optional method by type assertion, so the wrapper must forward
+// it.
 func (n named) IsBoolFlag() bool {
 	v, ok := n.Value.(interface{ IsBoolFlag() bool })
 	return ok && v.IsBoolFlag()
