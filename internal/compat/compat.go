@@ -14,17 +14,17 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 )
 
-// A release is a minor version of Talos 1, with the minor versions of Kubernetes 1 that it runs.
+// A release is a Talos 1.x minor version and the range of Kubernetes 1.x minor versions that it supports.
 type release struct {
 	talos, oldest, newest uint64
-	// example is a version that exists, for texts.
+	// example is an existing patch version, for use in messages.
 	example string
-	// etcd is the minor version of etcd 3 that its control planes run.
+	// etcd is the etcd 3.x minor version that the release includes.
 	etcd uint64
 }
 
-// releases that work. What a release runs is the word of the machinery, which also renders for it: one that the machinery does
-// not know yet has no line here.
+// releases lists the supported Talos releases. The Kubernetes ranges come from the Talos machinery module, which also generates the
+// machine configuration. Add a release only after that module supports it.
 var releases = []release{
 	{talos112.MajorMinor[1], talos112.MinimumKubernetesVersion.Minor, talos112.MaximumKubernetesVersion.Minor, "v1.12.11", 6},
 	{talos113.MajorMinor[1], talos113.MinimumKubernetesVersion.Minor, talos113.MaximumKubernetesVersion.Minor, "v1.13.9", 6},
@@ -35,14 +35,15 @@ func (r release) String() string {
 	return fmt.Sprintf("1.%d (with Kubernetes 1.%d to 1.%d)", r.talos, r.oldest, r.newest)
 }
 
-// Newest is a version of the newest Talos that works, and one of the newest Kubernetes that it runs: for whoever has to assume
-// something.
+// Newest returns a version of the newest supported Talos release, and of the newest Kubernetes release that it supports. Callers use them
+// as defaults.
 func Newest() (talos, kubernetes string) {
 	talos = releases[len(releases)-1].example
 	return talos, NewestKubernetes(talos)
 }
 
-// NewestKubernetes is one of the newest minor version of Kubernetes that a Talos runs; empty for a Talos that does not work.
+// NewestKubernetes returns a version of the newest Kubernetes release that a Talos version supports. It returns an empty string for an
+// unsupported Talos version.
 func NewestKubernetes(talos string) string {
 	r, err := releaseOf(talos)
 	if err != nil {
@@ -51,7 +52,7 @@ func NewestKubernetes(talos string) string {
 	return fmt.Sprintf("v1.%d.0", r.newest)
 }
 
-// CheckTalos returns an error that names the versions that work, unless this one does.
+// CheckTalos returns an error that lists the supported versions if the Talos version is not supported.
 func CheckTalos(talos string) error {
 	_, err := releaseOf(talos)
 	return err
@@ -60,7 +61,7 @@ func CheckTalos(talos string) error {
 func releaseOf(talos string) (release, error) {
 	v, err := parse(talos)
 	if err != nil {
-		return release{}, fmt.Errorf("it is not a Talos version such as %s. This version of the provider %s",
+		return release{}, fmt.Errorf("it is not a Talos version such as %s. This provider version %s",
 			releases[len(releases)-1].example, working())
 	}
 	for _, r := range releases {
@@ -68,21 +69,21 @@ func releaseOf(talos string) (release, error) {
 			return r, nil
 		}
 	}
-	return release{}, fmt.Errorf("this version of the provider does not work with Talos %d.%d. It %s", v.Major(), v.Minor(), working())
+	return release{}, fmt.Errorf("this provider version does not support Talos %d.%d. It %s", v.Major(), v.Minor(), working())
 }
 
-// working lists the versions that work.
+// describeSupported lists the supported versions as the predicate of a sentence.
 func working() string {
 	texts := make([]string, 0, len(releases))
 	for _, r := range releases {
 		texts = append(texts, r.String())
 	}
 	last := len(texts) - 1
-	return "works with Talos " + strings.Join(texts[:last], ", ") + " and " + texts[last]
+	return "supports Talos " + strings.Join(texts[:last], ", ") + " and " + texts[last]
 }
 
-// CheckKubernetes returns an error that says which versions are possible, unless this Talos runs this Kubernetes. Of a Talos that
-// does not work, it says nothing.
+// CheckKubernetes returns an error with the supported range if the Talos version does not support the Kubernetes version. It does not
+// report an unsupported Talos version.
 func CheckKubernetes(talos, kubernetes string) error {
 	v, err := parse(kubernetes)
 	if err != nil {
@@ -90,42 +91,42 @@ func CheckKubernetes(talos, kubernetes string) error {
 	}
 	r, err := releaseOf(talos)
 	if err != nil || (v.Major() == 1 && uint64(v.Minor()) >= r.oldest && uint64(v.Minor()) <= r.newest) {
-		return nil //nolint:nilerr // A Talos that does not work is judged by CheckTalos.
+		return nil //nolint:nilerr // CheckTalos reports an unsupported Talos version.
 	}
-	return fmt.Errorf("Talos 1.%d runs Kubernetes 1.%d to 1.%d", r.talos, r.oldest, r.newest) //nolint:staticcheck // It is a name.
+	return fmt.Errorf("Talos 1.%d supports Kubernetes 1.%d to 1.%d", r.talos, r.oldest, r.newest) //nolint:staticcheck // Proper noun.
 }
 
-// newestStep is the newest minor version of Kubernetes 1 of which it is known what has to be changed before machines may go there. A new
-// cluster may begin with a newer one.
+// newestUpgradeMinor is the newest Kubernetes 1.x minor version whose upgrade prerequisites the provider can check. A new cluster may be
+// created with a newer version.
 const newestStep = 36
 
-// CheckStep returns an error unless a cluster whose machines run these versions of Kubernetes can be brought to another in one
-// step: never back to another minor version, since an older API server may not read what a newer one has written, and one at a time. What
-// is no version is judged elsewhere.
-func CheckStep(runs []string, declared string) error {
-	to, err := parse(declared)
+// CheckStep returns an error unless a cluster that runs the given Kubernetes versions can move to the desired version in one step.
+// Upgrades advance one minor version at a time. Minor version downgrades are rejected, because an older API server may be unable to read
+// newer data. Invalid versions are ignored here and validated elsewhere.
+func CheckStep(runs []string, desired string) error {
+	to, err := parse(desired)
 	oldest, newest := bounds(runs)
 	switch {
 	case err != nil || newest == nil:
-		return nil //nolint:nilerr // See above.
+		return nil //nolint:nilerr // Invalid versions are validated elsewhere.
 	case to.LessThan(newest) && (to.Major() != newest.Major() || to.Minor() != newest.Minor()):
-		//nolint:staticcheck // It begins with a name.
-		return fmt.Errorf("Kubernetes v%s runs already and cannot be downgraded. Declare v%s or a newer version", newest, newest)
+		//nolint:staticcheck // The message starts with a proper noun.
+		return fmt.Errorf("Kubernetes v%s is already running and cannot be downgraded. Set the version to v%s or newer", newest, newest)
 	case to.Major() != oldest.Major() || to.Minor() > oldest.Minor()+1:
-		//nolint:staticcheck // It begins with a name.
-		return fmt.Errorf("Kubernetes v%s runs, and can only be upgraded by one minor version at a time. Declare a 1.%d version next, "+
-			"and go on when all machines run it",
+		//nolint:staticcheck // The message starts with a proper noun.
+		return fmt.Errorf("Kubernetes v%s is running and can only be upgraded by one minor version at a time. Set a 1.%d version next, "+
+			"and continue when all machines run it",
 			oldest, oldest.Minor()+1)
 	case to.Minor() > oldest.Minor() && to.Minor() > newestStep:
-		return fmt.Errorf("this version of the provider does not know what changes from Kubernetes %d.%d to %d.%d. Upgrade the provider first",
+		return fmt.Errorf("this provider version does not support upgrades from Kubernetes %d.%d to %d.%d. Upgrade the provider first",
 			oldest.Major(), oldest.Minor(), to.Major(), to.Minor())
 	}
 	return nil
 }
 
-// Newer reports whether a is a newer version than b. What is no version is not newer than anything, and nothing is newer than it.
+// Newer reports whether version a is newer than version b. It returns false if either version is invalid.
 func Newer(a, b string) bool {
-	if a == b || b == "" { // As for nearly all of thousands of machines.
+	if a == b || b == "" { // Fast path: in a large cluster, nearly all comparisons end here.
 		return false
 	}
 	_, va := bounds([]string{a})
@@ -133,7 +134,7 @@ func Newer(a, b string) bool {
 	return va != nil && vb != nil && vb.LessThan(va)
 }
 
-// Minor is the minor version of a version, such as 1.35; empty for what is no version.
+// Minor returns the major and minor part of a version, such as 1.35, or an empty string if the version is invalid.
 func Minor(text string) string {
 	v, err := parse(text)
 	if err != nil {
@@ -142,7 +143,7 @@ func Minor(text string) string {
 	return fmt.Sprintf("%d.%d", v.Major(), v.Minor())
 }
 
-// Oldest of some versions; empty if none of them is one.
+// Oldest returns the oldest valid version, or an empty string if there is none.
 func Oldest(all []string) string {
 	oldest, _ := bounds(all)
 	if oldest == nil {
@@ -151,7 +152,7 @@ func Oldest(all []string) string {
 	return "v" + oldest.String()
 }
 
-// bounds are the oldest and the newest of some versions; nil if none of them is one.
+// versionRange returns the oldest and the newest valid version, or nil if there is none.
 func bounds(all []string) (oldest, newest *version.Version) {
 	for _, text := range all {
 		v, err := parse(text)
@@ -168,20 +169,20 @@ func bounds(all []string) (oldest, newest *version.Version) {
 	return oldest, newest
 }
 
-// whole is a version with all three numbers, as the tags of images have it: without what follows a +.
+// fullVersion matches a three-part version without build metadata, as used in image tags.
 var whole = regexp.MustCompile(`^v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$`)
 
 func parse(text string) (*version.Version, error) {
 	if !whole.MatchString(text) {
-		return nil, fmt.Errorf("%q is no version", text)
+		return nil, fmt.Errorf("%q is not a valid version", text)
 	}
 	return version.ParseSemantic(text)
 }
 
-// beside is the first version of Talos that installs another one beside itself while it runs.
+// firstLiveInstall is the first Talos version that can install an upgrade while it keeps running.
 var beside = version.MustParseSemantic("v1.13.0")
 
-// UpgradesWithReboot reports whether a Talos installs another version only in the call that reboots the machine.
+// UpgradesWithReboot reports whether a Talos version can install an upgrade only in the call that also reboots the machine.
 func UpgradesWithReboot(talos string) bool {
 	v, err := parse(talos)
 	return err == nil && v.LessThan(beside)

@@ -6,40 +6,40 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 )
 
-// CheckTalosStep returns an error unless machines that run these versions of Talos get to another one by declaring it: never back, and one
-// minor version at a time, as upgrades of Talos are tested. The installer of every version that works accepts such a step. What is no
-// version is judged elsewhere.
-func CheckTalosStep(runs []string, declared string) error {
-	to, err := parse(declared)
+// CheckTalosStep returns an error unless machines that run the given Talos versions can be upgraded to the desired version. It rejects
+// downgrades, and allows one minor version at a time, because Talos tests only those upgrades. The installer of every supported version
+// accepts such a step. Invalid versions are ignored here and validated elsewhere.
+func CheckTalosStep(runs []string, desired string) error {
+	to, err := parse(desired)
 	oldest, newest := bounds(runs)
 	switch {
 	case err != nil || newest == nil:
-		return nil //nolint:nilerr // See above.
+		return nil //nolint:nilerr // Invalid versions are validated elsewhere.
 	case to.LessThan(newest):
-		//nolint:staticcheck // It begins with a name.
-		return fmt.Errorf("Talos v%s runs already, and a declaration turns no machine back. Declare v%s or a newer version. To go back "+
-			"nevertheless, pause the rollout, create a TalosOperation of kind Rollback with spec.rollback.talosVersion: v%s, and declare that "+
-			"version when all machines run it%s", newest, newest, to, etcdGoesFirst(newest, to))
+		//nolint:staticcheck // The message starts with a proper noun.
+		return fmt.Errorf("Talos v%s is already running, and changing the spec does not downgrade machines. Set the version to v%s or "+
+			"newer. To roll back instead, pause the rollout, create a TalosOperation of kind Rollback with spec.rollback.talosVersion: "+
+			"v%s, and set that version in the spec when all machines run it%s", newest, newest, to, etcdGoesFirst(newest, to))
 	case to.Major() != oldest.Major() || to.Minor() > oldest.Minor()+1:
-		//nolint:staticcheck // It begins with a name.
-		return fmt.Errorf("Talos v%s runs, and can only be upgraded by one minor version at a time. %s", oldest, next(oldest))
+		//nolint:staticcheck // The message starts with a proper noun.
+		return fmt.Errorf("Talos v%s is running and can only be upgraded by one minor version at a time. %s", oldest, next(oldest))
 	}
 	return nil
 }
 
-// next is how machines get to the minor version after the one that they run.
+// nextMinorAdvice returns instructions for upgrading to the next Talos minor version.
 func next(runs *version.Version) string {
 	minor := fmt.Sprintf("%d.%d", runs.Major(), runs.Minor()+1)
 	r, err := releaseOf("v" + minor + ".0")
 	if err != nil {
-		return fmt.Sprintf("Upgrade all machines to Talos %s by hand first, with talosctl upgrade: this version of the provider does not "+
-			"work with it", minor)
+		return fmt.Sprintf("Upgrade all machines to Talos %s manually first, with talosctl upgrade: this provider version does not "+
+			"support that release", minor)
 	}
-	return fmt.Sprintf("Declare a %s version next, such as %s, and go on when all machines run it", minor, r.example)
+	return fmt.Sprintf("Set a %s version next, such as %s, and continue when all machines run it", minor, r.example)
 }
 
-// etcdGoesFirst says what has to happen before control planes go back to a Talos whose etcd cannot read what the newer one has written;
-// empty if it can.
+// etcdDowngradeAdvice returns the instructions for downgrading etcd before a Talos rollback. It returns an empty string if both Talos
+// versions include the same etcd minor version.
 func etcdGoesFirst(from, to *version.Version) string {
 	newer, err := releaseOf(from.String())
 	if err != nil {
@@ -49,11 +49,13 @@ func etcdGoesFirst(from, to *version.Version) string {
 	if err != nil || older.etcd == newer.etcd {
 		return ""
 	}
-	return fmt.Sprintf(". Before the first control plane goes back, take a snapshot of etcd, and downgrade etcd: talosctl etcd downgrade "+
-		"enable 3.%d. Wait until talosctl etcd status shows that storage version for all members, or etcd will not start there", older.etcd)
+	return fmt.Sprintf(". Before you roll back the first control plane node, take an etcd snapshot, and downgrade etcd: talosctl "+
+		"etcd downgrade enable 3.%d. Wait until talosctl etcd status shows that storage version for all members, or etcd will not start "+
+		"after the rollback", older.etcd)
 }
 
-// ChangesEtcd reports whether another Talos brings an etcd whose data the one before cannot read. One that is not known may.
+// ChangesEtcd reports whether two Talos versions include different etcd minor versions, in which case the older etcd cannot read the data
+// of the newer one. It returns true if either version is unsupported.
 func ChangesEtcd(from, to string) bool {
 	older, err := releaseOf(from)
 	if err != nil {
@@ -63,7 +65,7 @@ func ChangesEtcd(from, to string) bool {
 	return err != nil || older.etcd != newer.etcd
 }
 
-// Etcd is the minor version of etcd that comes with a version of Talos, such as 3.6; empty if that is not known.
+// Etcd returns the etcd minor version that a Talos version includes, such as 3.6, or an empty string if it is unknown.
 func Etcd(talos string) string {
 	r, err := releaseOf(talos)
 	if err != nil {
@@ -72,32 +74,32 @@ func Etcd(talos string) string {
 	return fmt.Sprintf("3.%d", r.etcd)
 }
 
-// CheckTalosUnder returns an error unless a Talos runs the versions of Kubernetes that a cluster runs. Talos is upgraded first, and its
-// installer refuses a machine whose Kubernetes it would not run.
+// CheckTalosUnder returns an error unless the Talos version supports all Kubernetes versions that the cluster runs. Talos is upgraded
+// before Kubernetes, and its installer rejects a machine with an unsupported Kubernetes version.
 func CheckTalosUnder(kubernetes []string, talos string) error {
 	r, err := releaseOf(talos)
 	oldest, newest := bounds(kubernetes)
 	switch {
 	case err != nil || newest == nil:
-		return nil //nolint:nilerr // A Talos that does not work is judged by CheckTalos.
+		return nil //nolint:nilerr // CheckTalos reports an unsupported Talos version.
 	case uint64(oldest.Minor()) < r.oldest:
-		//nolint:staticcheck // It begins with a name.
-		return fmt.Errorf("Kubernetes v%s runs, and Talos 1.%d runs Kubernetes 1.%d to 1.%d. Declare a Kubernetes 1.%d version with the Talos "+
-			"that runs first, and go on when all machines run it", oldest, r.talos, r.oldest, r.newest, oldest.Minor()+1)
+		//nolint:staticcheck // The message starts with a proper noun.
+		return fmt.Errorf("Kubernetes v%s is running, but Talos 1.%d supports Kubernetes 1.%d to 1.%d. Set a Kubernetes 1.%d version "+
+			"with the current Talos version first, and continue when all machines run it", oldest, r.talos, r.oldest, r.newest, oldest.Minor()+1)
 	case uint64(newest.Minor()) > r.newest:
-		//nolint:staticcheck // It begins with a name.
-		return fmt.Errorf("Kubernetes v%s runs, and Talos 1.%d runs Kubernetes 1.%d to 1.%d. Declare a newer Talos",
+		//nolint:staticcheck // The message starts with a proper noun.
+		return fmt.Errorf("Kubernetes v%s is running, but Talos 1.%d supports Kubernetes 1.%d to 1.%d. Set a newer Talos version",
 			newest, r.talos, r.oldest, r.newest)
 	}
 	return nil
 }
 
-// CheckKubernetesOn returns an error unless every Talos that machines run also runs a version of Kubernetes. Until all have been upgraded,
-// those that are behind would refuse it.
+// CheckKubernetesOn returns an error unless every running Talos version supports the Kubernetes version. Machines that still run an older
+// Talos version would otherwise reject the configuration.
 func CheckKubernetesOn(talos []string, kubernetes string) error {
 	to, err := parse(kubernetes)
 	if err != nil {
-		return nil //nolint:nilerr // What is no version is judged by CheckKubernetes.
+		return nil //nolint:nilerr // CheckKubernetes reports an invalid version.
 	}
 	for _, runs := range talos {
 		if CheckKubernetes(runs, kubernetes) == nil {
@@ -111,9 +113,9 @@ func CheckKubernetesOn(talos []string, kubernetes string) error {
 		if uint64(to.Minor()) < r.oldest {
 			possible = r.oldest
 		}
-		//nolint:staticcheck // It begins with a name.
-		return fmt.Errorf("Talos %s still runs, and runs Kubernetes 1.%d to 1.%d. Declare a 1.%d version for now, and go on when all machines "+
-			"run a newer Talos", runs, r.oldest, r.newest, possible)
+		//nolint:staticcheck // The message starts with a proper noun.
+		return fmt.Errorf("Talos %s is still running and supports Kubernetes 1.%d to 1.%d. Set a 1.%d version for now, and continue "+
+			"when all machines run a newer Talos version", runs, r.oldest, r.newest, possible)
 	}
 	return nil
 }
