@@ -1,5 +1,5 @@
-// Command function-ichor-topology serves the composition function of TalosTopologies to Crossplane. It must never decide
-// anything: it holds flags and wiring.
+// Command function-ichor-topology serves the TalosTopology composition function to Crossplane. It must never contain more than flags and
+// wiring.
 package main
 
 import (
@@ -16,7 +16,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/version"
 )
 
-// megabyte is the unit of --max-recv-message-size, as in every function.
+// megabyte is the unit of --max-recv-message-size, as in other Crossplane functions.
 const megabyte = 1 << 20
 
 func main() {
@@ -26,7 +26,7 @@ func main() {
 	}
 }
 
-// run serves until the process is ended: a function keeps nothing that would have to be put away.
+// run serves the function until the process is terminated. The function is stateless, so it needs no graceful shutdown.
 func run(args []string) error {
 	f, err := parse(args)
 	if err != nil {
@@ -34,7 +34,7 @@ func run(args []string) error {
 	}
 	log, err := function.NewLogger(f.debug)
 	if err != nil {
-		return fmt.Errorf("cannot make a logger: %w", err)
+		return fmt.Errorf("cannot create the logger: %w", err)
 	}
 	return function.Serve(topology.NewFunction(log, clock.RealClock{}),
 		function.Listen(f.network, f.address),
@@ -46,8 +46,8 @@ func run(args []string) error {
 	)
 }
 
-// options are what the function can be told. Crossplane starts it without any, and says where its certificates are in the
-// environment.
+// options holds the command-line flags. Crossplane starts the function without arguments, and passes the certificate directory in an
+// environment variable.
 type options struct {
 	debug, insecure                               bool
 	network, address, tlsCertsDir, metricsAddress string
@@ -56,19 +56,19 @@ type options struct {
 
 func parse(args []string) (*options, error) {
 	f := &options{}
-	app := kingpin.New("function-ichor-topology", "The composition function that turns a TalosTopology into a TalosCluster and its "+
-		"TalosMachines.").DefaultEnvars()
+	app := kingpin.New("function-ichor-topology", "A Crossplane function that composes a TalosCluster and its TalosMachines from a "+
+		"TalosTopology.").DefaultEnvars()
 	app.Version(version.Version)
 	app.HelpFlag.Short('h')
-	app.Flag("debug", "Log what was decided.").Short('d').BoolVar(&f.debug)
+	app.Flag("debug", "Enable debug logging.").Short('d').BoolVar(&f.debug)
 	app.Flag("network", "Network to listen on.").Default("tcp").StringVar(&f.network)
-	app.Flag("address", "Address to serve gRPC at.").Default(":9443").StringVar(&f.address)
-	const helpCerts = "Directory with tls.crt and tls.key of this server, and with ca.crt, which clients must be signed by."
+	app.Flag("address", "Address that the gRPC server listens on.").Default(":9443").StringVar(&f.address)
+	const helpCerts = "Directory that contains the server certificate (tls.crt, tls.key) and the CA that verifies clients (ca.crt)."
 	app.Flag("tls-certs-dir", helpCerts).Envar("TLS_SERVER_CERTS_DIR").StringVar(&f.tlsCertsDir)
-	app.Flag("insecure", "Serve without TLS, for tests and for rendering on one machine. Crossplane always uses TLS.").BoolVar(&f.insecure)
-	// A request holds every machine of a topology twice. The usual 4 MB would do for some hundred of them.
-	app.Flag("max-recv-message-size", "Largest request, in MB.").Default("32").IntVar(&f.maxRecvMessageSize)
-	app.Flag("metrics-address", "Address that metrics are served at; empty serves none.").Default(":8080").StringVar(&f.metricsAddress)
+	app.Flag("insecure", "Serve without TLS, for tests and local rendering. Crossplane always uses TLS.").BoolVar(&f.insecure)
+	// A request contains every machine of a topology twice, so the usual 4 MB limit fits only a few hundred machines.
+	app.Flag("max-recv-message-size", "Maximum request size in MB.").Default("32").IntVar(&f.maxRecvMessageSize)
+	app.Flag("metrics-address", "Address of the metrics endpoint. If empty, it is disabled.").Default(":8080").StringVar(&f.metricsAddress)
 	flags.NameFlags(app)
 	_, err := app.Parse(args)
 	return f, err
