@@ -4,12 +4,12 @@ kind: ValidatingWebhookConfiguration
 metadata:
   name: provider-ichor
 webhooks:
-  # Deletes: any doubt refuses, also that the webhook does not answer.
+  # The delete webhooks fail closed: a deletion is denied if it cannot be validated or the webhook is unreachable.
   - name: delete.talosmachines.ichor.maesh.dev
     admissionReviewVersions: [v1]
     sideEffects: None
     failurePolicy: Fail
-    timeoutSeconds: 30 # The control planes are counted afresh, among what may be ten thousand machines.
+    timeoutSeconds: 30 # Counting the control plane nodes requires an uncached list of up to ten thousand machines.
     clientConfig:
       service: {name: provider-ichor, namespace: crossplane-system, path: /validate-ichor-maesh-dev-v1alpha1-talosmachine}
     rules:
@@ -23,7 +23,7 @@ webhooks:
       service: {name: provider-ichor, namespace: crossplane-system, path: /validate-ichor-maesh-dev-v1alpha1-taloscluster}
     rules:
       - {apiGroups: [ichor.maesh.dev], apiVersions: [v1alpha1], operations: [DELETE], resources: [talosclusters], scope: Namespaced}
-  # Writes: the controllers check the same again, so a provider that is down does not stop anybody's pipeline.
+  # The write webhooks fail open, so a provider outage does not block deployment pipelines. The controllers repeat the same checks.
   - name: write.talosmachines.ichor.maesh.dev
     admissionReviewVersions: [v1]
     sideEffects: None
@@ -33,7 +33,7 @@ webhooks:
       service: {name: provider-ichor, namespace: crossplane-system, path: /validate-ichor-maesh-dev-v1alpha1-talosmachine}
     rules:
       - {apiGroups: [ichor.maesh.dev], apiVersions: [v1alpha1], operations: [CREATE, UPDATE], resources: [talosmachines], scope: Namespaced}
-    matchConditions: # Crossplane and the provider write annotations, many times for each machine.
+    matchConditions: # Skip the frequent annotation updates by Crossplane and the provider.
       - name: declares-something-else
         expression: oldObject == null || object.spec.forProvider != oldObject.spec.forProvider
   - name: write.talosclusters.ichor.maesh.dev
@@ -54,7 +54,7 @@ webhooks:
       service: {name: provider-ichor, namespace: crossplane-system, path: /validate-ichor-maesh-dev-v1alpha1-talosoperation}
     rules:
       - {apiGroups: [ichor.maesh.dev], apiVersions: [v1alpha1], operations: [CREATE], resources: [talosoperations], scope: Namespaced}
-  # What people write of a topology. The XR that Crossplane makes of a claim is not asked about.
+  # Validates the topologies and claims that users write. The XR that Crossplane creates for a claim is not validated again.
   - name: write.topologies.ichor.maesh.dev
     admissionReviewVersions: [v1]
     sideEffects: None
@@ -64,8 +64,9 @@ webhooks:
       service: {name: provider-ichor, namespace: crossplane-system, path: /validate-topology}
     rules:
       - {apiGroups: [topology.ichor.maesh.dev], apiVersions: [v1alpha1], operations: [CREATE, UPDATE], resources: [talostopologies, talostopologyclaims], scope: Namespaced}
-  # Approvals: an approved machine is given the keys of its cluster. The API server itself finds out who may not approve, and asks
-  # only about those and about what Crossplane composes. So a provider that is down holds up nobody else, its own writes included.
+  # The approval webhooks fail closed, because an approved machine receives cluster secrets. The API server evaluates the match
+  # conditions, and calls these webhooks only for users without the approve verb and for resources that Crossplane composes.
+  # A provider outage therefore does not block any other request, including the provider's own writes.
   - name: approve.talosmachines.ichor.maesh.dev
     admissionReviewVersions: [v1]
     sideEffects: None

@@ -1,4 +1,4 @@
-# A TalosTopology is composed by one function, which marks readiness itself.
+# A single function composes a TalosTopology and also reports its readiness.
 apiVersion: apiextensions.crossplane.io/v1
 kind: Composition
 metadata:
@@ -11,4 +11,4 @@ spec:
   pipeline:
     - step: topology
       functionRef:
-        name: function-ichor-topology # The build makes it the name that Crossplane installs it under.
+        name: function-ichor-topology # The package build replaces this with the name of the installed Function.

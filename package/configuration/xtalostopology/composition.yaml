@@ -1,5 +1,5 @@
-# An XTalosTopology belongs to a TalosTopologyClaim, in whose namespace everything is composed. Its connection details are
-# published by Crossplane: here, and in the Secret that the claim names.
+# An XTalosTopology belongs to a TalosTopologyClaim, and all resources are composed in the namespace of that claim. Crossplane
+# publishes the connection details in writeConnectionSecretsToNamespace and in the Secret that the claim specifies.
 apiVersion: apiextensions.crossplane.io/v1
 kind: Composition
 metadata:
@@ -12,5 +12,5 @@ spec:
   pipeline:
     - step: topology
       functionRef:
-        name: function-ichor-topology # The build makes it the name that Crossplane installs it under.
+        name: function-ichor-topology # The package build replaces this with the name of the installed Function.
   writeConnectionSecretsToNamespace: crossplane-system
