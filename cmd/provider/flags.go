@@ -10,8 +10,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/version"
 )
 
-// options are what the provider can be told. Crossplane starts it without any, so every default is for a pod that
-// Crossplane made, and every flag can be set from the environment as well: as PROVIDER_ICHOR_ and its name, or as shown.
+// options holds the command-line flags. Crossplane starts the provider without arguments, so the defaults suit a pod that Crossplane
+// creates. Each flag can also be set with the environment variable PROVIDER_ICHOR_<NAME>, unless parse specifies another variable.
 type options struct {
 	kubeconfig string
 	namespace  string
@@ -36,38 +36,41 @@ type options struct {
 	pprofAddress   string
 }
 
-// Help texts of the flags.
+// Help texts.
 const (
-	helpKubeconfig     = "Kubeconfig of the management cluster. Without it, $KUBECONFIG or the service account of the pod is used."
-	helpNamespace      = "Namespace of the leader election Lease. Without it, the namespace of the pod is used."
-	helpDebug          = "Log more."
+	helpApp        = "A Crossplane provider that builds and operates Kubernetes clusters on Talos Linux machines."
+	helpKubeconfig = "Path to the kubeconfig of the management cluster. Defaults to $KUBECONFIG or the service account of the " +
+		"pod."
+	helpNamespace      = "Namespace of the leader election Lease. Defaults to the namespace of the pod."
+	helpDebug          = "Enable debug logging."
 	helpLeaderElection = "Use leader election, so that only one replica reconciles at a time."
-	helpLabelSelector  = "Labels of the TalosClusters that this replica works on, with all that belongs to them, such as shard=a. " +
-		"Another replica has to take the others: '!shard'. Without it, all."
-	helpNamespaceShard = "Part of all namespaces that this replica works on, by a hash of their names: 2/3 is the second of three. " +
-		"Other replicas have to take 1/3 and 3/3. It takes the place of --watch-label-selector."
-	helpRing = "ControllerRing of kubernetes-controller-sharding that spreads the TalosClusters over all replicas with this " +
-		"flag. It takes the place of --watch-label-selector and of --leader-election."
-	helpSync            = "How often every object is looked at even though nothing changed it."
-	helpPoll            = "How often each cluster and each machine is looked at."
-	helpWait            = "How soon a removal or a reboot that waits for something is looked at again."
-	helpPollStateMetric = "How often the metrics of the states of managed resources are counted."
-	helpReconcileRate   = "How many passes may begin each second, and how many of one kind may run at once. Without it, this follows " +
-		"from the number of objects."
-	helpWebhookCertDir = "Directory with tls.crt and tls.key for the webhooks, which are served only if it is given. Without it, " +
-		"$WEBHOOK_TLS_CERT_DIR or $TLS_SERVER_CERTS_DIR is used."
-	helpWebhookHost = "Address that the webhooks are served at. Without it, every address."
-	helpWebhookPort = "Port that the webhooks are served at."
-	helpMetrics     = "Address that metrics are served at; 0 serves none."
-	helpHealth      = "Address that /healthz and /readyz are served at; 0 serves none."
-	helpPprof       = "Address that profiles of the process are served at, for whoever looks for its memory or CPU. Without it, none."
+	helpLabelSelector  = "Label selector for the TalosClusters that this replica reconciles, including their related objects, such " +
+		"as shard=a. Another replica must select the remaining clusters, such as '!shard'. Defaults to all clusters."
+	helpNamespaceShard = "Shard of namespaces that this replica reconciles, by a hash of the namespace name. For example, 2/3 is the " +
+		"second of three shards, and other replicas must use 1/3 and 3/3. Cannot be combined with --watch-label-selector or " +
+		"--controller-ring."
+	helpRing = "Name of the kubernetes-controller-sharding ControllerRing that distributes TalosClusters across all replicas with " +
+		"this flag. Replaces --watch-label-selector and --leader-election."
+	helpSync = "Interval at which the cache resyncs all objects, even if they have not changed."
+	helpPoll = "Interval at which clusters, inventories and machines are polled. Idle workers that are watched through " +
+		"the Talos API are polled 30 times less often."
+	helpWait            = "Interval at which a waiting removal or reboot is checked again."
+	helpPollStateMetric = "Interval at which the managed resource state metrics are updated."
+	helpReconcileRate   = "Maximum reconciles per second, and maximum concurrent reconciles per controller. By default, the rate " +
+		"scales with the number of objects, and each controller runs up to 100 reconciles."
+	helpWebhookCertDir = "Directory that contains tls.crt and tls.key for the webhook server. Defaults to $WEBHOOK_TLS_CERT_DIR or " +
+		"$TLS_SERVER_CERTS_DIR. If none is set, the webhooks are disabled."
+	helpWebhookHost = "Address that the webhook server listens on. Defaults to all addresses."
+	helpWebhookPort = "Port that the webhook server listens on."
+	helpMetrics     = "Address of the metrics endpoint. Set to 0 to disable it."
+	helpHealth      = "Address of the /healthz and /readyz endpoints. Set to 0 to disable them."
+	helpPprof       = "Address of the pprof endpoint for CPU and memory profiles. Disabled by default."
 )
 
-// parse the command line.
+// parse parses the command-line arguments.
 func parse(args []string, lookup func(string) string) (*options, error) {
 	f := &options{}
-	app := kingpin.New("provider-ichor", "A Crossplane provider that turns Talos Linux machines into Kubernetes clusters and keeps "+
-		"etcd's quorum.").DefaultEnvars()
+	app := kingpin.New("provider-ichor", helpApp).DefaultEnvars()
 	app.Version(version.Version)
 	app.HelpFlag.Short('h')
 

@@ -8,23 +8,23 @@ import (
 	"time"
 )
 
-// How much garbage may pile up, in percent of what is in use. At rest there is little new, and most of what is in use is for connections to
-// machines: with Go's own 100 %, ten thousand machines would have a gigabyte of garbage all the time. In a rollout over thousands the same
-// 15 % would have the provider collect every second, for half of its CPU. With 100 % then, connections that are made meanwhile lie
-// scattered over a heap that never shrinks again.
+// GC percent (GOGC) limits. An idle provider allocates little, and most of its live heap holds machine connections. With the Go default
+// of 100, ten thousand machines would keep a gigabyte of garbage at all times. During a rollout to thousands of machines, a value of 15
+// would run the collector every second and use half of the CPU time. A value of 100 would then scatter new connections across a heap that
+// never shrinks.
 const (
 	garbageAtRest = 15
 	garbageBusy   = 50
 )
 
-// garbageLeast is how many bytes of garbage may pile up at rest however small the heap is, as long as that is not above garbageBusy. With a
-// hundred machines 15 % are two megabytes, and to collect them four times a minute took half of the CPU.
+// minGCHeadroom is the minimum number of bytes that may be allocated between collections, unless that exceeds gcPercentBusy. With a
+// hundred machines, 15 percent is only two megabytes, and the resulting four collections per minute used half of the CPU time.
 const garbageLeast = 8 << 20
 
-// garbageLook is how often it is looked how much there is to do.
+// gcTuneInterval is how often the allocation rate is sampled.
 const garbageLook = 10 * time.Second
 
-// paceGarbage until ctx is done, unless whoever runs the provider does that.
+// tuneGC adjusts the GC percent to the allocation rate until ctx is done. It does nothing if GOGC is set.
 func paceGarbage(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
@@ -45,7 +45,7 @@ func paceGarbage(ctx context.Context) {
 	}
 }
 
-// garbage that may pile up after so many bytes were allocated between two looks, with so many in use: what comes until the next look.
+// gcPercent returns the GC percent that leaves room for the bytes allocated in one sampling interval, given the live heap size.
 func garbage(allocated, live uint64) int {
 	return int(min(max(100*max(allocated, garbageLeast)/max(live, 1), garbageAtRest), garbageBusy))
 }

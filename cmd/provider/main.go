@@ -1,5 +1,5 @@
-// Command provider is the Crossplane provider: it turns Talos Linux machines into Kubernetes clusters, keeps them as they
-// are declared and disturbs no machine before etcd's quorum was checked. It must never hold more than flags and wiring.
+// Command provider runs the Crossplane provider. It builds Kubernetes clusters from Talos Linux machines, reconciles them with their
+// spec, and checks etcd quorum before it disrupts a machine. It must never contain more than flags and wiring.
 package main
 
 import (
@@ -18,8 +18,8 @@ import (
 )
 
 func main() {
-	// Near the limit of its container it collects more often, or a rollout over many machines could have it killed. Without a limit, or on a
-	// system that does not tell, everything is as before.
+	// Derive the Go memory limit from the container limit, so that a large rollout does not get the provider OOM-killed. The error is
+	// ignored because the runtime defaults apply if the limit is unset or cannot be read.
 	_, _ = memlimit.Set()
 	f, err := parse(os.Args[1:], os.Getenv)
 	if err == nil {
@@ -31,7 +31,7 @@ func main() {
 	}
 }
 
-// run the provider until ctx is done or anything without which it cannot work fails.
+// run runs the provider until ctx is done or an essential component fails.
 func run(ctx context.Context, f *options) error {
 	zl := zap.New(zap.UseDevMode(f.debug))
 	ctrl.SetLogger(zl)
@@ -53,7 +53,7 @@ func run(ctx context.Context, f *options) error {
 	if err := p.mgr.Start(ctx); err != nil {
 		return fmt.Errorf("cannot run the controllers: %w", err)
 	}
-	// A signal is no failure; a controller that could not be added after the start is.
+	// A shutdown signal is not an error, but a failure to add a controller after startup is.
 	if cause := context.Cause(ctx); !errors.Is(cause, context.Canceled) {
 		return cause
 	}

@@ -38,24 +38,24 @@ import (
 
 const (
 	leaseDuration = 60 * time.Second
-	// renewDeadline is long: a leader that is lost only because the API server is slow starts everything anew.
+	// renewDeadline is long so that a slow API server does not cost the leader its Lease and force a restart.
 	renewDeadline = 50 * time.Second
 
-	// syncTimeout bounds a readiness check.
+	// syncTimeout is the timeout of the cache readiness check.
 	syncTimeout = 2 * time.Second
 )
 
-// A provider is everything that runs.
+// A provider holds the controller manager and the Talos connection pool.
 type provider struct {
 	mgr  ctrl.Manager
 	pool *talos.Pool
 }
 
-// newProvider puts everything together. Nothing runs yet. What fails later is told to failed.
+// newProvider builds the provider without starting it. Setup errors that occur after the start are passed to failed.
 func newProvider(ctx context.Context, f *options, log logging.Logger, failed context.CancelCauseFunc) (*provider, error) {
 	cfg, err := restConfig(f)
 	if err != nil {
-		return nil, fmt.Errorf("cannot find the management cluster: %w", err)
+		return nil, fmt.Errorf("cannot load the kubeconfig of the management cluster: %w", err)
 	}
 	watched, err := shardOf(f)
 	if err != nil {
@@ -81,11 +81,11 @@ func newProvider(ctx context.Context, f *options, log logging.Logger, failed con
 	return &provider{mgr: mgr, pool: options.Pool}, nil
 }
 
-// shardOf is the clusters that this replica works on.
+// shardOf returns the shard of clusters that this replica reconciles.
 func shardOf(f *options) (shard.Shard, error) {
 	if f.namespaceShard != "" {
 		if f.watched != "" || f.ring != "" {
-			return shard.Shard{}, errors.New("--watch-namespace-shard goes without --watch-label-selector and --controller-ring")
+			return shard.Shard{}, errors.New("--watch-namespace-shard cannot be combined with --watch-label-selector or --controller-ring")
 		}
 		s, err := shard.OfNamespaces(f.namespaceShard)
 		if err != nil {
@@ -101,17 +101,18 @@ func shardOf(f *options) (shard.Shard, error) {
 		return s, nil
 	}
 	if f.watched != "" || f.namespace == "" {
-		return shard.Shard{}, errors.New("--controller-ring needs --namespace, and goes without --watch-label-selector")
+		return shard.Shard{}, errors.New("--controller-ring requires --namespace and cannot be combined with --watch-label-selector")
 	}
 	name, err := os.Hostname()
 	if err != nil {
-		return shard.Shard{}, fmt.Errorf("cannot tell the name of this replica: %w", err)
+		return shard.Shard{}, fmt.Errorf("cannot determine the hostname of this replica: %w", err)
 	}
 	return shard.Join(f.ring, name)
 }
 
-// restConfig leaves it to the API server how many requests it takes, which knows what else it has to do. Those of the provider follow from
-// its passes. With a fixed limit on this side, the renewals of the locks of a thousand clusters would wait for each other.
+// restConfig returns the client configuration for the management cluster. It disables client-side rate limiting and relies on API
+// Priority and Fairness; the reconcile rate already bounds the request rate. A fixed client limit would delay the lock renewals of a
+// thousand clusters.
 func restConfig(f *options) (*rest.Config, error) {
 	cfg, err := ctrl.GetConfig()
 	if f.kubeconfig != "" {
@@ -122,7 +123,7 @@ func restConfig(f *options) (*rest.Config, error) {
 	}
 	cfg.QPS = -1
 	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return ratelimit.Throttled(next, clock.RealClock{}) })
-	// To compress a list of thousands of objects takes the API server longer than to make it, and it is next door.
+	// The API server is nearby, and compressing a list of thousands of objects takes longer than building it.
 	cfg.DisableCompression = true
 	return cfg, nil
 }
@@ -140,7 +141,7 @@ func newManager(cfg *rest.Config, f *options, watched shard.Shard) (ctrl.Manager
 		return nil, err
 	}
 	lease, renew := leaseDuration, renewDeadline
-	place, err := watched.Lease(cfg, f.namespace, renew)
+	replicaLock, err := watched.Lease(cfg, f.namespace, renew)
 	if err != nil {
 		return nil, err
 	}
@@ -149,14 +150,15 @@ func newManager(cfg *rest.Config, f *options, watched shard.Shard) (ctrl.Manager
 		Cache:  caches,
 		Client: controller.ClientOptions(),
 
-		LeaderElection:                      f.leaderElection || place != nil,
+		LeaderElection:                      f.leaderElection || replicaLock != nil,
 		LeaderElectionID:                    "crossplane-leader-election-provider-ichor" + watched.Suffix(),
 		LeaderElectionNamespace:             f.namespace,
 		LeaderElectionResourceLock:          "leases",
-		LeaderElectionResourceLockInterface: place, // In a ring, each replica has a Lease of its own.
+		LeaderElectionResourceLockInterface: replicaLock, // In a ring, each replica has its own Lease.
 		LeaseDuration:                       &lease,
 		RenewDeadline:                       &renew,
-		// The process ends right after the manager has stopped, so that the next one need not wait for the Lease to expire.
+		// Release the Lease so that the next leader need not wait for it to expire. This is safe because the process exits as soon as the
+		// manager stops.
 		LeaderElectionReleaseOnCancel: true,
 
 		Metrics:                metricsserver.Options{BindAddress: f.metricsAddress},
@@ -182,8 +184,8 @@ func controllerOptions(f *options, log logging.Logger) (controller.Options, erro
 	}); err != nil {
 		return controller.Options{}, fmt.Errorf("cannot register metrics: %w", err)
 	}
-	kept := ratelimit.New(clock.RealClock{}, f.poll, f.maxReconcileRate)
-	metrics.Overdue(kept.Overdue)
+	limiter := ratelimit.New(clock.RealClock{}, f.poll, f.maxReconcileRate)
+	metrics.Overdue(limiter.Overdue)
 	features := &feature.Flags{}
 	features.Enable(feature.EnableBetaManagementPolicies)
 	return controller.Options{
@@ -201,25 +203,25 @@ func controllerOptions(f *options, log logging.Logger) (controller.Options, erro
 		},
 		Clock: clock.RealClock{},
 		Wait:  f.wait,
-		Pace:  kept,
+		Pace:  limiter,
 		Pool:  talos.NewPool(talos.Options{}),
 	}, nil
 }
 
-// setupControllers adds the controllers, as soon as their kinds exist if the provider may watch for that.
+// setupControllers adds the controllers to the manager. If the provider can watch CRDs, each controller starts when its CRDs exist.
 func setupControllers(ctx context.Context, mgr ctrl.Manager, o controller.Options, failed context.CancelCauseFunc) error {
 	gated, err := mayWatchKinds(ctx, mgr.GetClient(), reviewTimeout)
 	if err != nil {
 		return err
 	}
 	if !gated {
-		o.Logger.Info("Not allowed to watch CustomResourceDefinitions: starting every controller at once")
+		o.Logger.Info("Not allowed to watch CustomResourceDefinitions: starting all controllers immediately")
 		return controller.Setup(mgr, o)
 	}
 	return controller.SetupGated(mgr, o, func(err error) { failed(err) })
 }
 
-// setupEndpoints adds the webhooks and the checks of health and readiness.
+// setupEndpoints adds the webhooks and the health and readiness checks.
 func setupEndpoints(mgr ctrl.Manager, f *options) error {
 	err := utilerrors.NewAggregate([]error{
 		mgr.AddHealthzCheck("ping", healthz.Ping),
@@ -227,7 +229,7 @@ func setupEndpoints(mgr ctrl.Manager, f *options) error {
 			ctx, cancel := context.WithTimeout(r.Context(), syncTimeout)
 			defer cancel()
 			if !mgr.GetCache().WaitForCacheSync(ctx) {
-				return errors.New("caches are not filled yet")
+				return errors.New("caches have not synced yet")
 			}
 			return nil
 		}),
@@ -242,7 +244,7 @@ func setupEndpoints(mgr ctrl.Manager, f *options) error {
 		return fmt.Errorf("cannot set up the webhooks: %w", err)
 	}
 	if err := mgr.AddReadyzCheck("webhook", mgr.GetWebhookServer().StartedChecker()); err != nil {
-		return fmt.Errorf("cannot add the check of the webhooks: %w", err)
+		return fmt.Errorf("cannot add the webhook readiness check: %w", err)
 	}
 	return nil
 }

@@ -11,34 +11,34 @@ import (
 )
 
 const (
-	// reviewTimeout is how long the provider waits for the right to watch kinds. Crossplane's RBAC manager grants rights
-	// about when it starts the provider, in any order, and is done within seconds.
+	// reviewTimeout is how long the provider waits for permission to watch CRDs. Crossplane's RBAC manager grants permissions within
+	// seconds, but possibly after the provider has started.
 	reviewTimeout = 30 * time.Second
 
-	// reviewInterval is how often the provider asks meanwhile.
+	// reviewInterval is how often the permission is checked during that wait.
 	reviewInterval = 250 * time.Millisecond
 )
 
-// mayWatchKinds reports whether the provider may watch CustomResourceDefinitions, and waits up to limit for that right.
-// Crossplane grants it to providers with the capability safe-start, whose kinds may not exist yet. Without waiting, a provider
-// that starts before its rights arrive would start the controllers of kinds that do not exist, and fail.
+// canWatchCRDs reports whether the provider may watch CustomResourceDefinitions, and waits up to limit for that permission. Crossplane
+// grants it to providers with the safe-start capability, whose CRDs may not exist yet. Without the wait, a provider that starts before it
+// has its permissions would start controllers for missing CRDs and fail.
 func mayWatchKinds(ctx context.Context, c client.Client, limit time.Duration) (bool, error) {
-	answered := false
+	responded := false
 	err := wait.PollUntilContextTimeout(ctx, reviewInterval, limit, true, func(ctx context.Context) (allowed bool, err error) {
 		allowed, err = reviewWatch(ctx, c)
-		answered = answered || err == nil
+		responded = responded || err == nil
 		return allowed, err
 	})
 	if err == nil {
 		return true, nil
 	}
-	if answered && wait.Interrupted(err) && ctx.Err() == nil {
+	if responded && wait.Interrupted(err) && ctx.Err() == nil {
 		return false, nil
 	}
-	return false, fmt.Errorf("cannot ask what the provider is allowed to watch: %w", err)
+	return false, fmt.Errorf("cannot check the permission to watch CustomResourceDefinitions: %w", err)
 }
 
-// reviewWatch asks the API server once.
+// reviewWatch checks once whether the provider may get, list and watch CRDs.
 func reviewWatch(ctx context.Context, c client.Client) (bool, error) {
 	for _, verb := range []string{"get", "list", "watch"} {
 		r := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{
