@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// A Client is the client of one machine, at its address. It holds no connection of its own, so it needs no closing and may
-// be made anew for every use. It is safe for concurrent use.
+// A Client calls the Talos API of one machine at its address. It does not own a connection, so it does not need to be closed and is cheap
+// to create for each use. It is safe for concurrent use.
 type Client struct {
 	pool    *Pool
 	address string
-	// unusable says why nothing can be at the address. It was declared before such addresses were refused.
+	// addressErr is set if the address is invalid. Objects that were created before addresses were validated can still have such an address.
 	unusable    error
 	key         connKey
 	credentials Credentials
@@ -22,10 +22,10 @@ type Client struct {
 	dial        time.Duration
 }
 
-// Address of the machine, as it was given.
+// Address returns the address of the machine as the caller specified it.
 func (c *Client) Address() string { return c.address }
 
-// WithTimeouts returns the same client with other deadlines, of a call and of a connection. Zero leaves one as it is.
+// WithTimeouts returns a copy of the client with different request and dial timeouts. A zero value keeps the current timeout.
 func (c *Client) WithTimeouts(request, dial time.Duration) *Client {
 	d := *c
 	if request > 0 {
@@ -37,40 +37,41 @@ func (c *Client) WithTimeouts(request, dial time.Duration) *Client {
 	return &d
 }
 
-// Timeouts returns the deadlines of a call and of a connection.
+// Timeouts returns the request and dial timeouts.
 func (c *Client) Timeouts() (request, dial time.Duration) { return c.request, c.dial }
 
 type sentFlag = atomic.Bool
 
-// read makes a call that changes nothing.
+// read makes a read-only call.
 func (c *Client) read(ctx context.Context, op string, f func(context.Context, *conn) error) error {
 	return c.call(ctx, op, attempt{timeout: c.request}, func(ctx context.Context, n *conn) error {
-		return f(privateDeadline{ctx}, n) //nolint:contextcheck // It ends with ctx.
+		return f(privateDeadline{ctx}, n) //nolint:contextcheck // The wrapper is canceled together with ctx.
 	})
 }
 
-// A privateDeadline ends a call in time without telling the machine when. gRPC would send that as a header with a new value each time, and
-// HTTP/2 remembers headers: after some polls they fill the table of each connection. A write does tell it, so that it is not begun late.
+// A privateDeadline enforces a deadline without sending it to the machine. gRPC sends deadlines in a header whose value differs for each
+// call, and HTTP/2 caches headers, so polling would fill the header table of every connection. Writes do send their deadline, so that the
+// machine does not start them late.
 type privateDeadline struct {
-	context.Context //nolint:containedctx // It is one.
+	context.Context //nolint:containedctx // This type is a context wrapper.
 }
 
 func (privateDeadline) Deadline() (time.Time, bool) { return time.Time{}, false }
 
-// write makes a call that changes something, and is never repeated.
+// write makes a mutating call. The call is never retried.
 func (c *Client) write(ctx context.Context, op string, f func(context.Context, *conn) error) error {
 	return c.call(ctx, op, attempt{timeout: c.request, write: true}, f)
 }
 
-// slowWrite is write with a deadline of at least the given duration.
+// slowWrite makes a mutating call with a timeout of at least the given duration.
 func (c *Client) slowWrite(ctx context.Context, op string, atLeast time.Duration, f func(context.Context, *conn) error) error {
 	return c.call(ctx, op, attempt{timeout: max(atLeast, c.request), write: true}, f)
 }
 
-// call is the one way out of this package: it sets the deadline, finds the connection, and gives the error its class.
+// call runs a request: it sets the deadline, acquires the connection and classifies the error. All reads and writes use it.
 func (c *Client) call(ctx context.Context, op string, a attempt, f func(context.Context, *conn) error) error {
 	if c.unusable != nil {
-		return c.fail(op, Rejected, fmt.Errorf("that is no address of a machine: %w", c.unusable))
+		return c.fail(op, Rejected, fmt.Errorf("invalid machine address: %w", c.unusable))
 	}
 	used, err := c.pool.acquire(c)
 	if errors.Is(err, errClosed) {
@@ -94,7 +95,7 @@ func (c *Client) call(ctx context.Context, op string, a attempt, f func(context.
 		c.pool.release(c, used, false)
 		return nil
 	}
-	if e := (*Error)(nil); errors.As(err, &e) { // An answer that f itself could not accept.
+	if e := (*Error)(nil); errors.As(err, &e) { // f rejected the response and has already classified the error.
 		c.pool.release(c, used, false)
 		return c.fail(op, e.Class, e.Err)
 	}
@@ -115,8 +116,8 @@ func (c *Client) fail(op string, class Class, cause error) error {
 	return &Error{Op: op, Address: c.address, Class: class, Err: cause}
 }
 
-// broken reports whether an error of this class says that the connection is of no more use. A call that timed out may have
-// met a machine that went away without a word.
+// breaksConnection reports whether an error of this class makes the connection unusable. A timeout counts, because the machine may have
+// gone down without closing the connection.
 func broken(c Class) bool {
 	switch c {
 	case Unreachable, Timeout, WrongCluster, CertificateRequired, ClockSkew, NameMismatch, FingerprintMismatch, BadCredentials, Ambiguous:
@@ -126,20 +127,20 @@ func broken(c Class) bool {
 	}
 }
 
-// answer is the error of a call whose answer cannot be accepted.
+// responseError returns the error for a response that the client cannot accept.
 func answer(class Class, text string) error { return &Error{Class: class, Err: errors.New(text)} }
 
-// A reply is a reply of the machine service: one message for each machine that answered.
+// A reply is a response of the machine service. It has one message for each machine that responded.
 type reply[M any] interface{ GetMessages() []M }
 
-// only returns the one message of a direct call's reply.
+// singleMessage returns the only message in the response to a direct call.
 func only[M any](r reply[M], err error) (M, error) {
 	var zero M
 	if err != nil {
 		return zero, err
 	}
 	if n := len(r.GetMessages()); n != 1 {
-		return zero, answer(Other, "the reply does not hold exactly one message")
+		return zero, answer(Other, "the response does not contain exactly one message")
 	}
 	return r.GetMessages()[0], nil
 }

@@ -12,16 +12,16 @@ import (
 	talosx509 "github.com/siderolabs/crypto/x509"
 )
 
-// Credentials for the Talos API of one cluster's machines: three PEM blocks. The roles that a machine grants are those in
-// the Organization of Cert, whose extended key usage must be exactly clientAuth.
+// Credentials holds the three PEM blocks that authenticate to the Talos API of one cluster. Machines grant the roles listed in the
+// Organization of Cert. The extended key usage of Cert must be exactly clientAuth.
 type Credentials struct{ CA, Cert, Key []byte }
 
-// Format writes no part of the credentials, whatever the verb, so that a careless log line cannot leak the key.
+// Format prints a placeholder for every format verb, so that logging the credentials cannot leak the key.
 func (Credentials) Format(s fmt.State, _ rune) {
 	_, _ = io.WriteString(s, "talos.Credentials(redacted)")
 }
 
-// fingerprint tells one set of credentials from another without holding the key.
+// fingerprint returns a digest that identifies the credentials without revealing the key.
 func (c Credentials) fingerprint() string { return digest(c.CA, c.Cert, c.Key) }
 
 func digest(parts ...[]byte) string {
@@ -33,42 +33,41 @@ func digest(parts ...[]byte) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// keys are credentials that were loaded. All connections of a cluster share them: thousands of copies would take more than what else a
-// connection needs.
+// parsedCredentials holds the decoded CA and key pair. All connections to a cluster share one instance, because a copy would use more
+// memory than the rest of a connection, and there are thousands of connections.
 type keys struct {
 	roots *x509.CertPool
 	pair  tls.Certificate
 }
 
-// load credentials. The errors hold nothing of the PEM blocks.
+// parseCredentials decodes the credentials. Its errors never include the contents of the PEM blocks.
 func load(c Credentials) (*keys, error) {
 	k := &keys{roots: x509.NewCertPool()}
 	if !k.roots.AppendCertsFromPEM(c.CA) {
-		return nil, errors.New("the CA of the Talos API credentials holds no certificate")
+		return nil, errors.New("the CA in the Talos API credentials contains no certificate")
 	}
 	var err error
 	if k.pair, err = tls.X509KeyPair(c.Cert, c.Key); err != nil {
-		return nil, fmt.Errorf("the client certificate and key of the Talos API credentials do not load: %w", err)
+		return nil, fmt.Errorf("cannot load the client certificate and key from the Talos API credentials: %w", err)
 	}
 	return k, nil
 }
 
-// mutualTLS is the TLS configuration for a machine that has its configuration, at the given host.
+// mutualTLS returns the TLS configuration for a configured machine at the given host.
 func mutualTLS(k *keys, host string) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
-		// Not skipped but done by verify, in another order.
+		// verifyServerCertificate performs the standard checks in a different order.
 		InsecureSkipVerify: true,
 		VerifyConnection:   func(s tls.ConnectionState) error { return verify(s.PeerCertificates, k.roots, host) },
-		// Always show our certificate, also to a machine that asks for another CA's. Otherwise the machine of another
-		// cluster would complain of a missing certificate, which is what a blank machine's client is told apart by.
+		// Always present the client certificate, even if the machine requests one from a different CA. Otherwise a machine in another cluster
+		// would report a missing certificate, and that error is how the maintenance client detects a configured machine.
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &k.pair, nil },
 	}
 }
 
-// verify checks what crypto/tls would check, but whose certificate it is counts before when it is valid, and that before
-// what it names. In the usual order a blank machine with a wrong clock, or at an address that it does not know of, would look
-// like one of our own with a faulty certificate.
+// verifyServerCertificate performs the same checks as crypto/tls, in the order issuer, validity period, names. In the default order, a
+// machine in maintenance mode with a wrong clock or a translated address would appear to be a cluster member with a faulty certificate.
 func verify(chain []*x509.Certificate, roots *x509.CertPool, host string) error {
 	if len(chain) == 0 {
 		return errors.New(errNoCertificate)
@@ -89,12 +88,12 @@ func verify(chain []*x509.Certificate, roots *x509.CertPool, host string) error 
 	if err != nil {
 		return impersonal(err)
 	}
-	return leaf.VerifyHostname(host) // It is one of our CA: the names in it are those of a machine of this cluster.
+	return leaf.VerifyHostname(host) // The cluster CA signed the certificate, so the error can safely include its names.
 }
 
-const errNoCertificate = "the machine showed no certificate"
+const errNoCertificate = "the machine presented no certificate"
 
-// impersonal is an error of a certificate that may be anybody's, without the names in it.
+// redactCertificateError removes certificate names from a verification error, because the certificate may belong to any service.
 func impersonal(err error) error {
 	invalid := x509.CertificateInvalidError{}
 	switch {
@@ -107,15 +106,15 @@ func impersonal(err error) error {
 	}
 }
 
-// errFingerprint is what a maintenance certificate other than the pinned one is refused with.
-const errFingerprint = "the maintenance certificate is not the pinned one"
+// errFingerprint is the error text for a maintenance certificate that does not match the pinned fingerprint.
+const errFingerprint = "the maintenance certificate does not match the pinned fingerprint"
 
-// maintenanceTLS is the TLS configuration for a blank machine: its certificate is self-signed anew at every boot, so that
-// only a pinned fingerprint can tell that it is the right one. An empty fingerprint accepts any.
+// maintenanceTLS returns the TLS configuration for a machine in maintenance mode. Such a machine generates a new self-signed certificate
+// at every boot, so only a pinned fingerprint can authenticate it. An empty fingerprint accepts any certificate.
 func maintenanceTLS(fingerprint string) (*tls.Config, error) {
 	cfg := &tls.Config{
 		MinVersion: tls.VersionTLS13,
-		// A blank machine has no CA to be verified against. VerifyConnection checks the pin, if there is one.
+		// Maintenance mode has no CA to verify against. VerifyConnection checks the fingerprint if one is pinned.
 		InsecureSkipVerify: true,
 	}
 	if fingerprint == "" {
@@ -123,14 +122,14 @@ func maintenanceTLS(fingerprint string) (*tls.Config, error) {
 	}
 	want, err := talosx509.ParseFingerprint(fingerprint)
 	if err != nil || len(want) != sha256.Size {
-		return nil, fmt.Errorf("the maintenance fingerprint %q is not the base64 of a SHA-256, as Talos prints it on its console", fingerprint)
+		return nil, fmt.Errorf("maintenance fingerprint %q is not a base64-encoded SHA-256 hash as shown on the Talos console", fingerprint)
 	}
 	cfg.VerifyConnection = func(s tls.ConnectionState) error {
 		if len(s.PeerCertificates) == 0 {
 			return errors.New(errFingerprint)
 		}
 		if got := talosx509.SPKIFingerprint(s.PeerCertificates[0]); !got.Equal(want) {
-			return fmt.Errorf("%s: it has %s, pinned is %s", errFingerprint, got, want)
+			return fmt.Errorf("%s: got %s, expected %s", errFingerprint, got, want)
 		}
 		return nil
 	}

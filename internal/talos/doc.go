@@ -1,7 +1,6 @@
-// Package talos is the only client of a machine's Talos API: it dials, sets deadlines, and turns what comes back into its own
-// types and error classes. It must never decide anything, and never know of Kubernetes: who may be reset is asked elsewhere.
+// Package talos is the provider's only Talos API client. It dials machines, sets deadlines, and converts responses to its own types and
+// error classes. It must never make decisions or depend on Kubernetes; for example, callers decide whether a machine may be reset.
 //
-// Every call goes straight to the machine that it is about. Nothing is ever proxied through another machine (no node
-// metadata is sent), because a proxied call can reach another machine than the one that was meant, and loses its answer
-// when the machine in between goes away.
+// Every call is sent directly to its target machine, without node metadata, so it is never proxied. A proxied call can reach the wrong
+// machine, and its response is lost if the proxying machine goes down.
 package talos

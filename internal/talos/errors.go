@@ -14,55 +14,55 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// A Class tells what an error means to whoever made the call. The zero Class is no class: the error is nil, or not from
-// this package.
+// A Class categorizes an error for the caller. The zero value means that the error is nil or does not come from this package.
 type Class int
 
-// Classes of errors.
+// These are the error classes.
 const (
-	// Unreachable: nothing answers at the address, or the connection broke before an answer. Nothing is known of the
-	// machine, and nothing was sent if the call was a write.
+	// Unreachable means that the address does not respond, or that the connection broke before a response arrived. The state of the machine
+	// is unknown. If the call was a write, it was not sent.
 	Unreachable Class = 1 + iota
-	// Timeout: the machine accepted the question and did not answer it in time. An etcd call behaves so for as long as
-	// no member of etcd serves.
+	// Timeout means that the machine accepted the request but did not respond in time. Calls to etcd time out while no etcd member is
+	// serving.
 	Timeout
-	// WrongCluster: who answers has another PKI. It is a blank machine or one of another cluster; Maintenance tells which.
+	// WrongCluster means that the machine uses a different PKI. It is either in maintenance mode or part of another cluster. Use a
+	// Maintenance client to distinguish the two cases.
 	WrongCluster
-	// CertificateRequired: asked as a blank machine, the machine wants a client certificate. It has a configuration.
+	// CertificateRequired means that the machine requires a client certificate from a maintenance client, so it is already configured.
 	CertificateRequired
-	// ClockSkew: one of the two certificates is not valid at the time of the other side.
+	// ClockSkew means that the client or server certificate is expired or not yet valid according to the peer's clock.
 	ClockSkew
-	// NameMismatch: the machine is of our cluster, but its certificate is not valid for the address it was asked at.
+	// NameMismatch means that the machine belongs to the cluster, but its certificate is not valid for the dialed address.
 	NameMismatch
-	// FingerprintMismatch: the maintenance certificate is not the pinned one.
+	// FingerprintMismatch means that the maintenance certificate does not match the pinned fingerprint.
 	FingerprintMismatch
-	// BadCredentials: the credentials do not load, or one side refuses what the certificate of the other is made for.
+	// BadCredentials means that the credentials cannot be loaded, or that one side rejects the key usage of the other side's certificate.
 	BadCredentials
-	// Denied: the machine knows us, and our role may not do this.
+	// Denied means that the client is authenticated, but its role does not permit the call.
 	Denied
-	// NotReady: the machine cannot do this yet, and may in a while.
+	// NotReady means that the machine cannot handle the call yet. A later retry may succeed.
 	NotReady
-	// NotFound: what was asked for does not exist.
+	// NotFound means that the requested resource does not exist.
 	NotFound
-	// AlreadyExists: what should be made exists already.
+	// AlreadyExists means that the resource to create already exists.
 	AlreadyExists
-	// NoLeader: etcd has no leader now.
+	// NoLeader means that etcd currently has no leader.
 	NoLeader
-	// IsLearner: a member of etcd without a vote cannot answer this.
+	// IsLearner means that the etcd member is a learner and cannot serve the request.
 	IsLearner
-	// LastMember: etcd refuses to lose its last started members.
+	// LastMember means that etcd rejected the request because too few started members would remain.
 	LastMember
-	// EtcdUnhealthy: etcd refuses a change of its members because too few of them are connected.
+	// EtcdUnhealthy means that etcd rejected a membership change because too few members are connected.
 	EtcdUnhealthy
-	// Unimplemented: the machine does not know the call, in its version, role or mode.
+	// Unimplemented means that the machine does not support the call in its current version, role or mode.
 	Unimplemented
-	// Rejected: the machine, or this package, found the request invalid. Repeating it is useless.
+	// Rejected means that the machine or this package found the request invalid. A retry will not succeed.
 	Rejected
-	// Ambiguous: a write was sent and its outcome is not known. Look at the world before anything else.
+	// Ambiguous means that a write was sent and its outcome is unknown. The caller must observe the current state before it continues.
 	Ambiguous
-	// Canceled: the caller gave up before anything was sent, or gave up on a read.
+	// Canceled means that the caller canceled a read, or canceled a write before it was sent.
 	Canceled
-	// Other is any other failure.
+	// Other covers all remaining failures.
 	Other
 )
 
@@ -75,7 +75,7 @@ var classNames = map[Class]string{
 	Canceled: "Canceled", Other: "Other",
 }
 
-// String is the name of the class, as a metric label.
+// String returns the name of the class, which is used as a metric label.
 func (c Class) String() string {
 	if n, ok := classNames[c]; ok {
 		return n
@@ -83,20 +83,19 @@ func (c Class) String() string {
 	return "None"
 }
 
-// An Error is what a call failed with. Its text holds no secret and nothing that changes from one try to the next, so that
-// it can be shown in a condition.
+// An Error describes a failed call. Its text contains no secrets and is stable across retries, so it can be shown in a condition.
 type Error struct {
-	// Op is what was tried, as a verb phrase such as "list etcd members".
+	// Op is the attempted operation, as a verb phrase such as "list etcd members".
 	Op string
-	// Address of the machine as it was given.
+	// Address is the address of the machine as the caller specified it.
 	Address string
-	// Class of the failure.
+	// Class is the category of the failure.
 	Class Class
-	// Err is the cause; the context's own error where the caller gave up or time ran out.
+	// Err is the cause. It wraps the context's error if the call was canceled or timed out.
 	Err error
 }
 
-// Error says what was tried, where, and why it failed.
+// Error returns the operation, the address and the cause.
 func (e *Error) Error() string { return fmt.Sprintf("cannot %s at %q: %v", e.Op, e.Address, e.Err) }
 
 // Unwrap returns the cause.
@@ -110,30 +109,29 @@ func ClassOf(err error) Class {
 	return 0
 }
 
-// An attempt is what is known of a call besides the error it ended with.
+// An attempt holds the details of a call that are needed to classify its error.
 type attempt struct {
-	// write is true for a call that changes something.
+	// write is true for a mutating call.
 	write bool
-	// maintenance is true for a call to a blank machine's client.
+	// maintenance is true for a call that is made by a maintenance client.
 	maintenance bool
-	// proven is true if who answered is a machine: of this cluster, by its certificate, or a blank one, by having answered as
-	// only a Talos API does. The words of anybody else are not repeated: an address may lead to any service that the provider
-	// reaches and whoever declared the address does not.
+	// isTalos is true if the peer is known to be a Talos machine: it has a certificate of this cluster, or it returned a valid Talos API
+	// response in maintenance mode. Error text from any other peer is withheld, because an address can point to a service that the provider
+	// can reach but the user cannot.
 	proven bool
 	// sent is true once the request may have reached the machine.
-	sent bool
-	// timeout of the call.
+	sent    bool
 	timeout time.Duration
-	// cut is true if the caller's own deadline came before that.
+	// callerExpired is true if the caller's deadline expired before the call timeout.
 	cut bool
 }
 
-// classify tells what a failed call means, and gives its cause a text that can be shown.
+// classify returns the class of a failed call, and a cause that is safe to display.
 func classify(err error, a attempt) (Class, error) {
 	code := status.Code(err)
 	switch {
 	case errors.Is(err, context.Canceled), code == codes.Canceled:
-		return a.unlessAmbiguous(Canceled), fmt.Errorf("the call was given up: %w", context.Canceled)
+		return a.unlessAmbiguous(Canceled), fmt.Errorf("the call was canceled: %w", context.Canceled)
 	case errors.Is(err, context.DeadlineExceeded), code == codes.DeadlineExceeded:
 		class := Timeout
 		if !a.sent {
@@ -141,13 +139,13 @@ func classify(err error, a attempt) (Class, error) {
 		}
 		within := a.timeout.String()
 		if a.cut {
-			within = "the time that was left"
+			within = "the remaining time"
 		}
-		return a.unlessAmbiguous(class), fmt.Errorf("no answer within %s: %w", within, context.DeadlineExceeded)
+		return a.unlessAmbiguous(class), fmt.Errorf("no response within %s: %w", within, context.DeadlineExceeded)
 	}
 	text := status.Convert(err).Message()
 	if code == codes.Unavailable && !a.sent {
-		// These words are ours, not the machine's, so there is nothing to scrub, and the fingerprints in them are wanted.
+		// This text is generated locally, so it needs no redaction. Redaction would also remove the fingerprints, which users need.
 		text = ownWords(tidy(text))
 		return classOfConnection(text, a.maintenance), errors.New(text)
 	}
@@ -156,7 +154,7 @@ func classify(err error, a attempt) (Class, error) {
 		class = a.unlessAmbiguous(class)
 	}
 	if !a.proven || !a.sent {
-		return class, fmt.Errorf("what answers there has not shown that it is a Talos API, so its words are not repeated; they mean %s", class)
+		return class, fmt.Errorf("%s error; details are hidden because the server is not verified to be a Talos API", class)
 	}
 	if strings.Contains(text, "dial unix "+constants.MachineSocketPath) { // apid starts before machined and stops after it.
 		return class, errors.New("the machine is shutting down or starting")
@@ -164,18 +162,18 @@ func classify(err error, a attempt) (Class, error) {
 	return class, errors.New(tidy(scrub(text)))
 }
 
-// What gRPC says first of a connection that failed: on the way there, or in the TLS handshake.
+// These are the prefixes of gRPC connection errors, for failures while dialing and during the TLS handshake.
 const (
 	whileDialling = "Error while dialing: "
 	inHandshake   = "authentication handshake failed: "
 )
 
-// Texts of a failed handshake that are made on this side: of the code of an alert, by verify, by the pin, and by the kernel.
-// Others can quote what was received, such as the names in a certificate that cannot be parsed.
+// localHandshakeError matches handshake errors whose text is generated locally: from a TLS alert code, by certificate or fingerprint
+// verification, or by the kernel. Other errors can quote received data, such as the names in a certificate that cannot be parsed.
 var madeHere = regexp.MustCompile(`^(remote error: tls: [a-z0-9() ]+|x509: .*|` + errNoCertificate + `|` + errFingerprint +
 	`.*|((read|write): )*(connection reset by peer|broken pipe|i/o timeout|unexpected EOF|EOF))$`)
 
-// ownWords says why a connection failed without anything that the other side said.
+// describeConnectionError describes a connection failure without including any data that the peer sent.
 func ownWords(text string) string {
 	if strings.HasPrefix(text, whileDialling) {
 		return text
@@ -183,17 +181,17 @@ func ownWords(text string) string {
 	why, ok := strings.CutPrefix(text, inHandshake)
 	switch {
 	case !ok:
-		return "the connection broke, or another service than a Talos API answers there: it speaks TLS, and then not as a machine does"
+		return "the connection broke, or the server is not a Talos API: it accepted TLS but did not respond like a Talos machine"
 	case madeHere.MatchString(why):
 		return text
 	case strings.HasPrefix(why, "tls: first record does not look like a TLS handshake"):
-		return "another service than a Talos API answers there: it does not speak TLS, but perhaps HTTP"
+		return "the server is not a Talos API: it does not use TLS and may be a plain HTTP server"
 	default:
-		return "another service than a Talos API answers there: it speaks another kind of TLS"
+		return "the server is not a Talos API: its TLS handshake is incompatible"
 	}
 }
 
-// unlessAmbiguous is class, unless the outcome of a write cannot be told.
+// unlessAmbiguous returns Ambiguous for a write that was sent, and class otherwise.
 func (a attempt) unlessAmbiguous(class Class) Class {
 	if a.write && a.sent {
 		return Ambiguous
@@ -201,7 +199,7 @@ func (a attempt) unlessAmbiguous(class Class) Class {
 	return class
 }
 
-// A rule gives a class to errors whose text contains any of the given fragments.
+// A rule assigns a class to errors whose text contains any of the given fragments.
 type rule struct {
 	class     Class
 	fragments []string
@@ -218,7 +216,7 @@ func match(rules []rule, text string) (Class, bool) {
 	return 0, false
 }
 
-// connectionRules tell failed connections apart: all of them have the code Unavailable and differ only in text.
+// connectionRules classify connection failures, which all have the code Unavailable and differ only in their text.
 var connectionRules = []rule{
 	{FingerprintMismatch, []string{errFingerprint}},
 	{ClockSkew, []string{"tls: expired certificate", "x509: certificate has expired or is not yet valid"}},
@@ -244,7 +242,7 @@ func classOfConnection(text string, maintenance bool) Class {
 	return Unreachable
 }
 
-// answerRules tell failures of etcd apart: Talos passes them on with the code Unknown, and with etcd's own text.
+// responseRules classify etcd failures, which Talos forwards with the code Unknown and the original etcd error text.
 var answerRules = []rule{
 	{IsLearner, []string{"rpc not supported for learner"}},
 	{LastMember, []string{"not enough started members", "only one member"}},
@@ -288,17 +286,18 @@ func classOfAnswer(code codes.Code, text string) Class {
 	return Other
 }
 
-// maxText is how much of a machine's own words is shown.
+// maxText limits the length of displayed error text from a machine, in bytes.
 const maxText = 1024
 
-// What is another thing at each try, and would make a condition change with every pass: the ports of a broken connection,
-// and the time at which a certificate was found not to be valid.
+// These patterns match text that differs on each attempt and would change a condition on every reconcile: the ports of a broken
+// connection, and the time at which a certificate failed validation.
 var (
 	brokenPorts = regexp.MustCompile(`\b(read|write) tcp \S+->\S+: `)
 	judgedAt    = regexp.MustCompile(`\bcurrent time \S+ is (after|before) `)
 )
 
-// tidy makes text fit to be shown: without what differs at each try, without gRPC's wrapping, and not too long.
+// normalizeMessage prepares error text for display. It removes the gRPC prefix and the parts that differ on each attempt, and truncates
+// the result.
 func tidy(text string) string {
 	if inner, ok := strings.CutPrefix(text, "connection error: desc = "); ok {
 		if s, err := strconv.Unquote(inner); err == nil {
@@ -306,7 +305,7 @@ func tidy(text string) string {
 		}
 	}
 	text = brokenPorts.ReplaceAllString(text, "$1: ")
-	text = judgedAt.ReplaceAllString(text, "it is $1 ")
+	text = judgedAt.ReplaceAllString(text, "current time is $1 ")
 	if len(text) > maxText {
 		text = strings.ToValidUTF8(text[:maxText], "") + "…"
 	}

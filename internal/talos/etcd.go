@@ -10,28 +10,28 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
-// EtcdStatus is what the etcd member of one machine says of itself.
+// EtcdStatus is the status that one machine's etcd member reports.
 type EtcdStatus struct {
-	// Member is its ID. Leader is the ID of the leader that it follows; zero if it has none.
+	// Member is the member ID. Leader is the ID of the leader that the member follows, or zero if it has none.
 	Member, Leader uint64
-	// Term is the raft term that it is in. AppliedIndex trails RaftIndex by what it has still to apply.
+	// Term is the current Raft term. AppliedIndex trails RaftIndex by the number of entries that are not applied yet.
 	Term, RaftIndex, AppliedIndex uint64
-	// Storage is the oldest version of etcd that can read its database.
+	// Storage is the oldest etcd version that can read the member's database.
 	Storage string
-	// Size of its database in bytes, and InUse what of that holds anything.
+	// Size is the database size in bytes, and InUse is the number of those bytes that hold data.
 	Size, InUse int64
-	// Learner is true while it has no vote.
+	// Learner is true for a non-voting member.
 	Learner bool
-	// Errors that it reports, such as "etcdserver: no leader" or an alarm.
+	// Errors lists the errors that the member reports, such as "etcdserver: no leader" or an alarm.
 	Errors []string
 }
 
 // A Member is one entry of etcd's member list.
 type Member struct {
 	ID uint64
-	// Name is empty while the member was added but never started.
+	// Name is empty if the member was added but has never started.
 	Name string
-	// Learner is true while it has no vote.
+	// Learner is true for a non-voting member.
 	Learner bool
 	// PeerHosts are the hosts of its peer URLs, in etcd's order.
 	PeerHosts []string
@@ -44,7 +44,7 @@ type Alarm struct {
 	Name string
 }
 
-// EtcdStatus reads the status of the machine's own member. It answers without quorum and on learners too.
+// EtcdStatus reads the status of the machine's etcd member. It works without quorum, and also on learners.
 func (c *Client) EtcdStatus(ctx context.Context) (EtcdStatus, error) {
 	var out EtcdStatus
 	err := c.read(ctx, "read the etcd status", func(ctx context.Context, n *conn) error {
@@ -54,7 +54,7 @@ func (c *Client) EtcdStatus(ctx context.Context) (EtcdStatus, error) {
 		}
 		s := m.GetMemberStatus()
 		if s.GetMemberId() == 0 {
-			return answer(Other, "the machine gave no etcd member ID")
+			return answer(Other, "the machine returned no etcd member ID")
 		}
 		out = EtcdStatus{
 			Member: s.GetMemberId(), Leader: s.GetLeader(),
@@ -67,8 +67,8 @@ func (c *Client) EtcdStatus(ctx context.Context) (EtcdStatus, error) {
 	return out, err
 }
 
-// EtcdMembers reads the member list from the machine's own member and from no other. Only a member with a vote and a
-// leader gives it; the others answer with the classes IsLearner, NoLeader or Timeout.
+// EtcdMembers reads the member list from the machine's local etcd member only. The member must be a voter and have a leader; otherwise
+// the error has the class IsLearner, NoLeader or Timeout.
 func (c *Client) EtcdMembers(ctx context.Context) ([]Member, error) {
 	var out []Member
 	err := c.read(ctx, "list the etcd members", func(ctx context.Context, n *conn) error {
@@ -80,7 +80,7 @@ func (c *Client) EtcdMembers(ctx context.Context) ([]Member, error) {
 			out = append(out, Member{ID: e.GetId(), Name: e.GetHostname(), Learner: e.GetIsLearner(), PeerHosts: hosts(e.GetPeerUrls())})
 		}
 		if len(out) == 0 {
-			return answer(Other, "the machine gave an empty list of etcd members")
+			return answer(Other, "the machine returned an empty etcd member list")
 		}
 		return nil
 	})
@@ -107,8 +107,8 @@ func (c *Client) EtcdAlarms(ctx context.Context) ([]Alarm, error) {
 	return out, err
 }
 
-// hosts are the hosts of URLs, written as those of addresses are. One that does not parse is kept whole: it is shown, and it
-// matches no machine.
+// hostsOf returns the host of each URL, normalized like a machine address. A URL that cannot be parsed is returned unchanged, so it can
+// be displayed but matches no machine.
 func hosts(urls []string) []string {
 	var out []string
 	for _, raw := range urls {

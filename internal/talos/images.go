@@ -13,14 +13,15 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// An ImageStore is where a machine keeps images. It has two, and looks for an image only in the one of who runs it.
+// An ImageStore identifies one of the two containerd namespaces in which a machine stores images. An image must be in the store of the
+// component that runs it.
 type ImageStore int
 
-// The stores.
+// These are the image stores.
 const (
-	// PodImages are those of pods, the control plane's own among them.
+	// PodImages holds the images of pods, including the control plane static pods.
 	PodImages ImageStore = 1 + iota
-	// SystemImages are those that Talos runs itself, such as the kubelet's.
+	// SystemImages holds the images that Talos runs directly, such as the kubelet image.
 	SystemImages
 )
 
@@ -29,12 +30,11 @@ var imageNamespaces = map[ImageStore]common.ContainerdNamespace{
 	SystemImages: common.ContainerdNamespace_NS_SYSTEM,
 }
 
-// pullTimeout is how long a machine may take to fetch an image. Talos itself asks a registry that does not answer for twenty
-// minutes, and says nothing of it meanwhile.
+// pullTimeout limits an image pull. Talos retries an unresponsive registry for twenty minutes without reporting an error.
 const pullTimeout = 10 * time.Minute
 
-// PullImage has the machine fetch an image, which can take minutes; one that it has is not fetched again. It disturbs nothing that
-// runs. An image that its registry does not have is Rejected, in the registry's words.
+// PullImage pulls an image on the machine unless it is already present. The pull can take minutes and does not disrupt running workloads.
+// If the registry does not have the image, the error has the class Rejected and includes the registry's message.
 func (c *Client) PullImage(ctx context.Context, image string, store ImageStore) error {
 	_, err := c.pullImage(ctx, image, store)
 	return err
@@ -45,7 +45,7 @@ func (c *Client) pullImage(ctx context.Context, image string, store ImageStore) 
 	op := "pull the image " + image
 	namespace, ok := imageNamespaces[store]
 	if !ok || image == "" {
-		return "", c.fail(op, Rejected, errors.New("no image is named, or it is not said for whom it is"))
+		return "", c.fail(op, Rejected, errors.New("the image or the image store is not specified"))
 	}
 	var name string
 	err := c.call(ctx, op, attempt{timeout: max(pullTimeout, c.request)}, func(ctx context.Context, n *conn) (err error) {
@@ -53,7 +53,7 @@ func (c *Client) pullImage(ctx context.Context, image string, store ImageStore) 
 			return err
 		}
 		name = image
-		// Talos 1.12 has no such service.
+		// Talos 1.12 does not have the image service.
 		//nolint:staticcheck // See above.
 		_, err = only(n.machine.ImagePull(ctx, &machineapi.ImagePullRequest{Namespace: namespace, Reference: image}))
 		return err
@@ -79,7 +79,7 @@ func (c *conn) pull(ctx context.Context, image string, namespace common.Containe
 		case errors.Is(err, io.EOF) && name != "":
 			return name, nil
 		case errors.Is(err, io.EOF):
-			return "", answer(Other, "the machine stopped before it had the image")
+			return "", answer(Other, "the machine closed the stream before the pull completed")
 		case err != nil:
 			return "", err
 		}

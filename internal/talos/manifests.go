@@ -11,23 +11,23 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 )
 
-// A Manifest is what a control plane creates in Kubernetes where it is missing, and never updates: the parts of a cluster that run as
-// pods, and what its configuration adds.
+// A Manifest is a set of Kubernetes objects that a control plane node creates if they are missing, and never updates. Manifests include
+// the cluster add-ons and any extra manifests from the machine configuration.
 type Manifest struct {
-	// Name by which Talos orders them, such as 10-kube-proxy.
+	// Name is the name by which Talos orders the manifests, such as 10-kube-proxy.
 	Name string
-	// Objects of Kubernetes, as trees.
+	// Objects holds the unstructured Kubernetes objects.
 	Objects []map[string]any
 }
 
-// Format writes the name only, whatever the verb: one has the token with which machines join, and others may be Secrets.
+// Format prints only the name for every format verb. One manifest contains the bootstrap token, and others may contain Secrets.
 func (m Manifest) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, "talos.Manifest("+m.Name+")") }
 
-// Manifests reads what a control plane carries for Kubernetes, in its order. One that has not made them yet, and a worker, answer with the
-// class NotReady: no manifests is never what a cluster is to have.
+// Manifests reads the Kubernetes manifests of a control plane node, sorted by name. An empty list is never a valid desired state, so
+// workers and nodes that have not rendered their manifests yet return a NotReady error.
 func (c *Client) Manifests(ctx context.Context) ([]Manifest, error) {
 	var out []Manifest
-	err := c.read(ctx, "read the manifests for Kubernetes", func(ctx context.Context, n *conn) error {
+	err := c.read(ctx, "read the Kubernetes manifests", func(ctx context.Context, n *conn) error {
 		out = nil
 		list, err := n.cosi.List(ctx, resource.NewMetadata(k8s.ControlPlaneNamespaceName, k8s.ManifestType, "", resource.VersionUndefined))
 		if err != nil {
@@ -36,7 +36,7 @@ func (c *Client) Manifests(ctx context.Context) ([]Manifest, error) {
 		for _, r := range list.Items {
 			m, ok := r.(*k8s.Manifest)
 			if !ok {
-				return answer(Other, "the resource "+k8s.ManifestType+" has an unexpected form")
+				return answer(Other, "resource "+k8s.ManifestType+" has an unexpected format")
 			}
 			next := Manifest{Name: m.Metadata().ID()}
 			for _, item := range m.TypedSpec().Items {

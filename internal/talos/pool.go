@@ -23,25 +23,25 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
-// Defaults of Options.
+// These are the defaults for Options.
 const (
 	DefaultRequestTimeout = 10 * time.Second
 	DefaultDialTimeout    = 5 * time.Second
-	// DefaultIdleTimeout keeps a connection over a few polls of one minute.
+	// DefaultIdleTimeout keeps a connection open across several one-minute poll intervals.
 	DefaultIdleTimeout = 5 * time.Minute
 )
 
-// Options of a Pool. Zero values mean the defaults.
+// Options configures a Pool. A zero value selects the default.
 type Options struct {
 	// RequestTimeout is the deadline of each call. Slow calls, such as Bootstrap and LeaveEtcd, have a longer minimum.
 	RequestTimeout time.Duration
 	// DialTimeout is the deadline for a connection, TLS included.
 	DialTimeout time.Duration
-	// IdleTimeout is how long a connection that nobody uses is kept.
+	// IdleTimeout is how long an unused connection stays open.
 	IdleTimeout time.Duration
-	// Now tells the time, for IdleTimeout.
+	// Now returns the current time. It is used for IdleTimeout.
 	Now func() time.Time
-	// OnCall is called at the start of every RPC that is made, from the goroutine that makes it. It must not block.
+	// OnCall is called at the start of every RPC, from the calling goroutine. It must not block.
 	OnCall func(address, method string)
 }
 
@@ -52,20 +52,21 @@ type Pool struct {
 	mu     sync.Mutex
 	conns  map[connKey]*conn
 	closed bool
-	// keys of clients by their identity, for as long as a connection uses them.
+	// keys caches parsed credentials by client identity while a connection uses them.
 	keys map[string]weak.Pointer[keys]
-	// swept is when idle connections were looked for last.
+	// swept is the time of the last scan for idle connections.
 	swept time.Time
 }
 
-// sweeps is how often within the idle time unused connections are looked for.
+// sweepsPerIdleTimeout is the number of scans for idle connections within one idle timeout.
 const sweeps = 4
 
-// A connKey tells connections apart. The client certificate is not in it: a renewed one takes the place of the old one.
+// A connKey identifies a connection. It excludes the client certificate, so that a connection with a renewed certificate replaces the old
+// connection.
 type connKey struct {
 	address     address.Address
 	maintenance bool
-	// trust is what the other side must prove: the digest of a CA, or the pinned fingerprint.
+	// trust identifies how the server is authenticated: by the digest of a CA, or by the pinned fingerprint.
 	trust string
 }
 
@@ -81,18 +82,18 @@ func NewPool(o Options) *Pool {
 		o.IdleTimeout = DefaultIdleTimeout
 	}
 	if o.Now == nil {
-		o.Now = time.Now //nolint:forbidigo // The default of an option: what is measured is only how long a socket lies idle.
+		o.Now = time.Now //nolint:forbidigo // This is the default of an option, and it only measures how long a socket is idle.
 	}
 	return &Pool{options: o, conns: map[connKey]*conn{}, keys: map[string]weak.Pointer[keys]{}}
 }
 
-// Machine is the client of a machine that has the configuration of the cluster that the credentials are for. Nothing is
-// dialled before the first call.
+// Machine returns a client for a configured machine in the cluster that issued the credentials. The client connects on its first call.
 func (p *Pool) Machine(address string, c Credentials) *Client {
 	return p.client(address, c, connKey{trust: digest(c.CA)}, c.fingerprint())
 }
 
-// Maintenance is the client of a blank machine. The fingerprint pins its certificate; empty accepts any.
+// Maintenance returns a client for a machine in maintenance mode. The fingerprint pins the machine's certificate. An empty fingerprint
+// accepts any certificate.
 func (p *Pool) Maintenance(address, fingerprint string) *Client {
 	return p.client(address, Credentials{}, connKey{maintenance: true, trust: fingerprint}, fingerprint)
 }
@@ -111,7 +112,7 @@ func (p *Pool) client(to string, c Credentials, k connKey, identity string) *Cli
 	return d
 }
 
-// Close closes all connections and ends the calls that are made over them. Calls made later fail.
+// Close closes all connections and cancels the calls in progress. Later calls fail.
 func (p *Pool) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -130,24 +131,24 @@ type conn struct {
 	images  machineapi.ImageServiceClient
 	cosi    state.CoreState
 
-	// identity of the client that it was made for.
+	// identity identifies the credentials that the connection was opened with.
 	identity string
-	// proven is true once a blank machine has answered as only a Talos API does.
+	// isTalos is true once a peer in maintenance mode has returned a valid Talos API response.
 	proven atomic.Bool
-	// users is how many calls use it now. Invariant: it is closed only when it is out of the pool and users is zero, so
-	// that a failed read never breaks off a write that is under way.
+	// users is the number of calls in progress. The connection is closed only after it has left the pool and users is zero, so a failed read
+	// never interrupts a write.
 	users    int
 	dropped  bool
 	lastUsed time.Time
 
-	// life ends when the connection leaves the pool. Calls go on until they are done; a watch never is.
-	life context.Context //nolint:containedctx // It is that of the connection.
+	// life is canceled when the connection leaves the pool. Calls run to completion, but watches never complete and must be canceled.
+	life context.Context //nolint:containedctx // The context represents the lifetime of the connection.
 	die  context.CancelFunc
 }
 
-var errClosed = errors.New("the pool of connections is closed")
+var errClosed = errors.New("the connection pool is closed")
 
-// acquire returns the connection for a client, new if there is none that fits. The caller must release it.
+// acquire returns the connection for a client, and opens one if none matches. The caller must release it.
 func (p *Pool) acquire(c *Client) (*conn, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -172,8 +173,8 @@ func (p *Pool) acquire(c *Client) (*conn, error) {
 	return found, nil
 }
 
-// sweep drops connections that nobody has used for long. It goes through all of them, so not each call does that: with thousands of
-// machines there are thousands of calls a minute.
+// dropIdle drops connections that have exceeded the idle timeout. It scans the whole pool and is therefore rate limited: thousands of
+// machines cause thousands of calls per minute.
 func (p *Pool) sweep(now time.Time) {
 	if now.Sub(p.swept) < p.options.IdleTimeout/sweeps {
 		return
@@ -187,8 +188,8 @@ func (p *Pool) sweep(now time.Time) {
 	maps.DeleteFunc(p.keys, func(_ string, k weak.Pointer[keys]) bool { return k.Value() == nil })
 }
 
-// release gives a connection back. One that is broken is not used again: the next call dials anew instead of being told
-// how the last attempt went.
+// release returns a connection to the pool. A broken connection is dropped, so that the next call dials again instead of receiving the
+// cached error of the last attempt.
 func (p *Pool) release(c *Client, used *conn, broken bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -202,7 +203,7 @@ func (p *Pool) release(c *Client, used *conn, broken bool) {
 	}
 }
 
-// drop takes a connection out of the pool, and closes it once nobody uses it.
+// drop removes a connection from the pool. The connection is closed once it has no users.
 func (p *Pool) drop(k connKey, c *conn) {
 	if p.conns[k] == c {
 		delete(p.conns, k)
@@ -214,7 +215,6 @@ func (p *Pool) drop(k connKey, c *conn) {
 	}
 }
 
-// tlsConfig of a connection for a client.
 func (p *Pool) tlsConfig(c *Client) (*tls.Config, error) {
 	if c.key.maintenance {
 		return maintenanceTLS(c.key.trust)
@@ -240,15 +240,15 @@ func (p *Pool) open(c *Client) (*conn, error) {
 		grpc.WithContextDialer(dial),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(constants.GRPCMaxMessageSize)),
 		grpc.WithIdleTimeout(p.options.IdleTimeout),
-		// Thousands of connections lie idle nearly all the time, and each would keep 32 KiB for what it reads next.
+		// Thousands of connections are idle most of the time, and each would hold a 32 KiB read buffer.
 		grpc.WithReadBufferSize(0),
-		// A call is made once. Whether it may be made again is for those to say who can look at what it did.
+		// Never retry a call here. Only the caller can observe the effect of a call and decide whether a retry is safe.
 		grpc.WithDisableRetry(),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithStatsHandler(&tracer{address: c.address, onCall: p.options.OnCall}),
 	)
 	if err != nil {
-		return nil, fmt.Errorf("the address is not usable: %w", err)
+		return nil, fmt.Errorf("invalid address: %w", err)
 	}
 	life, die := context.WithCancel(context.Background())
 	return &conn{
@@ -261,7 +261,7 @@ func (p *Pool) open(c *Client) (*conn, error) {
 	}, nil
 }
 
-// connect waits until the connection is up or has failed. If it failed, the call that follows is told why.
+// connect waits until the connection is ready or has failed. After a failure, the next RPC returns the cause.
 func (c *conn) connect(ctx context.Context) error {
 	for {
 		s := c.grpc.GetState()
@@ -278,7 +278,7 @@ func (c *conn) connect(ctx context.Context) error {
 	}
 }
 
-// A tracer notes when a request has been handed to a connection, from where on its outcome can be unknown.
+// A tracer records when a request is written to a connection. From that point on, the outcome of a failed request may be unknown.
 type tracer struct {
 	address string
 	onCall  func(address, method string)
@@ -286,7 +286,7 @@ type tracer struct {
 
 type attemptKey struct{}
 
-// TagRPC tells of a call that begins.
+// TagRPC reports the start of a call to the OnCall hook.
 func (t *tracer) TagRPC(ctx context.Context, info *stats.RPCTagInfo) context.Context {
 	if t.onCall != nil {
 		t.onCall(t.address, info.FullMethodName)
@@ -294,7 +294,7 @@ func (t *tracer) TagRPC(ctx context.Context, info *stats.RPCTagInfo) context.Con
 	return ctx
 }
 
-// HandleRPC notes that a call was sent.
+// HandleRPC marks a call as sent.
 func (t *tracer) HandleRPC(ctx context.Context, s stats.RPCStats) {
 	if _, ok := s.(*stats.OutHeader); !ok {
 		return

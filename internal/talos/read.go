@@ -27,19 +27,19 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
-// System is what the machine's firmware says of it.
+// System holds the hardware identity that the machine's firmware reports.
 type System struct {
-	// UUID of SMBIOS, in lower case. Never empty.
+	// UUID is the SMBIOS UUID in lower case. It is never empty.
 	UUID string
 }
 
-// Status is how far a machine is.
+// Status holds the lifecycle stage and the readiness of a machine.
 type Status struct {
-	// Stage as Talos names it: booting, installing, maintenance, running, rebooting, shutting down, resetting, upgrading.
+	// Stage is the Talos stage: booting, installing, maintenance, running, rebooting, shutting down, resetting or upgrading.
 	Stage string
-	// Ready is Talos's own readiness. It means something in the stages booting and running only, and is true in others.
+	// Ready is the readiness that Talos reports. It is meaningful only in the booting and running stages, and true in all others.
 	Ready bool
-	// Unmet are the conditions that keep it from being ready, as "name: reason".
+	// Unmet lists the unmet readiness conditions, as "name: reason".
 	Unmet []string
 	// InstallError is the error that keeps Talos 1.14 or later from installing, such as a missing disk, or empty.
 	InstallError string
@@ -50,12 +50,12 @@ func (s Status) AwaitsNode() bool {
 	return len(s.Unmet) == 1 && strings.HasPrefix(s.Unmet[0], "nodeReady: ")
 }
 
-// Config holds a machine's configuration as bytes, exactly as they were once sent, with every key in them.
+// Config holds the raw configuration of a machine exactly as it was applied, including all secrets.
 type Config struct {
-	// Active is what the machine runs; nil if it has none.
+	// Active is the running configuration, or nil if the machine has none.
 	Active []byte
 	// Persistent is the configuration that was last saved for the next boot. It is nil after a boot from disk, until a configuration is
-	// applied in a mode other than try. Use OnDisk to find out what the next boot will load.
+	// applied in a mode other than try. Use OnDisk to get the configuration that the next boot will load.
 	Persistent []byte
 	// Unmodified is true if there is no Persistent and Active has not been replaced since the machine booted.
 	Unmodified bool
@@ -73,10 +73,10 @@ func (c Config) OnDisk() (config []byte, known bool) {
 	return nil, false
 }
 
-// Format writes no part of a configuration, whatever the verb: every key of the cluster is in it.
+// Format prints a placeholder for every format verb, because a configuration contains all keys of the cluster.
 func (Config) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, "talos.Config(redacted)") }
 
-// System reads the machine's identity. It works on blank machines too.
+// System reads the machine's hardware identity. It also works in maintenance mode.
 func (c *Client) System(ctx context.Context) (System, error) {
 	var out System
 	err := c.read(ctx, "read the system information", func(ctx context.Context, n *conn) error {
@@ -86,14 +86,14 @@ func (c *Client) System(ctx context.Context) (System, error) {
 		}
 		out.UUID = strings.ToLower(r.TypedSpec().UUID)
 		if out.UUID == "" {
-			return answer(NotFound, "the machine's firmware gives no UUID, so that it cannot be told from another machine")
+			return answer(NotFound, "the firmware reports no UUID, so the machine cannot be uniquely identified")
 		}
 		return nil
 	})
 	return out, err
 }
 
-// Status reads how far the machine is. It works on blank machines too.
+// Status reads the stage and readiness of the machine. It also works in maintenance mode.
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	var out Status
 	err := c.read(ctx, "read the machine status", func(ctx context.Context, n *conn) error {
@@ -131,10 +131,10 @@ func statusOf(r *runtime.MachineStatus) Status {
 	return s
 }
 
-// Nodename reads the name under which the machine's kubelet runs. A machine that has none yet answers with the class NotFound.
+// Nodename reads the Node name that the machine's kubelet uses. It returns a NotFound error if the name is not set yet.
 func (c *Client) Nodename(ctx context.Context) (string, error) {
 	var out string
-	err := c.read(ctx, "read the name of the Node", func(ctx context.Context, n *conn) error {
+	err := c.read(ctx, "read the Node name", func(ctx context.Context, n *conn) error {
 		r, err := get[*k8s.Nodename](ctx, n, k8s.NamespaceName, k8s.NodenameType, k8s.NodenameID)
 		if err != nil {
 			return err
@@ -153,14 +153,14 @@ func (c *Client) Version(ctx context.Context) (string, error) {
 	err := c.read(ctx, "read the Talos version", func(ctx context.Context, n *conn) error {
 		m, err := only(n.machine.Version(ctx, &emptypb.Empty{}))
 		out = m.GetVersion().GetTag()
-		if status.Code(err) == codes.Unimplemented { // Talos 1.12 has only the resource in maintenance mode.
+		if status.Code(err) == codes.Unimplemented { // In maintenance mode, Talos 1.12 exposes the version only as a resource.
 			out, err = versionResource(ctx, n)
 		}
 		if err != nil {
 			return err
 		}
 		if out == "" {
-			return answer(Other, "the machine gave no version")
+			return answer(Other, "the machine returned no version")
 		}
 		return nil
 	})
@@ -176,13 +176,13 @@ func versionResource(ctx context.Context, n *conn) (string, error) {
 	return r.TypedSpec().Version, nil
 }
 
-// bootIDPath is where the kernel tells its boot ID. One larger than maxBootID is none.
+// bootIDPath is the file in which the kernel exposes the boot ID. Content longer than maxBootID is invalid.
 const (
 	bootIDPath = "/proc/sys/kernel/random/boot_id"
 	maxBootID  = 64
 )
 
-// BootID reads the ID that the kernel gave this boot. Blank machines do not tell it: their answer has the class Denied.
+// BootID reads the kernel's ID for the current boot. It returns a Denied error in maintenance mode.
 func (c *Client) BootID(ctx context.Context) (string, error) {
 	var out string
 	err := c.read(ctx, "read the boot ID", func(ctx context.Context, n *conn) error {
@@ -199,24 +199,24 @@ func (c *Client) BootID(ctx context.Context) (string, error) {
 			if err != nil {
 				return err
 			}
-			//nolint:staticcheck // Talos before 1.14 tells it so.
+			//nolint:staticcheck // Talos before 1.14 reports errors in this deprecated field.
 			if text := frame.GetMetadata().GetError(); text != "" {
 				return answer(Other, tidy(scrub(text)))
 			}
 			if b.Write(frame.GetBytes()); b.Len() > maxBootID {
-				return answer(Other, "what the machine gave is no boot ID")
+				return answer(Other, "the machine returned an invalid boot ID")
 			}
 		}
 		if out = strings.TrimSpace(b.String()); out == "" {
-			return answer(Other, "the machine gave no boot ID")
+			return answer(Other, "the machine returned no boot ID")
 		}
 		return nil
 	})
 	return out, err
 }
 
-// Config reads the machine's configuration, active and persistent, in one call. The bytes are not decoded on the way, so
-// that a configuration with documents that only a newer Talos knows can still be read.
+// Config reads the active and the persistent machine configuration in one call. It does not decode them, so it also works for documents
+// that only a newer Talos version supports.
 func (c *Client) Config(ctx context.Context) (Config, error) {
 	var out Config
 	err := c.read(ctx, "read the machine configuration", func(ctx context.Context, n *conn) error {
@@ -247,36 +247,36 @@ func (c *Client) Config(ctx context.Context) (Config, error) {
 func rawConfig(r resource.Resource) ([]byte, error) {
 	wrapped, ok := r.(*protobuf.Resource)
 	if !ok {
-		return nil, answer(Other, "the machine configuration has an unexpected form")
+		return nil, answer(Other, "the machine configuration has an unexpected format")
 	}
 	m, err := wrapped.Marshal()
 	if err != nil {
-		return nil, answer(Other, "the machine configuration cannot be unwrapped")
+		return nil, answer(Other, "cannot decode the machine configuration resource")
 	}
 	var spec configpb.MachineConfigSpec
 	if err := proto.Unmarshal(m.GetSpec().GetProtoSpec(), &spec); err != nil {
-		return nil, answer(Other, "the machine configuration cannot be unwrapped")
+		return nil, answer(Other, "cannot decode the machine configuration resource")
 	}
 	return spec.GetYamlMarshalled(), nil
 }
 
-// schematicExtension is the name of the extension by which an image tells the schematic that it was made from.
+// schematicExtension is the name of the extension that records the schematic from which an image was built.
 const schematicExtension = "schematic"
 
-// An Image is what a machine runs.
+// An Image describes the Talos image that a machine runs.
 type Image struct {
-	// Schematic is the ID by which an image factory knows it; empty if none has made it.
+	// Schematic is the Image Factory schematic ID. It is empty if the image was not built by an image factory.
 	Schematic string
-	// Platform that it was made for, such as metal.
+	// Platform is the platform that the image was built for, such as metal.
 	Platform string
-	// SecureBoot is true if the machine booted it because it is signed.
+	// SecureBoot is true if the machine booted the image with Secure Boot.
 	SecureBoot bool
 }
 
-// Image reads what the machine runs. It works on blank machines too.
+// Image reads the details of the running Talos image. It also works in maintenance mode.
 func (c *Client) Image(ctx context.Context) (Image, error) {
 	var out Image
-	err := c.read(ctx, "read the image that runs", func(ctx context.Context, n *conn) error {
+	err := c.read(ctx, "read the running Talos image", func(ctx context.Context, n *conn) error {
 		out = Image{}
 		kind := resource.NewMetadata(runtime.NamespaceName, runtime.ExtensionStatusType, "", resource.VersionUndefined)
 		list, err := n.cosi.List(ctx, kind)
@@ -302,10 +302,10 @@ func (c *Client) Image(ctx context.Context) (Image, error) {
 	return out, err
 }
 
-// SideroLink reads which host manages the machine by SideroLink, as Omni does; empty if none does.
+// SideroLink returns the host that manages the machine through SideroLink, such as Omni. It returns an empty string if there is none.
 func (c *Client) SideroLink(ctx context.Context) (string, error) {
 	var out string
-	err := c.read(ctx, "read who manages the machine", func(ctx context.Context, n *conn) error {
+	err := c.read(ctx, "read the SideroLink status", func(ctx context.Context, n *conn) error {
 		r, err := get[*siderolink.Status](ctx, n, config.NamespaceName, siderolink.StatusType, siderolink.StatusID)
 		if err == nil {
 			out = r.TypedSpec().Host
@@ -318,24 +318,24 @@ func (c *Client) SideroLink(ctx context.Context) (string, error) {
 	return out, err
 }
 
-// A Disk is one that Talos could be installed on.
+// A Disk describes a disk on which Talos can be installed.
 type Disk struct {
-	// Device, such as /dev/sda.
+	// Device is the device path, such as /dev/sda.
 	Device string
-	// Size in Talos's words, such as 480 GB.
+	// Size is the human-readable size that Talos reports, such as 480 GB.
 	Size string
-	// Model and Transport, such as nvme; empty if the disk does not tell.
+	// Model and Transport (for example nvme) are empty if the disk does not report them.
 	Model, Transport string
-	// Rotational is true of a disk that turns.
+	// Rotational is true for a spinning disk.
 	Rotational bool
-	// Bytes that it holds.
+	// Bytes is the capacity in bytes.
 	Bytes uint64
-	// Serial, WWID and BusPath tell it from others, whatever device it becomes; empty if the disk does not tell.
+	// Serial, WWID and BusPath identify the disk regardless of its device path. They are empty if the disk does not report them.
 	Serial, WWID, BusPath string
 }
 
-// Disks reads the disks of the machine that can be written, in the order of their devices. It works on blank machines too. What they
-// say is not proven, and cut short if it is long.
+// Disks reads the writable disks of the machine, sorted by device path. It also works in maintenance mode. The values are untrusted, so
+// long values are truncated.
 func (c *Client) Disks(ctx context.Context) ([]Disk, error) {
 	var out []Disk
 	err := c.read(ctx, "read the disks", func(ctx context.Context, n *conn) error {
@@ -346,7 +346,7 @@ func (c *Client) Disks(ctx context.Context) ([]Disk, error) {
 		for _, r := range list.Items {
 			d, ok := r.(*block.Disk)
 			if !ok {
-				return answer(Other, "the resource "+block.DiskType+" has an unexpected form")
+				return answer(Other, "resource "+block.DiskType+" has an unexpected format")
 			}
 			if s := d.TypedSpec(); !s.Readonly && !s.CDROM {
 				out = append(out, Disk{
@@ -368,10 +368,11 @@ func (c *Client) Disks(ctx context.Context) ([]Disk, error) {
 	return out, err
 }
 
-// SystemDisk reads the device that Talos is installed on. A machine that runs from another medium answers with the class NotFound.
+// SystemDisk reads the device on which Talos is installed. It returns a NotFound error if the machine runs from another medium, such as
+// an ISO.
 func (c *Client) SystemDisk(ctx context.Context) (string, error) {
 	var out string
-	err := c.read(ctx, "read which disk Talos is on", func(ctx context.Context, n *conn) error {
+	err := c.read(ctx, "read the system disk", func(ctx context.Context, n *conn) error {
 		r, err := get[*block.SystemDisk](ctx, n, block.NamespaceName, block.SystemDiskType, block.SystemDiskID)
 		if err == nil {
 			out = r.TypedSpec().DevPath
@@ -381,13 +382,14 @@ func (c *Client) SystemDisk(ctx context.Context) (string, error) {
 	return out, err
 }
 
-// brief is the beginning of a text, as valid UTF-8.
+// truncateLabel shortens text for display and removes invalid UTF-8.
 func brief(text string) string {
 	const most = 64
 	return strings.ToValidUTF8(text[:min(len(text), most)], "")
 }
 
-// whole is a text that is of use only if nothing is missing; empty if it is longer than a disk can be selected by.
+// validIdentifier returns text unchanged, or an empty string if it is invalid or too long for a disk selector. A truncated identifier
+// would be useless.
 func whole(text string) string {
 	const most = 512
 	if len(text) > most || !utf8.ValidString(text) {
@@ -396,19 +398,19 @@ func whole(text string) string {
 	return text
 }
 
-// A Service is what a machine says of one of its services.
+// A Service is the status of one Talos service.
 type Service struct {
-	// State as Talos names it: Preparing, Waiting, Running, Finished or Failed.
+	// State is the Talos service state: Preparing, Waiting, Running, Finished or Failed.
 	State string
-	// Says is the last event of the service, in Talos's words; empty if it told none.
+	// Says is the message of the latest service event, or empty if there is none.
 	Says string
 }
 
-// etcdService is the name of that service in Talos.
+// etcdService is the ID of the etcd service in Talos.
 const etcdService = "etcd"
 
-// EtcdService reads the state of the machine's etcd service. A machine without one, such as a worker, answers with the class
-// NotFound.
+// EtcdService reads the state of the machine's etcd service. It returns a NotFound error if the machine has no etcd service, as on a
+// worker.
 func (c *Client) EtcdService(ctx context.Context) (Service, error) {
 	var out Service
 	err := c.read(ctx, "read the state of the etcd service", func(ctx context.Context, n *conn) error {
@@ -430,11 +432,11 @@ func (c *Client) EtcdService(ctx context.Context) (Service, error) {
 	return out, err
 }
 
-// HasEtcdData reports whether anything lies where the machine's etcd keeps its data. That directory is there, and is what etcd begins with,
-// once the etcd service prepares: before, its volume may not be mounted, and an empty one says nothing.
+// HasEtcdData reports whether the machine's etcd data directory contains any files. The result is reliable only once the etcd service has
+// reached the Preparing state. Before that, the volume may not be mounted, and the directory can appear empty.
 func (c *Client) HasEtcdData(ctx context.Context) (bool, error) {
 	has := false
-	err := c.read(ctx, "list the data of etcd", func(ctx context.Context, n *conn) error {
+	err := c.read(ctx, "list the etcd data directory", func(ctx context.Context, n *conn) error {
 		stream, err := n.machine.List(ctx, &machineapi.ListRequest{Root: constants.EtcdDataPath})
 		if err != nil {
 			return err
@@ -447,20 +449,20 @@ func (c *Client) HasEtcdData(ctx context.Context) (bool, error) {
 				has = seen
 				return nil
 			case errors.Is(err, io.EOF):
-				return answer(Other, "the machine did not list the directory")
+				return answer(Other, "the machine returned no directory listing")
 			case err != nil:
 				return err
 			case f.GetError() != "":
 				return answer(Other, tidy(scrub(f.GetError())))
 			}
-			listed = true // The directory itself comes first, as a dot.
+			listed = true // The first entry is the directory itself, named ".".
 			seen = seen || f.GetRelativeName() != "."
 		}
 	})
 	return has, err
 }
 
-// get reads one resource, typed.
+// getResource reads one resource and converts it to its Go type.
 func get[R resource.Resource](ctx context.Context, n *conn, ns resource.Namespace, t resource.Type, id resource.ID) (R, error) {
 	var zero R
 	r, err := n.cosi.Get(ctx, resource.NewMetadata(ns, t, id, resource.VersionUndefined))
@@ -472,7 +474,7 @@ func get[R resource.Resource](ctx context.Context, n *conn, ns resource.Namespac
 	}
 	typed, ok := r.(R)
 	if !ok {
-		return zero, answer(Other, "the resource "+t+" has an unexpected form")
+		return zero, answer(Other, "resource "+t+" has an unexpected format")
 	}
 	n.proven.Store(true)
 	return typed, nil

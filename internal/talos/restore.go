@@ -9,16 +9,16 @@ import (
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 )
 
-// snapshotChunk is how much of a snapshot goes into one message.
+// snapshotChunk is the maximum number of snapshot bytes in one message.
 const snapshotChunk = 256 << 10
 
-// SendSnapshot gives the machine a snapshot of etcd to recover from. It disturbs nothing by itself, whatever etcd does. But a machine that
-// reads an earlier one just now would be left with half of it: it must not have been told to recover yet.
+// SendSnapshot uploads an etcd snapshot for a later Recover call. The upload is not disruptive in any etcd state. It must not be called
+// after Recover, because it would overwrite the snapshot while the machine is reading it.
 func (c *Client) SendSnapshot(ctx context.Context, read func(to io.Writer) error) error {
 	a := attempt{timeout: max(snapshotTimeout, c.request), write: true}
-	return c.call(ctx, "send a snapshot of etcd", a, func(ctx context.Context, n *conn) error {
+	return c.call(ctx, "upload an etcd snapshot", a, func(ctx context.Context, n *conn) error {
 		ctx, cancel := context.WithCancel(ctx)
-		defer cancel() // What was not finished is deleted there.
+		defer cancel() // The machine deletes an incomplete upload.
 		stream, err := n.machine.EtcdRecover(ctx)
 		if err != nil {
 			return err
@@ -32,22 +32,22 @@ func (c *Client) SendSnapshot(ctx context.Context, read func(to io.Writer) error
 	})
 }
 
-// chunks sends what is written in messages that are small enough.
+// chunkWriter splits written data into messages of at most snapshotChunk bytes.
 type chunks struct{ send func([]byte) error }
 
 func (c *chunks) Write(p []byte) (n int, err error) {
 	for len(p) > 0 {
 		next := p[:min(len(p), snapshotChunk)]
 		if err := c.send(next); err != nil {
-			return n, err // io.EOF: the answer says why.
+			return n, err // After io.EOF, CloseAndRecv returns the actual error.
 		}
 		n, p = n+len(next), p[len(next):]
 	}
 	return n, nil
 }
 
-// Recover begins a new cluster of etcd on the machine from the snapshot that it was sent. It answers before etcd is up, and also if the
-// snapshot is of no use.
+// Recover bootstraps a new etcd cluster on the machine from the uploaded snapshot. It returns before etcd is running, and succeeds even
+// if the snapshot is invalid.
 func (c *Client) Recover(ctx context.Context) error {
 	return c.slowWrite(ctx, "recover etcd", bootstrapTimeout, func(ctx context.Context, n *conn) error {
 		_, err := n.machine.Bootstrap(ctx, &machineapi.BootstrapRequest{RecoverEtcd: true})

@@ -7,20 +7,20 @@ import (
 	"github.com/maesh/provider-ichor/internal/redact"
 )
 
-// Machines quote parts of a rejected configuration in their errors, and a configuration is full of keys and tokens. These
-// patterns find what can be one besides what looks like a key; what they replace is worth less than a leak.
+// Talos quotes parts of a rejected configuration in its errors, and a configuration contains keys and tokens. These patterns match values
+// that may be secret even if they do not resemble a key. Losing some detail is preferable to leaking a secret.
 var (
-	// quotedScalar is how the YAML decoder quotes a value of the wrong type.
+	// quotedScalar matches a value of the wrong type, as quoted by the YAML decoder.
 	quotedScalar = regexp.MustCompile("`[^`]*`")
-	// keyValue is one line of the unknown keys that the configuration loader lists.
+	// keyValue matches one line in the configuration loader's list of unknown keys.
 	keyValue = regexp.MustCompile(`(?m)^(\s*(?:- )*[A-Za-z0-9_./"'-]+:)[ \t]+\S.*$`)
-	// listValue is an entry of a list among them.
+	// listValue matches a YAML list item in the list of unknown keys.
 	listValue = regexp.MustCompile(`(?m)^(\s*-)[ \t]+[^:\n]*$`)
 )
 
 const unknownKeys = "unknown keys found during decoding:"
 
-// scrub replaces everything in text that can be a secret.
+// redactSecrets replaces every part of text that may be a secret.
 func scrub(text string) string {
 	if head, keys, ok := strings.Cut(text, unknownKeys); ok {
 		keys = keyValue.ReplaceAllString(keys, "$1 "+redact.Hidden)

@@ -13,13 +13,13 @@ import (
 	"google.golang.org/grpc"
 )
 
-// snapshotTimeout covers a database of the largest size that etcd supports, over a slow line.
+// snapshotTimeout is long enough to transfer the largest database that etcd supports over a slow connection.
 const snapshotTimeout = 30 * time.Minute
 
-// Snapshot writes the database of the machine's own member of etcd to somebody, with the hash of it behind. A stream that breaks off may
-// end like one that is whole: the hash tells.
+// Snapshot streams the database of the machine's etcd member to a writer, followed by its checksum. A truncated stream can end without an
+// error, so the caller must verify the checksum.
 func (c *Client) Snapshot(ctx context.Context, to io.Writer) error {
-	return c.call(ctx, "take a snapshot of etcd", attempt{timeout: max(snapshotTimeout, c.request)}, func(ctx context.Context, n *conn) error {
+	return c.call(ctx, "take an etcd snapshot", attempt{timeout: max(snapshotTimeout, c.request)}, func(ctx context.Context, n *conn) error {
 		stream, err := n.machine.EtcdSnapshot(ctx, &machineapi.EtcdSnapshotRequest{})
 		if err != nil {
 			return err
@@ -44,7 +44,7 @@ func (c *Client) EtcdDatabase(ctx context.Context, to io.Writer) error {
 	})
 }
 
-// receive copies a stream to a writer.
+// copyStream copies a gRPC data stream to a writer.
 func receive(stream grpc.ServerStreamingClient[common.Data], to io.Writer) error {
 	for {
 		data, err := stream.Recv()
@@ -53,7 +53,7 @@ func receive(stream grpc.ServerStreamingClient[common.Data], to io.Writer) error
 			return nil
 		case err != nil:
 			return err
-		case data.GetMetadata().GetError() != "": //nolint:staticcheck // Machines before 1.14 have no other way to say it.
+		case data.GetMetadata().GetError() != "": //nolint:staticcheck // Talos before 1.14 reports errors only in this deprecated field.
 			return answer(Other, scrub(data.GetMetadata().GetError())) //nolint:staticcheck // See above.
 		}
 		if _, err := to.Write(data.GetBytes()); err != nil {

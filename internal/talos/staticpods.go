@@ -12,20 +12,20 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 )
 
-// A StaticPod is a program of the control plane that a machine has its kubelet run.
+// A StaticPod is a control plane component that the machine's kubelet runs as a static pod.
 type StaticPod struct {
-	// Name of the program, such as kube-apiserver. The pod has the name of its Node behind that.
+	// Name is the component name, such as kube-apiserver. The name of the mirror pod has the Node name as a suffix.
 	Name string
-	// Version tells one configuration of the program from the next: see PodVersion.
+	// Version identifies the configuration of the component. See PodVersion.
 	Version string
-	// Port on which it serves, if it is an API server; empty if it is not.
+	// Port is the secure port of an API server. It is empty for other components.
 	Port string
-	// Command that it is started with: the program, and its arguments.
+	// Command holds the executable and its arguments.
 	Command []string
 }
 
-// PodVersion is what the annotations of a pod tell of the configuration that it runs with. It is the same for a static pod as the machine
-// has it and as Kubernetes shows it.
+// PodVersion derives a configuration version from the annotations of a pod. A static pod on the machine and its mirror pod in Kubernetes
+// have the same version.
 func PodVersion(annotations map[string]string) string {
 	return strings.Join([]string{
 		annotations[constants.AnnotationStaticPodConfigVersion],
@@ -34,7 +34,7 @@ func PodVersion(annotations map[string]string) string {
 	}, "/")
 }
 
-// StaticPods reads which programs of the control plane the machine's kubelet is to run; none on a worker.
+// StaticPods reads the control plane static pods that the machine's kubelet should run. A worker has none.
 func (c *Client) StaticPods(ctx context.Context) ([]StaticPod, error) {
 	var out []StaticPod
 	err := c.read(ctx, "read the static pods", func(ctx context.Context, n *conn) error {
@@ -46,9 +46,9 @@ func (c *Client) StaticPods(ctx context.Context) ([]StaticPod, error) {
 		for _, r := range list.Items {
 			p, ok := r.(*k8s.StaticPod)
 			if !ok {
-				return answer(Other, "the resource "+k8s.StaticPodType+" has an unexpected form")
+				return answer(Other, "resource "+k8s.StaticPodType+" has an unexpected format")
 			}
-			if version := PodVersion(annotationsOf(p.TypedSpec().Pod)); strings.Trim(version, "/") != "" { // Others are of people.
+			if version := PodVersion(annotationsOf(p.TypedSpec().Pod)); strings.Trim(version, "/") != "" { // User-defined pods have no version.
 				command := commandOf(p.TypedSpec().Pod)
 				out = append(out, StaticPod{Name: p.Metadata().ID(), Version: version, Port: portOf(command), Command: command})
 			}
@@ -58,7 +58,7 @@ func (c *Client) StaticPods(ctx context.Context) ([]StaticPod, error) {
 	return out, err
 }
 
-// annotationsOf a pod that is written as a tree.
+// annotationsOf returns the annotations of an unstructured pod.
 func annotationsOf(pod map[string]any) map[string]string {
 	metadata, _ := pod["metadata"].(map[string]any)
 	annotations, _ := metadata["annotations"].(map[string]any)
@@ -69,7 +69,7 @@ func annotationsOf(pod map[string]any) map[string]string {
 	return out
 }
 
-// commandOf is the command of a pod's first container: Talos gives its pods one.
+// commandOf returns the command of a pod's first container. Talos static pods have only one container.
 func commandOf(pod map[string]any) []string {
 	spec, _ := pod["spec"].(map[string]any)
 	containers, _ := spec["containers"].([]any)
@@ -85,7 +85,7 @@ func commandOf(pod map[string]any) []string {
 	return out
 }
 
-// portOf is what a command says of the port on which an API server serves.
+// portOf returns the --secure-port argument of an API server command, or an empty string.
 func portOf(command []string) string {
 	if len(command) == 0 || !strings.HasSuffix(command[0], "/"+k8s.APIServerID) {
 		return ""
@@ -98,20 +98,20 @@ func portOf(command []string) string {
 	return ""
 }
 
-// A Kubelet is how a machine starts its kubelet.
+// A Kubelet describes how a machine starts its kubelet.
 type Kubelet struct {
-	// Image that it runs.
+	// Image is the kubelet image.
 	Image string
-	// Args without the program.
+	// Args holds the arguments, without the executable.
 	Args []string
-	// FeatureGates that its settings turn on or off, in order.
+	// FeatureGates holds the sorted names of the feature gates that the kubelet configuration enables or disables.
 	FeatureGates []string
 }
 
-// Kubelet reads how the machine starts its kubelet.
+// Kubelet reads the image, arguments and feature gates of the machine's kubelet.
 func (c *Client) Kubelet(ctx context.Context) (Kubelet, error) {
 	var out Kubelet
-	err := c.read(ctx, "read how the kubelet is started", func(ctx context.Context, n *conn) error {
+	err := c.read(ctx, "read the kubelet spec", func(ctx context.Context, n *conn) error {
 		r, err := get[*k8s.KubeletSpec](ctx, n, k8s.NamespaceName, k8s.KubeletSpecType, k8s.KubeletID)
 		if err != nil {
 			return err

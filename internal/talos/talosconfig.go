@@ -8,8 +8,8 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// A talosconfig is as much of the file as is used. The machinery's own parser is not: it panics on a context without
-// anything in it, and this file comes from a person.
+// A talosconfig holds the fields of a talosconfig file that the provider uses. The file is user input, and the parser in the Talos
+// machinery module panics on an empty context, so that parser is not used.
 type talosconfig struct {
 	Context  string                        `yaml:"context"`
 	Contexts map[string]talosconfigContext `yaml:"contexts"`
@@ -21,16 +21,16 @@ type talosconfigContext struct {
 	Key string `yaml:"key"`
 }
 
-// ParseTalosconfig returns the credentials of the current context of a talosconfig. Its endpoints and nodes are not used:
-// every machine is asked at its own address. The error holds nothing of the keys.
+// ParseTalosconfig returns the credentials of the current context in a talosconfig. It ignores the endpoints and nodes, because every
+// machine is contacted at its own address. Errors never include key material.
 func ParseTalosconfig(data []byte) (Credentials, error) {
 	var cfg talosconfig
 	if err := yaml.Unmarshal(data, &cfg); err != nil {
-		return Credentials{}, errors.New("cannot parse the talosconfig: it is no valid YAML of that form")
+		return Credentials{}, errors.New("cannot parse the talosconfig: invalid YAML or unexpected structure")
 	}
 	ctx, ok := cfg.Contexts[cfg.Context]
 	if !ok {
-		return Credentials{}, fmt.Errorf("the talosconfig has no context %q, which it names as the current one", cfg.Context)
+		return Credentials{}, fmt.Errorf("current context %q does not exist in the talosconfig", cfg.Context)
 	}
 	var c Credentials
 	for _, f := range []struct {
@@ -40,7 +40,7 @@ func ParseTalosconfig(data []byte) (Credentials, error) {
 		var err error
 		*f.into, err = base64.StdEncoding.DecodeString(f.value)
 		if err != nil || len(*f.into) == 0 {
-			return Credentials{}, fmt.Errorf("context %q of the talosconfig has no valid %q: it must be the base64 of a PEM block", cfg.Context,
+			return Credentials{}, fmt.Errorf("talosconfig context %q has no valid %q: it must be a base64-encoded PEM block", cfg.Context,
 				f.name)
 		}
 	}

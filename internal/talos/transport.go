@@ -10,21 +10,20 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// dial connects past any proxy of the environment: a proxy would see the machines of a private network only by accident.
+// dial connects directly and ignores proxy environment variables, because a proxy usually cannot reach machines on a private network.
 //
-// Dead peers are found by TCP's own keepalive, 10 s after the last sign of life and then every 5 s, and not by HTTP/2
-// pings: a Talos API takes more than two pings in five minutes for an attack and closes the connection, which would break
-// off every call that takes longer, such as leaving etcd.
+// It detects dead peers with TCP keepalives, sent after 10 s of inactivity and then every 5 s. HTTP/2 pings are not used: the Talos API
+// closes the connection after more than two pings in five minutes, which would interrupt long calls such as leaving etcd.
 func dial(ctx context.Context, endpoint string) (net.Conn, error) {
 	d := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3}}
 	return d.DialContext(ctx, "tcp", endpoint)
 }
 
-// promptTLS is TLS that is done only once the server has spoken.
+// promptTLS completes the TLS handshake only after the server has sent its first byte.
 //
-// In TLS 1.3 a client's handshake ends before the server has looked at the client's certificate. A refusal then races with
-// what the client writes next, and is often lost in a mere "connection reset by peer", so that a blank machine, a foreign
-// one and a broken network look the same. A gRPC server speaks first, so waiting for its first byte tells them apart.
+// In TLS 1.3, the client finishes its handshake before the server verifies the client certificate. A rejection then races with the
+// client's next write, and often appears only as "connection reset by peer". That makes maintenance mode, a foreign cluster and a network
+// failure indistinguishable. A gRPC server always sends first, so waiting for its first byte exposes the actual error.
 type promptTLS struct {
 	credentials.TransportCredentials
 }
@@ -33,12 +32,12 @@ func newPromptTLS(c *tls.Config) credentials.TransportCredentials {
 	return promptTLS{TransportCredentials: credentials.NewTLS(c)}
 }
 
-// Clone makes a copy.
+// Clone returns a copy of the credentials.
 func (p promptTLS) Clone() credentials.TransportCredentials {
 	return promptTLS{TransportCredentials: p.TransportCredentials.Clone()}
 }
 
-// ClientHandshake shakes hands and waits for the first byte of the server.
+// ClientHandshake performs the TLS handshake and waits for the first byte from the server.
 func (p promptTLS) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, info, err := p.TransportCredentials.ClientHandshake(ctx, authority, raw)
 	if err != nil {
@@ -56,13 +55,13 @@ func (p promptTLS) ClientHandshake(ctx context.Context, authority string, raw ne
 	return &startedConn{Conn: conn, first: first}, info, nil
 }
 
-// A startedConn is a connection whose first byte was read already. Reads are made by one goroutine only.
+// A startedConn is a connection whose first byte has already been read. Only one goroutine reads from it.
 type startedConn struct {
 	net.Conn
 	first []byte
 }
 
-// Read gives the first byte back, once.
+// Read returns the buffered first byte before it reads from the connection.
 func (c *startedConn) Read(p []byte) (int, error) {
 	if len(c.first) > 0 && len(p) > 0 {
 		n := copy(p, c.first)

@@ -16,11 +16,11 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
-// installTimeout covers an installer on a slow disk.
+// installTimeout is long enough for an installer on a slow disk.
 const installTimeout = 20 * time.Minute
 
-// InstallTalos runs an installer image that was pulled: it installs its version beside the one that runs, which goes on. Any reboot boots
-// the new one. What the installer refuses has the class Rejected, with its last words.
+// InstallTalos runs a previously pulled installer image. It installs the new Talos version next to the running version, which keeps
+// running until the next reboot. If the installer fails, the error has the class Rejected and includes its last line of output.
 func (c *Client) InstallTalos(ctx context.Context, image string) error {
 	// Talos looks the installer up by its exact stored name, which differs from a reference with both a tag and a digest. A pull returns
 	// that name, and downloads nothing if the machine has the image.
@@ -29,7 +29,7 @@ func (c *Client) InstallTalos(ctx context.Context, image string) error {
 		return err
 	}
 	a := attempt{timeout: max(installTimeout, c.request), write: true}
-	return c.call(ctx, "install another version of Talos", a, func(ctx context.Context, n *conn) error {
+	return c.call(ctx, "install a new Talos version", a, func(ctx context.Context, n *conn) error {
 		stream, err := machineapi.NewLifecycleServiceClient(n.grpc).Upgrade(ctx, &machineapi.LifecycleServiceUpgradeRequest{
 			Containerd: &common.ContainerdInstance{Driver: common.ContainerDriver_CRI, Namespace: common.ContainerdNamespace_NS_SYSTEM},
 			Source:     &machineapi.InstallArtifactsSource{ImageName: name},
@@ -37,11 +37,11 @@ func (c *Client) InstallTalos(ctx context.Context, image string) error {
 		if err != nil {
 			return err
 		}
-		said := ""
-		for { // To the end: Talos stops the installer of a caller who does not listen.
+		output := ""
+		for { // Read the whole stream: Talos stops the installer if the client disconnects.
 			r, err := stream.Recv()
 			if errors.Is(err, io.EOF) {
-				return answer(Ambiguous, "the installer gave no exit code")
+				return answer(Ambiguous, "the installer returned no exit code")
 			}
 			if strings.Contains(status.Convert(err).Message(), "not found in containerd store") {
 				return answer(NotReady, tidy(scrub(status.Convert(err).Message()))) // The code is Internal, but the installer never started.
@@ -49,17 +49,17 @@ func (c *Client) InstallTalos(ctx context.Context, image string) error {
 			if err != nil {
 				return err
 			}
-			if said += r.GetProgress().GetMessage(); len(said) > maxText {
-				said = said[len(said)-maxText:]
+			if output += r.GetProgress().GetMessage(); len(output) > maxText {
+				output = output[len(output)-maxText:]
 			}
 			if code, ok := r.GetProgress().GetResponse().(*machineapi.LifecycleServiceInstallProgress_ExitCode); ok {
-				return exited(code.ExitCode, said)
+				return exited(code.ExitCode, output)
 			}
 		}
 	})
 }
 
-// InstallerRuns reports whether an installer runs on the machine, whoever began it.
+// InstallerRuns reports whether an installer is running on the machine, including one that another client started.
 func (c *Client) InstallerRuns(ctx context.Context) (bool, error) {
 	runs := false
 	err := c.read(ctx, "list the processes", func(ctx context.Context, n *conn) error {
@@ -68,46 +68,46 @@ func (c *Client) InstallerRuns(ctx context.Context) (bool, error) {
 			return err
 		}
 		runs = slices.ContainsFunc(m.GetProcesses(), func(p *machineapi.ProcessInfo) bool {
-			return p.GetCommand() == "installer" || strings.HasSuffix(p.GetExecutable(), "/installer") // Either may not be readable.
+			return p.GetCommand() == "installer" || strings.HasSuffix(p.GetExecutable(), "/installer") // Either field may be empty.
 		})
 		return nil
 	})
 	return runs, err
 }
 
-// exitCodes are what an installer means by a code. Up to Talos 1.13 it ends with 1, whatever went wrong.
+// exitCodes describes the exit codes of the installer. Up to Talos 1.13, every failure has exit code 1.
 var exitCodes = map[int32]string{
 	2: "invalid input",
 	3: "not supported",
 	4: "environment",
 	5: "missing dependency",
-	6: "input or output",
+	6: "I/O error",
 	7: "installation",
 }
 
-// exited is what the exit code of an installer means. A failed one still ends its call without an error.
-func exited(code int32, said string) error {
+// installerExitError converts an installer exit code to an error. The RPC succeeds even if the installer fails.
+func exited(code int32, output string) error {
 	if code == 0 {
 		return nil
 	}
-	lines := strings.Split(strings.TrimSpace(strings.ToValidUTF8(said, "")), "\n")
-	last := strings.TrimPrefix(strings.TrimSpace(lines[len(lines)-1]), "* ") // Of a list, too.
-	ended := fmt.Sprintf("the installer ended with exit code %d", code)
+	lines := strings.Split(strings.TrimSpace(strings.ToValidUTF8(output, "")), "\n")
+	last := strings.TrimPrefix(strings.TrimSpace(lines[len(lines)-1]), "* ") // Strip the bullet of a multi-error list.
+	ended := fmt.Sprintf("the installer exited with code %d", code)
 	if means := exitCodes[code]; means != "" {
 		ended += " (" + means + ")"
 	}
 	return answer(Rejected, ended+": "+tidy(scrub(last)))
 }
 
-// UpgradeTalos has the machine install another version of Talos and reboot into it. Talos downloads the installer again before it
-// responds, which can take minutes, and starts the upgrade afterwards. It drains the Node itself, and refuses while an etcd member is
-// unhealthy.
+// UpgradeTalos installs a different Talos version and reboots the machine into it. Talos downloads the installer again before it
+// responds, which can take minutes, and starts the upgrade afterwards. Talos also drains the Node, and rejects the call while an etcd
+// member is unhealthy.
 func (c *Client) UpgradeTalos(ctx context.Context, image string) error {
 	a := attempt{timeout: max(pullTimeout+validateTimeout, c.request), write: true}
 	return c.call(ctx, "upgrade Talos", a, func(ctx context.Context, n *conn) error {
-		//nolint:staticcheck // The way that replaces it loses kernel arguments, and Talos 1.12 does not have it.
+		//nolint:staticcheck // The replacement API loses kernel arguments and is not available in Talos 1.12.
 		_, err := n.machine.Upgrade(ctx, &machineapi.UpgradeRequest{Image: image})
-		if status.Code(err) == codes.Unknown { // So Talos 1.12 refuses, before it begins.
+		if status.Code(err) == codes.Unknown { // Talos 1.12 uses this code to reject an upgrade before starting it.
 			return answer(NotReady, tidy(scrub(status.Convert(err).Message())))
 		}
 		return err
@@ -117,7 +117,7 @@ func (c *Client) UpgradeTalos(ctx context.Context, image string) error {
 // validateTimeout covers the checks after the download: Talos runs the image once and queries all etcd members.
 const validateTimeout = 2 * time.Minute
 
-// Says is what the machine said to a call that failed, without what was tried and where.
+// CauseOf returns the cause of a failed call, without the operation and the address.
 func Says(err error) string {
 	if e := (*Error)(nil); errors.As(err, &e) {
 		return e.Err.Error()

@@ -19,11 +19,11 @@ type Volume struct {
 	KeySyncFailed bool
 }
 
-// Volumes returns the partitions and disks that are ready or failed.
-// Their encryption is what is on disk, whatever the configuration specifies now.
+// Volumes returns the partitions and disks that are ready or failed. The encryption fields reflect the state on disk, regardless of the
+// current configuration.
 func (c *Client) Volumes(ctx context.Context) ([]Volume, error) {
 	var out []Volume
-	err := c.read(ctx, "read the status of the volumes", func(ctx context.Context, n *conn) error {
+	err := c.read(ctx, "read the volume statuses", func(ctx context.Context, n *conn) error {
 		list, err := n.cosi.List(ctx, resource.NewMetadata(block.NamespaceName, block.VolumeStatusType, "", resource.VersionUndefined))
 		if err != nil {
 			return err
@@ -32,7 +32,7 @@ func (c *Client) Volumes(ctx context.Context) ([]Volume, error) {
 		for _, r := range list.Items {
 			status, ok := r.(*block.VolumeStatus)
 			if !ok {
-				return answer(Other, "a VolumeStatus has an unexpected form")
+				return answer(Other, "a VolumeStatus has an unexpected format")
 			}
 			spec := status.TypedSpec()
 			failed := spec.Phase == block.VolumePhaseFailed

@@ -16,18 +16,20 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/v1alpha1"
 )
 
-// A Glimpse is a digest of what a machine runs and of how far it is. While it is the same there is nothing new to see.
+// A StateDigest is a hash of the configuration and the status of a machine. While it is unchanged, the machine does not need to be
+// observed again.
 type Glimpse uint64
 
-// GlimpseOf is what a watch tells of a machine with this configuration and this status.
+// StateDigestOf returns the digest that a watch reports for a machine with this configuration and status.
 func GlimpseOf(c Config, s Status) Glimpse {
 	return (&view{active: digest64(c.Active), persistent: digest64(c.Persistent), status: digestOf(s)}).glimpse()
 }
 
-// A view is what a watch has heard so far, as digests: the configuration itself is large and full of keys.
+// A view holds the state that a watch has received so far. It stores only digests, because the configuration is large and contains
+// secrets.
 type view struct {
 	active, persistent, status uint64
-	// etcd counts how often its service or its member has changed since the watch began.
+	// etcd counts the changes to the etcd service and the etcd member since the watch started.
 	etcd uint64
 }
 
@@ -41,7 +43,8 @@ func digestOf(s Status) uint64 {
 
 func (v *view) glimpse() Glimpse { return Glimpse(maphash.Comparable(seed, *v)) }
 
-// hear of one resource, as it is now. Changes of etcd count once all streams have told what there is. The next poll sees earlier ones.
+// applyEvent updates the view from one resource event. It counts etcd changes only after all streams have sent their initial state; the
+// next poll detects earlier changes.
 func (v *view) hear(e *cosiv1alpha1.Event, changed bool) error {
 	r, err := protobuf.Unmarshal(e.GetResource())
 	if err != nil {
@@ -61,7 +64,7 @@ func (v *view) hear(e *cosiv1alpha1.Event, changed bool) error {
 		}
 		typed, ok := r.(*runtime.MachineStatus)
 		if !ok {
-			return answer(Other, "the resource "+md.Type()+" has an unexpected form")
+			return answer(Other, "resource "+md.Type()+" has an unexpected format")
 		}
 		v.status = digestOf(statusOf(typed))
 		return nil
@@ -79,15 +82,16 @@ func (v *view) hear(e *cosiv1alpha1.Event, changed bool) error {
 	return err
 }
 
-// Errors that end a watch.
+// These errors end a watch.
 var (
-	errSilent   = errors.New("the machine does not say how it is")
-	errReplaced = errors.New("the connection was given up")
+	errSilent   = errors.New("the machine did not send its initial state in time")
+	errReplaced = errors.New("the connection was removed from the pool")
 )
 
-// Watch tells how the machine is, and again whenever it has changed, until the context ends or the connection breaks. With a reboot it
-// always breaks. It returns once the watch is set up, and calls ended exactly once. It shares the connection with all calls to the machine.
-func (c *Client) Watch(ctx context.Context, watched Kinds, tell func(Glimpse), ended func(error)) {
+// Watch calls onChange with the initial state of the machine and after every change, until the context is canceled or the connection
+// breaks. A reboot always breaks the connection. Watch returns once the streams are set up, and calls ended exactly once. It shares its
+// connection with all other calls to the machine.
+func (c *Client) Watch(ctx context.Context, watched Kinds, onChange func(Glimpse), ended func(error)) {
 	const op = "watch the machine"
 	if c.unusable != nil {
 		ended(c.fail(op, Rejected, c.unusable))
@@ -100,11 +104,11 @@ func (c *Client) Watch(ctx context.Context, watched Kinds, tell func(Glimpse), e
 	}
 	var sent sentFlag
 	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, attemptKey{}, &sent))
-	detach := context.AfterFunc(used.life, func() { cancel(errReplaced) }) //nolint:contextcheck // It is that of the connection.
-	silent := time.AfterFunc(c.request, func() { cancel(errSilent) })      //nolint:forbidigo // As the deadline of any other call.
+	detach := context.AfterFunc(used.life, func() { cancel(errReplaced) }) //nolint:contextcheck // It tracks the connection's lifetime.
+	silent := time.AfterFunc(c.request, func() { cancel(errSilent) })      //nolint:forbidigo // Request timeouts always use real time.
 
 	f := &follower{view: view{active: digest64(nil), persistent: digest64(nil), status: digestOf(Status{})}, untold: len(watched)}
-	f.tell = func(g Glimpse) { silent.Stop(); tell(g) }
+	f.tell = func(g Glimpse) { silent.Stop(); onChange(g) }
 	f.ended = func(err error) {
 		class, cause := Canceled, context.Cause(ctx)
 		if cause == nil {
@@ -123,22 +127,24 @@ func (c *Client) Watch(ctx context.Context, watched Kinds, tell func(Glimpse), e
 	f.start(ctx, cosiv1alpha1.NewStateClient(used.grpc), watched)
 }
 
-// Kinds of resources that are watched. Each takes a stream.
+// Kinds lists the resource types to watch. Each type uses one stream.
 type Kinds []kind
 
 type kind struct{ namespace, name string }
 
-// WorkerKinds show whatever Observe looks at and can change without a reboot. MachineStatus also tells of services that fail.
+// WorkerKinds returns the types that cover all observed state that can change without a reboot. MachineStatus also reports failing
+// services.
 func WorkerKinds() Kinds {
 	return Kinds{{config.NamespaceName, config.MachineConfigType}, {runtime.NamespaceName, runtime.MachineStatusType}}
 }
 
-// ControlPlaneKinds also show the etcd service and its member. No resource tells of the leader, of alarms or of the other members.
+// ControlPlaneKinds returns WorkerKinds plus the etcd service and the local etcd member. Talos has no resource for the leader, alarms or
+// other members.
 func ControlPlaneKinds() Kinds {
 	return append(WorkerKinds(), kind{v1alpha1.NamespaceName, v1alpha1.ServiceType}, kind{etcd.NamespaceName, etcd.MemberType})
 }
 
-// A follower follows one machine, with a stream for each kind that is watched. The first stream that ends takes the others with it.
+// A machineWatch watches one machine, with one stream per resource type. When any stream ends, all others are canceled.
 type follower struct {
 	tell  func(Glimpse)
 	ended func(error)
@@ -146,7 +152,7 @@ type follower struct {
 
 	mu sync.Mutex
 	view
-	// untold is how many of the streams have not told everything that there is.
+	// pending is the number of streams that have not sent their complete initial state.
 	untold int
 	told   Glimpse
 }
@@ -166,8 +172,8 @@ func (f *follower) start(ctx context.Context, machine cosiv1alpha1.StateClient, 
 	}
 }
 
-// listen for one message, and leave the next to a new goroutine. Decoding doubles a stack, and the runtime never shrinks one that waits
-// this deep in gRPC: with ten thousand machines a loop would take 80 MB more.
+// receiveNext receives one message and starts a new goroutine for the next message. Decoding doubles the stack size, and the runtime
+// never shrinks the stack of a goroutine that blocks this deep in gRPC. With 10,000 machines, a loop would use 80 MB more memory.
 func (f *follower) listen(events cosiv1alpha1.State_WatchClient) {
 	next, err := events.Recv()
 	if err == nil {
@@ -192,7 +198,7 @@ func (f *follower) hearAll(events []*cosiv1alpha1.Event) error {
 		case cosiv1alpha1.EventType_BOOTSTRAPPED:
 			f.untold--
 		case cosiv1alpha1.EventType_ERRORED:
-			return answer(Other, "the machine ends the watch: "+e.GetError())
+			return answer(Other, "the machine closed the watch: "+e.GetError())
 		case cosiv1alpha1.EventType_NOOP:
 		}
 		if g := f.glimpse(); f.untold == 0 && g != f.told {

@@ -10,16 +10,16 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
-// A Mode says when an applied configuration takes effect. To try one, see Client.TryConfig.
+// A Mode specifies when an applied configuration takes effect. For try mode, see Client.TryConfig.
 type Mode int
 
-// Modes.
+// These are the apply modes.
 const (
-	// Auto lets Talos decide, and reboots if it must. It is meant for blank machines.
+	// Auto lets Talos decide, and reboots the machine if necessary. It is intended for machines in maintenance mode.
 	Auto Mode = 1 + iota
-	// NoReboot applies at once, or is refused if a reboot would be needed.
+	// NoReboot applies the configuration immediately. Talos rejects it if a reboot would be required.
 	NoReboot
-	// Staged writes to disk only: it takes effect at the next boot.
+	// Staged only writes the configuration to disk, so it takes effect at the next boot.
 	Staged
 )
 
@@ -29,23 +29,23 @@ var modes = map[Mode]machineapi.ApplyConfigurationRequest_Mode{
 	Staged:   machineapi.ApplyConfigurationRequest_STAGED,
 }
 
-// ApplyResult is what the machine says of a configuration that it accepted. It is written to disk some time after that:
-// read it back.
+// ApplyResult is the machine's response to an accepted configuration. Talos writes the configuration to disk asynchronously, so the
+// caller must read it back to confirm.
 type ApplyResult struct {
-	// Details in the machine's own words.
+	// Details is the message that Talos returned.
 	Details string
 }
 
-// leaveTimeout covers what Talos itself may wait in a leave: three minutes for its member and five for quorum.
+// leaveTimeout covers the waits inside Talos when a machine leaves etcd: three minutes for its member and five minutes for quorum.
 const leaveTimeout = 9 * time.Minute
 
-// ApplyConfig sends a configuration. One that the machine finds invalid has the class Rejected.
+// ApplyConfig applies a machine configuration. It returns a Rejected error if Talos finds the configuration invalid.
 func (c *Client) ApplyConfig(ctx context.Context, data []byte, mode Mode) (ApplyResult, error) {
 	var out ApplyResult
 	const op = "apply the machine configuration"
 	m, ok := modes[mode]
 	if !ok || len(data) == 0 {
-		return out, c.fail(op, Rejected, errors.New("the configuration is empty or its mode is not known"))
+		return out, c.fail(op, Rejected, errors.New("the configuration is empty or the apply mode is unknown"))
 	}
 	err := c.write(ctx, op, func(ctx context.Context, n *conn) error {
 		r, err := only(n.machine.ApplyConfiguration(ctx, &machineapi.ApplyConfigurationRequest{Data: data, Mode: m}))
@@ -58,13 +58,13 @@ func (c *Client) ApplyConfig(ctx context.Context, data []byte, mode Mode) (Apply
 	return out, err
 }
 
-// TryConfig has the machine take a configuration on without a reboot, and go back after a while to the one that it runs now. What is on
-// its disk stays as it is. Whatever is applied before that, a dry run included, ends the try and leaves the machine with what it tried; a
-// second try would go back to the first one.
+// TryConfig applies a configuration in try mode, without a reboot and without changing the configuration on disk. After revertAfter,
+// Talos reverts to the configuration that is running now. Any apply before then, even a dry run, cancels the revert and leaves the tried
+// configuration active. A second try would revert to the configuration of the first try.
 func (c *Client) TryConfig(ctx context.Context, data []byte, revertAfter time.Duration) error {
-	const op = "try a machine configuration"
+	const op = "apply the machine configuration in try mode"
 	if len(data) == 0 || revertAfter <= 0 {
-		return c.fail(op, Rejected, errors.New("the configuration is empty, or it is not said when to go back"))
+		return c.fail(op, Rejected, errors.New("the configuration is empty or the revert timeout is not set"))
 	}
 	return c.write(ctx, op, func(ctx context.Context, n *conn) error {
 		_, err := only(n.machine.ApplyConfiguration(ctx, &machineapi.ApplyConfigurationRequest{
@@ -78,8 +78,8 @@ func (c *Client) TryConfig(ctx context.Context, data []byte, revertAfter time.Du
 // starts it only afterwards, so a call that ends early leaves etcd stopped until the next boot.
 const bootstrapTimeout = 5 * time.Minute
 
-// Bootstrap makes the machine the first member of a new etcd cluster. The machine only checks that its own data directory
-// is empty (else the class is AlreadyExists), and answers before etcd is up.
+// Bootstrap makes the machine the first member of a new etcd cluster, and returns before etcd is running. Talos only checks that the
+// local data directory is empty; if it is not, the error has the class AlreadyExists.
 func (c *Client) Bootstrap(ctx context.Context) error {
 	return c.slowWrite(ctx, "bootstrap etcd", bootstrapTimeout, func(ctx context.Context, n *conn) error {
 		_, err := n.machine.Bootstrap(ctx, &machineapi.BootstrapRequest{})
@@ -87,8 +87,9 @@ func (c *Client) Bootstrap(ctx context.Context) error {
 	})
 }
 
-// LeaveEtcd makes the machine leave etcd, which can take nine minutes. It is not idempotent: a second call after a success
-// waits three minutes and fails. Its outcome is in the member list of the others, not in its answer.
+// LeaveEtcd makes the machine leave the etcd cluster, which can take nine minutes. It is not idempotent: a second call after a success
+// waits three minutes and fails. To determine the outcome, read the member list from the remaining members instead of relying on the
+// response.
 func (c *Client) LeaveEtcd(ctx context.Context) error {
 	return c.slowWrite(ctx, "leave etcd", leaveTimeout, func(ctx context.Context, n *conn) error {
 		_, err := n.machine.EtcdLeaveCluster(ctx, &machineapi.EtcdLeaveClusterRequest{})
@@ -96,10 +97,10 @@ func (c *Client) LeaveEtcd(ctx context.Context) error {
 	})
 }
 
-// defragTimeout covers a database of the largest size that etcd supports, on a slow disk.
+// defragTimeout is long enough to defragment the largest database that etcd supports on a slow disk.
 const defragTimeout = 10 * time.Minute
 
-// Defragment has the machine's own member of etcd write its database anew. It serves nobody meanwhile.
+// Defragment defragments the database of the machine's etcd member. The member serves no requests until it has finished.
 func (c *Client) Defragment(ctx context.Context) error {
 	return c.slowWrite(ctx, "defragment etcd", defragTimeout, func(ctx context.Context, n *conn) error {
 		_, err := n.machine.EtcdDefragment(ctx, &emptypb.Empty{})
@@ -111,8 +112,8 @@ func (c *Client) Defragment(ctx context.Context) error {
 // five seconds plus two election timeouts. These calls run inside a reconcile, so survey.ReconcileTimeout must cover the deadline.
 const commitTimeout = 30 * time.Second
 
-// RemoveMember has this machine remove the member with the given ID from etcd. The member's own machine is not told and
-// keeps its data. A member that is gone already has the class NotFound.
+// RemoveMember removes the etcd member with the given ID through this machine. The removed member's machine is not notified and keeps its
+// data. If the member no longer exists, the error has the class NotFound.
 func (c *Client) RemoveMember(ctx context.Context, id uint64) error {
 	return c.slowWrite(ctx, "remove an etcd member", commitTimeout, func(ctx context.Context, n *conn) error {
 		_, err := n.machine.EtcdRemoveMemberByID(ctx, &machineapi.EtcdRemoveMemberByIDRequest{MemberId: id})
@@ -120,28 +121,29 @@ func (c *Client) RemoveMember(ctx context.Context, id uint64) error {
 	})
 }
 
-// ForfeitLeadership has the machine's member hand leadership to another one. It does nothing if it does not lead.
+// ForfeitLeadership transfers etcd leadership from the machine's member to another member. It does nothing if the member is not the
+// leader.
 func (c *Client) ForfeitLeadership(ctx context.Context) error {
-	return c.slowWrite(ctx, "hand over etcd leadership", commitTimeout, func(ctx context.Context, n *conn) error {
+	return c.slowWrite(ctx, "transfer etcd leadership", commitTimeout, func(ctx context.Context, n *conn) error {
 		_, err := n.machine.EtcdForfeitLeadership(ctx, &machineapi.EtcdForfeitLeadershipRequest{})
 		return err
 	})
 }
 
-// ResetOptions say what a reset wipes.
+// ResetOptions specifies the volumes that a reset wipes.
 type ResetOptions struct {
-	// Wipe lists the volumes to wipe by label, such as STATE and EPHEMERAL. It must not be empty: to Talos, an empty list
-	// means the whole system disk, after which the machine does not boot.
+	// Wipe lists the labels of the volumes to wipe, such as STATE and EPHEMERAL. It must not be empty: for an empty list Talos wipes the
+	// whole system disk, and the machine no longer boots.
 	Wipe []string
 }
 
-// Reset wipes volumes of the machine and reboots it. It is never graceful: Talos would drain the machine past its budgets
-// and leave etcd on its own, a second leave that no guard let through. Talos answers before it has begun, also if it then
-// refuses because something else is running: only the machine in maintenance mode proves that a reset was done.
+// Reset wipes volumes on the machine and reboots it. It never requests a graceful reset, because Talos would then drain the Node
+// regardless of PodDisruptionBudgets and leave etcd without a guard check. Talos responds before it starts, even if it then skips the
+// reset because another operation is running. A reset is confirmed only when the machine is observed in maintenance mode.
 func (c *Client) Reset(ctx context.Context, o ResetOptions) error {
 	const op = "reset the machine"
 	if len(o.Wipe) == 0 {
-		return c.fail(op, Rejected, errors.New("no volumes to wipe are named, which would wipe the whole disk"))
+		return c.fail(op, Rejected, errors.New("no volumes to wipe are specified, so Talos would wipe the whole disk"))
 	}
 	req := &machineapi.ResetRequest{Reboot: true, Mode: machineapi.ResetRequest_SYSTEM_DISK}
 	for _, label := range o.Wipe {
@@ -153,7 +155,7 @@ func (c *Client) Reset(ctx context.Context, o ResetOptions) error {
 	})
 }
 
-// Reboot reboots the machine. Talos answers before it has begun and looks at nothing: neither Pods nor etcd.
+// Reboot reboots the machine. Talos responds before the reboot starts, and checks neither pods nor etcd.
 func (c *Client) Reboot(ctx context.Context) error {
 	return c.write(ctx, "reboot the machine", func(ctx context.Context, n *conn) error {
 		_, err := n.machine.Reboot(ctx, &machineapi.RebootRequest{})
@@ -161,19 +163,19 @@ func (c *Client) Reboot(ctx context.Context) error {
 	})
 }
 
-// Rollback has the machine boot what it ran before the last upgrade. Talos answers before it has begun to reboot, and neither compares
-// versions nor looks at etcd.
+// Rollback reboots the machine into the Talos image that it ran before the last upgrade. Talos responds before the reboot starts, and
+// checks neither versions nor etcd.
 func (c *Client) Rollback(ctx context.Context) error {
-	return c.slowWrite(ctx, "roll the machine back", commitTimeout, func(ctx context.Context, n *conn) error {
+	return c.slowWrite(ctx, "roll back the machine", commitTimeout, func(ctx context.Context, n *conn) error {
 		_, err := n.machine.Rollback(ctx, &machineapi.RollbackRequest{})
 		return err
 	})
 }
 
-// Shutdown turns the machine off. Talos answers before it has begun. It is told not to drain the machine: that was done with respect for
-// budgets, and a second drain without would be fatal if it failed.
+// Shutdown powers off the machine. Talos responds before the shutdown starts. The call disables the Talos drain: the provider has already
+// drained the Node and respected PodDisruptionBudgets, and a failure in the Talos drain would be fatal.
 func (c *Client) Shutdown(ctx context.Context) error {
-	return c.write(ctx, "shut the machine down", func(ctx context.Context, n *conn) error {
+	return c.write(ctx, "shut down the machine", func(ctx context.Context, n *conn) error {
 		_, err := n.machine.Shutdown(ctx, &machineapi.ShutdownRequest{Force: true})
 		return err
 	})
