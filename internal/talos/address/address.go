@@ -1,6 +1,6 @@
-// Package address says which machine an address means. It is the only home of that: two texts that parse to the same Address
-// are the same place, and whatever compares, dials or admits addresses asks here. It must never look anything up: what a name
-// resolves to can change between the look and the call.
+// Package address parses and normalizes machine addresses. Two strings that parse to the same Address refer to the same endpoint, and all
+// code that compares, dials or validates addresses uses this package. It must never resolve names, because a DNS record can change
+// between the lookup and the call.
 package address
 
 import (
@@ -13,24 +13,26 @@ import (
 	"strings"
 )
 
-// DefaultPort is that of the Talos API, for an address that names none.
+// DefaultPort is the Talos API port that is used if an address has no port.
 const DefaultPort = 50000
 
-// Accepted says what is accepted, as the sentence after one about an address that is not.
-const Accepted = "Use an IP address or a host name, with a port if it is not 50000, such as 192.0.2.11 or [2001:db8::11]:50001"
+// FormatHint describes the accepted address formats. It is appended to errors about an invalid address.
+const Accepted = "Use an IP address or a hostname with an optional port (default 50000), such as 192.0.2.11 or " +
+	"[2001:db8::11]:50001"
 
-// An Address is where the Talos API of one machine is. Two that are equal are the same place, however they were written. That
-// two differ proves little: a name can lead to an IP address, and one machine can have many. Its SMBIOS UUID tells then.
+// An Address is the normalized Talos API endpoint of one machine. Equal values refer to the same endpoint. Different values can still
+// refer to the same machine, because a name resolves to an IP address and a machine can have several addresses. Only the SMBIOS UUID
+// identifies the machine in that case.
 type Address struct {
-	// name is in lower case and without the dot at its end; empty if ip is valid.
+	// name is the lowercase hostname without a trailing dot. It is empty if ip is valid.
 	name string
-	// ip is never an IPv4 address in an IPv6 one.
+	// ip is never an IPv4-mapped IPv6 address.
 	ip   netip.Addr
 	port uint16
 }
 
-// Parse reads an address: an IP address or a host name, perhaps with a port. The error says what is wrong with it and what is
-// accepted, without the address itself, which whoever asked has.
+// Parse parses an IP address or a hostname with an optional port. The error describes the problem and the accepted formats. It omits the
+// address, which the caller can add.
 func Parse(text string) (Address, error) {
 	a, err := parse(text)
 	if err != nil {
@@ -39,7 +41,7 @@ func Parse(text string) (Address, error) {
 	return a, nil
 }
 
-// Host is the IP address, without brackets, or the name.
+// Host returns the hostname, or the IP address without brackets.
 func (a Address) Host() string {
 	if a.ip.IsValid() {
 		return a.ip.String()
@@ -47,16 +49,16 @@ func (a Address) Host() string {
 	return a.name
 }
 
-// IP is the IP address; the zero Addr if a name is given instead.
+// IP returns the IP address, or the zero Addr if the address is a hostname.
 func (a Address) IP() netip.Addr { return a.ip }
 
-// Port of the Talos API.
+// Port returns the Talos API port.
 func (a Address) Port() uint16 { return a.port }
 
-// Endpoint is what is dialled: host:port.
+// Endpoint returns the host:port string to dial.
 func (a Address) Endpoint() string { return net.JoinHostPort(a.Host(), strconv.Itoa(int(a.port))) }
 
-// String is the one way in which the address is written, with a port only if it is another one than people expect.
+// String returns the canonical form of the address, which omits the default port.
 func (a Address) String() string {
 	if a.port == DefaultPort {
 		return a.Host()
@@ -64,7 +66,7 @@ func (a Address) String() string {
 	return a.Endpoint()
 }
 
-// Normal writes an address in the one way. A text that is no address stays as it is, so that it is that of nothing else.
+// Normalize returns the canonical form of an address. An invalid address is returned unchanged, so that it matches no other address.
 func Normal(text string) string {
 	if a, err := Parse(text); err == nil {
 		return a.String()
@@ -72,7 +74,7 @@ func Normal(text string) string {
 	return text
 }
 
-// Host is the host of an address, written in the one way. A text that is no address stays as it is.
+// Host returns the canonical host of an address. An invalid address is returned unchanged.
 func Host(text string) string {
 	if a, err := Parse(text); err == nil {
 		return a.Host()
@@ -89,7 +91,7 @@ func parse(text string) (Address, error) {
 	if port != "" {
 		n, err := strconv.ParseUint(port, 10, 16)
 		if err != nil || n == 0 {
-			return Address{}, errors.New("its port is not a number from 1 to 65535")
+			return Address{}, errors.New("the port must be a number from 1 to 65535")
 		}
 		a.port = uint16(n)
 	}
@@ -101,16 +103,16 @@ func parse(text string) (Address, error) {
 	return a, named(a.name)
 }
 
-// split takes the port and the brackets off. An IPv6 address without brackets has no port.
+// splitHostPort separates the host from the port and removes brackets. An IPv6 address without brackets has no port.
 func split(text string) (host, port string, err error) {
 	if inner, ok := strings.CutPrefix(text, "["); ok {
 		host, rest, closed := strings.Cut(inner, "]")
 		port, hasPort := strings.CutPrefix(rest, ":")
 		switch {
 		case !closed || !strings.Contains(host, ":"):
-			return "", "", errors.New("brackets are for an IPv6 address")
+			return "", "", errors.New("brackets must enclose an IPv6 address")
 		case rest != "" && (!hasPort || port == ""):
-			return "", "", errors.New("what follows its brackets is not a port")
+			return "", "", errors.New("only a port can follow the closing bracket")
 		}
 		return host, port, nil
 	}
@@ -119,60 +121,61 @@ func split(text string) (host, port string, err error) {
 	}
 	host, port, _ = strings.Cut(text, ":")
 	if port == "" {
-		return "", "", errors.New("its port is missing after the colon")
+		return "", "", errors.New("the port is missing after the colon")
 	}
 	return host, port, nil
 }
 
 var broadcast = netip.AddrFrom4([4]byte{255, 255, 255, 255})
 
-// thisNetwork holds addresses that mean "here", and lead to the provider itself.
+// thisNetwork is 0.0.0.0/8. Connections to these addresses would reach the provider's own host.
 var thisNetwork = netip.PrefixFrom(netip.AddrFrom4([4]byte{}), 8)
 
-// usable returns an error unless an IP address can be that of one machine, and of the same one from wherever it is asked.
+// validateIP returns an error unless an IP address identifies a single machine, regardless of the client's network.
 func usable(ip netip.Addr) error {
 	switch {
 	case ip.IsUnspecified() || thisNetwork.Contains(ip):
-		return errors.New("it is an unspecified address, which no machine has")
+		return errors.New("an unspecified address does not identify a machine")
 	case ip.IsMulticast():
-		return errors.New("it is a multicast address, which stands for many machines")
+		return errors.New("a multicast address does not identify a single machine")
 	case ip == broadcast:
-		return errors.New("it is the broadcast address, which stands for all machines")
+		return errors.New("the broadcast address does not identify a single machine")
 	case ip.IsLinkLocalUnicast():
-		return errors.New("it is a link-local address, which means another machine on each network")
+		return errors.New("a link-local address identifies a different machine on each network")
 	case ip.Zone() != "":
-		return errors.New("it has a zone, which only link-local addresses have")
+		return errors.New("zones are valid only for link-local addresses")
 	}
 	return nil
 }
 
-// maxName is the longest name that DNS has.
+// maxName is the maximum length of a DNS name.
 const maxName = 253
 
 var (
-	// label is one part of a host name, by RFC 1123.
+	// label matches one RFC 1123 label of a hostname.
 	label = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
-	// number is a last part that makes some resolvers take the whole for an IPv4 address, each in its own way: 010 is ten to
-	// one and eight to another.
+	// number matches a final label that makes some resolvers treat the name as an IPv4 address. Resolvers disagree on the value: 010 can be
+	// ten or eight.
 	number = regexp.MustCompile(`^([0-9]+|0x[0-9a-f]*)$`)
 )
 
-// named returns an error unless a host name is one by RFC 1123.
+// validateHostname returns an error unless name is a valid RFC 1123 hostname.
 func named(name string) error {
 	labels := strings.Split(name, ".")
 	switch {
 	case name == "":
-		return errors.New("it has no host")
+		return errors.New("the host is missing")
 	case strings.Contains(name, ":"):
-		return errors.New("it is not an IPv6 address")
+		return errors.New("it is not a valid IPv6 address")
 	case number.MatchString(labels[len(labels)-1]):
-		return errors.New("it is not an IPv4 address (four numbers from 0 to 255 without leading zeros), and no host name ends in a number")
+		return errors.New("it is not a valid IPv4 address (four numbers from 0 to 255 without leading zeros), and a hostname cannot end " +
+			"in a number")
 	case len(name) > maxName:
-		return fmt.Errorf("its host name is longer than %d characters", maxName)
+		return fmt.Errorf("the hostname is longer than %d characters", maxName)
 	}
 	for _, l := range labels {
 		if !label.MatchString(l) {
-			return errors.New("its host name does not consist of labels of at most 63 letters, digits and hyphens, with dots between them")
+			return errors.New("the hostname must consist of dot-separated labels of at most 63 letters, digits and hyphens")
 		}
 	}
 	return nil

@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// most is how many addresses one list can have: a wrong end of a range would else be half of a network.
+// maxAddresses limits the number of addresses in a list, so that a mistyped range does not expand to a large part of a network.
 const most = 1024
 
-// Range reads a list with commas in which 192.0.2.1-192.0.2.5, or 192.0.2.1-5, is a range.
+// Range expands a comma-separated list of addresses and ranges. A range is written as 192.0.2.1-192.0.2.5 or 192.0.2.1-5.
 func Range(list string) ([]string, error) {
 	var all []string
 	for part := range strings.SplitSeq(list, ",") {
@@ -19,7 +19,7 @@ func Range(list string) ([]string, error) {
 		}
 		from, to, isRange := strings.Cut(part, "-")
 		first, err := netip.ParseAddr(from)
-		if !isRange || err != nil { // A host name may have hyphens.
+		if !isRange || err != nil { // A hostname can contain hyphens.
 			if _, err := Parse(part); err != nil {
 				return nil, fmt.Errorf("cannot use %q: %w", part, err)
 			}
@@ -31,16 +31,16 @@ func Range(list string) ([]string, error) {
 		}
 		last, err := netip.ParseAddr(to)
 		if err != nil || last.Less(first) || last.BitLen() != first.BitLen() {
-			return nil, fmt.Errorf("cannot use the range %q: write the first and the last address, such as 192.0.2.1-192.0.2.5", part)
+			return nil, fmt.Errorf("cannot use the range %q: specify the first and the last address, such as 192.0.2.1-192.0.2.5", part)
 		}
 		for a := first; a.IsValid() && !last.Less(a); a = a.Next() {
 			if all = append(all, a.String()); len(all) > most {
-				return nil, fmt.Errorf("cannot look at more than %d addresses at once: %q is too long", most, part)
+				return nil, fmt.Errorf("cannot scan more than %d addresses at once: range %q is too large", most, part)
 			}
 		}
 	}
 	if len(all) == 0 {
-		return nil, errors.New("no address is given: name machines that wait in maintenance mode, such as 192.0.2.1-192.0.2.5")
+		return nil, errors.New("no addresses specified: list the machines that are in maintenance mode, such as 192.0.2.1-192.0.2.5")
 	}
 	return all, nil
 }
