@@ -9,7 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 )
 
-// unpatchable are the places that no patch may change, or where one would be in the way later: of an upgrade, or of a rotation.
+// unpatchable lists the paths that a patch must not change, or at which a patch would later interfere with an upgrade or a CA rotation.
 var unpatchable = []path{
 	{mainDocument, "version"},
 	{mainDocument, "machine", "type"},
@@ -39,8 +39,8 @@ var unpatchable = []path{
 	{"UnattendedInstallConfig", "installer", "image"},
 }
 
-// AdaptTo returns what has to be patched for the rendered configuration to be the one that the machine runs. What no patch can say is left
-// out, and Compare tells it.
+// AdaptTo computes the patches that turn the rendered configuration into the running one. It omits differences that a patch cannot
+// express; Compare reports those differences.
 func AdaptTo(in Input) (Adaptation, error) {
 	in.Patches = nil
 	rendered, err := Render(in)
@@ -55,12 +55,12 @@ func AdaptTo(in Input) (Adaptation, error) {
 	if err != nil {
 		return Adaptation{}, errUnreadable
 	}
-	passes, err := configdiff.Patch(from, to)
+	stages, err := configdiff.Patch(from, to)
 	if err != nil {
-		return Adaptation{}, errors.New("cannot say in patches what the machine runs")
+		return Adaptation{}, errors.New("cannot express the running configuration as patches")
 	}
 	var all Adaptation
-	for i, p := range passes {
+	for i, p := range stages {
 		if all[i], err = patchable(p); err != nil {
 			return Adaptation{}, err
 		}
@@ -68,15 +68,15 @@ func AdaptTo(in Input) (Adaptation, error) {
 	return in.fitting(all), nil
 }
 
-// patchable is what a patch says, without what it may not.
+// patchableDocuments returns the documents of a patch, without the paths that a patch must not change.
 func patchable(p configpatcher.Patch) (map[string]any, error) {
 	merge, ok := p.(configpatcher.StrategicMergePatch)
 	if !ok {
-		return nil, errors.New("cannot say in patches what the machine runs")
+		return nil, errors.New("cannot express the running configuration as patches")
 	}
 	data, err := merge.Bytes()
 	if err != nil {
-		return nil, errors.New("cannot write the patches for what the machine runs")
+		return nil, errors.New("cannot encode the patches for the running configuration")
 	}
 	documents, err := parse(data)
 	if err != nil {
@@ -95,7 +95,7 @@ func patchable(p configpatcher.Patch) (map[string]any, error) {
 		prune(tree, append(path{mainDocument}, c.main...))
 		prune(tree, path{c.document, "image"})
 	}
-	for id, body := range tree { // Where nothing is left but a name, there was more.
+	for id, body := range tree { // Drop documents that have only their identity fields left after pruning.
 		if b, _ := body.(map[string]any); id != mainDocument && len(b) == len(identityFields(b)) {
 			delete(tree, id)
 		}
@@ -103,7 +103,7 @@ func patchable(p configpatcher.Patch) (map[string]any, error) {
 	return tree, nil
 }
 
-// fitting leaves out what Talos, or the provider, would refuse as a patch.
+// dropRejected removes the sections of an adaptation that Talos or the provider would reject in a patch.
 func (in *Input) fitting(a Adaptation) Adaptation {
 	fits := func(a Adaptation) bool {
 		try := *in
@@ -119,8 +119,8 @@ func (in *Input) fitting(a Adaptation) Adaptation {
 	var kept Adaptation
 	for _, at := range a.sections() {
 		next := kept
-		for pass := range a {
-			next[pass] = joinedTrees(kept[pass], only(a[pass], at))
+		for stage := range a {
+			next[stage] = joinedTrees(kept[stage], only(a[stage], at))
 		}
 		if fits(next) {
 			kept = next
@@ -129,7 +129,7 @@ func (in *Input) fitting(a Adaptation) Adaptation {
 	return kept
 }
 
-// sections are the parts that are kept or left out as a whole: other documents, and what is two steps into the main one.
+// sections returns the paths that are kept or dropped as a unit: the second-level fields of the main document, and each other document.
 func (a Adaptation) sections() []path {
 	var all []path
 	for _, documents := range a {

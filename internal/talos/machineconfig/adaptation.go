@@ -9,18 +9,19 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// An Adaptation is what patches have to say so that a machine keeps what it runs: documents by their IDs, in two passes. A patch only ever
-// adds to a list, so the first pass takes away those that the second one sets anew.
+// An Adaptation holds the patch contents that preserve a machine's running configuration, as two stages of documents keyed by ID. A patch
+// can only append to a list, so the first stage deletes the lists that the second stage sets.
 type Adaptation [2]map[string]any
 
-// A WrittenPatch is a patch that was made here.
+// A WrittenPatch is a patch that was generated from an Adaptation.
 type WrittenPatch struct {
 	Data []byte
-	// Secret is true if it may hold what nobody should see.
+	// Secret is true if the patch may contain sensitive values.
 	Secret bool
 }
 
-// Patches are the adaptation as patches, in the order in which they apply. What may be a secret is in patches of its own.
+// Patches returns the adaptation as patches, in the order in which they apply. Values that may be sensitive are placed in separate
+// patches.
 func (a Adaptation) Patches() []WrittenPatch {
 	var all []WrittenPatch
 	for _, documents := range a {
@@ -46,7 +47,7 @@ func (a Adaptation) Patches() []WrittenPatch {
 	return all
 }
 
-// written are documents as YAML, the main one first.
+// encodeDocuments encodes documents as YAML, with the main document first.
 func written(documents map[string]any) []byte {
 	var b bytes.Buffer
 	e := yaml.NewEncoder(&b)
@@ -56,13 +57,13 @@ func written(documents map[string]any) []byte {
 		ids = slices.Insert(slices.Delete(ids, i, i+1), 0, mainDocument)
 	}
 	for _, id := range ids {
-		_ = e.Encode(documents[id]) // Maps, lists and scalars can always be encoded, and the buffer takes all.
+		_ = e.Encode(documents[id]) // Encoding maps, lists and scalars to a buffer cannot fail.
 	}
 	_ = e.Close()
 	return b.Bytes()
 }
 
-// part what nobody should see from the rest. A list stays whole.
+// splitSecrets separates the sensitive values of a tree from the rest. It never splits a list.
 func part(v any, at path) (open, secret any) {
 	m, ok := v.(map[string]any)
 	if !ok {
@@ -89,35 +90,36 @@ func part(v any, at path) (open, secret any) {
 	return orNothing(opens), orNothing(secrets)
 }
 
-// Share parts what all adaptations say from what each of them says besides. Documents but the main one are shared only as a whole.
+// ExtractCommon splits adaptations into their common part and the remainder of each. Documents other than the main document are shared
+// only if they are identical.
 func Share(all []Adaptation) (common Adaptation, rest []Adaptation) {
 	rest = slices.Clone(all)
 	if len(all) == 0 {
 		return common, rest
 	}
-	for pass := range common {
-		common[pass] = map[string]any{}
-		for id, same := range all[0][pass] {
+	for stage := range common {
+		common[stage] = map[string]any{}
+		for id, same := range all[0][stage] {
 			for _, a := range all[1:] {
 				if id == mainDocument {
-					same = shared(same, a[pass][id])
-				} else if !reflect.DeepEqual(same, a[pass][id]) {
+					same = shared(same, a[stage][id])
+				} else if !reflect.DeepEqual(same, a[stage][id]) {
 					same = nil
 				}
 			}
 			if same != nil {
-				common[pass][id] = same
+				common[stage][id] = same
 			}
 		}
 		for i := range rest {
-			left, _ := without(all[i][pass], common[pass]).(map[string]any)
-			rest[i][pass] = left
+			left, _ := without(all[i][stage], common[stage]).(map[string]any)
+			rest[i][stage] = left
 		}
 	}
 	return common, rest
 }
 
-// identityFields are those by which a patch finds its document.
+// identityFields returns the fields that match a patch document to its target document.
 func identityFields(body map[string]any) map[string]any {
 	names := map[string]any{}
 	for _, key := range []string{"apiVersion", "kind", "name"} {
@@ -128,10 +130,10 @@ func identityFields(body map[string]any) map[string]any {
 	return names
 }
 
-// isDeletion reports whether a part of a patch takes away what is there.
+// isDeletion reports whether a map in a patch is a $patch delete directive.
 func isDeletion(m map[string]any) bool { return m["$patch"] != nil }
 
-// branches returns two values if both are maps that can be looked into.
+// asMaps returns both values as maps, and reports whether both are maps and neither is a delete directive.
 func branches(a, b any) (ma, mb map[string]any, ok bool) {
 	ma, isA := a.(map[string]any)
 	mb, isB := b.(map[string]any)
@@ -145,7 +147,7 @@ func orNothing(m map[string]any) any {
 	return m
 }
 
-// shared is what two trees have in common; nil if that is nothing.
+// intersectTrees returns the common part of two trees, or nil if they have nothing in common.
 func shared(a, b any) any {
 	ma, mb, ok := branches(a, b)
 	if !ok {
@@ -163,7 +165,7 @@ func shared(a, b any) any {
 	return orNothing(all)
 }
 
-// without is a tree less what it shares with another; nil if that is all of it.
+// subtractTree returns a tree without its common part, or nil if nothing remains.
 func without(v, common any) any {
 	mv, mc, ok := branches(v, common)
 	if !ok {
@@ -181,7 +183,7 @@ func without(v, common any) any {
 	return orNothing(all)
 }
 
-// prune takes away what is at a path, and every map that is empty then.
+// prune deletes the value at a path, and every parent map that becomes empty.
 func prune(tree map[string]any, at path) {
 	if len(at) > 1 {
 		below, ok := tree[at[0]].(map[string]any)
@@ -195,7 +197,7 @@ func prune(tree map[string]any, at path) {
 	delete(tree, at[0])
 }
 
-// only what is at a path, with the way there; nil if nothing is.
+// extractPath returns a tree that contains only the value at a path, or nil if the path does not exist.
 func only(tree map[string]any, at path) map[string]any {
 	v, ok := tree[at[0]]
 	switch {
@@ -211,7 +213,7 @@ func only(tree map[string]any, at path) map[string]any {
 	return nil
 }
 
-// joinedTrees is a new tree with what is in both of two that share no leaf.
+// mergeTrees returns the union of two trees that have no leaf in common.
 func joinedTrees(a, b map[string]any) map[string]any {
 	all := map[string]any{}
 	maps.Copy(all, a)

@@ -16,32 +16,31 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// backdate is how long before now certificates become valid. Machines whose clock is behind would refuse them otherwise,
-// and machines that boot for the first time have such clocks.
+// backdate is how far in the past the validity of a new certificate starts. Without it, machines whose clock is behind would reject the
+// certificate, which is common on first boot.
 const backdate = time.Hour
 
-// A Bundle is the secrets of one cluster: its certificate authorities, tokens and encryption secrets. It does not show
-// them when it is printed.
+// A Bundle holds the secrets of one cluster: its CAs, tokens and encryption secrets. Printing a Bundle does not reveal them.
 type Bundle struct {
 	secrets *secrets.Bundle
-	// contract is the version of Talos that the cluster began with; empty if that is not known.
+	// contract is the Talos version that the cluster was created with, or empty if it is unknown.
 	contract string
-	// endpoints of the cluster, from the first one on; empty if they are not known.
+	// endpoints lists the cluster's endpoints from the oldest to the current one. It is empty if they are unknown.
 	endpoints []string
-	// rotation of an authority; nil if there is none.
+	// rotation is the CA rotation in progress, or nil.
 	rotation *Rotation
 }
 
-// BeganWith returns the same secrets, for a cluster that began with a version of Talos, and with the first of these endpoints. Empty is not
-// known.
+// WithHistory returns a copy of the bundle for a cluster that was created with the given Talos version and the first of the given
+// endpoints. Empty values mean unknown.
 func (b *Bundle) BeganWith(talosVersion string, endpoints ...string) *Bundle {
 	return &Bundle{secrets: b.secrets, contract: talosVersion, endpoints: endpoints, rotation: b.rotation}
 }
 
-// Contract is the version of Talos that the cluster began with; empty if that is not known.
+// Contract returns the Talos version that the cluster was created with, or an empty string if it is unknown.
 func (b *Bundle) Contract() string { return b.contract }
 
-// NewBundle makes new secrets for a cluster that begins with this version of Talos, such as v1.13.9.
+// NewBundle generates the secrets for a new cluster with the given Talos version, such as v1.13.9.
 func NewBundle(talosVersion string) (*Bundle, error) {
 	contract, err := contractOf("versions.talos", talosVersion)
 	if err != nil {
@@ -49,13 +48,13 @@ func NewBundle(talosVersion string) (*Bundle, error) {
 	}
 	b, err := secrets.NewBundle(secrets.NewFixedClock(secrets.NewClock().Now().Add(-backdate)), contract)
 	if err != nil {
-		return nil, fmt.Errorf("cannot make the secrets of a cluster: %w", err)
+		return nil, fmt.Errorf("cannot generate the cluster secrets: %w", err)
 	}
 	return &Bundle{secrets: b, contract: talosVersion}, nil
 }
 
-// Sample returns secrets that are those of no cluster, to judge with them what a configuration would be. They are made once, and
-// as for an old Talos: its service account has a key that is made in no time, and what is judged does not depend on it.
+// Sample returns throwaway secrets for validating a configuration without a real cluster. They are generated once, for an old Talos
+// version whose service account key is fast to generate. Validation does not depend on the key type.
 var Sample = sync.OnceValues(func() (*Bundle, error) {
 	b, err := NewBundle("v1.6.0")
 	if err != nil {
@@ -64,31 +63,31 @@ var Sample = sync.OnceValues(func() (*Bundle, error) {
 	return b.BeganWith(""), nil
 })
 
-// ParseBundle reads secrets in the form that `talosctl gen secrets` writes. The error names every part that is missing or
-// cannot be used, and shows none.
+// ParseBundle parses secrets in the format of `talosctl gen secrets`. The error names every missing or invalid field, but includes no
+// values.
 func ParseBundle(data []byte) (*Bundle, error) {
 	if len(strings.TrimSpace(string(data))) == 0 {
 		return nil, errors.New("the secrets bundle is empty")
 	}
 	b := &secrets.Bundle{}
 	if err := yaml.Unmarshal(data, b); err != nil {
-		return nil, fmt.Errorf("the secrets bundle is not YAML as talosctl gen secrets writes it%s", where(err))
+		return nil, fmt.Errorf("the secrets bundle is not valid YAML in the format of talosctl gen secrets%s", where(err))
 	}
 	if err := b.Validate(config.TalosVersionCurrent); err != nil {
-		return nil, fmt.Errorf("the secrets bundle cannot be used: %s", oneLine(err))
+		return nil, fmt.Errorf("cannot use the secrets bundle: %s", oneLine(err))
 	}
 	for _, ca := range []struct {
 		name string
 		pair *cryptox509.PEMEncodedCertificateAndKey
 	}{{"certs.etcd", b.Certs.Etcd}, {"certs.k8s", b.Certs.K8s}, {"certs.k8saggregator", b.Certs.K8sAggregator}, {"certs.os", b.Certs.OS}} {
 		if err := checkAuthority(ca.pair); err != nil {
-			return nil, fmt.Errorf("the secrets bundle cannot be used: %s is invalid: %w", ca.name, err)
+			return nil, fmt.Errorf("cannot use the secrets bundle: %s is invalid: %w", ca.name, err)
 		}
 	}
 	return &Bundle{secrets: b}, nil
 }
 
-// checkAuthority returns an error unless the pair can sign certificates that others accept.
+// validateCA returns an error unless the pair is a CA certificate with a matching signing key.
 func checkAuthority(pair *cryptox509.PEMEncodedCertificateAndKey) error {
 	cert, err := pair.GetCert()
 	if err != nil {
@@ -103,7 +102,7 @@ func checkAuthority(pair *cryptox509.PEMEncodedCertificateAndKey) error {
 
 func isAuthority(cert *x509.Certificate) error {
 	if !cert.IsCA {
-		return errors.New("its certificate is not a CA certificate")
+		return errors.New("the certificate is not a CA certificate")
 	}
 	return nil
 }
@@ -111,16 +110,16 @@ func isAuthority(cert *x509.Certificate) error {
 func matches(cert *x509.Certificate, key any) error {
 	signer, ok := key.(crypto.Signer)
 	if !ok {
-		return errors.New("its key cannot sign")
+		return errors.New("the key is not a signing key")
 	}
 	public, ok := signer.Public().(interface{ Equal(crypto.PublicKey) bool })
 	if !ok || !public.Equal(cert.PublicKey) {
-		return errors.New("its key does not belong to its certificate")
+		return errors.New("the key does not match the certificate")
 	}
 	return nil
 }
 
-// Marshal writes the secrets in the form that ParseBundle and talosctl read. It is deterministic.
+// Marshal encodes the secrets in the format that ParseBundle and talosctl read. The output is deterministic.
 func (b *Bundle) Marshal() ([]byte, error) {
 	data, err := yaml.Marshal(b.secrets)
 	if err != nil {
@@ -129,24 +128,24 @@ func (b *Bundle) Marshal() ([]byte, error) {
 	return data, nil
 }
 
-// ClusterID is the ID of the cluster. It is no secret.
+// ClusterID returns the cluster ID, which is not secret.
 func (b *Bundle) ClusterID() string { return b.secrets.Cluster.ID }
 
-// OSCA is the certificate, in PEM, of the authority of the Talos API; there are two while one replaces the other.
+// OSCA returns the PEM certificate of the Talos API CA. During a rotation it returns both the old and the new certificate.
 func (b *Bundle) OSCA() []byte { return b.trusted(AuthorityTalos) }
 
-// K8sCA is the same for the Kubernetes API.
+// K8sCA returns the PEM certificate of the Kubernetes API CA. During a rotation it returns both the old and the new certificate.
 func (b *Bundle) K8sCA() []byte { return b.trusted(AuthorityKubernetes) }
 
-// String tells whose secrets these are, and none of them.
+// String returns the cluster ID of the bundle, without any secrets.
 func (b *Bundle) String() string {
 	return fmt.Sprintf("secrets bundle of cluster ID %q", b.ClusterID())
 }
 
-// GoString is String.
+// GoString returns the same redacted text as String.
 func (b *Bundle) GoString() string { return b.String() }
 
-// secretValues are all texts of a bundle that nobody may see. Those that only control planes may have come first.
+// secretValues returns all secret values of the bundle, split into those for control plane nodes only and those for all machines.
 func (b *Bundle) secretValues() (controlPlane, everywhere []string) {
 	s := b.secrets
 	for _, key := range [][]byte{s.Certs.OS.Key, s.Certs.K8s.Key, s.Certs.Etcd.Key, s.Certs.K8sAggregator.Key, s.Certs.K8sServiceAccount.Key} {
@@ -163,10 +162,10 @@ func (b *Bundle) secretValues() (controlPlane, everywhere []string) {
 	return controlPlane, []string{s.Cluster.Secret, s.Secrets.BootstrapToken, s.TrustdInfo.Token}
 }
 
-// line finds the line of an error of YAML, of which some have L2.C1 for line 2.
+// yamlErrorLine matches the line number in a YAML error. Some errors use the form L2.C1 for line 2.
 var line = regexp.MustCompile(`\b(?:line |L)(\d+)\b`)
 
-// where tells the line of an error of YAML. The rest of its text may quote what it stumbled over, which may be a secret.
+// lineSuffix returns only the line number of a YAML error, as a message suffix. The rest of the error may quote a secret from the input.
 func where(err error) string {
 	if at := line.FindStringSubmatch(err.Error()); at != nil {
 		return " (line " + at[1] + ")"
@@ -174,7 +173,7 @@ func where(err error) string {
 	return ""
 }
 
-// oneLine writes an error that holds others as one line.
+// oneLine formats an error, including a multi-error, as a single line.
 func oneLine(err error) string {
 	var many interface{ WrappedErrors() []error }
 	if !errors.As(err, &many) {

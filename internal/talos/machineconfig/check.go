@@ -25,14 +25,12 @@ var (
 	image    = regexp.MustCompile(`^[^\s@]+(:[\w][\w.-]{0,127}|@sha256:[0-9a-f]{64})$`)
 )
 
-// bad is an error about a field.
 func bad(field, value, problem string) error {
 	return &FieldError{Field: field, Value: value, Problem: problem}
 }
 
-// Check returns a *FieldError that names the first field that cannot be used, whatever the patches make of it. Talos would refuse
-// some of these values, with a text that does not say which field of ours they come from, and drop or misread the others without
-// a word.
+// Check returns a *FieldError for the first invalid field, regardless of any patches. Talos would reject some of these values without
+// naming the spec field that they come from, and would silently drop or misread the others.
 func (in *Input) Check() error {
 	for _, check := range []func() error{in.checkCluster, in.Network.check, in.checkMachine, in.checkNode} {
 		if err := check(); err != nil {
@@ -66,7 +64,7 @@ func (in *Input) checkCluster() error {
 	return nil
 }
 
-// isEndpoint reports whether a text is an https URL with a host, a port and nothing else.
+// isEndpoint reports whether text is an https URL with only a host and a port.
 func isEndpoint(text string) bool {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "https" || u.User != nil || u.Port() == "" || strings.Trim(u.Path, "/") != "" ||
@@ -77,12 +75,12 @@ func isEndpoint(text string) bool {
 	return err == nil
 }
 
-// isSAN reports whether a text can be a subject alternative name. Unlike a host name, it may have a leading wildcard and underscores.
+// isSAN reports whether text is a valid subject alternative name. Unlike a hostname, it may have a leading wildcard and underscores.
 func isSAN(text string) bool {
 	return isHost(strings.ReplaceAll(wildcard.ReplaceAllString(text, "a."), "_", "a"))
 }
 
-// isHost reports whether a text is an IP address or a host name, without a port.
+// isHost reports whether text is an IP address or a hostname without a port.
 func isHost(text string) bool {
 	_, err := address.Parse(text)
 	return err == nil && (!strings.Contains(text, ":") || strings.Count(text, ":") > 1 && text[0] != '[')
@@ -94,12 +92,12 @@ func (in *Input) checkMachine() error {
 	case in.Role != RoleControlPlane && in.Role != RoleWorker:
 		return bad("role", in.Role, "it must be controlplane or worker")
 	case len(in.Hostname) > 63 || !hostname.MatchString(in.Hostname):
-		return bad("hostname", in.Hostname, "it must be one label of a host name: at most 63 lower-case letters, digits and hyphens. "+
-			"If none is set, the name of the TalosMachine is used")
+		return bad("hostname", in.Hostname, "it must be a single DNS label of at most 63 lowercase letters, digits and hyphens. The "+
+			"default is the name of the TalosMachine")
 	case (in.InstallDisk == "") == (s == nil):
 		return bad("install.disk", in.InstallDisk, "exactly one of install.disk and install.diskSelector must be set")
 	case s == nil && !device.MatchString(in.InstallDisk):
-		return bad("install.disk", in.InstallDisk, "it must be the path of a device, such as /dev/sda")
+		return bad("install.disk", in.InstallDisk, "it must be a device path, such as /dev/sda")
 	case s != nil && *s == DiskSelector{}:
 		return bad("install.diskSelector", "", "it must not be empty, or it would select any disk")
 	}
@@ -119,7 +117,7 @@ func (n Network) check() error {
 	return nil
 }
 
-// checkCIDRs refuses ranges that are none, and those that Pods and Services would share.
+// checkCIDRs rejects invalid CIDRs, and pod CIDRs that overlap with service CIDRs.
 func (n Network) checkCIDRs() error {
 	pods, err := prefixes("network.podCIDRs", n.PodCIDRs, constants.DefaultIPv4PodCIDR)
 	if err != nil {
@@ -132,7 +130,7 @@ func (n Network) checkCIDRs() error {
 	for _, p := range pods {
 		for _, s := range services {
 			if p.Overlaps(s) {
-				return bad("network.podCIDRs", p.String(), fmt.Sprintf("it overlaps with %s, the CIDR of Services", s))
+				return bad("network.podCIDRs", p.String(), fmt.Sprintf("it overlaps with the service CIDR %s", s))
 			}
 		}
 	}
@@ -151,7 +149,7 @@ func prefixes(field string, all []string, instead string) ([]netip.Prefix, error
 			return nil, bad(at, text, "it must be a CIDR without host bits, such as 10.244.0.0/16")
 		}
 		if slices.ContainsFunc(out, func(other netip.Prefix) bool { return other.Addr().Is4() == p.Addr().Is4() }) {
-			return nil, bad(at, text, "there can be at most one IPv4 CIDR and one IPv6 CIDR")
+			return nil, bad(at, text, "at most one IPv4 CIDR and one IPv6 CIDR are allowed")
 		}
 		out = append(out, p)
 	}
@@ -161,22 +159,23 @@ func prefixes(field string, all []string, instead string) ([]netip.Prefix, error
 func (in *Input) checkNode() error {
 	for _, key := range slices.Sorted(maps.Keys(in.NodeLabels)) {
 		if err := cmp.Or(labels.ValidateQualifiedName(key), labels.ValidateLabelValue(in.NodeLabels[key])); err != nil {
-			return bad(fmt.Sprintf("node.labels[%q]", key), in.NodeLabels[key], "it must be a Kubernetes label, such as example.org/rack: r1")
+			return bad(fmt.Sprintf("node.labels[%q]", key), in.NodeLabels[key], "it must be a valid Kubernetes label, such as "+
+				"example.org/rack: r1")
 		}
 	}
 	if err := labels.ValidateAnnotations(in.NodeAnnotations); err != nil {
 		for _, key := range slices.Sorted(maps.Keys(in.NodeAnnotations)) {
 			if labels.ValidateAnnotations(map[string]string{key: ""}) != nil {
-				return bad("node.annotations", key, "it must be an annotation key that Kubernetes accepts and Talos does not use itself, such as "+
+				return bad("node.annotations", key, "it must be a valid Kubernetes annotation key that Talos does not reserve, such as "+
 					"example.org/owner")
 			}
 		}
-		return bad("node.annotations", "", "all annotations together can have at most 256 KiB")
+		return bad("node.annotations", "", "the total size of all annotations must not exceed 256 KiB")
 	}
 	return in.checkTaints()
 }
 
-// checkTaints refuses what Talos would drop without a word.
+// checkTaints rejects taints that Talos would silently drop.
 func (in *Input) checkTaints() error {
 	seen := map[string]bool{}
 	for i, t := range in.NodeTaints {
@@ -189,13 +188,13 @@ func (in *Input) checkTaints() error {
 		case !slices.Contains(constants.ValidEffects, t.Effect):
 			return bad(field+".effect", t.Effect, "it must be NoSchedule, PreferNoSchedule or NoExecute")
 		case labels.ValidateQualifiedName(t.Key) != nil:
-			return bad(field+".key", t.Key, "it must be a key that Kubernetes accepts, such as example.org/storage")
+			return bad(field+".key", t.Key, "it must be a valid Kubernetes taint key, such as example.org/storage")
 		case labels.ValidateLabelValue(t.Value) != nil:
-			return bad(field+".value", t.Value, "it must be at most 63 letters, digits, hyphens, dots and underscores, with a letter or digit "+
-				"at both ends")
+			return bad(field+".value", t.Value, "it must be at most 63 letters, digits, hyphens, dots and underscores, and must start and "+
+				"end with a letter or digit")
 		case seen[id]:
-			return bad(field+".key", t.Key, "it is listed twice. A control plane can have one taint for each key, and a worker one for each "+
-				"key and effect")
+			return bad(field+".key", t.Key, "it is listed twice. A control plane node can have one taint per key, and a worker can have "+
+				"one taint per key and effect")
 		}
 		seen[id] = true
 	}

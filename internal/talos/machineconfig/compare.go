@@ -15,33 +15,33 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 )
 
-// maxDiffLines and maxDiffBytes bound a diff, which is kept in the status of an object.
+// maxDiffLines and maxDiffBytes limit the size of a diff, because it is stored in the status of an object.
 const (
 	maxDiffLines = 50
 	maxDiffBytes = 8 << 10
 )
 
-// A Comparison of what a machine should run to what it runs.
+// A Comparison describes the differences between the desired and the running configuration of a machine.
 type Comparison struct {
-	// Equal is true if both mean the same.
+	// Equal is true if the configurations are semantically equal.
 	Equal bool
-	// NeedsReboot reports whether the machine must reboot to go from one to the other. No if they are equal.
+	// NeedsReboot reports whether applying the desired configuration requires a reboot. It is No if the configurations are equal.
 	NeedsReboot Answer
-	// Diff from what it runs to what it should run, one line for each value, without secrets. Empty if they are equal.
+	// Diff is the redacted diff from the running to the desired configuration, with one line per value. It is empty if they are equal.
 	Diff string
 
-	// Restarts are the parts of Kubernetes on the machine that start anew with it, in order.
+	// Restarts lists, in sorted order, the Kubernetes components on the machine that the change restarts.
 	Restarts []string
 
-	// differences is how many values differ.
+	// differences is the number of values that differ.
 	differences int
-	// digest of the whole difference, secrets included.
+	// digest is a hash of the complete diff, including secrets.
 	digest []byte
 }
 
-// Compare what a machine should run to what it runs. Neither comments nor the order of fields matter, nor the image that installs Talos: it
-// says how a blank machine begins, and changes with the next thing that does. A configuration
-// that only a newer Talos understands is compared all the same, but none of its values are shown.
+// Compare compares the desired configuration of a machine with the running one. It ignores comments and field order. It also ignores the
+// installer image, which matters only for an installation and is updated with the next change. A configuration that requires a newer
+// Talos version is still compared, but the diff hides all of its values.
 func Compare(desired, actual []byte) (Comparison, error) {
 	if bytes.Equal(desired, actual) {
 		return Comparison{Equal: true, NeedsReboot: No}, nil
@@ -49,11 +49,11 @@ func Compare(desired, actual []byte) (Comparison, error) {
 	known := normalize(&desired, &actual)
 	want, err := parse(desired)
 	if err != nil {
-		return Comparison{}, fmt.Errorf("cannot read the declared machine configuration: %w", err)
+		return Comparison{}, fmt.Errorf("cannot read the desired machine configuration: %w", err)
 	}
 	have, err := parse(actual)
 	if err != nil {
-		return Comparison{}, fmt.Errorf("cannot read the machine configuration that runs: %w", err)
+		return Comparison{}, fmt.Errorf("cannot read the running machine configuration: %w", err)
 	}
 	for _, at := range installers {
 		has, ok := branch(find(have, at.document), at.main...)
@@ -74,7 +74,7 @@ func Compare(desired, actual []byte) (Comparison, error) {
 	}, nil
 }
 
-// installers are where a configuration names the image that installs Talos.
+// installers lists the paths at which a configuration specifies the installer image.
 var installers = []struct {
 	document string
 	main     path
@@ -82,20 +82,20 @@ var installers = []struct {
 	{mainDocument, path{"machine", "install"}}, {runtime.UnattendedInstallConfigKind, path{"installer"}},
 }
 
-// ChangeName names what differs. Machines that have to change in the same way have the same name, and nobody can tell from it what a
-// value is. It is empty if nothing differs.
+// ChangeName returns an identifier for a diff, or an empty string if the configurations are equal. Machines that need the same change get
+// the same identifier. The identifier reveals no configuration values.
 func (b *Bundle) ChangeName(c Comparison) string {
 	if c.Equal {
 		return ""
 	}
-	const readable = 8 // bytes: enough to tell the changes of one cluster from each other
+	const readable = 8 // Eight bytes are enough to distinguish the changes in one cluster.
 	h := hmac.New(sha256.New, []byte(b.secrets.Cluster.Secret))
 	h.Write(c.digest)
 	return hex.EncodeToString(h.Sum(nil)[:readable])
 }
 
-// normalize writes both as Talos's own types write them, so that values which mean the same look the same. It tells
-// whether these types know everything in them; if not, both stay as they are.
+// normalize re-encodes the configurations with the Talos types, so that equivalent values have the same representation. It reports
+// whether those types support every field. If they do not, all configurations are left unchanged.
 func normalize(configs ...*[]byte) bool {
 	written := make([][]byte, len(configs))
 	for i, c := range configs {
@@ -113,7 +113,7 @@ func normalize(configs ...*[]byte) bool {
 	return true
 }
 
-// bodies is one tree of all documents.
+// documentTree returns a single tree of all documents, keyed by ID.
 func bodies(all []document) any {
 	tree := map[string]any{}
 	for _, d := range all {
@@ -122,7 +122,7 @@ func bodies(all []document) any {
 	return tree
 }
 
-// A diff collects lines.
+// A diff accumulates the differences between two configurations.
 type diff struct {
 	known   bool
 	secrets []string
@@ -130,7 +130,7 @@ type diff struct {
 	bytes   int
 	count   int
 	digest  hash.Hash
-	// restarts are the parts of Kubernetes that start anew.
+	// restarts is the set of Kubernetes components that the change restarts.
 	restarts map[string]bool
 }
 
@@ -139,7 +139,7 @@ func (d *diff) add(at path, have, want any) {
 	if part := restarts(at); part != "" {
 		d.restarts[part] = true
 	}
-	fmt.Fprintf(d.digest, "%q %v %v\n", at, have, want) // Maps are printed in the order of their keys.
+	fmt.Fprintf(d.digest, "%q %v %v\n", at, have, want) // fmt prints maps in key order, so the digest is deterministic.
 	line := d.line(at, have, want)
 	if len(d.lines) >= maxDiffLines || d.bytes+len(line) > maxDiffBytes {
 		return

@@ -7,32 +7,32 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 )
 
-// contract is what to render: for the version that the cluster began with, or the declared one if that is not known, or the running one
-// if that is older.
+// contract returns the version contract to render with. It is the Talos version that the cluster was created with, or the desired version
+// if that is unknown. If the running version is older, the running version is used instead.
 func (in *Input) contract() (*config.VersionContract, error) {
 	c, err := contractOf("versions.talos", in.TalosVersion)
 	if err == nil && in.Bundle != nil && in.Bundle.contract != "" {
-		c, err = contractOf("version of Talos that the cluster began with", in.Bundle.contract)
+		c, err = contractOf("initial Talos version of the cluster", in.Bundle.contract)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if in.ContractVersion != "" {
-		running, err := contractOf("running version of Talos", in.ContractVersion)
+		running, err := contractOf("running Talos version", in.ContractVersion)
 		if err != nil {
 			return nil, err
 		}
 		c = older(c, running)
 	}
 	if in.Bundle != nil && in.Bundle.secrets.Secrets.SecretboxEncryptionSecret == "" {
-		// The secrets of this cluster are in etcd as Talos encrypted them before 1.3. From 1.14 on the machinery renders that key for
-		// another cipher, and no API server could read them.
+		// This cluster encrypts Secrets in etcd with AES-CBC, as Talos did before 1.3. From 1.14 on, the generator renders that key for a
+		// different cipher, so the API servers could no longer read the Secrets.
 		c = older(c, config.TalosVersion1_13)
 	}
 	return c, nil
 }
 
-// SameContract reports whether a cluster is rendered for in the same way, whichever of two versions of Talos it began with.
+// SameContract reports whether two Talos versions have the same version contract, and therefore render the same configuration.
 func SameContract(a, b string) bool {
 	x, errX := contractOf("", a)
 	y, errY := contractOf("", b)
@@ -46,25 +46,25 @@ func older(a, b *config.VersionContract) *config.VersionContract {
 	return a
 }
 
-// contractOf returns what to render for a version of Talos. For one that is newer than the machinery, the machinery renders
-// the newest that it knows, which a newer machine accepts.
+// contractOf returns the version contract for a Talos version. If the version is newer than the Talos machinery module, the module
+// renders the newest format that it supports, which newer machines accept.
 func contractOf(field, version string) (*config.VersionContract, error) {
 	c, err := config.ParseContractFromVersion(version)
 	if err != nil || c.Major != config.TalosVersion1_13.Major {
-		return nil, &FieldError{Field: field, Value: version, Problem: "it is not a Talos version such as v1.13.9"}
+		return nil, &FieldError{Field: field, Value: version, Problem: "it must be a Talos version, such as v1.13.9"}
 	}
 	return c, nil
 }
 
-// FindContract finds out which version of Talos a cluster began with, from what one of its machines runs: the newest version for which
-// least of that would change.
+// FindContract infers the Talos version that a cluster was created with from the running configuration of one machine. It returns the
+// newest of the versions whose rendered configuration differs the least.
 func FindContract(in Input) (string, error) {
-	newest, err := contractOf("running version of Talos", in.ContractVersion)
+	newest, err := contractOf("running Talos version", in.ContractVersion)
 	if err != nil {
 		return "", err
 	}
 	if in.Bundle == nil || in.Running == nil {
-		return "", errors.New("cannot find out which version of Talos the cluster began with: the machine runs no configuration")
+		return "", errors.New("cannot determine the Talos version that the cluster was created with: the machine has no configuration")
 	}
 	found, least, secrets := "", 0, in.Bundle
 	var failed error
@@ -73,7 +73,7 @@ func FindContract(in Input) (string, error) {
 		in.Bundle = secrets.BeganWith(version, secrets.endpoints...)
 		rendered, err := Render(in)
 		if err != nil {
-			failed = err // An old version may not know what is declared: then the cluster did not begin with it.
+			failed = err // The cluster cannot have been created with a version that does not support its spec.
 			continue
 		}
 		c, err := Compare(rendered, in.Running)
@@ -85,7 +85,7 @@ func FindContract(in Input) (string, error) {
 		}
 	}
 	if found == "" {
-		return "", fmt.Errorf("cannot find out which version of Talos the cluster began with: %w", failed)
+		return "", fmt.Errorf("cannot determine the Talos version that the cluster was created with: %w", failed)
 	}
 	return found, nil
 }

@@ -13,14 +13,15 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// adminRoles are the roles of the credentials that are given to people.
+// adminRoles lists the roles in the credentials that are issued to users.
 var adminRoles = []string{string(role.Admin)}
 
-// TalosClient issues a client certificate for the Talos API with these roles, valid until ttl after now. All of it is PEM.
+// TalosClient issues a Talos API client certificate with the given roles that expires ttl after now. All results are PEM-encoded.
 func (b *Bundle) TalosClient(roles []string, ttl time.Duration, now time.Time) (ca, crt, key []byte, err error) {
 	set, unknown := role.Parse(roles)
 	if len(unknown) > 0 || len(set.Strings()) == 0 {
-		return nil, nil, nil, fmt.Errorf("cannot issue a client certificate for the Talos API: roles %q are not all known", roles)
+		return nil, nil, nil, fmt.Errorf("cannot issue a client certificate for the Talos API: roles %q are empty or include an unknown "+
+			"role", roles)
 	}
 	pair, err := secrets.NewAdminCertificateAndKey(now.Add(-backdate), b.issuing(AuthorityTalos), set, ttl+backdate)
 	if err != nil {
@@ -29,7 +30,7 @@ func (b *Bundle) TalosClient(roles []string, ttl time.Duration, now time.Time) (
 	return b.OSCA(), pair.Crt, pair.Key, nil
 }
 
-// Talosconfig writes a talosconfig with an administrator's certificate, valid until ttl after now.
+// Talosconfig returns a talosconfig with an admin certificate that expires ttl after now.
 func (b *Bundle) Talosconfig(name string, endpoints []string, ttl time.Duration, now time.Time) ([]byte, error) {
 	ca, crt, key, err := b.TalosClient(adminRoles, ttl, now)
 	if err != nil {
@@ -46,11 +47,11 @@ func (b *Bundle) Talosconfig(name string, endpoints []string, ttl time.Duration,
 	})
 }
 
-// Kubeconfig writes a kubeconfig with an administrator's certificate, valid until ttl after now.
+// Kubeconfig returns a kubeconfig with an admin certificate that expires ttl after now.
 func (b *Bundle) Kubeconfig(name, endpoint string, ttl time.Duration, now time.Time) ([]byte, error) {
 	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(b.issuing(AuthorityKubernetes))
 	if err != nil {
-		return nil, errors.New("cannot issue a client certificate for the Kubernetes API: the CA of the cluster cannot be used")
+		return nil, errors.New("cannot issue a client certificate for the Kubernetes API: the cluster CA is invalid")
 	}
 	pair, err := x509.NewKeyPair(ca,
 		x509.CommonName("admin"),
@@ -69,7 +70,7 @@ func (b *Bundle) Kubeconfig(name, endpoint string, ttl time.Duration, now time.T
 	}
 	cluster := map[string]any{"server": endpoint, "certificate-authority-data": inBase64(b.K8sCA())}
 	if len(b.endpoints) > 0 && b.endpoints[0] != endpoint {
-		// Until every control plane knows of another endpoint, some of their certificates are not valid for it.
+		// Until a new endpoint is rolled out to every control plane node, some API server certificates are not valid for it.
 		cluster["tls-server-name"] = "kubernetes.default.svc"
 	}
 	return yaml.Marshal(map[string]any{

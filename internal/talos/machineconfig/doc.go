@@ -1,3 +1,3 @@
-// Package machineconfig makes the secrets of a Talos cluster, renders the configuration of its machines, and compares it to
-// what a machine runs. It must never talk to a machine, and no text that it returns for people may hold a secret.
+// Package machineconfig generates the secrets of a Talos cluster, renders machine configurations, and compares them with running
+// configurations. It must never contact a machine, and must never include a secret in text that is shown to users.
 package machineconfig

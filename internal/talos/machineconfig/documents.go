@@ -14,12 +14,12 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 )
 
-// The configuration of a machine has one of two forms, for as long as its cluster lives. Where the cluster began with a Talos before 1.14,
-// nearly all of it is in the main document. Else Kubernetes, the installation and the identity of the cluster have documents of their own,
-// and Talos refuses a configuration that says the same in both places. Which form one has is told by what it holds, and by no version: a
-// machine that was upgraded to 1.14 keeps the old one.
+// A machine configuration has one of two layouts for the lifetime of its cluster. In a cluster that was created before Talos 1.14, almost
+// all settings are in the main document. In newer clusters, Kubernetes, the installation and the cluster identity have separate
+// documents. Talos rejects a configuration that has the same setting in both places. The layout is detected from the contents and not
+// from the version, because a machine that is upgraded to 1.14 keeps the old layout.
 
-// completeDocument sets in a document of its own what the generator has no option for. It reports whether the document is wanted at all.
+// completeDocument sets the fields of a separate document for which the generator has no option. It reports whether to keep the document.
 func (in *Input) completeDocument(d config.Document) (wanted bool) {
 	switch d := d.(type) {
 	case *k8s.KubeNodeConfigV1Alpha1:
@@ -44,7 +44,7 @@ func (in *Input) completeDocument(d config.Document) (wanted bool) {
 	return true
 }
 
-// installation is the document that has a blank machine install itself.
+// installDocument returns the document that makes a machine in maintenance mode install Talos.
 func (in *Input) installation() (config.Document, error) {
 	disk, err := in.installDisk()
 	if err != nil {
@@ -55,7 +55,7 @@ func (in *Input) installation() (config.Document, error) {
 	return d, nil
 }
 
-// installDisk is an expression that is true of the disk that Talos is installed on.
+// installDisk returns a CEL expression that matches the install disk.
 func (in *Input) installDisk() (*cel.Expression, error) {
 	if in.InstallDiskSelector != nil {
 		selector, err := in.diskSelector()
@@ -65,17 +65,17 @@ func (in *Input) installDisk() (*cel.Expression, error) {
 		return (&v1alpha1.InstallConfig{InstallDiskSelector: selector}).DiskMatchExpression()
 	}
 	text := fmt.Sprintf("disk.dev_path == %q", in.InstallDisk)
-	if strings.HasPrefix(in.InstallDisk, "/dev/disk/") { // Such a path is a link, which Talos follows no more.
+	if strings.HasPrefix(in.InstallDisk, "/dev/disk/") { // These paths are symlinks, which Talos no longer follows.
 		text = fmt.Sprintf("%q in disk.symlinks", in.InstallDisk)
 	}
 	match, err := cel.ParseBooleanExpression(text, celenv.DiskLocator())
 	if err != nil {
-		return nil, bad("install.disk", in.InstallDisk, "it must be the path of a device, such as /dev/sda")
+		return nil, bad("install.disk", in.InstallDisk, "it must be a device path, such as /dev/sda")
 	}
 	return &match, nil
 }
 
-// firstEndpoint is the one that the cluster began with, as far as that is known.
+// firstEndpoint returns the endpoint that the cluster was created with, or the current endpoint if that is unknown.
 func (in *Input) firstEndpoint() string {
 	if len(in.Bundle.endpoints) > 0 {
 		return in.Bundle.endpoints[0]
@@ -83,7 +83,7 @@ func (in *Input) firstEndpoint() string {
 	return in.Endpoint
 }
 
-// withEarlierHosts adds the hosts of earlier endpoints to the names of the API server.
+// withEarlierHosts adds the hosts of previous endpoints to the SANs of the API server certificate.
 func (in *Input) withEarlierHosts(names []string) []string {
 	for _, endpoint := range in.Bundle.endpoints {
 		if u, err := url.Parse(endpoint); err == nil && endpoint != in.Endpoint && !slices.Contains(names, u.Hostname()) {
@@ -93,7 +93,7 @@ func (in *Input) withEarlierHosts(names []string) []string {
 	return names
 }
 
-// ownTaints are those that a control plane sets on its own Node; nil if there are none.
+// ownTaints returns the taints that a control plane node sets on its own Node, or nil if there are none.
 func (in *Input) ownTaints() map[string]string {
 	if len(in.NodeTaints) == 0 {
 		return nil
@@ -105,7 +105,7 @@ func (in *Input) ownTaints() map[string]string {
 	return all
 }
 
-// registerTaints are those that a worker registers its Node with: Kubernetes lets it set them only then.
+// registerTaints returns the taints with which a worker registers its Node. Kubernetes lets a worker set taints only at registration.
 func (in *Input) registerTaints() []any {
 	if in.Role != RoleWorker {
 		return nil

@@ -6,18 +6,17 @@ import (
 	"fmt"
 )
 
-// Identity is what a configuration says of whose it is. What it does not say is empty.
+// Identity identifies the cluster and the machine that a configuration belongs to. Fields that the configuration does not set are empty.
 type Identity struct {
-	// ClusterID of the cluster.
+	// ClusterID is the Talos cluster ID.
 	ClusterID string
-	// Hostname of the machine.
+	// Hostname is the hostname of the machine.
 	Hostname string
-	// Role: controlplane or worker, or init in old clusters.
+	// Role is controlplane or worker. In old clusters it can also be init.
 	Role string
 }
 
-// Identify reads from the configuration of a machine whose it is, whatever version of Talos it is for. The error shows
-// nothing of the configuration.
+// Identify reads the identity from a machine configuration of any Talos version. Errors never include configuration contents.
 func Identify(data []byte) (Identity, error) {
 	all, err := parse(data)
 	if err != nil {
@@ -25,7 +24,8 @@ func Identify(data []byte) (Identity, error) {
 	}
 	m := find(all, mainDocument)
 	if m == nil {
-		return Identity{}, errors.New("cannot read the machine configuration: it has no document with machine and cluster")
+		return Identity{}, errors.New("cannot read the machine configuration: the v1alpha1 document with the machine and cluster " +
+			"sections is missing")
 	}
 	return identityOf(all, m), nil
 }

@@ -12,60 +12,61 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 )
 
-// LosesKernelArgs reports whether a configuration gives its machine kernel arguments that it would lose if another version of Talos was
-// installed beside the one that runs.
+// LosesKernelArgs reports whether a configuration sets kernel arguments that would be lost if a new Talos version were installed next to
+// the running one.
 func LosesKernelArgs(data []byte) bool {
 	all, err := parse(data)
 	if err != nil {
-		return false // It was read and compared before.
+		return false // The caller has already parsed and compared this configuration.
 	}
 	install, _ := branch(find(all, mainDocument), "machine", "install")
 	args, _ := install["extraKernelArgs"].([]any)
 	return len(args) > 0 && install["grubUseUKICmdline"] != true
 }
 
-// ExperimentalEtcdArgs are the arguments of etcd in a configuration that were experiments. Etcd 3.7 does not know them.
+// ExperimentalEtcdArgs returns the experimental etcd flags in a configuration. They are not supported by etcd 3.7.
 func ExperimentalEtcdArgs(data []byte) []string {
 	all, err := parse(data)
 	if err != nil {
-		return nil // It was read and compared before.
+		return nil // The caller has already parsed and compared this configuration.
 	}
 	args, _ := branch(find(all, mainDocument), "cluster", "etcd", "extraArgs")
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(args)), func(a string) bool { return !strings.HasPrefix(a, "experimental-") })
 }
 
-// ImageVersion is the version in the tag of an image; empty if it has none.
+// ImageVersion returns the version in an image tag, or an empty string if the image has no tag.
 func ImageVersion(image string) string { return versionOf(image) }
 
 const (
-	// officialInstaller ends with version 1.13. After that there are only the installers of image factories.
+	// officialInstaller is published up to Talos 1.13. Later installers are available only from an image factory.
 	officialInstaller = "ghcr.io/siderolabs/installer"
 	officialFactory   = "factory.talos.dev"
-	// emptySchematic adds nothing to Talos. The official factory has it; another one need not.
+	// emptySchematic is the schematic without customizations. The official factory has it, but other factories may not.
 	emptySchematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
 )
 
-// An Installer is what the image that installs Talos is known by.
+// An Installer identifies a Talos installer image.
 type Installer struct {
-	// Version of Talos.
+	// Version is the Talos version.
 	Version string
-	// Image is the whole reference, where people name it.
+	// Image is the full image reference, if the user specified one.
 	Image string
-	// Schematic of an image factory, and the host of that; both may be empty.
+	// Schematic is the schematic ID, and Factory is the host of the image factory. Both may be empty.
 	Schematic, Factory string
-	// Platform that the machine runs on, as Talos calls it. Empty is metal.
+	// Platform is the Talos platform of the machine. Empty means metal.
 	Platform string
-	// SecureBoot is true if the machine boots nothing that is not signed.
+	// SecureBoot is true if the machine uses Secure Boot.
 	SecureBoot bool
 }
 
-// Ref is the whole reference of the image. An installer has the machine boot for the platform that it was made for, so it has to be that of
-// the machine. The official one is made for metal and signs nothing.
+// Ref returns the full image reference. A machine boots with the platform that its installer was built for, so the installer must match
+// the machine's platform. The official installer is built for metal and does not support Secure Boot.
 func (i Installer) Ref() string {
 	if i.Image != "" {
 		return i.Image
 	}
-	talos, _ := config.ParseContractFromVersion(i.Version) // What is no version is refused elsewhere, and stands for the newest here.
+	// An invalid version is rejected elsewhere, and counts as the newest version here.
+	talos, _ := config.ParseContractFromVersion(i.Version)
 	plain := cmp.Or(i.Platform, constants.PlatformMetal) == constants.PlatformMetal && !i.SecureBoot
 	switch {
 	case i.Schematic == "" && plain && !talos.Greater(config.TalosVersion1_13):
@@ -74,13 +75,13 @@ func (i Installer) Ref() string {
 		i.Schematic, i.Factory = emptySchematic, officialFactory
 	}
 	name := flavour(i.Platform, i.SecureBoot)
-	if config.TalosVersion1_10.Greater(talos) { // A factory names the platform since version 1.10.
+	if config.TalosVersion1_10.Greater(talos) { // Factory image names include the platform since Talos 1.10.
 		name = strings.TrimPrefix(name, constants.PlatformMetal+"-")
 	}
 	return cmp.Or(i.Factory, officialFactory) + "/" + name + "/" + i.Schematic + ":" + i.Version
 }
 
-// flavour is how an image factory calls the installer for a platform.
+// installerName returns the name that an image factory uses for the installer of a platform.
 func flavour(platform string, secureBoot bool) string {
 	name := strings.ToLower(cmp.Or(platform, constants.PlatformMetal)) + "-installer"
 	if secureBoot {
@@ -89,10 +90,11 @@ func flavour(platform string, secureBoot bool) string {
 	return name
 }
 
-// made finds the flavour and the schematic in the name of an image that a factory has made.
+// factoryImage matches the installer name and the schematic ID in the reference of a factory image.
 var made = regexp.MustCompile(`/([0-9a-z]+-installer(?:-secureboot)?)/([0-9a-f]{64})[:@]`)
 
-// MadeFrom is the schematic that the image has, as a machine shows it when it runs the image; empty if its name does not tell.
+// SchematicID returns the schematic that a machine reports when it runs the image. It returns an empty string if the image reference does
+// not contain a schematic.
 func (i Installer) MadeFrom() string {
 	if found := made.FindStringSubmatch(i.Image); found != nil {
 		return found[2]
@@ -103,12 +105,13 @@ func (i Installer) MadeFrom() string {
 	return i.Schematic
 }
 
-// Fits returns an error if an image was made for another platform than the machine's. One that does not tell is taken as it is.
+// CheckPlatform returns an error if the image was built for a different platform than the machine's. An image whose reference does not
+// name a platform is accepted.
 func (i Installer) Fits() error {
 	found := made.FindStringSubmatch(i.Image)
 	if want := flavour(i.Platform, i.SecureBoot); found != nil && i.Platform != "" && found[1] != want {
-		return fmt.Errorf("it is a %s, and this machine needs a %s. Set installer.schematic instead of installer.image: "+
-			"then each machine gets the image that fits", found[1], want)
+		return fmt.Errorf("the image is a %s, but this machine needs a %s. Set installer.schematic instead of installer.image, so that "+
+			"each machine gets the image for its platform", found[1], want)
 	}
 	return nil
 }

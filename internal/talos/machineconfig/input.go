@@ -7,111 +7,112 @@ import (
 	"weak"
 )
 
-// Roles of a machine.
+// These are the machine roles.
 const (
 	RoleControlPlane = "controlplane"
 	RoleWorker       = "worker"
 )
 
-// Input is what the configuration of a machine is rendered from.
+// Input holds the values from which a machine configuration is rendered.
 type Input struct {
-	// Bundle of the cluster.
+	// Bundle holds the cluster secrets.
 	Bundle *Bundle
-	// ClusterName, for people.
+	// ClusterName is the human-readable name of the cluster.
 	ClusterName string
 	// Endpoint is the https URL of the Kubernetes API.
 	Endpoint string
-	// KubernetesVersion that is declared, such as v1.35.4.
+	// KubernetesVersion is the desired Kubernetes version, such as v1.35.4.
 	KubernetesVersion string
-	// KubeletVersion is the newest version of Kubernetes that kubelets may run. If it is empty, the kubelet of a machine that runs is left as
-	// it is, and that of a blank one gets the declared version.
+	// KubeletVersion is the newest Kubernetes version that kubelets may run. If it is empty, a configured machine keeps its kubelet version,
+	// and a machine in maintenance mode gets the desired version.
 	KubeletVersion string
-	// TalosVersion that is declared, such as v1.13.9.
+	// TalosVersion is the desired Talos version, such as v1.13.9.
 	TalosVersion string
-	// ContractVersion is the version of Talos that the machine runs; empty if it is not known. What is rendered suits the
-	// older of this and TalosVersion: a machine refuses fields that it does not know.
+	// ContractVersion is the Talos version that the machine runs, or empty if it is unknown. The configuration is rendered for the older of
+	// this version and TalosVersion, because Talos rejects unknown fields.
 	ContractVersion string
-	// Role: controlplane or worker.
+	// Role is controlplane or worker.
 	Role string
-	// Hostname of the machine.
+	// Hostname is the hostname of the machine.
 	Hostname string
 	// InstallDisk is the device path of the disk that Talos is installed on, such as /dev/sda.
 	InstallDisk string
-	// InstallDiskSelector selects that disk instead.
+	// InstallDiskSelector selects the install disk by its properties, as an alternative to InstallDisk.
 	InstallDiskSelector *DiskSelector
-	// InstallImage is the whole reference of the installer image.
+	// InstallImage is the full reference of the installer image.
 	InstallImage string
-	// CertSANs are further names and addresses of the Kubernetes API and the Talos API.
+	// CertSANs lists additional names and addresses for the Kubernetes API and Talos API certificates.
 	CertSANs []string
-	// Network of the cluster.
+	// Network holds the cluster network settings.
 	Network Network
-	// NodeLabels and NodeAnnotations of the Node.
+	// NodeLabels and NodeAnnotations are set on the Node.
 	NodeLabels, NodeAnnotations map[string]string
-	// NodeTaints of the Node. Those of a worker take effect when its Node registers.
+	// NodeTaints are set on the Node. On a worker they take effect when the Node registers.
 	NodeTaints []Taint
-	// Patches in the order in which they apply.
+	// Patches lists the patches in the order in which they apply.
 	Patches []Patch
-	// Running is the configuration that the machine runs; nil if it runs none. Kubernetes is never turned back from it, but for the version
-	// Given that was declared when the machine was last changed: from that it goes back within a minor version.
+	// Running is the running configuration, or nil if the machine has none. Kubernetes is not downgraded from the running version, with one
+	// exception. Given is the desired Kubernetes version at the machine's last change; from that version, a downgrade within the same minor
+	// version is allowed.
 	Running []byte
 	Given   string
 }
 
-// A Digest stands for an Input, and shows nothing of it. Inputs with the same one render the same configuration.
+// A Digest identifies an Input without revealing its contents. Inputs with equal digests render the same configuration.
 type Digest struct {
 	bundle weak.Pointer[Bundle]
 	rest   [sha256.Size]byte
 }
 
-// Digest of the input.
+// Digest returns the digest of the input.
 func (in *Input) Digest() (Digest, error) {
-	data, err := json.Marshal(in) // A Bundle has no field that it would write.
+	data, err := json.Marshal(in) // Bundle has no exported fields, so no secrets of the bundle are encoded.
 	if err != nil {
-		return Digest{}, fmt.Errorf("cannot tell what the configuration of %q is made from: %w", in.Hostname, err)
+		return Digest{}, fmt.Errorf("cannot hash the configuration inputs of %q: %w", in.Hostname, err)
 	}
 	return Digest{bundle: weak.Make(in.Bundle), rest: sha256.Sum256(data)}, nil
 }
 
-// A DiskSelector is what is known of a disk: every field that is set must match.
+// A DiskSelector selects a disk by its properties. Every field that is set must match.
 type DiskSelector struct {
 	// Size is a condition such as ">= 100GB".
 	Size string
-	// Model, Serial, WWID and BusPath may hold `*`.
+	// Model, Serial, WWID and BusPath may contain the wildcard `*`.
 	Model, Serial, WWID, BusPath string
-	// Type: ssd, hdd, nvme or sd.
+	// Type is ssd, hdd, nvme or sd.
 	Type string
 }
 
-// Network of a cluster. What is empty is Talos's own default.
+// Network holds the network settings of a cluster. Empty fields use the Talos defaults.
 type Network struct {
-	// PodCIDRs and ServiceCIDRs such as 10.244.0.0/16.
+	// PodCIDRs and ServiceCIDRs are CIDRs such as 10.244.0.0/16.
 	PodCIDRs, ServiceCIDRs []string
-	// DNSDomain such as cluster.local.
+	// DNSDomain is the cluster domain, such as cluster.local.
 	DNSDomain string
-	// CNI: flannel or none.
+	// CNI is flannel or none.
 	CNI string
 }
 
-// A Taint of a Node.
+// A Taint is a Kubernetes Node taint.
 type Taint struct {
 	Key, Value, Effect string
 }
 
-// A Patch changes a configuration: a strategic merge patch, or a list of JSON 6902 operations.
+// A Patch modifies a configuration. It is either a strategic merge patch or a list of JSON 6902 operations.
 type Patch struct {
-	// Name of the field that it comes from, such as spec.forProvider.configPatches[1].
+	// Name is the path of the field that specifies the patch, such as spec.forProvider.configPatches[1].
 	Name string
-	// Data of the patch in YAML or JSON.
+	// Data is the patch in YAML or JSON.
 	Data []byte
 }
 
-// A FieldError says that a declared value cannot be used.
+// A FieldError reports an invalid value in the spec.
 type FieldError struct {
-	// Field as it is called in the declaration, such as versions.talos.
+	// Field is the path of the field in the spec, such as versions.talos.
 	Field string
-	// Value of the field. It is never a secret.
+	// Value is the value of the field. It is never a secret.
 	Value string
-	// Problem as a sentence without its end.
+	// Problem describes the error in a sentence without a final period.
 	Problem string
 }
 
@@ -119,13 +120,13 @@ func (e *FieldError) Error() string {
 	return fmt.Sprintf("cannot use %s %q: %s", e.Field, e.Value, e.Problem)
 }
 
-// A PatchError says that a patch cannot be used. It shows nothing of what the patch sets.
+// A PatchError reports an invalid patch. It never includes the values that the patch sets.
 type PatchError struct {
-	// Name of the field that the patch comes from.
+	// Name is the path of the field that specifies the patch.
 	Name string
-	// Problem as a sentence without its end.
+	// Problem describes the error in a sentence without a final period.
 	Problem string
-	// Malformed is true if no configuration can take the patch. Otherwise it may depend on other patches.
+	// Malformed is true if the patch is invalid for every configuration. Otherwise the error may depend on other patches.
 	Malformed bool
 }
 

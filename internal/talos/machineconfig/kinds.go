@@ -8,8 +8,8 @@ import (
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
 )
 
-// since names the documents that came with each minor version of Talos 1, after the oldest that works. The machinery takes all of them
-// for every version, and a machine refuses a configuration with one that it does not know.
+// kindsByMinor lists the document kinds that each Talos 1.x minor version added after the oldest supported version. The Talos machinery
+// module accepts all kinds for every version, but a machine rejects a configuration that has an unknown kind.
 var since = map[int][]string{
 	13: {
 		"BlackholeRouteConfig", "EnvironmentConfig", "ExternalVolumeConfig", "ImageVerificationConfig", "KubeSpanConfig", "RoutingRuleConfig",
@@ -28,8 +28,8 @@ var since = map[int][]string{
 	},
 }
 
-// knows returns an error if a configuration has a document that came after the version of Talos that will read it: the running one, or the
-// declared one where that is not known.
+// checkKindsSupported returns an error if a configuration has a document kind that the machine's Talos version does not support. It uses
+// the running version, or the desired version if the running version is unknown.
 func (in *Input) knows(c coreconfig.Provider) error {
 	talos, err := contractOf("versions.talos", cmp.Or(in.ContractVersion, in.TalosVersion))
 	if err != nil {
@@ -38,8 +38,8 @@ func (in *Input) knows(c coreconfig.Provider) error {
 	for _, d := range c.Documents() {
 		for minor, kinds := range since {
 			if minor > talos.Minor && slices.Contains(kinds, d.Kind()) {
-				//nolint:staticcheck // It begins with a name.
-				return fmt.Errorf("Talos 1.%d does not know the document %s. It can be used when all machines run Talos 1.%d",
+				//nolint:staticcheck // The message starts with a proper noun.
+				return fmt.Errorf("Talos 1.%d does not support %s documents. They can be used once all machines run Talos 1.%d",
 					talos.Minor, d.Kind(), minor)
 			}
 		}

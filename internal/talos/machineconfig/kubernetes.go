@@ -17,7 +17,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/compat"
 )
 
-// components of Kubernetes whose images a configuration names, by where it does: in the main document, or in one of their own.
+// components lists where a configuration specifies the image of each Kubernetes component: in the main document or in a separate
+// document.
 var components = []struct {
 	main     path
 	document string
@@ -29,8 +30,8 @@ var components = []struct {
 	{path{"cluster", "proxy", "image"}, k8s.KubeProxyConfig},
 }
 
-// KubernetesVersions are the versions of Kubernetes that a configuration names, each once: more than one while an upgrade of the
-// cluster is half done. The error shows nothing of the configuration.
+// KubernetesVersions returns the distinct Kubernetes versions in a configuration. There is more than one during an upgrade. Errors never
+// include configuration contents.
 func KubernetesVersions(data []byte) ([]string, error) {
 	images, err := imagesOf(data)
 	if err != nil {
@@ -45,8 +46,8 @@ func KubernetesVersions(data []byte) ([]string, error) {
 	return all, nil
 }
 
-// checkStep returns an error if the machine would go further than one minor version at once, or to a Kubernetes that the Talos that it runs
-// does not run. What it runs and is newer than the declared version is no error: it is kept.
+// checkVersionStep returns an error if the upgrade would skip a Kubernetes minor version, or if the running Talos version does not
+// support the desired Kubernetes version. A running version that is newer than the desired one is not an error, and is kept.
 func (in *Input) checkStep() error {
 	if in.Running == nil {
 		return nil
@@ -68,8 +69,8 @@ func (in *Input) checkStep() error {
 	return nil
 }
 
-// holdKubelet leaves the kubelet behind the declared version as long as an API server does not run that. One that the machine's Talos does
-// not run it would not take.
+// holdKubelet keeps the kubelet on an older version until all API servers run the desired version. It does not do so if the machine's
+// Talos version would reject the older kubelet.
 func (in *Input) holdKubelet(documents []config.Document) error {
 	newest := in.KubeletVersion
 	if newest == "" && in.Running != nil {
@@ -86,26 +87,26 @@ func (in *Input) holdKubelet(documents []config.Document) error {
 	return nil
 }
 
-// APIServerVersion is the version of the API server that a configuration names; empty for a worker, or if it names none.
+// APIServerVersion returns the API server version in a configuration. It returns an empty string for a worker, or if no version is set.
 func APIServerVersion(data []byte) string {
 	images, err := imagesOf(data)
 	if err != nil {
-		return "" // It was read and compared before.
+		return "" // The caller has already parsed and compared this configuration.
 	}
 	return versionOf(images[1])
 }
 
-// KubeletVersion is the version of the kubelet that a configuration names; empty if it names none.
+// KubeletVersion returns the kubelet version in a configuration, or an empty string if no version is set.
 func KubeletVersion(data []byte) string {
 	images, err := imagesOf(data)
 	if err != nil {
-		return "" // It was read and compared before.
+		return "" // The caller has already parsed and compared this configuration.
 	}
 	return versionOf(images[0])
 }
 
-// NextImages are those of another version of Kubernetes that a machine will need and does not run yet: of static pods, and of its kubelet.
-// A kubelet may still be held back in what is desired.
+// NextImages returns the static pod and kubelet images that a machine needs for a Kubernetes version and does not run yet. It includes
+// the new kubelet image even if the desired configuration still holds the kubelet at an older version.
 func NextImages(desired, running []byte, version string) (pods, kubelet []string, err error) {
 	to, err := imagesOf(desired)
 	if err != nil {
@@ -121,7 +122,7 @@ func NextImages(desired, running []byte, version string) (pods, kubelet []string
 	if to[0] != from[0] {
 		kubelet = to[:1]
 	}
-	for i := 1; i < len(components)-1; i++ { // The last one, kube-proxy, is a pod like any other.
+	for i := 1; i < len(components)-1; i++ { // Skip the last component, kube-proxy, which is a regular pod.
 		if to[i] != "" && to[i] != from[i] {
 			pods = append(pods, to[i])
 		}
@@ -129,25 +130,26 @@ func NextImages(desired, running []byte, version string) (pods, kubelet []string
 	return pods, kubelet, nil
 }
 
-// ReplacesKubelet reports whether a machine gets a kubelet of another minor version. Kubernetes wants it drained for that.
+// ReplacesKubelet reports whether the desired configuration changes the kubelet's minor version. Kubernetes requires a drain before such
+// a change.
 func ReplacesKubelet(desired, running []byte) bool {
 	to, err := imagesOf(desired)
 	from, also := imagesOf(running)
 	return err == nil && also == nil && compat.Minor(versionOf(to[0])) != compat.Minor(versionOf(from[0]))
 }
 
-// rememberedImages bounds how many configurations are remembered: two for each machine of a large estate.
+// maxCachedImages limits the number of configurations in imageCache. It allows two per machine in a large fleet.
 const rememberedImages = 32768
 
-// known are the images in configurations that were asked about before, by the hash of those. Each pass over a machine asks half a dozen
-// questions about the same two, and to read them is most of its work.
+// imageCache holds the images of previously parsed configurations, keyed by configuration hash. Each reconcile of a machine queries the
+// same two configurations about six times, and parsing them would be most of its cost.
 var known = struct {
 	sync.Mutex
 
 	images map[[sha256.Size]byte][]string
 }{images: map[[sha256.Size]byte][]string{}}
 
-// imagesOf Kubernetes in a configuration, in the order of components; empty where it names none.
+// imagesOf returns the Kubernetes images in a configuration, in the order of components. An image that is not set is an empty string.
 func imagesOf(data []byte) ([]string, error) {
 	sum := sha256.Sum256(data)
 	known.Lock()
@@ -182,7 +184,8 @@ func readImages(data []byte) ([]string, error) {
 	return images, nil
 }
 
-// versionOf an image is its tag, without the flavour that Talos's images of kubelet can have; empty if it has none.
+// versionOf returns the tag of an image without the -fat or -slim suffix of Talos kubelet images. It returns an empty string if there is
+// no tag.
 func versionOf(image string) string {
 	name, _, _ := strings.Cut(image, "@")
 	colon := strings.LastIndexByte(name, ':')
@@ -192,8 +195,8 @@ func versionOf(image string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(name[colon+1:], "-fat"), "-slim")
 }
 
-// keepNewer leaves every image of Kubernetes as the machine runs it where that is newer than the declared one: somebody has
-// upgraded it by hand, and an older API server may not read what the newer one has written to etcd.
+// keepNewerImages keeps each running Kubernetes image that is newer than the desired one, as after a manual upgrade. An older API server
+// may be unable to read the data that a newer one has written to etcd.
 func (in *Input) keepNewer(c coreconfig.Provider) (coreconfig.Provider, error) {
 	if in.Running == nil {
 		return c, nil
@@ -217,7 +220,7 @@ func (in *Input) keepNewer(c coreconfig.Provider) (coreconfig.Provider, error) {
 	return kept, nil
 }
 
-// imagesIn is where the images of components are in some documents; nil where they have no place for one.
+// imageFields returns pointers to the image fields of the components. An entry is nil if the documents have no field for that component.
 func imagesIn(documents []config.Document) []*string {
 	all := make([]*string, len(components))
 	for _, d := range documents {

@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// Tenants write patches, and all tenants share the process that reads them. docs/limits.md lists these limits.
+// Patches are tenant input, and all tenants share the process that parses them. docs/limitations.md lists these limits.
 const (
 	// maxPatch is the size limit of a Secret, and maxPatches the limit for all patches of one machine.
 	maxPatch   = 1 << 20
@@ -48,12 +48,12 @@ func checkSizes(patches []Patch) error {
 			return &PatchError{
 				Name:      p.Name,
 				Malformed: true,
-				Problem:   fmt.Sprintf("it has %d KiB, and a patch can have at most %d KiB", (len(p.Data)+1023)>>10, maxPatch>>10),
+				Problem:   fmt.Sprintf("its size of %d KiB exceeds the limit of %d KiB per patch", (len(p.Data)+1023)>>10, maxPatch>>10),
 			}
 		case sum > maxPatches:
 			return &PatchError{
 				Name:    p.Name,
-				Problem: fmt.Sprintf("with it, all patches of the machine together have more than %d KiB", maxPatches>>10),
+				Problem: fmt.Sprintf("it brings the total size of the machine's patches above the limit of %d KiB", maxPatches>>10),
 			}
 		}
 	}
@@ -162,7 +162,7 @@ func (m *meter) measureValue(v any, depth int) error {
 // An operation is one decoded operation of a JSON 6902 patch.
 type operation map[string]any
 
-// decodeOperations decodes a loaded JSON 6902 patch. The source text is no reliable input for this: aliases can hide an operation, and the
+// decodeOperations decodes a loaded JSON 6902 patch. It does not use the source text, because aliases can hide an operation and the
 // loader accepts JSON that is not valid YAML.
 func decodeOperations(loaded any) ([]operation, error) {
 	var all []operation
@@ -186,7 +186,7 @@ func (m *meter) measureOperations(all []operation) error {
 		}
 	}
 	if kinds["copy"] > maxCopies {
-		return fmt.Errorf("it has more than %d copy operations. Write the values instead", maxCopies)
+		return fmt.Errorf("it has more than %d copy operations. Specify the values directly instead", maxCopies)
 	}
 	m.relocations += kinds["copy"] + kinds["move"]
 	return m.check()

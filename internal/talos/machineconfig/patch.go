@@ -18,7 +18,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// patch applies the patches in order. What they make of the configuration must be valid in the end, not in between.
+// applyPatches applies the patches in order. Only the final configuration must be valid; intermediate results are not validated.
 func (in *Input) patch(c coreconfig.Provider) (coreconfig.Provider, error) {
 	if err := checkSizes(in.Patches); err != nil {
 		return nil, err
@@ -45,10 +45,10 @@ func (in *Input) patch(c coreconfig.Provider) (coreconfig.Provider, error) {
 	return c, nil
 }
 
-// blame names the patch that made the configuration invalid: the last one before which it was valid. It applies the patches again, because
-// keeping every intermediate configuration would multiply the memory of each render.
+// findInvalidPatch returns an error that names the patch that made the configuration invalid, which is the last patch with a valid input.
+// It applies the patches again, because keeping every intermediate configuration would multiply the memory of each render.
 func (in *Input) blame(c coreconfig.Provider, invalid error) error {
-	guilty := 0
+	culprit := 0
 	for i, p := range in.Patches[:len(in.Patches)-1] {
 		loaded, err := load(p)
 		if err == nil {
@@ -58,7 +58,7 @@ func (in *Input) blame(c coreconfig.Provider, invalid error) error {
 			break
 		}
 		if validate(c) == nil {
-			guilty = i + 1
+			culprit = i + 1
 		}
 	}
 	var contents []byte
@@ -66,7 +66,7 @@ func (in *Input) blame(c coreconfig.Provider, invalid error) error {
 		contents = append(append(contents, "\n---\n"...), p.Data...)
 	}
 	why := problem(invalid, contents)
-	return &PatchError{Name: in.Patches[guilty].Name, Problem: "Talos refuses the configuration with this patch: " + why}
+	return &PatchError{Name: in.Patches[culprit].Name, Problem: "Talos rejects the patched configuration: " + why}
 }
 
 // A loadedPatch is a parsed patch that is within the limits.
@@ -77,7 +77,7 @@ type loadedPatch struct {
 	size       meter
 }
 
-// load parses one patch. Its errors do not depend on the configuration.
+// loadPatch parses one patch. Its errors do not depend on the configuration.
 func load(p Patch) (loadedPatch, error) {
 	var l loadedPatch
 	malformed := func(why string) (loadedPatch, error) {
@@ -119,12 +119,12 @@ type limitError struct{ error }
 // An operationsError is an error of a JSON 6902 patch.
 type operationsError struct{ error }
 
-// wayOut follows the text of an operationsError.
-const wayOut = ". A JSON 6902 patch can only change the document with machine and cluster. " +
-	"For other documents, use a strategic merge patch"
+// operationsHint is appended to the text of an operationsError.
+const wayOut = ". A JSON 6902 patch can only change the v1alpha1 document, which has the machine and cluster sections. For other " +
+	"documents, use a strategic merge patch"
 
-// applyOperations applies a JSON 6902 patch to the main document. Its paths say nothing of documents, and so the machinery
-// refuses it for a configuration of several, as those for Talos 1.12 and later are.
+// applyOperations applies a JSON 6902 patch to the main document. Such a patch cannot select a document, so the Talos machinery module
+// rejects it for the multi-document configurations of Talos 1.12 and later.
 //
 // The effect of copy and move depends on the configuration, so the result is measured after each of these operations.
 func (l loadedPatch) applyOperations(c coreconfig.Provider) (coreconfig.Provider, error) {
@@ -135,7 +135,7 @@ func (l loadedPatch) applyOperations(c coreconfig.Provider) (coreconfig.Provider
 		if !relocates && i < len(l.operations)-1 {
 			continue
 		}
-		// The patch is a slice whose type belongs to a dependency of the machinery.
+		// The patch is a slice whose type is defined in a dependency of the Talos machinery module.
 		part := reflect.ValueOf(l.patch).Slice(from, i+1).Interface()
 		var err error
 		if out, err = configpatcher.Apply(out, []configpatcher.Patch{part}); err != nil {
@@ -166,13 +166,13 @@ func (l loadedPatch) applyOperations(c coreconfig.Provider) (coreconfig.Provider
 	return container.New(documents...)
 }
 
-// withholds returns an error if the configuration of a worker holds a secret that only control planes may have.
+// checkWorkerSecrets returns an error if a worker's configuration contains a secret that only control plane nodes may have.
 func (in *Input) withholds(all []document) error {
 	if in.Role != RoleWorker {
 		return nil
 	}
 	secrets, _ := in.Bundle.secretValues()
-	forms := make([]string, 0, 2*len(secrets)) // as it is, and in base64
+	forms := make([]string, 0, 2*len(secrets)) // Each secret is matched as plain text and as base64.
 	for _, secret := range secrets {
 		forms = append(forms, strings.TrimSpace(secret), base64.StdEncoding.EncodeToString([]byte(secret)))
 	}
@@ -181,7 +181,7 @@ func (in *Input) withholds(all []document) error {
 		s, _ := v.(string)
 		for _, form := range forms {
 			if strings.Contains(s, form) {
-				found = fmt.Errorf("it gives a secret of control planes to a worker, in %s", at[1:])
+				found = fmt.Errorf("it exposes a control plane secret to a worker in %s", at[1:])
 			}
 		}
 	})
@@ -197,7 +197,7 @@ const maxProblem = 16 << 10
 // maxKeyNames limits the unknown keys that one error lists.
 const maxKeyNames = 32
 
-// problem describes what is wrong with a patch, without what the patch sets: that may come from a Secret.
+// describePatchError describes a patch error without the values that the patch sets, because they may come from a Secret.
 func problem(err error, data []byte) string {
 	if le := (*limitError)(nil); errors.As(err, &le) {
 		return le.Error()
@@ -207,10 +207,10 @@ func problem(err error, data []byte) string {
 		return problem(oe.error, data) + wayOut
 	}
 	if _, keys, ok := strings.Cut(err.Error(), unknownKeys); ok {
-		return "Talos does not know " + keyNames(keys)
+		return "Talos does not recognize " + keyNames(keys)
 	}
 	if !isYAML(data) {
-		return "it is not YAML or JSON" + where(err)
+		return "it is not valid YAML or JSON" + where(err)
 	}
 	if len(err.Error()) > maxProblem {
 		return fmt.Sprintf("the error is longer than %d KiB and is not shown", maxProblem>>10)
@@ -218,7 +218,7 @@ func problem(err error, data []byte) string {
 	return strings.Join(strings.Fields(hideContents(err.Error(), data)), " ")
 }
 
-// keyNames lists the keys in a text of YAML, without their values.
+// keyNames lists the keys in YAML text, without their values.
 func keyNames(s string) string {
 	var names []string
 	for _, tree := range anyDocuments([]byte(s)) {
@@ -244,7 +244,7 @@ func appendKeys(names []string, v any, at path) []string {
 	return names
 }
 
-// anyDocuments reads whatever documents can be read.
+// decodeValidDocuments decodes YAML documents up to the first error.
 func anyDocuments(data []byte) []any {
 	var all []any
 	for d := yaml.NewDecoder(bytes.NewReader(data)); ; {

@@ -13,21 +13,22 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 )
 
-// A fixedField is one that a patch must not change.
+// A protectedField is a field that a patch must not change.
 type fixedField struct {
-	// name of the field in the main document, and of the document that has it where that has not.
+	// name is the path of the field in the main document. document is the kind of the separate document that holds the field in newer
+	// layouts.
 	name, document string
-	// instead is what people can set; empty if there is nothing.
+	// instead is the spec field that users should set instead, or empty if there is none.
 	instead string
 	changed bool
 }
 
-// keeps returns an error if a patch changed what is declared elsewhere or belongs to the cluster: the program would take
-// the machine for another one, or could not reach it any more.
+// checkProtectedFields returns an error if a patch changed a value that comes from the spec or from the cluster secrets. After such a
+// change, the provider would misidentify the machine or lose access to it.
 func (in *Input) keeps(c coreconfig.Provider) error {
 	main := c.RawV1Alpha1()
 	if main == nil || main.MachineConfig == nil || main.ClusterConfig == nil {
-		return errors.New("it removes machine or cluster from the configuration")
+		return errors.New("it removes the machine or cluster section from the configuration")
 	}
 	data, err := encode(c)
 	if err != nil {
@@ -63,7 +64,7 @@ func (in *Input) keeps(c coreconfig.Provider) error {
 	return in.withholds(all)
 }
 
-// error names the place where a configuration has the field.
+// error returns an error that names the field according to the layout of the configuration.
 func (f fixedField) error(all []document) error {
 	name := f.name
 	if f.document != "" && find(all, f.document) != nil {
@@ -75,7 +76,7 @@ func (f fixedField) error(all []document) error {
 	return fmt.Errorf("it must not change %s", name)
 }
 
-// fixedOfControlPlanes are the keys that only control planes have.
+// controlPlaneProtectedFields returns the protected keys that only control plane nodes have.
 func (in *Input) fixedOfControlPlanes(c coreconfig.Provider) []fixedField {
 	s, main := in.Bundle.secrets, c.RawV1Alpha1().ClusterConfig
 	aggregator, account := c.K8sAggregatorCAConfig(), c.K8sServiceAccountConfig()
@@ -96,7 +97,7 @@ func (in *Input) fixedOfControlPlanes(c coreconfig.Provider) []fixedField {
 	}
 }
 
-// secretOf the cluster, by which its machines find each other; empty if there is none.
+// secretOf returns the cluster secret that machines use for discovery, or an empty string if there is none.
 func secretOf(c config.Config) string {
 	if id := c.DiscoveryIdentityConfig(); id != nil {
 		return id.ClusterSecret()
@@ -104,13 +105,13 @@ func secretOf(c config.Config) string {
 	return ""
 }
 
-// trusts reports whether the first authority of the Kubernetes API is this one.
-func trusts(c config.Config, authority []byte) bool {
+// hasKubernetesCA reports whether ca is the first accepted CA of the Kubernetes API.
+func trusts(c config.Config, ca []byte) bool {
 	roots := c.K8sAPIServerCAConfig()
-	return roots != nil && len(roots.AcceptedCAs()) > 0 && bytes.Equal(roots.AcceptedCAs()[0].Crt, authority)
+	return roots != nil && len(roots.AcceptedCAs()) > 0 && bytes.Equal(roots.AcceptedCAs()[0].Crt, ca)
 }
 
-// endpointOf the Kubernetes API; empty if there is none.
+// endpointOf returns the Kubernetes API endpoint, or an empty string if there is none.
 func endpointOf(c config.Config) string {
 	if k := c.K8sClusterConfig(); k != nil && k.ClusterEndpoint() != nil {
 		return k.ClusterEndpoint().String()
@@ -118,7 +119,7 @@ func endpointOf(c config.Config) string {
 	return ""
 }
 
-// asTalosWrites an endpoint, which need not be how people do.
+// normalizeEndpoint formats an endpoint as Talos does, which can differ from the user's spelling.
 func asTalosWrites(endpoint string) string {
 	if u, err := url.Parse(endpoint); err == nil {
 		return u.String()
@@ -126,7 +127,7 @@ func asTalosWrites(endpoint string) string {
 	return endpoint
 }
 
-// encrypts reports whether the API server can read what it has encrypted with a secret.
+// hasEncryptionSecret reports whether the API server can still decrypt data that was encrypted with the given secret.
 func encrypts(c config.Config, secret string) bool {
 	own := c.K8sEtcdEncryptionConfig()
 	if own == nil {
@@ -137,7 +138,7 @@ func encrypts(c config.Config, secret string) bool {
 	return found
 }
 
-// same reports whether a part of the configuration is that of the cluster's PKI.
+// isSameKeyPair reports whether a certificate and key in the configuration equal those in the cluster PKI.
 func same(a, b *x509.PEMEncodedCertificateAndKey) bool {
 	return a != nil && bytes.Equal(a.Crt, b.Crt) && bytes.Equal(a.Key, b.Key)
 }

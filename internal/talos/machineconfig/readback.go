@@ -12,10 +12,11 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 )
 
-// errUnreadable is why nothing can be read back. What the loader says of a configuration may quote it.
-var errUnreadable = errors.New("cannot read the machine configuration: it holds what this version of the provider does not know")
+// errUnreadable replaces errors from the configuration loader, which may quote the configuration.
+var errUnreadable = errors.New("cannot read the machine configuration: it contains settings that this provider version does not " +
+	"support")
 
-// BundleOf returns the secrets of a cluster as the configuration of one of its control planes holds them. That of a worker lacks most.
+// BundleOf extracts the cluster secrets from the configuration of a control plane node. A worker's configuration lacks most of them.
 func BundleOf(config []byte) (*Bundle, error) {
 	c, err := configloader.NewFromBytes(config)
 	if err != nil {
@@ -23,7 +24,7 @@ func BundleOf(config []byte) (*Bundle, error) {
 	}
 	found, err := secrets.NewBundleFromConfig(secrets.NewClock(), c)
 	if err != nil {
-		return nil, errors.New("cannot read the secrets of the cluster out of the machine configuration")
+		return nil, errors.New("cannot extract the cluster secrets from the machine configuration")
 	}
 	data, err := (&Bundle{secrets: found}).Marshal()
 	if err != nil {
@@ -32,8 +33,8 @@ func BundleOf(config []byte) (*Bundle, error) {
 	return ParseBundle(data)
 }
 
-// ReadBack is the way back from Render: the input that says most of a configuration. It has neither secrets nor patches, and no
-// version of Talos, which a configuration does not tell. AdaptTo finds out what is left.
+// ReadBack is the inverse of Render: it returns the Input that reproduces as much of a configuration as possible. The result has no
+// secrets, no patches and no Talos version, which a configuration does not record. AdaptTo computes the remaining differences.
 func ReadBack(config []byte) (Input, error) {
 	c, err := configloader.NewFromBytes(config)
 	if err != nil {
@@ -47,7 +48,7 @@ func ReadBack(config []byte) (Input, error) {
 	is := identityOf(all, main)
 	in := Input{Role: is.Role, Hostname: is.Hostname, Endpoint: endpointOf(c), Running: config}
 	if in.Role != RoleWorker {
-		in.Role = RoleControlPlane // Very old clusters have one of type init.
+		in.Role = RoleControlPlane // Very old clusters have one machine of type init.
 	}
 	if k := c.K8sClusterConfig(); k != nil {
 		in.ClusterName = k.ClusterName()
@@ -59,7 +60,7 @@ func ReadBack(config []byte) (Input, error) {
 		in.CertSANs = m.Security().CertSANs()
 	}
 	if in.Network.CNI = text(main, "cluster", "network", "cni", "name"); in.Network.CNI != "none" && in.Network.CNI != "flannel" {
-		in.Network.CNI = "" // Another one is said in a patch.
+		in.Network.CNI = "" // Any other CNI is expressed as a patch.
 	}
 	if find(all, "KubeNetworkConfig") != nil && c.K8sFlannelCNIConfig() == nil {
 		in.Network.CNI = "none"
@@ -76,10 +77,10 @@ func texts(prefixes []netip.Prefix) []string {
 	return all
 }
 
-// diskPath finds the device in an expression that selects a disk by nothing else.
+// diskPath matches the device in an expression that selects a disk only by its path.
 var diskPath = regexp.MustCompile(`^(?:disk\.dev_path == "([^"]+)"|"([^"]+)" in disk\.symlinks)$`)
 
-// readInstallation reads which disk the configuration names for Talos, if it does, and the image.
+// readInstallation reads the installer image and, if the configuration specifies one, the install disk.
 func (in *Input) readInstallation(all []document, main map[string]any) {
 	own := find(all, runtime.UnattendedInstallConfigKind)
 	in.InstallImage = cmp.Or(text(main, "machine", "install", "image"), text(own, "installer", "image"))

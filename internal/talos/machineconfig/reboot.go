@@ -2,17 +2,17 @@ package machineconfig
 
 import "slices"
 
-// An Answer to a question that may have none. The zero Answer is none.
+// A Tristate is a boolean that can be unknown. The zero value is neither Yes nor No, and is printed as unknown.
 type Answer int
 
-// Answers.
+// These are the values of a Tristate.
 const (
 	Yes Answer = 1 + iota
 	No
 	Unknown
 )
 
-// String is yes, no or unknown.
+// String returns yes, no or unknown.
 func (a Answer) String() string {
 	switch a {
 	case Yes:
@@ -24,8 +24,9 @@ func (a Answer) String() string {
 	return "unknown"
 }
 
-// What Talos 1.12 and 1.13 can change in the main document while they run, and what they cannot. Whatever is in neither list is not known.
-// Talos 1.14 takes every change at once, and does with what is in the second lists the same as before: it reads them when it boots.
+// These lists specify which fields of the main document Talos 1.12 and 1.13 can apply immediately, and which require a reboot. The result
+// for any other field is unknown. Talos 1.14 accepts every change without a reboot, but still reads the fields in the reboot lists only
+// at boot.
 var (
 	immediateTop     = []string{"debug", "cluster"}
 	rebootTop        = []string{"version", "persist"}
@@ -54,11 +55,11 @@ var (
 	rebootFeatures    = []string{"rbac", "stableHostname", "apidCheckExtKeyUsage", "diskQuotaSupport"}
 )
 
-// rebootDocuments are the parts of other documents that Talos reads only when it boots: whether pods run in a namespace of their own, and
-// how the volume is mounted on which it keeps their data.
+// rebootDocuments lists the paths in other documents that Talos reads only at boot: whether pods run in a separate namespace, and the
+// mount options of the volume that holds pod data.
 var rebootDocuments = []path{{"SecurityProfileConfig"}, {"VolumeConfig/EPHEMERAL", "mount"}}
 
-// needsReboot reports whether Talos must reboot to go from have to want.
+// needsReboot reports whether changing the configuration from have to want requires a reboot.
 func needsReboot(have, want []document) Answer {
 	if find(have, mainDocument) == nil || find(want, mainDocument) == nil {
 		return Unknown
@@ -66,22 +67,22 @@ func needsReboot(have, want []document) Answer {
 	if changesVolumeKeys(have, want) {
 		return Yes
 	}
-	answer := No
+	result := No
 	differences(bodies(have), bodies(want), nil, func(at path, _, _ any) {
 		switch partOf(at) {
 		case Yes:
-			answer = Yes
+			result = Yes
 		case Unknown:
-			if answer == No {
-				answer = Unknown
+			if result == No {
+				result = Unknown
 			}
 		case No:
 		}
 	})
-	return answer
+	return result
 }
 
-// partOf reports whether Talos must reboot to change the value at this path of a configuration.
+// pathNeedsReboot reports whether changing the value at a configuration path requires a reboot.
 func partOf(at path) Answer {
 	if at[0] == mainDocument {
 		return section(at[1:])
@@ -92,11 +93,11 @@ func partOf(at path) Answer {
 	return No
 }
 
-// section reports whether Talos must reboot to change the value at this path of the main document.
+// mainPathNeedsReboot reports whether changing the value at a path in the main document requires a reboot.
 func section(at path) Answer {
 	switch {
 	case at[0] == "cluster" && len(at) > 1 && at[1] == "etcd":
-		return Yes // Talos takes it on while it runs, and starts its etcd with it at the next boot.
+		return Yes // Talos accepts the change immediately, but etcd uses it only after the next boot.
 	case at[0] != "machine":
 		return listed(at[0], immediateTop, rebootTop)
 	case len(at) > 2 && at[1] == "features":
@@ -117,7 +118,7 @@ func listed(key string, immediate, reboot []string) Answer {
 	return Unknown
 }
 
-// parts of Kubernetes, by where their configuration is: in the main document, and in one of their own.
+// componentPaths maps each Kubernetes component to its settings in the main document and in separate documents.
 var parts = map[string][]path{
 	"API server": {
 		{mainDocument, "cluster", "apiServer"}, {"KubeAPIServerConfig"}, {"KubeAdmissionControlConfig"}, {"KubeAuditPolicyConfig"},
@@ -128,7 +129,7 @@ var parts = map[string][]path{
 	"scheduler":          {{mainDocument, "cluster", "scheduler"}, {"KubeSchedulerConfig"}},
 }
 
-// restarts is the part of Kubernetes that starts anew when the value at this path changes; empty if none does.
+// restartedComponent returns the Kubernetes component that restarts when the value at a path changes, or an empty string.
 func restarts(at path) string {
 	for part, places := range parts {
 		if slices.ContainsFunc(places, func(p path) bool { return len(at) >= len(p) && slices.Equal(at[:len(p)], p) }) {

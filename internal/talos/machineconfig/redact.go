@@ -15,24 +15,23 @@ import (
 
 const (
 	hidden = "(hidden)"
-	// minSecret is how long a hidden text must be to be looked for elsewhere: shorter ones occur by chance.
+	// minSecret is the minimum length of a secret that is also redacted in other places. Shorter strings would match by chance.
 	minSecret = 8
-	// maxShown is how long a shown value may be.
+	// maxShown is the maximum length of a displayed value.
 	maxShown = 160
 )
 
-// opaque are the fields whose insides are anything that a user puts there, in lower case. They hold secrets sooner or later.
+// opaque lists the lowercase names of fields with arbitrary user content. They are always treated as secret.
 var opaque = []string{
 	"env", "environment", "variables", "extraargs", "extrakernelargs", "files", "configfiles", "content", "contents",
 	"inlinemanifests", "pods", "extraconfig", "credentialproviderconfig", "baseruntimespecoverrides", "parameters",
 	"extratags", "configuration", "webhook", "auditpolicy", "config", "manifest", "pod", "overrides",
 }
 
-// registries is the field below which a field called config is not opaque.
+// registries is the parent field under which a field named config is not opaque.
 const registries = "registries"
 
-// isSecret reports whether the value at a path may be a secret, by where it is or by what it looks like. It errs towards
-// secrets.
+// isSecret reports whether a value may be secret, based on its path and its content. If in doubt, it returns true.
 func isSecret(at path, v any) bool {
 	for i, step := range at {
 		step = strings.ToLower(step)
@@ -47,7 +46,7 @@ func isSecret(at path, v any) bool {
 	return ok && looksSecret(s)
 }
 
-// looksSecret reports whether a text is a key, or an address with credentials in it.
+// hasSecretContent reports whether a string is a private key or a URL that may contain credentials.
 func looksSecret(s string) bool {
 	if decoded, err := base64.StdEncoding.DecodeString(s); err == nil && strings.Contains(string(decoded), "-----BEGIN") {
 		s = string(decoded)
@@ -59,7 +58,7 @@ func looksSecret(s string) bool {
 	return err == nil && u.Host != "" && (u.User != nil || u.RawQuery != "")
 }
 
-// secretsIn returns every text in a tree that may be a secret and is long enough to be found elsewhere, longest first.
+// secretsIn returns the strings in the trees that may be secret and are at least minSecret bytes long, longest first.
 func secretsIn(trees ...any) []string {
 	var all []string
 	for _, tree := range trees {
@@ -82,7 +81,7 @@ func longestFirst(all []string) []string {
 	return slices.Compact(all)
 }
 
-// scrub hides texts wherever they occur, plain or quoted.
+// redactStrings replaces every occurrence of the given strings, in plain or quoted form.
 func scrub(s string, texts []string) string {
 	for _, t := range texts {
 		s = strings.ReplaceAll(s, t, hidden)
@@ -92,7 +91,7 @@ func scrub(s string, texts []string) string {
 	return s
 }
 
-// show writes a value for people.
+// formatValue formats a value for display, and hides it if it may be secret.
 func show(at path, v any) string {
 	switch s, isText := v.(string); {
 	case isSecret(at, v):
@@ -106,10 +105,10 @@ func show(at path, v any) string {
 	}
 }
 
-// named are the fields of a patch whose values are names and not contents.
+// identifierFields lists the patch fields whose values are identifiers and are safe to display.
 var named = []string{"apiVersion", "kind", "name", "op", "path", "from", "$patch", "type"}
 
-// contentsOf returns every text that a patch sets, longest first.
+// contentsOf returns every string value that a patch sets, longest first.
 func contentsOf(data []byte) []string {
 	var all []string
 	visit := func(at path, v any) {
@@ -125,12 +124,13 @@ func contentsOf(data []byte) []string {
 
 var quotedByYAML = regexp.MustCompile("`[^`]*`")
 
-// hideContents makes a text that is about a patch safe to show: neither what the patch sets nor pieces of it are in it.
+// hideContents redacts the values that a patch sets, and quoted fragments of them, from a message about the patch.
 func hideContents(s string, data []byte) string {
 	return scrub(quotedByYAML.ReplaceAllString(s, hidden), contentsOf(data))
 }
 
-// RedactPatch shows which values a patch sets, and none of them. It returns those that may be secrets, so that they can be found elsewhere.
+// RedactPatch returns a patch with its structure intact and its values hidden. It also returns the values that may be secret, so that the
+// caller can redact them elsewhere.
 func RedactPatch(data []byte) (shown string, secrets []string) {
 	if len(data) > maxPatch || new(meter).measureYAML(data) != nil {
 		return hidden, nil
@@ -160,7 +160,7 @@ func RedactPatch(data []byte) (shown string, secrets []string) {
 	return b.String(), longestFirst(secrets)
 }
 
-// targetOf is where in a configuration a JSON 6902 operation sets its value; nothing for other patches.
+// targetOf returns the configuration path at which a JSON 6902 operation sets its value. It returns nil for other patches.
 func targetOf(tree any, at path) path {
 	operations, _ := tree.([]any)
 	for i, o := range operations {
@@ -171,7 +171,7 @@ func targetOf(tree any, at path) path {
 	return nil
 }
 
-// withoutValues is the same tree with nothing but the names in it.
+// withoutValues returns a copy of a tree in which all values except identifiers are hidden.
 func withoutValues(v any, field string) any {
 	switch v := v.(type) {
 	case map[string]any:

@@ -20,11 +20,11 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// Render returns the configuration of a machine. The same input gives the same bytes. Errors are of type *FieldError or
-// *PatchError where a person can mend them, and hold no secret.
+// Render returns the configuration of a machine. The same input always produces the same bytes. Errors that a user can fix have the type
+// *FieldError or *PatchError. No error contains a secret.
 func Render(in Input) ([]byte, error) {
 	if in.Bundle == nil {
-		return nil, bad("secrets bundle", "", "there is none")
+		return nil, bad("secrets bundle", "", "it is missing")
 	}
 	if err := cmp.Or(in.Check(), in.checkStep()); err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func encode(c coreconfig.Encoder) ([]byte, error) {
 	return data, nil
 }
 
-// generate makes the configuration without patches.
+// generate returns the base configuration, before patches are applied.
 func (in *Input) generate() (coreconfig.Provider, error) {
 	contract, err := in.contract()
 	if err != nil {
@@ -66,7 +66,7 @@ func (in *Input) generate() (coreconfig.Provider, error) {
 		generate.WithInstallDisk(in.InstallDisk),
 		generate.WithInstallImage(in.InstallImage),
 		generate.WithAdditionalSubjectAltNames(in.CertSANs),
-		generate.WithSkipUnattendedInstallConfig(true), // It cannot select a disk by more than its path.
+		generate.WithSkipUnattendedInstallConfig(true), // The generated document can select a disk only by its path.
 	}
 	if in.Network.DNSDomain != "" {
 		options = append(options, generate.WithDNSDomain(in.Network.DNSDomain))
@@ -98,7 +98,7 @@ func (in *Input) machineType() machine.Type {
 	return machine.TypeWorker
 }
 
-// complete sets what the generator has no option for.
+// complete sets the fields for which the generator has no option.
 func (in *Input) complete(c coreconfig.Provider) (coreconfig.Provider, error) {
 	var documents []config.Document
 	named := false
@@ -131,7 +131,7 @@ func (in *Input) complete(c coreconfig.Provider) (coreconfig.Provider, error) {
 	if named {
 		return whole, nil
 	}
-	// Before version 1.12 the hostname is part of the main document.
+	// Before Talos 1.12, the hostname is part of the main document.
 	return whole.PatchV1Alpha1(func(c *v1alpha1.Config) error {
 		if c.MachineConfig.MachineNetwork == nil {
 			c.MachineConfig.MachineNetwork = &v1alpha1.NetworkConfig{}
@@ -141,8 +141,8 @@ func (in *Input) complete(c coreconfig.Provider) (coreconfig.Provider, error) {
 	})
 }
 
-// completeMain sets in the main document what the generator has no option for. It returns the documents that say so instead, where the
-// main document has no place for the installation.
+// completeMain sets the fields of the main document for which the generator has no option. If the main document has no install section,
+// it returns a separate install document instead.
 func (in *Input) completeMain(c *v1alpha1.Config) ([]config.Document, error) {
 	m := c.MachineConfig
 	if m.MachineInstall == nil {
@@ -167,7 +167,7 @@ func (in *Input) completeMain(c *v1alpha1.Config) ([]config.Document, error) {
 	}
 	m.MachineNodeTaints = in.ownTaints()
 	in.keepEndpoints(c.ClusterConfig.APIServerConfig)
-	// The generator writes no encryption secret at all if a cluster that began with an older Talos has the older kind.
+	// The generator omits the encryption secret if a cluster that was created with an older Talos version has the older kind of secret.
 	if s := in.Bundle.secrets.Secrets; s.SecretboxEncryptionSecret == "" {
 		c.ClusterConfig.ClusterAESCBCEncryptionSecret = s.AESCBCEncryptionSecret
 	} else {
@@ -176,7 +176,7 @@ func (in *Input) completeMain(c *v1alpha1.Config) ([]config.Document, error) {
 	return nil, nil
 }
 
-// diskSelector is the declared one as Talos has it; nil if there is none.
+// diskSelector converts the disk selector in the spec to the Talos type. It returns nil if there is no selector.
 func (in *Input) diskSelector() (*v1alpha1.InstallDiskSelector, error) {
 	s := in.InstallDiskSelector
 	if s == nil {
@@ -194,8 +194,9 @@ func (in *Input) diskSelector() (*v1alpha1.InstallDiskSelector, error) {
 	return selector, nil
 }
 
-// keepEndpoints keeps tokens and clients of earlier endpoints valid. Talos names the declared one as the issuer of all tokens, so that with
-// another one no pod could use its own any more; the first one stays the issuer. It need not lead anywhere.
+// keepEndpoints keeps tokens and clients of previous endpoints valid. Talos uses the current endpoint as the service account issuer, so
+// changing the endpoint would invalidate the tokens of all pods. The first endpoint therefore remains the issuer. It does not need to be
+// reachable.
 func (in *Input) keepEndpoints(api *v1alpha1.APIServerConfig) {
 	if first := in.firstEndpoint(); first != in.Endpoint {
 		if api.ExtraArgsConfig == nil {
@@ -217,16 +218,16 @@ func joined(a, b map[string]string) map[string]string {
 	return all
 }
 
-// metal is how Talos judges a configuration for a machine that it is installed on.
+// metal is the Talos validation mode for a machine that is installed to disk.
 type metal struct{}
 
 func (metal) String() string        { return "metal" }
 func (metal) RequiresInstall() bool { return true }
 func (metal) InContainer() bool     { return false }
 
-// validate returns an error unless Talos would accept the configuration, as far as can be told without the machine. Its
-// text is raw: it may hold what the configuration holds. Talos also judges the version of Kubernetes, by its own version: that is not
-// the machinery's here, and versions knows it for each.
+// validate returns an error if Talos would reject the configuration, as far as that can be checked without the machine. The error is not
+// redacted and may quote the configuration. validate does not check the Kubernetes version, because support depends on the machine's
+// Talos version; package compat checks it.
 func validate(c coreconfig.Provider) error {
 	if _, err := c.ValidateAsClient(metal{}, validation.WithLocal()); err != nil {
 		return errors.New(oneLine(err))

@@ -13,34 +13,34 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// An Authority signs the certificates of an API and of its clients.
+// A CAKind identifies a CA by the API whose server and client certificates it signs.
 type Authority string
 
-// Authorities that can be replaced.
+// These are the CAs that can be rotated.
 const (
 	AuthorityTalos      Authority = "Talos"
 	AuthorityKubernetes Authority = "Kubernetes"
 )
 
-// A RotationPhase says what machines know of another authority. None may begin before every machine has taken the one before on: whoever
-// has missed it could never be reached again.
+// A RotationPhase specifies how machines use the new CA. A phase must not start until every machine has applied the previous one, because
+// a machine that misses a phase becomes permanently unreachable.
 type RotationPhase string
 
-// Phases of a rotation, in their order.
+// These are the phases of a rotation, in order.
 const (
-	// RotationAccept has machines accept clients of the new authority beside those of the old one.
+	// RotationAccept makes machines trust client certificates from the new CA in addition to the old CA.
 	RotationAccept RotationPhase = "Accept"
-	// RotationSwap has machines show certificates of the new authority, and accept clients of both.
+	// RotationSwap makes machines serve certificates from the new CA, and trust client certificates from both CAs.
 	RotationSwap RotationPhase = "Swap"
-	// RotationDrop has machines forget the old authority.
+	// RotationDrop makes machines stop trusting the old CA.
 	RotationDrop RotationPhase = "Drop"
 )
 
-// A Rotation replaces an authority. It does not show its key when it is printed.
+// A Rotation holds the state of a CA rotation. Printing a Rotation does not reveal the key.
 type Rotation struct {
 	Of    Authority     `yaml:"of"`
 	Phase RotationPhase `yaml:"phase"`
-	// CA is the new authority.
+	// CA is the certificate and key of the new CA.
 	CA *cryptox509.PEMEncodedCertificateAndKey `yaml:"ca"`
 	// Verified is true if the phase started only after every machine had the previous phase on its disk. Provider versions that checked
 	// only the running configuration did not write this field.
@@ -50,7 +50,7 @@ type Rotation struct {
 // IsUnverified reports whether a machine may still boot with a configuration that does not trust the CA that now issues certificates.
 func (r *Rotation) IsUnverified() bool { return !r.Verified && r.Phase != RotationAccept }
 
-// String tells the phase.
+// String returns the rotated CA and the phase, without the key.
 func (r *Rotation) String() string { return fmt.Sprintf("rotation of %s in phase %q", r.Of, r.Phase) }
 
 // Label returns the CA and the phase as the rotation annotation of a TalosCluster shows them. It is empty for a nil rotation.
@@ -61,37 +61,37 @@ func (r *Rotation) Label() string {
 	return string(r.Of) + "/" + string(r.Phase)
 }
 
-// GoString is String.
+// GoString returns the same redacted text as String.
 func (r *Rotation) GoString() string { return r.String() }
 
-// Next phase of the rotation; empty after the last one.
+// Next returns the next phase of the rotation, or an empty phase after the last one.
 func (r *Rotation) Next() RotationPhase {
 	return map[RotationPhase]RotationPhase{RotationAccept: RotationSwap, RotationSwap: RotationDrop}[r.Phase]
 }
 
-// Marshal writes a rotation in the form that Rotating reads.
+// Marshal encodes a rotation in the format that WithRotation reads.
 func (r *Rotation) Marshal() ([]byte, error) {
 	data, err := yaml.Marshal(r)
 	if err != nil {
-		return nil, errors.New("cannot encode the rotation of an authority")
+		return nil, errors.New("cannot encode the CA rotation")
 	}
 	return data, nil
 }
 
-// NewRotation makes another authority for the cluster. No machine knows of it before it is stored.
+// NewRotation generates a new CA for the cluster. No machine receives the CA before the rotation is stored.
 func (b *Bundle) NewRotation(of Authority) (*Rotation, error) {
 	since := secrets.NewClock().Now().Add(-backdate)
 	ca, err := secrets.NewTalosCA(since)
 	if of == AuthorityKubernetes {
-		ca, err = secrets.NewKubernetesCA(since, config.TalosVersionCurrent) // The contract only says which kind of key was usual.
+		ca, err = secrets.NewKubernetesCA(since, config.TalosVersionCurrent) // The version contract only selects the default key type.
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot make an authority of the %s API: %w", of, err)
+		return nil, fmt.Errorf("cannot generate a CA for the %s API: %w", of, err)
 	}
 	return &Rotation{Of: of, Phase: RotationAccept, CA: cryptox509.NewCertificateAndKeyFromCertificateAuthority(ca), Verified: true}, nil
 }
 
-// Rotating returns the same secrets in a rotation, as Marshal has written it. Without data there is none.
+// WithRotation returns a copy of the bundle with the rotation that Marshal encoded. If data is empty, it returns the bundle unchanged.
 //
 // A stored phase that is not verified is read as the previous phase, because the disks may not have that phase yet. Adjacent phases trust
 // each other, so machines that already run the stored phase keep working.
@@ -101,14 +101,14 @@ func (b *Bundle) Rotating(data []byte) (*Bundle, error) {
 	}
 	r := &Rotation{}
 	if err := yaml.Unmarshal(data, r); err != nil {
-		return nil, fmt.Errorf("the rotation of an authority cannot be read%s", where(err))
+		return nil, fmt.Errorf("cannot parse the stored CA rotation%s", where(err))
 	}
 	if !slices.Contains([]RotationPhase{RotationAccept, RotationSwap, RotationDrop}, r.Phase) ||
 		!slices.Contains([]Authority{AuthorityTalos, AuthorityKubernetes}, r.Of) || r.CA == nil {
-		return nil, errors.New("the rotation of an authority has no known phase, or no authority")
+		return nil, errors.New("the stored CA rotation has an unknown phase, or its CA is missing or of an unknown kind")
 	}
 	if err := checkAuthority(r.CA); err != nil {
-		return nil, fmt.Errorf("the new authority of the %s API cannot be used: %w", r.Of, err)
+		return nil, fmt.Errorf("cannot use the new CA of the %s API: %w", r.Of, err)
 	}
 	if r.IsUnverified() {
 		r.Phase = map[RotationPhase]RotationPhase{RotationSwap: RotationAccept, RotationDrop: RotationSwap}[r.Phase]
@@ -118,15 +118,15 @@ func (b *Bundle) Rotating(data []byte) (*Bundle, error) {
 	return &rotating, nil
 }
 
-// Rotation that the secrets are in; nil if there is none.
+// Rotation returns the CA rotation in progress, or nil.
 func (b *Bundle) Rotation() *Rotation { return b.rotation }
 
-// Rotated are the secrets after the rotation: the new authority is the only one.
+// Rotated returns the bundle as it will be after the rotation, with only the new CA.
 func (b *Bundle) Rotated() *Bundle {
 	return &Bundle{secrets: b.with(b.rotation.Of, b.rotation.CA), contract: b.contract, endpoints: b.endpoints}
 }
 
-// with returns the secrets with another authority.
+// withCA returns a copy of the secrets with one CA replaced.
 func (b *Bundle) with(of Authority, ca *cryptox509.PEMEncodedCertificateAndKey) *secrets.Bundle {
 	s, certs := *b.secrets, *b.secrets.Certs
 	if of == AuthorityKubernetes {
@@ -138,7 +138,7 @@ func (b *Bundle) with(of Authority, ca *cryptox509.PEMEncodedCertificateAndKey) 
 	return &s
 }
 
-// began is the authority that there was before the rotation.
+// oldCA returns the CA from before the rotation.
 func (b *Bundle) began(of Authority) *cryptox509.PEMEncodedCertificateAndKey {
 	if of == AuthorityKubernetes {
 		return b.secrets.Certs.K8s
@@ -146,7 +146,7 @@ func (b *Bundle) began(of Authority) *cryptox509.PEMEncodedCertificateAndKey {
 	return b.secrets.Certs.OS
 }
 
-// issuing is the authority of the certificates that machines show, and that clients have.
+// issuingCA returns the CA that currently signs server and client certificates.
 func (b *Bundle) issuing(of Authority) *cryptox509.PEMEncodedCertificateAndKey {
 	if r := b.rotation; r != nil && r.Of == of && r.Phase != RotationAccept {
 		return r.CA
@@ -154,8 +154,8 @@ func (b *Bundle) issuing(of Authority) *cryptox509.PEMEncodedCertificateAndKey {
 	return b.began(of)
 }
 
-// trusted are the certificates, in PEM, of whatever authority a machine may show a certificate of. They are written otherwise from phase
-// Swap on, so that whoever has the earlier ones gets another client, too.
+// trustedCAs returns the PEM certificates of all CAs that may have signed a machine's certificate. Their order changes in the Swap phase,
+// so that callers that cache clients by CA also create a new client.
 func (b *Bundle) trusted(of Authority) []byte {
 	switch r := b.rotation; {
 	case r == nil || r.Of != of:
@@ -167,7 +167,7 @@ func (b *Bundle) trusted(of Authority) []byte {
 	}
 }
 
-// current are the secrets that machines have in this phase of a rotation.
+// currentSecrets returns the secrets that machines use in the current rotation phase.
 func (b *Bundle) current() *secrets.Bundle {
 	if b.rotation == nil {
 		return b.secrets
@@ -175,7 +175,7 @@ func (b *Bundle) current() *secrets.Bundle {
 	return b.with(b.rotation.Of, b.issuing(b.rotation.Of))
 }
 
-// accept has a machine accept clients of the other authority, too.
+// addAcceptedCA adds the non-issuing CA of a rotation to the accepted CAs of a configuration.
 func (b *Bundle) accept(c config.Provider) (config.Provider, error) {
 	r := b.rotation
 	if r == nil || r.Phase == RotationDrop {
@@ -194,9 +194,9 @@ func (b *Bundle) accept(c config.Provider) (config.Provider, error) {
 	})
 }
 
-// Witnesses are the same secrets for clients by which a machine shows how far it is: answered is answered once the machine has taken the
-// phase on, and refused is not any more then. It is nil unless the phase is the last one.
-func (b *Bundle) Witnesses() (answered, refused *Bundle) {
+// ProbeBundles returns bundles for clients that test whether a machine has applied the current phase. Once it has, the machine accepts
+// the first client and rejects the second. The second bundle is nil except in the last phase.
+func (b *Bundle) Witnesses() (accepted, rejected *Bundle) {
 	switch b.rotation.Phase {
 	case RotationAccept:
 		return b.in(RotationSwap), nil
@@ -207,7 +207,7 @@ func (b *Bundle) Witnesses() (answered, refused *Bundle) {
 	return b.Rotated(), b.in(RotationAccept)
 }
 
-// in returns the same secrets in another phase.
+// withPhase returns a copy of the bundle in a different rotation phase.
 func (b *Bundle) in(p RotationPhase) *Bundle {
 	other, r := *b, *b.rotation
 	r.Phase, other.rotation = p, &r

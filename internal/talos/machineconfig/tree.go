@@ -14,18 +14,18 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// mainDocument is how the document without a kind is called here: machine and cluster are in it.
+// mainDocument is the ID of the document without a kind, which has the machine and cluster sections.
 const mainDocument = "v1alpha1"
 
-// A document of a configuration, as plain maps, lists and scalars. Unlike Talos's own types it can hold what only a newer
-// Talos knows.
+// A document is one configuration document as untyped maps, lists and scalars. Unlike the Talos types, it can hold fields from newer
+// Talos versions.
 type document struct {
-	// id is its kind, and its name if it has one.
+	// id is the document kind, followed by the document name if there is one.
 	id   string
 	body map[string]any
 }
 
-// parse reads the documents of a configuration. The error shows nothing of them.
+// parseDocuments parses the documents of a configuration. Errors never include their contents.
 func parse(data []byte) ([]document, error) {
 	var all []document
 	seen := map[string]bool{}
@@ -34,7 +34,7 @@ func parse(data []byte) ([]document, error) {
 		if err := d.Decode(&raw); errors.Is(err, io.EOF) {
 			return all, nil
 		} else if err != nil {
-			return nil, fmt.Errorf("it is not YAML%s", where(err))
+			return nil, fmt.Errorf("it is not valid YAML%s", where(err))
 		}
 		if raw == nil {
 			continue
@@ -45,7 +45,7 @@ func parse(data []byte) ([]document, error) {
 		}
 		doc := document{id: idOf(body), body: body}
 		if seen[doc.id] {
-			return nil, fmt.Errorf("it has document %q twice", doc.id)
+			return nil, fmt.Errorf("it contains document %q twice", doc.id)
 		}
 		seen[doc.id] = true
 		all = append(all, doc)
@@ -63,7 +63,7 @@ func idOf(body map[string]any) string {
 	return kind
 }
 
-// find returns the body of a document, or nil.
+// findDocument returns the body of the document with the given ID, or nil.
 func find(all []document, id string) map[string]any {
 	i := slices.IndexFunc(all, func(d document) bool { return d.id == id })
 	if i < 0 {
@@ -72,7 +72,7 @@ func find(all []document, id string) map[string]any {
 	return all[i].body
 }
 
-// text returns the string at a path of keys; empty if there is none.
+// stringAt returns the string at a path of keys, or an empty string if there is none.
 func text(body map[string]any, path ...string) string {
 	for _, key := range path[:len(path)-1] {
 		body, _ = body[key].(map[string]any)
@@ -81,7 +81,7 @@ func text(body map[string]any, path ...string) string {
 	return s
 }
 
-// branch returns the map at a path, and whether there is one.
+// mapAt returns the map at a path, and reports whether it exists.
 func branch(body map[string]any, at ...string) (map[string]any, bool) {
 	for _, step := range at {
 		next, ok := body[step].(map[string]any)
@@ -93,7 +93,7 @@ func branch(body map[string]any, at ...string) (map[string]any, bool) {
 	return body, body != nil
 }
 
-// plain makes all keys strings and drops what is empty: Talos takes an empty map, list or null for nothing at all.
+// normalizeTree converts all keys to strings and drops empty values, because Talos treats an empty map, an empty list and null as unset.
 func plain(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
@@ -132,12 +132,12 @@ func plainMap[K comparable](all func(func(K, any) bool)) any {
 	return m
 }
 
-// A path leads to a value: keys, and indexes of lists.
+// A path identifies a value in a tree by map keys and list indexes.
 type path []string
 
 var plainKey = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 
-// String writes a path as it is written in texts for people.
+// String formats a path for messages, such as machine.files[0].path.
 func (p path) String() string {
 	var b strings.Builder
 	for i, s := range p {
@@ -157,7 +157,7 @@ func (p path) String() string {
 
 func (p path) to(step string) path { return append(slices.Clone(p), step) }
 
-// leaves calls visit with every scalar below v, in order.
+// walkLeaves calls visit for every scalar in v, in sorted order.
 func leaves(v any, at path, visit func(path, any)) {
 	switch v := v.(type) {
 	case nil:
@@ -174,7 +174,7 @@ func leaves(v any, at path, visit func(path, any)) {
 	}
 }
 
-// differences calls visit with every place where a and b differ, in order. What is missing is nil.
+// walkDifferences calls visit for every path at which a and b differ, in sorted order. A missing value is passed as nil.
 func differences(a, b any, at path, visit func(at path, a, b any)) {
 	if ma, mb, ok := both[map[string]any](a, b); ok {
 		keys := slices.AppendSeq(slices.Collect(maps.Keys(ma)), maps.Keys(mb))
@@ -200,7 +200,7 @@ func differences(a, b any, at path, visit func(at path, a, b any)) {
 	leaves(b, at, func(p path, v any) { visit(p, nil, v) })
 }
 
-// both returns two values of one type, of which one may be missing.
+// castBoth converts two values to type T. It succeeds if both have that type, or if one has it and the other is nil.
 func both[T any](a, b any) (ta, tb T, ok bool) {
 	ta, isA := a.(T)
 	tb, isB := b.(T)
