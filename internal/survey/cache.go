@@ -18,22 +18,22 @@ import (
 )
 
 const (
-	// freshFor is how long an overview may be used without reading anything anew.
+	// freshFor is how long a cache entry is used without a refresh.
 	freshFor = 10 * time.Second
 
-	// overviewBudget bounds one overview that is made for all who want one.
+	// refreshBudget limits the duration of one cache refresh, which all waiting callers share.
 	overviewBudget = 50 * time.Second
 
-	// keptFor is how long the overview of a cluster is kept that nobody asks for any more.
+	// evictAfter is how long the entry of a cluster is kept after its last refresh.
 	keptFor = 10 * time.Minute
 )
 
-// A CacheReader returns cached facts. They serve status and prechecks, and cannot authorize a step. *Cache implements it.
+// A CacheReader returns cached facts. They are used for status and prechecks, and cannot authorize a step. *Cache implements it.
 type CacheReader interface {
-	Cluster(ctx context.Context, cluster types.NamespacedName, rest time.Duration) (facts.Cluster, error)
-	ForMachine(ctx context.Context, cluster types.NamespacedName, machine facts.MachineID, rest time.Duration) (facts.Cluster, error)
+	Cluster(ctx context.Context, cluster types.NamespacedName, idleTTL time.Duration) (facts.Cluster, error)
+	ForMachine(ctx context.Context, cluster types.NamespacedName, machine facts.MachineID, idleTTL time.Duration) (facts.Cluster, error)
 	WithTarget(ctx context.Context, cluster types.NamespacedName, target facts.MachineID) (facts.Cluster, error)
-	RefreshNode(cluster types.NamespacedName, m *facts.Machine, declares *v1alpha1.TalosMachine)
+	RefreshNode(cluster types.NamespacedName, m *facts.Machine, object *v1alpha1.TalosMachine)
 	ApprovedControlPlanes(ctx context.Context, cluster types.NamespacedName) (int, error)
 	Duplicates(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error)
 	Invalidate(cluster types.NamespacedName)
@@ -65,51 +65,52 @@ func (c *Cache) nodes(cluster types.NamespacedName) cache.Indexer {
 	return nil
 }
 
-// Invalidate drops the entry of a cluster after a step, or after a control plane has changed. Otherwise a finished machine could appear
-// unfinished and request the lock again.
+// Invalidate drops the entry of a cluster after a step, or after a control plane node has changed. Otherwise a finished machine could
+// appear unfinished and request the lock again.
 func (c *Cache) Invalidate(cluster types.NamespacedName) { c.overviews.forget(cluster) }
 
-// Cluster returns the objects of a cluster, the responses of its control planes, and its Nodes. Workers are not queried. Callers must not
-// modify the result.
+// Cluster returns the objects of a cluster, the responses of its control plane nodes, and its Nodes. Workers are not queried. Callers
+// must not modify the result.
 //
-// The result is at most ten seconds old. If the cluster is idle, the responses may be as old as rest, and so may the objects of a large
-// cluster. Idle means that every control plane is ready and a healthy voter, and that no machine is cordoned or being removed.
-func (c *Cache) Cluster(ctx context.Context, cluster types.NamespacedName, rest time.Duration) (facts.Cluster, error) {
-	v, err := c.overview(ctx, cluster, rest)
+// The result is at most ten seconds old. If the cluster is idle, the responses may be as old as idleTTL, and so may the objects of a
+// large cluster. Idle means that every control plane node is ready and a healthy voter, and that no machine is cordoned or being removed.
+func (c *Cache) Cluster(ctx context.Context, cluster types.NamespacedName, idleTTL time.Duration) (facts.Cluster, error) {
+	v, err := c.overview(ctx, cluster, idleTTL)
 	return v.facts, err
 }
 
 // ForMachine is Cluster without the other workers, except those that are being removed or have reverted a change. This avoids copying
 // thousands of machines for one status. In a large cluster, a worker gets the previous entry while the next one is being read.
 func (c *Cache) ForMachine(
-	ctx context.Context, cluster types.NamespacedName, machine facts.MachineID, rest time.Duration,
+	ctx context.Context, cluster types.NamespacedName, machine facts.MachineID, idleTTL time.Duration,
 ) (facts.Cluster, error) {
 	v, now := c.overviews.of(cluster).latest(), c.clock.Now()
 	if !v.shows(machine, now) {
-		v, err := c.overview(ctx, cluster, rest)
+		v, err := c.overview(ctx, cluster, idleTTL)
 		return v.of(machine), err
 	}
-	if !v.fresh(now, rest) && now.Sub(v.made) > v.moment() {
-		c.next(ctx, cluster, rest)
+	if !v.fresh(now, idleTTL) && now.Sub(v.made) > v.moment() {
+		c.next(ctx, cluster, idleTTL)
 	}
 	return v.of(machine), nil
 }
 
 // RefreshNode updates the Node of a machine from the informer, because the entry may be older than the event that caused the reconcile.
-func (c *Cache) RefreshNode(cluster types.NamespacedName, m *facts.Machine, declares *v1alpha1.TalosMachine) {
+func (c *Cache) RefreshNode(cluster types.NamespacedName, m *facts.Machine, object *v1alpha1.TalosMachine) {
 	index := c.nodes(cluster)
 	if index == nil || !m.Node.IsKnown() || len(m.SameNodename) > 0 {
 		return
 	}
 	was, _ := m.Node.Get()
-	signs := func(id facts.MachineID, signature string) bool { // Only the overview knows whether another signer is gone.
+	signs := func(id facts.MachineID, signature string) bool { // Only the cache entry records whether another signer still exists.
 		signer := facts.SignerOf(signature)
 		return signer == id || (signer != "" && was.Ours)
 	}
-	m.Node = nodeReader{index: index, signs: signs}.nodeOf(m, declares)
+	m.Node = nodeReader{index: index, signs: signs}.nodeOf(m, object)
 }
 
-// WithTarget is Cluster, at most ten seconds old, with a live read of the target. It shows whether the lock is worth requesting or keeping.
+// WithTarget is like Cluster, at most ten seconds old, with a live read of the target. Callers use it to decide whether to request or
+// keep the lock.
 func (c *Cache) WithTarget(ctx context.Context, cluster types.NamespacedName, target facts.MachineID) (facts.Cluster, error) {
 	v, err := c.overview(ctx, cluster, 0)
 	if err != nil || v.answers == nil {
@@ -121,7 +122,8 @@ func (c *Cache) WithTarget(ctx context.Context, cluster types.NamespacedName, ta
 	case !known || !f.Machines[i].Live.WasNotQueried():
 		return f, nil
 	case len(f.Machines) >= many && f.Machines[i].Config.Given:
-		// A worker that has its turn waits for no other one. A hundred are watched at a time, and each would copy thousands.
+		// A worker that is already being updated does not depend on other workers. Omit them, because up to a hundred workers are monitored at
+		// once, and each would copy thousands of machines.
 		f = v.of(target)
 		i = slices.IndexFunc(f.Machines, func(m facts.Machine) bool { return m.ID == target })
 	default:
@@ -131,49 +133,51 @@ func (c *Cache) WithTarget(ctx context.Context, cluster types.NamespacedName, ta
 	return f, nil
 }
 
-// overview returns the last overview of a cluster if it is fresh, else a new one, made once for all who want one.
-func (c *Cache) overview(ctx context.Context, cluster types.NamespacedName, rest time.Duration) (overview, error) {
-	if v := c.overviews.of(cluster).get(); v.fresh(c.clock.Now(), rest) {
+// entry returns the cache entry of a cluster if it is fresh. Otherwise it waits for a refresh, which concurrent callers share.
+func (c *Cache) overview(ctx context.Context, cluster types.NamespacedName, idleTTL time.Duration) (overview, error) {
+	if v := c.overviews.of(cluster).get(); v.fresh(c.clock.Now(), idleTTL) {
 		return v, nil
 	}
 	select {
 	case <-ctx.Done():
 		return overview{}, ctx.Err()
-	case r := <-c.next(ctx, cluster, rest):
+	case r := <-c.next(ctx, cluster, idleTTL):
 		v, _ := r.Val.(overview)
 		return v, r.Err
 	}
 }
 
-// next begins a new overview, unless one is being made that will do.
-func (c *Cache) next(ctx context.Context, cluster types.NamespacedName, rest time.Duration) <-chan singleflight.Result {
-	kept := c.overviews.of(cluster)
-	// The survey goes on when the caller that happened to be first gives up: the others still want it.
+// refresh starts a refresh of the cluster's entry, or joins a suitable refresh that is already in progress.
+func (c *Cache) next(ctx context.Context, cluster types.NamespacedName, idleTTL time.Duration) <-chan singleflight.Result {
+	slot := c.overviews.of(cluster)
+	// The refresh must outlive the caller that started it, because other callers may be waiting for the result.
 	shared := context.WithoutCancel(ctx)
-	// Whoever comes after something was changed has another place, and does not share what began before that.
-	return c.overviews.flight.DoChan(fmt.Sprintf("%s %s %p", cluster, rest, kept), func() (any, error) {
-		if kept.isLarge() {
-			kept.making <- struct{}{}
-			defer func() { <-kept.making }()
+	// Invalidation replaces the slot. The key includes the slot's address, so later callers never join a refresh that started before the
+	// change.
+	return c.overviews.flight.DoChan(fmt.Sprintf("%s %s %p", cluster, idleTTL, slot), func() (any, error) {
+		if slot.isLarge() {
+			slot.making <- struct{}{}
+			defer func() { <-slot.making }()
 		}
 		ctx, cancel := context.WithTimeout(shared, overviewBudget)
 		defer cancel()
-		kept := c.overviews.of(cluster) // Something may have been done while another one was made.
-		decided, last := kept.begin(), kept.get()
-		if last.fresh(c.clock.Now(), rest) {
-			return last, nil // Another one has ended since this was found to be needed.
+		slot := c.overviews.of(cluster) // The slot may have been replaced while waiting for the previous refresh.
+		decided, last := slot.begin(), slot.get()
+		if last.fresh(c.clock.Now(), idleTTL) {
+			return last, nil // Another refresh completed in the meantime.
 		}
-		v, err := c.look(ctx, cluster, last.answers, rest)
+		v, err := c.look(ctx, cluster, last.answers, idleTTL)
 		if err == nil {
-			kept.put(v, decided)
+			slot.put(v, decided)
 			c.overviews.sweep(c.clock.Now())
 		}
 		return v, err
 	})
 }
 
-// look makes an overview, from what was answered last if that is fresh and the same machines would be asked again.
-func (c *Cache) look(ctx context.Context, cluster types.NamespacedName, last *answers, rest time.Duration) (overview, error) {
+// buildEntry reads the objects of a cluster and builds a new entry. It reuses the last responses if they are fresh and come from the same
+// machines.
+func (c *Cache) look(ctx context.Context, cluster types.NamespacedName, last *answers, idleTTL time.Duration) (overview, error) {
 	now := c.clock.Now()
 	o, err := c.surveyor.objectsBy(ctx, c.reader, cluster)
 	if err != nil {
@@ -184,15 +188,15 @@ func (c *Cache) look(ctx context.Context, cluster types.NamespacedName, last *an
 		o.unknown(why)
 		return overviewOf(now, o.facts(facts.Cache), nil, nil), nil
 	}
-	var asked []facts.Machine
+	var queried []facts.Machine
 	for i := range o.machines {
 		if o.machines[i].Role == facts.ControlPlane {
-			asked = append(asked, o.machines[i])
+			queried = append(queried, o.machines[i])
 		}
 	}
 	a := last
-	if a == nil || !a.fresh(now, rest) || !a.of(asked) {
-		a = askAll(ctx, access, o.cluster, asked, nodeSource{c.nodes(cluster), &c.surveyor.nodeLists}, now)
+	if a == nil || !a.fresh(now, idleTTL) || !a.of(queried) {
+		a = askAll(ctx, access, o.cluster, queried, nodeSource{c.nodes(cluster), &c.surveyor.nodeLists}, now)
 	}
 	return overviewOf(now, a.facts(ctx, o), a, access), nil
 }

@@ -15,31 +15,32 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// An overview is what is known of a cluster as a whole.
+// A cacheEntry is the cached state of one cluster.
 type overview struct {
 	made  time.Time
 	facts facts.Cluster
-	// at is where each machine is in the facts, and telling are those that matter to others.
+	// indexByID maps each machine to its index in facts. relevant holds the indexes of the machines that affect other machines.
 	at      map[facts.MachineID]int
 	telling []int
-	// answers and access are nil if the cluster could not be opened.
+	// responses and access are nil if the cluster's clients could not be created.
 	answers *answers
 	access  Access
-	// outdated is true if something was decided since, but there are so many machines that this one is still shown for a moment.
+	// outdated is true if a decision was made after the entry was built. A large cluster still serves such an entry for a grace period.
 	outdated bool
 }
 
 const (
-	// many machines take so long to look through that this is not done after each decision: in a rollout dozens are made a second, and
-	// everybody would wait for an overview all the time. An outdated one is shown for perMachine for each of them, with 5,000 for ten seconds.
+	// largeCluster is the number of machines from which the entry is not rebuilt after every decision. A rollout makes dozens of decisions
+	// per second, so all callers would constantly wait for a refresh. Instead, an outdated entry is served for gracePerMachine per machine,
+	// which is ten seconds for 5,000 machines.
 	many       = 500
 	perMachine = 2 * time.Millisecond
 
-	// shownFor is how old the overview of so many may be in the status of a worker, while the next one is made.
+	// maxWorkerStaleness is the maximum age of a large cluster's entry that is used for worker status during a refresh.
 	shownFor = time.Minute
 )
 
-// overviewOf facts that are complete.
+// newCacheEntry indexes the given facts, which must be complete.
 func overviewOf(made time.Time, f facts.Cluster, a *answers, access Access) overview {
 	v := overview{made: made, facts: f, answers: a, access: access, at: make(map[facts.MachineID]int, len(f.Machines))}
 	for i := range f.Machines {
@@ -52,7 +53,7 @@ func overviewOf(made time.Time, f facts.Cluster, a *answers, access Access) over
 	return v
 }
 
-// of returns the facts as they concern one machine: with those that matter to others, and itself.
+// factsFor returns the facts filtered to one machine and the machines that affect other machines.
 func (v overview) of(machine facts.MachineID) facts.Cluster {
 	which := v.telling
 	if own, known := v.at[machine]; known {
@@ -68,46 +69,46 @@ func (v overview) of(machine facts.MachineID) facts.Cluster {
 	return f
 }
 
-// fresh reports whether an overview is young enough.
-func (v overview) fresh(now time.Time, rest time.Duration) bool {
+// isFresh reports whether the entry can be used without a refresh.
+func (v overview) fresh(now time.Time, idleTTL time.Duration) bool {
 	limit := freshFor
 	switch {
 	case v.outdated:
 		limit = min(limit, v.moment())
-	case len(v.facts.Machines) >= many: // At rest, to go through them all is most of what they cost. The cluster's own pass does.
-		limit = max(limit, rest)
+	case len(v.facts.Machines) >= many: // Scanning the machines is most of an idle cluster's cost. The TalosCluster reconcile does it.
+		limit = max(limit, idleTTL)
 	}
-	return !v.made.IsZero() && now.Sub(v.made) <= limit && (v.answers == nil || v.answers.fresh(now, rest))
+	return !v.made.IsZero() && now.Sub(v.made) <= limit && (v.answers == nil || v.answers.fresh(now, idleTTL))
 }
 
-// moment is for how long an outdated overview is still shown.
+// gracePeriod returns how long an outdated entry is still served.
 func (v overview) moment() time.Duration { return time.Duration(len(v.facts.Machines)) * perMachine }
 
-// shows reports whether the status of a worker can do with the overview, fresh or not.
+// canServeStale reports whether the entry is good enough for the status of a worker, even if it is not fresh.
 func (v overview) shows(machine facts.MachineID, now time.Time) bool {
 	i, known := v.at[machine]
 	return known && v.facts.Machines[i].Role == facts.Worker && len(v.facts.Machines) >= many && now.Sub(v.made) <= shownFor
 }
 
-// answers are what machines and the Kubernetes API of a cluster told. They never change.
+// clusterResponses holds the responses of the machines and the Kubernetes API of a cluster. It is immutable.
 type answers struct {
 	at time.Time
-	// asked are the machines that were asked, as they were declared, and seen what each of them answered.
+	// queried holds the specs of the queried machines at the time of the query, and observed holds their responses in the same order.
 	asked  []facts.Machine
 	seen   []sight
 	nodes  nodeReader
 	atRest bool
 }
 
-func (a *answers) fresh(now time.Time, rest time.Duration) bool {
+func (a *answers) fresh(now time.Time, idleTTL time.Duration) bool {
 	limit := freshFor
 	if a.atRest {
-		limit = max(limit, rest)
+		limit = max(limit, idleTTL)
 	}
 	return now.Sub(a.at) <= limit
 }
 
-// of reports whether these are the answers of just these machines, as they are declared now.
+// isFor reports whether the responses come from exactly these machines, with their current specs.
 func (a *answers) of(machines []facts.Machine) bool {
 	return slices.EqualFunc(a.asked, machines, func(a, b facts.Machine) bool {
 		return a.ID == b.ID && a.Address == b.Address && a.Role == b.Role && a.UUID == b.UUID &&
@@ -115,7 +116,7 @@ func (a *answers) of(machines []facts.Machine) bool {
 	})
 }
 
-// askAll asks machines and the Kubernetes API at the same time.
+// queryCluster queries the machines and the Kubernetes API concurrently.
 func askAll(
 	ctx context.Context,
 	access Access,
@@ -128,12 +129,12 @@ func askAll(
 	var g errgroup.Group
 	g.Go(func() error { a.seen = ask(ctx, access, machines); return nil })
 	g.Go(func() error { a.nodes = readNodes(ctx, access, cluster, nodes); return nil })
-	_ = g.Wait() // Neither of the two fails: what they could not read is unknown.
+	_ = g.Wait() // Neither goroutine returns an error; failed reads become unknown facts.
 	a.atRest = a.rests()
 	return a
 }
 
-// rests reports whether nothing is going on in the cluster, as far as was asked.
+// isClusterIdle reports whether the responses show a healthy cluster with no change in progress.
 func (a *answers) rests() bool {
 	if a.nodes.why != "" || len(a.asked) == 0 {
 		return false
@@ -149,19 +150,19 @@ func (a *answers) rests() bool {
 }
 
 func rests(m facts.Machine, s sight) bool {
-	live, answered := s.live.Get()
-	if m.Deleting || m.Record != nil || !answered || live.Mode != facts.Configured || live.Stage != stageRunning || !live.Ready {
+	live, reachable := s.live.Get()
+	if m.Deleting || m.Record != nil || !reachable || live.Mode != facts.Configured || live.Stage != stageRunning || !live.Ready {
 		return false
 	}
 	if m.Role != facts.ControlPlane {
 		return true
 	}
 	v, ok := viewOf(m, s)
-	alarms, told := s.alarms.Get()
-	return ok && facts.Is(v.Healthy, true) && !v.Learner && v.Members.IsKnown() && told && len(alarms) == 0
+	alarms, alarmsKnown := s.alarms.Get()
+	return ok && facts.Is(v.Healthy, true) && !v.Learner && v.Members.IsKnown() && alarmsKnown && len(alarms) == 0
 }
 
-// facts puts the answers together with what is declared.
+// facts combines the responses with the objects of the cluster.
 func (a *answers) facts(ctx context.Context, o *objects) facts.Cluster {
 	etcd := o.hear(a.asked, a.seen)
 	o.matchNodes(ctx, a.nodes, "")
@@ -170,7 +171,7 @@ func (a *answers) facts(ctx context.Context, o *objects) facts.Cluster {
 	return f
 }
 
-// overviews are the last overviews of clusters. The zero value is ready for use.
+// An entryStore holds the latest cache entry of each cluster. The zero value is ready for use.
 type overviews struct {
 	flight singleflight.Group
 
@@ -178,7 +179,7 @@ type overviews struct {
 	last map[types.NamespacedName]*keptOverview
 }
 
-// of returns the place of a cluster's overview.
+// slotFor returns the slot for a cluster's entry, and creates it if necessary.
 func (o *overviews) of(cluster types.NamespacedName) *keptOverview {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -191,56 +192,57 @@ func (o *overviews) of(cluster types.NamespacedName) *keptOverview {
 	return o.last[cluster]
 }
 
-// wake ends the rest of a cluster: its objects are read again, and what machines answered counts for some seconds and no longer. It is not
-// dropped. In a rollout somebody decides every second, and all who wait would ask the whole cluster again after each of them. An overview
-// that is being made is of no use any more: its place is not looked at again.
+// markActive ends the idle state of a cluster: its objects are read again, and the machine responses expire after freshFor. The responses
+// are not dropped, because a rollout makes a decision every second and all waiting machines would query the cluster again each time. In a
+// small cluster, the slot is replaced, which discards the result of a refresh in progress.
 func (o *overviews) wake(cluster types.NamespacedName) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	kept := o.last[cluster]
-	if kept == nil || kept.outdate() {
+	slot := o.last[cluster]
+	if slot == nil || slot.outdate() {
 		return
 	}
-	if last := kept.get(); last.answers != nil {
+	if last := slot.get(); last.answers != nil {
 		o.last[cluster] = newKeptOverview(overview{answers: last.awake().answers})
 	} else {
 		delete(o.last, cluster)
 	}
 }
 
-// forget drops the overview of a cluster, also one that is being made.
+// forget drops the entry of a cluster, including the result of a refresh in progress.
 func (o *overviews) forget(cluster types.NamespacedName) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if kept := o.last[cluster]; kept != nil && kept.isLarge() {
-		o.last[cluster] = &keptOverview{making: kept.making, before: kept.latest().awake()}
+	if slot := o.last[cluster]; slot != nil && slot.isLarge() {
+		o.last[cluster] = &keptOverview{making: slot.making, before: slot.latest().awake()}
 	} else {
 		delete(o.last, cluster)
 	}
 }
 
-// sweep drops overviews that nobody asks for any more, so that clusters that are gone take no room.
+// evictUnused drops entries that are no longer requested, to free the memory of deleted clusters.
 func (o *overviews) sweep(now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for cluster, kept := range o.last {
-		if v := kept.latest(); v.answers != nil && now.Sub(v.answers.at) > keptFor || !v.made.IsZero() && now.Sub(v.made) > keptFor {
+	for cluster, slot := range o.last {
+		if v := slot.latest(); v.answers != nil && now.Sub(v.answers.at) > keptFor || !v.made.IsZero() && now.Sub(v.made) > keptFor {
 			delete(o.last, cluster)
 		}
 	}
 }
 
-// A keptOverview is the place of one cluster's overview.
+// An entrySlot holds the cache entry of one cluster.
 type keptOverview struct {
-	// making has room for one who makes an overview of a large cluster. In a rollout over thousands something is done every second: each
-	// time another one would begin, beside all those that are of no use any more. In a small one nobody waits for those either.
+	// refreshing is a semaphore that allows one refresh at a time in a large cluster. A rollout across thousands of machines invalidates the
+	// entry every second, so obsolete refreshes would otherwise pile up. Small clusters do not use it, so their callers never wait for an
+	// obsolete refresh.
 	making chan struct{}
 
 	mu sync.Mutex
 	v  overview
-	// before is from before something was done to a machine. With many machines it is still shown for a moment, but only in a status.
+	// previous is the entry from before the last invalidation. A large cluster still serves it briefly, but only for status.
 	before overview
-	// decided counts the decisions after which it was still shown.
+	// decisions counts how often the entry was marked as outdated.
 	decided int
 }
 
@@ -254,7 +256,7 @@ func (k *keptOverview) get() overview {
 	return k.v
 }
 
-// latest is the last overview that there was, also from before something was done.
+// latest returns the most recent entry, even if it was invalidated.
 func (k *keptOverview) latest() overview {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -264,10 +266,11 @@ func (k *keptOverview) latest() overview {
 	return k.v
 }
 
-// isLarge reports whether the cluster has so many machines that an outdated overview is shown for a moment: see many.
+// isLarge reports whether the cluster has at least largeCluster machines.
 func (k *keptOverview) isLarge() bool { return len(k.latest().facts.Machines) >= many }
 
-// outdate an overview that is shown for a moment more, or one that is being made, and report whether it is.
+// markOutdated marks the current entry of a large cluster as outdated, and also the result of a refresh in progress. It reports whether
+// the cluster is large.
 func (k *keptOverview) outdate() bool {
 	if !k.isLarge() {
 		return false
@@ -278,7 +281,8 @@ func (k *keptOverview) outdate() bool {
 	return true
 }
 
-// begin an overview that may take its place. What put gets tells whether somebody has decided meanwhile.
+// decisionCount returns the decision counter. A refresh passes the value to put, which detects decisions that were made during the
+// refresh.
 func (k *keptOverview) begin() int {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -294,7 +298,7 @@ func (k *keptOverview) put(v overview, decided int) {
 	k.v = v
 }
 
-// awake is an overview from before a decision.
+// asOutdated returns a copy of the entry that is marked as outdated and not idle.
 func (v overview) awake() overview {
 	v.outdated = true
 	if v.answers != nil {

@@ -15,16 +15,16 @@ import (
 	"github.com/maesh/provider-ichor/internal/spec"
 )
 
-// mostChecked is how many objects one check may be about: they are read again before each machine.
+// maxCheckedObjects limits the number of objects per rollout check, because they are read again before each machine is updated.
 const mostChecked = 500
 
-// unmet says which of the checks of a rollout does not hold in the cluster, and why, or is empty. One that cannot be evaluated does
-// not hold.
+// firstFailedCheck describes the first rollout check that fails, or returns an empty string if all succeed. A check that cannot be
+// evaluated counts as failed.
 func unmet(ctx context.Context, a Access, kube kubernetes.Interface, checks []v1alpha1.RolloutCheck) string {
 	for _, c := range checks {
 		objects, err := objectsOf(ctx, a, kube, c)
 		if err != nil {
-			return fmt.Sprintf("%s %s cannot be read: %v", c.APIVersion, c.Kind, err)
+			return fmt.Sprintf("cannot read %s %s: %v", c.APIVersion, c.Kind, err)
 		}
 		if why := spec.Unmet(ctx, c, objects); why != "" {
 			return why
@@ -33,7 +33,7 @@ func unmet(ctx context.Context, a Access, kube kubernetes.Interface, checks []v1
 	return ""
 }
 
-// objectsOf reads the objects that a check is about.
+// listCheckedObjects reads the objects that a check selects.
 func objectsOf(ctx context.Context, a Access, kube kubernetes.Interface, c v1alpha1.RolloutCheck) ([]unstructured.Unstructured, error) {
 	version, err := schema.ParseGroupVersion(c.APIVersion)
 	if err != nil {
@@ -43,10 +43,10 @@ func objectsOf(ctx context.Context, a Access, kube kubernetes.Interface, c v1alp
 	if err != nil {
 		return nil, err
 	}
-	// Subresources come under the kind of their own, as in deployments/scale.
+	// Require the list verb to skip subresources, such as deployments/scale, which are also listed with a kind.
 	i := slices.IndexFunc(served.APIResources, func(r metav1.APIResource) bool { return r.Kind == c.Kind && slices.Contains(r.Verbs, "list") })
 	if i < 0 {
-		return nil, fmt.Errorf("the cluster has no such kind")
+		return nil, fmt.Errorf("the cluster does not serve this kind")
 	}
 	objects, err := a.Objects()
 	if err != nil {
@@ -61,8 +61,8 @@ func objectsOf(ctx context.Context, a Access, kube kubernetes.Interface, c v1alp
 		return nil, err
 	}
 	if list.GetContinue() != "" {
-		return nil, fmt.Errorf("there are more than %d; name one of them, or a namespace", mostChecked)
+		return nil, fmt.Errorf("more than %d objects match; specify a name or a namespace", mostChecked)
 	}
-	// Not everybody who serves a list knows field selectors.
+	// Some API servers ignore field selectors.
 	return slices.DeleteFunc(list.Items, func(o unstructured.Unstructured) bool { return c.Name != "" && o.GetName() != c.Name }), nil
 }

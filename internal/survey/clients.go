@@ -12,19 +12,19 @@ import (
 	"github.com/maesh/provider-ichor/internal/connect"
 )
 
-// New returns a Surveyor that opens clusters by way of c. The reader must not be cached: see NewWith.
+// New returns a Surveyor that connects to clusters through c. The reader must be uncached; see NewWith.
 func New(reader client.Reader, c *connect.Connector, clk clock.PassiveClock) *Surveyor {
 	return NewWith(reader, opener{c}, clk)
 }
 
-// Machine asks one machine what it is and what it runs: see Look.
+// Machine reads the identity and the state of one machine. See Observe.
 func (s *Surveyor) Machine(ctx context.Context, m *v1alpha1.TalosMachine, a *connect.Access) (Observation, error) {
 	return s.Look(ctx, m, access{a})
 }
 
 type opener struct{ *connect.Connector }
 
-// Open tolerates a ProviderConfig that is gone: a survey only reads, and a removal must not wait for it.
+// Open tolerates a deleted ProviderConfig, because a survey is read-only and a removal must not be blocked by the missing object.
 func (o opener) Open(ctx context.Context, c *v1alpha1.TalosCluster) (Access, error) {
 	a, err := o.ForRemoval(ctx, c)
 	if err != nil {
@@ -33,7 +33,7 @@ func (o opener) Open(ctx context.Context, c *v1alpha1.TalosCluster) (Access, err
 	return access{a}, nil
 }
 
-// access narrows what connect opens down to what can be read.
+// access restricts a connect.Access to read-only calls.
 type access struct{ a *connect.Access }
 
 func (a access) Drain() v1alpha1.MachineDrain { return a.a.Settings.Drain }

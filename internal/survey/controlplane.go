@@ -16,7 +16,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
-// matchControlPlane finds out what the target lacks, if it is a control plane that runs and stays.
+// matchControlPlane records why the target is not serving Kubernetes, if it is a running control plane node that is not being deleted.
 func (o *objects) matchControlPlane(ctx context.Context, a Access, r nodeReader, target facts.MachineID) {
 	for i := range o.machines {
 		m := &o.machines[i]
@@ -28,8 +28,9 @@ func (o *objects) matchControlPlane(ctx context.Context, a Access, r nodeReader,
 	}
 }
 
-// lacks says what a control plane lacks to serve Kubernetes, or is empty. Talos calls a machine ready whose API server runs and does not
-// serve yet, and whose kubelet still runs what was there before: its pods have no readiness of their own.
+// whyNotServing returns why a control plane node is not serving Kubernetes, or an empty string. Talos readiness is not sufficient,
+// because the static pods have no readiness of their own. Talos reports ready while the API server is still starting, or while the
+// kubelet still runs outdated pods.
 func lacks(ctx context.Context, a Access, kube kubernetes.Interface, m facts.Machine, node string) string {
 	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 	defer cancel()
@@ -44,7 +45,7 @@ func lacks(ctx context.Context, a Access, kube kubernetes.Interface, m facts.Mac
 		FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String(),
 	})
 	if err != nil {
-		return fmt.Sprintf("its static pods cannot be listed: %v", err)
+		return fmt.Sprintf("cannot list its static pods: %v", err)
 	}
 	for _, w := range wanted {
 		if why := behind(w, shown.Items, node); why != "" {
@@ -61,18 +62,18 @@ func lacks(ctx context.Context, a Access, kube kubernetes.Interface, m facts.Mac
 	return ""
 }
 
-// behind says how what a kubelet runs differs from what it is to run, or is empty.
+// staticPodProblem returns why a static pod is missing, outdated or not ready, or an empty string.
 func behind(wanted talos.StaticPod, pods []corev1.Pod, node string) string {
 	i := slices.IndexFunc(pods, func(p corev1.Pod) bool { return p.GetName() == wanted.Name+"-"+node })
 	switch {
 	case i < 0:
-		return wanted.Name + " does not run"
+		return wanted.Name + " is not running"
 	case talos.PodVersion(pods[i].GetAnnotations()) != wanted.Version:
-		return wanted.Name + " runs with an earlier configuration"
+		return wanted.Name + " is still running with a previous configuration"
 	case !slices.ContainsFunc(pods[i].Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
 	}):
-		return wanted.Name + " does not get ready"
+		return wanted.Name + " is not ready"
 	}
 	return ""
 }

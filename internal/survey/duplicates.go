@@ -15,13 +15,13 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
-// claimed is the index by which a cache finds the TalosMachines that claim to be one machine, without a look at all others.
+// claimIndex is the cache index that finds the TalosMachines that claim the same machine, without listing all TalosMachines.
 const claimed = "claimed"
 
-// indexBudget is how long whoever asks first waits for the cache.
+// indexBudget is how long the first caller waits for the cache to sync.
 const indexBudget = 2 * time.Second
 
-// A claim is what a TalosMachine says that it is: which hardware, and where.
+// A claim is the SMBIOS UUID and the address by which a TalosMachine identifies its machine.
 type claim struct {
 	object        *v1alpha1.TalosMachine
 	uuid, address string
@@ -31,8 +31,8 @@ func claimOf(m *v1alpha1.TalosMachine) claim {
 	return claim{object: m, uuid: m.ClaimedUUID(), address: address.Normal(m.Spec.ForProvider.Address)}
 }
 
-// blocks reports whether c makes d a duplicate. Both must be about the same machine. A claim that needs no approver never blocks an
-// approved machine or a machine in another namespace; otherwise one tenant could freeze the machines of another.
+// blocks reports whether c makes d a duplicate. Both must refer to the same machine. An unapproved claim never blocks an approved machine
+// or a machine in another namespace; otherwise one tenant could block the machines of another tenant.
 func (c claim) blocks(d claim) bool {
 	local := c.object.GetNamespace() == d.object.GetNamespace()
 	if !c.object.Spec.ForProvider.Approved && (!local || d.object.Spec.ForProvider.Approved) {
@@ -46,7 +46,7 @@ func (c claim) hasConfirmedUUID() bool {
 	return strings.EqualFold(c.uuid, c.object.Spec.ForProvider.UUID) || strings.EqualFold(c.uuid, c.object.Status.AtProvider.UUID)
 }
 
-// keys are what a claim is found by: two claims are about the same machine if they have one in common.
+// keys returns the index keys of a claim. Two claims refer to the same machine if they share a key.
 func (c claim) keys() []string {
 	keys := []string{"address " + c.address}
 	if c.uuid != "" {
@@ -55,7 +55,8 @@ func (c claim) keys() []string {
 	return keys
 }
 
-// Indexed is a cache that finds twins by an index. It makes the index when it is first asked: before that, there need be no TalosMachines.
+// Indexed is a cached reader that finds duplicate TalosMachines through an index. It creates the index on first use, because the
+// TalosMachine kind may not be available earlier.
 type Indexed struct {
 	client.Reader
 
@@ -63,12 +64,12 @@ type Indexed struct {
 	made    atomic.Bool
 }
 
-// Index a cache.
+// Index wraps a cached reader in an Indexed.
 func Index(cached client.Reader, indexer client.FieldIndexer) *Indexed {
 	return &Indexed{Reader: cached, indexer: indexer}
 }
 
-// Ready reports whether the cache knows all TalosMachines and has the index. It waits for that, but not for long.
+// Ready reports whether the cache has synced all TalosMachines and has the index. It waits for at most indexBudget.
 func (i *Indexed) Ready(ctx context.Context) bool {
 	if i.made.Load() {
 		return true
@@ -76,14 +77,14 @@ func (i *Indexed) Ready(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, indexBudget)
 	defer cancel()
 	err := i.indexer.IndexField(ctx, &v1alpha1.TalosMachine{}, claimed, keysOf)
-	if err != nil { // Unless there is one: the same cache may be indexed by several.
+	if err != nil { // The index may already exist, because several callers can share one cache.
 		_, err = i.with(ctx, "")
 	}
 	i.made.Store(err == nil)
 	return err == nil
 }
 
-// with returns the TalosMachines that claim something.
+// listByKey returns the TalosMachines that have an index key.
 func (i *Indexed) with(ctx context.Context, key string, in ...client.ListOption) ([]v1alpha1.TalosMachine, error) {
 	l := &v1alpha1.TalosMachineList{}
 	err := i.List(ctx, l, append(in, client.MatchingFields{claimed: key}, client.UnsafeDisableDeepCopy)...)
@@ -105,13 +106,14 @@ func keysOf(o client.Object) []string {
 func clusterKey(name string) string { return "cluster " + name }
 func planesKey(name string) string  { return "control planes of " + name }
 
-// around returns the TalosMachines of a cluster, and at least those of any other that claim to be one of them, perhaps more than once.
+// listRelated returns the TalosMachines of a cluster, and all TalosMachines of other clusters that claim one of its machines. The result
+// may contain unrelated or repeated entries.
 func (i *Indexed) around(ctx context.Context, cluster types.NamespacedName) ([]v1alpha1.TalosMachine, error) {
 	all, err := i.with(ctx, clusterKey(cluster.Name), client.InNamespace(cluster.Namespace), client.Limit(many))
 	if err != nil {
 		return nil, err
 	}
-	if len(all) >= many { // To look up thousands takes longer than to go through all.
+	if len(all) >= many { // Listing all machines is faster than thousands of index lookups.
 		l := &v1alpha1.TalosMachineList{}
 		err := i.List(ctx, l, client.UnsafeDisableDeepCopy)
 		return l.Items, err
@@ -132,9 +134,9 @@ func (i *Indexed) around(ctx context.Context, cluster types.NamespacedName) ([]v
 	return all, nil
 }
 
-// Duplicates names the TalosMachines of any namespace, other than m itself, that block m because they claim the same
-// address or SMBIOS UUID. m need not exist yet. To act on the answer, what m claims must be written down already, and the
-// reader must not be cached: of two that are asked about at the same moment, at least one then finds the other.
+// Duplicates returns the names of the other TalosMachines, in any namespace, that block m because they claim the same address or SMBIOS
+// UUID. m does not need to exist yet. To act on the result, the caller must first persist the claim of m and must use an uncached reader.
+// If two duplicates are then checked concurrently, at least one finds the other.
 func Duplicates(ctx context.Context, r client.Reader, m *v1alpha1.TalosMachine) ([]string, error) {
 	l := &v1alpha1.TalosMachineList{}
 	if err := r.List(ctx, l, client.UnsafeDisableDeepCopy); err != nil {
@@ -143,8 +145,8 @@ func Duplicates(ctx context.Context, r client.Reader, m *v1alpha1.TalosMachine) 
 	return duplicatesAmong(l.Items, m), nil
 }
 
-// Twins is Duplicates by what the cache knows, and must never be acted on: it misses who was declared a moment ago. It costs the same
-// however many machines there are.
+// CachedDuplicates is like Duplicates, but reads from the cache in constant time. Callers must never act on the result, because it can
+// miss a recently created TalosMachine.
 func (i *Indexed) Twins(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error) {
 	if !i.Ready(ctx) {
 		return Duplicates(ctx, i.Reader, m)
@@ -153,7 +155,7 @@ func (i *Indexed) Twins(ctx context.Context, m *v1alpha1.TalosMachine) ([]string
 	for _, key := range claimOf(m).keys() {
 		machines, err := i.with(ctx, key)
 		if err != nil {
-			return nil, fmt.Errorf("cannot look for the TalosMachines with the same %s: %w", key, err)
+			return nil, fmt.Errorf("cannot list TalosMachines with %s: %w", key, err)
 		}
 		found = append(found, machines...)
 	}
@@ -182,7 +184,7 @@ func duplicatesAmong(machines []v1alpha1.TalosMachine, m *v1alpha1.TalosMachine)
 	return slices.Compact(out)
 }
 
-// Claims say which machines are declared already, for whoever asks about many at once.
+// Claims indexes the machines that already have a TalosMachine, for callers that check many machines at once.
 type Claims map[string]*v1alpha1.TalosMachine
 
 // ClaimsOf returns the claims that count in a namespace. Claims from other namespaces count only if they would block a machine there.
@@ -207,10 +209,11 @@ func ClaimsOf(machines []v1alpha1.TalosMachine, namespace string) Claims {
 	return c
 }
 
-// By names a TalosMachine that claims to be the machine with this address or SMBIOS UUID, which may be empty; or nobody.
+// ClaimedBy returns the namespace and name of a TalosMachine that claims the given address or SMBIOS UUID, or an empty string. The UUID
+// may be empty.
 func (c Claims) By(at, uuid string) string {
-	asked := claim{uuid: strings.ToLower(uuid), address: address.Normal(at)}
-	for _, key := range asked.keys() {
+	wanted := claim{uuid: strings.ToLower(uuid), address: address.Normal(at)}
+	for _, key := range wanted.keys() {
 		if m := c[key]; m != nil {
 			return m.GetNamespace() + "/" + m.GetName()
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// viewOf is what one machine's member says. A member that does not say who it is has no view: it counts as one whose
-// health is not known, through the lists of the others.
+// viewOf returns the etcd state that one machine's member reports. There is no view if the member did not report its status. Such a
+// member appears only in the member lists of other members, and its health is unknown.
 func viewOf(m facts.Machine, s sight) (facts.View, bool) {
 	st, ok := s.status.Get()
 	if !ok {
@@ -39,27 +39,28 @@ func viewOf(m facts.Machine, s sight) (facts.View, bool) {
 	return v, true
 }
 
-// isFailure tells an error of a member from an alarm: every member counts the alarms of all among its errors, as
-// "memberID:… alarm:…". What serves with an alarm has a leader; alarms are a fact of their own, which has a guard.
+// isFailure reports whether a member's error is a failure and not an alarm. Every member lists the alarms of all members among its
+// errors, as "memberID:… alarm:…". A member with an alarm can still have a leader and serve requests, so alarms are a separate fact with
+// a separate guard.
 func isFailure(text string) bool { return !strings.Contains(text, "alarm:") }
 
-// alarmsOf are the alarms that any member tells of, each once. They are known if one member told: etcd keeps them in its
-// own log, the same for all.
+// alarmsOf returns the distinct alarms that the members report. One response is enough, because etcd replicates alarms through the Raft
+// log.
 func alarmsOf(seen []sight) facts.Known[[]facts.Alarm] {
-	why := "no member of etcd told its alarms"
-	told := false
+	why := "no etcd member reported its alarms"
+	reported := false
 	var alarms []facts.Alarm
 	for _, s := range seen {
 		list, ok := s.alarms.Get()
 		if !ok {
 			continue
 		}
-		told = true
+		reported = true
 		for _, a := range list {
 			alarms = append(alarms, facts.Alarm{Member: facts.MemberID(a.Member), Name: a.Name})
 		}
 	}
-	if !told {
+	if !reported {
 		return facts.Unknown[[]facts.Alarm](why)
 	}
 	slices.SortFunc(alarms, func(a, b facts.Alarm) int {

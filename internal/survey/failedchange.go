@@ -5,8 +5,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// UnrecordedFailure returns the change that a machine received and never passed its health checks with. It returns nil if there is none,
-// or if the TalosCluster already records that failure or a later one.
+// UnrecordedFailure returns the change that a machine received but never passed health checks after. It returns nil if there is no such
+// change, or if the TalosCluster already records that failure or a later one.
 func UnrecordedFailure(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (*v1alpha1.FailedChange, error) {
 	r, err := m.ChangeRecord()
 	if err != nil {

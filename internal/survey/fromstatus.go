@@ -12,7 +12,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// yes is how a status says so.
+// yes is the value of a status field that is true.
 const yes = "yes"
 
 // FromStatus returns the last observed state from the status fields, and the unfinished operations. It queries no machine and reads only
@@ -45,15 +45,15 @@ func toldLive(m *v1alpha1.TalosMachine, members map[string]facts.MemberID) facts
 	at := m.Status.AtProvider
 	switch at.Stage {
 	case "":
-		return facts.Unknown[facts.Live]("it was not looked at yet")
+		return facts.Unknown[facts.Live]("it has not been observed yet")
 	case v1alpha1.StageUnknown:
-		return facts.Unknown[facts.Live]("it did not answer when it was last asked")
+		return facts.Unknown[facts.Live]("it was unreachable when it was last observed")
 	case v1alpha1.StageMaintenance:
 		return facts.Of(facts.Live{Mode: facts.Maintenance, UUID: at.UUID, BootID: facts.Of(at.BootID)})
 	}
 	live := facts.Live{
 		Mode: facts.Configured, UUID: at.UUID, BootID: facts.Of(at.BootID), Stage: at.Stage, Ready: true, TalosVersion: facts.Of(at.TalosVersion),
-		Nodename: facts.Of(at.NodeName), Member: facts.Unknown[facts.MemberID]("it runs no member of etcd"),
+		Nodename: facts.Of(at.NodeName), Member: facts.Unknown[facts.MemberID]("it does not run an etcd member"),
 	}
 	if id, runs := members[m.GetName()]; runs {
 		live.Member = facts.Of(id)
@@ -64,14 +64,14 @@ func toldLive(m *v1alpha1.TalosMachine, members map[string]facts.MemberID) facts
 func toldNode(m *v1alpha1.TalosMachine) facts.Known[facts.Node] {
 	at := m.Status.AtProvider
 	if at.NodeName == "" {
-		return facts.Unknown[facts.Node]("its Node was not seen yet")
+		return facts.Unknown[facts.Node]("its Node has not been observed yet")
 	}
 	return facts.Of(facts.Node{
 		Exists: true, Name: at.NodeName, Ready: at.Stage != v1alpha1.StageUnknown, Cordoned: at.Cordoned, Ours: at.Cordoned,
 	})
 }
 
-// toldMembers are the IDs of members by the names of their machines.
+// membersFromStatus returns the etcd member IDs by machine name.
 func toldMembers(c *v1alpha1.TalosCluster) map[string]facts.MemberID {
 	ids := map[string]facts.MemberID{}
 	if c == nil {
@@ -85,7 +85,8 @@ func toldMembers(c *v1alpha1.TalosCluster) map[string]facts.MemberID {
 	return ids
 }
 
-// toldEtcd has each member that served when it was last heard say what all of them said.
+// etcdFromStatus reconstructs the etcd state from the TalosCluster status. Each member that was last observed as healthy gets a view with
+// the shared member list and leader.
 func toldEtcd(o *objects, ids map[string]facts.MemberID) facts.Etcd {
 	at := o.cluster.Status.AtProvider.Etcd
 	var members []facts.Member
@@ -101,16 +102,16 @@ func toldEtcd(o *objects, ids map[string]facts.MemberID) facts.Etcd {
 			alarms = append(alarms, facts.Alarm{Member: facts.MemberID(id), Name: a})
 		}
 	}
-	told := facts.Etcd{Alarms: facts.Of(alarms)}
+	etcd := facts.Etcd{Alarms: facts.Of(alarms)}
 	for _, e := range at.Members {
 		for _, m := range o.machines {
 			if m.Name == e.Machine && e.Healthy == yes {
-				told.Views = append(told.Views, facts.View{
+				etcd.Views = append(etcd.Views, facts.View{
 					Machine: m.ID, Self: ids[m.Name], Learner: e.Learner, Members: facts.Of(members), Leader: leader, Healthy: facts.Of(true),
 					Size: e.DatabaseMiB << 20, Storage: e.StorageVersion,
 				})
 			}
 		}
 	}
-	return told
+	return etcd
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// joinedAs is what was written down when a machine was last seen running as a member of its cluster. An object from before that
-// was written down has it in its status alone: only a member has an ID in etcd, and only a member a Node with addresses.
+// joinedUUID returns the UUID that was recorded when the machine was last observed as a cluster member. For objects that predate the
+// annotation, it infers membership from the status: only a member has an etcd member ID or a Node with addresses.
 func joinedAs(m *v1alpha1.TalosMachine) string {
 	at := m.Status.AtProvider
 	seen := len(at.Addresses) > 0 || (at.Etcd != nil && at.Etcd.MemberID != "")
@@ -19,7 +19,7 @@ func joinedAs(m *v1alpha1.TalosMachine) string {
 	return cmp.Or(m.PinnedUUID(), strings.ToLower(at.UUID))
 }
 
-// diskOf says in words on which disk a machine would be installed.
+// describeInstallDisk describes the install disk of a machine for messages.
 func diskOf(i v1alpha1.MachineInstall) string {
 	switch s := i.DiskSelector; {
 	case i.Disk != "":
@@ -33,7 +33,7 @@ func diskOf(i v1alpha1.MachineInstall) string {
 				fits = append(fits, fmt.Sprintf("%s %q", f.name, f.value))
 			}
 		}
-		return "the disk that the diskSelector finds (" + strings.Join(fits, ", ") + ")"
+		return "the disk that matches the diskSelector (" + strings.Join(fits, ", ") + ")"
 	}
-	return "the disk that its configuration names"
+	return "the disk specified in its configuration"
 }

@@ -49,40 +49,40 @@ func (o *objects) preflight(ctx context.Context, a Access, f facts.Cluster, node
 func removedFeatures(ctx context.Context, a Access, machines []facts.Machine, from, to string) ([]string, error) {
 	path, err := kubeupgrade.NewPath(from, to)
 	if err != nil {
-		return nil, fmt.Errorf("cannot tell what changes from Kubernetes %q to %q: %w", from, to, err)
+		return nil, fmt.Errorf("cannot determine the upgrade path from Kubernetes %q to %q: %w", from, to, err)
 	}
-	asked, err := askPrograms(ctx, a, machines)
+	components, err := askPrograms(ctx, a, machines)
 	if err != nil {
 		return nil, err
 	}
 	objects, err := a.Objects()
 	if err != nil {
-		return nil, fmt.Errorf("cannot look for objects that Kubernetes %s does not serve: %w", compat.Minor(to), err)
+		return nil, fmt.Errorf("cannot check for objects that Kubernetes %s no longer serves: %w", compat.Minor(to), err)
 	}
 	checks, err := kubeupgrade.NewChecksWithStateProvider(
-		path, asked.of, through(objects), asked.controlPlanes(), asked.all(), func(string, ...any) {},
+		path, components.of, through(objects), components.controlPlanes(), components.all(), func(string, ...any) {},
 	)
 	if err != nil {
-		return nil, fmt.Errorf("cannot check the way to Kubernetes %s: %w", compat.Minor(to), err)
+		return nil, fmt.Errorf("cannot run the upgrade checks for Kubernetes %s: %w", compat.Minor(to), err)
 	}
 	removed := kubeupgrade.ComponentRemovedItemsError{}
 	if err := checks.Run(ctx); err != nil && !errors.As(err, &removed) {
-		return nil, fmt.Errorf("cannot check the way to Kubernetes %s: %w", compat.Minor(to), err)
+		return nil, fmt.Errorf("cannot run the upgrade checks for Kubernetes %s: %w", compat.Minor(to), err)
 	}
 	return sentences(removed, from, compat.Minor(to)), nil
 }
 
-// askPrograms asks machines how they start the programs of Kubernetes. One that does not tell is an error.
+// queryComponents reads the arguments of the Kubernetes components on each machine. It returns an error if any machine does not respond.
 func askPrograms(ctx context.Context, a Access, machines []facts.Machine) (programs, error) {
-	answers := make([]started, len(machines))
+	results := make([]started, len(machines))
 	var g errgroup.Group
 	g.SetLimit(askedAtOnce)
 	for i, m := range machines {
 		g.Go(func() (err error) {
 			ctx, cancel := context.WithTimeout(ctx, machineBudget)
 			defer cancel()
-			if answers[i], err = startedBy(ctx, a.Machine(m.Address), m.Role); err != nil {
-				return fmt.Errorf("cannot tell what %s has that another version of Kubernetes may not know: %w", m.Name, err)
+			if results[i], err = startedBy(ctx, a.Machine(m.Address), m.Role); err != nil {
+				return fmt.Errorf("cannot check %s for settings that the new Kubernetes version no longer supports: %w", m.Name, err)
 			}
 			return nil
 		})
@@ -90,7 +90,7 @@ func askPrograms(ctx context.Context, a Access, machines []facts.Machine) (progr
 	err := g.Wait()
 	out := programs{}
 	for i, m := range machines {
-		out[m.Name] = answers[i]
+		out[m.Name] = results[i]
 	}
 	return out, err
 }
@@ -105,12 +105,12 @@ func startedBy(ctx context.Context, m Machine, role facts.Role) (started, error)
 		return started{}, err
 	}
 	if !slices.ContainsFunc(pods, func(p talos.StaticPod) bool { return p.Name == k8s.APIServerID && len(p.Command) > 0 }) {
-		return started{}, errors.New("it runs no API server now")
+		return started{}, errors.New("it is not running an API server")
 	}
 	return started{kubelet: kubelet, pods: pods}, nil
 }
 
-// settings is where a machine's configuration names what a program is started with.
+// extraArgsPaths maps each component to the machine configuration field that holds its arguments.
 var settings = map[string]string{
 	k8s.APIServerID:         "cluster.apiServer.extraArgs",
 	k8s.ControllerManagerID: "cluster.controllerManager.extraArgs",
@@ -118,14 +118,14 @@ var settings = map[string]string{
 	k8s.KubeletID:           "machine.kubelet.extraArgs",
 }
 
-// sentences tell what was found, each thing once with all machines that have it. What a program is started with changes only with the
-// rest of a declaration, so the old version has to be declared meanwhile.
+// describeRemovedFeatures returns one message per removed feature, with all machines that use it. Component arguments are rolled out
+// together with the rest of the spec, so the user must restore the old version while removing them.
 func sentences(removed kubeupgrade.ComponentRemovedItemsError, from, to string) []string {
 	var out []string
 	for _, resource := range slices.Sorted(maps.Keys(removed.APIResources)) {
 		r, _ := schema.ParseResourceArg(resource)
-		out = append(out, fmt.Sprintf("objects of %s %s still exist (%d), and Kubernetes %s does not serve them; move what they are for to "+
-			"what took their place, and delete them: kubectl get %s -A", r.GroupVersion(), r.Resource, removed.APIResources[resource], to, resource))
+		out = append(out, fmt.Sprintf("objects of %s %s still exist (%d), but Kubernetes %s no longer serves that API; migrate them to "+
+			"the replacement API, and delete them: kubectl get %s -A", r.GroupVersion(), r.Resource, removed.APIResources[resource], to, resource))
 	}
 	for _, kind := range []struct {
 		items []kubeupgrade.ComponentItem
@@ -138,20 +138,21 @@ func sentences(removed kubeupgrade.ComponentRemovedItemsError, from, to string) 
 		on := map[kubeupgrade.ComponentItem][]string{}
 		for _, i := range kind.items {
 			machine, component, where := whose(i)
-			what := kubeupgrade.ComponentItem{Node: where, Component: component, Value: i.Value}
-			on[what] = append(on[what], machine)
+			key := kubeupgrade.ComponentItem{Node: where, Component: component, Value: i.Value}
+			on[key] = append(on[key], machine)
 		}
 		for _, i := range slices.SortedFunc(maps.Keys(on), func(a, b kubeupgrade.ComponentItem) int {
 			return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Value, b.Value), cmp.Compare(a.Node, b.Node))
 		}) {
-			out = append(out, fmt.Sprintf("%s of %s is started with "+kind.form+", which Kubernetes %s does not know; declare %s again, "+
-				"take it out of %s, and go on when all machines run that", i.Component, several(on[i]), i.Value, to, from, i.Node))
+			out = append(out, fmt.Sprintf("%s on %s uses "+kind.form+", which Kubernetes %s no longer supports; set the Kubernetes "+
+				"version back to %s, remove the setting from %s, and retry the upgrade when all machines run that configuration",
+				i.Component, several(on[i]), i.Value, to, from, i.Node))
 		}
 	}
 	return out
 }
 
-// several names some machines, and counts the rest.
+// summarizeNames lists up to three machine names and counts the rest.
 func several(names []string) string {
 	const most = 3
 	slices.Sort(names)

@@ -12,25 +12,25 @@ import (
 )
 
 const (
-	// stageMaintenance is the stage of a blank machine that waits for its configuration.
+	// stageMaintenance is the stage of an unconfigured machine that is waiting for its configuration.
 	stageMaintenance = "maintenance"
-	// stageRunning is the stage of a machine that is up.
+	// stageRunning is the stage of a machine that has finished booting.
 	stageRunning = "running"
-	// statePreparing is the state of an etcd service that is about to run, or waits to be begun or joined.
+	// statePreparing is the state of an etcd service that is about to start, or is waiting to bootstrap or join a cluster.
 	statePreparing = "Preparing"
 )
 
-// A sight is what one machine answered.
+// A machineResponse holds the responses of one machine.
 type sight struct {
 	live facts.Known[facts.Live]
 
-	// status, members and alarms are what its etcd answered, if it was asked.
+	// status, members and alarms are the responses of the machine's etcd member, if it was queried.
 	status  facts.Known[talos.EtcdStatus]
 	members facts.Known[[]talos.Member]
 	alarms  facts.Known[[]talos.Alarm]
 }
 
-// ask asks machines, a bounded number at a time. The answers are in the order of the machines.
+// queryMachines queries machines with limited concurrency. The responses are in the same order as the machines.
 func ask(ctx context.Context, a Access, machines []facts.Machine) []sight {
 	seen := make([]sight, len(machines))
 	var g errgroup.Group
@@ -41,18 +41,18 @@ func ask(ctx context.Context, a Access, machines []facts.Machine) []sight {
 			return nil
 		})
 	}
-	_ = g.Wait() // Nothing fails: a machine that does not answer is unknown.
+	_ = g.Wait() // No goroutine returns an error; an unreachable machine becomes an unknown fact.
 	return seen
 }
 
 func askOne(ctx context.Context, a Access, m facts.Machine) sight {
 	if m.Removed {
-		return sight{live: facts.Unknown[facts.Live]("its removal was completed, so it is not asked any more")}
+		return sight{live: facts.Unknown[facts.Live]("its removal is complete, so it is no longer queried")}
 	}
 	ctx, cancel := context.WithTimeout(ctx, budgetOf(a.Machine(m.Address)))
 	defer cancel()
 
-	// No fingerprint: it changes with every boot, so a pin for the first configuration says nothing after a reset.
+	// Do not pin the fingerprint: it changes on every boot, so the value for the first configuration is invalid after a reset.
 	id, err := identify(ctx, a, m.Address, "")
 	if err != nil {
 		return sight{live: facts.Unknown[facts.Live](err.Error())}
@@ -63,19 +63,20 @@ func askOne(ctx context.Context, a Access, m facts.Machine) sight {
 	return lookConfigured(ctx, id, m.Role)
 }
 
-// An identity is a machine that answered and said which one it is.
+// An identity holds the mode and the UUID of a reachable machine, and a client for it.
 type identity struct {
 	mode facts.Mode
 	uuid string
-	// stage is known of a blank machine already.
+	// status is already populated for a machine in maintenance mode.
 	status   talos.Status
 	talosAPI Machine
 }
 
-// identify finds out whether the machine at an address has the cluster's configuration or is blank, and which one it is.
+// identify reads the UUID of the machine at an address, and determines whether it is configured for this cluster or in maintenance mode.
 //
-// The order matters. A TLS connection with the cluster's own CA proves that it is configured. Only if it shows another CA
-// is it asked as a blank machine; a machine of another cluster then asks for a certificate. All else is no answer at all.
+// The order of the calls matters. A TLS connection that verifies against the cluster CA proves that the machine is configured. The
+// maintenance client is used only if the machine presents a different CA; a machine in another cluster then requires a client
+// certificate. Any other result is an error.
 func identify(ctx context.Context, a Access, address, fingerprint string) (identity, error) {
 	talosAPI := a.Machine(address)
 	sys, err := talosAPI.System(ctx)
@@ -95,7 +96,7 @@ func identify(ctx context.Context, a Access, address, fingerprint string) (ident
 		if sys, err := configured.System(ctx); err == nil {
 			return identity{mode: facts.Configured, uuid: sys.UUID, talosAPI: configured}, nil
 		}
-		return identity{}, &talos.Error{Op: "recognise the machine", Address: address, Class: talos.WrongCluster,
+		return identity{}, &talos.Error{Op: "identify the machine", Address: address, Class: talos.WrongCluster,
 			Err: errors.New("it is configured with the PKI of another cluster")}
 	case merr != nil:
 		return identity{}, merr
@@ -109,7 +110,7 @@ func identify(ctx context.Context, a Access, address, fingerprint string) (ident
 	return identity{mode: facts.Maintenance, uuid: sys.UUID, status: st, talosAPI: talosAPI}, nil
 }
 
-// lookBlank reads the Talos version of a machine in maintenance mode, which serves few other calls.
+// observeMaintenance reads the Talos version of a machine in maintenance mode, which serves few other calls.
 func lookBlank(ctx context.Context, id identity) facts.Live {
 	const why = "the machine is in maintenance mode"
 	return facts.Live{
@@ -121,8 +122,8 @@ func lookBlank(ctx context.Context, id identity) facts.Live {
 	}
 }
 
-// lookConfigured asks a configured machine everything else at once: each question has a deadline of its own, and one that
-// hangs, as etcd's do without quorum, must not take the time of the others.
+// observeConfigured runs the remaining queries to a configured machine concurrently. Each query has its own deadline, so a query that
+// hangs, as etcd queries do without quorum, does not use up the time of the others.
 func lookConfigured(ctx context.Context, id identity, role facts.Role) sight {
 	s := sight{
 		status:  facts.Unknown[talos.EtcdStatus](whyNoEtcd),
@@ -142,11 +143,11 @@ func lookConfigured(ctx context.Context, id identity, role facts.Role) sight {
 	if role == facts.ControlPlane {
 		g.Go(func() error { lookEtcd(ctx, id.talosAPI, &s, &live); return nil })
 	}
-	_ = g.Wait() // Nothing fails: what is not answered is unknown.
+	_ = g.Wait() // No goroutine returns an error; failed queries become unknown facts.
 
 	st, ok := status.Get()
 	if !ok {
-		// Without its stage nothing can be said of the machine: it may be on its way down.
+		// Without the stage, the whole state is unknown, because the machine may be shutting down.
 		s.live = facts.Unknown[facts.Live](status.Why())
 		return s
 	}
@@ -158,12 +159,13 @@ func lookConfigured(ctx context.Context, id identity, role facts.Role) sight {
 	return s
 }
 
-// lookEtcd asks a control plane for the state of its etcd service, what that says and whether it has data, and its etcd for the rest.
+// observeEtcd reads the state and the last event of a control plane node's etcd service, and whether it has data. If etcd is running, it
+// also reads the member status, the member list and the alarms.
 func lookEtcd(ctx context.Context, talosAPI Machine, s *sight, live *facts.Live) {
 	service, err := talosAPI.EtcdService(ctx)
 	live.EtcdService, live.EtcdSays = known(service.State, err), service.Says
 	if err == nil && service.State == statePreparing {
-		// In this order: the directory counts only once the service prepares.
+		// The order matters: the data directory is reliable only once the service is in the Preparing state.
 		live.EtcdData = known(talosAPI.HasEtcdData(ctx))
 	}
 	if why := whyEtcdIsDown(service, err); why != "" {
@@ -176,26 +178,26 @@ func lookEtcd(ctx context.Context, talosAPI Machine, s *sight, live *facts.Live)
 	question(&g, &s.status, func() (talos.EtcdStatus, error) { return talosAPI.EtcdStatus(ctx) })
 	question(&g, &s.members, func() ([]talos.Member, error) { return talosAPI.EtcdMembers(ctx) })
 	question(&g, &s.alarms, func() ([]talos.Alarm, error) { return talosAPI.EtcdAlarms(ctx) })
-	_ = g.Wait() // As above.
+	_ = g.Wait() // No goroutine returns an error.
 }
 
-// isDown reports whether an etcd service in this state runs no etcd: one that waits for etcd to be begun or joined prepares, one whose etcd
-// ends again and again, as that of a removed member does, waits to start it once more, and one that has left it is finished. Such a one
-// answers nothing, not even that it does not, until the deadline of each question has passed.
+// isDown reports whether etcd is not running in the given service state. The service is Preparing while it waits to bootstrap or join,
+// Waiting between restarts (as for a removed member), and Finished after it has left the cluster. In these states, etcd queries hang
+// until their deadline instead of failing.
 func isDown(state string) bool { return state != "Running" && state != "Stopping" }
 
-// whyEtcdIsDown evaluates the result of EtcdService. It is empty if etcd may be running.
+// whyEtcdIsDown evaluates the result of EtcdService. It returns an empty string if etcd may be running.
 func whyEtcdIsDown(service talos.Service, err error) string {
 	switch {
 	case talos.ClassOf(err) == talos.NotFound:
 		return "its etcd service has not started yet"
 	case err == nil && isDown(service.State):
-		return fmt.Sprintf("its etcd does not run: it is in state %q", service.State)
+		return fmt.Sprintf("its etcd service is not running: it is in state %q", service.State)
 	}
 	return ""
 }
 
-const whyNoEtcd = "only control planes have an etcd member"
+const whyNoEtcd = "only control plane nodes have an etcd member"
 
 func memberOf(status facts.Known[talos.EtcdStatus]) facts.Known[facts.MemberID] {
 	if st, ok := status.Get(); ok {
@@ -204,7 +206,7 @@ func memberOf(status facts.Known[talos.EtcdStatus]) facts.Known[facts.MemberID] 
 	return facts.Unknown[facts.MemberID](status.Why())
 }
 
-// question asks one question in a goroutine and puts the answer, or why there is none, where it belongs.
+// queryAsync runs one query in a goroutine and stores its result, or the reason why the result is unknown.
 func question[T any](g *errgroup.Group, into *facts.Known[T], ask func() (T, error)) {
 	g.Go(func() error {
 		*into = known(ask())
@@ -212,7 +214,7 @@ func question[T any](g *errgroup.Group, into *facts.Known[T], ask func() (T, err
 	})
 }
 
-// known is an answer, or why there is none.
+// known converts a value and an error to a fact, which is unknown if err is not nil.
 func known[T any](v T, err error) facts.Known[T] {
 	if err != nil {
 		return facts.Unknown[T](err.Error())

@@ -12,8 +12,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
-// Site reads which machines the site allows, and a machine as it is judged by that: by the address that is dialled. The reader
-// must not be cached: see Policies.
+// PolicyInputs returns the machine policies, and the attributes of m that they are checked against, including the dialed address. The
+// reader must be uncached; see Policies.
 func Site(ctx context.Context, r client.Reader, m *v1alpha1.TalosMachine) ([]machinepolicy.Policy, machinepolicy.Machine, error) {
 	policies, err := Policies(ctx, r)
 	if err != nil {
@@ -23,11 +23,12 @@ func Site(ctx context.Context, r client.Reader, m *v1alpha1.TalosMachine) ([]mac
 	return policies, Declared(p.Address, p.UUID, p.MaintenanceFingerprint), nil
 }
 
-// Policies reads which machines the site allows. The reader must not be cached: a policy that is not known yet would allow everything.
+// Policies reads the machine policies of all ClusterProviderConfigs. The reader must be uncached, because a policy that is missing from
+// the cache would allow every machine.
 func Policies(ctx context.Context, r client.Reader) ([]machinepolicy.Policy, error) {
 	l := &v1alpha1.ClusterProviderConfigList{}
 	if err := r.List(ctx, l); err != nil {
-		return nil, fmt.Errorf("cannot read which machines the site allows: %w", err)
+		return nil, fmt.Errorf("cannot read the machine policies: %w", err)
 	}
 	var policies []machinepolicy.Policy
 	for i := range l.Items {
@@ -42,8 +43,8 @@ func Policies(ctx context.Context, r client.Reader) ([]machinepolicy.Policy, err
 	return policies, nil
 }
 
-// Declared is a machine as the policies of a site judge it.
+// PolicyMachine returns the attributes of a machine that machine policies are checked against.
 func Declared(at, uuid, fingerprint string) machinepolicy.Machine {
-	a, _ := address.Parse(at) // What is no address has neither IP nor port, and no policy that asks for those allows it.
+	a, _ := address.Parse(at) // An invalid address has no IP or port, so any policy that restricts either rejects it.
 	return machinepolicy.Machine{Address: at, IP: a.IP(), Port: a.Port(), UUID: uuid, Fingerprint: fingerprint}
 }

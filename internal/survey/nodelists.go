@@ -12,13 +12,13 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/consistent"
 )
 
-// nodeLists read the Nodes of clusters afresh. They go by the UID of a cluster: another one may get its name.
+// nodeLists reads the Nodes of clusters without a cache. It is keyed by cluster UID, because a new cluster can reuse a name.
 type nodeLists struct {
 	reads consistent.Reads[types.UID, cache.Indexer]
 	lists consistent.Lists[types.UID, *corev1.Node]
 }
 
-// read the Nodes of a cluster into an index with NodeIndexers, which is shared and must not be changed.
+// read lists the Nodes of a cluster into an index with NodeIndexers. The index is shared and must not be modified.
 func (l *nodeLists) read(ctx context.Context, cluster types.UID, api typedcorev1.NodeInterface) (cache.Indexer, error) {
 	return l.reads.Next(ctx, cluster, func(ctx context.Context) (cache.Indexer, error) {
 		nodes, _, err := l.lists.Read(ctx, cluster, nodeAPI{api})
@@ -27,7 +27,7 @@ func (l *nodeLists) read(ctx context.Context, cluster types.UID, api typedcorev1
 		}
 		index := cache.NewIndexer(cache.MetaNamespaceKeyFunc, NodeIndexers())
 		for _, n := range nodes {
-			_ = index.Add(n) // Each has a name.
+			_ = index.Add(n) // Add cannot fail, because every Node has a name.
 		}
 		return index, nil
 	})
@@ -58,7 +58,7 @@ func (a nodeAPI) Version(ctx context.Context) (string, error) {
 
 func (nodeAPI) Trim(n *corev1.Node) { Lighten(n) }
 
-// Lighten drops most of a Node: nothing looks at its images, at its resources, and at who wrote which field.
+// TrimNode removes the large fields of a Node that the provider does not use: images, capacity, allocatable resources and managed fields.
 func Lighten(n *corev1.Node) *corev1.Node {
 	n.ManagedFields, n.Status.Images, n.Status.Capacity, n.Status.Allocatable = nil, nil, nil, nil
 	return n

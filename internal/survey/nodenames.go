@@ -10,9 +10,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// matchNodenames finds machines that run under one Nodename. Their kubelets write to one Node in turns, so that it has now
-// the UUID of the one and now that of the other: to cordon, drain or delete it for the one would hit the other, and not to
-// find it means nothing. Nobody's Node is known then.
+// matchNodenames finds machines that use the same Node name, and marks their Nodes as unknown. Their kubelets overwrite the same Node, so
+// its UUID alternates between the machines. Cordoning, draining or deleting it for one machine would affect the other, and a failed
+// lookup by UUID is inconclusive.
 func (o *objects) matchNodenames() {
 	running := make(map[string][]int, len(o.machines))
 	for i := range o.machines {
@@ -23,32 +23,32 @@ func (o *objects) matchNodenames() {
 	for i := range o.machines {
 		m := &o.machines[i]
 		if node, _ := m.Node.Get(); m.Nodename == "" || (!node.Exists && !o.runs(i)) {
-			continue // Nothing of it writes to a Node any more, and none is found that could be hit.
+			continue // The machine no longer updates a Node, and has no Node that could be affected.
 		}
 		for _, k := range running[m.Nodename] {
-			if k != i && uuidOf(&o.machines[k], o.declared[k]) != uuidOf(m, o.declared[i]) { // One that is declared twice is no two.
+			if k != i && uuidOf(&o.machines[k], o.declared[k]) != uuidOf(m, o.declared[i]) { // Skip two objects for one machine.
 				m.SameNodename = append(m.SameNodename, o.machines[k].Name)
 			}
 		}
 		if len(m.SameNodename) > 0 {
 			m.LeftoverNodes = nil
-			m.Node = facts.Unknown[facts.Node](fmt.Sprintf("its hostname %q is also that of %s", m.Nodename, strings.Join(m.SameNodename, ", ")))
+			m.Node = facts.Unknown[facts.Node](fmt.Sprintf("its hostname %q is also used by %s", m.Nodename, strings.Join(m.SameNodename, ", ")))
 		}
 	}
 }
 
-// uuidOf is the SMBIOS UUID of a machine as it is pinned, else as it answers; empty if neither is known. One that was not asked has that of
-// its last answer.
-func uuidOf(m *facts.Machine, declares *v1alpha1.TalosMachine) string {
+// uuidOf returns the pinned SMBIOS UUID of a machine, or else the UUID that it reports, or an empty string. For a machine that was not
+// queried, it uses the last reported UUID.
+func uuidOf(m *facts.Machine, object *v1alpha1.TalosMachine) string {
 	if m.UUID == "" && m.Live.WasNotQueried() {
-		return declares.ClaimedUUID()
+		return object.ClaimedUUID()
 	}
 	live, _ := m.Live.Get()
 	return cmp.Or(m.UUID, live.UUID)
 }
 
-// markHostnames names, for each machine, the other approved ones of the cluster that are declared with its hostname. A machine
-// whose removal was completed has left it.
+// markHostnames records, for each machine, the other approved machines of the cluster that specify the same hostname. Machines whose
+// removal is complete are ignored.
 func (o *objects) markHostnames() {
 	members := map[string][]string{}
 	for i, m := range o.machines {
@@ -67,15 +67,16 @@ func (o *objects) markHostnames() {
 	}
 }
 
-// runs reports whether the kubelet of a machine may write to a Node: whether it has a configuration and answers, now if it
-// was asked now, else when it last was. A dead machine's replacement may have its hostname.
+// mayUpdateNode reports whether the kubelet of a machine may be updating a Node, which requires a configured and reachable machine. If
+// the machine was not queried, its last status is used. An unreachable machine does not count, because its replacement may reuse the
+// hostname.
 func (o *objects) runs(i int) bool {
 	m := &o.machines[i]
-	live, answers := m.Live.Get()
+	live, reachable := m.Live.Get()
 	switch {
 	case m.Removed:
 		return false
-	case answers:
+	case reachable:
 		return live.Mode == facts.Configured
 	}
 	stage := o.declared[i].Status.AtProvider.Stage

@@ -19,24 +19,24 @@ import (
 	"github.com/maesh/provider-ichor/internal/spec"
 )
 
-// A nodeReader holds the Nodes of a cluster, or why they are not known.
+// A nodeReader holds the Nodes of a cluster, or the reason why they are unknown.
 type nodeReader struct {
 	kube kubernetes.Interface
-	// index is that of NodeIndexers; nil if the Nodes are not known. What is in it may be shared, and must not be changed.
+	// index uses NodeIndexers, and is nil if the Nodes are unknown. Its contents may be shared and must not be modified.
 	index cache.Indexer
 	why   string
-	// unmet says which check of the cluster's rollout does not hold, or is empty.
+	// failedCheck describes the rollout check that fails, or is empty.
 	unmet string
-	// drain holds the drain defaults of the provider config.
+	// drain holds the drain defaults of the ProviderConfig.
 	drain v1alpha1.MachineDrain
-	// signs reports whether a cordon with this signature is the machine's own.
+	// signs reports whether a cordon with this signature was set for the given machine.
 	signs func(id facts.MachineID, signature string) bool
 }
 
-// byUUID finds Nodes by the SMBIOS UUID that their kubelet saw, in lower case. One that never reported has none.
+// byUUID indexes Nodes by the lowercase SMBIOS UUID that their kubelet reported. A Node whose kubelet never reported is not indexed.
 const byUUID = "uuid"
 
-// NodeIndexers are what a survey finds Nodes by, besides their names.
+// NodeIndexers returns the indexes that a survey needs to look up Nodes by more than their name.
 func NodeIndexers() cache.Indexers {
 	return cache.Indexers{byUUID: func(o any) ([]string, error) {
 		if n, ok := o.(*corev1.Node); ok && n.Status.NodeInfo.SystemUUID != "" {
@@ -57,7 +57,7 @@ func (r nodeReader) named(name string) *corev1.Node {
 	if r.index == nil {
 		return nil
 	}
-	o, _, _ := r.index.GetByKey(name) // It never fails.
+	o, _, _ := r.index.GetByKey(name) // GetByKey never returns an error.
 	n, _ := o.(*corev1.Node)
 	return n
 }
@@ -66,7 +66,7 @@ func (r nodeReader) withUUID(uuid string) []*corev1.Node {
 	if r.index == nil {
 		return nil
 	}
-	found, _ := r.index.ByIndex(byUUID, uuid) // The index is there.
+	found, _ := r.index.ByIndex(byUUID, uuid) // The index always exists.
 	return nodesIn(found)
 }
 
@@ -80,16 +80,16 @@ func nodesIn(objects []any) []*corev1.Node {
 	return nodes
 }
 
-// A nodeSource is where the Nodes of a cluster are read.
+// A nodeSource specifies where the Nodes of a cluster are read from.
 type nodeSource struct {
-	// watched is an index with NodeIndexers that a watch keeps up to date; nil if there is none, or if it does not count.
+	// watched is an informer index with NodeIndexers. It is nil if there is no informer, or if cached Nodes must not be used.
 	watched cache.Indexer
 	lists   *nodeLists
 }
 
-// readNodes lists the Nodes of the cluster, and finds out whether the checks of its rollout hold. Whoever only shows them may have those
-// that a watch knows, if it knows as many as there are: thousands of Nodes are tens of megabytes. Whoever decides shares a list with others
-// that decide at the same moment.
+// readNodes lists the Nodes of the cluster and evaluates its rollout checks. Thousands of Nodes take tens of megabytes, so reads for
+// status use the informer if it has as many Nodes as the API server. Reads for decisions always list the Nodes, and concurrent callers
+// share one list.
 func readNodes(ctx context.Context, a Access, c *v1alpha1.TalosCluster, from nodeSource) nodeReader {
 	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 	defer cancel()
@@ -116,9 +116,9 @@ func readNodes(ctx context.Context, a Access, c *v1alpha1.TalosCluster, from nod
 	return r
 }
 
-// steady is the text of an error without what client-go met when it tried again by itself: that ends in another way each time,
-// with a port that is another one each time. Nor does it tell the list of an overview from that of a decision: a condition that has now
-// the one and now the other would change for nothing.
+// stableErrorText returns the text of an error without the parts that would change a condition unnecessarily. It removes the error from a
+// previous client-go attempt, whose cause and port vary. It also removes the limit parameter, which differs between cached and uncached
+// reads.
 func steady(err error) string {
 	// client-go retries closed connections until the deadline, and then blames its rate limiter.
 	if strings.Contains(err.Error(), "client rate limiter Wait returned an error") {
@@ -128,7 +128,7 @@ func steady(err error) string {
 	return strings.Replace(text, "?limit=1", "", 1)
 }
 
-// matchNodes tells for each machine what is known of its Node, and for the target what is still on it.
+// matchNodes sets the Node facts of every machine. For the target, it also reads the pods and volumes that remain on the Node.
 func (o *objects) matchNodes(ctx context.Context, r nodeReader, target facts.MachineID) {
 	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 	defer cancel()
@@ -150,62 +150,62 @@ func (o *objects) matchNodes(ctx context.Context, r nodeReader, target facts.Mac
 	}
 }
 
-// nodeOf finds the Node of a machine: the one whose kubelet saw the same SMBIOS UUID. A hostname proves nothing, so a name
-// counts only if the Node tells no UUID (its kubelet never reported) and its name was recorded: when it told one, or when the
-// machine itself told that its kubelet has that name. Which name the machine tells now counts against what is found: the Node
-// may be another one's by now.
-func (r nodeReader) nodeOf(m *facts.Machine, declares *v1alpha1.TalosMachine) facts.Known[facts.Node] {
+// nodeOf finds the Node whose kubelet reported the machine's SMBIOS UUID. A hostname is not proof of identity, so a Node matches by name
+// only if it has no UUID (its kubelet never reported) and the name is recorded in the status. The name is recorded when the Node matched
+// by UUID, or when the machine reported that name. If the machine now reports a different name, the result is unknown, because the Node
+// may belong to another machine.
+func (r nodeReader) nodeOf(m *facts.Machine, object *v1alpha1.TalosMachine) facts.Known[facts.Node] {
 	live, _ := m.Live.Get()
-	recorded := declares.Status.AtProvider.NodeName
-	own, told := live.Nodename.Get()
+	recorded := object.Status.AtProvider.NodeName
+	own, hasName := live.Nodename.Get()
 	m.Nodename, m.SameNodename, m.LeftoverNodes = recorded, nil, nil
-	if told {
+	if hasName {
 		m.Nodename = own
 	}
 	if r.why != "" {
 		return facts.Unknown[facts.Node](r.why)
 	}
-	uuid := uuidOf(m, declares)
+	uuid := uuidOf(m, object)
 	found := r.withUUID(uuid)
 	if n := r.named(recorded); n != nil && n.Status.NodeInfo.SystemUUID == "" {
 		found = append(found, n)
 	}
-	namesake := told && r.named(own) != nil
+	nameTaken := hasName && r.named(own) != nil
 	switch {
 	case len(found) > 1:
 		for _, n := range found {
 			m.LeftoverNodes = append(m.LeftoverNodes, n.GetName())
 		}
 		slices.Sort(m.LeftoverNodes)
-		return facts.Unknown[facts.Node](fmt.Sprintf("the Nodes %s are all of this machine by its UUID", strings.Join(m.LeftoverNodes, ", ")))
-	case len(found) == 1 && told && found[0].GetName() != own:
+		return facts.Unknown[facts.Node](fmt.Sprintf("multiple Nodes have the UUID of this machine: %s", strings.Join(m.LeftoverNodes, ", ")))
+	case len(found) == 1 && hasName && found[0].GetName() != own:
 		m.LeftoverNodes = []string{found[0].GetName()}
 		return facts.Unknown[facts.Node](
-			fmt.Sprintf("Node %s is of this machine by its UUID, and its kubelet runs under the name %s by now", found[0].GetName(), own),
+			fmt.Sprintf("Node %s has the UUID of this machine, but the kubelet now uses the name %s", found[0].GetName(), own),
 		)
 	case len(found) == 1:
 		m.Nodename = found[0].GetName()
-		return facts.Of(r.nodeFacts(found[0], declares))
+		return facts.Of(r.nodeFacts(found[0], object))
 	case uuid == "":
-		return facts.Unknown[facts.Node]("the machine's UUID is not known, so its Node cannot be found")
-	case namesake:
-		// The kubelet that runs under this name has not written to the Node yet, or another one did after it.
+		return facts.Unknown[facts.Node]("the machine's UUID is unknown, so its Node cannot be found")
+	case nameTaken:
+		// This machine's kubelet has not updated the Node yet, or another kubelet has overwritten it.
 		m.LeftoverNodes = []string{own}
-		return facts.Unknown[facts.Node](fmt.Sprintf("Node %s has its name and the UUID of another machine", own))
+		return facts.Unknown[facts.Node](fmt.Sprintf("Node %s has the name of this machine but the UUID of another machine", own))
 	}
 	return facts.Of(facts.Node{})
 }
 
-func (r nodeReader) nodeFacts(n *corev1.Node, declares *v1alpha1.TalosMachine) facts.Node {
+func (r nodeReader) nodeFacts(n *corev1.Node, object *v1alpha1.TalosMachine) facts.Node {
 	f := facts.Node{
 		Exists:         true,
 		Name:           n.GetName(),
 		KubeletVersion: n.Status.NodeInfo.KubeletVersion,
 		Cordoned:       n.Spec.Unschedulable,
 		CordonedAt:     eviction.CordonedAt(n),
-		Ours:           r.signs(facts.MachineID(declares.GetUID()), n.GetAnnotations()[v1alpha1.AnnotationCordonedBy]),
+		Ours:           r.signs(facts.MachineID(object.GetUID()), n.GetAnnotations()[v1alpha1.AnnotationCordonedBy]),
 	}
-	_, f.Outdated = spec.Node(declares, n)
+	_, f.Outdated = spec.Node(object, n)
 	for _, a := range n.Status.Addresses {
 		f.Addresses = append(f.Addresses, a.Address)
 	}
@@ -227,12 +227,12 @@ func hasReadyStatus(n *corev1.Node, status corev1.ConditionStatus) bool {
 	})
 }
 
-// withLoad adds what is still on the Node. If that cannot be read the Node is unknown as a whole: an empty list would
-// read as drained.
+// withWorkloads adds the pods and volumes that remain on the Node. If they cannot be read, the whole Node is unknown, because an empty
+// list would mean that the Node is drained.
 func (r nodeReader) withLoad(ctx context.Context, n facts.Node, o eviction.Options) facts.Known[facts.Node] {
 	pods, err := eviction.Pods(ctx, r.kube, n.Name, n.CordonedAt, o)
 	if err != nil {
-		return facts.Unknown[facts.Node](fmt.Sprintf("cannot tell which pods are still on Node %q: %s", n.Name, err))
+		return facts.Unknown[facts.Node](fmt.Sprintf("cannot determine which pods remain on Node %q: %s", n.Name, err))
 	}
 	for i := range pods {
 		n.Evictable = append(n.Evictable, eviction.Name(&pods[i]))

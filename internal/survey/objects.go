@@ -18,13 +18,13 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
-// CountApprovedControlPlanes counts the approved control planes of a cluster. It is the only function that counts them
-// outside of a survey. One that is being deleted counts until it is gone; one whose removal was completed does not, nor one that
-// cannot be wiped and is kept out of etcd. The reader must not be cached. Whoever has an index may say in which machines to look.
+// CountApprovedControlPlanes counts the approved control plane nodes of a cluster. It is the only function that counts them outside a
+// survey. A machine that is being deleted still counts, unless its removal is complete or it cannot be wiped and is kept out of etcd. The
+// reader must be uncached. A caller with an index can pass list options to narrow the search.
 func CountApprovedControlPlanes(ctx context.Context, r client.Reader, namespace, cluster string, in ...client.ListOption) (int, error) {
 	l := &v1alpha1.TalosMachineList{}
 	if err := r.List(ctx, l, append(in, client.InNamespace(namespace), client.UnsafeDisableDeepCopy)...); err != nil {
-		return 0, fmt.Errorf("cannot list the TalosMachines of namespace %q: %w", namespace, err)
+		return 0, fmt.Errorf("cannot list the TalosMachines in namespace %q: %w", namespace, err)
 	}
 	n := 0
 	for i := range l.Items {
@@ -43,8 +43,8 @@ func CountApprovedControlPlanes(ctx context.Context, r client.Reader, namespace,
 	return n, nil
 }
 
-// ApprovedControlPlanes is CountApprovedControlPlanes for status: it looks into the cache, and must never be decided on. It costs the same
-// however many workers there are.
+// ApprovedControlPlanes is the cached variant of CountApprovedControlPlanes. It is for status only and must never be used for a decision.
+// Its cost does not depend on the number of workers.
 func (c *Cache) ApprovedControlPlanes(ctx context.Context, cluster types.NamespacedName) (int, error) {
 	var in []client.ListOption
 	if i, ok := c.reader.(*Indexed); ok && i.Ready(ctx) {
@@ -53,33 +53,34 @@ func (c *Cache) ApprovedControlPlanes(ctx context.Context, cluster types.Namespa
 	return CountApprovedControlPlanes(ctx, c.reader, cluster.Namespace, cluster.Name, in...)
 }
 
-// objects are what the management cluster holds of one cluster.
+// objects holds the resources in the management cluster that belong to one cluster.
 type objects struct {
 	name    types.NamespacedName
 	takenAt time.Time
 
-	// cluster is nil if there is no such TalosCluster; clusterWhy says so.
+	// cluster is nil if the TalosCluster does not exist. clusterWhy then holds the reason.
 	cluster    *v1alpha1.TalosCluster
 	clusterWhy string
 
-	// unmet says which check of the rollout does not hold, or is empty.
+	// failedCheck describes the rollout check that fails, or is empty.
 	unmet string
 
-	// failed are the changes that removed machines had failed with.
+	// failed lists the changes that failed on machines that were later removed.
 	failed []facts.FailedChange
 	// pausedTopology names the paused topology or claim of the cluster, or is empty. It is read only for decisions under the lock.
 	pausedTopology string
-	// declared and machines are the same machines, in the order of their names.
+	// declared and machines hold the same machines as API objects and as facts, sorted by name.
 	declared []*v1alpha1.TalosMachine
 	machines []facts.Machine
-	// others are the other TalosMachines, of any cluster, that may be the same machine under another name.
+	// others holds TalosMachines of other clusters that may be duplicates.
 	others []*v1alpha1.TalosMachine
-	// claims of those that are declared, and then of the others.
+	// claims holds the claims of declared, followed by those of others.
 	claims []claim
 }
 
-// objects are read afresh, and looked through once for all who ask before that begins: in a rollout over thousands, a hundred do. Each gets
-// facts of his own, to write into them what machines and Nodes tell.
+// readObjects reads the objects of a cluster without a cache. Callers that arrive before a read starts share it; in a rollout across
+// thousands of machines, there can be a hundred. Each caller gets its own copy of the machine facts, to which it can add machine and Node
+// state.
 func (s *Surveyor) objects(ctx context.Context, name types.NamespacedName) (*objects, error) {
 	all, err := s.reads.Next(ctx, name, func(ctx context.Context) (*objects, error) { return s.objectsBy(ctx, s.reader, name) })
 	if err != nil {
@@ -102,13 +103,13 @@ func (s *Surveyor) objectsBy(ctx context.Context, r client.Reader, name types.Na
 	return o, o.add(machines)
 }
 
-// clusterBy reads the cluster itself.
+// readCluster reads only the TalosCluster.
 func (s *Surveyor) clusterBy(ctx context.Context, r client.Reader, name types.NamespacedName) (*objects, error) {
 	o := &objects{name: name, takenAt: s.clock.Now()}
 	c := &v1alpha1.TalosCluster{}
 	switch err := r.Get(ctx, name, c); {
 	case kerrors.IsNotFound(err):
-		o.clusterWhy = fmt.Sprintf("there is no TalosCluster %q in namespace %q", name.Name, name.Namespace)
+		o.clusterWhy = fmt.Sprintf("TalosCluster %q does not exist in namespace %q", name.Name, name.Namespace)
 	case err != nil:
 		return nil, fmt.Errorf("cannot get TalosCluster %q: %w", name.Name, err)
 	default:
@@ -117,7 +118,7 @@ func (s *Surveyor) clusterBy(ctx context.Context, r client.Reader, name types.Na
 	return o, nil
 }
 
-// add TalosMachines, of this cluster and of others.
+// add adds TalosMachines, which may belong to this cluster or to others.
 func (o *objects) add(machines []v1alpha1.TalosMachine) error {
 	for i := range machines {
 		m := &machines[i]
@@ -146,19 +147,19 @@ func (o *objects) add(machines []v1alpha1.TalosMachine) error {
 	return o.readFailedChanges()
 }
 
-// machinesBy reads the machines of a cluster, and those that may be the same ones under another name.
+// listMachines lists the TalosMachines of a cluster and their possible duplicates.
 func (s *Surveyor) machinesBy(ctx context.Context, r client.Reader, cluster types.NamespacedName) ([]v1alpha1.TalosMachine, error) {
 	if i, ok := r.(*Indexed); ok && i.Ready(ctx) {
 		return i.around(ctx, cluster)
 	}
-	// All namespaces: the same machine may be declared twice in two of them, and then neither may be touched.
+	// List all namespaces: if two namespaces claim the same machine, neither TalosMachine may change it.
 	l := &v1alpha1.TalosMachineList{}
-	// They are only read, so that a cache need not copy them.
+	// The objects are not modified, so a cache does not need to copy them.
 	err := r.List(ctx, l, client.UnsafeDisableDeepCopy, client.InNamespace(s.namespace))
 	return l.Items, err
 }
 
-// facts puts together what is known so far.
+// facts assembles the cluster facts from the state that was collected so far.
 func (o *objects) facts(source facts.Source) facts.Cluster {
 	o.claimAnswers()
 	f := facts.Cluster{
@@ -169,7 +170,7 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 		Gone:     o.cluster == nil,
 		Machines: o.machines,
 		Pace:     paceOf(o.cluster, o.machines, o.takenAt),
-		Etcd:     facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("no member of etcd was asked")},
+		Etcd:     facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("no etcd member was queried")},
 	}
 	f.Pace.Unmet, f.Pace.Suspended = o.unmet, cmp.Or(f.Pace.Suspended, o.pausedTopology)
 	if o.cluster != nil {
@@ -179,10 +180,10 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 				compat.CheckTalosUnder(o.cluster.Status.AtProvider.Versions.Kubernetes, earlier.Talos) != nil
 			is, notes := m.Status.AtProvider.Config, o.cluster.GetAnnotations()
 			if is.Kubelets != notes[v1alpha1.AnnotationKubelets] || is.Rotation != notes[v1alpha1.AnnotationRotation] {
-				o.machines[i].Config.Compared = -1 // It may get another kubelet since, or other authorities.
+				o.machines[i].Config.Compared = -1 // The desired kubelet version or CAs may have changed since the comparison.
 			}
 		}
-		if last, err := o.cluster.LastSnapshot(); err == nil && last != nil { // One that cannot be read is taken anew.
+		if last, err := o.cluster.LastSnapshot(); err == nil && last != nil { // An unreadable record causes a new snapshot.
 			f.Saved = last.TakenAt.Time
 		}
 		f.FailedChanges = o.failed
@@ -198,14 +199,14 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 	return f
 }
 
-// unchecked says why nobody knows whether the checks of the rollout hold, if there are any.
+// markChecksUnknown records why the rollout checks cannot be evaluated, if the cluster has any.
 func (o *objects) unchecked(why string) {
 	if o.cluster != nil && len(o.cluster.Spec.ForProvider.Rollout.Checks) > 0 {
-		o.unmet = "nothing can be read: " + why
+		o.unmet = "cannot query the cluster: " + why
 	}
 }
 
-// unknown says of every machine and its Node that nothing is known, and why.
+// markUnknown marks the state of every machine and its Node as unknown, with a reason.
 func (o *objects) unknown(why string) {
 	o.unchecked(why)
 	for i := range o.machines {
@@ -219,13 +220,13 @@ var roles = map[v1alpha1.MachineRole]facts.Role{
 	v1alpha1.RoleWorker:       facts.Worker,
 }
 
-// calledOff reports whether a person has thought better of a deletion. A process whose cache does not show that yet must not go on with it.
-// No policies at all only pause it.
+// isDeletionCanceled reports whether a user has changed the management policies to cancel a deletion. A process with a stale cache must
+// not continue such a deletion. An empty policy list only pauses the deletion.
 func calledOff(m *v1alpha1.TalosMachine) bool {
 	return m.GetDeletionTimestamp() != nil && len(m.GetManagementPolicies()) > 0 && m.LeftAlone()
 }
 
-// Declare writes into the facts of a machine what its spec and its annotations declare.
+// SetSpecFacts copies the spec and the annotations of a TalosMachine into its facts.
 func Declare(f *facts.Machine, m *v1alpha1.TalosMachine) {
 	p, notes := m.Spec.ForProvider, m.GetAnnotations()
 	f.ID, f.Name, f.Role = facts.MachineID(m.GetUID()), m.GetName(), roles[p.Role]
@@ -239,8 +240,8 @@ func Declare(f *facts.Machine, m *v1alpha1.TalosMachine) {
 	f.Rejoin = strings.ToLower(notes[v1alpha1.AnnotationRejoin])
 }
 
-// factsOf is what a TalosMachine itself says. What the provider wrote into it and cannot read any more is an error: it
-// must not be taken for nothing.
+// factsOf returns the facts that come from the TalosMachine object alone. A record that the provider wrote but cannot parse is an error,
+// and must not be treated as absent.
 func factsOf(m *v1alpha1.TalosMachine) (facts.Machine, error) {
 	f := facts.Machine{
 		Deleting:    m.GetDeletionTimestamp() != nil,
@@ -251,7 +252,7 @@ func factsOf(m *v1alpha1.TalosMachine) (facts.Machine, error) {
 		ClaimedUUID: m.ClaimedUUID(),
 	}
 	Declare(&f, m)
-	// Once a machine was rolled back the other one is newer: the same operation, created once more, would upgrade it.
+	// After a rollback, the previous version is the newer one. Ignore it, or repeating the operation would upgrade the machine.
 	if at := m.Status.AtProvider; compat.Newer(at.TalosVersion, at.EarlierTalosVersion) {
 		f.Earlier.Talos, f.Earlier.Etcd = at.EarlierTalosVersion, compat.Etcd(at.EarlierTalosVersion)
 	}
@@ -283,7 +284,7 @@ func factsOf(m *v1alpha1.TalosMachine) (facts.Machine, error) {
 	return f, nil
 }
 
-// holdsOf are the holds on the removal of a machine, in the order of who holds.
+// holdsOf returns the holds that block the removal of a machine, sorted by holder.
 func holdsOf(m *v1alpha1.TalosMachine) []facts.Hold {
 	var holds []facts.Hold
 	for k, why := range m.GetAnnotations() {
@@ -295,7 +296,7 @@ func holdsOf(m *v1alpha1.TalosMachine) []facts.Hold {
 	return holds
 }
 
-// claimAnswers has each machine that is not pinned claim the UUID that it has answered with, if that is another one than its object says.
+// claimObservedUUIDs makes each unpinned machine claim the UUID that it reported, and recomputes duplicates if any claim changed.
 func (o *objects) claimAnswers() {
 	claims := slices.Clone(o.claims)
 	for i := range o.machines {
@@ -309,8 +310,8 @@ func (o *objects) claimAnswers() {
 	}
 }
 
-// markDuplicates names, for each machine, the other TalosMachines that block it as a duplicate. Those whose removal
-// was completed claim nothing any more, so that the hardware can be declared anew.
+// markDuplicates records, for each machine, the other TalosMachines that block it as a duplicate. TalosMachines whose removal is complete
+// have no claim, so that the hardware can be reused.
 func (o *objects) markDuplicates(claims []claim) {
 	byAddress, byUUID := make(map[string][]claim, len(claims)), make(map[string][]claim, len(claims))
 	for _, c := range claims {
@@ -338,13 +339,13 @@ func (o *objects) markDuplicates(claims []claim) {
 	}
 }
 
-// completed reports whether the removal of a machine was completed. A record that cannot be read completes nothing.
+// isRemovalComplete reports whether the removal of a machine is complete. It returns false if the removal record cannot be parsed.
 func completed(m *v1alpha1.TalosMachine) bool {
 	r, err := m.RemovalRecord()
 	return err == nil && r != nil && r.Completed
 }
 
-// display names a TalosMachine, with its namespace if that is another one.
+// displayName returns the name of a TalosMachine, prefixed with its namespace if that differs from the cluster's.
 func (o *objects) display(m *v1alpha1.TalosMachine) string {
 	if m.GetNamespace() == o.name.Namespace {
 		return m.GetName()

@@ -13,25 +13,25 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-const whyNotObserved = "it is not asked for in an observation"
+const whyNotObserved = "it is not read when a single machine is observed"
 
-// An Observation is what one machine answered to Observe.
+// An Observation is the state that one machine reported to Observe.
 type Observation struct {
-	// Live is what the machine said of itself. Its EtcdService, and a control plane's Nodename, are not asked for here and are
-	// unknown: an overview has them.
+	// Live is the state of the machine. EtcdService, and Nodename on a control plane node, are not queried and are unknown; the Cache
+	// provides them.
 	Live facts.Live
-	// Unmet is what keeps a machine in stage booting or running from being ready, in Talos's words.
+	// Unmet lists the unmet readiness conditions that Talos reports in the booting and running stages.
 	Unmet []string
-	// Config is what the machine runs and what is on its disk, with every key in it. Unknown for blank machines.
+	// Config is the running and the persisted configuration, including secrets. It is unknown in maintenance mode.
 	Config facts.Known[talos.Config]
-	// Etcd is what the machine's member says of itself; unknown for workers.
+	// Etcd is the status of the machine's etcd member. It is unknown for workers.
 	Etcd facts.Known[talos.EtcdStatus]
-	// Image that the machine runs.
+	// Image is the Talos image that the machine runs.
 	Image facts.Known[talos.Image]
 }
 
-// Look asks one machine what it is and what it runs, in at most six calls, one more after each boot and two more while it boots. A machine
-// that does not answer is an error of package talos, with its class; it is never "does not exist".
+// Observe reads the identity and the state of one machine. It makes at most six calls, plus one after each boot and two while the machine
+// is booting. An unreachable machine results in a classified error from package talos, and is never reported as nonexistent.
 func (s *Surveyor) Look(ctx context.Context, m *v1alpha1.TalosMachine, a Access) (Observation, error) {
 	ctx, cancel := context.WithTimeout(ctx, budgetOf(a.Machine(m.Spec.ForProvider.Address)))
 	defer cancel()
@@ -40,7 +40,7 @@ func (s *Surveyor) Look(ctx context.Context, m *v1alpha1.TalosMachine, a Access)
 		return Observation{}, err
 	}
 	if id.mode == facts.Maintenance {
-		const why = "a blank machine does not tell it"
+		const why = "the machine is in maintenance mode"
 		return Observation{
 			Live: lookBlank(ctx, id), Unmet: id.status.Unmet,
 			Config: facts.Unknown[talos.Config](why),
@@ -67,10 +67,10 @@ func (s *Surveyor) Look(ctx context.Context, m *v1alpha1.TalosMachine, a Access)
 	})
 	question(&g, &o.Live.TalosVersion, func() (string, error) { return id.talosAPI.Version(ctx) })
 	if m.Spec.ForProvider.Role != v1alpha1.RoleControlPlane {
-		question(&g, &o.Live.Nodename, func() (string, error) { return id.talosAPI.Nodename(ctx) }) // An overview asks control planes.
+		question(&g, &o.Live.Nodename, func() (string, error) { return id.talosAPI.Nodename(ctx) }) // The Cache covers control planes.
 	}
 	g.Go(func() error {
-		// In this order: if the machine is in this boot later, too, its configuration was read in it.
+		// Read the boot ID first. If a later read returns the same ID, the configuration was read during that boot.
 		o.Live.BootID = known(id.talosAPI.BootID(ctx))
 		o.Config = known(id.talosAPI.Config(ctx))
 		return nil
@@ -84,7 +84,7 @@ func (s *Surveyor) Look(ctx context.Context, m *v1alpha1.TalosMachine, a Access)
 	return o, nil
 }
 
-// lookMember reads the status of a control plane node's etcd member. It first checks the service of a machine that is installing,
+// observeMember reads the status of a control plane node's etcd member. It first checks the service of a machine that is installing,
 // booting or stopping, because Talos blocks the call while etcd is down.
 func lookMember(ctx context.Context, talosAPI Machine, stage string) facts.Known[talos.EtcdStatus] {
 	if stage != stageRunning {
@@ -95,8 +95,9 @@ func lookMember(ctx context.Context, talosAPI Machine, stage string) facts.Known
 	return known(talosAPI.EtcdStatus(ctx))
 }
 
-// pin is the fingerprint that a blank machine must show: the declared one, until the machine has had its configuration.
-// It changes with every boot, so that afterwards it would only keep a reset machine from being recognised.
+// pinnedFingerprint returns the fingerprint that a machine in maintenance mode must present. The value in the spec applies only until the
+// machine is first configured. The fingerprint changes on every boot, so it would later prevent the provider from recognizing a reset
+// machine.
 func pin(m *v1alpha1.TalosMachine) string {
 	if meta.GetExternalName(m) != "" {
 		return ""
@@ -104,7 +105,7 @@ func pin(m *v1alpha1.TalosMachine) string {
 	return m.Spec.ForProvider.MaintenanceFingerprint
 }
 
-// images remember what each machine runs, which changes only with a boot. The zero value is ready for use.
+// An imageCache caches the Talos image of each machine, which changes only on reboot. The zero value is ready for use.
 type images struct {
 	mu   sync.Mutex
 	seen map[types.UID]booted
@@ -115,11 +116,11 @@ type booted struct {
 	image  talos.Image
 }
 
-// of returns the image of a machine, from memory if it has not booted since.
+// get returns the image of a machine. It uses the cached value if the machine has not rebooted.
 func (s *images) of(ctx context.Context, machine types.UID, l facts.Live, talosAPI Machine) facts.Known[talos.Image] {
 	boot, ok := l.BootID.Get()
 	if !ok {
-		return facts.Unknown[talos.Image]("the machine's boot ID is not known")
+		return facts.Unknown[talos.Image]("the machine's boot ID is unknown")
 	}
 	s.mu.Lock()
 	last, ok := s.seen[machine]
@@ -140,7 +141,7 @@ func (s *images) of(ctx context.Context, machine types.UID, l facts.Live, talosA
 	return facts.Of(image)
 }
 
-// Forget drops what is remembered of a machine whose object is gone.
+// Forget drops the cached data of a deleted TalosMachine.
 func (c *Cache) Forget(machine types.UID) {
 	s := c.surveyor
 	s.images.mu.Lock()

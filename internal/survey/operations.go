@@ -16,8 +16,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// Operations are those of a cluster that disturb machines and are not finished, in the order in which they were asked for. Before is one
-// of them, and leaves out itself and those that came later; nil leaves out none.
+// Operations returns the unfinished disruptive operations of a cluster, in the order in which they were requested. If before is not nil,
+// that operation and all later ones are omitted.
 func Operations(
 	ctx context.Context,
 	r client.Reader,
@@ -27,10 +27,10 @@ func Operations(
 	l := &v1alpha1.TalosOperationList{}
 	err := r.List(ctx, l, client.InNamespace(cluster.Namespace))
 	if meta.IsNoMatchError(err) {
-		return nil, nil // Their kind is not installed, or not active.
+		return nil, nil // The TalosOperation CRD is not installed or not active.
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot list the TalosOperations of namespace %q: %w", cluster.Namespace, err)
+		return nil, fmt.Errorf("cannot list the TalosOperations in namespace %q: %w", cluster.Namespace, err)
 	}
 	var all []unfinished
 	for i := range l.Items {
@@ -67,7 +67,7 @@ func Operations(
 	return found, nil
 }
 
-// unfinished is an operation that has not ended, with its record.
+// unfinished is an operation that has not completed, together with its record.
 type unfinished struct {
 	*v1alpha1.TalosOperation
 
@@ -85,12 +85,13 @@ func (o unfinished) inProgress() []string {
 	return names
 }
 
-// compare puts those first that were asked for first.
+// compare orders operations by request time, oldest first.
 func (o unfinished) compare(other unfinished) int {
 	return cmp.Or(o.askedAt().Compare(other.askedAt()), cmp.Compare(o.GetUID(), other.GetUID()))
 }
 
-// askedAt is when an operation was asked for, the last time: one that failed and is tried again comes after those that began meanwhile.
+// requestedAt returns when an operation was created or last retried. A retried operation is therefore queued behind operations that were
+// requested in the meantime.
 func (o unfinished) askedAt() time.Time {
 	if created := o.GetCreationTimestamp().Time; !o.record.RetriedAt.After(created) {
 		return created

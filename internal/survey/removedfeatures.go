@@ -25,25 +25,26 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// The checks of an upgrade are Talos's own, and would ask machines and Kubernetes themselves. Here they are given what was asked already.
+// The upgrade checks come from a Talos library that normally queries the machines and Kubernetes directly. The adapters in this file give
+// it the data that the survey has already read.
 
-// started is how a machine starts the programs of Kubernetes.
+// machineComponents holds the arguments of the Kubernetes components on one machine.
 type started struct {
 	kubelet talos.Kubelet
 	pods    []talos.StaticPod
 }
 
-// programs of machines, by their names.
+// componentsByMachine maps machine names to their components.
 type programs map[string]started
 
-// gatesOf begins the name under which the feature gates of a machine's kubelet are checked. Talos looks only at those of the control plane,
-// though a kubelet does not start either with one that it does not know.
+// kubeletGatesPrefix is the prefix of the pseudo machine name under which a kubelet's feature gates are checked. The library checks only
+// control plane feature gates, although a kubelet also fails to start with an unknown gate.
 const gatesOf = "kubelet of "
 
-// all are the names of the machines.
+// all returns the sorted machine names.
 func (p programs) all() []string { return slices.Sorted(maps.Keys(p)) }
 
-// controlPlanes are the names of machines that have static pods, and of kubelets that have feature gates.
+// controlPlanes returns the names of the machines with static pods, and the pseudo names of the kubelets with feature gates.
 func (p programs) controlPlanes() []string {
 	var out []string
 	for _, name := range p.all() {
@@ -57,7 +58,7 @@ func (p programs) controlPlanes() []string {
 	return out
 }
 
-// gates are the feature gates of a kubelet, of its settings and its arguments.
+// kubeletFeatureGates returns the feature gates from a kubelet's configuration and arguments.
 func gates(k talos.Kubelet) []string {
 	out := slices.Clone(k.FeatureGates)
 	for _, arg := range k.Args {
@@ -68,7 +69,7 @@ func gates(k talos.Kubelet) []string {
 	return out
 }
 
-// of answers for one machine, or for the feature gates of a kubelet as if they were a scheduler's.
+// stateOf returns the COSI state of one machine. For a pseudo name, it presents the kubelet's feature gates as scheduler arguments.
 func (p programs) of(_ context.Context, name string) (state.State, error) {
 	if machine, ok := strings.CutPrefix(name, gatesOf); ok {
 		flag := "--feature-gates=" + strings.Join(gates(p[machine].kubelet), ",")
@@ -77,7 +78,7 @@ func (p programs) of(_ context.Context, name string) (state.State, error) {
 	return told{started: p[name]}, nil
 }
 
-// whose tells of which machine and program something is that was found, and where it is set.
+// locateItem returns the machine and the component that a finding belongs to, and the configuration field that sets it.
 func whose(i upgrade.ComponentItem) (machine, component, where string) {
 	if machine, ok := strings.CutPrefix(i.Node, gatesOf); ok {
 		return machine, k8s.KubeletID, settings[k8s.KubeletID] + " or extraConfig"
@@ -85,13 +86,13 @@ func whose(i upgrade.ComponentItem) (machine, component, where string) {
 	return i.Node, i.Component, settings[i.Component]
 }
 
-// told is the state of a machine as far as it was asked for.
+// recordedState is a COSI state that serves the previously read components of a machine.
 type told struct {
-	state.State // There is none: only Get is ever called.
+	state.State // Always nil, because the library calls only Get.
 	started     started
 }
 
-// Get returns a static pod, or how the kubelet is started.
+// Get returns a static pod or the kubelet spec.
 func (t told) Get(_ context.Context, of resource.Pointer, _ ...state.GetOption) (resource.Resource, error) {
 	if of.Type() == k8s.KubeletSpecType {
 		r := k8s.NewKubeletSpec(k8s.NamespaceName, k8s.KubeletID)
@@ -107,41 +108,41 @@ func (t told) Get(_ context.Context, of resource.Pointer, _ ...state.GetOption) 
 	return r, nil
 }
 
-// untold says that a machine has no such thing, as one without a scheduler of its own.
+// notFoundError reports that a machine does not have a resource, for example because it runs no scheduler.
 type untold struct{}
 
-func (untold) Error() string { return "the machine has no such thing" }
+func (untold) Error() string { return "the resource does not exist on the machine" }
 
-// NotFoundError makes it what COSI means by not found.
+// NotFoundError marks the error as a COSI not-found error.
 func (untold) NotFoundError() {}
 
-// through has a client that is yet to be made ask by way of one that is there.
+// restConfigFor returns a REST config whose requests are served by an existing dynamic client.
 func through(objects dynamic.Interface) *rest.Config {
 	return &rest.Config{Host: "http://cluster.invalid", Transport: lister{objects}}
 }
 
-// A lister answers requests for lists of objects of a group.
+// A lister is an HTTP transport that serves list requests for API groups from a dynamic client.
 type lister struct{ objects dynamic.Interface }
 
-// RoundTrip lists objects.
+// RoundTrip serves one list request.
 func (l lister) RoundTrip(r *http.Request) (*http.Response, error) {
 	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
 	if r.Method != http.MethodGet || len(parts) != 4 || parts[0] != "apis" {
-		return nil, fmt.Errorf("cannot %s %s: only lists of objects are looked at", r.Method, r.URL.Path)
+		return nil, fmt.Errorf("cannot %s %s: only list requests are supported", r.Method, r.URL.Path)
 	}
 	of := schema.GroupVersionResource{Group: parts[1], Version: parts[2], Resource: parts[3]}
 	code := http.StatusOK
-	var answer any
+	var response any
 	list, err := l.objects.Resource(of).List(r.Context(), metav1.ListOptions{})
 	switch s := kerrors.APIStatus(nil); {
 	case errors.As(err, &s):
-		code, answer = int(s.Status().Code), s.Status()
+		code, response = int(s.Status().Code), s.Status()
 	case err != nil:
 		return nil, err
 	default:
-		answer = list
+		response = list
 	}
-	body, err := json.Marshal(answer)
+	body, err := json.Marshal(response)
 	if err != nil {
 		return nil, err
 	}

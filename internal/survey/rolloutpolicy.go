@@ -16,7 +16,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/spec"
 )
 
-// paceOf is when and how fast the machines of a cluster may be disturbed.
+// rolloutPolicyOf returns when the machines of a cluster may be disrupted, and how many at a time.
 func paceOf(c *v1alpha1.TalosCluster, machines []facts.Machine, now time.Time) facts.Pace {
 	if c == nil {
 		return facts.Pace{}
@@ -33,16 +33,16 @@ func paceOf(c *v1alpha1.TalosCluster, machines []facts.Machine, now time.Time) f
 		p.Suspended = v1alpha1.TalosClusterKind + " " + c.GetName()
 	}
 	if r.MaxUnavailable != nil {
-		// What cannot be read is refused at admission. One at a time is never too many.
+		// Admission rejects invalid values. If one gets through, fall back to one machine at a time, which is always safe.
 		n, _ := intstr.GetScaledValueFromIntOrPercent(r.MaxUnavailable, workers, false)
 		p.Together = max(n, 1)
 	}
 	opens, err := spec.Opens(r.Windows, now)
 	switch {
 	case err != nil:
-		p.Closed = "They cannot be read: " + err.Error()
+		p.Closed = "The rollout windows are invalid: " + err.Error()
 	case opens.After(now):
-		p.Closed = "The next one opens at " + opens.UTC().Format(time.RFC3339)
+		p.Closed = "The next window opens at " + opens.UTC().Format(time.RFC3339)
 	}
 	return p
 }
@@ -61,7 +61,7 @@ func restrictionsOf(m *v1alpha1.TalosMachine) facts.Restrictions {
 	}
 }
 
-// configOf is what a TalosMachine says of the configuration of its machine.
+// configOf returns the configuration state that is recorded in a TalosMachine.
 func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 	record, err := m.ChangeRecord()
 	if err != nil {

@@ -32,7 +32,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// A Machine is asked. *talos.Client satisfies it. There is no way to change anything in it.
+// A Machine is the read-only part of the Talos API. *talos.Client implements it.
 type Machine interface {
 	System(ctx context.Context) (talos.System, error)
 	Status(ctx context.Context) (talos.Status, error)
@@ -53,17 +53,17 @@ type Machine interface {
 
 // Access opens the clients of one cluster.
 type Access interface {
-	// Machine of the cluster, with its configuration.
+	// Machine returns a client for a configured machine of the cluster.
 	Machine(address string) Machine
-	// Maintenance opens a blank machine. The fingerprint pins its certificate unless it is empty.
+	// Maintenance returns a client for a machine in maintenance mode. A non-empty fingerprint pins its certificate.
 	Maintenance(address, fingerprint string) Machine
-	// Kubernetes of the cluster itself.
+	// Kubernetes returns a client for the Kubernetes API of the cluster.
 	Kubernetes() (kubernetes.Interface, error)
-	// Objects of any kind in it.
+	// Objects returns a dynamic client for the Kubernetes API of the cluster.
 	Objects() (dynamic.Interface, error)
-	// Drain returns the drain defaults of the provider config.
+	// Drain returns the drain defaults of the ProviderConfig.
 	Drain() v1alpha1.MachineDrain
-	// Ready asks one API server itself. It is answered if anybody could be asked at all.
+	// Ready probes one API server directly. The second result is false if the probe could not reach a server.
 	Ready(ctx context.Context, at string) (ready, answered bool)
 }
 
@@ -73,21 +73,21 @@ type Opener interface {
 }
 
 const (
-	// askedAtOnce bounds how many machines are asked at the same time.
+	// maxConcurrentQueries limits how many machines are queried at the same time.
 	askedAtOnce = 16
 
 	// machineBudget bounds the queries to one machine with the default timeouts. It covers a connection and two rounds of queries.
 	machineBudget = 25 * time.Second
 
-	// maxMachineBudget bounds them with longer timeouts.
+	// maxMachineBudget is the upper limit for the queries to one machine if longer timeouts are configured.
 	maxMachineBudget = 45 * time.Second
 
-	// nodeBudget bounds how long the Kubernetes API of the cluster is asked.
+	// nodeBudget limits the duration of queries to the Kubernetes API of the cluster.
 	nodeBudget = 10 * time.Second
 )
 
-// ReconcileTimeout is the deadline for a reconcile that surveys a cluster. It covers one machine, an overview, a survey and a step, even
-// if each uses its whole budget. With a shorter deadline, one unresponsive machine would keep the status from being updated.
+// ReconcileTimeout is the deadline for a reconcile that surveys a cluster. It covers one machine, a cache refresh, a survey and a step,
+// even if each uses its whole budget. With a shorter deadline, one unresponsive machine would keep the status from being updated.
 const ReconcileTimeout = 2*maxMachineBudget + overviewBudget + 40*time.Second
 
 // budgetOf returns the time for all queries to one machine, from the timeouts of its client.
@@ -134,11 +134,11 @@ func NewWith(reader client.Reader, open Opener, c clock.PassiveClock) *Surveyor 
 // Cache returns the cache of this Surveyor. Each uncached survey shortens the lifetime of the cluster's entry.
 func (s *Surveyor) Cache() *Cache { return s.cache }
 
-// Cluster surveys a cluster: everything afresh, objects first, then machines and Nodes at the same time. What does not
-// answer is unknown in the facts, with why; only a management API that does not answer is an error. Pods and volumes are
-// read for the target only; an empty target reads none. Not all others are asked: see asked and doubtful.
+// Cluster surveys a cluster without a cache. It reads the objects first, and then the machines and the Nodes concurrently. A failed query
+// becomes an unknown fact with a reason; only a failure of the management cluster's API is an error. Pods and volumes are read only for
+// the target, which may be empty. Not every machine is queried; see machinesToQuery and possibleNameConflicts.
 func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, target facts.MachineID) (facts.Cluster, error) {
-	// Whoever decides is about to change something: what was seen at rest may not be shown any longer.
+	// An uncached survey precedes a change, so the cache must stop treating the cluster as idle.
 	s.cache.overviews.wake(cluster)
 	o, err := s.objects(ctx, cluster)
 	if err != nil {
@@ -162,7 +162,7 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 		nodes = readNodes(ctx, access, o.cluster, nodeSource{lists: &s.nodeLists})
 		return nil
 	})
-	_ = g.Wait() // Neither of the two fails: what they could not read is unknown.
+	_ = g.Wait() // Neither goroutine returns an error; failed reads become unknown facts.
 	if nodes.why == "" && hasFinishedReset(asked, seen, target) {
 		// The kubelet may have registered its Node after the first list. It cannot do so in maintenance mode.
 		nodes = readNodes(ctx, access, o.cluster, nodeSource{lists: &s.nodeLists})
@@ -178,10 +178,10 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	return f, nil
 }
 
-// asked are the machines that are asked for a decision on the target: those that speak for the cluster, and itself. Unless the target was
-// given a change already, also those that were given one and are not known yet to work with it: whether it has its turn depends on them.
-// Hundreds that are changed or removed would each ask all others, again and again. Whether two are declared as the same machine is in
-// their objects since the first pass over each.
+// machinesToQuery returns the machines that a decision about the target depends on: the target and the control plane nodes. Unless the
+// target has already received a change, it adds the machines whose change is not verified yet, because they determine whether the target
+// is next. Querying all machines would be quadratic when hundreds are updated or removed. Duplicate detection needs no query, because the
+// first reconcile of each machine records its identity. Without a target, all machines are returned.
 func (o *objects) asked(target facts.MachineID) []facts.Machine {
 	i := slices.IndexFunc(o.machines, func(m facts.Machine) bool { return m.ID == target })
 	if i < 0 {
@@ -197,7 +197,7 @@ func (o *objects) asked(target facts.MachineID) []facts.Machine {
 	return asked
 }
 
-// goes reports whether a machine is removed.
+// isBeingRemoved reports whether a machine is being deleted or has a removal record.
 func goes(m facts.Machine) bool { return m.Deleting || m.Record != nil }
 
 // hasFinishedReset reports whether the target is being removed and was observed in maintenance mode.
@@ -210,8 +210,9 @@ func hasFinishedReset(asked []facts.Machine, seen []sight, target facts.MachineI
 	return known && live.Mode == facts.Maintenance
 }
 
-// doubtful are the others that are asked for a removal. One that runs under the hostname of the target, and was not looked at since, would
-// lose its Node. A machine whose own Node is ready, and has its UUID, cannot be that: a kubelet has one name. A teardown spares no Node.
+// possibleNameConflicts returns the additional machines to query before the target is removed. A machine that has taken the target's
+// hostname since it was last observed would lose its Node. A machine whose own Node is ready and has its UUID is skipped, because a
+// kubelet has only one name. A teardown needs no such check, because it preserves no Node.
 func (o *objects) doubtful(r nodeReader, asked []facts.Machine, target facts.MachineID) []facts.Machine {
 	i := slices.IndexFunc(o.machines, func(m facts.Machine) bool { return m.ID == target })
 	if i < 0 || !goes(o.machines[i]) || o.cluster.TearingDown() || r.why != "" {
@@ -232,7 +233,7 @@ func (o *objects) doubtful(r nodeReader, asked []facts.Machine, target facts.Mac
 	return found
 }
 
-// hear writes down what machines answered, and returns what they say of etcd. The others were not asked.
+// recordResponses stores the responses in the machine facts, marks all other machines as not queried, and returns the etcd state.
 func (o *objects) hear(asked []facts.Machine, answers []sight) facts.Etcd {
 	by := make(map[facts.MachineID]*sight, len(asked))
 	for i, m := range asked {
@@ -254,7 +255,7 @@ func (o *objects) hear(asked []facts.Machine, answers []sight) facts.Etcd {
 	return e
 }
 
-// Objects reads the objects of the management cluster only: what admission can know. Machines and Nodes are unknown.
+// Objects reads only the objects in the management cluster, as admission does. The state of the machines and Nodes is unknown.
 func (s *Surveyor) Objects(ctx context.Context, cluster types.NamespacedName) (facts.Cluster, error) {
 	o, err := s.objects(ctx, cluster)
 	if err != nil {
@@ -264,7 +265,7 @@ func (s *Surveyor) Objects(ctx context.Context, cluster types.NamespacedName) (f
 	return o.facts(facts.Objects), nil
 }
 
-// MachineObject is Objects for one machine. It costs the same however many others there are, and says nothing of them.
+// MachineObject is like Objects for a single machine. It does not read other machines, so its cost does not depend on their number.
 func (s *Surveyor) MachineObject(ctx context.Context, m *v1alpha1.TalosMachine) (facts.Cluster, error) {
 	now := &v1alpha1.TalosMachine{}
 	if err := s.reader.Get(ctx, client.ObjectKeyFromObject(m), now); err != nil {
@@ -290,7 +291,7 @@ func (o *objects) skipMachines() {
 	}
 }
 
-// access opens the cluster's clients, or says why it cannot.
+// openAccess creates the clients of the cluster. On failure it returns nil and the reason.
 func (s *Surveyor) access(ctx context.Context, o *objects) (Access, string) {
 	if o.cluster == nil {
 		return nil, o.clusterWhy

@@ -10,10 +10,10 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// untouched reports whether it is certain that nothing was ever sent to a machine for this object. Its external name is written before a
-// configuration leaves, against the object's latest version, or by a person who imports a machine. Where Crossplane calls Create, the
-// annotation external-create-pending comes even before that, and stays. A machine that was seen with a configuration has told its boot
-// ID, which a blank one does not.
+// isUntouched reports whether it is certain that the provider never sent anything to the machine for this object. The external name is
+// set before the first configuration is sent, with a resource version check, or by a user who imports a machine. If Crossplane calls
+// Create, it sets the external-create-pending annotation even earlier and never removes it. A machine that was observed as configured has
+// a boot ID in its status, which is not available in maintenance mode.
 func untouched(m *v1alpha1.TalosMachine) bool {
 	_, begun := m.GetAnnotations()[v1alpha1.AnnotationRemovalRecord]
 	at := m.Status.AtProvider
@@ -21,9 +21,9 @@ func untouched(m *v1alpha1.TalosMachine) bool {
 		at.BootID == "" && at.NodeName == "" && (at.Etcd == nil || at.Etcd.MemberID == "")
 }
 
-// matchUntouched has what was seen of a machine count against what its object says. One that has a configuration or a Node was
-// given that for another object: this one may have been created anew. A Node by its hostname that is of no other machine may be
-// its own as well. The UUIDs are those of all machines.
+// matchUntouched corrects the Untouched fact with the observed state. A machine with a configuration or a Node was set up for an earlier
+// object, for example before this TalosMachine was re-created. A Node with the machine's hostname that belongs to no other machine may
+// also be a leftover. uuids returns the UUIDs of all machines.
 func (o *objects) matchUntouched(r nodeReader, i int, uuids func() map[string]bool) {
 	m := &o.machines[i]
 	live, _ := m.Live.Get()
@@ -37,12 +37,12 @@ func (o *objects) matchUntouched(r nodeReader, i int, uuids func() map[string]bo
 	name := o.declared[i].Hostname()
 	if n := r.named(name); n != nil && !uuids()[strings.ToLower(n.Status.NodeInfo.SystemUUID)] {
 		m.LeftoverNodes = []string{name}
-		m.Node = facts.Unknown[facts.Node](fmt.Sprintf("Node %s has its hostname and is of no other machine, so it may be from before this "+
-			"TalosMachine was created", name))
+		m.Node = facts.Unknown[facts.Node](fmt.Sprintf("Node %s has the hostname of this machine and belongs to no other machine, so it "+
+			"may predate this TalosMachine", name))
 	}
 }
 
-// uuids are those of the machines of the cluster, in lower case, as far as they are known.
+// uuids returns the known UUIDs of the cluster's machines in lower case.
 func (o *objects) uuids() map[string]bool {
 	all := make(map[string]bool, len(o.machines))
 	for i := range o.machines {

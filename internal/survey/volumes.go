@@ -12,11 +12,10 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// attached are the volumes that are attached to a Node and that its drain frees, by the names of their PersistentVolumes, or of
-// the VolumeAttachment where that names none. The volumes of pods that a drain leaves where they are, such as those of
-// DaemonSets, stay attached for as long as the Node exists: to wait for them would be to wait for ever. Nobody has to detach them
-// after a reset either: once the Node is deleted the attach-detach controller of Kubernetes does, after six minutes if the
-// kubelet had said that they are mounted.
+// attachedVolumes returns the volumes that are attached to a Node and that a drain will detach. Each is named after its PersistentVolume,
+// or else after its VolumeAttachment. Volumes of pods that a drain skips, such as DaemonSet pods, are omitted: they stay attached while
+// the Node exists, so the drain would wait indefinitely. They need no cleanup after a reset. The attach-detach controller detaches them
+// once the Node is deleted, after six minutes if the kubelet reported them as mounted.
 func attached(ctx context.Context, kube kubernetes.Interface, node string, evictable []string) ([]string, error) {
 	l, err := kube.StorageV1().VolumeAttachments().List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -35,26 +34,27 @@ func attached(ctx context.Context, kube kubernetes.Interface, node string, evict
 	if len(names) == 0 {
 		return nil, nil
 	}
-	stay, doubt, err := staying(ctx, kube, node, evictable)
+	stay, caveat, err := staying(ctx, kube, node, evictable)
 	if err != nil {
 		return nil, err
 	}
 	names = slices.DeleteFunc(names, func(pv string) bool { return slices.Contains(stay, pv) })
 	for i := range names {
-		names[i] += doubt
+		names[i] += caveat
 	}
 	slices.Sort(names)
 	return names, nil
 }
 
-// staying are the PersistentVolumes of the pods that a drain leaves on a Node. Where the volume of such a pod cannot be told, any
-// that is attached may be its: doubt says so, to be read after the name of one that is waited for.
-func staying(ctx context.Context, kube kubernetes.Interface, node string, evictable []string) (volumes []string, doubt string, err error) {
+// remainingVolumes returns the PersistentVolumes of the pods that a drain leaves on a Node. If the volume of such a pod cannot be
+// determined, any attached volume may belong to it. In that case caveat explains the problem, and is appended to the name of each awaited
+// volume.
+func staying(ctx context.Context, kube kubernetes.Interface, node string, evictable []string) (volumes []string, caveat string, err error) {
 	l, err := kube.CoreV1().Pods("").List(ctx, metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String()})
 	if err != nil {
-		return nil, "", fmt.Errorf("cannot list the pods of Node %q: %w", node, err)
+		return nil, "", fmt.Errorf("cannot list the pods on Node %q: %w", node, err)
 	}
-	var doubts []string
+	var caveats []string
 	for i := range l.Items {
 		p := &l.Items[i]
 		name := p.GetNamespace() + "/" + p.GetName()
@@ -64,23 +64,25 @@ func staying(ctx context.Context, kube kubernetes.Interface, node string, evicta
 		for _, claim := range claimsOf(p) {
 			c, err := kube.CoreV1().PersistentVolumeClaims(p.GetNamespace()).Get(ctx, claim, metav1.GetOptions{})
 			if err != nil {
-				doubts = append(
-					doubts,
-					fmt.Sprintf("that of pod %s, which stays, is not known: cannot get PersistentVolumeClaim %q: %s", name, claim, steady(err)),
+				caveats = append(
+					caveats,
+					fmt.Sprintf("the volume of pod %s, which is not evicted, is unknown: cannot get PersistentVolumeClaim %q: %s",
+						name, claim, steady(err)),
 				)
 				continue
 			}
 			volumes = append(volumes, c.Spec.VolumeName)
 		}
 	}
-	if len(doubts) > 0 {
-		slices.Sort(doubts)
-		doubt = " (" + strings.Join(doubts, "; ") + ")"
+	if len(caveats) > 0 {
+		slices.Sort(caveats)
+		caveat = " (" + strings.Join(caveats, "; ") + ")"
 	}
-	return volumes, doubt, nil
+	return volumes, caveat, nil
 }
 
-// claimsOf are the PersistentVolumeClaims that a pod uses. Kubernetes makes one for each ephemeral volume, named by pod and volume.
+// volumeClaimsOf returns the names of the PersistentVolumeClaims that a pod uses. Kubernetes names the claim of an ephemeral volume after
+// the pod and the volume.
 func claimsOf(p *corev1.Pod) []string {
 	var claims []string
 	for _, v := range p.Spec.Volumes {
