@@ -92,7 +92,7 @@ func (d *Detector) Detect(ctx context.Context, in Input) (Result, error) {
 // Forget drops the cache entry of a TalosMachine.
 func (d *Detector) Forget(machine types.UID) { d.matched.Delete(machine) }
 
-// LastChange returns the state of the recorded change alone, for a machine that is unreachable. A reverted change does not count after a
+// LastChange returns only the state of the recorded change, for a machine that is unreachable. A reverted change does not count after a
 // user has requested a retry.
 func (d *Detector) LastChange(mg *v1alpha1.TalosMachine, drain v1alpha1.MachineDrain) (configure.Config, error) {
 	r, err := mg.ChangeRecord()
@@ -147,7 +147,7 @@ func (c *comparison) missingInput() string {
 		return c.Config.Why()
 	case !c.Image.IsKnown() && (c.Live.BootID.IsKnown() || c.talos.DesiredSchematic != ""):
 		// The wrong installer would remove extensions or not boot, and a pending schematic change would go unnoticed.
-		return "what image it runs is not known: " + c.Image.Why()
+		return "its Talos image is unknown: " + c.Image.Why()
 	case !c.Live.TalosVersion.IsKnown(): // A pending or failed upgrade would look complete.
 		return "its Talos version is unknown: " + c.Live.TalosVersion.Why()
 	case c.Access.Bundle() == nil:
@@ -165,7 +165,7 @@ func (c *comparison) runningInput(ctx context.Context) (machineconfig.Input, err
 // recorded that version, because the defaults of another version would change the machine.
 func (c *comparison) findContract(ctx context.Context) error {
 	c.result.Config.Active = facts.Unknown[bool](fmt.Sprintf(
-		"TalosCluster %q has not written down yet which version of Talos it began with", c.Cluster.GetName()))
+		"TalosCluster %q has not yet recorded the Talos version that it was created with", c.Cluster.GetName()))
 	in, err := c.runningInput(ctx)
 	if err != nil {
 		return err
@@ -203,7 +203,7 @@ func (c *comparison) compareActive(ctx context.Context) error {
 	c.result.Desired, c.result.Diff = desired, facts.Of(active.Diff)
 	config := &c.result.Config
 	config.Active, config.Change = facts.Of(active.Equal), c.Access.Bundle().ChangeName(active)
-	config.NeedsReboot = facts.Unknown[bool]("it is not known whether Talos can change this without a reboot")
+	config.NeedsReboot = facts.Unknown[bool]("it is unknown whether Talos can apply this change without a reboot")
 	if active.NeedsReboot == machineconfig.Yes || active.NeedsReboot == machineconfig.No {
 		config.NeedsReboot = facts.Of(active.NeedsReboot == machineconfig.Yes)
 	}

@@ -127,7 +127,8 @@ func (s Subject) installer() machineconfig.Installer {
 // checkInstaller rejects an installer that may be for another platform. The machine would not boot, or would not find its network.
 func (s Subject) checkInstaller(i machineconfig.Installer) error {
 	if !s.Image.IsKnown() {
-		return fmt.Errorf("cannot choose an installer for %q: it does not say what image it runs: %s. It is asked again by itself",
+		return fmt.Errorf("cannot choose an installer for %q: its Talos image is unknown: %s. Resumes automatically when the machine "+
+			"reports its image",
 			s.Machine.GetName(), s.Image.Why())
 	}
 	if err := i.Fits(); err != nil {
@@ -148,7 +149,7 @@ func (s Subject) patches(ctx context.Context) ([]machineconfig.Patch, error) {
 			}
 			var ok bool
 			if data, ok = secret.Data[ref.Key]; !ok {
-				return nil, fmt.Errorf("cannot read %s: there is no key %q in Secret %q", p.Name, ref.Key, ref.Name)
+				return nil, fmt.Errorf("cannot read %s: key %q does not exist in Secret %q", p.Name, ref.Key, ref.Name)
 			}
 		}
 		all = append(all, machineconfig.Patch{Name: p.Name, Data: data})
@@ -160,19 +161,19 @@ func (s Subject) patches(ctx context.Context) ([]machineconfig.Patch, error) {
 func (s Subject) CheckIdentity() error {
 	config, ok := s.Config.Get()
 	if !ok {
-		return fmt.Errorf("its configuration cannot be read: %s", s.Config.Why())
+		return fmt.Errorf("cannot read its configuration: %s", s.Config.Why())
 	}
 	is, err := machineconfig.Identify(config.Active)
 	if err != nil {
 		return err
 	}
 	role := v1alpha1.MachineRole(is.Role)
-	if is.Role == "init" { // The first control plane of an old cluster.
+	if is.Role == "init" { // In old clusters, the first control plane node has this type.
 		role = v1alpha1.RoleControlPlane
 	}
 	switch bundle := s.Access.Bundle(); {
 	case bundle == nil:
-		return errors.New("the PKI of its cluster is not known, so it must be pinned by its UUID")
+		return errors.New("the PKI of its cluster is unknown, so the machine must be pinned by its UUID")
 	case is.ClusterID != bundle.ClusterID():
 		return fmt.Errorf("it belongs to the cluster with ID %q", is.ClusterID)
 	case role != s.Machine.Spec.ForProvider.Role:

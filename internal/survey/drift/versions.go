@@ -62,7 +62,7 @@ func (c *comparison) installerEnded(ctx context.Context) (bool, error) {
 	}
 	running, err := c.API.InstallerRuns(ctx)
 	if err != nil {
-		return false, fmt.Errorf("cannot tell whether %q still installs another version of Talos: %w", c.Machine.GetName(), err)
+		return false, fmt.Errorf("cannot check whether the Talos installer is still running on %q: %w", c.Machine.GetName(), err)
 	}
 	return !running, nil
 }
