@@ -13,7 +13,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// checkEnv is what expressions of checks can use.
+// checkEnv is the CEL environment for rollout check expressions.
 var checkEnv = sync.OnceValues(func() (*cel.Env, error) {
 	return cel.NewEnv(cel.Variable("object", cel.DynType), cel.OptionalTypes(), ext.Strings(), ext.Lists(), ext.Sets())
 })
@@ -32,15 +32,15 @@ func compile(c v1alpha1.RolloutCheck, b *budget) (cel.Program, error) {
 		ast, issues = env.Check(ast)
 	}
 	if issues.Err() != nil {
-		return nil, fmt.Errorf("it must be a condition in CEL, such as object.status.ceph.health == 'HEALTH_OK': %w", issues.Err())
+		return nil, fmt.Errorf("it must be a boolean CEL expression, such as object.status.ceph.health == 'HEALTH_OK': %w", issues.Err())
 	}
 	if t := ast.OutputType(); !t.IsExactType(cel.BoolType) && !t.IsExactType(cel.DynType) {
-		return nil, fmt.Errorf("it must be true or false, and is of type %s", t)
+		return nil, fmt.Errorf("it must evaluate to a boolean, but its type is %s", t)
 	}
 	return env.Program(ast, cel.CustomDecoratorV2(b.decorator(env)), cel.CostLimit(maxCheckCost), cel.InterruptCheckFrequency(100))
 }
 
-// CheckExpressions returns a *machineconfig.FieldError that names the first check whose expression cannot be used.
+// CheckExpressions returns a *machineconfig.FieldError for the first rollout check with an invalid expression.
 func CheckExpressions(checks []v1alpha1.RolloutCheck) error {
 	for i, c := range checks {
 		if _, err := compile(c, &budget{}); err != nil {
@@ -50,29 +50,30 @@ func CheckExpressions(checks []v1alpha1.RolloutCheck) error {
 	return nil
 }
 
-// Unmet says why a check does not hold for the objects that it is about, or is empty. A check without an object holds for nothing.
+// EvaluateCheck evaluates a rollout check on the objects that it selects. It returns why the check fails, or an empty string. A check
+// that selects no objects fails.
 func Unmet(ctx context.Context, c v1alpha1.RolloutCheck, objects []unstructured.Unstructured) string {
 	b := &budget{}
 	program, err := compile(c, b)
 	if err != nil {
-		return fmt.Sprintf("%q cannot be used: %v", c.Expression, err)
+		return fmt.Sprintf("expression %q is invalid: %v", c.Expression, err)
 	}
 	if len(objects) == 0 {
-		return fmt.Sprintf("there is no %s", nameOf(c, c.Namespace, c.Name))
+		return fmt.Sprintf("found no %s", nameOf(c, c.Namespace, c.Name))
 	}
 	for _, o := range objects {
 		name := nameOf(c, o.GetNamespace(), o.GetName())
 		switch holds, err := b.evaluate(ctx, program, o.Object); {
 		case err != nil:
-			return fmt.Sprintf("%q cannot be evaluated on %s: %v", c.Expression, name, err)
+			return fmt.Sprintf("cannot evaluate %q on %s: %v", c.Expression, name, err)
 		case holds.Value() != true:
-			return fmt.Sprintf("%q is not true of %s", c.Expression, name)
+			return fmt.Sprintf("%q is not true for %s", c.Expression, name)
 		}
 	}
 	return ""
 }
 
-// nameOf is how people call an object, or all of a kind.
+// nameOf returns the display name of an object, or of all objects of a kind if name is empty.
 func nameOf(c v1alpha1.RolloutCheck, namespace, name string) string {
 	switch {
 	case namespace != "" && name != "":

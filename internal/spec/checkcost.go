@@ -18,7 +18,7 @@ import (
 	"github.com/google/cel-go/interpreter"
 )
 
-// These limits apply to one check on one object. docs/limits.md lists them.
+// These limits apply to one check on one object. docs/limitations.md lists them.
 const (
 	// maxCheckCost limits the evaluation steps, as cel-go counts them.
 	maxCheckCost = 1_000_000
@@ -41,7 +41,7 @@ const (
 
 var errCheckCost = fmt.Errorf("it exceeds the cost limit of %d steps, %d MiB of data or %s", maxCheckCost, maxCheckBytes>>20, maxCheckTime)
 
-// checkMapLiterals refuses an expression whose types can grow exponentially, as in x.map(a, {a: a}).map(a, {a: a}).
+// checkMapLiterals rejects an expression whose types can grow exponentially, as in x.map(a, {a: a}).map(a, {a: a}).
 func checkMapLiterals(parsed *cel.Ast) error {
 	computed := 0
 	celast.PreOrderVisit(parsed.NativeRep().Expr(), celast.NewExprVisitor(func(e celast.Expr) {

@@ -13,23 +13,23 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// Talos sets the labels, annotations and taints of a Node with the rights of the machine. Those of a control plane suffice for all of
-// them. Kubernetes keeps a worker from most labels under kubernetes.io and k8s.io, and from taints once its Node exists: these are for
-// somebody else to set.
+// Talos sets the labels, annotations and taints of a Node with the machine's own credentials. A control plane node can set all of them.
+// Kubernetes does not allow a worker to set most labels under kubernetes.io and k8s.io, or to change taints after registration, so the
+// provider sets those.
 
-// ours names the labels and taints of a Node that were set for its machine. It is the value of AnnotationNodeOwned, in JSON.
+// ownedMetadata lists the labels and taints that the provider has set on a Node. It is stored as JSON in AnnotationNodeOwned.
 type ours struct {
 	Labels []string `json:"labels,omitempty"`
 	Taints []string `json:"taints,omitempty"`
 }
 
-// Node returns a Node as it is declared, and whether that differs from what it is.
+// Node returns the Node with the desired labels and taints, and reports whether it differs from the current Node.
 func Node(m *v1alpha1.TalosMachine, n *corev1.Node) (*corev1.Node, bool) {
 	if d := m.Spec.ForProvider.Node; len(d.Labels)+len(d.Taints) == 0 && n.GetAnnotations()[v1alpha1.AnnotationNodeOwned] == "" {
-		return n, false // Most Nodes are so, and each decision looks at all of them.
+		return n, false // Fast path: this is the common case, and every decision checks all Nodes.
 	}
 	var want, had ours
-	// What nobody can read was not written here, and nothing is taken away for it.
+	// The provider never writes an invalid annotation, so nothing is removed if it cannot be parsed.
 	_ = json.Unmarshal([]byte(n.GetAnnotations()[v1alpha1.AnnotationNodeOwned]), &had)
 	to := n.DeepCopy()
 	if to.Labels == nil {
@@ -56,23 +56,23 @@ func Node(m *v1alpha1.TalosMachine, n *corev1.Node) (*corev1.Node, bool) {
 		n.GetAnnotations()[v1alpha1.AnnotationNodeOwned] != to.GetAnnotations()[v1alpha1.AnnotationNodeOwned]
 }
 
-// note writes down what was set.
+// recordOwned stores the owned labels and taints in the annotation of the Node.
 func note(n *corev1.Node, set ours) {
 	delete(n.Annotations, v1alpha1.AnnotationNodeOwned)
 	if len(set.Labels)+len(set.Taints) == 0 {
 		return
 	}
-	text, _ := json.Marshal(set) // Text can always be encoded.
+	text, _ := json.Marshal(set) // Encoding strings cannot fail.
 	if n.Annotations == nil {
 		n.Annotations = map[string]string{}
 	}
 	n.Annotations[v1alpha1.AnnotationNodeOwned] = string(text)
 }
 
-// idOf is what a Node has once: one taint for each key and effect.
+// taintID returns the key and the effect of a taint, which are unique on a Node.
 func idOf(t corev1.Taint) string { return t.Key + ":" + string(t.Effect) }
 
-// sameTaints compares what taints say. When they were added, and in which order, is nobody's declaration.
+// sameTaints compares two lists of taints. It ignores their order and TimeAdded, which are not part of the spec.
 func sameTaints(a, b []corev1.Taint) bool {
 	plain := func(all []corev1.Taint) []corev1.Taint {
 		all = slices.Clone(all)
@@ -85,14 +85,14 @@ func sameTaints(a, b []corev1.Taint) bool {
 	return equality.Semantic.DeepEqual(plain(a), plain(b))
 }
 
-// isRefused reports whether Kubernetes keeps a machine from a label of its own Node, as its admission plugin NodeRestriction does.
+// isRestrictedLabel reports whether the NodeRestriction admission plugin prevents a kubelet from setting a label on its own Node.
 func isRefused(label string) bool {
 	namespace, _, _ := strings.Cut(label, "/")
 	under := func(domain string) bool { return namespace == domain || strings.HasSuffix(namespace, "."+domain) }
 	return under(corev1.LabelNamespaceNodeRestriction) || ((under("kubernetes.io") || under("k8s.io")) && !kubelet.IsKubeletLabel(label))
 }
 
-// settable are the labels that a machine can set on its own Node.
+// selfAssignableLabels returns the labels that a machine can set on its own Node.
 func settable(m *v1alpha1.TalosMachine) map[string]string {
 	if m.Spec.ForProvider.Role != v1alpha1.RoleWorker {
 		return m.Spec.ForProvider.Node.Labels

@@ -12,15 +12,14 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// cronTime reads a cron expression, in a time zone that is UTC if it is empty.
+// parseCron parses a cron expression in a time zone. An empty zone means UTC.
 func cronTime(expression, zone string) (cron.Schedule, error) {
 	if _, err := time.LoadLocation(zone); err != nil {
-		return nil, fmt.Errorf("there is no time zone %q. Write the name of one, such as Europe/Vienna", zone)
+		return nil, fmt.Errorf("unknown time zone %q. Use an IANA time zone name, such as Europe/Vienna", zone)
 	}
 	times, err := cron.ParseStandard(fmt.Sprintf("CRON_TZ=%s %s", cmp.Or(zone, "UTC"), expression))
 	if err != nil {
-		return nil, fmt.Errorf("%w. Write minute, hour, day of the month, month and day of the week, "+
-			"such as 0 22 * * 5 for Fridays at 22:00", err)
+		return nil, fmt.Errorf("%w. Specify minute, hour, day of month, month and day of week, such as 0 22 * * 5 for Fridays at 22:00", err)
 	}
 	const everyHour = 1<<24 - 1
 	if spec, ok := times.(*cron.SpecSchedule); ok && spec.Hour&everyHour != everyHour {
@@ -70,7 +69,7 @@ func utcOffset(t time.Time) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// NextSnapshot is when the first snapshot after the last one is due. Errors are of type *machineconfig.FieldError.
+// NextSnapshot returns when the next snapshot is due after the one taken at last. Errors have the type *machineconfig.FieldError.
 func NextSnapshot(s v1alpha1.SnapshotSchedule, last time.Time) (time.Time, error) {
 	wrong := func(problem string) error {
 		return &machineconfig.FieldError{Field: "snapshots.schedule", Value: s.Schedule, Problem: problem}
@@ -81,7 +80,7 @@ func NextSnapshot(s v1alpha1.SnapshotSchedule, last time.Time) (time.Time, error
 	}
 	next := times.Next(last)
 	if next.IsZero() {
-		return next, wrong("there is no such time")
+		return next, wrong("the schedule never matches any time")
 	}
 	return next, nil
 }

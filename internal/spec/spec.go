@@ -1,5 +1,6 @@
-// Package spec turns what a TalosCluster and a TalosMachine declare into the input of a machine configuration, so that
-// admission judges what the controllers send. It must never read anything: secrets are for whoever renders to add.
+// Package spec converts the specs of a TalosCluster and a TalosMachine to the input of a machine configuration, so that admission
+// validates the same configuration that the controllers apply. It must never read from an API; the caller that renders the configuration
+// adds the secrets.
 package spec
 
 import (
@@ -13,7 +14,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// Input is what the two objects say, without secrets and patches. The factory is that of the site, for a cluster that names none.
+// Input returns the configuration input from the two objects, without secrets and patches. factory is the default image factory, which is
+// used if the cluster specifies none.
 func Input(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string) machineconfig.Input {
 	cluster, machine := c.Spec.ForProvider, m.Spec.ForProvider
 	in := machineconfig.Input{
@@ -44,7 +46,8 @@ func Input(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string) m
 	return in
 }
 
-// Installer is that of the declared version of Talos. The factory is that of the site, for a cluster that names none.
+// Installer returns the installer for the desired Talos version. factory is the default image factory, which is used if the cluster
+// specifies none.
 func Installer(c *v1alpha1.TalosCluster, factory string) machineconfig.Installer {
 	i := machineconfig.Installer{Version: c.Spec.ForProvider.Versions.Talos, Factory: factory}
 	if d := c.Spec.ForProvider.Installer; d != nil {
@@ -53,8 +56,8 @@ func Installer(c *v1alpha1.TalosCluster, factory string) machineconfig.Installer
 	return i
 }
 
-// BeganWith returns the Talos version whose configuration form a cluster uses. It is empty if the cluster uses the form of its current
-// version, or if the form is not known yet.
+// ContractVersion returns the Talos version whose configuration format a cluster uses. It returns an empty string if the cluster uses the
+// format of its current version, or if the format is not known yet.
 func BeganWith(c *v1alpha1.TalosCluster) string {
 	if ref := c.Spec.ForProvider.SecretsRef; ref != nil && ref.TalosVersion != "" {
 		return ref.TalosVersion
@@ -67,8 +70,8 @@ func Build(c *v1alpha1.TalosCluster) string {
 	return strings.TrimSpace(c.Spec.ForProvider.Versions.Talos + " " + Installer(c, "").MadeFrom())
 }
 
-// certSANs are the declared names and the address at which the machine is asked. Talos knows its own addresses, but
-// neither a name for them nor an address that is translated on the way: without it the machine could not be asked again.
+// certSANs returns the SANs from the spec plus the host at which the provider reaches the machine. Talos includes its own IP addresses,
+// but not DNS names or NAT addresses. Without that host, the provider could not connect after the machine is configured.
 func certSANs(declared []string, at string) []string {
 	host := address.Host(at)
 	if slices.Contains(declared, host) {
@@ -77,18 +80,17 @@ func certSANs(declared []string, at string) []string {
 	return append(slices.Clone(declared), host)
 }
 
-// A Patch is a declared patch with the name of the field that it is in, so that an error names the line that a person has to
-// change.
+// A Patch is a configuration patch together with its field path, so that errors can point the user to the field to fix.
 type Patch struct {
 	v1alpha1.ConfigPatch
 
-	// Name of the field.
+	// Name is the path of the field that specifies the patch.
 	Name string
-	// Shared is true if the patch is the cluster's, and other machines have it too.
+	// Shared is true if the patch comes from the TalosCluster and also applies to other machines.
 	Shared bool
 }
 
-// Patches of a machine in the order in which they apply: those of its cluster, then its own.
+// Patches returns the patches of a machine in the order in which they apply: first the cluster's patches, then the machine's.
 func Patches(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) []Patch {
 	var all []Patch
 	for i, p := range c.Spec.ForProvider.ConfigPatches {
@@ -106,7 +108,7 @@ func Patches(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) []Patch {
 	return all
 }
 
-// applies reports whether a patch of the cluster is meant for machines of a role.
+// appliesToRole reports whether a cluster patch with the given scope applies to machines of a role.
 func applies(s v1alpha1.PatchScope, r v1alpha1.MachineRole) bool {
 	switch s {
 	case v1alpha1.PatchScopeControlPlane:

@@ -11,13 +11,14 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// Steps are what takes a machine out of service in operations that have machines take turns.
+// Steps maps each operation kind that processes machines one after another to the step that disrupts a machine.
 var Steps = map[v1alpha1.OperationKind]step.Step{
 	v1alpha1.OperationReboot: step.Reboot, v1alpha1.OperationShutdown: step.Shutdown, v1alpha1.OperationDefragment: step.Defragment,
 	v1alpha1.OperationReset: step.Reset, v1alpha1.OperationRollback: step.Rollback, v1alpha1.OperationReinstall: step.Install,
 }
 
-// Targets are the machines that an operation is for, of those in its namespace, and the names of those that its cluster does not have.
+// Targets selects the machines of an operation from the machines in its namespace. It also returns the requested names that do not exist
+// in its cluster.
 func Targets(op *v1alpha1.TalosOperation, machines []v1alpha1.TalosMachine) (found []*v1alpha1.TalosMachine, missing []string, err error) {
 	t := op.Spec.Targets
 	selector, err := metav1.LabelSelectorAsSelector(t.Selector)

@@ -8,7 +8,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// Opens is when the next of some windows opens, or now if one is open or there are none. Errors are of type *machineconfig.FieldError.
+// NextWindow returns when the next rollout window opens. It returns now if a window is open or none is configured. Errors have the type
+// *machineconfig.FieldError.
 func Opens(windows []v1alpha1.RolloutWindow, now time.Time) (time.Time, error) {
 	open, next := len(windows) == 0, time.Time{}
 	for i, w := range windows {
@@ -23,7 +24,7 @@ func Opens(windows []v1alpha1.RolloutWindow, now time.Time) (time.Time, error) {
 		}
 		opens := starts.Next(now.Add(-lasts))
 		if opens.IsZero() {
-			return now, &machineconfig.FieldError{Field: at, Value: w.Start, Problem: "there is no such time"}
+			return now, &machineconfig.FieldError{Field: at, Value: w.Start, Problem: "the schedule never matches any time"}
 		}
 		open = open || !opens.After(now)
 		if next.IsZero() || opens.Before(next) {
