@@ -17,16 +17,16 @@ func (c *Call) approve() *cobra.Command {
 	yes := false
 	cmd := &cobra.Command{
 		Use:   "approve <machine>...",
-		Short: "Let machines join their cluster",
-		Long: "Let machines join their cluster. An approved machine receives the keys of the cluster.\n" +
-			"Its install disk is overwritten unless Talos is already installed on the machine.\n" +
-			"That cannot be taken back: to be rid of the machine, remove it.",
+		Short: "Approve machines to join their cluster",
+		Long: "Approve machines to join their cluster.\n\n" +
+			"An approved machine receives the cluster secrets. Its install disk is overwritten unless Talos is already installed.\n" +
+			"You cannot revoke an approval. Use the remove command to remove the machine from the cluster.",
 		Example:           fmt.Sprintf("  %[1]s approve cp-4\n  %[1]s approve w-1 w-2 --yes", c.Name),
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: c.completes(machines),
 		RunE:              func(cmd *cobra.Command, args []string) error { return c.approveAll(cmd.Context(), args, yes) },
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "Do not ask")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "Skip the confirmation prompt")
 	return cmd
 }
 
@@ -38,7 +38,7 @@ func (c *Call) approveAll(ctx context.Context, names []string, yes bool) error {
 			return err
 		}
 		if m.Spec.ForProvider.Approved {
-			fmt.Fprintf(c.Out, "%s is approved already\n", called(m))
+			fmt.Fprintf(c.Out, "%s is already approved\n", called(m))
 			continue
 		}
 		all = append(all, m)
@@ -48,7 +48,7 @@ func (c *Call) approveAll(ctx context.Context, names []string, yes bool) error {
 		return nil
 	}
 	if !yes {
-		if err := c.agreed(ctx, fmt.Sprintf("Install Talos on %s, and give it the keys of the cluster?", these(len(all)))); err != nil {
+		if err := c.agreed(ctx, fmt.Sprintf("Approve %s? This installs Talos and sends the cluster secrets.", these(len(all)))); err != nil {
 			return err
 		}
 	}
@@ -56,9 +56,9 @@ func (c *Call) approveAll(ctx context.Context, names []string, yes bool) error {
 		shown := m.DeepCopy()
 		if err := c.change(ctx, m, func() error {
 			was, is := shown.Status.AtProvider.UUID, m.Status.AtProvider.UUID
-			another := was != "" && was != is // One that was not seen yet may be seen by now.
-			if another || !equality.Semantic.DeepEqual(m.Spec.ForProvider, shown.Spec.ForProvider) {
-				return fmt.Errorf("%s has changed since you saw it. Look at it again: %w", called(m), errUnchanged)
+			replaced := was != "" && was != is // The provider may have observed the UUID for the first time.
+			if replaced || !equality.Semantic.DeepEqual(m.Spec.ForProvider, shown.Spec.ForProvider) {
+				return fmt.Errorf("%s changed after it was displayed; %w. Review it again", called(m), errUnchanged)
 			}
 			m.Spec.ForProvider.Approved = true
 			return nil
@@ -67,7 +67,7 @@ func (c *Call) approveAll(ctx context.Context, names []string, yes bool) error {
 		}
 		fmt.Fprintf(c.Out, "%s is approved\n", called(m))
 		if of := m.GetLabels()[topology.LabelTopology]; of != "" {
-			fmt.Fprintf(c.Out, "Topology %q lists it: set approved: true for it there, too\n", of)
+			fmt.Fprintf(c.Out, "This machine is managed by topology %q. Also set approved: true for it in the topology\n", of)
 		}
 	}
 	return nil
@@ -80,19 +80,19 @@ func these(n int) string {
 	return fmt.Sprintf("these %d machines", n)
 }
 
-// identity says which machine an object stands for, so that nobody takes it for another one.
+// identity formats the address, UUID, disk and stage of a machine, so that the user can verify that it is the intended machine.
 func (p *paper) identity(m *v1alpha1.TalosMachine) string {
-	declared, seen := m.Spec.ForProvider, m.Status.AtProvider
-	uuid := cmp.Or(seen.UUID, "not seen yet")
-	if declared.UUID != "" && !strings.EqualFold(declared.UUID, seen.UUID) {
-		uuid = fmt.Sprintf("%s is declared, %s", declared.UUID, uuid)
+	desired, observed := m.Spec.ForProvider, m.Status.AtProvider
+	uuid := cmp.Or(observed.UUID, "not observed yet")
+	if desired.UUID != "" && !strings.EqualFold(desired.UUID, observed.UUID) {
+		uuid = fmt.Sprintf("spec: %s, observed: %s", desired.UUID, uuid)
 	}
-	p.linef("%s  %s of cluster %s", p.paint(bold, called(m)), declared.Role, cmp.Or(m.ClusterName(), "(none yet)"))
+	p.linef("%s  %s in cluster %s", p.paint(bold, called(m)), desired.Role, cmp.Or(m.ClusterName(), "(unassigned)"))
 	p.table("  ", [][]cell{
-		{{"address", faint}, {declared.Address, plain}},
+		{{"address", faint}, {desired.Address, plain}},
 		{{"uuid", faint}, {uuid, plain}},
-		{{"disk", faint}, {diskOf(declared.Install), plain}},
-		{{"stage", faint}, {cmp.Or(seen.Stage, "unknown"), plain}},
+		{{"disk", faint}, {diskOf(desired.Install), plain}},
+		{{"stage", faint}, {cmp.Or(observed.Stage, "unknown"), plain}},
 	})
 	return p.String()
 }
@@ -101,14 +101,14 @@ func diskOf(i v1alpha1.MachineInstall) string {
 	if i.DiskSelector == nil {
 		return i.Disk
 	}
-	var says []string
+	var terms []string
 	s := i.DiskSelector
 	for _, f := range []struct{ name, value string }{
 		{"size", s.Size}, {"model", s.Model}, {"serial", s.Serial}, {"wwid", s.WWID}, {"type", s.Type}, {"busPath", s.BusPath},
 	} {
 		if f.value != "" {
-			says = append(says, f.name+" "+f.value)
+			terms = append(terms, f.name+" "+f.value)
 		}
 	}
-	return "the one with " + strings.Join(says, ", ")
+	return "selected by " + strings.Join(terms, ", ")
 }

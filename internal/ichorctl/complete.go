@@ -10,10 +10,10 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// completionTime is how long a shell is kept waiting for names.
+// completionTimeout limits the request for shell completions.
 const completionTime = 2 * time.Second
 
-// lists of names that a shell completes.
+// A listFactory returns an empty list of one kind.
 type list func() client.ObjectList
 
 var (
@@ -22,14 +22,14 @@ var (
 	operations list = func() client.ObjectList { return &v1alpha1.TalosOperationList{} }
 )
 
-// completes arguments with the names of objects.
+// completeNames returns a function that completes arguments with object names.
 func (c *Call) completes(of list) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		return c.names(cmd.Context(), of()), cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
-// names of objects in the namespace; none if they cannot be read.
+// listNames returns the object names in the selected namespace, or nil if the list request fails.
 func (c *Call) names(ctx context.Context, l client.ObjectList) []string {
 	ctx, cancel := context.WithTimeout(ctx, completionTime)
 	defer cancel()

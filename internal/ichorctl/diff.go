@@ -15,7 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/ichorctl/preview"
 )
 
-// A Diff is what a declaration changes in one cluster.
+// A Diff lists the changes that new manifests would make to the machines of one cluster.
 type Diff struct {
 	Cluster string           `json:"cluster"`
 	Changes []preview.Change `json:"changes"`
@@ -26,15 +26,17 @@ func (c *Call) diff() *cobra.Command {
 	output := ""
 	cmd := &cobra.Command{
 		Use:   "diff -f FILE [cluster]",
-		Short: "Say what a changed declaration gives each machine, before it is applied",
-		Long: "Say what a changed declaration gives each machine, before it is applied: TalosClusters, TalosMachines, topologies and claims.\n" +
-			"It is compared to what the management cluster has now, or to other files with --against, which needs no cluster: in the checks of\n" +
-			"a pull request, for example. Secrets are not read, and no secret is printed.",
+		Short: "Preview how manifests would change each machine",
+		Long: "Preview how manifests would change each machine, without applying them.\n\n" +
+			"The files can contain TalosClusters, TalosMachines, topologies and claims. By default, they are compared with the objects\n" +
+			"in the management cluster. With --against, they are compared with other files and no cluster is needed, which is useful\n" +
+			"in pull request checks. The command does not read Secrets or print secret values.\n\n" +
+			"The exit code is 0 even if there are differences.",
 		Example: fmt.Sprintf("  %[1]s diff -f prod.yaml\n  git show main:prod.yaml | %[1]s diff -f prod.yaml --against -", c.Name),
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completes(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(files) == 0 {
-				return errors.New("name the files that are to be applied with -f. What machines do not run yet of what is applied already: " +
+				return errors.New("specify the manifests with -f. To see changes that are applied but not yet rolled out, run: " +
 					c.Name + " status")
 			}
 			after, err := c.load(files)
@@ -48,9 +50,10 @@ func (c *Call) diff() *cobra.Command {
 			return c.print(output, all, func() string { return c.paper().diffs(all) })
 		},
 	}
-	cmd.Flags().StringSliceVarP(&files, "filename", "f", nil, "Files with YAML documents; - is standard input")
-	cmd.Flags().StringSliceVar(&against, "against", nil, "Files to compare to, in place of the management cluster; - is standard input")
-	cmd.Flags().StringVarP(&output, "output", "o", "", "json or yaml")
+	cmd.Flags().StringSliceVarP(&files, "filename", "f", nil, "YAML files to preview; use - for standard input")
+	cmd.Flags().StringSliceVar(&against, "against", nil,
+		"YAML files to compare with instead of the management cluster; use - for standard input")
+	cmd.Flags().StringVarP(&output, "output", "o", "", "Output format: json or yaml")
 	return cmd
 }
 
@@ -63,7 +66,7 @@ func (c *Call) load(files []string) (*preview.Files, error) {
 		}
 		f, err := os.Open(name)
 		if err != nil {
-			return nil, fmt.Errorf("cannot open a file: %w", err)
+			return nil, fmt.Errorf("cannot open the input file: %w", err)
 		}
 		defer func() { _ = f.Close() }()
 		all = append(all, f, strings.NewReader("\n---\n"))
@@ -96,12 +99,12 @@ func (c *Call) diffs(ctx context.Context, after *preview.Files, against, only []
 		all = append(all, Diff{Cluster: name, Changes: changes})
 	}
 	if len(all) == 0 {
-		return nil, errors.New("the files declare nothing of this provider: a TalosCluster, a TalosMachine, a topology or a claim")
+		return nil, errors.New("the files contain no TalosCluster, TalosMachine, topology or claim")
 	}
 	return all, nil
 }
 
-// declaration of a cluster as the management cluster has it; empty if there is none.
+// getClusterObjects reads a TalosCluster and its TalosMachines from the management cluster. Objects that do not exist are omitted.
 func (c *Call) declaration(ctx context.Context, name string) (preview.Declaration, error) {
 	kube, ns, err := c.openNamespace()
 	if err != nil {
@@ -128,7 +131,7 @@ func (c *Call) declaration(ctx context.Context, name string) (preview.Declaratio
 func (p *paper) diffs(all []Diff) string {
 	for _, d := range all {
 		if len(d.Changes) == 0 {
-			p.linef("%s  nothing changes on any machine", p.paint(bold, d.Cluster))
+			p.linef("%s  no machine would change", p.paint(bold, d.Cluster))
 			continue
 		}
 		p.linef("%s", p.paint(bold, d.Cluster))
@@ -146,7 +149,7 @@ func (p *paper) diffs(all []Diff) string {
 				p.linef("    %s", strings.TrimRight(line, "\n"))
 			}
 			for _, patch := range change.Unread {
-				p.wrap("    ", patch+" comes from a Secret, and is not compared")
+				p.wrap("    ", patch+" is stored in a Secret and was not compared")
 			}
 		}
 	}

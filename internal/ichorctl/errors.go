@@ -7,10 +7,10 @@ import (
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// byWebhook is how an API server begins to say that a webhook has refused something.
+// webhookDenialPrefix precedes the message of an admission webhook in an API server error.
 const byWebhook = "denied the request: "
 
-// explained is an error for a person: what a webhook refuses with is a sentence already, and needs no preface of Kubernetes.
+// formatError returns the text of an error for the user. For a webhook denial, it returns only the message of the webhook.
 func explained(err error) string {
 	var status kerrors.APIStatus
 	if errors.As(err, &status) {
@@ -21,5 +21,5 @@ func explained(err error) string {
 	return err.Error()
 }
 
-// refused reports whether a webhook has refused something.
+// isWebhookDenial reports whether an admission webhook denied the request.
 func refused(err error) bool { return err != nil && strings.Contains(err.Error(), byWebhook) }

@@ -12,8 +12,11 @@ import (
 func (c *Call) explain() *cobra.Command {
 	output := ""
 	cmd := &cobra.Command{
-		Use:     "explain <cluster|machine|operation>",
-		Short:   "Say why something waits, what that waits for, and so on",
+		Use:   "explain <cluster|machine|operation>",
+		Short: "Show why a resource is blocked",
+		Long: "Show why a cluster, machine or operation is blocked.\n\n" +
+			"The output starts with the status of the resource, followed by the chain of objects that block it, such as the holder of the\n" +
+			"cluster lock or a PodDisruptionBudget. The exit code is 0 even if the resource is blocked.",
 		Example: fmt.Sprintf("  %[1]s explain cp-3\n  %[1]s explain operation/reboot-workers", c.Name),
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completesAny(cluster, machine, operation),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -29,11 +32,11 @@ func (c *Call) explain() *cobra.Command {
 			return c.print(output, chain, func() string { return c.paper().chain(chain, objects.Missing) })
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", "", "json or yaml")
+	cmd.Flags().StringVarP(&output, "output", "o", "", "Output format: json or yaml")
 	return cmd
 }
 
-// chain draws what waits for what: each one is indented under what waits for it.
+// chain formats a dependency chain. Each object is indented below the object that it blocks.
 func (p *paper) chain(all []view.Link, missing []string) string {
 	for _, m := range missing {
 		p.wrap("", p.paint(yellow, m))

@@ -24,44 +24,44 @@ import (
 	"github.com/maesh/provider-ichor/internal/version"
 )
 
-// Exit codes. Scripts tell by them whether something is wrong with the call or with the cluster.
+// Exit codes. They let scripts distinguish a failed command from an action that is blocked.
 const (
 	exitOK      = 0
 	exitError   = 1
 	exitBlocked = 3
-	// exitDetached is what a shell makes of Ctrl-C: what follows a command with && must not begin.
+	// exitDetached is the shell convention for Ctrl-C. It is nonzero, so that a command chained with && does not run.
 	exitDetached = 130
 )
 
-// errBlocked ends a command that has said already why something may not begin.
+// errBlocked ends a command that has already printed why the action is blocked.
 var errBlocked = errors.New("blocked")
 
-// A Call is what all commands work with.
+// A Call holds the streams, clock and client that all commands share.
 type Call struct {
 	In       io.Reader
 	Out, Err io.Writer
 	Clock    clock.WithTicker
-	// Name under which the program was called, for examples.
+	// Name is the name that the program was invoked with. The help uses it in examples.
 	Name string
 
 	flags *genericclioptions.ConfigFlags
-	// all is true if all namespaces are meant.
+	// all is the value of --all-namespaces.
 	all bool
-	// kube is the management cluster, once it was opened.
+	// kube is the management cluster client. It is nil until open is called.
 	kube client.WithWatch
 }
 
-// Main runs one command, and returns its exit code.
+// Main runs a command with the standard streams and returns its exit code.
 func Main(name string, args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	return (&Call{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Clock: clock.RealClock{}, Name: name}).Run(ctx, args)
 }
 
-// Run a command, and return its exit code.
+// Run runs the command in args and returns its exit code.
 func (c *Call) Run(ctx context.Context, args []string) int {
 	c.Out, c.Err = plainWriter{unfiltered(c.Out)}, plainWriter{unfiltered(c.Err)}
-	root := c.root() //nolint:contextcheck // Whoever completes names has the context of the command.
+	root := c.root() //nolint:contextcheck // Completion functions use the context of the command.
 	root.SetArgs(args)
 	root.SetIn(c.In)
 	root.SetOut(c.Out)
@@ -82,17 +82,19 @@ func (c *Call) Run(ctx context.Context, args []string) int {
 func (c *Call) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   c.Name,
-		Short: "See Talos clusters, ask what a change would do, and ask for it",
-		Long: "See Talos clusters, ask what a change would do, and ask for it.\n\n" +
-			"It works with the kubeconfig of the management cluster, and with your rights there. It changes no machine: what it does is\n" +
-			"written to objects, as Git would write it.",
+		Short: "Inspect and operate Talos clusters",
+		Long: "Inspect and operate Talos clusters.\n\n" +
+			"The commands use your kubeconfig and your permissions in the management cluster. They never modify a machine directly.\n" +
+			"Each action changes Kubernetes objects, so you can also make the same change through Git.\n\n" +
+			"Unless a command lists other exit codes, it exits with 0 on success and 1 on error.",
+		Example:       fmt.Sprintf("  %[1]s status\n  %[1]s explain cp-3\n  %[1]s plan upgrade prod --talos v1.14.1", c.Name),
 		Version:       version.Version,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
 	c.flags = genericclioptions.NewConfigFlags(true)
 	c.flags.AddFlags(root.PersistentFlags())
-	root.PersistentFlags().BoolVarP(&c.all, "all-namespaces", "A", false, "All namespaces that you may see")
+	root.PersistentFlags().BoolVarP(&c.all, "all-namespaces", "A", false, "Use all namespaces")
 	root.AddCommand(c.status(), c.diff(), c.plan(), c.ui())
 	root.AddCommand(c.approve(), c.remove(), c.operation(), c.pause(), c.resume(), c.retry(), c.explain(), c.wait())
 	root.AddCommand(c.adopt(), c.draft(), c.support())
@@ -100,26 +102,26 @@ func (c *Call) root() *cobra.Command {
 	return root
 }
 
-// needsCommand is what a group of commands does by itself.
+// requireSubcommand prints the help of a command group, or returns an error for an unknown subcommand.
 func needsCommand(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return fmt.Errorf("%s has no command %q. See %[1]s --help", cmd.CommandPath(), args[0])
+		return fmt.Errorf("%s has no subcommand %q. See %[1]s --help", cmd.CommandPath(), args[0])
 	}
 	return cmd.Help()
 }
 
-// config of the management cluster.
+// config returns the REST configuration of the management cluster.
 func (c *Call) config() (*rest.Config, error) {
 	cfg, err := c.flags.ToRESTConfig()
 	if err != nil {
-		return nil, fmt.Errorf("cannot use the kubeconfig: %w", err)
+		return nil, fmt.Errorf("cannot load the kubeconfig: %w", err)
 	}
-	cfg.QPS, cfg.Burst = 100, 200 // One person asks at a time.
+	cfg.QPS, cfg.Burst = 100, 200 // An interactive client needs little throttling.
 	cfg.UserAgent = "ichorctl/" + version.Version
 	return cfg, nil
 }
 
-// open the management cluster. Kinds are known, so that nothing has to be asked before the first request.
+// open returns the management cluster client. A static REST mapper avoids discovery requests.
 func (c *Call) open() (client.WithWatch, error) {
 	if c.kube != nil {
 		return c.kube, nil
@@ -139,13 +141,14 @@ func (c *Call) open() (client.WithWatch, error) {
 	cfg.UserAgent = "ichorctl"
 	kube, err := client.NewWithWatch(cfg, client.Options{Scheme: scheme, Mapper: mapperOf(scheme)})
 	if err != nil {
-		return nil, fmt.Errorf("cannot open the management cluster: %w", err)
+		return nil, fmt.Errorf("cannot create the management cluster client: %w", err)
 	}
 	c.kube = kube
 	return kube, nil
 }
 
-// mapperOf knows the kinds of a scheme. All kinds that this program reads are namespaced, except ClusterProviderConfig.
+// newRESTMapper returns a REST mapper for the kinds in a scheme. All kinds that this program reads are namespaced, except
+// ClusterProviderConfig.
 func mapperOf(scheme *runtime.Scheme) meta.RESTMapper {
 	mapper := meta.NewDefaultRESTMapper(scheme.PrioritizedVersionsAllGroups())
 	for gvk := range scheme.AllKnownTypes() {
@@ -158,14 +161,14 @@ func mapperOf(scheme *runtime.Scheme) meta.RESTMapper {
 	return mapper
 }
 
-// namespace that is asked for; empty if that is all of them.
+// namespace returns the selected namespace, or an empty string for all namespaces.
 func (c *Call) namespace() (string, error) {
 	if c.all {
 		return "", nil
 	}
 	ns, _, err := c.flags.ToRawKubeConfigLoader().Namespace()
 	if err != nil {
-		return "", fmt.Errorf("cannot tell the namespace: %w", err)
+		return "", fmt.Errorf("cannot determine the namespace: %w", err)
 	}
 	return ns, nil
 }

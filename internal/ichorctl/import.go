@@ -16,7 +16,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
-// imports are the flags of import.
+// importOptions holds the flags of the import command.
 type imports struct {
 	talosconfig, machines, dir string
 	withoutSecrets             bool
@@ -26,11 +26,13 @@ func (c *Call) adopt() *cobra.Command {
 	f := &imports{}
 	cmd := &cobra.Command{
 		Use:   "import [name]",
-		Short: "Write the YAML of a Talos cluster that exists, and what would change if it were adopted",
-		Long: "Write the YAML of a Talos cluster that exists, and what would change if it were adopted.\n\n" +
-			"It reads the machines of that cluster with your talosconfig, and finds them with its kubeconfig: here, --kubeconfig and --context\n" +
-			"are those of the cluster that is imported. Nothing is changed there. What is written only looks at the cluster, too: each object\n" +
-			"has managementPolicies: [Observe], and above each machine is what would change without that.",
+		Short: "Generate manifests for an existing Talos cluster",
+		Long: "Generate manifests for an existing Talos cluster.\n\n" +
+			"The command finds the machines through the Nodes of the cluster and reads their configuration with your talosconfig.\n" +
+			"For this command, --kubeconfig and --context select the cluster to import, not the management cluster. The cluster is not\n" +
+			"modified.\n\n" +
+			"Each generated TalosCluster and TalosMachine has managementPolicies: [Observe]. A comment above each TalosMachine lists\n" +
+			"the changes that the provider would make if you removed that policy.",
 		Example: fmt.Sprintf("  %[1]s import prod --talosconfig talosconfig --kubeconfig prod.kubeconfig -n metal -o prod/\n"+
 			"  %[1]s import prod --machines 192.0.2.11-192.0.2.13 --without-secrets", c.Name),
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
@@ -42,10 +44,10 @@ func (c *Call) adopt() *cobra.Command {
 			return c.importCluster(cmd.Context(), name, f)
 		},
 	}
-	cmd.Flags().StringVar(&f.talosconfig, "talosconfig", "", "Credentials of the machines (default $TALOSCONFIG, or ~/.talos/config)")
-	cmd.Flags().StringVar(&f.machines, "machines", "", "Addresses of the machines, if those of their Nodes do not lead there from here")
-	cmd.Flags().StringVarP(&f.dir, "output", "o", "", "Directory to write files to (default: all to standard output)")
-	cmd.Flags().BoolVar(&f.withoutSecrets, "without-secrets", false, "Leave out the Secret with the keys of the cluster")
+	cmd.Flags().StringVar(&f.talosconfig, "talosconfig", "", "Path to the talosconfig (default $TALOSCONFIG or ~/.talos/config)")
+	cmd.Flags().StringVar(&f.machines, "machines", "", "Machine addresses to use if the Node addresses are not reachable")
+	cmd.Flags().StringVarP(&f.dir, "output", "o", "", "Output directory (default: standard output)")
+	cmd.Flags().BoolVar(&f.withoutSecrets, "without-secrets", false, "Omit the Secret that contains the cluster secrets")
 	return cmd
 }
 
@@ -60,13 +62,13 @@ func (c *Call) importCluster(ctx context.Context, name string, f *imports) error
 	}
 	ns, _, err := c.flags.ToRawKubeConfigLoader().Namespace()
 	if err != nil {
-		return fmt.Errorf("cannot tell the namespace: %w", err)
+		return fmt.Errorf("cannot determine the namespace: %w", err)
 	}
 	pool := talos.NewPool(talos.Options{})
 	defer pool.Close()
 	found, failed := adopt.Read(ctx, func(a string) adopt.API { return pool.Machine(a, credentials) }, addresses)
 	for _, err := range failed {
-		fmt.Fprintf(c.Err, "left out: %v\n", err)
+		fmt.Fprintf(c.Err, "skipped: %v\n", err)
 	}
 	d, err := adopt.Declare(ns, name, found)
 	if err != nil {
@@ -77,19 +79,19 @@ func (c *Call) importCluster(ctx context.Context, name string, f *imports) error
 		return err
 	}
 	if len(failed) > 0 {
-		fmt.Fprintf(c.Err, "The cluster is declared with %s. Correct that if one was left out.\n",
-			count(d.Cluster.Spec.ForProvider.ControlPlane.Count, "control plane"))
+		fmt.Fprintf(c.Err, "The TalosCluster specifies %s. Correct the count if a control plane node was skipped.\n",
+			count(d.Cluster.Spec.ForProvider.ControlPlane.Count, "control plane node"))
 	}
 	if f.withoutSecrets {
-		fmt.Fprintf(c.Err, "Secret %q is left out. The cluster cannot be read without it: write it where only you can see it.\n",
+		fmt.Fprintf(c.Err, "Secret %q was omitted, but the provider needs it to observe the cluster. Generate it and store it securely.\n",
 			d.Secret.GetName())
 	} else {
-		fmt.Fprintf(c.Err, "Secret %q holds all keys of the cluster. Whoever can read it owns the cluster.\n", d.Secret.GetName())
+		fmt.Fprintf(c.Err, "Secret %q contains all cluster secrets. Read access to it grants full control of the cluster.\n", d.Secret.GetName())
 	}
 	return c.write(f.dir, files)
 }
 
-// write files into a directory, or one after the other if none is named.
+// writeFiles writes the files to dir. If dir is empty, it writes them to standard output as one YAML stream.
 func (c *Call) write(dir string, files []adopt.File) error {
 	if dir == "" {
 		for i, f := range files {
@@ -97,16 +99,16 @@ func (c *Call) write(dir string, files []adopt.File) error {
 				fmt.Fprintln(c.Out, "---")
 			}
 			if _, err := unfiltered(c.Out).Write(f.Data); err != nil {
-				return fmt.Errorf("cannot write what was found: %w", err)
+				return fmt.Errorf("cannot write the manifests: %w", err)
 			}
 		}
 		return nil
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("cannot make the directory: %w", err)
+		return fmt.Errorf("cannot create the output directory: %w", err)
 	}
 	for _, f := range files {
-		// Nothing is written over: a Secret that is there already may be the only copy of the keys.
+		// Never overwrite a file, because an existing Secret manifest may be the only copy of the keys.
 		path := filepath.Join(dir, f.Name)
 		file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if err != nil {
@@ -121,23 +123,23 @@ func (c *Call) write(dir string, files []adopt.File) error {
 	return nil
 }
 
-// credentialsIn a talosconfig: the named one, or the one that talosctl uses.
+// loadCredentials reads the talosconfig at path. If path is empty, it uses the same default as talosctl.
 func credentialsIn(path string) (talos.Credentials, error) {
 	if path = cmp.Or(path, os.Getenv("TALOSCONFIG")); path == "" {
 		home, err := os.UserHomeDir()
 		if err != nil {
-			return talos.Credentials{}, fmt.Errorf("cannot find the talosconfig. Name it with --talosconfig: %w", err)
+			return talos.Credentials{}, fmt.Errorf("cannot find the talosconfig: %w. Specify it with --talosconfig", err)
 		}
 		path = filepath.Join(home, ".talos", "config")
 	}
 	data, err := readFile(path, maxTalosconfig)
 	if err != nil {
-		return talos.Credentials{}, fmt.Errorf("cannot read the talosconfig. Name it with --talosconfig: %w", err)
+		return talos.Credentials{}, fmt.Errorf("cannot read the talosconfig: %w. Specify it with --talosconfig", err)
 	}
 	return talos.ParseTalosconfig(data)
 }
 
-// addresses of machines: those that are named, or those of the Nodes.
+// machineAddresses returns the addresses from --machines, or the internal addresses of the Nodes if the flag is empty.
 func (c *Call) addresses(ctx context.Context, named string) ([]string, error) {
 	if named != "" {
 		return address.Range(named)
@@ -148,7 +150,7 @@ func (c *Call) addresses(ctx context.Context, named string) ([]string, error) {
 	}
 	nodes := &corev1.NodeList{}
 	if err := kube.List(ctx, nodes); err != nil {
-		return nil, fmt.Errorf("cannot list the Nodes of the cluster. Name the addresses of its machines with --machines instead: %w", err)
+		return nil, fmt.Errorf("cannot list the Nodes of the cluster: %w. Specify the machine addresses with --machines instead", err)
 	}
 	var all []string
 	for _, n := range nodes.Items {
@@ -160,7 +162,7 @@ func (c *Call) addresses(ctx context.Context, named string) ([]string, error) {
 		}
 	}
 	if len(all) == 0 {
-		return nil, errors.New("the cluster has no Node with an internal address. Name the addresses of its machines with --machines")
+		return nil, errors.New("no Node in the cluster has an internal address. Specify the machine addresses with --machines")
 	}
 	return all, nil
 }

@@ -11,7 +11,7 @@ import (
 const (
 	// maxTalosconfig limits a talosconfig, which has about 2 KiB per context.
 	maxTalosconfig = 1 << 20
-	// maxAnswer limits one line that is typed at a prompt.
+	// maxInputLine limits the length of a line that is entered at a prompt.
 	maxAnswer = 4096
 )
 
@@ -23,7 +23,7 @@ func readFile(path string, limit int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // Nothing was written.
+	defer func() { _ = f.Close() }() // The file is read-only.
 	data, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
 	if len(data) > limit {
 		return nil, fmt.Errorf("%s is larger than %d KiB", path, limit>>10)
@@ -31,7 +31,7 @@ func readFile(path string, limit int) ([]byte, error) {
 	return data, err
 }
 
-// readAnswer reads one line. It returns io.EOF with the rest of the input if no line feed follows.
+// readLine reads one line. If the input ends without a line feed, it returns the remaining input and io.EOF.
 func readAnswer(in *bufio.Reader) (string, error) {
 	line, err := in.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {

@@ -16,12 +16,12 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 )
 
-// A kind of objects that commands are about.
+// A kind describes a resource type that commands accept as an argument.
 type kind struct {
-	// name that people are shown, and the others that kubectl takes.
+	// name is the display name. aliases are the names that kubectl accepts.
 	name  string
 	other []string
-	// resource as rights name it.
+	// resource is the resource name in RBAC rules.
 	resource string
 	all      list
 	object   func() client.Object
@@ -42,7 +42,7 @@ var (
 	}
 )
 
-// kindOf an object that a command is about.
+// kindOf returns the kind of a TalosCluster, TalosMachine or TalosOperation.
 func kindOf(o client.Object) kind {
 	switch o.(type) {
 	case *v1alpha1.TalosCluster:
@@ -53,13 +53,13 @@ func kindOf(o client.Object) kind {
 	return operation
 }
 
-// called is an object as people name it: machine/cp-1.
+// displayName returns the kind and name of an object, such as machine/cp-1.
 func called(o client.Object) string { return kindOf(o).name + "/" + o.GetName() }
 
-// one is the management cluster and the one namespace that a command writes to.
+// openSingleNamespace is like openNamespace, but rejects --all-namespaces.
 func (c *Call) one() (client.WithWatch, string, error) {
 	if c.all {
-		return nil, "", errors.New("this is about one namespace: name it with --namespace instead of --all-namespaces")
+		return nil, "", errors.New("this command requires a single namespace. Use --namespace instead of --all-namespaces")
 	}
 	return c.openNamespace()
 }
@@ -74,7 +74,7 @@ func (c *Call) openNamespace() (client.WithWatch, string, error) {
 	return kube, ns, err
 }
 
-// find the object that is called kind/name, or only by its name if no two kinds have it.
+// find returns the object that text refers to. The text is kind/name, or a name that is unique among the given kinds.
 func (c *Call) find(ctx context.Context, text string, of ...kind) (client.Object, error) {
 	kube, ns, err := c.one()
 	if err != nil {
@@ -88,7 +88,7 @@ func (c *Call) find(ctx context.Context, text string, of ...kind) (client.Object
 		word, _, _ = strings.Cut(strings.ToLower(word), ".")
 		of = slices.DeleteFunc(slices.Clone(of), func(k kind) bool { return k.name != word && !slices.Contains(k.other, word) })
 		if name = rest; len(of) == 0 {
-			return nil, fmt.Errorf("cannot read %q: write <kind>/<name>, where the kind is %s", text, either(names))
+			return nil, fmt.Errorf("cannot parse %q: use <kind>/<name>, where the kind is %s", text, either(names))
 		}
 	}
 	var found []client.Object
@@ -104,11 +104,11 @@ func (c *Call) find(ctx context.Context, text string, of ...kind) (client.Object
 	}
 	switch len(found) {
 	case 0:
-		return nil, &missingError{fmt.Sprintf("there is no %s %q in namespace %q", either(names), name, ns)}
+		return nil, &missingError{fmt.Sprintf("%s %q not found in namespace %q", either(names), name, ns)}
 	case 1:
 		return found[0], nil
 	}
-	return nil, fmt.Errorf("%q is the name of several: write %s or %s", name, called(found[0]), called(found[1]))
+	return nil, fmt.Errorf("%q is ambiguous: use %s or %s", name, called(found[0]), called(found[1]))
 }
 
 // findAs is find for a single kind. It returns the object with its concrete type.
@@ -119,7 +119,7 @@ func findAs[T client.Object](ctx context.Context, c *Call, text string) (T, erro
 	return o, err
 }
 
-// either lists alternatives: a, b or c.
+// joinAlternatives formats a list as "a, b or c".
 func either(all []string) string {
 	if len(all) < 2 {
 		return strings.Join(all, "")
@@ -127,12 +127,12 @@ func either(all []string) string {
 	return strings.Join(all[:len(all)-1], ", ") + " or " + all[len(all)-1]
 }
 
-// A missingError says that there is no such object.
+// A missingError reports that an object does not exist.
 type missingError struct{ text string }
 
 func (e *missingError) Error() string { return e.text }
 
-// change an object, with an edit that decides anew whenever somebody else has written the object meanwhile.
+// patchWithRetry reads an object, applies edit and patches the object. After a conflict, it reads the object and calls edit again.
 func (c *Call) change(ctx context.Context, o client.Object, edit func() error) error {
 	uid, k := o.GetUID(), kindOf(o)
 	return retry.RetryOnConflict(retry.DefaultRetry, func() error {
@@ -140,7 +140,7 @@ func (c *Call) change(ctx context.Context, o client.Object, edit func() error) e
 			return mayNot(err, "get", k, o.GetNamespace())
 		}
 		if o.GetUID() != uid {
-			return fmt.Errorf("%s is another one than a moment ago: nothing was changed", called(o))
+			return fmt.Errorf("%s was deleted and re-created while the command ran; no changes were made", called(o))
 		}
 		before, _ := o.DeepCopyObject().(client.Object)
 		if err := edit(); err != nil {
@@ -150,7 +150,8 @@ func (c *Call) change(ctx context.Context, o client.Object, edit func() error) e
 	})
 }
 
-// mayNot says which right is missing, if that is the error. What a webhook refuses is none.
+// wrapForbidden converts an RBAC denial into an error that names the missing permission. Other errors, including webhook denials, are
+// returned unchanged.
 func mayNot(err error, verb string, k kind, ns string) error {
 	if !kerrors.IsForbidden(err) || !strings.Contains(err.Error(), " cannot "+verb+" resource ") {
 		return err
@@ -159,15 +160,15 @@ func mayNot(err error, verb string, k kind, ns string) error {
 	if ns != "" {
 		where = inNamespace(ns)
 	}
-	return &rightError{fmt.Sprintf("you may not do this. It needs the right to %s %s.%s in %s", verb, k.resource, v1alpha1.Group, where)}
+	return &rightError{fmt.Sprintf("permission denied: you need permission to %s %s.%s in %s", verb, k.resource, v1alpha1.Group, where)}
 }
 
-// A rightError names the right that is missing.
+// A permissionError names a missing RBAC permission.
 type rightError struct{ text string }
 
 func (e *rightError) Error() string { return e.text }
 
-// completesAny completes objects of several kinds, as kind/name.
+// completeQualifiedNames returns a function that completes the first argument as kind/name for the given kinds.
 func (c *Call) completesAny(of ...kind) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		var found []cobra.Completion

@@ -16,26 +16,39 @@ import (
 func (c *Call) operation() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "operation", Aliases: []string{"operations", "op"},
-		Short: "Reboot machines, keep a snapshot of etcd, and whatever else happens once",
+		Short: "Run and manage one-time operations",
+		Long: "Run and manage one-time operations, such as reboots, etcd snapshots and CA rotations.\n\n" +
+			"Each operation is a TalosOperation object.",
+		Example: fmt.Sprintf("  %[1]s operation run Reboot --role worker\n  %[1]s operation list", c.Name),
 	}
 	cmd.AddCommand(
 		c.runOperation(),
 		c.listOperations(),
-		c.editOperation("pause", "Let no other machine have its turn",
-			"No other machine has its turn. One that goes down or up is finished first", func(s *v1alpha1.TalosOperationSpec) { s.Paused = true }),
-		c.editOperation("resume", "Go on with an operation that was paused", "It goes on",
+		c.editOperation("pause", "Pause an operation",
+			"Machines in progress finish first. No further machine is started until you resume the operation.",
+			"paused. Machines in progress finish first, and no further machine is started",
+			func(s *v1alpha1.TalosOperationSpec) { s.Paused = true }),
+		c.editOperation("resume", "Resume a paused operation",
+			"The command clears spec.paused. It also starts an operation that was created with --paused.",
+			"resumed",
 			func(s *v1alpha1.TalosOperationSpec) { s.Paused = false }),
-		c.editOperation("cancel", "Call an operation off, for good",
-			"It is called off. Machines that had their turn stay as they are. One that goes down or up is finished first",
+		c.editOperation("cancel", "Cancel an operation permanently",
+			"Machines in progress finish first, and completed machines are not reverted. You cannot resume a canceled operation.",
+			"canceled. Machines in progress finish first, and completed machines are not reverted",
 			func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true }),
 	)
 	return cmd
 }
 
-// editOperation is a command that changes what an operation is to do.
-func (c *Call) editOperation(verb, short, done string, edit func(*v1alpha1.TalosOperationSpec)) *cobra.Command {
+// newOperationEditCommand returns a command that edits the spec of an unfinished operation and then prints done.
+func (c *Call) editOperation(verb, short, effects, done string, edit func(*v1alpha1.TalosOperationSpec)) *cobra.Command {
 	return &cobra.Command{
-		Use: verb + " <operation>", Short: short, Args: cobra.ExactArgs(1), ValidArgsFunction: c.completes(operations),
+		Use: verb + " <operation>", Short: short,
+		Long: short + ".\n\n" +
+			effects + "\n" +
+			"The command fails if the operation has already finished.",
+		Example: fmt.Sprintf("  %s operation %s reboot-workers", c.Name, verb),
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completes(operations),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o, err := findAs[*v1alpha1.TalosOperation](cmd.Context(), c, args[0])
 			if err != nil {
@@ -43,7 +56,7 @@ func (c *Call) editOperation(verb, short, done string, edit func(*v1alpha1.Talos
 			}
 			if err := c.change(cmd.Context(), o, func() error {
 				if o.Status.FinishedAt != nil {
-					return fmt.Errorf("%s is over already (%s): %w", called(o), o.Status.Phase, errUnchanged)
+					return fmt.Errorf("%s has already finished (%s); %w", called(o), o.Status.Phase, errUnchanged)
 				}
 				edit(&o.Spec)
 				return nil
@@ -58,7 +71,11 @@ func (c *Call) editOperation(verb, short, done string, edit func(*v1alpha1.Talos
 
 func (c *Call) listOperations() *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List operations, the newest first", Args: cobra.NoArgs,
+		Use: "list", Aliases: []string{"ls"}, Short: "List operations, newest first",
+		Long: "List operations with their phase and progress, newest first.\n\n" +
+			"The REASON column shows why an operation is waiting. Use the explain command for details.",
+		Example: fmt.Sprintf("  %[1]s operation list\n  %[1]s operation list --all-namespaces", c.Name),
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			text, err := c.operationsText(cmd.Context())
 			fmt.Fprint(c.Out, text)
@@ -77,13 +94,13 @@ func (c *Call) operationsText(ctx context.Context) (string, error) {
 		return "", mayNot(err, "list", operation, ns)
 	}
 	if len(l.Items) == 0 {
-		return fmt.Sprintf("There is no operation in %s\n", inNamespace(ns)), nil
+		return fmt.Sprintf("No operations found in %s\n", inNamespace(ns)), nil
 	}
 	slices.SortFunc(l.Items, func(a, b v1alpha1.TalosOperation) int {
 		return cmp.Or(b.GetCreationTimestamp().Compare(a.GetCreationTimestamp().Time), cmp.Compare(a.GetName(), b.GetName()))
 	})
 	rows := [][]cell{{}}
-	for _, h := range []string{"OPERATION", "KIND", "CLUSTER", "PHASE", "DONE", "AGE", "WAITS FOR"} {
+	for _, h := range []string{"OPERATION", "KIND", "CLUSTER", "PHASE", "DONE", "AGE", "REASON"} {
 		rows[0] = append(rows[0], cell{h, faint})
 	}
 	p := c.paper()
@@ -93,7 +110,7 @@ func (c *Call) operationsText(ctx context.Context) (string, error) {
 			name = o.GetNamespace() + "/" + name
 		}
 		phase := string(cmp.Or(o.Status.Phase, v1alpha1.OperationPending))
-		waitsFor := view.Says(&o).Reason // In a word: explain says it in sentences.
+		waitsFor := view.Says(&o).Reason // The explain command shows the full message.
 		if waitsFor == phase {
 			waitsFor = ""
 		}

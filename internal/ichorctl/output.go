@@ -30,8 +30,8 @@ func (w plainWriter) Write(data []byte) (int, error) {
 	return len(data), nil
 }
 
-// unfiltered returns the stream below a plainWriter. It is for YAML, whose encoder escapes control characters and whose values must not
-// change.
+// unfiltered returns the stream that a plainWriter wraps. It is used for YAML, whose encoder escapes control characters and whose values
+// must not change.
 func unfiltered(w io.Writer) io.Writer {
 	if p, ok := w.(plainWriter); ok {
 		return p.to
@@ -48,5 +48,5 @@ func marshalYAML(v any) ([]byte, error) {
 	return yaml.JSONToYAML([]byte(view.EscapeControls(string(data), `\u`)))
 }
 
-// singleLine keeps a value from adding lines to the output.
+// singleLine replaces line feeds and tabs with spaces, so that a value cannot add lines to the output.
 func singleLine(text string) string { return strings.NewReplacer("\n", " ", "\t", " ").Replace(text) }

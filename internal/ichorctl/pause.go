@@ -19,34 +19,37 @@ func (c *Call) pause() *cobra.Command {
 	reason := ""
 	cmd := &cobra.Command{
 		Use:   "pause <cluster>",
-		Short: "Let nothing begin on the machines of a cluster",
-		Long: "Let nothing begin on the machines of a cluster: no change, no reboot, no removal. What has begun is finished.\n" +
-			"Whoever waits is told your reason.",
+		Short: "Pause disruptive changes to a cluster",
+		Long: "Pause disruptive changes to a cluster.\n\n" +
+			"The provider starts no configuration change, reboot or removal while the cluster is paused. Work in progress finishes.\n" +
+			"Your reason appears in the conditions of blocked resources. The command sets spec.forProvider.rollout.paused.",
 		Example: fmt.Sprintf("  %s pause prod --reason \"no changes before Monday\"", c.Name),
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completes(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if strings.TrimSpace(reason) == "" {
-				return errors.New("--reason must say why: others read it")
+				return errors.New("--reason must not be empty, because other users see it on blocked resources")
 			}
 			return c.setPaused(cmd.Context(), args[0], reason)
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "Why, in one line")
+	cmd.Flags().StringVar(&reason, "reason", "", "One-line reason for the pause (required)")
 	_ = cmd.MarkFlagRequired("reason")
 	return cmd
 }
 
 func (c *Call) resume() *cobra.Command {
 	return &cobra.Command{
-		Use:     "resume <cluster>",
-		Short:   "Let things begin again on the machines of a cluster that was paused",
+		Use:   "resume <cluster>",
+		Short: "Resume a paused cluster",
+		Long: "Resume a paused cluster.\n\n" +
+			"The command clears spec.forProvider.rollout.paused, so pending configuration changes, reboots and removals can start.",
 		Example: fmt.Sprintf("  %s resume prod", c.Name),
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completes(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error { return c.setPaused(cmd.Context(), args[0], "") },
 	}
 }
 
-// setPaused writes why a cluster is paused; an empty reason ends the pause.
+// setPaused sets the pause reason of a cluster. An empty reason resumes the cluster.
 func (c *Call) setPaused(ctx context.Context, name, reason string) error {
 	o, err := findAs[*v1alpha1.TalosCluster](ctx, c, name)
 	if err != nil {
@@ -64,41 +67,42 @@ func (c *Call) setPaused(ctx context.Context, name, reason string) error {
 		fmt.Fprintf(c.Out, "%s is not paused\n", called(o))
 		return nil
 	case reason == "":
-		fmt.Fprintf(c.Out, "%s goes on. It was paused: %s\n", called(o), before)
+		fmt.Fprintf(c.Out, "%s is resumed. The pause reason was: %s\n", called(o), before)
 	default:
-		fmt.Fprintf(c.Out, "%s is paused: nothing begins on its machines. What has begun is finished\n", called(o))
+		fmt.Fprintf(c.Out, "%s is paused. Work in progress finishes, and no new disruption starts\n", called(o))
 	}
 	if before != "" && reason != "" && before != reason {
-		fmt.Fprintf(c.Out, "It was paused before: %s\n", before)
+		fmt.Fprintf(c.Out, "The previous pause reason was: %s\n", before)
 	}
 	return c.declaredElsewhere(o, reason)
 }
 
-// declaredElsewhere says what has to be written where a cluster comes from, lest that undoes a pause or its end.
+// printSourceHint prints the change to make in the topology or Git repository that manages a cluster. Without that change, the source may
+// revert the pause or the resume.
 func (c *Call) declaredElsewhere(o *v1alpha1.TalosCluster, reason string) error {
-	rollout, where, who := map[string]any{"rollout": map[string]string{"paused": reason}}, "spec.rollout", keeper(o)
+	rollout, where, owner := map[string]any{"rollout": map[string]string{"paused": reason}}, "spec.rollout", keeper(o)
 	if of := o.GetLabels()[topology.LabelTopology]; of != "" {
-		who = fmt.Sprintf("topology %q", of)
+		owner = fmt.Sprintf("topology %q", of)
 	} else {
 		rollout, where = map[string]any{"forProvider": rollout}, "spec.forProvider.rollout"
 	}
 	switch {
-	case who == "":
+	case owner == "":
 		return nil
 	case reason == "":
-		fmt.Fprintf(c.Out, "\nIt comes from %s, which may pause it again. Take paused out of %s there, too\n", who, where)
+		fmt.Fprintf(c.Out, "\nThe cluster is managed by %s, which may pause it again. Also remove paused from %s in that source\n", owner, where)
 		return nil
 	}
 	lines, err := yaml.Marshal(map[string]any{"spec": rollout})
 	if err != nil {
-		return fmt.Errorf("cannot write the lines for Git: %w", err)
+		return fmt.Errorf("cannot marshal the YAML snippet: %w", err)
 	}
-	fmt.Fprintf(c.Out, "\nIt comes from %s, which may undo this. Write it there, too:\n\n    %s\n", who,
+	fmt.Fprintf(c.Out, "\nThe cluster is managed by %s, which may revert this change. Also add this to that source:\n\n    %s\n", owner,
 		strings.ReplaceAll(strings.TrimSpace(string(lines)), "\n", "\n    "))
 	return nil
 }
 
-// Marks that GitOps tools put on what they apply.
+// Labels and annotations that GitOps tools set on the objects that they apply.
 const (
 	labelFlux      = "kustomize.toolkit.fluxcd.io/"
 	labelHelm      = "helm.toolkit.fluxcd.io/"
@@ -106,17 +110,17 @@ const (
 	labelArgo      = "argocd.argoproj.io/instance"
 )
 
-// keeper is who applies an object from Git; empty if nobody is known to.
+// gitOpsOwner describes the GitOps tool that applies an object. It returns an empty string if none is detected.
 func keeper(o client.Object) string {
 	l := o.GetLabels()
 	for _, by := range []struct{ kind, prefix string }{{"Kustomization", labelFlux}, {"HelmRelease", labelHelm}} {
 		if name := l[by.prefix+"name"]; name != "" {
-			return fmt.Sprintf("Git (%s %s/%s of Flux)", by.kind, l[by.prefix+"namespace"], name)
+			return fmt.Sprintf("Git (Flux %s %s/%s)", by.kind, l[by.prefix+"namespace"], name)
 		}
 	}
 	app, _, _ := strings.Cut(o.GetAnnotations()[annotationArgo], ":")
 	if app = cmp.Or(app, l[labelArgo]); app != "" {
-		return fmt.Sprintf("Git (application %s of Argo CD)", app)
+		return fmt.Sprintf("Git (Argo CD application %s)", app)
 	}
 	for _, f := range o.GetManagedFields() {
 		switch {

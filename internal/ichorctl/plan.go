@@ -20,31 +20,39 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// A Plan says whether something may begin, and what would be done.
+// planExitCodes is the help text that all plan commands share.
+const planExitCodes = `Exit codes:
+  0    the action can start
+  1    the plan could not be computed
+  3    the action is blocked`
+
+// A Plan describes whether an action can start and which steps it would run.
 type Plan struct {
 	view.Plan
 
-	// Turns of machines, in their order.
+	// Turns lists the batches of machines in processing order.
 	Turns []Turn `json:"turns,omitempty"`
 	// Drain lists the pods that would block a drain now. It is nil if there are none.
 	Drain *DrainPreview `json:"drain,omitempty"`
 }
 
-// A Turn is that of some machines at the same time.
+// A Batch is a group of machines that are processed concurrently.
 type Turn struct {
 	Machines []string `json:"machines"`
-	// Took is how long the last turn of one of them took, as far as that is known.
+	// Took is the longest time that a machine in the batch needed in its previous operation of this kind, if known.
 	Took string `json:"took,omitempty"`
 }
 
 func (c *Call) plan() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "plan",
-		Short: "Say whether something may begin now, and what would be done, without doing it",
-		Long: "Say whether something may begin now, and what would be done, without doing it. It is judged by the rules of the provider,\n" +
-			"from what the provider saw last. The provider looks again before each step.\n\n" +
-			"Exit codes: 0 it may begin, 3 it may not, 1 the question could not be answered.",
-		RunE: needsCommand,
+		Short: "Check whether an action can start now",
+		Long: "Check whether an action can start now and show its steps, without making changes.\n\n" +
+			"The command evaluates the safety checks of the provider against the last observed state. The provider checks the live\n" +
+			"state again before each step.\n\n" +
+			planExitCodes,
+		Example: fmt.Sprintf("  %[1]s plan reboot cp-1\n  %[1]s plan remove w-3\n  %[1]s plan upgrade prod --talos v1.14.1", c.Name),
+		RunE:    needsCommand,
 	}
 	cmd.AddCommand(c.planRemoval(), c.planVersions())
 	for kind := range spec.Steps {
@@ -53,14 +61,18 @@ func (c *Call) plan() *cobra.Command {
 	return cmd
 }
 
-// planOperation asks what an operation of this kind would be told.
+// newPlanOperationCommand returns the command that plans an operation of the given kind.
 func (c *Call) planOperation(kind v1alpha1.OperationKind) *cobra.Command {
 	op, output, role := &v1alpha1.TalosOperation{}, "", ""
 	op.Spec.Kind = kind
 	name := strings.TrimPrefix(strings.ToLower(string(kind)), "etcd")
 	cmd := &cobra.Command{
-		Use:     name + " <machine>... | " + name + " <cluster> --role=worker",
-		Short:   "Plan an operation of kind " + string(kind),
+		Use:   name + " <machine>... | " + name + " <cluster> --role=worker",
+		Short: "Plan an operation of kind " + string(kind),
+		Long: "Check whether an operation of kind " + string(kind) + " can start now, without making changes.\n\n" +
+			"The output shows the order of the machines and the steps for each machine. For an operation that drains Nodes, it also lists\n" +
+			"the pods that would block the drain.\n\n" +
+			planExitCodes,
 		Example: fmt.Sprintf("  %[1]s plan %[2]s cp-1 cp-2\n  %[1]s plan %[2]s prod --role=worker", c.Name, name),
 		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: c.completes(machines),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -76,12 +88,12 @@ func (c *Call) planOperation(kind v1alpha1.OperationKind) *cobra.Command {
 			return c.told(output, p)
 		},
 	}
-	cmd.Flags().StringVar(&role, "role", "", "All machines of a cluster with this role: controlplane or worker")
-	cmd.Flags().StringVarP(&output, "output", "o", "", "json or yaml")
+	cmd.Flags().StringVar(&role, "role", "", "Select all machines of the cluster with this role: controlplane or worker")
+	cmd.Flags().StringVarP(&output, "output", "o", "", "Output format: json or yaml")
 	return cmd
 }
 
-// told prints a plan. One that is blocked has an exit code of its own.
+// printPlan prints a plan. It returns errBlocked if the plan is blocked.
 func (c *Call) told(output string, p Plan) error {
 	if err := c.print(output, p, func() string { return c.paper().plan(p) }); err != nil {
 		return err
@@ -92,7 +104,7 @@ func (c *Call) told(output string, p Plan) error {
 	return nil
 }
 
-// judged is what the provider would say of an operation.
+// evaluateOperation runs the checks of the provider for an operation against the last observed state.
 func (c *Call) judged(ctx context.Context, op *v1alpha1.TalosOperation) (Plan, error) {
 	kube, ns, err := c.openNamespace()
 	if err != nil {
@@ -108,7 +120,7 @@ func (c *Call) judged(ctx context.Context, op *v1alpha1.TalosOperation) (Plan, e
 		}
 	}
 	if op.Spec.ClusterRef.Name == "" {
-		return Plan{}, fmt.Errorf("there is no machine %s in namespace %q", strings.Join(op.Spec.Targets.Machines, ", "), ns)
+		return Plan{}, fmt.Errorf("machine %s not found in namespace %q", strings.Join(op.Spec.Targets.Machines, ", "), ns)
 	}
 	targets, missing, err := spec.Targets(op, l.Items)
 	if err != nil {
@@ -119,38 +131,38 @@ func (c *Call) judged(ctx context.Context, op *v1alpha1.TalosOperation) (Plan, e
 	if err != nil {
 		return Plan{}, err
 	}
-	asked := decide.Operation{Down: spec.Steps[op.Spec.Kind], Missing: missing, Turns: map[facts.MachineID]decide.Turn{}}
+	request := decide.Operation{Down: spec.Steps[op.Spec.Kind], Missing: missing, Turns: map[facts.MachineID]decide.Turn{}}
 	earlier := &v1alpha1.TalosOperationList{}
 	if err := kube.List(ctx, earlier, client.InNamespace(ns)); err != nil {
-		return Plan{}, fmt.Errorf("cannot list earlier operations: %w", err)
+		return Plan{}, fmt.Errorf("cannot list previous operations: %w", err)
 	}
 	took, last := map[facts.MachineID]time.Duration{}, lasted(earlier.Items, op.Spec.Kind)
 	for _, m := range targets {
 		id := facts.MachineID(m.GetUID())
-		asked.Targets = append(asked.Targets, id)
+		request.Targets = append(request.Targets, id)
 		took[id] = last[m.GetName()]
 	}
 	if op.Spec.Kind == v1alpha1.OperationRollback {
-		asked.RollbackTo = decide.DefaultRollbackVersion(f, asked)
+		request.RollbackTo = decide.DefaultRollbackVersion(f, request)
 	}
-	p := planned(decide.Judge(f, asked, others))
-	p.Steps, p.Turns = asked.Steps(f), turnsOf(f, asked, took)
-	if asked.Drains() {
+	p := planned(decide.Judge(f, request, others))
+	p.Steps, p.Turns = request.Steps(f), turnsOf(f, request, took)
+	if request.Drains() {
 		p.Drain = c.previewDrains(ctx, cluster, targets...)
 	}
 	return p, nil
 }
 
-// lasted is how long machines had their last turns in operations of a kind, by their names.
+// lastDurations returns, by machine name, the duration of the latest successful run of an operation of the given kind.
 func lasted(all []v1alpha1.TalosOperation, kind v1alpha1.OperationKind) map[string]time.Duration {
-	last, began := map[string]time.Duration{}, map[string]time.Time{}
+	last, started := map[string]time.Duration{}, map[string]time.Time{}
 	for i := range all {
 		if all[i].Spec.Kind != kind {
 			continue
 		}
 		for _, t := range all[i].Status.Turns {
-			if t.Ended != nil && t.Failed == "" && t.Began.After(began[t.Machine]) {
-				last[t.Machine], began[t.Machine] = t.Ended.Sub(t.Began.Time), t.Began.Time
+			if t.Ended != nil && t.Failed == "" && t.Began.After(started[t.Machine]) {
+				last[t.Machine], started[t.Machine] = t.Ended.Sub(t.Began.Time), t.Began.Time
 			}
 		}
 	}
@@ -164,7 +176,7 @@ func planned(r *guard.Refusal) Plan {
 	return Plan{Plan: view.Plan{Verdict: v1alpha1.PlanBlocked, Reason: string(r.Reason), Message: r.Message, WayOut: r.WayOut}}
 }
 
-// turnsOf lets one turn after the other end, as far as anybody can tell in advance.
+// predictBatches simulates an operation to predict the order in which it processes the machines.
 func turnsOf(f facts.Cluster, o decide.Operation, took map[facts.MachineID]time.Duration) []Turn {
 	var all []Turn
 	for {
@@ -190,8 +202,12 @@ func (c *Call) planRemoval() *cobra.Command {
 	output := ""
 	cmd := &cobra.Command{
 		Use:   "remove <machine>",
-		Short: "Plan the removal of a machine from its cluster",
-		Args:  cobra.ExactArgs(1), ValidArgsFunction: c.completes(machines),
+		Short: "Plan the removal of a machine",
+		Long: "Check whether a machine can be removed now, without making changes.\n\n" +
+			"The output shows the removal steps and the pods that would block the drain.\n\n" +
+			planExitCodes,
+		Example: fmt.Sprintf("  %[1]s plan remove cp-2\n  %[1]s plan remove w-3 -o json", c.Name),
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completes(machines),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m, err := findAs[*v1alpha1.TalosMachine](cmd.Context(), c, args[0])
 			if err != nil {
@@ -202,11 +218,11 @@ func (c *Call) planRemoval() *cobra.Command {
 			return c.told(output, p)
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", "", "json or yaml")
+	cmd.Flags().StringVarP(&output, "output", "o", "", "Output format: json or yaml")
 	return cmd
 }
 
-// removalOf is what the provider would say of the removal of a machine.
+// removalPlan returns the removal plan of a machine, based on its Removable condition.
 func removalOf(m *v1alpha1.TalosMachine) Plan {
 	p := Plan{Plan: view.Plan{Verdict: v1alpha1.PlanReady, Steps: stepsOfRemoval(m)}}
 	if why := refusal(m); why != "" {
@@ -227,20 +243,20 @@ func (p *paper) plan(plan Plan) string {
 		p.linef("%s", p.paint(green, "Ready"))
 	}
 	if len(plan.Turns) > 0 {
-		p.linef("%s", p.paint(faint, "in this order"))
+		p.linef("%s", p.paint(faint, "order"))
 	}
 	for i, t := range plan.Turns {
-		p.linef("  %d. %s%s", i+1, strings.Join(t.Machines, ", "), prefixed("  took last time: ", t.Took))
+		p.linef("  %d. %s%s", i+1, strings.Join(t.Machines, ", "), prefixed("  last duration: ", t.Took))
 	}
 	if len(plan.Steps) > 0 {
-		p.linef("%s", p.paint(faint, "each of them"))
+		p.linef("%s", p.paint(faint, "steps for each machine"))
 		p.wrap("  ", strings.Join(plan.Steps, " → "))
 	}
 	p.drainPreview(plan.Drain)
 	return p.String()
 }
 
-// prefixed is empty if the text is.
+// prefixIfSet returns prefix followed by text, or an empty string if text is empty.
 func prefixed(prefix, text string) string {
 	if text == "" {
 		return ""

@@ -23,9 +23,9 @@ const drainPreviewTimeout = 10 * time.Second
 
 // A DrainPreview lists the pods that would block the drain of the machines in a plan.
 type DrainPreview struct {
-	// Blockers describes each pod and what protects it.
+	// Blockers describes each blocking pod and the cause.
 	Blockers []string `json:"blockers,omitempty"`
-	// Unknown is why the pods could not be checked, or is empty.
+	// Unknown is the reason why the pods could not be checked. It is empty if the check succeeded.
 	Unknown string `json:"unknown,omitempty"`
 }
 
@@ -108,7 +108,7 @@ func openWorkload(ctx context.Context, kube client.WithWatch, c *v1alpha1.TalosC
 	}
 	current := config.Contexts[config.CurrentContext]
 	if current == nil || config.Clusters[current.Cluster] == nil || config.AuthInfos[current.AuthInfo] == nil {
-		return nil, fmt.Errorf("the Secret %q has no complete kubeconfig", ref.Name)
+		return nil, fmt.Errorf("the kubeconfig in Secret %q is incomplete", ref.Name)
 	}
 	server, user := config.Clusters[current.Cluster], config.AuthInfos[current.AuthInfo]
 	return kubernetes.NewForConfig(&rest.Config{
@@ -124,7 +124,7 @@ func (p *paper) drainPreview(d *DrainPreview) {
 		return
 	}
 	if len(d.Blockers) > 0 {
-		p.linef("%s", p.paint(red, "pods that block the drain now"))
+		p.linef("%s", p.paint(red, "pods that currently block the drain"))
 	}
 	for _, b := range d.Blockers {
 		p.wrap("  ", b)

@@ -16,18 +16,18 @@ import (
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 )
 
-// A paper is what texts are drawn on.
+// A printer formats text for a terminal.
 type paper struct {
 	strings.Builder
 
-	// width in characters; texts are wrapped there.
+	// width is the number of characters at which text is wrapped.
 	width int
-	// colours are used on a terminal, unless NO_COLOR is set.
+	// useColor is true on a terminal, unless NO_COLOR is set or TERM is dumb.
 	colours bool
 	now     time.Time
 }
 
-// widths of a paper: that of what is no terminal, and the least one on which a table makes sense.
+// defaultWidth applies if the output is not a terminal. minWidth is the smallest width at which a table is readable.
 const (
 	usualWidth = 120
 	leastWidth = 40
@@ -52,7 +52,7 @@ func terminalOf(w io.Writer) (fd int, ok bool) {
 	return int(f.Fd()), term.IsTerminal(int(f.Fd()))
 }
 
-// An ink is the colour of a text. What it says is always in the text, too.
+// A color is an ANSI text attribute. Color never carries information that is not also in the text.
 type ink string
 
 const (
@@ -84,15 +84,15 @@ func (p *paper) linef(format string, args ...any) {
 	p.WriteByte('\n')
 }
 
-// colorCode matches the sequences that paint adds.
+// colorCode matches the sequences that colorize adds.
 var colorCode = regexp.MustCompile(controlMark + `\d+m`)
 
-// columns returns the width of a text once it is written.
+// displayWidth returns the number of columns that text occupies in the output.
 func columns(text string) int {
 	return utf8.RuneCountInString(view.EscapeControls(colorCode.ReplaceAllString(text, ""), `\u`))
 }
 
-// wrap writes a text in lines that begin with this indent.
+// wrap writes word-wrapped text and indents each line.
 func (p *paper) wrap(indent, text string) {
 	line := ""
 	for word := range strings.FieldsSeq(text) {
@@ -107,13 +107,13 @@ func (p *paper) wrap(indent, text string) {
 	}
 }
 
-// A cell of a table.
+// A cell is one table cell.
 type cell struct {
 	text string
 	ink  ink
 }
 
-// table writes rows with aligned columns. The last columns are left out where the paper is too narrow for them.
+// table writes rows with aligned columns. It omits trailing columns that exceed the width.
 func (p *paper) table(indent string, rows [][]cell) {
 	var widths []int
 	for _, row := range rows {
@@ -137,7 +137,7 @@ func (p *paper) table(indent string, rows [][]cell) {
 	}
 }
 
-// ago is how long something has been so.
+// age formats the time since t. It returns an empty string for nil.
 func (p *paper) ago(t *time.Time) string {
 	if t == nil {
 		return ""
@@ -145,10 +145,10 @@ func (p *paper) ago(t *time.Time) string {
 	return duration.HumanDuration(max(p.now.Sub(*t), 0))
 }
 
-// count names some things: "1 machine", "3 machines".
-func count(n int, what string) string {
+// pluralize formats a count with its noun, such as "1 machine" or "3 machines".
+func count(n int, noun string) string {
 	if n == 1 {
-		return "1 " + what
+		return "1 " + noun
 	}
-	return fmt.Sprintf("%d %ss", n, what)
+	return fmt.Sprintf("%d %ss", n, noun)
 }

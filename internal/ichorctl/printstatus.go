@@ -9,20 +9,20 @@ import (
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 )
 
-// order of states: whoever looks at two hundred clusters wants to see first which of them need somebody.
+// stateOrder sorts the clusters that need attention first.
 var order = []view.State{view.Down, view.Degraded, view.Unknown, view.Changing, view.Healthy}
 
 var inks = map[view.State]ink{view.Down: red, view.Degraded: red, view.Unknown: yellow, view.Changing: blue, view.Healthy: green}
 
-// fleet draws clusters: a line for each of many, and all there is of one, or of those that are asked for by name.
-func (p *paper) fleet(f view.Fleet, whole bool) string {
+// fleet formats clusters as a table with one row each. It shows full details if there is only one cluster or if detailed is true.
+func (p *paper) fleet(f view.Fleet, detailed bool) string {
 	for _, m := range f.Missing {
 		p.wrap("", p.paint(yellow, m))
 	}
 	switch {
 	case len(f.Clusters) == 0 && len(f.Missing) == 0:
-		p.linef("There is no cluster here. To see those of all namespaces, use --all-namespaces")
-	case len(f.Clusters) == 1 || whole:
+		p.linef("No clusters found. Use --all-namespaces to list clusters in all namespaces")
+	case len(f.Clusters) == 1 || detailed:
 		for _, c := range f.Clusters {
 			p.cluster(c)
 		}
@@ -47,12 +47,12 @@ func (p *paper) clusters(all []view.Cluster) {
 				ready++
 			}
 		}
-		says := ""
+		note := ""
 		switch {
 		case len(c.Problems) > 0:
-			says = fmt.Sprintf("%s: %s", shortName(c.Problems[0].Object), c.Problems[0].Reason)
+			note = fmt.Sprintf("%s: %s", shortName(c.Problems[0].Object), c.Problems[0].Reason)
 		case c.Lock != nil:
-			says = fmt.Sprintf("%s of %s", c.Lock.For, shortName(c.Lock.Holder))
+			note = fmt.Sprintf("lock held by %[2]s (%[1]s)", c.Lock.For, shortName(c.Lock.Holder))
 		}
 		rows = append(rows, []cell{
 			{c.Namespace + "/" + c.Name, bold},
@@ -61,13 +61,13 @@ func (p *paper) clusters(all []view.Cluster) {
 			{fmt.Sprintf("%d/%d", ready, len(c.Machines())), plain},
 			{c.Talos, plain},
 			{c.Kubernetes, plain},
-			{says, plain},
+			{note, plain},
 		})
 	}
 	p.table("", rows)
 }
 
-// shortName is an object as people say it: machine/cp-1.
+// shortName converts a reference such as TalosMachine/cp-1 to machine/cp-1.
 func shortName(object string) string { return strings.ToLower(strings.TrimPrefix(object, "Talos")) }
 
 func (p *paper) cluster(c view.Cluster) {
@@ -83,7 +83,7 @@ func (p *paper) cluster(c view.Cluster) {
 	p.machines(c)
 }
 
-// facts of a cluster that are no machines.
+// summaryRows returns the table rows that describe the cluster as a whole.
 func (p *paper) facts(c view.Cluster) [][]cell {
 	rows := [][]cell{{{"etcd", faint}, {p.etcd(c.Etcd), plain}}}
 	add := func(name, text string) {
@@ -92,16 +92,17 @@ func (p *paper) facts(c view.Cluster) [][]cell {
 		}
 	}
 	if c.Deleting {
-		add("deleted", "the whole cluster is being taken down")
+		add("deleted", "cluster teardown is in progress")
 	}
 	add("paused", c.Paused)
 	if c.Lock != nil {
-		add("lock", strings.TrimSuffix(fmt.Sprintf("%s of %s, for %s", c.Lock.For, shortName(c.Lock.Holder), p.ago(c.Lock.Since)), ", for "))
+		add("lock", strings.TrimSuffix(fmt.Sprintf("held by %[2]s (%[1]s), for %[3]s",
+			c.Lock.For, shortName(c.Lock.Holder), p.ago(c.Lock.Since)), ", for "))
 	}
 	if r := c.Rollout; r != nil {
-		text := fmt.Sprintf("%d of %s run what is declared", r.Updated, count(r.Machines, "machine"))
+		text := fmt.Sprintf("%d of %s up to date", r.Updated, count(r.Machines, "machine"))
 		if len(r.Changing) > 0 {
-			text += ", changing: " + strings.Join(r.Changing, ", ")
+			text += ", updating: " + strings.Join(r.Changing, ", ")
 		}
 		add("rollout", text)
 	}
@@ -120,7 +121,7 @@ func (p *paper) facts(c view.Cluster) [][]cell {
 
 func (p *paper) etcd(e view.Etcd) string {
 	if e.Voters == 0 {
-		return cmp.Or(e.Says, "not looked at yet")
+		return cmp.Or(e.Says, "not observed yet")
 	}
 	text := fmt.Sprintf("%d of %s healthy, quorum %d", e.Healthy, count(e.Voters, "voter"), e.Quorum)
 	if e.Leader != "" {
@@ -141,22 +142,22 @@ func (p *paper) etcd(e view.Etcd) string {
 
 func (p *paper) machines(c view.Cluster) {
 	p.linef("%s", "")
-	p.linef("  %s", p.paint(faint, "control planes"))
+	p.linef("  %s", p.paint(faint, "control plane"))
 	var rows [][]cell
 	for i, m := range c.ControlPlanes {
 		rows = append(rows, p.machine(m, branch(i, len(c.ControlPlanes)), c.Etcd.Leader == m.Name))
 	}
 	p.table("  ", rows)
 	for _, pool := range c.Pools {
-		same, odd := fold(pool.Machines)
+		same, others := fold(pool.Machines)
 		head := p.paint(faint, pool.Name)
 		if len(same) > 0 {
 			head += fmt.Sprintf("  %s %s", count(len(same), "worker"), summary(same[0]))
 		}
 		p.linef("  %s", head)
 		rows = nil
-		for i, m := range odd {
-			rows = append(rows, p.machine(m, branch(i, len(odd)), false))
+		for i, m := range others {
+			rows = append(rows, p.machine(m, branch(i, len(others)), false))
 		}
 		p.table("  ", rows)
 	}
@@ -169,8 +170,8 @@ func branch(i, of int) string {
 	return "├─"
 }
 
-// fold parts those workers of a pool that are alike and at rest, as most are, from those that are not.
-func fold(all []view.Machine) (same, odd []view.Machine) {
+// groupWorkers separates the largest group of ready, idle workers with the same stage and version from the other workers in a pool.
+func fold(all []view.Machine) (same, others []view.Machine) {
 	kinds := map[string]int{}
 	for _, m := range all {
 		if m.Ready && m.Doing == "" {
@@ -178,7 +179,7 @@ func fold(all []view.Machine) (same, odd []view.Machine) {
 		}
 	}
 	usual := ""
-	for _, m := range all { // In order, so that a tie ends the same each time.
+	for _, m := range all { // Iterate over the slice, so that ties are resolved deterministically.
 		if kinds[summary(m)] > kinds[usual] {
 			usual = summary(m)
 		}
@@ -187,15 +188,15 @@ func fold(all []view.Machine) (same, odd []view.Machine) {
 		if m.Ready && m.Doing == "" && summary(m) == usual {
 			same = append(same, m)
 		} else {
-			odd = append(odd, m)
+			others = append(others, m)
 		}
 	}
-	return same, odd
+	return same, others
 }
 
 func summary(m view.Machine) string { return strings.TrimSpace(m.Stage + " " + m.Talos) }
 
-func (p *paper) machine(m view.Machine, branch string, leads bool) []cell {
+func (p *paper) machine(m view.Machine, branch string, isLeader bool) []cell {
 	state, how := m.Stage, green
 	if !m.Ready {
 		how = yellow
@@ -207,12 +208,12 @@ func (p *paper) machine(m view.Machine, branch string, leads bool) []cell {
 		state, how = "not approved", faint
 	}
 	etcd := m.Etcd
-	if leads {
+	if isLeader {
 		etcd = "leader"
 	}
-	does := m.Doing
-	if does != "" && m.Since != nil {
-		does += " " + p.ago(m.Since)
+	activity := m.Doing
+	if activity != "" && m.Since != nil {
+		activity += " " + p.ago(m.Since)
 	}
-	return []cell{{branch + " " + m.Name, plain}, {cmp.Or(state, "unknown"), how}, {m.Talos, plain}, {etcd, plain}, {does, how}}
+	return []cell{{branch + " " + m.Name, plain}, {cmp.Or(state, "unknown"), how}, {m.Talos, plain}, {etcd, plain}, {activity, how}}
 }

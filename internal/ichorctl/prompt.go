@@ -8,17 +8,17 @@ import (
 	"strings"
 )
 
-// errUnchanged ends a command to which somebody said no.
-var errUnchanged = errors.New("nothing was changed")
+// errUnchanged ends a command that made no change, for example because the user declined.
+var errUnchanged = errors.New("no changes were made")
 
-// errUnanswered ends a command that has asked in vain.
-var errUnanswered = fmt.Errorf("nobody has answered, so %w. The flags say how to be asked nothing", errUnchanged)
+// errNoInput ends a command whose prompt reached the end of the input.
+var errUnanswered = fmt.Errorf("no input was received, so %w. See --help for the flag that skips the prompt", errUnchanged)
 
-// ask a person, and return what is typed. Whoever presses Ctrl-C has not answered.
+// prompt prints a question and returns the line that the user enters. It returns errUnchanged after Ctrl-C.
 func (c *Call) ask(ctx context.Context, question string) (string, error) {
 	fmt.Fprint(c.Out, question)
 	typed, tooLong := make(chan string, 1), make(chan error, 1)
-	go func() { // Nothing else ends a read from a terminal.
+	go func() { // A read from a terminal cannot be canceled.
 		line, err := readAnswer(bufio.NewReaderSize(c.In, maxAnswer))
 		if errors.Is(err, errLongAnswer) {
 			tooLong <- err
@@ -29,7 +29,7 @@ func (c *Call) ask(ctx context.Context, question string) (string, error) {
 	select {
 	case line := <-typed:
 		if _, terminal := terminalOf(c.Out); !terminal || !strings.HasSuffix(line, "\n") {
-			fmt.Fprintln(c.Out) // Nobody has pressed Enter where this is read.
+			fmt.Fprintln(c.Out) // No line feed was echoed to the output.
 		}
 		if line == "" {
 			return "", errUnanswered
@@ -37,14 +37,14 @@ func (c *Call) ask(ctx context.Context, question string) (string, error) {
 		return strings.TrimSpace(line), nil
 	case err := <-tooLong:
 		fmt.Fprintln(c.Out)
-		return "", fmt.Errorf("cannot read the answer: %w", err)
+		return "", fmt.Errorf("cannot read the input: %w", err)
 	case <-ctx.Done():
 		fmt.Fprintln(c.Out)
 		return "", errUnchanged
 	}
 }
 
-// agreed asks for a yes.
+// confirm prompts for yes or no, and returns an error unless the user enters yes.
 func (c *Call) agreed(ctx context.Context, question string) error {
 	answer, err := c.ask(ctx, question+" [y/N] ")
 	if err != nil {
@@ -56,7 +56,7 @@ func (c *Call) agreed(ctx context.Context, question string) error {
 	return nil
 }
 
-// confirmed asks for a name, unless it was given already: whoever types it has read it.
+// confirmName requires the user to type a name, unless a flag already provided it.
 func (c *Call) confirmed(ctx context.Context, name, given, question string) error {
 	if given == "" {
 		var err error
@@ -65,7 +65,7 @@ func (c *Call) confirmed(ctx context.Context, name, given, question string) erro
 		}
 	}
 	if given != name {
-		return fmt.Errorf("%q is not %q: %w", given, name, errUnchanged)
+		return fmt.Errorf("%q does not match %q; %w", given, name, errUnchanged)
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// redraw a text in place until the context ends, which is no error. What fails on the way is shown, and tried again.
+// redraw refreshes the output in place until the context ends, and then returns nil. It displays errors from draw and retries.
 func (c *Call) redraw(ctx context.Context, draw func(context.Context) (string, error)) error {
 	_, terminal := terminalOf(c.Out)
 	last, seen, tick := "", "", c.Clock.NewTicker(redrawEvery)
@@ -17,13 +17,13 @@ func (c *Call) redraw(ctx context.Context, draw func(context.Context) (string, e
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
-			text = seen + "\n" + explained(err) + ". Trying again\n"
+			text = seen + "\n" + explained(err) + ". Retrying\n"
 		default:
 			seen = text
 		}
 		switch {
 		case text == last:
-		case terminal: // Home, and each line anew: a cleared screen flickers.
+		case terminal: // Overwrite each line, because clearing the screen causes flicker.
 			fmt.Fprint(c.Out, controlMark+"H"+strings.ReplaceAll(text, "\n", controlMark+"K\n")+controlMark+"J")
 		default:
 			fmt.Fprint(c.Out, text)

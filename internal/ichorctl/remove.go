@@ -20,20 +20,22 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// takeBackTime bounds how long a permission is taken back that was given in vain, also after Ctrl-C.
+// revertTimeout limits the request that reverts the allow-delete annotation. The request also runs after Ctrl-C.
 const takeBackTime = 10 * time.Second
 
-// errGoes says that an object is being deleted.
-var errGoes = errors.New("it is being deleted")
+// errDeleting reports that an object is being deleted.
+var errGoes = errors.New("the object is being deleted")
 
 func (c *Call) remove() *cobra.Command {
 	confirm, wait, timeout := "", false, time.Duration(0)
 	cmd := &cobra.Command{
 		Use:   "remove <machine>",
-		Short: "Take a machine out of its cluster, and wipe it",
-		Long: "Take a machine out of its cluster, and wipe it. What would keep it from being removed is shown first, and nothing is\n" +
-			"changed then.\n\n" +
-			waitCodes + "\n  3    it may not be removed now; nothing was changed",
+		Short: "Remove and wipe a machine",
+		Long: "Remove a machine from its cluster and wipe it.\n\n" +
+			"The command shows the removal steps and prompts for the machine name. If the removal is blocked, it shows the reason\n" +
+			"and makes no changes.\n\n" +
+			waitCodes + "\n" +
+			"  3    the removal is blocked; no changes were made",
 		Example:           fmt.Sprintf("  %[1]s remove cp-2\n  %[1]s remove w-1 --confirm=w-1 --wait", c.Name),
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: c.completes(machines),
@@ -48,91 +50,94 @@ func (c *Call) remove() *cobra.Command {
 			return c.follow(cmd.Context(), m, removed, timeout)
 		},
 	}
-	cmd.Flags().StringVar(&confirm, "confirm", "", "Name of the machine, to be asked nothing")
-	cmd.Flags().BoolVar(&wait, "wait", false, "Wait until it is gone")
-	cmd.Flags().DurationVar(&timeout, "timeout", 0, "How long to wait at most, such as 30m (default: as long as it takes)")
+	cmd.Flags().StringVar(&confirm, "confirm", "", "Machine name, to skip the confirmation prompt")
+	cmd.Flags().BoolVar(&wait, "wait", false, "Wait until the machine is removed")
+	cmd.Flags().DurationVar(&timeout, "timeout", 0, "Maximum time to wait, such as 30m (default: no limit)")
 	return cmd
 }
 
 func (c *Call) removeOne(ctx context.Context, m *v1alpha1.TalosMachine, confirm string) error {
 	if m.GetDeletionTimestamp() != nil {
-		fmt.Fprintf(c.Out, "%s is being removed already\n", called(m))
+		fmt.Fprintf(c.Out, "%s is already being removed\n", called(m))
 		return nil
 	}
 	fmt.Fprint(c.Out, c.paper().identity(m))
-	if says := composed(m); says != "" {
-		fmt.Fprintf(c.Out, "\n%s", says)
+	if hint := composed(m); hint != "" {
+		fmt.Fprintf(c.Out, "\n%s", hint)
 		return errBlocked
 	}
 	p := c.paper()
 	if why := refusal(m); why != "" {
 		p.linef("%s", "")
-		p.wrap("", p.paint(red, "It may not be removed now.")+" "+why)
+		p.wrap("", p.paint(red, "The removal is blocked.")+" "+why)
 		fmt.Fprint(c.Out, p)
 		return errBlocked
 	}
 	p.removal(m)
 	fmt.Fprint(c.Out, p)
-	if err := c.confirmed(ctx, m.GetName(), confirm, "\nType its name to remove it: "); err != nil {
+	if err := c.confirmed(ctx, m.GetName(), confirm, "\nType the machine name to confirm the removal: "); err != nil {
 		return err
 	}
 	return c.allowAndDelete(ctx, m)
 }
 
-// composed says how the removal of a machine is asked for that a topology would make again; it is empty for all others.
+// topologyRemovalHint explains how to remove a machine that a topology would re-create. It returns an empty string for other machines.
 func composed(m *v1alpha1.TalosMachine) string {
 	of := m.GetLabels()[topology.LabelTopology]
 	if of == "" {
 		return ""
 	}
 	return fmt.Sprintf(
-		"Topology %q lists this machine, and would make it again. Name it there instead, and take the name out when it is gone:\n\n"+
-			"    spec:\n      removals: [%s]\n",
+		"Topology %q manages this machine and would re-create it. Add the machine to spec.removals of the topology instead,\n"+
+			"and delete the entry after the removal:\n\n    spec:\n      removals: [%s]\n",
 		of, strings.TrimPrefix(m.GetName(), of+"-"))
 }
 
-// refusal is why the provider would not remove a machine now; empty if it would. That nobody has allowed it yet is no reason here.
+// removalBlocker returns the reason why the provider would refuse to remove a machine, or an empty string. It ignores a missing
+// allow-delete annotation, because this command sets it.
 func refusal(m *v1alpha1.TalosMachine) string {
-	says := m.GetCondition(v1alpha1.TypeRemovable)
+	cond := m.GetCondition(v1alpha1.TypeRemovable)
 	switch {
-	case m.LeftAlone(), says.Status == corev1.ConditionTrue, says.Reason == reasons.NotAllowed:
+	case m.LeftAlone(), cond.Status == corev1.ConditionTrue, cond.Reason == reasons.NotAllowed:
 		return ""
-	case says.Reason == "":
-		return "The provider has not said yet whether it can be. Ask again in a minute. If that stays so, see whether the provider runs"
+	case cond.Reason == "":
+		return "The provider has not yet reported whether the machine is removable. Retry in a minute. If this persists, check that the " +
+			"provider is running"
 	}
-	return fmt.Sprintf("%s: %s", says.Reason, says.Message)
+	return fmt.Sprintf("%s: %s", cond.Reason, cond.Message)
 }
 
-// removal says what becomes of a machine.
+// removal writes the removal steps of a machine.
 func (p *paper) removal(m *v1alpha1.TalosMachine) {
-	p.linef("\nIt can be removed now:")
+	p.linef("\nThe machine can be removed now. Steps:")
 	for i, s := range stepsOfRemoval(m) {
 		p.linef("  %d. %s", i+1, s)
 	}
 }
 
-// stepsOfRemoval are what becomes of a machine, in their order.
+// removalSteps returns the removal steps of a machine in order.
 func stepsOfRemoval(m *v1alpha1.TalosMachine) []string {
-	const wipe = "its system volumes are wiped (user volumes only if reset.wipe lists them)"
+	const wipe = "wipe the system volumes (user volumes only if reset.wipe lists them)"
 	switch {
 	case m.LeftAlone():
-		return []string{"only the object is deleted: managementPolicies say that the machine is left as it is"}
+		return []string{"delete only the object, because managementPolicies orphan the machine"}
 	case m.GetCondition(v1alpha1.TypeRemovable).Reason == xpv2.ConditionReason(reasons.NothingToUndo):
-		return []string{"only the object is deleted: nothing was ever sent to the machine"}
+		return []string{"delete only the object, because the machine was never configured"}
 	case m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane:
 		return []string{
-			"its Node is cordoned and drained", "it leaves etcd: from here there is no way back", wipe, "its Node is deleted",
+			"cordon and drain the Node", "remove the etcd member: point of no return", wipe, "delete the Node",
 		}
 	}
-	return []string{"its Node is cordoned and drained", wipe + ": from here there is no way back", "its Node is deleted"}
+	return []string{"cordon and drain the Node", wipe + ": point of no return", "delete the Node"}
 }
 
-// allowAndDelete gives the permission and deletes the object. If that is refused, the permission is taken back, or Git could use it later.
+// allowAndDelete sets the allow-delete annotation and deletes the object. If the deletion fails, it reverts the annotation, so that a
+// GitOps tool cannot delete the object later.
 func (c *Call) allowAndDelete(ctx context.Context, m *v1alpha1.TalosMachine) error {
-	had := m.GetAnnotations()[v1alpha1.AnnotationAllowDelete]
+	previous := m.GetAnnotations()[v1alpha1.AnnotationAllowDelete]
 	if err := c.change(ctx, m, func() error {
 		if why := refusal(m); why != "" {
-			return fmt.Errorf("it may not be removed any more. %s", why)
+			return fmt.Errorf("the removal is now blocked. %s", why)
 		}
 		metav1.SetMetaDataAnnotation(&m.ObjectMeta, v1alpha1.AnnotationAllowDelete, "true")
 		return nil
@@ -141,12 +146,12 @@ func (c *Call) allowAndDelete(ctx context.Context, m *v1alpha1.TalosMachine) err
 	}
 	err := c.kube.Delete(ctx, m, client.Preconditions{UID: ptr.To(m.GetUID())})
 	if client.IgnoreNotFound(err) != nil {
-		goes, back := c.takeBack(ctx, m, had)
-		if back != nil {
-			fmt.Fprintf(c.Err, "Take the annotation %s off %s, or Git may delete it later: %s\n", v1alpha1.AnnotationAllowDelete, called(m),
-				explained(back))
+		deleting, revertErr := c.takeBack(ctx, m, previous)
+		if revertErr != nil {
+			fmt.Fprintf(c.Err, "Cannot revert the annotation %s on %s: %s. Remove the annotation, or a GitOps tool could delete the machine later\n",
+				v1alpha1.AnnotationAllowDelete, called(m), explained(revertErr))
 		}
-		if !goes {
+		if !deleting {
 			err = mayNot(err, "delete", machine, m.GetNamespace())
 			if !kerrors.IsForbidden(err) {
 				return err
@@ -155,20 +160,21 @@ func (c *Call) allowAndDelete(ctx context.Context, m *v1alpha1.TalosMachine) err
 			return errBlocked
 		}
 	}
-	fmt.Fprintf(c.Out, "%s is being removed. To see how far it is: %s explain %[1]s\n", called(m), c.Name)
+	fmt.Fprintf(c.Out, "%s is being removed. To check progress, run: %s explain %[1]s\n", called(m), c.Name)
 	return nil
 }
 
-// takeBack the permission to delete an object. It reports that the object goes if the delete was carried out although its answer was lost.
-func (c *Call) takeBack(ctx context.Context, m *v1alpha1.TalosMachine, had string) (goes bool, err error) {
+// revertAllowDelete restores the previous value of the allow-delete annotation. It returns true if the object is being deleted or is
+// gone, which happens when the delete request succeeded but its response was lost.
+func (c *Call) takeBack(ctx context.Context, m *v1alpha1.TalosMachine, previous string) (deleting bool, err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), takeBackTime)
 	defer cancel()
 	err = c.change(ctx, m, func() error {
 		if m.GetDeletionTimestamp() != nil {
 			return errGoes
 		}
-		if delete(m.Annotations, v1alpha1.AnnotationAllowDelete); had != "" {
-			m.Annotations[v1alpha1.AnnotationAllowDelete] = had
+		if delete(m.Annotations, v1alpha1.AnnotationAllowDelete); previous != "" {
+			m.Annotations[v1alpha1.AnnotationAllowDelete] = previous
 		}
 		return nil
 	})

@@ -18,9 +18,9 @@ import (
 func (c *Call) retry() *cobra.Command {
 	return &cobra.Command{
 		Use:   "retry <machine|operation>",
-		Short: "Try once more what failed",
-		Long: "Try once more what failed: a change with which a machine did not work, or an operation. Mend first what was in the way.\n" +
-			"It is good for one time.",
+		Short: "Retry a failed machine change or operation",
+		Long: "Retry a failed operation, or a change after which a machine failed its health checks.\n\n" +
+			"Fix the cause of the failure first. Each call requests one retry.",
 		Example: fmt.Sprintf("  %[1]s retry w-3\n  %[1]s retry operation/reboot-workers", c.Name),
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completesAny(machine, operation),
 		RunE: func(cmd *cobra.Command, args []string) error { return c.tryAgain(cmd.Context(), args[0]) },
@@ -33,8 +33,8 @@ func (c *Call) tryAgain(ctx context.Context, name string) error {
 		return err
 	}
 	if err := c.change(ctx, o, func() error {
-		if says := view.Says(o); !failed(o) {
-			return fmt.Errorf("%s has not failed, so there is nothing to try again. %s", called(o), says.Message)
+		if status := view.Says(o); !failed(o) {
+			return fmt.Errorf("%s has not failed, so there is nothing to retry. %s", called(o), status.Message)
 		}
 		annotations := o.GetAnnotations()
 		if annotations == nil {
@@ -46,11 +46,12 @@ func (c *Call) tryAgain(ctx context.Context, name string) error {
 	}); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Out, "%s is tried again. To see how it goes: %s explain %[1]s\n", called(o), c.Name)
+	fmt.Fprintf(c.Out, "Requested a retry of %s. To check progress, run: %s explain %[1]s\n", called(o), c.Name)
 	return nil
 }
 
-// failed reports whether an object waits for the word of a person to try again. A machine that does not tell may.
+// canRetry reports whether an object may be waiting for a manual retry. It is true for a machine unless the ConfigApplied condition rules
+// out a failure.
 func failed(o client.Object) bool {
 	switch o := o.(type) {
 	case *v1alpha1.TalosOperation:

@@ -16,24 +16,24 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// operationKinds are all that there are, with what they do.
+// operationKinds lists all operation kinds with their help text.
 var operationKinds = []struct {
 	v1alpha1.OperationKind
-	does string
+	help string
 }{
-	{v1alpha1.OperationReboot, "drain each machine and reboot it"},
-	{v1alpha1.OperationShutdown, "drain each machine and turn it off"},
-	{v1alpha1.OperationRollback, "go back to the Talos from before the last upgrade"},
-	{v1alpha1.OperationReset, "drain workers and wipe them"},
-	{v1alpha1.OperationReinstall, "have members that lost their disk join again"},
-	{v1alpha1.OperationDefragment, "have etcd give back disk space"},
-	{v1alpha1.OperationSnapshot, "keep a snapshot of etcd"},
-	{v1alpha1.OperationRestore, "take a lost etcd back to a snapshot"},
-	{v1alpha1.OperationRenewCredentials, "issue kubeconfig and talosconfig anew"},
-	{v1alpha1.OperationRotateCA, "replace the authority of an API"},
+	{v1alpha1.OperationReboot, "drain and reboot each machine"},
+	{v1alpha1.OperationShutdown, "drain and shut down each machine"},
+	{v1alpha1.OperationRollback, "roll back to the Talos version before the last upgrade"},
+	{v1alpha1.OperationReset, "drain and wipe workers"},
+	{v1alpha1.OperationReinstall, "reinstall and rejoin machines that lost their disk"},
+	{v1alpha1.OperationDefragment, "defragment etcd to free disk space"},
+	{v1alpha1.OperationSnapshot, "take and store an etcd snapshot"},
+	{v1alpha1.OperationRestore, "restore etcd from a snapshot after quorum loss"},
+	{v1alpha1.OperationRenewCredentials, "reissue the kubeconfig and talosconfig"},
+	{v1alpha1.OperationRotateCA, "rotate the Talos or Kubernetes CA"},
 }
 
-// asked is what flags say of an operation.
+// runOptions holds the flags of the operation run command.
 type asked struct {
 	machines, lost                                                    []string
 	role, selector, name, cluster, authority, snapshot, confirm, kind string
@@ -45,13 +45,17 @@ type asked struct {
 func (c *Call) runOperation() *cobra.Command {
 	a, help, names := &asked{}, "Kinds:\n", []cobra.Completion{}
 	for _, k := range operationKinds {
-		help += fmt.Sprintf("  %-17s %s\n", k.OperationKind, k.does)
-		names = append(names, cobra.CompletionWithDesc(string(k.OperationKind), k.does))
+		help += fmt.Sprintf("  %-17s %s\n", k.OperationKind, k.help)
+		names = append(names, cobra.CompletionWithDesc(string(k.OperationKind), k.help))
 	}
 	cmd := &cobra.Command{
 		Use:   "run <kind>",
-		Short: "Ask for an operation",
-		Long:  "Ask for an operation. Each machine passes the same guards as in a change of its configuration.\n\n" + help + "\n" + waitCodes,
+		Short: "Start an operation",
+		Long: "Start an operation by creating a TalosOperation.\n\n" +
+			"Each machine goes through the same safety checks as in a configuration rollout. Reset and EtcdRestore destroy data and prompt\n" +
+			"for the cluster name.\n\n" +
+			help + "\n" +
+			waitCodes,
 		Example: fmt.Sprintf("  %[1]s operation run Reboot --machines w-1,w-2\n  %[1]s operation run Reboot --role worker --wait\n"+
 			"  %[1]s operation run EtcdSnapshot --of prod", c.Name),
 		Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.FixedCompletions(names, cobra.ShellCompDirectiveNoFileComp),
@@ -61,20 +65,21 @@ func (c *Call) runOperation() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&a.machines, "machines", nil, "Machines that it is for")
-	f.StringVar(&a.role, "role", "", "All machines with this role: controlplane or worker")
-	f.StringVar(&a.selector, "selector", "", "All machines with these labels, such as zone=a")
-	f.StringVar(&a.name, "name", "", "Name of the operation (default: its kind and the time)")
-	// There is a flag --cluster already: that of kubeconfigs.
-	f.StringVar(&a.cluster, "of", "", "Cluster that it is for (default: that of the machines, or the only one)")
-	f.StringVar(&a.authority, "authority", "", "RotateCA: Talos or Kubernetes")
-	f.StringVar(&a.snapshot, "snapshot", "", "EtcdRestore: the snapshot to go back to (default: what can be saved, else the youngest)")
-	f.StringSliceVar(&a.lost, "lost", nil, "EtcdRestore: control planes that are destroyed")
-	f.IntVar(&a.keep, "keep", 0, "EtcdSnapshot: how many of these are kept (default: all)")
-	f.BoolVar(&a.paused, "paused", false, "Only plan it: it begins with operation resume")
-	f.StringVar(&a.confirm, "confirm", "", "Reset, EtcdRestore: name of the cluster, to be asked nothing")
-	f.BoolVar(&a.wait, "wait", false, "Wait until it is over")
-	f.DurationVar(&a.timeout, "timeout", 0, "How long to wait at most, such as 30m (default: as long as it takes)")
+	f.StringSliceVar(&a.machines, "machines", nil, "Names of the target machines")
+	f.StringVar(&a.role, "role", "", "Select all machines with this role: controlplane or worker")
+	f.StringVar(&a.selector, "selector", "", "Select all machines that match this label selector, such as zone=a")
+	f.StringVar(&a.name, "name", "", "Name of the operation (default: the kind and a timestamp)")
+	// The kubeconfig flags already define --cluster.
+	f.StringVar(&a.cluster, "of", "", "Target cluster (default: the cluster of the machines, or the only cluster in the namespace)")
+	f.StringVar(&a.authority, "authority", "", "RotateCA: the CA to rotate, Talos or Kubernetes")
+	f.StringVar(&a.snapshot, "snapshot", "",
+		"EtcdRestore: the snapshot to restore (default: data from a surviving etcd member, or else the latest snapshot)")
+	f.StringSliceVar(&a.lost, "lost", nil, "EtcdRestore: control plane machines that are permanently lost")
+	f.IntVar(&a.keep, "keep", 0, "EtcdSnapshot: number of snapshots to retain (default: all)")
+	f.BoolVar(&a.paused, "paused", false, "Create the operation paused; start it with operation resume")
+	f.StringVar(&a.confirm, "confirm", "", "Reset, EtcdRestore: cluster name, to skip the confirmation prompt")
+	f.BoolVar(&a.wait, "wait", false, "Wait until the operation finishes")
+	f.DurationVar(&a.timeout, "timeout", 0, "Maximum time to wait, such as 30m (default: no limit)")
 	fixed := func(all ...string) cobra.CompletionFunc {
 		return cobra.FixedCompletions(all, cobra.ShellCompDirectiveNoFileComp)
 	}
@@ -109,9 +114,9 @@ func (c *Call) begin(ctx context.Context, a *asked) error {
 	}
 	if lost := map[v1alpha1.OperationKind]string{
 		v1alpha1.OperationReset:   "This erases the system volumes of machines in cluster %s, and the user volumes that reset.wipe lists.",
-		v1alpha1.OperationRestore: "This takes etcd of cluster %s back to a snapshot. What is younger than that is lost.",
+		v1alpha1.OperationRestore: "This restores etcd in cluster %s from a snapshot. All changes made after the snapshot are lost.",
 	}[k]; lost != "" {
-		question := fmt.Sprintf(lost+" Type the name of the cluster to go on: ", of.GetName())
+		question := fmt.Sprintf(lost+" Type the cluster name to continue: ", of.GetName())
 		if err := c.confirmed(ctx, of.GetName(), a.confirm, question); err != nil {
 			return err
 		}
@@ -119,14 +124,14 @@ func (c *Call) begin(ctx context.Context, a *asked) error {
 	if err := kube.Create(ctx, o); err != nil {
 		return mayNot(err, "create", operation, ns)
 	}
-	fmt.Fprintf(c.Out, "%s was created. To see how far it is: %s explain %[1]s\n", called(o), c.Name)
+	fmt.Fprintf(c.Out, "%s was created. To check progress, run: %s explain %[1]s\n", called(o), c.Name)
 	if !a.wait {
 		return nil
 	}
 	return c.follow(ctx, o, succeeded, a.timeout)
 }
 
-// operationKind reads the name of a kind as people type it: reboot, snapshot.
+// parseOperationKind parses an operation kind. Case is ignored, and the prefix Etcd is optional.
 func operationKind(text string) (v1alpha1.OperationKind, error) {
 	var all []string
 	for _, k := range operationKinds {
@@ -135,10 +140,11 @@ func operationKind(text string) (v1alpha1.OperationKind, error) {
 		}
 		all = append(all, string(k.OperationKind))
 	}
-	return "", fmt.Errorf("there is no operation %q. There are %s", text, strings.Join(all, ", "))
+	return "", fmt.Errorf("unknown operation kind %q. Valid kinds: %s", text, strings.Join(all, ", "))
 }
 
-// clusterOf the machines that are named, or the one that is; without either, the only one of the namespace.
+// resolveCluster returns the cluster from --of or the cluster of the named machines. Without either, it returns the only cluster in the
+// namespace.
 func (c *Call) clusterOf(ctx context.Context, a *asked) (*v1alpha1.TalosCluster, error) {
 	name := a.cluster
 	for i, m := range a.machines {
@@ -148,7 +154,7 @@ func (c *Call) clusterOf(ctx context.Context, a *asked) (*v1alpha1.TalosCluster,
 		}
 		a.machines[i] = of.GetName()
 		if name = cmp.Or(name, of.ClusterName()); name != of.ClusterName() {
-			return nil, fmt.Errorf("%s is a machine of cluster %q, not of %q: an operation is for one cluster", m, of.ClusterName(), name)
+			return nil, fmt.Errorf("%s belongs to cluster %q, not %q; an operation can target only one cluster", m, of.ClusterName(), name)
 		}
 	}
 	if name != "" {
@@ -170,10 +176,10 @@ func (c *Call) clusterOf(ctx context.Context, a *asked) (*v1alpha1.TalosCluster,
 		names = append(names, l.Items[i].GetName())
 	}
 	slices.Sort(names)
-	return nil, fmt.Errorf("namespace %q has %s. Name one with --of: %s", ns, count(len(names), "cluster"), strings.Join(names, ", "))
+	return nil, fmt.Errorf("namespace %q has %s. Select one with --of: %s", ns, count(len(names), "cluster"), strings.Join(names, ", "))
 }
 
-// spec is what was asked for. What does not fit the kind is refused by the API server, in the words of the API.
+// spec builds the operation spec from the flags. The API server rejects fields that do not apply to the kind.
 func (a *asked) spec(k v1alpha1.OperationKind, of *v1alpha1.TalosCluster) (v1alpha1.TalosOperationSpec, error) {
 	s := v1alpha1.TalosOperationSpec{
 		Kind: k, ClusterRef: v1alpha1.ClusterReference{Name: of.GetName()}, Authority: v1alpha1.Authority(a.authority), Paused: a.paused,
@@ -182,7 +188,7 @@ func (a *asked) spec(k v1alpha1.OperationKind, of *v1alpha1.TalosCluster) (v1alp
 	if a.selector != "" {
 		selector, err := metav1.ParseToLabelSelector(a.selector)
 		if err != nil {
-			return s, fmt.Errorf("cannot read --selector: %w", err)
+			return s, fmt.Errorf("cannot parse --selector: %w", err)
 		}
 		s.Targets.Selector = selector
 	}
@@ -191,13 +197,13 @@ func (a *asked) spec(k v1alpha1.OperationKind, of *v1alpha1.TalosCluster) (v1alp
 	}
 	if k != v1alpha1.OperationRestore {
 		if a.snapshot != "" || len(a.lost) > 0 {
-			return s, errors.New("--snapshot and --lost are for EtcdRestore")
+			return s, errors.New("--snapshot and --lost apply only to EtcdRestore")
 		}
 		return s, nil
 	}
 	id := of.Status.AtProvider.ClusterID
 	if id == "" {
-		return s, fmt.Errorf("%s does not show its ID yet, which a restore has to name", called(of))
+		return s, fmt.Errorf("%s does not report a cluster ID yet, which a restore requires", called(of))
 	}
 	s.Restore = &v1alpha1.RestoreParameters{ClusterID: id, Snapshot: a.snapshot, Lost: a.lost}
 	return s, nil

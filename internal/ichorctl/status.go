@@ -12,14 +12,17 @@ import (
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 )
 
-// redrawEvery is how often status -w reads anew while nothing changes, so that times go on.
+// redrawInterval is the refresh interval of status --watch.
 const redrawEvery = 2 * time.Second
 
 func (c *Call) status() *cobra.Command {
 	output, watch := "", false
 	cmd := &cobra.Command{
-		Use:     "status [cluster]",
-		Short:   "Show clusters: problems first, then etcd, machines and what goes on",
+		Use:   "status [cluster]",
+		Short: "Show the status of clusters",
+		Long: "Show the status of clusters.\n\n" +
+			"For one cluster, the output shows problems first, followed by etcd health, work in progress and the machines. For several\n" +
+			"clusters, it shows one row each. The exit code is 0 even if a cluster is unhealthy.",
 		Example: fmt.Sprintf("  %[1]s status\n  %[1]s status prod -w\n  %[1]s status prod -o json", c.Name),
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completes(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -33,12 +36,12 @@ func (c *Call) status() *cobra.Command {
 			return c.print(output, f, func() string { return c.paper().fleet(f, len(args) > 0) })
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", "", "json or yaml")
-	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "Redraw in place as things change")
+	cmd.Flags().StringVarP(&output, "output", "o", "", "Output format: json or yaml")
+	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "Refresh the output in place until interrupted")
 	return cmd
 }
 
-// fleet is what may be seen of the clusters that are asked for: the named one, or all of the namespace.
+// readFleet returns the view of the named clusters, or of all clusters in the selected namespace if names is empty.
 func (c *Call) fleet(ctx context.Context, names []string) (view.Fleet, error) {
 	kube, ns, err := c.openNamespace()
 	if err != nil {
@@ -54,14 +57,14 @@ func (c *Call) fleet(ctx context.Context, names []string) (view.Fleet, error) {
 	}
 	f.Clusters = slices.DeleteFunc(f.Clusters, func(v view.Cluster) bool { return !slices.Contains(names, v.Name) })
 	if len(f.Clusters) == 0 {
-		return f, fmt.Errorf("there is no cluster %q in %s. %s status -A shows all that you may see", names[0], inNamespace(ns), c.Name)
+		return f, fmt.Errorf("cluster %q not found in %s. To list all clusters, run: %s status -A", names[0], inNamespace(ns), c.Name)
 	}
 	return f, nil
 }
 
 func inNamespace(ns string) string {
 	if ns == "" {
-		return "any namespace that you may see"
+		return "any namespace"
 	}
 	return fmt.Sprintf("namespace %q", ns)
 }
@@ -74,11 +77,11 @@ func (c *Call) drawn(ctx context.Context, args []string) (string, error) {
 	return c.paper().fleet(f, len(args) > 0), nil
 }
 
-// print what was found, as JSON or YAML if that is asked for.
+// print writes a result as text, or as JSON or YAML if output selects that format.
 func (c *Call) print(output string, found any, text func() string) error {
 	var data []byte
 	var err error
-	out := c.Out // Its escapes are valid in JSON strings.
+	out := c.Out // The escapes of plainWriter are valid in JSON strings.
 	switch output {
 	case "":
 		data = []byte(text())
@@ -89,10 +92,10 @@ func (c *Call) print(output string, found any, text func() string) error {
 		data, err = marshalYAML(found)
 		out = unfiltered(out)
 	default:
-		return fmt.Errorf("cannot read --output=%q: it must be json or yaml", output)
+		return fmt.Errorf("invalid --output=%q: must be json or yaml", output)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot write what was found: %w", err)
+		return fmt.Errorf("cannot encode the output: %w", err)
 	}
 	_, err = out.Write(data)
 	return err

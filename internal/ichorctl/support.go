@@ -18,7 +18,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/version"
 )
 
-// maxLog is how much of a log is taken, from its end.
+// maxLogLines and maxLogBytes limit the log tail that is collected from each container.
 const (
 	maxLogLines = 20_000
 	maxLogBytes = 16 << 20
@@ -28,10 +28,11 @@ func (c *Call) support() *cobra.Command {
 	file := ""
 	cmd := &cobra.Command{
 		Use:   "support [cluster]",
-		Short: "Collect what somebody needs to see who helps you, without secrets",
-		Long: "Collect what somebody needs to see who helps you, without secrets.\n\n" +
-			"The archive has the objects of the cluster, their events and locks, how it is, and the logs of the provider. No Secret is read, and\n" +
-			"whatever looks like a key is taken out, as is all that patches set. Addresses and names stay: look through it before you send it.",
+		Short: "Create a redacted support bundle",
+		Long: "Create a redacted support bundle.\n\n" +
+			"The archive contains the objects, events, locks and status of the cluster, and the provider logs. The command does not read\n" +
+			"Secrets. It redacts values that resemble keys and the values in configuration patches. Names and addresses are not redacted,\n" +
+			"so review the archive before you share it.",
 		Example: fmt.Sprintf("  %[1]s support prod\n  %[1]s support --all-namespaces -f support.tar.gz", c.Name),
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completes(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -41,7 +42,7 @@ func (c *Call) support() *cobra.Command {
 			return c.collect(cmd.Context(), args, file)
 		},
 	}
-	cmd.Flags().StringVarP(&file, "file", "f", "", "File to write (default ichor-support-<time>.tar.gz)")
+	cmd.Flags().StringVarP(&file, "file", "f", "", "Output file (default ichor-support-<time>.tar.gz)")
 	return cmd
 }
 
@@ -68,18 +69,18 @@ func (c *Call) collect(ctx context.Context, args []string, path string) error {
 	} else {
 		b.Add("view.json", string(text))
 	}
-	b.Add("versions.txt", fmt.Sprintf("ichorctl %s\nKubernetes of the management cluster %s\n", version.Version, serverVersion(cfg)))
+	b.Add("versions.txt", fmt.Sprintf("ichorctl %s\nmanagement cluster Kubernetes %s\n", version.Version, serverVersion(cfg)))
 	if err := c.save(b, path); err != nil {
 		return err
 	}
 	for _, m := range b.Missing() {
-		fmt.Fprintf(c.Err, "not in it: %s\n", m)
+		fmt.Fprintf(c.Err, "not collected: %s\n", m)
 	}
-	fmt.Fprintf(c.Out, "wrote %s. Names and addresses are in it: look through it before you send it.\n", path)
+	fmt.Fprintf(c.Out, "wrote %s. The archive contains names and addresses. Review it before you share it.\n", path)
 	return nil
 }
 
-// save the bundle in a new file.
+// saveBundle writes the bundle to a new file.
 func (c *Call) save(b *support.Bundle, path string) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -94,11 +95,11 @@ func (c *Call) save(b *support.Bundle, path string) error {
 func sourceOf(cfg *rest.Config) (support.Source, error) {
 	objects, err := dynamic.NewForConfig(cfg)
 	if err != nil {
-		return support.Source{}, fmt.Errorf("cannot open the management cluster: %w", err)
+		return support.Source{}, fmt.Errorf("cannot create the management cluster client: %w", err)
 	}
 	core, err := kubernetes.NewForConfig(cfg)
 	if err != nil {
-		return support.Source{}, fmt.Errorf("cannot open the management cluster: %w", err)
+		return support.Source{}, fmt.Errorf("cannot create the management cluster client: %w", err)
 	}
 	return support.Source{Objects: objects, Logs: func(ctx context.Context, ns, pod, container string, previous bool) ([]byte, error) {
 		return core.CoreV1().Pods(ns).GetLogs(pod, &corev1.PodLogOptions{
@@ -107,7 +108,7 @@ func sourceOf(cfg *rest.Config) (support.Source, error) {
 	}}, nil
 }
 
-// serverVersion is that of an API server, or why it does not tell.
+// serverVersion returns the API server version, or the error text if the request fails.
 func serverVersion(cfg *rest.Config) string {
 	d, err := discovery.NewDiscoveryClientForConfig(cfg)
 	if err != nil {

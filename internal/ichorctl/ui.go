@@ -13,17 +13,18 @@ import (
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 )
 
-// pageEvery is how often the page reads anew while somebody looks at it.
+// uiPollInterval is the polling interval of the web UI while a browser is connected.
 const pageEvery = 2 * time.Second
 
 func (c *Call) ui() *cobra.Command {
 	listen, behind := "", []string(nil)
 	cmd := &cobra.Command{
 		Use:   "ui",
-		Short: "Show clusters as a page in the browser, as they change",
-		Long: "Show clusters as a page in the browser, as they change.\n\n" +
-			"The page shows what you may see, and changes nothing. It is for this machine alone, and for whoever has the address that is\n" +
-			"printed. To show it to others, have a proxy with a login in front of it, and name the host that people ask for: see examples/ui.",
+		Short: "Serve a live, read-only web UI",
+		Long: "Serve a live, read-only web UI for your clusters.\n\n" +
+			"The UI uses your permissions in the management cluster. By default, it listens only on a loopback address and requires the\n" +
+			"token in the printed URL. To share the UI, run it behind an authenticating proxy and set --behind-proxy to the public host\n" +
+			"name. See examples/ui.",
 		Example: fmt.Sprintf(
 			"  %[1]s ui\n  %[1]s ui -A --listen=127.0.0.1:8080\n  %[1]s ui -A --listen=:8080 --behind-proxy=clusters.example.org", c.Name,
 		),
@@ -32,38 +33,38 @@ func (c *Call) ui() *cobra.Command {
 			return c.serve(cmd.Context(), listen, behind)
 		},
 	}
-	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:0", "Address and port to listen on; port 0 is any that is free")
+	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:0", "Address and port to listen on; port 0 selects a free port")
 	cmd.Flags().StringSliceVar(&behind, "behind-proxy", nil,
-		"Hosts that people ask a proxy for that has a login of its own. There is no token then: whoever reaches the port sees everything")
+		"Public host names of an authenticating proxy. Disables the token, so any client that reaches the port can read all data")
 	return cmd
 }
 
-// serve the page until the context ends.
+// serveUI serves the web UI until the context ends.
 func (c *Call) serve(ctx context.Context, listen string, behind []string) error {
 	if _, err := c.shownFleet(ctx); err != nil {
-		return err // Rather here than on a page that stays empty.
+		return err // Fail early instead of serving an empty page.
 	}
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", listen)
 	if err != nil {
 		return fmt.Errorf("cannot listen on %q: %w", listen, err)
 	}
-	defer l.Close() //nolint:errcheck // the page has closed it, unless it was refused
+	defer l.Close() //nolint:errcheck // Serve closes the listener unless the address is rejected.
 	page := ui.Page{Read: c.shownFleet, Every: pageEvery, Hosts: behind, Clock: clock.RealClock{}}
 	if len(behind) > 0 {
-		fmt.Fprintf(c.Out, "Listening on %s, behind the login of %s. Press Ctrl-C to end\n", l.Addr(), behind[0])
+		fmt.Fprintf(c.Out, "Listening on %s behind the authenticating proxy %s. Press Ctrl-C to stop\n", l.Addr(), behind[0])
 		return page.Serve(ctx, l)
 	}
 	at, ok := l.Addr().(*net.TCPAddr)
 	if !ok || !at.IP.IsLoopback() {
-		return fmt.Errorf("cannot show the page on %s: others could read it on the way. Listen on 127.0.0.1, or have a proxy with a login "+
-			"in front and name its host with --behind-proxy", l.Addr())
+		return fmt.Errorf("cannot serve the UI on %s: the traffic is not encrypted. Listen on 127.0.0.1, or use an authenticating proxy "+
+			"and specify its host with --behind-proxy", l.Addr())
 	}
 	page.Token, page.Hosts = ui.NewToken(), []string{at.String(), fmt.Sprintf("localhost:%d", at.Port)}
-	fmt.Fprintf(c.Out, "Clusters are at http://%s/?token=%s\nWhoever has this address may look. Press Ctrl-C to end\n", at, page.Token)
+	fmt.Fprintf(c.Out, "Serving the UI at http://%s/?token=%s\nThis URL grants read access. Press Ctrl-C to stop\n", at, page.Token)
 	return page.Serve(ctx, l)
 }
 
-// shownFleet is all that the page shows.
+// readFleetWithEvents returns the view for the web UI, which includes events.
 func (c *Call) shownFleet(ctx context.Context) (view.Fleet, error) {
 	kube, ns, err := c.openNamespace()
 	if err != nil {

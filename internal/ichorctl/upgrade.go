@@ -16,8 +16,12 @@ import (
 func (c *Call) planVersions() *cobra.Command {
 	to, output := v1alpha1.ClusterVersions{}, ""
 	cmd := &cobra.Command{
-		Use:     "upgrade <cluster> [--talos v1.14.1] [--kubernetes v1.36.0]",
-		Short:   "Plan other versions of a cluster, or what is left of a rollout if none is given",
+		Use:   "upgrade <cluster> [--talos v1.14.1] [--kubernetes v1.36.0]",
+		Short: "Plan a Talos or Kubernetes upgrade",
+		Long: "Check whether an upgrade can start now, without making changes.\n\n" +
+			"The command validates the target versions with a server-side dry run, and shows the order of the machines and the steps for\n" +
+			"each machine. Without a version flag, it checks the versions in the current spec.\n\n" +
+			planExitCodes,
 		Example: fmt.Sprintf("  %[1]s plan upgrade prod --talos v1.14.1", c.Name),
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completes(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -28,20 +32,20 @@ func (c *Call) planVersions() *cobra.Command {
 			return c.told(output, p)
 		},
 	}
-	cmd.Flags().StringVar(&to.Talos, "talos", "", "Version of Talos to go to")
-	cmd.Flags().StringVar(&to.Kubernetes, "kubernetes", "", "Version of Kubernetes to go to")
-	cmd.Flags().StringVarP(&output, "output", "o", "", "json or yaml")
+	cmd.Flags().StringVar(&to.Talos, "talos", "", "Target Talos version")
+	cmd.Flags().StringVar(&to.Kubernetes, "kubernetes", "", "Target Kubernetes version")
+	cmd.Flags().StringVarP(&output, "output", "o", "", "Output format: json or yaml")
 	return cmd
 }
 
-// upgrade has admission judge other versions, and says in which order machines would get them.
+// planUpgrade validates the target versions with a server-side dry run and predicts the rollout order.
 func (c *Call) upgrade(ctx context.Context, name string, to v1alpha1.ClusterVersions) (Plan, error) {
 	d, err := c.declaration(ctx, name)
 	if err != nil {
 		return Plan{}, err
 	}
 	if d.Cluster == nil {
-		return Plan{}, fmt.Errorf("there is no cluster %q here", name)
+		return Plan{}, fmt.Errorf("cluster %q not found", name)
 	}
 	after := d.Cluster.DeepCopy()
 	versions := &after.Spec.ForProvider.Versions
@@ -56,7 +60,7 @@ func (c *Call) upgrade(ctx context.Context, name string, to v1alpha1.ClusterVers
 		return Plan{Plan: view.Plan{Verdict: v1alpha1.PlanBlocked, Reason: "NotSupported", Message: explained(err)}}, nil
 	}
 	if err != nil {
-		return Plan{}, fmt.Errorf("cannot ask whether the versions would be accepted: %w", err)
+		return Plan{}, fmt.Errorf("cannot validate the versions with a dry run: %w", err)
 	}
 	op := &v1alpha1.TalosOperation{}
 	op.Spec.Kind, op.Spec.ClusterRef.Name = v1alpha1.OperationReboot, name
@@ -65,21 +69,21 @@ func (c *Call) upgrade(ctx context.Context, name string, to v1alpha1.ClusterVers
 	}
 	p, err := c.judged(ctx, op)
 	if p.Steps = []string{
-		"check what would be in the way",
+		"run preflight checks",
 		"pull the images",
 		"install",
 		"drain",
 		"reboot",
-		"verify that it works",
+		"verify health",
 	}; to.Talos == "" {
 		p.Steps = []string{
-			"check what would be in the way", "pull the images", "API servers, one control plane after the other", "kubelets",
+			"run preflight checks", "pull the images", "API servers, one control plane node at a time", "kubelets",
 			"CoreDNS and kube-proxy",
 		}
 	}
 	if why := d.Cluster.Spec.ForProvider.Rollout.Paused; why != "" && p.Verdict == v1alpha1.PlanReady {
 		p.Verdict, p.Reason, p.Message = v1alpha1.PlanBlocked, "RolloutPaused", "The cluster is paused: "+why
-		p.WayOut = fmt.Sprintf("Take the pause off: %s resume %s", c.Name, name)
+		p.WayOut = fmt.Sprintf("Resume the cluster: %s resume %s", c.Name, name)
 	}
 	return p, err
 }

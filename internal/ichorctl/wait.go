@@ -23,7 +23,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 )
 
-// A goal is what somebody waits for.
+// A goal is a state that the wait command can wait for.
 type goal string
 
 const (
@@ -33,60 +33,62 @@ const (
 	succeeded goal = "succeeded"
 )
 
-// tells is the condition that is True when a goal is reached.
+// goalConditions maps each kind and goal to the condition that is True when the goal is reached.
 var tells = map[string]map[goal]xpv2.ConditionType{
 	cluster.name:   {ready: xpv2.TypeReady, rolledOut: v1alpha1.TypeRolledOut, removed: ""},
 	machine.name:   {ready: xpv2.TypeReady, rolledOut: v1alpha1.TypeConfigApplied, removed: ""},
 	operation.name: {succeeded: v1alpha1.TypeSucceeded, removed: ""},
 }
 
-// watchAgain is how long after a watch has ended the next one begins.
+// watchRetryInterval is the interval at which a watch is restarted after it ends.
 const watchAgain = 2 * time.Second
 
-// waitCodes are for the help of each command that waits.
+// waitExitCodes is the help text that all waiting commands share.
 const waitCodes = `Exit codes:
-  0    it is done
-  1    it failed, or took longer than --timeout
-  130  you stopped waiting with Ctrl-C; nothing is cancelled by that`
+  0    success
+  1    an error occurred, the operation failed, or --timeout expired
+  130  you interrupted the wait with Ctrl-C; nothing is canceled`
 
-// errDetached ends a command whose user no longer wants to wait.
+// errDetached ends a command when the user interrupts the wait.
 var errDetached = errors.New("stopped waiting")
 
 func (c *Call) wait() *cobra.Command {
 	until, timeout := "", time.Duration(0)
 	cmd := &cobra.Command{
 		Use:   "wait <cluster|machine|operation>",
-		Short: "Wait until something is done, and show how far it is",
-		Long: "Wait until something is done, and show how far it is.\n\n" +
-			"  ready       the cluster serves, or the machine works\n" +
-			"  rolled-out  all machines run what is declared, or this one does\n" +
-			"  removed     it is gone\n" +
-			"  succeeded   the operation is over, and every machine had its turn\n\n" + waitCodes,
+		Short: "Wait for a resource to reach a state",
+		Long: "Wait for a resource to reach a state, and print its progress.\n\n" +
+			"Values of --for:\n" +
+			"  ready       the cluster or machine is Ready\n" +
+			"  rolled-out  the machine, or every machine in the cluster, is up to date\n" +
+			"  removed     the resource no longer exists\n" +
+			"  succeeded   the operation finished successfully on all machines\n\n" +
+			waitCodes,
 		Example: fmt.Sprintf("  %[1]s wait prod --for rolled-out\n  %[1]s wait machine/cp-4 --for ready --timeout 20m", c.Name),
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completesAny(cluster, machine, operation),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o, err := c.find(cmd.Context(), args[0], cluster, machine, operation)
 			if errors.As(err, new(*missingError)) && until == string(removed) {
-				fmt.Fprintf(c.Out, "%s: it is gone, or never was\n", err)
+				fmt.Fprintf(c.Out, "%s; treating it as removed\n", err)
 				return nil
 			}
 			if err != nil {
 				return err
 			}
 			if _, known := tells[kindOf(o).name][goal(until)]; !known {
-				return fmt.Errorf("cannot wait for --for=%q of %s: it must be %s", until, called(o), either(goals(kindOf(o))))
+				return fmt.Errorf("invalid --for=%q for %s: must be %s", until, called(o), either(goals(kindOf(o))))
 			}
 			return c.follow(cmd.Context(), o, goal(until), timeout)
 		},
 	}
-	cmd.Flags().StringVar(&until, "for", "", "ready, rolled-out, removed or succeeded")
-	cmd.Flags().DurationVar(&timeout, "timeout", 0, "How long to wait at most, such as 30m (default: as long as it takes)")
+	cmd.Flags().StringVar(&until, "for", "", "State to wait for: ready, rolled-out, removed or succeeded (required)")
+	cmd.Flags().DurationVar(&timeout, "timeout", 0, "Maximum time to wait, such as 30m (default: no limit)")
 	_ = cmd.MarkFlagRequired("for")
 	_ = cmd.RegisterFlagCompletionFunc("for", cobra.FixedCompletions(goals(cluster, machine, operation), cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
-// goals that objects of these kinds have.
+// goalNames returns the sorted goals that the given kinds support.
 func goals(of ...kind) []string {
 	var found []string
 	for _, k := range of {
@@ -98,7 +100,7 @@ func goals(of ...kind) []string {
 	return slices.Compact(found)
 }
 
-// follow an object until a goal is reached, and write a line whenever it says something else.
+// waitForGoal watches an object until it reaches a goal, and prints a line whenever its status changes.
 func (c *Call) follow(ctx context.Context, o client.Object, until goal, timeout time.Duration) error {
 	limited, cancel := ctx, context.CancelFunc(func() {})
 	if timeout > 0 {
@@ -111,10 +113,11 @@ func (c *Call) follow(ctx context.Context, o client.Object, until goal, timeout 
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		fmt.Fprintf(c.Err, "You stopped waiting for %s. Nothing was cancelled: it goes on\n", f.name)
+		fmt.Fprintf(c.Err, "Stopped waiting for %s. Nothing was canceled, and the provider continues\n", f.name)
 		return errDetached
 	case limited.Err() != nil:
-		return fmt.Errorf("%s is not %s after %s. It goes on. To see what it waits for: %s explain %[1]s", f.name, until, timeout, c.Name)
+		return fmt.Errorf("timed out waiting for %s: not %s after %s. The provider continues. To see the cause, run: %s explain %[1]s",
+			f.name, until, timeout, c.Name)
 	}
 	return err
 }
@@ -126,11 +129,12 @@ type follower struct {
 	name   string
 	uid    types.UID
 	until  goal
-	// said is what was written last.
+	// lastMessage is the most recently printed message.
 	said string
 }
 
-// pass looks at the object, and watches it until it is done or the watch ends. What may pass is tried again.
+// getAndWatch reads the object and watches it until the goal is reached or the watch ends. It returns no error for transient failures, so
+// that the caller retries.
 func (f *follower) pass(ctx context.Context) (bool, error) {
 	k, key := kindOf(f.object), client.ObjectKeyFromObject(f.object)
 	err := f.kube.Get(ctx, key, f.object)
@@ -163,7 +167,7 @@ func (f *follower) watch(ctx context.Context, events <-chan watch.Event) (bool, 
 			o, ok := e.Object.(client.Object)
 			switch {
 			case !open || !ok:
-				return false, nil // Servers end a watch after some minutes, and say so when a version is too old.
+				return false, nil // The API server closes a watch after some minutes, or when its resource version is too old.
 			case o.GetName() != f.object.GetName():
 				continue
 			case e.Type == watch.Deleted:
@@ -176,54 +180,55 @@ func (f *follower) watch(ctx context.Context, events <-chan watch.Event) (bool, 
 	}
 }
 
-// lost says why the object cannot be seen now, and returns an error only if it will not be seen later either.
+// handleReadError returns authentication and authorization errors, which are permanent. It prints other errors and returns nil.
 func (f *follower) lost(ctx context.Context, err error) error {
 	if errors.As(err, new(*rightError)) || kerrors.IsForbidden(err) || kerrors.IsUnauthorized(err) {
 		return err
 	}
 	if ctx.Err() == nil {
-		f.say("cannot be seen now, and is tried again: " + explained(err))
+		f.say("cannot read the status, retrying: " + explained(err))
 	}
 	return nil
 }
 
 func (f *follower) gone() (bool, error) {
 	if f.until != removed {
-		return false, fmt.Errorf("%s is gone, so it will never be %s", f.name, f.until)
+		return false, fmt.Errorf("%s was deleted before reaching the state %s", f.name, f.until)
 	}
-	f.say("it is gone")
+	f.say("removed")
 	return true, nil
 }
 
-// look at what the object says, and report whether the goal is reached. What was said of an older declaration does not count.
+// checkGoal prints the status of the object and reports whether the goal is reached. A condition from an older generation does not
+// satisfy the goal.
 func (f *follower) look(o client.Object) (bool, error) {
 	if o.GetUID() != f.uid {
 		return f.gone()
 	}
-	says := view.Says(o)
-	told, finished := xpv2.Condition{}, false
+	status := view.Says(o)
+	cond, finished := xpv2.Condition{}, false
 	switch o := o.(type) {
 	case *v1alpha1.TalosCluster:
-		told = o.GetCondition(tells[cluster.name][f.until])
+		cond = o.GetCondition(tells[cluster.name][f.until])
 	case *v1alpha1.TalosMachine:
-		told = o.GetCondition(tells[machine.name][f.until])
+		cond = o.GetCondition(tells[machine.name][f.until])
 	case *v1alpha1.TalosOperation:
-		told, finished = o.Status.GetCondition(tells[operation.name][f.until]), o.Status.FinishedAt != nil
+		cond, finished = o.Status.GetCondition(tells[operation.name][f.until]), o.Status.FinishedAt != nil
 	}
-	current := told.ObservedGeneration == 0 || told.ObservedGeneration >= o.GetGeneration()
+	current := cond.ObservedGeneration == 0 || cond.ObservedGeneration >= o.GetGeneration()
 	switch {
 	case f.until == removed:
-	case told.Status == corev1.ConditionTrue && current:
+	case cond.Status == corev1.ConditionTrue && current:
 		f.say(string(f.until))
 		return true, nil
 	case finished:
-		return false, fmt.Errorf("%s is over, and did not succeed. %s: %s", f.name, says.Reason, says.Message)
+		return false, fmt.Errorf("%s finished without success. %s: %s", f.name, status.Reason, status.Message)
 	}
-	f.say(strings.TrimPrefix(says.Reason+": "+says.Message, ": "))
+	f.say(strings.TrimPrefix(status.Reason+": "+status.Message, ": "))
 	return false, nil
 }
 
-// say something once, with the time.
+// printProgress prints a message with a timestamp, unless it repeats the previous message.
 func (f *follower) say(text string) {
 	if text = strings.TrimSuffix(text, ": "); text == f.said {
 		return
