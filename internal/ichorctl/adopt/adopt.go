@@ -1,5 +1,5 @@
-// Package adopt declares a cluster that exists as it is: from what its machines run to the objects under which nothing would change.
-// It only ever reads, and it must never write anything to a machine or to an API server.
+// Package adopt generates manifests for an existing cluster that match the configuration of its machines, so that adoption changes as
+// little as possible. It must never write to a machine or an API server.
 package adopt
 
 import (
@@ -14,10 +14,10 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// atOnce is how many machines are asked at the same time.
+// maxConcurrency is the number of machines that are queried concurrently.
 const atOnce = 16
 
-// An API is the part of a Talos API that a machine is read through.
+// An API is the read-only part of the Talos API that this package uses.
 type API interface {
 	System(ctx context.Context) (talos.System, error)
 	Version(ctx context.Context) (string, error)
@@ -27,22 +27,22 @@ type API interface {
 	Config(ctx context.Context) (talos.Config, error)
 }
 
-// A Machine is what one says of itself.
+// A Machine holds the observed state of a running machine.
 type Machine struct {
 	Address string
-	// UUID of SMBIOS.
+	// UUID is the SMBIOS UUID.
 	UUID string
-	// Talos that it runs, and the schematic that its image was made from.
+	// Talos is the running Talos version. Schematic is the Image Factory schematic of the running image.
 	Talos, Schematic string
-	// Node of Kubernetes that it is, and Disk that Talos is on; empty if it does not tell.
+	// Node is the Kubernetes Node name, and Disk is the system disk. Each is empty if the machine does not report it.
 	Node, Disk string
 
-	// config that it runs, and what can be declared of that.
+	// config is the active machine configuration. parsed holds the settings from it that map to spec fields.
 	config []byte
 	says   machineconfig.Input
 }
 
-// Read machines. Those that cannot be read are left out, each with an error that names it.
+// Read queries the machines at the given addresses. It omits machines that cannot be read and returns an error for each of them.
 func Read(ctx context.Context, open func(address string) API, addresses []string) ([]Machine, []error) {
 	machines, errs := make([]Machine, len(addresses)), make([]error, len(addresses))
 	var g errgroup.Group
@@ -53,10 +53,10 @@ func Read(ctx context.Context, open func(address string) API, addresses []string
 			return nil
 		})
 	}
-	_ = g.Wait() // Errors are kept, each beside its machine.
+	_ = g.Wait() // The errors are collected in errs.
 	found := slices.DeleteFunc(machines, func(m Machine) bool { return m.config == nil })
 	slices.SortStableFunc(found, func(a, b Machine) int {
-		return cmp.Or(cmp.Compare(a.says.Role, b.says.Role), cmp.Compare(a.name(), b.name())) // Control planes come first.
+		return cmp.Or(cmp.Compare(a.says.Role, b.says.Role), cmp.Compare(a.name(), b.name())) // Control plane nodes sort first.
 	})
 	return found, slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 }
@@ -87,17 +87,17 @@ func read(ctx context.Context, api API, address string) (Machine, error) {
 	case err != nil:
 		return Machine{}, err
 	case config.Active == nil:
-		return Machine{}, fmt.Errorf("the machine at %s runs no configuration", address)
+		return Machine{}, fmt.Errorf("the machine at %s has no active configuration", address)
 	}
 	if m.says, err = machineconfig.ReadBack(config.Active); err != nil {
-		return Machine{}, fmt.Errorf("the machine at %s: %w", address, err)
+		return Machine{}, fmt.Errorf("cannot parse the configuration of the machine at %s: %w", address, err)
 	}
 	m.config = config.Active
 	return m, nil
 }
 
-// name of a machine, for people: that of its Node, or else its hostname or address.
+// name returns the Node name of the machine, or else its hostname or address.
 func (m Machine) name() string { return cmp.Or(m.Node, m.says.Hostname, m.Address) }
 
-// isControlPlane reports whether a machine runs one. That is no count of those that are declared.
+// isControlPlane reports whether the active configuration has the control plane role. It is not based on a TalosMachine spec.
 func (m Machine) isControlPlane() bool { return m.says.Role == machineconfig.RoleControlPlane }

@@ -12,7 +12,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// input is what the provider would render the configuration of a machine from.
+// renderInput returns the input from which the provider would render the configuration of a machine.
 func (d *Declaration) input(m Declared) machineconfig.Input {
 	in := spec.Input(d.Cluster, m.TalosMachine, "")
 	in.Bundle, in.ContractVersion, in.Running = d.bundle, m.runs.Talos, m.runs.config
@@ -26,11 +26,12 @@ func (d *Declaration) input(m Declared) machineconfig.Input {
 	return in
 }
 
-// patch has each machine keep what it runs. What several have in common is said once, for the cluster, unless that says something else.
+// generatePatches adds the patches that preserve the active configuration of each machine. Common patches go into the TalosCluster,
+// unless per-machine patches would change fewer machines.
 func (d *Declaration) patch() {
 	adaptations := make([]machineconfig.Adaptation, len(d.Machines))
 	for i, m := range d.Machines {
-		// A machine that cannot be rendered has no patches, and tells why among its changes.
+		// If rendering fails, the machine gets no patches, and its Changes report the error.
 		adaptations[i], _ = machineconfig.AdaptTo(d.input(m))
 	}
 	d.sayShared(adaptations)
@@ -43,7 +44,7 @@ func (d *Declaration) patch() {
 	}
 }
 
-// forget the patches that there are.
+// clearPatches removes all generated patches.
 func (d *Declaration) forget() {
 	d.Secret.StringData = map[string]string{bundleKey: d.Secret.StringData[bundleKey]}
 	d.Cluster.Spec.ForProvider.ConfigPatches = nil
@@ -52,7 +53,7 @@ func (d *Declaration) forget() {
 	}
 }
 
-// sayApart declares patches for each machine alone.
+// setMachinePatches puts all patches into the individual TalosMachines.
 func (d *Declaration) sayApart(adaptations []machineconfig.Adaptation) {
 	d.forget()
 	for i, m := range d.Machines {
@@ -60,7 +61,7 @@ func (d *Declaration) sayApart(adaptations []machineconfig.Adaptation) {
 	}
 }
 
-// sayShared declares patches for all machines, for those of a role, and for each.
+// setSharedPatches puts each patch into the widest scope that shares it: all machines, one role or one machine.
 func (d *Declaration) sayShared(adaptations []machineconfig.Adaptation) {
 	left := append([]machineconfig.Adaptation{}, adaptations...)
 	share := func(scope v1alpha1.PatchScope, of func(Declared) bool) {
@@ -92,7 +93,7 @@ func (d *Declaration) sayShared(adaptations []machineconfig.Adaptation) {
 	}
 }
 
-// patches of somebody, as they are declared. What may hold a secret goes into the Secret.
+// buildPatches converts an adaptation to ConfigPatches. Patches that may contain secrets are stored in the Secret.
 func (d *Declaration) patches(of string, a machineconfig.Adaptation) []v1alpha1.ConfigPatch {
 	var all []v1alpha1.ConfigPatch
 	for i, p := range a.Patches() {
@@ -109,7 +110,7 @@ func (d *Declaration) patches(of string, a machineconfig.Adaptation) []v1alpha1.
 	return all
 }
 
-// compare what is declared to what runs, and count the machines that would change.
+// computeChanges compares the manifests with the running machines, sets Changes, and returns the number of machines that would change.
 func (d *Declaration) compare() (changed int) {
 	for i := range d.Machines {
 		m := &d.Machines[i]
@@ -120,34 +121,36 @@ func (d *Declaration) compare() (changed int) {
 	return changed
 }
 
-// upgrade says which other Talos the machine would get.
+// describeUpgrade describes the Talos version or image change that adoption would cause, if any.
 func (d *Declaration) upgrade(m Declared) []string {
 	to := d.Cluster.Spec.ForProvider.Versions.Talos
 	schematic := spec.Installer(d.Cluster, "").MadeFrom()
 	switch {
 	case compat.Newer(to, m.runs.Talos):
-		return []string{fmt.Sprintf("It runs Talos %s, and would be upgraded to %s: drained, and rebooted.", m.runs.Talos, to)}
+		return []string{fmt.Sprintf("Adoption would upgrade this machine from Talos %s to %s, which drains and reboots it.", m.runs.Talos, to)}
 	case schematic != "" && schematic != m.runs.Schematic:
-		return []string{"It runs an image of another schematic than most machines, and would get theirs: drained, and rebooted."}
+		return []string{"This machine uses a different schematic than most machines. Adoption would install their image, which drains " +
+			"and reboots it."}
 	}
 	return nil
 }
 
-// changes are what would be changed in the configuration that the machine runs.
+// describeConfigChanges describes how adoption would change the active configuration of a machine.
 func (d *Declaration) changes(m Declared) []string {
 	wanted, err := machineconfig.Render(d.input(m))
 	if err != nil {
-		return []string{fmt.Sprintf("Its configuration could not be changed at all: %v.", err)}
+		return []string{fmt.Sprintf("The provider could not update this machine, because its configuration cannot be rendered: %v.", err)}
 	}
 	c, err := machineconfig.Compare(wanted, m.runs.config)
 	switch {
 	case err != nil:
-		return []string{fmt.Sprintf("What it runs cannot be compared: %v.", err)}
+		return []string{fmt.Sprintf("Cannot compare the active configuration of this machine: %v.", err)}
 	case c.Equal:
 		return nil
 	}
 	reboot := map[machineconfig.Answer]string{
-		machineconfig.Yes: "with a reboot", machineconfig.No: "without a reboot", machineconfig.Unknown: "perhaps with a reboot",
+		machineconfig.Yes: "with a reboot", machineconfig.No: "without a reboot", machineconfig.Unknown: "possibly with a reboot",
 	}
-	return append([]string{"Its configuration would change, " + reboot[c.NeedsReboot] + ":"}, strings.Split(c.Diff, "\n")...)
+	heading := "Adoption would change the configuration of this machine, " + reboot[c.NeedsReboot] + ":"
+	return append([]string{heading}, strings.Split(c.Diff, "\n")...)
 }

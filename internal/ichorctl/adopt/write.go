@@ -7,20 +7,20 @@ import (
 	"github.com/maesh/provider-ichor/internal/ichorctl/yamlfile"
 )
 
-// A File is a part of a declaration in YAML.
+// A File is one generated YAML file.
 type File struct {
 	Name string
 	Data []byte
-	// Secret is true if it holds keys.
+	// Secret is true if the file contains secrets.
 	Secret bool
 }
 
-// Files are the declaration, in the order in which it is applied.
+// Files returns the manifests as YAML files, in the order in which to apply them.
 func (d *Declaration) Files(withSecrets bool) ([]File, error) {
 	var files []File
 	if withSecrets {
 		secret, err := yamlfile.Write(d.Secret,
-			"All keys of the cluster. Whoever has this file owns the cluster: encrypt it before it goes to Git.")
+			"This Secret contains all cluster secrets and grants full control of the cluster. Encrypt it before you commit it to Git.")
 		if err != nil {
 			return nil, err
 		}
@@ -35,7 +35,7 @@ func (d *Declaration) Files(withSecrets bool) ([]File, error) {
 	for i, m := range d.Machines {
 		comment := m.Changes
 		if len(comment) == 0 {
-			comment = []string{"Nothing would change on it."}
+			comment = []string{"Adoption would not change this machine."}
 		}
 		one, err := yamlfile.Write(m.TalosMachine, comment...)
 		if err != nil {
@@ -49,7 +49,7 @@ func (d *Declaration) Files(withSecrets bool) ([]File, error) {
 	return append(files, machines), nil
 }
 
-// summary says what the declaration does, and what comes next.
+// summary returns the comment above the TalosCluster, which describes the effects of adoption and the next step.
 func (d *Declaration) summary() []string {
 	changed := 0
 	for _, m := range d.Machines {
@@ -57,16 +57,19 @@ func (d *Declaration) summary() []string {
 			changed++
 		}
 	}
-	all := []string{"This only looks at the cluster. To adopt it, take managementPolicies out, of the cluster and of each machine."}
-	all = append(all, "In each machine, "+yamlfile.EmptyDirNotice)
+	all := []string{"These objects only observe the cluster. To adopt it, remove managementPolicies from the TalosCluster and each " +
+		"TalosMachine."}
+	all = append(all, "In each TalosMachine, "+yamlfile.EmptyDirNotice)
 	for _, p := range d.Cluster.Spec.ForProvider.ConfigPatches {
 		if strings.Contains(p.Inline, "certSANs:\n") && strings.Contains(p.Inline, "$patch: delete") {
-			all = append(all, "Patches take certSANs away, so that no certificate changes. Take that out of them before you declare certSANs.")
+			all = append(all, "Some patches delete certSANs so that certificates do not change. Remove those deletions before you set "+
+				"certSANs.")
 			break
 		}
 	}
 	if changed == 0 {
-		return append(all, "Nothing would change on any machine then.")
+		return append(all, "Adoption would not change any machine.")
 	}
-	return append(all, fmt.Sprintf("On %d of %d machines something would change then: see above each.", changed, len(d.Machines)))
+	return append(all, fmt.Sprintf("Adoption would change %d of %d machines. See the comment above each TalosMachine.",
+		changed, len(d.Machines)))
 }

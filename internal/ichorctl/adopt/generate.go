@@ -19,15 +19,15 @@ import (
 )
 
 const (
-	// bundleKey is the key of the Secret that secretsRef looks for if none is named.
+	// bundleKey is the default Secret key of secretsRef.
 	bundleKey = "secrets.yaml"
-	// The longest names that the API server takes.
+	// These are the maximum name lengths that the API server accepts.
 	maxClusterName, maxMachineName = 50, 63
 )
 
-// A Declaration of a cluster that exists.
+// Manifests holds the generated objects for an existing cluster.
 type Declaration struct {
-	// Secret with all keys of the cluster, and with the patches that may hold some.
+	// Secret contains the secrets bundle and the patches that may contain secrets.
 	Secret   *corev1.Secret
 	Cluster  *v1alpha1.TalosCluster
 	Machines []Declared
@@ -35,30 +35,32 @@ type Declaration struct {
 	bundle *machineconfig.Bundle
 }
 
-// Declared is a machine as it is declared, and what would change on it if the cluster were adopted like this.
+// A MachineManifest is a generated TalosMachine with the changes that adoption would make to the machine.
 type Declared struct {
 	*v1alpha1.TalosMachine
 
-	// Changes in sentences and lines of a difference, without secrets. There are none if it would stay as it is.
+	// Changes holds descriptions and redacted diff lines. It is empty if the machine would not change.
 	Changes []string
 
 	runs Machine
 }
 
-// Declare a cluster by what its machines run. Its name is that which they know if none is given.
+// Generate builds the manifests of a cluster from its running machines. If name is empty, it is derived from the cluster name in the
+// machine configuration.
 func Declare(namespace, name string, found []Machine) (*Declaration, error) {
 	i := slices.IndexFunc(found, Machine.isControlPlane)
 	if i < 0 {
-		return nil, errors.New("no control plane could be read, and only they know the cluster. Name one with --machines, " +
-			"as an address that can be reached from here")
+		return nil, errors.New("cannot read any control plane node, which is required for the cluster settings. Specify a reachable " +
+			"control plane address with --machines")
 	}
 	first := found[i]
 	bundle, err := machineconfig.BundleOf(first.config)
 	if err != nil {
-		return nil, fmt.Errorf("cannot use the keys of %s: %w", first.name(), err)
+		return nil, fmt.Errorf("cannot extract the cluster secrets from %s: %w", first.name(), err)
 	}
 	if name = cmp.Or(name, nameOf(first.says.ClusterName)); name == "" || len(name) > maxClusterName || name != nameOf(name) {
-		return nil, fmt.Errorf("cannot name the cluster %q. Give it a name of at most %d lower-case letters, digits and hyphens: import <name>",
+		return nil, fmt.Errorf("invalid cluster name %q. Specify a name of at most %d lowercase letters, digits and hyphens: import "+
+			"<name>",
 			name, maxClusterName)
 	}
 	d := &Declaration{bundle: bundle, Cluster: clusterOf(namespace, name, first, found)}
@@ -78,19 +80,19 @@ func Declare(namespace, name string, found []Machine) (*Declaration, error) {
 	for _, m := range found {
 		d.Machines = append(d.Machines, Declared{TalosMachine: machineOf(d.Cluster, m), runs: m})
 	}
-	began, err := machineconfig.FindContract(d.input(d.Machines[i]))
+	contract, err := machineconfig.FindContract(d.input(d.Machines[i]))
 	if err != nil {
 		return nil, err
 	}
-	d.Cluster.Spec.ForProvider.SecretsRef.TalosVersion = began
-	d.bundle = bundle.BeganWith(began, d.Cluster.Spec.ForProvider.Endpoint)
+	d.Cluster.Spec.ForProvider.SecretsRef.TalosVersion = contract
+	d.bundle = bundle.BeganWith(contract, d.Cluster.Spec.ForProvider.Endpoint)
 	d.patch()
 	return d, nil
 }
 
 var notInNames = regexp.MustCompile(`[^a-z0-9]+`)
 
-// nameOf makes the name of an object from another one.
+// sanitizeName converts text to a valid object name.
 func nameOf(text string) string {
 	return strings.Trim(notInNames.ReplaceAllString(strings.ToLower(text), "-"), "-")
 }
@@ -101,11 +103,12 @@ func clusterOf(namespace, name string, first Machine, found []Machine) *v1alpha1
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
 	}
 	c.SetManagementPolicies(xpv2.ManagementPolicies{xpv2.ManagementActionObserve})
-	says, count := first.says, 0
+	parsed, count := first.says, 0
 	p := &c.Spec.ForProvider
-	p.Endpoint = strings.TrimSuffix(says.Endpoint, "/")
+	p.Endpoint = strings.TrimSuffix(parsed.Endpoint, "/")
 	p.Network = &v1alpha1.ClusterNetwork{
-		PodCIDRs: says.Network.PodCIDRs, ServiceCIDRs: says.Network.ServiceCIDRs, DNSDomain: says.Network.DNSDomain, CNI: says.Network.CNI,
+		PodCIDRs: parsed.Network.PodCIDRs, ServiceCIDRs: parsed.Network.ServiceCIDRs, DNSDomain: parsed.Network.DNSDomain,
+		CNI: parsed.Network.CNI,
 	}
 	schematics := map[string]int{}
 	for _, m := range found {
@@ -117,21 +120,22 @@ func clusterOf(namespace, name string, first Machine, found []Machine) *v1alpha1
 			continue
 		}
 		count++
-		runs, _ := machineconfig.KubernetesVersions(m.config) // It was read before.
+		runs, _ := machineconfig.KubernetesVersions(m.config) // The configuration was already parsed successfully.
 		for _, v := range runs {
 			if compat.Newer(v, p.Versions.Kubernetes) || p.Versions.Kubernetes == "" {
 				p.Versions.Kubernetes = v
 			}
 		}
 	}
-	// An even number tolerates no more than the odd one below it, which is what can be declared.
+	// The API accepts only odd counts. An even count tolerates no more failures than the next lower odd count.
 	p.ControlPlane.Count = min(count-(count+1)%2, 5)
 	p.Installer = installerOf(first, schematics, p.Versions.Talos)
 	p.CertSANs = commonNames(found)
 	return c
 }
 
-// installerOf names the image that most machines run, so that none is installed anew. The official one without extensions needs no name.
+// selectInstaller returns the installer for the image that most machines run, to avoid reinstalling them. It returns nil for the official
+// image without extensions.
 func installerOf(first Machine, schematics map[string]int, talos string) *v1alpha1.Installer {
 	schematic := first.Schematic
 	for other, n := range schematics {
@@ -155,8 +159,8 @@ func installerOf(first Machine, schematics map[string]int, talos string) *v1alph
 	return &v1alpha1.Installer{Image: strings.TrimSuffix(strings.TrimSuffix(image.Image, tag), ":") + ":" + talos}
 }
 
-// commonNames are the names that the certificates of all machines have, without the address that each is asked at: that one is added for
-// each by itself.
+// commonCertSANs returns the certificate SANs that all machines share. It omits the address of each machine, which the provider adds
+// automatically.
 func commonNames(found []Machine) []string {
 	var common []string
 	for i, m := range found {
