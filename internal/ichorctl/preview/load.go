@@ -19,20 +19,20 @@ import (
 )
 
 const (
-	// readAhead is how far a document is looked into to tell YAML from JSON.
+	// readAhead is the number of bytes that the decoder inspects to distinguish YAML from JSON.
 	readAhead = 4096
 	// maxDocument is the request limit of the Kubernetes API server.
 	maxDocument = 3 << 20
-	// maxInput and maxDocuments are well above the TalosMachines of the largest cluster.
+	// maxInput and maxDocuments leave ample room for the TalosMachines of the largest cluster.
 	maxInput     = 32 << 20
 	maxDocuments = 50_000
 )
 
-// Files are the objects that YAML documents declare. What is not of this provider is passed over.
+// Files holds the objects that were loaded from YAML documents. Kinds of other providers are ignored.
 type Files struct {
 	Clusters []*v1alpha1.TalosCluster
 	Machines []*v1alpha1.TalosMachine
-	// Whole are the clusters whose machines are all declared here: a machine that is not is no longer declared.
+	// Complete marks the clusters whose machines are all listed in the files. Any other machine of such a cluster was removed from the spec.
 	Whole map[string]bool
 
 	// composed is the estimated size of the objects that all topologies compose.
@@ -126,7 +126,7 @@ func (f *Files) add(u *unstructured.Unstructured) error {
 	return nil
 }
 
-// compose makes of a topology what the composition function does: a cluster and its machines.
+// compose expands a topology into a cluster and its machines, as the composition function does.
 func (f *Files) compose(t *topology.TalosTopology) {
 	c := &v1alpha1.TalosCluster{}
 	c.SetNamespace(t.GetNamespace())
@@ -142,13 +142,13 @@ func (f *Files) compose(t *topology.TalosTopology) {
 		f.Machines = append(f.Machines, m)
 	}
 	for _, p := range t.Spec.Pools {
-		if p.From != nil { // Which machines it takes is decided later.
+		if p.From != nil { // The machines of this pool are allocated from an inventory later.
 			f.Whole[t.GetName()] = false
 		}
 	}
 }
 
-// Over puts what the files declare of one cluster over what there is.
+// Overlay returns the objects of one cluster that would result from applying the files to the existing objects.
 func (f *Files) Over(is Declaration, cluster string) Declaration {
 	after := Declaration{Cluster: is.Cluster, Machines: map[string]*v1alpha1.TalosMachine{}}
 	for _, c := range f.Clusters {
@@ -156,7 +156,7 @@ func (f *Files) Over(is Declaration, cluster string) Declaration {
 			continue
 		}
 		after.Cluster = c.DeepCopy()
-		if is.Cluster != nil { // What was seen of the cluster decides on the form of its configurations.
+		if is.Cluster != nil { // The observed state determines the format of the rendered configuration.
 			after.Cluster.Status, after.Cluster.Annotations = is.Cluster.Status, is.Cluster.Annotations
 		}
 	}
@@ -173,7 +173,7 @@ func (f *Files) Over(is Declaration, cluster string) Declaration {
 	return after
 }
 
-// Names of the clusters that the files declare something of, in order.
+// Names returns the sorted names of the clusters that the files refer to.
 func (f *Files) Names() []string {
 	var all []string
 	for _, c := range f.Clusters {

@@ -1,5 +1,5 @@
-// Package preview says what a changed declaration would give each machine, before it is applied. It renders configurations with keys that
-// are those of no cluster, as admission does. It must never read a Secret, nor open a machine.
+// Package preview computes how changed manifests would affect each machine before they are applied. Like the admission webhook, it
+// renders configurations with sample secrets. It must never read a Secret or connect to a machine.
 package preview
 
 import (
@@ -15,47 +15,47 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// A Declaration is a cluster with its machines, by their names.
+// ClusterObjects holds a TalosCluster and its TalosMachines by name.
 type Declaration struct {
 	Cluster  *v1alpha1.TalosCluster
 	Machines map[string]*v1alpha1.TalosMachine
 }
 
-// An Effect is what a change does to the machines that take it.
+// An Effect describes how a change affects a machine.
 type Effect string
 
-// Effects, the mildest first.
+// Possible effects. The effects of configuration changes are ordered from least to most disruptive.
 const (
-	// NoRestart changes nothing that runs.
+	// NoRestart means that no component restarts.
 	NoRestart Effect = "no restart"
-	// Restarts has a part of Kubernetes start anew; the change says which.
+	// Restarts means that Kubernetes components restart. Change.Restarted lists them.
 	Restarts Effect = "restarts"
-	// Unsure is what Talos decides when it gets the change: it may have to reboot.
+	// MayReboot means that Talos decides whether to reboot when it receives the change.
 	Unsure Effect = "may need a reboot"
-	// Reboots drains each machine and reboots it.
+	// Reboots means that each machine is drained and rebooted.
 	Reboots Effect = "needs a reboot"
-	// Removes leaves the machine in its cluster until its removal is asked for.
-	Removes Effect = "is no longer declared, and stays until its removal is asked for"
-	// Joins is a machine that is not there yet.
+	// Removes means that the machine is no longer in the manifests. It stays in the cluster until its removal is requested.
+	Removes Effect = "is no longer listed, and stays in the cluster until you request its removal"
+	// Joins means that the machine is new.
 	Joins Effect = "is new"
 )
 
-// A Change is the same for all of its machines.
+// A Change describes an identical change to one or more machines.
 type Change struct {
 	Machines []string `json:"machines"`
 	Effect   Effect   `json:"effect"`
-	// Restarted are the parts of Kubernetes that start anew.
+	// Restarted lists the Kubernetes components that restart.
 	Restarted []string `json:"restarted,omitempty"`
-	// Diff of the configuration, one line for each value, without secrets.
+	// Diff is the redacted configuration diff, with one line per value.
 	Diff string `json:"diff,omitempty"`
-	// Unread are the patches from Secrets, which are not compared.
+	// Unread lists the patches that are stored in Secrets and were not compared.
 	Unread []string `json:"unread,omitempty"`
 }
 
-// Compare says what changes for each machine, those that change in the same way together.
+// Compare returns the changes between two sets of objects. Machines with identical changes are grouped.
 func Compare(before, after Declaration) ([]Change, error) {
 	if after.Cluster == nil {
-		return nil, errors.New("its TalosCluster is declared nowhere: name the file that has it as well")
+		return nil, errors.New("the TalosCluster was not found. Also specify the file that contains it")
 	}
 	var all []Change
 	for _, name := range names(before, after) {
@@ -82,7 +82,7 @@ func Compare(before, after Declaration) ([]Change, error) {
 	return all, nil
 }
 
-// names of all machines: control planes first, as they are changed.
+// machineNames returns all machine names in rollout order, with control plane nodes first.
 func names(d ...Declaration) []string {
 	roles := map[string]v1alpha1.MachineRole{}
 	for _, one := range d {
@@ -98,11 +98,11 @@ func names(d ...Declaration) []string {
 	return all
 }
 
-// between two declarations of one machine. There is no effect if it would be given nothing.
+// compareMachine compares two versions of one machine. The effect is empty if the machine would not change.
 func between(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, toC *v1alpha1.TalosCluster, toM *v1alpha1.TalosMachine) (Change, error) {
 	have, unread, err := render(c, m)
 	if err != nil {
-		return Change{}, fmt.Errorf("cannot render what is declared now: %w", err)
+		return Change{}, fmt.Errorf("cannot render the current configuration: %w", err)
 	}
 	want, more, err := render(toC, toM)
 	if err != nil {
@@ -113,7 +113,7 @@ func between(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, toC *v1alpha1.T
 		return Change{}, err
 	}
 	change := Change{Diff: is.Diff, Restarted: is.Restarts, Unread: slices.Compact(slices.Sorted(slices.Values(append(unread, more...))))}
-	if toM.Spec.ForProvider.Role == v1alpha1.RoleWorker { // It has the configuration of what only control planes run.
+	if toM.Spec.ForProvider.Role == v1alpha1.RoleWorker { // A worker does not run the control plane components in its configuration.
 		change.Restarted = slices.DeleteFunc(change.Restarted, func(part string) bool { return part != "kubelet" })
 	}
 	other := spec.Build(c) != spec.Build(toC)
@@ -134,14 +134,14 @@ func between(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, toC *v1alpha1.T
 	return change, nil
 }
 
-// render the configuration of a machine, without its patches from Secrets.
+// render renders the configuration of a machine without the patches that are stored in Secrets.
 func render(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (config []byte, unread []string, err error) {
 	bundle, err := machineconfig.Sample()
 	if err != nil {
 		return nil, nil, err
 	}
 	c = c.DeepCopy()
-	delete(c.Annotations, v1alpha1.AnnotationKubelets) // Kubelets follow later. What they get in the end is shown.
+	delete(c.Annotations, v1alpha1.AnnotationKubelets) // Kubelets are upgraded later. Show their final version.
 	in := spec.Input(c, m, "")
 	in.Bundle, in.ContractVersion = bundle.BeganWith(spec.BeganWith(c)), compat.Oldest(c.Status.AtProvider.Versions.Talos)
 	for _, p := range spec.Patches(c, m) {
@@ -154,7 +154,7 @@ func render(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (config []byte, 
 	config, err = machineconfig.Render(in)
 	var pe *machineconfig.PatchError
 	if errors.As(err, &pe) && !pe.Malformed && len(unread) > 0 {
-		return nil, unread, fmt.Errorf("%w. It may need what a patch from a Secret adds, and those are not read", err)
+		return nil, unread, fmt.Errorf("%w. The patch may depend on a patch in a Secret, and Secrets are not read", err)
 	}
 	return config, unread, err
 }
