@@ -1,5 +1,5 @@
-// Package scaffold makes the first topology of a cluster from machines that wait in maintenance mode. It asks them what they are, and must
-// never change anything on one.
+// Package scaffold generates the initial topology of a cluster from machines in maintenance mode. It queries their hardware and must
+// never modify them.
 package scaffold
 
 import (
@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// atOnce is how many machines are asked at the same time.
+	// maxConcurrency is the number of machines that are queried concurrently.
 	atOnce = 64
-	// leastDisk is what Talos needs, in bytes.
+	// minDiskSize is the minimum size of a Talos install disk in bytes.
 	leastDisk = 10 << 30
 
 	stageMaintenance = "maintenance"
 )
 
-// An API is what a blank machine is asked through.
+// An API is the part of the Talos API that is used to query a machine in maintenance mode.
 type API interface {
 	Status(ctx context.Context) (talos.Status, error)
 	System(ctx context.Context) (talos.System, error)
@@ -30,15 +30,16 @@ type API interface {
 	Disks(ctx context.Context) ([]talos.Disk, error)
 }
 
-// A Machine that waits for its configuration.
+// A Machine describes a machine in maintenance mode.
 type Machine struct {
 	Address, UUID string
-	// Talos is the version of its boot medium, or empty if it cannot be read.
+	// Talos is the Talos version of the boot medium, or empty if it cannot be read.
 	Talos string
 	Disks []talos.Disk
 }
 
-// Look at each address. Whoever cannot join is told about with what to do, in the order of the addresses.
+// Discover queries each address and returns the usable machines. For each other address, it returns the reason and the next step. Both
+// results are in address order.
 func Look(ctx context.Context, open func(address string) API, addresses []string) (found []Machine, others []string) {
 	machines, why := make([]Machine, len(addresses)), make([]string, len(addresses))
 	var g errgroup.Group
@@ -49,11 +50,12 @@ func Look(ctx context.Context, open func(address string) API, addresses []string
 			return nil
 		})
 	}
-	_ = g.Wait() // Whoever does not answer says so.
+	_ = g.Wait() // The failures are collected in why.
 	seen := map[string]string{}
 	for i, m := range machines {
 		if why[i] == "" && seen[m.UUID] != "" {
-			why[i] = "the same machine as at " + seen[m.UUID] + ", or its maker gave two machines the same UUID. It is left out"
+			why[i] = "the UUID is the same as at " + seen[m.UUID] + ". Either both addresses belong to one machine, or the vendor assigned " +
+				"a duplicate UUID"
 		}
 		if why[i] != "" {
 			others = append(others, addresses[i]+": "+why[i])
@@ -65,7 +67,7 @@ func Look(ctx context.Context, open func(address string) API, addresses []string
 	return found, others
 }
 
-// ask one machine what it is, and say why it cannot join if it cannot.
+// probeMachine queries one machine. If the machine cannot join a cluster, it also returns the reason.
 func ask(ctx context.Context, api API, at string) (m Machine, why string) {
 	m.Address = at
 	status, err := api.Status(ctx)
@@ -76,33 +78,33 @@ func ask(ctx context.Context, api API, at string) (m Machine, why string) {
 	}
 	switch class := talos.ClassOf(err); {
 	case class == talos.CertificateRequired:
-		return m, "it runs already, as a machine of some cluster. Import that cluster, or reset the machine: talosctl reset"
+		return m, "the machine already belongs to a cluster. Import that cluster, or reset the machine: talosctl reset"
 	case class == talos.Unreachable:
-		return m, "nothing answers. Boot the machine from Talos's media, and let port 50000 through"
+		return m, "the machine is unreachable. Boot it from Talos installation media, and allow traffic to port 50000"
 	case err != nil:
 		return m, err.Error()
 	case status.Stage != stageMaintenance:
-		return m, fmt.Sprintf("it is in stage %q. Wait until it is in maintenance mode", status.Stage)
+		return m, fmt.Sprintf("the machine is in stage %q. Wait until it is in maintenance mode", status.Stage)
 	}
 	m.Talos, _ = api.Version(ctx) // The version only selects defaults.
 	if m.Disks, err = api.Disks(ctx); err != nil {
 		return m, err.Error()
 	}
 	if _, ok := m.disk(); !ok {
-		return m, "it has no disk of 10 GiB or more that Talos could be installed on"
+		return m, "the machine has no suitable install disk of at least 10 GiB"
 	}
 	return m, ""
 }
 
-// disk that Talos is installed on: one that does not turn, and the smallest of these, so that larger ones are left for data. What is
-// plugged in from outside is not for Talos.
+// selectDisk returns the install disk. It prefers non-rotational disks and then the smallest disk, to leave larger disks for data. It
+// ignores USB disks.
 func (m Machine) disk() (talos.Disk, bool) {
 	fit := slices.DeleteFunc(slices.Clone(m.Disks), func(d talos.Disk) bool { return d.Bytes < leastDisk || d.Transport == "usb" })
 	if len(fit) == 0 {
 		return talos.Disk{}, false
 	}
-	turns := map[bool]int{true: 1}
+	rank := map[bool]int{true: 1}
 	return slices.MinFunc(fit, func(a, b talos.Disk) int {
-		return cmp.Or(cmp.Compare(turns[a.Rotational], turns[b.Rotational]), cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Device, b.Device))
+		return cmp.Or(cmp.Compare(rank[a.Rotational], rank[b.Rotational]), cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Device, b.Device))
 	}), true
 }

@@ -22,17 +22,17 @@ import (
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
-// A Wish is what a person wants of a cluster. What is empty is chosen.
+// Options holds the cluster settings that the user requested. Empty fields get defaults.
 type Wish struct {
 	Namespace, Name string
-	// Endpoint of the Kubernetes API. With one control plane it can be that machine.
+	// Endpoint is the Kubernetes API URL. With one control plane node, it defaults to the address of that node.
 	Endpoint string
-	// ControlPlanes: 1, 3 or 5.
+	// ControlPlanes is the number of control plane nodes: 1, 3 or 5.
 	ControlPlanes     int
 	Talos, Kubernetes string
 }
 
-// Count is the number of control planes that so many machines suggest.
+// DefaultControlPlanes returns the default number of control plane nodes for a number of machines.
 func Count(machines int) int {
 	if machines < 3 {
 		return 1
@@ -40,18 +40,18 @@ func Count(machines int) int {
 	return 3
 }
 
-// Topology of a cluster on these machines: the first ones become control planes, and the others workers. It is one that the provider would
-// admit, or there is an error.
+// Topology builds a topology in which the first machines are control plane nodes and the others are workers. It returns an error if the
+// provider would reject the topology.
 func Topology(w Wish, found []Machine) (*topology.TalosTopology, error) {
 	count := cmp.Or(w.ControlPlanes, Count(len(found)))
 	switch {
 	case !slices.Contains([]int{1, 3, 5}, count):
-		return nil, fmt.Errorf("a cluster has 1, 3 or 5 control planes, and not %d", count)
+		return nil, fmt.Errorf("the number of control plane nodes must be 1, 3 or 5, not %d", count)
 	case len(found) < count:
-		return nil, fmt.Errorf("%d control planes need as many machines in maintenance mode, and there are %d", count, len(found))
+		return nil, fmt.Errorf("cannot create %d control plane nodes: too few machines in maintenance mode (found %d)", count, len(found))
 	case w.Endpoint == "" && count > 1:
-		return nil, errors.New("several control planes need an address that leads to all of them, such as a virtual IP or a load " +
-			"balancer. Name it: --endpoint https://192.0.2.10:6443")
+		return nil, errors.New("multiple control plane nodes require a shared endpoint, such as a virtual IP or a load balancer. " +
+			"Specify it with --endpoint, for example: --endpoint https://192.0.2.10:6443")
 	}
 	t := &topology.TalosTopology{
 		TypeMeta:   metav1.TypeMeta{APIVersion: topology.SchemeGroupVersion.String(), Kind: topology.KindTopology},
@@ -68,7 +68,8 @@ func Topology(w Wish, found []Machine) (*topology.TalosTopology, error) {
 	return t, check(t)
 }
 
-// runs is the newest Talos that works of those that the machines run, or the newest of all if none is known.
+// defaultTalosVersion returns the newest supported Talos version that the machines run. If there is none, it returns the newest supported
+// version.
 func runs(found []Machine) string {
 	newest := ""
 	for _, m := range found {
@@ -106,7 +107,7 @@ func listed(name string, found []Machine) []topology.Machine {
 	return all
 }
 
-// install selects the disk by what stays with it: devices have other names after another disk was added.
+// install selects the disk by a stable identifier if possible, because device names can change when a disk is added.
 func (m Machine) install() v1alpha1.MachineInstall {
 	disk, _ := m.disk()
 	only := func(of func(talos.Disk) string) bool {
@@ -127,13 +128,13 @@ func (m Machine) install() v1alpha1.MachineInstall {
 	return v1alpha1.MachineInstall{Disk: disk.Device}
 }
 
-// selects reports whether a text stands for itself in a selector.
+// isLiteralSelector reports whether text matches only itself when it is used in a disk selector.
 func selects(text string) bool {
 	return text != "" && text == strings.TrimSpace(text) && !strings.Contains(text, "*") &&
 		!strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
 }
 
-// check renders each machine as admission does.
+// validateTopology renders the configuration of each machine, as the admission webhook does.
 func check(t *topology.TalosTopology) error {
 	machines := roster.List(t.Spec)
 	if err := cmp.Or(roster.CheckName(t.GetName()), roster.Twice(machines)); err != nil {
@@ -159,9 +160,9 @@ func check(t *topology.TalosTopology) error {
 	return nil
 }
 
-// Write the topology below a list of its machines with their disks.
+// Write returns the topology as YAML, preceded by a comment that lists the machines and their disks.
 func Write(t *topology.TalosTopology, found []Machine) ([]byte, error) {
-	comment := []string{"Once this is applied, Talos is installed on the disks marked with >, and what is on them is lost."}
+	comment := []string{"Applying this manifest installs Talos on the disks marked with >. All data on those disks is erased."}
 	names := map[string]string{}
 	for _, m := range roster.List(t.Spec) {
 		names[m.Parameters.Address] = m.Name
