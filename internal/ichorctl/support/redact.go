@@ -10,10 +10,10 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// public are fields that look like keys and are none.
+// publicFields lists the fields whose values resemble keys but are not secret.
 var public = []string{"clusterID", "schematic"}
 
-// redacted is a part of an object with nothing secret in it. Patches are shown without what they set.
+// redactValue returns a copy of an object or field without secrets. Inline patches keep their structure, but their values are redacted.
 func (b *Bundle) redacted(v any, field string) any {
 	switch v := v.(type) {
 	case map[string]any:
@@ -21,7 +21,7 @@ func (b *Bundle) redacted(v any, field string) any {
 		for key, below := range v {
 			all[key] = b.redacted(below, key)
 		}
-		if name, _ := v["name"].(string); v["value"] != nil && redact.Named(name) { // An environment variable.
+		if name, _ := v["name"].(string); v["value"] != nil && redact.Named(name) { // This is an environment variable.
 			all["value"] = redact.Hidden
 		}
 		return all
@@ -47,14 +47,14 @@ func (b *Bundle) redacted(v any, field string) any {
 	return v
 }
 
-// known replaces what patches were seen to set, wherever it is quoted.
+// secretReplacer returns a replacer that redacts the values found in patches, in both plain and quoted form.
 func (b *Bundle) known() *strings.Replacer {
 	secrets := slices.Clone(b.secrets)
 	for _, s := range b.secrets {
 		quoted := strconv.Quote(s)
 		secrets = append(secrets, quoted[1:len(quoted)-1])
 	}
-	slices.SortFunc(secrets, func(x, y string) int { return cmp.Or(len(y)-len(x), strings.Compare(x, y)) }) // The longest wins.
+	slices.SortFunc(secrets, func(x, y string) int { return cmp.Or(len(y)-len(x), strings.Compare(x, y)) }) // Prefer the longest match.
 	var pairs []string
 	for _, s := range slices.Compact(secrets) {
 		pairs = append(pairs, s, redact.Hidden)

@@ -1,5 +1,5 @@
-// Package support collects what somebody needs to see who helps with a cluster from afar: objects, events, locks and logs. It reads with
-// the rights of whoever asks, and must never read a Secret nor let a key out.
+// Package support collects the objects, events, locks and logs of a cluster into a support bundle. It uses the caller's permissions and
+// must never read a Secret or expose a key.
 package support
 
 import (
@@ -28,36 +28,36 @@ import (
 	"github.com/maesh/provider-ichor/internal/redact"
 )
 
-// A Source is where a bundle comes from.
+// A Source provides the clients and the scope for collecting a bundle.
 type Source struct {
 	Objects dynamic.Interface
-	// Logs of a container, or of the one before it.
+	// Logs returns the logs of a container or of its previous instance.
 	Logs func(ctx context.Context, namespace, pod, container string, previous bool) ([]byte, error)
-	// Namespace that is asked for; empty if that is all of them. Cluster is empty if all clusters are meant.
+	// Namespace and Cluster limit the scope. An empty value selects all namespaces or all clusters.
 	Namespace, Cluster string
 }
 
-// A Bundle is what was collected, as it was read: secrets are taken out when it is written.
+// A Bundle holds the collected data. The data may contain secrets until Write redacts it.
 type Bundle struct {
-	// files by their names. Those of objects were redacted by their fields; all others are texts of any kind.
+	// files holds free-form text by file name. objects holds manifests, which are already redacted field by field.
 	files, objects map[string]string
-	// secrets are texts that patches set. They may be quoted anywhere.
+	// secrets holds the values found in patches. Any other file may quote them.
 	secrets []string
-	// missing says what could not be read, and why.
+	// missing lists the items that could not be read, each with the cause.
 	missing []string
-	// uids of the objects that are in it.
+	// uids holds the UIDs of the collected objects.
 	uids map[string]bool
 }
 
-// providerLabel is on the pods of providers, and functionLabel on those of functions.
+// providerLabel and functionLabel identify the pods of Crossplane providers and functions.
 const (
 	providerLabel = "pkg.crossplane.io/provider"
 	functionLabel = "pkg.crossplane.io/function"
-	// ours is in the name of whatever runs our code, wherever the image comes from.
+	// projectName appears in the package name or container spec of the pods of this project, regardless of the registry.
 	ours = "ichor"
 )
 
-// kinds that are collected, besides events and pods. All of them is what they are asked for without a namespace.
+// kinds lists the collected resources other than events and pods. Cluster-scoped resources are listed without a namespace.
 var kinds = []struct {
 	schema.GroupVersionResource
 
@@ -75,7 +75,7 @@ var kinds = []struct {
 	{schema.GroupVersionResource{Group: "coordination.k8s.io", Version: "v1", Resource: "leases"}, false},
 }
 
-// Collect all that may be read.
+// Collect gathers all data that the caller is permitted to read.
 func Collect(ctx context.Context, s Source) *Bundle {
 	b := &Bundle{files: map[string]string{}, objects: map[string]string{}, uids: map[string]bool{}}
 	for _, k := range kinds {
@@ -94,7 +94,7 @@ func Collect(ctx context.Context, s Source) *Bundle {
 	return b
 }
 
-// list objects, or note why they are missing. A kind that is not installed is missed by nobody.
+// list returns the objects of a resource, or records why they could not be read. It ignores resources that are not installed.
 func (b *Bundle) list(ctx context.Context, s Source, of schema.GroupVersionResource, ns, labels string) []unstructured.Unstructured {
 	found, err := s.Objects.Resource(of).Namespace(ns).List(ctx, metav1.ListOptions{LabelSelector: labels})
 	switch {
@@ -114,16 +114,16 @@ func in(namespace string) string {
 	return " in namespace " + namespace
 }
 
-// Miss notes what is not in the bundle.
-func (b *Bundle) Miss(what string, err error) {
+// RecordMissing records an item that could not be collected.
+func (b *Bundle) Miss(item string, err error) {
 	why := err.Error()
 	if kerrors.IsForbidden(err) {
-		why = "you may not read them"
+		why = "permission denied"
 	}
-	b.missing = append(b.missing, what+": "+why)
+	b.missing = append(b.missing, item+": "+why)
 }
 
-// Missing says what could not be read, and why.
+// Missing returns the items that could not be read, each with its redacted cause.
 func (b *Bundle) Missing() []string {
 	texts := slices.Sorted(slices.Values(b.missing))
 	for i := range texts {
@@ -132,10 +132,11 @@ func (b *Bundle) Missing() []string {
 	return texts
 }
 
-// Add a file of text.
+// Add adds a text file to the bundle.
 func (b *Bundle) Add(name, text string) { b.files[name] = text }
 
-// concerns reports whether an object has to do with the cluster that is asked for. Locks are Leases with its label; others are not ours.
+// isInScope reports whether an object is relevant to the selected cluster. It excludes Leases without the cluster label, which are not
+// cluster locks.
 func (s Source) concerns(resource string, o unstructured.Unstructured) bool {
 	cluster := ""
 	switch resource {
@@ -155,7 +156,7 @@ func (s Source) concerns(resource string, o unstructured.Unstructured) bool {
 	return s.Cluster == "" || cluster == "" || cluster == s.Cluster
 }
 
-// object writes an object down, without what only repeats it.
+// addObject adds a redacted object to the bundle, without its managed fields and last-applied annotation.
 func (b *Bundle) object(resource string, o unstructured.Unstructured) {
 	b.uids[string(o.GetUID())] = true
 	o.SetManagedFields(nil)
@@ -170,7 +171,7 @@ func (b *Bundle) object(resource string, o unstructured.Unstructured) {
 	b.objects[path.Join("objects", o.GetNamespace(), resource, o.GetName()+".yaml")] = string(data)
 }
 
-// events of the objects that were found, the oldest first.
+// collectEvents adds the events of the collected objects, oldest first.
 func (b *Bundle) events(ctx context.Context, s Source) {
 	type event struct{ at, line string }
 	var all []event
@@ -198,7 +199,8 @@ func (b *Bundle) events(ctx context.Context, s Source) {
 	b.Add("events.txt", text.String())
 }
 
-// pods that run our code, with their logs. They are not where clusters are declared.
+// collectPods adds the provider and function pods with their logs. It searches all namespaces, because these pods do not run in the
+// namespace of the cluster.
 func (b *Bundle) pods(ctx context.Context, s Source) {
 	found := 0
 	for _, label := range []string{providerLabel, functionLabel} {
@@ -217,7 +219,7 @@ func (b *Bundle) pods(ctx context.Context, s Source) {
 		}
 	}
 	if found == 0 {
-		b.missing = append(b.missing, "logs: no pod of the provider was found")
+		b.missing = append(b.missing, "logs: no provider pod was found")
 	}
 }
 
@@ -227,13 +229,13 @@ func (b *Bundle) logs(ctx context.Context, s Source, pod unstructured.Unstructur
 		switch {
 		case err == nil:
 			b.Add(path.Join("logs", pod.GetNamespace(), pod.GetName(), name), string(text))
-		case !previous: // Most containers are the first ones.
+		case !previous: // Most containers have no previous instance.
 			b.Miss(fmt.Sprintf("logs of pod %s/%s", pod.GetNamespace(), pod.GetName()), err)
 		}
 	}
 }
 
-// Write the bundle as an archive, without any secret.
+// Write writes the redacted bundle as a gzip-compressed tar archive.
 func (b *Bundle) Write(w io.Writer, now time.Time) error {
 	files, known := map[string]string{"missing.txt": strings.Join(append(b.Missing(), ""), "\n")}, b.known()
 	for name, text := range b.objects {
@@ -248,10 +250,10 @@ func (b *Bundle) Write(w io.Writer, now time.Time) error {
 		text := files[name]
 		h := &tar.Header{Name: path.Join("ichor-support", name), Mode: 0o600, Size: int64(len(text)), ModTime: now, Typeflag: tar.TypeReg}
 		if err := archive.WriteHeader(h); err != nil {
-			return fmt.Errorf("cannot write %s into the archive: %w", name, err)
+			return fmt.Errorf("cannot add %s to the archive: %w", name, err)
 		}
 		if _, err := io.WriteString(archive, text); err != nil {
-			return fmt.Errorf("cannot write %s into the archive: %w", name, err)
+			return fmt.Errorf("cannot add %s to the archive: %w", name, err)
 		}
 	}
 	return errors.Join(archive.Close(), zipped.Close())
