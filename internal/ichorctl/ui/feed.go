@@ -13,26 +13,26 @@ import (
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 )
 
-// restFactor is how much longer the pause between two reads is than a read, at least: many machines are not asked for all the time.
+// idleFactor is the minimum ratio of the pause between reads to the duration of a read. It limits the API server load for large fleets.
 const restFactor = 5
 
-// A feed reads clusters for all who look, and only while somebody does. Who looks takes what is there when it is ready for it, so nobody
-// waits for somebody who is slow.
+// A feed polls the clusters on behalf of all viewers, and only while a viewer is connected. Each viewer fetches the latest state when it
+// is ready, so a slow viewer does not block the others.
 type feed struct {
 	read  func(context.Context) (view.Fleet, error)
 	every time.Duration
 	clock clock.Clock
-	// woken has something in it if somebody came.
+	// viewerAdded signals that a viewer has connected.
 	woken chan struct{}
 
 	mu      sync.Mutex
 	viewers int
 	now     shown
-	// changed is closed, and replaced, when now is another one.
+	// changed is closed and replaced whenever the current state changes.
 	changed chan struct{}
 }
 
-// shown is what people see: the clusters as JSON, and why they are not read anew.
+// A feedState holds the clusters as JSON and the error of the last read, if any.
 type shown struct {
 	fleet   []byte
 	trouble string
@@ -42,7 +42,7 @@ func newFeed(p Page) *feed {
 	return &feed{read: p.Read, every: p.Every, clock: p.Clock, woken: make(chan struct{}, 1), changed: make(chan struct{})}
 }
 
-// run reads until the context ends.
+// run polls until the context ends.
 func (f *feed) run(ctx context.Context) {
 	last := []byte(nil)
 	for ctx.Err() == nil {
@@ -53,16 +53,16 @@ func (f *feed) run(ctx context.Context) {
 			}
 			continue
 		}
-		began := f.clock.Now()
+		start := f.clock.Now()
 		last = f.take(ctx, last)
 		select {
 		case <-ctx.Done():
-		case <-f.clock.After(max(f.every, restFactor*f.clock.Since(began))):
+		case <-f.clock.After(max(f.every, restFactor*f.clock.Since(start))):
 		}
 	}
 }
 
-// take reads once, and shows what is new. It returns what it found without the time, which alone is no news.
+// poll reads the clusters once and publishes any change. It returns the result without its timestamp, for comparison with the next read.
 func (f *feed) take(ctx context.Context, last []byte) []byte {
 	fleet, err := f.read(ctx)
 	if ctx.Err() != nil {
@@ -79,7 +79,7 @@ func (f *feed) take(ctx context.Context, last []byte) []byte {
 	data, again := json.Marshal(fleet)
 	switch {
 	case err != nil || again != nil:
-		f.show(func(s *shown) { s.trouble = fmt.Sprintf("cannot write what was found: %v", err) })
+		f.show(func(s *shown) { s.trouble = fmt.Sprintf("cannot encode the cluster status: %v", err) })
 		return last
 	case bytes.Equal(found, last):
 		f.show(func(s *shown) { s.trouble = "" })
@@ -89,7 +89,7 @@ func (f *feed) take(ctx context.Context, last []byte) []byte {
 	return found
 }
 
-// show changes what people see, and tells them if it is another one.
+// update applies a change to the state and notifies the viewers if the result differs.
 func (f *feed) show(change func(*shown)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -103,7 +103,7 @@ func (f *feed) show(change func(*shown)) {
 	f.changed = make(chan struct{})
 }
 
-// look returns what there is to see, and a channel that is closed when there is something else.
+// state returns the current state and a channel that is closed at the next change.
 func (f *feed) look() (shown, <-chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -116,7 +116,7 @@ func (f *feed) isWatched() bool {
 	return f.viewers > 0
 }
 
-// enter counts somebody who looks, until the function that it returns is called.
+// addViewer registers a viewer and returns a function that unregisters it.
 func (f *feed) enter() (leave func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -10,11 +10,11 @@ import (
 	"strings"
 )
 
-// NewToken makes one that nobody can guess.
+// NewToken returns a cryptographically random access token.
 func NewToken() string { return rand.Text() }
 
-// policies are sent with each answer. Messages of machines are written by those who run them, so no script and no style but our own files
-// ever works, and the browser refuses to make elements of text.
+// securityHeaders are set on every response. Messages from machines are untrusted, so the browser may load only the scripts and styles of
+// this server, and may not parse strings as HTML.
 var policies = map[string]string{
 	"Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 		"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'",
@@ -25,7 +25,7 @@ var policies = map[string]string{
 	"Cache-Control":                "no-store",
 }
 
-// guarded answers only those who ask for this page by its name, from this page, and who were let in.
+// withAccessChecks rejects requests with an unknown host, a foreign origin or no valid token.
 func (p Page) guarded(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for name, value := range policies {
@@ -33,11 +33,11 @@ func (p Page) guarded(next http.Handler) http.Handler {
 		}
 		switch {
 		case !p.isOurs(r.Host):
-			http.Error(w, "There is no page under this name. Ask for it as it was printed.", http.StatusMisdirectedRequest)
+			http.Error(w, "Unknown host name. Use the URL that ichorctl ui printed.", http.StatusMisdirectedRequest)
 		case !p.fromHere(r):
-			http.Error(w, "Other pages may not ask for this one.", http.StatusForbidden)
+			http.Error(w, "Cross-origin requests are not allowed.", http.StatusForbidden)
 		case !p.letIn(w, r):
-			http.Error(w, "Open the address that ichorctl ui has printed: it ends with a token that lets you in.", http.StatusUnauthorized)
+			http.Error(w, "Missing or invalid token. Open the full URL that ichorctl ui printed.", http.StatusUnauthorized)
 		default:
 			next.ServeHTTP(w, r)
 		}
@@ -48,7 +48,7 @@ func (p Page) isOurs(host string) bool {
 	return slices.ContainsFunc(p.Hosts, func(h string) bool { return strings.EqualFold(h, host) })
 }
 
-// fromHere reports whether no other page has a browser ask. Whoever opens the page names no origin.
+// isSameOrigin reports whether a request comes from this page. Direct navigation sends no Origin header and is allowed.
 func (p Page) fromHere(r *http.Request) bool {
 	given := r.Header.Get("Origin")
 	if given == "" {
@@ -58,7 +58,8 @@ func (p Page) fromHere(r *http.Request) bool {
 	return err == nil && p.isOurs(origin.Host)
 }
 
-// letIn reports whether somebody has the token. It comes with the address once, and with a cookie from then on.
+// authenticate reports whether a request has a valid token. The first request carries the token in its URL, and later requests carry it
+// in a cookie.
 func (p Page) letIn(w http.ResponseWriter, r *http.Request) bool {
 	if p.Token == "" {
 		return true
@@ -77,7 +78,7 @@ func (p Page) isToken(given string) bool {
 	return subtle.ConstantTimeCompare([]byte(given), []byte(p.Token)) == 1
 }
 
-// cookieName has the port in it: browsers share cookies among all ports of a host, and two pages may be open.
+// cookieName includes the port, because browsers share cookies across the ports of a host and several UI servers may be running.
 func cookieName(host string) string {
 	_, port, err := net.SplitHostPort(host)
 	if err != nil {

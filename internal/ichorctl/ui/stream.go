@@ -11,25 +11,26 @@ import (
 )
 
 const (
-	// beatEvery is how often a page is told the time, so that it knows that what it shows is not old, and proxies keep the stream.
+	// heartbeatInterval is the interval between heartbeats. They show the browser that its data is current and keep proxies from closing the
+	// stream.
 	beatEvery = 10 * time.Second
-	// writeTime is how long somebody may take to read one event. A phone that is out of reach takes forever.
+	// writeTimeout limits the time to send one event, because a client that lost its connection would block indefinitely.
 	writeTime = 30 * time.Second
 )
 
-// A stream is the events of one page that is open: "beat" with the time, "fleet" with all clusters, and "trouble" with why they are not
-// read anew.
+// A stream sends server-sent events to one browser: "beat" with the server time, "fleet" with all clusters, and "trouble" with the error
+// of the last read.
 type stream struct {
 	w    http.ResponseWriter
 	page Page
 	sent shown
 }
 
-// stream what changes until the page is closed.
+// stream sends changes until the client disconnects.
 func (p Page) stream(w http.ResponseWriter, r *http.Request, f *feed) {
 	defer f.enter()()
 	w.Header().Set("Content-Type", "text/event-stream")
-	w.Header().Set("X-Accel-Buffering", "no") // Else nginx keeps events until there are many.
+	w.Header().Set("X-Accel-Buffering", "no") // Prevent nginx from buffering the events.
 	s := &stream{w: w, page: p}
 	beat := p.Clock.NewTicker(beatEvery)
 	defer beat.Stop()
@@ -47,7 +48,7 @@ func (p Page) stream(w http.ResponseWriter, r *http.Request, f *feed) {
 	}
 }
 
-// beat tells the time by which all others are to be read: the clock of who looks may be wrong.
+// sendHeartbeat sends the server time. The browser computes ages from it, because the client clock may be wrong.
 func (s *stream) beat() error {
 	return s.send("beat", []byte(s.page.Clock.Now().UTC().Format(time.RFC3339)))
 }
@@ -59,7 +60,7 @@ func (s *stream) show(now shown) error {
 		}
 	}
 	if now.trouble != s.sent.trouble {
-		text, err := json.Marshal(now.trouble) // It may have more than one line, and an event has one.
+		text, err := json.Marshal(now.trouble) // JSON encoding keeps a multi-line error on one line.
 		if err != nil {
 			return err
 		}

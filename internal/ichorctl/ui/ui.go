@@ -1,5 +1,5 @@
-// Package ui shows clusters as a page: one structure, view.Fleet, read once for all who look, and sent to them when it changed. It must
-// never write anything, neither to Kubernetes nor to a machine, nor answer anybody who was not let in.
+// Package ui serves the web UI. It reads one view.Fleet for all viewers and sends it to them when it changes. It must never write to
+// Kubernetes or a machine, or serve data to an unauthenticated client.
 package ui
 
 import (
@@ -20,27 +20,26 @@ import (
 var files embed.FS
 
 const (
-	// headerTime is how long a client may take to say what it wants.
+	// readHeaderTimeout limits the time that a client may take to send its request headers.
 	headerTime = 10 * time.Second
-	// endTime is how long answers that are under way may take once the page ends.
+	// shutdownTimeout limits the wait for in-flight responses at shutdown.
 	endTime = 3 * time.Second
 )
 
-// A Page shows clusters.
+// A Page serves the web UI.
 type Page struct {
-	// Read what is shown.
+	// Read returns the clusters to display.
 	Read func(context.Context) (view.Fleet, error)
-	// Every is the pause between two reads, while somebody looks.
+	// Interval is the minimum pause between reads while a viewer is connected.
 	Every time.Duration
-	// Hosts are the names, each with its port if that is not the usual one, that the page is asked for under. Any other one is refused: a
-	// page of somebody else could lead its own name here.
+	// Hosts lists the allowed values of the Host header, including any non-default port. Other hosts are rejected to prevent DNS rebinding.
 	Hosts []string
-	// Token that lets people in. Empty if the login of somebody else is in front.
+	// Token is the access token. It is empty if a proxy authenticates the clients.
 	Token string
 	Clock clock.WithTicker
 }
 
-// Serve the page until the context ends, which is no error.
+// Serve serves the web UI until the context ends, and then returns nil.
 func (p Page) Serve(ctx context.Context, l net.Listener) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -48,28 +47,28 @@ func (p Page) Serve(ctx context.Context, l net.Listener) error {
 	if err != nil {
 		return err
 	}
-	// Streams have no end of their own: they end with the context, so that Shutdown waits for none.
+	// Streams end only with their context. BaseContext cancels them, so that Shutdown does not wait for them.
 	s := &http.Server{Handler: handler, ReadHeaderTimeout: headerTime, BaseContext: func(net.Listener) context.Context { return ctx }}
 	failed := make(chan error, 1)
 	go func() { failed <- s.Serve(l) }()
 	select {
 	case err := <-failed:
-		return fmt.Errorf("cannot serve the page: %w", err)
+		return fmt.Errorf("cannot serve the UI: %w", err)
 	case <-ctx.Done():
 	}
 	last, done := context.WithTimeout(context.WithoutCancel(ctx), endTime)
 	defer done()
 	if err := s.Shutdown(last); err != nil {
-		return s.Close() // Somebody takes long to read the last answer.
+		return s.Close() // A slow client exceeded the shutdown timeout.
 	}
 	return nil
 }
 
-// handler answers all requests, and reads clusters until the context ends.
+// handler returns the HTTP handler and polls the clusters until the context ends.
 func (p Page) handler(ctx context.Context) (http.Handler, error) {
 	static, err := fs.Sub(files, "static")
 	if err != nil {
-		return nil, fmt.Errorf("cannot open the files of the page: %w", err)
+		return nil, fmt.Errorf("cannot open the static UI files: %w", err)
 	}
 	f := newFeed(p)
 	go f.run(ctx)
@@ -78,7 +77,7 @@ func (p Page) handler(ctx context.Context) (http.Handler, error) {
 	shown.HandleFunc("GET /events", func(w http.ResponseWriter, r *http.Request) { p.stream(w, r, f) })
 	all := http.NewServeMux()
 	all.Handle("/", p.guarded(shown))
-	// Who asks whether it works, asks by an address and not by a name. It tells nothing else.
+	// Health probes use an IP address as the host and have no token. This endpoint exposes no data.
 	all.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	return all, nil
 }

@@ -1,34 +1,34 @@
-// The page: it keeps the last fleet that it was sent, and shows all clusters or one, as the address says.
+// Entry point of the web UI. It holds the latest fleet from the server and renders all clusters or one cluster, depending on the URL.
 import { count, el, list, only, setClock, short, since, tick } from "./dom.js";
 import { arrow, draw, frame } from "./cluster.js";
 import { clusterLooks, mark } from "./looks.js";
 import { details } from "./machine.js";
 
 const $ = (id) => document.getElementById(id);
-// A page that hears nothing for so long says that it is old. The server tells the time every ten seconds.
-const silence = 25000;
-// With fewer clusters than this nobody needs to search.
-const searchable = 9;
+// The data counts as stale after this many milliseconds without a heartbeat. The server sends a heartbeat every ten seconds.
+const staleAfter = 25000;
+// The search field is hidden with fewer clusters than this.
+const minSearchClusters = 9;
 
 let fleet;
-let shown; // The cluster whose frame there is, as namespace/name.
+let shown; // The displayed cluster, as namespace/name.
 let parts;
-let machine; // The name of the machine that is open.
-let heard = 0;
-let known; // Problems that were told.
-let sought = "";
+let machine; // The name of the machine in the open dialog.
+let lastHeartbeat = 0;
+let known; // The problems that were already announced.
+let query = "";
 
 const path = (c) => `${c.namespace}/${c.name}`;
 const shownCluster = () => fleet.clusters.find((c) => path(c) === shown);
 
 function render() {
   if (!fleet) return;
-  const asked = location.hash.replace(/^#\//, "");
-  const alone = fleet.clusters.length === 1 && !asked; // Of one cluster there is no overview.
-  const c = alone ? fleet.clusters[0] : fleet.clusters.find((x) => path(x) === asked);
+  const requested = location.hash.replace(/^#\//, "");
+  const alone = fleet.clusters.length === 1 && !requested; // Skip the cluster list if there is only one cluster.
+  const c = alone ? fleet.clusters[0] : fleet.clusters.find((x) => path(x) === requested);
   const notes = [...(fleet.missing ?? [])];
-  if (asked && !c) notes.push(`There is no cluster ${asked} any more, or you may not see it.`);
-  if (!fleet.clusters.length && !notes.length) notes.push("There is no cluster here. To see those of all namespaces, start with --all-namespaces.");
+  if (requested && !c) notes.push(`Cluster ${requested} does not exist, or you do not have permission to read it.`);
+  if (!fleet.clusters.length && !notes.length) notes.push("No clusters found. To list clusters in all namespaces, run ichorctl ui with --all-namespaces.");
   list($("notes"), notes, (text) => text, (text) => el("p", { class: "note" }, text));
   $("fleet").hidden = Boolean(c);
   $("cluster").hidden = !c;
@@ -48,17 +48,17 @@ function render() {
   if (machine) showMachine();
 }
 
-// tiles are all clusters, those first that need somebody.
+// tiles renders the cluster list, with the clusters that need attention first.
 function tiles() {
   const root = $("fleet");
   if (!root.firstChild) {
-    const find = (e) => { sought = e.target.value; render(); };
+    const find = (e) => { query = e.target.value; render(); };
     const search = el("input", { type: "search", placeholder: "Name, version or state", input: find });
-    root.append(el("h1", {}, "Clusters"), el("p", { class: "legend" }), el("label", { class: "search" }, "Find ", search), el("ul", { class: "tiles" }));
+    root.append(el("h1", {}, "Clusters"), el("p", { class: "legend" }), el("label", { class: "search" }, "Search ", search), el("ul", { class: "tiles" }));
   }
   const [, legend, search, all] = root.children;
-  search.hidden = fleet.clusters.length < searchable;
-  const found = fleet.clusters.filter((c) => `${path(c)} ${c.talos} ${c.kubernetes} ${c.state}`.toLowerCase().includes(sought.toLowerCase()));
+  search.hidden = fleet.clusters.length < minSearchClusters;
+  const found = fleet.clusters.filter((c) => `${path(c)} ${c.talos} ${c.kubernetes} ${c.state}`.toLowerCase().includes(query.toLowerCase()));
   const states = Object.keys(clusterLooks);
   const sums = states.map((s) => ({ of: clusterLooks[s], n: fleet.clusters.filter((c) => c.state === s).length })).filter((s) => s.n);
   list(legend, sums, (s) => s.of.word, (s) => el("span", {}, mark(s.of), `${s.n} ${s.of.word}`));
@@ -69,16 +69,16 @@ function tiles() {
 function tile(c) {
   const all = [...c.controlPlanes, ...(c.pools ?? []).flatMap((p) => p.machines)];
   const [first, ...more] = c.problems ?? [];
-  const does = first ? `${short(first.object)}: ${first.reason}${more.length ? ` and ${more.length} more` : ""}`
-    : c.lock ? `${c.lock.for} of ${short(c.lock.holder)}` : c.rollout ? `rollout, ${c.rollout.updated} of ${c.rollout.machines}` : "";
+  const activity = first ? `${short(first.object)}: ${first.reason}${more.length ? ` and ${more.length} more` : ""}`
+    : c.lock ? `lock held by ${short(c.lock.holder)} (${c.lock.for})` : c.rollout ? `rollout, ${c.rollout.updated} of ${c.rollout.machines}` : "";
   const of = clusterLooks[c.state];
   const ready = all.filter((m) => m.ready).length;
   const part = (n, total, what) => el("span", { class: n < total && "short" }, `${n}/${total} ${what}`);
   return el("li", {}, el("a", { class: "tile", href: `#/${path(c)}`, "data-look": of.look },
     el("span", { class: "tile-name" }, mark(of), el("b", {}, c.name), el("span", { class: "unseen" }, `, ${of.word},`),
       el("span", { class: "faint" }, c.namespace)),
-    part(c.etcd.healthy, c.etcd.voters, "votes"), part(ready, all.length, "machines"),
-    el("span", { class: "faint" }, arrow(c.talos)), does && el("span", { class: "does" }, does, " ", since((first ?? c.lock ?? c.rollout)?.since))));
+    part(c.etcd.healthy, c.etcd.voters, "voters"), part(ready, all.length, "machines"),
+    el("span", { class: "faint" }, arrow(c.talos)), activity && el("span", { class: "does" }, activity, " ", since((first ?? c.lock ?? c.rollout)?.since))));
 }
 
 function open(name) {
@@ -94,27 +94,27 @@ function showMachine() {
   else only($("machine"), { m, events: c.events, lock: c.lock, rollout: c.rollout }, () => details(c, m));
 }
 
-// tell what is new to who does not see it: only problems that come and go, or it never ends.
-function tell() {
+// announce updates the live region for screen readers. It reports only new and resolved problems, to avoid constant announcements.
+function announce() {
   const now = new Map(fleet.clusters.flatMap((c) => (c.problems ?? []).map((p) => [
     `${path(c)} ${p.object} ${p.reason}`, `${c.name}, ${short(p.object)}: ${p.reason}. ${p.message}`,
   ])));
   if (known) {
-    const came = [...now].filter(([key]) => !known.has(key)).map(([, text]) => text);
+    const added = [...now].filter(([key]) => !known.has(key)).map(([, text]) => text);
     const gone = [...known.keys()].filter((key) => !now.has(key)).length;
-    if (came.length || gone) $("news").textContent = [...came, gone ? `${count(gone, "problem")} solved.` : ""].join(" ");
+    if (added.length || gone) $("news").textContent = [...added, gone ? `${count(gone, "problem")} resolved.` : ""].join(" ");
   }
   known = now;
 }
 
 function link() {
-  const live = Date.now() - heard < silence;
+  const live = Date.now() - lastHeartbeat < staleAfter;
   $("link").dataset.state = live ? "live" : "off";
-  const text = live ? "Live" : heard ? "Not connected" : "Connecting";
+  const text = live ? "Live" : lastHeartbeat ? "Not connected" : "Connecting";
   if ($("link").textContent !== text) $("link").textContent = text;
-  if (heard && !live) trouble("The page is cut off. What you see is from before. If ichorctl ui was ended, start it again, and open the new address.");
+  if (lastHeartbeat && !live) trouble("Connection lost. The data may be stale. If ichorctl ui has stopped, restart it and open the new URL.");
   else if ($("trouble").dataset.cut) trouble("");
-  $("trouble").dataset.cut = heard && !live ? "yes" : "";
+  $("trouble").dataset.cut = lastHeartbeat && !live ? "yes" : "";
 }
 
 function trouble(text) {
@@ -124,25 +124,25 @@ function trouble(text) {
 
 function listen() {
   const events = new EventSource("events");
-  events.addEventListener("beat", (e) => { heard = Date.now(); setClock(e.data); link(); });
-  events.addEventListener("fleet", (e) => { fleet = JSON.parse(e.data); render(); tell(); });
+  events.addEventListener("beat", (e) => { lastHeartbeat = Date.now(); setClock(e.data); link(); });
+  events.addEventListener("fleet", (e) => { fleet = JSON.parse(e.data); render(); announce(); });
   events.addEventListener("trouble", (e) => {
     const why = JSON.parse(e.data);
-    trouble(why && `The management cluster does not tell. What you see is from before. ${why}`);
+    trouble(why && `Cannot read the management cluster. The data may be stale. ${why}`);
   });
   events.addEventListener("error", () => {
-    if (events.readyState !== EventSource.CLOSED) return; // It tries again by itself.
+    if (events.readyState !== EventSource.CLOSED) return; // The browser reconnects automatically.
     events.close();
     setTimeout(listen, 5000);
   });
 }
 
-// The token has done its work: it is in a cookie now, and need not stay where people look over a shoulder.
+// The token is now in a cookie. Remove it from the address bar, where others could see it.
 history.replaceState(null, "", location.pathname + location.hash);
 window.addEventListener("hashchange", () => { render(); window.scrollTo(0, 0); $("main").focus({ preventScroll: true }); });
 $("skip").addEventListener("click", (e) => { e.preventDefault(); $("main").focus(); });
 $("machine").addEventListener("close", () => {
-  // The button that opened it may have been drawn anew since.
+  // The button that opened the dialog may have been replaced in the meantime.
   document.querySelector(`#cluster [data-machine="${CSS.escape(machine)}"]`)?.focus();
   machine = undefined;
 });

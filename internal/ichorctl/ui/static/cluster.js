@@ -1,24 +1,24 @@
-// One cluster as a picture: problems, what goes on, etcd and control planes, pools, then what happened and what might.
+// The cluster page: problems, activity, etcd and the control plane, worker pools, events and removal previews.
 import { clock, count, el, list, only, short, since, words } from "./dom.js";
 import { busyIn, clusterLooks, lookOf, machineLooks, mark, planLooks } from "./looks.js";
 import { ring } from "./ring.js";
 
-// A pool with more machines than this is drawn as a grid of marks, without names.
+// A pool with more machines than this is rendered as a grid of icons, without names.
 const namedMachines = 24;
 
-// frame is what all clusters have. It stays, and its parts are drawn anew as they change.
+// frame builds the static layout of the cluster page. Its sections are rendered again when their data changes.
 export function frame(root) {
   const part = (name, title, tag = "div") => {
     const inside = el(tag, { class: name });
     return [inside, el("section", { class: `part ${name}-part`, "aria-label": title }, el("h2", {}, title), inside)];
   };
   const head = el("div", { class: "head" });
-  const [problems, problemsPart] = part("problems", "Needs a person", "ul");
-  const [now, nowPart] = part("now", "What goes on", "ul");
-  const [etcd, etcdPart] = part("etcd", "Control planes and etcd");
+  const [problems, problemsPart] = part("problems", "Needs attention", "ul");
+  const [now, nowPart] = part("now", "Activity", "ul");
+  const [etcd, etcdPart] = part("etcd", "Control plane and etcd");
   const pools = el("div", { class: "pools" });
-  const [plans, plansPart] = part("plans", "If you removed a machine now", "ul");
-  const [events, eventsPart] = part("events", "What happened", "ol");
+  const [plans, plansPart] = part("plans", "Removal preview", "ul");
+  const [events, eventsPart] = part("events", "Events", "ol");
   const picture = el("div", { class: "picture" });
   const controlPlanes = el("ul", { class: "rows" });
   etcd.append(picture, controlPlanes);
@@ -27,21 +27,21 @@ export function frame(root) {
   return { head, problems, problemsPart, now, picture, controlPlanes, pools, plans, plansPart, events };
 }
 
-// draw a cluster into its frame. open shows one machine.
+// draw renders a cluster into its frame. The open callback shows the details of a machine.
 export function draw(f, c, open) {
   const busy = busyIn(c);
-  const looked = (m) => ({ m, look: lookOf(m, busy), leads: c.etcd.leader === m.name });
+  const withLook = (m) => ({ m, look: lookOf(m, busy), leads: c.etcd.leader === m.name });
   only(f.head, { ...c, events: 0, operations: 0, lock: 0, rollout: 0 }, head);
   f.problemsPart.hidden = !c.problems?.length;
   list(f.problems, c.problems ?? [], (p) => `${p.object} ${p.reason}`, problem);
-  list(f.now, goingOn(c), (g) => g.key, (g) => g.draw(g));
+  list(f.now, activities(c), (g) => g.key, (g) => g.draw(g));
   only(f.picture, c.etcd, ring);
-  list(f.controlPlanes, c.controlPlanes.map(looked), (x) => x.m.name, (x) => row(x, open));
+  list(f.controlPlanes, c.controlPlanes.map(withLook), (x) => x.m.name, (x) => row(x, open));
   list(f.pools, (c.pools ?? []).map((p) => p.name), (name) => name, poolFrame);
-  (c.pools ?? []).forEach((p, i) => pool(f.pools.children[i], p, p.machines.map(looked), open));
-  const told = removable(c);
-  f.plansPart.hidden = !told.length;
-  list(f.plans, told, (g) => g.key, plan);
+  (c.pools ?? []).forEach((p, i) => pool(f.pools.children[i], p, p.machines.map(withLook), open));
+  const listed = removable(c);
+  f.plansPart.hidden = !listed.length;
+  list(f.plans, listed, (g) => g.key, plan);
   list(f.events, c.events?.length ? c.events : [{ none: true }], (e) => e.none ? "none" : `${e.object} ${e.reason} ${e.message}`, event);
 }
 
@@ -56,7 +56,7 @@ function head(c) {
       fact("Machines ready", `${all.filter((m) => m.ready).length} of ${all.length}`),
       fact("Talos", arrow(c.talos)), fact("Kubernetes", arrow(c.kubernetes)), fact("API", c.endpoint?.replace(/^https:\/\//, "")),
       fact("Last snapshot", since(c.snapshotAt, "", " ago")),
-      fact("Credentials until", c.credentialsExpireAt?.slice(0, 10))));
+      fact("Credentials expire", c.credentialsExpireAt?.slice(0, 10))));
 }
 
 export const arrow = (versions) => versions?.replaceAll("->", "→");
@@ -66,19 +66,19 @@ function problem(p) {
     el("div", {}, el("h3", {}, short(p.object), " ", el("span", { class: "reason" }, p.reason), " ", since(p.since)), el("p", {}, p.message)));
 }
 
-// goingOn is all work under way, each with what draws it.
-function goingOn(c) {
+// activities returns all work in progress, each item with its render function.
+function activities(c) {
   const all = [];
   const add = (key, draw, data) => all.push({ key, draw, ...data });
-  if (c.deleting) add("deleting", () => work("The whole cluster is being taken down"));
-  if (c.paused) add("paused", (g) => work("Paused", undefined, el("p", {}, `No machine is disturbed: ${g.why}`)), { why: c.paused });
+  if (c.deleting) add("deleting", () => work("Cluster teardown in progress"));
+  if (c.paused) add("paused", (g) => work("Paused", undefined, el("p", {}, `Disruptions are paused: ${g.why}`)), { why: c.paused });
   const leaving = [...c.controlPlanes, ...(c.pools ?? []).flatMap((p) => p.machines)].filter((m) => m.removal);
   for (const m of leaving) add(`removal ${m.name}`, removal, { m, locked: c.lock?.holder === `TalosMachine/${m.name}` });
   if (c.rollout) add("rollout", rollout, { r: c.rollout });
   for (const o of c.operations ?? []) add(`operation ${o.name}`, operation, { o });
-  const told = [...leaving.map((m) => `TalosMachine/${m.name}`), ...(c.operations ?? []).map((o) => `TalosOperation/${o.name}`)];
-  if (c.lock && !told.includes(c.lock.holder)) add("lock", (g) => work(`${g.lock.for} of ${short(g.lock.holder)}`, since(g.lock.since, "for ")), { lock: c.lock });
-  if (!all.length) add("none", () => el("li", { class: "faint" }, "Nothing. The cluster is at rest."));
+  const listed = [...leaving.map((m) => `TalosMachine/${m.name}`), ...(c.operations ?? []).map((o) => `TalosOperation/${o.name}`)];
+  if (c.lock && !listed.includes(c.lock.holder)) add("lock", (g) => work(`lock held by ${short(g.lock.holder)} (${g.lock.for})`, since(g.lock.since, "for ")), { lock: c.lock });
+  if (!all.length) add("none", () => el("li", { class: "faint" }, "No work is in progress."));
   return all;
 }
 
@@ -86,49 +86,49 @@ function work(title, aside, ...rest) {
   return el("li", {}, el("h3", {}, title[0].toUpperCase() + title.slice(1), " ", aside), ...rest);
 }
 
-// steps are a track: what is done, what is done now, what comes. It wraps on a phone.
+// steps renders the completed, current and pending steps. The list wraps on narrow screens.
 function steps(names, current, border) {
   const at = names.indexOf(current);
   return el("ol", { class: "steps" }, names.map((name, i) => {
     const state = i < at ? "done" : i === at ? "now" : "next";
-    const label = { done: "done: ", now: "now: ", next: "to come: " }[state];
+    const label = { done: "done: ", now: "current: ", next: "pending: " }[state];
     return el("li", { "data-state": state, "data-border": name === border, "aria-current": state === "now" && "step" },
-      el("span", { class: "unseen" }, label), words(name), name === border && el("span", { class: "unseen" }, ", from here there is no way back"));
+      el("span", { class: "unseen" }, label), words(name), name === border && el("span", { class: "unseen" }, ", point of no return"));
   }));
 }
 
 function removal({ m, locked }) {
   const r = m.removal;
   const border = r.steps.includes("LeaveEtcd") ? "LeaveEtcd" : "Reset";
-  const way = r.irreversible ? "There is no way back any more: it only goes on." : `It can be called off until “${words(border)}”.`;
-  return work(`removal of ${m.name}`, since(r.since, r.step ? "at this step for " : "waits for "),
+  const way = r.irreversible ? "The removal is past the point of no return." : `The removal can be canceled before “${words(border)}”.`;
+  return work(`removal of ${m.name}`, since(r.since, r.step ? "at this step for " : "waiting for "),
     steps(r.steps, r.step, border),
-    m.message && el("p", {}, m.stuck ? "It needs a person: see above." : m.message),
-    el("p", { class: "faint" }, way, locked ? " It has the lock of the cluster." : " It waits for the lock of the cluster."));
+    m.message && el("p", {}, m.stuck ? "The removal needs attention. See above." : m.message),
+    el("p", { class: "faint" }, way, locked ? " It holds the cluster lock." : " It is waiting for the cluster lock."));
 }
 
 function rollout({ r }) {
   const failed = r.failed ?? [];
-  return work("rollout of what is declared", since(r.since, "for "),
-    el("div", { class: "meter" }, el("progress", { max: r.machines, value: r.updated, "aria-label": "Machines that run what is declared" }),
+  return work("rollout", since(r.since, "for "),
+    el("div", { class: "meter" }, el("progress", { max: r.machines, value: r.updated, "aria-label": "Up-to-date machines" }),
       el("span", {}, `${r.updated} of ${r.machines}`)),
-    r.changing?.length && el("p", {}, `Now: ${r.changing.join(", ")}`),
-    failed.length && el("p", { class: "bad" }, `Did not work with it, and went back: ${failed.join(", ")}`),
+    r.changing?.length && el("p", {}, `Updating: ${r.changing.join(", ")}`),
+    failed.length && el("p", { class: "bad" }, `Failed health checks and reverted: ${failed.join(", ")}`),
     r.message && el("p", {}, r.message));
 }
 
 function operation({ o }) {
   const turns = (o.turns ?? []).map((t) => el("li", { "data-state": t.failed ? "failed" : t.ended ? "done" : "now" },
-    el("span", { class: "unseen" }, t.failed ? "failed: " : t.ended ? "done: " : "now: "), t.machine, t.failed && `: ${t.failed}`));
-  const over = ["Succeeded", "Failed", "Cancelled", "Rejected"].includes(o.phase);
+    el("span", { class: "unseen" }, t.failed ? "failed: " : t.ended ? "done: " : "current: "), t.machine, t.failed && `: ${t.failed}`));
+  const finished = ["Succeeded", "Failed", "Cancelled", "Rejected"].includes(o.phase);
   return work(`${words(o.kind)} ${o.name}`, since(o.since, `${o.phase.toLowerCase()}${o.progress ? `, ${o.progress}` : ""}, `, " ago"),
-    !over && o.plan && verdict(o.plan),
-    !over && o.plan?.steps?.length && el("p", { class: "faint" }, `Each machine: ${o.plan.steps.map(words).join(" → ")}`),
+    !finished && o.plan && verdict(o.plan),
+    !finished && o.plan?.steps?.length && el("p", { class: "faint" }, `Steps for each machine: ${o.plan.steps.map(words).join(" → ")}`),
     turns.length > 0 && el("ol", { class: "steps" }, turns),
     o.message && o.message !== o.plan?.message && el("p", {}, o.message));
 }
 
-export function verdict(p, allowed = "May go on now") {
+export function verdict(p, allowed = "Ready to continue") {
   const ready = p.verdict === "Ready";
   return el("div", { class: "verdict" },
     el("p", {}, mark(planLooks[p.verdict]),
@@ -136,17 +136,17 @@ export function verdict(p, allowed = "May go on now") {
     !ready && p.message && el("p", {}, p.message), !ready && p.wayOut && el("p", {}, p.wayOut));
 }
 
-// row is a control plane. Its button opens what is known of it.
+// row renders a control plane machine as a button that opens its details.
 function row({ m, look, leads }, open) {
   const of = machineLooks[look];
-  const etcd = leads ? "leader of etcd" : { voter: "has a vote", learner: "learner", absent: "not in etcd" }[m.etcd] ?? m.etcd;
+  const etcd = leads ? "etcd leader" : { voter: "voter", learner: "learner", absent: "not an etcd member" }[m.etcd] ?? m.etcd;
   return el("li", {}, el("button", { type: "button", class: "row", "data-machine": m.name, click: () => open(m.name) },
     mark(of), el("b", {}, m.name), el("span", {}, m.doing && look !== "ready" ? words(m.doing) : of.word, " ", m.doing && since(m.since)),
     el("span", { class: "faint" }, etcd), el("span", { class: "faint" }, m.talos)));
 }
 
 function poolFrame(name) {
-  const bar = el("div", { class: "cells", role: "toolbar", keydown: walk });
+  const bar = el("div", { class: "cells", role: "toolbar", keydown: moveFocus });
   return el("section", { class: "part" }, el("h2", {}, name, " ", el("span", { class: "faint" })), el("p", { class: "legend" }), bar);
 }
 
@@ -158,7 +158,7 @@ function pool(part, p, machines, open) {
   only(title.lastChild, `${ready} of ${count(machines.length, "worker")} ready`, (text) => el("span", {}, text));
   legend.hidden = sums.length === 1 && ready === machines.length;
   list(legend, sums, (s) => s.of.word, (s) => el("span", {}, mark(s.of), `${s.n} ${s.of.word}`));
-  bar.setAttribute("aria-label", `${p.name}: ${count(machines.length, "worker")}. Arrow keys go from one to the next`);
+  bar.setAttribute("aria-label", `${p.name}: ${count(machines.length, "worker")}. Use the arrow keys to move between workers`);
   bar.classList.toggle("many", many);
   list(bar, machines.map((x) => ({ ...x, many })), (x) => x.m.name, (x) => cell(x, open));
   if (!bar.querySelector("[tabindex='0']") && bar.firstChild) bar.firstChild.tabIndex = 0;
@@ -166,14 +166,14 @@ function pool(part, p, machines, open) {
 
 function cell({ m, look, many }, open) {
   const of = machineLooks[look];
-  const says = m.doing ? words(m.doing) : of.word;
+  const label = m.doing ? words(m.doing) : of.word;
   const button = { type: "button", class: "cell", tabindex: -1, "data-look": of.look, "data-machine": m.name, click: () => open(m.name) };
-  if (many) return el("button", { ...button, "aria-label": `${m.name}, ${says}`, title: `${m.name}: ${says}` }, look === "ready" ? "" : of.mark);
-  return el("button", button, mark(of), el("b", {}, m.name), el("span", { class: "faint" }, says));
+  if (many) return el("button", { ...button, "aria-label": `${m.name}, ${label}`, title: `${m.name}: ${label}` }, look === "ready" ? "" : of.mark);
+  return el("button", button, mark(of), el("b", {}, m.name), el("span", { class: "faint" }, label));
 }
 
-// walk moves through machines with the arrow keys, so that 500 of them are one stop for Tab.
-function walk(e) {
+// moveFocus handles the arrow keys in a pool, so that even 500 machines are a single tab stop.
+function moveFocus(e) {
   const all = [...e.currentTarget.children];
   const at = all.indexOf(document.activeElement);
   const inRow = all.filter((b) => b.offsetTop === all[0].offsetTop).length;
@@ -186,7 +186,7 @@ function walk(e) {
   next.focus();
 }
 
-// removable groups machines by what a removal of them would be told.
+// removable groups machines by role and by the result of their removal check.
 function removable(c) {
   const groups = new Map();
   for (const m of [...c.controlPlanes, ...(c.pools ?? []).flatMap((p) => p.machines)]) {
@@ -203,12 +203,12 @@ function plan({ plan: p, names }) {
   const who = names.length > 4 ? `${names.slice(0, 3).join(", ")} and ${names.length - 3} more` : names.join(", ");
   return el("li", {}, el("details", {},
     el("summary", {}, mark(planLooks[p.verdict]), el("b", {}, who), " ",
-      el("span", {}, ready ? "would be let through" : `blocked: ${words(p.reason)}`)),
+      el("span", {}, ready ? "can be removed" : `blocked: ${words(p.reason)}`)),
     el("p", {}, p.message)));
 }
 
 function event(e) {
-  if (e.none) return el("li", { class: "faint" }, "Nothing that Kubernetes remembers. It keeps events for an hour.");
+  if (e.none) return el("li", { class: "faint" }, "No recent events. Kubernetes retains events for one hour.");
   return el("li", { "data-look": e.warning && "bad" },
     el("time", { datetime: e.at, title: new Date(e.at).toLocaleString() }, clock(e.at)),
     el("div", {}, el("h3", {}, e.warning && mark(machineLooks.stuck), e.warning && el("span", { class: "unseen" }, "Warning: "), short(e.object), " ",

@@ -1,14 +1,14 @@
-// Small helpers to draw with. Names and messages come from whoever runs a machine, so text only ever becomes text: nothing here, nor in what
-// uses it, makes elements of a string.
+// DOM helpers. Names and messages from machines are untrusted, so strings are always inserted as text nodes. Neither these helpers nor their
+// callers may parse a string as HTML.
 
 const svgNames = "http://www.w3.org/2000/svg";
 
-// el makes an element with attributes and children. A child that is false, 0 or nothing is left out, and a string is text.
+// el creates an element with attributes and children. Falsy children are omitted, and strings become text nodes.
 export function el(tag, attributes = {}, ...children) {
   return fill(document.createElement(tag), attributes, children);
 }
 
-// svg does the same for a drawing.
+// svg is like el, but creates an SVG element.
 export function svg(tag, attributes = {}, ...children) {
   return fill(document.createElementNS(svgNames, tag), attributes, children);
 }
@@ -28,7 +28,7 @@ function focusable(node) {
   return [...(node.matches(canFocus) ? [node] : []), ...node.querySelectorAll(canFocus)];
 }
 
-// swap puts a node in the place of another, and leaves focus and open details where they were.
+// swap replaces a node, and preserves the focus and the open state of details elements.
 function swap(old, fresh) {
   const at = focusable(old).indexOf(document.activeElement);
   const open = [...old.querySelectorAll("details")].map((d) => d.open);
@@ -38,7 +38,7 @@ function swap(old, fresh) {
   if (at >= 0) (focusable(fresh)[at] ?? focusable(fresh)[0])?.focus({ preventScroll: true });
 }
 
-// list keeps the children of a node as items say, and draws only those anew that changed: of 500 machines mostly one does.
+// list syncs the children of a node with items. It renders only the changed items, because usually one of hundreds of machines changes.
 export function list(parent, items, key, draw) {
   const before = parent.drawn ?? new Map();
   parent.drawn = new Map();
@@ -63,25 +63,25 @@ export function list(parent, items, key, draw) {
   for (const gone of before.values()) gone.node.remove();
 }
 
-// only draws one thing, and draws it anew if it changed.
+// only is like list for a single item.
 export function only(parent, item, draw) {
   list(parent, item === undefined ? [] : [item], () => "", draw);
 }
 
-// behind is how far the clock of this machine is ahead of the one that the times are from.
-let behind = 0;
+// clockSkew is how far the browser clock is ahead of the server clock, in milliseconds.
+let clockSkew = 0;
 
-export function setClock(now) { behind = Date.now() - Date.parse(now); }
+export function setClock(now) { clockSkew = Date.now() - Date.parse(now); }
 
 function ago(at) {
-  const seconds = Math.max(0, Math.round((Date.now() - behind - Date.parse(at)) / 1000));
+  const seconds = Math.max(0, Math.round((Date.now() - clockSkew - Date.parse(at)) / 1000));
   if (seconds < 120) return `${seconds}s`;
   if (seconds < 7200) return `${Math.floor(seconds / 60)}m`;
   if (seconds < 172800) return `${Math.floor(seconds / 3600)}h`;
   return `${Math.floor(seconds / 86400)}d`;
 }
 
-// since is how long ago something was. It goes on by itself.
+// since creates a time element that shows the age of a timestamp. The tick function keeps it current.
 export function since(at, before = "", after = "") {
   if (!at) return undefined;
   return el("time", { datetime: at, title: new Date(at).toLocaleString(), "data-before": before, "data-after": after }, before + ago(at) + after);
@@ -100,8 +100,8 @@ export function clock(at) {
 
 export const count = (n, what) => `${n} ${what}${n === 1 ? "" : "s"}`;
 
-// short is an object as people say it: machine cp-1.
+// short converts a reference such as TalosMachine/cp-1 to "machine cp-1".
 export const short = (object) => object.replace(/^Talos/, "").replace("/", " ").replace(/^./, (c) => c.toLowerCase());
 
-// words makes a sentence of a name: LeaveEtcd becomes "leave etcd".
+// words splits a CamelCase name: LeaveEtcd becomes "leave etcd".
 export const words = (name) => name.replace(/([a-z0-9])([A-Z])/g, "$1 $2").toLowerCase();

@@ -1,27 +1,27 @@
-// How states look. Each has a mark and a word: colour alone tells nobody anything who does not see it.
+// The appearance of each state. Every state has an icon and a label, so that no information depends on color alone.
 import { el } from "./dom.js";
 
-// Of a cluster, the worst first.
+// Cluster states, from most to least severe.
 export const clusterLooks = {
   Down: { mark: "✕", word: "down", look: "bad" },
-  Degraded: { mark: "!", word: "needs a person", look: "bad" },
-  Unknown: { mark: "?", word: "not looked at yet", look: "odd" },
-  Changing: { mark: "↻", word: "is changing", look: "busy" },
+  Degraded: { mark: "!", word: "degraded", look: "bad" },
+  Unknown: { mark: "?", word: "not observed yet", look: "odd" },
+  Changing: { mark: "↻", word: "changing", look: "busy" },
   Healthy: { mark: "✓", word: "healthy", look: "good" },
 };
 
-// Of a machine, those first that people look for.
+// Machine states, from most to least important.
 export const machineLooks = {
-  stuck: { mark: "!", word: "needs a person", look: "bad" },
+  stuck: { mark: "!", word: "needs attention", look: "bad" },
   silent: { mark: "?", word: "unknown", look: "odd" },
-  leaving: { mark: "−", word: "is being removed", look: "busy" },
-  changing: { mark: "↻", word: "is being changed", look: "busy" },
-  waits: { mark: "…", word: "waits", look: "wait" },
+  leaving: { mark: "−", word: "being removed", look: "busy" },
+  changing: { mark: "↻", word: "updating", look: "busy" },
+  waits: { mark: "…", word: "waiting", look: "wait" },
   fresh: { mark: "○", word: "not approved", look: "none" },
   ready: { mark: "✓", word: "ready", look: "good" },
 };
 
-// busyIn are the names of the machines of a cluster that something is done to now.
+// busyIn returns the names of the machines in a cluster that have work in progress.
 export function busyIn(cluster) {
   const names = new Set(cluster.rollout?.changing ?? []);
   const [kind, name] = (cluster.lock?.holder ?? "").split("/");
@@ -32,7 +32,7 @@ export function busyIn(cluster) {
   return names;
 }
 
-// lookOf a machine, as a name in machineLooks.
+// lookOf returns the key in machineLooks for a machine.
 export function lookOf(m, busy) {
   if (m.stuck) return "stuck";
   if (m.removal) return "leaving";
@@ -42,7 +42,7 @@ export function lookOf(m, busy) {
   return m.doing ? "waits" : "ready";
 }
 
-// Of a plan. What is blocked is no problem: it may wait for its turn.
+// Plan verdicts. A blocked plan is not shown as a problem, because it may only be waiting for other work.
 export const planLooks = {
   Ready: { mark: "✓", look: "good" },
   Blocked: { mark: "✕", look: "wait" },

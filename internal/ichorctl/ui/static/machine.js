@@ -1,4 +1,4 @@
-// All that is known of one machine, in a dialog that goes on to change while it is open.
+// The machine details dialog. It is updated while it is open.
 import { el, since, short, words } from "./dom.js";
 import { verdict } from "./cluster.js";
 import { busyIn, lookOf, machineLooks, mark } from "./looks.js";
@@ -12,10 +12,10 @@ export function details(c, m) {
     m.doing && el("p", {}, el("b", {}, words(m.doing)), " ", since(m.since, "for "), m.message && el("br"), m.message),
     el("dl", { class: "facts" },
       fact("Role", m.role === "controlplane" ? "control plane" : m.role), fact("Stage", m.stage), fact("Address", m.address), fact("Node", m.node),
-      fact("Talos", m.talos), fact("Etcd", m.etcd), fact("Configuration", m.config && words(m.config))),
-    m.removable && el("h3", {}, "If you removed it now"), m.removable && verdict(m.removable, "It would be let through"),
+      fact("Talos", m.talos), fact("etcd", m.etcd), fact("Configuration", m.config && words(m.config))),
+    m.removable && el("h3", {}, "Removal preview"), m.removable && verdict(m.removable, "The machine can be removed"),
     m.removable?.verdict === "Ready" && el("p", { class: "faint" }, m.removable.message),
-    events.length > 0 && el("h3", {}, "What happened"),
+    events.length > 0 && el("h3", {}, "Events"),
     events.length > 0 && el("ul", { class: "plain" }, events.map((e) => el("li", {}, since(e.at, "", " ago"), ` ${short(e.reason)}: ${e.message}`))),
     el("form", { method: "dialog" }, el("button", { class: "close" }, "Close")));
 }

@@ -1,4 +1,4 @@
-// Etcd as a ring: who has a vote, who leads, who is well. It is a picture of what the list of control planes beside it says in words.
+// A ring diagram of the etcd members with their role and health. The control plane list next to it shows the same information as text.
 import { count, svg } from "./dom.js";
 
 const middle = { x: 180, y: 126 };
@@ -10,8 +10,8 @@ export function ring(etcd) {
   drawing.append(svg("circle", { cx: middle.x, cy: middle.y, r: radius, class: "track" }));
   members.forEach((m, i) => drawing.append(member(m, (2 * Math.PI * i) / members.length - Math.PI / 2)));
   const lines = etcd.voters
-    ? [`${etcd.healthy} of ${etcd.voters}`, "votes healthy", `${etcd.quorum} needed`, etcd.term ? `term ${etcd.term}` : ""]
-    : ["–", "no votes known"];
+    ? [`${etcd.healthy} of ${etcd.voters}`, "voters healthy", `quorum ${etcd.quorum}`, etcd.term ? `term ${etcd.term}` : ""]
+    : ["–", "no known voters"];
   lines.filter(Boolean).forEach((line, i) => {
     drawing.append(svg("text", { x: middle.x, y: middle.y - 14 + 17 * i + (i ? 3 : 0), class: i ? "small" : "large" }, line));
   });
@@ -19,9 +19,9 @@ export function ring(etcd) {
 }
 
 function inWords(etcd) {
-  if (!etcd.voters) return "Etcd: no votes are known";
+  if (!etcd.voters) return "etcd: no known voters";
   const led = etcd.leader ? `, led by ${etcd.leader}` : ", without a leader";
-  return `Etcd: ${etcd.healthy} of ${count(etcd.voters, "vote")} healthy, ${etcd.quorum} needed${led}${etcd.term ? ` in term ${etcd.term}` : ""}`;
+  return `etcd: ${etcd.healthy} of ${count(etcd.voters, "voter")} healthy, quorum ${etcd.quorum}${led}${etcd.term ? ` in term ${etcd.term}` : ""}`;
 }
 
 function member(m, angle) {
@@ -30,7 +30,7 @@ function member(m, angle) {
   const side = Math.abs(Math.cos(angle)) < 0.2 ? 0 : Math.sign(Math.cos(angle));
   const at = side === 0 ? { x, y: y + (Math.sin(angle) < 0 ? -24 : 32) } : { x: x + side * 24, y: y - 1 };
   const look = m.healthy === "yes" && !(m.alarms ?? []).length ? "good" : m.healthy === "unknown" ? "odd" : "bad";
-  const role = m.leader ? "leader" : m.learner ? "learner" : "vote";
+  const role = m.leader ? "leader" : m.learner ? "learner" : "voter";
   const inside = { good: m.leader ? "★" : "✓", odd: "?", bad: "!" }[look];
   return svg("g", { class: "member", "data-look": look, "data-role": role },
     m.leader && svg("circle", { cx: x, cy: y, r: 20, class: "crown" }),
