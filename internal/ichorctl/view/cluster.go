@@ -15,10 +15,10 @@ import (
 )
 
 func clusterOf(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, operations []*v1alpha1.TalosOperation) Cluster {
-	at, declared := c.Status.AtProvider, c.Spec.ForProvider
+	at, desired := c.Status.AtProvider, c.Spec.ForProvider
 	v := Cluster{
-		Namespace: c.GetNamespace(), Name: c.GetName(), Endpoint: declared.Endpoint, Paused: declared.Rollout.Paused,
-		Talos: declared.Versions.Talos, Kubernetes: declared.Versions.Kubernetes, Deleting: c.GetDeletionTimestamp() != nil,
+		Namespace: c.GetNamespace(), Name: c.GetName(), Endpoint: desired.Endpoint, Paused: desired.Rollout.Paused,
+		Talos: desired.Versions.Talos, Kubernetes: desired.Versions.Kubernetes, Deleting: c.GetDeletionTimestamp() != nil,
 		Etcd: etcdOf(c), Lock: lockOf(at.Disruption), Rollout: rolloutOf(c), Operations: operationsOf(operations),
 		ControlPlanes: []Machine{}, CredentialsExpireAt: moment(at.CredentialsExpireAt),
 	}
@@ -50,7 +50,7 @@ func clusterOf(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, oper
 	return v
 }
 
-// stateOf a cluster. What is not known is not healthy.
+// clusterState returns the state of a cluster. A cluster that has not been observed is never reported as healthy.
 func stateOf(c *v1alpha1.TalosCluster, v Cluster) State {
 	busy := slices.ContainsFunc(v.Operations, func(o Operation) bool { return !over(o.Phase) }) ||
 		slices.ContainsFunc(v.Machines(), func(m Machine) bool { return m.Doing != "" })
@@ -96,23 +96,23 @@ func lockOf(d *v1alpha1.DisruptionObservation) *Lock {
 }
 
 func rolloutOf(c *v1alpha1.TalosCluster) *Rollout {
-	r, says := c.Status.AtProvider.Rollout, c.GetCondition(v1alpha1.TypeRolledOut)
-	if r == nil || says.Status == corev1.ConditionTrue {
+	r, cond := c.Status.AtProvider.Rollout, c.GetCondition(v1alpha1.TypeRolledOut)
+	if r == nil || cond.Status == corev1.ConditionTrue {
 		return nil
 	}
 	return &Rollout{
-		Updated: r.Updated, Machines: r.Machines, Changing: r.Changing, Failed: r.Failed, Message: says.Message, Since: moment(r.Since),
+		Updated: r.Updated, Machines: r.Machines, Changing: r.Changing, Failed: r.Failed, Message: cond.Message, Since: moment(r.Since),
 	}
 }
 
-// over reports whether an operation in this phase is finished.
+// isFinished reports whether an operation phase is terminal.
 func over(phase string) bool {
 	return slices.Contains([]v1alpha1.OperationPhase{
 		v1alpha1.OperationSucceeded, v1alpha1.OperationCancelled, v1alpha1.OperationFailed, v1alpha1.OperationRejected,
 	}, v1alpha1.OperationPhase(phase))
 }
 
-// operationsOf are those that are not finished, the oldest first, and the one that was finished last.
+// operationsOf returns the unfinished operations, oldest first, followed by the most recently finished operation.
 func operationsOf(all []*v1alpha1.TalosOperation) []Operation {
 	var found []Operation
 	last := (*v1alpha1.TalosOperation)(nil)
@@ -157,14 +157,14 @@ func machineOf(m *v1alpha1.TalosMachine) Machine {
 	if at.Etcd != nil {
 		v.Etcd = at.Etcd.State
 	}
-	if does := doing(m); does.Type != "" {
-		v.Doing, v.Message, v.Since = string(does.Reason), does.Message, moment(&does.LastTransitionTime)
-		v.Stuck = needsPerson(does)
+	if active := doing(m); active.Type != "" {
+		v.Doing, v.Message, v.Since = string(active.Reason), active.Message, moment(&active.LastTransitionTime)
+		v.Stuck = needsPerson(active)
 	}
 	return v
 }
 
-// doing is the condition that says what happens to a machine; it has no type if nothing does.
+// activeCondition returns the condition that describes the current activity of a machine. The result has no type if the machine is idle.
 func doing(m *v1alpha1.TalosMachine) xpv2.Condition {
 	if removal := m.GetCondition(v1alpha1.TypeRemoval); m.GetDeletionTimestamp() != nil && removal.Reason != "" {
 		return removal
@@ -177,7 +177,7 @@ func doing(m *v1alpha1.TalosMachine) xpv2.Condition {
 	return xpv2.Condition{}
 }
 
-// moment is a time of an object; nil if it is not set.
+// utcTime converts an API timestamp to UTC. It returns nil if the timestamp is not set.
 func moment(t *metav1.Time) *time.Time {
 	if t.IsZero() {
 		return nil

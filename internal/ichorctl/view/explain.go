@@ -12,26 +12,26 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// A Link is one part of a chain of waits: an object, and what it says of itself.
+// A Link is one object in a dependency chain, with its status.
 type Link struct {
-	// Level is how many waits are between this object and the one that was asked about.
+	// Level is the distance from the first object in the chain.
 	Level int `json:"level"`
-	// Object as kind/name; empty if it has none.
+	// Object is the object as kind/name. It is empty if the link has only a message.
 	Object string `json:"object,omitempty"`
-	// Reason in a word; empty if it waits for nothing.
+	// Reason is the condition reason or phase. It is empty if the object is idle.
 	Reason  string     `json:"reason,omitempty"`
 	Message string     `json:"message,omitempty"`
 	Since   *time.Time `json:"since,omitempty"`
 }
 
-// Explain says why an object, as kind/name, waits: first what it says itself, then what it waits for, what that waits for, and so on. What
-// it says is as old as the conditions of the objects.
+// Explain returns the dependency chain of an object, given as kind/name. The chain starts with the object, and each further link blocks
+// the previous one. The result is only as current as the conditions of the objects.
 func Explain(o Objects, namespace, object string) []Link {
 	c := chain{all: o, namespace: namespace}
 	for why := reasons.Reason(""); object != ""; {
 		if slices.Contains(c.seen, object) {
-			c.add(Link{Object: object, Message: "This is above already: these wait for each other, as far as they say. That may be old: " +
-				"ask again in a minute"})
+			c.add(Link{Object: object, Message: "This object is already listed above, so the objects appear to wait for each other. Their " +
+				"status may be stale. Retry in a minute"})
 			break
 		}
 		c.seen = append(c.seen, object)
@@ -44,7 +44,7 @@ type chain struct {
 	all       Objects
 	namespace string
 	links     []Link
-	// seen are the objects of the chain so far.
+	// seen lists the objects that are already in the chain.
 	seen []string
 }
 
@@ -56,35 +56,35 @@ func (c *chain) add(l Link) {
 	c.links = append(c.links, l)
 }
 
-// follow adds an object that is waited for, and returns the next one, with the reason for which that is waited for.
+// follow adds an object to the chain. It returns the object that blocks it and the reason.
 func (c *chain) follow(object string, why reasons.Reason) (string, reasons.Reason) {
 	kind, name, _ := strings.Cut(object, "/")
 	switch kind {
 	case v1alpha1.TalosMachineKind:
 		if m := c.machine(name); m != nil {
-			says := Says(m)
-			c.addWithPods(says, m.Status.AtProvider.BlockedDrain)
-			return c.cause(m.ClusterName(), says)
+			status := Says(m)
+			c.addWithPods(status, m.Status.AtProvider.BlockedDrain)
+			return c.cause(m.ClusterName(), status)
 		}
 	case v1alpha1.TalosOperationKind:
 		if op := c.operation(name); op != nil {
-			says := Says(op)
-			c.addWithPods(says, op.Status.BlockedDrain)
+			status := Says(op)
+			c.addWithPods(status, op.Status.BlockedDrain)
 			if op.Status.FinishedAt != nil {
 				return "", ""
 			}
-			return c.cause(op.Spec.ClusterRef.Name, says)
+			return c.cause(op.Spec.ClusterRef.Name, status)
 		}
 	case v1alpha1.TalosClusterKind:
 		if cluster := c.cluster(name); cluster != nil {
 			return c.inCluster(cluster, why)
 		}
 	default:
-		c.add(Link{Object: object, Message: "This is no object of the provider. Ask whoever runs it"})
+		c.add(Link{Object: object, Message: "The provider does not manage this object. Contact its owner"})
 		return "", ""
 	}
-	c.add(Link{Object: object, Message: "There is no such object any more, or you may not see it. If it is gone, what it held is free " +
-		"within five minutes"})
+	c.add(Link{Object: object, Message: "The object no longer exists, or you do not have permission to read it. If it was deleted, " +
+		"its lock is released within five minutes"})
 	return "", ""
 }
 
@@ -108,7 +108,7 @@ func (c *chain) addWithPods(l Link, drain *v1alpha1.BlockedDrain) {
 			Link{
 				Level:   level + 1,
 				Object:  "PodDisruptionBudget/" + b.Namespace + "/" + b.Budget,
-				Message: "It protects that pod, which " + b.Message,
+				Message: "This budget protects the pod and " + b.Message,
 			},
 		)
 	}
@@ -117,9 +117,9 @@ func (c *chain) addWithPods(l Link, drain *v1alpha1.BlockedDrain) {
 	}
 }
 
-// cause is what an object waits for by what it says, with the reason.
-func (c *chain) cause(cluster string, says Link) (string, reasons.Reason) {
-	of, why := v1alpha1.TalosClusterKind+"/"+cluster, reasons.Reason(says.Reason)
+// findBlocker derives the blocking object and the reason from the status of a blocked object.
+func (c *chain) cause(cluster string, status Link) (string, reasons.Reason) {
+	of, why := v1alpha1.TalosClusterKind+"/"+cluster, reasons.Reason(status.Reason)
 	switch why {
 	case reasons.WaitingForLock, reasons.LockHeld:
 		if found := c.cluster(cluster); found != nil && found.Status.AtProvider.Disruption != nil {
@@ -134,10 +134,11 @@ func (c *chain) cause(cluster string, says Link) (string, reasons.Reason) {
 			return m.Status.AtProvider.Etcd == nil || m.Status.AtProvider.Etcd.Healthy != "yes"
 		})
 	}
-	return c.named(says.Message), why
+	return c.named(status.Message), why
 }
 
-// named is the object that a message begins with: whoever waits for another machine or operation says so like that.
+// objectInMessage returns the machine or operation that is named at the start of a message. Messages about waiting for another object
+// start with its name.
 func (c *chain) named(message string) string {
 	words := strings.Fields(message)
 	switch {
@@ -149,7 +150,7 @@ func (c *chain) named(message string) string {
 	return ""
 }
 
-// unseen is an object, unless it is in the chain: machines often begin with their own name what they say.
+// ifUnseen returns the object, or an empty string if it is already in the chain. Messages of a machine often start with its own name.
 func (c *chain) unseen(object string) string {
 	if slices.Contains(c.seen, object) {
 		return ""
@@ -157,38 +158,39 @@ func (c *chain) unseen(object string) string {
 	return object
 }
 
-// other is the first control plane that is in the way of others, and not in the chain yet.
-func (c *chain) other(cluster string, inTheWay func(*v1alpha1.TalosMachine) bool) (string, reasons.Reason) {
+// findControlPlane returns the first approved control plane machine that matches the predicate and is not yet in the chain.
+func (c *chain) other(cluster string, matches func(*v1alpha1.TalosMachine) bool) (string, reasons.Reason) {
 	for i := range c.all.Machines {
 		m := &c.all.Machines[i]
 		object := c.unseen(v1alpha1.TalosMachineKind + "/" + m.GetName())
-		if object != "" && m.GetNamespace() == c.namespace && m.IsApprovedControlPlane(cluster) && inTheWay(m) {
+		if object != "" && m.GetNamespace() == c.namespace && m.IsApprovedControlPlane(cluster) && matches(m) {
 			return object, ""
 		}
 	}
 	return "", ""
 }
 
-// inCluster adds what a cluster says about a reason for which others wait for it, or what is most in its own way.
+// followCluster adds the cluster status that explains the given reason, or else the most important cluster status. It returns the next
+// blocking object.
 func (c *chain) inCluster(o *v1alpha1.TalosCluster, why reasons.Reason) (string, reasons.Reason) {
 	object, at := v1alpha1.TalosClusterKind+"/"+o.GetName(), o.Status.AtProvider
-	comesOrGoes := func(m *v1alpha1.TalosMachine) bool {
+	isJoiningOrLeaving := func(m *v1alpha1.TalosMachine) bool {
 		return m.GetDeletionTimestamp() != nil || !isTrue(m.GetCondition(xpv2.TypeReady))
 	}
-	says := Says(o)
+	status := Says(o)
 	switch transitioning := o.GetCondition(v1alpha1.TypeTransitioning); {
-	case why == reasons.RolloutPaused, says.Reason == reasons.RolloutPaused:
+	case why == reasons.RolloutPaused, status.Reason == reasons.RolloutPaused:
 		c.add(pausedOf(o))
 		return "", ""
-	case why == reasons.ClusterTransitioning, says.Reason == reasons.EvenControlPlaneCount:
+	case why == reasons.ClusterTransitioning, status.Reason == reasons.EvenControlPlaneCount:
 		c.add(linkOf(object, transitioning))
-		return c.other(o.GetName(), comesOrGoes)
+		return c.other(o.GetName(), isJoiningOrLeaving)
 	}
-	c.add(says)
+	c.add(status)
 	switch d, r := at.Disruption, at.Rollout; {
-	case says.Reason == "":
+	case status.Reason == "":
 	case o.GetDeletionTimestamp() != nil || !isTrue(o.GetCondition(v1alpha1.TypeEtcdHealthy)) || !isTrue(o.GetCondition(xpv2.TypeReady)):
-		return c.other(o.GetName(), comesOrGoes)
+		return c.other(o.GetName(), isJoiningOrLeaving)
 	case d != nil && d.Holder != object:
 		return d.Holder, reasons.WaitingForLock
 	case r != nil && len(r.Failed)+len(r.Changing) > 0:

@@ -10,8 +10,8 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// patient are the reasons of what goes on by itself. Whatever is not among them is shown as a problem: a reason that is new is rather
-// looked at in vain than missed.
+// transientReasons lists the reasons that resolve automatically. Every other reason is shown as a problem, so that a new reason causes a
+// false alarm instead of being missed.
 var patient = []xpv2.ConditionReason{
 	reasons.AwaitingControlPlanes, reasons.Bootstrapping, reasons.AwaitingApproval, reasons.AwaitingCluster, reasons.RemovalResumed,
 	reasons.Booting, reasons.AwaitingMembers, reasons.EtcdNotBootstrapped, reasons.RollingOut, reasons.Maintenance,
@@ -22,7 +22,7 @@ var patient = []xpv2.ConditionReason{
 	xpv2.ReasonCreating, xpv2.ReasonDeleting, xpv2.ReasonUnavailable,
 }
 
-// needsPerson reports whether what a condition says does not go on by itself.
+// needsIntervention reports whether a condition requires manual action.
 func needsPerson(c xpv2.Condition) bool {
 	return c.Status == corev1.ConditionFalse && c.Reason != "" && !slices.Contains(patient, c.Reason)
 }
@@ -42,7 +42,7 @@ func problemsOf(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, ope
 		c.GetCondition(xpv2.TypeSynced), c.GetCondition(xpv2.TypeReady))
 	for _, m := range machines {
 		if !m.Spec.ForProvider.Approved && m.GetDeletionTimestamp() == nil {
-			continue // Nothing is sent to it, so nothing can be in the way.
+			continue // The provider does not act on an unapproved machine, so it cannot be blocked.
 		}
 		add(v1alpha1.TalosMachineKind, m.GetName(), doing(m), m.GetCondition(xpv2.TypeSynced))
 	}

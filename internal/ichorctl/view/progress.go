@@ -12,7 +12,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// Steps of a removal that people are shown, in their order. What belongs to one step is told as that.
+// These are the displayed removal steps in order. Substeps are shown as their parent step.
 var (
 	controlPlaneSteps = []string{
 		reasons.Record,
@@ -27,7 +27,7 @@ var (
 	workerSteps = []string{reasons.Record, reasons.Cordon, reasons.Drain, reasons.Reset, reasons.DeleteNode, reasons.Release}
 )
 
-// partOf is the step that a wait belongs to. A removal that waits for its turn has not begun, and is at none.
+// parentSteps maps substeps and wait reasons to the displayed step. A removal that has not started has no step.
 var partOf = map[string]string{
 	reasons.DrainBlocked:      reasons.Drain,
 	reasons.WaitingForVolumes: reasons.Drain,
@@ -41,13 +41,13 @@ var partOf = map[string]string{
 	reasons.Removed:           reasons.Release,
 }
 
-// removalOf says how far the removal of a machine is; nil if it is not removed.
+// removalOf returns the removal progress of a machine, or nil if the machine is not being removed.
 func removalOf(m *v1alpha1.TalosMachine) *Removal {
-	says := m.GetCondition(v1alpha1.TypeRemoval)
-	if m.GetDeletionTimestamp() == nil || says.Reason == "" {
+	cond := m.GetCondition(v1alpha1.TypeRemoval)
+	if m.GetDeletionTimestamp() == nil || cond.Reason == "" {
 		return nil
 	}
-	at := cmp.Or(m.Status.AtProvider.Removal, &v1alpha1.RemovalObservation{Step: string(says.Reason), Since: says.LastTransitionTime})
+	at := cmp.Or(m.Status.AtProvider.Removal, &v1alpha1.RemovalObservation{Step: string(cond.Reason), Since: cond.LastTransitionTime})
 	r := &Removal{Steps: workerSteps, Irreversible: at.Irreversible, Since: moment(&at.Since)}
 	if m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
 		r.Steps = controlPlaneSteps
@@ -55,7 +55,7 @@ func removalOf(m *v1alpha1.TalosMachine) *Removal {
 	r.Step = cmp.Or(partOf[at.Step], at.Step)
 	switch {
 	case slices.Contains(r.Steps, r.Step):
-	case at.Irreversible: // What it waits for names no step. It is past the point of no return, and not blank yet.
+	case at.Irreversible: // The reason maps to no step. The removal is past the point of no return, and the reset is not complete.
 		r.Step = reasons.Reset
 	default:
 		r.Step = ""
@@ -63,14 +63,15 @@ func removalOf(m *v1alpha1.TalosMachine) *Removal {
 	return r
 }
 
-// removableOf says what a removal of a machine would be told now; nil if that was not looked at, or if there is a removal.
+// removableOf returns whether a machine could be removed now. It returns nil if this is not known yet or the machine is already being
+// removed.
 func removableOf(m *v1alpha1.TalosMachine) *Plan {
-	says := m.GetCondition(v1alpha1.TypeRemovable)
-	if says.Reason == "" || m.GetDeletionTimestamp() != nil {
+	cond := m.GetCondition(v1alpha1.TypeRemovable)
+	if cond.Reason == "" || m.GetDeletionTimestamp() != nil {
 		return nil
 	}
-	p := &Plan{Verdict: v1alpha1.PlanBlocked, Reason: string(says.Reason), Message: says.Message}
-	if says.Status == corev1.ConditionTrue {
+	p := &Plan{Verdict: v1alpha1.PlanBlocked, Reason: string(cond.Reason), Message: cond.Message}
+	if cond.Status == corev1.ConditionTrue {
 		p.Verdict = v1alpha1.PlanReady
 	}
 	return p
@@ -92,10 +93,11 @@ func turnsOf(o *v1alpha1.TalosOperation) []Turn {
 	return turns
 }
 
-// shownEvents is how many events of a cluster are shown. Kubernetes keeps them for an hour, and those of a large one are too many to read.
+// maxEvents limits the events that are shown per cluster. Kubernetes retains events for an hour, and a large cluster produces too many to
+// read.
 const shownEvents = 60
 
-// about names a cluster and all that belongs to it, as kind/name.
+// objectNames returns the kind/name of a cluster, its machines and its operations.
 func about(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, operations []*v1alpha1.TalosOperation) map[string]bool {
 	names := map[string]bool{v1alpha1.TalosClusterKind + "/" + c.GetName(): true}
 	for _, m := range machines {
@@ -107,7 +109,7 @@ func about(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, operatio
 	return names
 }
 
-// eventsOf are the last events about some objects, as kind/name, the latest first.
+// eventsOf returns the latest events of the given objects, newest first.
 func eventsOf(all []corev1.Event, about map[string]bool) []Event {
 	var found []Event
 	for i := range all {
@@ -127,7 +129,8 @@ func eventsOf(all []corev1.Event, about map[string]bool) []Event {
 	return found[:min(len(found), shownEvents)]
 }
 
-// lastSeen is when an event happened last. There are two ways to write that down, and clients use either.
+// lastSeen returns the time of the last occurrence of an event. Clients record it in either the legacy timestamp fields or the event
+// series.
 func lastSeen(e *corev1.Event) time.Time {
 	at := e.CreationTimestamp.Time
 	for _, t := range []time.Time{e.FirstTimestamp.Time, e.LastTimestamp.Time, e.EventTime.Time} {

@@ -16,18 +16,19 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// Objects are what a view is made from.
+// Objects holds the objects from which a view is built.
 type Objects struct {
 	Clusters   []v1alpha1.TalosCluster
 	Machines   []v1alpha1.TalosMachine
 	Operations []v1alpha1.TalosOperation
-	// Events about them, if they were asked for.
+	// Events is set only by ReadEvents.
 	Events []corev1.Event
-	// Missing says what could not be read, each with the right that it takes.
+	// Missing describes each resource that could not be read, such as for lack of permission.
 	Missing []string
 }
 
-// Read the objects of one namespace, or of all if that is empty. Whoever may not read one kind is shown the rest.
+// Read lists the objects in a namespace, or in all namespaces if it is empty. If the caller cannot list a kind, Read records it in
+// Missing and returns the other kinds.
 func Read(ctx context.Context, r client.Reader, namespace string) (Objects, error) {
 	clusters, machines, operations := &v1alpha1.TalosClusterList{}, &v1alpha1.TalosMachineList{}, &v1alpha1.TalosOperationList{}
 	lists := []struct {
@@ -41,9 +42,10 @@ func Read(ctx context.Context, r client.Reader, namespace string) (Objects, erro
 			err := r.List(ctx, l.into, client.InNamespace(namespace))
 			switch {
 			case kerrors.IsForbidden(err):
-				missing[i] = fmt.Sprintf("You may not list %s.%s %s", l.kind, v1alpha1.Group, where(namespace))
+				missing[i] = fmt.Sprintf("You do not have permission to list %s.%s %s", l.kind, v1alpha1.Group, where(namespace))
 			case kerrors.IsNotFound(err), meta.IsNoMatchError(err):
-				missing[i] = fmt.Sprintf("This API server has no %s.%s: is the provider installed, and is this the right context?",
+				missing[i] = fmt.Sprintf("The API server does not serve %s.%s. Check that the provider is installed and that the kubeconfig "+
+					"context is correct",
 					l.kind, v1alpha1.Group)
 			case err != nil:
 				return fmt.Errorf("cannot list %s: %w", l.kind, err)
@@ -58,14 +60,14 @@ func Read(ctx context.Context, r client.Reader, namespace string) (Objects, erro
 	}, err
 }
 
-// ReadEvents adds the events about objects of the provider. There may be many, so only what shows them asks.
+// ReadEvents adds the events of the provider's objects. It is separate from Read, because there can be many events.
 func (o *Objects) ReadEvents(ctx context.Context, r client.Reader, namespace string) error {
 	events := &corev1.EventList{}
 	err := r.List(ctx, events, client.InNamespace(namespace),
 		client.MatchingFields{"involvedObject.apiVersion": v1alpha1.SchemeGroupVersion.String()})
 	switch {
 	case kerrors.IsForbidden(err):
-		o.Missing = append(o.Missing, "You may not list events "+where(namespace))
+		o.Missing = append(o.Missing, "You do not have permission to list events "+where(namespace))
 	case err != nil:
 		return fmt.Errorf("cannot list events: %w", err)
 	}
@@ -75,12 +77,12 @@ func (o *Objects) ReadEvents(ctx context.Context, r client.Reader, namespace str
 
 func where(namespace string) string {
 	if namespace == "" {
-		return "in all namespaces. Name one that you may see with --namespace"
+		return "in all namespaces. Select a namespace that you can read with --namespace"
 	}
 	return fmt.Sprintf("in namespace %q", namespace)
 }
 
-// Of makes a view of objects.
+// NewFleet builds the view of the given objects.
 func Of(o Objects, now time.Time) Fleet {
 	f := Fleet{TakenAt: now, Clusters: []Cluster{}, Missing: o.Missing}
 	type key struct{ namespace, cluster string }

@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	atRest      = "It waits for nothing"
-	neverLooked = "Nobody has looked at it yet. If that stays so, see whether the provider runs"
+	atRest      = "No work is pending"
+	neverLooked = "The provider has not reconciled this object yet. If this persists, check that the provider is running"
 )
 
-// Says is what a cluster, a machine or an operation says of itself: what it does, or what it waits for. At rest it has no reason.
+// Summarize returns the current activity or blocker of a cluster, machine or operation. The reason is empty if the object is idle.
 func Says(o client.Object) Link {
 	switch o := o.(type) {
 	case *v1alpha1.TalosCluster:
@@ -39,24 +39,24 @@ func linkOf(object string, c xpv2.Condition) Link {
 
 func machineSays(m *v1alpha1.TalosMachine) Link {
 	object := v1alpha1.TalosMachineKind + "/" + m.GetName()
-	does, synced := doing(m), m.GetCondition(xpv2.TypeSynced)
+	active, synced := doing(m), m.GetCondition(xpv2.TypeSynced)
 	switch {
 	case len(m.Status.Conditions) == 0:
 		return Link{Object: object, Message: neverLooked}
 	case !m.Spec.ForProvider.Approved && m.GetDeletionTimestamp() == nil:
-		return Link{Object: object, Reason: reasons.AwaitingApproval, Message: "Nothing is sent to it before somebody approves it"}
-	case does.Type == "" && synced.Status == corev1.ConditionFalse:
-		does = synced
-	case does.Type == "" && m.GetDeletionTimestamp() != nil:
+		return Link{Object: object, Reason: reasons.AwaitingApproval, Message: "The machine is not configured until you approve it"}
+	case active.Type == "" && synced.Status == corev1.ConditionFalse:
+		active = synced
+	case active.Type == "" && m.GetDeletionTimestamp() != nil:
 		return Link{
 			Object:  object,
 			Reason:  string(xpv2.ReasonDeleting),
-			Message: "Its removal was asked for, and nobody has said yet how far it is",
+			Message: "Removal was requested, but the provider has not reported progress yet",
 		}
-	case does.Type == "":
+	case active.Type == "":
 		return Link{Object: object, Message: atRest}
 	}
-	return linkOf(object, does)
+	return linkOf(object, active)
 }
 
 func operationSays(o *v1alpha1.TalosOperation) Link {
@@ -78,12 +78,13 @@ func operationSays(o *v1alpha1.TalosOperation) Link {
 	case planned.Status == corev1.ConditionFalse:
 		return linkOf(object, planned)
 	case s.Progress != "":
-		l.Message = strings.TrimSpace(s.Progress + " had their turn. " + s.Message)
+		l.Message = strings.TrimSpace(s.Progress + " machines done. " + s.Message)
 	}
 	return l
 }
 
-// clusterSays is what is most in the way of a cluster: that it goes, etcd, its API, a change that is half done, its pace.
+// summarizeCluster returns the most important status of a cluster. The order is teardown, etcd health, API readiness, a change in
+// progress, and the rollout policy.
 func clusterSays(c *v1alpha1.TalosCluster) Link {
 	object, at := v1alpha1.TalosClusterKind+"/"+c.GetName(), c.Status.AtProvider
 	if len(c.Status.Conditions) == 0 {
@@ -93,17 +94,18 @@ func clusterSays(c *v1alpha1.TalosCluster) Link {
 		return linkOf(object, removal)
 	}
 	for _, t := range []xpv2.ConditionType{v1alpha1.TypeEtcdHealthy, xpv2.TypeReady, xpv2.TypeSynced} {
-		if says := c.GetCondition(t); says.Reason != "" && !isTrue(says) {
-			return linkOf(object, says)
+		if cond := c.GetCondition(t); cond.Reason != "" && !isTrue(cond) {
+			return linkOf(object, cond)
 		}
 	}
 	transitioning, rolledOut := c.GetCondition(v1alpha1.TypeTransitioning), c.GetCondition(v1alpha1.TypeRolledOut)
 	switch d, r := at.Disruption, at.Rollout; {
 	case d != nil:
 		l := Link{Object: object, Reason: string(Changing), Since: moment(d.Since), Message: fmt.Sprintf(
-			"One thing goes on at a time. Now it is the %s of %s", cmp.Or(d.For, "work"), strings.Replace(d.Holder, "/", " ", 1))}
+			"Only one disruption runs at a time. The cluster lock is held by %[2]s (%[1]s)",
+			cmp.Or(d.For, "work"), strings.Replace(d.Holder, "/", " ", 1))}
 		if r != nil && r.Updated < r.Machines {
-			l.Message += fmt.Sprintf(". %d of %d machines run what is declared", r.Updated, r.Machines)
+			l.Message += fmt.Sprintf(". %d of %d machines are up to date", r.Updated, r.Machines)
 		}
 		return l
 	case isTrue(transitioning):
@@ -118,6 +120,6 @@ func clusterSays(c *v1alpha1.TalosCluster) Link {
 
 func pausedOf(c *v1alpha1.TalosCluster) Link {
 	return Link{Object: v1alpha1.TalosClusterKind + "/" + c.GetName(), Reason: reasons.RolloutPaused, Message: fmt.Sprintf(
-		"No machine of it may be disturbed: %s. It goes on when spec.forProvider.rollout.paused is taken away", c.Spec.ForProvider.Rollout.Paused,
+		"Disruptions are paused: %s. Resumes automatically when spec.forProvider.rollout.paused is removed", c.Spec.ForProvider.Rollout.Paused,
 	)}
 }

@@ -1,5 +1,5 @@
-// Package view is what people are shown of clusters: one structure for the command line, its JSON and the page. It is made from objects of
-// the management cluster, with the rights of whoever asks. It must never open a machine, nor change anything.
+// Package view builds the cluster status model that the CLI, its JSON output and the web UI share. It reads the management cluster with
+// the caller's permissions. It must never connect to a machine or modify an object.
 package view
 
 import (
@@ -8,175 +8,176 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// A Fleet is every cluster that somebody may see. Its JSON is for scripts: fields are added, and never renamed or taken away.
+// A Fleet holds all clusters that the caller can read. Scripts depend on its JSON form, so fields may be added but never renamed or
+// removed.
 type Fleet struct {
-	// TakenAt is when the objects were read.
+	// TakenAt is the time at which the objects were read.
 	TakenAt time.Time `json:"takenAt"`
-	// Clusters by namespace and name.
+	// Clusters is sorted by namespace and name.
 	Clusters []Cluster `json:"clusters"`
-	// Missing says what could not be read, each with the right that it takes.
+	// Missing describes each resource that could not be read, such as for lack of permission.
 	Missing []string `json:"missing,omitempty"`
 }
 
-// A State is how a cluster is, in a word.
+// A State summarizes the health of a cluster.
 type State string
 
-// States of a cluster, the worst first.
+// Cluster states, from most to least severe.
 const (
-	// Down has no etcd that serves.
+	// Down means that etcd has lost quorum.
 	Down State = "Down"
-	// Degraded needs a person: its problems say for what.
+	// Degraded means that the cluster needs manual intervention. Cluster.Problems lists the causes.
 	Degraded State = "Degraded"
-	// Unknown was not looked at yet.
+	// Unknown means that the provider has not observed the cluster yet.
 	Unknown State = "Unknown"
-	// Changing has work under way that goes on by itself.
+	// Changing means that work is in progress and needs no intervention.
 	Changing State = "Changing"
-	// Healthy is at rest.
+	// Healthy means that the cluster is ready and idle.
 	Healthy State = "Healthy"
 )
 
-// A Cluster is one TalosCluster with all that belongs to it.
+// A Cluster describes a TalosCluster with its machines and operations.
 type Cluster struct {
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
-	// State in a word: Healthy, Changing, Degraded, Down or Unknown.
+	// State is Healthy, Changing, Degraded, Down or Unknown.
 	State State `json:"state"`
-	// Problems need a person. What goes on by itself is none.
+	// Problems lists the conditions that need manual intervention. It omits conditions that resolve automatically.
 	Problems []Problem `json:"problems,omitempty"`
-	// Endpoint of the Kubernetes API.
+	// Endpoint is the Kubernetes API URL.
 	Endpoint string `json:"endpoint,omitempty"`
-	// Talos and Kubernetes are the declared versions, each after those that machines still run instead.
+	// Talos and Kubernetes are the desired versions. Each is preceded by any other versions that machines still run.
 	Talos      string `json:"talos,omitempty"`
 	Kubernetes string `json:"kubernetes,omitempty"`
-	// Deleting is true while the whole cluster is taken down.
+	// Deleting is true during cluster teardown.
 	Deleting bool `json:"deleting,omitempty"`
-	// Paused says why nothing begins on its machines; empty if it is not paused.
+	// Paused is the pause reason. It is empty if the cluster is not paused.
 	Paused string `json:"paused,omitempty"`
 	Etcd   Etcd   `json:"etcd"`
-	// ControlPlanes by their names.
+	// ControlPlanes lists the control plane machines, sorted by name.
 	ControlPlanes []Machine `json:"controlPlanes"`
-	// Pools of workers, by their names.
+	// Pools lists the worker pools, sorted by name.
 	Pools []Pool `json:"pools,omitempty"`
-	// Lock is the disruption that has the lock of the cluster; absent if none has.
+	// Lock describes the holder of the cluster lock. It is nil if the lock is free.
 	Lock *Lock `json:"lock,omitempty"`
-	// Rollout of what is declared; absent if all machines run that.
+	// Rollout describes the current rollout. It is nil if all machines are up to date.
 	Rollout *Rollout `json:"rollout,omitempty"`
-	// Operations that are not finished, the oldest first, and the one that was finished last.
+	// Operations lists the unfinished operations, oldest first, followed by the most recently finished operation.
 	Operations []Operation `json:"operations,omitempty"`
-	// CredentialsExpireAt is when the published kubeconfig and talosconfig do.
+	// CredentialsExpireAt is the expiry time of the published kubeconfig and talosconfig.
 	CredentialsExpireAt *time.Time `json:"credentialsExpireAt,omitempty"`
-	// SnapshotAt is when the last snapshot of etcd was taken that was kept.
+	// SnapshotAt is the time of the latest stored etcd snapshot.
 	SnapshotAt *time.Time `json:"snapshotAt,omitempty"`
-	// Events about the cluster, its machines and its operations, the latest first. Absent if they were not read.
+	// Events lists the events of the cluster, its machines and its operations, newest first. It is empty if events were not read.
 	Events []Event `json:"events,omitempty"`
 }
 
-// Etcd is what its members say of it.
+// Etcd describes the etcd cluster as reported by its members.
 type Etcd struct {
-	// Says is the reason of the condition EtcdHealthy.
+	// Says is the reason of the EtcdHealthy condition.
 	Says string `json:"says,omitempty"`
-	// Leader is the machine that leads.
+	// Leader is the machine that runs the etcd leader.
 	Leader string `json:"leader,omitempty"`
-	// Term in which it was elected. Each election begins another one.
+	// Term is the Raft term of the leader. It increases with each election.
 	Term int64 `json:"term,omitempty"`
-	// Voters and Healthy are how many members have a vote, and how many of those serve.
+	// Voters is the number of voting members. Healthy is the number of healthy voting members.
 	Voters  int `json:"voters"`
 	Healthy int `json:"healthy"`
-	// Quorum is how many of them have to.
+	// Quorum is the number of healthy voters that etcd requires.
 	Quorum  int      `json:"quorum"`
 	Members []Member `json:"members,omitempty"`
 }
 
-// A Member of etcd.
+// A Member describes an etcd member.
 type Member struct {
-	// ID in hexadecimal.
+	// ID is the member ID in hexadecimal.
 	ID string `json:"id"`
-	// Machine that runs it; empty if it is not known.
+	// Machine is the machine that runs the member. It is empty if unknown.
 	Machine string `json:"machine,omitempty"`
 	Leader  bool   `json:"leader,omitempty"`
 	Learner bool   `json:"learner,omitempty"`
 	// Healthy is yes, no or unknown.
 	Healthy string   `json:"healthy"`
 	Alarms  []string `json:"alarms,omitempty"`
-	// DatabaseMiB is about how large its database is.
+	// DatabaseMiB is the approximate database size.
 	DatabaseMiB int64 `json:"databaseMiB,omitempty"`
 }
 
-// A Machine is one TalosMachine.
+// A Machine describes a TalosMachine.
 type Machine struct {
 	Name     string `json:"name"`
 	Role     string `json:"role"`
 	Address  string `json:"address,omitempty"`
 	Approved bool   `json:"approved"`
 	Ready    bool   `json:"ready"`
-	// Stage as Talos names it, or unknown.
+	// Stage is the Talos machine stage, or unknown.
 	Stage string `json:"stage,omitempty"`
 	Talos string `json:"talos,omitempty"`
-	// Node of the cluster that it is.
+	// Node is the name of the Kubernetes Node.
 	Node string `json:"node,omitempty"`
-	// Etcd is what its member is: voter, learner, unhealthy, absent, removed or unknown.
+	// Etcd is the state of the etcd member: voter, learner, unhealthy, absent, removed or unknown.
 	Etcd string `json:"etcd,omitempty"`
-	// Config says how its configuration compares to the declared one.
+	// Config is the state of the active configuration relative to the desired configuration.
 	Config string `json:"config,omitempty"`
-	// Doing is what happens to it, or what it waits for, in a word; empty if nothing does. Message says that in sentences.
+	// Doing and Message are the reason and message of the condition that describes the current activity. They are empty for an idle machine.
 	Doing   string     `json:"doing,omitempty"`
 	Message string     `json:"message,omitempty"`
 	Since   *time.Time `json:"since,omitempty"`
-	// Stuck is true if that needs a person.
+	// Stuck is true if the machine needs manual intervention.
 	Stuck bool `json:"stuck,omitempty"`
-	// Removal says how far it is; absent if the machine is not removed.
+	// Removal describes the removal progress. It is nil unless the machine is being removed.
 	Removal *Removal `json:"removal,omitempty"`
-	// Removable is what a removal would be told now.
+	// Removable describes whether the machine could be removed now.
 	Removable *Plan `json:"removable,omitempty"`
 }
 
-// A Removal is how far a machine is on its way out of the cluster.
+// A Removal describes the progress of a machine removal.
 type Removal struct {
-	// Steps in their order, and the one that it is at: empty before the first.
+	// Steps lists all steps in order. Step is the current step, and is empty before the first step.
 	Steps []string `json:"steps"`
 	Step  string   `json:"step,omitempty"`
-	// Irreversible is true past the point of no return.
+	// Irreversible is true after the point of no return.
 	Irreversible bool       `json:"irreversible,omitempty"`
 	Since        *time.Time `json:"since,omitempty"`
 }
 
-// A Plan says whether something may be done now, and if not, why and what to do.
+// A Plan describes whether an action can run now. If the action is blocked, it gives the reason and the next step.
 type Plan struct {
 	// Verdict is Ready or Blocked.
 	Verdict v1alpha1.PlanVerdict `json:"verdict"`
 	Reason  string               `json:"reason,omitempty"`
 	Message string               `json:"message,omitempty"`
-	// WayOut says what a person can do about it. Without one, the message does.
+	// WayOut is the suggested next step. If it is empty, Message contains the next step.
 	WayOut string `json:"wayOut,omitempty"`
-	// Steps that each machine takes, in their order.
+	// Steps lists the steps for each machine in order.
 	Steps []string `json:"steps,omitempty"`
 }
 
-// A Pool is some workers that are declared together.
+// A Pool is a named group of workers.
 type Pool struct {
 	Name     string    `json:"name"`
 	Machines []Machine `json:"machines"`
 }
 
-// A Problem is what needs a person.
+// A Problem is a condition that needs manual intervention.
 type Problem struct {
-	// Object as kind/name.
+	// Object is the affected object as kind/name.
 	Object string `json:"object"`
 	Reason string `json:"reason"`
-	// Message says what was found, and what a person can do.
+	// Message describes the problem and the next step.
 	Message string     `json:"message"`
 	Since   *time.Time `json:"since,omitempty"`
 }
 
-// A Lock is who has the lock of a cluster.
+// A Lock describes the holder of a cluster lock.
 type Lock struct {
-	// Holder as kind/name.
+	// Holder is the lock holder as kind/name.
 	Holder string     `json:"holder"`
 	For    string     `json:"for"`
 	Since  *time.Time `json:"since,omitempty"`
 }
 
-// A Rollout is how far a declaration is.
+// A Rollout describes the progress of a rollout.
 type Rollout struct {
 	Updated  int        `json:"updated"`
 	Machines int        `json:"machines"`
@@ -186,44 +187,44 @@ type Rollout struct {
 	Since    *time.Time `json:"since,omitempty"`
 }
 
-// An Operation is one TalosOperation.
+// An Operation describes a TalosOperation.
 type Operation struct {
 	Name     string `json:"name"`
 	Kind     string `json:"kind"`
 	Phase    string `json:"phase"`
 	Progress string `json:"progress,omitempty"`
-	// Reason why it is paused.
+	// Reason is the reason why the operation is paused.
 	Reason  string     `json:"reason,omitempty"`
 	Message string     `json:"message,omitempty"`
 	Since   *time.Time `json:"since,omitempty"`
-	// Plan says whether it may go on now.
+	// Plan describes whether the operation can continue now.
 	Plan *Plan `json:"plan,omitempty"`
-	// Turns of machines that had theirs, or have it, in that order.
+	// Turns lists the machines that the operation has started or finished, in order.
 	Turns []Turn `json:"turns,omitempty"`
 }
 
-// A Turn is how far one machine is in an operation.
+// A Turn describes the progress of an operation on one machine.
 type Turn struct {
 	Machine string     `json:"machine"`
 	Began   *time.Time `json:"began,omitempty"`
 	Ended   *time.Time `json:"ended,omitempty"`
-	// Failed says why the machine did not end up as it was to.
+	// Failed is the reason why the operation failed on the machine.
 	Failed string `json:"failed,omitempty"`
 }
 
-// An Event is what happened to an object, as Kubernetes keeps it.
+// An Event describes a Kubernetes event.
 type Event struct {
-	// At is when it happened last, and Count how often it did.
+	// At is the time of the last occurrence. Count is the number of occurrences.
 	At    time.Time `json:"at"`
 	Count int       `json:"count"`
-	// Object as kind/name.
+	// Object is the involved object as kind/name.
 	Object  string `json:"object"`
 	Reason  string `json:"reason"`
 	Message string `json:"message"`
 	Warning bool   `json:"warning,omitempty"`
 }
 
-// Machines of the cluster: control planes, then workers.
+// Machines returns the control plane machines followed by the workers.
 func (c Cluster) Machines() []Machine {
 	all := append([]Machine{}, c.ControlPlanes...)
 	for _, p := range c.Pools {
