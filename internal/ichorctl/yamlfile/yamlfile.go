@@ -11,22 +11,23 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// Write an object without what an API server fills in. Comments may quote what machines say of themselves, and stay comments.
+// Write returns an object as YAML, without its status and creation timestamp. Comments are sanitized, because they may quote text from
+// machines.
 func Write(o any, comment ...string) ([]byte, error) {
 	data, err := json.Marshal(o)
 	if err != nil {
-		return nil, fmt.Errorf("cannot write an object: %w", err)
+		return nil, fmt.Errorf("cannot marshal the object: %w", err)
 	}
 	tree := map[string]any{}
 	if err := json.Unmarshal(data, &tree); err != nil {
-		return nil, fmt.Errorf("cannot write an object: %w", err)
+		return nil, fmt.Errorf("cannot marshal the object: %w", err)
 	}
 	delete(tree, "status")
 	if meta, ok := tree["metadata"].(map[string]any); ok {
 		delete(meta, "creationTimestamp")
 	}
 	if data, err = yaml.Marshal(tree); err != nil {
-		return nil, fmt.Errorf("cannot write an object: %w", err)
+		return nil, fmt.Errorf("cannot marshal the object: %w", err)
 	}
 	var b bytes.Buffer
 	for _, line := range comment {
@@ -36,7 +37,7 @@ func Write(o any, comment ...string) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// printable keeps a line a line.
+// toPrintable replaces a non-printable character with a space, so that a comment stays on one line.
 func printable(r rune) rune {
 	if !unicode.IsPrint(r) {
 		return ' '
@@ -45,5 +46,5 @@ func printable(r rune) rune {
 }
 
 // EmptyDirNotice is the comment of generated manifests that set drain.deleteEmptyDirData.
-const EmptyDirNotice = "drain.deleteEmptyDirData lets drains evict pods with emptyDir volumes, whose data is lost. " +
+const EmptyDirNotice = "drain.deleteEmptyDirData allows drains to evict pods with emptyDir volumes, which deletes that data. " +
 	"Without it, such pods block every drain."
