@@ -1,5 +1,5 @@
-// Package consistent provides uncached reads of all TalosMachines or all Nodes, without a full list for each caller. With n machines that
-// change at once, full lists would cost n times n. No caller gets a result that is older than its request.
+// Package consistent provides uncached reads of all TalosMachines or all Nodes without a full list request for each caller. If n machines
+// change at once, full lists would transfer n times n objects. It must never return a result that is older than the request.
 package consistent
 
 import (
@@ -14,13 +14,13 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// Manager returns a manager whose uncached reader shares its reads of all TalosMachines.
+// Manager returns a manager whose uncached reader coalesces concurrent lists of all TalosMachines.
 func Manager(mgr manager.Manager) (manager.Manager, error) {
 	server, err := client.NewWithWatch(mgr.GetConfig(), client.Options{
 		HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper(),
 	})
 	if err != nil {
-		return nil, fmt.Errorf("cannot make a client without a cache: %w", err)
+		return nil, fmt.Errorf("cannot create an uncached client: %w", err)
 	}
 	return sharing{Manager: mgr, reader: newReader(server, synced(mgr.GetCache()))}, nil
 }
@@ -31,7 +31,7 @@ type sharing struct {
 	reader *reader
 }
 
-// GetAPIReader returns a reader that never returns anything older than the question.
+// GetAPIReader returns a reader whose results are never older than the request.
 func (m sharing) GetAPIReader() client.Reader { return m.reader }
 
 // A reader reads from the API server. It is safe for concurrent use.
@@ -57,7 +57,7 @@ func synced(c cache.Cache) func(context.Context) client.Reader {
 	}
 }
 
-// List objects. What is shared is copied, unless the caller says that it changes nothing.
+// List implements client.Reader. It deep-copies shared objects unless the caller sets UnsafeDisableDeepCopy.
 func (r *reader) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
 	into, ok := list.(*v1alpha1.TalosMachineList)
 	o := (&client.ListOptions{}).ApplyOptions(opts)
@@ -74,7 +74,7 @@ func (r *reader) List(ctx context.Context, list client.ObjectList, opts ...clien
 		into.Items = slices.DeleteFunc(slices.Clone(all.Items), others)
 	}
 	if o.UnsafeDisableDeepCopy != nil && *o.UnsafeDisableDeepCopy {
-		into.Items = slices.Clip(into.Items) // Whoever appends gets a list of his own.
+		into.Items = slices.Clip(into.Items) // An append must not modify the shared array.
 		return nil
 	}
 	into.Items = slices.Clone(into.Items)
@@ -84,7 +84,7 @@ func (r *reader) List(ctx context.Context, list client.ObjectList, opts ...clien
 	return nil
 }
 
-// all TalosMachines as they are at one moment.
+// listAll returns all TalosMachines at a single resource version.
 func (r *reader) all(ctx context.Context) (v1alpha1.TalosMachineList, error) {
 	all, version, err := r.lists.Read(ctx, struct{}{}, r.source)
 	out := v1alpha1.TalosMachineList{Items: make([]v1alpha1.TalosMachine, len(all))}

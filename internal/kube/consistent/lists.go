@@ -16,48 +16,48 @@ import (
 )
 
 const (
-	// long is the length from which a list is kept. A shorter one is sent again sooner than a bookmark comes.
+	// minRetainedLength is the minimum length of a list that is retained. Listing fewer objects again is faster than waiting for a bookmark.
 	long = 2000
 
-	// keptFor covers the time between two passes of a disruption. At rest no list takes any memory.
+	// retention covers the time between two reconciles of a disruption. An idle provider retains no lists.
 	keptFor = 30 * time.Second
 
-	// watchSeconds is the timeout of a watch. An API server sends a bookmark two seconds before that.
+	// watchSeconds is the watch timeout. The API server sends a bookmark two seconds before the timeout.
 	watchSeconds = 3
 )
 
-// A Source is an API server, asked about all objects of one kind. None of its answers may come from a cache.
+// A Source reads all objects of one kind from an API server. Its results must never be stale.
 type Source[T client.Object] interface {
-	// All objects as they are now, and the resource version of that list.
+	// All returns all current objects and the resource version of the list.
 	All(ctx context.Context) ([]T, string, error)
-	// Version that a list would have now.
+	// Version returns the current resource version of the list.
 	Version(ctx context.Context) (string, error)
-	// Watch all objects.
+	// Watch watches all objects.
 	Watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error)
-	// Trim drops what nobody reads from an object that a watch has sent.
+	// Trim removes unused fields from an object that a watch returned.
 	Trim(o T)
 }
 
-// Lists read long lists again and again, at the price of what has changed. In a rollout over thousands somebody decides all the time, and
-// an API server would do nothing but send lists for an hour.
+// Lists serves repeated reads of long lists by fetching only the changes. A rollout across thousands of machines reads the list
+// continuously, and full lists would saturate the API server for an hour.
 //
-// Each read asks the API server which resource version is the current one, and then for every event from the last list up to that version.
-// The result is what a new list would have been. If anything keeps a read from reaching that version, it does list again.
+// Each read gets the current resource version and then watches from the previous list up to that version. The result equals a new list.
+// If the watch cannot reach that version, the read falls back to a full list.
 //
-// The zero value is ready for use, by many at a time.
+// The zero value is ready to use and safe for concurrent use.
 type Lists[K comparable, T client.Object] struct {
-	// last is the last *list[T] by key. Whoever reads takes it out.
+	// last holds the latest *list[T] by key. A reader removes the entry while it uses the list.
 	last sync.Map
 }
 
-// A list is all objects as they were at one resource version.
+// A list holds all objects at one resource version.
 type list[T client.Object] struct {
 	version string
 	objects map[client.ObjectKey]T
 	expiry  *time.Timer
 }
 
-// Read all objects as they are now, and their resource version. The objects are shared and must not be changed.
+// Read returns all current objects and their resource version. The objects are shared and must not be modified.
 func (ls *Lists[K, T]) Read(ctx context.Context, key K, from Source[T]) ([]T, string, error) {
 	last, _ := ls.last.LoadAndDelete(key)
 	if l, ok := last.(*list[T]); ok && l.expiry.Stop() && l.catchUp(ctx, from) {
@@ -80,10 +80,10 @@ func (ls *Lists[K, T]) keep(key K, l *list[T]) {
 	ls.last.Store(key, l)
 }
 
-// catchUp reports whether the list could be brought to the current version, or to a later one.
+// catchUp applies watch events to the list and reports whether it reached the current resource version or a later one.
 func (l *list[T]) catchUp(ctx context.Context, from Source[T]) bool {
 	now, err := from.Version(ctx)
-	if err != nil || !reached(now, l.version) { // Versions go back when etcd is restored.
+	if err != nil || !reached(now, l.version) { // Resource versions decrease after an etcd restore.
 		return false
 	}
 	if now == l.version {
@@ -98,7 +98,7 @@ func (l *list[T]) catchUp(ctx context.Context, from Source[T]) bool {
 	defer w.Stop()
 	for e := range w.ResultChan() {
 		o, ok := e.Object.(T)
-		if !ok { // An error, such as that the events are not known any more.
+		if !ok { // This is an error event, such as an expired resource version.
 			return false
 		}
 		switch e.Type {
@@ -107,7 +107,7 @@ func (l *list[T]) catchUp(ctx context.Context, from Source[T]) bool {
 			l.objects[client.ObjectKeyFromObject(o)] = o
 		case watch.Deleted:
 			delete(l.objects, client.ObjectKeyFromObject(o))
-		default: // A bookmark says that nothing else has happened up to its version.
+		default: // A bookmark confirms that there are no other changes up to its version.
 		}
 		if l.version = o.GetResourceVersion(); reached(l.version, now) {
 			return true
@@ -116,9 +116,9 @@ func (l *list[T]) catchUp(ctx context.Context, from Source[T]) bool {
 	return false
 }
 
-// reached reports whether a resource version is known to be the wanted one or a later one.
-func reached(is, wanted string) bool {
-	order, err := resourceversion.CompareResourceVersion(is, wanted)
+// isAtLeast reports whether a resource version is known to be equal to or later than the wanted version.
+func reached(version, wanted string) bool {
+	order, err := resourceversion.CompareResourceVersion(version, wanted)
 	return err == nil && order >= 0
 }
 

@@ -12,17 +12,17 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// mostUnknown is how many machines are read one by one before all are.
+// maxCacheMisses is the maximum number of machines that are read individually. With more cache misses, All lists every machine.
 const mostUnknown = 50
 
-// machines are the Source of all TalosMachines.
+// machineSource is the Source for TalosMachines.
 type machines struct {
 	server client.WithWatch
-	// cached returns a cache that has all of them, or nil as long as there is none.
+	// cached returns the informer cache, or nil until it has synced.
 	cached func(context.Context) client.Reader
 }
 
-// A revision is one state of one object.
+// A revision identifies one version of one object.
 type revision struct {
 	uid     types.UID
 	version string
@@ -30,14 +30,14 @@ type revision struct {
 
 func revisionOf(o client.Object) revision { return revision{o.GetUID(), o.GetResourceVersion()} }
 
-// All asks the API server for the versions of the machines. An object of the same version is the same, so whatever the cache has in it need
-// not be sent again: ten thousand machines are 60 MB of JSON, and took ten seconds.
+// All lists the metadata of the machines and takes objects with a matching resource version from the cache. This avoids a full list,
+// which for 10,000 machines is 60 MB of JSON and takes ten seconds.
 func (s machines) All(ctx context.Context) ([]*v1alpha1.TalosMachine, string, error) {
 	cached := s.cached(ctx)
 	if cached == nil {
 		return s.whole(ctx)
 	}
-	// Before the answer the cache may be behind it. Afterwards it may be ahead, by all that was written in some seconds.
+	// Read the cache twice. It may be behind the metadata list before the request, and several seconds ahead of the list afterward.
 	known := map[revision]*v1alpha1.TalosMachine{}
 	collect(ctx, cached, known)
 	now, err := s.versions(ctx)
@@ -64,10 +64,10 @@ func (s machines) All(ctx context.Context) ([]*v1alpha1.TalosMachine, string, er
 	return all, now.ResourceVersion, nil
 }
 
-// collect what a cache has now.
+// collectCached adds the cached machines to a map by revision.
 func collect(ctx context.Context, cached client.Reader, into map[revision]*v1alpha1.TalosMachine) {
 	l := &v1alpha1.TalosMachineList{}
-	_ = cached.List(ctx, l, client.UnsafeDisableDeepCopy) // What it does not tell, the API server does.
+	_ = cached.List(ctx, l, client.UnsafeDisableDeepCopy) // Missing machines are read from the API server.
 	for i := range l.Items {
 		into[revisionOf(&l.Items[i])] = &l.Items[i]
 	}
@@ -79,7 +79,7 @@ func (s machines) versions(ctx context.Context, opts ...client.ListOption) (*met
 	return l, s.server.List(ctx, l, opts...)
 }
 
-// whole has the API server send the machines in full.
+// listFull lists the complete machine objects from the API server.
 func (s machines) whole(ctx context.Context, opts ...client.ListOption) ([]*v1alpha1.TalosMachine, string, error) {
 	l := &v1alpha1.TalosMachineList{}
 	if err := s.server.List(ctx, l, opts...); err != nil {
@@ -93,15 +93,15 @@ func (s machines) whole(ctx context.Context, opts ...client.ListOption) ([]*v1al
 	return all, l.ResourceVersion, nil
 }
 
-// at reads one machine as it was at the moment of a list: what is decided on must have been true at the same time.
-func (s machines) at(ctx context.Context, moment string, is client.Object) (*v1alpha1.TalosMachine, error) {
+// getAtVersion reads one machine at the resource version of a list, because decisions require a consistent snapshot of all machines.
+func (s machines) at(ctx context.Context, version string, is client.Object) (*v1alpha1.TalosMachine, error) {
 	found, _, err := s.whole(ctx, client.InNamespace(is.GetNamespace()), client.MatchingFields{"metadata.name": is.GetName()},
-		&client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: moment, ResourceVersionMatch: metav1.ResourceVersionMatchExact}})
+		&client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: version, ResourceVersionMatch: metav1.ResourceVersionMatchExact}})
 	if err != nil {
 		return nil, err
 	}
 	if len(found) != 1 || revisionOf(found[0]) != revisionOf(is) {
-		return nil, fmt.Errorf("cannot read TalosMachine %q as it was at version %s", is.GetName(), moment)
+		return nil, fmt.Errorf("cannot read TalosMachine %q at resource version %s", is.GetName(), version)
 	}
 	return found[0], nil
 }

@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// budget of one read. Nobody's own context ends it: the others still want the answer.
+// readTimeout limits one read. A read does not use the context of a caller, because other callers share the result.
 const budget = 30 * time.Second
 
-// Reads of things that are told apart by a key. What they return is shared and must not be changed. The zero value is ready for use, by
-// many at a time.
+// Reads coalesces concurrent reads with the same key. Results are shared and must not be modified. The zero value is ready to use and
+// safe for concurrent use.
 type Reads[K comparable, T any] struct {
 	mu sync.Mutex
-	// next has a key for as long as that is being read. Its read has not begun yet, so that whoever comes may share it.
-	// It is nil if nobody wants one.
+	// next has an entry for each key that is being read. The value is the next read, which has not started and which new callers can
+	// therefore share. It is nil if no caller is waiting.
 	next map[K]*read[T]
 }
 
@@ -26,7 +26,7 @@ type read[T any] struct {
 	err  error
 }
 
-// Next returns what the next read that begins does. Any of those who ask may be the one whose function does it.
+// Next returns the result of the next read that starts after the call. That read may use the function of any caller that shares it.
 func (r *Reads[K, T]) Next(ctx context.Context, key K, do func(context.Context) (T, error)) (T, error) {
 	next := r.join(key, do)
 	select {
@@ -55,19 +55,19 @@ func (r *Reads[K, T]) join(key K, do func(context.Context) (T, error)) *read[T] 
 	return next
 }
 
-// readAll reads until nobody wants anything.
+// readAll runs reads for a key until no caller is waiting.
 func (r *Reads[K, T]) readAll(key K) {
 	for now := r.begin(key); now != nil; now = r.begin(key) {
 		now.run()
 	}
 }
 
-// run the read. A panic is its error, as it would be in a reconciler: what one tenant has written must not end the process for all.
+// run performs the read. Like a reconciler, it converts a panic to an error, so that the data of one tenant cannot crash the process.
 func (r *read[T]) run() {
 	defer close(r.done)
 	defer func() {
 		if p := recover(); p != nil {
-			r.err = fmt.Errorf("cannot read: panic: %v", p)
+			r.err = fmt.Errorf("cannot complete the shared read: panic: %v", p)
 		}
 	}()
 	ctx, cancel := context.WithTimeout(context.Background(), budget)
@@ -75,7 +75,7 @@ func (r *read[T]) run() {
 	r.is, r.err = r.do(ctx)
 }
 
-// begin the next read, if there is one. Nobody joins it from now on.
+// takeNext returns the pending read, if any, and closes it to new callers.
 func (r *Reads[K, T]) begin(key K) *read[T] {
 	r.mu.Lock()
 	defer r.mu.Unlock()
