@@ -13,15 +13,15 @@ import (
 )
 
 const (
-	// In which order passes begin. What has changed is in between: it has priority 0.
+	// These are the queue priorities. Changed objects have priority 0, which lies between them.
 	first = 100
 	last  = handler.LowPriority
 
-	// patience is what an object has that is put off for longer. A step that follows another, or a conflict, is repeated sooner.
+	// maxShortDelay is the longest requeue delay that keeps its priority. Consecutive steps and conflict retries use shorter delays.
 	patience = 5 * time.Second
 )
 
-// A queue hands out the most urgent object that is due, whenever the pace lets one more pass begin.
+// A queue returns the most urgent due object whenever the rate limit allows another reconcile.
 type queue struct {
 	priorityqueue.PriorityQueue[reconcile.Request]
 
@@ -31,7 +31,7 @@ type queue struct {
 	kube    client.Client
 	kind    client.Object
 
-	// turn is taken by the worker that has the next pass. If all had one in reserve, idle ones would keep many.
+	// nextWorker is held by the worker that receives the next request. Otherwise, each idle worker would hold a rate limit reservation.
 	turn chan struct{}
 	// done is closed when the queue is shut down.
 	done chan struct{}
@@ -48,13 +48,13 @@ func newQueue(p *Pace, name string, backoff workqueue.TypedRateLimiter[reconcile
 	}
 }
 
-// urgent reports whether something is under way with an object.
+// isUrgent reports whether an object has work in progress.
 func (q *queue) urgent(r reconcile.Request) bool {
 	o, ok := q.kind.DeepCopyObject().(client.Object)
 	return ok && q.kube.Get(wait.ContextForChannel(q.done), r.NamespacedName, o, client.UnsafeDisableDeepCopy) == nil && underway(o)
 }
 
-// GetWithPriority waits until one more pass may begin, and only then for an object that is due.
+// GetWithPriority first waits for the rate limit and then for a due object.
 func (q *queue) GetWithPriority() (reconcile.Request, int, bool) {
 	q.turn <- struct{}{}
 	defer func() { <-q.turn }()
@@ -71,14 +71,14 @@ func (q *queue) GetWithPriority() (reconcile.Request, int, bool) {
 	return r, priority, shutdown
 }
 
-// Get is GetWithPriority for who does not ask for the priority.
+// Get is GetWithPriority without the priority.
 func (q *queue) Get() (reconcile.Request, bool) {
 	r, _, shutdown := q.GetWithPriority()
 	return r, shutdown
 }
 
-// AddWithOpts adds objects. One with which something is under way comes first, whoever adds it. Any other that is put off for long, be it
-// for a poll or after errors, comes after what has changed: each change would else have to wait for all machines that do not answer.
+// AddWithOpts enqueues requests. An object with work in progress always gets high priority. Any other object with a long delay, such as a
+// poll or an error backoff, gets low priority. Otherwise, each change would wait behind all unreachable machines.
 func (q *queue) AddWithOpts(o priorityqueue.AddOpts, requests ...reconcile.Request) {
 	for _, r := range requests {
 		each := priorityqueue.AddOpts{After: o.After, Priority: o.Priority}
@@ -91,29 +91,29 @@ func (q *queue) AddWithOpts(o priorityqueue.AddOpts, requests ...reconcile.Reque
 		case each.After > patience:
 			each.Priority = ptr.To(last)
 		}
-		q.pace.expect(q.name, r, each.After) // Before it is there: a pass that begins at once has been expected then.
+		q.pace.expect(q.name, r, each.After) // Record this first, because the reconcile may start immediately.
 		q.PriorityQueue.AddWithOpts(each, r)
 	}
 }
 
-// Add an object that is due now.
+// Add enqueues a request that is due now.
 func (q *queue) Add(r reconcile.Request) { q.AddWithOpts(priorityqueue.AddOpts{}, r) }
 
-// AddAfter adds an object that is due later.
+// AddAfter enqueues a request that is due after a delay.
 func (q *queue) AddAfter(r reconcile.Request, d time.Duration) {
 	q.AddWithOpts(priorityqueue.AddOpts{After: d}, r)
 }
 
-// AddRateLimited adds an object that is due after its backoff.
+// AddRateLimited enqueues a request that is due after its backoff.
 func (q *queue) AddRateLimited(r reconcile.Request) {
 	q.AddWithOpts(priorityqueue.AddOpts{RateLimited: true}, r)
 }
 
-// ShutDown lets all workers go.
+// ShutDown stops the queue and unblocks all workers.
 func (q *queue) ShutDown() {
 	close(q.done)
 	q.PriorityQueue.ShutDown()
 }
 
-// ShutDownWithDrain is ShutDown: whoever goes on sees from the world what was left.
+// ShutDownWithDrain calls ShutDown. Draining is unnecessary, because the next process derives the remaining work from the observed state.
 func (q *queue) ShutDownWithDrain() { q.ShutDown() }

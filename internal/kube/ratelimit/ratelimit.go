@@ -18,23 +18,24 @@ import (
 )
 
 const (
-	// AtOnce is how many passes of one kind may run at the same time unless somebody says otherwise. A machine that does not answer
-	// keeps one for ten seconds, and a rack of them must not keep all.
+	// DefaultConcurrency is the default maximum of concurrent reconciles per controller. An unreachable machine occupies a worker for ten
+	// seconds, and a rack of unreachable machines must not occupy all workers.
 	AtOnce = 100
 
-	// least is how many passes may begin each second however few objects there are.
+	// minRate is the lower bound of the automatic rate, in reconciles per second.
 	least = 40
-	// firstRound is how long the first look at all objects takes. Each opens connections, whose handshakes cost more than the look.
+	// startupPeriod is the time over which the first reconciles of all objects are spread. They open connections, and the handshakes cost
+	// more than the reconciles.
 	firstRound = 100 * time.Second
-	// spare is how much faster passes may follow each other than polls need.
+	// headroom is the ratio of the allowed reconcile rate to the rate that polling requires.
 	spare = 2
 
-	// syncTimeout is how long the objects of a kind may take to be listed. The provider ends if they take longer, and the next one
-	// would only ask a slow API server for all of them again.
+	// syncTimeout limits the initial list of each kind. It is long, because the provider exits on timeout, and a restart would only repeat
+	// the list against a slow API server.
 	syncTimeout = 15 * time.Minute
 )
 
-// A Pace is kept by all controllers of a provider together. It is safe for concurrent use.
+// A Limiter limits the combined reconcile rate of all controllers in a provider. It is safe for concurrent use.
 type Pace struct {
 	clock clock.Clock
 	poll  time.Duration
@@ -42,16 +43,16 @@ type Pace struct {
 	limit *rate.Limiter
 
 	mu sync.Mutex
-	// begun is when the first pass was.
+	// started is the time of the first reconcile.
 	begun time.Time
-	// due is when the next pass over each object is, by controller. An object at rest is always in here, but during a pass.
+	// due holds the time of the next reconcile of each object, by controller. An idle object is absent only while it is being reconciled.
 	due map[string]map[reconcile.Request]time.Time
 }
 
-// New returns a pace for objects that are looked at once in a poll. It follows from their number, unless it is given how many passes may
-// begin each second.
-func New(clk clock.Clock, poll time.Duration, given int) *Pace {
-	p := &Pace{clock: clk, poll: poll, given: max(given, 0), due: map[string]map[reconcile.Request]time.Time{}}
+// New returns a Limiter for objects with the given poll interval. If fixedRate is positive, it is the maximum number of reconciles per
+// second. Otherwise, the rate scales with the number of objects.
+func New(clk clock.Clock, poll time.Duration, fixedRate int) *Pace {
+	p := &Pace{clock: clk, poll: poll, given: max(fixedRate, 0), due: map[string]map[reconcile.Request]time.Time{}}
 	burst := least
 	if p.given > 0 {
 		burst = p.given
@@ -60,7 +61,7 @@ func New(clk clock.Clock, poll time.Duration, given int) *Pace {
 	return p
 }
 
-// Options has the controller of a kind keep the pace.
+// Options returns controller options with a queue that uses the Limiter.
 func (p *Pace) Options(kube client.Client, kind client.Object, o controller.Options) controller.Options {
 	o.CacheSyncTimeout = syncTimeout
 	o.NewQueue = func(
@@ -71,7 +72,7 @@ func (p *Pace) Options(kube client.Client, kind client.Object, o controller.Opti
 	return o
 }
 
-// Overdue is for how long the pass has been due that waits the longest, by controller.
+// Overdue returns the delay of the most overdue reconcile, by controller.
 func (p *Pace) Overdue() map[string]time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -85,7 +86,7 @@ func (p *Pace) Overdue() map[string]time.Duration {
 	return out
 }
 
-// reserve the next pass, and tell how long it has to wait.
+// reserve reserves the next reconcile and returns how long it must wait.
 func (p *Pace) reserve() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -99,7 +100,7 @@ func (p *Pace) reserve() time.Duration {
 	return p.limit.ReserveN(now, 1).DelayFrom(now)
 }
 
-// objects is how many there are of all kinds. The caller holds the lock.
+// countObjects returns the number of queued objects of all kinds. The caller must hold the mutex.
 func (p *Pace) objects() int {
 	n := 0
 	for _, due := range p.due {
@@ -108,7 +109,7 @@ func (p *Pace) objects() int {
 	return n
 }
 
-// perSecond is how many passes may begin each second, so long after the first one.
+// perSecond returns the automatic reconcile rate at the given time after the first reconcile.
 func perSecond(objects int, poll, after time.Duration) rate.Limit {
 	round := poll / spare
 	if after < firstRound || round <= 0 {
@@ -117,7 +118,7 @@ func perSecond(objects int, poll, after time.Duration) rate.Limit {
 	return max(least, rate.Limit(float64(objects)/round.Seconds()))
 }
 
-// expect the next pass over an object, if none is due before.
+// recordDue records when an object is due, unless it is already due earlier.
 func (p *Pace) expect(name string, r reconcile.Request, after time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -127,7 +128,7 @@ func (p *Pace) expect(name string, r reconcile.Request, after time.Duration) {
 	}
 }
 
-// begin a pass.
+// recordStart records that the reconcile of an object has started.
 func (p *Pace) begin(name string, r reconcile.Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -13,19 +13,19 @@ import (
 )
 
 const (
-	// unlimited is more requests than there ever are at a time.
+	// unlimited exceeds any realistic number of concurrent requests.
 	unlimited = 1 << 20
-	// probeAfter is how long after a refusal one more request is let in at a time. From then on the limit grows with the cube of the time:
-	// finding the server's limit costs a refusal, and one that is long past must cost nothing.
+	// probeAfter is the time after a 429 response at which the limit has grown by one request. The limit grows with the cube of the elapsed
+	// time, so that it probes the server slowly at first and an old 429 has no effect.
 	probeAfter = 15 * time.Second
-	// longestTurn is how long one request keeps the next from being sent. It may wait for a webhook, or be a list of thousands.
+	// maxSlotTime is the longest time that one request counts against the limit. A request can be slow because of a webhook or a large list.
 	longestTurn = time.Second
 )
 
-// Throttled returns a transport to the management API that sends fewer requests at a time after that has answered one with 429.
+// Throttled returns a transport that reduces its concurrency after the management API server responds with status 429.
 //
-// client-go only has the refused request wait, for as long as the server says, and sends all others as before. A server that goes on
-// refusing doubles that time, up to 32 s. Soon every pass sleeps, and the server is idle.
+// client-go delays only the rejected request, by the Retry-After time, and keeps sending all others. A server that stays overloaded
+// doubles that time up to 32 s. Eventually, all reconciles sleep while the server is idle.
 func Throttled(next http.RoundTripper, c clock.WithDelayedExecution) http.RoundTripper {
 	return &throttled{next: next, clock: c, reads: newLine(), writes: newLine()}
 }
@@ -33,18 +33,20 @@ func Throttled(next http.RoundTripper, c clock.WithDelayedExecution) http.RoundT
 type throttled struct {
 	next  http.RoundTripper
 	clock clock.WithDelayedExecution
-	// Reads never wait behind writes: a write may wait for our own webhook, and that for a read which it shares with passes.
+	// Reads never queue behind writes. A write may wait for the provider's webhook, which may wait for a read that it shares with
+	// reconciles.
 	reads, writes line
 
 	mu       sync.Mutex
 	inFlight int
-	// refused is when the last refusal was, and accepted how many other requests were in flight then.
+	// rejectedAt is the time of the last 429 response. accepted is the number of other requests that were in flight at that time.
 	refused  time.Time
 	accepted int
 }
 
-// RoundTrip sends a request when it is its turn. Those for Leases never wait: a lock that is renewed late is lost. Nor do those of
-// a webhook: a person waits for it, and the API server only for ten seconds. A read that it shares with passes does wait.
+// RoundTrip sends a request when the concurrency limit allows it. Lease requests bypass the limit, because a late renewal loses the lock.
+// Webhook requests also bypass it, because a user is waiting and the API server times out after ten seconds. A read that a webhook shares
+// with reconciles is limited.
 func (t *throttled) RoundTrip(r *http.Request) (*http.Response, error) {
 	if _, err := admission.RequestFromContext(r.Context()); err == nil || strings.Contains(r.URL.Path, "/apis/coordination.k8s.io/") {
 		return t.send(r)
@@ -53,27 +55,27 @@ func (t *throttled) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method == http.MethodGet {
 		l = t.reads
 	}
-	leave, err := l.enter(r.Context(), t.limit)
+	release, err := l.enter(r.Context(), t.limit)
 	if err != nil {
 		if r.Body != nil {
 			_ = r.Body.Close()
 		}
 		return nil, err
 	}
-	defer leave()
-	defer t.clock.AfterFunc(longestTurn, leave).Stop()
+	defer release()
+	defer t.clock.AfterFunc(longestTurn, release).Stop()
 	return t.send(r)
 }
 
-// WrappedRoundTripper lets client-go find the transport below, to close its connections.
+// WrappedRoundTripper returns the underlying transport, so that client-go can close its connections.
 func (t *throttled) WrappedRoundTripper() http.RoundTripper { return t.next }
 
-// limit is how many reads, and how many writes, may be in flight.
+// limit returns the concurrency limit, which applies separately to reads and writes.
 func (t *throttled) limit() int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	calm := float64(t.clock.Since(t.refused)) / float64(probeAfter)
-	return int64(min(float64(max(t.accepted/2, 1))+calm*calm*calm, unlimited))
+	elapsed := float64(t.clock.Since(t.refused)) / float64(probeAfter)
+	return int64(min(float64(max(t.accepted/2, 1))+elapsed*elapsed*elapsed, unlimited))
 }
 
 func (t *throttled) send(r *http.Request) (*http.Response, error) {
@@ -92,15 +94,15 @@ func (t *throttled) send(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// A line is a semaphore whose limit changes: the lower that is, the more of the room each request takes.
+// A dynamicSemaphore is a semaphore with a variable limit. The lower the limit, the more weight each request acquires.
 type line struct{ front, room *semaphore.Weighted }
 
 func newLine() line {
 	return line{front: semaphore.NewWeighted(1), room: semaphore.NewWeighted(unlimited)}
 }
 
-// enter asks for the limit only at the front of the line. It may have fallen while the request waited.
-func (l line) enter(ctx context.Context, limit func() int64) (leave func(), err error) {
+// acquire waits for a slot. It reads the limit only at the front of the queue, because the limit may drop while the request waits.
+func (l line) enter(ctx context.Context, limit func() int64) (release func(), err error) {
 	if err := l.front.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// underway reports whether something is going on with an object that others, or people, wait for. Whatever holds the lock of a cluster is
-// among them: a machine that is removed, changed or brought up, a cluster that is, or an operation.
+// isInProgress reports whether an object has work in progress that users or other objects wait for. This includes every holder of a
+// cluster lock: an operation, or a machine or cluster that is being created, updated or removed.
 func underway(o client.Object) bool {
 	if o.GetDeletionTimestamp() != nil {
 		return true
@@ -28,11 +28,11 @@ func underway(o client.Object) bool {
 	return false
 }
 
-// begun are the reasons of a machine that has its turn.
+// updatingReasons are the ConfigApplied reasons of a machine that is being updated.
 var begun = []xpv2.ConditionReason{reasons.Verifying, reasons.Rebooting, reasons.Upgrading}
 
-// machineUnderway: a machine that merely does not answer is no more urgent than those that do. A whole site of them keeps each pass for as
-// long as a connection may take, and would have everybody else wait.
+// isMachineInProgress reports whether a machine has work in progress. An unreachable machine is not urgent for that reason alone. Each of
+// its reconciles lasts until the connection times out, so a large outage would delay all other objects.
 func machineUnderway(m *v1alpha1.TalosMachine) bool {
 	removal, err := m.RemovalRecord()
 	if err != nil || removal != nil && !removal.Completed {
@@ -42,7 +42,8 @@ func machineUnderway(m *v1alpha1.TalosMachine) bool {
 	if err != nil || change.Change != "" && change.Outcome == "" {
 		return true
 	}
-	// Also one that has kept its change, until it gives the lock back. Thousands may wait in the same state for new labels of their Nodes.
+	// A machine that has committed its change stays urgent until it releases the lock. The reason is also checked, because thousands of
+	// machines may be in the same state while they wait for new Node labels.
 	if m.Status.AtProvider.Config.State == v1alpha1.ConfigTrying && slices.Contains(begun, m.GetCondition(v1alpha1.TypeConfigApplied).Reason) {
 		return true
 	}

@@ -5,8 +5,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 )
 
-// Later lets through what happens after the start. It is for objects that wake others up: at the start all of those have their first look
-// anyway, and to find out ten thousand times whom to wake takes longer than that.
+// SkipInitialList returns a predicate that drops the create events of the initial list. Use it for watches that enqueue other objects.
+// Every object is reconciled at startup anyway, and mapping 10,000 events would take longer than those reconciles.
 func Later() predicate.Predicate {
 	return predicate.Funcs{CreateFunc: func(e event.CreateEvent) bool { return !e.IsInInitialList }}
 }

@@ -10,13 +10,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
 
-// gatherEach is how much longer events are gathered for each object that there is. With a hundred nobody notices it.
+// coalescePerObject is the coalescing delay that each known object adds. The delay is negligible for a hundred objects.
 const gatherEach = time.Millisecond
 
 type requests = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
-// Gathered is for events of many objects that wake the one which counts them all. Its pass takes the longer the more they are, and of
-// thousands one always changes: it would keep a core busy. So it begins a little later, and stands for all events until then.
+// Coalesce delays the requests of an event handler, so that one reconcile handles many events. Use it where many objects enqueue one
+// object that aggregates them. With thousands of objects, that reconcile is slow and events are constant, so it would occupy a full CPU
+// core.
 func (p *Pace) Gathered(h handler.EventHandler) handler.EventHandler {
 	return handler.Funcs{
 		CreateFunc:  func(ctx context.Context, e event.CreateEvent, q requests) { h.Create(ctx, e, gathering{q, p}) },
@@ -32,7 +33,7 @@ type gathering struct {
 	pace *Pace
 }
 
-// Add an object that is due in a moment. One that is due sooner stays so.
+// Add enqueues a request after the coalescing delay. A request that is already due earlier is not postponed.
 func (g gathering) Add(r reconcile.Request) {
 	g.pace.mu.Lock()
 	objects := g.pace.objects()
