@@ -9,11 +9,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 )
 
-// Manager returns mgr for a managed reconciler, and what writes for it, to be made from. The reconciler answers a write that
-// met a conflict in the same way as a pass that is to be repeated after its backoff. All that such a pass needs is a cache that
-// has caught up, so through this manager's client a conflict is a hint to go on soon. It takes the place of a hint given
-// earlier in that pass, which would put off for a whole wait what was found out and never written; and a few conflicts in a row,
-// as a slow cache has them, do not add up to a backoff of a minute.
+// Manager wraps mgr so that a write conflict through its client sets a short requeue hint. Use it for a managed reconciler and for all
+// code that writes on its behalf.
+//
+// The managed reconciler handles a conflict with exponential backoff, although the retry only needs the cache to catch up. With a slow
+// cache, a few consecutive conflicts would cause a backoff of a minute. The short hint replaces any earlier hint of the same reconcile,
+// which would delay the failed write for a full interval.
 func (h *Hints) Manager(mgr manager.Manager) manager.Manager {
 	return noticing{Manager: mgr, client: conflictClient{Client: mgr.GetClient(), hints: h}}
 }
@@ -51,8 +52,8 @@ type conflictWriter struct {
 	hints  *Hints
 }
 
-// Update writes a status unless it is what stands there: the reconciler writes at the end of every pass, and hundreds of
-// machines at rest would keep the API server busy with nothing.
+// Update writes the status unless it is unchanged. The managed reconciler updates the status after every reconcile, so hundreds of idle
+// machines would otherwise cause needless API server load.
 func (w conflictWriter) Update(ctx context.Context, o client.Object, opts ...client.SubResourceUpdateOption) error {
 	if w.stands(ctx, o) {
 		return nil
@@ -60,8 +61,8 @@ func (w conflictWriter) Update(ctx context.Context, o client.Object, opts ...cli
 	return w.hints.notice(o, w.SubResourceWriter.Update(ctx, o, opts...))
 }
 
-// stands reports whether o is, to the last field, the version that was read last. If the cache is behind or cannot tell, it is
-// not: a write too many does no harm.
+// isUnchanged reports whether o equals the cached object in every field. It returns false if the cache is stale or the read fails,
+// because an extra write is harmless.
 func (w conflictWriter) stands(ctx context.Context, o client.Object) bool {
 	last, ok := o.DeepCopyObject().(client.Object)
 	if !ok {
@@ -75,7 +76,7 @@ func (w conflictWriter) Patch(ctx context.Context, o client.Object, p client.Pat
 	return w.hints.notice(o, w.SubResourceWriter.Patch(ctx, o, p, opts...))
 }
 
-// notice gives a hint for o if writing it met a conflict, and returns err as it is.
+// hintOnConflict sets a short requeue hint for o if err is a conflict. It returns err unchanged.
 func (h *Hints) notice(o client.Object, err error) error {
 	if kerrors.IsConflict(err) {
 		h.GiveSoon(client.ObjectKeyFromObject(o))

@@ -11,12 +11,12 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// RepeatAfter is how long an event that says nothing new is held back. It is how long an API server keeps events by
-// default, so that a state that lasts can always be seen in the events of its object.
+// RepeatAfter is how long a duplicate event is suppressed. It equals the default event TTL of the API server, so that a persistent state
+// is always visible in the events of its object.
 const RepeatAfter = time.Hour
 
-// A Recorder records an event unless it says nothing new: unless the last event of that object with the same reason had
-// the same message. A wait of an hour is one event, not 240.
+// A Recorder suppresses an event if the previous event with the same object and reason had the same message. A wait of one hour then
+// produces one event instead of 240.
 type Recorder struct {
 	inner event.Recorder
 	said  *said
@@ -24,37 +24,37 @@ type Recorder struct {
 
 var _ event.Recorder = &Recorder{}
 
-// NewRecorder returns a recorder that passes what is new on to inner.
+// NewRecorder returns a Recorder that forwards new events to inner.
 func NewRecorder(inner event.Recorder, clk clock.PassiveClock) *Recorder {
 	return &Recorder{inner: inner, said: &said{clock: clk, last: map[topic]remark{}}}
 }
 
-// Event records an event if it says anything new.
+// Event records an event unless it is a duplicate.
 func (r *Recorder) Event(obj runtime.Object, e event.Event) {
 	if r.said.isNew(obj, e) {
 		r.inner.Event(obj, e)
 	}
 }
 
-// WithAnnotations returns a recorder that adds annotations to its events and knows what this one recorded.
+// WithAnnotations returns a recorder that annotates its events and shares the event history of r.
 func (r *Recorder) WithAnnotations(keysAndValues ...string) event.Recorder {
 	return &Recorder{inner: r.inner.WithAnnotations(keysAndValues...), said: r.said}
 }
 
-// A topic is what an event is about: one object and one reason.
+// An eventKey identifies the events of one object with one reason.
 type topic struct {
 	uid    types.UID
 	name   types.NamespacedName
 	reason event.Reason
 }
 
-// A remark is what was said last on a topic, and when.
+// A lastEvent holds the message and time of the latest recorded event for a key.
 type remark struct {
 	message string
 	at      time.Time
 }
 
-// said remembers the last remark on each topic.
+// eventHistory holds the latest recorded event for each key.
 type said struct {
 	clock clock.PassiveClock
 
@@ -63,11 +63,11 @@ type said struct {
 	swept time.Time
 }
 
-// isNew reports whether an event says anything new, and remembers it if so.
+// isNew reports whether an event is not a duplicate, and if so adds it to the history.
 func (s *said) isNew(obj runtime.Object, e event.Event) bool {
 	o, err := meta.Accessor(obj)
 	if err != nil {
-		return true // An object without metadata cannot be told from others: better twice than never.
+		return true // An object without metadata has no key. A duplicate is better than a lost event.
 	}
 	t := topic{uid: o.GetUID(), name: types.NamespacedName{Namespace: o.GetNamespace(), Name: o.GetName()}, reason: e.Reason}
 
@@ -82,7 +82,7 @@ func (s *said) isNew(obj runtime.Object, e event.Event) bool {
 	return true
 }
 
-// sweep forgets remarks that no longer hold anything back, or objects that are long gone would be remembered forever.
+// sweep removes expired entries, so that deleted objects do not leak memory.
 func (s *said) sweep(now time.Time) {
 	if now.Sub(s.swept) < RepeatAfter {
 		return

@@ -1,9 +1,9 @@
-// Package requeue makes reconcilers wait at a fixed pace and say each thing once. It must never know what is waited for:
-// it only bends what crossplane-runtime's managed reconciler does with a pass that ended in a wait.
+// Package requeue requeues waiting objects at a fixed interval and suppresses duplicate events. It only adjusts the results of the
+// crossplane-runtime managed reconciler, and must never depend on the cause of a wait.
 //
-// The managed reconciler has no "ask again in 15 s". While an object is being deleted, every pass ends in an exponential
-// backoff of up to a minute and in an event that claims that a deletion was requested. A removal has a dozen steps, each
-// of which would wait out a longer backoff than the one before.
+// The managed reconciler offers no way to request a fixed requeue delay. During deletion, every reconcile ends with an exponential
+// backoff of up to a minute and a deletion event. A removal has about a dozen steps, and each step would wait longer than the previous
+// one.
 package requeue
 
 import (
@@ -15,16 +15,16 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
 
-// Interval is how long a pass that waits is put off by default: short enough for a removal of a dozen steps, long enough
-// for a pass of a few calls to each control plane.
+// Interval is the default requeue delay of a waiting object. It is short enough for a removal of a dozen steps, and long enough for a
+// reconcile that calls each control plane node several times.
 const Interval = 15 * time.Second
 
-// Soon is how long a pass is put off that did its one thing and has the next one to do: long enough for the written object
-// to reach the cache, so that the next pass does not work on the one before.
+// Soon is the requeue delay after a completed step. It gives the cache time to observe the write, so that the next reconcile does not
+// read a stale object.
 const Soon = time.Second
 
-// Hints are the objects whose current pass ended in a wait. An external client gives a hint, the wrapped reconciler takes
-// it at the end of the same pass. Hints may be used by many goroutines.
+// Hints holds the requeue delays that current reconciles have requested. An external client sets a hint, and the reconciler from Wrap
+// consumes it at the end of the same reconcile. Hints is safe for concurrent use.
 type Hints struct {
 	interval time.Duration
 
@@ -32,7 +32,7 @@ type Hints struct {
 	set map[types.NamespacedName]time.Duration
 }
 
-// NewHints returns no hints yet. A pass with a hint is put off for interval; Interval if it is not positive.
+// NewHints returns empty Hints with the given requeue interval. If interval is not positive, it uses Interval.
 func NewHints(interval time.Duration) *Hints {
 	if interval <= 0 {
 		interval = Interval
@@ -40,16 +40,16 @@ func NewHints(interval time.Duration) *Hints {
 	return &Hints{interval: interval, set: map[types.NamespacedName]time.Duration{}}
 }
 
-// Interval is how long a pass that waits is put off.
+// Interval returns the requeue delay of a waiting object.
 func (h *Hints) Interval() time.Duration { return h.interval }
 
-// Give a hint that the current pass of the named object ends in a wait.
+// Set requests a requeue of the named object after the interval.
 func (h *Hints) Give(nn types.NamespacedName) { h.give(nn, h.interval) }
 
-// GiveSoon gives a hint that the current pass of the named object did one thing, and that there is a next one to do.
+// SetSoon requests a short requeue of the named object, because a step has completed and the next step can run.
 func (h *Hints) GiveSoon(nn types.NamespacedName) { h.give(nn, min(Soon, h.interval)) }
 
-// TakeBack takes the hint of the current pass of the named object back: it is repeated after its backoff.
+// Clear removes the hint of the named object, so that the normal backoff applies.
 func (h *Hints) TakeBack(nn types.NamespacedName) { h.take(nn) }
 
 func (h *Hints) give(nn types.NamespacedName, after time.Duration) {
@@ -58,7 +58,7 @@ func (h *Hints) give(nn types.NamespacedName, after time.Duration) {
 	h.set[nn] = after
 }
 
-// take returns how long the named object is to be put off, if there was a hint, and forgets it.
+// take removes the hint of the named object and returns its delay, if there was a hint.
 func (h *Hints) take(nn types.NamespacedName) (time.Duration, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -67,12 +67,11 @@ func (h *Hints) take(nn types.NamespacedName) (time.Duration, bool) {
 	return after, ok
 }
 
-// Wrap returns a reconciler that puts off a pass with a hint for the interval of the hints, no matter whether the inner
-// reconciler asked for its backoff or for its poll interval. A pass that failed, that needs no further pass, or that is
-// to be repeated sooner is left alone.
+// Wrap returns a reconciler that replaces the backoff or poll interval of inner with the hinted delay. It does not change the result of a
+// reconcile that failed, needs no requeue or requested a shorter delay.
 func Wrap(inner reconcile.Reconciler, hints *Hints) reconcile.Reconciler {
 	return reconcile.Func(func(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
-		// A pass that panicked may have left its hint; it says nothing of this pass.
+		// Discard any hint that a panicked reconcile left behind.
 		hints.take(req.NamespacedName)
 
 		res, err := inner.Reconcile(ctx, req)
@@ -80,7 +79,7 @@ func Wrap(inner reconcile.Reconciler, hints *Hints) reconcile.Reconciler {
 		if !hinted || err != nil {
 			return res, err
 		}
-		backoff := res.Requeue //nolint:staticcheck // The managed reconciler asks for its backoff in no other way.
+		backoff := res.Requeue //nolint:staticcheck // The managed reconciler requests backoff only through Requeue.
 		if backoff || res.RequeueAfter > after {
 			return reconcile.Result{RequeueAfter: after}, nil
 		}
