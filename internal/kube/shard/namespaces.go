@@ -17,17 +17,17 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 )
 
-// A hashRange is the namespaces whose hash lies between two values, both included. The hash is that of the API server's sharded list and
-// watch (KEP-5866). It could hash UIDs as well, but those would tear a cluster apart.
+// A hashRange selects the namespaces whose hash is in an inclusive range. It uses the hash of the API server's sharded list and watch
+// (KEP-5866). Hashing UIDs instead would split the objects of a cluster across replicas.
 type hashRange struct{ first, last uint64 }
 
-// OfNamespaces is the clusters in one of several equal parts of all namespaces: "2/3" is the second of three.
+// OfNamespaces returns the shard for one of n equal ranges of namespace hashes. For example, "2/3" is the second of three ranges.
 func OfNamespaces(share string) (Shard, error) {
 	which, of, _ := strings.Cut(share, "/")
 	i, errWhich := strconv.ParseUint(which, 10, 16)
 	n, errOf := strconv.ParseUint(of, 10, 16)
 	if errWhich != nil || errOf != nil || i < 1 || i > n {
-		return Shard{}, errors.New("it has to be one of 1/n to n/n, such as 2/3 for the second of three replicas")
+		return Shard{}, errors.New("the value must be between 1/n and n/n, such as 2/3 for the second of three replicas")
 	}
 	width := math.MaxUint64 / n
 	r := &hashRange{first: (i - 1) * width, last: i*width - 1}
@@ -37,15 +37,15 @@ func OfNamespaces(share string) (Shard, error) {
 	return Shard{&part{selector: labels.Everything(), namespaces: r}}, nil
 }
 
-// has reports whether a namespace is in the range. An API server without the feature ignores the selector and sends everything, so the
-// replica always asks this as well.
+// has reports whether a namespace is in the range. The replica always checks this, because an API server without the feature ignores the
+// selector and returns all objects.
 func (r *hashRange) has(namespace string) bool {
 	h := fnv.New64a()
-	_, _ = h.Write([]byte(namespace)) // It never fails.
+	_, _ = h.Write([]byte(namespace)) // A hash never fails.
 	return r.first <= h.Sum64() && h.Sum64() <= r.last
 }
 
-// selector is the range as the API server takes it: without its end, which may need a seventeenth digit.
+// selector returns the range as an API server shard selector. The upper bound is exclusive and may need 17 digits.
 func (r *hashRange) selector() string {
 	end := "10000000000000000"
 	if r.last < math.MaxUint64 {
@@ -54,32 +54,33 @@ func (r *hashRange) selector() string {
 	return fmt.Sprintf("shardRange(object.metadata.namespace, '0x%016x', '0x%s')", r.first, end)
 }
 
-// narrowed are the resources of which a replica needs those in its own namespaces only. TalosMachines are not among them: two that declare
-// the same machine are found in any namespace. Nor are ProviderConfigUsages: a replica that counted only its own would let a
-// ClusterProviderConfig go that is in use.
+// shardedResources lists the resources that a replica caches only for its own namespaces. TalosMachines are excluded, because duplicates
+// must be detected across namespaces. ProviderConfigUsages are excluded, because a partial count would allow the deletion of a
+// ClusterProviderConfig that is in use.
 var narrowed = []string{"talosclusters", "talosoperations", "talosinventories", "providerconfigs", "leases", "secrets"}
 
-// Narrow has a cache ask the API server for what is in the namespaces of the shard only. Uncached reads still see everything.
+// RestrictCache configures a cache to list and watch only the namespaces of the shard. Uncached reads are not affected.
 func (s Shard) Narrow(api *rest.Config, o *cache.Options) (err error) {
 	if s.part == nil || s.namespaces == nil {
 		return nil
 	}
 	api = rest.CopyConfig(api)
-	api.UserAgent = cmp.Or(api.UserAgent, rest.DefaultKubernetesUserAgent()) // As the manager does for its own client.
+	api.UserAgent = cmp.Or(api.UserAgent, rest.DefaultKubernetesUserAgent()) // The manager sets the same default.
 	api.Wrap(func(next http.RoundTripper) http.RoundTripper { return selecting{next, s.namespaces.selector()} })
 	if o.HTTPClient, err = rest.HTTPClientFor(api); err != nil {
-		return fmt.Errorf("cannot make a client for the namespaces of this replica: %w", err)
+		return fmt.Errorf("cannot create the client for the namespaces of this replica: %w", err)
 	}
 	return nil
 }
 
-// selecting adds a shard selector to the lists and watches of a cache. The ListOptions of client-go have no field for it before v0.36.
+// A selectorTransport adds a shard selector to the list and watch requests of a cache. ListOptions has no such field before client-go
+// v0.36.
 type selecting struct {
 	next     http.RoundTripper
 	selector string
 }
 
-// RoundTrip sends a request.
+// RoundTrip adds the shard selector to requests for sharded resources.
 func (s selecting) RoundTrip(r *http.Request) (*http.Response, error) {
 	if slices.Contains(narrowed, path.Base(r.URL.Path)) {
 		r = r.Clone(r.Context())

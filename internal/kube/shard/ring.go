@@ -17,18 +17,18 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// What kubernetes-controller-sharding knows the Leases of replicas by, and what it writes on the objects that it assigns.
+// kubernetes-controller-sharding uses these labels to find the Leases of replicas and to assign objects.
 const (
 	labelRing        = "alpha.sharding.timebertt.dev/controllerring"
 	labelShardPrefix = "shard.alpha.sharding.timebertt.dev/"
 	labelDrainPrefix = "drain.alpha.sharding.timebertt.dev/"
 )
 
-// A ring is replicas among which kubernetes-controller-sharding spreads clusters. It gives each cluster a label with the name of a replica.
-// Where one is to move, it asks for it with a second label, and the replica gives it back by taking both off.
+// A ring is a set of replicas across which kubernetes-controller-sharding distributes clusters. The sharder labels each cluster with a
+// replica name. To move a cluster, it adds a drain label, and the replica releases the cluster by removing both labels.
 type ring struct{ name, replica string }
 
-// Join is the clusters that a ring assigns to the replica of this name.
+// Join returns the shard of the clusters that a ring assigns to the named replica.
 func Join(name, replica string) (Shard, error) {
 	selector, err := labels.Parse(fmt.Sprintf("%s%s=%s,!%s%s", labelShardPrefix, name, replica, labelDrainPrefix, name))
 	if err != nil {
@@ -37,36 +37,37 @@ func Join(name, replica string) (Shard, error) {
 	return Shard{&part{selector: selector, ring: &ring{name: name, replica: replica}}}, nil
 }
 
-// Lease is what a replica in a ring has to hold while it works: it says that the replica is there. It is nil for all others, which elect
-// a leader.
+// Lease returns the lock that a ring member must hold to show that it is alive. It returns nil outside a ring, where replicas use leader
+// election.
 func (s Shard) Lease(api *rest.Config, namespace string, renewDeadline time.Duration) (resourcelock.Interface, error) {
 	if s.part == nil || s.ring == nil {
 		return nil, nil
 	}
 	api = rest.CopyConfig(api)
-	api.Timeout = renewDeadline / 2 // One request that hangs must not cost the Lease.
+	api.Timeout = renewDeadline / 2 // A single hung request must not lose the Lease.
 	leases, err := coordinationclient.NewForConfig(api)
 	if err != nil {
-		return nil, fmt.Errorf("cannot reach the Leases of ring %q: %w", s.ring.name, err)
+		return nil, fmt.Errorf("cannot create the Lease client for ring %q: %w", s.ring.name, err)
 	}
 	return &resourcelock.LeaseLock{
 		LeaseMeta:  metav1.ObjectMeta{Namespace: namespace, Name: s.ring.replica},
 		Client:     leases,
-		LockConfig: resourcelock.ResourceLockConfig{Identity: s.ring.replica}, // A replica whose Lease has another holder counts as dead.
+		LockConfig: resourcelock.ResourceLockConfig{Identity: s.ring.replica}, // The sharder treats any other holder as a dead replica.
 		Labels:     map[string]string{labelRing: s.ring.name},
 	}, nil
 }
 
-// wantsBack reports whether this replica is asked to give a cluster back.
+// isDraining reports whether the sharder has requested that this replica release a cluster.
 func (r *ring) wantsBack(c *v1alpha1.TalosCluster) bool {
 	if r == nil {
 		return false
 	}
-	_, asked := c.GetLabels()[labelDrainPrefix+r.name]
-	return asked && c.GetLabels()[labelShardPrefix+r.name] == r.replica
+	_, draining := c.GetLabels()[labelDrainPrefix+r.name]
+	return draining && c.GetLabels()[labelShardPrefix+r.name] == r.replica
 }
 
-// isFirst reports whether no replica that is there comes before this one. The Lease of one that is gone gets another holder, or none.
+// isFirst reports whether this replica has the lowest name among the live replicas. The Lease of a dead replica has another holder or no
+// holder.
 func (r *ring) isFirst(ctx context.Context, kube client.Client) (bool, error) {
 	l := &coordinationv1.LeaseList{}
 	if err := kube.List(ctx, l, client.MatchingLabels{labelRing: r.name}); err != nil {

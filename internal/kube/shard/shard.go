@@ -1,5 +1,5 @@
-// Package shard has several replicas of the provider work at the same time, each on clusters of its own. It must never be what keeps a
-// machine safe: while a cluster goes from one replica to another, both may take it for theirs, and its lock keeps them apart.
+// Package shard distributes clusters across concurrently active provider replicas. Machine safety must never depend on it. Two replicas
+// may both claim a cluster during a handover, and only the cluster lock provides mutual exclusion.
 package shard
 
 import (
@@ -20,19 +20,19 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// A Shard is the clusters that one replica works on, with all that belongs to them. The zero Shard is all of them.
+// A Shard selects the clusters that one replica reconciles, including their machines and operations. The zero value selects all clusters.
 type Shard struct{ *part }
 
 type part struct {
 	selector labels.Selector
-	// ring says who assigns clusters; nil if people do.
+	// ring assigns the clusters. It is nil if an administrator assigns them.
 	ring *ring
-	// namespaces take the place of labels, unless they are nil.
+	// namespaces replaces the label selector if it is not nil.
 	namespaces *hashRange
 	work       work
 }
 
-// Parse a selector of the labels of TalosClusters; empty selects all.
+// Parse returns the shard for a TalosCluster label selector. An empty selector selects all clusters.
 func Parse(selector string) (Shard, error) {
 	if selector == "" {
 		return Shard{}, nil
@@ -41,7 +41,7 @@ func Parse(selector string) (Shard, error) {
 	return Shard{&part{selector: s}}, err
 }
 
-// Suffix tells the leader election of this shard from that of others: each has a leader of its own.
+// Suffix returns the suffix of the leader election ID, so that each shard elects its own leader.
 func (s Shard) Suffix() string {
 	if s.part == nil {
 		return ""
@@ -55,7 +55,7 @@ func (s Shard) Suffix() string {
 	return "-" + hex.EncodeToString(sum[:enough])
 }
 
-// Only has a reconciler see what belongs to the clusters of the shard, and nothing else. Kind is an object of the kind that it is for.
+// Wrap returns a reconciler that calls next only for objects in the shard. The kind argument is an empty object of the reconciled type.
 func (s Shard) Only(kube client.Client, kind client.Object, next reconcile.Reconciler) reconcile.Reconciler {
 	if s.part == nil {
 		return next
@@ -63,12 +63,13 @@ func (s Shard) Only(kube client.Client, kind client.Object, next reconcile.Recon
 	return reconcile.Func(func(ctx context.Context, r reconcile.Request) (reconcile.Result, error) {
 		o, ok := kind.DeepCopyObject().(client.Object)
 		if !ok {
-			return reconcile.Result{}, fmt.Errorf("%T is no object", kind)
+			return reconcile.Result{}, fmt.Errorf("%T is not a client.Object", kind)
 		}
 		if err := kube.Get(ctx, r.NamespacedName, o); err != nil {
 			return reconcile.Result{}, client.IgnoreNotFound(err)
 		}
-		// It counts before it asks: whoever gives a cluster back sees this pass, or this pass sees that.
+		// Register the reconcile before checking ownership. Either a concurrent release sees this reconcile, or this reconcile sees the drain
+		// label.
 		defer s.work.begin(clusterOf(o))()
 		ours, err := s.Has(ctx, kube, o)
 		switch c, isCluster := o.(*v1alpha1.TalosCluster); {
@@ -83,7 +84,8 @@ func (s Shard) Only(kube client.Client, kind client.Object, next reconcile.Recon
 	})
 }
 
-// letGo forgets an object that is another replica's, and looks again where that may change without an event.
+// releaseObject drops the local state of an object that another replica owns. It requeues the object if work is still in progress or if
+// ownership can change without an event.
 func (s Shard) letGo(o client.Object) reconcile.Result {
 	if settled := s.work.leave(o); !settled || (s.ring != nil && clusterOf(o).Name == "") {
 		return reconcile.Result{RequeueAfter: time.Minute}
@@ -91,13 +93,13 @@ func (s Shard) letGo(o client.Object) reconcile.Result {
 	return reconcile.Result{}
 }
 
-// Has reports whether an object belongs to a cluster of the shard. Somebody has to work on what belongs to none, such as a machine whose
-// cluster is gone: its own labels or its namespace count then, and in a ring the first replica takes it.
+// Has reports whether an object belongs to a cluster in the shard. An object without a cluster, such as a machine whose cluster was
+// deleted, is assigned by its own labels or namespace. In a ring, the first replica owns such objects.
 func (s Shard) Has(ctx context.Context, kube client.Client, o client.Object) (bool, error) {
 	return s.has(ctx, kube, o, func() (bool, error) { return s.ring.isFirst(ctx, kube) })
 }
 
-// has is Has for who knows whether this replica is the first of its ring, or can find out.
+// has implements Has. The first function reports whether this replica is the first in its ring.
 func (s Shard) has(ctx context.Context, kube client.Client, o client.Object, first func() (bool, error)) (bool, error) {
 	if s.part == nil {
 		return true, nil
@@ -110,7 +112,7 @@ func (s Shard) has(ctx context.Context, kube client.Client, o client.Object, fir
 		c = &v1alpha1.TalosCluster{}
 		err := kube.Get(ctx, key, c, client.UnsafeDisableDeepCopy)
 		if client.IgnoreNotFound(err) != nil {
-			return false, fmt.Errorf("cannot tell whose cluster %q is: %w", key.Name, err)
+			return false, fmt.Errorf("cannot determine the shard of cluster %q: %w", key.Name, err)
 		}
 		if kerrors.IsNotFound(err) {
 			c = nil
@@ -125,17 +127,17 @@ func (s Shard) has(ctx context.Context, kube client.Client, o client.Object, fir
 	return s.selector.Matches(labels.Set(o.GetLabels())), nil
 }
 
-// Filter leaves those in a list that this replica works on.
+// Filter removes the objects of other replicas from a list.
 func (s Shard) Filter(ctx context.Context, kube client.Client, l client.ObjectList) error {
 	if s.part == nil {
 		return nil
 	}
 	var kept []runtime.Object
-	first := sync.OnceValues(func() (bool, error) { return s.ring.isFirst(ctx, kube) }) // It asks the API server.
+	first := sync.OnceValues(func() (bool, error) { return s.ring.isFirst(ctx, kube) }) // This queries the API server.
 	err := meta.EachListItem(l, func(item runtime.Object) error {
 		o, ok := item.(client.Object)
 		if !ok {
-			return fmt.Errorf("%T is no object", item)
+			return fmt.Errorf("%T is not a client.Object", item)
 		}
 		ours, err := s.has(ctx, kube, o, first)
 		if ours {
@@ -149,7 +151,7 @@ func (s Shard) Filter(ctx context.Context, kube client.Client, l client.ObjectLi
 	return meta.SetList(l, kept)
 }
 
-// clusterOf is the cluster that an object belongs to, without a name if there is none.
+// clusterOf returns the key of the cluster that an object belongs to. The name is empty if there is no cluster.
 func clusterOf(o client.Object) client.ObjectKey {
 	key := client.ObjectKey{Namespace: o.GetNamespace()}
 	switch o := o.(type) {

@@ -31,12 +31,12 @@ func CountStates(mgr manager.Manager, o controller.Options, ours Shard, list res
 		return nil
 	})
 	if err := mgr.Add(restarting); err != nil {
-		return fmt.Errorf("cannot count the states of %T: %w", list, err)
+		return fmt.Errorf("cannot register the state metrics of %T: %w", list, err)
 	}
 	return nil
 }
 
-// counted are the objects of this replica: a sum over all replicas would else count each as often as there are some.
+// A filteredClient lists only the objects of this replica, so that a sum over all replicas counts each object once.
 type counted struct {
 	client.Client
 	ours Shard

@@ -14,25 +14,26 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 )
 
-// A work is what this replica does for clusters. Whoever gives one back must know that nothing is done for it any more.
+// A tracker tracks the active reconciles and release callbacks of this replica. A cluster may be released only when no work is in
+// progress for it.
 type work struct {
 	mu      sync.Mutex
 	passes  map[client.ObjectKey]int
 	leaving []func(client.Object) bool
 }
 
-// Leaving has a controller let go of each object that is another replica's: of what it remembers of it, and of what it watches for it. It
-// reports whether nothing is under way for the object any more.
-func (s Shard) Leaving(letGo func(o client.Object) (settled bool)) {
+// OnRelease registers a callback for objects that another replica owns. The callback must drop the cached state and watches of the
+// object, and report whether all work for the object has finished.
+func (s Shard) Leaving(callback func(o client.Object) (settled bool)) {
 	if s.part == nil {
 		return
 	}
 	s.work.mu.Lock()
 	defer s.work.mu.Unlock()
-	s.work.leaving = append(s.work.leaving, letGo)
+	s.work.leaving = append(s.work.leaving, callback)
 }
 
-// begin a pass for a cluster, which lasts until it is ended.
+// startReconcile counts an active reconcile for a cluster until the returned function is called.
 func (w *work) begin(cluster client.ObjectKey) (end func()) {
 	w.add(cluster, 1)
 	return func() { w.add(cluster, -1) }
@@ -49,24 +50,24 @@ func (w *work) add(cluster client.ObjectKey, n int) {
 	}
 }
 
-// leave has every controller let go of an object, and reports whether nothing is under way for it any more.
+// release calls all release callbacks for an object and reports whether all work for the object has finished.
 func (w *work) leave(o client.Object) bool {
 	w.mu.Lock()
 	leaving := w.leaving
 	w.mu.Unlock()
 	settled := true
-	for _, letGo := range leaving {
-		settled = letGo(o) && settled
+	for _, callback := range leaving {
+		settled = callback(o) && settled
 	}
 	return settled
 }
 
-// giveBack tells the ring that this replica has nothing to do with a cluster any more, once that is so. No new pass begins meanwhile, and
-// what runs in the background comes to its end: a call that is cut off leaves the next replica to find out what became of it.
+// releaseCluster returns a cluster to the ring after all work for it has finished. Meanwhile, no new reconcile starts. Background calls
+// run to completion, because an interrupted call would leave the next replica with an unknown outcome.
 func (s Shard) giveBack(ctx context.Context, kube client.Client, c *v1alpha1.TalosCluster) (reconcile.Result, error) {
 	key := client.ObjectKeyFromObject(c)
 	s.work.mu.Lock()
-	settled := s.work.passes[key] == 1 // This one.
+	settled := s.work.passes[key] == 1 // Only the current reconcile is active.
 	s.work.mu.Unlock()
 	all, err := belonging(ctx, kube, key)
 	if err != nil {
@@ -83,18 +84,18 @@ func (s Shard) giveBack(ctx context.Context, kube client.Client, c *v1alpha1.Tal
 	delete(released.Labels, labelDrainPrefix+s.ring.name)
 	err = optimistic.Patch(ctx, kube, c, released)
 	if client.IgnoreNotFound(err) != nil {
-		return reconcile.Result{}, fmt.Errorf("cannot give TalosCluster %q back to ring %q: %w", key.Name, s.ring.name, err)
+		return reconcile.Result{}, fmt.Errorf("cannot release TalosCluster %q to ring %q: %w", key.Name, s.ring.name, err)
 	}
 	return reconcile.Result{}, nil
 }
 
-// belonging are the machines and operations of a cluster. A kind that is not served has none.
+// listClusterObjects returns the machines and operations of a cluster. It ignores kinds that the API server does not serve.
 func belonging(ctx context.Context, kube client.Client, cluster client.ObjectKey) ([]client.Object, error) {
 	machines, operations := &v1alpha1.TalosMachineList{}, &v1alpha1.TalosOperationList{}
 	for _, l := range []client.ObjectList{machines, operations} {
 		err := kube.List(ctx, l, client.InNamespace(cluster.Namespace), client.UnsafeDisableDeepCopy)
 		if err != nil && !meta.IsNoMatchError(err) {
-			return nil, fmt.Errorf("cannot list what belongs to cluster %q: %w", cluster.Name, err)
+			return nil, fmt.Errorf("cannot list the machines and operations of cluster %q: %w", cluster.Name, err)
 		}
 	}
 	var all []client.Object
