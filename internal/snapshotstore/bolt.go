@@ -9,7 +9,7 @@ import (
 	"io"
 )
 
-// The layout of a bbolt file. Talos runs only on little-endian machines.
+// These constants describe the bbolt file layout. Talos runs only on little-endian machines.
 const (
 	boltMagic   = 0xED0CDAED
 	boltVersion = 2

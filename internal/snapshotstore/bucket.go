@@ -30,7 +30,7 @@ type BucketOptions struct {
 	AccessKey, SecretKey, SessionToken string
 	// Identity replaces the static credentials if it is set.
 	Identity *PodIdentity
-	// CA has certificates in PEM that are trusted instead of the system's; it may be empty.
+	// CA optionally holds PEM certificates that replace the system trust store.
 	CA []byte
 }
 
@@ -45,7 +45,7 @@ type Bucket struct {
 
 	mu     sync.Mutex
 	client *minio.Client
-	// fallback replaces client if the service cannot report the region. It is nil once the region is settled.
+	// fallback replaces client if the service cannot report the region. It is nil once the region is known.
 	fallback *minio.Client
 }
 
@@ -65,7 +65,7 @@ const (
 func NewBucket(o BucketOptions) (*Bucket, error) {
 	at, err := url.Parse(o.Endpoint)
 	if err != nil || at.Host == "" {
-		return nil, fmt.Errorf("%q is no URL of an S3 service", o.Endpoint)
+		return nil, fmt.Errorf("%q is not a valid S3 endpoint URL", o.Endpoint)
 	}
 	options, err := o.clientOptions(at.Scheme == "https")
 	if err != nil {
@@ -81,7 +81,7 @@ func NewBucket(o BucketOptions) (*Bucket, error) {
 		b.fallback, err = minio.New(at.Host, &fallback)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot reach S3 at %s: %w", o.Endpoint, err)
+		return nil, fmt.Errorf("cannot create the S3 client for %s: %w", o.Endpoint, err)
 	}
 	return b, nil
 }
@@ -89,13 +89,13 @@ func NewBucket(o BucketOptions) (*Bucket, error) {
 func (o BucketOptions) clientOptions(secure bool) (minio.Options, error) {
 	transport, err := minio.DefaultTransport(secure)
 	if err != nil {
-		return minio.Options{}, fmt.Errorf("cannot reach S3: %w", err)
+		return minio.Options{}, fmt.Errorf("cannot create the S3 transport: %w", err)
 	}
 	transport.Proxy = http.ProxyFromEnvironment
 	if len(o.CA) > 0 && secure {
 		pool := x509.NewCertPool()
 		if !pool.AppendCertsFromPEM(o.CA) {
-			return minio.Options{}, errors.New("the CA for S3 has no certificate in PEM")
+			return minio.Options{}, errors.New("the S3 CA bundle contains no PEM certificate")
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 	}
@@ -124,7 +124,8 @@ func (b *Bucket) connect(ctx context.Context) (*minio.Client, error) {
 	return b.client, nil
 }
 
-// Put uploads a file in parts, which become an object only once all are there. Each part has a checksum, which object lock requires.
+// Put uploads a file in parts. The object appears only after all parts are uploaded. Each part has a checksum, which object lock
+// requires.
 func (b *Bucket) Put(ctx context.Context, name string, from io.Reader) error {
 	c, err := b.connect(ctx)
 	if err != nil {
@@ -135,7 +136,7 @@ func (b *Bucket) Put(ctx context.Context, name string, from io.Reader) error {
 	return sanitize(err)
 }
 
-// find returns the description of the object that holds a file.
+// find returns the metadata of the object that holds a file.
 func (b *Bucket) find(ctx context.Context, name string) (*minio.Client, minio.ObjectInfo, error) {
 	c, err := b.connect(ctx)
 	if err != nil {

@@ -10,13 +10,14 @@ import (
 	"io"
 )
 
-// pageSize divides the size of each database of etcd.
+// pageSize divides the size of every etcd database.
 const pageSize = 512
 
-// A trailer tells whether a snapshot is whole: behind its database etcd sends the SHA-256 of it. A stream that broke off ends well too.
+// A trailer verifies the SHA-256 that etcd appends to a snapshot. The check is needed because a truncated stream can end without an
+// error.
 type trailer struct {
 	hash hash.Hash
-	last []byte // may be the trailer
+	last []byte // The last bytes written, which may be the checksum.
 	size int64
 }
 
@@ -39,14 +40,14 @@ func (t *trailer) check() error {
 	case t.size == 0:
 		return errors.New("the snapshot is empty")
 	case t.size%pageSize != sha256.Size:
-		return fmt.Errorf("the snapshot is not whole: it ends after %d bytes", t.size)
+		return fmt.Errorf("the snapshot is truncated after %d bytes", t.size)
 	case !bytes.Equal(t.hash.Sum(nil), t.last):
-		return errors.New("the snapshot is damaged: its hash is another one")
+		return errors.New("the snapshot is corrupt: checksum mismatch")
 	}
 	return nil
 }
 
-// A counter counts the bytes that are read from somebody.
+// A countingReader counts the bytes that are read through it.
 type counter struct {
 	from io.Reader
 	n    int64

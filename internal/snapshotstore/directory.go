@@ -10,21 +10,21 @@ import (
 	"path"
 )
 
-// Directory is a Store in a directory, such as a volume that is mounted there. No name leads out of it.
+// A Directory is a Store in a local directory, such as a mounted volume. File names cannot escape the directory.
 type Directory string
 
 var _ Store = Directory("")
 
-// in does something in the directory.
+// withRoot opens the directory and calls f with it.
 func (d Directory) in(f func(root *os.Root) error) error {
 	root, err := os.OpenRoot(string(d))
 	if err != nil {
-		return fmt.Errorf("cannot open the directory for snapshots: %w", err)
+		return fmt.Errorf("cannot open the snapshot directory: %w", err)
 	}
 	return errors.Join(f(root), root.Close())
 }
 
-// Put writes a file under another name first, so that a process that ends leaves none of this one.
+// Put writes a temporary file and then renames it, so that a crash cannot leave a partial file under the final name.
 func (d Directory) Put(_ context.Context, name string, from io.Reader) error {
 	return d.in(func(root *os.Root) error {
 		if err := root.MkdirAll(path.Dir(name), 0o700); err != nil {
@@ -57,7 +57,7 @@ func (d Directory) Get(_ context.Context, name string) (io.ReadCloser, error) {
 	return f, err
 }
 
-// Size of a file.
+// Size returns the size of a file.
 func (d Directory) Size(_ context.Context, name string) (int64, error) {
 	var size int64
 	err := d.in(func(root *os.Root) error {
@@ -70,7 +70,7 @@ func (d Directory) Size(_ context.Context, name string) (int64, error) {
 	return size, err
 }
 
-// List the files of a folder.
+// List returns the files in a folder.
 func (d Directory) List(_ context.Context, folder string) ([]string, error) {
 	var names []string
 	err := d.in(func(root *os.Root) error {
@@ -86,7 +86,7 @@ func (d Directory) List(_ context.Context, folder string) ([]string, error) {
 	return names, err
 }
 
-// Delete a file.
+// Delete removes a file.
 func (d Directory) Delete(_ context.Context, name string) error {
 	return d.in(func(root *os.Root) error { return root.Remove(name) })
 }

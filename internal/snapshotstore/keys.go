@@ -9,19 +9,19 @@ import (
 	"filippo.io/age"
 )
 
-// Keys encrypt snapshots and decrypt them. The zero value does neither.
+// Keys holds the age keys that encrypt and decrypt snapshots. The zero value disables encryption.
 type Keys struct {
 	recipients []age.Recipient
 	identities []age.Identity
 }
 
-// ParseKeys reads public keys of age, for whom snapshots are encrypted, and a file with secret ones, which may be empty.
+// ParseKeys parses the age recipients for encryption and an optional age identity file for decryption.
 func ParseKeys(recipients []string, identities string) (Keys, error) {
 	k := Keys{}
 	for _, r := range recipients {
 		recipient, err := age.ParseX25519Recipient(r)
 		if err != nil {
-			return k, fmt.Errorf("%q is no public key of age: %w", r, err)
+			return k, fmt.Errorf("%q is not a valid age public key: %w", r, err)
 		}
 		k.recipients = append(k.recipients, recipient)
 	}
@@ -30,42 +30,42 @@ func ParseKeys(recipients []string, identities string) (Keys, error) {
 	}
 	var err error
 	if k.identities, err = age.ParseIdentities(strings.NewReader(identities)); err != nil {
-		return k, errors.New("the file with secret keys of age cannot be read") // The cause may say what is in it.
+		return k, errors.New("cannot parse the age identity file") // The cause may quote a private key.
 	}
 	return k, nil
 }
 
 func (k Keys) encrypts() bool { return len(k.recipients) > 0 }
 
-// seal has write write to somebody, encrypted if there is anybody to do that for.
+// encrypt calls write with a writer that encrypts the data. Without recipients, the data is written unencrypted.
 func (k Keys) seal(to io.Writer, write func(io.Writer) error) error {
 	if !k.encrypts() {
 		return write(to)
 	}
-	sealed, err := age.Encrypt(to, k.recipients...)
+	encrypted, err := age.Encrypt(to, k.recipients...)
 	if err != nil {
-		return fmt.Errorf("cannot encrypt it: %w", err)
+		return fmt.Errorf("cannot encrypt the snapshot: %w", err)
 	}
-	if err := write(sealed); err != nil {
+	if err := write(encrypted); err != nil {
 		return err
 	}
-	return sealed.Close()
+	return encrypted.Close()
 }
 
-// open what was sealed.
+// decrypt returns a reader for the plaintext of a snapshot file.
 func (k Keys) open(f io.Reader, encrypted bool) (io.Reader, error) {
 	if !encrypted {
 		return f, nil
 	}
 	if len(k.identities) == 0 {
-		return nil, errors.New("the ProviderConfig names no Secret with the key for it: set spec.snapshots.encryption.identitySecretRef")
+		return nil, errors.New("the ProviderConfig specifies no decryption key. Set spec.snapshots.encryption.identitySecretRef")
 	}
 	plain, err := age.Decrypt(f, k.identities...)
 	switch {
 	case err == nil:
 		return plain, nil
 	case isType[*age.NoIdentityMatchError](err):
-		return nil, errors.New("it is not encrypted for any key in spec.snapshots.encryption.identitySecretRef")
+		return nil, errors.New("no key in spec.snapshots.encryption.identitySecretRef matches the snapshot")
 	}
-	return nil, errors.New("its age header cannot be read") // The cause may quote the file.
+	return nil, errors.New("the age header is invalid") // The cause may quote the file.
 }

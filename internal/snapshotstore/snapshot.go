@@ -17,36 +17,36 @@ import (
 	"time"
 )
 
-// A Store keeps files by their names, which have slashes. A file that does not exist is an error that is fs.ErrNotExist.
+// A Store stores files under slash-separated names. The error for a missing file matches fs.ErrNotExist.
 type Store interface {
-	// Put writes a file. If from fails, there is none.
+	// Put writes a file. If reading the data fails, no file is created.
 	Put(ctx context.Context, name string, from io.Reader) error
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
-	// Size of a file in bytes, as the store has it.
+	// Size returns the stored size of a file in bytes.
 	Size(ctx context.Context, name string) (int64, error)
-	// List the names of all files in a folder.
+	// List returns the names of all files in a folder.
 	List(ctx context.Context, folder string) ([]string, error)
 	Delete(ctx context.Context, name string) error
 }
 
-// A Snapshot is what is known of one.
+// A Snapshot describes a stored etcd snapshot.
 type Snapshot struct {
 	Name string `json:"name"`
-	// ClusterID is that of its cluster: with the PKI of another one, nobody can read what is in it.
+	// ClusterID identifies the source cluster. The data is unusable with the PKI of another cluster.
 	ClusterID string    `json:"clusterID"`
 	TakenAt   time.Time `json:"takenAt"`
-	// Machine whose member of etcd gave it.
+	// Machine is the machine whose etcd member provided the snapshot.
 	Machine string `json:"machine"`
-	// Revision that etcd was at, at least; zero if nobody could tell.
+	// Revision is a lower bound of the etcd revision in the snapshot. It is zero if unknown.
 	Revision int64 `json:"revision,omitempty"`
-	// Size in bytes as etcd gave it, and SHA256 of its database.
+	// Size is the unencrypted size in bytes. SHA256 is the checksum of the database.
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
-	// TalosVersion that the machine ran. An older one may not be able to read it.
+	// TalosVersion is the Talos version of the machine. An older version may be unable to read the snapshot.
 	TalosVersion string `json:"talosVersion,omitempty"`
-	// Encrypted is true if it takes a key to read it.
+	// Encrypted is true if the snapshot is encrypted.
 	Encrypted bool `json:"encrypted,omitempty"`
-	// Rotates is true if it may be deleted once there are enough younger ones.
+	// Rotates is true if the snapshot may be pruned when enough newer snapshots exist.
 	Rotates bool `json:"rotates,omitempty"`
 	// Copy is set if a restore saved the snapshot before it wiped the machine.
 	Copy Copy `json:"copy,omitzero"`
@@ -70,7 +70,7 @@ type Copy struct {
 	Foreign bool `json:"foreign,omitempty"`
 }
 
-// A Keeper keeps the snapshots of one cluster.
+// A Repository manages the stored snapshots of one cluster.
 type Keeper struct {
 	store  Store
 	folder string
@@ -80,12 +80,12 @@ type Keeper struct {
 	tenant  string
 }
 
-// NewKeeper returns one that keeps snapshots in a folder of a store.
+// NewRepository returns a Repository that stores snapshots in a folder of a Store.
 func NewKeeper(s Store, folder string, k Keys) *Keeper {
 	return &Keeper{store: s, folder: folder, keys: k, uploads: &Uploads{}}
 }
 
-// WithUploads makes the Keeper share an upload limit with other Keepers, and returns the Keeper.
+// WithUploads makes the Repository share an upload limit with other repositories, and returns the Repository.
 func (k *Keeper) WithUploads(u *Uploads, tenant string) *Keeper {
 	k.uploads, k.tenant = u, tenant
 	return k
@@ -115,42 +115,42 @@ func (k *Keeper) file(s Snapshot) string {
 	return path.Join(k.folder, s.Name+plainSuffix)
 }
 
-// Take keeps what read writes, as etcd gives it. S says what is known of it so far.
+// Take stores the etcd snapshot that read writes and verifies its checksum. It returns s with the size, checksum and encryption set.
 func (k *Keeper) Take(ctx context.Context, s Snapshot, read func(ctx context.Context, to io.Writer) error) (Snapshot, error) {
-	if err := k.uploads.start(ctx, k.tenant); err != nil { // This comes first, so that no etcd stream is open during the wait.
-		return s, fmt.Errorf("cannot keep snapshot %q: %w", s.Name, err)
+	if err := k.uploads.start(ctx, k.tenant); err != nil { // Wait first, so that no etcd stream is open during the wait.
+		return s, fmt.Errorf("cannot store snapshot %q: %w", s.Name, err)
 	}
 	defer k.uploads.finish(k.tenant)
 	s.Encrypted = k.keys.encrypts()
-	whole := newTrailer()
-	given, err := k.put(ctx, k.file(s), func(ctx context.Context, to io.Writer) error {
-		if err := read(ctx, io.MultiWriter(to, whole)); err != nil {
+	checksum := newTrailer()
+	uploaded, err := k.put(ctx, k.file(s), func(ctx context.Context, to io.Writer) error {
+		if err := read(ctx, io.MultiWriter(to, checksum)); err != nil {
 			return err
 		}
-		return whole.check()
+		return checksum.check()
 	})
 	if err != nil {
-		return s, fmt.Errorf("cannot keep snapshot %q: %w", s.Name, err)
+		return s, fmt.Errorf("cannot store snapshot %q: %w", s.Name, err)
 	}
 	size, err := k.store.Size(ctx, k.file(s))
 	if err != nil {
-		return s, fmt.Errorf("cannot see whether the store has snapshot %q: %w", s.Name, err)
+		return s, fmt.Errorf("cannot verify the stored size of snapshot %q: %w", s.Name, err)
 	}
-	if size != given {
-		return s, fmt.Errorf("cannot keep snapshot %q: the store was given %d bytes and has %d", s.Name, given, size)
+	if size != uploaded {
+		return s, fmt.Errorf("cannot store snapshot %q: uploaded %d bytes, but the store reports %d", s.Name, uploaded, size)
 	}
-	s.Size, s.SHA256 = whole.size, whole.sum()
+	s.Size, s.SHA256 = checksum.size, checksum.sum()
 	text, err := json.MarshalIndent(s, "", "  ")
 	if err != nil {
-		return s, fmt.Errorf("cannot describe snapshot %q: %w", s.Name, err)
+		return s, fmt.Errorf("cannot encode the description of snapshot %q: %w", s.Name, err)
 	}
 	if err := k.store.Put(ctx, path.Join(k.folder, s.Name+descriptionSuffix), bytes.NewReader(text)); err != nil {
-		return s, fmt.Errorf("cannot describe snapshot %q: %w", s.Name, err)
+		return s, fmt.Errorf("cannot store the description of snapshot %q: %w", s.Name, err)
 	}
 	return s, nil
 }
 
-// put what write writes into a file, encrypted if there are keys for that. It returns how many bytes the store was given.
+// put streams the output of write to a file, and encrypts it if recipients are configured. It returns the number of uploaded bytes.
 func (k *Keeper) put(ctx context.Context, name string, write func(ctx context.Context, to io.Writer) error) (int64, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -158,14 +158,14 @@ func (k *Keeper) put(ctx context.Context, name string, write func(ctx context.Co
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = to.CloseWithError(k.keys.seal(to, func(sealed io.Writer) error { return write(ctx, sealed) })) // It never fails itself.
+		_ = to.CloseWithError(k.keys.seal(to, func(encrypted io.Writer) error { return write(ctx, encrypted) })) // This never fails.
 	}()
-	given := &counter{from: from}
-	err := k.store.Put(ctx, name, given)
+	uploaded := &counter{from: from}
+	err := k.store.Put(ctx, name, uploaded)
 	cancel()
-	_ = from.Close() // It never fails, and ends whoever still writes.
+	_ = from.Close() // This never fails, and it unblocks the writer.
 	<-ended
-	return given.n, err
+	return uploaded.n, err
 }
 
 // Get returns the description of a snapshot, or of an external file with this name. If there is neither, the error is fs.ErrNotExist.
@@ -185,16 +185,16 @@ func (k *Keeper) Get(ctx context.Context, name string) (Snapshot, error) {
 func (k *Keeper) readDescription(ctx context.Context, name string) (Snapshot, error) {
 	s := Snapshot{}
 	if name == "" || name != path.Base(name) {
-		return s, fmt.Errorf("%q is no name of a snapshot", name)
+		return s, fmt.Errorf("%q is not a valid snapshot name", name)
 	}
 	f, err := k.store.Get(ctx, path.Join(k.folder, name+descriptionSuffix))
 	if err != nil {
 		return s, fmt.Errorf("cannot find snapshot %q: %w", name, err)
 	}
-	defer func() { _ = f.Close() }() // Nothing was written.
+	defer func() { _ = f.Close() }() // The file is read-only.
 	data, err := io.ReadAll(io.LimitReader(f, maxDescription))
 	if err == nil && json.Unmarshal(data, &s) != nil { // The cause may quote the response.
-		err = fmt.Errorf("it is not a valid description of at most %d KiB", maxDescription>>10)
+		err = fmt.Errorf("the file is invalid or larger than %d KiB", maxDescription>>10)
 	}
 	if err != nil {
 		return Snapshot{}, fmt.Errorf("cannot read the description of snapshot %q: %w", name, err)
@@ -203,10 +203,10 @@ func (k *Keeper) readDescription(ctx context.Context, name string) (Snapshot, er
 	return s, nil
 }
 
-// List all snapshots of the cluster, the youngest first.
+// List returns all snapshots of the cluster, newest first.
 func (k *Keeper) List(ctx context.Context) ([]Snapshot, error) { return k.list(ctx, "") }
 
-// Copies returns the copies that one restore has saved, the latest first.
+// Copies returns the copies that one restore has saved, newest first.
 func (k *Keeper) Copies(ctx context.Context, savedBy string) ([]Snapshot, error) {
 	all, err := k.list(ctx, savedBy)
 	return slices.DeleteFunc(all, func(s Snapshot) bool { return s.Copy.SavedBy != savedBy }), err
@@ -225,7 +225,7 @@ func (k *Keeper) list(ctx context.Context, prefix string) ([]Snapshot, error) {
 		}
 		s, err := k.readDescription(ctx, name)
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // It was deleted meanwhile.
+			continue // The snapshot was deleted after the listing.
 		}
 		if err != nil {
 			return nil, err
@@ -236,29 +236,30 @@ func (k *Keeper) list(ctx context.Context, prefix string) ([]Snapshot, error) {
 	return all, nil
 }
 
-// Read writes a snapshot to somebody, as etcd gave it. An error, which may come after the last byte, says that it is not whole.
+// Read writes a decrypted snapshot and verifies its checksum. The output is invalid if Read returns an error, which can happen after the
+// last byte is written.
 func (k *Keeper) Read(ctx context.Context, s Snapshot, to io.Writer) error {
 	f, err := k.store.Get(ctx, k.file(s))
 	if err != nil {
 		return fmt.Errorf("cannot get snapshot %q: %w", s.Name, err)
 	}
-	defer func() { _ = f.Close() }() // Nothing was written.
+	defer func() { _ = f.Close() }() // The file is read-only.
 	open, err := k.keys.open(f, s.Encrypted)
 	if err != nil {
 		return fmt.Errorf("cannot decrypt snapshot %q: %w", s.Name, err)
 	}
-	whole := newTrailer()
-	if _, err := io.Copy(io.MultiWriter(to, whole), open); err != nil {
+	checksum := newTrailer()
+	if _, err := io.Copy(io.MultiWriter(to, checksum), open); err != nil {
 		return fmt.Errorf("cannot read snapshot %q: %w", s.Name, err)
 	}
-	if err := whole.check(); err != nil || (!s.External && whole.sum() != s.SHA256) {
-		return fmt.Errorf("snapshot %q is damaged: %w", s.Name, cmp.Or(err, errors.New("it is not the one that was taken")))
+	if err := checksum.check(); err != nil || (!s.External && checksum.sum() != s.SHA256) {
+		return fmt.Errorf("snapshot %q is corrupt: %w", s.Name, cmp.Or(err, errors.New("the checksum differs from the recorded checksum")))
 	}
 	return nil
 }
 
-// Prune deletes the oldest of those that rotate, so that only so many are left. What describes one goes first: a snapshot half deleted is
-// none.
+// Prune deletes the oldest rotating snapshots and retains the newest keep snapshots, or at least one. It deletes each description first,
+// so that a partially deleted snapshot is never listed.
 func (k *Keeper) Prune(ctx context.Context, keep int) error {
 	all, err := k.List(ctx)
 	if err != nil {
@@ -268,7 +269,7 @@ func (k *Keeper) Prune(ctx context.Context, keep int) error {
 	for _, s := range all[min(max(keep, 1), len(all)):] {
 		for _, name := range []string{path.Join(k.folder, s.Name+descriptionSuffix), k.file(s)} {
 			if err := k.store.Delete(ctx, name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return fmt.Errorf("cannot delete snapshot %q, which is older than the %d to keep: %w", s.Name, keep, err)
+				return fmt.Errorf("cannot delete snapshot %q, which exceeds the retention count of %d: %w", s.Name, keep, err)
 			}
 		}
 	}
