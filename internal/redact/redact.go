@@ -1,4 +1,5 @@
-// Package redact finds in a text what can be a secret, and takes it out. It errs towards secrets, and must never know whose they are.
+// Package redact removes possible secrets from text. It prefers false positives to leaks, and must never depend on the secrets of a
+// specific cluster.
 package redact
 
 import (
@@ -7,13 +8,13 @@ import (
 	"strings"
 )
 
-// Hidden stands for what was taken out.
+// Hidden replaces each redacted value.
 const Hidden = "***"
 
-// names end those of fields that hold secrets, in lower case.
+// secretSuffixes lists the lowercase suffixes of field names that hold secrets.
 var names = []string{"token", "secret", "password", "passphrase", "privatekey", "presharedkey", "auth", "headers", "header"}
 
-// Named reports whether a field of this name holds a secret.
+// IsSecretField reports whether a field name indicates a secret value.
 func Named(field string) bool {
 	field = strings.ToLower(field)
 	return slices.ContainsFunc(names, func(n string) bool { return strings.HasSuffix(field, n) })
@@ -21,29 +22,29 @@ func Named(field string) bool {
 
 var (
 	pemBlock = regexp.MustCompile(`(?s)-----BEGIN [^-]+-----.*?(-----END [^-]+-----|$)`)
-	// pemEnd is what is left of a block whose beginning was cut off.
+	// pemEnd matches the remainder of a PEM block whose start was truncated.
 	pemEnd = regexp.MustCompile(`[A-Za-z0-9+/=\s]*-----END [^-]+-----`)
-	// longRun is base64 or hexadecimal of 24 bytes or more: keys, certificates and secretbox secrets.
+	// longRun matches base64 or hexadecimal strings of at least 32 characters, such as keys, certificates and secretbox secrets.
 	longRun = regexp.MustCompile(`[A-Za-z0-9+/_-]{32,}={0,2}`)
-	// token is a bootstrap or trustd token.
+	// token matches a bootstrap or trustd token.
 	token = regexp.MustCompile(`\b[a-z0-9]{6}\.[a-z0-9]{16}\b`)
-	// path is a run of lower-case words, joined by slashes, dashes or underscores, as in names of images, units and types.
+	// path matches lowercase words joined by slashes, dashes or underscores, as in the names of images, units and types.
 	path = regexp.MustCompile(`^/?[a-z0-9]{1,15}([/_-]+[a-z0-9]{1,15})*/?$`)
-	// assigned is a field that holds a secret, with its value, in YAML, in JSON, in JSON within JSON, or on a command line.
+	// secretAssignment matches a secret field and its value in YAML, JSON, escaped JSON or a command line.
 	assigned = regexp.MustCompile(`(?i)([\w.-]*(?:authorization|` + strings.Join(names, "|") + `)[\\"']*\s*[:=]\s*)` +
 		`("(?:[^"\\]|\\.)*"|'[^']*'|(?:(?:bearer|basic) )?[^\s,;}]+)`)
-	// login is what stands before the host in a URL.
+	// urlUserInfo matches the credentials in a URL.
 	login = regexp.MustCompile(`://[^/\s@"']+@`)
 )
 
-// Keys takes out what looks like a key, a certificate or a token.
+// Keys redacts strings that resemble a key, a certificate or a token.
 func Keys(text string) string {
 	for _, p := range []*regexp.Regexp{pemBlock, pemEnd, token} {
 		text = p.ReplaceAllString(text, Hidden)
 	}
 	return longRun.ReplaceAllStringFunc(text, func(run string) string {
-		// Paths and image references are long too, and are what an operator needs to see. Nothing of a key looks like a
-		// word followed by a slash more than by chance, so only runs with lower-case words between slashes are kept.
+		// Keep paths and image references, which are also long but are needed for troubleshooting. A key is very unlikely to consist only of
+		// short lowercase words and separators.
 		if path.MatchString(run) {
 			return run
 		}
@@ -51,7 +52,7 @@ func Keys(text string) string {
 	})
 }
 
-// Text takes out keys, and whatever is said to be a secret, such as in password=1234.
+// Text redacts keys, URL credentials and the values of secret fields, such as password=1234.
 func Text(text string) string {
 	text = assigned.ReplaceAllString(Keys(text), "${1}"+Hidden)
 	return login.ReplaceAllString(text, "://"+Hidden+"@")
