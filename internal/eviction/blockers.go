@@ -38,7 +38,7 @@ func Preview(ctx context.Context, k kubernetes.Interface, node string, o Options
 	return blockers, nil
 }
 
-// Protected describes the pods whose eviction would lose something that the options do not allow to lose.
+// Protected describes the pods that the options do not allow to evict, because the pod or its local data would be lost.
 func Protected(pods []corev1.Pod, o Options) []string {
 	var unmanaged, withData, all []string
 	for i := range pods {
@@ -54,7 +54,7 @@ func Protected(pods []corev1.Pod, o Options) []string {
 		}
 	}
 	if len(unmanaged) > 0 {
-		all = append(all, "Pods that declare no controller (spec.forProvider.drain.force evicts them): "+strings.Join(unmanaged, ", "))
+		all = append(all, "Pods without a controller (spec.forProvider.drain.force evicts them): "+strings.Join(unmanaged, ", "))
 	}
 	if len(withData) > 0 {
 		all = append(all, "Pods with local storage (spec.forProvider.drain.deleteEmptyDirData evicts them): "+strings.Join(withData, ", "))
@@ -87,9 +87,10 @@ func remediation(pod *corev1.Pod, b *policyv1.PodDisruptionBudget) string {
 	if !isBuiltIn || len(b.GetOwnerReferences()) > 0 {
 		return "an operator manages it, so do not edit the budget. Resumes automatically when the operator has another healthy replica"
 	}
-	advice := "run more such pods on other Nodes, or change the budget"
+	advice := "run more replicas on other Nodes, or change the budget"
 	if !podutils.IsPodReady(pod) && ptr.Deref(b.Spec.UnhealthyPodEvictionPolicy, "") != policyv1.AlwaysAllow {
-		advice += ". That pod is not Ready: if the budget is only for pods that work, set its spec.unhealthyPodEvictionPolicy to AlwaysAllow"
+		advice += ". The pod is not Ready: if the budget should only protect healthy pods, set its spec.unhealthyPodEvictionPolicy to " +
+			"AlwaysAllow"
 	}
 	return advice
 }

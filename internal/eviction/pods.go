@@ -22,7 +22,7 @@ func Helper(ctx context.Context, k kubernetes.Interface) *drain.Helper {
 	return &drain.Helper{
 		Ctx: ctx, Client: k, Out: io.Discard, ErrOut: io.Discard, ChunkSize: 500,
 		Force: true, DeleteEmptyDirData: true, IgnoreAllDaemonSets: true,
-		GracePeriodSeconds: -1, // Each pod uses its own.
+		GracePeriodSeconds: -1, // Use the grace period of each pod.
 	}
 }
 
@@ -62,7 +62,8 @@ func CordonedAt(n *corev1.Node) time.Time {
 // isScheduledDespiteCordon reports whether a pod tolerates the cordon and was created after it. The scheduler prefers the emptiest Node, so
 // each replacement of such a pod would return, and the drain would never end.
 func isScheduledDespiteCordon(p *corev1.Pod, cordonedAt time.Time) bool {
-	if cordonedAt.IsZero() || !p.GetCreationTimestamp().After(cordonedAt) { // Both have whole seconds, so an equal time may be earlier.
+	// The timestamps have one-second precision, so equal is ambiguous.
+	if cordonedAt.IsZero() || !p.GetCreationTimestamp().After(cordonedAt) {
 		return false
 	}
 	return slices.ContainsFunc(p.Spec.Tolerations, func(t corev1.Toleration) bool {
