@@ -19,15 +19,15 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/approval"
 )
 
-// Whether a writer may approve machines is asked of the API server's own authorizer, by the matchConditions of
-// package/webhooks.yaml: the provider itself may not ask what others may. They name one path for those who may not, and one for
-// what Crossplane composes, and leave every other write alone, so that nothing else waits for a provider that is down.
+// The matchConditions in package/webhooks.yaml use the API server's authorizer to check whether a writer may approve machines, because
+// the provider has no permission to check that. They route unauthorized writers to one path and Crossplane compositions to the other. All
+// other writes skip this webhook, so they do not depend on the availability of the provider.
 const (
 	pathNotEntitled = "/approval-without-right"
 	pathComposed    = "/approval-composed"
 )
 
-// Names under which Crossplane applies what it carries out. Its right to write says nothing of the person behind it.
+// Field managers that Crossplane uses. The permissions of Crossplane do not reflect those of the user who caused the write.
 const (
 	managerCore     = "apiextensions.crossplane.io/"
 	managerComposed = managerCore + "composed/"
@@ -39,13 +39,13 @@ func setupApprovals(s ctrlwebhook.Server) {
 	s.Register(pathComposed, &admission.Webhook{Handler: approvals{entitled: true}})
 }
 
-// approvals judges writes that approve machines, of any kind that declares them.
+// approvalHandler validates writes that approve machines, for every kind that defines machines.
 type approvals struct {
-	// entitled is whether who writes has the right to approve.
+	// authorized is true if the writer has permission to approve machines.
 	entitled bool
 }
 
-// Handle one write.
+// Handle admits or denies one write.
 func (a approvals) Handle(_ context.Context, req admission.Request) admission.Response {
 	var before, after document
 	var options struct {
@@ -59,7 +59,7 @@ func (a approvals) Handle(_ context.Context, req admission.Request) admission.Re
 			continue
 		}
 		if err := json.Unmarshal(part.raw, part.into); err != nil {
-			return admission.Errored(http.StatusBadRequest, fmt.Errorf("cannot tell which machines this approves: %w", err))
+			return admission.Errored(http.StatusBadRequest, fmt.Errorf("cannot determine which machines the request approves: %w", err))
 		}
 	}
 	verdict, m := approval.Judge(approval.Write{
@@ -69,35 +69,35 @@ func (a approvals) Handle(_ context.Context, req admission.Request) admission.Re
 		Origin:   after.origin(options.FieldManager),
 		Says:     func(m approval.Machine) bool { return after.says(options.FieldManager, m) },
 	})
-	who := fmt.Sprintf("machine %q at %s", m.Name, m.Address)
+	subject := fmt.Sprintf("machine %q at %s", m.Name, m.Address)
 	switch verdict {
 	case approval.Admitted:
 		return admission.Allowed("")
 	case approval.NotEntitled:
-		out := "Leave approved out, and ask somebody with that right to set it"
+		advice := "Omit approved, and have a user with that permission set it"
 		if slices.ContainsFunc(before.approved(), func(b approval.Machine) bool { return b.Name == m.Name }) {
-			out = "The machine is approved with its old values. Leave its address, uuid, maintenanceFingerprint and role as they are, or " +
-				"ask somebody with that right to change them"
+			advice = "The existing approval only covers the old values. Keep its address, uuid, maintenanceFingerprint and role unchanged, or " +
+				"have a user with that permission change them"
 		}
-		return denied(reasons.MayNotApprove, "This would approve %s, which then gets the keys of its cluster. "+
-			"That needs the verb approve on talosmachines.%s in namespace %q. User %q does not have it. %s",
-			who, v1alpha1.Group, after.namespace(), req.UserInfo.Username, out)
+		return denied(reasons.MayNotApprove, "This request would approve %s, which gives the machine the keys of its cluster. Approval "+
+			"requires the verb approve on talosmachines.%s in namespace %q, and user %q does not have that permission. %s",
+			subject, v1alpha1.Group, after.namespace(), req.UserInfo.Username, advice)
 	case approval.NotSaid:
-		return denied(reasons.ApprovalNotDeclared, "This would approve %s, and the topology does not say so. Somebody approved the machine "+
-			"elsewhere, as it was before this change. "+
-			"Set approved: true for it in the topology, which needs the right to approve machines, or undo the change", who)
+		return denied(reasons.ApprovalNotDeclared, "This request would approve %s, but the topology does not approve it. The existing "+
+			"approval was set outside the topology and only covers the old values. Set approved: true for the machine in the topology, "+
+			"which requires permission to approve machines, or undo the change", subject)
 	case approval.Composed:
 	}
-	return denied(reasons.ApprovalComposed, "A Composition would approve %s, and it is not known who wrote that. "+
-		"Leave approved out of the Composition. Then ask somebody with the right to approve machines to set it on %s %q. "+
-		"Crossplane keeps it", who, after.Kind, after.Metadata.Name)
+	return denied(reasons.ApprovalComposed, "A Composition would approve %s, but the approval cannot be attributed to a user. Omit "+
+		"approved from the Composition. Then have a user with permission to approve machines set it on %s %q. Crossplane preserves the "+
+		"field", subject, after.Kind, after.Metadata.Name)
 }
 
 func denied(reason xpv2.ConditionReason, format string, args ...any) admission.Response {
 	return admission.Denied(fmt.Sprintf("%s: %s", reason, fmt.Sprintf(format, args...)))
 }
 
-// A document is what is read of a TalosMachine, a TalosInventory, a topology or a claim.
+// A document holds the relevant fields of a TalosMachine, a TalosInventory, a topology or a claim.
 type document struct {
 	metav1.TypeMeta `json:",inline"`
 	Metadata        metav1.ObjectMeta `json:"metadata"`
@@ -113,7 +113,7 @@ type document struct {
 	} `json:"spec"`
 }
 
-// namespace that the machines are in, or will be.
+// namespace returns the namespace in which the machines exist or will be created.
 func (d *document) namespace() string {
 	if d.Kind == topology.KindLegacyTopology {
 		return d.Spec.ClaimRef.Namespace
@@ -121,7 +121,7 @@ func (d *document) namespace() string {
 	return d.Metadata.Namespace
 }
 
-// approved are the machines that the document approves.
+// approvedMachines returns the machines that the document approves.
 func (d *document) approved() []approval.Machine {
 	var out []approval.Machine
 	if p := d.Spec.ForProvider; p != nil && p.Approved {
@@ -155,7 +155,7 @@ func (d *document) approved() []approval.Machine {
 	return out
 }
 
-// A list is one of those that a topology has of its machines.
+// A machineList is the list of control planes or of one pool in a topology.
 type list struct {
 	role     v1alpha1.MachineRole
 	path     []string
@@ -170,10 +170,10 @@ func (d *document) lists() []list {
 	return out
 }
 
-// keyed is how the API server writes down the element of a list that has a name.
+// listKey returns the managedFields key of a list element with the given name.
 func keyed(name string) string { return fmt.Sprintf(`k:{"name":%q}`, name) }
 
-// origin of a write under a name. Who takes the name of Crossplane without its rights is refused for the lack of them.
+// origin classifies a write by its field manager. A writer that uses a Crossplane manager name without permission is still denied.
 func (d *document) origin(manager string) approval.Origin {
 	controller := metav1.GetControllerOfNoCopy(&d.Metadata)
 	switch {
@@ -188,8 +188,8 @@ func (d *document) origin(manager string) approval.Origin {
 	return approval.Composition
 }
 
-// says reports whether the approval of a machine is among what was applied under a name, and not only among what was there: the
-// API server notes down who has applied which field.
+// isAppliedBy reports whether a field manager applied the approval of a machine itself, according to managedFields. It is false if the
+// approval only exists because of an earlier write by another manager.
 func (d *document) says(manager string, m approval.Machine) bool {
 	for _, entry := range d.Metadata.ManagedFields {
 		if entry.Manager != manager || entry.Operation != metav1.ManagedFieldsOperationApply || entry.FieldsV1 == nil {
@@ -203,7 +203,7 @@ func (d *document) says(manager string, m approval.Machine) bool {
 	return false
 }
 
-// path of the approval of a machine among the fields of the document.
+// approvalPath returns the managedFields path of the approved field of a machine.
 func (d *document) path(m approval.Machine) []string {
 	for _, l := range d.lists() {
 		if string(l.role) == m.Role && slices.ContainsFunc(l.machines, func(t topology.Machine) bool { return t.Name == m.Name }) {

@@ -11,22 +11,22 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// A glance judges what is written by the cache first. That asks the API server for no list, and costs the same however many machines there
-// are. Whatever it finds fault with is judged again by what the API server says now: nobody is refused for what was mended a moment ago.
+// cachedValidator validates writes against the cache first, which avoids List calls and has a constant cost. If that validation fails, it
+// validates again against the API server, so that a stale cache never causes a rejection.
 //
-// A cache that is behind can let through a machine that was declared elsewhere a moment ago, or that a policy forbids since a moment ago.
-// That is safe: the controllers read both from the API server before they send a machine anything. Deletes are never judged by the cache.
+// A stale cache can admit a duplicate of a new machine, or a machine that a new policy forbids. This is safe, because the controllers
+// check both against the API server before they change a machine. Deletions are never validated against the cache.
 type glance struct {
-	// Validator judges by what the API server says now.
+	// Validator validates against the API server.
 	admission.Validator[*v1alpha1.TalosMachine]
 
-	// first judges by the cache.
+	// cached validates against the cache.
 	first admission.Validator[*v1alpha1.TalosMachine]
-	// ready reports whether the cache can be asked.
+	// ready reports whether the cache can be queried.
 	ready func(context.Context) bool
 }
 
-// newMachineWebhook judges TalosMachines by a cache, and by what the API server says.
+// newMachineWebhook returns a TalosMachine validator that uses the cache and falls back to the API server.
 func newMachineWebhook(cache *survey.Indexed, now client.Reader, s objectSurveyor, j *judge) *glance {
 	exact := func(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error) {
 		return survey.Duplicates(ctx, now, m)
@@ -38,12 +38,12 @@ func newMachineWebhook(cache *survey.Indexed, now client.Reader, s objectSurveyo
 	}
 }
 
-// atFirst judges writes by a cache.
+// newCacheOnlyValidator returns a validator that reads from the cache.
 func atFirst(cached client.Reader, index *survey.Indexed, j *judge) admission.Validator[*v1alpha1.TalosMachine] {
 	return &allowedMachines{Validator: &machineValidator{judge: j, reader: cached, twins: index.Twins}, reader: cached}
 }
 
-// ValidateCreate judges a new machine.
+// ValidateCreate validates a new TalosMachine.
 func (g *glance) ValidateCreate(ctx context.Context, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
 	if g.ready(ctx) {
 		if warnings, err := g.first.ValidateCreate(ctx, m); err == nil {
@@ -53,7 +53,7 @@ func (g *glance) ValidateCreate(ctx context.Context, m *v1alpha1.TalosMachine) (
 	return g.Validator.ValidateCreate(ctx, m)
 }
 
-// ValidateUpdate judges a change.
+// ValidateUpdate validates a change to a TalosMachine.
 func (g *glance) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
 	if g.ready(ctx) {
 		if warnings, err := g.first.ValidateUpdate(ctx, before, m); err == nil {
@@ -63,14 +63,15 @@ func (g *glance) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMa
 	return g.Validator.ValidateUpdate(ctx, before, m)
 }
 
-// late reads from a cache, and from the API server what is not in there: what is new, and clusters in the namespaces of other replicas.
+// fallbackReader reads from the cache, and from the API server on a cache miss. New objects and clusters in the namespaces of other
+// replicas are not cached.
 type late struct {
 	*survey.Indexed
 
 	now client.Reader
 }
 
-// Get one object.
+// Get reads an object from the cache, or from the API server if it is not cached.
 func (l late) Get(ctx context.Context, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
 	err := l.Indexed.Get(ctx, key, o, opts...)
 	if kerrors.IsNotFound(err) {

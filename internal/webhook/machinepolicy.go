@@ -13,15 +13,15 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// allowedMachines refuses machines that the site does not allow, before anything else is asked. Those that were there before its
-// policy may be edited: the controller sends them nothing.
+// policyValidator rejects machines that violate a machine policy, before any other check. A machine that predates the policy can still be
+// edited, because the controller does not act on it.
 type allowedMachines struct {
 	admission.Validator[*v1alpha1.TalosMachine]
 
 	reader client.Reader
 }
 
-// ValidateCreate refuses a machine that the site does not allow.
+// ValidateCreate rejects a machine that violates a machine policy.
 func (v *allowedMachines) ValidateCreate(ctx context.Context, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
 	if err := v.check(ctx, m); err != nil {
 		return nil, err
@@ -29,7 +29,7 @@ func (v *allowedMachines) ValidateCreate(ctx context.Context, m *v1alpha1.TalosM
 	return v.Validator.ValidateCreate(ctx, m)
 }
 
-// ValidateUpdate refuses to make a machine one that the site does not allow.
+// ValidateUpdate rejects a change of the address, UUID or fingerprint that violates a machine policy.
 func (v *allowedMachines) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
 	a, b := before.Spec.ForProvider, m.Spec.ForProvider
 	same := a.Address == b.Address && a.UUID == b.UUID && a.MaintenanceFingerprint == b.MaintenanceFingerprint

@@ -15,15 +15,14 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// renderedAtOnce limits the memory that admission uses for patches.
+// maxConcurrentRenders limits the memory that admission uses for patches.
 const renderedAtOnce = 2
 
-// beforeDocuments is the last Talos whose clusters have nearly all of a configuration in one document.
+// lastSingleDocumentVersion is the last Talos version that keeps almost the whole configuration in one document.
 const beforeDocuments = "v1.13.0"
 
-// A judge renders configurations with keys that are those of no cluster, as the controllers do with the real ones, and lets the
-// machinery of Talos say what is wrong with them. It reads no Secret: what it says would tell people about Secrets that they may
-// not read.
+// A configValidator renders configurations in the same way as the controllers, but with sample keys, and validates them with the Talos
+// machinery. It never reads a Secret, because its errors could reveal the content to users who may not read it.
 type judge struct {
 	turns chan struct{}
 	known recent
@@ -31,11 +30,11 @@ type judge struct {
 
 func newJudge() *judge { return &judge{turns: make(chan struct{}, renderedAtOnce)} }
 
-// A verdict on a configuration.
+// A renderResult is the result of validating a configuration.
 type verdict struct {
-	// err says why it cannot be used.
+	// err is the reason why the configuration is invalid.
 	err error
-	// unread are the patches that come from Secrets.
+	// skipped are the patches that come from Secrets and were not validated.
 	unread []spec.Patch
 }
 
@@ -80,7 +79,7 @@ func (j *judge) renderAs(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alp
 	}
 	var v verdict
 	in := spec.Input(c, m, "")
-	// As the machines have it: a cluster keeps the form that it began with, and those that still run an older Talos know no newer one.
+	// Match the running machines: a cluster keeps its initial configuration form, and older Talos versions do not support newer forms.
 	in.Bundle, in.ContractVersion = bundle.BeganWith(beganWith), compat.Oldest(c.Status.AtProvider.Versions.Talos)
 	for _, p := range spec.Patches(c, m) {
 		if p.SecretKeyRef != nil {
@@ -92,13 +91,13 @@ func (j *judge) renderAs(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alp
 	_, v.err = machineconfig.Render(in)
 	var pe *machineconfig.PatchError
 	if errors.As(v.err, &pe) && !pe.Malformed && len(v.unread) > 0 {
-		v.err = nil // What is missing may be what makes it whole.
+		v.err = nil // A skipped patch may make the configuration valid.
 	}
 	return v
 }
 
-// machine judges a machine with its cluster, or without one if c is nil. Nobody knows then which form its configuration will have: it is
-// fine if it is so in one of them. Of machines that are declared alike, the first one is judged for all.
+// validateMachine validates the configuration of a machine in cluster c. If c is nil, the configuration form is unknown and either form
+// is accepted. A successful result is reused for machines with an equivalent spec.
 func (j *judge) machine(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) verdict {
 	if v, ok := j.known.find(c, m); ok {
 		return v
@@ -117,13 +116,13 @@ func (j *judge) machineAnew(ctx context.Context, c *v1alpha1.TalosCluster, m *v1
 	return j.renderEitherForm(ctx, anyCluster(), m)
 }
 
-// fields judges the fields of a machine and its cluster, and no patches. That costs next to nothing.
+// validateFields validates the fields of a machine and its cluster, but not the patches. It is much cheaper than rendering.
 func fields(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) error {
 	in := spec.Input(c, m, "")
 	return in.Check()
 }
 
-// cluster judges what a TalosCluster declares for all of its machines, with one machine of each role.
+// validateCluster validates the settings that a TalosCluster applies to all machines, using a sample machine for each role.
 func (j *judge) cluster(ctx context.Context, c *v1alpha1.TalosCluster) verdict {
 	var all verdict
 	if _, err := spec.Opens(c.Spec.ForProvider.Rollout.Windows, time.Unix(0, 0)); err != nil {
@@ -149,7 +148,8 @@ func (j *judge) cluster(ctx context.Context, c *v1alpha1.TalosCluster) verdict {
 	return all
 }
 
-// role judges what a TalosCluster declares for the machines of a role. A JSON 6902 patch may want a disk or a selector to be there.
+// validateRole validates the settings that a TalosCluster applies to one role. It tries both an install disk and a disk selector, because
+// a JSON 6902 patch may require either field.
 func (j *judge) role(ctx context.Context, c *v1alpha1.TalosCluster, role v1alpha1.MachineRole) verdict {
 	m := &v1alpha1.TalosMachine{}
 	m.SetName("machine")
@@ -166,7 +166,7 @@ func (j *judge) role(ctx context.Context, c *v1alpha1.TalosCluster, role v1alpha
 	return v
 }
 
-// anyCluster stands in for a cluster that is not there.
+// sampleCluster returns a placeholder for a cluster that does not exist.
 func anyCluster() *v1alpha1.TalosCluster {
 	c := &v1alpha1.TalosCluster{}
 	c.SetName("cluster")
@@ -175,19 +175,20 @@ func anyCluster() *v1alpha1.TalosCluster {
 	return c
 }
 
-// warnings say which patches were not judged: those of the cluster, or those of a machine.
+// warnings returns a warning for each skipped patch of the cluster if shared is true, or else of the machine.
 func (v verdict) warnings(shared bool) admission.Warnings {
 	var all admission.Warnings
 	for _, p := range v.unread {
 		if p.Shared == shared {
-			all = append(all, p.Name+" comes from a Secret and was not checked. If Talos refuses it, the condition ConfigApplied says so")
+			all = append(all, p.Name+" comes from a Secret and was not validated. If Talos rejects the patch, the ConfigApplied "+
+				"condition reports the error")
 		}
 	}
 	return all
 }
 
-// news is the error of a verdict unless it says what was true before as well: an object that was admitted once can be changed
-// elsewhere.
+// newError returns the validation error unless the old object had the same error. This allows unrelated changes to an object that was
+// already admitted.
 func (v verdict) news(before func() verdict) error {
 	if v.err == nil {
 		return nil
@@ -203,8 +204,8 @@ func (v verdict) news(before func() verdict) error {
 	if errors.As(v.err, &pe) {
 		return pe
 	}
-	return fmt.Errorf("cannot use this configuration: %w", v.err)
+	return fmt.Errorf("invalid configuration: %w", v.err)
 }
 
-// nothing is the verdict on what was not there before.
+// emptyResult is the result for the old object of a create request.
 func nothing() verdict { return verdict{} }

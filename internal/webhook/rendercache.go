@@ -10,23 +10,23 @@ import (
 	"github.com/maesh/provider-ichor/internal/compat"
 )
 
-// mostRecent is how many machines are remembered: one for each way in which those are declared that come at the same time.
+// renderCacheSize is the number of cached results. One entry is needed for each distinct machine spec that is admitted concurrently.
 const mostRecent = 16
 
-// recent remembers the last machines whose configuration was found fine. A thousand workers that differ in their names and addresses are
-// rendered once. The zero value is ready for use.
+// renderCache holds the most recent valid configurations, so that a thousand workers that differ only in name and address are rendered
+// once. The zero value is ready for use.
 type recent struct {
 	mu   sync.Mutex
 	fine []judged
 }
 
 type judged struct {
-	cluster *v1alpha1.TalosCluster // nil if the machine was judged without one
+	cluster *v1alpha1.TalosCluster // nil if the machine was validated without a cluster
 	machine *v1alpha1.TalosMachine
 	verdict verdict
 }
 
-// find the verdict on a machine that is declared like this one in the same cluster.
+// find returns the cached result for a machine with an equivalent spec in the same cluster.
 func (r *recent) find(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (verdict, bool) {
 	r.mu.Lock()
 	known := slices.Clone(r.fine)
@@ -48,7 +48,7 @@ func (r *recent) add(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, v verdi
 	r.fine = append(r.fine[max(0, len(r.fine)+1-mostRecent):], judged{cluster: c, machine: m, verdict: v})
 }
 
-// alikeIn reports whether two clusters give their machines the same.
+// isEquivalentCluster reports whether two clusters produce the same configuration for their machines.
 func alikeIn(a, b *v1alpha1.TalosCluster) bool {
 	if a == nil || b == nil {
 		return a == b
@@ -60,7 +60,7 @@ func alikeIn(a, b *v1alpha1.TalosCluster) bool {
 		equality.Semantic.DeepEqual(a.Spec.ForProvider, b.Spec.ForProvider)
 }
 
-// alikeAs is alike, with what a patch can find there as well.
+// isEquivalentMachine is like hasSamePatchInputs, but also compares the Node settings, which a patch can refer to.
 func alikeAs(a, b *v1alpha1.TalosMachine) bool {
 	return alike(a, b) && equality.Semantic.DeepEqual(a.Spec.ForProvider.Node, b.Spec.ForProvider.Node)
 }

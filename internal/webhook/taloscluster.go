@@ -15,14 +15,14 @@ import (
 
 type clusterValidator struct{ judge *judge }
 
-// ValidateCreate refuses what no machine of the cluster could run.
+// ValidateCreate rejects a cluster whose configuration would be invalid for its machines.
 func (v *clusterValidator) ValidateCreate(ctx context.Context, c *v1alpha1.TalosCluster) (admission.Warnings, error) {
-	is := v.judge.cluster(ctx, c)
-	return is.warnings(true), is.news(nothing)
+	result := v.judge.cluster(ctx, c)
+	return result.warnings(true), result.news(nothing)
 }
 
-// ValidateUpdate refuses the same as ValidateCreate, if it is new, and versions that the cluster cannot go to from those that it runs. It
-// never refuses a change of a cluster that is being deleted: what keeps a finalizer from being taken off helps nobody.
+// ValidateUpdate rejects new configuration errors and unsupported upgrade paths from the running versions. It admits every change to a
+// cluster that is being deleted, so that finalizers can always be removed.
 func (v *clusterValidator) ValidateUpdate(ctx context.Context, before, c *v1alpha1.TalosCluster) (admission.Warnings, error) {
 	if c.GetDeletionTimestamp() != nil || equality.Semantic.DeepEqual(before.Spec.ForProvider, c.Spec.ForProvider) {
 		return nil, nil
@@ -30,29 +30,29 @@ func (v *clusterValidator) ValidateUpdate(ctx context.Context, before, c *v1alph
 	if err := checkStep(before, c.Spec.ForProvider.Versions, "spec.forProvider"); err != nil {
 		return nil, err
 	}
-	is := v.judge.cluster(ctx, c)
-	return is.warnings(true), is.news(func() verdict { return v.judge.cluster(ctx, before) })
+	result := v.judge.cluster(ctx, c)
+	return result.warnings(true), result.news(func() verdict { return v.judge.cluster(ctx, before) })
 }
 
-// checkStep refuses a change of versions that a cluster, as far as its status tells, cannot make. The controllers judge the same by what
-// each machine runs.
+// checkVersionChange rejects a version change that is unsupported from the versions in the cluster status. The controllers repeat this
+// check with the version that each machine runs.
 func checkStep(c *v1alpha1.TalosCluster, to v1alpha1.ClusterVersions, at string) error {
-	from, runs := c.Spec.ForProvider.Versions, c.Status.AtProvider.Versions
-	if c.Status.AtProvider.BootstrappedBy != "" { // There is a cluster, even if no machine has told yet.
-		if len(runs.Talos) == 0 {
-			runs.Talos = []string{from.Talos}
+	from, running := c.Spec.ForProvider.Versions, c.Status.AtProvider.Versions
+	if c.Status.AtProvider.BootstrappedBy != "" { // The cluster exists, even if no machine has reported its versions yet.
+		if len(running.Talos) == 0 {
+			running.Talos = []string{from.Talos}
 		}
-		if len(runs.Kubernetes) == 0 {
-			runs.Kubernetes = []string{from.Kubernetes}
+		if len(running.Kubernetes) == 0 {
+			running.Kubernetes = []string{from.Kubernetes}
 		}
 	}
 	if to.Talos != from.Talos {
-		if err := cmp.Or(compat.CheckTalosStep(runs.Talos, to.Talos), compat.CheckTalosUnder(runs.Kubernetes, to.Talos)); err != nil {
+		if err := cmp.Or(compat.CheckTalosStep(running.Talos, to.Talos), compat.CheckTalosUnder(running.Kubernetes, to.Talos)); err != nil {
 			return &machineconfig.FieldError{Field: at + ".versions.talos", Value: to.Talos, Problem: err.Error()}
 		}
 	}
 	if to.Kubernetes != from.Kubernetes {
-		err := cmp.Or(compat.CheckStep(runs.Kubernetes, to.Kubernetes), compat.CheckKubernetesOn(runs.Talos, to.Kubernetes))
+		err := cmp.Or(compat.CheckStep(running.Kubernetes, to.Kubernetes), compat.CheckKubernetesOn(running.Talos, to.Kubernetes))
 		if err != nil {
 			return &machineconfig.FieldError{Field: at + ".versions.kubernetes", Value: to.Kubernetes, Problem: err.Error()}
 		}
@@ -60,7 +60,7 @@ func checkStep(c *v1alpha1.TalosCluster, to v1alpha1.ClusterVersions, at string)
 	return nil
 }
 
-// ValidateDelete refuses a delete that nobody allowed: it would take the whole cluster down.
+// ValidateDelete rejects a deletion that was not explicitly allowed, because it would tear down the whole cluster.
 func (*clusterValidator) ValidateDelete(_ context.Context, c *v1alpha1.TalosCluster) (admission.Warnings, error) {
 	if c.GetDeletionTimestamp() != nil || !c.MayDelete() {
 		return nil, nil

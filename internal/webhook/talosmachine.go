@@ -18,10 +18,10 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
-// An objectSurveyor reads the objects of the management cluster that say how a cluster is declared.
+// An objectSurveyor reads the desired state of a cluster from the management cluster.
 type objectSurveyor interface {
 	Objects(ctx context.Context, cluster types.NamespacedName) (facts.Cluster, error)
-	// MachineObject reads the cluster of a machine, and no other machine.
+	// MachineObject reads the cluster of a machine without reading the other machines.
 	MachineObject(ctx context.Context, m *v1alpha1.TalosMachine) (facts.Cluster, error)
 }
 
@@ -29,12 +29,11 @@ type machineValidator struct {
 	judge  *judge
 	reader client.Reader
 	survey objectSurveyor
-	// twins names the other TalosMachines that are the same machine.
+	// findDuplicates returns the names of other TalosMachines that refer to the same machine.
 	twins func(context.Context, *v1alpha1.TalosMachine) ([]string, error)
 }
 
-// ValidateCreate refuses an address that cannot be one, a machine that is declared already, and a configuration that Talos would
-// refuse.
+// ValidateCreate rejects an invalid address, a duplicate machine, and a configuration that Talos would reject.
 func (v *machineValidator) ValidateCreate(ctx context.Context, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
 	if err := v.validate(ctx, m); err != nil {
 		return nil, err
@@ -42,8 +41,8 @@ func (v *machineValidator) ValidateCreate(ctx context.Context, m *v1alpha1.Talos
 	return v.configuration(ctx, nil, m)
 }
 
-// ValidateUpdate refuses the same as ValidateCreate, and the approval of a duplicate. It admits every change of an approved machine that
-// is being deleted, so that a removal can always be corrected.
+// ValidateUpdate runs the same checks as ValidateCreate, and rejects the approval of a duplicate. It admits every change to an approved
+// machine that is being deleted, so that a removal can always be corrected.
 func (v *machineValidator) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
 	a, b := before.Spec.ForProvider, m.Spec.ForProvider
 	if isBeingRemoved(before) {
@@ -52,7 +51,7 @@ func (v *machineValidator) ValidateUpdate(ctx context.Context, before, m *v1alph
 	if a.Address != b.Address || a.UUID != b.UUID || a.Approved != b.Approved {
 		corrected := m
 		if a.Address != b.Address {
-			// What was seen last was seen at the address that is being corrected, perhaps because it was another machine.
+			// The UUID in the status was observed at the old address, which may belong to a different machine.
 			corrected = m.DeepCopy()
 			corrected.Status.AtProvider.UUID = ""
 		}
@@ -69,20 +68,20 @@ func isBeingRemoved(m *v1alpha1.TalosMachine) bool {
 	return m.GetDeletionTimestamp() != nil && m.Spec.ForProvider.Approved
 }
 
-// ValidateDelete refuses a delete that nobody allowed, and one that would leave too few control planes.
+// ValidateDelete rejects a deletion that was not explicitly allowed or that would leave too few control planes.
 func (v *machineValidator) ValidateDelete(ctx context.Context, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
 	if m.GetDeletionTimestamp() != nil || m.LeftAlone() {
-		return nil, nil // Nothing changes, or nothing will be touched.
+		return nil, nil // The deletion is already in progress, or it does not affect the machine.
 	}
 	record, err := m.RemovalRecord()
 	if err != nil {
 		return nil, err
 	}
 	if record != nil && record.Completed {
-		return nil, nil // The machine was removed already, by the teardown of its cluster.
+		return nil, nil // The cluster teardown has already removed the machine.
 	}
 	if m.ClusterName() == "" {
-		// Its selector was never resolved, so it was never a machine of any cluster, and there is none to survey.
+		// The cluster selector was never resolved, so there is no cluster to survey.
 		if r := deleteguard.CheckDelete("TalosMachine", m.GetName(), m.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true"); r != nil {
 			return nil, refusal(r)
 		}
@@ -91,27 +90,27 @@ func (v *machineValidator) ValidateDelete(ctx context.Context, m *v1alpha1.Talos
 	cluster := types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}
 	f, err := v.objects(ctx, cluster, m)
 	if err != nil {
-		return nil, fmt.Errorf("cannot tell whether TalosMachine %q may be deleted: %w", m.GetName(), err)
+		return nil, fmt.Errorf("cannot determine whether TalosMachine %q may be deleted: %w", m.GetName(), err)
 	}
 	if r := deleteguard.CheckAdmission(f, facts.MachineID(m.GetUID())); r != nil {
 		return nil, refusal(r)
 	}
-	is, _ := f.Machine(facts.MachineID(m.GetUID()))
-	if f.Teardown || !is.IsApprovedControlPlane() {
+	target, _ := f.Machine(facts.MachineID(m.GetUID()))
+	if f.Teardown || !target.IsApprovedControlPlane() {
 		return nil, nil
 	}
 	others, err := survey.Operations(ctx, v.reader, cluster, nil)
 	if err != nil {
 		return nil, err
 	}
-	if r := operation.BlocksRemoval(f, is, others); r != nil {
+	if r := operation.BlocksRemoval(f, target, others); r != nil {
 		return nil, refusal(r)
 	}
 	return nil, nil
 }
 
-// objects are what the delete of a machine is judged by. With a worker go no votes, so the others do not matter. To read ten thousand of
-// them takes longer than an API server waits for a webhook, and without its answer nobody can delete anything.
+// readDeleteFacts reads the facts that are needed to validate a deletion. A worker does not affect quorum, so the other machines are not
+// read. Reading ten thousand machines would exceed the webhook timeout and block all deletions.
 func (v *machineValidator) objects(ctx context.Context, cluster types.NamespacedName, m *v1alpha1.TalosMachine) (facts.Cluster, error) {
 	if m.Spec.ForProvider.Role == v1alpha1.RoleWorker {
 		return v.survey.MachineObject(ctx, m)
@@ -125,17 +124,17 @@ func (v *machineValidator) validate(ctx context.Context, m *v1alpha1.TalosMachin
 	}
 	others, err := v.twins(ctx, m)
 	if err != nil {
-		return fmt.Errorf("cannot tell whether TalosMachine %q is declared already: %w", m.GetName(), err)
+		return fmt.Errorf("cannot check TalosMachine %q for duplicates: %w", m.GetName(), err)
 	}
 	if len(others) > 0 {
-		return fmt.Errorf("spec.forProvider.address %q or spec.forProvider.uuid %q is already that of TalosMachine %s. "+
-			"Correct the wrong one, or remove the other TalosMachine first",
+		return fmt.Errorf("spec.forProvider.address %q or spec.forProvider.uuid %q is already used by TalosMachine %s. Correct the "+
+			"wrong value, or remove the other TalosMachine first",
 			m.Spec.ForProvider.Address, m.Spec.ForProvider.UUID, strings.Join(others, ", "))
 	}
 	return nil
 }
 
-// checkAddress refuses what cannot be the address of one machine.
+// checkAddress rejects a value that is not a valid address of a single machine.
 func checkAddress(text string) error {
 	if _, err := address.Parse(text); err != nil {
 		return fmt.Errorf("cannot use spec.forProvider.address %q: %w", text, err)
@@ -143,5 +142,5 @@ func checkAddress(text string) error {
 	return nil
 }
 
-// refusal is a refusal as kubectl shows it: with its reason, which people and programs can match.
+// refusalError prefixes a refusal with its reason, so that users and scripts can match the reason in kubectl output.
 func refusal(r *guard.Refusal) error { return fmt.Errorf("%s: %w", r.Reason, r) }

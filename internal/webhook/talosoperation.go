@@ -21,16 +21,16 @@ type operationValidator struct {
 	survey objectSurveyor
 }
 
-// ValidateCreate refuses an operation that could not begin for a reason that does not go away by itself. What waits for an odd number of
-// control planes is let through with a warning: it holds nothing meanwhile.
+// ValidateCreate rejects an operation that cannot start for a permanent reason. An operation that must wait for an odd control plane
+// count is admitted with a warning, because it holds no lock while it waits.
 func (v *operationValidator) ValidateCreate(ctx context.Context, op *v1alpha1.TalosOperation) (admission.Warnings, error) {
 	if !op.Spec.Kind.Disturbs() || len(spec.Steps[op.Spec.Kind]) == 0 {
-		return nil, nil // What stands in the way of what is for the whole cluster no object can tell.
+		return nil, nil // API objects alone cannot show whether a cluster-wide operation is blocked.
 	}
 	cluster := types.NamespacedName{Namespace: op.GetNamespace(), Name: op.Spec.ClusterRef.Name}
 	f, err := v.survey.Objects(ctx, cluster)
 	if err != nil {
-		return nil, fmt.Errorf("cannot tell whether TalosOperation %q may begin: %w", op.GetName(), err)
+		return nil, fmt.Errorf("cannot determine whether TalosOperation %q may start: %w", op.GetName(), err)
 	}
 	others, err := survey.Operations(ctx, v.reader, cluster, nil)
 	if err != nil {
@@ -38,7 +38,7 @@ func (v *operationValidator) ValidateCreate(ctx context.Context, op *v1alpha1.Ta
 	}
 	machines := &v1alpha1.TalosMachineList{}
 	if err := v.reader.List(ctx, machines, client.InNamespace(op.GetNamespace())); err != nil {
-		return nil, fmt.Errorf("cannot list the TalosMachines of namespace %q: %w", op.GetNamespace(), err)
+		return nil, fmt.Errorf("cannot list TalosMachines in namespace %q: %w", op.GetNamespace(), err)
 	}
 	targets, missing, err := spec.Targets(op, machines.Items)
 	if err != nil {
@@ -47,11 +47,11 @@ func (v *operationValidator) ValidateCreate(ctx context.Context, op *v1alpha1.Ta
 	if err := checkRecordSize(targets); err != nil {
 		return nil, err
 	}
-	asked := operation.Operation{Missing: missing, Down: spec.Steps[op.Spec.Kind]}
+	requested := operation.Operation{Missing: missing, Down: spec.Steps[op.Spec.Kind]}
 	for _, m := range targets {
-		asked.Targets = append(asked.Targets, facts.MachineID(m.GetUID()))
+		requested.Targets = append(requested.Targets, facts.MachineID(m.GetUID()))
 	}
-	r := operation.CheckObjects(f, asked, others)
+	r := operation.CheckObjects(f, requested, others)
 	if r != nil && r.Reason == reasons.ClusterTransitioning {
 		return admission.Warnings{r.Error()}, nil
 	}
@@ -64,28 +64,29 @@ func (v *operationValidator) ValidateCreate(ctx context.Context, op *v1alpha1.Ta
 const (
 	// maxRecordSize leaves 16 KiB of the 256 KiB that Kubernetes allows for the annotations of an object.
 	maxRecordSize = 240 << 10
-	// turnSize is the size of the record of one finished machine, without its name.
+	// entrySize is the size of the record of one finished machine, without its name.
 	turnSize = 170
 )
 
-// checkRecordSize refuses an operation whose progress would not fit into its annotation. It would stop halfway and could keep the lock.
+// checkRecordSize rejects an operation whose progress would not fit into its annotation. It would stop halfway and could keep the lock.
 func checkRecordSize(targets []*v1alpha1.TalosMachine) error {
 	size := 0
 	for i, m := range targets {
 		if size += turnSize + len(m.GetName()); size > maxRecordSize {
-			return fmt.Errorf("the operation has %d machines, and its record has room for %d (%d KiB). Split it into several operations",
+			return fmt.Errorf("the operation targets %d machines, but its progress record can only hold %d (%d KiB). Split it into several "+
+				"operations",
 				len(targets), i, maxRecordSize>>10)
 		}
 	}
 	return nil
 }
 
-// ValidateUpdate lets everything through: what must not change is for the schema to say.
+// ValidateUpdate admits every update. The CRD schema enforces the immutable fields.
 func (*operationValidator) ValidateUpdate(context.Context, *v1alpha1.TalosOperation, *v1alpha1.TalosOperation) (admission.Warnings, error) {
 	return nil, nil
 }
 
-// ValidateDelete lets everything through: the object stays until the machine that has its turn is done.
+// ValidateDelete admits every deletion. The object remains until the current machine has finished.
 func (*operationValidator) ValidateDelete(context.Context, *v1alpha1.TalosOperation) (admission.Warnings, error) {
 	return nil, nil
 }

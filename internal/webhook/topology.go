@@ -28,19 +28,19 @@ import (
 
 const topologyPath = "/validate-topology"
 
-// A topologyValidator judges topologies and claims as what will be made of them. Both kinds are Crossplane's to serve, and there may
-// be none. An XR that Crossplane makes of a claim is not asked about: a person wrote the claim.
+// A topologyValidator validates topologies and claims by the resources that they would compose. Crossplane serves both kinds, and they
+// may not be installed. An XR that Crossplane creates from a claim is not validated, because the claim already was.
 type topologyValidator struct {
 	judge  *judge
 	reader client.Reader
 }
 
-// Handle refuses a topology that could not become a cluster, and warns if pausing it would not stop its machines.
+// Handle rejects a topology that cannot produce a valid cluster, and warns if pausing it would not pause its machines.
 func (v *topologyValidator) Handle(ctx context.Context, r admission.Request) admission.Response {
 	return v.validate(ctx, r).WithWarnings(v.pauseWarnings(ctx, r)...)
 }
 
-// pauseWarnings warns about a paused topology that the provider may not read.
+// pauseWarnings returns a warning for a paused topology that the provider has no permission to read.
 func (v *topologyValidator) pauseWarnings(ctx context.Context, r admission.Request) []string {
 	t := &metav1.PartialObjectMetadata{}
 	if err := json.Unmarshal(r.Object.Raw, t); err != nil || !meta.IsPaused(t) {
@@ -53,13 +53,13 @@ func (v *topologyValidator) pauseWarnings(ctx context.Context, r admission.Reque
 		"ichor-topology-reader. The same annotation on the TalosCluster stops them"}
 }
 
-// validate refuses a topology that could not become a cluster, unless the stored topology has the same problem.
+// validate rejects a topology that cannot produce a valid cluster, unless the stored topology has the same problem.
 func (v *topologyValidator) validate(ctx context.Context, r admission.Request) admission.Response {
 	now, before := &topology.TalosTopology{}, &topology.TalosTopology{}
 	if err := json.Unmarshal(r.Object.Raw, now); err != nil {
-		// The schema has judged the types of everything but times.
-		return admission.Denied(fmt.Sprintf("cannot read the topology: %v. "+
-			"Every drain.timeout must be a positive time, such as 10m or 1h30m", err))
+		// The schema has validated all field types except durations.
+		return admission.Denied(fmt.Sprintf("cannot decode the topology: %v. Every drain.timeout must be a positive duration, such as "+
+			"10m or 1h30m", err))
 	}
 	if now.GetDeletionTimestamp() != nil {
 		return admission.Allowed("")
@@ -71,10 +71,10 @@ func (v *topologyValidator) validate(ctx context.Context, r admission.Request) a
 		return answer(v.check(ctx, now))
 	}
 	if err := json.Unmarshal(r.OldObject.Raw, before); err != nil {
-		before = nil // It was admitted before there was this rule, and can be mended.
+		before = nil // The old object predates this rule, and users must be able to fix it.
 	}
 	if before != nil && equality.Semantic.DeepEqual(before.Spec, now.Spec) {
-		return admission.Allowed("") // Crossplane writes beside what people declare.
+		return admission.Allowed("") // Crossplane also writes fields that users do not set.
 	}
 	return answer(v.checkUpdate(ctx, before, now))
 }
@@ -98,7 +98,7 @@ func (v *topologyValidator) checkUpdate(ctx context.Context, before, now *topolo
 	return err
 }
 
-// checkSize refuses a topology that Crossplane cannot receive from the composition function. A stored topology that exceeds the limit can
+// checkSize rejects a topology that Crossplane cannot receive from the composition function. A stored topology that exceeds the limit can
 // be edited as long as it does not grow.
 func checkSize(before, now *topology.TalosTopology) error {
 	size := roster.Size(now.GetName(), now.Spec)
@@ -116,7 +116,7 @@ func answer(err error) admission.Response {
 	return admission.Allowed("")
 }
 
-// step refuses versions that the cluster, if it is there, cannot go to.
+// checkVersions rejects a version change that the existing cluster cannot make.
 func (v *topologyValidator) step(ctx context.Context, before, now *topology.TalosTopology) error {
 	if before.Spec.Versions == now.Spec.Versions {
 		return nil
@@ -129,7 +129,7 @@ func (v *topologyValidator) step(ctx context.Context, before, now *topology.Talo
 	return checkStep(c, now.Spec.Versions, "spec")
 }
 
-// check returns an error that names the first thing of a topology that could not be made.
+// checkResources returns an error for the first resource of a topology that would be invalid.
 func (v *topologyValidator) check(ctx context.Context, t *topology.TalosTopology) error {
 	if err := roster.CheckName(t.GetName()); err != nil {
 		return err
@@ -139,7 +139,7 @@ func (v *topologyValidator) check(ctx context.Context, t *topology.TalosTopology
 		return err
 	}
 	for _, p := range t.Spec.Pools {
-		if p.From != nil { // Which machines it takes is decided later. Any stands for them.
+		if p.From != nil { // Inventory machines are selected later, so a sample machine is validated instead.
 			machines = append(machines, roster.Taken(p, v1alpha1.InventoryMachine{Name: "any", Address: "192.0.2.1"}))
 		}
 	}
@@ -155,15 +155,15 @@ func (v *topologyValidator) check(ctx context.Context, t *topology.TalosTopology
 			return "spec." + strings.TrimSuffix(strings.TrimPrefix(field, "spec.forProvider."), fmt.Sprintf(" of TalosCluster %q", c.GetName()))
 		})
 	}
-	var judged []*v1alpha1.TalosMachine
+	var validated []*v1alpha1.TalosMachine
 	for _, m := range machines {
 		one := &v1alpha1.TalosMachine{}
 		one.SetName(t.GetName() + "-" + m.Name)
 		one.Spec.ForProvider = m.Parameters
 		err := cmp.Or(checkListed(m.Parameters), fields(c, one))
-		if err == nil && !slices.ContainsFunc(judged, func(o *v1alpha1.TalosMachine) bool { return alike(o, one) }) {
+		if err == nil && !slices.ContainsFunc(validated, func(o *v1alpha1.TalosMachine) bool { return alike(o, one) }) {
 			err = v.judge.render(ctx, c, one).err
-			judged = append(judged, one)
+			validated = append(validated, one)
 		}
 		if err != nil {
 			return fmt.Errorf("machine %q: %w", m.Name,
@@ -173,7 +173,7 @@ func (v *topologyValidator) check(ctx context.Context, t *topology.TalosTopology
 	return nil
 }
 
-// alike reports whether two machines have the same patches, applied to the same: if one can be rendered, so can the other.
+// hasSamePatchInputs reports whether two machines have the same patches, role and install settings. If one renders, the other does too.
 func alike(a, b *v1alpha1.TalosMachine) bool {
 	x, y := a.Spec.ForProvider, b.Spec.ForProvider
 	return x.Role == y.Role && equality.Semantic.DeepEqual(x.Install, y.Install) &&
@@ -187,7 +187,8 @@ var (
 	volume      = regexp.MustCompile(`^(META|STATE|EPHEMERAL|IMAGECACHE|ETCD|CRI|KUBELET|LOG|[ursxe]-[0-9A-Za-z]([-0-9A-Za-z]*[0-9A-Za-z])?)$`)
 )
 
-// checkListed judges what the CRD of TalosMachine says in CEL and the schema of a topology cannot: it has too many machines for that.
+// checkMachineFields enforces the CEL rules of the TalosMachine CRD. A topology has too many machines for its schema to include these
+// rules.
 func checkListed(p v1alpha1.TalosMachineParameters) error {
 	bad := func(field, value, problem string) error {
 		return &machineconfig.FieldError{Field: field, Value: value, Problem: problem}
@@ -199,10 +200,10 @@ func checkListed(p v1alpha1.TalosMachineParameters) error {
 	case p.UUID != "" && (!uuid.MatchString(p.UUID) || noUUID.MatchString(p.UUID)):
 		return bad("uuid", p.UUID, "it must be the SMBIOS UUID of one machine, such as 4c4c4544-0044-4a10-8030-b9c04f303733")
 	case p.MaintenanceFingerprint != "" && !fingerprint.MatchString(p.MaintenanceFingerprint):
-		return bad("maintenanceFingerprint", p.MaintenanceFingerprint, "it must be what Talos prints on the machine's console: the base64 "+
-			"of a SHA-256, 44 characters")
+		return bad("maintenanceFingerprint", p.MaintenanceFingerprint, "it must be the fingerprint shown on the machine's console: a "+
+			"base64-encoded SHA-256 hash of 44 characters")
 	case p.Drain.Timeout != nil && p.Drain.Timeout.Duration <= 0:
-		return bad("drain.timeout", p.Drain.Timeout.Duration.String(), "it must be a positive time, such as 10m or 1h30m")
+		return bad("drain.timeout", p.Drain.Timeout.Duration.String(), "it must be a positive duration, such as 10m or 1h30m")
 	case !slices.Contains([]v1alpha1.DrainTimeoutPolicy{"", v1alpha1.DrainWait, v1alpha1.DrainProceed}, p.Drain.AfterTimeout):
 		return bad("drain.afterTimeout", string(p.Drain.AfterTimeout), "it must be Wait or Proceed")
 	case !slices.Contains([]v1alpha1.UnreachablePolicy{"", v1alpha1.UnreachableWait, v1alpha1.UnreachableRemoveMember}, p.Unreachable.Policy):
@@ -210,14 +211,14 @@ func checkListed(p v1alpha1.TalosMachineParameters) error {
 	}
 	for i, label := range p.Reset.Wipe {
 		if !volume.MatchString(label) {
-			return bad(fmt.Sprintf("reset.wipe[%d]", i), label, "it must be the label of a Talos volume, such as META, or of your own "+
+			return bad(fmt.Sprintf("reset.wipe[%d]", i), label, "it must be the label of a Talos system volume, such as META, or of a user "+
 				"volume, such as u-data")
 		}
 	}
 	return nil
 }
 
-// renamed is the same error about a field that has another name in a topology.
+// renameField returns the error with its field path translated to the corresponding path in a topology.
 func renamed(err error, name func(string) string) error {
 	var fe *machineconfig.FieldError
 	if errors.As(err, &fe) {

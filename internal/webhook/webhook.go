@@ -1,9 +1,8 @@
-// Package webhook refuses at admission what objects alone can refuse: deletes that nobody allowed or that would leave too
-// few control planes, machines that are declared twice or that the site does not allow, and what no machine could run. It is fast
-// feedback and never the last word, so it must never ask a machine or take a lock: the same guards run again under the cluster's
-// lock, with etcd's own answer.
+// Package webhook implements the admission checks that need only API objects. It rejects deletions that are not allowed or would leave
+// too few control planes, duplicate machines, machine policy violations and invalid configurations. It must never query a machine or take
+// a lock. It only gives fast feedback; the same guards run again under the cluster lock with live etcd state.
 //
-// Approvals are the exception: who approves a machine is known at admission only, and so it is decided here alone.
+// Approvals are the exception. The approving user is only known at admission, so only this package enforces the permission to approve.
 package webhook
 
 import (
@@ -18,24 +17,23 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// Setup adds the validating webhooks to the webhook server of a manager. The reader must not be cached: a cache can only
-// err toward more control planes than there are, and that is what lets a delete through that should be refused. What is written may
-// be judged by the manager's cache as well: see glance.
+// Setup registers the validating webhooks with the webhook server of a manager. The reader must be uncached, because a stale cache can
+// overcount control planes and admit an unsafe deletion. Creates and updates may also use the manager's cache; see cachedValidator.
 func Setup(mgr ctrl.Manager, reader client.Reader) error {
 	s, j := survey.NewWith(reader, nil, clock.RealClock{}), newJudge()
 	machines := newMachineWebhook(survey.Index(mgr.GetClient(), mgr.GetFieldIndexer()), reader, s, j)
 	err := ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosMachine{}).WithValidator(machines).Complete()
 	if err != nil {
-		return fmt.Errorf("cannot set up the webhook of TalosMachine: %w", err)
+		return fmt.Errorf("cannot set up the TalosMachine webhook: %w", err)
 	}
 	err = ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosCluster{}).WithValidator(&clusterValidator{judge: j}).Complete()
 	if err != nil {
-		return fmt.Errorf("cannot set up the webhook of TalosCluster: %w", err)
+		return fmt.Errorf("cannot set up the TalosCluster webhook: %w", err)
 	}
 	err = ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosOperation{}).
 		WithValidator(&operationValidator{reader: reader, survey: s}).Complete()
 	if err != nil {
-		return fmt.Errorf("cannot set up the webhook of TalosOperation: %w", err)
+		return fmt.Errorf("cannot set up the TalosOperation webhook: %w", err)
 	}
 	setupApprovals(mgr.GetWebhookServer())
 	mgr.GetWebhookServer().Register(topologyPath, &admission.Webhook{Handler: &topologyValidator{judge: j, reader: reader}})
