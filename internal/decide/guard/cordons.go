@@ -8,9 +8,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// Cordons keeps a control plane in service while another one is out of it by our hand: a disruption that lost the lock after
-// it had cordoned, as when nobody renewed it for minutes, is finished or undone before another one begins. One that is kept out
-// of etcd has no vote to lose and may stay cordoned for ever.
+// Cordons refuses to disrupt a control plane while the provider has cordoned another one. A disruption can lose the lock after it cordons
+// a Node, for example if the Lease is not renewed for minutes. It must finish or be reverted before another disruption starts. A machine
+// that is kept out of etcd is ignored, because it is not a voter and may stay cordoned indefinitely.
 //
 // Another control plane whose Node is unknown counts as cordoned. If the target's own Node is unknown too, the Kubernetes API is usually
 // down. No Node can be drained then, and a configuration change may be the repair, so Cordons does not refuse.
@@ -29,10 +29,10 @@ func Cordons(f facts.Cluster, t facts.MachineID) *Refusal {
 		switch node, known := o.Node.Get(); {
 		case !known && m.Node.IsKnown() && mayBeCordoned(o):
 			return Refuse(reasons.OtherMachineCordoned, nodeRemediation(o),
-				"%s may be cordoned for a removal or a reboot, and its Node is unknown: %s", o.Name, o.Node.Why())
+				"%s may be cordoned for a removal or reboot, and its Node state is unknown: %s", o.Name, o.Node.Why())
 		case node.Ours && node.Cordoned:
 			return Refuse(reasons.OtherMachineCordoned, afterThat(f, m, o, node.Name),
-				"%s is cordoned for a removal or a reboot that is not finished. Only one control plane may be out of service", o.Name)
+				"%s is cordoned for an unfinished removal or reboot. Only one control plane may be out of service at a time", o.Name)
 		}
 	}
 	return nil
@@ -44,21 +44,21 @@ func mayBeCordoned(m facts.Machine) bool {
 	return m.Approved && !m.Untouched && Pinned(m) != "" && len(m.SameNodename) == 0
 }
 
-// afterThat says what a person can do about the machine that is out of service. One that has left etcd, or may have, is
-// uncordoned only where the two wait for each other, as after a reset that failed let this one join again: its pods would
-// come back to a machine that is about to be wiped.
+// cordonRemediation returns the next step for machine m, which is blocked by the cordoned machine o. If o may have left etcd, uncordoning
+// it would schedule pods on a machine that is about to be wiped. It is therefore only suggested if the two machines are deadlocked, which
+// can happen when m rejoins etcd after a failed reset.
 func afterThat(f facts.Cluster, m, o facts.Machine, node string) string {
 	if mayHaveLeft(f, o) {
-		return fmt.Sprintf("Its removal is finished first, because it is past the point of no return, or may be. "+
-			"This goes on by itself then. "+
-			"Leave its Node cordoned. One exception: if %s waits for the lock, and %s has the lock, uncordon Node %s", o.Name, m.Name, node)
+		return fmt.Sprintf("Its removal must finish first, because it may be past the point of no return. Resumes automatically when "+
+			"that removal finishes. Keep its Node cordoned, with one exception: if %s is waiting for the cluster lock and %s holds it, "+
+			"uncordon Node %s", o.Name, m.Name, node)
 	}
-	return fmt.Sprintf("This goes on by itself when that is finished or undone. "+
-		"The conditions of its TalosMachine say what it waits for. If you have called it off, uncordon Node %s", node)
+	return fmt.Sprintf("Resumes automatically when that disruption finishes or is reverted. The conditions of its TalosMachine show "+
+		"why it is waiting. If you have canceled the disruption, uncordon Node %s", node)
 }
 
-// mayHaveLeft reports whether the removal of a machine is past the point of no return, or cannot be told not to be. One that adds
-// itself to etcd again without getting to start is a learner, for which other guards wait before this is asked.
+// mayHaveLeft reports whether the removal of a machine is or may be past the point of no return. A machine that re-adds itself to etcd
+// but fails to start is a learner, and earlier checks already wait for learners.
 func mayHaveLeft(f facts.Cluster, m facts.Machine) bool {
 	if m.Record == nil {
 		return false

@@ -1,6 +1,6 @@
-// Package guard says whether a machine may be disturbed, and if not, why and what a person can do about it: one chain of checks for
-// each kind of disturbance. It must never let through what it does not know: each check stands alone and refuses on facts that are
-// unknown, and the order of a chain decides only which reason is shown first.
+// Package guard decides whether a machine may be disrupted. Each kind of disruption has a chain of checks, and a refusal includes the
+// cause and the next step. The package must never allow a disruption based on unknown facts. Each check refuses independently, so the
+// order of a chain only determines which reason is reported first.
 package guard
 
 import (
@@ -8,13 +8,12 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// Leave refuses to take the target's member out of etcd unless etcd itself says, with one voice, that it goes on
-// serving without it.
+// Leave refuses to remove the target's etcd member unless all voters agree that etcd remains available without it.
 func Leave(f facts.Cluster, t facts.MachineID) *Refusal { return judge(f, t, false, leave) }
 
-// Reboot is everything that is asked before a machine is rebooted: which machine it is, and whether etcd goes on
-// serving while this member is down. It comes back, so it counts as a voter meanwhile. No other may be out of service. The only control
-// plane may go down where a person accepts that.
+// Reboot runs all checks that precede a reboot. It verifies the machine identity, that etcd keeps quorum while the member is down, and
+// that no other control plane is out of service. The member still counts as a voter during the reboot. The only control plane may be
+// rebooted if the user accepts downtime.
 func Reboot(f facts.Cluster, t facts.MachineID) *Refusal {
 	if r := Identity(f, t); r != nil || (f.Pace.AcceptDowntime && isOnly(f, t)) {
 		return r
@@ -25,38 +24,38 @@ func Reboot(f facts.Cluster, t facts.MachineID) *Refusal {
 	return Cordons(f, t)
 }
 
-// Defragment is asked before the target's member of etcd stands still while it writes its database anew. That it has no space left is what
-// this is for.
+// Defragment runs the checks that precede defragmentation, which blocks the target's etcd member while it rewrites its database. It
+// ignores NOSPACE alarms, because defragmentation resolves them.
 func Defragment(f facts.Cluster, t facts.MachineID) *Refusal {
 	if r := Identity(f, t); r != nil {
 		return r
 	}
-	if isOnly(f, t) { // There is no other to keep.
+	if isOnly(f, t) { // A single control plane has no redundancy to protect.
 		return judge(f, t, true, []check{dataIsCorrupt})
 	}
 	return judge(f, t, true, defragment)
 }
 
-// Change is everything that is asked before a running machine is given another configuration: the same as before a
-// reboot, since it restarts what the machine serves with, or ends it. The only control plane is asked for its identity alone:
-// there is no other to keep, and who corrects a mistake that has stopped it must get through.
+// Change runs all checks that precede a configuration change on a running machine. They are the same as for a reboot, because a change
+// can restart or break services. For the only control plane, it checks just the identity: there is no redundancy to protect, and a user
+// must be able to fix a broken configuration.
 func Change(f facts.Cluster, t facts.MachineID) *Refusal {
 	if isOnly(f, t) {
 		return Identity(f, t)
 	}
 	r := Reboot(f, t)
 	if r != nil && (r.Reason == reasons.NoLeader || r.Reason == reasons.UnknownMembers) {
-		r.WayOut += ". If a wrong configuration stops the control planes, correct it on each of them: talosctl edit machineconfig"
+		r.WayOut += ". If an invalid configuration prevents the control planes from running, correct it on each of them: talosctl edit " +
+			"machineconfig"
 	}
 	return r
 }
 
-// isOnly reports whether a machine is the only control plane.
 func isOnly(f facts.Cluster, t facts.MachineID) bool {
 	m, ok := f.Machine(t)
 	return ok && m.IsApprovedControlPlane() && f.ApprovedControlPlanes() == 1
 }
 
-// Teardown refuses to take the target's member out of an etcd that serves and would not serve without it, while the
-// whole cluster is being taken down: etcd itself would refuse it after minutes. Permission and counts stand aside.
+// Teardown refuses to remove the target's etcd member during a cluster teardown if etcd would lose quorum. etcd would reject that request
+// too, but only after several minutes. Teardown does not check the delete permission or the control plane count.
 func Teardown(f facts.Cluster, t facts.MachineID) *Refusal { return judge(f, t, false, teardown) }

@@ -7,8 +7,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// Identity refuses to touch a machine that is not proved to be the one that its object declares. A machine that does
-// not answer is not judged here.
+// Identity refuses to change a machine unless its identity matches the TalosMachine. The UUID of an unreachable machine is not checked.
 func Identity(f facts.Cluster, t facts.MachineID) *Refusal {
 	m, ok := f.Machine(t)
 	if !ok {
@@ -16,35 +15,37 @@ func Identity(f facts.Cluster, t facts.MachineID) *Refusal {
 	}
 	if len(m.SameMachine) > 0 {
 		return Refuse(reasons.DuplicateMachine,
-			"Correct the address or the UUID of the wrong one. Or take Delete out of its spec.managementPolicies and delete it; "+
-				"no machine is changed by that",
-			"%s has the same UUID or address as %s. Nothing is sent to them", m.Name, strings.Join(m.SameMachine, ", ")).CoveringPolicies()
+			"Correct the address or UUID of the wrong TalosMachine. Alternatively, remove Delete from its spec.managementPolicies and "+
+				"delete it, which does not change any machine",
+			"%s has the same UUID or address as %s, so the provider does not change these machines",
+			m.Name, strings.Join(m.SameMachine, ", ")).CoveringPolicies()
 	}
-	live, answered := m.Live.Get()
-	if !answered {
+	live, reachable := m.Live.Get()
+	if !reachable {
 		return nil
 	}
 	pinned := Pinned(m)
 	switch {
 	case live.Mode == facts.Configured && pinned == "":
 		return Refuse(reasons.UnknownIdentity,
-			"If that is the right machine, pin it with spec.forProvider.uuid",
-			"%s is not pinned to a machine, and SMBIOS UUID %q answers at its address", m.Name, live.UUID)
+			"If this is the intended machine, pin it with spec.forProvider.uuid",
+			"%s has no pinned UUID, and the machine at its address reports SMBIOS UUID %q", m.Name, live.UUID)
 	case live.Mode == facts.Configured && live.UUID == "":
 		return Refuse(reasons.UnknownIdentity,
-			"See why the firmware of the machine gives no UUID",
-			"%s is pinned to SMBIOS UUID %q, and the machine at its address gives no UUID", m.Name, pinned)
+			"Check why the machine's firmware does not report a UUID",
+			"%s is pinned to SMBIOS UUID %q, but the machine at its address reports no UUID", m.Name, pinned)
 	case pinned != "" && !strings.EqualFold(pinned, live.UUID):
 		return Refuse(reasons.IdentityMismatch,
-			"If the machine has moved, correct spec.forProvider.address. If it is gone for good, delete the TalosMachine and accept that the "+
-				"disk is not wiped: set the annotation ichor.maesh.dev/accept-unwiped-disk: \""+pinned+"\"",
-			"Another machine answers at the address of %s: its SMBIOS UUID is %q, not %q. "+
-				"Nothing is sent to it", m.Name, strings.ToLower(live.UUID), pinned)
+			"If the machine has moved, correct spec.forProvider.address. If it is permanently lost, delete the TalosMachine and accept "+
+				"that the disk is not wiped: set the annotation ichor.maesh.dev/accept-unwiped-disk: \""+pinned+"\"",
+			"The machine at the address of %s has SMBIOS UUID %q instead of %q, so the provider does not change it",
+			m.Name, strings.ToLower(live.UUID), pinned)
 	}
 	return nil
 }
 
-// Pinned is the UUID that a machine has to prove: what its removal wrote down, else what is pinned. Empty if neither is.
+// Pinned returns the UUID that a machine must report: the UUID in its removal record, or else the pinned UUID. It is empty if neither is
+// set.
 func Pinned(m facts.Machine) string {
 	if m.Record != nil && m.Record.UUID != "" {
 		return m.Record.UUID
@@ -52,9 +53,9 @@ func Pinned(m facts.Machine) string {
 	return m.UUID
 }
 
-// UnknownMachine refuses to touch a machine that the cluster does not have.
+// UnknownMachine returns the refusal for a machine that is not part of the cluster.
 func UnknownMachine(f facts.Cluster, t facts.MachineID) *Refusal {
 	return Refuse(reasons.UnknownIdentity,
-		"It may be deleted, or belong to another cluster now. Try again",
+		"The TalosMachine may have been deleted or moved to another cluster. Try again",
 		"Cluster %q has no TalosMachine with UID %q", f.Name, string(t))
 }

@@ -7,26 +7,26 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// NodeUnknown says why the Node of a machine is not known, and what a person can do about that. Kubernetes may not answer;
-// or it does, and has a Node that nobody may touch for this machine alone.
+// NodeUnknown returns a message that explains why the Node of a machine is unknown, with the next step. Either the Kubernetes API is
+// unreachable, or the Node cannot be attributed to this machine alone.
 func NodeUnknown(m facts.Machine) string {
-	return fmt.Sprintf("The Node of %s is not known: %s. %s", m.Name, m.Node.Why(), nodeRemediation(m))
+	return fmt.Sprintf("Cannot determine the Node of %s: %s. %s", m.Name, m.Node.Why(), nodeRemediation(m))
 }
 
 // nodeRemediation returns the next step for a machine whose Node is unknown.
 func nodeRemediation(m facts.Machine) string {
-	wayOut := "Bring the Kubernetes API of the cluster back. This goes on by itself then"
+	nextStep := "Bring the Kubernetes API of the workload cluster back online. Resumes automatically when the API is reachable"
 	switch {
 	case len(m.SameNodename) > 0:
-		one := "one of them"
-		if m.Deleting { // It is not given another configuration any more.
-			one = strings.Join(m.SameNodename, " and ")
+		toRename := "one of them"
+		if m.Deleting { // A machine that is being deleted receives no new configuration.
+			toRename = strings.Join(m.SameNodename, " and ")
 		}
-		wayOut = fmt.Sprintf("They share Node %s, so nothing is done to it. This goes on by itself when only one machine uses it. "+
-			"Give %s another spec.forProvider.hostname", m.Nodename, one)
+		nextStep = fmt.Sprintf("The machines share Node %s, so the provider does not change it. Resumes automatically when only one "+
+			"machine uses the Node. Give %s a different spec.forProvider.hostname", m.Nodename, toRename)
 	case len(m.LeftoverNodes) > 0:
-		wayOut = fmt.Sprintf("If it stays like that, see which Node is left over (%s). This goes on by itself when you delete it: "+
-			"kubectl delete node <name>", strings.Join(m.LeftoverNodes, ", "))
+		nextStep = fmt.Sprintf("If the problem persists, check which Node is stale (%s). Resumes automatically when you delete the stale "+
+			"Node: kubectl delete node <name>", strings.Join(m.LeftoverNodes, ", "))
 	}
-	return wayOut
+	return nextStep
 }

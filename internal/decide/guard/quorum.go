@@ -11,12 +11,12 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// A vote is etcd's own answer, laid out for the question whether one of its members may be lost.
+// quorumState holds the etcd state that determines whether the cluster can tolerate the loss of one member.
 //
-//	views    every reachable voter but a victim that does not serve: those who have to agree
-//	members  the list that they agree on
-//	victim   the member that is about to be lost
-//	stays    whether it comes back and remains a voter meanwhile
+//	views    the voters that must agree: all reachable voters, except the victim if it is unhealthy
+//	members  the member list that they agree on
+//	victim   the member that will be removed or stopped
+//	stays    whether the victim is only down temporarily and remains a voter
 type vote struct {
 	f       facts.Cluster
 	m       facts.Machine
@@ -26,10 +26,10 @@ type vote struct {
 	stays   bool
 }
 
-// A check is named by what it finds.
+// A check returns a refusal if it detects the problem that it is named after.
 type check func(vote) *Refusal
 
-// Each check of a chain relies on those before it only for what to look at, never for a verdict.
+// A check may use data that earlier checks in its chain have validated, but it never relies on their decisions.
 var (
 	reboot = []check{
 		leaderIsMissing,
@@ -46,8 +46,8 @@ var (
 	teardown   = []check{leaderIsMissing, listIsUnknown, votersDisagree, quorumWouldBreak}
 )
 
-// judge asks every check of a chain whether the target's member may be lost, or be down for a while if it stays a member.
-// A member that is absent already is not judged.
+// runChecks runs a chain of checks to decide whether the target's member may be removed or, if stays is true, stopped temporarily. It
+// returns nil if the target has no etcd member.
 func judge(f facts.Cluster, t facts.MachineID, stays bool, chain []check) *Refusal {
 	m, ok := f.Machine(t)
 	if !ok {
@@ -62,14 +62,13 @@ func judge(f facts.Cluster, t facts.MachineID, stays bool, chain []check) *Refus
 			return r
 		}
 		return Refuse(reasons.UnknownMembers,
-			"Bring the control planes back that do not answer. If a machine is gone for good, remove its member: "+
-				"talosctl etcd remove-member <id>. If etcd has lost its quorum for good, restore etcd from a snapshot",
-			"It is not known whether %s is a member of etcd: %s", m.Name, found.Why)
+			"Bring the unreachable control planes back online. If a machine is permanently lost, remove its member: talosctl etcd "+
+				"remove-member <id>. If etcd has permanently lost quorum, restore it from a snapshot",
+			"Cannot determine whether %s is an etcd member: %s", m.Name, found.Why)
 	case etcd.Vanishing:
 		return Refuse(reasons.MembersDisagree,
-			"Wait until the voters agree. If one of them stays behind, repair it",
-			"The etcd voters do not agree whether %s is a member. Listed by: %s. "+
-				"Others do not list it", m.Name, strings.Join(found.Listers, ", "))
+			"Wait until the voters agree. If a voter keeps lagging behind, repair it",
+			"The etcd voters disagree on whether %s is a member. It is only listed by %s", m.Name, strings.Join(found.Listers, ", "))
 	case etcd.Listed:
 	}
 	g := newVote(f, m, found.Member, stays)
@@ -81,10 +80,9 @@ func judge(f facts.Cluster, t facts.MachineID, stays bool, chain []check) *Refus
 	return nil
 }
 
-// HasNoVote reports whether it is certain that a machine has no vote in etcd: etcd was never begun, or its members say with one
-// voice that the machine is none of them, or a learner. To let it go changes no quorum. It may get a vote at this very moment:
-// what it is to etcd is looked at again before each step, and a member that it has become by then is judged and taken out like
-// any other.
+// HasNoVote reports whether a machine is certain not to be an etcd voter, so that its removal does not affect quorum. That is the case if
+// etcd was never bootstrapped, or if all voters agree that the machine is a learner or not a member. The machine may be promoted at any
+// time, so membership is checked again before each step, and a new voter is subject to the usual checks.
 func HasNoVote(f facts.Cluster, m facts.Machine) bool {
 	found := etcd.Find(f, m)
 	if found.State != etcd.Absent && (found.State != etcd.Listed || !found.Member.Learner) {
@@ -97,7 +95,7 @@ func HasNoVote(f facts.Cluster, m facts.Machine) bool {
 	if leaderIsMissing(g) != nil || listIsUnknown(g) != nil || votersDisagree(g) != nil {
 		return false
 	}
-	// It may run a voter and have left a learner behind.
+	// The machine may run a voter in addition to a stale learner.
 	ids := etcd.IDs(m)
 	return !slices.ContainsFunc(g.members, func(e facts.Member) bool { return !e.Learner && slices.Contains(ids, e.ID) })
 }
@@ -120,34 +118,34 @@ func leaderIsMissing(g vote) *Refusal {
 		return nil
 	}
 	return Refuse(reasons.NoLeader,
-		"Bring voters back until more than half of them are up. If they are gone for good, restore etcd from a snapshot",
-		"Etcd has no leader and does not serve. Members that answer: %d. None of them has a quorum", len(g.f.Etcd.Views))
+		"Bring voters back online until a majority is running. If they are permanently lost, restore etcd from a snapshot",
+		"The etcd cluster has no leader and is unavailable. None of the reachable members (%d) has quorum", len(g.f.Etcd.Views))
 }
 
 func listIsUnknown(g vote) *Refusal {
 	for _, v := range g.views {
 		if !v.Members.IsKnown() {
 			return Refuse(reasons.UnknownMembers,
-				"Repair that control plane first. This goes on by itself then",
-				"%s does not give its list of etcd members: %s", g.name(v.Self), v.Members.Why())
+				"Repair that control plane first. Resumes automatically when it returns the list",
+				"%s did not return the etcd member list: %s", g.name(v.Self), v.Members.Why())
 		}
 	}
 	return nil
 }
 
-// votersDisagree compares the lists of all, and leader and term of those that serve: a voter that does not serve follows
-// nobody, and whether that may be is for other guards to say.
+// votersDisagree compares the member lists of all voters, and the leader and term of the healthy voters. An unhealthy voter has no
+// leader, and other checks decide whether that is acceptable.
 func votersDisagree(g vote) *Refusal {
 	first, rest := g.views[0], g.views[1:]
 	for _, v := range rest {
 		if !sameMembers(first, v) {
-			return disagree(g, first, v, "the members", list(g, first), list(g, v))
+			return disagree(g, first, v, "the member list", list(g, first), list(g, v))
 		}
 	}
 	healthy := etcd.Healthy(g.views)
 	for _, v := range healthy[1:] {
 		if v.Leader != healthy[0].Leader || v.Term != healthy[0].Term {
-			return disagree(g, healthy[0], v, "leader and term",
+			return disagree(g, healthy[0], v, "the leader and term",
 				fmt.Sprintf("%s in term %d", g.name(healthy[0].Leader), healthy[0].Term), fmt.Sprintf("%s in term %d", g.name(v.Leader), v.Term))
 		}
 	}
@@ -156,11 +154,11 @@ func votersDisagree(g vote) *Refusal {
 
 func disagree(g vote, a, b facts.View, about, one, other string) *Refusal {
 	return Refuse(reasons.MembersDisagree,
-		"Wait until the voters agree. If one of them stays behind, repair it",
-		"The etcd voters do not agree on %s. %s says: %s. %s says: %s", about, g.name(a.Self), one, g.name(b.Self), other)
+		"Wait until the voters agree. If a voter keeps lagging behind, repair it",
+		"The etcd voters disagree on %s. %s reports: %s. %s reports: %s", about, g.name(a.Self), one, g.name(b.Self), other)
 }
 
-// sameMembers compares what counts for quorum: who is a member and who votes.
+// hasSameMembers reports whether two views have the same member IDs and learner flags, which are the fields that affect quorum.
 func sameMembers(a, b facts.View) bool {
 	one, _ := a.Members.Get()
 	two, _ := b.Members.Get()
@@ -188,23 +186,23 @@ func alarmIsRaised(g vote) *Refusal {
 	alarms, known := g.f.Etcd.Alarms.Get()
 	if !known {
 		return Refuse(reasons.UnknownAlarms,
-			"Repair the control planes that do not answer. This goes on by itself then",
-			"The alarms of etcd are not known: %s", g.f.Etcd.Alarms.Why())
+			"Repair the unreachable control planes. Resumes automatically when the alarms can be read",
+			"Cannot read the etcd alarms: %s", g.f.Etcd.Alarms.Why())
 	}
 	if len(alarms) == 0 {
 		return nil
 	}
 	names := make([]string, 0, len(alarms))
 	for _, a := range alarms {
-		names = append(names, fmt.Sprintf("%s of %s", a.Name, g.name(a.Member)))
+		names = append(names, fmt.Sprintf("%s on %s", a.Name, g.name(a.Member)))
 	}
 	return Refuse(reasons.EtcdAlarm,
-		"For NOSPACE, compact and defragment etcd, then disarm the alarm: talosctl etcd alarm disarm. "+
-			"For CORRUPT, restore the data of that member from the others",
-		"Etcd has raised an alarm: %s", strings.Join(names, ", "))
+		"For NOSPACE, compact and defragment etcd, then disarm the alarm: talosctl etcd alarm disarm. For CORRUPT, restore the data of "+
+			"that member from the other members",
+		"The etcd cluster has an active alarm: %s", strings.Join(names, ", "))
 }
 
-// dataIsCorrupt finds alarms that are about more than space.
+// dataIsCorrupt is like alarmIsRaised, but ignores NOSPACE alarms.
 func dataIsCorrupt(g vote) *Refusal {
 	if alarms, known := g.f.Etcd.Alarms.Get(); known {
 		g.f.Etcd.Alarms = facts.Of(slices.DeleteFunc(slices.Clone(alarms), func(a facts.Alarm) bool { return a.Name == "NOSPACE" }))
@@ -219,13 +217,14 @@ func learnerIsPresent(g vote) *Refusal {
 		}
 		if e.ID == g.victim.ID {
 			return Refuse(reasons.LearnerPresent,
-				"Wait until it votes. If it has no vote after ten minutes, remove its machine and declare it again",
-				"%s has no vote in etcd yet. If it reboots now, it never gets one: Talos does not promote a learner that was rebooted", g.m.Name)
+				"Wait until it is promoted to a voter. If it is still a learner after ten minutes, remove its machine and re-create the "+
+					"TalosMachine",
+				"%s is still an etcd learner and must not reboot, because Talos does not promote a learner after a reboot", g.m.Name)
 		}
 		return Refuse(reasons.LearnerPresent,
-			fmt.Sprintf("Wait until it votes. If it has no vote after ten minutes, remove its machine first, or remove only its member: "+
-				"talosctl etcd remove-member %x", uint64(e.ID)),
-			"%s is a learner in etcd and has no vote yet", g.name(e.ID))
+			fmt.Sprintf("Wait until it is promoted to a voter. If it is still a learner after ten minutes, remove its machine first, or "+
+				"remove only its member: talosctl etcd remove-member %x", uint64(e.ID)),
+			"%s is still an etcd learner", g.name(e.ID))
 	}
 	return nil
 }
@@ -234,16 +233,16 @@ func memberIsUnmapped(g vote) *Refusal {
 	for _, e := range g.members {
 		if etcd.Contested(g.f, e.ID) {
 			return Refuse(reasons.MemberUnmapped,
-				"One was cloned from the other. Reset the clone and declare it again",
-				"More than one machine says that it runs etcd member %x", uint64(e.ID))
+				"One machine was cloned from the other. Reset the clone and re-create its TalosMachine",
+				"More than one machine reports that it runs etcd member %x", uint64(e.ID))
 		}
 		if _, known := etcd.Owner(g.f, e.ID); known || e.ID == g.victim.ID {
 			continue
 		}
 		return Refuse(reasons.MemberUnmapped,
-			fmt.Sprintf("If its machine is just joining, wait. If it does not answer, bring it back. If it has no TalosMachine, declare it. "+
-				"If it is gone for good, remove the member: talosctl etcd remove-member %x", uint64(e.ID)),
-			"Etcd has a member that no known machine runs: %s", g.name(e.ID))
+			fmt.Sprintf("If its machine is still joining, wait. If the machine is unreachable, bring it back online. If it has no "+
+				"TalosMachine, create one. If it is permanently lost, remove the member: talosctl etcd remove-member %x", uint64(e.ID)),
+			"An etcd member does not belong to any known machine: %s", g.name(e.ID))
 	}
 	return nil
 }
@@ -258,44 +257,43 @@ func quorumWouldBreak(g vote) *Refusal {
 	if etcd.HasQuorum(up, n) && etcd.HasQuorum(afterUp, afterN) {
 		return nil
 	}
-	wayOut, sick, joining := "Approve another control plane and wait until it is a voter", g.sick(), g.joining()
+	nextStep, unhealthy, joining := "Approve another control plane and wait until it is a voter", g.sick(), g.joining()
 	if len(joining) > 0 {
-		wayOut = fmt.Sprintf("Wait until another control plane is a voter: %s. If it does not become one, "+
-			"see the conditions of its TalosMachine, or approve another control plane", strings.Join(joining, ", "))
+		nextStep = fmt.Sprintf("Wait until another control plane is a voter: %s. If it is not promoted, check the conditions of its "+
+			"TalosMachine, or approve another control plane", strings.Join(joining, ", "))
 	}
 	if afterN == 0 {
-		wayOut += ". To take the whole cluster down, delete its TalosCluster"
+		nextStep += ". To tear down the whole cluster, delete its TalosCluster"
 	}
 	switch {
-	case len(sick) > 0:
-		wayOut = repair(sick)
+	case len(unhealthy) > 0:
+		nextStep = repair(unhealthy)
 	case g.f.Teardown:
-		wayOut = "This goes on by itself when no other control plane is a member of etcd. " +
-			"The conditions of their TalosMachines say what they wait for. If one stays a learner, remove its member: " +
-			"talosctl etcd remove-member <id>"
+		nextStep = "Resumes automatically when no other control plane is an etcd member. The conditions of their TalosMachines show why " +
+			"they are waiting. If a machine remains a learner, remove its member: talosctl etcd remove-member <id>"
 	case g.stays && isOnly(g.f, g.m.ID):
-		wayOut = "If the cluster may be down for a while, set spec.forProvider.rollout.acceptDowntime of the TalosCluster to true. " +
-			"Or approve more control planes and wait until they are voters"
+		nextStep = "If cluster downtime is acceptable, set spec.forProvider.rollout.acceptDowntime of the TalosCluster to true. " +
+			"Otherwise, approve more control planes and wait until they are voters"
 	}
-	return Refuse(reasons.QuorumWouldBreak, wayOut,
-		"%d of %d etcd voters are known to be healthy (quorum: %d). %s %s it would be %d of %d (quorum: %d)",
+	return Refuse(reasons.QuorumWouldBreak, nextStep,
+		"%d of %d etcd voters are known to be healthy (quorum: %d). %s %s, %d of %d would be healthy (quorum: %d)",
 		up, n, etcd.Majority(n), during, g.m.Name, afterUp, afterN, etcd.Majority(afterN))
 }
 
-// otherIsUnhealthy keeps a machine that serves while another does not: the sick one goes first.
+// otherIsUnhealthy refuses to disrupt a healthy voter while another voter is unhealthy. The unhealthy voter must be handled first.
 func otherIsUnhealthy(g vote) *Refusal {
-	sick := g.sick()
-	if len(sick) == 0 || g.victim.Learner || !g.serves(g.victim.ID) {
+	unhealthy := g.sick()
+	if len(unhealthy) == 0 || g.victim.Learner || !g.serves(g.victim.ID) {
 		return nil
 	}
 	return Refuse(reasons.OtherMemberUnhealthy,
-		repair(sick),
-		"%d of %d etcd voters are healthy, and %s is one of them. "+
-			"Not known to be healthy: %s", len(g.up()), g.voters(), g.m.Name, strings.Join(sick, ", "))
+		repair(unhealthy),
+		"%d of %d etcd voters are healthy, including %s. Unhealthy or unreachable voters: %s",
+		len(g.up()), g.voters(), g.m.Name, strings.Join(unhealthy, ", "))
 }
 
-// replacementIsMissing keeps a healthy voter while etcd itself would have fewer voters than control planes are declared: a
-// replacement that is approved, and so counts as an object, may not have joined yet.
+// replacementIsMissing refuses to remove a healthy voter if fewer voters than the desired control plane count would remain. An approved
+// replacement already counts as a TalosMachine, but it may not have joined etcd yet.
 func replacementIsMissing(g vote) *Refusal {
 	declared, known := g.f.Declared.Get()
 	after, _ := g.after()
@@ -306,11 +304,10 @@ func replacementIsMissing(g vote) *Refusal {
 		return UnknownCount(g.f)
 	}
 	return Refuse(reasons.BelowDeclaredCount,
-		"Wait until the replacement is a voter of etcd, or lower spec.forProvider.controlPlane.count of the TalosCluster",
-		"Etcd has %d voters. %d would be left, and %d control planes are declared", g.voters(), after, declared)
+		"Wait until the replacement is an etcd voter, or lower spec.forProvider.controlPlane.count of the TalosCluster",
+		"The etcd cluster has %d voters. The removal would leave %d, but the desired control plane count is %d", g.voters(), after, declared)
 }
 
-// voters is how many members have a vote.
 func (g vote) voters() int {
 	n := 0
 	for _, e := range g.members {
@@ -321,7 +318,6 @@ func (g vote) voters() int {
 	return n
 }
 
-// up are the voters that are known to serve.
 func (g vote) up() []facts.MemberID {
 	var up []facts.MemberID
 	for _, e := range g.members {
@@ -332,7 +328,7 @@ func (g vote) up() []facts.MemberID {
 	return up
 }
 
-// after is how many voters there would be without the victim, and how many of them are known to serve.
+// countAfter returns the number of voters, and the number of healthy voters, while the victim is down or after it is removed.
 func (g vote) after() (voters, up int) {
 	voters, up = g.voters(), len(g.up())
 	if g.victim.Learner {
@@ -347,12 +343,12 @@ func (g vote) after() (voters, up int) {
 	return voters, up
 }
 
-// serves reports whether a member itself is known to serve. Whoever did not answer is not.
+// isHealthy reports whether a member has reported itself healthy. It is false for an unreachable member.
 func (g vote) serves(id facts.MemberID) bool {
 	return slices.ContainsFunc(g.views, func(v facts.View) bool { return v.Self == id && facts.Is(v.Healthy, true) })
 }
 
-// sick names the other voters that are not known to serve.
+// unhealthyVoters returns the names of the other voters that are not known to be healthy.
 func (g vote) sick() []string {
 	var names []string
 	for _, e := range g.members {
@@ -364,7 +360,7 @@ func (g vote) sick() []string {
 	return names
 }
 
-// joining names the other control planes that are to have a vote and have none yet, in the order of machines.
+// joiningMachines returns the names of the other control planes that are expected to become voters, in machine order.
 func (g vote) joining() []string {
 	var names []string
 	for _, m := range g.f.Machines {
@@ -375,14 +371,14 @@ func (g vote) joining() []string {
 	return names
 }
 
-// repair says how voters that are not known to serve get out of the way. A member can be removed by hand even where the lock
-// keeps its machine from being removed.
-func repair(sick []string) string {
-	return fmt.Sprintf("Repair %s first. If a machine is gone for good, delete its TalosMachine first, or remove only its member: "+
-		"talosctl etcd remove-member <id>", strings.Join(sick, " and "))
+// repairAdvice returns the next step for unhealthy voters. A user can remove a member manually even if the cluster lock blocks the
+// removal of its machine.
+func repair(unhealthy []string) string {
+	return fmt.Sprintf("Repair %s first. If a machine is permanently lost, delete its TalosMachine first, or remove only its member: "+
+		"talosctl etcd remove-member <id>", strings.Join(unhealthy, " and "))
 }
 
-// name names a member by its machine, or else by its ID and the name that it has in etcd.
+// memberName returns the machine name for a member, or else its ID and etcd name.
 func (g vote) name(id facts.MemberID) string {
 	name := etcd.Name(g.f, id)
 	i := slices.IndexFunc(g.members, func(e facts.Member) bool { return e.ID == id })
@@ -392,10 +388,10 @@ func (g vote) name(id facts.MemberID) string {
 	return fmt.Sprintf("%s (%s)", name, cmp.Or(g.members[i].Name, "never started"))
 }
 
-// UnknownCount refuses what depends on the declared number of control planes while nobody can tell it.
+// UnknownCount returns the refusal for a decision that requires the desired control plane count while that count is unknown.
 func UnknownCount(f facts.Cluster) *Refusal {
 	return Refuse(reasons.UnknownCount,
-		fmt.Sprintf("Restore the TalosCluster %q. Or, to delete only the object and leave the machine as it is, take Delete "+
-			"out of spec.managementPolicies", f.Name),
-		"The declared number of control planes is not known: %s", f.Declared.Why()).CoveringPolicies()
+		fmt.Sprintf("Restore the TalosCluster %q. To delete only the TalosMachine and leave the machine unchanged, remove Delete from "+
+			"spec.managementPolicies", f.Name),
+		"Cannot determine the desired control plane count: %s", f.Declared.Why()).CoveringPolicies()
 }

@@ -6,14 +6,14 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 )
 
-// A Refusal is a decision not to act. It is an error so that it cannot be dropped silently.
+// A Refusal is a decision not to act. It implements error so that callers cannot ignore it silently.
 type Refusal struct {
 	Reason reasons.Reason
-	// Message says what was found, with the numbers before and after; without a full stop.
+	// Message describes the problem, including any counts before and after the disruption. It has no final period.
 	Message string
-	// WayOut says what a person can do about it; without a full stop.
+	// NextStep describes how a user can resolve the problem. It has no final period.
 	WayOut string
-	// CoversPolicies is true if WayOut already explains how to change spec.managementPolicies.
+	// CoversPolicies is true if NextStep already explains how to change spec.managementPolicies.
 	CoversPolicies bool
 }
 
@@ -23,10 +23,10 @@ func (r *Refusal) CoveringPolicies() *Refusal {
 	return r
 }
 
-// Error is both sentences.
+// Error returns the message followed by the next step.
 func (r *Refusal) Error() string { return r.Message + ". " + r.WayOut + "." }
 
-// Refuse says what was found, and before it the way out.
-func Refuse(r reasons.Reason, wayOut, format string, args ...any) *Refusal {
-	return &Refusal{Reason: r, Message: fmt.Sprintf(format, args...), WayOut: wayOut}
+// Refuse returns a Refusal with the given reason, next step and formatted message.
+func Refuse(r reasons.Reason, nextStep, format string, args ...any) *Refusal {
+	return &Refusal{Reason: r, Message: fmt.Sprintf(format, args...), WayOut: nextStep}
 }

@@ -8,15 +8,15 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// lost is asked before the member of a machine that has lost its disk is removed, so that the same machine can join again. No
-// count is asked for: nothing is taken away, and the one who is removed can never serve again.
+// rejoinChecks run before the member of a machine that lost its disk is removed, so that the machine can rejoin. The control plane count
+// is not checked, because the machine stays in the cluster and its old member can never recover.
 var lost = []check{
 	leaderIsMissing, listIsUnknown, votersDisagree, alarmIsRaised, learnerIsPresent, quorumWouldBreak, survivorIsSick, memberIsUnmapped,
 }
 
-// Rejoin refuses to let a control plane that has lost its disk join again, and to remove its dead member for that, unless
-// the others have their quorum without it, agree, and all serve. It holds for any number of control planes: an even one is not
-// made worse by it, and no other cure gets past a member that is dead.
+// Rejoin refuses to remove the dead member of a control plane that lost its disk, and to let the machine rejoin, unless the other voters
+// are healthy, agree and have quorum without it. It also applies to an even control plane count: a rejoin does not make that state worse,
+// and the dead member blocks every other fix.
 func Rejoin(f facts.Cluster, t facts.MachineID) *Refusal {
 	if r := judge(f, t, false, lost); r != nil {
 		return r
@@ -24,24 +24,24 @@ func Rejoin(f facts.Cluster, t facts.MachineID) *Refusal {
 	return Cordons(f, t)
 }
 
-// survivorIsSick finds voters that may be repaired, which comes first. One that has lost its disk as well is not repaired by
-// anything but this, and each of the two would wait for the other.
+// survivorIsUnhealthy refuses while another voter needs repair. It ignores voters that have also lost their disks, because only a rejoin
+// repairs them and the machines would wait for each other.
 func survivorIsSick(g vote) *Refusal {
-	var sick []string
+	var unhealthy []string
 	for _, name := range g.sick() {
 		if !slices.ContainsFunc(g.f.Machines, func(m facts.Machine) bool { return m.Name == name && isBlank(m) }) {
-			sick = append(sick, name)
+			unhealthy = append(unhealthy, name)
 		}
 	}
-	if len(sick) == 0 {
+	if len(unhealthy) == 0 {
 		return nil
 	}
-	return Refuse(reasons.OtherMemberUnhealthy, repair(sick), "%s has lost its disk, and only %d of %d etcd "+
+	return Refuse(reasons.OtherMemberUnhealthy, repair(unhealthy), "%s has lost its disk, and only %d of %d etcd "+
 		"voters are known to be healthy", g.m.Name, len(g.up()), g.voters())
 }
 
-// isBlank reports whether the very machine that is declared answers, and is blank.
+// isInMaintenance reports whether the machine is reachable, is in maintenance mode and runs no etcd member.
 func isBlank(m facts.Machine) bool {
-	live, answers := m.Live.Get()
-	return answers && live.Mode == facts.Maintenance && etcd.Running(m) == 0
+	live, reachable := m.Live.Get()
+	return reachable && live.Mode == facts.Maintenance && etcd.Running(m) == 0
 }
