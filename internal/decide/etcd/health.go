@@ -7,56 +7,57 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// A Verdict is the health of etcd in one word.
+// A Verdict summarizes the health of etcd.
 type Verdict int
 
-// Verdicts.
+// Health verdicts.
 const (
-	// NotBegun: it is certain that the cluster never had an etcd.
+	// NotBootstrapped means that etcd is certain never to have been bootstrapped.
 	NotBegun Verdict = 1 + iota
-	// Untold: no voter tells who the members are.
+	// MembersUnknown means that no voter returned the member list.
 	Untold
-	// QuorumLost: no voter that answers follows a leader, and too few are known to serve.
+	// QuorumLost means that no reachable voter has a leader, and that too few voters are known to be healthy.
 	QuorumLost
-	// Degraded: etcd serves, and not all is known to be well.
+	// Degraded means that etcd is available, but has an alarm, a learner, an unhealthy member or an unknown state.
 	Degraded
-	// Well: every member is a voter that serves, and no alarm is raised.
+	// AllHealthy means that every member is a healthy voter and that no alarm is active.
 	Well
-	// Split: healthy voters belong to different etcd clusters, as when machines with old data return after a restore.
+	// Split means that healthy voters belong to different etcd clusters, as when machines with old data return after a restore.
 	Split
 )
 
-// Health is what the voters of etcd say of all members together. It is for people: whether one of them may be lost is for the guards
-// to say.
+// Health is the state of all etcd members as reported by the voters. It is used for reporting; the guards decide whether a member may be
+// disrupted.
 type Health struct {
 	Verdict Verdict
-	// Members that any voter lists, in the order of their IDs: one that a single voter knows is what a person wants to see.
+	// Members is the union of the member lists of all voters, sorted by ID. It includes members that only one voter lists, to help with
+	// diagnosis.
 	Members []Condition
-	// Leader that the voters follow, or zero.
+	// Leader is the leader that the voters follow, or zero.
 	Leader facts.MemberID
-	// Term in which it was elected.
+	// Term is the Raft term of the leader.
 	Term uint64
-	// Voters is how many of the members have a vote, and Serving how many of those are known to serve.
+	// Voters is the number of voting members, and Serving is the number of voters that are known to be healthy.
 	Voters, Serving int
 }
 
-// A Condition is how one member is.
+// A Condition is the state of one etcd member.
 type Condition struct {
 	facts.Member
-	// Machine that runs it, by its ID; empty if there is none.
+	// Machine is the name of the machine that runs the member, matched by member ID, or empty.
 	Machine string
-	// Unstarted is true of a learner that was added and never ran, and AddedFor the machine at whose address it was to run.
+	// Unstarted is true for a learner that was added but never started. AddedFor is the machine that has its peer address.
 	Unstarted bool
 	AddedFor  string
-	// Serves is unknown while it does not answer.
+	// Healthy is unknown if the member is unreachable.
 	Serves facts.Known[bool]
-	// Alarms that are raised for it, in order.
+	// Alarms is the sorted list of active alarms for the member.
 	Alarms []string
 }
 
 func (c Condition) isWell() bool { return !c.Learner && facts.Is(c.Serves, true) && len(c.Alarms) == 0 }
 
-// HealthOf sums up what the voters of etcd say.
+// HealthOf summarizes the state that the etcd voters report.
 func HealthOf(f facts.Cluster) Health {
 	voters := Voters(f, "")
 	latest := leader(voters)
@@ -96,12 +97,12 @@ func (h Health) judge(f facts.Cluster) Verdict {
 	return Well
 }
 
-// Serves reports whether etcd is known to have a quorum.
+// IsAvailable reports whether etcd is known to have quorum.
 func (h Health) Serves() bool {
 	return h.Verdict == Well || h.Verdict == Degraded || h.Verdict == Split
 }
 
-// Of is how the member is that a machine itself says to run. There is none if no voter lists it.
+// MemberOf returns the state of the member that a machine reports as its own. It returns false if no voter lists that member.
 func (h Health) Of(m facts.Machine) (Condition, bool) {
 	i := slices.IndexFunc(h.Members, func(c Condition) bool { return c.ID == Running(m) })
 	if i < 0 {
@@ -111,7 +112,7 @@ func (h Health) Of(m facts.Machine) (Condition, bool) {
 }
 
 func conditionOf(f facts.Cluster, e facts.Member) Condition {
-	c := Condition{Member: e, Unstarted: e.Learner && e.Name == "", Serves: facts.Unknown[bool]("it does not answer")}
+	c := Condition{Member: e, Unstarted: e.Learner && e.Name == "", Serves: facts.Unknown[bool]("the member is unreachable")}
 	if m, ok := Owner(f, e.ID); ok {
 		c.Machine = m.Name
 	}
@@ -133,8 +134,8 @@ func conditionOf(f facts.Cluster, e facts.Member) Condition {
 	return c
 }
 
-// leader returns a view that follows the leader. If they disagree, it is one of the latest term: there is one leader in a term, and those
-// who follow another have not heard of it yet. It is an empty view if there is none.
+// findLeaderView returns the view with the latest term among the views that have a leader, or an empty view. A term has only one leader,
+// so views that report a different leader are stale.
 func leader(views []facts.View) facts.View {
 	latest := facts.View{}
 	for _, v := range views {
@@ -145,8 +146,8 @@ func leader(views []facts.View) facts.View {
 	return latest
 }
 
-// remembered are the members that control planes were last seen to be. Without a leader no member gives its list, and somebody has to see
-// that etcd has lost its quorum.
+// lastKnownMembers returns the last observed members of the control planes. Without a leader, no member returns the member list, but the
+// loss of quorum must still be reported.
 func remembered(f facts.Cluster) []facts.Member {
 	var all []facts.Member
 	for _, m := range f.Machines {
@@ -157,13 +158,13 @@ func remembered(f facts.Cluster) []facts.Member {
 	return all
 }
 
-// members that any of the views lists, in the order of their IDs. What one that serves says of a member counts before what others do.
+// mergeMembers returns the union of the member lists, sorted by ID. Entries from healthy members take precedence.
 func members(views []facts.View) []facts.Member {
 	byID := map[facts.MemberID]facts.Member{}
 	for _, v := range views {
 		list, _ := v.Members.Get()
 		for _, e := range list {
-			if _, told := byID[e.ID]; !told || facts.Is(v.Healthy, true) {
+			if _, seen := byID[e.ID]; !seen || facts.Is(v.Healthy, true) {
 				byID[e.ID] = e
 			}
 		}

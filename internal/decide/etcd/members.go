@@ -1,5 +1,5 @@
-// Package etcd is the one opinion about etcd: which machine runs which member, by ID only, who votes, and how many have to. It must
-// never say what may be done: what follows from it is for the guards to say.
+// Package etcd is the single place that interprets etcd state. It maps members to machines by ID, identifies the voters and computes
+// quorum. It must never decide whether an action is allowed, which is the responsibility of the guards.
 package etcd
 
 import (
@@ -11,35 +11,35 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// A State says whether a machine runs a member of etcd.
+// A State describes whether a machine has an etcd member.
 type State int
 
-// States.
+// Membership states.
 const (
-	// Listed: every healthy voter that can tell lists a member of the machine.
+	// Listed means that every healthy voter that returned a member list includes a member of the machine.
 	Listed State = 1 + iota
-	// Vanishing: etcd has removed the member, and a voter that lags behind lists it still.
+	// Vanishing means that etcd has removed the member, but a lagging voter still lists it.
 	Vanishing
-	// Absent: a healthy voter can tell that the machine runs no member, and no reachable voter says otherwise. Or etcd
-	// was never begun.
+	// Absent means that a healthy voter confirms that the machine has no member and no reachable voter disagrees, or that etcd was never
+	// bootstrapped.
 	Absent
-	// Unknown: nobody who could tell did.
+	// Unknown means that the membership cannot be determined from the voters that responded.
 	Unknown
 )
 
-// A Finding is what the members of etcd say of one machine.
+// A Finding is the etcd membership of one machine.
 type Finding struct {
 	State State
-	// Member that the machine runs, if Listed or Vanishing. Of several it is one that the machine does not run any more.
+	// Member is the member of the machine if State is Listed or Vanishing. If the machine has several members, it is a stale one.
 	Member facts.Member
-	// Listers are the names of the machines whose voters list Member, in order.
+	// Listers is the sorted list of machines whose voters list Member.
 	Listers []string
-	// Why nobody can tell, if Unknown; a clause.
+	// Why is a clause that explains why State is Unknown.
 	Why string
 }
 
-// Find returns what the members of etcd say of machine m. Only voters that serve can tell: what others know may be long out of
-// date. What m's own etcd says is never evidence that m runs no member. That it serves is evidence that m does.
+// Find returns the etcd membership of machine m. Only healthy voters are authoritative, because other members may be far out of date. The
+// response of m's own etcd can prove that m is a member, but never that it is not.
 func Find(f facts.Cluster, m facts.Machine) Finding {
 	if m.Role == facts.Worker || NeverBegun(f) {
 		return Finding{State: Absent}
@@ -62,22 +62,21 @@ func Find(f facts.Cluster, m facts.Machine) Finding {
 	return Finding{State: Absent}
 }
 
-// alone is for a machine without another healthy voter that could tell. Its own etcd, if it serves, can only tell that it is
-// a member.
+// findInOwnView handles a machine without another healthy voter. If its own etcd is healthy, that can only confirm that it is a member.
 func alone(f facts.Cluster, m facts.Machine) Finding {
 	if member, listers := listed(f, m, ownView(f, m)); len(listers) > 0 {
 		return Finding{State: Listed, Member: member, Listers: listers}
 	}
-	return Finding{State: Unknown, Why: "no other control plane has a healthy etcd voter that answers"}
+	return Finding{State: Unknown, Why: "no other control plane has a reachable, healthy etcd voter"}
 }
 
-// ownView is what the etcd of m itself says, if it serves. One that etcd has removed does not serve.
+// ownView returns the view of m's own member if that member is healthy. A removed member is never healthy.
 func ownView(f facts.Cluster, m facts.Machine) []facts.View {
 	return slices.DeleteFunc(Healthy(f.Etcd.Views), func(v facts.View) bool { return v.Machine != m.ID })
 }
 
-// listed returns a member of m that one of the views lists, and the names of all machines whose views do. A member that m
-// runs no more comes before the one that it says to run: it is in the way of everything else.
+// findListed returns a member of m that appears in the views, and the names of the machines that list it. A stale member takes precedence
+// over the running member, because it blocks all other work.
 func listed(f facts.Cluster, m facts.Machine, views []facts.View) (facts.Member, []string) {
 	var found []facts.Member
 	for _, v := range views {
@@ -105,11 +104,11 @@ func listed(f facts.Cluster, m facts.Machine, views []facts.View) (facts.Member,
 	return member, machines(f, listers)
 }
 
-// isOf reports whether a member is, or was left behind by, machine m: by its ID; or, if it never voted and so nobody can
-// tell its ID, by the address that it was added with. No two machines have the same address where this is asked.
+// belongsTo reports whether e is a current or stale member of machine m. It matches by member ID. A member that never became a voter may
+// have no recorded ID, so it is matched by peer address. Callers have already excluded duplicate addresses.
 func isOf(f facts.Cluster, m facts.Machine, e facts.Member) bool {
 	if slices.Contains(IDs(m), e.ID) {
-		// What m was last seen to be counts for nothing against a machine that says to be it now.
+		// A machine that currently reports the ID takes precedence over the recorded ID of m.
 		return Running(m) == e.ID || len(runners(f, e.ID)) == 0
 	}
 	if e.Name != "" && !e.Learner {
@@ -119,47 +118,47 @@ func isOf(f facts.Cluster, m facts.Machine, e facts.Member) bool {
 	return !known && isAt(m, e)
 }
 
-// isAt reports whether a member was added with the address of m: m left it behind, perhaps, in a life that nobody saw.
+// hasAddressOf reports whether a member has the address of m as a peer address. It may be left over from a join that was never observed.
 func isAt(m facts.Machine, e facts.Member) bool {
 	return m.Address != "" && slices.Contains(e.PeerHosts, host(m.Address))
 }
 
-// doubt says why a machine that nobody lists may be a member all the same, or nothing.
+// explainUncertainty returns the reason why a machine that no voter lists may still be a member, or an empty string.
 func doubt(f facts.Cluster, m facts.Machine, others, healthy []facts.View) string {
 	for _, v := range others {
 		if !v.Members.IsKnown() {
-			return fmt.Sprintf("%s does not give its list of members: %s", Name(f, v.Self), v.Members.Why())
+			return fmt.Sprintf("%s did not return the member list: %s", Name(f, v.Self), v.Members.Why())
 		}
 	}
 	if own := ownView(f, m); len(own) > 0 {
-		return fmt.Sprintf("the etcd of %s says that it is a healthy member, and no other member lists it", m.Name)
+		return fmt.Sprintf("etcd on %s reports that it is a healthy member, but no other member lists it", m.Name)
 	}
 	anywhere := mayRunAnother(m)
 	for _, v := range healthy {
 		members, _ := v.Members.Get()
 		for _, e := range members {
 			if _, known := Owner(f, e.ID); !known && !leftBehind(f, e.ID) && (anywhere || isAt(m, e)) {
-				return fmt.Sprintf("etcd lists a member (%s) that no known machine runs, and it may be that of %s", Name(f, e.ID), m.Name)
+				return fmt.Sprintf("etcd lists an unidentified member (%s) that may belong to %s", Name(f, e.ID), m.Name)
 			}
 		}
 	}
 	return ""
 }
 
-// leftBehind reports whether a member was that of a machine whose removal was completed.
+// isOrphaned reports whether a member belonged to a machine whose removal has completed.
 func leftBehind(f facts.Cluster, id facts.MemberID) bool {
 	return slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Removed && slices.Contains(IDs(m), id) })
 }
 
-// mayRunAnother reports whether m may run a member with an ID that nobody knows to be its own: it joins by itself whenever it
-// boots with a configuration and without data.
+// mayRunUnknownMember reports whether m may run a member with an unrecorded ID. A configured machine joins etcd automatically whenever it
+// boots without etcd data.
 func mayRunAnother(m facts.Machine) bool {
 	if len(IDs(m)) == 0 {
 		return true
 	}
-	live, answered := m.Live.Get()
+	live, reachable := m.Live.Get()
 	switch {
-	case !answered:
+	case !reachable:
 		return true
 	case live.Mode == facts.Maintenance, facts.Is(live.EtcdService, "Finished"):
 		return false
@@ -167,22 +166,22 @@ func mayRunAnother(m facts.Machine) bool {
 	return Running(m) == 0
 }
 
-// NeverBegun reports whether it is certain that the cluster never had an etcd: nobody wrote down that it has, every approved
-// control plane answered, and none of them knows of a member.
+// NeverBootstrapped reports whether etcd is certain never to have been bootstrapped: no bootstrap is recorded, and every approved control
+// plane is reachable and has no member or etcd data.
 func NeverBegun(f facts.Cluster) bool {
 	if f.Bootstrapped != "" || Begun(f) {
 		return false
 	}
 	return !slices.ContainsFunc(f.Machines, func(m facts.Machine) bool {
-		live, answered := m.Live.Get()
-		return m.IsApprovedControlPlane() && (!answered || MayHaveData(live))
+		live, reachable := m.Live.Get()
+		return m.IsApprovedControlPlane() && (!reachable || MayHaveData(live))
 	})
 }
 
-// AwaitsBootstrap reports whether the cluster still waits for its etcd to be begun, as far as those control planes tell that
-// answer: nobody ever saw a member, and each of them prepares for one.
+// AwaitsBootstrap reports whether the reachable control planes are still waiting for bootstrap: no member was ever observed, and none of
+// them may have etcd data.
 func AwaitsBootstrap(f facts.Cluster) bool {
-	answered := false
+	reachable := false
 	for _, m := range f.Machines {
 		live, ok := m.Live.Get()
 		if !ok || !m.IsApprovedControlPlane() {
@@ -191,22 +190,21 @@ func AwaitsBootstrap(f facts.Cluster) bool {
 		if MayHaveData(live) {
 			return false
 		}
-		answered = true
+		reachable = true
 	}
-	return answered && !Begun(f)
+	return reachable && !Begun(f)
 }
 
-// Begun reports whether it is certain that the cluster has, or had, an etcd: a member answers, or a control plane was seen to
-// be one.
+// HasStarted reports whether etcd is certain to have run in the cluster: a member responds, or a control plane was observed as a member.
 func Begun(f facts.Cluster) bool {
 	return len(f.Etcd.Views) > 0 || slices.ContainsFunc(f.Machines, func(m facts.Machine) bool {
 		return m.IsApprovedControlPlane() && (len(IDs(m)) > 0 || m.Joined != "")
 	})
 }
 
-// MayHaveData reports whether a control plane may have data of etcd. One that waits for its etcd to be begun prepares, and has none; every
-// other state of the service, and an unknown one, may follow data. That it prepares is not enough: it does so, too, right after any boot,
-// and as long as it fetches its image, before it goes on with what it has.
+// MayHaveData reports whether a control plane may have etcd data. It is false only in maintenance mode, or if the etcd service is in
+// state Preparing with an empty data directory. The state alone is not enough, because a service with data is also in state Preparing
+// after each boot and while it pulls its image.
 func MayHaveData(l facts.Live) bool {
 	if l.Mode == facts.Maintenance {
 		return false
@@ -214,7 +212,7 @@ func MayHaveData(l facts.Live) bool {
 	return !facts.Is(l.EtcdService, "Preparing") || !facts.Is(l.EtcdData, false)
 }
 
-// Fails reports whether the etcd of a control plane is known not to serve. One that nobody could ask may.
+// IsUnhealthy reports whether etcd on a control plane is known to be unhealthy. It is false if the machine could not be queried.
 func Fails(f facts.Cluster, m facts.Machine) bool {
 	live, _ := m.Live.Get()
 	service, known := live.EtcdService.Get()
@@ -222,32 +220,32 @@ func Fails(f facts.Cluster, m facts.Machine) bool {
 		slices.ContainsFunc(f.Etcd.Views, func(v facts.View) bool { return v.Machine == m.ID && facts.Is(v.Healthy, false) })
 }
 
-// Voters are the views of all voters of etcd but that of one machine. A member that etcd has removed answers sometimes,
-// with what it knew before: it is no voter if the healthy ones do not list it.
-func Voters(f facts.Cluster, but facts.MachineID) []facts.View {
+// Voters returns the views of all etcd voters except the voter of the given machine. A removed member sometimes still responds with stale
+// data, so an unhealthy member is excluded if the healthy voters do not list it.
+func Voters(f facts.Cluster, except facts.MachineID) []facts.View {
 	var all []facts.View
 	for _, v := range f.Etcd.Views {
-		if m, ok := f.Machine(v.Machine); ok && !m.Removed && v.Machine != but && !v.Learner {
+		if m, ok := f.Machine(v.Machine); ok && !m.Removed && v.Machine != except && !v.Learner {
 			all = append(all, v)
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(v facts.View) bool { return !facts.Is(v.Healthy, true) && disowned(all, v.Self) })
 }
 
-// Healthy are those of the views whose members serve.
+// Healthy returns the views of the healthy members.
 func Healthy(views []facts.View) []facts.View {
 	return slices.DeleteFunc(slices.Clone(views), func(v facts.View) bool { return !facts.Is(v.Healthy, true) })
 }
 
-// disowned reports whether every healthy voter has a list without the given member, and at least one has.
+// isRemovedMember reports whether no healthy voter lists the given member, and at least one of them returned a member list.
 func disowned(views []facts.View, id facts.MemberID) bool {
 	healthy := Healthy(views)
 	return slices.ContainsFunc(healthy, func(v facts.View) bool { return lacks(v, id) }) &&
 		!slices.ContainsFunc(healthy, func(v facts.View) bool { return lists(v, id) })
 }
 
-// IDs are the IDs of the members that m may be, as far as anybody ever saw: what it says now, what a removal wrote down,
-// and what it was last seen to be. Each once, none zero.
+// IDs returns the distinct, non-zero member IDs that are known for m: the ID that it reports now, the ID in its removal record, and its
+// last observed ID.
 func IDs(m facts.Machine) []facts.MemberID {
 	ids := []facts.MemberID{Running(m), m.LastMember}
 	if m.Record != nil {
@@ -257,8 +255,8 @@ func IDs(m facts.Machine) []facts.MemberID {
 	return slices.DeleteFunc(slices.Compact(ids), func(id facts.MemberID) bool { return id == 0 })
 }
 
-// Running is the member that m's own etcd says to be, or zero. Another machine that answers at m's address speaks for
-// itself: taken for m, it would have two owners there, or m a member that is not its own.
+// Running returns the member ID that m's own etcd reports, or zero. It returns zero if a different machine responds at m's address,
+// because the member of that machine would otherwise be attributed to m.
 func Running(m facts.Machine) facts.MemberID {
 	live, _ := m.Live.Get()
 	if m.UUID != "" && !strings.EqualFold(live.UUID, m.UUID) {
@@ -268,8 +266,8 @@ func Running(m facts.Machine) facts.MemberID {
 	return id
 }
 
-// Owner returns the one machine of the cluster that runs a member: that says so, or else, while nobody does, that was last
-// seen to. A member has no owner if nobody runs it, or if two machines claim to.
+// Owner returns the machine that reports running a member, or else the machine that was last observed running it. It returns false if no
+// machine or more than one machine matches.
 func Owner(f facts.Cluster, id facts.MemberID) (facts.Machine, bool) {
 	found := runners(f, id)
 	if len(found) == 0 {
@@ -281,15 +279,15 @@ func Owner(f facts.Cluster, id facts.MemberID) (facts.Machine, bool) {
 	return found[0], true
 }
 
-// Contested reports whether more than one machine says to run a member: they were cloned, data and all.
+// Contested reports whether more than one machine reports running a member, which means that a machine was cloned with its data.
 func Contested(f facts.Cluster, id facts.MemberID) bool { return len(runners(f, id)) > 1 }
 
-// runners are the machines that say to run a member.
+// machinesRunning returns the machines that report running a member.
 func runners(f facts.Cluster, id facts.MemberID) []facts.Machine {
-	return those(f, func(m *facts.Machine) bool { return (id == 0 || m.Live.IsKnown()) && Running(*m) == id }) // Thousands were not asked.
+	return those(f, func(m *facts.Machine) bool { return (id == 0 || m.Live.IsKnown()) && Running(*m) == id }) // Skips unqueried machines.
 }
 
-// those are the machines of the cluster of which something is true.
+// filterMachines returns the machines that match the predicate and have not been removed.
 func those(f facts.Cluster, is func(*facts.Machine) bool) []facts.Machine {
 	var found []facts.Machine
 	for i := range f.Machines {
@@ -300,7 +298,7 @@ func those(f facts.Cluster, is func(*facts.Machine) bool) []facts.Machine {
 	return found
 }
 
-// Name names a member for people: by the machine that runs it, or else by its ID.
+// Name returns the display name of a member: the name of its machine, or else its ID.
 func Name(f facts.Cluster, id facts.MemberID) string {
 	if m, ok := Owner(f, id); ok {
 		return m.Name
@@ -308,12 +306,12 @@ func Name(f facts.Cluster, id facts.MemberID) string {
 	return fmt.Sprintf("member %x", uint64(id))
 }
 
-// IsListed reports whether anybody who answers lists a member, healthy or not.
+// IsListed reports whether any reachable member, healthy or not, lists the given member.
 func IsListed(f facts.Cluster, id facts.MemberID) bool {
 	return slices.ContainsFunc(f.Etcd.Views, func(v facts.View) bool { return lists(v, id) })
 }
 
-// machines names the machines of views.
+// machineNames returns the sorted names of the machines that the views came from.
 func machines(f facts.Cluster, views []facts.View) []string {
 	names := make([]string, 0, len(views))
 	for _, v := range views {
@@ -329,10 +327,10 @@ func lists(v facts.View, id facts.MemberID) bool {
 	return slices.ContainsFunc(members, func(m facts.Member) bool { return m.ID == id })
 }
 
-// lacks reports whether a view is known not to list a member. A view without a list lacks nothing.
+// omitsMember reports whether a view is known not to list a member. It is false if the member list is unknown.
 func lacks(v facts.View, id facts.MemberID) bool { return v.Members.IsKnown() && !lists(v, id) }
 
-// host is an address without its port.
+// stripPort returns the host part of an address.
 func host(address string) string {
 	if i := strings.LastIndexByte(address, ':'); i >= 0 && strings.Count(address, ":") == 1 {
 		address = address[:i]

@@ -2,22 +2,22 @@ package etcd
 
 import "fmt"
 
-// Majority is how many of n voters must serve for etcd to serve.
+// Majority returns the quorum size for n voters.
 func Majority(n int) int { return n/2 + 1 }
 
-// HasQuorum reports whether etcd serves with so many of its voters up. No voters are no quorum.
+// HasQuorum reports whether the number of healthy voters, up, is a majority. A cluster without voters has no quorum.
 func HasQuorum(up, voters int) bool { return up >= Majority(voters) }
 
-// Parked says, after the word cluster, that whatever disturbs machines waits since the number of control planes is even. Everybody
-// says it in the same words, or a condition would change with whoever finds out first.
+// EvenCountMessage explains that disruptions are deferred because the control plane count is even. Callers prefix it with "cluster". They
+// all use this text, so that a condition does not depend on which check detects the even count first.
 func Parked(cluster string, approved int) string {
-	return fmt.Sprintf("%q has %d approved control planes, an even number. This waits until the number is odd again, "+
-		"and goes on by itself then. %s",
+	return fmt.Sprintf("%q has an even number of approved control planes (%d), so disruptions are deferred. Resumes automatically "+
+		"when the number is odd. %s",
 		cluster, approved, WayToOdd(approved))
 }
 
-// WayToOdd says what a person does about an even number of control planes. Down goes only who declares fewer than there are.
+// EvenCountAdvice returns the next step for an even control plane count. Scaling down requires a desired count below the approved count.
 func WayToOdd(approved int) string {
-	return fmt.Sprintf("Remove a control plane (to go back down) or approve another one (to go up). "+
-		"To remove one, spec.forProvider.controlPlane.count of the TalosCluster must be less than %d", approved)
+	return fmt.Sprintf("Remove a control plane to scale down, or approve another one to scale up. Scaling down requires "+
+		"spec.forProvider.controlPlane.count of the TalosCluster to be less than %d", approved)
 }
