@@ -5,46 +5,46 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// An Outcome is what became of one pass over a disruption, to be told to people.
+// An Outcome is the result of one reconcile of a disruption. Controllers report it in conditions and events.
 type Outcome struct {
 	Result Result
-	// Step that was taken, or was to be.
+	// Step is the step that was executed or attempted.
 	Step Step
-	// Machine is the target of that step.
+	// Machine is the target of the step.
 	Machine facts.MachineID
-	// Reason of a wait or a refusal.
+	// Reason is the reason for a wait or a refusal.
 	Reason  reasons.Reason
 	Message string
-	// Cause is the error behind a wait or a refusal, if there is one.
+	// Cause is the underlying error of a wait or a refusal, if any.
 	Cause error
-	// Next is true in a wait for a few that go first.
+	// Next is true if the machine is waiting behind only a few other machines.
 	Next bool
-	// Irreversible is true once there is only forward.
+	// Irreversible is true after the point of no return.
 	Irreversible bool
-	// Seen is what was decided on. It has no machines if the pass ended before that.
+	// Observed holds the facts that the decision was based on. It has no machines if the reconcile ended before the decision.
 	Seen facts.Cluster
-	// Elsewhere is true if another process does the same work: this one comes back after a while that grows.
+	// Elsewhere is true if another process is running the same disruption. This process then retries with backoff.
 	Elsewhere bool
-	// Before is what the last long call of the disruption failed with. It proves nothing.
+	// LastCallErr is the error of the last background call of the disruption. It does not prove that the call had no effect.
 	Before error
 }
 
-// A Result is an outcome in one word.
+// A Result classifies an Outcome.
 type Result int
 
 const (
-	// Acted means that one step was taken, and that there is a next one to take soon.
+	// Acted means that one step was executed and that the next step should follow soon.
 	Acted Result = 1 + iota
-	// Underway means that a step takes longer than a pass, and is not done.
+	// Underway means that a step is still running in the background.
 	Underway
-	// Waits means that nothing can be done now.
+	// Waits means that no step can be executed yet.
 	Waits
-	// Refused means that a guard does not let the disruption go on.
+	// Refused means that a guard blocks the disruption.
 	Refused
-	// Rejected means that the machine does not take what it was sent, and is as it was.
+	// Rejected means that the machine rejected the request and is unchanged.
 	Rejected
-	// Failed means that the step was not taken, or not surely.
+	// Failed means that the step failed or may not have been executed.
 	Failed
-	// Finished means that nothing is left to do.
+	// Finished means that the disruption is complete.
 	Finished
 )

@@ -7,11 +7,11 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// MaxAge is how old the survey behind a permit may be when the step is carried out. Longer than a survey and one call
-// take, shorter than it takes for another disruption to be let through.
+// MaxAge is the maximum age of a permit's survey when the step is executed. It is longer than a survey and one call, and shorter than the
+// time after which another disruption could be allowed.
 const MaxAge = 90 * time.Second
 
-// A Permit says that every guard passed, for one machine, one step and one survey. The zero Permit permits nothing.
+// A Permit proves that all guards passed for one machine, one step and one survey. The zero Permit allows nothing.
 type Permit struct {
 	target   facts.MachineID
 	step     Step
@@ -28,17 +28,17 @@ func grant(target facts.MachineID, step Step, surveyed time.Time, source facts.S
 func (p Permit) Check(target facts.MachineID, step Step, now time.Time) error {
 	switch {
 	case p.target == "" || p.step == "" || p.surveyed.IsZero():
-		return fmt.Errorf("no permit to %s", step)
+		return fmt.Errorf("no permit for step %s", step)
 	case p.source != facts.Survey:
-		return fmt.Errorf("the permit to %s was not decided from an uncached survey (source: %q)", step, p.source)
+		return fmt.Errorf("the permit for step %s is not based on an uncached survey (source: %q)", step, p.source)
 	case p.target != target:
 		return fmt.Errorf("the permit is for machine %q, not for %q", p.target, target)
 	case p.step != step:
-		return fmt.Errorf("the permit is to %s, not to %s", p.step, step)
+		return fmt.Errorf("the permit is for step %s, not for step %s", p.step, step)
 	case now.Sub(p.surveyed) > MaxAge:
-		return fmt.Errorf("the survey behind the permit is %s old, more than %s", now.Sub(p.surveyed).Round(time.Second), MaxAge)
+		return fmt.Errorf("the permit has expired: its survey is %s old, and the limit is %s", now.Sub(p.surveyed).Round(time.Second), MaxAge)
 	case p.surveyed.After(now):
-		return fmt.Errorf("the survey behind the permit was taken after now")
+		return fmt.Errorf("the survey time of the permit is in the future")
 	}
 	return nil
 }

@@ -1,5 +1,5 @@
-// Package step is the one vocabulary in which decisions about a disturbance are told, whatever it is for, and the steps that several
-// verbs take. It must never know a verb.
+// Package step defines the decision types that all disruption workflows return, and the steps that several workflows share. It must never
+// depend on a specific workflow.
 package step
 
 import (
@@ -8,78 +8,78 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 )
 
-// A Step is one thing that is done to a machine. Its name is stable: permits and conditions carry it.
+// A Step is a single action on a machine. Step names are stable, because permits and conditions contain them.
 type Step string
 
-// Steps, in the order in which verbs take them.
+// Steps, in the order in which workflows execute them.
 const (
-	// Record writes down what the world cannot tell any more after the next steps: Act.Record.
+	// Record persists Act.Record, which holds state that cannot be observed after the following steps.
 	Record Step = reasons.Record
-	// Begin a change for which the machine is drained before it is given it: it is written down.
+	// Begin records the start of a change that requires a drain before it is applied.
 	Begin Step = "Begin"
-	// Try has the machine take the declared configuration on at once, without a reboot. It goes back by itself unless that is kept.
+	// Try applies the desired configuration in try mode, without a reboot. Talos reverts it automatically unless it is confirmed.
 	Try Step = "Try"
-	// Confirm the declared configuration, with which the machine works: it keeps it.
+	// Confirm makes the desired configuration permanent after the machine has passed its health checks.
 	Confirm Step = "Confirm"
-	// TakeBack what the machine tries, since something else is declared by now.
+	// Revert cancels a configuration that is in try mode, because the desired configuration has changed.
 	TakeBack Step = "TakeBack"
 	// Discard removes the record of a Talos upgrade that was withdrawn before the machine booted it.
 	Discard Step = "Discard"
-	// GiveUp a change with which the machine did not work: it is written down.
+	// RecordFailure records that the machine failed its health checks after a change.
 	GiveUp Step = "GiveUp"
 	// Stage writes the declared configuration to disk, for the next boot.
 	Stage Step = "Stage"
-	// InstallTalos has the machine install another version of Talos beside the one that it runs, for its next boot.
+	// InstallTalos installs another Talos version next to the running one, for the next boot.
 	InstallTalos Step = "InstallTalos"
-	// UpgradeTalos has the machine install another version of Talos and reboot into it, in one call. Old versions have no other way.
+	// UpgradeTalos installs another Talos version and reboots into it in one call. Older Talos versions support only this method.
 	UpgradeTalos Step = "UpgradeTalos"
-	// Postpone a change for which the machine cannot be drained: it is written down, and others have their turn first.
+	// Postpone records that a change is postponed because the machine cannot be drained. Other machines are updated first.
 	Postpone Step = "Postpone"
-	// Cordon the machine's Node.
+	// Cordon marks the machine's Node unschedulable.
 	Cordon Step = reasons.Cordon
-	// Drain the machine's Node.
+	// Drain evicts the pods from the machine's Node.
 	Drain Step = reasons.Drain
-	// MoveLeadership of etcd to another member.
+	// MoveLeadership transfers etcd leadership to another member.
 	MoveLeadership Step = reasons.MoveLeadership
-	// LeaveEtcd has the machine take its own member out of etcd: Act.Member.
+	// LeaveEtcd makes the machine remove its own member, Act.Member, from etcd.
 	LeaveEtcd Step = reasons.LeaveEtcd
-	// RemoveMember has another control plane take the member out of etcd: Act.Member.
+	// RemoveMember removes Act.Member from etcd through another control plane.
 	RemoveMember Step = reasons.RemoveMember
-	// RemoveLostMember is RemoveMember for a blank machine that is to join again.
+	// RemoveLostMember is like RemoveMember, for a machine that lost its disk and will rejoin.
 	RemoveLostMember Step = "RemoveLostMember"
-	// Install gives a blank machine its configuration.
+	// Install applies the configuration to a machine in maintenance mode.
 	Install Step = "Install"
-	// Bootstrap begins the etcd of the cluster on the machine.
+	// Bootstrap bootstraps etcd on the machine.
 	Bootstrap Step = "Bootstrap"
-	// Note in which boot the machine is, before it is taken down for an operation.
+	// RecordBoot records the boot ID of the machine before an operation reboots it or shuts it down.
 	Note Step = "Note"
-	// Reboot the machine.
+	// Reboot restarts the machine.
 	Reboot Step = "Reboot"
-	// Defragment has the machine's member of etcd give back the disk space that it does not use.
+	// Defragment releases the unused disk space of the machine's etcd member.
 	Defragment Step = "Defragment"
-	// Rotate writes down what all machines have to know next of another authority.
+	// Rotate records the next phase of a CA rotation for all machines.
 	Rotate Step = "Rotate"
-	// WipeData wipes what etcd and pods keep on the machine. Its configuration stays.
+	// WipeData wipes the etcd and pod data on the machine, and keeps its configuration.
 	WipeData Step = "WipeData"
-	// Recover has the machine begin a new etcd with a snapshot.
+	// Recover bootstraps a new etcd cluster from a snapshot on the machine.
 	Recover Step = "Recover"
-	// Snapshot keeps what etcd has somewhere else.
+	// Snapshot saves an etcd snapshot outside the cluster.
 	Snapshot Step = "Snapshot"
-	// Rollback has the machine boot the Talos that it ran before the last upgrade.
+	// Rollback boots the Talos version that the machine ran before the last upgrade.
 	Rollback Step = "Rollback"
-	// Shutdown turns the machine off.
+	// Shutdown powers off the machine.
 	Shutdown Step = "Shutdown"
-	// Uncordon the machine's Node, if the cordon is ours.
+	// Uncordon marks the machine's Node schedulable if the provider cordoned it.
 	Uncordon Step = "Uncordon"
-	// UpdateNode sets the declared labels and taints that the machine may not set on its Node itself.
+	// UpdateNode sets the desired labels and taints that the machine is not allowed to set on its own Node.
 	UpdateNode Step = "UpdateNode"
-	// SyncManifests brings what the machine, a control plane, carries for Kubernetes up to date there.
+	// SyncManifests applies the Kubernetes manifests of a control plane to the workload cluster.
 	SyncManifests Step = "SyncManifests"
 	// Reset wipes the machine.
 	Reset Step = reasons.Reset
 	// DeleteNode deletes the machine's Node.
 	DeleteNode Step = reasons.DeleteNode
-	// Release ends a removal: lock and finalizer may go.
+	// Release completes a removal, so that the lock can be released and the finalizer removed.
 	Release Step = reasons.Release
 )
 
@@ -88,48 +88,48 @@ const (
 //sumtype:decl
 type Decision interface{ decision() }
 
-// Act says to carry out one step.
+// Act is a decision to execute one step.
 type Act struct {
 	Step Step
-	// Machine that it is done to.
+	// Machine is the target of the step.
 	Machine facts.MachineID
 	Permit  Permit
-	// Message says what is done, and why where that is not plain.
+	// Message describes the step, including the reason if it is not obvious.
 	Message string
-	// Record to write, of a Record.
+	// Record is the record that a Record step persists.
 	Record facts.Record
-	// Member to take out, of a LeaveEtcd, RemoveMember or RemoveLostMember.
+	// Member is the etcd member that a LeaveEtcd, RemoveMember or RemoveLostMember step removes.
 	Member facts.MemberID
 	// NodeBefore is the baseline for the health check after a change. A step that records the change also records the baseline.
 	NodeBefore facts.Readiness
-	// Irreversible is true once there is only forward, this step included.
+	// Irreversible is true if this step is at or past the point of no return.
 	Irreversible bool
-	// Free is true if the step disturbs nobody, so that it waits for no lock.
+	// Free is true if the step is not disruptive and therefore needs no lock.
 	Free bool
 	// Final is true for the last step of a workflow. It needs no access to the cluster, and the lock is released after it.
 	Final bool
 }
 
-// Wait says that nothing can be done now, for what is waited, and what a person can do.
+// Wait is a decision to wait. Its message describes the awaited state and any action that a user can take.
 type Wait struct {
 	Reason       reasons.Reason
 	Message      string
 	Irreversible bool
-	// Lock says what becomes of the lock meanwhile.
+	// Lock specifies how the cluster lock is handled during the wait.
 	Lock Lock
-	// Next is true if only a few go first. Whoever is done wakes the next one, but may do so before that one has begun to wait.
+	// Next is true if only a few machines are ahead. A machine that finishes enqueues the next one, which may not be waiting yet.
 	Next bool
 }
 
-// Refuse says that a guard does not let the disturbance go on.
+// Refuse is a decision that a guard blocks the disruption.
 type Refuse struct {
 	Refusal      *guard.Refusal
 	Irreversible bool
-	// Lock says what becomes of the lock meanwhile.
+	// Lock specifies how the cluster lock is handled during the refusal.
 	Lock Lock
 }
 
-// Done says that nothing is left to do.
+// Done is a decision that no steps remain.
 type Done struct{}
 
 func (Act) decision()    {}
@@ -137,22 +137,23 @@ func (Wait) decision()   {}
 func (Refuse) decision() {}
 func (Done) decision()   {}
 
-// A Lock says what becomes of the lock of the cluster while a disturbance waits, or is refused.
+// A Lock specifies how the cluster lock is handled while a disruption is waiting or refused.
 type Lock int
 
 const (
-	// Keep it: something was begun that no other disturbance may meet.
+	// Keep retains the lock, because work is in progress that must not overlap with another disruption.
 	Keep Lock = 1 + iota
-	// GiveBack the lock: nothing was begun, and others may be what is waited for.
+	// ReleaseLock releases the lock, because no work has started and the wait may depend on another disruption.
 	GiveBack
-	// Undo what was begun, and give the lock back then.
+	// Undo reverts the work that has started, and then releases the lock.
 	Undo
-	// Lend the lock to others although there is only forward: what was begun endangers nobody, and is written down.
+	// Lend releases the lock after the point of no return, because the remaining work is recorded and is safe to overlap with other
+	// disruptions.
 	Lend
 )
 
-// First returns the first decision of a list of steps. Each step is nil once the facts show that it is done or not needed; First is
-// nil if all are.
+// First returns the first non-nil decision of the given steps, or nil. A step returns nil if the facts show that it is complete or
+// unnecessary.
 func First(steps ...func() Decision) Decision {
 	for _, next := range steps {
 		if d := next(); d != nil {

@@ -11,48 +11,48 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 )
 
-// A Target is the machine that is disturbed, and what is known of its cluster. Its methods are the steps that verbs share: each is
-// nil once the facts show that it is done.
+// A Target is the machine to disrupt, together with the facts of its cluster. Its methods are the steps that workflows share. Each step
+// returns nil if the facts show that it is complete.
 type Target struct {
 	Cluster facts.Cluster
 	Machine facts.Machine
-	// Live is what the machine itself says, if Answers.
+	// Live is the state that the machine reports. It is only valid if Reachable is true.
 	Live    facts.Live
 	Answers bool
-	// Etcd is what its members say of the machine.
+	// Etcd is the etcd membership of the machine.
 	Etcd etcd.Finding
 }
 
-// Look at a cluster from one machine.
+// NewTarget returns the Target for machine m in cluster f.
 func Look(f facts.Cluster, m facts.Machine) Target {
 	t := Target{Cluster: f, Machine: m, Etcd: etcd.Find(f, m)}
 	t.Live, t.Answers = m.Live.Get()
 	return t
 }
 
-// Act permits one step. Only decide packages may ask for it, once every guard has passed.
+// Act returns a step with its permit. Only the decide packages may call it, and only after all guards have passed.
 func (t Target) Act(s Step, format string, args ...any) Act {
 	permit := grant(t.Machine.ID, s, t.Cluster.TakenAt, t.Cluster.Source)
 	return Act{Step: s, Machine: t.Machine.ID, Permit: permit, Message: fmt.Sprintf(format, args...)}
 }
 
-// Wait for something.
+// Wait returns a decision to wait, with the given reason and formatted message.
 func (t Target) Wait(r reasons.Reason, format string, args ...any) Decision {
 	return Wait{Reason: r, Message: fmt.Sprintf(format, args...)}
 }
 
-// node of the machine, as far as it is known.
+// node returns the machine's Node, or the zero value if it is unknown.
 func (t Target) node() facts.Node {
 	node, _ := t.Machine.Node.Get()
 	return node
 }
 
-// Busy reports whether Talos is in a sequence that refuses others, with OK as its answer.
+// Busy reports whether Talos is running a sequence that excludes other sequences. Talos then ignores such requests but still returns OK.
 func (t Target) Busy() bool {
 	return slices.Contains([]string{"resetting", "rebooting", "shutting down", "upgrading", "installing"}, t.Live.Stage)
 }
 
-// Cordon keeps new pods off the Node.
+// Cordon returns a Cordon step if the Node exists and is schedulable.
 func (t Target) Cordon() Decision {
 	if n := t.node(); n.Exists && !n.Cordoned {
 		return t.Act(Cordon, "Cordoning Node %s", n.Name)
@@ -60,16 +60,17 @@ func (t Target) Cordon() Decision {
 	return nil
 }
 
-// Drain the Node. The pods of the only machine have nowhere to go, and a PodDisruptionBudget would keep them there for ever.
+// Drain returns a Drain step while the Node has evictable pods. A single-machine cluster is not drained, because its pods cannot be
+// rescheduled and a PodDisruptionBudget would block the drain indefinitely.
 func (t Target) Drain() Decision {
 	alone := !slices.ContainsFunc(t.Cluster.Machines, func(m facts.Machine) bool { return m.ID != t.Machine.ID && m.Approved && !m.Removed })
 	if n := t.node(); len(n.Evictable) > 0 && !alone {
-		return t.Act(Drain, "Draining Node %s, pods left (%d): %s", n.Name, len(n.Evictable), Some(n.Evictable))
+		return t.Act(Drain, "Draining Node %s; remaining pods (%d): %s", n.Name, len(n.Evictable), Some(n.Evictable))
 	}
 	return nil
 }
 
-// Volumes waits until none is attached to the Node any more.
+// WaitForVolumes waits until all volumes are detached from the Node.
 func (t Target) Volumes() Decision {
 	n := t.node()
 	if len(n.Attached) == 0 {
@@ -77,22 +78,23 @@ func (t Target) Volumes() Decision {
 	}
 	return t.Wait(
 		reasons.WaitingForVolumes,
-		"Waiting until the volumes of Node %s are detached: %s. If one stays, see which pod uses it, or delete its VolumeAttachment",
+		"Waiting until the volumes of Node %s are detached: %s. If a volume stays attached, check which pod uses it, or delete its "+
+			"VolumeAttachment",
 		n.Name,
 		Some(n.Attached),
 	)
 }
 
-// Unpaused waits while a person keeps anything from beginning in the cluster.
+// WaitIfPaused waits while the rollout is paused, or while WaitIfSuspended waits.
 func (t Target) Unpaused() Decision {
 	if t.Cluster.Pace.Paused == "" {
 		return t.Unsuspended()
 	}
-	return t.Wait(reasons.RolloutPaused, "TalosCluster %s is paused: %s. Nothing begins on its machines before "+
-		"spec.forProvider.rollout.paused is removed", t.Cluster.Name, t.Cluster.Pace.Paused)
+	return t.Wait(reasons.RolloutPaused, "TalosCluster %s is paused: %s. Resumes automatically when spec.forProvider.rollout.paused "+
+		"is removed", t.Cluster.Name, t.Cluster.Pace.Paused)
 }
 
-// Unsuspended waits while the TalosCluster or its topology has the Crossplane pause annotation.
+// WaitIfSuspended waits while the TalosCluster or its topology has the Crossplane pause annotation.
 func (t Target) Unsuspended() Decision {
 	if refusal := guard.Suspended(t.Cluster); refusal != nil {
 		return t.Wait(refusal.Reason, "%s", refusal.Error())
@@ -100,8 +102,8 @@ func (t Target) Unsuspended() Decision {
 	return nil
 }
 
-// Checked waits until the rollout checks pass. A machine whose Node is missing or not Ready does not wait: it provides no capacity, and
-// it may be the reason why a check fails.
+// WaitForChecks waits until the rollout checks pass. A machine whose Node is missing or not Ready does not wait: it provides no capacity,
+// and it may be the reason why a check fails.
 func (t Target) Checked() Decision {
 	node, known := t.Machine.Node.Get()
 	if t.Cluster.Pace.Unmet == "" || (known && !node.Ready) || etcd.Fails(t.Cluster, t.Machine) {
@@ -112,8 +114,9 @@ func (t Target) Checked() Decision {
 		t.Machine.Name, t.Cluster.Name, t.Cluster.Pace.Unmet)
 }
 
-// Unheld waits while somebody holds the machine. It says what is on hold, and what was not done.
-func (t Target) Unheld(what, undone string) Decision {
+// WaitIfHeld waits while the machine has a hold. In the message, subject names the work or machine on hold, and effect describes the
+// consequence.
+func (t Target) Unheld(subject, effect string) Decision {
 	if len(t.Machine.Holds) == 0 {
 		return nil
 	}
@@ -121,28 +124,30 @@ func (t Target) Unheld(what, undone string) Decision {
 	for _, h := range t.Machine.Holds {
 		holds = append(holds, fmt.Sprintf("%s (%s)", h.Who, h.Why))
 	}
-	return t.Wait(reasons.Held, "%s is on hold: %s. %s. This goes on when the annotation hold.ichor.maesh.dev/<who> is removed",
-		what, strings.Join(holds, ", "), undone)
+	return t.Wait(reasons.Held, "%s is on hold: %s. %s. Resumes automatically when the annotation hold.ichor.maesh.dev/<who> is "+
+		"removed",
+		subject, strings.Join(holds, ", "), effect)
 }
 
-// Leads reports whether any voter follows the machine's member.
+// IsLeader reports whether any voter reports the machine's etcd member as the leader.
 func (t Target) Leads() bool {
 	return t.Etcd.State == etcd.Listed &&
 		slices.ContainsFunc(etcd.Voters(t.Cluster, ""), func(v facts.View) bool { return v.Leader == t.Etcd.Member.ID })
 }
 
-// Leadership of etcd goes to another member first, or etcd stands still until it has elected one.
+// MoveLeadership returns a MoveLeadership step if the machine is the etcd leader. Without it, etcd would be unavailable during an
+// election.
 func (t Target) Leadership() Decision {
 	if t.Leads() {
-		return t.Act(MoveLeadership, "Moving the leadership of etcd away from %s", t.Machine.Name)
+		return t.Act(MoveLeadership, "Transferring etcd leadership away from %s", t.Machine.Name)
 	}
 	return nil
 }
 
-// Settle says what becomes of the lock while nothing can be done. It is kept once anything was begun, which is underway, until the machine
-// works: others would be disturbed meanwhile. While the number of control planes is even nothing may be held, or the cure would never
-// come; nor by one that was given back and has another turn later.
-func (t Target) Settle(d Decision, underway, givenBack bool) Decision {
+// SetLockAction sets how a wait or a refusal handles the cluster lock. After work has started, a wait keeps the lock until the machine is
+// healthy, so that no other machine is disrupted. The lock is released if the change was postponed, or if the control plane count is
+// even, because holding it would block the fix.
+func (t Target) Settle(d Decision, underway, postponed bool) Decision {
 	node, known := t.Machine.Node.Get()
 	release := GiveBack
 	if node.Ours || (!known && underway) {
@@ -152,7 +157,7 @@ func (t Target) Settle(d Decision, underway, givenBack bool) Decision {
 	case Wait:
 		switch {
 		case d.Lock != 0:
-		case !givenBack && d.Reason != reasons.ClusterTransitioning && (underway || node.Ours):
+		case !postponed && d.Reason != reasons.ClusterTransitioning && (underway || node.Ours):
 			d.Lock = Keep
 		default:
 			d.Lock = release
@@ -166,7 +171,7 @@ func (t Target) Settle(d Decision, underway, givenBack bool) Decision {
 	return d
 }
 
-// NodeKnown waits until it is known which Node is the machine's.
+// WaitForNode waits until the machine's Node is known.
 func (t Target) NodeKnown() Decision {
 	if t.Machine.Node.IsKnown() {
 		return nil
@@ -174,11 +179,11 @@ func (t Target) NodeKnown() Decision {
 	return t.Wait(reasons.NodeUnknown, "%s", guard.NodeUnknown(t.Machine))
 }
 
-// Some names the first few of many: a condition is read by people.
+// Summarize joins the first five names and counts the rest, which keeps condition messages readable.
 func Some(names []string) string {
-	const few = 5
-	if len(names) <= few {
+	const limit = 5
+	if len(names) <= limit {
 		return strings.Join(names, ", ")
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
 }
