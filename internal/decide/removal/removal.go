@@ -1,5 +1,5 @@
-// Package removal says which single step of a machine's removal comes next, or why none may. It must never remember
-// anything: where a removal stands comes from the facts of the moment, so a pass that ended anywhere is only a slow one.
+// Package removal decides the next step in the removal of a machine, or why the removal is blocked. It must never keep state: progress is
+// derived from the current facts, so an interrupted reconcile only delays a removal.
 package removal
 
 import (
@@ -16,8 +16,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// Next returns the one thing to do now for the removal of machine t. Steps are not skipped because they were done before,
-// only because the facts show that they are done: see begin, finish and teardown, each of which is a list of them.
+// Next returns the next decision for the removal of machine t. It skips a step only if the facts show that the step is complete. The step
+// sequences are in start, finish and teardown.
 func Next(f facts.Cluster, t facts.MachineID) step.Decision {
 	m, ok := f.Machine(t)
 	switch {
@@ -45,7 +45,7 @@ func (r removal) next() step.Decision {
 	return r.begin()
 }
 
-// settle says of a decision whether there is a way back, and what becomes of the lock while nothing can be done.
+// setLockAction marks whether a decision is past the point of no return, and sets how a wait or a refusal handles the cluster lock.
 func (r removal) settle(decided step.Decision) step.Decision {
 	switch d := decided.(type) {
 	case step.Act:
@@ -64,45 +64,45 @@ func (r removal) settle(decided step.Decision) step.Decision {
 	return decided
 }
 
-// lock says what becomes of the lock while the removal cannot go on. Where something was begun, giving it up could let a second
-// control plane be disturbed. Otherwise others go first, perhaps the very ones that are waited for.
-func (r removal) lock(irreversible bool, begun step.Lock) step.Lock {
+// lockAction returns how the lock is handled while the removal is blocked. Releasing it after work has started could allow the disruption
+// of a second control plane. Before that, the lock is released, because the removal may be waiting for another disruption.
+func (r removal) lock(irreversible bool, ifStarted step.Lock) step.Lock {
 	node, known := r.Machine.Node.Get()
 	switch {
 	case r.lends():
 		return step.Lend
 	case irreversible:
 		return step.Keep
-	case node.Ours, r.Machine.Record != nil && (begun == step.Undo || (!known && !r.Cluster.Teardown)):
-		return begun
+	case node.Ours, r.Machine.Record != nil && (ifStarted == step.Undo || (!known && !r.Cluster.Teardown)):
+		return ifStarted
 	}
 	return step.GiveBack
 }
 
-// lends reports whether the removal does without the lock although there is only forward, as its record says:
-//   - a worker that was sent its reset was drained and has no member of etcd;
-//   - a machine that is not reset any more, since no reset wipes it, is drained and out of etcd, and may stay so for as long as a
-//     person likes. If it becomes a member again, the guards of the next holder see that.
+// canLendLock reports whether the removal record allows the lock to be released after the point of no return. There are two cases:
+//   - A reset was sent to a worker, which is drained and has no etcd member.
+//   - The machine cannot be wiped and is kept out of etcd, possibly indefinitely. It is already drained. If it rejoins etcd, the guards
+//     of the next lock holder detect that.
 //
-// Any other control plane has the lock until it is blank: if its reset wiped the data of etcd and not its configuration, it joins
-// etcd again by itself, and that must not meet a member that is down for something else.
+// Any other control plane holds the lock until it is in maintenance mode. If a reset wipes its etcd data but not its configuration, it
+// rejoins etcd automatically, which must not happen while another member is down.
 func (r removal) lends() bool {
 	return r.Machine.IsKeptOut() || (r.resetSent() && r.Machine.Role == facts.Worker)
 }
 
-// Irreversible reports whether the removal of machine t is past the point of no return, or cannot be told not to be: its
-// member has left etcd, or a reset was sent, or nobody can tell.
+// Irreversible reports whether the removal of machine t is or may be past the point of no return: its member has left etcd, a reset was
+// sent, or the state of its recorded member is unknown.
 func Irreversible(f facts.Cluster, t facts.MachineID) bool {
 	m, ok := f.Machine(t)
 	return ok && look(f, m).irreversible()
 }
 
-// A removal is a cluster, looked at from the machine that goes.
+// A removal holds the facts for the removal of one machine.
 type removal struct {
 	step.Target
-	// accepted is true if a person accepted that the disk of this very machine is not wiped.
+	// unwipedAccepted is true if a user has accepted that the disk of this machine is not wiped.
 	accepted bool
-	// anyway says why a machine is reset although it did not leave etcd, or is empty.
+	// resetNote explains why the machine is reset although it has not left etcd, or is empty.
 	anyway string
 }
 
@@ -110,20 +110,20 @@ func look(f facts.Cluster, m facts.Machine) removal {
 	pinned := guard.Pinned(m)
 	accepted := pinned != "" && strings.EqualFold(m.AcceptedUnwiped, pinned)
 	if live, _ := m.Live.Get(); accepted && live.UUID != "" && !strings.EqualFold(live.UUID, pinned) {
-		// The machine is gone for good, as a person wrote, and another one has its address by now.
+		// A user has confirmed that the machine is permanently lost, and a different machine now has its address.
 		f, m = without(f, m)
 	}
 	r := removal{Target: step.Look(f, m), accepted: accepted}
 	if r.triesAgain() {
-		r.anyway = fmt.Sprintf(" (it has added itself to etcd again, as member %x, which never started; "+
-			"that member is removed when the machine is blank)", uint64(r.Etcd.Member.ID))
+		r.anyway = fmt.Sprintf(" (it re-added itself to etcd as member %x, which never started; that member is removed when the machine "+
+			"is in maintenance mode)", uint64(r.Etcd.Member.ID))
 	}
 	return r
 }
 
-// without returns the facts without what the machine at m's address said: it is not m.
+// withoutLiveState returns the facts without the responses from m's address, which came from a different machine.
 func without(f facts.Cluster, m facts.Machine) (facts.Cluster, facts.Machine) {
-	m.Live = facts.Unknown[facts.Live]("another machine has its address")
+	m.Live = facts.Unknown[facts.Live]("a different machine has its address")
 	f.Machines = slices.Clone(f.Machines)
 	for i := range f.Machines {
 		if f.Machines[i].ID == m.ID {
@@ -134,9 +134,8 @@ func without(f facts.Cluster, m facts.Machine) (facts.Cluster, facts.Machine) {
 	return f, m
 }
 
-// forward reports whether the facts show that there is only forward: the member that was written down is gone from etcd, or
-// a reset was written down and nobody lists a member of the machine. One that came back by itself with a new member after
-// a reset that failed is a member again, and goes back to the guards.
+// hasLeftEtcd reports whether the facts confirm the point of no return: the recorded member has left etcd, or a reset is recorded and no
+// voter lists a member of the machine. A machine that rejoins with a new member after a failed reset must pass the guards again.
 func (r removal) forward() bool {
 	if r.Machine.Record == nil || (r.Machine.Record.Member == 0 && !r.Machine.Record.Reset) {
 		return false
@@ -147,9 +146,9 @@ func (r removal) forward() bool {
 	return r.absent() || r.triesAgain()
 }
 
-// triesAgain reports whether the machine, whose member was taken out of etcd, has added itself once more and does not get to
-// start: it never may, and to remove each of those members first would only have it try again, for ever. Such a member
-// runs nowhere and has no vote, so a reset loses nothing with it; what is left of it is removed once the machine is blank.
+// hasUnstartedLearner reports whether the machine re-added itself to etcd after its member was removed, and the new learner has not
+// started. It may never start, and removing it first would only make the machine retry indefinitely. The learner is not running and has
+// no vote, so a reset is safe. It is removed after the machine is in maintenance mode.
 func (r removal) triesAgain() bool {
 	if r.Machine.Record == nil || r.Machine.Record.Member == 0 || r.Machine.IsKeptOut() || r.Etcd.State != etcd.Listed || !r.Answers ||
 		r.blank() {
@@ -159,32 +158,32 @@ func (r removal) triesAgain() bool {
 	return e.Name == "" && e.Learner && e.ID != r.Machine.Record.Member && !running && !etcd.IsListed(r.Cluster, r.Machine.Record.Member)
 }
 
-// irreversible is forward, or what cannot be told not to be.
+// isIrreversible reports whether the removal is or may be past the point of no return.
 func (r removal) irreversible() bool {
 	unsure := r.Machine.Record != nil && r.Machine.Record.Member != 0 && r.Etcd.State == etcd.Unknown
 	return r.forward() || r.resetSent() || unsure
 }
 
-// resetSent reports whether a reset was sent, or was about to be.
+// isResetSent reports whether a reset was sent or was about to be sent.
 func (r removal) resetSent() bool { return r.Machine.Record != nil && r.Machine.Record.Reset }
 
-// blank reports whether the machine has no configuration.
 func (r removal) blank() bool { return r.Answers && r.Live.Mode == facts.Maintenance }
 
 func (r removal) absent() bool { return r.Etcd.State == etcd.Absent }
 
-// nameless reports whether the machine has no member, and nobody knows which machine it is: nothing else of it can be found then.
+// isUnidentified reports whether the machine has neither an etcd member nor a pinned UUID, so that its Node and disk cannot be
+// identified.
 func (r removal) nameless() bool { return r.absent() && guard.Pinned(r.Machine) == "" }
 
-// untouched reports whether the machine never got a configuration: then there is none that could come back, whether it answers or not.
+// isUntouched reports whether the machine was never configured. Such a machine cannot return to the cluster, so it may be unreachable.
 func (r removal) untouched() bool { return r.Machine.Untouched && (!r.Answers || r.blank()) }
 
-// begin is a removal that can still be called off, up to its last step.
+// start returns the next step of a removal that can still be canceled. The last of these steps is the point of no return.
 func (r removal) begin() step.Decision {
 	return step.First(r.paused, r.stopped, r.checked, r.record, r.empty, r.held, r.voteless, r.idle, r.leave)
 }
 
-// voteless ends the removal of a machine that has no member of etcd.
+// finishNonMember finishes the removal of a machine that has no etcd member.
 func (r removal) voteless() step.Decision {
 	if r.absent() {
 		return r.finish()
@@ -192,7 +191,7 @@ func (r removal) voteless() step.Decision {
 	return nil
 }
 
-// idle waits while the machine would refuse what comes next.
+// waitIfBusy waits while Talos would reject the next step.
 func (r removal) idle() step.Decision {
 	if r.Busy() {
 		return r.waitForStage(reasons.MachineBusy)
@@ -200,7 +199,8 @@ func (r removal) idle() step.Decision {
 	return nil
 }
 
-// paused keeps a removal from beginning. One that has begun ends sooner if it goes on.
+// waitIfPaused prevents a removal from starting while the cluster is paused. A removal in progress continues, which ends the disruption
+// sooner.
 func (r removal) paused() step.Decision {
 	if node, _ := r.Machine.Node.Get(); node.Ours || r.Machine.Record != nil {
 		return nil
@@ -208,8 +208,8 @@ func (r removal) paused() step.Decision {
 	return r.Unpaused()
 }
 
-// checked keeps the removal of a running machine from starting while a rollout check fails. The drain itself may make a check fail, so
-// a removal that has started continues.
+// waitForChecks prevents the removal of a running machine from starting while a rollout check fails. The drain itself may make a check
+// fail, so a removal that has started continues.
 func (r removal) checked() step.Decision {
 	if node, _ := r.Machine.Node.Get(); node.Ours || r.Machine.Record != nil || r.blank() || r.untouched() {
 		return nil
@@ -217,14 +217,14 @@ func (r removal) checked() step.Decision {
 	return r.Checked()
 }
 
-// stopped says why a removal may not begin, or go on, or is nil.
+// checkGuards returns a refusal or a wait if the removal must not start or continue.
 func (r removal) stopped() step.Decision {
 	if refusal := deleteguard.CheckObjects(r.Cluster, r.Machine.ID); refusal != nil {
 		return refuse(refusal)
 	}
-	givenUp := r.absent() && (r.accepted || r.untouched())
+	needsNoWipe := r.absent() && (r.accepted || r.untouched())
 	removable := r.Machine.RemoveUnreachable && !r.nameless()
-	if !r.Answers && !removable && !givenUp {
+	if !r.Answers && !removable && !needsNoWipe {
 		return r.unreachable()
 	}
 	for _, check := range []func(facts.Cluster, facts.MachineID) *guard.Refusal{guard.Leave, guard.Cordons} {
@@ -233,29 +233,29 @@ func (r removal) stopped() step.Decision {
 		}
 	}
 	if !r.Machine.Node.IsKnown() && !r.blank() && !r.untouched() {
-		return r.NodeKnown() // before anything is written down: a removal that has begun keeps the lock from others
+		return r.NodeKnown() // Wait before recording, because a removal that has started holds the lock.
 	}
 	return nil
 }
 
-// record writes down what the world cannot tell any more after the next steps.
+// record persists the state that cannot be observed after the following steps.
 func (r removal) record() step.Decision {
 	if !r.unrecorded() {
 		return nil
 	}
-	return recording(r.Act(step.Record, "Recording the machine UUID and the etcd member of %s", r.Machine.Name), r.noted(false))
+	return recording(r.Act(step.Record, "Recording the machine UUID and etcd member ID of %s", r.Machine.Name), r.noted(false))
 }
 
-// unrecorded reports whether what comes next would lose what is not written down. A member with another ID than the one
-// written down has come back by itself: that is a new removal.
+// needsRecord reports whether the following steps would lose unrecorded state. If the member ID differs from the recorded ID, the machine
+// has rejoined etcd and the removal starts over.
 func (r removal) unrecorded() bool {
 	nothingToLose := (r.blank() || r.untouched()) && r.absent()
 	return !nothingToLose &&
 		(r.Machine.Record == nil || (r.Machine.Record.Reset && !r.absent()) || r.Machine.Record.Member != r.Etcd.Member.ID)
 }
 
-// noted is what to write down now. How often the machine was reset is kept, or one that comes back from each reset as a new
-// member would be reset for ever.
+// newRecord returns the record for the current state. It preserves the reset count, or a machine that rejoins etcd after each reset would
+// be reset indefinitely.
 func (r removal) noted(reset bool) facts.Record {
 	boot, _ := r.Live.BootID.Get()
 	now := facts.Record{
@@ -264,23 +264,23 @@ func (r removal) noted(reset bool) facts.Record {
 		Member: r.Etcd.Member.ID,
 		Reset:  reset,
 	}
-	if was := r.Machine.Record; was != nil {
-		now.Resets = was.Resets
-		now.KeptOut = was.KeptOut || (r.isHopeless() && !r.blank())
-		if !reset && was.Resets > 0 {
-			now.BootID = was.BootID // Or nobody could tell any more whether the machine came back from that reset.
+	if previous := r.Machine.Record; previous != nil {
+		now.Resets = previous.Resets
+		now.KeptOut = previous.KeptOut || (r.isHopeless() && !r.blank())
+		if !reset && previous.Resets > 0 {
+			now.BootID = previous.BootID // The old boot ID shows whether the machine has rebooted since that reset.
 		}
 	}
 	return now
 }
 
-// runsNothing reports whether nothing has to be taken off the machine's Node: it is blank, has none, or is dead to Kubernetes as well.
+// canSkipDrain reports whether the machine is in maintenance mode, has no Node, or is unreachable with a Node that is not Ready.
 func (r removal) runsNothing() bool {
 	node, _ := r.Machine.Node.Get()
 	return r.blank() || !node.Exists || (!r.Answers && !node.Ready)
 }
 
-// empty takes everything off the machine's Node.
+// drainNode cordons and drains the Node, and waits for its volumes to detach.
 func (r removal) empty() step.Decision {
 	if r.runsNothing() {
 		return nil
@@ -288,15 +288,15 @@ func (r removal) empty() step.Decision {
 	return step.First(r.Cordon, r.Drain, r.Volumes)
 }
 
-// held waits while somebody holds the removal.
+// waitIfHeld waits while the machine has a hold, unless the removal is past the point of no return.
 func (r removal) held() step.Decision {
 	if r.forward() || r.resetSent() {
 		return nil
 	}
-	return r.Unheld("The removal", "Nothing irreversible was done")
+	return r.Unheld("The removal", "No irreversible step has been taken")
 }
 
-// leave takes the machine's member out of etcd. The guards have let it through, from the same facts.
+// leaveEtcd removes the machine's member from etcd. The guards must have passed on the same facts.
 func (r removal) leave() step.Decision {
 	member := r.Etcd.Member
 	own, serves := r.serves()
@@ -305,17 +305,16 @@ func (r removal) leave() step.Decision {
 	case runsIt && r.Leads() && !r.Cluster.Teardown:
 		return r.Leadership()
 	case !runsIt || r.Machine.IsKeptOut():
-		// One that leaves by itself has no data any more and joins anew with its next boot. One that was removed still has
-		// them, and etcd does not let it in with those.
-		return of(r.irreversibly(step.RemoveMember, "Removing the member of %s (%x) from etcd "+
-			"through another control plane%s", r.Machine.Name, uint64(member.ID), r.keptOut(". ")), member.ID)
+		// A machine that leaves etcd deletes its data and rejoins on its next boot. A member that is removed through a peer keeps its data, and
+		// etcd does not let it rejoin with that data.
+		return of(r.irreversibly(step.RemoveMember, "Removing the etcd member of %s (%x) through another control plane%s",
+			r.Machine.Name, uint64(member.ID), r.keptOut(". ")), member.ID)
 	}
-	return of(r.irreversibly(step.LeaveEtcd, "%s leaves etcd (member %x). "+
-		"This is the point of no return", r.Machine.Name, uint64(member.ID)), member.ID)
+	return of(r.irreversibly(step.LeaveEtcd, "%s is leaving etcd (member %x). This is the point of no return",
+		r.Machine.Name, uint64(member.ID)), member.ID)
 }
 
-// serves returns the member that the machine itself runs, and whether it is a voter that serves: only such a one can take
-// itself out.
+// ownMember returns the member that the machine runs, and whether it is a healthy voter. Only a healthy voter can remove itself.
 func (r removal) serves() (facts.MemberID, bool) {
 	for _, v := range r.Cluster.Etcd.Views {
 		if v.Machine == r.Machine.ID {
@@ -325,14 +324,14 @@ func (r removal) serves() (facts.MemberID, bool) {
 	return 0, false
 }
 
-// finish takes a machine that runs no member, or whose member does not matter any more, to its end.
+// finish returns the remaining steps for a machine that has no etcd member, or whose member is no longer relevant.
 func (r removal) finish() step.Decision {
 	switch {
 	case r.triesAgain() && r.hasUnknownMemberList(): // That voter may still list the recorded member.
 		return refuse(guard.Leave(r.Cluster, r.Machine.ID))
 	case r.Etcd.State == etcd.Vanishing:
-		return r.Wait(reasons.WaitingForAbsence, "Etcd has removed member %x of %s. Waiting until it is not listed any more by %s. "+
-			"If that takes more than ten minutes, see the etcd of %[3]s",
+		return r.Wait(reasons.WaitingForAbsence, "Member %x of %s has been removed from etcd. Waiting until it is no longer listed by "+
+			"%s. If this takes more than ten minutes, check etcd on %[3]s",
 			uint64(r.Etcd.Member.ID), r.Machine.Name, strings.Join(r.Etcd.Listers, ", "))
 	case r.blank(), r.untouched(), !r.Answers && r.accepted:
 		return r.end()
@@ -348,23 +347,23 @@ func (r removal) finish() step.Decision {
 	return r.reset()
 }
 
-// keptOut says, after something else, that a machine is only kept out, why, and what a person does about it; or nothing.
-func (r removal) keptOut(after string) string {
+// keptOutMessage explains why the machine is kept out of etcd and gives the next step, after a prefix. It is empty for other machines.
+func (r removal) keptOut(prefix string) string {
 	if !r.Machine.IsKeptOut() {
 		return ""
 	}
-	return fmt.Sprintf("%s%s was reset %d times and still has its configuration: "+
-		"its disk fails, or its platform gives the configuration back. "+
-		"It is not reset again, and is kept out of etcd. Remove the configuration from its platform, and wipe or replace its disk by hand. "+
-		"This goes on by itself when it answers in maintenance mode. "+
-		"Or shut it down. %s", after, r.Machine.Name, r.Machine.Record.Resets, r.accept())
+	return fmt.Sprintf("%s%s still has its configuration after %d resets. Either its disk is failing, or its platform supplies the "+
+		"configuration again. The provider has stopped resetting it and keeps it out of etcd. Remove the configuration from its "+
+		"platform, and wipe or replace its disk manually. Resumes automatically when the machine is in maintenance mode. Alternatively, "+
+		"shut it down. %s", prefix, r.Machine.Name, r.Machine.Record.Resets, r.accept())
 }
 
 func (r removal) waitForStage(reason reasons.Reason) step.Decision {
-	return r.Wait(reason, "%s is in stage %q. Waiting until that is over. If it hangs, see its console", r.Machine.Name, r.Live.Stage)
+	return r.Wait(reason, "%s is in stage %q. Waiting until that stage ends. If the machine hangs, check its console",
+		r.Machine.Name, r.Live.Stage)
 }
 
-// unanswered is a machine without a member that does not answer and that nobody gave up.
+// finishUnreachable handles an unreachable machine that has no etcd member and for which no user has accepted an unwiped disk.
 func (r removal) unanswered() step.Decision {
 	if r.resetSent() {
 		return r.Wait(reasons.WaitingForReset, "%s%s", r.awaitBlank(), r.accept())
@@ -379,11 +378,12 @@ func (r removal) unanswered() step.Decision {
 	case node.Exists:
 		return r.deleteNode(node)
 	}
-	return r.Wait(reasons.DiskNotWiped, "%s is out of the cluster, but its disk is not wiped, because it does not answer (%s). "+
-		"It is reset when it comes back. %s", r.Machine.Name, r.Machine.Live.Why(), r.accept())
+	return r.Wait(reasons.DiskNotWiped, "%s has been removed from the cluster, but its disk is not wiped because the machine is "+
+		"unreachable (%s). It is reset when it becomes reachable. %s", r.Machine.Name, r.Machine.Live.Why(), r.accept())
 }
 
-// end is a machine that is verified to be blank, or given up in writing, or that never had a configuration and so no Node.
+// finalize deletes the Node and completes the removal. It handles a machine that is in maintenance mode, whose unwiped disk a user has
+// accepted, or that was never configured and therefore has no Node.
 func (r removal) end() step.Decision {
 	node, known := r.Machine.Node.Get()
 	none := r.untouched() && len(r.Machine.LeftoverNodes) == 0
@@ -393,12 +393,12 @@ func (r removal) end() step.Decision {
 	case node.Exists:
 		return r.deleteNode(node)
 	}
-	why := "%s is gone; a person accepted that its disk is not wiped"
+	why := "%s has been removed; a user accepted that its disk is not wiped"
 	switch {
 	case r.blank():
-		why = "%s is blank and answers in maintenance mode"
+		why = "%s has been wiped and is in maintenance mode"
 	case r.untouched():
-		why = "%s never got a configuration, so there is nothing to undo"
+		why = "%s was never configured, so no cleanup is needed"
 	}
 	last := r.Act(step.Release, why, r.Machine.Name)
 	last.Final, last.Free = true, r.Machine.Untouched && r.Machine.Role == facts.Worker
@@ -409,7 +409,7 @@ func (r removal) deleteNode(node facts.Node) step.Decision {
 	return r.Act(step.DeleteNode, "Deleting Node %s", node.Name)
 }
 
-// irreversibly is Act for a step after which there is only forward.
+// actIrreversibly is like Act, for a step at or after the point of no return.
 func (r removal) irreversibly(s step.Step, format string, args ...any) step.Act {
 	a := r.Act(s, format, args...)
 	a.Irreversible = true

@@ -11,9 +11,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// teardown takes a machine down with its whole cluster. Nobody has to be kept serving, so nothing is cordoned or drained
-// and no quorum is asked for; but as long as etcd serves, machines leave it one by one, so that a teardown that stops
-// half way leaves a cluster that works.
+// teardown returns the next step for a machine whose whole cluster is being deleted. Workloads need not stay available, so it skips the
+// cordon, the drain and the control plane count checks. While etcd is available, machines still leave it one at a time, so that an
+// interrupted teardown leaves a working cluster.
 func (r removal) teardown() step.Decision {
 	if d := step.First(r.paused, r.held); d != nil {
 		return d
@@ -22,7 +22,7 @@ func (r removal) teardown() step.Decision {
 		return r.finish()
 	}
 	if workers := r.others(facts.Worker); len(workers) > 0 && !r.forward() && !r.resetSent() {
-		return r.Wait(reasons.AwaitingWorkers, "The workers go first: %s", strings.Join(workers, ", "))
+		return r.Wait(reasons.AwaitingWorkers, "Waiting until the workers are removed: %s", strings.Join(workers, ", "))
 	}
 	switch {
 	case r.absent(), r.Etcd.State == etcd.Vanishing, r.triesAgain():
@@ -31,13 +31,13 @@ func (r removal) teardown() step.Decision {
 		r.anyway = " without leaving etcd (it is the last control plane)"
 		return r.finish()
 	case r.etcdIsLost():
-		r.anyway = " without leaving etcd (no member that answers is healthy)"
+		r.anyway = " without leaving etcd (no reachable member is healthy)"
 		return r.finish()
 	}
 	return r.leaveFirst()
 }
 
-// leaveFirst takes a member out of an etcd that serves and has others, if those go on serving.
+// leaveBeforeReset removes the member from an available etcd cluster that has other members, provided that they keep quorum.
 func (r removal) leaveFirst() step.Decision {
 	switch {
 	case !r.Answers && !r.Machine.RemoveUnreachable && !r.accepted:
@@ -47,8 +47,8 @@ func (r removal) leaveFirst() step.Decision {
 	}
 	if refusal := guard.Teardown(r.Cluster, r.Machine.ID); refusal != nil {
 		if dead := r.inTheWay(); dead != 0 && refusal.Reason == reasons.QuorumWouldBreak {
-			return of(r.Act(step.RemoveMember, "Removing member %x from etcd: its machine is down for good, "+
-				"and it keeps %s from leaving", uint64(dead), r.Machine.Name), dead)
+			return of(r.Act(step.RemoveMember, "Removing member %x from etcd: its machine is permanently down, and the member prevents %s "+
+				"from leaving", uint64(dead), r.Machine.Name), dead)
 		}
 		return r.Wait(reasons.AwaitingOtherMachines, "%s", refusal.Error())
 	}
@@ -58,7 +58,7 @@ func (r removal) leaveFirst() step.Decision {
 	return r.leave()
 }
 
-// others names the other machines of a role that the teardown has not taken down yet.
+// remainingMachines returns the names of the other machines with a role that the teardown has not removed yet.
 func (r removal) others(role facts.Role) []string {
 	var names []string
 	for _, m := range r.Cluster.Machines {
@@ -69,20 +69,20 @@ func (r removal) others(role facts.Role) []string {
 	return names
 }
 
-// last reports whether no other control plane has a member of etcd. One that has none, since it was approved too late to get
-// its configuration or its member was taken out, may wait for the lock that this one holds.
+// isLastMember reports whether no other control plane has an etcd member. A control plane has none if it was approved too late to be
+// configured, or if its member was removed. It is ignored because it may be waiting for the lock that this removal holds.
 func (r removal) last() bool {
 	return !slices.ContainsFunc(r.Cluster.Machines, func(m facts.Machine) bool {
 		return m.ID != r.Machine.ID && m.IsApprovedControlPlane() && etcd.Find(r.Cluster, m).State != etcd.Absent
 	})
 }
 
-// etcdIsLost reports whether no member that answers, learner or voter, serves: then nobody can leave, and nothing is left to
-// keep.
+// isEtcdLost reports whether no reachable member, learner or voter, is healthy. No member can leave then, and there is no quorum to
+// preserve.
 func (r removal) etcdIsLost() bool { return len(etcd.Healthy(r.Cluster.Etcd.Views)) == 0 }
 
-// inTheWay returns a member of another machine that is down for good, or zero. Etcd does not let anybody leave while too
-// many are dead, and the lock that the dead one needs to be taken out may be held by this one.
+// findDeadMember returns the voter of another machine that is permanently down, or zero. etcd rejects a leave while too many members are
+// dead. The dead machine cannot remove its own member while this removal holds the lock.
 func (r removal) inTheWay() facts.MemberID {
 	for _, v := range etcd.Healthy(etcd.Voters(r.Cluster, r.Machine.ID)) {
 		members, _ := v.Members.Get()
@@ -96,8 +96,8 @@ func (r removal) inTheWay() facts.MemberID {
 	return 0
 }
 
-// downForGood reports whether a member was m's and can never serve again: m was taken down, or is blank, or does not answer and
-// a person said that it is not waited for.
+// isPermanentlyDown reports whether a member belonged to m and can never recover. That is the case if m was removed, is in maintenance
+// mode, or is unreachable and a user has allowed its removal.
 func (r removal) downForGood(m facts.Machine, id facts.MemberID) bool {
 	owner, owned := etcd.Owner(r.Cluster, id)
 	if !slices.Contains(etcd.IDs(m), id) || (owned && owner.ID != m.ID) {

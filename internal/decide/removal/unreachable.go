@@ -11,39 +11,37 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// awaitBlank says that a reset was sent, and what to do if the machine does not come back. A static address is part of the
-// configuration that is wiped.
+// resetSentMessage reports that a reset was sent, and gives the next step if the machine does not return. A reset also wipes a static
+// address, which is part of the configuration.
 func (r removal) awaitBlank() string {
-	return fmt.Sprintf("%s was sent a reset and does not answer yet (%s). Waiting until it answers in maintenance mode. "+
-		"If it does not come back, see its console. "+
-		"If it has another address now, correct spec.forProvider.address. ", r.Machine.Name, r.Machine.Live.Why())
+	return fmt.Sprintf("%s is unreachable after its reset was sent (%s). Waiting until it responds in maintenance mode. If it stays "+
+		"unreachable, check its console. If its address has changed, correct spec.forProvider.address. ", r.Machine.Name, r.Machine.Live.Why())
 }
 
-// unreachable is a machine that has a member, or may have, and does not answer.
+// waitUnreachable returns the wait for an unreachable machine that has or may have an etcd member.
 func (r removal) unreachable() step.Decision {
-	const orphan = "To delete only the object and leave the machine as it is, take Delete out of spec.managementPolicies"
+	const orphan = "To delete only the TalosMachine and leave the machine unchanged, remove Delete from spec.managementPolicies"
 	if guard.Pinned(r.Machine) == "" {
-		// Neither its Node nor its disk can be named, so no other way out leads anywhere.
-		return r.Wait(reasons.MachineUnreachable, "%s does not answer (%s), and it is not pinned to a machine. "+
-			"It may have a configuration. Pin it with spec.forProvider.uuid, and bring it back. "+
-			"If it has moved, correct spec.forProvider.address. %s",
+		// Without a UUID, neither the Node nor the disk can be identified, so the other options would not work.
+		return r.Wait(reasons.MachineUnreachable, "%s is unreachable (%s), has no pinned UUID and may still be configured. Pin it with "+
+			"spec.forProvider.uuid, and bring it back online. If it has moved, correct spec.forProvider.address. %s",
 			r.Machine.Name, r.Machine.Live.Why(), orphan)
 	}
-	without := "To take it out of etcd and Kubernetes now, set spec.forProvider.unreachable.policy to RemoveMember. " + r.accept()
+	advice := "To remove it from etcd and Kubernetes now, set spec.forProvider.unreachable.policy to RemoveMember. " + r.accept()
 	switch {
 	case r.resetSent():
-		return r.Wait(reasons.WaitingForReset, "%s%s", r.awaitBlank(), without)
+		return r.Wait(reasons.WaitingForReset, "%s%s", r.awaitBlank(), advice)
 	case !r.irreversible():
-		without += ". " + orphan
+		advice += ". " + orphan
 	}
-	return r.Wait(reasons.MachineUnreachable, "%s does not answer (%s). Bring it back. "+
-		"If it has moved, correct spec.forProvider.address. %s", r.Machine.Name, r.Machine.Live.Why(), without)
+	return r.Wait(reasons.MachineUnreachable, "%s is unreachable (%s). Bring it back online. If it has moved, correct "+
+		"spec.forProvider.address. %s", r.Machine.Name, r.Machine.Live.Why(), advice)
 }
 
-// accept says how to give a disk up.
+// unwipedDiskAdvice explains how to accept that a disk is not wiped.
 func (r removal) accept() string {
-	return fmt.Sprintf("If its disk is gone or must not be wiped, "+
-		"set the annotation ichor.maesh.dev/accept-unwiped-disk: %q", guard.Pinned(r.Machine))
+	return fmt.Sprintf("If its disk is lost or must not be wiped, set the annotation ichor.maesh.dev/accept-unwiped-disk: %q",
+		guard.Pinned(r.Machine))
 }
 
 // hasUnknownMemberList reports whether another voter responded without its member list.
