@@ -1,61 +1,61 @@
-// Package approval decides whether a write may approve machines: an approved machine is given the keys of its cluster. It must
-// never know who a person is: others ask the API server what the writer may do.
+// Package approval decides whether a write may approve machines. An approved machine receives the keys of its cluster. The package must
+// never depend on user identities: the API server checks the permissions of the writer.
 package approval
 
-// A Machine is what an approval is given for. With another value in any field it is another machine, and needs a new approval.
+// A Machine holds the fields that an approval covers. A change to any field requires a new approval.
 type Machine struct {
-	// Name of the machine in the document that declares it.
+	// Name is the name of the machine in the object that defines it.
 	Name string
-	// Cluster that it belongs to; empty while a selector is not resolved.
+	// Cluster is the cluster of the machine. It is empty while a selector is unresolved.
 	Cluster string
-	// Role is a control plane's or a worker's.
+	// Role is the machine role: control plane or worker.
 	Role string
-	// Address, UUID and Fingerprint are those that are declared.
+	// Address, UUID and Fingerprint are the values in the spec.
 	Address, UUID, Fingerprint string
 }
 
-// An Origin says who writes.
+// An Origin identifies the kind of writer.
 type Origin int
 
 // Origins of a write.
 const (
-	// Person is anybody who writes a document of his own: people, GitOps controllers.
+	// Direct is a user or a GitOps controller that writes the object itself.
 	Person Origin = 1 + iota
-	// Topology is Crossplane, which carries out what a person wrote into a topology or its claim. That was judged there.
+	// Topology is Crossplane, applying a topology or claim whose approvals were validated when a user wrote it.
 	Topology
-	// Composition is Crossplane as well, and what it carries out was judged by nobody.
+	// Composition is Crossplane, applying any other Composition. Its approvals have not been validated.
 	Composition
 )
 
-// A Write is a change of a document that declares machines.
+// A Write is a change to an object that defines machines.
 type Write struct {
-	// Before and After are the machines that are approved in the document, before the change and after it.
+	// Before and After are the approved machines in the old and the new object.
 	Before, After []Machine
-	// Entitled is whether the writer has the right to approve machines there.
+	// Authorized is true if the writer has permission to approve machines in the namespace.
 	Entitled bool
-	// Origin of the write.
+	// Origin is the kind of writer.
 	Origin Origin
-	// Says reports whether the writer's own words approve a machine. What is applied is merged into what is there: without it, an
-	// approval that somebody gave for one address would hold for the one that a topology has now.
+	// IsApplied reports whether the writer itself applied the approval of a machine. Server-side apply merges with existing fields, so an
+	// approval for an old address could otherwise carry over to a new address from a topology.
 	Says func(Machine) bool
 }
 
-// A Verdict on a write.
+// A Verdict is the result of evaluating a write.
 type Verdict int
 
-// Verdicts.
+// Verdicts of Evaluate.
 const (
-	// Admitted: it approves nothing, or may.
+	// Admitted means that the write adds no approval, or only permitted approvals.
 	Admitted Verdict = 1 + iota
-	// NotEntitled: the writer has no right to approve machines.
+	// Unauthorized means that the writer has no permission to approve machines.
 	NotEntitled
-	// NotSaid: the topology does not approve the machine that would be approved.
+	// NotInTopology means that the write would approve a machine that the topology does not approve.
 	NotSaid
-	// Composed: nobody can tell which person the approval comes from.
+	// Composed means that the approval comes from a Composition and cannot be attributed to a user.
 	Composed
 )
 
-// Judge a write. The machine is the first that it may not approve.
+// Evaluate returns the verdict on a write, and the first machine that the write may not approve.
 func Judge(w Write) (Verdict, Machine) {
 	for _, m := range given(w.Before, w.After) {
 		switch {
@@ -71,8 +71,8 @@ func Judge(w Write) (Verdict, Machine) {
 	return Admitted, Machine{}
 }
 
-// given are the approvals that were not there before. Who approves a machine with a selector of clusters leaves it to the labels
-// which one that is: its name is written later, by the provider.
+// newApprovals returns the approvals that the write adds. An approval with a cluster selector covers the cluster that the selector
+// matches, so it stays valid when the provider later fills in the cluster name.
 func given(before, after []Machine) []Machine {
 	had := make(map[Machine]bool, len(before))
 	for _, m := range before {
