@@ -1,5 +1,5 @@
-// Package bootstrap says whether a cluster's etcd may be begun now, and on which machine. It must never take a machine that
-// does not answer for one that has no data: a second etcd with the same PKI would split the cluster in two.
+// Package bootstrap decides whether etcd may be bootstrapped, and on which machine. It must never assume that an unreachable machine has
+// no etcd data, because a second etcd cluster with the same PKI would cause a split brain.
 package bootstrap
 
 import (
@@ -18,9 +18,9 @@ import (
 // AwaitingEtcd means that the etcd of a control plane does not respond yet. The Ready condition of the cluster uses a more general reason.
 const AwaitingEtcd reasons.Reason = "AwaitingEtcd"
 
-// Next returns the one thing to do now: Bootstrap for one machine, after it was written down that it is sent to this one, or nothing.
-// Bootstrap is sent only if every approved control plane was asked and none has data of etcd; if it was written down for a machine
-// before, to that machine or to none, and not again in a boot in which it has answered, as far as that could be written down.
+// Next returns the next bootstrap decision. A Bootstrap step requires that every approved control plane is reachable and has no etcd
+// data. The target is recorded before the call, and Bootstrap is never sent to a different machine afterwards. It is also not resent
+// during a boot in which the machine has a recorded acknowledgement.
 func Next(f facts.Cluster) step.Decision {
 	if f.Teardown || etcd.Begun(f) {
 		return step.Done{}
@@ -29,11 +29,11 @@ func Next(f facts.Cluster) step.Decision {
 	if f.Bootstrapped == "" {
 		declared, known := f.Declared.Get()
 		if !known {
-			return step.Done{} // The TalosCluster has gone, and with it whatever could tell a person.
+			return step.Done{} // The TalosCluster is gone, so there is no object on which to report a wait.
 		}
 		if len(planes) < declared {
-			return wait(reasons.AwaitingControlPlanes, "%d control planes are declared and %d are approved. Approve the others. "+
-				"Etcd is bootstrapped then", declared, len(planes))
+			return wait(reasons.AwaitingControlPlanes, "The desired control plane count is %d, but the approved count is %d. Approve the "+
+				"remaining control planes so that etcd can be bootstrapped", declared, len(planes))
 		}
 	}
 	for _, m := range planes {
@@ -44,22 +44,22 @@ func Next(f facts.Cluster) step.Decision {
 	return choose(f, planes)
 }
 
-// blocks says why a control plane keeps etcd from being begun anywhere.
+// checkControlPlane returns a wait or a refusal if a control plane blocks Bootstrap for the whole cluster.
 func blocks(f facts.Cluster, m facts.Machine) step.Decision {
 	if refusal := guard.Identity(f, m.ID); refusal != nil {
 		return step.Refuse{Refusal: refusal}
 	}
-	live, answered := m.Live.Get()
-	if answered && !etcd.MayHaveData(live) {
+	live, reachable := m.Live.Get()
+	if reachable && !etcd.MayHaveData(live) {
 		return nil
 	}
 	// The control plane blocks Bootstrap. The rest only selects the message.
 	if d := awaitInstall(f, m, live); d != nil {
 		return d
 	}
-	if !answered {
-		return wait(reasons.AwaitingControlPlanes, "%s is unreachable (%s), and Bootstrap requires every control plane. Bring it back. "+
-			"If it was never configured, take Delete out of spec.managementPolicies of its TalosMachine and delete it", m.Name, m.Live.Why())
+	if !reachable {
+		return wait(reasons.AwaitingControlPlanes, "%s is unreachable (%s), and Bootstrap requires every control plane. Bring it back "+
+			"online. If it was never configured, remove Delete from spec.managementPolicies of its TalosMachine and delete it", m.Name, m.Live.Why())
 	}
 	return awaitEtcdService(f, m, live)
 }
@@ -72,10 +72,10 @@ func awaitInstall(f facts.Cluster, m facts.Machine, live facts.Live) step.Decisi
 	if r.Phase == "" || r.Phase == facts.WaitingForBootstrap || isUnexpected || (r.Stalled && r.Phase == facts.WaitingForEtcd) {
 		return nil
 	}
-	return wait(AwaitingEtcd, "Waiting until etcd is up: %s %s", m.Name, r.Text)
+	return wait(AwaitingEtcd, "Waiting until etcd is running: %s %s", m.Name, r.Text)
 }
 
-// awaitEtcdService waits for a control plane whose etcd does not respond, and that is not known to be without etcd data.
+// awaitEtcdService waits for a control plane whose etcd does not respond and may have data.
 func awaitEtcdService(f facts.Cluster, m facts.Machine, live facts.Live) step.Decision {
 	state, known := live.EtcdService.Get()
 	problem := fmt.Sprintf("is in state %q", state) // The last event is omitted because it changes with each restart of the service.
@@ -83,21 +83,21 @@ func awaitEtcdService(f facts.Cluster, m facts.Machine, live facts.Live) step.De
 	case !known:
 		problem = fmt.Sprintf("cannot be read (%s)", live.EtcdService.Why())
 	case state == "Failed" && strings.EqualFold(m.UUID, f.Bootstrapped):
-		return wait(AwaitingEtcd, "The etcd service of %s has failed during Bootstrap%s. Talos does not start it again before a reboot. "+
-			"See talosctl service etcd and talosctl dmesg, correct the cause, and reboot the machine. "+
-			"If it has no data then, Bootstrap is sent again", m.Name, says(live))
+		return wait(AwaitingEtcd, "The etcd service of %s failed during Bootstrap%s, and Talos does not restart it until the next boot. "+
+			"Check talosctl service etcd and talosctl dmesg, correct the cause, and reboot the machine. If it has no etcd data after the "+
+			"reboot, Bootstrap is sent again", m.Name, says(live))
 	case state == "Failed":
-		problem = fmt.Sprintf("has failed%s, as it does after waiting 30 minutes for Bootstrap", says(live))
+		problem = fmt.Sprintf("has failed%s, which happens after waiting 30 minutes for Bootstrap", says(live))
 	case facts.Is(live.EtcdData, true):
 		problem = "has data and has not started yet"
 	case state == "Preparing":
 		problem = fmt.Sprintf("has a data directory that cannot be read (%s)", live.EtcdData.Why())
 	}
 	return wait(AwaitingEtcd, "The etcd service of %s %s. Bootstrap requires an empty, waiting etcd service on every control plane. "+
-		"If it stays like that, reboot the machine", m.Name, problem)
+		"If the problem persists, reboot the machine", m.Name, problem)
 }
 
-// says is what the etcd service of a machine said last, to be put behind what it is about.
+// lastEventSuffix returns the last event of the etcd service in parentheses, or an empty string.
 func says(live facts.Live) string {
 	if live.EtcdSays == "" {
 		return ""
@@ -105,7 +105,7 @@ func says(live facts.Live) string {
 	return fmt.Sprintf(" (%s)", live.EtcdSays)
 }
 
-// choose the machine that was written down, or else the first by name that is ready for it.
+// selectTarget selects the recorded machine, or else the first machine by name that is ready for Bootstrap.
 func choose(f facts.Cluster, planes []facts.Machine) step.Decision {
 	candidates := planes
 	if f.Bootstrapped != "" {
@@ -114,10 +114,10 @@ func choose(f facts.Cluster, planes []facts.Machine) step.Decision {
 	if f.Bootstrapped != "" && len(candidates) == 0 {
 		return step.Refuse{Refusal: &guard.Refusal{
 			Reason: reasons.UnknownIdentity,
-			Message: fmt.Sprintf("Bootstrap was sent to the machine with SMBIOS UUID %s, or was about to be, and no "+
-				"approved control plane has that UUID", f.Bootstrapped),
-			WayOut: "Declare that machine again. Only if you are sure that it has no data of etcd, remove the annotation " +
-				"ichor.maesh.dev/bootstrapped-by from the TalosCluster. Etcd is bootstrapped again then",
+			Message: fmt.Sprintf("Bootstrap may have been sent to the machine with SMBIOS UUID %s, but no approved control plane has that "+
+				"UUID", f.Bootstrapped),
+			WayOut: "Re-create the TalosMachine for that machine. Only if you are sure that the machine has no etcd data, remove the " +
+				"annotation ichor.maesh.dev/bootstrapped-by from the TalosCluster. The provider then bootstraps etcd again",
 		}}
 	}
 	names := make([]string, 0, len(candidates))
@@ -133,31 +133,31 @@ func choose(f facts.Cluster, planes []facts.Machine) step.Decision {
 		}
 		names = append(names, m.Name)
 	}
-	return wait(reasons.AwaitingControlPlanes, "Waiting until one of these has its configuration "+
-		"and is ready for Bootstrap: %s", strings.Join(names, ", "))
+	return wait(reasons.AwaitingControlPlanes, "Waiting until one of these machines is configured and ready for Bootstrap: %s",
+		strings.Join(names, ", "))
 }
 
-// answered waits for a machine that has answered Bootstrap in the boot that it is in. One that was told to begin etcd
-// prepares like one that was not, for as long as it takes: Talos keeps in memory which of the two it is, so that only a boot
-// undoes the call. A second call stops the etcd that the first began, and if that has data by then, does not start it again.
+// awaitAcknowledged waits for a machine that acknowledged Bootstrap during its current boot. The etcd service can stay in state Preparing
+// indefinitely after the call. Talos keeps the request in memory, so only a reboot cancels it. A second call would stop the etcd that the
+// first call started, and would not restart it if it already has data.
 //
-// Each boot has an ID of its own. Only in a container a machine would show that of its host, which stays: there Talos tells no
-// SMBIOS UUID either, so that such a machine is one that does not answer, and never gets as far as here.
+// Every boot has a unique ID, except in a container, which reports the boot ID of its host. Talos reports no SMBIOS UUID in a container
+// either, so such a machine is treated as unreachable and never reaches this function.
 func answered(f facts.Cluster, m facts.Machine, live facts.Live) step.Decision {
 	if f.BootstrapBoot == "" || f.Bootstrapped == "" {
 		return nil
 	}
 	switch boot, known := live.BootID.Get(); {
 	case !known:
-		return wait(AwaitingEtcd, "%s has answered Bootstrap, but its etcd is not up and its boot ID cannot be read (%s). "+
-			"This goes on when its etcd is up or its boot ID can be read", m.Name, live.BootID.Why())
+		return wait(AwaitingEtcd, "%s acknowledged Bootstrap, but etcd is not running and the boot ID cannot be read (%s). Resumes "+
+			"automatically when etcd is running or the boot ID can be read", m.Name, live.BootID.Why())
 	case boot == f.BootstrapBoot:
 		if d := awaitInstall(f, m, live); d != nil {
 			return d
 		}
-		return wait(AwaitingEtcd, "%s has answered Bootstrap, and its etcd service is still in state Preparing%s. "+
-			"If it stays like that, see talosctl service etcd and talosctl dmesg, and reboot the machine. "+
-			"Bootstrap is sent again then", m.Name, says(live))
+		return wait(AwaitingEtcd, "%s acknowledged Bootstrap, but its etcd service is still in state Preparing%s. If the state does not "+
+			"change, check talosctl service etcd and talosctl dmesg, and reboot the machine. Bootstrap is sent again after the reboot",
+			m.Name, says(live))
 	}
 	return nil
 }
