@@ -19,9 +19,9 @@ const (
 
 // The advice for the installer must not include a reboot, which would interrupt an installer that is only slow.
 const (
-	installerAdvice = "See its console for installer errors, and correct the cause"
-	bootAdvice      = "See its console for boot or network errors, correct the cause, and power-cycle it"
-	serviceAdvice   = "See talosctl services and talosctl dmesg for that machine, and correct the cause"
+	installerAdvice = "Check its console for installer errors, and correct the cause"
+	bootAdvice      = "Check its console for boot or network errors, correct the cause, and power-cycle it"
+	serviceAdvice   = "Check talosctl services and talosctl dmesg for that machine, and correct the cause"
 )
 
 // phases holds the description of each phase, its time limit (zero for none), and the advice after that limit.
@@ -51,7 +51,7 @@ type Report struct {
 // IsNormal reports whether an install is in progress and on time.
 func (r Report) IsNormal() bool { return r.Phase != "" && !r.Stalled }
 
-// Check reports on the install of a machine.
+// Check returns the install progress of a machine, and whether the install has stalled.
 func Check(f facts.Cluster, m facts.Machine) Report {
 	now := Advance(f, m)
 	phase, known := phases[now.Phase]
@@ -74,8 +74,8 @@ func Check(f facts.Cluster, m facts.Machine) Report {
 	return r
 }
 
-// IsClusterStarting reports whether a new cluster is coming up on time, so that etcd and the Kubernetes API are not expected to respond
-// yet. It is false as soon as one control plane is overdue, has finished its install, or was an etcd member and does not run as one.
+// IsClusterStarting reports whether a new cluster is starting on schedule, so that etcd and the Kubernetes API are not expected to
+// respond yet. It is false if any control plane is overdue, has finished its install, or is a former etcd member that is not running.
 func IsClusterStarting(f facts.Cluster) bool {
 	starting := false
 	for i := range f.Machines {
