@@ -9,43 +9,43 @@ import (
 	"strings"
 )
 
-// talosPort is where the Talos API is.
+// talosPort is the default Talos API port.
 const talosPort = 50000
 
-// A Policy says which machines a site allows.
+// A Policy specifies which machines an administrator allows.
 type Policy struct {
-	// Name of the object that holds it.
+	// Name is the name of the ClusterProviderConfig that defines the policy.
 	Name string
-	// Addresses are ranges in CIDR notation. Empty: any address, host names too.
+	// Addresses are the allowed ranges in CIDR notation. If it is empty, any address or host name is allowed.
 	Addresses []string
-	// Ports that the Talos API may be at. Empty: its own.
+	// Ports are the allowed Talos API ports. If it is empty, only the default port is allowed.
 	Ports []int32
-	// UUID and Fingerprint are whether a machine must be pinned by them.
+	// UUID and Fingerprint are true if a machine must pin the corresponding value.
 	UUID, Fingerprint bool
 }
 
-// A Machine as it is declared.
+// A Machine holds the spec fields that a policy checks.
 type Machine struct {
-	// Address as people wrote it.
+	// Address is the unparsed address from the spec.
 	Address string
-	// IP and Port are where that leads. There is no IP if it is a host name.
+	// IP and Port are parsed from Address. IP is invalid if Address is a host name.
 	IP   netip.Addr
 	Port uint16
-	// UUID and Fingerprint are its pins, or empty.
+	// UUID and Fingerprint are the pinned values, or empty.
 	UUID, Fingerprint string
 }
 
-// A Violation says why a site does not allow a machine, and what to do.
+// A Violation describes why a policy does not allow a machine, with the next step.
 type Violation struct{ Message string }
 
-// Error is the message.
+// Error returns the message.
 func (v *Violation) Error() string { return v.Message }
 
-// Check that every policy allows a machine. It returns nil if each of them does.
+// Check returns the first violation of any policy, or nil if every policy allows the machine.
 func Check(policies []Policy, m Machine) *Violation {
 	for _, p := range policies {
 		if why := p.forbids(m); why != "" {
-			return &Violation{Message: fmt.Sprintf("%s. This rule is in spec.machinePolicy of ClusterProviderConfig %q", why, p.Name)}
+			return &Violation{Message: fmt.Sprintf("%s. This rule is defined in spec.machinePolicy of ClusterProviderConfig %q", why, p.Name)}
 		}
 	}
 	return nil
@@ -55,20 +55,19 @@ func (p Policy) forbids(m Machine) string {
 	ranges, ports := strings.Join(p.Addresses, ", "), p.ports()
 	switch {
 	case len(p.Addresses) > 0 && !m.IP.IsValid():
-		return fmt.Sprintf("spec.forProvider.address %q is not an IP address, and machines must be in %s. "+
-			"Set the IP address of the machine", m.Address, ranges)
+		return fmt.Sprintf("spec.forProvider.address %q is not an IP address, but the machine policy only allows addresses in %s. Set "+
+			"the IP address of the machine", m.Address, ranges)
 	case len(p.Addresses) > 0 && !slices.ContainsFunc(p.Addresses, func(r string) bool { return within(r, m.IP) }):
-		return fmt.Sprintf("spec.forProvider.address %q is in none of the allowed ranges: %s. "+
-			"Set an address in one of them, or have its range added", m.Address, ranges)
+		return fmt.Sprintf("spec.forProvider.address %q is outside the allowed ranges: %s. Set an allowed address, or have an "+
+			"administrator add its range", m.Address, ranges)
 	case !slices.Contains(ports, int32(m.Port)):
-		return fmt.Sprintf("spec.forProvider.address %q has port %d. Allowed ports: %s. "+
-			"Set one of them, or have the port added", m.Address, m.Port, list(ports))
+		return fmt.Sprintf("spec.forProvider.address %q uses port %d. Allowed ports: %s. Set an allowed port, or have an administrator "+
+			"add this port", m.Address, m.Port, list(ports))
 	case p.UUID && m.UUID == "":
-		return "spec.forProvider.uuid is not set, and machines must be pinned by it. " +
-			"Set the SMBIOS UUID of the machine, which its console shows"
+		return "spec.forProvider.uuid is required by the machine policy. Set it to the SMBIOS UUID shown on the machine's console"
 	case p.Fingerprint && m.Fingerprint == "":
-		return "spec.forProvider.maintenanceFingerprint is not set, and machines must be pinned by it. " +
-			"Set the one that the console of the machine shows"
+		return "spec.forProvider.maintenanceFingerprint is required by the machine policy. Set it to the fingerprint shown on the " +
+			"machine's console"
 	}
 	return ""
 }
@@ -84,7 +83,7 @@ func list(ports []int32) string {
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ports), "[]"), " ", ", ")
 }
 
-// within reports whether a range has an address. One that cannot be read has none.
+// isInRange reports whether a CIDR range contains an address. An invalid range contains no address.
 func within(cidr string, a netip.Addr) bool {
 	r, err := netip.ParsePrefix(cidr)
 	return err == nil && r.Contains(a)
