@@ -1,4 +1,5 @@
-// Package reboot takes a machine down and up again so that nobody notices. It must never know what the reboot is for.
+// Package reboot decides the steps that reboot a machine without affecting availability. It must never depend on the purpose of the
+// reboot.
 package reboot
 
 import (
@@ -12,31 +13,31 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// Reasons to wait for a machine. A condition shows what the machine is disturbed for instead.
+// Reasons for waiting on a machine. Conditions show the purpose of the disruption instead of these reasons.
 const (
-	// WaitingForReboot means that the machine is on its way down or up.
+	// WaitingForReboot means that the machine is shutting down or booting.
 	WaitingForReboot reasons.Reason = "WaitingForReboot"
-	// WaitingForMachine means that the machine is up and does not work yet as it did before.
+	// WaitingForMachine means that the machine has booted but is not yet as healthy as it was before.
 	WaitingForMachine reasons.Reason = "WaitingForMachine"
 )
 
-// A Reboot of one machine that answers.
+// A Reboot decides the steps for the reboot of one reachable machine.
 type Reboot struct {
 	step.Target
-	// For says what the reboot is for, as the end of a sentence.
+	// Purpose is appended to the reboot message and describes why the machine is rebooted.
 	For string
-	// By is the step that reboots the machine. Default: Reboot.
+	// By is the step that reboots the machine. It defaults to step.Reboot.
 	By step.Step
-	// Recent is true for a moment after the machine was disturbed: what it tells, and what others tell of it, may still be from before.
+	// Recent is true shortly after the disruption, while the machine and its peers may still report the earlier state.
 	Recent bool
 	// NodeBefore is the state of the Node before the disruption. The Node must return to at least that state; the default is Ready.
 	NodeBefore facts.Readiness
-	// Correct says what a person can do if the machine does not work any more, as the end of a sentence, or is empty.
+	// Advice is appended to wait messages and gives the next step if the machine stays unhealthy. It may be empty.
 	Correct string
 }
 
-// Down takes everything off the machine and reboots it. Where the only control plane has no etcd that serves there is no Kubernetes to take
-// anything off by, and the reboot may be what brings it back.
+// Start drains and reboots the machine. It skips the drain if etcd is unhealthy on the only control plane, because the Kubernetes API is
+// then unavailable and the reboot may restore it.
 func (r Reboot) Down() step.Decision {
 	if r.Cluster.ApprovedControlPlanes() == 1 && r.Machine.IsApprovedControlPlane() && r.Cluster.Pace.AcceptDowntime &&
 		!r.Machine.Node.IsKnown() && etcd.Fails(r.Cluster, r.Machine) {
@@ -45,8 +46,8 @@ func (r Reboot) Down() step.Decision {
 	return step.First(r.Undisturbed, r.allowed, r.NodeKnown, r.Cordon, r.drain, r.leadership, r.reboot)
 }
 
-// Back waits until the machine works, and gives its Node back then. It is nil once nothing is left of the reboot. Before etcd has begun
-// no machine can work, and to wait for one would keep the lock from Bootstrap, for which all of them wait.
+// Finish waits until the machine is healthy and then uncordons its Node. It returns nil when the reboot is complete. It does not wait
+// before bootstrap, because no machine can be healthy yet and holding the lock would block Bootstrap.
 func (r Reboot) Back() step.Decision {
 	if etcd.AwaitsBootstrap(r.Cluster) {
 		return nil
@@ -54,16 +55,15 @@ func (r Reboot) Back() step.Decision {
 	return step.First(r.running, r.voting, r.serving, r.nodeReady, r.Uncordon)
 }
 
-// Undisturbed waits while something else goes on: on the machine itself, or with the control planes.
+// WaitUntilStable waits while Talos is running another sequence on the machine, or while the control plane count is even.
 func (r Reboot) Undisturbed() step.Decision {
 	if r.Live.Stage == "rebooting" {
-		return r.Wait(WaitingForReboot, "%s is in stage %q. Waiting until it has booted. "+
-			"That can take half an hour if its pods do not end. If it takes longer, see "+
-			"its console and power-cycle it", r.Machine.Name, r.Live.Stage)
+		return r.Wait(WaitingForReboot, "%s is in stage %q. Waiting until it has booted, which can take 30 minutes if its pods do not "+
+			"terminate. If it takes longer, check its console and power-cycle it", r.Machine.Name, r.Live.Stage)
 	}
 	if r.Busy() {
-		return r.Wait(WaitingForReboot, "%s is in stage %q. Waiting until that is over. "+
-			"If it hangs, see its console", r.Machine.Name, r.Live.Stage)
+		return r.Wait(WaitingForReboot, "%s is in stage %q. Waiting until that stage ends. If the machine hangs, check its console",
+			r.Machine.Name, r.Live.Stage)
 	}
 	if n := r.Cluster.ApprovedControlPlanes(); n > 0 && n%2 == 0 {
 		return r.Wait(reasons.ClusterTransitioning, "Cluster %s", etcd.Parked(r.Cluster.Name, n))
@@ -90,7 +90,7 @@ func (r Reboot) drain() step.Decision {
 	return r.Drain()
 }
 
-// leadership of etcd goes to another member, if there is any.
+// transferLeadership moves etcd leadership to another member, if there is one.
 func (r Reboot) leadership() step.Decision {
 	if r.Cluster.ApprovedControlPlanes() == 1 {
 		return nil
@@ -103,36 +103,37 @@ func (r Reboot) reboot() step.Decision {
 }
 
 func (r Reboot) running() step.Decision {
-	// Talos is not ready while its Node is not. That case is left to nodeReady, which knows the state before the disruption.
+	// Talos is not ready while its Node is not Ready. waitForNodeReady handles that case, because it uses the state before the disruption.
 	node, _ := r.Machine.Node.Get()
 	if r.Live.Stage == "running" && (r.Live.Ready || (r.Live.AwaitsNode && node.Exists && !node.Ready)) {
 		return nil
 	}
-	return r.Wait(WaitingForMachine, "%s is in stage %q and not ready. Waiting until it is. "+
-		"If it hangs, see its console%s", r.Machine.Name, r.Live.Stage, r.Correct)
+	return r.Wait(WaitingForMachine, "%s is in stage %q. Waiting until it is ready. If it hangs, check its console%s",
+		r.Machine.Name, r.Live.Stage, r.Correct)
 }
 
-// voting waits until the machine's member serves as a voter, if the machine is to have one.
+// waitForVoter waits until the machine's etcd member is a healthy voter, unless the machine has no member.
 func (r Reboot) voting() step.Decision {
 	votes := slices.ContainsFunc(etcd.Healthy(etcd.Voters(r.Cluster, "")), func(v facts.View) bool { return v.Machine == r.Machine.ID })
 	if votes || r.Etcd.State == etcd.Absent {
 		return nil
 	}
-	return r.Wait(WaitingForMachine, "Waiting until %s is a healthy etcd voter. "+
-		"If it does not become one, see its etcd service%s", r.Machine.Name, r.Correct)
+	return r.Wait(WaitingForMachine, "Waiting until %s is a healthy etcd voter. If it stays unhealthy, check its etcd service%s",
+		r.Machine.Name, r.Correct)
 }
 
-// serving waits until a control plane runs what it is to run, and its API server serves. The others may be changed next.
+// waitForAPIServer waits until a control plane runs the desired static pods and its API server is available. The next control plane may
+// be disrupted after that.
 func (r Reboot) serving() step.Decision {
 	if r.Machine.Lacks == "" {
 		return nil
 	}
-	return r.Wait(WaitingForMachine, "%s does not serve Kubernetes yet: %s. Waiting until it does. "+
-		"If it does not, see the logs of its static pods%s", r.Machine.Name, r.Machine.Lacks, r.Correct)
+	return r.Wait(WaitingForMachine, "%s is not serving the Kubernetes API yet: %s. Waiting until it is available. If it stays "+
+		"unavailable, check the logs of its static pods%s", r.Machine.Name, r.Machine.Lacks, r.Correct)
 }
 
-// nodeReady waits for the machine's Node. One that is shared counts as ready: the machine works as far as can be told, and the other one
-// may need the lock to get a hostname of its own.
+// waitForNodeReady waits for the machine's Node. A shared Node counts as ready, because the machine appears healthy and the other machine
+// may need the lock to change its hostname.
 func (r Reboot) nodeReady() step.Decision {
 	node, known := r.Machine.Node.Get()
 	switch {
@@ -141,18 +142,18 @@ func (r Reboot) nodeReady() step.Decision {
 	case !known:
 		return r.NodeKnown()
 	case node.Exists && !r.Machine.Readiness().Meets(r.NodeBefore):
-		return r.Wait(WaitingForMachine, "Waiting until Node %s is Ready. If it stays NotReady, see its kubelet%s", node.Name, r.Correct)
+		return r.Wait(WaitingForMachine, "Waiting until Node %s is Ready. If it stays NotReady, check its kubelet%s", node.Name, r.Correct)
 	case r.Recent:
-		return r.Wait(WaitingForMachine, "%s has its new configuration. Waiting a moment to see whether it still works. "+
-			"This goes on by itself", r.Machine.Name)
+		return r.Wait(WaitingForMachine, "%s has its new configuration and is being monitored. Resumes automatically when it has stayed "+
+			"healthy for a short time", r.Machine.Name)
 	}
 	return nil
 }
 
-// Uncordon gives the Node back.
+// Uncordon returns an Uncordon step if the provider cordoned the Node.
 func (r Reboot) Uncordon() step.Decision {
 	if node, _ := r.Machine.Node.Get(); node.Ours {
-		return r.Act(step.Uncordon, "%s works and needs no reboot. Uncordoning Node %s", r.Machine.Name, node.Name)
+		return r.Act(step.Uncordon, "%s is healthy and needs no reboot. Uncordoning Node %s", r.Machine.Name, node.Name)
 	}
 	return nil
 }
