@@ -10,11 +10,11 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 )
 
-// stageRunning is the stage of a machine that has booted to its end.
+// stageRunning is the Talos stage of a machine that has finished booting.
 const stageRunning = "running"
 
-// Life names the time that a machine is, or was, a member of its cluster: its UUID, and from the second time on a number
-// behind it. A person's word names one, and so is good for that one alone.
+// MembershipID identifies the current or last period in which a machine was a cluster member. It is the UUID, followed by a counter from
+// the second period on. The rejoin annotation must match it, which makes the annotation single-use.
 func Life(m facts.Machine) string {
 	if uuid, _, _ := strings.Cut(m.Joined, "/"); uuid != "" && strings.EqualFold(uuid, cmp.Or(uuidOf(m), uuid)) {
 		return m.Joined
@@ -22,25 +22,25 @@ func Life(m facts.Machine) string {
 	return uuidOf(m)
 }
 
-// Note returns what is to be written down of a machine that is configured, as facts.Machine.Joined. Once it runs as a member it
-// has a life, and one that a person's word does not name: whatever that was given for is over then, or never was. One that was
-// never seen to run has none, and may be tried again by itself.
+// JoinedValue returns the value of facts.Machine.Joined to record for a configured machine. Once the machine runs as a member, the value
+// differs from its rejoin annotation, so an existing annotation is no longer valid. A machine that was never observed running has no
+// value, and its install is retried automatically.
 func Note(m facts.Machine) string {
 	if !runs(m) {
 		return m.Joined
 	}
-	life := Life(m)
-	if m.Rejoin != life {
-		return life
+	id := Life(m)
+	if m.Rejoin != id {
+		return id
 	}
-	uuid, number, _ := strings.Cut(life, "/")
+	uuid, number, _ := strings.Cut(id, "/")
 	n := 1
-	_, _ = fmt.Sscanf(number, "%d", &n) // The first has none.
+	_, _ = fmt.Sscanf(number, "%d", &n) // The first membership ID has no counter.
 	return fmt.Sprintf("%s/%d", uuid, n+1)
 }
 
-// runs reports whether a machine runs as a member of its cluster: a control plane once its etcd says which member it is, a worker
-// once it has booted to its end and works.
+// isRunningMember reports whether a machine runs as a cluster member. A control plane must report its etcd member ID, and a worker must
+// be fully booted and healthy.
 func runs(m facts.Machine) bool {
 	live, _ := m.Live.Get()
 	if m.Role == facts.ControlPlane {
@@ -50,7 +50,7 @@ func runs(m facts.Machine) bool {
 	return live.Mode == facts.Configured && live.Stage == stageRunning && (live.Ready || (live.AwaitsNode && node.ReportsNotReady))
 }
 
-// uuidOf is the UUID that the machine has to prove, else the one that it tells.
+// uuidOf returns the pinned UUID, or else the UUID that the machine reports.
 func uuidOf(m facts.Machine) string {
 	live, _ := m.Live.Get()
 	return cmp.Or(guard.Pinned(m), strings.ToLower(live.UUID))
