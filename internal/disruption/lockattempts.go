@@ -8,17 +8,17 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 )
 
-// spareApplicants is how many more may ask for a shared lock at the same time than there are free places: some are refused on the way.
+// spareAttempts is the number of concurrent attempts that may exceed the free slots of a shared lock, because some attempts are refused.
 const spareApplicants = 2
 
-// applicants are the passes of this process that are on their way to a shared lock. In a large cluster that way takes seconds. If all
-// who wait took it for one free place, those who have their turn would get no pass. It only saves work: who gets in is for the lock to say.
+// lockAttempts limits how many reconciles in this process try to join a shared lock at once. Each attempt takes seconds in a large
+// cluster, so unlimited attempts would starve the current holders. This is only an optimization; the Lease enforces the limit.
 type applicants struct {
 	mu sync.Mutex
 	n  map[types.NamespacedName]int
 }
 
-// admit one more to the lock of a cluster, if there may be a place for it. It has to leave when it has the lock or gives up.
+// admit registers an attempt if the lock may have a free slot. The caller must call leave when the attempt succeeds or fails.
 func (a *applicants) admit(cluster types.NamespacedName, now *clusterlock.Info, limit int) (leave func(), full *clusterlock.HeldError) {
 	if limit == 0 {
 		return func() {}, nil

@@ -14,8 +14,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// A TransitioningError says that a disruption is parked because the number of approved control planes is even. Nothing
-// is held meanwhile.
+// A TransitioningError indicates that a disruption is deferred because the number of approved control planes is even. A deferred
+// disruption holds no lock.
 type TransitioningError struct {
 	Cluster  string
 	Approved int
@@ -25,21 +25,21 @@ func (e *TransitioningError) Error() string {
 	return "cluster " + etcd.Parked(e.Cluster, e.Approved)
 }
 
-// An IrreversibleError says that a disruption is past the point of no return, so that its lock cannot be given back.
+// An IrreversibleError indicates that a disruption is past the point of no return, so its lock cannot be released.
 type IrreversibleError struct {
 	Holder clusterlock.Holder
 }
 
 func (e *IrreversibleError) Error() string {
 	return fmt.Sprintf(
-		"the %s of %s %q is past the point of no return: it can only go on to its end",
+		"the %s of %s %q is past the point of no return and must run to completion",
 		e.Holder.Purpose,
 		e.Holder.Kind,
 		e.Holder.Name,
 	)
 }
 
-// Locks are the locks of clusters. *clusterlock.Locks satisfies it.
+// Locks provides access to cluster locks. *clusterlock.Locks implements it.
 type Locks interface {
 	Acquire(ctx context.Context, key types.NamespacedName, h clusterlock.Holder) (*clusterlock.Held, error)
 	Join(ctx context.Context, key types.NamespacedName, h clusterlock.Holder, limit int) (*clusterlock.Held, error)
@@ -48,47 +48,47 @@ type Locks interface {
 	Withdraw(ctx context.Context, key types.NamespacedName, h clusterlock.Holder) error
 }
 
-// A Locker is the one way to the locks of clusters.
+// A Locker is the only entry point for acquiring and releasing cluster locks.
 type Locker struct {
 	locks  Locks
 	reader client.Reader
 	peeks  consistent.Reads[types.NamespacedName, *clusterlock.Info]
 }
 
-// NewLocker returns a Locker. The reader must be uncached: a stale count can only err toward more control planes, which is
-// the dangerous side.
+// NewLocker returns a Locker. The reader must be uncached, because a stale cache can overcount control planes, which is unsafe.
 func NewLocker(locks Locks, uncached client.Reader) *Locker {
 	return &Locker{locks: locks, reader: uncached}
 }
 
-// An Exemption says why a disruption may go on while the number of approved control planes is even.
+// An Exemption is the reason why a disruption may proceed while the number of approved control planes is even.
 type Exemption int
 
 const (
-	// NotExempt is what waits until the number is odd again.
+	// NotExempt marks a disruption that waits until the count is odd.
 	NotExempt Exemption = iota
-	// EndsTransition is the removal of a control plane, which makes the number odd again.
+	// EndsTransition marks the removal of a control plane, which makes the count odd.
 	EndsTransition
-	// Restore gives the cluster a member back that it has lost: a dead one keeps every other cure from passing the guards.
+	// Restore marks the rejoin of a lost member. While that member is dead, the guards refuse every other fix.
 	Restore
-	// Recovery gives the cluster an etcd again. It takes the lock from whoever has it: nobody else gets any further without one.
+	// Recovery marks an etcd restore. It seizes the lock from the current holder, which cannot make progress without etcd.
 	Recovery
-	// Teardown takes all control planes.
+	// Teardown marks the removal of all control planes.
 	Teardown
-	// Underway was begun before, and ends sooner if it goes on.
+	// Underway marks a disruption that has already started. Continuing it ends the disruption sooner.
 	Underway
 )
 
-// AcquireDisruptiveLock takes the lock of a cluster for h, or renews it if h holds it: alone, or together with others if that is not
-// zero, at most so many of them in all. It is the only caller of Acquire and Join.
-// Unless the disruption is exempt, it is refused with *TransitioningError while the number of approved control planes is
-// even, before the lock is touched. Another holder is a *clusterlock.HeldError. Both are waits.
+// AcquireDisruptiveLock acquires or renews the cluster lock for h. The lock is exclusive if maxHolders is zero, and otherwise shared by
+// at most that many holders. No other function calls Acquire or Join.
+//
+// Unless the disruption is exempt, an even control plane count returns *TransitioningError before the lock is accessed. A conflicting
+// holder returns *clusterlock.HeldError. Callers should treat both errors as waits.
 func (l *Locker) AcquireDisruptiveLock(
 	ctx context.Context,
 	cluster types.NamespacedName,
 	h clusterlock.Holder,
 	e Exemption,
-	together int,
+	maxHolders int,
 ) (*clusterlock.Held, error) {
 	if e == NotExempt {
 		n, err := survey.CountApprovedControlPlanes(ctx, l.reader, cluster.Namespace, cluster.Name)
@@ -99,8 +99,8 @@ func (l *Locker) AcquireDisruptiveLock(
 			return nil, &TransitioningError{Cluster: cluster.Name, Approved: n}
 		}
 	}
-	if together > 0 {
-		return l.locks.Join(ctx, key(cluster), h, together)
+	if maxHolders > 0 {
+		return l.locks.Join(ctx, key(cluster), h, maxHolders)
 	}
 	lock, err := l.locks.Acquire(ctx, key(cluster), h)
 	if held := (*clusterlock.HeldError)(nil); e == Recovery && errors.As(err, &held) && held.Holder.Purpose != h.Purpose {
@@ -109,22 +109,21 @@ func (l *Locker) AcquireDisruptiveLock(
 	return lock, err
 }
 
-// Peek tells who holds the lock of a cluster; nil if nobody does. Every pass asks, so those of the same moment share the answer, and must
-// not change it.
+// Peek returns the current holder of the cluster lock, or nil. Every reconcile calls it, so concurrent callers share one result and must
+// not modify it.
 func (l *Locker) Peek(ctx context.Context, cluster types.NamespacedName) (*clusterlock.Info, error) {
 	return l.peeks.Next(ctx, cluster, func(ctx context.Context) (*clusterlock.Info, error) { return l.locks.Peek(ctx, key(cluster)) })
 }
 
-// Withdraw takes h out of the line for the lock of a cluster. Who stays there without need keeps everybody else waiting for five minutes.
+// Withdraw removes h from the queue for the cluster lock. An abandoned queue entry blocks all other waiters for five minutes.
 func (l *Locker) Withdraw(ctx context.Context, cluster types.NamespacedName, h clusterlock.Holder) error {
 	if err := l.locks.Withdraw(ctx, key(cluster), h); err != nil {
-		return fmt.Errorf("cannot leave the line for the lock of cluster %q: %w", cluster.Name, err)
+		return fmt.Errorf("cannot leave the lock queue of cluster %q: %w", cluster.Name, err)
 	}
 	return nil
 }
 
-// HeldBy tells how h holds the lock of a cluster now; it is nil if h does not. A lock that has expired still counts: nobody else has
-// taken it.
+// HeldBy returns the lock state for h, or nil if h does not hold the cluster lock. An expired lock counts until another holder takes it.
 func (l *Locker) HeldBy(ctx context.Context, cluster types.NamespacedName, h clusterlock.Holder) (*clusterlock.Info, error) {
 	info, err := l.locks.Peek(ctx, key(cluster))
 	if err != nil {
@@ -133,8 +132,8 @@ func (l *Locker) HeldBy(ctx context.Context, cluster types.NamespacedName, h clu
 	return info.Of(h), nil
 }
 
-// ReleaseIfReversible gives the lock back if h holds it. Past the point of no return it returns *IrreversibleError: a
-// half-done disruption must be finished before another one begins.
+// ReleaseIfReversible releases the lock if h holds it. Past the point of no return, it returns *IrreversibleError, because a partial
+// disruption must finish before another one starts.
 func (l *Locker) ReleaseIfReversible(ctx context.Context, cluster types.NamespacedName, h clusterlock.Holder) error {
 	mine, err := l.HeldBy(ctx, cluster, h)
 	if err != nil || mine == nil {
@@ -146,7 +145,7 @@ func (l *Locker) ReleaseIfReversible(ctx context.Context, cluster types.Namespac
 	return l.Release(ctx, cluster, h)
 }
 
-// Release gives the lock back if h holds it, at the end of a finished disruption.
+// Release releases the lock if h holds it. It is called when a disruption has finished.
 func (l *Locker) Release(ctx context.Context, cluster types.NamespacedName, h clusterlock.Holder) error {
 	lock, err := l.takeOver(ctx, cluster, h)
 	if err != nil || lock == nil {
@@ -158,7 +157,7 @@ func (l *Locker) Release(ctx context.Context, cluster types.NamespacedName, h cl
 	return nil
 }
 
-// TakeOver has this process hold the lock that h holds, so that no other process goes on with the same work.
+// TakeOver transfers the lock that h holds to this process, so that no other process continues the same work.
 func (l *Locker) TakeOver(ctx context.Context, cluster types.NamespacedName, h clusterlock.Holder) error {
 	_, err := l.takeOver(ctx, cluster, h)
 	return err
@@ -172,7 +171,7 @@ func (l *Locker) takeOver(ctx context.Context, cluster types.NamespacedName, h c
 	}
 	lock, err := l.AcquireDisruptiveLock(ctx, cluster, h, Underway, together(mine, 0))
 	if err != nil {
-		return nil, fmt.Errorf("cannot take the lock of cluster %q over: %w", cluster.Name, err)
+		return nil, fmt.Errorf("cannot take over the lock of cluster %q: %w", cluster.Name, err)
 	}
 	return lock, nil
 }

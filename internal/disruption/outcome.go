@@ -35,14 +35,14 @@ func (r *Runner) withoutLock(ctx context.Context, w Work, held bool, err error) 
 	if w.Object != nil && kerrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
 		return terminating(w), nil
 	}
-	return failed(fmt.Errorf("cannot take the lock of the cluster: %w", err))
+	return failed(fmt.Errorf("cannot acquire the cluster lock: %w", err))
 }
 
-// stepAside uncordons the Node and releases the lock, so that a deferred workflow cannot block the removal that it waits for.
+// yieldLock uncordons the Node and releases the lock, so that a deferred workflow cannot block the removal that it waits for.
 func (r *Runner) stepAside(ctx context.Context, w Work, held bool) error {
 	f, err := r.cache.WithTarget(ctx, w.Cluster, w.target())
 	if err != nil {
-		return fmt.Errorf("cannot tell whether the Node is cordoned: %w", err)
+		return fmt.Errorf("cannot determine whether the Node is cordoned: %w", err)
 	}
 	m, _ := f.Machine(w.target())
 	node, _ := m.Node.Get()
@@ -87,7 +87,8 @@ func (r *Runner) classify(ctx context.Context, w Work, o step.Outcome, started b
 	switch talos.ClassOf(err) {
 	case talos.Ambiguous:
 		o.Result, o.Reason = step.Waits, reasons.OutcomeUnknown
-		o.Message = fmt.Sprintf("The outcome of the last step (%s) is not known: %s. It is looked at again", o.Step, talos.Says(err))
+		o.Message = fmt.Sprintf("The outcome of the last step (%s) is unknown: %s. The provider will observe the machine again",
+			o.Step, talos.Says(err))
 		return o, nil
 	case talos.Rejected:
 		if o.Result = step.Rejected; !started { // The machine is unchanged, so the lock is released.
@@ -101,10 +102,10 @@ func (r *Runner) classify(ctx context.Context, w Work, o step.Outcome, started b
 func (r *Runner) do(ctx context.Context, w Work, wf Workflow, lock *clusterlock.Held, f facts.Cluster, d step.Act) error {
 	target, ok := f.Machine(d.Machine)
 	if !ok {
-		return fmt.Errorf("the survey of cluster %q does not know machine %q", w.Cluster.Name, d.Machine)
+		return fmt.Errorf("the survey of cluster %q does not include machine %q", w.Cluster.Name, d.Machine)
 	}
 	if w.Clients == nil && !d.Final {
-		return fmt.Errorf("cannot open the cluster: %w", w.ConnectErr)
+		return fmt.Errorf("cannot connect to the cluster: %w", w.ConnectErr)
 	}
 	w.Recorder, _ = wf.(act.Recorder)
 	if p, ok := wf.(Preparer); ok {
@@ -115,7 +116,7 @@ func (r *Runner) do(ctx context.Context, w Work, wf Workflow, lock *clusterlock.
 	return r.actor.Do(ctx, act.Job{By: w.Disruption(), Lock: lock, Facts: f, Target: target, Inputs: w.Inputs}, d)
 }
 
-// settle does with the lock what a decision says, while nothing can be done. Past the point of no return it is kept.
+// applyLockAction keeps or releases the lock as a wait or a refusal specifies. Past the point of no return, only step.Lend releases it.
 func (r *Runner) settle(ctx context.Context, w Work, l step.Lock) error {
 	if w.SingleStep {
 		return nil // Run releases the lock.
@@ -136,10 +137,10 @@ func (r *Runner) settle(ctx context.Context, w Work, l step.Lock) error {
 	return err
 }
 
-// Undo undoes what a disruption that may not go on has done so far, and gives the lock back: a machine that stayed cordoned without the
-// lock would be a second one out of service as soon as another disruption began. Without a cordon the Kubernetes API of the cluster,
-// which may be down, is not needed. Past the point of no return nothing is undone, and the error is *IrreversibleError: pods that came
-// back would go down with the machine.
+// Undo reverts a blocked disruption and releases the lock. A Node that stayed cordoned without the lock would leave two machines out of
+// service when the next disruption starts. If cordoned is false, Undo does not use the Kubernetes API of the workload cluster, which may
+// be down. Past the point of no return, it reverts nothing and returns *IrreversibleError, because pods must not return to a machine that
+// will be wiped.
 func (r *Runner) Undo(ctx context.Context, w Work, cordoned bool) error {
 	mine, err := r.locks.HeldBy(ctx, w.Cluster, w.By)
 	switch {
@@ -155,7 +156,7 @@ func (r *Runner) Undo(ctx context.Context, w Work, cordoned bool) error {
 		}
 		f, err := r.survey.Objects(ctx, w.Cluster)
 		if err != nil {
-			return fmt.Errorf("cannot tell which cordons are ours: %w", err)
+			return fmt.Errorf("cannot determine which cordons the provider owns: %w", err)
 		}
 		if err := act.Uncordon(ctx, k, f, w.target()); err != nil {
 			return err
@@ -165,38 +166,38 @@ func (r *Runner) Undo(ctx context.Context, w Work, cordoned bool) error {
 	return r.locks.ReleaseIfReversible(ctx, w.Cluster, w.By)
 }
 
-// terminating says why no lock can be had any more. The Lease of a lock that was held goes with the namespace, so that a disruption
-// that was half done when it went ends here as well.
+// terminatingOutcome explains that the lock cannot be acquired in a terminating namespace. The Lease is deleted with the namespace, so a
+// disruption in progress stops here too.
 func terminating(w Work) step.Outcome {
 	return step.Outcome{Result: step.Waits, Reason: reasons.NamespaceTerminating, Message: fmt.Sprintf(
-		"Namespace %q is being deleted, so the lock of the cluster cannot be created in it, and nothing more is "+
-			"sent to the machine. Save the Secret with the PKI of the cluster first. Then take Delete out of spec.managementPolicies: "+
-			"only the object is deleted, and the "+
-			"machine stays as it is. If its removal was past the point of no return, also accept that the disk is not wiped: "+
-			"set the annotation %s: %q",
+		"Namespace %q is being deleted, so the provider cannot create the cluster lock and makes no further changes to the machine. "+
+			"Save the Secret with the cluster PKI first. Then remove Delete from spec.managementPolicies, which deletes only the object "+
+			"and leaves the machine unchanged. If its removal was past the point of no return, also accept that the disk is not wiped: set "+
+			"the annotation %s: %q",
 		w.Cluster.Namespace, v1alpha1.AnnotationAcceptUnwipedDisk, w.Object.PinnedUUID())}
 }
 
-// WaitsForLock says for whom a disruption waits, and where a person sees why that one does not end. A holder that is none of
-// ours may never give the lock back, nor let it expire.
+// WaitsForLock returns a message that names the lock holder and explains how to find out why it is not finishing. A holder from outside
+// this provider may never release the lock or let it expire.
 func WaitsForLock(cluster string, he *clusterlock.HeldError) string {
-	if he.Limit > 0 { // Without their names: the others would each be written anew whenever one of them is done.
-		return fmt.Sprintf("As many workers are being changed as may be at the same time (%d). This goes on by itself when one of them is done",
+	if he.Limit > 0 { // Holder names are omitted, or every waiting machine would need a status update whenever a holder finishes.
+		return fmt.Sprintf("The maximum number of workers (%d) is already being updated. Resumes automatically when one of them finishes",
 			he.Limit)
 	}
 	if !slices.Contains([]string{v1alpha1.TalosMachineKind, v1alpha1.TalosClusterKind, v1alpha1.TalosOperationKind}, he.Holder.Kind) {
 		return conditions.Sentence(
 			he,
 		) + fmt.Sprintf(
-			". That is not an object of this provider. If nobody works on the cluster, delete Lease %q. "+
-				"This goes on by itself then",
+			". The holder is not a resource of this provider. If no work is in progress on the cluster, delete Lease %q. Resumes "+
+				"automatically when the Lease is deleted",
 			clusterlock.LeaseName(cluster),
 		)
 	}
-	return conditions.Sentence(he) + ". This goes on by itself when that is over. The conditions of that object say what it waits for"
+	return conditions.Sentence(he) + ". Resumes automatically when the lock is released. The conditions of the lock holder show its " +
+		"progress"
 }
 
-// lostLock says what becomes of a disruption whose lock went away under it.
+// lostLockMessage returns the message for a disruption that lost the lock during a step.
 func lostLock(lost *clusterlock.LostError) string {
-	return conditions.Sentence(lost) + ". Nothing is sent without the lock. This goes on by itself when the lock is free"
+	return conditions.Sentence(lost) + ". Resumes automatically when the cluster lock is available"
 }

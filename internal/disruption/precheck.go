@@ -17,7 +17,7 @@ func isQueued(wf Workflow) bool {
 	return ok && rollout.IsQueued()
 }
 
-// checkTurn returns a wait if other machines go first.
+// checkRolloutOrder returns a wait if other machines are earlier in the rollout order.
 func (r *Runner) checkTurn(ctx context.Context, w Work, wf Workflow) (step.Outcome, error) {
 	rollout, ok := wf.(Rollout)
 	if !ok || !rollout.IsQueued() {

@@ -23,7 +23,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// releaseTimeout bounds the release after a single step, which may outlast the reconcile.
+// releaseTimeout bounds the lock release after a single step. The release may outlast the reconcile.
 const releaseTimeout = 10 * time.Second
 
 // A Runner advances workflows.
@@ -48,7 +48,7 @@ func (r *Runner) Run(ctx context.Context, w Work, wf Workflow) (step.Outcome, er
 		return step.Outcome{Result: step.Underway, Step: s}, nil
 	case s != "":
 		return step.Outcome{Result: step.Waits, Reason: reasons.MachineBusy, Message: fmt.Sprintf(
-			"The last step of something else (%s) is still under way on the machine. That takes some minutes", s)}, nil
+			"A step of another disruption (%s) is still running on the machine. This can take several minutes", s)}, nil
 	}
 	now, err := r.locks.Peek(ctx, w.Cluster)
 	if err != nil {
@@ -101,7 +101,7 @@ func (r *Runner) acquire(
 	return lock, step.Outcome{}, nil
 }
 
-// together returns the limit for a shared lock, or zero. A lock that is already held keeps its mode.
+// holderLimit returns the limit for a shared lock, or zero. A lock that is already held keeps its mode.
 func together(mine *clusterlock.Info, wanted int) int {
 	switch {
 	case mine == nil:
@@ -135,7 +135,7 @@ func (r *Runner) runLocked(ctx context.Context, w Work, wf Workflow, lock *clust
 		}
 		return step.Outcome{Result: step.Finished, Seen: f}, nil
 	}
-	return failed(fmt.Errorf("the %s of %q was answered with a decision that is not known", w.By.Purpose, w.By.Name))
+	return failed(fmt.Errorf("cannot run the %s of %q: the workflow returned an unknown decision type", w.By.Purpose, w.By.Name))
 }
 
 // hasStarted reports whether a machine shows traces of a disruption, even if the lock was lost since.
@@ -147,7 +147,7 @@ func hasStarted(f facts.Cluster, id facts.MachineID) bool {
 
 func release(ctx context.Context, lock *clusterlock.Held) error {
 	if err := lock.Release(ctx); err != nil {
-		return fmt.Errorf("cannot release the lock of the cluster: %w", err)
+		return fmt.Errorf("cannot release the cluster lock: %w", err)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ type Workflow interface {
 type Rollout interface {
 	// IsQueued reports whether the machine has not started its change yet.
 	IsQueued() bool
-	// Turn returns a wait if other machines go first. The runner calls it for a queued machine before it queries that machine.
+	// Turn returns a wait if other machines are earlier in the rollout order. The runner calls it before it queries a queued machine.
 	Turn(f facts.Cluster) step.Decision
 	// Admit returns an error if the machine must not be changed. It also returns the current value of Work.MaxConcurrent.
 	Admit(ctx context.Context) (maxConcurrent int, err error)
@@ -39,7 +39,7 @@ type Rollout interface {
 type Removal interface {
 	// IsOutdated reports whether a refusal from cached facts no longer applies.
 	IsOutdated(ctx context.Context, r *guard.Refusal) bool
-	// FinishWithoutLock executes a final step that is free.
+	// FinishWithoutLock executes a final step that needs no lock.
 	FinishWithoutLock(ctx context.Context, d step.Act) error
 }
 
@@ -54,22 +54,22 @@ type Work struct {
 	Cluster types.NamespacedName
 	// By is the holder of the lock.
 	By clusterlock.Holder
-	// Inputs of the steps. Inputs.Object is the target machine; it is nil for a workflow that concerns the whole cluster.
+	// Inputs are the inputs of the steps. Inputs.Object is the target machine; it is nil for a cluster-wide workflow.
 	act.Inputs
 	// ConnectErr is the cause if Inputs.Clients is nil.
 	ConnectErr error
-	// Access is what the TalosMachine must allow. Default: Update.
+	// Access is the access that the TalosMachine must allow. It defaults to Update.
 	Access facts.Access
 	// MaxConcurrent is how many workers may hold the lock together. If it is zero, the lock is exclusive.
 	MaxConcurrent int
-	// SingleStep releases the lock in the same run, whatever the outcome.
+	// SingleStep releases the lock in the same run, regardless of the outcome.
 	SingleStep bool
 
 	// shared is true if other holders may have the lock too.
 	shared bool
 }
 
-// target is empty for a workflow that concerns the whole cluster.
+// target returns the ID of the target machine. It is empty for a cluster-wide workflow.
 func (w Work) target() facts.MachineID {
 	if w.Object == nil {
 		return ""
