@@ -127,7 +127,7 @@ func busy() view.Cluster {
 		Lock: &view.Lock{Holder: "TalosMachine/web-017", For: "removal", Since: ago(12 * time.Minute)},
 		Rollout: &view.Rollout{
 			Updated: 71, Machines: 99, Since: ago(50 * time.Minute),
-			Message: "71 of 99 machines run what is declared. The rest waits for the removal of web-017",
+			Message: "71 of 99 machines are up to date. The others wait for the removal of web-017",
 		},
 		Pools: []view.Pool{workers("gpu", 6), workers("web", 90)},
 	}
@@ -146,8 +146,8 @@ func busy() view.Cluster {
 	for i := 62; i < 90; i++ {
 		web[i].Talos, web[i].Config, web[i].Doing, web[i].Since = "v1.13.9", "VersionDiffers", "WaitingForTurn", ago(50*time.Minute)
 	}
-	const blocked = "Node web-017 cannot be drained: pod shop/cart-0 is protected by PodDisruptionBudget shop/cart. Let another pod of it " +
-		"become ready, or delete the budget. It is tried again every 15 seconds"
+	const blocked = "Node web-017 cannot be drained: pod shop/cart-0 is protected by PodDisruptionBudget shop/cart. Make another pod of " +
+		"this budget ready, or change the budget. The eviction is retried every 15 seconds"
 	web[16].Removable, web[16].Doing, web[16].Message, web[16].Stuck = nil, "DrainBlocked", blocked, true
 	web[16].Ready = false
 	web[16].Removal, web[16].Since = &view.Removal{
@@ -156,17 +156,17 @@ func busy() view.Cluster {
 	c.Problems = []view.Problem{{Object: "TalosMachine/web-017", Reason: "DrainBlocked", Message: blocked, Since: ago(11 * time.Minute)}}
 	c.Operations = []view.Operation{{
 		Name: "reboot-gpu", Kind: "Reboot", Phase: "Pending", Since: ago(5 * time.Minute), Plan: &view.Plan{
-			Verdict: v1alpha1.PlanBlocked, Reason: "WaitingForLock", Message: "The removal of TalosMachine web-017 has had the lock for 12 minutes.",
-			WayOut: "It begins by itself when that is over.", Steps: []string{"Cordon", "Drain", "Reboot", "Uncordon"},
+			Verdict: v1alpha1.PlanBlocked, Reason: "WaitingForLock", Message: "The removal of TalosMachine web-017 has held the lock for 12 minutes.",
+			WayOut: "Resumes automatically when the lock is released.", Steps: []string{"Cordon", "Drain", "Reboot", "Uncordon"},
 		},
 	}}
 	for i, e := range []view.Event{
 		{Object: "TalosMachine/web-017", Reason: "MachineRemovalWaits", Message: "DrainBlocked: " + blocked, Count: 3, Warning: true},
 		{Object: "TalosMachine/web-017", Reason: "MachineRemoval", Message: "Cordoned Node web-017", Count: 1},
-		{Object: "TalosOperation/reboot-gpu", Reason: "OperationWaits", Message: "Waits for the lock of the cluster", Count: 1},
-		{Object: "TalosMachine/web-062", Reason: "MachineUpgrade", Message: "The machine runs Talos v1.14.1 and works", Count: 1},
-		{Object: "TalosMachine/web-061", Reason: "MachineUpgrade", Message: "The machine runs Talos v1.14.1 and works", Count: 1},
-		{Object: "TalosCluster/prod", Reason: "UpdatedManifests", Message: "Brought CoreDNS, kube-proxy and what else cp-1 carries up to date", Count: 1},
+		{Object: "TalosOperation/reboot-gpu", Reason: "OperationWaits", Message: "Waiting for the cluster lock", Count: 1},
+		{Object: "TalosMachine/web-062", Reason: "MachineUpgrade", Message: "The machine runs Talos v1.14.1 and is healthy", Count: 1},
+		{Object: "TalosMachine/web-061", Reason: "MachineUpgrade", Message: "The machine runs Talos v1.14.1 and is healthy", Count: 1},
+		{Object: "TalosCluster/prod", Reason: "UpdatedManifests", Message: "Updated CoreDNS, kube-proxy and other manifests from cp-1", Count: 1},
 	} {
 		e.At = *ago(time.Duration(i*3+1) * time.Minute)
 		c.Events = append(c.Events, e)
