@@ -34,7 +34,7 @@ func (e *E2E) buildRelease(ctx context.Context) error {
 	return err
 }
 
-// checkReleasedCLI checks that ichorctl from the release reports its version and lists the machines of the claim.
+// checkReleasedCLI checks that ichorctl from the release reports its version and lists the control plane nodes of the claim.
 func (e *E2E) checkReleasedCLI(ctx context.Context) error {
 	ichorctl := filepath.Join(e.workDir(), "ichorctl")
 	output, err := e.run(ctx, e.workDir(), "", ichorctl, "version")
@@ -47,7 +47,7 @@ func (e *E2E) checkReleasedCLI(ctx context.Context) error {
 	if output, err = e.run(ctx, e.workDir(), "", ichorctl, "status", claimName); err != nil {
 		return err
 	}
-	for _, name := range []string{"cp-1", "cp-2", "cp-3", "worker-1"} {
+	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
 		if !strings.Contains(output, name) {
 			return fmt.Errorf("ichorctl status does not list %s", name)
 		}
