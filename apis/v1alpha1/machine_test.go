@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 )
 
-// TestChangeIsNamed: people look for the revision that broke a machine. One that is not known is not made up.
-func TestChangeIsNamed(t *testing.T) {
+// TestChangeNamesItsRevision: people look for the revision that broke a machine. One that is not known is not made up.
+func TestChangeNamesItsRevision(t *testing.T) {
 	for want, r := range map[string]ChangeRecord{
 		"what is declared": {Change: "c1"},
 		"what is declared (generation 7 of the TalosCluster, 3 of the TalosMachine)": {Change: "c1", ClusterGeneration: 7, Generation: 3},

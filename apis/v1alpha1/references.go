@@ -24,7 +24,7 @@ func (m *TalosMachine) ResolveReferences(ctx context.Context, c client.Reader) e
 	}
 	var names []string
 	for i := range list.Items {
-		if m.mayReferTo(&list.Items[i]) {
+		if m.canReference(&list.Items[i]) {
 			names = append(names, list.Items[i].GetName())
 		}
 	}
@@ -40,7 +40,7 @@ func (m *TalosMachine) ResolveReferences(ctx context.Context, c client.Reader) e
 }
 
 // canReference reports whether the matchControllerRef setting of the selector allows the machine to reference c.
-func (m *TalosMachine) mayReferTo(c *TalosCluster) bool {
+func (m *TalosMachine) canReference(c *TalosCluster) bool {
 	match := m.Spec.ForProvider.ClusterSelector.MatchControllerRef
 	if match == nil || !*match {
 		return true

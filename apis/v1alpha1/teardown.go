@@ -10,17 +10,17 @@ import (
 // management policies allow deletion. The quorum guards are skipped only in this state.
 func (c *TalosCluster) TearingDown() bool {
 	return c.GetDeletionTimestamp() != nil && c.GetAnnotations()[AnnotationAllowDelete] == "true" &&
-		mayDelete(c.GetManagementPolicies())
+		allowsDelete(c.GetManagementPolicies())
 }
 
 // MayDelete reports whether the management policies allow a teardown when the TalosCluster is deleted.
-func (c *TalosCluster) MayDelete() bool { return mayDelete(c.GetManagementPolicies()) }
+func (c *TalosCluster) MayDelete() bool { return allowsDelete(c.GetManagementPolicies()) }
 
 // LeftAlone reports whether the management policies orphan the machine. An orphaned machine is not reset when its object is deleted or
 // its cluster is torn down.
-func (m *TalosMachine) LeftAlone() bool { return !mayDelete(m.GetManagementPolicies()) }
+func (m *TalosMachine) LeftAlone() bool { return !allowsDelete(m.GetManagementPolicies()) }
 
 // allowsDelete reports whether the policies include deletion. In Crossplane, an empty list pauses the resource.
-func mayDelete(p xpv2.ManagementPolicies) bool {
+func allowsDelete(p xpv2.ManagementPolicies) bool {
 	return slices.Contains(p, xpv2.ManagementActionAll) || slices.Contains(p, xpv2.ManagementActionDelete)
 }

@@ -8,9 +8,9 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// TestNothingIsAddedToASpec has what a user declares read and written back, as the first finalizer does. A field that the
+// TestSpecRoundTripAddsNoFields has what a user declares read and written back, as the first finalizer does. A field that the
 // provider adds by that is a difference from Git for ever, and a new generation.
-func TestNothingIsAddedToASpec(t *testing.T) {
+func TestSpecRoundTripAddsNoFields(t *testing.T) {
 	for name, tc := range map[string]struct {
 		text string
 		into any

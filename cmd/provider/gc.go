@@ -13,29 +13,29 @@ import (
 // would run the collector every second and use half of the CPU time. A value of 100 would then scatter new connections across a heap that
 // never shrinks.
 const (
-	garbageAtRest = 15
-	garbageBusy   = 50
+	gcPercentIdle = 15
+	gcPercentBusy = 50
 )
 
 // minGCHeadroom is the minimum number of bytes that may be allocated between collections, unless that exceeds gcPercentBusy. With a
 // hundred machines, 15 percent is only two megabytes, and the resulting four collections per minute used half of the CPU time.
-const garbageLeast = 8 << 20
+const minGCHeadroom = 8 << 20
 
 // gcTuneInterval is how often the allocation rate is sampled.
-const garbageLook = 10 * time.Second
+const gcTuneInterval = 10 * time.Second
 
 // tuneGC adjusts the GC percent to the allocation rate until ctx is done. It does nothing if GOGC is set.
-func paceGarbage(ctx context.Context) {
+func tuneGC(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	ticker := time.NewTicker(garbageLook)
+	ticker := time.NewTicker(gcTuneInterval)
 	defer ticker.Stop()
 	read := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}
 	for before := uint64(0); ; {
 		metrics.Read(read)
 		allocated, live := read[0].Value.Uint64(), read[1].Value.Uint64()
-		debug.SetGCPercent(garbage(allocated-before, live))
+		debug.SetGCPercent(gcPercent(allocated-before, live))
 		before = allocated
 		select {
 		case <-ctx.Done():
@@ -46,6 +46,6 @@ func paceGarbage(ctx context.Context) {
 }
 
 // gcPercent returns the GC percent that leaves room for the bytes allocated in one sampling interval, given the live heap size.
-func garbage(allocated, live uint64) int {
-	return int(min(max(100*max(allocated, garbageLeast)/max(live, 1), garbageAtRest), garbageBusy))
+func gcPercent(allocated, live uint64) int {
+	return int(min(max(100*max(allocated, minGCHeadroom)/max(live, 1), gcPercentIdle), gcPercentBusy))
 }

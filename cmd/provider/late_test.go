@@ -38,8 +38,8 @@ func (p *permitted) Add(r manager.Runnable) error {
 	return p.Manager.Add(r)
 }
 
-// TestControllersThatFailLaterEndTheProvider: a pod that went on without its controllers would look well and do nothing.
-func TestControllersThatFailLaterEndTheProvider(t *testing.T) {
+// TestLateControllerFailureStopsProvider: a pod that went on without its controllers would look well and do nothing.
+func TestLateControllerFailureStopsProvider(t *testing.T) {
 	ctx, stop := context.WithCancelCause(t.Context())
 	defer stop(nil)
 	idle := product.Manager(t, &rest.Config{Host: "https://127.0.0.1:1"}, func(o *ctrl.Options) {

@@ -44,7 +44,7 @@ func run(ctx context.Context, f *options) error {
 
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	go paceGarbage(ctx)
+	go tuneGC(ctx)
 	p, err := newProvider(ctx, f, log, stop)
 	if err != nil {
 		return err

@@ -137,7 +137,7 @@ func newManager(cfg *rest.Config, f *options, watched shard.Shard) (ctrl.Manager
 	if err != nil {
 		return nil, err
 	}
-	if err := watched.Narrow(cfg, &caches); err != nil {
+	if err := watched.RestrictCache(cfg, &caches); err != nil {
 		return nil, err
 	}
 	lease, renew := leaseDuration, renewDeadline
@@ -192,7 +192,7 @@ func controllerOptions(f *options, log logging.Logger) (controller.Options, erro
 		Options: xpcontroller.Options{
 			Logger:                  log,
 			PollInterval:            f.poll,
-			MaxConcurrentReconciles: cmp.Or(f.maxReconcileRate, ratelimit.AtOnce),
+			MaxConcurrentReconciles: cmp.Or(f.maxReconcileRate, ratelimit.DefaultConcurrency),
 			Features:                features,
 			Gate:                    new(gate.Gate[schema.GroupVersionKind]),
 			MetricOptions: &xpcontroller.MetricOptions{
@@ -210,7 +210,7 @@ func controllerOptions(f *options, log logging.Logger) (controller.Options, erro
 
 // setupControllers adds the controllers to the manager. If the provider can watch CRDs, each controller starts when its CRDs exist.
 func setupControllers(ctx context.Context, mgr ctrl.Manager, o controller.Options, failed context.CancelCauseFunc) error {
-	gated, err := mayWatchKinds(ctx, mgr.GetClient(), reviewTimeout)
+	gated, err := canWatchCRDs(ctx, mgr.GetClient(), reviewTimeout)
 	if err != nil {
 		return err
 	}

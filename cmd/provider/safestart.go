@@ -22,7 +22,7 @@ const (
 // canWatchCRDs reports whether the provider may watch CustomResourceDefinitions, and waits up to limit for that permission. Crossplane
 // grants it to providers with the safe-start capability, whose CRDs may not exist yet. Without the wait, a provider that starts before it
 // has its permissions would start controllers for missing CRDs and fail.
-func mayWatchKinds(ctx context.Context, c client.Client, limit time.Duration) (bool, error) {
+func canWatchCRDs(ctx context.Context, c client.Client, limit time.Duration) (bool, error) {
 	responded := false
 	err := wait.PollUntilContextTimeout(ctx, reviewInterval, limit, true, func(ctx context.Context) (allowed bool, err error) {
 		allowed, err = reviewWatch(ctx, c)

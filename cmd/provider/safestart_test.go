@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-func TestMayWatchKinds(t *testing.T) {
+func TestCanWatchCRDs(t *testing.T) {
 	cases := map[string]struct {
 		reason  string
 		answers []bool // one for each question; the last one stays
@@ -45,7 +45,7 @@ func TestMayWatchKinds(t *testing.T) {
 				asked++
 				return tc.err
 			}}
-			got, err := mayWatchKinds(t.Context(), c, 3*time.Second)
+			got, err := canWatchCRDs(t.Context(), c, 3*time.Second)
 			if got != tc.want || (err != nil) != tc.wantErr {
 				t.Errorf("\n%s\nmayWatchKinds(...): %t, %v; want %t, error %t", tc.reason, got, err, tc.want, tc.wantErr)
 			}
@@ -53,9 +53,9 @@ func TestMayWatchKinds(t *testing.T) {
 	}
 }
 
-// TestExampleProbesOutlastTheReview checks that the kubelet does not kill the example pod while the provider waits for its permissions.
+// TestExampleProbesOutlastAccessReview checks that the kubelet does not kill the example pod while the provider waits for its permissions.
 // The provider serves no probes during that wait.
-func TestExampleProbesOutlastTheReview(t *testing.T) {
+func TestExampleProbesOutlastAccessReview(t *testing.T) {
 	text, err := os.ReadFile("../../examples/install/runtimeconfig.yaml")
 	if err != nil {
 		t.Fatal(err)

@@ -219,9 +219,9 @@ func measures(t *testing.T, at string) {
 	}
 }
 
-// TestTheAPIServerSaysHowMuchItTakes: a limit on this side would have the renewals of the locks of a thousand clusters wait for each other,
+// TestNoClientSideRateLimit: a limit on this side would have the renewals of the locks of a thousand clusters wait for each other,
 // and slow down each pass of a large fleet. There is one by default, of five requests a second.
-func TestTheAPIServerSaysHowMuchItTakes(t *testing.T) {
+func TestNoClientSideRateLimit(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "kubeconfig")
 	write(
 		t,

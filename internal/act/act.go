@@ -49,7 +49,7 @@ type Lock interface {
 }
 
 // A SystemReader reads the identity of a machine.
-type Prover interface {
+type SystemReader interface {
 	System(ctx context.Context) (talos.System, error)
 }
 
@@ -86,16 +86,16 @@ func (a *Actor) Running(by facts.Disruption) bool { return a.background.Running(
 
 // RunningStep returns the step whose background call runs in this process, or an empty step. own is true if the call belongs to this
 // disruption, and false if it belongs to another disruption of the same object.
-func (a *Actor) Underway(by facts.Disruption) (s step.Step, own bool) {
+func (a *Actor) RunningStep(by facts.Disruption) (s step.Step, own bool) {
 	if s = a.background.Current(by.String()).Step; s != "" {
 		return s, true
 	}
 	by.Purpose = ""
-	return a.background.of(by.String()), false
+	return a.background.stepByPrefix(by.String()), false
 }
 
 // HasUnrecordedResult reports whether this process holds the result of a disruption's last background call and has not recorded it yet.
-func (a *Actor) Remembers(by facts.Disruption) bool {
+func (a *Actor) HasUnrecordedResult(by facts.Disruption) bool {
 	last, _ := a.background.Last(by.String())
 	return last != Call{}
 }
@@ -119,7 +119,7 @@ func (a *Actor) checkPermit(d step.Act, t Target) error {
 }
 
 // checkPermitAndLock runs before a step that is disruptive but reversible.
-func (a *Actor) permitted(ctx context.Context, lock Lock, d step.Act, t Target) error {
+func (a *Actor) checkPermitAndLock(ctx context.Context, lock Lock, d step.Act, t Target) error {
 	if err := a.checkPermit(d, t); err != nil {
 		return err
 	}
@@ -131,12 +131,12 @@ func (a *Actor) permitted(ctx context.Context, lock Lock, d step.Act, t Target) 
 
 // prepareIrreversible runs the checks for an irreversible step and marks the lock. It reads the lock last, directly before the call,
 // because the lock is the only precondition that another process can change at any time.
-func (a *Actor) irreversible(ctx context.Context, lock Lock, d step.Act, t Target, m Prover) error {
+func (a *Actor) prepareIrreversible(ctx context.Context, lock Lock, d step.Act, t Target, m SystemReader) error {
 	if err := a.checkPermit(d, t); err != nil {
 		return err
 	}
 	if m != nil {
-		if err := prove(ctx, t, m); err != nil {
+		if err := verifyIdentity(ctx, t, m); err != nil {
 			return fmt.Errorf("cannot %s %q: %w", d.Step, t.Name, err)
 		}
 	}
@@ -150,7 +150,7 @@ func (a *Actor) irreversible(ctx context.Context, lock Lock, d step.Act, t Targe
 }
 
 // verifyIdentity returns an error unless the machine reports the SMBIOS UUID of the target.
-func prove(ctx context.Context, t Target, m Prover) error {
+func verifyIdentity(ctx context.Context, t Target, m SystemReader) error {
 	s, err := m.System(ctx)
 	if err != nil {
 		return fmt.Errorf("cannot read the identity of the machine: %w", err)

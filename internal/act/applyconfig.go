@@ -20,7 +20,7 @@ import (
 
 // A Configurer applies a machine configuration. *talos.Client implements it.
 type Configurer interface {
-	Prover
+	SystemReader
 	ApplyConfig(ctx context.Context, config []byte, mode talos.Mode) (talos.ApplyResult, error)
 }
 
@@ -42,7 +42,7 @@ type Change struct {
 }
 
 // A TryConfigurer applies a machine configuration in try mode. *talos.Client implements it.
-type Trier interface {
+type TryConfigurer interface {
 	Configurer
 	Config(ctx context.Context) (talos.Config, error)
 	Volumes(ctx context.Context) ([]talos.Volume, error)
@@ -51,11 +51,11 @@ type Trier interface {
 
 // tryConfig applies a configuration in try mode: it takes effect without a reboot, and Talos reverts it automatically. The call needs the
 // lock because it can restart or break essential services, which must not happen on all machines at once.
-func (a *Actor) tryConfig(ctx context.Context, lock Lock, d step.Act, t Target, m Trier, c Change) error {
-	if err := a.permitted(ctx, lock, d, t); err != nil {
+func (a *Actor) tryConfig(ctx context.Context, lock Lock, d step.Act, t Target, m TryConfigurer, c Change) error {
+	if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil {
 		return err
 	}
-	if err := prove(ctx, t, m); err != nil {
+	if err := verifyIdentity(ctx, t, m); err != nil {
 		return fmt.Errorf("cannot change the configuration of %q: %w", t.Name, err)
 	}
 	if err := m.TryConfig(ctx, c.Config, c.TryFor); err != nil {
@@ -66,7 +66,7 @@ func (a *Actor) tryConfig(ctx context.Context, lock Lock, d step.Act, t Target, 
 
 // exposeDiskConfig makes the configuration on disk readable before the first try of a boot, by staging the same bytes again. Otherwise the
 // try would hide the previous configuration, and the provider could not revert it when the spec changes.
-func (a *Actor) exposeDiskConfig(ctx context.Context, lock Lock, d step.Act, t Target, m Trier) error {
+func (a *Actor) exposeDiskConfig(ctx context.Context, lock Lock, d step.Act, t Target, m TryConfigurer) error {
 	now, err := m.Config(ctx)
 	if err != nil {
 		return fmt.Errorf("cannot change the configuration of %q: %w", t.Name, err)
@@ -82,8 +82,8 @@ func (a *Actor) exposeDiskConfig(ctx context.Context, lock Lock, d step.Act, t T
 }
 
 // confirmConfig applies a configuration permanently and reads it back. If c has no configuration, the caller has already read it from disk.
-func (a *Actor) confirmConfig(ctx context.Context, lock Lock, d step.Act, t Target, m Trier, c Change) error {
-	if err := a.permitted(ctx, lock, d, t); err != nil || len(c.Config) == 0 {
+func (a *Actor) confirmConfig(ctx context.Context, lock Lock, d step.Act, t Target, m TryConfigurer, c Change) error {
+	if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil || len(c.Config) == 0 {
 		return err
 	}
 	if err := applyConfig(ctx, t, m, c.Config, talos.NoReboot); err != nil {
@@ -101,14 +101,14 @@ func (a *Actor) confirmConfig(ctx context.Context, lock Lock, d step.Act, t Targ
 
 // stageConfig writes a configuration for the target's next boot. The running configuration is unchanged.
 func (a *Actor) stageConfig(ctx context.Context, lock Lock, d step.Act, t Target, m Configurer, c Change) error {
-	if err := a.permitted(ctx, lock, d, t); err != nil {
+	if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil {
 		return err
 	}
 	return applyConfig(ctx, t, m, c.Config, talos.Staged)
 }
 
 func applyConfig(ctx context.Context, t Target, m Configurer, config []byte, mode talos.Mode) error {
-	if err := prove(ctx, t, m); err != nil {
+	if err := verifyIdentity(ctx, t, m); err != nil {
 		return fmt.Errorf("cannot apply the configuration of %q: %w", t.Name, err)
 	}
 	if _, err := m.ApplyConfig(ctx, config, mode); err != nil {
@@ -119,7 +119,7 @@ func applyConfig(ctx context.Context, t Target, m Configurer, config []byte, mod
 
 // changeConfig executes the steps of a configuration change and records their outcome. The change is recorded before it is sent, because
 // a machine that reverted a change is indistinguishable from one that never received it.
-func (a *Actor) change(ctx context.Context, j Job, t Target, d step.Act) error {
+func (a *Actor) changeConfig(ctx context.Context, j Job, t Target, d step.Act) error {
 	before, err := j.Object.ChangeRecord()
 	if err != nil {
 		return err
@@ -132,18 +132,18 @@ func (a *Actor) change(ctx context.Context, j Job, t Target, d step.Act) error {
 		if err := a.confirm(ctx, j, t, d, before); err != nil {
 			return err
 		}
-		return a.noteChange(ctx, j.Object, confirmed(before, j.Target, j.Change.Runs))
-	case step.TakeBack:
+		return a.recordChange(ctx, j.Object, confirmedRecord(before, j.Target, j.Change.Runs))
+	case step.Revert:
 		if err := a.confirmConfig(ctx, j.Lock, d, t, j.machine(), Change{Config: j.Change.Before}); err != nil {
 			return err
 		}
 		// The change has no outcome. Only the baseline is kept, because the Node may still be affected when the next change starts.
-		return a.noteChange(ctx, j.Object, v1alpha1.ChangeRecord{NodeBefore: given.NodeBefore, At: given.At})
-	case step.Begin, step.Discard, step.GiveUp, step.Postpone:
-		if err := a.permitted(ctx, j.Lock, d, t); err != nil {
+		return a.recordChange(ctx, j.Object, v1alpha1.ChangeRecord{NodeBefore: given.NodeBefore, At: given.At})
+	case step.Begin, step.Discard, step.RecordFailure, step.Postpone:
+		if err := a.checkPermitAndLock(ctx, j.Lock, d, t); err != nil {
 			return err
 		}
-		return a.noteChange(ctx, j.Object, noted(d.Step, before, given))
+		return a.recordChange(ctx, j.Object, recordAfter(d.Step, before, given))
 	default:
 	}
 	given.Digest = digest(j.Change.Config)
@@ -161,7 +161,7 @@ func (a *Actor) sendChange(ctx context.Context, j Job, t Target, d step.Act, bef
 			return err
 		}
 	}
-	err := a.noteChange(ctx, j.Object, given)
+	err := a.recordChange(ctx, j.Object, given)
 	if err != nil {
 		return err
 	}
@@ -173,13 +173,13 @@ func (a *Actor) sendChange(ctx context.Context, j Job, t Target, d step.Act, bef
 	if class := talos.ClassOf(err); class == 0 || class == talos.Ambiguous {
 		return err // Keep the record even if the lock was lost: another process may have recorded the same change and be about to send it.
 	}
-	return errors.Join(err, a.noteChange(ctx, j.Object, before)) // The machine did not receive the change.
+	return errors.Join(err, a.recordChange(ctx, j.Object, before)) // The machine did not receive the change.
 }
 
 // recordAfter returns the change record after a step that makes no call to the machine.
-func noted(s step.Step, last, given v1alpha1.ChangeRecord) v1alpha1.ChangeRecord {
+func recordAfter(s step.Step, last, given v1alpha1.ChangeRecord) v1alpha1.ChangeRecord {
 	switch s {
-	case step.GiveUp:
+	case step.RecordFailure:
 		last.Outcome = v1alpha1.ChangeReverted
 	case step.Discard:
 		return v1alpha1.ChangeRecord{}
@@ -193,7 +193,7 @@ func noted(s step.Step, last, given v1alpha1.ChangeRecord) v1alpha1.ChangeRecord
 
 // confirmedRecord returns the change record after a confirmation. The last change counts as kept only if the machine runs it. The machine
 // may instead run its previous configuration or version, if the spec was reverted.
-func confirmed(last v1alpha1.ChangeRecord, m facts.Machine, running []byte) v1alpha1.ChangeRecord {
+func confirmedRecord(last v1alpha1.ChangeRecord, m facts.Machine, running []byte) v1alpha1.ChangeRecord {
 	live, _ := m.Live.Get()
 	version, _ := live.TalosVersion.Get()
 	switch {
@@ -224,7 +224,7 @@ func (a *Actor) confirm(ctx context.Context, j Job, t Target, d step.Act, last v
 		j.Change.Config = nil
 	}
 	m := j.machine()
-	if err := stillRuns(ctx, t, m, j.Change); err != nil {
+	if err := checkStillRunning(ctx, t, m, j.Change); err != nil {
 		return err
 	}
 	return a.confirmConfig(ctx, j.Lock, d, t, m, j.Change)
@@ -233,7 +233,7 @@ func (a *Actor) confirm(ctx context.Context, j Job, t Target, d step.Act, last v
 // checkStillRunning returns an error if the target no longer runs the configuration to confirm. Talos may have reverted the try between
 // the comparison and the health check. The machine is then healthy without the change, and a confirmation could persist a configuration
 // that breaks it.
-func stillRuns(ctx context.Context, t Target, m Trier, c Change) error {
+func checkStillRunning(ctx context.Context, t Target, m TryConfigurer, c Change) error {
 	if len(c.Config) == 0 {
 		return nil // The configuration is already persistent.
 	}
@@ -247,7 +247,7 @@ func stillRuns(ctx context.Context, t Target, m Trier, c Change) error {
 	return nil
 }
 
-func (a *Actor) noteChange(ctx context.Context, mg *v1alpha1.TalosMachine, r v1alpha1.ChangeRecord) error {
+func (a *Actor) recordChange(ctx context.Context, mg *v1alpha1.TalosMachine, r v1alpha1.ChangeRecord) error {
 	after := mg.DeepCopy()
 	if err := after.SetChangeRecord(r); err != nil {
 		return err

@@ -21,21 +21,21 @@ func (e *ownedError) Error() string {
 }
 
 // explainApplyError wraps an apply error with the name of the object and the next step.
-func explain(o *unstructured.Unstructured, err error) error {
-	return fmt.Errorf("cannot apply %s from the Talos bootstrap manifests: %w%s", title(o), discreet(o, err), wayOut(o, err))
+func explainApplyError(o *unstructured.Unstructured, err error) error {
+	return fmt.Errorf("cannot apply %s from the Talos bootstrap manifests: %w%s", displayName(o), redactSecretError(o, err), remediation(o, err))
 }
 
-func wayOut(o *unstructured.Unstructured, err error) string {
+func remediation(o *unstructured.Unstructured, err error) string {
 	text := err.Error()
 	switch owned := (*ownedError)(nil); {
 	case errors.As(err, &owned):
 		return "; choose one owner: remove it from the other manager, or from the control plane configuration"
 	case errors.Is(err, errNoKind):
 		return "; its CustomResourceDefinition must exist first"
-	case byWebhook(err):
+	case isWebhookError(err):
 		return "; configure the rejecting webhook to allow it"
 	case kerrors.IsInvalid(err) && (strings.Contains(text, "immutable") || strings.Contains(text, "cannot change roleRef")):
-		return "; delete it so that the provider re-creates it: " + deletion(o)
+		return "; delete it so that the provider re-creates it: " + deleteCommand(o)
 	case kerrors.IsInvalid(err), kerrors.IsBadRequest(err):
 		return "; correct it in the control plane configuration"
 	default:
@@ -43,7 +43,7 @@ func wayOut(o *unstructured.Unstructured, err error) string {
 	}
 }
 
-func deletion(o *unstructured.Unstructured) string {
+func deleteCommand(o *unstructured.Unstructured) string {
 	command := "kubectl delete " + strings.ToLower(o.GetKind()) + " " + o.GetName()
 	if o.GetNamespace() != "" {
 		command += " -n " + o.GetNamespace()
@@ -52,13 +52,13 @@ func deletion(o *unstructured.Unstructured) string {
 }
 
 // isWebhookError reports whether an admission webhook denied the request or was unreachable.
-func byWebhook(err error) bool {
+func isWebhookError(err error) bool {
 	return strings.Contains(err.Error(), "admission webhook") || strings.Contains(err.Error(), "failed calling webhook")
 }
 
 // isObjectError reports whether an error is specific to one object, as opposed to a failure of the API server.
-func concerns(err error) bool {
-	if errors.Is(err, errNoKind) || errors.As(err, new(*ownedError)) || byWebhook(err) {
+func isObjectError(err error) bool {
+	if errors.Is(err, errNoKind) || errors.As(err, new(*ownedError)) || isWebhookError(err) {
 		return true
 	}
 	s := kerrors.APIStatus(nil)
@@ -74,7 +74,7 @@ func concerns(err error) bool {
 }
 
 // redactSecretError drops the API server's message from an error about a Secret, because the message may quote the Secret's data.
-func discreet(o *unstructured.Unstructured, err error) error {
+func redactSecretError(o *unstructured.Unstructured, err error) error {
 	if s := kerrors.APIStatus(nil); o.GetKind() == "Secret" && errors.As(err, &s) {
 		return fmt.Errorf("the API server returned %d %s", s.Status().Code, s.Status().Reason)
 	}

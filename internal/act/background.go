@@ -62,7 +62,7 @@ func (b *Background) Current(key string) Call {
 }
 
 // stepByPrefix returns the step of a running call whose key has this prefix, or an empty step.
-func (b *Background) of(prefix string) step.Step {
+func (b *Background) stepByPrefix(prefix string) step.Step {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for key, c := range b.running {

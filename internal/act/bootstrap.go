@@ -18,7 +18,7 @@ import (
 
 // A Bootstrapper bootstraps a new etcd cluster. *talos.Client implements it.
 type Bootstrapper interface {
-	Prover
+	SystemReader
 	Bootstrap(ctx context.Context) error
 }
 
@@ -28,7 +28,7 @@ type Bootstrapper interface {
 // The call continues after ctx is canceled, because Talos leaves etcd stopped if the call is canceled. Only its own deadline or the loss
 // of the lock ends it.
 func (a *Actor) bootstrap(ctx context.Context, lock Lock, d step.Act, t Target, m Bootstrapper) error {
-	if err := a.irreversible(ctx, lock, d, t, m); err != nil {
+	if err := a.prepareIrreversible(ctx, lock, d, t, m); err != nil {
 		return err
 	}
 	if err := lock.RenewWhile(context.WithoutCancel(ctx), m.Bootstrap); err != nil {
@@ -67,7 +67,7 @@ func (a *Actor) bootstrapOnce(ctx context.Context, j Job, d step.Act, t Target) 
 
 // recordBootstrapTarget fails if the TalosCluster has changed, so only one of two processes can select a machine.
 func (a *Actor) recordBootstrapTarget(ctx context.Context, j Job, d step.Act, t Target) error {
-	if err := a.permitted(ctx, j.Lock, d, t); err != nil {
+	if err := a.checkPermitAndLock(ctx, j.Lock, d, t); err != nil {
 		return err
 	}
 	record := map[string]string{v1alpha1.AnnotationBootstrapped: t.UUID, v1alpha1.AnnotationBootstrapBoot: ""}

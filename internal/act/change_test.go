@@ -51,7 +51,7 @@ func TestChangeRecord(t *testing.T) {
 		},
 		"TakenBack": {
 			reason: "The machine never showed whether it works with what it tried.",
-			before: tried, step: step.TakeBack, change: v1alpha1.ChangeRecord{Change: "c2"}, want: v1alpha1.ChangeRecord{At: given.At},
+			before: tried, step: step.Revert, change: v1alpha1.ChangeRecord{Change: "c2"}, want: v1alpha1.ChangeRecord{At: given.At},
 		},
 		"NotKept": {
 			reason: "A machine that did not take it for good may lose it.",
@@ -61,7 +61,7 @@ func TestChangeRecord(t *testing.T) {
 			want:   tried,
 		},
 		"WentBack": {
-			reason: "Nobody gives it that again unasked.", before: tried, step: step.GiveUp,
+			reason: "Nobody gives it that again unasked.", before: tried, step: step.RecordFailure,
 			want: ended(v1alpha1.ChangeReverted),
 		},
 	}
@@ -77,7 +77,7 @@ func TestChangeRecord(t *testing.T) {
 				j.Change.Runs = j.Change.Config
 				j.Clients = oneMachine{j.Clients, &fakeMachine{ledger: l, uuid: uuid, runs: j.Change.Runs, err: tc.err}}
 			}
-			if err := a.noteChange(t.Context(), j.Object, tc.before); err != nil {
+			if err := a.recordChange(t.Context(), j.Object, tc.before); err != nil {
 				t.Fatal(err)
 			}
 			if err := a.Do(t.Context(), j, grant(tc.step)); !errors.Is(err, tc.err) {
@@ -91,8 +91,8 @@ func TestChangeRecord(t *testing.T) {
 	}
 }
 
-// TestConfirmWhatRuns: a machine that has gone back since it was compared works as well, but not with what would be confirmed.
-func TestConfirmWhatRuns(t *testing.T) {
+// TestConfirmRequiresActiveConfig: a machine that has gone back since it was compared works as well, but not with what would be confirmed.
+func TestConfirmRequiresActiveConfig(t *testing.T) {
 	a, c := newRecorded(t)
 	j, l := newJob(nil)
 	j.Object = stored(t, c)
@@ -137,7 +137,7 @@ func TestConfirmIsVerified(t *testing.T) {
 			j, l := newJob(nil)
 			m := &fakeMachine{ledger: l, uuid: uuid, runs: config, losesConfig: tc.losesConfig}
 			j.Object, j.Clients, j.Change = stored(t, c), oneMachine{j.Clients, m}, Change{Config: config, Runs: config}
-			if err := a.noteChange(t.Context(), j.Object, tc.before); err != nil {
+			if err := a.recordChange(t.Context(), j.Object, tc.before); err != nil {
 				t.Fatal(err)
 			}
 			if err := a.Do(t.Context(), j, grant(step.Confirm)); (err != nil) != tc.losesConfig || (m.saved == nil) != tc.losesConfig {

@@ -25,10 +25,10 @@ import (
 // cordon marks the target's Node unschedulable and annotates it with the disruption, so that the provider undoes only its own cordons. A
 // Node that is already cordoned is left unchanged.
 func (a *Actor) cordon(ctx context.Context, lock Lock, d step.Act, t Target, k kubernetes.Interface) error {
-	if err := a.permitted(ctx, lock, d, t); err != nil {
+	if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil {
 		return err
 	}
-	n, err := nodeOf(ctx, k, t)
+	n, err := getNode(ctx, k, t)
 	if err != nil {
 		return fmt.Errorf("cannot cordon Node %q: %w", t.Node, err)
 	}
@@ -65,7 +65,7 @@ func isCordonedFor(f facts.Cluster, id facts.MachineID, n *corev1.Node) bool {
 	if uuid := n.Status.NodeInfo.SystemUUID; uuid != "" {
 		isOwn = strings.EqualFold(uuid, guard.Pinned(m))
 	}
-	return facts.SignerOf(signature) == id || (f.Signs(id, signature) && isOwn)
+	return facts.CordonOwner(signature) == id || (f.OwnsCordon(id, signature) && isOwn)
 }
 
 // patchNode changes the cordon and its annotation atomically. A cordon without the annotation would never be removed, and an annotation
@@ -92,17 +92,17 @@ func patchNode(ctx context.Context, k kubernetes.Interface, n *corev1.Node, verb
 }
 
 // getNode reads the target's Node and verifies its identity.
-func nodeOf(ctx context.Context, k kubernetes.Interface, t Target) (*corev1.Node, error) {
+func getNode(ctx context.Context, k kubernetes.Interface, t Target) (*corev1.Node, error) {
 	n, err := k.CoreV1().Nodes().Get(ctx, t.Node, metav1.GetOptions{})
 	if err != nil {
 		return nil, err
 	}
-	return n, proveNode(t, n)
+	return n, verifyNode(t, n)
 }
 
 // verifyNode returns an error if the Node reports a different system UUID than the target. A Node without a UUID is identified by the
 // name that the survey found.
-func proveNode(t Target, n *corev1.Node) error {
+func verifyNode(t Target, n *corev1.Node) error {
 	if uuid := n.Status.NodeInfo.SystemUUID; uuid != "" && t.UUID != "" && !strings.EqualFold(uuid, t.UUID) {
 		return &IdentityError{Name: t.Name, Want: t.UUID, Got: uuid}
 	}

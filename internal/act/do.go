@@ -18,17 +18,17 @@ import (
 
 // A Machine combines all calls to a configured machine.
 type Machine interface {
-	Trier
+	TryConfigurer
 	Leader
 	Leaver
 	MemberRemover
 	Upgrader
-	Switch
+	PowerController
 	Defragmenter
 	Resetter
 	Recoverer
 	Bootstrapper
-	ManifestCarrier
+	ManifestSource
 	// Snapshot streams the database of the machine's etcd member, followed by its hash. It is read-only.
 	Snapshot(ctx context.Context, to io.Writer) error
 	// EtcdDatabase streams the database file of the machine's etcd member. It is read-only.
@@ -126,42 +126,42 @@ func (a *Actor) Do(ctx context.Context, j Job, d step.Act) error {
 	switch d.Step {
 	case step.Record:
 		return a.recordRemoval(ctx, j.Lock, j.Object, d.Record)
-	case step.Begin, step.Try, step.Confirm, step.TakeBack, step.Discard, step.GiveUp, step.Postpone, step.Stage:
-		return a.change(ctx, j, t, d)
+	case step.Begin, step.Try, step.Confirm, step.Revert, step.Discard, step.RecordFailure, step.Postpone, step.Stage:
+		return a.changeConfig(ctx, j, t, d)
 	case step.Cordon, step.Drain, step.Uncordon, step.UpdateNode, step.DeleteNode:
-		return a.onNode(ctx, j, t, d)
+		return a.doNodeStep(ctx, j, t, d)
 	case step.InstallTalos:
 		return a.installTalos(ctx, j, d, t, j.machine())
 	case step.UpgradeTalos:
 		return a.upgradeTalos(ctx, j, d, t, j.machine())
 	case step.MoveLeadership, step.LeaveEtcd, step.RemoveMember, step.RemoveLostMember, step.Defragment, step.Snapshot, step.Recover,
 		step.Bootstrap:
-		return a.onEtcd(ctx, j, t, d)
+		return a.doEtcdStep(ctx, j, t, d)
 	case step.Reboot, step.Shutdown, step.Rollback:
-		return a.takeDown(ctx, j, d, t)
+		return a.doPowerStep(ctx, j, d, t)
 	case step.Reset, step.WipeData:
 		return a.wipe(ctx, j, d, t)
 	case step.Release:
-		return a.complete(ctx, j.Lock, j.Object)
+		return a.completeRemoval(ctx, j.Lock, j.Object)
 	case step.Install:
 		return a.reinstall(ctx, j, d, t)
 	case step.SyncManifests:
 		return a.applyManifests(ctx, j, d, t)
-	case step.Note, step.Rotate:
+	case step.RecordBoot, step.Rotate:
 		return a.record(ctx, j, d, t)
 	}
 	return fmt.Errorf("cannot execute step %q: unknown step", d.Step)
 }
 
 func (a *Actor) record(ctx context.Context, j Job, d step.Act, t Target) error {
-	if err := a.permitted(ctx, j.Lock, d, t); err != nil {
+	if err := a.checkPermitAndLock(ctx, j.Lock, d, t); err != nil {
 		return err
 	}
 	return j.Recorder.Record(ctx, d, j.Facts)
 }
 
 // doEtcdStep executes a step that affects etcd.
-func (a *Actor) onEtcd(ctx context.Context, j Job, t Target, d step.Act) error {
+func (a *Actor) doEtcdStep(ctx context.Context, j Job, t Target, d step.Act) error {
 	switch d.Step {
 	case step.MoveLeadership:
 		return a.moveLeadership(ctx, j.Lock, d, t, j.machine())
@@ -170,7 +170,7 @@ func (a *Actor) onEtcd(ctx context.Context, j Job, t Target, d step.Act) error {
 	case step.RemoveMember:
 		return a.removeMember(ctx, j.Lock, d, t, d.Member, j.peers())
 	case step.RemoveLostMember:
-		return a.removeLostMember(ctx, j.Lock, d, j.blank(t), j.Clients.Maintenance(j.Object.Spec.ForProvider.Address, ""), d.Member, j.peers())
+		return a.removeLostMember(ctx, j.Lock, d, j.withObservedUUID(t), j.Clients.Maintenance(j.Object.Spec.ForProvider.Address, ""), d.Member, j.peers())
 	case step.Defragment:
 		return a.defragment(ctx, j.Lock, d, t, j.machine())
 	case step.Snapshot:
@@ -184,7 +184,7 @@ func (a *Actor) onEtcd(ctx context.Context, j Job, t Target, d step.Act) error {
 	}
 }
 
-func (a *Actor) takeDown(ctx context.Context, j Job, d step.Act, t Target) error {
+func (a *Actor) doPowerStep(ctx context.Context, j Job, d step.Act, t Target) error {
 	switch d.Step {
 	case step.Shutdown:
 		return a.shutdown(ctx, j.Lock, d, t, j.machine())
@@ -207,14 +207,14 @@ func (a *Actor) wipe(ctx context.Context, j Job, d step.Act, t Target) error {
 
 // withObservedUUID returns the target with the UUID from the survey if no UUID is pinned, so that the step applies only to the observed
 // machine.
-func (j Job) blank(t Target) Target {
+func (j Job) withObservedUUID(t Target) Target {
 	if live, _ := j.Target.Live.Get(); t.UUID == "" {
 		t.UUID = live.UUID
 	}
 	return t
 }
 
-func (a *Actor) onNode(ctx context.Context, j Job, t Target, d step.Act) error {
+func (a *Actor) doNodeStep(ctx context.Context, j Job, t Target, d step.Act) error {
 	k, err := j.Clients.Kubernetes()
 	if err != nil {
 		return fmt.Errorf("cannot %s %q: %w", d.Step, t.Name, err)

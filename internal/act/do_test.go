@@ -94,7 +94,7 @@ func TestStepsReachTheirMachine(t *testing.T) {
 	cases := map[step.Step][]string{
 		step.Try:              {"open 192.0.2.1", "try config for 1m0s"},
 		step.Confirm:          {"open 192.0.2.1", "apply config 2"},
-		step.TakeBack:         {"open 192.0.2.1", "apply before 2"},
+		step.Revert:           {"open 192.0.2.1", "apply before 2"},
 		step.Stage:            {"open 192.0.2.1", "apply config 3"},
 		step.MoveLeadership:   {"open 192.0.2.1", "forfeit"},
 		step.LeaveEtcd:        {"open 192.0.2.1", "leave"},
@@ -133,9 +133,9 @@ func TestUnknownStepsAreRefused(t *testing.T) {
 	}
 }
 
-// TestPeers: a member is removed through a voter that serves, and never through the machine whose member it is, nor one that
+// TestMemberRemovalPeers: a member is removed through a voter that serves, and never through the machine whose member it is, nor one that
 // the survey does not know.
-func TestPeers(t *testing.T) {
+func TestMemberRemovalPeers(t *testing.T) {
 	cases := map[string]struct {
 		reason string
 		change func(*facts.View)
@@ -202,8 +202,8 @@ func TestTargetIsTheRecordedMachine(t *testing.T) {
 	}
 }
 
-// TestDrainIsForcedOnlyIfDeclared: what a drain may lose is what the job says.
-func TestDrainIsForcedOnlyIfDeclared(t *testing.T) {
+// TestDrainIsForcedOnlyIfConfigured: what a drain may lose is what the job says.
+func TestDrainIsForcedOnlyIfConfigured(t *testing.T) {
 	for _, o := range []eviction.Options{{}, {Force: true}, {DeleteEmptyDirData: true}, {Force: true, DeleteEmptyDirData: true}} {
 		objects := []runtime.Object{node("node-1", uuid, true, ""), pod("bare", unmanaged), pod("data", withData)}
 		k := fake.NewClientset(objects...)
@@ -223,11 +223,11 @@ func TestDrainIsForcedOnlyIfDeclared(t *testing.T) {
 }
 
 // A step that reaches the Node by mistake does nothing to it, although its permit is good.
-func TestOnlyStepsOfNodesTouchNodes(t *testing.T) {
+func TestOnlyNodeStepsModifyNodes(t *testing.T) {
 	a, api, l := newTestActor(t), fake.NewClientset(node("node-1", uuid, false, "")), &ledger{}
 	j := Job{Lock: &fakeLock{ledger: l}, Inputs: Inputs{Clients: fakeClients{ledger: l, kube: api}}}
 	for _, s := range []step.Step{step.LeaveEtcd, step.Reboot} {
-		if err := a.onNode(t.Context(), j, target, grant(s)); err == nil {
+		if err := a.doNodeStep(t.Context(), j, target, grant(s)); err == nil {
 			t.Errorf("onNode(...) carried %s out, which is no step on a Node", s)
 		}
 	}
@@ -280,9 +280,9 @@ func TestFirstConfig(t *testing.T) {
 
 // TestEveryStepNeedsAnUncachedPermit also covers the steps that only write to the management cluster.
 func TestEveryStepNeedsAnUncachedPermit(t *testing.T) {
-	cached := step.Look(facts.Cluster{Source: facts.Cache, TakenAt: now}, facts.Machine{ID: target.ID})
+	cached := step.NewTarget(facts.Cluster{Source: facts.Cache, TakenAt: now}, facts.Machine{ID: target.ID})
 	for _, s := range []step.Step{
-		step.Record, step.Release, step.Uncordon, step.Install, step.Note, step.Rotate, step.Bootstrap, step.SyncManifests, step.Try, step.Reset,
+		step.Record, step.Release, step.Uncordon, step.Install, step.RecordBoot, step.Rotate, step.Bootstrap, step.SyncManifests, step.Try, step.Reset,
 	} {
 		j, l := newJob(fake.NewClientset())
 		err := newTestActor(t).Do(t.Context(), j, cached.Act(s, ""))

@@ -27,17 +27,17 @@ const (
 	drainBudget = 20 * time.Second
 
 	// maxConcurrentEvictions limits the number of concurrent eviction requests.
-	evictionsAtOnce = 8
+	maxConcurrentEvictions = 8
 
 	// maxListedBlockers limits how many blockers a message lists, to keep conditions readable.
-	blockersNamed = 5
+	maxListedBlockers = 5
 )
 
 // A DrainBlockedError lists the pods that block a drain. It is not a failure: each reconcile requests the evictions again.
 type DrainBlockedError struct{ v1alpha1.BlockedDrain }
 
 func newDrainBlockedError(node string, all []v1alpha1.DrainBlocker) *DrainBlockedError {
-	n := min(len(all), blockersNamed)
+	n := min(len(all), maxListedBlockers)
 	return &DrainBlockedError{v1alpha1.BlockedDrain{Node: node, Blockers: all[:n], Omitted: len(all) - n}}
 }
 
@@ -66,7 +66,7 @@ func (e *DrainBlockedError) Error() string {
 // drain requests the eviction of every pod that kubectl drain would evict. It does not retry or wait for the pods to terminate; the next
 // survey finds the remaining pods. It returns a *DrainBlockedError if a pod cannot be evicted now.
 func (a *Actor) drain(ctx context.Context, lock Lock, d step.Act, t Target, k kubernetes.Interface, o eviction.Options) error {
-	if err := a.permitted(ctx, lock, d, t); err != nil {
+	if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, drainBudget)
@@ -95,7 +95,7 @@ func (a *Actor) drain(ctx context.Context, lock Lock, d step.Act, t Target, k ku
 func evict(ctx context.Context, h *drain.Helper, pods []corev1.Pod) ([]v1alpha1.DrainBlocker, error) {
 	blockers := make([]v1alpha1.DrainBlocker, len(pods))
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(evictionsAtOnce)
+	g.SetLimit(maxConcurrentEvictions)
 	for i, pod := range pods {
 		if pod.GetDeletionTimestamp() != nil {
 			continue

@@ -210,7 +210,7 @@ func TestDrain(t *testing.T) {
 	}
 }
 
-func TestDrainNamesNotTooMany(t *testing.T) {
+func TestDrainLimitsListedBlockers(t *testing.T) {
 	var all []v1alpha1.DrainBlocker
 	for i := range 7 {
 		all = append(all, v1alpha1.DrainBlocker{Message: fmt.Sprintf("pod %d", i)})

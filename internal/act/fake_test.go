@@ -173,7 +173,7 @@ func newTestActor(t *testing.T) *Actor {
 func grant(s step.Step) step.Act { return permitted(target.ID, s, now) }
 
 func permitted(id facts.MachineID, s step.Step, at time.Time) step.Act {
-	return step.Look(facts.Cluster{Source: facts.Survey, TakenAt: at}, facts.Machine{ID: id}).Act(s, "")
+	return step.NewTarget(facts.Cluster{Source: facts.Survey, TakenAt: at}, facts.Machine{ID: id}).Act(s, "")
 }
 
 func (l *fakeLock) Begin(context.Context) error { return nil }

@@ -181,8 +181,8 @@ func TestStepsAreGuarded(t *testing.T) {
 	}
 }
 
-// TestRebootInTheSameBoot sends no reboot to a machine that has had one since that was decided, or may have.
-func TestRebootInTheSameBoot(t *testing.T) {
+// TestRebootRequiresSameBootID sends no reboot to a machine that has had one since that was decided, or may have.
+func TestRebootRequiresSameBootID(t *testing.T) {
 	unknown := target
 	unknown.BootID = ""
 	for name, tc := range map[string]struct {

@@ -32,7 +32,7 @@ func (a *Actor) FetchImages(ctx context.Context, t Target, m Upgrader, i Images)
 	if a.background.Running(key) || a.background.Busy() {
 		return false, nil
 	}
-	if err := prove(ctx, t, m); err != nil {
+	if err := verifyIdentity(ctx, t, m); err != nil {
 		return false, fmt.Errorf("cannot pull images on %q: %w", t.Name, err)
 	}
 	a.background.Go(key, call, func(ctx context.Context) error {

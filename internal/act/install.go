@@ -34,7 +34,7 @@ func (a *Actor) FirstConfig(ctx context.Context, mg *v1alpha1.TalosMachine, c Cl
 
 // reinstall runs FirstConfig under the lock, for a former member of the cluster.
 func (a *Actor) reinstall(ctx context.Context, j Job, d step.Act, t Target) error {
-	if err := a.permitted(ctx, j.Lock, d, t); err != nil {
+	if err := a.checkPermitAndLock(ctx, j.Lock, d, t); err != nil {
 		return err
 	}
 	return a.FirstConfig(ctx, j.Object, j.Clients, j.Install)

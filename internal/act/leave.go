@@ -9,7 +9,7 @@ import (
 
 // A Leaver removes its own member from etcd. *talos.Client implements it.
 type Leaver interface {
-	Prover
+	SystemReader
 	LeaveEtcd(ctx context.Context) error
 }
 
@@ -20,7 +20,7 @@ func (a *Actor) leaveEtcd(ctx context.Context, lock Lock, d step.Act, t Target, 
 	if a.Running(t.By) {
 		return nil
 	}
-	if err := a.irreversible(ctx, lock, d, t, m); err != nil {
+	if err := a.prepareIrreversible(ctx, lock, d, t, m); err != nil {
 		return err
 	}
 	return a.inBackground(lock, t, Call{Step: d.Step}, m.LeaveEtcd)

@@ -16,8 +16,8 @@ import (
 )
 
 // A ManifestSource is a control plane that provides its Kubernetes bootstrap manifests. *talos.Client implements it.
-type ManifestCarrier interface {
-	Prover
+type ManifestSource interface {
+	SystemReader
 	Manifests(ctx context.Context) ([]talos.Manifest, error)
 }
 
@@ -29,42 +29,44 @@ type ManifestCarrier interface {
 // A rejected object does not block the other objects. Callers should always use the same control plane, because two control planes with
 // different manifests would overwrite each other.
 func (a *Actor) syncManifests(
-	ctx context.Context, lock Lock, d step.Act, t Target, m ManifestCarrier, k kubernetes.Interface, objects dynamic.Interface,
+	ctx context.Context, lock Lock, d step.Act, t Target, m ManifestSource, k kubernetes.Interface, objects dynamic.Interface,
 ) error {
-	if err := prove(ctx, t, m); err != nil {
+	if err := verifyIdentity(ctx, t, m); err != nil {
 		return fmt.Errorf("cannot %s of %q: %w", d.Step, t.Name, err)
 	}
 	manifests, err := m.Manifests(ctx)
 	if err != nil {
 		return fmt.Errorf("cannot %s of %q: %w", d.Step, t.Name, err)
 	}
-	wanted, err := objectsIn(manifests)
+	wanted, err := parseManifests(manifests)
 	if err != nil {
 		return err
 	}
-	if err := a.permitted(ctx, lock, d, t); err != nil {
+	if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil {
 		return err
 	}
-	w := newWorkload(k, objects)
+	w := newManifestApplier(k, objects)
 	var applied []*unstructured.Unstructured
 	var errs []error
 	var pods error
 	for _, o := range wanted {
 		is, err := w.apply(ctx, o)
 		if err == nil {
-			applied, pods = append(applied, o), cmp.Or(pods, rollingOut(is))
+			applied, pods = append(applied, o), cmp.Or(pods, checkRollout(is))
 			continue
 		}
-		errs = append(errs, explain(o, err))
-		if !concerns(err) {
+		errs = append(errs, explainApplyError(o, err))
+		if !isObjectError(err) {
 			break // The remaining objects would fail with the same error.
 		}
 	}
-	return cmp.Or(errors.Join(append(errs, w.remember(ctx, applied))...), pods)
+	return cmp.Or(errors.Join(append(errs, w.addToInventory(ctx, applied))...), pods)
 }
 
 // Wait implements Blocked.
-func (*RollingOutError) Wait() (reasons.Reason, step.Lock) { return reasons.RollingOut, step.GiveBack }
+func (*RollingOutError) Wait() (reasons.Reason, step.Lock) {
+	return reasons.RollingOut, step.ReleaseLock
+}
 
 func (a *Actor) applyManifests(ctx context.Context, j Job, d step.Act, t Target) error {
 	k, err := j.Clients.Kubernetes()

@@ -61,27 +61,27 @@ func carried(name string, objects ...string) []talos.Manifest {
 // manifestsDiffer names the objects that are not in the cluster as a control plane carries them, such as "Deployment kube-system/coredns".
 // It changes nothing: the API server is asked what it would make of each.
 func manifestsDiffer(ctx context.Context, carried []talos.Manifest, k kubernetes.Interface, objects dynamic.Interface) ([]string, error) {
-	wanted, err := objectsIn(carried)
+	wanted, err := parseManifests(carried)
 	if err != nil {
 		return nil, err
 	}
-	w := newWorkload(k, objects)
+	w := newManifestApplier(k, objects)
 	var differ []string
 	for _, o := range wanted {
 		same, err := w.same(ctx, o)
 		if err != nil {
-			return nil, fmt.Errorf("cannot compare %s with what Talos carries: %w", title(o), discreet(o, err))
+			return nil, fmt.Errorf("cannot compare %s with what Talos carries: %w", displayName(o), redactSecretError(o, err))
 		}
 		if !same {
-			differ = append(differ, title(o))
+			differ = append(differ, displayName(o))
 		}
 	}
 	return differ, nil
 }
 
 // same reports whether to apply an object would change nothing that counts.
-func (w *workload) same(ctx context.Context, o *unstructured.Unstructured) (bool, error) {
-	at, err := w.place(o)
+func (w *manifestApplier) same(ctx context.Context, o *unstructured.Unstructured) (bool, error) {
+	at, err := w.clientFor(o)
 	if errors.Is(err, errNoKind) {
 		return false, nil
 	}
@@ -314,12 +314,12 @@ func (r *realAPI) refusals(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			if tc.before != "" {
-				w := newWorkload(r.kube, r.objects)
-				o, err := objectsIn(carried("before", tc.before))
+				w := newManifestApplier(r.kube, r.objects)
+				o, err := parseManifests(carried("before", tc.before))
 				if err != nil {
 					t.Fatal(err)
 				}
-				at, err := w.place(o[0])
+				at, err := w.clientFor(o[0])
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -341,7 +341,7 @@ func (r *realAPI) refusals(t *testing.T) {
 }
 
 // Without a control plane that says what it carries nothing is known of what a cluster should have.
-func TestManifestsOfNobody(t *testing.T) {
+func TestManifestsWithoutSource(t *testing.T) {
 	m := &fakeMachine{ledger: &ledger{}, uuid: uuid, err: errBoom}
 	err := newTestActor(t).syncManifests(t.Context(), &fakeLock{ledger: &ledger{}}, grant("step"), target, m, fake.NewClientset(), nil)
 	if !errors.Is(err, errBoom) {

@@ -19,7 +19,7 @@ type MemberRemover interface {
 // no longer exists is not an error. A call with an unknown outcome is not repeated through another peer; the next survey shows the
 // result.
 func (a *Actor) removeMember(ctx context.Context, lock Lock, d step.Act, t Target, member facts.MemberID, peers []MemberRemover) error {
-	if err := a.irreversible(ctx, lock, d, t, nil); err != nil {
+	if err := a.prepareIrreversible(ctx, lock, d, t, nil); err != nil {
 		return err
 	}
 	return a.removeThrough(ctx, lock, d, t, member, peers)
@@ -29,12 +29,12 @@ func (a *Actor) removeMember(ctx context.Context, lock Lock, d step.Act, t Targe
 // maintenance mode, because a machine that has booted from its old disk is a member again. No further step has to follow, so the lock is
 // not marked irreversible.
 func (a *Actor) removeLostMember(
-	ctx context.Context, lock Lock, d step.Act, t Target, m Prover, member facts.MemberID, peers []MemberRemover,
+	ctx context.Context, lock Lock, d step.Act, t Target, m SystemReader, member facts.MemberID, peers []MemberRemover,
 ) error {
-	if err := a.permitted(ctx, lock, d, t); err != nil {
+	if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil {
 		return err
 	}
-	if err := prove(ctx, t, m); err != nil {
+	if err := verifyIdentity(ctx, t, m); err != nil {
 		return fmt.Errorf("cannot %s %q: %w", d.Step, t.Name, err)
 	}
 	return a.removeThrough(ctx, lock, d, t, member, peers)
@@ -47,7 +47,7 @@ func (a *Actor) removeThrough(
 	if member == 0 {
 		return fmt.Errorf("cannot %s %q: no member ID is specified", d.Step, t.Name)
 	}
-	if err := a.permitted(ctx, lock, d, t); err != nil {
+	if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil {
 		return err
 	}
 	var errs []error

@@ -24,10 +24,10 @@ func (a *Actor) updateNode(
 	k kubernetes.Interface,
 	mg *v1alpha1.TalosMachine,
 ) error {
-	if err := a.permitted(ctx, lock, d, t); err != nil {
+	if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil {
 		return err
 	}
-	n, err := nodeOf(ctx, k, t)
+	n, err := getNode(ctx, k, t)
 	if err != nil {
 		return fmt.Errorf("cannot update Node %q: %w", t.Node, err)
 	}
@@ -44,10 +44,10 @@ func (a *Actor) updateNode(
 // deleteNode deletes the target's Node object, which Talos never does. A UID precondition ensures that only the verified Node is deleted,
 // not a newer Node with the same name. A Node that no longer exists is not an error.
 func (a *Actor) deleteNode(ctx context.Context, lock Lock, d step.Act, t Target, k kubernetes.Interface) error {
-	if err := a.permitted(ctx, lock, d, t); err != nil {
+	if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil {
 		return err
 	}
-	n, err := nodeOf(ctx, k, t)
+	n, err := getNode(ctx, k, t)
 	if kerrors.IsNotFound(err) {
 		return nil
 	}

@@ -90,9 +90,9 @@ func TestCordon(t *testing.T) {
 	}
 }
 
-// TestCordonIsNotTakenBackByTalos, which takes back every cordon of a Node with its mark, even one that is older than the cordon: kubectl
+// TestCordonIsNotRevertedByTalos, which takes back every cordon of a Node with its mark, even one that is older than the cordon: kubectl
 // uncordon leaves it.
-func TestCordonIsNotTakenBackByTalos(t *testing.T) {
+func TestCordonIsNotRevertedByTalos(t *testing.T) {
 	n := node("node-1", uuid, false, "")
 	n.Annotations["talos.dev/cordoned"] = "true"
 	k := fake.NewClientset(n)
@@ -113,7 +113,7 @@ var objects = facts.Cluster{Machines: []facts.Machine{
 	{ID: "uid-1", UUID: uuid, Node: facts.Of(facts.Node{Name: "node-7"})}, {ID: "uid-2"},
 }}
 
-func TestUncordonUndoesOnlyOurs(t *testing.T) {
+func TestUncordonRevertsOnlyOwnCordon(t *testing.T) {
 	k := fake.NewClientset(
 		node("node-1", uuid, true, "TalosMachine/uid-1/removal"),
 		node("node-2", "", true, "uid-2"),
@@ -162,9 +162,9 @@ func TestDeleteNode(t *testing.T) {
 	}
 }
 
-// TestCordonIsOfTheNodeThatWasRead: a Node that somebody cordoned since must not be signed as ours, nor one that somebody
+// TestCordonDetectsConcurrentNodeChange: a Node that somebody cordoned since must not be signed as ours, nor one that somebody
 // cordoned anew be uncordoned.
-func TestCordonIsOfTheNodeThatWasRead(t *testing.T) {
+func TestCordonDetectsConcurrentNodeChange(t *testing.T) {
 	ours := node("node-1", uuid, true, "uid-1")
 	free := node("node-1", uuid, false, "")
 	for name, tc := range map[string]struct {
@@ -193,8 +193,8 @@ func TestCordonIsOfTheNodeThatWasRead(t *testing.T) {
 	}
 }
 
-// TestGoneNodes: a Node that went meanwhile needs no uncordon, and was never cordoned.
-func TestGoneNodes(t *testing.T) {
+// TestDeletedNodes: a Node that went meanwhile needs no uncordon, and was never cordoned.
+func TestDeletedNodes(t *testing.T) {
 	goes := func(k *fake.Clientset) {
 		k.PrependReactor("patch", "nodes", func(clienttesting.Action) (bool, runtime.Object, error) {
 			return true, nil, kerrors.NewNotFound(corev1.Resource("nodes"), "node-1")
@@ -213,8 +213,8 @@ func TestGoneNodes(t *testing.T) {
 	}
 }
 
-// TestNodeErrorsAreTold: nothing is taken for done that the Kubernetes API did not answer.
-func TestNodeErrorsAreTold(t *testing.T) {
+// TestNodeErrorsAreReported: nothing is taken for done that the Kubernetes API did not answer.
+func TestNodeErrorsAreReported(t *testing.T) {
 	ctx, lock := context.Background(), &fakeLock{ledger: &ledger{}}
 	for verb, do := range map[string]func(*Actor, *fake.Clientset) error{
 		"list nodes":  func(_ *Actor, k *fake.Clientset) error { return Uncordon(ctx, k, objects, target.ID) },
@@ -238,9 +238,9 @@ func TestNodeErrorsAreTold(t *testing.T) {
 	}
 }
 
-// TestDeleteNodeDeletesTheVeryNode: one of the same name that registered since is another machine's, perhaps the
+// TestDeleteNodeSparesRecreatedNode: one of the same name that registered since is another machine's, perhaps the
 // replacement's.
-func TestDeleteNodeDeletesTheVeryNode(t *testing.T) {
+func TestDeleteNodeSparesRecreatedNode(t *testing.T) {
 	k := fake.NewClientset(node("node-1", uuid, false, ""))
 	var of metav1.DeleteOptions
 	k.PrependReactor("delete", "nodes", func(a clienttesting.Action) (bool, runtime.Object, error) {
@@ -255,9 +255,9 @@ func TestDeleteNodeDeletesTheVeryNode(t *testing.T) {
 	}
 }
 
-// TestNodeThatTellsNothing is known by its name, which the survey found.
-func TestNodeThatTellsNothing(t *testing.T) {
-	if err := proveNode(target, node("node-1", "", false, "")); err != nil {
+// TestVerifyNodeAcceptsNodeWithoutIdentity is known by its name, which the survey found.
+func TestVerifyNodeAcceptsNodeWithoutIdentity(t *testing.T) {
+	if err := verifyNode(target, node("node-1", "", false, "")); err != nil {
 		t.Error(err)
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 // A Rebooter reboots a machine. *talos.Client implements it.
 type Rebooter interface {
-	Prover
+	SystemReader
 	BootID(ctx context.Context) (string, error)
 	Reboot(ctx context.Context) error
 }
@@ -18,7 +18,7 @@ type Rebooter interface {
 // has rebooted since the step was decided is not rebooted again, because it needs a new decision. The machine returns after a reboot, so
 // the lock is not marked irreversible.
 func (a *Actor) reboot(ctx context.Context, lock Lock, d step.Act, t Target, m Rebooter) error {
-	if err := a.mayReboot(ctx, lock, d, t, m); err != nil {
+	if err := a.checkBeforeReboot(ctx, lock, d, t, m); err != nil {
 		return err
 	}
 	if err := m.Reboot(ctx); err != nil {
@@ -28,15 +28,15 @@ func (a *Actor) reboot(ctx context.Context, lock Lock, d step.Act, t Target, m R
 }
 
 // A PowerController reboots, shuts down or rolls back a machine. *talos.Client implements it.
-type Switch interface {
+type PowerController interface {
 	Rebooter
 	Shutdown(ctx context.Context) error
 	Rollback(ctx context.Context) error
 }
 
 // rollback reboots the target into the Talos version that it ran before its last upgrade. Like Reboot, the call returns immediately.
-func (a *Actor) rollback(ctx context.Context, lock Lock, d step.Act, t Target, m Switch) error {
-	if err := a.mayReboot(ctx, lock, d, t, m); err != nil {
+func (a *Actor) rollback(ctx context.Context, lock Lock, d step.Act, t Target, m PowerController) error {
+	if err := a.checkBeforeReboot(ctx, lock, d, t, m); err != nil {
 		return err
 	}
 	if err := m.Rollback(ctx); err != nil {
@@ -47,8 +47,8 @@ func (a *Actor) rollback(ctx context.Context, lock Lock, d step.Act, t Target, m
 
 // shutdown powers off the target. The call returns immediately. The shutdown is confirmed when the machine is unreachable and its Node is
 // not Ready.
-func (a *Actor) shutdown(ctx context.Context, lock Lock, d step.Act, t Target, m Switch) error {
-	if err := a.mayReboot(ctx, lock, d, t, m); err != nil {
+func (a *Actor) shutdown(ctx context.Context, lock Lock, d step.Act, t Target, m PowerController) error {
+	if err := a.checkBeforeReboot(ctx, lock, d, t, m); err != nil {
 		return err
 	}
 	if err := m.Shutdown(ctx); err != nil {
@@ -58,14 +58,14 @@ func (a *Actor) shutdown(ctx context.Context, lock Lock, d step.Act, t Target, m
 }
 
 // checkBeforeReboot verifies the permit, the identity, the boot ID and the lock before a call that reboots the target.
-func (a *Actor) mayReboot(ctx context.Context, lock Lock, d step.Act, t Target, m Rebooter) error {
+func (a *Actor) checkBeforeReboot(ctx context.Context, lock Lock, d step.Act, t Target, m Rebooter) error {
 	if err := a.checkPermit(d, t); err != nil {
 		return err
 	}
-	if err := prove(ctx, t, m); err != nil {
+	if err := verifyIdentity(ctx, t, m); err != nil {
 		return fmt.Errorf("cannot %s %q: %w", d.Step, t.Name, err)
 	}
-	if err := sameBoot(ctx, t, m); err != nil {
+	if err := checkBootID(ctx, t, m); err != nil {
 		return fmt.Errorf("cannot %s %q: %w", d.Step, t.Name, err)
 	}
 	if err := lock.Check(ctx); err != nil {
@@ -75,7 +75,7 @@ func (a *Actor) mayReboot(ctx context.Context, lock Lock, d step.Act, t Target, 
 }
 
 // checkBootID returns an error unless the machine still has the boot ID that the step was decided for.
-func sameBoot(ctx context.Context, t Target, m Rebooter) error {
+func checkBootID(ctx context.Context, t Target, m Rebooter) error {
 	boot, err := m.BootID(ctx)
 	if err != nil {
 		return fmt.Errorf("cannot read the boot ID of the machine: %w", err)

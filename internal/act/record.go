@@ -34,7 +34,7 @@ func (a *Actor) recordRemoval(ctx context.Context, lock Lock, mg *v1alpha1.Talos
 
 // completeRemoval records that the removal of this machine is complete. The machine is then no longer part of its cluster, even if its
 // TalosMachine still exists.
-func (a *Actor) complete(ctx context.Context, lock Lock, mg *v1alpha1.TalosMachine) error {
+func (a *Actor) completeRemoval(ctx context.Context, lock Lock, mg *v1alpha1.TalosMachine) error {
 	if err := lock.Check(ctx); err != nil {
 		return fmt.Errorf("cannot complete the removal of %q: %w", mg.GetName(), err)
 	}
@@ -74,7 +74,7 @@ func (a *Actor) writeRecord(ctx context.Context, mg *v1alpha1.TalosMachine, r v1
 }
 
 // ClearRemovalRecord deletes the removal record of a machine whose removal was canceled.
-func (a *Actor) Forget(ctx context.Context, mg *v1alpha1.TalosMachine) error {
+func (a *Actor) ClearRemovalRecord(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	if err := optimistic.Annotate(ctx, a.kube, mg, map[string]string{v1alpha1.AnnotationRemovalRecord: ""}); err != nil {
 		return fmt.Errorf("cannot clear the removal record of %q: %w", mg.GetName(), err)
 	}

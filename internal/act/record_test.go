@@ -66,7 +66,7 @@ func TestRecord(t *testing.T) {
 		t.Error("the object in memory is not the one that was written, so that its status could not be")
 	}
 
-	if err := a.complete(context.Background(), lock, mg); err != nil {
+	if err := a.completeRemoval(context.Background(), lock, mg); err != nil {
 		t.Fatal(err)
 	}
 	want.Completed = true
@@ -76,7 +76,7 @@ func TestRecord(t *testing.T) {
 	}
 }
 
-func TestRecordIsNotWrittenOverAnother(t *testing.T) {
+func TestRecordDoesNotOverwriteAnother(t *testing.T) {
 	a, c := newRecorded(t)
 	stale := stored(t, c)
 	other := stored(t, c)
@@ -90,15 +90,15 @@ func TestRecordIsNotWrittenOverAnother(t *testing.T) {
 	}
 }
 
-// TestUnreadableRecordIsNotWrittenOver: what it said is all that is known of the machine's member.
-func TestUnreadableRecordIsNotWrittenOver(t *testing.T) {
+// TestUnreadableRecordIsNotOverwritten: what it said is all that is known of the machine's member.
+func TestUnreadableRecordIsNotOverwritten(t *testing.T) {
 	a, c := newRecorded(t)
 	mg := stored(t, c)
 	mg.Annotations[v1alpha1.AnnotationRemovalRecord] = "{"
 	if err := c.Update(context.Background(), mg); err != nil {
 		t.Fatal(err)
 	}
-	err := a.complete(context.Background(), &fakeLock{ledger: &ledger{}}, mg)
+	err := a.completeRemoval(context.Background(), &fakeLock{ledger: &ledger{}}, mg)
 	if got := stored(t, c).Annotations[v1alpha1.AnnotationRemovalRecord]; err == nil || got != "{" {
 		t.Errorf("a record that cannot be read was completed as %q: %v", got, err)
 	}
@@ -111,7 +111,7 @@ func TestRecordNeedsTheLock(t *testing.T) {
 	if err := a.recordRemoval(context.Background(), lost, mg, facts.Record{UUID: uuid}); !errors.Is(err, errBoom) {
 		t.Errorf("Record without the lock: %v", err)
 	}
-	if err := a.complete(context.Background(), lost, mg); !errors.Is(err, errBoom) {
+	if err := a.completeRemoval(context.Background(), lost, mg); !errors.Is(err, errBoom) {
 		t.Errorf("Complete without the lock: %v", err)
 	}
 	if r, _ := stored(t, c).RemovalRecord(); r != nil {
@@ -119,8 +119,8 @@ func TestRecordNeedsTheLock(t *testing.T) {
 	}
 }
 
-// TestRecordOfAResetIsMarked: once a reset is written down nobody else may take the lock, expired or not.
-func TestRecordOfAResetIsMarked(t *testing.T) {
+// TestResetRecordMarksLockIrreversible: once a reset is written down nobody else may take the lock, expired or not.
+func TestResetRecordMarksLockIrreversible(t *testing.T) {
 	for name, tc := range map[string]struct {
 		reset bool
 		want  []string

@@ -17,14 +17,14 @@ var dedicatedVolumes = version.MustParseSemantic("v1.14.0-beta.1")
 
 // A Resetter wipes a machine. *talos.Client implements it.
 type Resetter interface {
-	Prover
+	SystemReader
 	Reset(ctx context.Context, o talos.ResetOptions) error
 }
 
 // reset wipes the target. The call returns immediately, and success proves nothing, because Talos also returns OK for a reset that it
 // refuses. The reset is confirmed when the machine responds in maintenance mode.
 func (a *Actor) reset(ctx context.Context, lock Lock, d step.Act, t Target, m Resetter, o talos.ResetOptions) error {
-	if err := a.irreversible(ctx, lock, d, t, m); err != nil {
+	if err := a.prepareIrreversible(ctx, lock, d, t, m); err != nil {
 		return err
 	}
 	if err := m.Reset(ctx, o); err != nil {

@@ -21,7 +21,7 @@ type Snapshot struct {
 
 // A Recoverer bootstraps etcd from a snapshot. *talos.Client implements it.
 type Recoverer interface {
-	Prover
+	SystemReader
 	SendSnapshot(ctx context.Context, read func(to io.Writer) error) error
 	Recover(ctx context.Context) error
 }
@@ -30,7 +30,7 @@ type Recoverer interface {
 // reconcile requests the bootstrap. That request is recorded first, because a second request in the same boot would destroy the result of
 // the first.
 func (a *Actor) recoverEtcd(ctx context.Context, j Job, d step.Act, t Target, m Recoverer) error {
-	if err := a.irreversible(ctx, j.Lock, d, t, m); err != nil {
+	if err := a.prepareIrreversible(ctx, j.Lock, d, t, m); err != nil {
 		return err
 	}
 	key, send := t.By.String(), Call{Step: d.Step, With: j.Snapshot.Name + " to " + t.Name + " in boot " + t.BootID}

@@ -41,19 +41,19 @@ var errNoKind = errors.New("the cluster does not serve this kind")
 
 // A workload applies manifests to the Kubernetes API of a cluster. The ssa package of siderolabs/go-kubernetes cannot replace it, even
 // with NoPrune: that package always forces conflicts, so it resets scaled replica counts and takes over the fields of other appliers.
-type workload struct {
+type manifestApplier struct {
 	kube    kubernetes.Interface
 	objects dynamic.Interface
 	mapper  meta.ResettableRESTMapper
 }
 
-func newWorkload(k kubernetes.Interface, objects dynamic.Interface) *workload {
-	return &workload{kube: k, objects: objects, mapper: restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(k.Discovery()))}
+func newManifestApplier(k kubernetes.Interface, objects dynamic.Interface) *manifestApplier {
+	return &manifestApplier{kube: k, objects: objects, mapper: restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(k.Discovery()))}
 }
 
 // parseManifests returns the objects of all manifests in creation order, with dependencies first. If an object appears twice, the last
 // definition wins, as it would if all were applied in order.
-func objectsIn(manifests []talos.Manifest) ([]*unstructured.Unstructured, error) {
+func parseManifests(manifests []talos.Manifest) ([]*unstructured.Unstructured, error) {
 	var out []*unstructured.Unstructured
 	for _, m := range manifests {
 		for _, tree := range m.Objects {
@@ -66,16 +66,16 @@ func objectsIn(manifests []talos.Manifest) ([]*unstructured.Unstructured, error)
 				return nil, fmt.Errorf("cannot read Talos manifest %q: it contains an entry that is not a Kubernetes object", m.Name)
 			}
 			out = slices.DeleteFunc(out, func(other *unstructured.Unstructured) bool {
-				return title(other) == title(o) && other.GroupVersionKind().Group == o.GroupVersionKind().Group
+				return displayName(other) == displayName(o) && other.GroupVersionKind().Group == o.GroupVersionKind().Group
 			})
 			out = append(out, o)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b *unstructured.Unstructured) int { return cmp.Compare(rank(a), rank(b)) })
+	slices.SortStableFunc(out, func(a, b *unstructured.Unstructured) int { return cmp.Compare(applyRank(a), applyRank(b)) })
 	return out, nil
 }
 
-func rank(o *unstructured.Unstructured) int {
+func applyRank(o *unstructured.Unstructured) int {
 	switch o.GetKind() {
 	case "Namespace":
 		return 0
@@ -89,7 +89,7 @@ func rank(o *unstructured.Unstructured) int {
 }
 
 // displayName returns the kind, namespace and name of an object, for messages.
-func title(o *unstructured.Unstructured) string {
+func displayName(o *unstructured.Unstructured) string {
 	if o.GetNamespace() == "" {
 		return o.GetKind() + " " + o.GetName()
 	}
@@ -97,7 +97,7 @@ func title(o *unstructured.Unstructured) string {
 }
 
 // clientFor returns the client for an object, and defaults the object's namespace as Talos does.
-func (w *workload) place(o *unstructured.Unstructured) (dynamic.ResourceInterface, error) {
+func (w *manifestApplier) clientFor(o *unstructured.Unstructured) (dynamic.ResourceInterface, error) {
 	kind := o.GroupVersionKind()
 	mapping, err := w.mapper.RESTMapping(kind.GroupKind(), kind.Version)
 	if meta.IsNoMatchError(err) {
@@ -121,8 +121,8 @@ func (w *workload) place(o *unstructured.Unstructured) (dynamic.ResourceInterfac
 
 // apply applies an object and returns the result. Like talosctl, it overwrites manual changes. It does not overwrite fields that another
 // field manager applies, because the two managers would keep reverting each other.
-func (w *workload) apply(ctx context.Context, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
-	at, err := w.place(o)
+func (w *manifestApplier) apply(ctx context.Context, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+	at, err := w.clientFor(o)
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +137,7 @@ func (w *workload) apply(ctx context.Context, o *unstructured.Unstructured) (*un
 	if other := live.GetAnnotations()[inventoryKey]; other != "" && other != own {
 		return nil, &ownedError{by: "the inventory " + strconv.Quote(other)}
 	}
-	if err := adopt(ctx, at, live); err != nil {
+	if err := upgradeManagedFields(ctx, at, live); err != nil {
 		return nil, err
 	}
 	want := o.DeepCopy()
@@ -152,7 +152,7 @@ func (w *workload) apply(ctx context.Context, o *unstructured.Unstructured) (*un
 	if !kerrors.IsConflict(err) {
 		return is, err
 	}
-	if owned := applier(live, err); owned != nil {
+	if owned := findConflictingManager(live, err); owned != nil {
 		return nil, owned
 	}
 	return at.Apply(ctx, o.GetName(), want, metav1.ApplyOptions{FieldManager: talosManager, Force: true})
@@ -161,16 +161,16 @@ func (w *workload) apply(ctx context.Context, o *unstructured.Unstructured) (*un
 // A RollingOutError means that a Deployment was updated but its pods are still outdated.
 type RollingOutError struct {
 	// Object is the kind and name of the Deployment, and Status describes the state of its pods.
-	Object, Says string
+	Object, Status string
 }
 
 func (e *RollingOutError) Error() string {
-	return fmt.Sprintf("the pods of %s are not up to date yet: %s", e.Object, e.Says)
+	return fmt.Sprintf("the pods of %s are not up to date yet: %s", e.Object, e.Status)
 }
 
 // checkRollout returns a *RollingOutError if an object is a Deployment whose status shows outdated pods. It ignores DaemonSets, because
 // they also have pods on the Nodes of dead machines, which would block indefinitely.
-func rollingOut(o *unstructured.Unstructured) error {
+func checkRollout(o *unstructured.Unstructured) error {
 	if o.GetKind() != "Deployment" {
 		return nil
 	}
@@ -178,13 +178,13 @@ func rollingOut(o *unstructured.Unstructured) error {
 	if err != nil || is.Status == status.CurrentStatus {
 		return nil //nolint:nilerr // An unreadable status must not block indefinitely.
 	}
-	return &RollingOutError{Object: title(o), Says: strings.TrimRight(is.Message, ".")}
+	return &RollingOutError{Object: displayName(o), Status: strings.TrimRight(is.Message, ".")}
 }
 
 // upgradeManagedFields migrates an object that Talos 1.12 created to server-side apply. Otherwise a container that was removed from the
 // manifest would remain. Only Deployments and DaemonSets are migrated, because some other kinds have fields that were set once and must
 // not be removed.
-func adopt(ctx context.Context, at dynamic.ResourceInterface, live *unstructured.Unstructured) error {
+func upgradeManagedFields(ctx context.Context, at dynamic.ResourceInterface, live *unstructured.Unstructured) error {
 	if kind := live.GetKind(); kind != "Deployment" && kind != "DaemonSet" {
 		return nil
 	}
@@ -205,7 +205,7 @@ func keepScale(want, live *unstructured.Unstructured) {
 
 // findConflictingManager returns the field manager that applies a conflicting field. It returns nil if the field was only changed
 // manually.
-func applier(live *unstructured.Unstructured, conflict error) *ownedError {
+func findConflictingManager(live *unstructured.Unstructured, conflict error) *ownedError {
 	s := kerrors.APIStatus(nil)
 	if !errors.As(conflict, &s) || s.Status().Details == nil {
 		return nil
@@ -223,13 +223,13 @@ func applier(live *unstructured.Unstructured, conflict error) *ownedError {
 
 // addToInventory adds the applied objects to the Talos inventory, and never removes an entry. Talos does not create objects that are in
 // the inventory, so an object that a user deletes stays deleted.
-func (w *workload) remember(ctx context.Context, applied []*unstructured.Unstructured) error {
+func (w *manifestApplier) addToInventory(ctx context.Context, applied []*unstructured.Unstructured) error {
 	if len(applied) == 0 {
 		return nil
 	}
 	data := map[string]string{}
 	for _, o := range applied {
-		data[entry(o)] = ""
+		data[inventoryEntry(o)] = ""
 	}
 	const name = constants.KubernetesBootstrapManifestsInventoryName
 	maps := w.kube.CoreV1().ConfigMaps(constants.KubernetesInventoryNamespace)
@@ -249,7 +249,7 @@ func (w *workload) remember(ctx context.Context, applied []*unstructured.Unstruc
 }
 
 // inventoryEntry returns the inventory key of an object. It escapes colons, which are valid in RBAC names but not in ConfigMap keys.
-func entry(o *unstructured.Unstructured) string {
+func inventoryEntry(o *unstructured.Unstructured) string {
 	kind := o.GroupVersionKind().GroupKind()
 	name := o.GetName()
 	if kind.Group == "rbac.authorization.k8s.io" {

@@ -14,14 +14,14 @@ import (
 )
 
 // A SnapshotPendingError means that a change to a machine is waiting for an etcd snapshot.
-type SaveError struct{ Name, Operation string }
+type SnapshotPendingError struct{ Name, Operation string }
 
 // Wait implements Blocked.
-func (*SaveError) Wait() (reasons.Reason, step.Lock) {
-	return reasons.WaitingForSnapshot, step.GiveBack
+func (*SnapshotPendingError) Wait() (reasons.Reason, step.Lock) {
+	return reasons.WaitingForSnapshot, step.ReleaseLock
 }
 
-func (e *SaveError) Error() string {
+func (e *SnapshotPendingError) Error() string {
 	return fmt.Sprintf("an etcd snapshot is being taken before %s is changed. Resumes automatically when the snapshot is stored. If "+
 		"this persists, the status of TalosOperation %s shows the cause. To continue without a snapshot, remove spec.snapshots from the "+
 		"ProviderConfig", e.Name, e.Operation)
@@ -30,14 +30,14 @@ func (e *SaveError) Error() string {
 // requestSnapshot creates a regular TalosOperation that takes an etcd snapshot. It always returns an error, because the next step must
 // wait for the snapshot.
 func (a *Actor) requestSnapshot(ctx context.Context, lock Lock, d step.Act, t Target, mg *v1alpha1.TalosMachine) error {
-	if err := a.permitted(ctx, lock, d, t); err != nil {
+	if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil {
 		return err
 	}
 	cluster := types.NamespacedName{Namespace: mg.GetNamespace(), Name: mg.ClusterName()}
 	// All callers share one operation for as long as its snapshot counts as current.
-	op := v1alpha1.SnapshotOperation(cluster, a.clock.Now().Truncate(facts.SavedFor), v1alpha1.DefaultSnapshotsKept)
+	op := v1alpha1.SnapshotOperation(cluster, a.clock.Now().Truncate(facts.MaxSnapshotAge), v1alpha1.DefaultSnapshotsKept)
 	if err := a.kube.Create(ctx, op); err != nil && !kerrors.IsAlreadyExists(err) {
 		return fmt.Errorf("cannot request an etcd snapshot before changing %q: %w", t.Name, err)
 	}
-	return &SaveError{Name: t.Name, Operation: op.GetName()}
+	return &SnapshotPendingError{Name: t.Name, Operation: op.GetName()}
 }

@@ -74,7 +74,7 @@ func TestRemoveMember(t *testing.T) {
 	}
 }
 
-func TestAmbiguousStaysAmbiguous(t *testing.T) {
+func TestAmbiguousErrorIsPreserved(t *testing.T) {
 	cause := &talos.Error{Op: "reset the machine", Address: "x", Class: talos.Ambiguous, Err: errBoom}
 	m := &fakeMachine{ledger: &ledger{}, uuid: uuid, err: cause}
 	err := newTestActor(t).reset(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, m, talos.ResetOptions{})
@@ -196,7 +196,7 @@ func TestBackgroundIsBounded(t *testing.T) {
 	}
 }
 
-func TestBackgroundForgetsAFailureThatWasMadeUpFor(t *testing.T) {
+func TestBackgroundClearsFailureAfterSuccess(t *testing.T) {
 	b := NewBackground()
 	t.Cleanup(b.Stop)
 	for _, want := range []error{errBoom, nil} {
@@ -210,8 +210,8 @@ func TestBackgroundForgetsAFailureThatWasMadeUpFor(t *testing.T) {
 	}
 }
 
-// TestBackgroundLeavesAnObject: once another process works on an object, how the last calls for it ended is no news any more.
-func TestBackgroundLeavesAnObject(t *testing.T) {
+// TestBackgroundDropsResultsOfReleasedObject: once another process works on an object, how the last calls for it ended is no news any more.
+func TestBackgroundDropsResultsOfReleasedObject(t *testing.T) {
 	b := NewBackground()
 	t.Cleanup(b.Stop)
 	end := make(chan struct{})
@@ -236,8 +236,8 @@ func TestBackgroundLeavesAnObject(t *testing.T) {
 	}
 }
 
-// TestLeaveBeyondTheBoundIsAnError: a leave that was not begun must not pass for one that was.
-func TestLeaveBeyondTheBoundIsAnError(t *testing.T) {
+// TestLeaveAboveConcurrencyLimitFails: a leave that was not begun must not pass for one that was.
+func TestLeaveAboveConcurrencyLimitFails(t *testing.T) {
 	a, l := newTestActor(t), &ledger{}
 	a.background.Stop()
 	err := a.leaveEtcd(context.Background(), &fakeLock{ledger: l}, grant("step"), target, &fakeMachine{ledger: l, uuid: uuid})
@@ -257,7 +257,7 @@ func TestLeaveIsNotRepeatedWhileItRuns(t *testing.T) {
 	}
 }
 
-func TestLeaveEndsWithTheLock(t *testing.T) {
+func TestLeaveIsCanceledOnLockLoss(t *testing.T) {
 	// The lock's RenewWhile never calls back: it was lost.
 	a, l := newTestActor(t), &ledger{}
 	m := &fakeMachine{ledger: l, uuid: uuid}
@@ -286,7 +286,7 @@ func (p losingPeer) RemoveMember(context.Context, uint64) error {
 	return &talos.Error{Op: "remove an etcd member", Address: "x", Class: talos.Unreachable, Err: errBoom}
 }
 
-func TestRemoveMemberAsksNobodyOnceTheLockIsLost(t *testing.T) {
+func TestRemoveMemberSendsNoCallAfterLockLoss(t *testing.T) {
 	lock, next := &fakeLock{ledger: &ledger{}}, &ledger{}
 	peers := []MemberRemover{losingPeer{lock}, &fakeMachine{ledger: next}}
 	err := newTestActor(t).removeMember(context.Background(), lock, grant("step"), target, 1, peers)

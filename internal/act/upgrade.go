@@ -44,7 +44,9 @@ func (e *PullError) Error() string {
 }
 
 // Wait implements Blocked. The machine is unchanged, so the lock is released.
-func (*PullError) Wait() (reasons.Reason, step.Lock) { return reasons.ImageUnavailable, step.GiveBack }
+func (*PullError) Wait() (reasons.Reason, step.Lock) {
+	return reasons.ImageUnavailable, step.ReleaseLock
+}
 
 // Unwrap returns the cause.
 func (e *PullError) Unwrap() error { return e.Err }
@@ -56,7 +58,7 @@ func (e *PullError) Unwrap() error { return e.Err }
 // The installer never runs twice in one boot, because the second run would overwrite the running version and make a rollback impossible.
 // The installation is therefore recorded before it starts, and an installation that the installer rejected is not retried.
 func (a *Actor) installTalos(ctx context.Context, j Job, d step.Act, t Target, m Upgrader) error {
-	if err := a.permitted(ctx, j.Lock, d, t); err != nil {
+	if err := a.checkPermitAndLock(ctx, j.Lock, d, t); err != nil {
 		return err
 	}
 	before, err := j.Object.ChangeRecord()
@@ -67,13 +69,13 @@ func (a *Actor) installTalos(ctx context.Context, j Job, d step.Act, t Target, m
 	record.At, record.NodeBefore = metav1.NewTime(a.clock.Now()), string(d.NodeBefore)
 	if before.Change == record.Change && before.Prepared && (before.BootID == "" || before.BootID == t.BootID) {
 		record.Prepared, record.BootID = true, before.BootID // The change was postponed and is now retried.
-		return a.noteChange(ctx, j.Object, record)
+		return a.recordChange(ctx, j.Object, record)
 	}
-	return a.nextCall(ctx, j, d, t, m, before, record)
+	return a.advanceInstall(ctx, j, d, t, m, before, record)
 }
 
 // advanceInstall starts the next background call of an installation, or records the result of the last call.
-func (a *Actor) nextCall(
+func (a *Actor) advanceInstall(
 	ctx context.Context, j Job, d step.Act, t Target, m Upgrader, before, record v1alpha1.ChangeRecord,
 ) error {
 	same, key := before.Change == record.Change, t.By.String()
@@ -81,7 +83,7 @@ func (a *Actor) nextCall(
 	install := Call{Step: d.Step, With: "install " + record.Change + " in boot " + t.BootID}
 	switch last, err := a.background.Last(key); {
 	case last == install:
-		return a.installed(ctx, j, t, before, err)
+		return a.recordInstallResult(ctx, j, t, before, err)
 	case same && before.BootID != "" && before.BootID == t.BootID:
 		a.background.Forget(key)
 		return &talos.Error{
@@ -89,26 +91,26 @@ func (a *Actor) nextCall(
 			Err: errors.New("another process has already started the installation"),
 		}
 	case last != pull:
-		return a.prepare(ctx, j, t, m, pull)
+		return a.startInstallCall(ctx, j, t, m, pull)
 	case err != nil:
 		a.background.Forget(key)
 		return &PullError{Name: t.Name, Image: j.Change.Talos.Image, Err: err}
 	}
 	if j.Change.Talos.WithReboot {
 		record.Prepared = true
-		return a.noteEnd(ctx, j, key, record)
+		return a.recordResult(ctx, j, key, record)
 	}
 	record.BootID, record.Again = t.BootID, same && before.BootID != "" && !before.Prepared
-	if err := a.noteChange(ctx, j.Object, record); err != nil {
+	if err := a.recordChange(ctx, j.Object, record); err != nil {
 		return err
 	}
-	return a.prepare(ctx, j, t, m, install)
+	return a.startInstallCall(ctx, j, t, m, install)
 }
 
 // recordResult records the result of a background call. The result exists only in this process, so it stays in memory until the write
 // succeeds.
-func (a *Actor) noteEnd(ctx context.Context, j Job, key string, record v1alpha1.ChangeRecord) error {
-	if err := a.noteChange(ctx, j.Object, record); err != nil {
+func (a *Actor) recordResult(ctx context.Context, j Job, key string, record v1alpha1.ChangeRecord) error {
+	if err := a.recordChange(ctx, j.Object, record); err != nil {
 		return err
 	}
 	a.background.Forget(key)
@@ -116,8 +118,8 @@ func (a *Actor) noteEnd(ctx context.Context, j Job, key string, record v1alpha1.
 }
 
 // startInstallCall starts the image pull or the installation in the background.
-func (a *Actor) prepare(ctx context.Context, j Job, t Target, m Upgrader, c Call) error {
-	if err := prove(ctx, t, m); err != nil {
+func (a *Actor) startInstallCall(ctx context.Context, j Job, t Target, m Upgrader, c Call) error {
+	if err := verifyIdentity(ctx, t, m); err != nil {
 		return fmt.Errorf("cannot %s %q: %w", c.Step, t.Name, err)
 	}
 	image := j.Change.Talos.Image
@@ -131,12 +133,12 @@ func (a *Actor) prepare(ctx context.Context, j Job, t Target, m Upgrader, c Call
 
 // recordInstallResult records the result of an installation. An installation with an unknown result may have succeeded, which the next
 // boot shows.
-func (a *Actor) installed(ctx context.Context, j Job, t Target, record v1alpha1.ChangeRecord, err error) error {
+func (a *Actor) recordInstallResult(ctx context.Context, j Job, t Target, record v1alpha1.ChangeRecord, err error) error {
 	record.At = metav1.NewTime(a.clock.Now())
 	switch talos.ClassOf(err) {
 	case talos.Rejected:
 		// The boot entry is unchanged, so the user may retry the installation in this boot.
-		record.Outcome, record.Why, record.BootID = v1alpha1.ChangeReverted, talos.Says(err), ""
+		record.Outcome, record.Why, record.BootID = v1alpha1.ChangeReverted, talos.CauseOf(err), ""
 		err = nil
 	case talos.Ambiguous:
 		a.background.Forget(t.By.String())
@@ -147,7 +149,7 @@ func (a *Actor) installed(ctx context.Context, j Job, t Target, record v1alpha1.
 			err = fmt.Errorf("cannot install the new Talos version on %q: %w", t.Name, err)
 		}
 	}
-	return errors.Join(err, a.noteEnd(ctx, j, t.By.String(), record))
+	return errors.Join(err, a.recordResult(ctx, j, t.By.String(), record))
 }
 
 // upgradeTalos makes the target install a new Talos version and reboot into it. The boot ID is recorded first, because a machine that
@@ -163,13 +165,13 @@ func (a *Actor) upgradeTalos(ctx context.Context, j Job, d step.Act, t Target, m
 		if class := talos.ClassOf(failure); class != 0 && class != talos.Ambiguous {
 			record.BootID = "" // The upgrade did not start, so a later boot is not a rollback.
 		}
-		return errors.Join(fmt.Errorf("cannot upgrade %q: %w", t.Name, failure), a.noteEnd(ctx, j, t.By.String(), record))
+		return errors.Join(fmt.Errorf("cannot upgrade %q: %w", t.Name, failure), a.recordResult(ctx, j, t.By.String(), record))
 	}
 	record.BootID = t.BootID
-	if err := a.noteChange(ctx, j.Object, record); err != nil {
+	if err := a.recordChange(ctx, j.Object, record); err != nil {
 		return err
 	}
-	if err := a.mayReboot(ctx, j.Lock, d, t, m); err != nil {
+	if err := a.checkBeforeReboot(ctx, j.Lock, d, t, m); err != nil {
 		return err
 	}
 	return a.inBackground(j.Lock, t, call, func(ctx context.Context) error { return m.UpgradeTalos(ctx, j.Change.Talos.Image) })

@@ -84,7 +84,7 @@ func TestInstallTalos(t *testing.T) {
 			j, l := newJob(nil)
 			j.Object = stored(t, c)
 			j.Change = Change{Talos: Upgrade{Image: image, WithReboot: tc.atReboot}, Record: wanted}
-			if err := a.noteChange(t.Context(), j.Object, tc.before); err != nil {
+			if err := a.recordChange(t.Context(), j.Object, tc.before); err != nil {
 				t.Fatal(err)
 			}
 			m := &fakeMachine{ledger: l, uuid: uuid, missing: tc.missing, err: tc.err}
@@ -107,8 +107,8 @@ func TestInstallTalos(t *testing.T) {
 	}
 }
 
-// TestInstalledMeanwhile: how an installation ended is not forgotten if somebody else wrote the object before it could be written down.
-func TestInstalledMeanwhile(t *testing.T) {
+// TestInstallResultSurvivesWriteConflict: how an installation ended is not forgotten if somebody else wrote the object before it could be written down.
+func TestInstallResultSurvivesWriteConflict(t *testing.T) {
 	a, c := newRecorded(t)
 	j, l := newJob(nil)
 	j.Object = stored(t, c)
@@ -171,7 +171,7 @@ func TestUpgradeWithReboot(t *testing.T) {
 			j, l := newJob(nil)
 			j.Object = stored(t, c)
 			j.Change = Change{Talos: Upgrade{Image: image, WithReboot: true}}
-			if err := a.noteChange(t.Context(), j.Object, ready); err != nil {
+			if err := a.recordChange(t.Context(), j.Object, ready); err != nil {
 				t.Fatal(err)
 			}
 			m := &fakeMachine{ledger: l, uuid: uuid, boot: tc.boot, err: tc.err}

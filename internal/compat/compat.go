@@ -62,18 +62,18 @@ func releaseOf(talos string) (release, error) {
 	v, err := parse(talos)
 	if err != nil {
 		return release{}, fmt.Errorf("it is not a Talos version such as %s. This provider version %s",
-			releases[len(releases)-1].example, working())
+			releases[len(releases)-1].example, describeSupported())
 	}
 	for _, r := range releases {
 		if v.Major() == 1 && uint64(v.Minor()) == r.talos {
 			return r, nil
 		}
 	}
-	return release{}, fmt.Errorf("this provider version does not support Talos %d.%d. It %s", v.Major(), v.Minor(), working())
+	return release{}, fmt.Errorf("this provider version does not support Talos %d.%d. It %s", v.Major(), v.Minor(), describeSupported())
 }
 
 // describeSupported lists the supported versions as the predicate of a sentence.
-func working() string {
+func describeSupported() string {
 	texts := make([]string, 0, len(releases))
 	for _, r := range releases {
 		texts = append(texts, r.String())
@@ -98,14 +98,14 @@ func CheckKubernetes(talos, kubernetes string) error {
 
 // newestUpgradeMinor is the newest Kubernetes 1.x minor version whose upgrade prerequisites the provider can check. A new cluster may be
 // created with a newer version.
-const newestStep = 36
+const newestUpgradeMinor = 36
 
 // CheckStep returns an error unless a cluster that runs the given Kubernetes versions can move to the desired version in one step.
 // Upgrades advance one minor version at a time. Minor version downgrades are rejected, because an older API server may be unable to read
 // newer data. Invalid versions are ignored here and validated elsewhere.
 func CheckStep(runs []string, desired string) error {
 	to, err := parse(desired)
-	oldest, newest := bounds(runs)
+	oldest, newest := versionRange(runs)
 	switch {
 	case err != nil || newest == nil:
 		return nil //nolint:nilerr // Invalid versions are validated elsewhere.
@@ -117,7 +117,7 @@ func CheckStep(runs []string, desired string) error {
 		return fmt.Errorf("Kubernetes v%s is running and can only be upgraded by one minor version at a time. Set a 1.%d version next, "+
 			"and continue when all machines run it",
 			oldest, oldest.Minor()+1)
-	case to.Minor() > oldest.Minor() && to.Minor() > newestStep:
+	case to.Minor() > oldest.Minor() && to.Minor() > newestUpgradeMinor:
 		return fmt.Errorf("this provider version does not support upgrades from Kubernetes %d.%d to %d.%d. Upgrade the provider first",
 			oldest.Major(), oldest.Minor(), to.Major(), to.Minor())
 	}
@@ -129,8 +129,8 @@ func Newer(a, b string) bool {
 	if a == b || b == "" { // Fast path: in a large cluster, nearly all comparisons end here.
 		return false
 	}
-	_, va := bounds([]string{a})
-	_, vb := bounds([]string{b})
+	_, va := versionRange([]string{a})
+	_, vb := versionRange([]string{b})
 	return va != nil && vb != nil && vb.LessThan(va)
 }
 
@@ -145,7 +145,7 @@ func Minor(text string) string {
 
 // Oldest returns the oldest valid version, or an empty string if there is none.
 func Oldest(all []string) string {
-	oldest, _ := bounds(all)
+	oldest, _ := versionRange(all)
 	if oldest == nil {
 		return ""
 	}
@@ -153,7 +153,7 @@ func Oldest(all []string) string {
 }
 
 // versionRange returns the oldest and the newest valid version, or nil if there is none.
-func bounds(all []string) (oldest, newest *version.Version) {
+func versionRange(all []string) (oldest, newest *version.Version) {
 	for _, text := range all {
 		v, err := parse(text)
 		if err != nil {
@@ -170,20 +170,20 @@ func bounds(all []string) (oldest, newest *version.Version) {
 }
 
 // fullVersion matches a three-part version without build metadata, as used in image tags.
-var whole = regexp.MustCompile(`^v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$`)
+var fullVersion = regexp.MustCompile(`^v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$`)
 
 func parse(text string) (*version.Version, error) {
-	if !whole.MatchString(text) {
+	if !fullVersion.MatchString(text) {
 		return nil, fmt.Errorf("%q is not a valid version", text)
 	}
 	return version.ParseSemantic(text)
 }
 
 // firstLiveInstall is the first Talos version that can install an upgrade while it keeps running.
-var beside = version.MustParseSemantic("v1.13.0")
+var firstLiveInstall = version.MustParseSemantic("v1.13.0")
 
 // UpgradesWithReboot reports whether a Talos version can install an upgrade only in the call that also reboots the machine.
 func UpgradesWithReboot(talos string) bool {
 	v, err := parse(talos)
-	return err == nil && v.LessThan(beside)
+	return err == nil && v.LessThan(firstLiveInstall)
 }

@@ -114,8 +114,8 @@ func TestOldest(t *testing.T) {
 	}
 }
 
-// TestNewestWorks: what is assumed where nothing is declared must be something that works.
-func TestNewestWorks(t *testing.T) {
+// TestDefaultVersionsAreSupported: what is assumed where nothing is declared must be something that works.
+func TestDefaultVersionsAreSupported(t *testing.T) {
 	talos, kubernetes := Newest()
 	if err := CheckTalos(talos); err != nil {
 		t.Error(err)

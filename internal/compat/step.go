@@ -11,7 +11,7 @@ import (
 // accepts such a step. Invalid versions are ignored here and validated elsewhere.
 func CheckTalosStep(runs []string, desired string) error {
 	to, err := parse(desired)
-	oldest, newest := bounds(runs)
+	oldest, newest := versionRange(runs)
 	switch {
 	case err != nil || newest == nil:
 		return nil //nolint:nilerr // Invalid versions are validated elsewhere.
@@ -19,16 +19,16 @@ func CheckTalosStep(runs []string, desired string) error {
 		//nolint:staticcheck // The message starts with a proper noun.
 		return fmt.Errorf("Talos v%s is already running, and changing the spec does not downgrade machines. Set the version to v%s or "+
 			"newer. To roll back instead, pause the rollout, create a TalosOperation of kind Rollback with spec.rollback.talosVersion: "+
-			"v%s, and set that version in the spec when all machines run it%s", newest, newest, to, etcdGoesFirst(newest, to))
+			"v%s, and set that version in the spec when all machines run it%s", newest, newest, to, etcdDowngradeAdvice(newest, to))
 	case to.Major() != oldest.Major() || to.Minor() > oldest.Minor()+1:
 		//nolint:staticcheck // The message starts with a proper noun.
-		return fmt.Errorf("Talos v%s is running and can only be upgraded by one minor version at a time. %s", oldest, next(oldest))
+		return fmt.Errorf("Talos v%s is running and can only be upgraded by one minor version at a time. %s", oldest, nextMinorAdvice(oldest))
 	}
 	return nil
 }
 
 // nextMinorAdvice returns instructions for upgrading to the next Talos minor version.
-func next(runs *version.Version) string {
+func nextMinorAdvice(runs *version.Version) string {
 	minor := fmt.Sprintf("%d.%d", runs.Major(), runs.Minor()+1)
 	r, err := releaseOf("v" + minor + ".0")
 	if err != nil {
@@ -40,7 +40,7 @@ func next(runs *version.Version) string {
 
 // etcdDowngradeAdvice returns the instructions for downgrading etcd before a Talos rollback. It returns an empty string if both Talos
 // versions include the same etcd minor version.
-func etcdGoesFirst(from, to *version.Version) string {
+func etcdDowngradeAdvice(from, to *version.Version) string {
 	newer, err := releaseOf(from.String())
 	if err != nil {
 		return ""
@@ -78,7 +78,7 @@ func Etcd(talos string) string {
 // before Kubernetes, and its installer rejects a machine with an unsupported Kubernetes version.
 func CheckTalosUnder(kubernetes []string, talos string) error {
 	r, err := releaseOf(talos)
-	oldest, newest := bounds(kubernetes)
+	oldest, newest := versionRange(kubernetes)
 	switch {
 	case err != nil || newest == nil:
 		return nil //nolint:nilerr // CheckTalos reports an unsupported Talos version.

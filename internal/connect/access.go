@@ -21,7 +21,7 @@ import (
 )
 
 // A source identifies the inputs of an Access. Equal sources produce equivalent Access values.
-type source struct{ site, pki, endpoint, began string }
+type source struct{ config, pki, endpoint, contract string }
 
 // An Access holds the credentials and clients of one cluster, and is usable until its certificates expire. It is safe for concurrent use
 // and does not need to be closed.
@@ -42,7 +42,7 @@ type Access struct {
 	pkiAnnotations map[string]string
 
 	// accepted and rejected are the probe clients that a machine must accept and reject after it has applied the current rotation phase.
-	answered, refused *witness
+	accepted, rejected *probeClient
 }
 
 // Machine returns a Talos API client for a machine of this cluster. The client connects on its first call.
@@ -51,7 +51,7 @@ func (a *Access) Machine(address string) *talos.Client {
 }
 
 // Watch reports the state of the machine at an address and each change, until the context or the connection ends.
-func (a *Access) Watch(ctx context.Context, address string, kinds talos.Kinds, notify func(talos.Glimpse), ended func(error)) {
+func (a *Access) Watch(ctx context.Context, address string, kinds talos.Kinds, notify func(talos.StateDigest), ended func(error)) {
 	a.Machine(address).Watch(ctx, kinds, notify, ended)
 }
 
@@ -63,11 +63,11 @@ func (a *Access) Maintenance(address, fingerprint string) *talos.Client {
 // Kubernetes returns an admin client for the cluster's Kubernetes API. Each Access has its own client and always returns the same one.
 // Calls are limited only by the deadline of their context.
 func (a *Access) Kubernetes() (kubernetes.Interface, error) {
-	return a.kube, a.hasPKI()
+	return a.kube, a.checkPKI()
 }
 
 // Objects returns a dynamic client for the cluster's Kubernetes API.
-func (a *Access) Objects() (dynamic.Interface, error) { return a.objects, a.hasPKI() }
+func (a *Access) Objects() (dynamic.Interface, error) { return a.objects, a.checkPKI() }
 
 // Ready queries the readiness endpoint of the API server at an address. The second result is false if the address is unreachable, because
 // a firewall may allow only the cluster endpoint. A server that refuses the connection or does not respond is not ready.
@@ -95,7 +95,7 @@ func (a *Access) Ready(ctx context.Context, at string) (ready, reachable bool) {
 }
 
 // checkPKI returns an error if there is no PKI, and therefore no Kubernetes client.
-func (a *Access) hasPKI() error {
+func (a *Access) checkPKI() error {
 	if a.kube == nil {
 		return errors.New("the provider does not have the PKI of the cluster; " +
 			"import it with spec.forProvider.secretsRef of the TalosCluster")
@@ -110,19 +110,19 @@ func (a *Access) GivenCredentials() bool { return a.given }
 func (a *Access) Bundle() *machineconfig.Bundle { return a.bundle }
 
 // newAccess creates an Access. It uses the talosconfig from the ProviderConfig if there is one, and otherwise the cluster's PKI.
-func (c *Connector) issue(cluster *v1alpha1.TalosCluster, s site, pki *corev1.Secret, now time.Time) (*Access, error) {
+func (c *Connector) newAccess(cluster *v1alpha1.TalosCluster, s resolvedConfig, pki *corev1.Secret, now time.Time) (*Access, error) {
 	a := &Access{Settings: s.settings, pool: c.pool, renewAt: now.Add(CredentialsTTL / 2)}
 	var err error
 	if pki != nil {
 		a.pkiAnnotations = pki.GetAnnotations()
-		if a.bundle, err = bundle(cluster, pki); err != nil {
+		if a.bundle, err = parsePKI(cluster, pki); err != nil {
 			return nil, err
 		}
 		if err = a.openKubernetes(cluster, now); err != nil {
 			return nil, fmt.Errorf("cannot create a Kubernetes API client for TalosCluster %q: %w", cluster.GetName(), err)
 		}
 		if a.bundle.Rotation() != nil {
-			if err = a.bearWitness(now); err != nil {
+			if err = a.initProbeClients(now); err != nil {
 				return nil, fmt.Errorf("cannot create the probe clients for the CA rotation: %w", err)
 			}
 		}
@@ -134,7 +134,7 @@ func (c *Connector) issue(cluster *v1alpha1.TalosCluster, s site, pki *corev1.Se
 	if a.credentials, err = talosCredentials(a.bundle, now); err != nil {
 		return nil, err
 	}
-	a.credentials.Cert, err = withCrossCertificate(a.credentials.Cert, a.bundle, machineconfig.AuthorityTalos, now)
+	a.credentials.Cert, err = withCrossCertificate(a.credentials.Cert, a.bundle, machineconfig.TalosCA, now)
 	return a, err
 }
 
@@ -161,14 +161,14 @@ func (a *Access) openKubernetes(cluster *v1alpha1.TalosCluster, now time.Time) e
 	if err != nil {
 		return err
 	}
-	if cfg.CertData, err = withCrossCertificate(cfg.CertData, a.bundle, machineconfig.AuthorityKubernetes, now); err != nil {
+	if cfg.CertData, err = withCrossCertificate(cfg.CertData, a.bundle, machineconfig.KubernetesCA, now); err != nil {
 		return err
 	}
 	cfg.QPS, cfg.Burst = kubeQPS, kubeBurst
 	// Setting a proxy function keeps the transport out of client-go's cache, which retains one transport per certificate indefinitely. This
 	// transport is garbage collected with the Access.
 	cfg.Proxy = http.ProxyFromEnvironment
-	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return discreet{next} })
+	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return restrictedTransport{next} })
 	shared, err := rest.HTTPClientFor(cfg)
 	if err != nil {
 		return err

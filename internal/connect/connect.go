@@ -58,7 +58,7 @@ type Connector struct {
 	reader client.Reader
 	pool   *talos.Pool
 	clock  clock.PassiveClock
-	reads  consistent.Reads[opening, *Access]
+	reads  consistent.Reads[accessKey, *Access]
 
 	// identity and uploads are shared by the snapshot stores of all clusters.
 	identity *snapshotstore.PodIdentity
@@ -86,7 +86,7 @@ func (c *Connector) ForRemoval(ctx context.Context, cluster *v1alpha1.TalosClust
 }
 
 // An accessKey groups the callers that request the same version of a cluster in the same mode.
-type opening struct {
+type accessKey struct {
 	cluster types.NamespacedName
 	version string
 	lenient bool
@@ -95,7 +95,7 @@ type opening struct {
 // open returns the Access for the current ProviderConfig and PKI. Every reconcile calls it, so concurrent callers share the reads.
 func (c *Connector) open(ctx context.Context, cluster *v1alpha1.TalosCluster, lenient bool) (*Access, error) {
 	cluster = cluster.DeepCopy() // The read may outlive its caller.
-	key := opening{cluster: client.ObjectKeyFromObject(cluster), version: cluster.GetResourceVersion(), lenient: lenient}
+	key := accessKey{cluster: client.ObjectKeyFromObject(cluster), version: cluster.GetResourceVersion(), lenient: lenient}
 	return c.reads.Next(ctx, key, func(ctx context.Context) (*Access, error) { return c.read(ctx, cluster, lenient) })
 }
 
@@ -110,20 +110,20 @@ func missingPKI(cluster *v1alpha1.TalosCluster) error {
 }
 
 func (c *Connector) read(ctx context.Context, cluster *v1alpha1.TalosCluster, lenient bool) (*Access, error) {
-	config, err := c.site(ctx, cluster, lenient)
+	config, err := c.resolveConfig(ctx, cluster, lenient)
 	if err != nil {
 		return nil, err
 	}
-	pki, err := c.pki(ctx, cluster)
+	pki, err := c.getPKISecret(ctx, cluster)
 	if err != nil {
 		return nil, err
 	}
 	if pki == nil && config.talosconfig == nil {
 		return nil, missingPKI(cluster)
 	}
-	of := source{site: config.version, endpoint: cluster.Spec.ForProvider.Endpoint}
+	of := source{config: config.version, endpoint: cluster.Spec.ForProvider.Endpoint}
 	if ref := cluster.Spec.ForProvider.SecretsRef; ref != nil {
-		of.began = ref.TalosVersion
+		of.contract = ref.TalosVersion
 	}
 	if pki != nil {
 		of.pki = string(pki.GetUID()) + "/" + pki.GetResourceVersion()
@@ -135,19 +135,19 @@ func (c *Connector) read(ctx context.Context, cluster *v1alpha1.TalosCluster, le
 	if a := c.opened[cluster.GetUID()]; a != nil && a.source == of && now.Before(a.renewAt) {
 		return a, nil
 	}
-	a, err := c.issue(cluster, config, pki, now)
+	a, err := c.newAccess(cluster, config, pki, now)
 	if err != nil {
 		return nil, err
 	}
 	a.source = of
-	c.forgetOld(now)
+	c.evictStale(now)
 	c.opened[cluster.GetUID()] = a
 	return a, nil
 }
 
 // evictStale drops the entries that are due for renewal. Existing clusters get a new entry on next use, and deleted ones free their
 // memory.
-func (c *Connector) forgetOld(now time.Time) {
+func (c *Connector) evictStale(now time.Time) {
 	for uid, a := range c.opened {
 		if !now.Before(a.renewAt) {
 			delete(c.opened, uid)
@@ -156,7 +156,7 @@ func (c *Connector) forgetOld(now time.Time) {
 }
 
 // getPKISecret returns the cluster's PKI Secret, or nil if it does not exist.
-func (c *Connector) pki(ctx context.Context, cluster *v1alpha1.TalosCluster) (*corev1.Secret, error) {
+func (c *Connector) getPKISecret(ctx context.Context, cluster *v1alpha1.TalosCluster) (*corev1.Secret, error) {
 	s := &corev1.Secret{}
 	nn := types.NamespacedName{Namespace: cluster.GetNamespace(), Name: PKISecretName(cluster.GetName())}
 	err := c.reader.Get(ctx, nn, s)
@@ -171,13 +171,13 @@ func (c *Connector) pki(ctx context.Context, cluster *v1alpha1.TalosCluster) (*c
 
 // parsePKI parses the PKI Secret and verifies that it belongs to this cluster. Another cluster's PKI would give access to the wrong
 // machines.
-func bundle(cluster *v1alpha1.TalosCluster, s *corev1.Secret) (*machineconfig.Bundle, error) {
+func parsePKI(cluster *v1alpha1.TalosCluster, s *corev1.Secret) (*machineconfig.Bundle, error) {
 	b, err := machineconfig.ParseBundle(s.Data[PKISecretKey])
 	if err != nil {
 		return nil, fmt.Errorf("cannot use key %q of the PKI Secret %q (the Secret was not modified; restore it from a backup): %w",
 			PKISecretKey, s.GetName(), err)
 	}
-	if b, err = b.Rotating(s.Data[PKIRotationKey]); err != nil {
+	if b, err = b.WithRotation(s.Data[PKIRotationKey]); err != nil {
 		return nil, fmt.Errorf("cannot use key %q of the PKI Secret %q: %w", PKIRotationKey, s.GetName(), err)
 	}
 	if id := meta.GetExternalName(cluster); id != "" && id != b.ClusterID() {
@@ -192,5 +192,5 @@ func bundle(cluster *v1alpha1.TalosCluster, s *corev1.Secret) (*machineconfig.Bu
 	if all := s.GetAnnotations()[v1alpha1.AnnotationEndpoints]; all != "" {
 		endpoints = strings.Split(all, ",")
 	}
-	return b.BeganWith(contract, endpoints...), nil
+	return b.WithHistory(contract, endpoints...), nil
 }

@@ -150,7 +150,7 @@ func TestCredentialsFromThePKI(t *testing.T) {
 	}
 }
 
-func TestDefaultsOfSettings(t *testing.T) {
+func TestDefaultSettings(t *testing.T) {
 	seconds := func(n int) *metav1.Duration { return &metav1.Duration{Duration: time.Duration(n) * time.Second} }
 	cases := map[string]struct {
 		spec v1alpha1.ProviderConfigSpec
@@ -188,7 +188,7 @@ func TestDefaultsOfSettings(t *testing.T) {
 }
 
 // What is made from a PKI is kept as long as nothing that it was made from changes, and not longer than half its life.
-func TestAccessIsKept(t *testing.T) {
+func TestAccessIsCached(t *testing.T) {
 	pki, _ := pkiSecret(t)
 	cases := map[string]struct {
 		reason string
@@ -263,9 +263,9 @@ func TestAccessIsKept(t *testing.T) {
 	}
 }
 
-// TestAdoptedClusterKeepsItsForm: secretsRef.talosVersion says for which Talos the configuration of an adopted cluster is generated, also
+// TestAdoptedClusterKeepsVersionContract: secretsRef.talosVersion says for which Talos the configuration of an adopted cluster is generated, also
 // once the cluster runs a newer one. Anything else would change machines for which nobody declared a change.
-func TestAdoptedClusterKeepsItsForm(t *testing.T) {
+func TestAdoptedClusterKeepsVersionContract(t *testing.T) {
 	pki, b := pkiSecret(t)
 	w := newWorld(t, siteConfig(), pki)
 	render := func(talos string, bundle *machineconfig.Bundle) string {
@@ -294,13 +294,13 @@ func TestAdoptedClusterKeepsItsForm(t *testing.T) {
 		}
 		return string(config)
 	}
-	began := render("v1.12.4", b.BeganWith("v1.9.0"))
+	began := render("v1.12.4", b.WithHistory("v1.9.0"))
 	for _, talos := range []string{"v1.12.4", "v1.13.9", "v1.14.1"} {
 		if diff := cmp.Diff(began, render(talos, nil)); diff != "" {
 			t.Errorf("Talos %s is declared: -as it began, +now:\n%s", talos, diff)
 		}
 	}
-	if began == render("v1.12.4", b.BeganWith("v1.12.4")) {
+	if began == render("v1.12.4", b.WithHistory("v1.12.4")) {
 		t.Error("both versions have the same form: this test shows nothing")
 	}
 }
@@ -344,7 +344,7 @@ func TestUnreadablePKI(t *testing.T) {
 }
 
 // Clusters that are gone take no room for ever.
-func TestOldAccessGoes(t *testing.T) {
+func TestStaleAccessIsEvicted(t *testing.T) {
 	pki, _ := pkiSecret(t)
 	w := newWorld(t, siteConfig(), pki)
 	for _, uid := range []types.UID{"a", "b"} {
@@ -536,8 +536,8 @@ func TestNoKubernetesWithoutPKI(t *testing.T) {
 	}
 }
 
-// TestOpenedAtOnce: passes of the same moment share their reads, but not what only a removal may do without a ProviderConfig.
-func TestOpenedAtOnce(t *testing.T) {
+// TestConcurrentOpen: passes of the same moment share their reads, but not what only a removal may do without a ProviderConfig.
+func TestConcurrentOpen(t *testing.T) {
 	pki, _ := pkiSecret(t)
 	synctest.Test(t, func(t *testing.T) {
 		w, goOn, reads := newWorld(t, pki), make(chan struct{}), atomic.Int64{}

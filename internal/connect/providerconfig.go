@@ -51,7 +51,7 @@ func settingsOf(s v1alpha1.ProviderConfigSpec) Settings {
 }
 
 // A resolvedConfig holds the settings and credentials of a ProviderConfig.
-type site struct {
+type resolvedConfig struct {
 	settings Settings
 	// talosconfig holds user-supplied credentials. It is nil if credentials are issued from the cluster's PKI.
 	talosconfig []byte
@@ -66,44 +66,44 @@ func providerConfigRef(cluster *v1alpha1.TalosCluster) *xpv2.ProviderConfigRefer
 }
 
 // resolveConfig reads the ProviderConfig of a cluster. If lenient is true, a missing ProviderConfig yields the defaults.
-func (c *Connector) site(ctx context.Context, cluster *v1alpha1.TalosCluster, lenient bool) (site, error) {
+func (c *Connector) resolveConfig(ctx context.Context, cluster *v1alpha1.TalosCluster, lenient bool) (resolvedConfig, error) {
 	ref := providerConfigRef(cluster)
-	spec, version, err := c.spec(ctx, cluster.GetNamespace(), ref)
+	spec, version, err := c.getConfigSpec(ctx, cluster.GetNamespace(), ref)
 	if kerrors.IsNotFound(err) && lenient {
-		return site{settings: settingsOf(v1alpha1.ProviderConfigSpec{}), version: "defaults"}, nil
+		return resolvedConfig{settings: settingsOf(v1alpha1.ProviderConfigSpec{}), version: "defaults"}, nil
 	}
 	if err != nil {
-		return site{}, fmt.Errorf("cannot get %s %q: %w", ref.Kind, ref.Name, err)
+		return resolvedConfig{}, fmt.Errorf("cannot get %s %q: %w", ref.Kind, ref.Name, err)
 	}
-	out := site{settings: settingsOf(spec), version: version}
+	out := resolvedConfig{settings: settingsOf(spec), version: version}
 	switch spec.Credentials.Source {
 	case xpv2.CredentialsSourceNone:
 		return out, nil
 	case xpv2.CredentialsSourceSecret:
 	default:
-		return site{}, fmt.Errorf("%s %q has the unsupported credentials source %q; supported sources are None and Secret",
+		return resolvedConfig{}, fmt.Errorf("%s %q has the unsupported credentials source %q; supported sources are None and Secret",
 			ref.Kind, ref.Name, spec.Credentials.Source)
 	}
 
-	s, err := c.talosconfig(ctx, cluster.GetNamespace(), ref, spec.Credentials.SecretRef)
+	s, err := c.getCredentialsSecret(ctx, cluster.GetNamespace(), ref, spec.Credentials.SecretRef)
 	if kerrors.IsNotFound(err) && lenient {
 		// Fall back to the cluster's PKI. If that is missing too, the caller reports the missing PKI.
 		return out, nil
 	}
 	if err != nil {
-		return site{}, fmt.Errorf("cannot get the credentials of %s %q: %w", ref.Kind, ref.Name, err)
+		return resolvedConfig{}, fmt.Errorf("cannot get the credentials of %s %q: %w", ref.Kind, ref.Name, err)
 	}
 	out.talosconfig = s.Data[spec.Credentials.SecretRef.Key]
 	out.version += "+" + string(s.GetUID()) + "/" + s.GetResourceVersion()
 	if len(out.talosconfig) == 0 {
-		return site{}, fmt.Errorf("the credentials Secret %q of %s %q has no data in key %q", s.GetName(), ref.Kind, ref.Name,
+		return resolvedConfig{}, fmt.Errorf("the credentials Secret %q of %s %q has no data in key %q", s.GetName(), ref.Kind, ref.Name,
 			spec.Credentials.SecretRef.Key)
 	}
 	return out, nil
 }
 
 // getConfigSpec returns the spec of a ProviderConfig or ClusterProviderConfig, and a version that changes with the spec.
-func (c *Connector) spec(
+func (c *Connector) getConfigSpec(
 	ctx context.Context, namespace string, ref *xpv2.ProviderConfigReference,
 ) (v1alpha1.ProviderConfigSpec, string, error) {
 	var o client.Object
@@ -125,11 +125,11 @@ func (c *Connector) spec(
 }
 
 // getCredentialsSecret reads the credentials Secret that a provider config references.
-func (c *Connector) talosconfig(
+func (c *Connector) getCredentialsSecret(
 	ctx context.Context, namespace string, ref *xpv2.ProviderConfigReference, sel *xpv2.SecretKeySelector,
 ) (*corev1.Secret, error) {
 	if sel == nil {
 		return nil, fmt.Errorf("spec.credentials.secretRef is not set")
 	}
-	return c.siteSecret(ctx, namespace, ref, "spec.credentials.secretRef", sel.SecretReference)
+	return c.getConfigSecret(ctx, namespace, ref, "spec.credentials.secretRef", sel.SecretReference)
 }

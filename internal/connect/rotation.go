@@ -21,18 +21,18 @@ import (
 
 // KubernetesDrop is the label of the only rotation phase in which workers are updated first. A kubelet keeps its client certificate from
 // the old CA until its own machine drops that CA, and an API server that has dropped the CA rejects the certificate.
-const KubernetesDrop = string(machineconfig.AuthorityKubernetes) + "/" + string(machineconfig.RotationDrop)
+const KubernetesDrop = string(machineconfig.KubernetesCA) + "/" + string(machineconfig.RotationDrop)
 
 // errRefused indicates that a machine does not trust the CA of the client certificate.
 var errRefused = errors.New("the client certificate was rejected")
 
 // A probeClient holds the credentials that test whether a machine has applied a rotation phase.
-type witness struct {
+type probeClient struct {
 	talos talos.Credentials
 	kube  *http.Client // connects to an individual API server at any address
 }
 
-func newWitness(b *machineconfig.Bundle, now time.Time) (*witness, error) {
+func newProbeClient(b *machineconfig.Bundle, now time.Time) (*probeClient, error) {
 	if b == nil {
 		return nil, nil
 	}
@@ -50,14 +50,14 @@ func newWitness(b *machineconfig.Bundle, now time.Time) (*witness, error) {
 	}
 	cfg.Proxy, cfg.ServerName = http.ProxyFromEnvironment, apiServerName
 	client, err := rest.HTTPClientFor(cfg)
-	return &witness{talos: credentials, kube: client}, err
+	return &probeClient{talos: credentials, kube: client}, err
 }
 
 // initProbeClients creates the probe clients for the current rotation phase.
-func (a *Access) bearWitness(now time.Time) (err error) {
-	accepted, rejected := a.bundle.Witnesses()
-	if a.answered, err = newWitness(accepted, now); err == nil {
-		a.refused, err = newWitness(rejected, now)
+func (a *Access) initProbeClients(now time.Time) (err error) {
+	accepted, rejected := a.bundle.ProbeBundles()
+	if a.accepted, err = newProbeClient(accepted, now); err == nil {
+		a.rejected, err = newProbeClient(rejected, now)
 	}
 	return err
 }
@@ -66,18 +66,18 @@ func (a *Access) bearWitness(now time.Time) (err error) {
 // only after the phase is applied. Workers have no API server to probe for the Kubernetes CA, so only their configuration shows the
 // phase.
 func (a *Access) TakenOn(ctx context.Context, machine string) error {
-	probe := a.greetTalos
-	if a.bundle.Rotation().Of == machineconfig.AuthorityKubernetes {
-		at, err := a.apiServer(ctx, machine)
+	probe := a.probeTalos
+	if a.bundle.Rotation().Of == machineconfig.KubernetesCA {
+		at, err := a.apiServerAddress(ctx, machine)
 		if err != nil || at == "" {
 			return err
 		}
-		machine, probe = at, greetKubernetes
+		machine, probe = at, probeKubernetes
 	}
-	if err := probe(ctx, machine, a.answered); err != nil || a.refused == nil {
+	if err := probe(ctx, machine, a.accepted); err != nil || a.rejected == nil {
 		return err
 	}
-	switch err := probe(ctx, machine, a.refused); {
+	switch err := probe(ctx, machine, a.rejected); {
 	case err == nil:
 		return errors.New("the machine still accepts client certificates from the old CA")
 	case !errors.Is(err, errRefused):
@@ -87,7 +87,7 @@ func (a *Access) TakenOn(ctx context.Context, machine string) error {
 }
 
 // probeTalos calls the Talos API over a new connection, because an existing connection survives a change of the trusted CAs.
-func (a *Access) greetTalos(ctx context.Context, machine string, as *witness) error {
+func (a *Access) probeTalos(ctx context.Context, machine string, as *probeClient) error {
 	pool := talos.NewPool(talos.Options{})
 	defer pool.Close()
 	_, err := pool.Machine(machine, as.talos).WithTimeouts(a.Settings.RequestTimeout, a.Settings.DialTimeout).System(ctx)
@@ -98,7 +98,7 @@ func (a *Access) greetTalos(ctx context.Context, machine string, as *witness) er
 }
 
 // apiServerAddress returns the address of a machine's own API server. It is empty if the machine has none or the address is unreachable.
-func (a *Access) apiServer(ctx context.Context, machine string) (string, error) {
+func (a *Access) apiServerAddress(ctx context.Context, machine string) (string, error) {
 	pods, err := a.Machine(machine).StaticPods(ctx)
 	i := slices.IndexFunc(pods, func(p talos.StaticPod) bool { return p.Port != "" })
 	if err != nil || i < 0 {
@@ -114,7 +114,7 @@ func (a *Access) apiServer(ctx context.Context, machine string) (string, error) 
 	return at, nil
 }
 
-func greetKubernetes(ctx context.Context, at string, as *witness) error {
+func probeKubernetes(ctx context.Context, at string, as *probeClient) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+at+"/api/v1/namespaces?limit=1", http.NoBody)
@@ -138,7 +138,7 @@ func greetKubernetes(ctx context.Context, at string, as *witness) error {
 
 // Advance starts a rotation in a PKI Secret, or advances it by one phase. After the last phase, only the new CA remains. checked is the
 // bundle whose phase every machine has applied. Advancing from any other phase would lock the provider out of machines that lag behind.
-func Advance(pki map[string][]byte, checked *machineconfig.Bundle, of machineconfig.Authority) error {
+func Advance(pki map[string][]byte, checked *machineconfig.Bundle, of machineconfig.CAKind) error {
 	b, err := unchangedBundle(pki, checked)
 	if err != nil {
 		return err
@@ -180,7 +180,7 @@ func RepeatAccept(pki map[string][]byte, checked *machineconfig.Bundle) error {
 func unchangedBundle(pki map[string][]byte, checked *machineconfig.Bundle) (*machineconfig.Bundle, error) {
 	b, err := machineconfig.ParseBundle(pki[PKISecretKey])
 	if err == nil {
-		b, err = b.Rotating(pki[PKIRotationKey])
+		b, err = b.WithRotation(pki[PKIRotationKey])
 	}
 	if err != nil {
 		return nil, err
@@ -193,7 +193,7 @@ func unchangedBundle(pki map[string][]byte, checked *machineconfig.Bundle) (*mac
 
 // withCrossCertificate appends the cross certificate of an unverified rotation to a client certificate of the provider, so that machines
 // that have booted with only the old CA accept the provider too.
-func withCrossCertificate(crt []byte, b *machineconfig.Bundle, of machineconfig.Authority, now time.Time) ([]byte, error) {
+func withCrossCertificate(crt []byte, b *machineconfig.Bundle, of machineconfig.CAKind, now time.Time) ([]byte, error) {
 	if r := b.Rotation(); r == nil || r.Of != of || !r.IsUnverified() {
 		return crt, nil
 	}
@@ -213,9 +213,9 @@ func samePhase(a, b *machineconfig.Bundle) bool {
 }
 
 // CheckPublished returns an error unless a connection Secret has the credentials for the current rotation phase.
-func Published(connection map[string][]byte, b *machineconfig.Bundle) error {
+func CheckPublished(connection map[string][]byte, b *machineconfig.Bundle) error {
 	has, want := connection[xpv2.CredentialsSecretCAKey], b.K8sCA()
-	if b.Rotation().Of == machineconfig.AuthorityTalos {
+	if b.Rotation().Of == machineconfig.TalosCA {
 		credentials, err := talos.ParseTalosconfig(connection["talosconfig"])
 		if err != nil {
 			return err

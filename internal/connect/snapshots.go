@@ -31,9 +31,9 @@ const (
 
 // Snapshots opens the snapshot store of a cluster. Each cluster has its own folder, <namespace>/<name>, and snapshot names cannot escape
 // it. A snapshot contains all Kubernetes objects of its cluster, so the owners of other clusters must not be able to read it.
-func (c *Connector) Snapshots(ctx context.Context, cluster *v1alpha1.TalosCluster) (*snapshotstore.Keeper, error) {
+func (c *Connector) Snapshots(ctx context.Context, cluster *v1alpha1.TalosCluster) (*snapshotstore.Repository, error) {
 	ref := providerConfigRef(cluster)
-	spec, _, err := c.spec(ctx, cluster.GetNamespace(), ref)
+	spec, _, err := c.getConfigSpec(ctx, cluster.GetNamespace(), ref)
 	if err != nil {
 		return nil, fmt.Errorf("cannot get %s %q: %w", ref.Kind, ref.Name, err)
 	}
@@ -54,11 +54,11 @@ func (c *Connector) Snapshots(ctx context.Context, cluster *v1alpha1.TalosCluste
 		if err != nil {
 			return nil, err
 		}
-		return snapshotstore.NewKeeper(bucket, folder, keys).WithUploads(&c.uploads, cluster.GetNamespace()), nil
+		return snapshotstore.NewRepository(bucket, folder, keys).WithUploads(&c.uploads, cluster.GetNamespace()), nil
 	case ref.Kind != v1alpha1.ClusterProviderConfigKind:
 		return nil, errors.New("only a ClusterProviderConfig can store snapshots in a local directory of the provider")
 	}
-	return snapshotstore.NewKeeper(snapshotstore.Directory(s.Directory), folder, keys), nil
+	return snapshotstore.NewRepository(snapshotstore.Directory(s.Directory), folder, keys), nil
 }
 
 func (c *Connector) snapshotKeys(
@@ -66,7 +66,7 @@ func (c *Connector) snapshotKeys(
 ) (snapshotstore.Keys, error) {
 	identities := ""
 	if sel := e.IdentitySecretRef; sel != nil {
-		s, err := c.siteSecret(ctx, namespace, ref, "spec.snapshots.encryption.identitySecretRef", sel.SecretReference)
+		s, err := c.getConfigSecret(ctx, namespace, ref, "spec.snapshots.encryption.identitySecretRef", sel.SecretReference)
 		if err != nil {
 			return snapshotstore.Keys{}, err
 		}
@@ -88,7 +88,7 @@ func (c *Connector) bucket(
 		o.Identity = c.identity
 		return snapshotstore.NewBucket(o)
 	}
-	s, err := c.siteSecret(ctx, namespace, ref, "spec.snapshots.s3.secretRef", b.SecretRef)
+	s, err := c.getConfigSecret(ctx, namespace, ref, "spec.snapshots.s3.secretRef", b.SecretRef)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +136,7 @@ func normalEndpoint(endpoint string) string {
 
 // getConfigSecret reads a Secret that a provider config references. A namespaced ProviderConfig may reference only its own namespace. The
 // provider can read all Secrets, so a cross-namespace reference would let the author of a ProviderConfig use other tenants' Secrets.
-func (c *Connector) siteSecret(
+func (c *Connector) getConfigSecret(
 	ctx context.Context, namespace string, ref *xpv2.ProviderConfigReference, field string, of xpv2.SecretReference,
 ) (*corev1.Secret, error) {
 	nn := types.NamespacedName{Namespace: of.Namespace, Name: of.Name}

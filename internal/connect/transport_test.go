@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestStrangersAreNotQuoted has the endpoint of a cluster lead to other servers. What they say must not come back.
-func TestStrangersAreNotQuoted(t *testing.T) {
+// TestUntrustedServerResponsesAreNotQuoted has the endpoint of a cluster lead to other servers. What they say must not come back.
+func TestUntrustedServerResponsesAreNotQuoted(t *testing.T) {
 	const secret = "sesame-open"
 	inside := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, secret) }))
 	defer inside.Close()
@@ -33,7 +33,7 @@ func TestStrangersAreNotQuoted(t *testing.T) {
 		"Stranger": {
 			reason: "the names in its certificate may be nobody's business",
 			roots:  x509.NewCertPool(),
-			want:   errStranger,
+			want:   errUntrustedServer,
 			never:  "Acme",
 		},
 		"Redirect": {
@@ -52,7 +52,7 @@ func TestStrangersAreNotQuoted(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			answer, err := (&http.Client{Transport: discreet{transport}}).Do(r)
+			answer, err := (&http.Client{Transport: restrictedTransport{transport}}).Do(r)
 			if err == nil {
 				body, _ := io.ReadAll(answer.Body)
 				_ = answer.Body.Close()

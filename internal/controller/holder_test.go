@@ -86,9 +86,9 @@ func TestHolderGone(t *testing.T) {
 	}
 }
 
-// TestLocks holds that the Lease of a cluster is labelled with it, by which it is watched, and that a removal that was past the
+// TestLockLabelsAndDeletedHolders holds that the Lease of a cluster is labelled with it, by which it is watched, and that a removal that was past the
 // point of no return when its object went, be it by force, does not keep the cluster locked for good.
-func TestLocks(t *testing.T) {
+func TestLockLabelsAndDeletedHolders(t *testing.T) {
 	scheme, err := NewScheme()
 	if err != nil {
 		t.Fatalf("NewScheme(): %v", err)

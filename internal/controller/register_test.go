@@ -47,7 +47,7 @@ type bench struct {
 	// cached is how the controllers read, and diary what they noted down.
 	cached client.Reader
 	diary  *diary
-	pace   *ratelimit.Pace
+	pace   *ratelimit.Limiter
 }
 
 // startBench starts an API server and, before it knows any kind of the provider, the controllers.

@@ -9,23 +9,23 @@ import (
 )
 
 // spareAttempts is the number of concurrent attempts that may exceed the free slots of a shared lock, because some attempts are refused.
-const spareApplicants = 2
+const spareAttempts = 2
 
 // lockAttempts limits how many reconciles in this process try to join a shared lock at once. Each attempt takes seconds in a large
 // cluster, so unlimited attempts would starve the current holders. This is only an optimization; the Lease enforces the limit.
-type applicants struct {
+type lockAttempts struct {
 	mu sync.Mutex
 	n  map[types.NamespacedName]int
 }
 
 // admit registers an attempt if the lock may have a free slot. The caller must call leave when the attempt succeeds or fails.
-func (a *applicants) admit(cluster types.NamespacedName, now *clusterlock.Info, limit int) (leave func(), full *clusterlock.HeldError) {
+func (a *lockAttempts) admit(cluster types.NamespacedName, now *clusterlock.Info, limit int) (leave func(), full *clusterlock.HeldError) {
 	if limit == 0 {
 		return func() {}, nil
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if full = now.Full(limit - max(a.n[cluster]-spareApplicants, 0)); full != nil {
+	if full = now.Full(limit - max(a.n[cluster]-spareAttempts, 0)); full != nil {
 		full.Limit = limit
 		return func() {}, full
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// TestFewGoForOnePlace: all others are told to wait before they read anything, and may come when those have given up.
-func TestFewGoForOnePlace(t *testing.T) {
+// TestLockAttemptsAreLimited: all others are told to wait before they read anything, and may come when those have given up.
+func TestLockAttemptsAreLimited(t *testing.T) {
 	w := newWorld(t)
 	w.join(theirs)
 	w.work.MaxConcurrent = 2
@@ -24,8 +24,8 @@ func TestFewGoForOnePlace(t *testing.T) {
 			return 0, errBoom
 		}
 		_, _ = w.runner.Run(t.Context(), w.work, full{says{then: done}, w})
-		if underway != 1+spareApplicants || last.Reason != reasons.WaitingForTurn {
-			t.Errorf("%d went for one place, want %d; the next one was told %+v", underway, 1+spareApplicants, last)
+		if underway != 1+spareAttempts || last.Reason != reasons.WaitingForTurn {
+			t.Errorf("%d went for one place, want %d; the next one was told %+v", underway, 1+spareAttempts, last)
 		}
 	}
 }

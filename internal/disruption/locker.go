@@ -22,7 +22,7 @@ type TransitioningError struct {
 }
 
 func (e *TransitioningError) Error() string {
-	return "cluster " + etcd.Parked(e.Cluster, e.Approved)
+	return "cluster " + etcd.EvenCountMessage(e.Cluster, e.Approved)
 }
 
 // An IrreversibleError indicates that a disruption is past the point of no return, so its lock cannot be released.
@@ -100,11 +100,11 @@ func (l *Locker) AcquireDisruptiveLock(
 		}
 	}
 	if maxHolders > 0 {
-		return l.locks.Join(ctx, key(cluster), h, maxHolders)
+		return l.locks.Join(ctx, leaseKey(cluster), h, maxHolders)
 	}
-	lock, err := l.locks.Acquire(ctx, key(cluster), h)
+	lock, err := l.locks.Acquire(ctx, leaseKey(cluster), h)
 	if held := (*clusterlock.HeldError)(nil); e == Recovery && errors.As(err, &held) && held.Holder.Purpose != h.Purpose {
-		return l.locks.Seize(ctx, key(cluster), h)
+		return l.locks.Seize(ctx, leaseKey(cluster), h)
 	}
 	return lock, err
 }
@@ -112,12 +112,12 @@ func (l *Locker) AcquireDisruptiveLock(
 // Peek returns the current holder of the cluster lock, or nil. Every reconcile calls it, so concurrent callers share one result and must
 // not modify it.
 func (l *Locker) Peek(ctx context.Context, cluster types.NamespacedName) (*clusterlock.Info, error) {
-	return l.peeks.Next(ctx, cluster, func(ctx context.Context) (*clusterlock.Info, error) { return l.locks.Peek(ctx, key(cluster)) })
+	return l.peeks.Next(ctx, cluster, func(ctx context.Context) (*clusterlock.Info, error) { return l.locks.Peek(ctx, leaseKey(cluster)) })
 }
 
 // Withdraw removes h from the queue for the cluster lock. An abandoned queue entry blocks all other waiters for five minutes.
 func (l *Locker) Withdraw(ctx context.Context, cluster types.NamespacedName, h clusterlock.Holder) error {
-	if err := l.locks.Withdraw(ctx, key(cluster), h); err != nil {
+	if err := l.locks.Withdraw(ctx, leaseKey(cluster), h); err != nil {
 		return fmt.Errorf("cannot leave the lock queue of cluster %q: %w", cluster.Name, err)
 	}
 	return nil
@@ -125,7 +125,7 @@ func (l *Locker) Withdraw(ctx context.Context, cluster types.NamespacedName, h c
 
 // HeldBy returns the lock state for h, or nil if h does not hold the cluster lock. An expired lock counts until another holder takes it.
 func (l *Locker) HeldBy(ctx context.Context, cluster types.NamespacedName, h clusterlock.Holder) (*clusterlock.Info, error) {
-	info, err := l.locks.Peek(ctx, key(cluster))
+	info, err := l.locks.Peek(ctx, leaseKey(cluster))
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the lock of cluster %q: %w", cluster.Name, err)
 	}
@@ -169,13 +169,13 @@ func (l *Locker) takeOver(ctx context.Context, cluster types.NamespacedName, h c
 	if err != nil || mine == nil {
 		return nil, err
 	}
-	lock, err := l.AcquireDisruptiveLock(ctx, cluster, h, Underway, together(mine, 0))
+	lock, err := l.AcquireDisruptiveLock(ctx, cluster, h, Underway, holderLimit(mine, 0))
 	if err != nil {
 		return nil, fmt.Errorf("cannot take over the lock of cluster %q: %w", cluster.Name, err)
 	}
 	return lock, nil
 }
 
-func key(cluster types.NamespacedName) types.NamespacedName {
+func leaseKey(cluster types.NamespacedName) types.NamespacedName {
 	return types.NamespacedName{Namespace: cluster.Namespace, Name: clusterlock.LeaseName(cluster.Name)}
 }

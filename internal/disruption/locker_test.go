@@ -176,7 +176,7 @@ func TestRelease(t *testing.T) {
 	}
 }
 
-func TestReleaseWhileEven(t *testing.T) {
+func TestReleaseOnEvenCount(t *testing.T) {
 	ctx := context.Background()
 	g, _ := newLocker(t, controlPlanes(4)...)
 	if _, err := g.AcquireDisruptiveLock(ctx, cluster, mine, EndsTransition, 0); err != nil {
@@ -217,8 +217,8 @@ func (unreadable) Peek(context.Context, types.NamespacedName) (*clusterlock.Info
 	return nil, errDown
 }
 
-// TestReleaseThatFailsIsTold: a lock that is still there would keep all others out, and nobody would know why.
-func TestReleaseThatFailsIsTold(t *testing.T) {
+// TestFailedReleaseIsReported: a lock that is still there would keep all others out, and nobody would know why.
+func TestFailedReleaseIsReported(t *testing.T) {
 	ctx := context.Background()
 	s := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(s); err != nil {

@@ -23,7 +23,7 @@ import (
 func (r *Runner) withoutLock(ctx context.Context, w Work, held bool, err error) (step.Outcome, error) {
 	if te, ok := errors.AsType[*TransitioningError](err); ok {
 		o := step.Outcome{Result: step.Waits, Reason: reasons.ClusterTransitioning, Message: conditions.Sentence(te), Cause: err}
-		return o, r.stepAside(ctx, w, held)
+		return o, r.yieldLock(ctx, w, held)
 	}
 	if he, ok := errors.AsType[*clusterlock.HeldError](err); ok {
 		reason := reasons.Reason(reasons.WaitingForLock)
@@ -33,20 +33,20 @@ func (r *Runner) withoutLock(ctx context.Context, w Work, held bool, err error) 
 		return step.Outcome{Result: step.Waits, Reason: reason, Message: WaitsForLock(w.Cluster.Name, he), Cause: err}, nil
 	}
 	if w.Object != nil && kerrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
-		return terminating(w), nil
+		return terminatingOutcome(w), nil
 	}
-	return failed(fmt.Errorf("cannot acquire the cluster lock: %w", err))
+	return failedOutcome(fmt.Errorf("cannot acquire the cluster lock: %w", err))
 }
 
 // yieldLock uncordons the Node and releases the lock, so that a deferred workflow cannot block the removal that it waits for.
-func (r *Runner) stepAside(ctx context.Context, w Work, held bool) error {
+func (r *Runner) yieldLock(ctx context.Context, w Work, held bool) error {
 	f, err := r.cache.WithTarget(ctx, w.Cluster, w.target())
 	if err != nil {
 		return fmt.Errorf("cannot determine whether the Node is cordoned: %w", err)
 	}
 	m, _ := f.Machine(w.target())
 	node, _ := m.Node.Get()
-	return r.Undo(ctx, w, node.Ours || (held && m.Record != nil))
+	return r.Undo(ctx, w, node.OwnCordon || (held && m.Record != nil))
 }
 
 // act executes one step and returns its outcome. started is true if an earlier step may have changed the machine.
@@ -54,32 +54,32 @@ func (r *Runner) act(
 	ctx context.Context, w Work, wf Workflow, lock *clusterlock.Held, started bool, f facts.Cluster, d step.Act,
 ) (step.Outcome, error) {
 	o := step.Outcome{
-		Result: step.Acted, Step: d.Step, Machine: d.Machine, Message: d.Message, Irreversible: d.Irreversible, Seen: f,
-		Before: r.actor.CallFailed(w.Disruption()),
+		Result: step.Acted, Step: d.Step, Machine: d.Machine, Message: d.Message, Irreversible: d.Irreversible, Observed: f,
+		LastCallErr: r.actor.CallFailed(w.Disruption()),
 	}
-	err := r.do(ctx, w, wf, lock, f, d)
+	err := r.executeStep(ctx, w, wf, lock, f, d)
 	if rollout, ok := wf.(Rollout); !ok || !w.shared || !rollout.IsLocal(d.Step) {
 		r.cache.Invalidate(w.Cluster)
 	}
 	switch {
 	case err != nil:
-		return r.classify(ctx, w, o, started, err)
+		return r.classifyError(ctx, w, o, started, err)
 	case d.Final:
 		o.Result = step.Finished
-		return o, release(ctx, lock)
+		return o, releaseLock(ctx, lock)
 	}
 	return o, nil
 }
 
 // classify turns the error of a step into a wait, a rejection or a failure.
-func (r *Runner) classify(ctx context.Context, w Work, o step.Outcome, started bool, err error) (step.Outcome, error) {
+func (r *Runner) classifyError(ctx context.Context, w Work, o step.Outcome, started bool, err error) (step.Outcome, error) {
 	if blocked, ok := errors.AsType[act.Blocked](err); ok {
 		reason, lock := blocked.Wait()
 		o.Result, o.Reason, o.Message, o.Cause = step.Waits, reason, conditions.Sentence(blocked), blocked
-		return o, r.settle(ctx, w, lock)
+		return o, r.applyLockAction(ctx, w, lock)
 	}
 	if lost, ok := errors.AsType[*clusterlock.LostError](err); ok { // As a failure, it would be retried with a growing backoff.
-		o.Result, o.Reason, o.Message, o.Elsewhere = step.Waits, reasons.WaitingForLock, lostLock(lost), lost.Elsewhere
+		o.Result, o.Reason, o.Message, o.Elsewhere = step.Waits, reasons.WaitingForLock, lostLockMessage(lost), lost.Elsewhere
 		o.Cause = lost
 		return o, nil
 	}
@@ -88,18 +88,18 @@ func (r *Runner) classify(ctx context.Context, w Work, o step.Outcome, started b
 	case talos.Ambiguous:
 		o.Result, o.Reason = step.Waits, reasons.OutcomeUnknown
 		o.Message = fmt.Sprintf("The outcome of the last step (%s) is unknown: %s. The provider will observe the machine again",
-			o.Step, talos.Says(err))
+			o.Step, talos.CauseOf(err))
 		return o, nil
 	case talos.Rejected:
 		if o.Result = step.Rejected; !started { // The machine is unchanged, so the lock is released.
-			err = errors.Join(err, r.settle(ctx, w, step.GiveBack))
+			err = errors.Join(err, r.applyLockAction(ctx, w, step.ReleaseLock))
 		}
 	default:
 	}
 	return o, err
 }
 
-func (r *Runner) do(ctx context.Context, w Work, wf Workflow, lock *clusterlock.Held, f facts.Cluster, d step.Act) error {
+func (r *Runner) executeStep(ctx context.Context, w Work, wf Workflow, lock *clusterlock.Held, f facts.Cluster, d step.Act) error {
 	target, ok := f.Machine(d.Machine)
 	if !ok {
 		return fmt.Errorf("the survey of cluster %q does not include machine %q", w.Cluster.Name, d.Machine)
@@ -117,7 +117,7 @@ func (r *Runner) do(ctx context.Context, w Work, wf Workflow, lock *clusterlock.
 }
 
 // applyLockAction keeps or releases the lock as a wait or a refusal specifies. Past the point of no return, only step.Lend releases it.
-func (r *Runner) settle(ctx context.Context, w Work, l step.Lock) error {
+func (r *Runner) applyLockAction(ctx context.Context, w Work, l step.Lock) error {
 	if w.SingleStep {
 		return nil // Run releases the lock.
 	}
@@ -126,7 +126,7 @@ func (r *Runner) settle(ctx context.Context, w Work, l step.Lock) error {
 	case step.Keep:
 	case step.Lend:
 		return r.locks.Release(ctx, w.Cluster, w.By)
-	case step.GiveBack:
+	case step.ReleaseLock:
 		err = r.locks.ReleaseIfReversible(ctx, w.Cluster, w.By)
 	case step.Undo:
 		err = r.Undo(ctx, w, true)
@@ -168,7 +168,7 @@ func (r *Runner) Undo(ctx context.Context, w Work, cordoned bool) error {
 
 // terminatingOutcome explains that the lock cannot be acquired in a terminating namespace. The Lease is deleted with the namespace, so a
 // disruption in progress stops here too.
-func terminating(w Work) step.Outcome {
+func terminatingOutcome(w Work) step.Outcome {
 	return step.Outcome{Result: step.Waits, Reason: reasons.NamespaceTerminating, Message: fmt.Sprintf(
 		"Namespace %q is being deleted, so the provider cannot create the cluster lock and makes no further changes to the machine. "+
 			"Save the Secret with the cluster PKI first. Then remove Delete from spec.managementPolicies, which deletes only the object "+
@@ -198,6 +198,6 @@ func WaitsForLock(cluster string, he *clusterlock.HeldError) string {
 }
 
 // lostLockMessage returns the message for a disruption that lost the lock during a step.
-func lostLock(lost *clusterlock.LostError) string {
+func lostLockMessage(lost *clusterlock.LostError) string {
 	return conditions.Sentence(lost) + ". Resumes automatically when the cluster lock is available"
 }

@@ -18,7 +18,7 @@ func isQueued(wf Workflow) bool {
 }
 
 // checkRolloutOrder returns a wait if other machines are earlier in the rollout order.
-func (r *Runner) checkTurn(ctx context.Context, w Work, wf Workflow) (step.Outcome, error) {
+func (r *Runner) checkRolloutOrder(ctx context.Context, w Work, wf Workflow) (step.Outcome, error) {
 	rollout, ok := wf.(Rollout)
 	if !ok || !rollout.IsQueued() {
 		return step.Outcome{}, nil
@@ -28,7 +28,7 @@ func (r *Runner) checkTurn(ctx context.Context, w Work, wf Workflow) (step.Outco
 		return surveyFailed(err)
 	}
 	if d, ok := rollout.Turn(f).(step.Wait); ok {
-		return waits(f, d), nil
+		return waitOutcome(f, d), nil
 	}
 	return step.Outcome{}, nil
 }
@@ -53,15 +53,15 @@ func (r *Runner) precheck(ctx context.Context, w Work, wf Workflow) (step.Outcom
 		return step.Outcome{}, nil // The TalosMachine is newer than the cache entry.
 	}
 	removal, isRemoval := wf.(Removal)
-	releases := []step.Lock{step.GiveBack, step.Lend}
+	releases := []step.Lock{step.ReleaseLock, step.Lend}
 	switch d := w.decide(wf, f).(type) {
 	case step.Wait:
 		if slices.Contains(releases, d.Lock) {
-			return waits(f, d), nil
+			return waitOutcome(f, d), nil
 		}
 	case step.Refuse:
 		if slices.Contains(releases, d.Lock) && (!isRemoval || !removal.IsOutdated(ctx, d.Refusal)) {
-			return refused(f, d), d.Refusal
+			return refusedOutcome(f, d), d.Refusal
 		}
 	case step.Act:
 		if isRemoval && d.Free {
@@ -84,9 +84,9 @@ func (r *Runner) finishWithoutLock(ctx context.Context, w Work, wf Workflow, rem
 		return step.Outcome{}, nil
 	}
 	if err := removal.FinishWithoutLock(ctx, d); err != nil {
-		return failed(err)
+		return failedOutcome(err)
 	}
-	return step.Outcome{Result: step.Finished, Step: d.Step, Message: d.Message, Seen: f}, nil
+	return step.Outcome{Result: step.Finished, Step: d.Step, Message: d.Message, Observed: f}, nil
 }
 
 // decideFromCache returns a decision only if a monitored machine keeps waiting, or if a holder of a shared lock is done.

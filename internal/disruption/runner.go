@@ -33,7 +33,7 @@ type Runner struct {
 	cache  survey.CacheReader
 	actor  *act.Actor
 
-	applicants applicants
+	attempts lockAttempts
 }
 
 // NewRunner returns a Runner.
@@ -43,7 +43,7 @@ func NewRunner(l *Locker, s survey.Reader, c survey.CacheReader, a *act.Actor) *
 
 // Run advances a workflow by one step. It returns an error for a failure or a refusal, but not for a wait.
 func (r *Runner) Run(ctx context.Context, w Work, wf Workflow) (step.Outcome, error) {
-	switch s, own := r.actor.Underway(w.Disruption()); {
+	switch s, own := r.actor.RunningStep(w.Disruption()); {
 	case own: // The background call renews the lock.
 		return step.Outcome{Result: step.Underway, Step: s}, nil
 	case s != "":
@@ -52,10 +52,10 @@ func (r *Runner) Run(ctx context.Context, w Work, wf Workflow) (step.Outcome, er
 	}
 	now, err := r.locks.Peek(ctx, w.Cluster)
 	if err != nil {
-		return failed(fmt.Errorf("cannot read the lock of cluster %q: %w", w.Cluster.Name, err))
+		return failedOutcome(fmt.Errorf("cannot read the lock of cluster %q: %w", w.Cluster.Name, err))
 	}
 	mine := now.Of(w.By)
-	w.shared = w.MaxConcurrent > 0 || (mine != nil && mine.Together)
+	w.shared = w.MaxConcurrent > 0 || (mine != nil && mine.Shared)
 	lock, o, err := r.acquire(ctx, w, wf, now)
 	if lock == nil {
 		return o, err
@@ -64,7 +64,7 @@ func (r *Runner) Run(ctx context.Context, w Work, wf Workflow) (step.Outcome, er
 	if w.SingleStep && o.Result != step.Finished {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 		defer cancel()
-		err = errors.Join(err, release(ctx, lock))
+		err = errors.Join(err, releaseLock(ctx, lock))
 	}
 	return o, err
 }
@@ -78,10 +78,10 @@ func (r *Runner) acquire(
 ) (lock *clusterlock.Held, o step.Outcome, err error) {
 	mine := now.Of(w.By)
 	if mine == nil {
-		if o, err = r.checkTurn(ctx, w, wf); o.Result != 0 {
+		if o, err = r.checkRolloutOrder(ctx, w, wf); o.Result != 0 {
 			return nil, o, err
 		}
-		leave, full := r.applicants.admit(w.Cluster, now, w.MaxConcurrent)
+		leave, full := r.attempts.admit(w.Cluster, now, w.MaxConcurrent)
 		defer leave()
 		if o, err = r.checkCapacity(ctx, w, wf, full); o.Result != 0 || err != nil {
 			return nil, o, err
@@ -89,12 +89,12 @@ func (r *Runner) acquire(
 	}
 	if rollout, ok := wf.(Rollout); ok {
 		if w.MaxConcurrent, err = rollout.Admit(ctx); err != nil {
-			o, err = failed(err)
+			o, err = failedOutcome(err)
 			return nil, o, err
 		}
 	}
 	exemption := wf.Exempt(mine != nil && mine.Irreversible)
-	if lock, err = r.locks.AcquireDisruptiveLock(ctx, w.Cluster, w.By, exemption, together(mine, w.MaxConcurrent)); err != nil {
+	if lock, err = r.locks.AcquireDisruptiveLock(ctx, w.Cluster, w.By, exemption, holderLimit(mine, w.MaxConcurrent)); err != nil {
 		o, err = r.withoutLock(ctx, w, mine != nil, err)
 		return nil, o, err
 	}
@@ -102,11 +102,11 @@ func (r *Runner) acquire(
 }
 
 // holderLimit returns the limit for a shared lock, or zero. A lock that is already held keeps its mode.
-func together(mine *clusterlock.Info, wanted int) int {
+func holderLimit(mine *clusterlock.Info, wanted int) int {
 	switch {
 	case mine == nil:
 		return wanted
-	case mine.Together:
+	case mine.Shared:
 		return max(wanted, 1)
 	}
 	return 0
@@ -126,46 +126,46 @@ func (r *Runner) runLocked(ctx context.Context, w Work, wf Workflow, lock *clust
 	case step.Act:
 		return r.act(ctx, w, wf, lock, wasHeld || hasStarted(f, w.target()), f, d)
 	case step.Wait:
-		return waits(f, d), r.settle(ctx, w, d.Lock)
+		return waitOutcome(f, d), r.applyLockAction(ctx, w, d.Lock)
 	case step.Refuse:
-		return refused(f, d), cmp.Or[error](r.settle(ctx, w, d.Lock), d.Refusal)
+		return refusedOutcome(f, d), cmp.Or[error](r.applyLockAction(ctx, w, d.Lock), d.Refusal)
 	case step.Done:
-		if err := release(ctx, lock); err != nil {
-			return failed(err)
+		if err := releaseLock(ctx, lock); err != nil {
+			return failedOutcome(err)
 		}
-		return step.Outcome{Result: step.Finished, Seen: f}, nil
+		return step.Outcome{Result: step.Finished, Observed: f}, nil
 	}
-	return failed(fmt.Errorf("cannot run the %s of %q: the workflow returned an unknown decision type", w.By.Purpose, w.By.Name))
+	return failedOutcome(fmt.Errorf("cannot run the %s of %q: the workflow returned an unknown decision type", w.By.Purpose, w.By.Name))
 }
 
 // hasStarted reports whether a machine shows traces of a disruption, even if the lock was lost since.
 func hasStarted(f facts.Cluster, id facts.MachineID) bool {
 	m, _ := f.Machine(id)
 	node, _ := m.Node.Get()
-	return node.Ours || m.Record != nil
+	return node.OwnCordon || m.Record != nil
 }
 
-func release(ctx context.Context, lock *clusterlock.Held) error {
+func releaseLock(ctx context.Context, lock *clusterlock.Held) error {
 	if err := lock.Release(ctx); err != nil {
 		return fmt.Errorf("cannot release the cluster lock: %w", err)
 	}
 	return nil
 }
 
-func waits(f facts.Cluster, d step.Wait) step.Outcome {
-	return step.Outcome{Result: step.Waits, Reason: d.Reason, Message: d.Message, Irreversible: d.Irreversible, Next: d.Next, Seen: f}
+func waitOutcome(f facts.Cluster, d step.Wait) step.Outcome {
+	return step.Outcome{Result: step.Waits, Reason: d.Reason, Message: d.Message, Irreversible: d.Irreversible, Next: d.Next, Observed: f}
 }
 
-func refused(f facts.Cluster, d step.Refuse) step.Outcome {
+func refusedOutcome(f facts.Cluster, d step.Refuse) step.Outcome {
 	return step.Outcome{
-		Result: step.Refused, Reason: d.Refusal.Reason, Message: d.Refusal.Error(), Cause: d.Refusal, Irreversible: d.Irreversible, Seen: f,
+		Result: step.Refused, Reason: d.Refusal.Reason, Message: d.Refusal.Error(), Cause: d.Refusal, Irreversible: d.Irreversible, Observed: f,
 	}
 }
 
-func failed(err error) (step.Outcome, error) {
+func failedOutcome(err error) (step.Outcome, error) {
 	return step.Outcome{Result: step.Failed, Message: conditions.Sentence(err)}, err
 }
 
 func surveyFailed(err error) (step.Outcome, error) {
-	return failed(fmt.Errorf("cannot survey the cluster: %w", err))
+	return failedOutcome(fmt.Errorf("cannot survey the cluster: %w", err))
 }

@@ -121,7 +121,7 @@ func (w *world) look(name string) facts.Cluster {
 			continue
 		}
 		f.Machines[i].Node = facts.Of(facts.Node{
-			Exists: true, Name: "cp-1", Cordoned: n.Spec.Unschedulable, Ours: n.GetAnnotations()[v1alpha1.AnnotationCordonedBy] != "",
+			Exists: true, Name: "cp-1", Cordoned: n.Spec.Unschedulable, OwnCordon: n.GetAnnotations()[v1alpha1.AnnotationCordonedBy] != "",
 		})
 	}
 	return f
@@ -172,20 +172,20 @@ func (w *world) Kubernetes() (kubernetes.Interface, error) {
 func (w *world) other() *clusterlock.Locks             { return clusterlock.New(w.kube, w.kube, w.clock) }
 func (w *world) do(fn func(ctx context.Context) error) { must(w.t, fn(w.t.Context())) }
 func (w *world) take(l *clusterlock.Locks, h clusterlock.Holder) *clusterlock.Held {
-	held, err := l.Acquire(w.t.Context(), key(cluster), h)
+	held, err := l.Acquire(w.t.Context(), leaseKey(cluster), h)
 	must(w.t, err)
 	return held
 }
 
 // join the lock of the cluster as one of at most two.
 func (w *world) join(h clusterlock.Holder) {
-	_, err := w.other().Join(w.t.Context(), key(cluster), h, 2)
+	_, err := w.other().Join(w.t.Context(), leaseKey(cluster), h, 2)
 	must(w.t, err)
 }
 
 // see who has the lock, as every pass does: only who was seen can be seen to have vanished.
 func (w *world) see() error {
-	_, err := w.locks.Peek(w.t.Context(), key(cluster))
+	_, err := w.locks.Peek(w.t.Context(), leaseKey(cluster))
 	return err
 }
 
@@ -233,9 +233,9 @@ func (v says) Exempt(irreversible bool) Exemption {
 func (v says) Next(f facts.Cluster) step.Decision {
 	m, _ := f.Machine("1")
 	if f.Name == before && v.soon != nil {
-		return v.soon(step.Look(f, m))
+		return v.soon(step.NewTarget(f, m))
 	}
-	return v.then(step.Look(f, m))
+	return v.then(step.NewTarget(f, m))
 }
 
 // full adds the optional methods of a workflow.
@@ -352,7 +352,7 @@ func TestRun(t *testing.T) {
 		},
 		"WaitGivesBack": {
 			reason: "Others may be what is waited for.",
-			before: held, verb: says{then: waitsWith(step.GiveBack)},
+			before: held, verb: says{then: waitsWith(step.ReleaseLock)},
 			want: end{Result: step.Waits, Reason: reasons.WaitingForVolumes},
 		},
 		"WaitUndoes": {
@@ -393,7 +393,7 @@ func TestRun(t *testing.T) {
 		},
 		"PreviewWaits": {
 			reason: "Who would give the lock back at once does not take it.",
-			verb:   says{then: waitsWith(step.GiveBack)},
+			verb:   says{then: waitsWith(step.ReleaseLock)},
 			want:   end{Result: step.Waits, Reason: reasons.WaitingForVolumes, Untouched: true},
 		},
 		"PreviewLends": {
@@ -403,18 +403,18 @@ func TestRun(t *testing.T) {
 		},
 		"PreviewRefuses": {
 			reason: "Nor does who would be refused.",
-			verb:   says{then: refuses(reasons.QuorumWouldBreak, step.GiveBack)},
+			verb:   says{then: refuses(reasons.QuorumWouldBreak, step.ReleaseLock)},
 			want:   end{Result: step.Refused, Reason: reasons.QuorumWouldBreak, Err: true, Untouched: true},
 		},
 		"PreviewNotAllowed": {
 			reason: "A deletion that nobody has allowed takes no lock.",
-			verb:   says{then: refuses(reasons.NotAllowed, step.GiveBack)},
+			verb:   says{then: refuses(reasons.NotAllowed, step.ReleaseLock)},
 			want:   end{Result: step.Refused, Reason: reasons.NotAllowed, Err: true, Untouched: true},
 		},
 		"AllowedSincePreview": {
 			reason: "A snapshot may be older than the word of a person.",
 			before: func(w *world) { w.facts.Machines[0].AllowDelete = true },
-			verb:   says{soon: refuses(reasons.NotAllowed, step.GiveBack), then: acts(step.Cordon)},
+			verb:   says{soon: refuses(reasons.NotAllowed, step.ReleaseLock), then: acts(step.Cordon)},
 			want:   end{Result: step.Acted, Holder: "cp-1", Cordoned: true},
 		},
 		"SingleStep": {
@@ -429,7 +429,7 @@ func TestRun(t *testing.T) {
 		},
 		"PreviewOutdated": {
 			reason: "What is decided under the lock counts, and gives it back.",
-			verb:   says{soon: acts(step.Cordon), then: refuses(reasons.QuorumWouldBreak, step.GiveBack)},
+			verb:   says{soon: acts(step.Cordon), then: refuses(reasons.QuorumWouldBreak, step.ReleaseLock)},
 			want:   end{Result: step.Refused, Reason: reasons.QuorumWouldBreak, Err: true},
 		},
 		"PreviewTooOld": {
@@ -438,7 +438,7 @@ func TestRun(t *testing.T) {
 				known := w.facts.Machines
 				w.facts.Machines, w.meanwhile = nil, func() { w.facts.Machines = known }
 			},
-			verb: says{soon: refuses(reasons.QuorumWouldBreak, step.GiveBack), then: acts(step.Cordon)},
+			verb: says{soon: refuses(reasons.QuorumWouldBreak, step.ReleaseLock), then: acts(step.Cordon)},
 			want: end{Result: step.Acted, Holder: "cp-1", Cordoned: true},
 		},
 		"PreviewFails": {
@@ -505,7 +505,7 @@ func TestRun(t *testing.T) {
 		},
 		"WatchedUntilItActs": {
 			reason: "Nothing is done on what all share.",
-			before: func(w *world) { held(w); w.monitoring = true }, verb: says{soon: acts(step.Cordon), then: waitsWith(step.GiveBack)},
+			before: func(w *world) { held(w); w.monitoring = true }, verb: says{soon: acts(step.Cordon), then: waitsWith(step.ReleaseLock)},
 			want: end{Result: step.Waits, Reason: reasons.WaitingForVolumes},
 		},
 		"WatchedAndUndone": {
@@ -662,7 +662,7 @@ func TestRun(t *testing.T) {
 				Result: o.Result, Reason: o.Reason, Untouched: w.locks.acquired == 0, Cordoned: w.node().Spec.Unschedulable,
 				Calls: w.calls, Elsewhere: o.Elsewhere, Err: err != nil,
 			}
-			info, lockErr := w.locks.Peek(t.Context(), key(cluster))
+			info, lockErr := w.locks.Peek(t.Context(), leaseKey(cluster))
 			must(t, lockErr)
 			if info != nil {
 				got.Holder = info.Holder.Name
@@ -677,24 +677,24 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// TestApplyGivesTime: a machine that is corrected gets its time anew to show whether it works.
-func TestApplyGivesTime(t *testing.T) {
+// TestApplyRestartsHealthTimeout: a machine that is corrected gets its time anew to show whether it works.
+func TestApplyRestartsHealthTimeout(t *testing.T) {
 	w := newWorld(t)
 	w.take(w.locks.Locks, mine)
 	w.clock.Step(time.Minute)
 	w.facts.TakenAt = w.clock.Now()
 	_, err := w.runner.Run(t.Context(), w.work, says{then: acts(step.Try)})
 	must(t, err)
-	info, err := w.locks.Peek(t.Context(), key(cluster))
+	info, err := w.locks.Peek(t.Context(), leaseKey(cluster))
 	must(t, err)
 	if !info.Since.Equal(w.clock.Now()) {
 		t.Errorf("the lock is held since %s, want %s", info.Since, w.clock.Now())
 	}
 }
 
-// TestRefusalWhoseUndoFails: the refusal is told in any case. The error is what keeps the machine cordoned, which nobody would see
+// TestRefusalWithFailedUndo: the refusal is told in any case. The error is what keeps the machine cordoned, which nobody would see
 // otherwise.
-func TestRefusalWhoseUndoFails(t *testing.T) {
+func TestRefusalWithFailedUndo(t *testing.T) {
 	w := newWorld(t)
 	w.take(w.locks.Locks, mine)
 	w.cordon()

@@ -22,7 +22,7 @@ func NameFlags(app *kingpin.Application) {
 
 func nameFlags(g group, flags []*kingpin.FlagModel, commands []*kingpin.CmdModel) {
 	for _, f := range flags {
-		g.GetFlag(f.Name).SetValue(named{Value: f.Value, flag: f.Name})
+		g.GetFlag(f.Name).SetValue(namedValue{Value: f.Value, flag: f.Name})
 	}
 	for _, c := range commands {
 		nameFlags(g.GetCommand(c.Name), c.Flags, c.Commands)
@@ -30,13 +30,13 @@ func nameFlags(g group, flags []*kingpin.FlagModel, commands []*kingpin.CmdModel
 }
 
 // namedValue is a flag value that includes its flag name in errors.
-type named struct {
+type namedValue struct {
 	kingpin.Value
 
 	flag string
 }
 
-func (n named) Set(text string) error {
+func (n namedValue) Set(text string) error {
 	if err := n.Value.Set(text); err != nil {
 		return fmt.Errorf("cannot read --%s=%q: %w", n.flag, text, err)
 	}
@@ -45,13 +45,13 @@ func (n named) Set(text string) error {
 
 // IsBoolFlag reports whether the flag takes no value. Kingpin detects this optional method by type assertion, so the wrapper must forward
 // it.
-func (n named) IsBoolFlag() bool {
+func (n namedValue) IsBoolFlag() bool {
 	v, ok := n.Value.(interface{ IsBoolFlag() bool })
 	return ok && v.IsBoolFlag()
 }
 
 // IsCumulative reports whether the flag may be repeated. See IsBoolFlag.
-func (n named) IsCumulative() bool {
+func (n namedValue) IsCumulative() bool {
 	v, ok := n.Value.(interface{ IsCumulative() bool })
 	return ok && v.IsCumulative()
 }

@@ -102,7 +102,7 @@ func words(line string) []string {
 func written(t *testing.T, kube client.WithWatch, name string) string {
 	t.Helper()
 	word, name, _ := strings.Cut(name, "/")
-	o := map[string]kind{"cluster": cluster, "machine": machine, "operation": operation}[word].object()
+	o := map[string]kind{"cluster": cluster, "machine": machine, "operation": operation}[word].newObject()
 	err := kube.Get(t.Context(), client.ObjectKey{Namespace: "metal", Name: name}, o)
 	if kerrors.IsNotFound(err) {
 		return "there is none"
@@ -249,7 +249,7 @@ func TestCompletion(t *testing.T) {
 		"operation run": "EtcdSnapshot\tkeep a snapshot of etcd", "operation cancel": "it",
 	} {
 		c := &Call{kube: kube}
-		root := c.root()
+		root := c.newRootCommand()
 		*c.flags.Namespace = "metal"
 		cmd, _, err := root.Find(strings.Fields(command))
 		if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-func (c *Call) approve() *cobra.Command {
+func (c *Call) newApproveCommand() *cobra.Command {
 	yes := false
 	cmd := &cobra.Command{
 		Use:   "approve <machine>...",
@@ -23,7 +23,7 @@ func (c *Call) approve() *cobra.Command {
 			"You cannot revoke an approval. Use the remove command to remove the machine from the cluster.",
 		Example:           fmt.Sprintf("  %[1]s approve cp-4\n  %[1]s approve w-1 w-2 --yes", c.Name),
 		Args:              cobra.MinimumNArgs(1),
-		ValidArgsFunction: c.completes(machines),
+		ValidArgsFunction: c.completeNames(machines),
 		RunE:              func(cmd *cobra.Command, args []string) error { return c.approveAll(cmd.Context(), args, yes) },
 	}
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "Skip the confirmation prompt")
@@ -38,34 +38,34 @@ func (c *Call) approveAll(ctx context.Context, names []string, yes bool) error {
 			return err
 		}
 		if m.Spec.ForProvider.Approved {
-			fmt.Fprintf(c.Out, "%s is already approved\n", called(m))
+			fmt.Fprintf(c.Out, "%s is already approved\n", displayName(m))
 			continue
 		}
 		all = append(all, m)
-		fmt.Fprint(c.Out, c.paper().identity(m))
+		fmt.Fprint(c.Out, c.newPrinter().identity(m))
 	}
 	if len(all) == 0 {
 		return nil
 	}
 	if !yes {
-		if err := c.agreed(ctx, fmt.Sprintf("Approve %s? This installs Talos and sends the cluster secrets.", these(len(all)))); err != nil {
+		if err := c.confirm(ctx, fmt.Sprintf("Approve %s? This installs Talos and sends the cluster secrets.", describeMachineCount(len(all)))); err != nil {
 			return err
 		}
 	}
 	for _, m := range all {
 		shown := m.DeepCopy()
-		if err := c.change(ctx, m, func() error {
+		if err := c.patchWithRetry(ctx, m, func() error {
 			was, is := shown.Status.AtProvider.UUID, m.Status.AtProvider.UUID
 			replaced := was != "" && was != is // The provider may have observed the UUID for the first time.
 			if replaced || !equality.Semantic.DeepEqual(m.Spec.ForProvider, shown.Spec.ForProvider) {
-				return fmt.Errorf("%s changed after it was displayed; %w. Review it again", called(m), errUnchanged)
+				return fmt.Errorf("%s changed after it was displayed; %w. Review it again", displayName(m), errUnchanged)
 			}
 			m.Spec.ForProvider.Approved = true
 			return nil
 		}); err != nil {
 			return err
 		}
-		fmt.Fprintf(c.Out, "%s is approved\n", called(m))
+		fmt.Fprintf(c.Out, "%s is approved\n", displayName(m))
 		if of := m.GetLabels()[topology.LabelTopology]; of != "" {
 			fmt.Fprintf(c.Out, "This machine is managed by topology %q. Also set approved: true for it in the topology\n", of)
 		}
@@ -73,7 +73,7 @@ func (c *Call) approveAll(ctx context.Context, names []string, yes bool) error {
 	return nil
 }
 
-func these(n int) string {
+func describeMachineCount(n int) string {
 	if n == 1 {
 		return "this machine"
 	}
@@ -81,23 +81,23 @@ func these(n int) string {
 }
 
 // identity formats the address, UUID, disk and stage of a machine, so that the user can verify that it is the intended machine.
-func (p *paper) identity(m *v1alpha1.TalosMachine) string {
+func (p *printer) identity(m *v1alpha1.TalosMachine) string {
 	desired, observed := m.Spec.ForProvider, m.Status.AtProvider
 	uuid := cmp.Or(observed.UUID, "not observed yet")
 	if desired.UUID != "" && !strings.EqualFold(desired.UUID, observed.UUID) {
 		uuid = fmt.Sprintf("spec: %s, observed: %s", desired.UUID, uuid)
 	}
-	p.linef("%s  %s in cluster %s", p.paint(bold, called(m)), desired.Role, cmp.Or(m.ClusterName(), "(unassigned)"))
+	p.linef("%s  %s in cluster %s", p.colorize(bold, displayName(m)), desired.Role, cmp.Or(m.ClusterName(), "(unassigned)"))
 	p.table("  ", [][]cell{
 		{{"address", faint}, {desired.Address, plain}},
 		{{"uuid", faint}, {uuid, plain}},
-		{{"disk", faint}, {diskOf(desired.Install), plain}},
+		{{"disk", faint}, {describeInstallDisk(desired.Install), plain}},
 		{{"stage", faint}, {cmp.Or(observed.Stage, "unknown"), plain}},
 	})
 	return p.String()
 }
 
-func diskOf(i v1alpha1.MachineInstall) string {
+func describeInstallDisk(i v1alpha1.MachineInstall) string {
 	if i.DiskSelector == nil {
 		return i.Disk
 	}

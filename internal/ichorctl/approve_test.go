@@ -12,9 +12,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
-// TestApproveMeanwhile: what a person has seen of a machine has to hold when it is approved. One that nobody had seen yet may have shown
+// TestApproveAfterConcurrentChange: what a person has seen of a machine has to hold when it is approved. One that nobody had seen yet may have shown
 // itself meanwhile.
-func TestApproveMeanwhile(t *testing.T) {
+func TestApproveAfterConcurrentChange(t *testing.T) {
 	for name, tc := range map[string]struct {
 		shown, then string
 		approved    bool

@@ -11,27 +11,27 @@ import (
 )
 
 // completionTimeout limits the request for shell completions.
-const completionTime = 2 * time.Second
+const completionTimeout = 2 * time.Second
 
 // A listFactory returns an empty list of one kind.
-type list func() client.ObjectList
+type listFactory func() client.ObjectList
 
 var (
-	clusters   list = func() client.ObjectList { return &v1alpha1.TalosClusterList{} }
-	machines   list = func() client.ObjectList { return &v1alpha1.TalosMachineList{} }
-	operations list = func() client.ObjectList { return &v1alpha1.TalosOperationList{} }
+	clusters   listFactory = func() client.ObjectList { return &v1alpha1.TalosClusterList{} }
+	machines   listFactory = func() client.ObjectList { return &v1alpha1.TalosMachineList{} }
+	operations listFactory = func() client.ObjectList { return &v1alpha1.TalosOperationList{} }
 )
 
 // completeNames returns a function that completes arguments with object names.
-func (c *Call) completes(of list) cobra.CompletionFunc {
+func (c *Call) completeNames(of listFactory) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
-		return c.names(cmd.Context(), of()), cobra.ShellCompDirectiveNoFileComp
+		return c.listNames(cmd.Context(), of()), cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
 // listNames returns the object names in the selected namespace, or nil if the list request fails.
-func (c *Call) names(ctx context.Context, l client.ObjectList) []string {
-	ctx, cancel := context.WithTimeout(ctx, completionTime)
+func (c *Call) listNames(ctx context.Context, l client.ObjectList) []string {
+	ctx, cancel := context.WithTimeout(ctx, completionTimeout)
 	defer cancel()
 	kube, ns, err := c.openNamespace()
 	if err != nil || kube.List(ctx, l, client.InNamespace(ns)) != nil {

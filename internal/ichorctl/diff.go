@@ -21,7 +21,7 @@ type Diff struct {
 	Changes []preview.Change `json:"changes"`
 }
 
-func (c *Call) diff() *cobra.Command {
+func (c *Call) newDiffCommand() *cobra.Command {
 	var files, against []string
 	output := ""
 	cmd := &cobra.Command{
@@ -33,21 +33,21 @@ func (c *Call) diff() *cobra.Command {
 			"in pull request checks. The command does not read Secrets or print secret values.\n\n" +
 			"The exit code is 0 even if there are differences.",
 		Example: fmt.Sprintf("  %[1]s diff -f prod.yaml\n  git show main:prod.yaml | %[1]s diff -f prod.yaml --against -", c.Name),
-		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completes(clusters),
+		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completeNames(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(files) == 0 {
 				return errors.New("specify the manifests with -f. To see changes that are applied but not yet rolled out, run: " +
 					c.Name + " status")
 			}
-			after, err := c.load(files)
+			after, err := c.loadManifests(files)
 			if err != nil {
 				return err
 			}
-			all, err := c.diffs(cmd.Context(), after, against, args)
+			all, err := c.computeDiffs(cmd.Context(), after, against, args)
 			if err != nil {
 				return err
 			}
-			return c.print(output, all, func() string { return c.paper().diffs(all) })
+			return c.print(output, all, func() string { return c.newPrinter().diffs(all) })
 		},
 	}
 	cmd.Flags().StringSliceVarP(&files, "filename", "f", nil, "YAML files to preview; use - for standard input")
@@ -57,7 +57,7 @@ func (c *Call) diff() *cobra.Command {
 	return cmd
 }
 
-func (c *Call) load(files []string) (*preview.Files, error) {
+func (c *Call) loadManifests(files []string) (*preview.Files, error) {
 	var all []io.Reader
 	for _, name := range files {
 		if name == "-" {
@@ -74,14 +74,16 @@ func (c *Call) load(files []string) (*preview.Files, error) {
 	return preview.Load(io.MultiReader(all...))
 }
 
-func (c *Call) diffs(ctx context.Context, after *preview.Files, against, only []string) ([]Diff, error) {
-	is := func(name string) (preview.Declaration, error) { return c.declaration(ctx, name) }
+func (c *Call) computeDiffs(ctx context.Context, after *preview.Files, against, only []string) ([]Diff, error) {
+	is := func(name string) (preview.ClusterObjects, error) { return c.getClusterObjects(ctx, name) }
 	if len(against) > 0 {
-		before, err := c.load(against)
+		before, err := c.loadManifests(against)
 		if err != nil {
 			return nil, err
 		}
-		is = func(name string) (preview.Declaration, error) { return before.Over(preview.Declaration{}, name), nil }
+		is = func(name string) (preview.ClusterObjects, error) {
+			return before.Overlay(preview.ClusterObjects{}, name), nil
+		}
 	}
 	all := []Diff{}
 	for _, name := range after.Names() {
@@ -92,7 +94,7 @@ func (c *Call) diffs(ctx context.Context, after *preview.Files, against, only []
 		if err != nil {
 			return nil, err
 		}
-		changes, err := preview.Compare(before, after.Over(before, name))
+		changes, err := preview.Compare(before, after.Overlay(before, name))
 		if err != nil {
 			return nil, fmt.Errorf("cluster %q: %w", name, err)
 		}
@@ -105,12 +107,12 @@ func (c *Call) diffs(ctx context.Context, after *preview.Files, against, only []
 }
 
 // getClusterObjects reads a TalosCluster and its TalosMachines from the management cluster. Objects that do not exist are omitted.
-func (c *Call) declaration(ctx context.Context, name string) (preview.Declaration, error) {
+func (c *Call) getClusterObjects(ctx context.Context, name string) (preview.ClusterObjects, error) {
 	kube, ns, err := c.openNamespace()
 	if err != nil {
-		return preview.Declaration{}, err
+		return preview.ClusterObjects{}, err
 	}
-	d, is := preview.Declaration{Machines: map[string]*v1alpha1.TalosMachine{}}, &v1alpha1.TalosCluster{}
+	d, is := preview.ClusterObjects{Machines: map[string]*v1alpha1.TalosMachine{}}, &v1alpha1.TalosCluster{}
 	if err := kube.Get(ctx, client.ObjectKey{Namespace: ns, Name: name}, is); client.IgnoreNotFound(err) != nil {
 		return d, fmt.Errorf("cannot get TalosCluster %q: %w", name, err)
 	} else if err == nil {
@@ -128,23 +130,23 @@ func (c *Call) declaration(ctx context.Context, name string) (preview.Declaratio
 	return d, nil
 }
 
-func (p *paper) diffs(all []Diff) string {
+func (p *printer) diffs(all []Diff) string {
 	for _, d := range all {
 		if len(d.Changes) == 0 {
-			p.linef("%s  no machine would change", p.paint(bold, d.Cluster))
+			p.linef("%s  no machine would change", p.colorize(bold, d.Cluster))
 			continue
 		}
-		p.linef("%s", p.paint(bold, d.Cluster))
+		p.linef("%s", p.colorize(bold, d.Cluster))
 		for _, change := range d.Changes {
 			effect, how := string(change.Effect), plain
 			switch change.Effect {
-			case preview.Reboots, preview.Unsure, preview.Removes:
+			case preview.Reboots, preview.MayReboot, preview.Removes:
 				how = yellow
 			case preview.Restarts:
 				effect += " the " + strings.Join(change.Restarted, ", the ")
 			case preview.NoRestart, preview.Joins:
 			}
-			p.linef("  %s: %s", p.paint(how, effect), strings.Join(change.Machines, ", "))
+			p.linef("  %s: %s", p.colorize(how, effect), strings.Join(change.Machines, ", "))
 			for line := range strings.Lines(change.Diff) {
 				p.linef("    %s", strings.TrimRight(line, "\n"))
 			}

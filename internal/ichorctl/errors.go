@@ -8,13 +8,13 @@ import (
 )
 
 // webhookDenialPrefix precedes the message of an admission webhook in an API server error.
-const byWebhook = "denied the request: "
+const webhookDenialPrefix = "denied the request: "
 
 // formatError returns the text of an error for the user. For a webhook denial, it returns only the message of the webhook.
-func explained(err error) string {
+func formatError(err error) string {
 	var status kerrors.APIStatus
 	if errors.As(err, &status) {
-		if _, reason, ok := strings.Cut(status.Status().Message, byWebhook); ok {
+		if _, reason, ok := strings.Cut(status.Status().Message, webhookDenialPrefix); ok {
 			return reason
 		}
 	}
@@ -22,4 +22,6 @@ func explained(err error) string {
 }
 
 // isWebhookDenial reports whether an admission webhook denied the request.
-func refused(err error) bool { return err != nil && strings.Contains(err.Error(), byWebhook) }
+func isWebhookDenial(err error) bool {
+	return err != nil && strings.Contains(err.Error(), webhookDenialPrefix)
+}

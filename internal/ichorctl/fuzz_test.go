@@ -15,8 +15,8 @@ import (
 func FuzzColoredOutput(f *testing.F) {
 	fuzz.Seed(f, 300, hostile, "\x1b[31mred\x1b[0m", "plain text, größer")
 	f.Fuzz(func(t *testing.T, data []byte) {
-		p, out := &paper{width: 40, colours: true}, &strings.Builder{}
-		p.wrap("", p.paint(red, "x"+string(data)))
+		p, out := &printer{width: 40, useColor: true}, &strings.Builder{}
+		p.wrap("", p.colorize(red, "x"+string(data)))
 		if _, err := (plainWriter{out}).Write([]byte(p.String())); err != nil {
 			t.Fatal(err)
 		}
@@ -44,7 +44,7 @@ func FuzzDiffInput(f *testing.F) {
 			return
 		}
 		for _, name := range files.Names() {
-			if d := files.Over(preview.Declaration{}, name); d.Cluster == nil && len(d.Machines) == 0 {
+			if d := files.Overlay(preview.ClusterObjects{}, name); d.Cluster == nil && len(d.Machines) == 0 {
 				t.Errorf("%q names the cluster %q, but has no object of it", data, name)
 			}
 		}

@@ -61,7 +61,7 @@ func Main(name string, args []string) int {
 // Run runs the command in args and returns its exit code.
 func (c *Call) Run(ctx context.Context, args []string) int {
 	c.Out, c.Err = plainWriter{unfiltered(c.Out)}, plainWriter{unfiltered(c.Err)}
-	root := c.root() //nolint:contextcheck // Completion functions use the context of the command.
+	root := c.newRootCommand() //nolint:contextcheck // Completion functions use the context of the command.
 	root.SetArgs(args)
 	root.SetIn(c.In)
 	root.SetOut(c.Out)
@@ -74,12 +74,12 @@ func (c *Call) Run(ctx context.Context, args []string) int {
 	case errors.Is(err, errDetached):
 		return exitDetached
 	default:
-		fmt.Fprintf(c.Err, "error: %s\n", explained(err))
+		fmt.Fprintf(c.Err, "error: %s\n", formatError(err))
 		return exitError
 	}
 }
 
-func (c *Call) root() *cobra.Command {
+func (c *Call) newRootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   c.Name,
 		Short: "Inspect and operate Talos clusters",
@@ -95,15 +95,15 @@ func (c *Call) root() *cobra.Command {
 	c.flags = genericclioptions.NewConfigFlags(true)
 	c.flags.AddFlags(root.PersistentFlags())
 	root.PersistentFlags().BoolVarP(&c.all, "all-namespaces", "A", false, "Use all namespaces")
-	root.AddCommand(c.status(), c.diff(), c.plan(), c.ui())
-	root.AddCommand(c.approve(), c.remove(), c.operation(), c.pause(), c.resume(), c.retry(), c.explain(), c.wait())
-	root.AddCommand(c.adopt(), c.draft(), c.support())
+	root.AddCommand(c.newStatusCommand(), c.newDiffCommand(), c.newPlanCommand(), c.newUICommand())
+	root.AddCommand(c.newApproveCommand(), c.newRemoveCommand(), c.newOperationCommand(), c.newPauseCommand(), c.newResumeCommand(), c.newRetryCommand(), c.newExplainCommand(), c.newWaitCommand())
+	root.AddCommand(c.newImportCommand(), c.newInitCommand(), c.newSupportCommand())
 	root.AddCommand(c.newVersionCommand())
 	return root
 }
 
 // requireSubcommand prints the help of a command group, or returns an error for an unknown subcommand.
-func needsCommand(cmd *cobra.Command, args []string) error {
+func requireSubcommand(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return fmt.Errorf("%s has no subcommand %q. See %[1]s --help", cmd.CommandPath(), args[0])
 	}
@@ -139,7 +139,7 @@ func (c *Call) open() (client.WithWatch, error) {
 	// The API server derives the field manager from the user agent. The default for the plugin is kubectl-ichor, and Flux removes the fields
 	// of every manager whose name starts with kubectl.
 	cfg.UserAgent = "ichorctl"
-	kube, err := client.NewWithWatch(cfg, client.Options{Scheme: scheme, Mapper: mapperOf(scheme)})
+	kube, err := client.NewWithWatch(cfg, client.Options{Scheme: scheme, Mapper: newRESTMapper(scheme)})
 	if err != nil {
 		return nil, fmt.Errorf("cannot create the management cluster client: %w", err)
 	}
@@ -149,7 +149,7 @@ func (c *Call) open() (client.WithWatch, error) {
 
 // newRESTMapper returns a REST mapper for the kinds in a scheme. All kinds that this program reads are namespaced, except
 // ClusterProviderConfig.
-func mapperOf(scheme *runtime.Scheme) meta.RESTMapper {
+func newRESTMapper(scheme *runtime.Scheme) meta.RESTMapper {
 	mapper := meta.NewDefaultRESTMapper(scheme.PrioritizedVersionsAllGroups())
 	for gvk := range scheme.AllKnownTypes() {
 		scope := meta.RESTScopeNamespace

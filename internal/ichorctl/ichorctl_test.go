@@ -20,7 +20,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
-// TestStories runs commands against objects, and holds what is printed against testdata. Run it with -rewrite to write down what is printed
+// TestScenarios runs commands against objects, and holds what is printed against testdata. Run it with -rewrite to write down what is printed
 // now, and commit that only if you would want to read it at night. It is 03:04:05 on 2126-01-02.
 //
 //	objects    YAML documents that there are from now on
@@ -29,7 +29,7 @@ import (
 //	refuse     the API server refuses verb=<verb> from now on: as a webhook with this text, or without a text for want of the right
 //	allow      it no longer refuses verb=<verb>
 //	written    what a person has written to an object=<kind>/<name>
-func TestStories(t *testing.T) {
+func TestScenarios(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("there are no stories: %v", err)

@@ -17,13 +17,13 @@ import (
 )
 
 // importOptions holds the flags of the import command.
-type imports struct {
+type importOptions struct {
 	talosconfig, machines, dir string
 	withoutSecrets             bool
 }
 
-func (c *Call) adopt() *cobra.Command {
-	f := &imports{}
+func (c *Call) newImportCommand() *cobra.Command {
+	f := &importOptions{}
 	cmd := &cobra.Command{
 		Use:   "import [name]",
 		Short: "Generate manifests for an existing Talos cluster",
@@ -51,12 +51,12 @@ func (c *Call) adopt() *cobra.Command {
 	return cmd
 }
 
-func (c *Call) importCluster(ctx context.Context, name string, f *imports) error {
-	credentials, err := credentialsIn(f.talosconfig)
+func (c *Call) importCluster(ctx context.Context, name string, f *importOptions) error {
+	credentials, err := loadCredentials(f.talosconfig)
 	if err != nil {
 		return err
 	}
-	addresses, err := c.addresses(ctx, f.machines)
+	addresses, err := c.machineAddresses(ctx, f.machines)
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (c *Call) importCluster(ctx context.Context, name string, f *imports) error
 	for _, err := range failed {
 		fmt.Fprintf(c.Err, "skipped: %v\n", err)
 	}
-	d, err := adopt.Declare(ns, name, found)
+	d, err := adopt.Generate(ns, name, found)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (c *Call) importCluster(ctx context.Context, name string, f *imports) error
 	}
 	if len(failed) > 0 {
 		fmt.Fprintf(c.Err, "The TalosCluster specifies %s. Correct the count if a control plane node was skipped.\n",
-			count(d.Cluster.Spec.ForProvider.ControlPlane.Count, "control plane node"))
+			pluralize(d.Cluster.Spec.ForProvider.ControlPlane.Count, "control plane node"))
 	}
 	if f.withoutSecrets {
 		fmt.Fprintf(c.Err, "Secret %q was omitted, but the provider needs it to observe the cluster. Generate it and store it securely.\n",
@@ -88,11 +88,11 @@ func (c *Call) importCluster(ctx context.Context, name string, f *imports) error
 	} else {
 		fmt.Fprintf(c.Err, "Secret %q contains all cluster secrets. Read access to it grants full control of the cluster.\n", d.Secret.GetName())
 	}
-	return c.write(f.dir, files)
+	return c.writeFiles(f.dir, files)
 }
 
 // writeFiles writes the files to dir. If dir is empty, it writes them to standard output as one YAML stream.
-func (c *Call) write(dir string, files []adopt.File) error {
+func (c *Call) writeFiles(dir string, files []adopt.File) error {
 	if dir == "" {
 		for i, f := range files {
 			if i > 0 {
@@ -124,7 +124,7 @@ func (c *Call) write(dir string, files []adopt.File) error {
 }
 
 // loadCredentials reads the talosconfig at path. If path is empty, it uses the same default as talosctl.
-func credentialsIn(path string) (talos.Credentials, error) {
+func loadCredentials(path string) (talos.Credentials, error) {
 	if path = cmp.Or(path, os.Getenv("TALOSCONFIG")); path == "" {
 		home, err := os.UserHomeDir()
 		if err != nil {
@@ -140,7 +140,7 @@ func credentialsIn(path string) (talos.Credentials, error) {
 }
 
 // machineAddresses returns the addresses from --machines, or the internal addresses of the Nodes if the flag is empty.
-func (c *Call) addresses(ctx context.Context, named string) ([]string, error) {
+func (c *Call) machineAddresses(ctx context.Context, named string) ([]string, error) {
 	if named != "" {
 		return address.Range(named)
 	}

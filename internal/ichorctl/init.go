@@ -19,8 +19,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
-func (c *Call) draft() *cobra.Command {
-	opts, machines := scaffold.Wish{}, ""
+func (c *Call) newInitCommand() *cobra.Command {
+	opts, machines := scaffold.Options{}, ""
 	cmd := &cobra.Command{
 		Use:   "init [name]",
 		Short: "Generate a topology from machines in maintenance mode",
@@ -34,7 +34,7 @@ func (c *Call) draft() *cobra.Command {
 			if len(args) > 0 {
 				opts.Name = args[0]
 			}
-			return c.draftTopology(cmd.Context(), opts, machines)
+			return c.generateTopology(cmd.Context(), opts, machines)
 		},
 	}
 	cmd.Flags().StringVar(&machines, "machines", "", "Machine addresses, such as 192.0.2.11-192.0.2.13,192.0.2.21")
@@ -47,16 +47,16 @@ func (c *Call) draft() *cobra.Command {
 	return cmd
 }
 
-func (c *Call) draftTopology(ctx context.Context, w scaffold.Wish, machines string) error {
-	q := &questions{in: bufio.NewReaderSize(c.In, maxAnswer), out: c.Err, nobody: !asks(c.In)}
+func (c *Call) generateTopology(ctx context.Context, w scaffold.Options, machines string) error {
+	q := &prompter{in: bufio.NewReaderSize(c.In, maxInputLine), out: c.Err, disabled: !isInteractive(c.In)}
 	var err error
-	if w.Name, err = q.ask(w.Name, "Cluster name", "", "as an argument, for example: init prod"); err != nil {
+	if w.Name, err = q.prompt(w.Name, "Cluster name", "", "as an argument, for example: init prod"); err != nil {
 		return err
 	}
 	if err := roster.CheckName(w.Name); err != nil {
 		return err
 	}
-	if machines, err = q.ask(machines, "Machine addresses, such as 192.0.2.11-192.0.2.13", "", "with --machines"); err != nil {
+	if machines, err = q.prompt(machines, "Machine addresses, such as 192.0.2.11-192.0.2.13", "", "with --machines"); err != nil {
 		return err
 	}
 	addresses, err := address.Range(machines)
@@ -65,14 +65,14 @@ func (c *Call) draftTopology(ctx context.Context, w scaffold.Wish, machines stri
 	}
 	pool := talos.NewPool(talos.Options{})
 	defer pool.Close()
-	found, others := scaffold.Look(ctx, func(a string) scaffold.API { return pool.Maintenance(a, "") }, addresses)
+	found, others := scaffold.Discover(ctx, func(a string) scaffold.API { return pool.Maintenance(a, "") }, addresses)
 	for _, o := range others {
 		fmt.Fprintf(c.Err, "skipped: %s\n", o)
 	}
 	if len(found) == 0 {
 		return errors.New("no usable machine in maintenance mode was found at these addresses")
 	}
-	if w, err = q.rest(w, len(found)); err != nil {
+	if w, err = q.completeOptions(w, len(found)); err != nil {
 		return err
 	}
 	if w.Namespace, _, err = c.flags.ToRawKubeConfigLoader().Namespace(); err != nil {
@@ -91,32 +91,32 @@ func (c *Call) draftTopology(ctx context.Context, w scaffold.Wish, machines stri
 }
 
 // isInteractive reports whether prompts can be read from in. This is true for a terminal and for any reader that is not a file.
-func asks(in io.Reader) bool {
+func isInteractive(in io.Reader) bool {
 	f, ok := in.(*os.File)
 	return !ok || term.IsTerminal(int(f.Fd()))
 }
 
 // A prompter prompts for missing values on a separate stream, because standard output carries the manifest.
-type questions struct {
+type prompter struct {
 	in  *bufio.Reader
 	out io.Writer
 	// disabled is true if the input is not interactive.
-	nobody bool
+	disabled bool
 }
 
 // prompt returns the given value, or prompts for a value if it is empty. Without input, it returns the default. If there is no default
 // and hint is set, it returns an error that includes the hint.
-func (q *questions) ask(given, question, fallback, hint string) (string, error) {
+func (q *prompter) prompt(given, question, fallback, hint string) (string, error) {
 	if given != "" {
 		return given, nil
 	}
 	answer := ""
-	if !q.nobody {
+	if !q.disabled {
 		if fmt.Fprint(q.out, question); fallback != "" {
 			fmt.Fprintf(q.out, " [%s]", fallback)
 		}
 		fmt.Fprint(q.out, ": ")
-		line, err := readAnswer(q.in)
+		line, err := readLine(q.in)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return "", fmt.Errorf("cannot read the input: %w", err)
 		}
@@ -132,9 +132,9 @@ func (q *questions) ask(given, question, fallback, hint string) (string, error) 
 }
 
 // completeOptions prompts for the values that depend on the number of machines.
-func (q *questions) rest(w scaffold.Wish, machines int) (scaffold.Wish, error) {
+func (q *prompter) completeOptions(w scaffold.Options, machines int) (scaffold.Options, error) {
 	if w.ControlPlanes == 0 {
-		answer, err := q.ask("", "Number of control plane nodes (1, 3 or 5)", strconv.Itoa(scaffold.Count(machines)), "")
+		answer, err := q.prompt("", "Number of control plane nodes (1, 3 or 5)", strconv.Itoa(scaffold.DefaultControlPlanes(machines)), "")
 		if err != nil {
 			return w, err
 		}
@@ -146,7 +146,7 @@ func (q *questions) rest(w scaffold.Wish, machines int) (scaffold.Wish, error) {
 		return w, nil // The endpoint defaults to the machine address.
 	}
 	var err error
-	w.Endpoint, err = q.ask(w.Endpoint, "Kubernetes API URL (virtual IP or load balancer), such as https://192.0.2.10:6443", "",
+	w.Endpoint, err = q.prompt(w.Endpoint, "Kubernetes API URL (virtual IP or load balancer), such as https://192.0.2.10:6443", "",
 		"with --endpoint")
 	return w, err
 }

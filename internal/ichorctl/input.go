@@ -12,10 +12,10 @@ const (
 	// maxTalosconfig limits a talosconfig, which has about 2 KiB per context.
 	maxTalosconfig = 1 << 20
 	// maxInputLine limits the length of a line that is entered at a prompt.
-	maxAnswer = 4096
+	maxInputLine = 4096
 )
 
-var errLongAnswer = fmt.Errorf("the line is longer than %d bytes", maxAnswer)
+var errLineTooLong = fmt.Errorf("the line is longer than %d bytes", maxInputLine)
 
 // readFile reads a file of at most limit bytes.
 func readFile(path string, limit int) ([]byte, error) {
@@ -32,10 +32,10 @@ func readFile(path string, limit int) ([]byte, error) {
 }
 
 // readLine reads one line. If the input ends without a line feed, it returns the remaining input and io.EOF.
-func readAnswer(in *bufio.Reader) (string, error) {
+func readLine(in *bufio.Reader) (string, error) {
 	line, err := in.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
-		return "", errLongAnswer
+		return "", errLineTooLong
 	}
 	return string(line), err
 }

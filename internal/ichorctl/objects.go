@@ -19,12 +19,12 @@ import (
 // A kind describes a resource type that commands accept as an argument.
 type kind struct {
 	// name is the display name. aliases are the names that kubectl accepts.
-	name  string
-	other []string
+	name    string
+	aliases []string
 	// resource is the resource name in RBAC rules.
-	resource string
-	all      list
-	object   func() client.Object
+	resource  string
+	newList   listFactory
+	newObject func() client.Object
 }
 
 var (
@@ -54,10 +54,10 @@ func kindOf(o client.Object) kind {
 }
 
 // displayName returns the kind and name of an object, such as machine/cp-1.
-func called(o client.Object) string { return kindOf(o).name + "/" + o.GetName() }
+func displayName(o client.Object) string { return kindOf(o).name + "/" + o.GetName() }
 
 // openSingleNamespace is like openNamespace, but rejects --all-namespaces.
-func (c *Call) one() (client.WithWatch, string, error) {
+func (c *Call) openSingleNamespace() (client.WithWatch, string, error) {
 	if c.all {
 		return nil, "", errors.New("this command requires a single namespace. Use --namespace instead of --all-namespaces")
 	}
@@ -76,7 +76,7 @@ func (c *Call) openNamespace() (client.WithWatch, string, error) {
 
 // find returns the object that text refers to. The text is kind/name, or a name that is unique among the given kinds.
 func (c *Call) find(ctx context.Context, text string, of ...kind) (client.Object, error) {
-	kube, ns, err := c.one()
+	kube, ns, err := c.openSingleNamespace()
 	if err != nil {
 		return nil, err
 	}
@@ -86,29 +86,29 @@ func (c *Call) find(ctx context.Context, text string, of ...kind) (client.Object
 	}
 	if word, rest, qualified := strings.Cut(text, "/"); qualified {
 		word, _, _ = strings.Cut(strings.ToLower(word), ".")
-		of = slices.DeleteFunc(slices.Clone(of), func(k kind) bool { return k.name != word && !slices.Contains(k.other, word) })
+		of = slices.DeleteFunc(slices.Clone(of), func(k kind) bool { return k.name != word && !slices.Contains(k.aliases, word) })
 		if name = rest; len(of) == 0 {
-			return nil, fmt.Errorf("cannot parse %q: use <kind>/<name>, where the kind is %s", text, either(names))
+			return nil, fmt.Errorf("cannot parse %q: use <kind>/<name>, where the kind is %s", text, joinAlternatives(names))
 		}
 	}
 	var found []client.Object
 	for _, k := range of {
-		o := k.object()
+		o := k.newObject()
 		err := kube.Get(ctx, client.ObjectKey{Namespace: ns, Name: name}, o)
 		switch {
 		case err == nil:
 			found = append(found, o)
 		case !kerrors.IsNotFound(err):
-			return nil, mayNot(err, "get", k, ns)
+			return nil, wrapForbidden(err, "get", k, ns)
 		}
 	}
 	switch len(found) {
 	case 0:
-		return nil, &missingError{fmt.Sprintf("%s %q not found in namespace %q", either(names), name, ns)}
+		return nil, &missingError{fmt.Sprintf("%s %q not found in namespace %q", joinAlternatives(names), name, ns)}
 	case 1:
 		return found[0], nil
 	}
-	return nil, fmt.Errorf("%q is ambiguous: use %s or %s", name, called(found[0]), called(found[1]))
+	return nil, fmt.Errorf("%q is ambiguous: use %s or %s", name, displayName(found[0]), displayName(found[1]))
 }
 
 // findAs is find for a single kind. It returns the object with its concrete type.
@@ -120,7 +120,7 @@ func findAs[T client.Object](ctx context.Context, c *Call, text string) (T, erro
 }
 
 // joinAlternatives formats a list as "a, b or c".
-func either(all []string) string {
+func joinAlternatives(all []string) string {
 	if len(all) < 2 {
 		return strings.Join(all, "")
 	}
@@ -133,50 +133,50 @@ type missingError struct{ text string }
 func (e *missingError) Error() string { return e.text }
 
 // patchWithRetry reads an object, applies edit and patches the object. After a conflict, it reads the object and calls edit again.
-func (c *Call) change(ctx context.Context, o client.Object, edit func() error) error {
+func (c *Call) patchWithRetry(ctx context.Context, o client.Object, edit func() error) error {
 	uid, k := o.GetUID(), kindOf(o)
 	return retry.RetryOnConflict(retry.DefaultRetry, func() error {
 		if err := c.kube.Get(ctx, client.ObjectKeyFromObject(o), o); err != nil {
-			return mayNot(err, "get", k, o.GetNamespace())
+			return wrapForbidden(err, "get", k, o.GetNamespace())
 		}
 		if o.GetUID() != uid {
-			return fmt.Errorf("%s was deleted and re-created while the command ran; no changes were made", called(o))
+			return fmt.Errorf("%s was deleted and re-created while the command ran; no changes were made", displayName(o))
 		}
 		before, _ := o.DeepCopyObject().(client.Object)
 		if err := edit(); err != nil {
 			return err
 		}
-		return mayNot(optimistic.Patch(ctx, c.kube, before, o), "patch", k, o.GetNamespace())
+		return wrapForbidden(optimistic.Patch(ctx, c.kube, before, o), "patch", k, o.GetNamespace())
 	})
 }
 
 // wrapForbidden converts an RBAC denial into an error that names the missing permission. Other errors, including webhook denials, are
 // returned unchanged.
-func mayNot(err error, verb string, k kind, ns string) error {
+func wrapForbidden(err error, verb string, k kind, ns string) error {
 	if !kerrors.IsForbidden(err) || !strings.Contains(err.Error(), " cannot "+verb+" resource ") {
 		return err
 	}
 	where := "all namespaces"
 	if ns != "" {
-		where = inNamespace(ns)
+		where = describeNamespace(ns)
 	}
-	return &rightError{fmt.Sprintf("permission denied: you need permission to %s %s.%s in %s", verb, k.resource, v1alpha1.Group, where)}
+	return &permissionError{fmt.Sprintf("permission denied: you need permission to %s %s.%s in %s", verb, k.resource, v1alpha1.Group, where)}
 }
 
 // A permissionError names a missing RBAC permission.
-type rightError struct{ text string }
+type permissionError struct{ text string }
 
-func (e *rightError) Error() string { return e.text }
+func (e *permissionError) Error() string { return e.text }
 
 // completeQualifiedNames returns a function that completes the first argument as kind/name for the given kinds.
-func (c *Call) completesAny(of ...kind) cobra.CompletionFunc {
+func (c *Call) completeQualifiedNames(of ...kind) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		var found []cobra.Completion
 		for _, k := range of {
 			if len(args) > 0 {
 				break
 			}
-			for _, name := range c.names(cmd.Context(), k.all()) {
+			for _, name := range c.listNames(cmd.Context(), k.newList()) {
 				found = append(found, k.name+"/"+name)
 			}
 		}

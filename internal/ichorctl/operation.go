@@ -13,7 +13,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 )
 
-func (c *Call) operation() *cobra.Command {
+func (c *Call) newOperationCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "operation", Aliases: []string{"operations", "op"},
 		Short: "Run and manage one-time operations",
@@ -22,17 +22,17 @@ func (c *Call) operation() *cobra.Command {
 		Example: fmt.Sprintf("  %[1]s operation run Reboot --role worker\n  %[1]s operation list", c.Name),
 	}
 	cmd.AddCommand(
-		c.runOperation(),
-		c.listOperations(),
-		c.editOperation("pause", "Pause an operation",
+		c.newOperationRunCommand(),
+		c.newOperationListCommand(),
+		c.newOperationEditCommand("pause", "Pause an operation",
 			"Machines in progress finish first. No further machine is started until you resume the operation.",
 			"paused. Machines in progress finish first, and no further machine is started",
 			func(s *v1alpha1.TalosOperationSpec) { s.Paused = true }),
-		c.editOperation("resume", "Resume a paused operation",
+		c.newOperationEditCommand("resume", "Resume a paused operation",
 			"The command clears spec.paused. It also starts an operation that was created with --paused.",
 			"resumed",
 			func(s *v1alpha1.TalosOperationSpec) { s.Paused = false }),
-		c.editOperation("cancel", "Cancel an operation permanently",
+		c.newOperationEditCommand("cancel", "Cancel an operation permanently",
 			"Machines in progress finish first, and completed machines are not reverted. You cannot resume a canceled operation.",
 			"canceled. Machines in progress finish first, and completed machines are not reverted",
 			func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true }),
@@ -41,35 +41,35 @@ func (c *Call) operation() *cobra.Command {
 }
 
 // newOperationEditCommand returns a command that edits the spec of an unfinished operation and then prints done.
-func (c *Call) editOperation(verb, short, effects, done string, edit func(*v1alpha1.TalosOperationSpec)) *cobra.Command {
+func (c *Call) newOperationEditCommand(verb, short, effects, done string, edit func(*v1alpha1.TalosOperationSpec)) *cobra.Command {
 	return &cobra.Command{
 		Use: verb + " <operation>", Short: short,
 		Long: short + ".\n\n" +
 			effects + "\n" +
 			"The command fails if the operation has already finished.",
 		Example: fmt.Sprintf("  %s operation %s reboot-workers", c.Name, verb),
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completes(operations),
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completeNames(operations),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o, err := findAs[*v1alpha1.TalosOperation](cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}
-			if err := c.change(cmd.Context(), o, func() error {
+			if err := c.patchWithRetry(cmd.Context(), o, func() error {
 				if o.Status.FinishedAt != nil {
-					return fmt.Errorf("%s has already finished (%s); %w", called(o), o.Status.Phase, errUnchanged)
+					return fmt.Errorf("%s has already finished (%s); %w", displayName(o), o.Status.Phase, errUnchanged)
 				}
 				edit(&o.Spec)
 				return nil
 			}); err != nil {
 				return err
 			}
-			fmt.Fprintf(c.Out, "%s: %s\n", called(o), done)
+			fmt.Fprintf(c.Out, "%s: %s\n", displayName(o), done)
 			return nil
 		},
 	}
 }
 
-func (c *Call) listOperations() *cobra.Command {
+func (c *Call) newOperationListCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Short: "List operations, newest first",
 		Long: "List operations with their phase and progress, newest first.\n\n" +
@@ -77,24 +77,24 @@ func (c *Call) listOperations() *cobra.Command {
 		Example: fmt.Sprintf("  %[1]s operation list\n  %[1]s operation list --all-namespaces", c.Name),
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			text, err := c.operationsText(cmd.Context())
+			text, err := c.formatOperations(cmd.Context())
 			fmt.Fprint(c.Out, text)
 			return err
 		},
 	}
 }
 
-func (c *Call) operationsText(ctx context.Context) (string, error) {
+func (c *Call) formatOperations(ctx context.Context) (string, error) {
 	kube, ns, err := c.openNamespace()
 	if err != nil {
 		return "", err
 	}
 	l := &v1alpha1.TalosOperationList{}
 	if err := kube.List(ctx, l, client.InNamespace(ns)); err != nil {
-		return "", mayNot(err, "list", operation, ns)
+		return "", wrapForbidden(err, "list", operation, ns)
 	}
 	if len(l.Items) == 0 {
-		return fmt.Sprintf("No operations found in %s\n", inNamespace(ns)), nil
+		return fmt.Sprintf("No operations found in %s\n", describeNamespace(ns)), nil
 	}
 	slices.SortFunc(l.Items, func(a, b v1alpha1.TalosOperation) int {
 		return cmp.Or(b.GetCreationTimestamp().Compare(a.GetCreationTimestamp().Time), cmp.Compare(a.GetName(), b.GetName()))
@@ -103,26 +103,26 @@ func (c *Call) operationsText(ctx context.Context) (string, error) {
 	for _, h := range []string{"OPERATION", "KIND", "CLUSTER", "PHASE", "DONE", "AGE", "REASON"} {
 		rows[0] = append(rows[0], cell{h, faint})
 	}
-	p := c.paper()
+	p := c.newPrinter()
 	for _, o := range l.Items {
 		name := o.GetName()
 		if ns == "" {
 			name = o.GetNamespace() + "/" + name
 		}
 		phase := string(cmp.Or(o.Status.Phase, v1alpha1.OperationPending))
-		waitsFor := view.Says(&o).Reason // The explain command shows the full message.
+		waitsFor := view.Summarize(&o).Reason // The explain command shows the full message.
 		if waitsFor == phase {
 			waitsFor = ""
 		}
 		age := ""
 		if created := o.GetCreationTimestamp(); !created.IsZero() {
-			age = p.ago(&created.Time)
+			age = p.age(&created.Time)
 		}
 		rows = append(rows, []cell{
 			{name, bold},
 			{string(o.Spec.Kind), plain},
 			{o.Spec.ClusterRef.Name, plain},
-			{phase, phaseInk(o.Status.Phase)},
+			{phase, phaseColor(o.Status.Phase)},
 			{o.Status.Progress, plain},
 			{age, plain},
 			{waitsFor, plain},
@@ -132,7 +132,7 @@ func (c *Call) operationsText(ctx context.Context) (string, error) {
 	return p.String(), nil
 }
 
-func phaseInk(phase v1alpha1.OperationPhase) ink {
+func phaseColor(phase v1alpha1.OperationPhase) color {
 	switch phase {
 	case v1alpha1.OperationFailed, v1alpha1.OperationRejected:
 		return red

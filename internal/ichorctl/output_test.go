@@ -62,7 +62,7 @@ status:
 }
 
 func TestValuesCannotAddLines(t *testing.T) {
-	p := &paper{width: 80}
+	p := &printer{width: 80}
 	p.linef("%s", "a\nHealthy")
 	p.table("", [][]cell{{{"b\nHealthy", plain}, {"c", plain}}})
 	if diff := cmp.Diff("a Healthy\nb Healthy  c\n", p.String()); diff != "" {
@@ -104,11 +104,11 @@ func TestInputLimits(t *testing.T) {
 			}
 		})
 	}
-	if _, err := credentialsIn(talosconfig); !strings.Contains(fmt.Sprint(err), "is larger than 1024 KiB") {
+	if _, err := loadCredentials(talosconfig); !strings.Contains(fmt.Sprint(err), "is larger than 1024 KiB") {
 		t.Errorf("credentialsIn() = %v", err)
 	}
 	c := &Call{In: strings.NewReader(strings.Repeat("y", 5000)), Out: io.Discard}
-	if err := c.agreed(t.Context(), "Continue?"); !strings.Contains(fmt.Sprint(err), "the line is longer than 4096 bytes") {
+	if err := c.confirm(t.Context(), "Continue?"); !strings.Contains(fmt.Sprint(err), "the line is longer than 4096 bytes") {
 		t.Errorf("agreed() = %v", err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-func (c *Call) pause() *cobra.Command {
+func (c *Call) newPauseCommand() *cobra.Command {
 	reason := ""
 	cmd := &cobra.Command{
 		Use:   "pause <cluster>",
@@ -24,7 +24,7 @@ func (c *Call) pause() *cobra.Command {
 			"The provider starts no configuration change, reboot or removal while the cluster is paused. Work in progress finishes.\n" +
 			"Your reason appears in the conditions of blocked resources. The command sets spec.forProvider.rollout.paused.",
 		Example: fmt.Sprintf("  %s pause prod --reason \"no changes before Monday\"", c.Name),
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completes(clusters),
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completeNames(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if strings.TrimSpace(reason) == "" {
 				return errors.New("--reason must not be empty, because other users see it on blocked resources")
@@ -37,14 +37,14 @@ func (c *Call) pause() *cobra.Command {
 	return cmd
 }
 
-func (c *Call) resume() *cobra.Command {
+func (c *Call) newResumeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "resume <cluster>",
 		Short: "Resume a paused cluster",
 		Long: "Resume a paused cluster.\n\n" +
 			"The command clears spec.forProvider.rollout.paused, so pending configuration changes, reboots and removals can start.",
 		Example: fmt.Sprintf("  %s resume prod", c.Name),
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completes(clusters),
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completeNames(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error { return c.setPaused(cmd.Context(), args[0], "") },
 	}
 }
@@ -56,7 +56,7 @@ func (c *Call) setPaused(ctx context.Context, name, reason string) error {
 		return err
 	}
 	before := ""
-	if err := c.change(ctx, o, func() error {
+	if err := c.patchWithRetry(ctx, o, func() error {
 		before, o.Spec.ForProvider.Rollout.Paused = o.Spec.ForProvider.Rollout.Paused, reason
 		return nil
 	}); err != nil {
@@ -64,23 +64,23 @@ func (c *Call) setPaused(ctx context.Context, name, reason string) error {
 	}
 	switch {
 	case reason == "" && before == "":
-		fmt.Fprintf(c.Out, "%s is not paused\n", called(o))
+		fmt.Fprintf(c.Out, "%s is not paused\n", displayName(o))
 		return nil
 	case reason == "":
-		fmt.Fprintf(c.Out, "%s is resumed. The pause reason was: %s\n", called(o), before)
+		fmt.Fprintf(c.Out, "%s is resumed. The pause reason was: %s\n", displayName(o), before)
 	default:
-		fmt.Fprintf(c.Out, "%s is paused. Work in progress finishes, and no new disruption starts\n", called(o))
+		fmt.Fprintf(c.Out, "%s is paused. Work in progress finishes, and no new disruption starts\n", displayName(o))
 	}
 	if before != "" && reason != "" && before != reason {
 		fmt.Fprintf(c.Out, "The previous pause reason was: %s\n", before)
 	}
-	return c.declaredElsewhere(o, reason)
+	return c.printSourceHint(o, reason)
 }
 
 // printSourceHint prints the change to make in the topology or Git repository that manages a cluster. Without that change, the source may
 // revert the pause or the resume.
-func (c *Call) declaredElsewhere(o *v1alpha1.TalosCluster, reason string) error {
-	rollout, where, owner := map[string]any{"rollout": map[string]string{"paused": reason}}, "spec.rollout", keeper(o)
+func (c *Call) printSourceHint(o *v1alpha1.TalosCluster, reason string) error {
+	rollout, where, owner := map[string]any{"rollout": map[string]string{"paused": reason}}, "spec.rollout", gitOpsOwner(o)
 	if of := o.GetLabels()[topology.LabelTopology]; of != "" {
 		owner = fmt.Sprintf("topology %q", of)
 	} else {
@@ -111,7 +111,7 @@ const (
 )
 
 // gitOpsOwner describes the GitOps tool that applies an object. It returns an empty string if none is detected.
-func keeper(o client.Object) string {
+func gitOpsOwner(o client.Object) string {
 	l := o.GetLabels()
 	for _, by := range []struct{ kind, prefix string }{{"Kustomization", labelFlux}, {"HelmRelease", labelHelm}} {
 		if name := l[by.prefix+"name"]; name != "" {

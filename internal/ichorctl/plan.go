@@ -31,19 +31,19 @@ type Plan struct {
 	view.Plan
 
 	// Turns lists the batches of machines in processing order.
-	Turns []Turn `json:"turns,omitempty"`
+	Turns []Batch `json:"turns,omitempty"`
 	// Drain lists the pods that would block a drain now. It is nil if there are none.
 	Drain *DrainPreview `json:"drain,omitempty"`
 }
 
 // A Batch is a group of machines that are processed concurrently.
-type Turn struct {
+type Batch struct {
 	Machines []string `json:"machines"`
 	// Took is the longest time that a machine in the batch needed in its previous operation of this kind, if known.
 	Took string `json:"took,omitempty"`
 }
 
-func (c *Call) plan() *cobra.Command {
+func (c *Call) newPlanCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "plan",
 		Short: "Check whether an action can start now",
@@ -52,17 +52,17 @@ func (c *Call) plan() *cobra.Command {
 			"state again before each step.\n\n" +
 			planExitCodes,
 		Example: fmt.Sprintf("  %[1]s plan reboot cp-1\n  %[1]s plan remove w-3\n  %[1]s plan upgrade prod --talos v1.14.1", c.Name),
-		RunE:    needsCommand,
+		RunE:    requireSubcommand,
 	}
-	cmd.AddCommand(c.planRemoval(), c.planVersions())
+	cmd.AddCommand(c.newPlanRemoveCommand(), c.newPlanUpgradeCommand())
 	for kind := range spec.Steps {
-		cmd.AddCommand(c.planOperation(kind))
+		cmd.AddCommand(c.newPlanOperationCommand(kind))
 	}
 	return cmd
 }
 
 // newPlanOperationCommand returns the command that plans an operation of the given kind.
-func (c *Call) planOperation(kind v1alpha1.OperationKind) *cobra.Command {
+func (c *Call) newPlanOperationCommand(kind v1alpha1.OperationKind) *cobra.Command {
 	op, output, role := &v1alpha1.TalosOperation{}, "", ""
 	op.Spec.Kind = kind
 	name := strings.TrimPrefix(strings.ToLower(string(kind)), "etcd")
@@ -74,18 +74,18 @@ func (c *Call) planOperation(kind v1alpha1.OperationKind) *cobra.Command {
 			"the pods that would block the drain.\n\n" +
 			planExitCodes,
 		Example: fmt.Sprintf("  %[1]s plan %[2]s cp-1 cp-2\n  %[1]s plan %[2]s prod --role=worker", c.Name, name),
-		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: c.completes(machines),
+		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: c.completeNames(machines),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if op.Spec.Targets.Role = v1alpha1.MachineRole(role); role != "" {
 				op.Spec.ClusterRef.Name = args[0]
 			} else {
 				op.Spec.Targets.Machines = args
 			}
-			p, err := c.judged(cmd.Context(), op)
+			p, err := c.evaluateOperation(cmd.Context(), op)
 			if err != nil {
 				return err
 			}
-			return c.told(output, p)
+			return c.printPlan(output, p)
 		},
 	}
 	cmd.Flags().StringVar(&role, "role", "", "Select all machines of the cluster with this role: controlplane or worker")
@@ -94,8 +94,8 @@ func (c *Call) planOperation(kind v1alpha1.OperationKind) *cobra.Command {
 }
 
 // printPlan prints a plan. It returns errBlocked if the plan is blocked.
-func (c *Call) told(output string, p Plan) error {
-	if err := c.print(output, p, func() string { return c.paper().plan(p) }); err != nil {
+func (c *Call) printPlan(output string, p Plan) error {
+	if err := c.print(output, p, func() string { return c.newPrinter().plan(p) }); err != nil {
 		return err
 	}
 	if p.Verdict == v1alpha1.PlanBlocked {
@@ -105,7 +105,7 @@ func (c *Call) told(output string, p Plan) error {
 }
 
 // evaluateOperation runs the checks of the provider for an operation against the last observed state.
-func (c *Call) judged(ctx context.Context, op *v1alpha1.TalosOperation) (Plan, error) {
+func (c *Call) evaluateOperation(ctx context.Context, op *v1alpha1.TalosOperation) (Plan, error) {
 	kube, ns, err := c.openNamespace()
 	if err != nil {
 		return Plan{}, err
@@ -131,12 +131,12 @@ func (c *Call) judged(ctx context.Context, op *v1alpha1.TalosOperation) (Plan, e
 	if err != nil {
 		return Plan{}, err
 	}
-	request := decide.Operation{Down: spec.Steps[op.Spec.Kind], Missing: missing, Turns: map[facts.MachineID]decide.Turn{}}
+	request := decide.Operation{Down: spec.Steps[op.Spec.Kind], Missing: missing, Turns: map[facts.MachineID]decide.MachineProgress{}}
 	earlier := &v1alpha1.TalosOperationList{}
 	if err := kube.List(ctx, earlier, client.InNamespace(ns)); err != nil {
 		return Plan{}, fmt.Errorf("cannot list previous operations: %w", err)
 	}
-	took, last := map[facts.MachineID]time.Duration{}, lasted(earlier.Items, op.Spec.Kind)
+	took, last := map[facts.MachineID]time.Duration{}, lastDurations(earlier.Items, op.Spec.Kind)
 	for _, m := range targets {
 		id := facts.MachineID(m.GetUID())
 		request.Targets = append(request.Targets, id)
@@ -145,8 +145,8 @@ func (c *Call) judged(ctx context.Context, op *v1alpha1.TalosOperation) (Plan, e
 	if op.Spec.Kind == v1alpha1.OperationRollback {
 		request.RollbackTo = decide.DefaultRollbackVersion(f, request)
 	}
-	p := planned(decide.Judge(f, request, others))
-	p.Steps, p.Turns = request.Steps(f), turnsOf(f, request, took)
+	p := planFromRefusal(decide.Validate(f, request, others))
+	p.Steps, p.Turns = request.Steps(f), predictBatches(f, request, took)
 	if request.Drains() {
 		p.Drain = c.previewDrains(ctx, cluster, targets...)
 	}
@@ -154,7 +154,7 @@ func (c *Call) judged(ctx context.Context, op *v1alpha1.TalosOperation) (Plan, e
 }
 
 // lastDurations returns, by machine name, the duration of the latest successful run of an operation of the given kind.
-func lasted(all []v1alpha1.TalosOperation, kind v1alpha1.OperationKind) map[string]time.Duration {
+func lastDurations(all []v1alpha1.TalosOperation, kind v1alpha1.OperationKind) map[string]time.Duration {
 	last, started := map[string]time.Duration{}, map[string]time.Time{}
 	for i := range all {
 		if all[i].Spec.Kind != kind {
@@ -169,26 +169,26 @@ func lasted(all []v1alpha1.TalosOperation, kind v1alpha1.OperationKind) map[stri
 	return last
 }
 
-func planned(r *guard.Refusal) Plan {
+func planFromRefusal(r *guard.Refusal) Plan {
 	if r == nil {
 		return Plan{Plan: view.Plan{Verdict: v1alpha1.PlanReady}}
 	}
-	return Plan{Plan: view.Plan{Verdict: v1alpha1.PlanBlocked, Reason: string(r.Reason), Message: r.Message, WayOut: r.WayOut}}
+	return Plan{Plan: view.Plan{Verdict: v1alpha1.PlanBlocked, Reason: string(r.Reason), Message: r.Message, WayOut: r.NextStep}}
 }
 
 // predictBatches simulates an operation to predict the order in which it processes the machines.
-func turnsOf(f facts.Cluster, o decide.Operation, took map[facts.MachineID]time.Duration) []Turn {
-	var all []Turn
+func predictBatches(f facts.Cluster, o decide.Operation, took map[facts.MachineID]time.Duration) []Batch {
+	var all []Batch
 	for {
 		next := decide.Next(f, o)
 		if len(next) == 0 {
 			return all
 		}
-		t, longest := Turn{}, time.Duration(0)
+		t, longest := Batch{}, time.Duration(0)
 		for _, id := range next {
 			m, _ := f.Machine(id)
 			t.Machines = append(t.Machines, m.Name)
-			o.Turns[id] = decide.Turn{Done: true}
+			o.Turns[id] = decide.MachineProgress{Done: true}
 			longest = max(longest, took[id])
 		}
 		if longest > 0 {
@@ -198,7 +198,7 @@ func turnsOf(f facts.Cluster, o decide.Operation, took map[facts.MachineID]time.
 	}
 }
 
-func (c *Call) planRemoval() *cobra.Command {
+func (c *Call) newPlanRemoveCommand() *cobra.Command {
 	output := ""
 	cmd := &cobra.Command{
 		Use:   "remove <machine>",
@@ -207,15 +207,15 @@ func (c *Call) planRemoval() *cobra.Command {
 			"The output shows the removal steps and the pods that would block the drain.\n\n" +
 			planExitCodes,
 		Example: fmt.Sprintf("  %[1]s plan remove cp-2\n  %[1]s plan remove w-3 -o json", c.Name),
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completes(machines),
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completeNames(machines),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m, err := findAs[*v1alpha1.TalosMachine](cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}
-			p := removalOf(m)
+			p := removalPlan(m)
 			p.Drain = c.previewDrains(cmd.Context(), types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}, m)
-			return c.told(output, p)
+			return c.printPlan(output, p)
 		},
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "", "Output format: json or yaml")
@@ -223,33 +223,33 @@ func (c *Call) planRemoval() *cobra.Command {
 }
 
 // removalPlan returns the removal plan of a machine, based on its Removable condition.
-func removalOf(m *v1alpha1.TalosMachine) Plan {
-	p := Plan{Plan: view.Plan{Verdict: v1alpha1.PlanReady, Steps: stepsOfRemoval(m)}}
-	if why := refusal(m); why != "" {
+func removalPlan(m *v1alpha1.TalosMachine) Plan {
+	p := Plan{Plan: view.Plan{Verdict: v1alpha1.PlanReady, Steps: removalSteps(m)}}
+	if why := removalBlocker(m); why != "" {
 		is := m.GetCondition(v1alpha1.TypeRemovable)
 		p.Verdict, p.Reason, p.Message = v1alpha1.PlanBlocked, string(is.Reason), strings.TrimPrefix(why, string(is.Reason)+": ")
 	}
 	return p
 }
 
-func (p *paper) plan(plan Plan) string {
+func (p *printer) plan(plan Plan) string {
 	if plan.Verdict == v1alpha1.PlanBlocked {
-		p.linef("%s", p.paint(red, strings.TrimSuffix(fmt.Sprintf("Blocked: %s", plan.Reason), ": ")))
+		p.linef("%s", p.colorize(red, strings.TrimSuffix(fmt.Sprintf("Blocked: %s", plan.Reason), ": ")))
 		p.wrap("  ", strings.TrimSuffix(plan.Message, ".")+".")
 		if plan.WayOut != "" {
 			p.wrap("  ", strings.TrimSuffix(plan.WayOut, ".")+".")
 		}
 	} else {
-		p.linef("%s", p.paint(green, "Ready"))
+		p.linef("%s", p.colorize(green, "Ready"))
 	}
 	if len(plan.Turns) > 0 {
-		p.linef("%s", p.paint(faint, "order"))
+		p.linef("%s", p.colorize(faint, "order"))
 	}
 	for i, t := range plan.Turns {
-		p.linef("  %d. %s%s", i+1, strings.Join(t.Machines, ", "), prefixed("  last duration: ", t.Took))
+		p.linef("  %d. %s%s", i+1, strings.Join(t.Machines, ", "), prefixIfSet("  last duration: ", t.Took))
 	}
 	if len(plan.Steps) > 0 {
-		p.linef("%s", p.paint(faint, "steps for each machine"))
+		p.linef("%s", p.colorize(faint, "steps for each machine"))
 		p.wrap("  ", strings.Join(plan.Steps, " → "))
 	}
 	p.drainPreview(plan.Drain)
@@ -257,7 +257,7 @@ func (p *paper) plan(plan Plan) string {
 }
 
 // prefixIfSet returns prefix followed by text, or an empty string if text is empty.
-func prefixed(prefix, text string) string {
+func prefixIfSet(prefix, text string) string {
 	if text == "" {
 		return ""
 	}

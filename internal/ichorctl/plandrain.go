@@ -119,12 +119,12 @@ func openWorkload(ctx context.Context, kube client.WithWatch, c *v1alpha1.TalosC
 	})
 }
 
-func (p *paper) drainPreview(d *DrainPreview) {
+func (p *printer) drainPreview(d *DrainPreview) {
 	if d == nil {
 		return
 	}
 	if len(d.Blockers) > 0 {
-		p.linef("%s", p.paint(red, "pods that currently block the drain"))
+		p.linef("%s", p.colorize(red, "pods that currently block the drain"))
 	}
 	for _, b := range d.Blockers {
 		p.wrap("  ", b)

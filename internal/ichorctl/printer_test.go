@@ -8,9 +8,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestNarrow: texts are wrapped and columns left out where the terminal is too narrow, and what counts most is in the first ones.
-func TestNarrow(t *testing.T) {
-	p := &paper{width: 30}
+// TestNarrowTerminal: texts are wrapped and columns left out where the terminal is too narrow, and what counts most is in the first ones.
+func TestNarrowTerminal(t *testing.T) {
+	p := &printer{width: 30}
 	p.wrap("  ", "Bring the control planes back that do not answer.")
 	p.table("  ", [][]cell{
 		{{"├─ cp-1", plain}, {"running", green}, {"v1.13.9", plain}, {"leader", plain}},

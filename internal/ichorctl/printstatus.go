@@ -10,14 +10,14 @@ import (
 )
 
 // stateOrder sorts the clusters that need attention first.
-var order = []view.State{view.Down, view.Degraded, view.Unknown, view.Changing, view.Healthy}
+var stateOrder = []view.State{view.Down, view.Degraded, view.Unknown, view.Changing, view.Healthy}
 
-var inks = map[view.State]ink{view.Down: red, view.Degraded: red, view.Unknown: yellow, view.Changing: blue, view.Healthy: green}
+var stateColors = map[view.State]color{view.Down: red, view.Degraded: red, view.Unknown: yellow, view.Changing: blue, view.Healthy: green}
 
 // fleet formats clusters as a table with one row each. It shows full details if there is only one cluster or if detailed is true.
-func (p *paper) fleet(f view.Fleet, detailed bool) string {
+func (p *printer) fleet(f view.Fleet, detailed bool) string {
 	for _, m := range f.Missing {
-		p.wrap("", p.paint(yellow, m))
+		p.wrap("", p.colorize(yellow, m))
 	}
 	switch {
 	case len(f.Clusters) == 0 && len(f.Missing) == 0:
@@ -32,10 +32,10 @@ func (p *paper) fleet(f view.Fleet, detailed bool) string {
 	return p.String()
 }
 
-func (p *paper) clusters(all []view.Cluster) {
+func (p *printer) clusters(all []view.Cluster) {
 	all = slices.Clone(all)
 	slices.SortStableFunc(all, func(a, b view.Cluster) int {
-		return cmp.Compare(slices.Index(order, a.State), slices.Index(order, b.State))
+		return cmp.Compare(slices.Index(stateOrder, a.State), slices.Index(stateOrder, b.State))
 	})
 	rows := [][]cell{
 		{{"CLUSTER", faint}, {"STATE", faint}, {"ETCD", faint}, {"MACHINES", faint}, {"TALOS", faint}, {"KUBERNETES", faint}, {"", faint}},
@@ -56,7 +56,7 @@ func (p *paper) clusters(all []view.Cluster) {
 		}
 		rows = append(rows, []cell{
 			{c.Namespace + "/" + c.Name, bold},
-			{string(c.State), inks[c.State]},
+			{string(c.State), stateColors[c.State]},
 			{fmt.Sprintf("%d/%d", c.Etcd.Healthy, c.Etcd.Voters), plain},
 			{fmt.Sprintf("%d/%d", ready, len(c.Machines())), plain},
 			{c.Talos, plain},
@@ -70,21 +70,21 @@ func (p *paper) clusters(all []view.Cluster) {
 // shortName converts a reference such as TalosMachine/cp-1 to machine/cp-1.
 func shortName(object string) string { return strings.ToLower(strings.TrimPrefix(object, "Talos")) }
 
-func (p *paper) cluster(c view.Cluster) {
-	p.linef("%s  %s  Talos %s, Kubernetes %s", p.paint(bold, c.Namespace+"/"+c.Name), p.paint(inks[c.State], string(c.State)), c.Talos,
+func (p *printer) cluster(c view.Cluster) {
+	p.linef("%s  %s  Talos %s, Kubernetes %s", p.colorize(bold, c.Namespace+"/"+c.Name), p.colorize(stateColors[c.State], string(c.State)), c.Talos,
 		c.Kubernetes)
 	for _, problem := range c.Problems {
 		p.linef("%s", "")
-		p.linef("  %s  %s", p.paint(red, "! "+shortName(problem.Object)+": "+problem.Reason), p.paint(faint, p.ago(problem.Since)))
+		p.linef("  %s  %s", p.colorize(red, "! "+shortName(problem.Object)+": "+problem.Reason), p.colorize(faint, p.age(problem.Since)))
 		p.wrap("    ", problem.Message)
 	}
 	p.linef("%s", "")
-	p.table("  ", p.facts(c))
+	p.table("  ", p.summaryRows(c))
 	p.machines(c)
 }
 
 // summaryRows returns the table rows that describe the cluster as a whole.
-func (p *paper) facts(c view.Cluster) [][]cell {
+func (p *printer) summaryRows(c view.Cluster) [][]cell {
 	rows := [][]cell{{{"etcd", faint}, {p.etcd(c.Etcd), plain}}}
 	add := func(name, text string) {
 		if text != "" {
@@ -97,10 +97,10 @@ func (p *paper) facts(c view.Cluster) [][]cell {
 	add("paused", c.Paused)
 	if c.Lock != nil {
 		add("lock", strings.TrimSuffix(fmt.Sprintf("held by %[2]s (%[1]s), for %[3]s",
-			c.Lock.For, shortName(c.Lock.Holder), p.ago(c.Lock.Since)), ", for "))
+			c.Lock.For, shortName(c.Lock.Holder), p.age(c.Lock.Since)), ", for "))
 	}
 	if r := c.Rollout; r != nil {
-		text := fmt.Sprintf("%d of %s up to date", r.Updated, count(r.Machines, "machine"))
+		text := fmt.Sprintf("%d of %s up to date", r.Updated, pluralize(r.Machines, "machine"))
 		if len(r.Changing) > 0 {
 			text += ", updating: " + strings.Join(r.Changing, ", ")
 		}
@@ -108,10 +108,10 @@ func (p *paper) facts(c view.Cluster) [][]cell {
 	}
 	for _, o := range c.Operations {
 		text := strings.Join(strings.Fields(fmt.Sprintf("%s, %s %s %s", o.Name, o.Phase, o.Reason, o.Progress)), " ")
-		add(strings.ToLower(o.Kind), text+", "+p.ago(o.Since)+" ago")
+		add(strings.ToLower(o.Kind), text+", "+p.age(o.Since)+" ago")
 	}
 	if c.SnapshotAt != nil {
-		add("snapshot", "taken "+p.ago(c.SnapshotAt)+" ago")
+		add("snapshot", "taken "+p.age(c.SnapshotAt)+" ago")
 	}
 	if t := c.CredentialsExpireAt; t != nil {
 		add("credentials", "expire on "+t.Format("2006-01-02"))
@@ -119,11 +119,11 @@ func (p *paper) facts(c view.Cluster) [][]cell {
 	return rows
 }
 
-func (p *paper) etcd(e view.Etcd) string {
+func (p *printer) etcd(e view.Etcd) string {
 	if e.Voters == 0 {
 		return cmp.Or(e.Says, "not observed yet")
 	}
-	text := fmt.Sprintf("%d of %s healthy, quorum %d", e.Healthy, count(e.Voters, "voter"), e.Quorum)
+	text := fmt.Sprintf("%d of %s healthy, quorum %d", e.Healthy, pluralize(e.Voters, "voter"), e.Quorum)
 	if e.Leader != "" {
 		text += ", leader " + e.Leader
 	}
@@ -140,19 +140,19 @@ func (p *paper) etcd(e view.Etcd) string {
 	return text
 }
 
-func (p *paper) machines(c view.Cluster) {
+func (p *printer) machines(c view.Cluster) {
 	p.linef("%s", "")
-	p.linef("  %s", p.paint(faint, "control plane"))
+	p.linef("  %s", p.colorize(faint, "control plane"))
 	var rows [][]cell
 	for i, m := range c.ControlPlanes {
 		rows = append(rows, p.machine(m, branch(i, len(c.ControlPlanes)), c.Etcd.Leader == m.Name))
 	}
 	p.table("  ", rows)
 	for _, pool := range c.Pools {
-		same, others := fold(pool.Machines)
-		head := p.paint(faint, pool.Name)
+		same, others := groupWorkers(pool.Machines)
+		head := p.colorize(faint, pool.Name)
 		if len(same) > 0 {
-			head += fmt.Sprintf("  %s %s", count(len(same), "worker"), summary(same[0]))
+			head += fmt.Sprintf("  %s %s", pluralize(len(same), "worker"), machineSummary(same[0]))
 		}
 		p.linef("  %s", head)
 		rows = nil
@@ -171,21 +171,21 @@ func branch(i, of int) string {
 }
 
 // groupWorkers separates the largest group of ready, idle workers with the same stage and version from the other workers in a pool.
-func fold(all []view.Machine) (same, others []view.Machine) {
+func groupWorkers(all []view.Machine) (same, others []view.Machine) {
 	kinds := map[string]int{}
 	for _, m := range all {
 		if m.Ready && m.Doing == "" {
-			kinds[summary(m)]++
+			kinds[machineSummary(m)]++
 		}
 	}
 	usual := ""
 	for _, m := range all { // Iterate over the slice, so that ties are resolved deterministically.
-		if kinds[summary(m)] > kinds[usual] {
-			usual = summary(m)
+		if kinds[machineSummary(m)] > kinds[usual] {
+			usual = machineSummary(m)
 		}
 	}
 	for _, m := range all {
-		if m.Ready && m.Doing == "" && summary(m) == usual {
+		if m.Ready && m.Doing == "" && machineSummary(m) == usual {
 			same = append(same, m)
 		} else {
 			others = append(others, m)
@@ -194,9 +194,9 @@ func fold(all []view.Machine) (same, others []view.Machine) {
 	return same, others
 }
 
-func summary(m view.Machine) string { return strings.TrimSpace(m.Stage + " " + m.Talos) }
+func machineSummary(m view.Machine) string { return strings.TrimSpace(m.Stage + " " + m.Talos) }
 
-func (p *paper) machine(m view.Machine, branch string, isLeader bool) []cell {
+func (p *printer) machine(m view.Machine, branch string, isLeader bool) []cell {
 	state, how := m.Stage, green
 	if !m.Ready {
 		how = yellow
@@ -213,7 +213,7 @@ func (p *paper) machine(m view.Machine, branch string, isLeader bool) []cell {
 	}
 	activity := m.Doing
 	if activity != "" && m.Since != nil {
-		activity += " " + p.ago(m.Since)
+		activity += " " + p.age(m.Since)
 	}
 	return []cell{{branch + " " + m.Name, plain}, {cmp.Or(state, "unknown"), how}, {m.Talos, plain}, {etcd, plain}, {activity, how}}
 }

@@ -12,15 +12,15 @@ import (
 var errUnchanged = errors.New("no changes were made")
 
 // errNoInput ends a command whose prompt reached the end of the input.
-var errUnanswered = fmt.Errorf("no input was received, so %w. See --help for the flag that skips the prompt", errUnchanged)
+var errNoInput = fmt.Errorf("no input was received, so %w. See --help for the flag that skips the prompt", errUnchanged)
 
 // prompt prints a question and returns the line that the user enters. It returns errUnchanged after Ctrl-C.
-func (c *Call) ask(ctx context.Context, question string) (string, error) {
+func (c *Call) prompt(ctx context.Context, question string) (string, error) {
 	fmt.Fprint(c.Out, question)
 	typed, tooLong := make(chan string, 1), make(chan error, 1)
 	go func() { // A read from a terminal cannot be canceled.
-		line, err := readAnswer(bufio.NewReaderSize(c.In, maxAnswer))
-		if errors.Is(err, errLongAnswer) {
+		line, err := readLine(bufio.NewReaderSize(c.In, maxInputLine))
+		if errors.Is(err, errLineTooLong) {
 			tooLong <- err
 			return
 		}
@@ -28,11 +28,11 @@ func (c *Call) ask(ctx context.Context, question string) (string, error) {
 	}()
 	select {
 	case line := <-typed:
-		if _, terminal := terminalOf(c.Out); !terminal || !strings.HasSuffix(line, "\n") {
+		if _, terminal := terminalFD(c.Out); !terminal || !strings.HasSuffix(line, "\n") {
 			fmt.Fprintln(c.Out) // No line feed was echoed to the output.
 		}
 		if line == "" {
-			return "", errUnanswered
+			return "", errNoInput
 		}
 		return strings.TrimSpace(line), nil
 	case err := <-tooLong:
@@ -45,8 +45,8 @@ func (c *Call) ask(ctx context.Context, question string) (string, error) {
 }
 
 // confirm prompts for yes or no, and returns an error unless the user enters yes.
-func (c *Call) agreed(ctx context.Context, question string) error {
-	answer, err := c.ask(ctx, question+" [y/N] ")
+func (c *Call) confirm(ctx context.Context, question string) error {
+	answer, err := c.prompt(ctx, question+" [y/N] ")
 	if err != nil {
 		return err
 	}
@@ -57,10 +57,10 @@ func (c *Call) agreed(ctx context.Context, question string) error {
 }
 
 // confirmName requires the user to type a name, unless a flag already provided it.
-func (c *Call) confirmed(ctx context.Context, name, given, question string) error {
+func (c *Call) confirmName(ctx context.Context, name, given, question string) error {
 	if given == "" {
 		var err error
-		if given, err = c.ask(ctx, question); err != nil {
+		if given, err = c.prompt(ctx, question); err != nil {
 			return err
 		}
 	}

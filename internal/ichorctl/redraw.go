@@ -8,8 +8,8 @@ import (
 
 // redraw refreshes the output in place until the context ends, and then returns nil. It displays errors from draw and retries.
 func (c *Call) redraw(ctx context.Context, draw func(context.Context) (string, error)) error {
-	_, terminal := terminalOf(c.Out)
-	last, seen, tick := "", "", c.Clock.NewTicker(redrawEvery)
+	_, terminal := terminalFD(c.Out)
+	last, seen, tick := "", "", c.Clock.NewTicker(redrawInterval)
 	defer tick.Stop()
 	for {
 		text, err := draw(ctx)
@@ -17,7 +17,7 @@ func (c *Call) redraw(ctx context.Context, draw func(context.Context) (string, e
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
-			text = seen + "\n" + explained(err) + ". Retrying\n"
+			text = seen + "\n" + formatError(err) + ". Retrying\n"
 		default:
 			seen = text
 		}

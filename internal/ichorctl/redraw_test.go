@@ -10,8 +10,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
-// TestRedrawThroughTrouble: what was seen last stays, with one line below it, however long the API server is away.
-func TestRedrawThroughTrouble(t *testing.T) {
+// TestRedrawDuringAPIOutage: what was seen last stays, with one line below it, however long the API server is away.
+func TestRedrawDuringAPIOutage(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	clk, out, drawn := kit.FakeClock(), &bytes.Buffer{}, 0
 	c := &Call{Out: out, Clock: clk}
@@ -19,7 +19,7 @@ func TestRedrawThroughTrouble(t *testing.T) {
 		if drawn++; drawn == 1 {
 			go func() {
 				for ctx.Err() == nil {
-					clk.Step(redrawEvery)
+					clk.Step(redrawInterval)
 				}
 			}()
 			return "all is well\n", nil

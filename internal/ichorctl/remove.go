@@ -21,12 +21,12 @@ import (
 )
 
 // revertTimeout limits the request that reverts the allow-delete annotation. The request also runs after Ctrl-C.
-const takeBackTime = 10 * time.Second
+const revertTimeout = 10 * time.Second
 
 // errDeleting reports that an object is being deleted.
-var errGoes = errors.New("the object is being deleted")
+var errDeleting = errors.New("the object is being deleted")
 
-func (c *Call) remove() *cobra.Command {
+func (c *Call) newRemoveCommand() *cobra.Command {
 	confirm, wait, timeout := "", false, time.Duration(0)
 	cmd := &cobra.Command{
 		Use:   "remove <machine>",
@@ -34,20 +34,20 @@ func (c *Call) remove() *cobra.Command {
 		Long: "Remove a machine from its cluster and wipe it.\n\n" +
 			"The command shows the removal steps and prompts for the machine name. If the removal is blocked, it shows the reason\n" +
 			"and makes no changes.\n\n" +
-			waitCodes + "\n" +
+			waitExitCodes + "\n" +
 			"  3    the removal is blocked; no changes were made",
 		Example:           fmt.Sprintf("  %[1]s remove cp-2\n  %[1]s remove w-1 --confirm=w-1 --wait", c.Name),
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: c.completes(machines),
+		ValidArgsFunction: c.completeNames(machines),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m, err := findAs[*v1alpha1.TalosMachine](cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}
-			if err := c.removeOne(cmd.Context(), m, confirm); err != nil || !wait {
+			if err := c.removeMachine(cmd.Context(), m, confirm); err != nil || !wait {
 				return err
 			}
-			return c.follow(cmd.Context(), m, removed, timeout)
+			return c.waitForGoal(cmd.Context(), m, removed, timeout)
 		},
 	}
 	cmd.Flags().StringVar(&confirm, "confirm", "", "Machine name, to skip the confirmation prompt")
@@ -56,33 +56,33 @@ func (c *Call) remove() *cobra.Command {
 	return cmd
 }
 
-func (c *Call) removeOne(ctx context.Context, m *v1alpha1.TalosMachine, confirm string) error {
+func (c *Call) removeMachine(ctx context.Context, m *v1alpha1.TalosMachine, confirm string) error {
 	if m.GetDeletionTimestamp() != nil {
-		fmt.Fprintf(c.Out, "%s is already being removed\n", called(m))
+		fmt.Fprintf(c.Out, "%s is already being removed\n", displayName(m))
 		return nil
 	}
-	fmt.Fprint(c.Out, c.paper().identity(m))
-	if hint := composed(m); hint != "" {
+	fmt.Fprint(c.Out, c.newPrinter().identity(m))
+	if hint := topologyRemovalHint(m); hint != "" {
 		fmt.Fprintf(c.Out, "\n%s", hint)
 		return errBlocked
 	}
-	p := c.paper()
-	if why := refusal(m); why != "" {
+	p := c.newPrinter()
+	if why := removalBlocker(m); why != "" {
 		p.linef("%s", "")
-		p.wrap("", p.paint(red, "The removal is blocked.")+" "+why)
+		p.wrap("", p.colorize(red, "The removal is blocked.")+" "+why)
 		fmt.Fprint(c.Out, p)
 		return errBlocked
 	}
 	p.removal(m)
 	fmt.Fprint(c.Out, p)
-	if err := c.confirmed(ctx, m.GetName(), confirm, "\nType the machine name to confirm the removal: "); err != nil {
+	if err := c.confirmName(ctx, m.GetName(), confirm, "\nType the machine name to confirm the removal: "); err != nil {
 		return err
 	}
 	return c.allowAndDelete(ctx, m)
 }
 
 // topologyRemovalHint explains how to remove a machine that a topology would re-create. It returns an empty string for other machines.
-func composed(m *v1alpha1.TalosMachine) string {
+func topologyRemovalHint(m *v1alpha1.TalosMachine) string {
 	of := m.GetLabels()[topology.LabelTopology]
 	if of == "" {
 		return ""
@@ -95,7 +95,7 @@ func composed(m *v1alpha1.TalosMachine) string {
 
 // removalBlocker returns the reason why the provider would refuse to remove a machine, or an empty string. It ignores a missing
 // allow-delete annotation, because this command sets it.
-func refusal(m *v1alpha1.TalosMachine) string {
+func removalBlocker(m *v1alpha1.TalosMachine) string {
 	cond := m.GetCondition(v1alpha1.TypeRemovable)
 	switch {
 	case m.LeftAlone(), cond.Status == corev1.ConditionTrue, cond.Reason == reasons.NotAllowed:
@@ -108,15 +108,15 @@ func refusal(m *v1alpha1.TalosMachine) string {
 }
 
 // removal writes the removal steps of a machine.
-func (p *paper) removal(m *v1alpha1.TalosMachine) {
+func (p *printer) removal(m *v1alpha1.TalosMachine) {
 	p.linef("\nThe machine can be removed now. Steps:")
-	for i, s := range stepsOfRemoval(m) {
+	for i, s := range removalSteps(m) {
 		p.linef("  %d. %s", i+1, s)
 	}
 }
 
 // removalSteps returns the removal steps of a machine in order.
-func stepsOfRemoval(m *v1alpha1.TalosMachine) []string {
+func removalSteps(m *v1alpha1.TalosMachine) []string {
 	const wipe = "wipe the system volumes (user volumes only if reset.wipe lists them)"
 	switch {
 	case m.LeftAlone():
@@ -135,8 +135,8 @@ func stepsOfRemoval(m *v1alpha1.TalosMachine) []string {
 // GitOps tool cannot delete the object later.
 func (c *Call) allowAndDelete(ctx context.Context, m *v1alpha1.TalosMachine) error {
 	previous := m.GetAnnotations()[v1alpha1.AnnotationAllowDelete]
-	if err := c.change(ctx, m, func() error {
-		if why := refusal(m); why != "" {
+	if err := c.patchWithRetry(ctx, m, func() error {
+		if why := removalBlocker(m); why != "" {
 			return fmt.Errorf("the removal is now blocked. %s", why)
 		}
 		metav1.SetMetaDataAnnotation(&m.ObjectMeta, v1alpha1.AnnotationAllowDelete, "true")
@@ -146,39 +146,39 @@ func (c *Call) allowAndDelete(ctx context.Context, m *v1alpha1.TalosMachine) err
 	}
 	err := c.kube.Delete(ctx, m, client.Preconditions{UID: ptr.To(m.GetUID())})
 	if client.IgnoreNotFound(err) != nil {
-		deleting, revertErr := c.takeBack(ctx, m, previous)
+		deleting, revertErr := c.revertAllowDelete(ctx, m, previous)
 		if revertErr != nil {
 			fmt.Fprintf(c.Err, "Cannot revert the annotation %s on %s: %s. Remove the annotation, or a GitOps tool could delete the machine later\n",
-				v1alpha1.AnnotationAllowDelete, called(m), explained(revertErr))
+				v1alpha1.AnnotationAllowDelete, displayName(m), formatError(revertErr))
 		}
 		if !deleting {
-			err = mayNot(err, "delete", machine, m.GetNamespace())
+			err = wrapForbidden(err, "delete", machine, m.GetNamespace())
 			if !kerrors.IsForbidden(err) {
 				return err
 			}
-			fmt.Fprintf(c.Err, "%s\n", explained(err))
+			fmt.Fprintf(c.Err, "%s\n", formatError(err))
 			return errBlocked
 		}
 	}
-	fmt.Fprintf(c.Out, "%s is being removed. To check progress, run: %s explain %[1]s\n", called(m), c.Name)
+	fmt.Fprintf(c.Out, "%s is being removed. To check progress, run: %s explain %[1]s\n", displayName(m), c.Name)
 	return nil
 }
 
 // revertAllowDelete restores the previous value of the allow-delete annotation. It returns true if the object is being deleted or is
 // gone, which happens when the delete request succeeded but its response was lost.
-func (c *Call) takeBack(ctx context.Context, m *v1alpha1.TalosMachine, previous string) (deleting bool, err error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), takeBackTime)
+func (c *Call) revertAllowDelete(ctx context.Context, m *v1alpha1.TalosMachine, previous string) (deleting bool, err error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), revertTimeout)
 	defer cancel()
-	err = c.change(ctx, m, func() error {
+	err = c.patchWithRetry(ctx, m, func() error {
 		if m.GetDeletionTimestamp() != nil {
-			return errGoes
+			return errDeleting
 		}
 		if delete(m.Annotations, v1alpha1.AnnotationAllowDelete); previous != "" {
 			m.Annotations[v1alpha1.AnnotationAllowDelete] = previous
 		}
 		return nil
 	})
-	if errors.Is(err, errGoes) || kerrors.IsNotFound(err) {
+	if errors.Is(err, errDeleting) || kerrors.IsNotFound(err) {
 		return true, nil
 	}
 	return false, err

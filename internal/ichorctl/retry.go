@@ -15,26 +15,26 @@ import (
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 )
 
-func (c *Call) retry() *cobra.Command {
+func (c *Call) newRetryCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "retry <machine|operation>",
 		Short: "Retry a failed machine change or operation",
 		Long: "Retry a failed operation, or a change after which a machine failed its health checks.\n\n" +
 			"Fix the cause of the failure first. Each call requests one retry.",
 		Example: fmt.Sprintf("  %[1]s retry w-3\n  %[1]s retry operation/reboot-workers", c.Name),
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completesAny(machine, operation),
-		RunE: func(cmd *cobra.Command, args []string) error { return c.tryAgain(cmd.Context(), args[0]) },
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completeQualifiedNames(machine, operation),
+		RunE: func(cmd *cobra.Command, args []string) error { return c.requestRetry(cmd.Context(), args[0]) },
 	}
 }
 
-func (c *Call) tryAgain(ctx context.Context, name string) error {
+func (c *Call) requestRetry(ctx context.Context, name string) error {
 	o, err := c.find(ctx, name, machine, operation)
 	if err != nil {
 		return err
 	}
-	if err := c.change(ctx, o, func() error {
-		if status := view.Says(o); !failed(o) {
-			return fmt.Errorf("%s has not failed, so there is nothing to retry. %s", called(o), status.Message)
+	if err := c.patchWithRetry(ctx, o, func() error {
+		if status := view.Summarize(o); !canRetry(o) {
+			return fmt.Errorf("%s has not failed, so there is nothing to retry. %s", displayName(o), status.Message)
 		}
 		annotations := o.GetAnnotations()
 		if annotations == nil {
@@ -46,13 +46,13 @@ func (c *Call) tryAgain(ctx context.Context, name string) error {
 	}); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Out, "Requested a retry of %s. To check progress, run: %s explain %[1]s\n", called(o), c.Name)
+	fmt.Fprintf(c.Out, "Requested a retry of %s. To check progress, run: %s explain %[1]s\n", displayName(o), c.Name)
 	return nil
 }
 
 // canRetry reports whether an object may be waiting for a manual retry. It is true for a machine unless the ConfigApplied condition rules
 // out a failure.
-func failed(o client.Object) bool {
+func canRetry(o client.Object) bool {
 	switch o := o.(type) {
 	case *v1alpha1.TalosOperation:
 		return o.Status.Phase == v1alpha1.OperationFailed

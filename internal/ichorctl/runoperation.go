@@ -34,7 +34,7 @@ var operationKinds = []struct {
 }
 
 // runOptions holds the flags of the operation run command.
-type asked struct {
+type runOptions struct {
 	machines, lost                                                    []string
 	role, selector, name, cluster, authority, snapshot, confirm, kind string
 	keep                                                              int
@@ -42,8 +42,8 @@ type asked struct {
 	timeout                                                           time.Duration
 }
 
-func (c *Call) runOperation() *cobra.Command {
-	a, help, names := &asked{}, "Kinds:\n", []cobra.Completion{}
+func (c *Call) newOperationRunCommand() *cobra.Command {
+	a, help, names := &runOptions{}, "Kinds:\n", []cobra.Completion{}
 	for _, k := range operationKinds {
 		help += fmt.Sprintf("  %-17s %s\n", k.OperationKind, k.help)
 		names = append(names, cobra.CompletionWithDesc(string(k.OperationKind), k.help))
@@ -55,13 +55,13 @@ func (c *Call) runOperation() *cobra.Command {
 			"Each machine goes through the same safety checks as in a configuration rollout. Reset and EtcdRestore destroy data and prompt\n" +
 			"for the cluster name.\n\n" +
 			help + "\n" +
-			waitCodes,
+			waitExitCodes,
 		Example: fmt.Sprintf("  %[1]s operation run Reboot --machines w-1,w-2\n  %[1]s operation run Reboot --role worker --wait\n"+
 			"  %[1]s operation run EtcdSnapshot --of prod", c.Name),
 		Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.FixedCompletions(names, cobra.ShellCompDirectiveNoFileComp),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			a.kind = args[0]
-			return c.begin(cmd.Context(), a)
+			return c.createOperation(cmd.Context(), a)
 		},
 	}
 	f := cmd.Flags()
@@ -84,7 +84,7 @@ func (c *Call) runOperation() *cobra.Command {
 		return cobra.FixedCompletions(all, cobra.ShellCompDirectiveNoFileComp)
 	}
 	for flag, completes := range map[string]cobra.CompletionFunc{
-		"machines": c.completes(machines), "lost": c.completes(machines), "of": c.completes(clusters),
+		"machines": c.completeNames(machines), "lost": c.completeNames(machines), "of": c.completeNames(clusters),
 		"role":      fixed(string(v1alpha1.RoleControlPlane), string(v1alpha1.RoleWorker)),
 		"authority": fixed("Talos", "Kubernetes"),
 	} {
@@ -93,16 +93,16 @@ func (c *Call) runOperation() *cobra.Command {
 	return cmd
 }
 
-func (c *Call) begin(ctx context.Context, a *asked) error {
-	kube, ns, err := c.one()
+func (c *Call) createOperation(ctx context.Context, a *runOptions) error {
+	kube, ns, err := c.openSingleNamespace()
 	if err != nil {
 		return err
 	}
-	k, err := operationKind(a.kind)
+	k, err := parseOperationKind(a.kind)
 	if err != nil {
 		return err
 	}
-	of, err := c.clusterOf(ctx, a)
+	of, err := c.resolveCluster(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -117,22 +117,22 @@ func (c *Call) begin(ctx context.Context, a *asked) error {
 		v1alpha1.OperationRestore: "This restores etcd in cluster %s from a snapshot. All changes made after the snapshot are lost.",
 	}[k]; lost != "" {
 		question := fmt.Sprintf(lost+" Type the cluster name to continue: ", of.GetName())
-		if err := c.confirmed(ctx, of.GetName(), a.confirm, question); err != nil {
+		if err := c.confirmName(ctx, of.GetName(), a.confirm, question); err != nil {
 			return err
 		}
 	}
 	if err := kube.Create(ctx, o); err != nil {
-		return mayNot(err, "create", operation, ns)
+		return wrapForbidden(err, "create", operation, ns)
 	}
-	fmt.Fprintf(c.Out, "%s was created. To check progress, run: %s explain %[1]s\n", called(o), c.Name)
+	fmt.Fprintf(c.Out, "%s was created. To check progress, run: %s explain %[1]s\n", displayName(o), c.Name)
 	if !a.wait {
 		return nil
 	}
-	return c.follow(ctx, o, succeeded, a.timeout)
+	return c.waitForGoal(ctx, o, succeeded, a.timeout)
 }
 
 // parseOperationKind parses an operation kind. Case is ignored, and the prefix Etcd is optional.
-func operationKind(text string) (v1alpha1.OperationKind, error) {
+func parseOperationKind(text string) (v1alpha1.OperationKind, error) {
 	var all []string
 	for _, k := range operationKinds {
 		if name := string(k.OperationKind); strings.EqualFold(name, text) || strings.EqualFold(name, "Etcd"+text) {
@@ -145,7 +145,7 @@ func operationKind(text string) (v1alpha1.OperationKind, error) {
 
 // resolveCluster returns the cluster from --of or the cluster of the named machines. Without either, it returns the only cluster in the
 // namespace.
-func (c *Call) clusterOf(ctx context.Context, a *asked) (*v1alpha1.TalosCluster, error) {
+func (c *Call) resolveCluster(ctx context.Context, a *runOptions) (*v1alpha1.TalosCluster, error) {
 	name := a.cluster
 	for i, m := range a.machines {
 		of, err := findAs[*v1alpha1.TalosMachine](ctx, c, m)
@@ -160,13 +160,13 @@ func (c *Call) clusterOf(ctx context.Context, a *asked) (*v1alpha1.TalosCluster,
 	if name != "" {
 		return findAs[*v1alpha1.TalosCluster](ctx, c, name)
 	}
-	kube, ns, err := c.one()
+	kube, ns, err := c.openSingleNamespace()
 	if err != nil {
 		return nil, err
 	}
 	l := &v1alpha1.TalosClusterList{}
 	if err := kube.List(ctx, l, client.InNamespace(ns)); err != nil {
-		return nil, mayNot(err, "list", cluster, ns)
+		return nil, wrapForbidden(err, "list", cluster, ns)
 	}
 	if len(l.Items) == 1 {
 		return &l.Items[0], nil
@@ -176,11 +176,11 @@ func (c *Call) clusterOf(ctx context.Context, a *asked) (*v1alpha1.TalosCluster,
 		names = append(names, l.Items[i].GetName())
 	}
 	slices.Sort(names)
-	return nil, fmt.Errorf("namespace %q has %s. Select one with --of: %s", ns, count(len(names), "cluster"), strings.Join(names, ", "))
+	return nil, fmt.Errorf("namespace %q has %s. Select one with --of: %s", ns, pluralize(len(names), "cluster"), strings.Join(names, ", "))
 }
 
 // spec builds the operation spec from the flags. The API server rejects fields that do not apply to the kind.
-func (a *asked) spec(k v1alpha1.OperationKind, of *v1alpha1.TalosCluster) (v1alpha1.TalosOperationSpec, error) {
+func (a *runOptions) spec(k v1alpha1.OperationKind, of *v1alpha1.TalosCluster) (v1alpha1.TalosOperationSpec, error) {
 	s := v1alpha1.TalosOperationSpec{
 		Kind: k, ClusterRef: v1alpha1.ClusterReference{Name: of.GetName()}, Authority: v1alpha1.Authority(a.authority), Paused: a.paused,
 		Targets: v1alpha1.OperationTargets{Machines: a.machines, Role: v1alpha1.MachineRole(a.role)},
@@ -203,7 +203,7 @@ func (a *asked) spec(k v1alpha1.OperationKind, of *v1alpha1.TalosCluster) (v1alp
 	}
 	id := of.Status.AtProvider.ClusterID
 	if id == "" {
-		return s, fmt.Errorf("%s does not report a cluster ID yet, which a restore requires", called(of))
+		return s, fmt.Errorf("%s does not report a cluster ID yet, which a restore requires", displayName(of))
 	}
 	s.Restore = &v1alpha1.RestoreParameters{ClusterID: id, Snapshot: a.snapshot, Lost: a.lost}
 	return s, nil

@@ -13,9 +13,9 @@ import (
 )
 
 // redrawInterval is the refresh interval of status --watch.
-const redrawEvery = 2 * time.Second
+const redrawInterval = 2 * time.Second
 
-func (c *Call) status() *cobra.Command {
+func (c *Call) newStatusCommand() *cobra.Command {
 	output, watch := "", false
 	cmd := &cobra.Command{
 		Use:   "status [cluster]",
@@ -24,16 +24,16 @@ func (c *Call) status() *cobra.Command {
 			"For one cluster, the output shows problems first, followed by etcd health, work in progress and the machines. For several\n" +
 			"clusters, it shows one row each. The exit code is 0 even if a cluster is unhealthy.",
 		Example: fmt.Sprintf("  %[1]s status\n  %[1]s status prod -w\n  %[1]s status prod -o json", c.Name),
-		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completes(clusters),
+		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completeNames(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if watch {
-				return c.redraw(cmd.Context(), func(ctx context.Context) (string, error) { return c.drawn(ctx, args) })
+				return c.redraw(cmd.Context(), func(ctx context.Context) (string, error) { return c.formatStatus(ctx, args) })
 			}
-			f, err := c.fleet(cmd.Context(), args)
+			f, err := c.readFleet(cmd.Context(), args)
 			if err != nil {
 				return err
 			}
-			return c.print(output, f, func() string { return c.paper().fleet(f, len(args) > 0) })
+			return c.print(output, f, func() string { return c.newPrinter().fleet(f, len(args) > 0) })
 		},
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "", "Output format: json or yaml")
@@ -42,7 +42,7 @@ func (c *Call) status() *cobra.Command {
 }
 
 // readFleet returns the view of the named clusters, or of all clusters in the selected namespace if names is empty.
-func (c *Call) fleet(ctx context.Context, names []string) (view.Fleet, error) {
+func (c *Call) readFleet(ctx context.Context, names []string) (view.Fleet, error) {
 	kube, ns, err := c.openNamespace()
 	if err != nil {
 		return view.Fleet{}, err
@@ -51,30 +51,30 @@ func (c *Call) fleet(ctx context.Context, names []string) (view.Fleet, error) {
 	if err != nil {
 		return view.Fleet{}, err
 	}
-	f := view.Of(objects, c.Clock.Now())
+	f := view.NewFleet(objects, c.Clock.Now())
 	if len(names) == 0 {
 		return f, nil
 	}
 	f.Clusters = slices.DeleteFunc(f.Clusters, func(v view.Cluster) bool { return !slices.Contains(names, v.Name) })
 	if len(f.Clusters) == 0 {
-		return f, fmt.Errorf("cluster %q not found in %s. To list all clusters, run: %s status -A", names[0], inNamespace(ns), c.Name)
+		return f, fmt.Errorf("cluster %q not found in %s. To list all clusters, run: %s status -A", names[0], describeNamespace(ns), c.Name)
 	}
 	return f, nil
 }
 
-func inNamespace(ns string) string {
+func describeNamespace(ns string) string {
 	if ns == "" {
 		return "any namespace"
 	}
 	return fmt.Sprintf("namespace %q", ns)
 }
 
-func (c *Call) drawn(ctx context.Context, args []string) (string, error) {
-	f, err := c.fleet(ctx, args)
+func (c *Call) formatStatus(ctx context.Context, args []string) (string, error) {
+	f, err := c.readFleet(ctx, args)
 	if err != nil {
 		return "", err
 	}
-	return c.paper().fleet(f, len(args) > 0), nil
+	return c.newPrinter().fleet(f, len(args) > 0), nil
 }
 
 // print writes a result as text, or as JSON or YAML if output selects that format.

@@ -24,7 +24,7 @@ const (
 	maxLogBytes = 16 << 20
 )
 
-func (c *Call) support() *cobra.Command {
+func (c *Call) newSupportCommand() *cobra.Command {
 	file := ""
 	cmd := &cobra.Command{
 		Use:   "support [cluster]",
@@ -34,24 +34,24 @@ func (c *Call) support() *cobra.Command {
 			"Secrets. It redacts values that resemble keys and the values in configuration patches. Names and addresses are not redacted,\n" +
 			"so review the archive before you share it.",
 		Example: fmt.Sprintf("  %[1]s support prod\n  %[1]s support --all-namespaces -f support.tar.gz", c.Name),
-		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completes(clusters),
+		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completeNames(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if file == "" {
 				file = "ichor-support-" + c.Clock.Now().UTC().Format("20060102-150405") + ".tar.gz"
 			}
-			return c.collect(cmd.Context(), args, file)
+			return c.createSupportBundle(cmd.Context(), args, file)
 		},
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "", "Output file (default ichor-support-<time>.tar.gz)")
 	return cmd
 }
 
-func (c *Call) collect(ctx context.Context, args []string, path string) error {
+func (c *Call) createSupportBundle(ctx context.Context, args []string, path string) error {
 	cfg, err := c.config()
 	if err != nil {
 		return err
 	}
-	source, err := sourceOf(cfg)
+	source, err := newSupportSource(cfg)
 	if err != nil {
 		return err
 	}
@@ -62,15 +62,15 @@ func (c *Call) collect(ctx context.Context, args []string, path string) error {
 		source.Cluster = args[0]
 	}
 	b := support.Collect(ctx, source)
-	if f, err := c.fleet(ctx, args); err != nil {
-		b.Miss("view.json", err)
+	if f, err := c.readFleet(ctx, args); err != nil {
+		b.RecordMissing("view.json", err)
 	} else if text, err := json.MarshalIndent(f, "", "  "); err != nil {
-		b.Miss("view.json", err)
+		b.RecordMissing("view.json", err)
 	} else {
 		b.Add("view.json", string(text))
 	}
 	b.Add("versions.txt", fmt.Sprintf("ichorctl %s\nmanagement cluster Kubernetes %s\n", version.Version, serverVersion(cfg)))
-	if err := c.save(b, path); err != nil {
+	if err := c.saveBundle(b, path); err != nil {
 		return err
 	}
 	for _, m := range b.Missing() {
@@ -81,7 +81,7 @@ func (c *Call) collect(ctx context.Context, args []string, path string) error {
 }
 
 // saveBundle writes the bundle to a new file.
-func (c *Call) save(b *support.Bundle, path string) error {
+func (c *Call) saveBundle(b *support.Bundle, path string) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return fmt.Errorf("cannot write the archive: %w", err)
@@ -92,7 +92,7 @@ func (c *Call) save(b *support.Bundle, path string) error {
 	return nil
 }
 
-func sourceOf(cfg *rest.Config) (support.Source, error) {
+func newSupportSource(cfg *rest.Config) (support.Source, error) {
 	objects, err := dynamic.NewForConfig(cfg)
 	if err != nil {
 		return support.Source{}, fmt.Errorf("cannot create the management cluster client: %w", err)

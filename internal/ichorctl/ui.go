@@ -14,9 +14,9 @@ import (
 )
 
 // uiPollInterval is the polling interval of the web UI while a browser is connected.
-const pageEvery = 2 * time.Second
+const uiPollInterval = 2 * time.Second
 
-func (c *Call) ui() *cobra.Command {
+func (c *Call) newUICommand() *cobra.Command {
 	listen, behind := "", []string(nil)
 	cmd := &cobra.Command{
 		Use:   "ui",
@@ -30,7 +30,7 @@ func (c *Call) ui() *cobra.Command {
 		),
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.serve(cmd.Context(), listen, behind)
+			return c.serveUI(cmd.Context(), listen, behind)
 		},
 	}
 	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:0", "Address and port to listen on; port 0 selects a free port")
@@ -40,8 +40,8 @@ func (c *Call) ui() *cobra.Command {
 }
 
 // serveUI serves the web UI until the context ends.
-func (c *Call) serve(ctx context.Context, listen string, behind []string) error {
-	if _, err := c.shownFleet(ctx); err != nil {
+func (c *Call) serveUI(ctx context.Context, listen string, behind []string) error {
+	if _, err := c.readFleetWithEvents(ctx); err != nil {
 		return err // Fail early instead of serving an empty page.
 	}
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", listen)
@@ -49,7 +49,7 @@ func (c *Call) serve(ctx context.Context, listen string, behind []string) error 
 		return fmt.Errorf("cannot listen on %q: %w", listen, err)
 	}
 	defer l.Close() //nolint:errcheck // Serve closes the listener unless the address is rejected.
-	page := ui.Page{Read: c.shownFleet, Every: pageEvery, Hosts: behind, Clock: clock.RealClock{}}
+	page := ui.Page{Read: c.readFleetWithEvents, Interval: uiPollInterval, Hosts: behind, Clock: clock.RealClock{}}
 	if len(behind) > 0 {
 		fmt.Fprintf(c.Out, "Listening on %s behind the authenticating proxy %s. Press Ctrl-C to stop\n", l.Addr(), behind[0])
 		return page.Serve(ctx, l)
@@ -65,7 +65,7 @@ func (c *Call) serve(ctx context.Context, listen string, behind []string) error 
 }
 
 // readFleetWithEvents returns the view for the web UI, which includes events.
-func (c *Call) shownFleet(ctx context.Context) (view.Fleet, error) {
+func (c *Call) readFleetWithEvents(ctx context.Context) (view.Fleet, error) {
 	kube, ns, err := c.openNamespace()
 	if err != nil {
 		return view.Fleet{}, err
@@ -77,5 +77,5 @@ func (c *Call) shownFleet(ctx context.Context) (view.Fleet, error) {
 	if err := objects.ReadEvents(ctx, kube, ns); err != nil {
 		return view.Fleet{}, err
 	}
-	return view.Of(objects, c.Clock.Now()), nil
+	return view.NewFleet(objects, c.Clock.Now()), nil
 }

@@ -32,8 +32,8 @@ func noEvents(t *testing.T) client.WithWatch {
 	})
 }
 
-// TestPageIsWhereItIsPrinted opens the address as a person does, sees the same clusters as in status, and ends it with Ctrl-C.
-func TestPageIsWhereItIsPrinted(t *testing.T) {
+// TestUIServesAtPrintedAddress opens the address as a person does, sees the same clusters as in status, and ends it with Ctrl-C.
+func TestUIServesAtPrintedAddress(t *testing.T) {
 	kube := noEvents(t)
 	cluster := &v1alpha1.TalosCluster{}
 	cluster.SetName("prod")
@@ -82,7 +82,7 @@ func TestPageIsWhereItIsPrinted(t *testing.T) {
 	}
 }
 
-func TestPageIsNotShownToOthersByMistake(t *testing.T) {
+func TestUIRefusesPublicListenAddress(t *testing.T) {
 	got := run(t, noEvents(t), "", "ui", "--listen=0.0.0.0:0")
 	if !strings.Contains(got, "have a proxy with a login in front") || !strings.HasSuffix(got, "(exit code 1)\n") {
 		t.Errorf("it says:\n%s", got)

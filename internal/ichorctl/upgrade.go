@@ -13,7 +13,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 )
 
-func (c *Call) planVersions() *cobra.Command {
+func (c *Call) newPlanUpgradeCommand() *cobra.Command {
 	to, output := v1alpha1.ClusterVersions{}, ""
 	cmd := &cobra.Command{
 		Use:   "upgrade <cluster> [--talos v1.14.1] [--kubernetes v1.36.0]",
@@ -23,13 +23,13 @@ func (c *Call) planVersions() *cobra.Command {
 			"each machine. Without a version flag, it checks the versions in the current spec.\n\n" +
 			planExitCodes,
 		Example: fmt.Sprintf("  %[1]s plan upgrade prod --talos v1.14.1", c.Name),
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completes(clusters),
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completeNames(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			p, err := c.upgrade(cmd.Context(), args[0], to)
+			p, err := c.planUpgrade(cmd.Context(), args[0], to)
 			if err != nil {
 				return err
 			}
-			return c.told(output, p)
+			return c.printPlan(output, p)
 		},
 	}
 	cmd.Flags().StringVar(&to.Talos, "talos", "", "Target Talos version")
@@ -39,8 +39,8 @@ func (c *Call) planVersions() *cobra.Command {
 }
 
 // planUpgrade validates the target versions with a server-side dry run and predicts the rollout order.
-func (c *Call) upgrade(ctx context.Context, name string, to v1alpha1.ClusterVersions) (Plan, error) {
-	d, err := c.declaration(ctx, name)
+func (c *Call) planUpgrade(ctx context.Context, name string, to v1alpha1.ClusterVersions) (Plan, error) {
+	d, err := c.getClusterObjects(ctx, name)
 	if err != nil {
 		return Plan{}, err
 	}
@@ -56,8 +56,8 @@ func (c *Call) upgrade(ctx context.Context, name string, to v1alpha1.ClusterVers
 		versions.Kubernetes = to.Kubernetes
 	}
 	err = c.kube.Patch(ctx, after, client.MergeFrom(d.Cluster), client.DryRunAll)
-	if status := kerrors.APIStatus(nil); errors.As(err, &status) && (kerrors.IsInvalid(err) || refused(err)) {
-		return Plan{Plan: view.Plan{Verdict: v1alpha1.PlanBlocked, Reason: "NotSupported", Message: explained(err)}}, nil
+	if status := kerrors.APIStatus(nil); errors.As(err, &status) && (kerrors.IsInvalid(err) || isWebhookDenial(err)) {
+		return Plan{Plan: view.Plan{Verdict: v1alpha1.PlanBlocked, Reason: "NotSupported", Message: formatError(err)}}, nil
 	}
 	if err != nil {
 		return Plan{}, fmt.Errorf("cannot validate the versions with a dry run: %w", err)
@@ -67,7 +67,7 @@ func (c *Call) upgrade(ctx context.Context, name string, to v1alpha1.ClusterVers
 	for m := range d.Machines {
 		op.Spec.Targets.Machines = append(op.Spec.Targets.Machines, m)
 	}
-	p, err := c.judged(ctx, op)
+	p, err := c.evaluateOperation(ctx, op)
 	if p.Steps = []string{
 		"run preflight checks",
 		"pull the images",

@@ -34,17 +34,17 @@ const (
 )
 
 // goalConditions maps each kind and goal to the condition that is True when the goal is reached.
-var tells = map[string]map[goal]xpv2.ConditionType{
+var goalConditions = map[string]map[goal]xpv2.ConditionType{
 	cluster.name:   {ready: xpv2.TypeReady, rolledOut: v1alpha1.TypeRolledOut, removed: ""},
 	machine.name:   {ready: xpv2.TypeReady, rolledOut: v1alpha1.TypeConfigApplied, removed: ""},
 	operation.name: {succeeded: v1alpha1.TypeSucceeded, removed: ""},
 }
 
 // watchRetryInterval is the interval at which a watch is restarted after it ends.
-const watchAgain = 2 * time.Second
+const watchRetryInterval = 2 * time.Second
 
 // waitExitCodes is the help text that all waiting commands share.
-const waitCodes = `Exit codes:
+const waitExitCodes = `Exit codes:
   0    success
   1    an error occurred, the operation failed, or --timeout expired
   130  you interrupted the wait with Ctrl-C; nothing is canceled`
@@ -52,7 +52,7 @@ const waitCodes = `Exit codes:
 // errDetached ends a command when the user interrupts the wait.
 var errDetached = errors.New("stopped waiting")
 
-func (c *Call) wait() *cobra.Command {
+func (c *Call) newWaitCommand() *cobra.Command {
 	until, timeout := "", time.Duration(0)
 	cmd := &cobra.Command{
 		Use:   "wait <cluster|machine|operation>",
@@ -63,9 +63,9 @@ func (c *Call) wait() *cobra.Command {
 			"  rolled-out  the machine, or every machine in the cluster, is up to date\n" +
 			"  removed     the resource no longer exists\n" +
 			"  succeeded   the operation finished successfully on all machines\n\n" +
-			waitCodes,
+			waitExitCodes,
 		Example: fmt.Sprintf("  %[1]s wait prod --for rolled-out\n  %[1]s wait machine/cp-4 --for ready --timeout 20m", c.Name),
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completesAny(cluster, machine, operation),
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completeQualifiedNames(cluster, machine, operation),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o, err := c.find(cmd.Context(), args[0], cluster, machine, operation)
 			if errors.As(err, new(*missingError)) && until == string(removed) {
@@ -75,24 +75,24 @@ func (c *Call) wait() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if _, known := tells[kindOf(o).name][goal(until)]; !known {
-				return fmt.Errorf("invalid --for=%q for %s: must be %s", until, called(o), either(goals(kindOf(o))))
+			if _, known := goalConditions[kindOf(o).name][goal(until)]; !known {
+				return fmt.Errorf("invalid --for=%q for %s: must be %s", until, displayName(o), joinAlternatives(goalNames(kindOf(o))))
 			}
-			return c.follow(cmd.Context(), o, goal(until), timeout)
+			return c.waitForGoal(cmd.Context(), o, goal(until), timeout)
 		},
 	}
 	cmd.Flags().StringVar(&until, "for", "", "State to wait for: ready, rolled-out, removed or succeeded (required)")
 	cmd.Flags().DurationVar(&timeout, "timeout", 0, "Maximum time to wait, such as 30m (default: no limit)")
 	_ = cmd.MarkFlagRequired("for")
-	_ = cmd.RegisterFlagCompletionFunc("for", cobra.FixedCompletions(goals(cluster, machine, operation), cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("for", cobra.FixedCompletions(goalNames(cluster, machine, operation), cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
 // goalNames returns the sorted goals that the given kinds support.
-func goals(of ...kind) []string {
+func goalNames(of ...kind) []string {
 	var found []string
 	for _, k := range of {
-		for g := range tells[k.name] {
+		for g := range goalConditions[k.name] {
 			found = append(found, string(g))
 		}
 	}
@@ -101,14 +101,14 @@ func goals(of ...kind) []string {
 }
 
 // waitForGoal watches an object until it reaches a goal, and prints a line whenever its status changes.
-func (c *Call) follow(ctx context.Context, o client.Object, until goal, timeout time.Duration) error {
+func (c *Call) waitForGoal(ctx context.Context, o client.Object, until goal, timeout time.Duration) error {
 	limited, cancel := ctx, context.CancelFunc(func() {})
 	if timeout > 0 {
 		limited, cancel = context.WithTimeout(ctx, timeout)
 	}
 	defer cancel()
-	f := &follower{Call: c, object: o, name: called(o), uid: o.GetUID(), until: until}
-	err := wait.PollUntilContextCancel(limited, watchAgain, true, f.pass)
+	f := &waiter{Call: c, object: o, name: displayName(o), uid: o.GetUID(), until: until}
+	err := wait.PollUntilContextCancel(limited, watchRetryInterval, true, f.getAndWatch)
 	switch {
 	case err == nil:
 		return nil
@@ -122,7 +122,7 @@ func (c *Call) follow(ctx context.Context, o client.Object, until goal, timeout 
 	return err
 }
 
-type follower struct {
+type waiter struct {
 	*Call
 
 	object client.Object
@@ -130,35 +130,35 @@ type follower struct {
 	uid    types.UID
 	until  goal
 	// lastMessage is the most recently printed message.
-	said string
+	lastMessage string
 }
 
 // getAndWatch reads the object and watches it until the goal is reached or the watch ends. It returns no error for transient failures, so
 // that the caller retries.
-func (f *follower) pass(ctx context.Context) (bool, error) {
+func (f *waiter) getAndWatch(ctx context.Context) (bool, error) {
 	k, key := kindOf(f.object), client.ObjectKeyFromObject(f.object)
 	err := f.kube.Get(ctx, key, f.object)
 	if kerrors.IsNotFound(err) {
-		return f.gone()
+		return f.handleDeletion()
 	}
 	if err != nil {
-		return false, f.lost(ctx, mayNot(err, "get", k, key.Namespace))
+		return false, f.handleReadError(ctx, wrapForbidden(err, "get", k, key.Namespace))
 	}
-	if done, err := f.look(f.object); done || err != nil {
+	if done, err := f.checkGoal(f.object); done || err != nil {
 		return done, err
 	}
-	events, err := f.kube.Watch(ctx, k.all(), &client.ListOptions{
+	events, err := f.kube.Watch(ctx, k.newList(), &client.ListOptions{
 		Namespace: key.Namespace, FieldSelector: fields.OneTermEqualSelector(metav1.ObjectNameField, key.Name),
 		Raw: &metav1.ListOptions{ResourceVersion: f.object.GetResourceVersion()},
 	})
 	if err != nil {
-		return false, f.lost(ctx, mayNot(err, "watch", k, key.Namespace))
+		return false, f.handleReadError(ctx, wrapForbidden(err, "watch", k, key.Namespace))
 	}
 	defer events.Stop()
 	return f.watch(ctx, events.ResultChan())
 }
 
-func (f *follower) watch(ctx context.Context, events <-chan watch.Event) (bool, error) {
+func (f *waiter) watch(ctx context.Context, events <-chan watch.Event) (bool, error) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -171,9 +171,9 @@ func (f *follower) watch(ctx context.Context, events <-chan watch.Event) (bool, 
 			case o.GetName() != f.object.GetName():
 				continue
 			case e.Type == watch.Deleted:
-				return f.gone()
+				return f.handleDeletion()
 			}
-			if done, err := f.look(o); done || err != nil {
+			if done, err := f.checkGoal(o); done || err != nil {
 				return done, err
 			}
 		}
@@ -181,60 +181,60 @@ func (f *follower) watch(ctx context.Context, events <-chan watch.Event) (bool, 
 }
 
 // handleReadError returns authentication and authorization errors, which are permanent. It prints other errors and returns nil.
-func (f *follower) lost(ctx context.Context, err error) error {
-	if errors.As(err, new(*rightError)) || kerrors.IsForbidden(err) || kerrors.IsUnauthorized(err) {
+func (f *waiter) handleReadError(ctx context.Context, err error) error {
+	if errors.As(err, new(*permissionError)) || kerrors.IsForbidden(err) || kerrors.IsUnauthorized(err) {
 		return err
 	}
 	if ctx.Err() == nil {
-		f.say("cannot read the status, retrying: " + explained(err))
+		f.printProgress("cannot read the status, retrying: " + formatError(err))
 	}
 	return nil
 }
 
-func (f *follower) gone() (bool, error) {
+func (f *waiter) handleDeletion() (bool, error) {
 	if f.until != removed {
 		return false, fmt.Errorf("%s was deleted before reaching the state %s", f.name, f.until)
 	}
-	f.say("removed")
+	f.printProgress("removed")
 	return true, nil
 }
 
 // checkGoal prints the status of the object and reports whether the goal is reached. A condition from an older generation does not
 // satisfy the goal.
-func (f *follower) look(o client.Object) (bool, error) {
+func (f *waiter) checkGoal(o client.Object) (bool, error) {
 	if o.GetUID() != f.uid {
-		return f.gone()
+		return f.handleDeletion()
 	}
-	status := view.Says(o)
+	status := view.Summarize(o)
 	cond, finished := xpv2.Condition{}, false
 	switch o := o.(type) {
 	case *v1alpha1.TalosCluster:
-		cond = o.GetCondition(tells[cluster.name][f.until])
+		cond = o.GetCondition(goalConditions[cluster.name][f.until])
 	case *v1alpha1.TalosMachine:
-		cond = o.GetCondition(tells[machine.name][f.until])
+		cond = o.GetCondition(goalConditions[machine.name][f.until])
 	case *v1alpha1.TalosOperation:
-		cond, finished = o.Status.GetCondition(tells[operation.name][f.until]), o.Status.FinishedAt != nil
+		cond, finished = o.Status.GetCondition(goalConditions[operation.name][f.until]), o.Status.FinishedAt != nil
 	}
 	current := cond.ObservedGeneration == 0 || cond.ObservedGeneration >= o.GetGeneration()
 	switch {
 	case f.until == removed:
 	case cond.Status == corev1.ConditionTrue && current:
-		f.say(string(f.until))
+		f.printProgress(string(f.until))
 		return true, nil
 	case finished:
 		return false, fmt.Errorf("%s finished without success. %s: %s", f.name, status.Reason, status.Message)
 	}
-	f.say(strings.TrimPrefix(status.Reason+": "+status.Message, ": "))
+	f.printProgress(strings.TrimPrefix(status.Reason+": "+status.Message, ": "))
 	return false, nil
 }
 
 // printProgress prints a message with a timestamp, unless it repeats the previous message.
-func (f *follower) say(text string) {
-	if text = strings.TrimSuffix(text, ": "); text == f.said {
+func (f *waiter) printProgress(text string) {
+	if text = strings.TrimSuffix(text, ": "); text == f.lastMessage {
 		return
 	}
-	f.said = text
-	p := f.paper()
+	f.lastMessage = text
+	p := f.newPrinter()
 	p.wrap("", fmt.Sprintf("%s  %s  %s", p.now.Format(time.TimeOnly), f.name, text))
 	fmt.Fprint(f.Out, p)
 }

@@ -109,7 +109,7 @@ func Register(r prometheus.Registerer, reasons ...string) error {
 	}
 	for _, c := range []prometheus.Collector{
 		removals, refusals, bootstraps, lockHeld, voters, rollout, rolloutSince, credentialsExpiry, snapshotTaken, snapshotDue, observed,
-		etcdUnreachable, etcdSplit, &passes,
+		etcdUnreachable, etcdSplit, &overdueReconciles,
 	} {
 		if err := r.Register(c); err != nil {
 			return fmt.Errorf("cannot register a metric: %w", err)
@@ -199,19 +199,19 @@ func Watches(watched, polled int) {
 }
 
 // Overdue sets the function that returns the delay of the most overdue reconcile of each controller. It is called at every scrape.
-func Overdue(delays func() map[string]time.Duration) { passes.ask.Store(&delays) }
+func Overdue(delays func() map[string]time.Duration) { overdueReconciles.delays.Store(&delays) }
 
 // overdueReconciles computes the delays at scrape time, because a reconcile that never starts cannot update a metric.
-var passes due
+var overdueReconciles overdueCollector
 
-type due struct {
-	ask atomic.Pointer[func() map[string]time.Duration]
+type overdueCollector struct {
+	delays atomic.Pointer[func() map[string]time.Duration]
 }
 
-func (*due) Describe(to chan<- *prometheus.Desc) { overdue.Describe(to) }
+func (*overdueCollector) Describe(to chan<- *prometheus.Desc) { overdue.Describe(to) }
 
-func (d *due) Collect(to chan<- prometheus.Metric) {
-	if delays := d.ask.Load(); delays != nil {
+func (d *overdueCollector) Collect(to chan<- prometheus.Metric) {
+	if delays := d.delays.Load(); delays != nil {
 		for controller, since := range (*delays)() {
 			overdue.WithLabelValues(controller).Set(since.Seconds())
 		}

@@ -116,9 +116,9 @@ func TestQueriesKeepClustersApart(t *testing.T) {
 	}
 }
 
-// TestMonitoringKnowsItsMetrics finds a metric, or a label of it, that an alert or the dashboard asks for and that nobody
+// TestMonitoringUsesOnlyServedMetrics finds a metric, or a label of it, that an alert or the dashboard asks for and that nobody
 // serves: such an alert never fires, and nobody notices.
-func TestMonitoringKnowsItsMetrics(t *testing.T) {
+func TestMonitoringUsesOnlyServedMetrics(t *testing.T) {
 	labelsOf := served(t)
 	for _, name := range []string{"alerts.yaml", "dashboard.json"} {
 		text, err := os.ReadFile(filepath.Join("..", "..", "cluster", "monitoring", name))
@@ -138,8 +138,8 @@ func TestMonitoringKnowsItsMetrics(t *testing.T) {
 	}
 }
 
-// TestUnserved sees that the check above can fail.
-func TestUnserved(t *testing.T) {
+// TestUnservedMetricsAreDetected sees that the check above can fail.
+func TestUnservedMetricsAreDetected(t *testing.T) {
 	known := map[string]string{"ichor_x_total": "{reason}"}
 	for expr, want := range map[string]int{
 		`ichor_x_total{reason="a"}`:     0,

@@ -12,12 +12,12 @@ import (
 const Hidden = "***"
 
 // secretSuffixes lists the lowercase suffixes of field names that hold secrets.
-var names = []string{"token", "secret", "password", "passphrase", "privatekey", "presharedkey", "auth", "headers", "header"}
+var secretSuffixes = []string{"token", "secret", "password", "passphrase", "privatekey", "presharedkey", "auth", "headers", "header"}
 
 // IsSecretField reports whether a field name indicates a secret value.
-func Named(field string) bool {
+func IsSecretField(field string) bool {
 	field = strings.ToLower(field)
-	return slices.ContainsFunc(names, func(n string) bool { return strings.HasSuffix(field, n) })
+	return slices.ContainsFunc(secretSuffixes, func(n string) bool { return strings.HasSuffix(field, n) })
 }
 
 var (
@@ -31,10 +31,10 @@ var (
 	// path matches lowercase words joined by slashes, dashes or underscores, as in the names of images, units and types.
 	path = regexp.MustCompile(`^/?[a-z0-9]{1,15}([/_-]+[a-z0-9]{1,15})*/?$`)
 	// secretAssignment matches a secret field and its value in YAML, JSON, escaped JSON or a command line.
-	assigned = regexp.MustCompile(`(?i)([\w.-]*(?:authorization|` + strings.Join(names, "|") + `)[\\"']*\s*[:=]\s*)` +
+	secretAssignment = regexp.MustCompile(`(?i)([\w.-]*(?:authorization|` + strings.Join(secretSuffixes, "|") + `)[\\"']*\s*[:=]\s*)` +
 		`("(?:[^"\\]|\\.)*"|'[^']*'|(?:(?:bearer|basic) )?[^\s,;}]+)`)
 	// urlUserInfo matches the credentials in a URL.
-	login = regexp.MustCompile(`://[^/\s@"']+@`)
+	urlUserInfo = regexp.MustCompile(`://[^/\s@"']+@`)
 )
 
 // Keys redacts strings that resemble a key, a certificate or a token.
@@ -54,6 +54,6 @@ func Keys(text string) string {
 
 // Text redacts keys, URL credentials and the values of secret fields, such as password=1234.
 func Text(text string) string {
-	text = assigned.ReplaceAllString(Keys(text), "${1}"+Hidden)
-	return login.ReplaceAllString(text, "://"+Hidden+"@")
+	text = secretAssignment.ReplaceAllString(Keys(text), "${1}"+Hidden)
+	return urlUserInfo.ReplaceAllString(text, "://"+Hidden+"@")
 }

@@ -171,7 +171,7 @@ func TestFailedSourceLeavesNoObject(t *testing.T) {
 
 func TestSnapshotsUnderALiteralPrefixStayUsable(t *testing.T) {
 	service, data := newMockS3(), kit.EtcdSnapshot("data")
-	keeper := NewKeeper(serveBucket(t, service, BucketOptions{Prefix: "/site"}), "prod", Keys{})
+	keeper := NewRepository(serveBucket(t, service, BucketOptions{Prefix: "/site"}), "prod", Keys{})
 	for i, name := range []string{"old", "new"} {
 		if _, err := keeper.Take(t.Context(), Snapshot{Name: name, TakenAt: time.Unix(int64(i), 0), Rotates: true}, sends(data)); err != nil {
 			t.Fatal(err)

@@ -48,12 +48,12 @@ func (t *trailer) check() error {
 }
 
 // A countingReader counts the bytes that are read through it.
-type counter struct {
+type countingReader struct {
 	from io.Reader
 	n    int64
 }
 
-func (c *counter) Read(p []byte) (int, error) {
+func (c *countingReader) Read(p []byte) (int, error) {
 	n, err := c.from.Read(p)
 	c.n += int64(n)
 	return n, err

@@ -118,7 +118,7 @@ func TestFetchFile(t *testing.T) {
 // wantStored checks that the database can be stored as a snapshot that contains the file.
 func wantStored(t *testing.T, db *Database, file []byte) {
 	t.Helper()
-	keeper := NewKeeper(Directory(t.TempDir()), "prod", Keys{})
+	keeper := NewRepository(Directory(t.TempDir()), "prod", Keys{})
 	s, err := keeper.Take(t.Context(), Snapshot{Name: "copy"}, db.WriteSnapshot)
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ type Directory string
 var _ Store = Directory("")
 
 // withRoot opens the directory and calls f with it.
-func (d Directory) in(f func(root *os.Root) error) error {
+func (d Directory) withRoot(f func(root *os.Root) error) error {
 	root, err := os.OpenRoot(string(d))
 	if err != nil {
 		return fmt.Errorf("cannot open the snapshot directory: %w", err)
@@ -26,7 +26,7 @@ func (d Directory) in(f func(root *os.Root) error) error {
 
 // Put writes a temporary file and then renames it, so that a crash cannot leave a partial file under the final name.
 func (d Directory) Put(_ context.Context, name string, from io.Reader) error {
-	return d.in(func(root *os.Root) error {
+	return d.withRoot(func(root *os.Root) error {
 		if err := root.MkdirAll(path.Dir(name), 0o700); err != nil {
 			return err
 		}
@@ -49,7 +49,7 @@ func (d Directory) Put(_ context.Context, name string, from io.Reader) error {
 // Get opens a file.
 func (d Directory) Get(_ context.Context, name string) (io.ReadCloser, error) {
 	var f *os.File
-	err := d.in(func(root *os.Root) error {
+	err := d.withRoot(func(root *os.Root) error {
 		var err error
 		f, err = root.Open(name)
 		return err
@@ -60,7 +60,7 @@ func (d Directory) Get(_ context.Context, name string) (io.ReadCloser, error) {
 // Size returns the size of a file.
 func (d Directory) Size(_ context.Context, name string) (int64, error) {
 	var size int64
-	err := d.in(func(root *os.Root) error {
+	err := d.withRoot(func(root *os.Root) error {
 		info, err := root.Stat(name)
 		if err == nil {
 			size = info.Size()
@@ -73,7 +73,7 @@ func (d Directory) Size(_ context.Context, name string) (int64, error) {
 // List returns the files in a folder.
 func (d Directory) List(_ context.Context, folder string) ([]string, error) {
 	var names []string
-	err := d.in(func(root *os.Root) error {
+	err := d.withRoot(func(root *os.Root) error {
 		entries, err := fs.ReadDir(root.FS(), folder)
 		for _, e := range entries {
 			names = append(names, path.Join(folder, e.Name()))
@@ -88,5 +88,5 @@ func (d Directory) List(_ context.Context, folder string) ([]string, error) {
 
 // Delete removes a file.
 func (d Directory) Delete(_ context.Context, name string) error {
-	return d.in(func(root *os.Root) error { return root.Remove(name) })
+	return d.withRoot(func(root *os.Root) error { return root.Remove(name) })
 }

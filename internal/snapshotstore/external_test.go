@@ -16,7 +16,7 @@ import (
 func TestExternalSnapshots(t *testing.T) {
 	data, k := kit.EtcdSnapshot("from talosctl"), keys(t)
 	var encrypted bytes.Buffer
-	if err := k.seal(&encrypted, func(to io.Writer) error { return sends(data)(t.Context(), to) }); err != nil {
+	if err := k.encrypt(&encrypted, func(to io.Writer) error { return sends(data)(t.Context(), to) }); err != nil {
 		t.Fatal(err)
 	}
 	type result struct{ Found, Intact bool }
@@ -38,7 +38,7 @@ func TestExternalSnapshots(t *testing.T) {
 			if err := store.Put(t.Context(), "prod/"+tc.file, bytes.NewReader(tc.content)); err != nil {
 				t.Fatal(err)
 			}
-			keeper, read := NewKeeper(store, "prod", k), &bytes.Buffer{}
+			keeper, read := NewRepository(store, "prod", k), &bytes.Buffer{}
 			s, err := keeper.Get(t.Context(), tc.request)
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				t.Fatal(err)

@@ -35,11 +35,11 @@ func ParseKeys(recipients []string, identities string) (Keys, error) {
 	return k, nil
 }
 
-func (k Keys) encrypts() bool { return len(k.recipients) > 0 }
+func (k Keys) hasRecipients() bool { return len(k.recipients) > 0 }
 
 // encrypt calls write with a writer that encrypts the data. Without recipients, the data is written unencrypted.
-func (k Keys) seal(to io.Writer, write func(io.Writer) error) error {
-	if !k.encrypts() {
+func (k Keys) encrypt(to io.Writer, write func(io.Writer) error) error {
+	if !k.hasRecipients() {
 		return write(to)
 	}
 	encrypted, err := age.Encrypt(to, k.recipients...)
@@ -53,7 +53,7 @@ func (k Keys) seal(to io.Writer, write func(io.Writer) error) error {
 }
 
 // decrypt returns a reader for the plaintext of a snapshot file.
-func (k Keys) open(f io.Reader, encrypted bool) (io.Reader, error) {
+func (k Keys) decrypt(f io.Reader, encrypted bool) (io.Reader, error) {
 	if !encrypted {
 		return f, nil
 	}

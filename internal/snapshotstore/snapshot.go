@@ -71,7 +71,7 @@ type Copy struct {
 }
 
 // A Repository manages the stored snapshots of one cluster.
-type Keeper struct {
+type Repository struct {
 	store  Store
 	folder string
 	keys   Keys
@@ -81,12 +81,12 @@ type Keeper struct {
 }
 
 // NewRepository returns a Repository that stores snapshots in a folder of a Store.
-func NewKeeper(s Store, folder string, k Keys) *Keeper {
-	return &Keeper{store: s, folder: folder, keys: k, uploads: &Uploads{}}
+func NewRepository(s Store, folder string, k Keys) *Repository {
+	return &Repository{store: s, folder: folder, keys: k, uploads: &Uploads{}}
 }
 
 // WithUploads makes the Repository share an upload limit with other repositories, and returns the Repository.
-func (k *Keeper) WithUploads(u *Uploads, tenant string) *Keeper {
+func (k *Repository) WithUploads(u *Uploads, tenant string) *Repository {
 	k.uploads, k.tenant = u, tenant
 	return k
 }
@@ -105,7 +105,7 @@ const (
 	maxDescription = 8 << 10
 )
 
-func (k *Keeper) file(s Snapshot) string {
+func (k *Repository) file(s Snapshot) string {
 	if s.External {
 		return path.Join(k.folder, s.Name)
 	}
@@ -116,12 +116,12 @@ func (k *Keeper) file(s Snapshot) string {
 }
 
 // Take stores the etcd snapshot that read writes and verifies its checksum. It returns s with the size, checksum and encryption set.
-func (k *Keeper) Take(ctx context.Context, s Snapshot, read func(ctx context.Context, to io.Writer) error) (Snapshot, error) {
+func (k *Repository) Take(ctx context.Context, s Snapshot, read func(ctx context.Context, to io.Writer) error) (Snapshot, error) {
 	if err := k.uploads.start(ctx, k.tenant); err != nil { // Wait first, so that no etcd stream is open during the wait.
 		return s, fmt.Errorf("cannot store snapshot %q: %w", s.Name, err)
 	}
 	defer k.uploads.finish(k.tenant)
-	s.Encrypted = k.keys.encrypts()
+	s.Encrypted = k.keys.hasRecipients()
 	checksum := newTrailer()
 	uploaded, err := k.put(ctx, k.file(s), func(ctx context.Context, to io.Writer) error {
 		if err := read(ctx, io.MultiWriter(to, checksum)); err != nil {
@@ -151,16 +151,16 @@ func (k *Keeper) Take(ctx context.Context, s Snapshot, read func(ctx context.Con
 }
 
 // put streams the output of write to a file, and encrypts it if recipients are configured. It returns the number of uploaded bytes.
-func (k *Keeper) put(ctx context.Context, name string, write func(ctx context.Context, to io.Writer) error) (int64, error) {
+func (k *Repository) put(ctx context.Context, name string, write func(ctx context.Context, to io.Writer) error) (int64, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	from, to := io.Pipe()
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = to.CloseWithError(k.keys.seal(to, func(encrypted io.Writer) error { return write(ctx, encrypted) })) // This never fails.
+		_ = to.CloseWithError(k.keys.encrypt(to, func(encrypted io.Writer) error { return write(ctx, encrypted) })) // This never fails.
 	}()
-	uploaded := &counter{from: from}
+	uploaded := &countingReader{from: from}
 	err := k.store.Put(ctx, name, uploaded)
 	cancel()
 	_ = from.Close() // This never fails, and it unblocks the writer.
@@ -169,7 +169,7 @@ func (k *Keeper) put(ctx context.Context, name string, write func(ctx context.Co
 }
 
 // Get returns the description of a snapshot, or of an external file with this name. If there is neither, the error is fs.ErrNotExist.
-func (k *Keeper) Get(ctx context.Context, name string) (Snapshot, error) {
+func (k *Repository) Get(ctx context.Context, name string) (Snapshot, error) {
 	s, err := k.readDescription(ctx, name)
 	encrypted := strings.HasSuffix(name, externalEncryptedSuffix)
 	if !errors.Is(err, fs.ErrNotExist) || (!encrypted && !strings.HasSuffix(name, externalSuffix)) {
@@ -182,7 +182,7 @@ func (k *Keeper) Get(ctx context.Context, name string) (Snapshot, error) {
 	return s, nil
 }
 
-func (k *Keeper) readDescription(ctx context.Context, name string) (Snapshot, error) {
+func (k *Repository) readDescription(ctx context.Context, name string) (Snapshot, error) {
 	s := Snapshot{}
 	if name == "" || name != path.Base(name) {
 		return s, fmt.Errorf("%q is not a valid snapshot name", name)
@@ -204,15 +204,15 @@ func (k *Keeper) readDescription(ctx context.Context, name string) (Snapshot, er
 }
 
 // List returns all snapshots of the cluster, newest first.
-func (k *Keeper) List(ctx context.Context) ([]Snapshot, error) { return k.list(ctx, "") }
+func (k *Repository) List(ctx context.Context) ([]Snapshot, error) { return k.list(ctx, "") }
 
 // Copies returns the copies that one restore has saved, newest first.
-func (k *Keeper) Copies(ctx context.Context, savedBy string) ([]Snapshot, error) {
+func (k *Repository) Copies(ctx context.Context, savedBy string) ([]Snapshot, error) {
 	all, err := k.list(ctx, savedBy)
 	return slices.DeleteFunc(all, func(s Snapshot) bool { return s.Copy.SavedBy != savedBy }), err
 }
 
-func (k *Keeper) list(ctx context.Context, prefix string) ([]Snapshot, error) {
+func (k *Repository) list(ctx context.Context, prefix string) ([]Snapshot, error) {
 	names, err := k.store.List(ctx, k.folder)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the snapshots: %w", err)
@@ -238,13 +238,13 @@ func (k *Keeper) list(ctx context.Context, prefix string) ([]Snapshot, error) {
 
 // Read writes a decrypted snapshot and verifies its checksum. The output is invalid if Read returns an error, which can happen after the
 // last byte is written.
-func (k *Keeper) Read(ctx context.Context, s Snapshot, to io.Writer) error {
+func (k *Repository) Read(ctx context.Context, s Snapshot, to io.Writer) error {
 	f, err := k.store.Get(ctx, k.file(s))
 	if err != nil {
 		return fmt.Errorf("cannot get snapshot %q: %w", s.Name, err)
 	}
 	defer func() { _ = f.Close() }() // The file is read-only.
-	open, err := k.keys.open(f, s.Encrypted)
+	open, err := k.keys.decrypt(f, s.Encrypted)
 	if err != nil {
 		return fmt.Errorf("cannot decrypt snapshot %q: %w", s.Name, err)
 	}
@@ -260,7 +260,7 @@ func (k *Keeper) Read(ctx context.Context, s Snapshot, to io.Writer) error {
 
 // Prune deletes the oldest rotating snapshots and retains the newest keep snapshots, or at least one. It deletes each description first,
 // so that a partially deleted snapshot is never listed.
-func (k *Keeper) Prune(ctx context.Context, keep int) error {
+func (k *Repository) Prune(ctx context.Context, keep int) error {
 	all, err := k.List(ctx)
 	if err != nil {
 		return err

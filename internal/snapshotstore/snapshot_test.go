@@ -67,11 +67,11 @@ func stores(t *testing.T) map[string]Store {
 	return map[string]Store{"Directory": Directory(t.TempDir()), "Bucket": bucket}
 }
 
-func TestKeeper(t *testing.T) {
+func TestRepository(t *testing.T) {
 	for name, store := range stores(t) {
 		for kind, k := range map[string]Keys{"Plain": {}, "Encrypted": keys(t)} {
 			t.Run(name+kind, func(t *testing.T) {
-				ctx, now, keeper := t.Context(), time.Date(2126, 1, 2, 3, 4, 5, 0, time.UTC), NewKeeper(store, "metal/"+kind, k)
+				ctx, now, keeper := t.Context(), time.Date(2126, 1, 2, 3, 4, 5, 0, time.UTC), NewRepository(store, "metal/"+kind, k)
 				if all, err := keeper.List(ctx); err != nil || len(all) != 0 {
 					t.Fatalf("there are snapshots before one was taken: %v, %v", all, err)
 				}
@@ -104,13 +104,13 @@ func TestKeeper(t *testing.T) {
 	}
 }
 
-// TestOnlyWholeOnesCount holds that whatever is not all that etcd has is no snapshot, and leaves nothing that could be taken for one.
-func TestOnlyWholeOnesCount(t *testing.T) {
+// TestIncompleteSnapshotsAreRejected holds that whatever is not all that etcd has is no snapshot, and leaves nothing that could be taken for one.
+func TestIncompleteSnapshotsAreRejected(t *testing.T) {
 	data := kit.EtcdSnapshot("data")
 	damaged := bytes.Clone(data)
 	damaged[3]++
 	for name, store := range stores(t) {
-		keeper := NewKeeper(store, "metal/prod", Keys{})
+		keeper := NewRepository(store, "metal/prod", Keys{})
 		for what, read := range map[string]func(context.Context, io.Writer) error{
 			"Nothing":   sends(nil),
 			"Truncated": sends(data[:pageSize]),
@@ -133,10 +133,10 @@ func TestOnlyWholeOnesCount(t *testing.T) {
 	}
 }
 
-// TestDamagedLater holds that a snapshot that was changed in the store is not given to anybody as whole.
-func TestDamagedLater(t *testing.T) {
+// TestCorruptionInStoreIsDetected holds that a snapshot that was changed in the store is not given to anybody as whole.
+func TestCorruptionInStoreIsDetected(t *testing.T) {
 	dir := t.TempDir()
-	keeper := NewKeeper(Directory(dir), "prod", Keys{})
+	keeper := NewRepository(Directory(dir), "prod", Keys{})
 	s, err := keeper.Take(t.Context(), Snapshot{Name: "nightly"}, sends(kit.EtcdSnapshot("data")))
 	if err != nil {
 		t.Fatal(err)
@@ -151,14 +151,14 @@ func TestDamagedLater(t *testing.T) {
 	}
 }
 
-// TestNobodyLeavesTheFolder holds that no name of a snapshot leads to those of another cluster.
-func TestNobodyLeavesTheFolder(t *testing.T) {
+// TestSnapshotNamesCannotEscapeClusterPrefix holds that no name of a snapshot leads to those of another cluster.
+func TestSnapshotNamesCannotEscapeClusterPrefix(t *testing.T) {
 	dir := Directory(t.TempDir())
-	if _, err := NewKeeper(dir, "a/prod", Keys{}).Take(t.Context(), Snapshot{Name: "s"}, sends(kit.EtcdSnapshot("secret"))); err != nil {
+	if _, err := NewRepository(dir, "a/prod", Keys{}).Take(t.Context(), Snapshot{Name: "s"}, sends(kit.EtcdSnapshot("secret"))); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"../../a/prod/s", "/a/prod/s", "", ".", ".."} {
-		if s, err := NewKeeper(dir, "b/prod", Keys{}).Get(t.Context(), name); err == nil {
+		if s, err := NewRepository(dir, "b/prod", Keys{}).Get(t.Context(), name); err == nil {
 			t.Errorf("%q is %+v", name, s)
 		}
 	}

@@ -26,7 +26,7 @@ func TestUploadsAreLimited(t *testing.T) {
 				var started atomic.Int32
 				var all sync.WaitGroup
 				for i := range tc.tenants * tc.each {
-					keeper := NewKeeper(store, fmt.Sprint(i), Keys{}).WithUploads(uploads, fmt.Sprint(i%tc.tenants))
+					keeper := NewRepository(store, fmt.Sprint(i), Keys{}).WithUploads(uploads, fmt.Sprint(i%tc.tenants))
 					all.Go(func() {
 						_, err := keeper.Take(t.Context(), Snapshot{Name: "s"}, func(ctx context.Context, to io.Writer) error {
 							started.Add(1)

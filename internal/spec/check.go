@@ -52,7 +52,7 @@ func CheckExpressions(checks []v1alpha1.RolloutCheck) error {
 
 // EvaluateCheck evaluates a rollout check on the objects that it selects. It returns why the check fails, or an empty string. A check
 // that selects no objects fails.
-func Unmet(ctx context.Context, c v1alpha1.RolloutCheck, objects []unstructured.Unstructured) string {
+func EvaluateCheck(ctx context.Context, c v1alpha1.RolloutCheck, objects []unstructured.Unstructured) string {
 	b := &budget{}
 	program, err := compile(c, b)
 	if err != nil {

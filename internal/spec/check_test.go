@@ -9,7 +9,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-func TestUnmet(t *testing.T) {
+func TestEvaluateCheck(t *testing.T) {
 	ceph := func(name, health string) unstructured.Unstructured {
 		o := unstructured.Unstructured{Object: map[string]any{"status": map[string]any{"ceph": map[string]any{"health": health}}}}
 		o.SetNamespace("rook-ceph")
@@ -42,7 +42,7 @@ func TestUnmet(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			c := v1alpha1.RolloutCheck{APIVersion: "ceph.rook.io/v1", Kind: "CephCluster", Namespace: "rook-ceph", Expression: tc.expression}
-			if got := Unmet(t.Context(), c, tc.objects); (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
+			if got := EvaluateCheck(t.Context(), c, tc.objects); (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
 				t.Errorf("Unmet(...) = %q, want %q", got, tc.want)
 			}
 		})

@@ -39,7 +39,7 @@ var usualChecks = []string{
 
 func TestUsualChecksAreWithinTheLimits(t *testing.T) {
 	for _, expression := range usualChecks {
-		if why := Unmet(t.Context(), v1alpha1.RolloutCheck{Expression: expression}, checkedObjects); why != "" {
+		if why := EvaluateCheck(t.Context(), v1alpha1.RolloutCheck{Expression: expression}, checkedObjects); why != "" {
 			t.Error(why)
 		}
 	}
@@ -65,7 +65,7 @@ func TestCheckCost(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			why := Unmet(t.Context(), v1alpha1.RolloutCheck{Kind: "Pod", Expression: expression}, checkedObjects)
+			why := EvaluateCheck(t.Context(), v1alpha1.RolloutCheck{Kind: "Pod", Expression: expression}, checkedObjects)
 			runtime.ReadMemStats(&after)
 			_, got, _ := strings.Cut(why, "on Pod: ")
 			if diff := cmp.Diff("it exceeds the cost limit of 1000000 steps, 32 MiB of data or 500ms", got); diff != "" {
@@ -92,7 +92,7 @@ func FuzzCheck(f *testing.F) {
 	fuzz.Seed(f, 500, usualChecks...)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c := v1alpha1.RolloutCheck{Expression: string(data)}
-		why := Unmet(t.Context(), c, checkedObjects)
+		why := EvaluateCheck(t.Context(), c, checkedObjects)
 		if CheckExpressions([]v1alpha1.RolloutCheck{c}) != nil || strings.Contains(why, "cost limit") {
 			return
 		}

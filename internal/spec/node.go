@@ -18,7 +18,7 @@ import (
 // provider sets those.
 
 // ownedMetadata lists the labels and taints that the provider has set on a Node. It is stored as JSON in AnnotationNodeOwned.
-type ours struct {
+type ownedMetadata struct {
 	Labels []string `json:"labels,omitempty"`
 	Taints []string `json:"taints,omitempty"`
 }
@@ -28,7 +28,7 @@ func Node(m *v1alpha1.TalosMachine, n *corev1.Node) (*corev1.Node, bool) {
 	if d := m.Spec.ForProvider.Node; len(d.Labels)+len(d.Taints) == 0 && n.GetAnnotations()[v1alpha1.AnnotationNodeOwned] == "" {
 		return n, false // Fast path: this is the common case, and every decision checks all Nodes.
 	}
-	var want, had ours
+	var want, had ownedMetadata
 	// The provider never writes an invalid annotation, so nothing is removed if it cannot be parsed.
 	_ = json.Unmarshal([]byte(n.GetAnnotations()[v1alpha1.AnnotationNodeOwned]), &had)
 	to := n.DeepCopy()
@@ -38,26 +38,26 @@ func Node(m *v1alpha1.TalosMachine, n *corev1.Node) (*corev1.Node, bool) {
 	for _, key := range had.Labels {
 		delete(to.Labels, key)
 	}
-	to.Spec.Taints = slices.DeleteFunc(to.Spec.Taints, func(t corev1.Taint) bool { return slices.Contains(had.Taints, idOf(t)) })
+	to.Spec.Taints = slices.DeleteFunc(to.Spec.Taints, func(t corev1.Taint) bool { return slices.Contains(had.Taints, taintID(t)) })
 	if m.Spec.ForProvider.Role == v1alpha1.RoleWorker {
 		for _, key := range slices.Sorted(maps.Keys(m.Spec.ForProvider.Node.Labels)) {
-			if isRefused(key) {
+			if isRestrictedLabel(key) {
 				want.Labels = append(want.Labels, key)
 				to.Labels[key] = m.Spec.ForProvider.Node.Labels[key]
 			}
 		}
 		for _, t := range m.Spec.ForProvider.Node.Taints {
-			want.Taints = append(want.Taints, idOf(t))
-			to.Spec.Taints = append(slices.DeleteFunc(to.Spec.Taints, func(o corev1.Taint) bool { return idOf(o) == idOf(t) }), t)
+			want.Taints = append(want.Taints, taintID(t))
+			to.Spec.Taints = append(slices.DeleteFunc(to.Spec.Taints, func(o corev1.Taint) bool { return taintID(o) == taintID(t) }), t)
 		}
 	}
-	note(to, want)
+	recordOwned(to, want)
 	return to, !maps.Equal(n.Labels, to.Labels) || !sameTaints(n.Spec.Taints, to.Spec.Taints) ||
 		n.GetAnnotations()[v1alpha1.AnnotationNodeOwned] != to.GetAnnotations()[v1alpha1.AnnotationNodeOwned]
 }
 
 // recordOwned stores the owned labels and taints in the annotation of the Node.
-func note(n *corev1.Node, set ours) {
+func recordOwned(n *corev1.Node, set ownedMetadata) {
 	delete(n.Annotations, v1alpha1.AnnotationNodeOwned)
 	if len(set.Labels)+len(set.Taints) == 0 {
 		return
@@ -70,7 +70,7 @@ func note(n *corev1.Node, set ours) {
 }
 
 // taintID returns the key and the effect of a taint, which are unique on a Node.
-func idOf(t corev1.Taint) string { return t.Key + ":" + string(t.Effect) }
+func taintID(t corev1.Taint) string { return t.Key + ":" + string(t.Effect) }
 
 // sameTaints compares two lists of taints. It ignores their order and TimeAdded, which are not part of the spec.
 func sameTaints(a, b []corev1.Taint) bool {
@@ -79,25 +79,25 @@ func sameTaints(a, b []corev1.Taint) bool {
 		for i := range all {
 			all[i].TimeAdded = nil
 		}
-		slices.SortFunc(all, func(a, b corev1.Taint) int { return strings.Compare(idOf(a), idOf(b)) })
+		slices.SortFunc(all, func(a, b corev1.Taint) int { return strings.Compare(taintID(a), taintID(b)) })
 		return all
 	}
 	return equality.Semantic.DeepEqual(plain(a), plain(b))
 }
 
 // isRestrictedLabel reports whether the NodeRestriction admission plugin prevents a kubelet from setting a label on its own Node.
-func isRefused(label string) bool {
+func isRestrictedLabel(label string) bool {
 	namespace, _, _ := strings.Cut(label, "/")
 	under := func(domain string) bool { return namespace == domain || strings.HasSuffix(namespace, "."+domain) }
 	return under(corev1.LabelNamespaceNodeRestriction) || ((under("kubernetes.io") || under("k8s.io")) && !kubelet.IsKubeletLabel(label))
 }
 
 // selfAssignableLabels returns the labels that a machine can set on its own Node.
-func settable(m *v1alpha1.TalosMachine) map[string]string {
+func selfAssignableLabels(m *v1alpha1.TalosMachine) map[string]string {
 	if m.Spec.ForProvider.Role != v1alpha1.RoleWorker {
 		return m.Spec.ForProvider.Node.Labels
 	}
 	all := maps.Clone(m.Spec.ForProvider.Node.Labels)
-	maps.DeleteFunc(all, func(key, _ string) bool { return isRefused(key) })
+	maps.DeleteFunc(all, func(key, _ string) bool { return isRestrictedLabel(key) })
 	return all
 }

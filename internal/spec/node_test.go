@@ -84,8 +84,8 @@ func TestNode(t *testing.T) {
 	}
 }
 
-// TestIsRefused has the labels that people ask for most.
-func TestIsRefused(t *testing.T) {
+// TestIsRestrictedLabel has the labels that people ask for most.
+func TestIsRestrictedLabel(t *testing.T) {
 	for label, want := range map[string]bool{
 		"node-role.kubernetes.io/worker":             true,
 		"node-restriction.kubernetes.io/storage":     true,
@@ -97,7 +97,7 @@ func TestIsRefused(t *testing.T) {
 		"rack":                                       false,
 		"feature.node.kubernetes.io/pci-gpu.present": false,
 	} {
-		if got := isRefused(label); got != want {
+		if got := isRestrictedLabel(label); got != want {
 			t.Errorf("isRefused(%q) = %t, want %t", label, got, want)
 		}
 	}

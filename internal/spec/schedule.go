@@ -13,7 +13,7 @@ import (
 )
 
 // parseCron parses a cron expression in a time zone. An empty zone means UTC.
-func cronTime(expression, zone string) (cron.Schedule, error) {
+func parseCron(expression, zone string) (cron.Schedule, error) {
 	if _, err := time.LoadLocation(zone); err != nil {
 		return nil, fmt.Errorf("unknown time zone %q. Use an IANA time zone name, such as Europe/Vienna", zone)
 	}
@@ -74,7 +74,7 @@ func NextSnapshot(s v1alpha1.SnapshotSchedule, last time.Time) (time.Time, error
 	wrong := func(problem string) error {
 		return &machineconfig.FieldError{Field: "snapshots.schedule", Value: s.Schedule, Problem: problem}
 	}
-	times, err := cronTime(s.Schedule, s.TimeZone)
+	times, err := parseCron(s.Schedule, s.TimeZone)
 	if err != nil {
 		return time.Time{}, wrong(err.Error())
 	}

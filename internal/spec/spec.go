@@ -29,7 +29,7 @@ func Input(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string) m
 		InstallDisk:       machine.Install.Disk,
 		InstallImage:      Installer(c, factory).Ref(),
 		CertSANs:          certSANs(cluster.CertSANs, machine.Address),
-		NodeLabels:        settable(m),
+		NodeLabels:        selfAssignableLabels(m),
 		NodeAnnotations:   machine.Node.Annotations,
 	}
 	if d := machine.Install.DiskSelector; d != nil {
@@ -58,7 +58,7 @@ func Installer(c *v1alpha1.TalosCluster, factory string) machineconfig.Installer
 
 // ContractVersion returns the Talos version whose configuration format a cluster uses. It returns an empty string if the cluster uses the
 // format of its current version, or if the format is not known yet.
-func BeganWith(c *v1alpha1.TalosCluster) string {
+func ContractVersion(c *v1alpha1.TalosCluster) string {
 	if ref := c.Spec.ForProvider.SecretsRef; ref != nil && ref.TalosVersion != "" {
 		return ref.TalosVersion
 	}
@@ -67,7 +67,7 @@ func BeganWith(c *v1alpha1.TalosCluster) string {
 
 // Build identifies the Talos build that a cluster specifies: the version, followed by the schematic if it is known.
 func Build(c *v1alpha1.TalosCluster) string {
-	return strings.TrimSpace(c.Spec.ForProvider.Versions.Talos + " " + Installer(c, "").MadeFrom())
+	return strings.TrimSpace(c.Spec.ForProvider.Versions.Talos + " " + Installer(c, "").SchematicID())
 }
 
 // certSANs returns the SANs from the spec plus the host at which the provider reaches the machine. Talos includes its own IP addresses,
@@ -94,7 +94,7 @@ type Patch struct {
 func Patches(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) []Patch {
 	var all []Patch
 	for i, p := range c.Spec.ForProvider.ConfigPatches {
-		if applies(p.Scope, m.Spec.ForProvider.Role) {
+		if appliesToRole(p.Scope, m.Spec.ForProvider.Role) {
 			all = append(all, Patch{
 				Name:        fmt.Sprintf("spec.forProvider.configPatches[%d] of TalosCluster %q", i, c.GetName()),
 				ConfigPatch: p.ConfigPatch,
@@ -109,7 +109,7 @@ func Patches(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) []Patch {
 }
 
 // appliesToRole reports whether a cluster patch with the given scope applies to machines of a role.
-func applies(s v1alpha1.PatchScope, r v1alpha1.MachineRole) bool {
+func appliesToRole(s v1alpha1.PatchScope, r v1alpha1.MachineRole) bool {
 	switch s {
 	case v1alpha1.PatchScopeControlPlane:
 		return r == v1alpha1.RoleControlPlane

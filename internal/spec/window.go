@@ -10,11 +10,11 @@ import (
 
 // NextWindow returns when the next rollout window opens. It returns now if a window is open or none is configured. Errors have the type
 // *machineconfig.FieldError.
-func Opens(windows []v1alpha1.RolloutWindow, now time.Time) (time.Time, error) {
+func NextWindow(windows []v1alpha1.RolloutWindow, now time.Time) (time.Time, error) {
 	open, next := len(windows) == 0, time.Time{}
 	for i, w := range windows {
 		at := fmt.Sprintf("rollout.windows[%d]", i)
-		starts, err := cronTime(w.Start, w.TimeZone)
+		starts, err := parseCron(w.Start, w.TimeZone)
 		if err != nil {
 			return now, &machineconfig.FieldError{Field: at, Value: w.Start, Problem: err.Error()}
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-func TestOpens(t *testing.T) {
+func TestNextWindow(t *testing.T) {
 	window := func(start, zone string, hours int) v1alpha1.RolloutWindow {
 		return v1alpha1.RolloutWindow{Start: start, TimeZone: zone, Duration: strconv.Itoa(hours) + "h"}
 	}
@@ -39,7 +39,7 @@ func TestOpens(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			got, err := Opens(tc.windows, tc.now)
+			got, err := NextWindow(tc.windows, tc.now)
 			if (err != nil) != (tc.wantErr != "") || (err != nil && !strings.Contains(err.Error(), tc.wantErr)) {
 				t.Fatalf("Opens(...): %v, want %q", err, tc.wantErr)
 			}

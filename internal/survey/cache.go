@@ -22,10 +22,10 @@ const (
 	freshFor = 10 * time.Second
 
 	// refreshBudget limits the duration of one cache refresh, which all waiting callers share.
-	overviewBudget = 50 * time.Second
+	refreshBudget = 50 * time.Second
 
 	// evictAfter is how long the entry of a cluster is kept after its last refresh.
-	keptFor = 10 * time.Minute
+	evictAfter = 10 * time.Minute
 )
 
 // A CacheReader returns cached facts. They are used for status and prechecks, and cannot authorize a step. *Cache implements it.
@@ -46,8 +46,8 @@ type Cache struct {
 	reader   client.Reader
 	clock    clock.PassiveClock
 	// watched returns the Node informer of a cluster. It is set while other controllers are already running.
-	watched   atomic.Pointer[func(types.NamespacedName) cache.Indexer]
-	overviews overviews
+	watched atomic.Pointer[func(types.NamespacedName) cache.Indexer]
+	entries entryStore
 }
 
 // UseReader makes the cache read objects from a cached client. It must be called before the first read.
@@ -67,7 +67,7 @@ func (c *Cache) nodes(cluster types.NamespacedName) cache.Indexer {
 
 // Invalidate drops the entry of a cluster after a step, or after a control plane node has changed. Otherwise a finished machine could
 // appear unfinished and request the lock again.
-func (c *Cache) Invalidate(cluster types.NamespacedName) { c.overviews.forget(cluster) }
+func (c *Cache) Invalidate(cluster types.NamespacedName) { c.entries.forget(cluster) }
 
 // Cluster returns the objects of a cluster, the responses of its control plane nodes, and its Nodes. Workers are not queried. Callers
 // must not modify the result.
@@ -75,7 +75,7 @@ func (c *Cache) Invalidate(cluster types.NamespacedName) { c.overviews.forget(cl
 // The result is at most ten seconds old. If the cluster is idle, the responses may be as old as idleTTL, and so may the objects of a
 // large cluster. Idle means that every control plane node is ready and a healthy voter, and that no machine is cordoned or being removed.
 func (c *Cache) Cluster(ctx context.Context, cluster types.NamespacedName, idleTTL time.Duration) (facts.Cluster, error) {
-	v, err := c.overview(ctx, cluster, idleTTL)
+	v, err := c.entry(ctx, cluster, idleTTL)
 	return v.facts, err
 }
 
@@ -84,15 +84,15 @@ func (c *Cache) Cluster(ctx context.Context, cluster types.NamespacedName, idleT
 func (c *Cache) ForMachine(
 	ctx context.Context, cluster types.NamespacedName, machine facts.MachineID, idleTTL time.Duration,
 ) (facts.Cluster, error) {
-	v, now := c.overviews.of(cluster).latest(), c.clock.Now()
-	if !v.shows(machine, now) {
-		v, err := c.overview(ctx, cluster, idleTTL)
-		return v.of(machine), err
+	v, now := c.entries.slotFor(cluster).latest(), c.clock.Now()
+	if !v.canServeStale(machine, now) {
+		v, err := c.entry(ctx, cluster, idleTTL)
+		return v.factsFor(machine), err
 	}
-	if !v.fresh(now, idleTTL) && now.Sub(v.made) > v.moment() {
-		c.next(ctx, cluster, idleTTL)
+	if !v.isFresh(now, idleTTL) && now.Sub(v.builtAt) > v.gracePeriod() {
+		c.refresh(ctx, cluster, idleTTL)
 	}
-	return v.of(machine), nil
+	return v.factsFor(machine), nil
 }
 
 // RefreshNode updates the Node of a machine from the informer, because the entry may be older than the event that caused the reconcile.
@@ -103,8 +103,8 @@ func (c *Cache) RefreshNode(cluster types.NamespacedName, m *facts.Machine, obje
 	}
 	was, _ := m.Node.Get()
 	signs := func(id facts.MachineID, signature string) bool { // Only the cache entry records whether another signer still exists.
-		signer := facts.SignerOf(signature)
-		return signer == id || (signer != "" && was.Ours)
+		signer := facts.CordonOwner(signature)
+		return signer == id || (signer != "" && was.OwnCordon)
 	}
 	m.Node = nodeReader{index: index, signs: signs}.nodeOf(m, object)
 }
@@ -112,64 +112,64 @@ func (c *Cache) RefreshNode(cluster types.NamespacedName, m *facts.Machine, obje
 // WithTarget is like Cluster, at most ten seconds old, with a live read of the target. Callers use it to decide whether to request or
 // keep the lock.
 func (c *Cache) WithTarget(ctx context.Context, cluster types.NamespacedName, target facts.MachineID) (facts.Cluster, error) {
-	v, err := c.overview(ctx, cluster, 0)
-	if err != nil || v.answers == nil {
+	v, err := c.entry(ctx, cluster, 0)
+	if err != nil || v.responses == nil {
 		return v.facts, err
 	}
 	f := v.facts
-	i, known := v.at[target]
+	i, known := v.indexByID[target]
 	switch {
 	case !known || !f.Machines[i].Live.WasNotQueried():
 		return f, nil
-	case len(f.Machines) >= many && f.Machines[i].Config.Given:
+	case len(f.Machines) >= largeCluster && f.Machines[i].Config.Unverified:
 		// A worker that is already being updated does not depend on other workers. Omit them, because up to a hundred workers are monitored at
 		// once, and each would copy thousands of machines.
-		f = v.of(target)
+		f = v.factsFor(target)
 		i = slices.IndexFunc(f.Machines, func(m facts.Machine) bool { return m.ID == target })
 	default:
 		f.Machines = slices.Clone(f.Machines)
 	}
-	f.Machines[i].Live = askOne(ctx, v.access, f.Machines[i]).live
+	f.Machines[i].Live = queryMachine(ctx, v.access, f.Machines[i]).live
 	return f, nil
 }
 
 // entry returns the cache entry of a cluster if it is fresh. Otherwise it waits for a refresh, which concurrent callers share.
-func (c *Cache) overview(ctx context.Context, cluster types.NamespacedName, idleTTL time.Duration) (overview, error) {
-	if v := c.overviews.of(cluster).get(); v.fresh(c.clock.Now(), idleTTL) {
+func (c *Cache) entry(ctx context.Context, cluster types.NamespacedName, idleTTL time.Duration) (cacheEntry, error) {
+	if v := c.entries.slotFor(cluster).get(); v.isFresh(c.clock.Now(), idleTTL) {
 		return v, nil
 	}
 	select {
 	case <-ctx.Done():
-		return overview{}, ctx.Err()
-	case r := <-c.next(ctx, cluster, idleTTL):
-		v, _ := r.Val.(overview)
+		return cacheEntry{}, ctx.Err()
+	case r := <-c.refresh(ctx, cluster, idleTTL):
+		v, _ := r.Val.(cacheEntry)
 		return v, r.Err
 	}
 }
 
 // refresh starts a refresh of the cluster's entry, or joins a suitable refresh that is already in progress.
-func (c *Cache) next(ctx context.Context, cluster types.NamespacedName, idleTTL time.Duration) <-chan singleflight.Result {
-	slot := c.overviews.of(cluster)
+func (c *Cache) refresh(ctx context.Context, cluster types.NamespacedName, idleTTL time.Duration) <-chan singleflight.Result {
+	slot := c.entries.slotFor(cluster)
 	// The refresh must outlive the caller that started it, because other callers may be waiting for the result.
 	shared := context.WithoutCancel(ctx)
 	// Invalidation replaces the slot. The key includes the slot's address, so later callers never join a refresh that started before the
 	// change.
-	return c.overviews.flight.DoChan(fmt.Sprintf("%s %s %p", cluster, idleTTL, slot), func() (any, error) {
+	return c.entries.flight.DoChan(fmt.Sprintf("%s %s %p", cluster, idleTTL, slot), func() (any, error) {
 		if slot.isLarge() {
-			slot.making <- struct{}{}
-			defer func() { <-slot.making }()
+			slot.refreshing <- struct{}{}
+			defer func() { <-slot.refreshing }()
 		}
-		ctx, cancel := context.WithTimeout(shared, overviewBudget)
+		ctx, cancel := context.WithTimeout(shared, refreshBudget)
 		defer cancel()
-		slot := c.overviews.of(cluster) // The slot may have been replaced while waiting for the previous refresh.
-		decided, last := slot.begin(), slot.get()
-		if last.fresh(c.clock.Now(), idleTTL) {
+		slot := c.entries.slotFor(cluster) // The slot may have been replaced while waiting for the previous refresh.
+		decided, last := slot.decisionCount(), slot.get()
+		if last.isFresh(c.clock.Now(), idleTTL) {
 			return last, nil // Another refresh completed in the meantime.
 		}
-		v, err := c.look(ctx, cluster, last.answers, idleTTL)
+		v, err := c.buildEntry(ctx, cluster, last.responses, idleTTL)
 		if err == nil {
 			slot.put(v, decided)
-			c.overviews.sweep(c.clock.Now())
+			c.entries.evictUnused(c.clock.Now())
 		}
 		return v, err
 	})
@@ -177,16 +177,16 @@ func (c *Cache) next(ctx context.Context, cluster types.NamespacedName, idleTTL 
 
 // buildEntry reads the objects of a cluster and builds a new entry. It reuses the last responses if they are fresh and come from the same
 // machines.
-func (c *Cache) look(ctx context.Context, cluster types.NamespacedName, last *answers, idleTTL time.Duration) (overview, error) {
+func (c *Cache) buildEntry(ctx context.Context, cluster types.NamespacedName, last *clusterResponses, idleTTL time.Duration) (cacheEntry, error) {
 	now := c.clock.Now()
-	o, err := c.surveyor.objectsBy(ctx, c.reader, cluster)
+	o, err := c.surveyor.readObjectsWith(ctx, c.reader, cluster)
 	if err != nil {
-		return overview{}, err
+		return cacheEntry{}, err
 	}
-	access, why := c.surveyor.access(ctx, o)
+	access, why := c.surveyor.openAccess(ctx, o)
 	if access == nil {
-		o.unknown(why)
-		return overviewOf(now, o.facts(facts.Cache), nil, nil), nil
+		o.markUnknown(why)
+		return newCacheEntry(now, o.facts(facts.Cache), nil, nil), nil
 	}
 	var queried []facts.Machine
 	for i := range o.machines {
@@ -195,8 +195,8 @@ func (c *Cache) look(ctx context.Context, cluster types.NamespacedName, last *an
 		}
 	}
 	a := last
-	if a == nil || !a.fresh(now, idleTTL) || !a.of(queried) {
-		a = askAll(ctx, access, o.cluster, queried, nodeSource{c.nodes(cluster), &c.surveyor.nodeLists}, now)
+	if a == nil || !a.isFresh(now, idleTTL) || !a.isFor(queried) {
+		a = queryCluster(ctx, access, o.cluster, queried, nodeSource{c.nodes(cluster), &c.surveyor.nodeLists}, now)
 	}
-	return overviewOf(now, a.facts(ctx, o), a, access), nil
+	return newCacheEntry(now, a.facts(ctx, o), a, access), nil
 }

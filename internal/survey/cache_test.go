@@ -55,13 +55,13 @@ func gated() *gatedOpener {
 // manyMachines are so many that an overview is shown for longer.
 func manyMachines() []client.Object {
 	machines := controlPlanes()
-	for i := range many {
+	for i := range largeCluster {
 		machines = append(machines, machineObject(fmt.Sprintf("w-%d", i), worker))
 	}
 	return machines
 }
 
-func TestOverviewIsShared(t *testing.T) {
+func TestCachedStateIsShared(t *testing.T) {
 	o := gated()
 	s, clk := surveyor(t, o, controlPlanes()...)
 	var wg sync.WaitGroup
@@ -110,7 +110,7 @@ func (m *meanwhile) Now() time.Time {
 }
 
 // Two find that the last overview is too old, and one of them has a new one before the other begins: that is good for both.
-func TestOverviewIsSharedByWhoComesLate(t *testing.T) {
+func TestCachedStateIsSharedWithLateCaller(t *testing.T) {
 	o := gated()
 	close(o.gate)
 	s, clk := surveyor(t, o, controlPlanes()...)
@@ -127,7 +127,7 @@ func TestOverviewIsSharedByWhoComesLate(t *testing.T) {
 }
 
 // A decision is never made on a shared overview.
-func TestClusterIsNeverShared(t *testing.T) {
+func TestDecisionSurveyIsNeverShared(t *testing.T) {
 	o := gated()
 	close(o.gate)
 	s, _ := surveyor(t, o, controlPlanes()...)
@@ -145,7 +145,7 @@ func TestClusterIsNeverShared(t *testing.T) {
 }
 
 // One caller that gives up does not spoil the survey of the others.
-func TestOverviewSurvivesItsFirstCaller(t *testing.T) {
+func TestCacheRefreshSurvivesCanceledCaller(t *testing.T) {
 	o := gated()
 	s, _ := surveyor(t, o, controlPlanes()...)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -169,7 +169,7 @@ func TestOverviewSurvivesItsFirstCaller(t *testing.T) {
 	}
 }
 
-func TestFailedOverviewIsNotKept(t *testing.T) {
+func TestFailedRefreshIsNotCached(t *testing.T) {
 	boom := errors.New("boom")
 	fail := true
 	s, _ := surveyor(t, &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()})
@@ -191,7 +191,7 @@ func TestFailedOverviewIsNotKept(t *testing.T) {
 }
 
 // Clusters that are gone take no room.
-func TestOldOverviewsGo(t *testing.T) {
+func TestUnusedCacheEntriesAreEvicted(t *testing.T) {
 	s, clk := surveyor(t, closed{}, cluster())
 	other := home
 	other.Name = "other"
@@ -199,9 +199,9 @@ func TestOldOverviewsGo(t *testing.T) {
 		if _, err := s.Cache().Cluster(t.Context(), name, 0); err != nil {
 			t.Fatal(err)
 		}
-		clk.SetTime(clk.Now().Add(2 * keptFor))
+		clk.SetTime(clk.Now().Add(2 * evictAfter))
 	}
-	if got := len(s.cache.overviews.last); got != 1 {
+	if got := len(s.cache.entries.slots); got != 1 {
 		t.Errorf("overviews kept: got %d, want 1", got)
 	}
 }
@@ -220,7 +220,7 @@ func askedOf(a *fakeAccess) map[string]int {
 }
 
 // A cluster at rest is asked once for a poll of all of its machines; one in which anything is going on is not at rest.
-func TestOverviewOfAClusterAtRestIsKept(t *testing.T) {
+func TestIdleClusterStaysCached(t *testing.T) {
 	const rest = time.Minute
 	for name, tc := range map[string]struct {
 		disturb func(a *fakeAccess, machine *v1alpha1.TalosMachine)
@@ -266,7 +266,7 @@ func TestOverviewOfAClusterAtRestIsKept(t *testing.T) {
 
 // What was seen at rest is not shown any longer once somebody decides, when another machine is declared, when its time is
 // over, or to those who grant no rest.
-func TestTheRestOfAnOverviewEnds(t *testing.T) {
+func TestIdleCacheEntryIsInvalidated(t *testing.T) {
 	const rest = time.Minute
 	for name, tc := range map[string]struct {
 		meanwhile func(t *testing.T, s *Surveyor, c client.Client)
@@ -334,7 +334,7 @@ func TestTheRestOfAnOverviewEnds(t *testing.T) {
 			if got := askedOf(a)["addr-cp-1"]; got != tc.want {
 				t.Errorf("cp-1 was asked %d times, want %d", got, tc.want)
 			}
-			if _, known := f.Declared.Get(); !known || len(f.Etcd.Views) != 3 {
+			if _, known := f.DesiredCount.Get(); !known || len(f.Etcd.Views) != 3 {
 				t.Errorf("the overview has %d views of etcd, want 3", len(f.Etcd.Views))
 			}
 		})
@@ -342,7 +342,7 @@ func TestTheRestOfAnOverviewEnds(t *testing.T) {
 }
 
 // In a rollout somebody decides all the time. Whoever waits sees at once what others have written down.
-func TestOverviewAfterADecision(t *testing.T) {
+func TestCachedStateAfterDecision(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}
 	c := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(controlPlanes()...).Build()
 	s := NewWith(c, a, clocktesting.NewFakePassiveClock(start))
@@ -364,8 +364,8 @@ func TestOverviewAfterADecision(t *testing.T) {
 	}
 }
 
-// TestOverviewOfManyAfterADecision: with hundreds of machines somebody decides all the time, and nobody may wait for a new overview each time.
-func TestOverviewOfManyAfterADecision(t *testing.T) {
+// TestLargeClusterCacheAfterDecision: with hundreds of machines somebody decides all the time, and nobody may wait for a new overview each time.
+func TestLargeClusterCacheAfterDecision(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}
 	c := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(manyMachines()...).Build()
 	clk := clocktesting.NewFakePassiveClock(start)
@@ -417,8 +417,8 @@ func TestOverviewOfManyAfterADecision(t *testing.T) {
 	}
 }
 
-// TestOverviewOfManyAtRest: to go through thousands of objects is most of what they cost at rest.
-func TestOverviewOfManyAtRest(t *testing.T) {
+// TestIdleLargeClusterCache: to go through thousands of objects is most of what they cost at rest.
+func TestIdleLargeClusterCache(t *testing.T) {
 	c := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(manyMachines()...).Build()
 	for name, tc := range map[string]struct {
 		age, rest time.Duration
@@ -461,8 +461,8 @@ func TestOverviewOfManyAtRest(t *testing.T) {
 	}
 }
 
-// TestOverviewsOfManyOneByOne: in a rollout over thousands something is done while an overview is made, again and again.
-func TestOverviewsOfManyOneByOne(t *testing.T) {
+// TestLargeClusterRefreshesAreSequential: in a rollout over thousands something is done while an overview is made, again and again.
+func TestLargeClusterRefreshesAreSequential(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := gated()
 		s, _ := surveyor(t, o, manyMachines()...)
@@ -491,8 +491,8 @@ func TestOverviewsOfManyOneByOne(t *testing.T) {
 	})
 }
 
-// TestOverviewsOfFewSideBySide: one machine that hangs makes an overview take ten seconds. Whoever needs a newer one does not wait for it first.
-func TestOverviewsOfFewSideBySide(t *testing.T) {
+// TestSmallClusterRefreshesAreConcurrent: one machine that hangs makes an overview take ten seconds. Whoever needs a newer one does not wait for it first.
+func TestSmallClusterRefreshesAreConcurrent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := gated()
 		s, _ := surveyor(t, o, controlPlanes()...)
@@ -512,8 +512,8 @@ func TestOverviewsOfFewSideBySide(t *testing.T) {
 	})
 }
 
-// TestStatusOfManyDoesNotWait for an overview: with thousands of machines it takes seconds, every ten seconds.
-func TestStatusOfManyDoesNotWait(t *testing.T) {
+// TestLargeClusterStatusDoesNotWaitForRefresh for an overview: with thousands of machines it takes seconds, every ten seconds.
+func TestLargeClusterStatusDoesNotWaitForRefresh(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := gated()
 		s, clk := surveyor(t, o, manyMachines()...)
@@ -552,7 +552,7 @@ func TestStatusOfManyDoesNotWait(t *testing.T) {
 		if !waits("new") {
 			t.Error("the status of a worker that the overview does not know does not wait for the next one")
 		}
-		if clk.SetTime(start.Add(2 * shownFor)); !waits("w-1") {
+		if clk.SetTime(start.Add(2 * maxWorkerStaleness)); !waits("w-1") {
 			t.Error("an overview is shown for ever")
 		}
 		close(o.gate)
@@ -561,7 +561,7 @@ func TestStatusOfManyDoesNotWait(t *testing.T) {
 }
 
 // Workers are asked only by those who want to know about just that one. Whether they are declared twice their objects tell.
-func TestWorkersInAnOverview(t *testing.T) {
+func TestWorkersInCachedState(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset(node("w-1", "uuid-w-1"))}
 	a.configured["addr-w-1"] = &fakeMachine{uuid: "uuid-w-1", bootID: "b", version: "v1.13.9", stage: "running"}
 	a.configured["addr-w-2"] = &fakeMachine{uuid: "uuid-w-1", bootID: "b", version: "v1.13.9", stage: "running"}
@@ -592,16 +592,16 @@ func TestWorkersInAnOverview(t *testing.T) {
 	}
 }
 
-// TestSnapshotOfMany: whose turn it is depends on all workers. Only one that has its turn already does without the others.
-func TestSnapshotOfMany(t *testing.T) {
+// TestWorkersIncludedInLargeClusterFacts: whose turn it is depends on all workers. Only one that has its turn already does without the others.
+func TestWorkersIncludedInLargeClusterFacts(t *testing.T) {
 	given := machineObject("given", worker, func(m *v1alpha1.TalosMachine) { _ = m.SetChangeRecord(v1alpha1.ChangeRecord{Change: "c"}) })
 	twin := machineObject("given", worker, func(m *v1alpha1.TalosMachine) { m.Namespace, m.UID = "elsewhere", "uid-twin" })
 	c := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(append(manyMachines(), given, twin)...).
-		WithIndex(&v1alpha1.TalosMachine{}, claimed, keysOf).Build()
+		WithIndex(&v1alpha1.TalosMachine{}, claimIndex, keysOf).Build()
 	a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}
 	s := NewWith(c, a, clocktesting.NewFakePassiveClock(start))
 	s.Cache().UseReader(Index(c, made{}))
-	for name, want := range map[string]struct{ machines, twins int }{"w-1": {many + 4, 0}, "given": {4, 1}} {
+	for name, want := range map[string]struct{ machines, twins int }{"w-1": {largeCluster + 4, 0}, "given": {4, 1}} {
 		a.configured["addr-"+name] = &fakeMachine{uuid: "uuid-" + name, bootID: "b", version: "v1.13.9", stage: "running"}
 		f, err := s.Cache().WithTarget(t.Context(), home, facts.MachineID("uid-"+name))
 		m, _ := f.Machine(facts.MachineID("uid-" + name))
@@ -611,8 +611,8 @@ func TestSnapshotOfMany(t *testing.T) {
 	}
 }
 
-// TestAbout: a worker is shown with whoever matters to it, in the same order as ever.
-func TestAbout(t *testing.T) {
+// TestWorkerFactsIncludeRelevantMachines: a worker is shown with whoever matters to it, in the same order as ever.
+func TestWorkerFactsIncludeRelevantMachines(t *testing.T) {
 	going := machineObject("w-3", worker, func(m *v1alpha1.TalosMachine) {
 		now := metav1.Now()
 		m.DeletionTimestamp, m.Finalizers = &now, []string{v1alpha1.FinalizerMachine}

@@ -16,15 +16,15 @@ import (
 )
 
 // A cacheEntry is the cached state of one cluster.
-type overview struct {
-	made  time.Time
-	facts facts.Cluster
+type cacheEntry struct {
+	builtAt time.Time
+	facts   facts.Cluster
 	// indexByID maps each machine to its index in facts. relevant holds the indexes of the machines that affect other machines.
-	at      map[facts.MachineID]int
-	telling []int
+	indexByID map[facts.MachineID]int
+	relevant  []int
 	// responses and access are nil if the cluster's clients could not be created.
-	answers *answers
-	access  Access
+	responses *clusterResponses
+	access    Access
 	// outdated is true if a decision was made after the entry was built. A large cluster still serves such an entry for a grace period.
 	outdated bool
 }
@@ -33,30 +33,30 @@ const (
 	// largeCluster is the number of machines from which the entry is not rebuilt after every decision. A rollout makes dozens of decisions
 	// per second, so all callers would constantly wait for a refresh. Instead, an outdated entry is served for gracePerMachine per machine,
 	// which is ten seconds for 5,000 machines.
-	many       = 500
-	perMachine = 2 * time.Millisecond
+	largeCluster    = 500
+	gracePerMachine = 2 * time.Millisecond
 
 	// maxWorkerStaleness is the maximum age of a large cluster's entry that is used for worker status during a refresh.
-	shownFor = time.Minute
+	maxWorkerStaleness = time.Minute
 )
 
 // newCacheEntry indexes the given facts, which must be complete.
-func overviewOf(made time.Time, f facts.Cluster, a *answers, access Access) overview {
-	v := overview{made: made, facts: f, answers: a, access: access, at: make(map[facts.MachineID]int, len(f.Machines))}
+func newCacheEntry(made time.Time, f facts.Cluster, a *clusterResponses, access Access) cacheEntry {
+	v := cacheEntry{builtAt: made, facts: f, responses: a, access: access, indexByID: make(map[facts.MachineID]int, len(f.Machines))}
 	for i := range f.Machines {
 		m := &f.Machines[i]
-		v.at[m.ID] = i
+		v.indexByID[m.ID] = i
 		if m.Role == facts.ControlPlane || m.Deleting || m.Record != nil || m.Config.Failed != "" {
-			v.telling = append(v.telling, i)
+			v.relevant = append(v.relevant, i)
 		}
 	}
 	return v
 }
 
 // factsFor returns the facts filtered to one machine and the machines that affect other machines.
-func (v overview) of(machine facts.MachineID) facts.Cluster {
-	which := v.telling
-	if own, known := v.at[machine]; known {
+func (v cacheEntry) factsFor(machine facts.MachineID) facts.Cluster {
+	which := v.relevant
+	if own, known := v.indexByID[machine]; known {
 		which = append(slices.Clip(which), own)
 		slices.Sort(which)
 		which = slices.Compact(which)
@@ -70,77 +70,79 @@ func (v overview) of(machine facts.MachineID) facts.Cluster {
 }
 
 // isFresh reports whether the entry can be used without a refresh.
-func (v overview) fresh(now time.Time, idleTTL time.Duration) bool {
+func (v cacheEntry) isFresh(now time.Time, idleTTL time.Duration) bool {
 	limit := freshFor
 	switch {
 	case v.outdated:
-		limit = min(limit, v.moment())
-	case len(v.facts.Machines) >= many: // Scanning the machines is most of an idle cluster's cost. The TalosCluster reconcile does it.
+		limit = min(limit, v.gracePeriod())
+	case len(v.facts.Machines) >= largeCluster: // Scanning the machines is most of an idle cluster's cost. The TalosCluster reconcile does it.
 		limit = max(limit, idleTTL)
 	}
-	return !v.made.IsZero() && now.Sub(v.made) <= limit && (v.answers == nil || v.answers.fresh(now, idleTTL))
+	return !v.builtAt.IsZero() && now.Sub(v.builtAt) <= limit && (v.responses == nil || v.responses.isFresh(now, idleTTL))
 }
 
 // gracePeriod returns how long an outdated entry is still served.
-func (v overview) moment() time.Duration { return time.Duration(len(v.facts.Machines)) * perMachine }
+func (v cacheEntry) gracePeriod() time.Duration {
+	return time.Duration(len(v.facts.Machines)) * gracePerMachine
+}
 
 // canServeStale reports whether the entry is good enough for the status of a worker, even if it is not fresh.
-func (v overview) shows(machine facts.MachineID, now time.Time) bool {
-	i, known := v.at[machine]
-	return known && v.facts.Machines[i].Role == facts.Worker && len(v.facts.Machines) >= many && now.Sub(v.made) <= shownFor
+func (v cacheEntry) canServeStale(machine facts.MachineID, now time.Time) bool {
+	i, known := v.indexByID[machine]
+	return known && v.facts.Machines[i].Role == facts.Worker && len(v.facts.Machines) >= largeCluster && now.Sub(v.builtAt) <= maxWorkerStaleness
 }
 
 // clusterResponses holds the responses of the machines and the Kubernetes API of a cluster. It is immutable.
-type answers struct {
+type clusterResponses struct {
 	at time.Time
 	// queried holds the specs of the queried machines at the time of the query, and observed holds their responses in the same order.
-	asked  []facts.Machine
-	seen   []sight
-	nodes  nodeReader
-	atRest bool
+	queried  []facts.Machine
+	observed []machineResponse
+	nodes    nodeReader
+	idle     bool
 }
 
-func (a *answers) fresh(now time.Time, idleTTL time.Duration) bool {
+func (a *clusterResponses) isFresh(now time.Time, idleTTL time.Duration) bool {
 	limit := freshFor
-	if a.atRest {
+	if a.idle {
 		limit = max(limit, idleTTL)
 	}
 	return now.Sub(a.at) <= limit
 }
 
 // isFor reports whether the responses come from exactly these machines, with their current specs.
-func (a *answers) of(machines []facts.Machine) bool {
-	return slices.EqualFunc(a.asked, machines, func(a, b facts.Machine) bool {
+func (a *clusterResponses) isFor(machines []facts.Machine) bool {
+	return slices.EqualFunc(a.queried, machines, func(a, b facts.Machine) bool {
 		return a.ID == b.ID && a.Address == b.Address && a.Role == b.Role && a.UUID == b.UUID &&
 			a.Approved == b.Approved && a.Deleting == b.Deleting && a.Removed == b.Removed
 	})
 }
 
 // queryCluster queries the machines and the Kubernetes API concurrently.
-func askAll(
+func queryCluster(
 	ctx context.Context,
 	access Access,
 	cluster *v1alpha1.TalosCluster,
 	machines []facts.Machine,
 	nodes nodeSource,
 	now time.Time,
-) *answers {
-	a := &answers{at: now, asked: machines}
+) *clusterResponses {
+	a := &clusterResponses{at: now, queried: machines}
 	var g errgroup.Group
-	g.Go(func() error { a.seen = ask(ctx, access, machines); return nil })
+	g.Go(func() error { a.observed = queryMachines(ctx, access, machines); return nil })
 	g.Go(func() error { a.nodes = readNodes(ctx, access, cluster, nodes); return nil })
 	_ = g.Wait() // Neither goroutine returns an error; failed reads become unknown facts.
-	a.atRest = a.rests()
+	a.idle = a.isClusterIdle()
 	return a
 }
 
 // isClusterIdle reports whether the responses show a healthy cluster with no change in progress.
-func (a *answers) rests() bool {
-	if a.nodes.why != "" || len(a.asked) == 0 {
+func (a *clusterResponses) isClusterIdle() bool {
+	if a.nodes.why != "" || len(a.queried) == 0 {
 		return false
 	}
-	for i, m := range a.asked {
-		if m.Approved && !m.Removed && !rests(m, a.seen[i]) {
+	for i, m := range a.queried {
+		if m.Approved && !m.Removed && !isMachineIdle(m, a.observed[i]) {
 			return false
 		}
 	}
@@ -149,7 +151,7 @@ func (a *answers) rests() bool {
 	})
 }
 
-func rests(m facts.Machine, s sight) bool {
+func isMachineIdle(m facts.Machine, s machineResponse) bool {
 	live, reachable := s.live.Get()
 	if m.Deleting || m.Record != nil || !reachable || live.Mode != facts.Configured || live.Stage != stageRunning || !live.Ready {
 		return false
@@ -163,8 +165,8 @@ func rests(m facts.Machine, s sight) bool {
 }
 
 // facts combines the responses with the objects of the cluster.
-func (a *answers) facts(ctx context.Context, o *objects) facts.Cluster {
-	etcd := o.hear(a.asked, a.seen)
+func (a *clusterResponses) facts(ctx context.Context, o *objects) facts.Cluster {
+	etcd := o.recordResponses(a.queried, a.observed)
 	o.matchNodes(ctx, a.nodes, "")
 	f := o.facts(facts.Cache)
 	f.TakenAt, f.Etcd = a.at, etcd
@@ -172,139 +174,139 @@ func (a *answers) facts(ctx context.Context, o *objects) facts.Cluster {
 }
 
 // An entryStore holds the latest cache entry of each cluster. The zero value is ready for use.
-type overviews struct {
+type entryStore struct {
 	flight singleflight.Group
 
-	mu   sync.Mutex
-	last map[types.NamespacedName]*keptOverview
+	mu    sync.Mutex
+	slots map[types.NamespacedName]*entrySlot
 }
 
 // slotFor returns the slot for a cluster's entry, and creates it if necessary.
-func (o *overviews) of(cluster types.NamespacedName) *keptOverview {
+func (o *entryStore) slotFor(cluster types.NamespacedName) *entrySlot {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.last == nil {
-		o.last = map[types.NamespacedName]*keptOverview{}
+	if o.slots == nil {
+		o.slots = map[types.NamespacedName]*entrySlot{}
 	}
-	if o.last[cluster] == nil {
-		o.last[cluster] = newKeptOverview(overview{})
+	if o.slots[cluster] == nil {
+		o.slots[cluster] = newEntrySlot(cacheEntry{})
 	}
-	return o.last[cluster]
+	return o.slots[cluster]
 }
 
 // markActive ends the idle state of a cluster: its objects are read again, and the machine responses expire after freshFor. The responses
 // are not dropped, because a rollout makes a decision every second and all waiting machines would query the cluster again each time. In a
 // small cluster, the slot is replaced, which discards the result of a refresh in progress.
-func (o *overviews) wake(cluster types.NamespacedName) {
+func (o *entryStore) markActive(cluster types.NamespacedName) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	slot := o.last[cluster]
-	if slot == nil || slot.outdate() {
+	slot := o.slots[cluster]
+	if slot == nil || slot.markOutdated() {
 		return
 	}
-	if last := slot.get(); last.answers != nil {
-		o.last[cluster] = newKeptOverview(overview{answers: last.awake().answers})
+	if last := slot.get(); last.responses != nil {
+		o.slots[cluster] = newEntrySlot(cacheEntry{responses: last.asOutdated().responses})
 	} else {
-		delete(o.last, cluster)
+		delete(o.slots, cluster)
 	}
 }
 
 // forget drops the entry of a cluster, including the result of a refresh in progress.
-func (o *overviews) forget(cluster types.NamespacedName) {
+func (o *entryStore) forget(cluster types.NamespacedName) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if slot := o.last[cluster]; slot != nil && slot.isLarge() {
-		o.last[cluster] = &keptOverview{making: slot.making, before: slot.latest().awake()}
+	if slot := o.slots[cluster]; slot != nil && slot.isLarge() {
+		o.slots[cluster] = &entrySlot{refreshing: slot.refreshing, previous: slot.latest().asOutdated()}
 	} else {
-		delete(o.last, cluster)
+		delete(o.slots, cluster)
 	}
 }
 
 // evictUnused drops entries that are no longer requested, to free the memory of deleted clusters.
-func (o *overviews) sweep(now time.Time) {
+func (o *entryStore) evictUnused(now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for cluster, slot := range o.last {
-		if v := slot.latest(); v.answers != nil && now.Sub(v.answers.at) > keptFor || !v.made.IsZero() && now.Sub(v.made) > keptFor {
-			delete(o.last, cluster)
+	for cluster, slot := range o.slots {
+		if v := slot.latest(); v.responses != nil && now.Sub(v.responses.at) > evictAfter || !v.builtAt.IsZero() && now.Sub(v.builtAt) > evictAfter {
+			delete(o.slots, cluster)
 		}
 	}
 }
 
 // An entrySlot holds the cache entry of one cluster.
-type keptOverview struct {
+type entrySlot struct {
 	// refreshing is a semaphore that allows one refresh at a time in a large cluster. A rollout across thousands of machines invalidates the
 	// entry every second, so obsolete refreshes would otherwise pile up. Small clusters do not use it, so their callers never wait for an
 	// obsolete refresh.
-	making chan struct{}
+	refreshing chan struct{}
 
 	mu sync.Mutex
-	v  overview
+	v  cacheEntry
 	// previous is the entry from before the last invalidation. A large cluster still serves it briefly, but only for status.
-	before overview
+	previous cacheEntry
 	// decisions counts how often the entry was marked as outdated.
-	decided int
+	decisions int
 }
 
-func newKeptOverview(v overview) *keptOverview {
-	return &keptOverview{making: make(chan struct{}, 1), v: v}
+func newEntrySlot(v cacheEntry) *entrySlot {
+	return &entrySlot{refreshing: make(chan struct{}, 1), v: v}
 }
 
-func (k *keptOverview) get() overview {
+func (k *entrySlot) get() cacheEntry {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.v
 }
 
 // latest returns the most recent entry, even if it was invalidated.
-func (k *keptOverview) latest() overview {
+func (k *entrySlot) latest() cacheEntry {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.v.made.IsZero() && !k.before.made.IsZero() {
-		return k.before
+	if k.v.builtAt.IsZero() && !k.previous.builtAt.IsZero() {
+		return k.previous
 	}
 	return k.v
 }
 
 // isLarge reports whether the cluster has at least largeCluster machines.
-func (k *keptOverview) isLarge() bool { return len(k.latest().facts.Machines) >= many }
+func (k *entrySlot) isLarge() bool { return len(k.latest().facts.Machines) >= largeCluster }
 
 // markOutdated marks the current entry of a large cluster as outdated, and also the result of a refresh in progress. It reports whether
 // the cluster is large.
-func (k *keptOverview) outdate() bool {
+func (k *entrySlot) markOutdated() bool {
 	if !k.isLarge() {
 		return false
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.v, k.decided = k.v.awake(), k.decided+1
+	k.v, k.decisions = k.v.asOutdated(), k.decisions+1
 	return true
 }
 
 // decisionCount returns the decision counter. A refresh passes the value to put, which detects decisions that were made during the
 // refresh.
-func (k *keptOverview) begin() int {
+func (k *entrySlot) decisionCount() int {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.decided
+	return k.decisions
 }
 
-func (k *keptOverview) put(v overview, decided int) {
+func (k *entrySlot) put(v cacheEntry, decided int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.decided != decided {
-		v = v.awake()
+	if k.decisions != decided {
+		v = v.asOutdated()
 	}
 	k.v = v
 }
 
 // asOutdated returns a copy of the entry that is marked as outdated and not idle.
-func (v overview) awake() overview {
+func (v cacheEntry) asOutdated() cacheEntry {
 	v.outdated = true
-	if v.answers != nil {
-		a := *v.answers
-		a.atRest = false
-		v.answers = &a
+	if v.responses != nil {
+		a := *v.responses
+		a.idle = false
+		v.responses = &a
 	}
 	return v
 }

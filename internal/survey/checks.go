@@ -16,17 +16,17 @@ import (
 )
 
 // maxCheckedObjects limits the number of objects per rollout check, because they are read again before each machine is updated.
-const mostChecked = 500
+const maxCheckedObjects = 500
 
 // firstFailedCheck describes the first rollout check that fails, or returns an empty string if all succeed. A check that cannot be
 // evaluated counts as failed.
-func unmet(ctx context.Context, a Access, kube kubernetes.Interface, checks []v1alpha1.RolloutCheck) string {
+func firstFailedCheck(ctx context.Context, a Access, kube kubernetes.Interface, checks []v1alpha1.RolloutCheck) string {
 	for _, c := range checks {
-		objects, err := objectsOf(ctx, a, kube, c)
+		objects, err := listCheckedObjects(ctx, a, kube, c)
 		if err != nil {
 			return fmt.Sprintf("cannot read %s %s: %v", c.APIVersion, c.Kind, err)
 		}
-		if why := spec.Unmet(ctx, c, objects); why != "" {
+		if why := spec.EvaluateCheck(ctx, c, objects); why != "" {
 			return why
 		}
 	}
@@ -34,7 +34,7 @@ func unmet(ctx context.Context, a Access, kube kubernetes.Interface, checks []v1
 }
 
 // listCheckedObjects reads the objects that a check selects.
-func objectsOf(ctx context.Context, a Access, kube kubernetes.Interface, c v1alpha1.RolloutCheck) ([]unstructured.Unstructured, error) {
+func listCheckedObjects(ctx context.Context, a Access, kube kubernetes.Interface, c v1alpha1.RolloutCheck) ([]unstructured.Unstructured, error) {
 	version, err := schema.ParseGroupVersion(c.APIVersion)
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func objectsOf(ctx context.Context, a Access, kube kubernetes.Interface, c v1alp
 	if err != nil {
 		return nil, err
 	}
-	options := metav1.ListOptions{Limit: mostChecked}
+	options := metav1.ListOptions{Limit: maxCheckedObjects}
 	if c.Name != "" {
 		options.FieldSelector = fields.OneTermEqualSelector(metav1.ObjectNameField, c.Name).String()
 	}
@@ -61,7 +61,7 @@ func objectsOf(ctx context.Context, a Access, kube kubernetes.Interface, c v1alp
 		return nil, err
 	}
 	if list.GetContinue() != "" {
-		return nil, fmt.Errorf("more than %d objects match; specify a name or a namespace", mostChecked)
+		return nil, fmt.Errorf("more than %d objects match; specify a name or a namespace", maxCheckedObjects)
 	}
 	// Some API servers ignore field selectors.
 	return slices.DeleteFunc(list.Items, func(o unstructured.Unstructured) bool { return c.Name != "" && o.GetName() != c.Name }), nil

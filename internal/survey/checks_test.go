@@ -82,7 +82,7 @@ func TestChecks(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, got := range []string{decided.Pace.Unmet, shown.Pace.Unmet} {
+			for _, got := range []string{decided.Rollout.UnmetCheck, shown.Rollout.UnmetCheck} {
 				if (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
 					t.Errorf("unmet: %q, want %q", got, tc.want)
 				}

@@ -19,7 +19,7 @@ func New(reader client.Reader, c *connect.Connector, clk clock.PassiveClock) *Su
 
 // Machine reads the identity and the state of one machine. See Observe.
 func (s *Surveyor) Machine(ctx context.Context, m *v1alpha1.TalosMachine, a *connect.Access) (Observation, error) {
-	return s.Look(ctx, m, access{a})
+	return s.Observe(ctx, m, access{a})
 }
 
 type opener struct{ *connect.Connector }

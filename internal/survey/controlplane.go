@@ -23,7 +23,7 @@ func (o *objects) matchControlPlane(ctx context.Context, a Access, r nodeReader,
 		live, _ := m.Live.Get()
 		node, _ := m.Node.Get()
 		if m.ID == target && m.Role == facts.ControlPlane && !m.Deleting && live.Stage == stageRunning && node.Exists {
-			m.Lacks = lacks(ctx, a, r.kube, *m, node.Name)
+			m.ServingProblem = whyNotServing(ctx, a, r.kube, *m, node.Name)
 		}
 	}
 }
@@ -31,7 +31,7 @@ func (o *objects) matchControlPlane(ctx context.Context, a Access, r nodeReader,
 // whyNotServing returns why a control plane node is not serving Kubernetes, or an empty string. Talos readiness is not sufficient,
 // because the static pods have no readiness of their own. Talos reports ready while the API server is still starting, or while the
 // kubelet still runs outdated pods.
-func lacks(ctx context.Context, a Access, kube kubernetes.Interface, m facts.Machine, node string) string {
+func whyNotServing(ctx context.Context, a Access, kube kubernetes.Interface, m facts.Machine, node string) string {
 	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 	defer cancel()
 	wanted, err := a.Machine(m.Address).StaticPods(ctx)
@@ -48,7 +48,7 @@ func lacks(ctx context.Context, a Access, kube kubernetes.Interface, m facts.Mac
 		return fmt.Sprintf("cannot list its static pods: %v", err)
 	}
 	for _, w := range wanted {
-		if why := behind(w, shown.Items, node); why != "" {
+		if why := staticPodProblem(w, shown.Items, node); why != "" {
 			return why
 		}
 		if w.Port == "" {
@@ -63,7 +63,7 @@ func lacks(ctx context.Context, a Access, kube kubernetes.Interface, m facts.Mac
 }
 
 // staticPodProblem returns why a static pod is missing, outdated or not ready, or an empty string.
-func behind(wanted talos.StaticPod, pods []corev1.Pod, node string) string {
+func staticPodProblem(wanted talos.StaticPod, pods []corev1.Pod, node string) string {
 	i := slices.IndexFunc(pods, func(p corev1.Pod) bool { return p.GetName() == wanted.Name+"-"+node })
 	switch {
 	case i < 0:

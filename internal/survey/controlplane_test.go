@@ -12,7 +12,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-func TestLacks(t *testing.T) {
+func TestWhyNotServing(t *testing.T) {
 	const at = "addr-cp-1:6443"
 	cases := map[string]struct {
 		pod    func(p *corev1.Pod)
@@ -62,11 +62,11 @@ func TestLacks(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := f.Machines[0].Lacks; (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
+			if got := f.Machines[0].ServingProblem; (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
 				t.Errorf("lacks %q, want %q", got, tc.want)
 			}
-			if f.Machines[1].Lacks != "" || len(a.configured["addr-cp-2"].questions()) == 0 {
-				t.Errorf("another machine than the target was asked: %q", f.Machines[1].Lacks)
+			if f.Machines[1].ServingProblem != "" || len(a.configured["addr-cp-2"].questions()) == 0 {
+				t.Errorf("another machine than the target was asked: %q", f.Machines[1].ServingProblem)
 			}
 		})
 	}

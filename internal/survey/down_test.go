@@ -12,7 +12,7 @@ import (
 
 // An etcd that does not run answers nothing until the deadline of each question, so a machine that waits for it to be begun,
 // or has left it, is not asked any of it: else a bring-up and a removal would wait ten seconds in every pass.
-func TestEtcdThatIsDownIsNotAsked(t *testing.T) {
+func TestStoppedEtcdIsNotQueried(t *testing.T) {
 	cases := map[string]struct {
 		stage, service string
 		fail           map[string]error
@@ -61,7 +61,7 @@ func TestEtcdThatIsDownIsNotAsked(t *testing.T) {
 			m.stage, m.service, m.fail = tc.stage, tc.service, tc.fail
 			s, _ := surveyor(t, a, cluster(), object)
 
-			o, err := s.Look(t.Context(), object, a)
+			o, err := s.Observe(t.Context(), object, a)
 			if (err == nil) != (tc.look != nil) {
 				t.Fatalf("error %v", err)
 			}

@@ -16,7 +16,7 @@ import (
 )
 
 // claimIndex is the cache index that finds the TalosMachines that claim the same machine, without listing all TalosMachines.
-const claimed = "claimed"
+const claimIndex = "claimed"
 
 // indexBudget is how long the first caller waits for the cache to sync.
 const indexBudget = 2 * time.Second
@@ -28,7 +28,7 @@ type claim struct {
 }
 
 func claimOf(m *v1alpha1.TalosMachine) claim {
-	return claim{object: m, uuid: m.ClaimedUUID(), address: address.Normal(m.Spec.ForProvider.Address)}
+	return claim{object: m, uuid: m.ClaimedUUID(), address: address.Normalize(m.Spec.ForProvider.Address)}
 }
 
 // blocks reports whether c makes d a duplicate. Both must refer to the same machine. An unapproved claim never blocks an approved machine
@@ -60,8 +60,8 @@ func (c claim) keys() []string {
 type Indexed struct {
 	client.Reader
 
-	indexer client.FieldIndexer
-	made    atomic.Bool
+	indexer  client.FieldIndexer
+	hasIndex atomic.Bool
 }
 
 // Index wraps a cached reader in an Indexed.
@@ -71,23 +71,23 @@ func Index(cached client.Reader, indexer client.FieldIndexer) *Indexed {
 
 // Ready reports whether the cache has synced all TalosMachines and has the index. It waits for at most indexBudget.
 func (i *Indexed) Ready(ctx context.Context) bool {
-	if i.made.Load() {
+	if i.hasIndex.Load() {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, indexBudget)
 	defer cancel()
-	err := i.indexer.IndexField(ctx, &v1alpha1.TalosMachine{}, claimed, keysOf)
+	err := i.indexer.IndexField(ctx, &v1alpha1.TalosMachine{}, claimIndex, keysOf)
 	if err != nil { // The index may already exist, because several callers can share one cache.
-		_, err = i.with(ctx, "")
+		_, err = i.listByKey(ctx, "")
 	}
-	i.made.Store(err == nil)
+	i.hasIndex.Store(err == nil)
 	return err == nil
 }
 
 // listByKey returns the TalosMachines that have an index key.
-func (i *Indexed) with(ctx context.Context, key string, in ...client.ListOption) ([]v1alpha1.TalosMachine, error) {
+func (i *Indexed) listByKey(ctx context.Context, key string, in ...client.ListOption) ([]v1alpha1.TalosMachine, error) {
 	l := &v1alpha1.TalosMachineList{}
-	err := i.List(ctx, l, append(in, client.MatchingFields{claimed: key}, client.UnsafeDisableDeepCopy)...)
+	err := i.List(ctx, l, append(in, client.MatchingFields{claimIndex: key}, client.UnsafeDisableDeepCopy)...)
 	return l.Items, err
 }
 
@@ -98,29 +98,29 @@ func keysOf(o client.Object) []string {
 	}
 	keys := append(claimOf(m).keys(), clusterKey(m.ClusterName()))
 	if m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
-		keys = append(keys, planesKey(m.ClusterName()))
+		keys = append(keys, controlPlanesKey(m.ClusterName()))
 	}
 	return keys
 }
 
-func clusterKey(name string) string { return "cluster " + name }
-func planesKey(name string) string  { return "control planes of " + name }
+func clusterKey(name string) string       { return "cluster " + name }
+func controlPlanesKey(name string) string { return "control planes of " + name }
 
 // listRelated returns the TalosMachines of a cluster, and all TalosMachines of other clusters that claim one of its machines. The result
 // may contain unrelated or repeated entries.
-func (i *Indexed) around(ctx context.Context, cluster types.NamespacedName) ([]v1alpha1.TalosMachine, error) {
-	all, err := i.with(ctx, clusterKey(cluster.Name), client.InNamespace(cluster.Namespace), client.Limit(many))
+func (i *Indexed) listRelated(ctx context.Context, cluster types.NamespacedName) ([]v1alpha1.TalosMachine, error) {
+	all, err := i.listByKey(ctx, clusterKey(cluster.Name), client.InNamespace(cluster.Namespace), client.Limit(largeCluster))
 	if err != nil {
 		return nil, err
 	}
-	if len(all) >= many { // Listing all machines is faster than thousands of index lookups.
+	if len(all) >= largeCluster { // Listing all machines is faster than thousands of index lookups.
 		l := &v1alpha1.TalosMachineList{}
 		err := i.List(ctx, l, client.UnsafeDisableDeepCopy)
 		return l.Items, err
 	}
 	for n := range all[:len(all):len(all)] {
 		for _, key := range claimOf(&all[n]).keys() {
-			same, err := i.with(ctx, key)
+			same, err := i.listByKey(ctx, key)
 			if err != nil {
 				return nil, err
 			}
@@ -147,13 +147,13 @@ func Duplicates(ctx context.Context, r client.Reader, m *v1alpha1.TalosMachine) 
 
 // CachedDuplicates is like Duplicates, but reads from the cache in constant time. Callers must never act on the result, because it can
 // miss a recently created TalosMachine.
-func (i *Indexed) Twins(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error) {
+func (i *Indexed) CachedDuplicates(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error) {
 	if !i.Ready(ctx) {
 		return Duplicates(ctx, i.Reader, m)
 	}
 	var found []v1alpha1.TalosMachine
 	for _, key := range claimOf(m).keys() {
-		machines, err := i.with(ctx, key)
+		machines, err := i.listByKey(ctx, key)
 		if err != nil {
 			return nil, fmt.Errorf("cannot list TalosMachines with %s: %w", key, err)
 		}
@@ -165,7 +165,7 @@ func (i *Indexed) Twins(ctx context.Context, m *v1alpha1.TalosMachine) ([]string
 // Duplicates returns the duplicates of a TalosMachine from the cached client, for status.
 func (c *Cache) Duplicates(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error) {
 	if i, ok := c.reader.(*Indexed); ok {
-		return i.Twins(ctx, m)
+		return i.CachedDuplicates(ctx, m)
 	}
 	return Duplicates(ctx, c.reader, m)
 }
@@ -176,7 +176,7 @@ func duplicatesAmong(machines []v1alpha1.TalosMachine, m *v1alpha1.TalosMachine)
 	for i := range machines {
 		other := &machines[i]
 		itself := other.GetNamespace() == m.GetNamespace() && other.GetName() == m.GetName()
-		if !itself && !completed(other) && claimOf(other).blocks(mine) {
+		if !itself && !isRemovalComplete(other) && claimOf(other).blocks(mine) {
 			out = append(out, other.GetNamespace()+"/"+other.GetName())
 		}
 	}
@@ -194,7 +194,7 @@ func ClaimsOf(machines []v1alpha1.TalosMachine, namespace string) Claims {
 		m := &machines[i]
 		mine := claimOf(m)
 		foreign := m.GetNamespace() != namespace
-		if completed(m) || (foreign && !m.Spec.ForProvider.Approved) {
+		if isRemovalComplete(m) || (foreign && !m.Spec.ForProvider.Approved) {
 			continue
 		}
 		if foreign && !mine.hasConfirmedUUID() {
@@ -211,8 +211,8 @@ func ClaimsOf(machines []v1alpha1.TalosMachine, namespace string) Claims {
 
 // ClaimedBy returns the namespace and name of a TalosMachine that claims the given address or SMBIOS UUID, or an empty string. The UUID
 // may be empty.
-func (c Claims) By(at, uuid string) string {
-	wanted := claim{uuid: strings.ToLower(uuid), address: address.Normal(at)}
+func (c Claims) ClaimedBy(at, uuid string) string {
+	wanted := claim{uuid: strings.ToLower(uuid), address: address.Normalize(at)}
 	for _, key := range wanted.keys() {
 		if m := c[key]; m != nil {
 			return m.GetNamespace() + "/" + m.GetName()

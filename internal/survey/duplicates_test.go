@@ -11,7 +11,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-func TestWhichClaimsBlock(t *testing.T) {
+func TestBlockingDuplicateClaims(t *testing.T) {
 	type changes = []func(*v1alpha1.TalosMachine)
 	elsewhere := inNamespace("elsewhere")
 	sameAddress := func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Address = "addr-cp-1" }
@@ -49,7 +49,7 @@ func TestWhichClaimsBlock(t *testing.T) {
 				t.Fatal(err)
 			}
 			m, _ := f.Machine("uid-cp-1")
-			twins, err := indexed(t, other).Twins(t.Context(), mine)
+			twins, err := indexed(t, other).CachedDuplicates(t.Context(), mine)
 			if err != nil {
 				t.Fatal(err)
 			}

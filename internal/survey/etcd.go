@@ -10,7 +10,7 @@ import (
 
 // viewOf returns the etcd state that one machine's member reports. There is no view if the member did not report its status. Such a
 // member appears only in the member lists of other members, and its health is unknown.
-func viewOf(m facts.Machine, s sight) (facts.View, bool) {
+func viewOf(m facts.Machine, s machineResponse) (facts.View, bool) {
 	st, ok := s.status.Get()
 	if !ok {
 		return facts.View{}, false
@@ -46,7 +46,7 @@ func isFailure(text string) bool { return !strings.Contains(text, "alarm:") }
 
 // alarmsOf returns the distinct alarms that the members report. One response is enough, because etcd replicates alarms through the Raft
 // log.
-func alarmsOf(seen []sight) facts.Known[[]facts.Alarm] {
+func alarmsOf(seen []machineResponse) facts.Known[[]facts.Alarm] {
 	why := "no etcd member reported its alarms"
 	reported := false
 	var alarms []facts.Alarm

@@ -33,7 +33,7 @@ func (o *objects) readFailedChanges() error {
 	}
 	add := func(f *v1alpha1.FailedChange, err error) error {
 		if f != nil && !v1alpha1.IsRetried(o.cluster.GetAnnotations(), f.Retry) {
-			o.failed = append(o.failed, facts.FailedChange{Machine: f.Machine, Change: f.Change, With: f.With})
+			o.failed = append(o.failed, facts.FailedChange{Machine: f.Machine, Change: f.Change, Description: f.With})
 		}
 		return err
 	}

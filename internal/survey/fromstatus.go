@@ -22,7 +22,7 @@ func FromStatus(
 ) (facts.Cluster, []facts.Operation, error) {
 	s := NewWith(r, nil, clk)
 	s.namespace = cluster.Namespace
-	o, err := s.objects(ctx, cluster)
+	o, err := s.readObjects(ctx, cluster)
 	if err != nil {
 		return facts.Cluster{}, nil, err
 	}
@@ -30,18 +30,18 @@ func FromStatus(
 	if err != nil {
 		return facts.Cluster{}, nil, err
 	}
-	members := toldMembers(o.cluster)
+	members := membersFromStatus(o.cluster)
 	for i, m := range o.declared {
-		o.machines[i].Live, o.machines[i].Node = toldLive(m, members), toldNode(m)
+		o.machines[i].Live, o.machines[i].Node = liveFromStatus(m, members), nodeFromStatus(m)
 	}
 	f := o.facts(facts.Status)
 	if o.cluster != nil {
-		f.Etcd = toldEtcd(o, members)
+		f.Etcd = etcdFromStatus(o, members)
 	}
 	return f, operations, nil
 }
 
-func toldLive(m *v1alpha1.TalosMachine, members map[string]facts.MemberID) facts.Known[facts.Live] {
+func liveFromStatus(m *v1alpha1.TalosMachine, members map[string]facts.MemberID) facts.Known[facts.Live] {
 	at := m.Status.AtProvider
 	switch at.Stage {
 	case "":
@@ -61,18 +61,18 @@ func toldLive(m *v1alpha1.TalosMachine, members map[string]facts.MemberID) facts
 	return facts.Of(live)
 }
 
-func toldNode(m *v1alpha1.TalosMachine) facts.Known[facts.Node] {
+func nodeFromStatus(m *v1alpha1.TalosMachine) facts.Known[facts.Node] {
 	at := m.Status.AtProvider
 	if at.NodeName == "" {
 		return facts.Unknown[facts.Node]("its Node has not been observed yet")
 	}
 	return facts.Of(facts.Node{
-		Exists: true, Name: at.NodeName, Ready: at.Stage != v1alpha1.StageUnknown, Cordoned: at.Cordoned, Ours: at.Cordoned,
+		Exists: true, Name: at.NodeName, Ready: at.Stage != v1alpha1.StageUnknown, Cordoned: at.Cordoned, OwnCordon: at.Cordoned,
 	})
 }
 
 // membersFromStatus returns the etcd member IDs by machine name.
-func toldMembers(c *v1alpha1.TalosCluster) map[string]facts.MemberID {
+func membersFromStatus(c *v1alpha1.TalosCluster) map[string]facts.MemberID {
 	ids := map[string]facts.MemberID{}
 	if c == nil {
 		return ids
@@ -87,7 +87,7 @@ func toldMembers(c *v1alpha1.TalosCluster) map[string]facts.MemberID {
 
 // etcdFromStatus reconstructs the etcd state from the TalosCluster status. Each member that was last observed as healthy gets a view with
 // the shared member list and leader.
-func toldEtcd(o *objects, ids map[string]facts.MemberID) facts.Etcd {
+func etcdFromStatus(o *objects, ids map[string]facts.MemberID) facts.Etcd {
 	at := o.cluster.Status.AtProvider.Etcd
 	var members []facts.Member
 	var alarms []facts.Alarm

@@ -10,7 +10,7 @@ import (
 
 // joinedUUID returns the UUID that was recorded when the machine was last observed as a cluster member. For objects that predate the
 // annotation, it infers membership from the status: only a member has an etcd member ID or a Node with addresses.
-func joinedAs(m *v1alpha1.TalosMachine) string {
+func joinedUUID(m *v1alpha1.TalosMachine) string {
 	at := m.Status.AtProvider
 	seen := len(at.Addresses) > 0 || (at.Etcd != nil && at.Etcd.MemberID != "")
 	if noted := strings.ToLower(m.GetAnnotations()[v1alpha1.AnnotationJoined]); noted != "" || !seen {
@@ -20,7 +20,7 @@ func joinedAs(m *v1alpha1.TalosMachine) string {
 }
 
 // describeInstallDisk describes the install disk of a machine for messages.
-func diskOf(i v1alpha1.MachineInstall) string {
+func describeInstallDisk(i v1alpha1.MachineInstall) string {
 	switch s := i.DiskSelector; {
 	case i.Disk != "":
 		return "disk " + i.Disk

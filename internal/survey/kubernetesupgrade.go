@@ -51,7 +51,7 @@ func removedFeatures(ctx context.Context, a Access, machines []facts.Machine, fr
 	if err != nil {
 		return nil, fmt.Errorf("cannot determine the upgrade path from Kubernetes %q to %q: %w", from, to, err)
 	}
-	components, err := askPrograms(ctx, a, machines)
+	components, err := queryComponents(ctx, a, machines)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func removedFeatures(ctx context.Context, a Access, machines []facts.Machine, fr
 		return nil, fmt.Errorf("cannot check for objects that Kubernetes %s no longer serves: %w", compat.Minor(to), err)
 	}
 	checks, err := kubeupgrade.NewChecksWithStateProvider(
-		path, components.of, through(objects), components.controlPlanes(), components.all(), func(string, ...any) {},
+		path, components.stateOf, restConfigFor(objects), components.controlPlanes(), components.all(), func(string, ...any) {},
 	)
 	if err != nil {
 		return nil, fmt.Errorf("cannot run the upgrade checks for Kubernetes %s: %w", compat.Minor(to), err)
@@ -69,49 +69,49 @@ func removedFeatures(ctx context.Context, a Access, machines []facts.Machine, fr
 	if err := checks.Run(ctx); err != nil && !errors.As(err, &removed) {
 		return nil, fmt.Errorf("cannot run the upgrade checks for Kubernetes %s: %w", compat.Minor(to), err)
 	}
-	return sentences(removed, from, compat.Minor(to)), nil
+	return describeRemovedFeatures(removed, from, compat.Minor(to)), nil
 }
 
 // queryComponents reads the arguments of the Kubernetes components on each machine. It returns an error if any machine does not respond.
-func askPrograms(ctx context.Context, a Access, machines []facts.Machine) (programs, error) {
-	results := make([]started, len(machines))
+func queryComponents(ctx context.Context, a Access, machines []facts.Machine) (componentsByMachine, error) {
+	results := make([]machineComponents, len(machines))
 	var g errgroup.Group
-	g.SetLimit(askedAtOnce)
+	g.SetLimit(maxConcurrentQueries)
 	for i, m := range machines {
 		g.Go(func() (err error) {
 			ctx, cancel := context.WithTimeout(ctx, machineBudget)
 			defer cancel()
-			if results[i], err = startedBy(ctx, a.Machine(m.Address), m.Role); err != nil {
+			if results[i], err = readComponents(ctx, a.Machine(m.Address), m.Role); err != nil {
 				return fmt.Errorf("cannot check %s for settings that the new Kubernetes version no longer supports: %w", m.Name, err)
 			}
 			return nil
 		})
 	}
 	err := g.Wait()
-	out := programs{}
+	out := componentsByMachine{}
 	for i, m := range machines {
 		out[m.Name] = results[i]
 	}
 	return out, err
 }
 
-func startedBy(ctx context.Context, m Machine, role facts.Role) (started, error) {
+func readComponents(ctx context.Context, m Machine, role facts.Role) (machineComponents, error) {
 	kubelet, err := m.Kubelet(ctx)
 	if err != nil || role != facts.ControlPlane {
-		return started{kubelet: kubelet}, err
+		return machineComponents{kubelet: kubelet}, err
 	}
 	pods, err := m.StaticPods(ctx)
 	if err != nil {
-		return started{}, err
+		return machineComponents{}, err
 	}
 	if !slices.ContainsFunc(pods, func(p talos.StaticPod) bool { return p.Name == k8s.APIServerID && len(p.Command) > 0 }) {
-		return started{}, errors.New("it is not running an API server")
+		return machineComponents{}, errors.New("it is not running an API server")
 	}
-	return started{kubelet: kubelet, pods: pods}, nil
+	return machineComponents{kubelet: kubelet, pods: pods}, nil
 }
 
 // extraArgsPaths maps each component to the machine configuration field that holds its arguments.
-var settings = map[string]string{
+var extraArgsPaths = map[string]string{
 	k8s.APIServerID:         "cluster.apiServer.extraArgs",
 	k8s.ControllerManagerID: "cluster.controllerManager.extraArgs",
 	k8s.SchedulerID:         "cluster.scheduler.extraArgs",
@@ -120,7 +120,7 @@ var settings = map[string]string{
 
 // describeRemovedFeatures returns one message per removed feature, with all machines that use it. Component arguments are rolled out
 // together with the rest of the spec, so the user must restore the old version while removing them.
-func sentences(removed kubeupgrade.ComponentRemovedItemsError, from, to string) []string {
+func describeRemovedFeatures(removed kubeupgrade.ComponentRemovedItemsError, from, to string) []string {
 	var out []string
 	for _, resource := range slices.Sorted(maps.Keys(removed.APIResources)) {
 		r, _ := schema.ParseResourceArg(resource)
@@ -137,7 +137,7 @@ func sentences(removed kubeupgrade.ComponentRemovedItemsError, from, to string) 
 	} {
 		on := map[kubeupgrade.ComponentItem][]string{}
 		for _, i := range kind.items {
-			machine, component, where := whose(i)
+			machine, component, where := locateItem(i)
 			key := kubeupgrade.ComponentItem{Node: where, Component: component, Value: i.Value}
 			on[key] = append(on[key], machine)
 		}
@@ -146,14 +146,14 @@ func sentences(removed kubeupgrade.ComponentRemovedItemsError, from, to string) 
 		}) {
 			out = append(out, fmt.Sprintf("%s on %s uses "+kind.form+", which Kubernetes %s no longer supports; set the Kubernetes "+
 				"version back to %s, remove the setting from %s, and retry the upgrade when all machines run that configuration",
-				i.Component, several(on[i]), i.Value, to, from, i.Node))
+				i.Component, summarizeNames(on[i]), i.Value, to, from, i.Node))
 		}
 	}
 	return out
 }
 
 // summarizeNames lists up to three machine names and counts the rest.
-func several(names []string) string {
+func summarizeNames(names []string) string {
 	const most = 3
 	slices.Sort(names)
 	names = slices.Compact(names)

@@ -115,8 +115,8 @@ func TestUnknownUpgrade(t *testing.T) {
 	}
 }
 
-// TestBlocked: the way to another minor version is looked at from the control plane that would begin it, and only then.
-func TestBlocked(t *testing.T) {
+// TestKubernetesUpgradePreflight: the way to another minor version is looked at from the control plane that would begin it, and only then.
+func TestKubernetesUpgradePreflight(t *testing.T) {
 	const known, removedGate = "does not know", "HonorPVReclaimPolicy"
 	tuppr := &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "tuppr.home-operations.com/v1alpha1", "kind": "TalosUpgrade", "metadata": map[string]any{"name": "cluster"},
@@ -181,7 +181,7 @@ func TestBlocked(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := f.Pace.Blocked; !strings.Contains(got, tc.want) || (tc.want == "") != (got == "") {
+			if got := f.Rollout.Blocked; !strings.Contains(got, tc.want) || (tc.want == "") != (got == "") {
 				t.Errorf("Blocked: %q, want one with %q", got, tc.want)
 			}
 		})

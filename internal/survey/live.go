@@ -21,7 +21,7 @@ const (
 )
 
 // A machineResponse holds the responses of one machine.
-type sight struct {
+type machineResponse struct {
 	live facts.Known[facts.Live]
 
 	// status, members and alarms are the responses of the machine's etcd member, if it was queried.
@@ -31,13 +31,13 @@ type sight struct {
 }
 
 // queryMachines queries machines with limited concurrency. The responses are in the same order as the machines.
-func ask(ctx context.Context, a Access, machines []facts.Machine) []sight {
-	seen := make([]sight, len(machines))
+func queryMachines(ctx context.Context, a Access, machines []facts.Machine) []machineResponse {
+	seen := make([]machineResponse, len(machines))
 	var g errgroup.Group
-	g.SetLimit(askedAtOnce)
+	g.SetLimit(maxConcurrentQueries)
 	for i, m := range machines {
 		g.Go(func() error {
-			seen[i] = askOne(ctx, a, m)
+			seen[i] = queryMachine(ctx, a, m)
 			return nil
 		})
 	}
@@ -45,9 +45,9 @@ func ask(ctx context.Context, a Access, machines []facts.Machine) []sight {
 	return seen
 }
 
-func askOne(ctx context.Context, a Access, m facts.Machine) sight {
+func queryMachine(ctx context.Context, a Access, m facts.Machine) machineResponse {
 	if m.Removed {
-		return sight{live: facts.Unknown[facts.Live]("its removal is complete, so it is no longer queried")}
+		return machineResponse{live: facts.Unknown[facts.Live]("its removal is complete, so it is no longer queried")}
 	}
 	ctx, cancel := context.WithTimeout(ctx, budgetOf(a.Machine(m.Address)))
 	defer cancel()
@@ -55,12 +55,12 @@ func askOne(ctx context.Context, a Access, m facts.Machine) sight {
 	// Do not pin the fingerprint: it changes on every boot, so the value for the first configuration is invalid after a reset.
 	id, err := identify(ctx, a, m.Address, "")
 	if err != nil {
-		return sight{live: facts.Unknown[facts.Live](err.Error())}
+		return machineResponse{live: facts.Unknown[facts.Live](err.Error())}
 	}
 	if id.mode == facts.Maintenance {
-		return sight{live: facts.Of(lookBlank(ctx, id))}
+		return machineResponse{live: facts.Of(observeMaintenance(ctx, id))}
 	}
-	return lookConfigured(ctx, id, m.Role)
+	return observeConfigured(ctx, id, m.Role)
 }
 
 // An identity holds the mode and the UUID of a reachable machine, and a client for it.
@@ -111,7 +111,7 @@ func identify(ctx context.Context, a Access, address, fingerprint string) (ident
 }
 
 // observeMaintenance reads the Talos version of a machine in maintenance mode, which serves few other calls.
-func lookBlank(ctx context.Context, id identity) facts.Live {
+func observeMaintenance(ctx context.Context, id identity) facts.Live {
 	const why = "the machine is in maintenance mode"
 	return facts.Live{
 		Mode: facts.Maintenance, UUID: id.uuid, Stage: id.status.Stage, Ready: id.status.Ready,
@@ -124,8 +124,8 @@ func lookBlank(ctx context.Context, id identity) facts.Live {
 
 // observeConfigured runs the remaining queries to a configured machine concurrently. Each query has its own deadline, so a query that
 // hangs, as etcd queries do without quorum, does not use up the time of the others.
-func lookConfigured(ctx context.Context, id identity, role facts.Role) sight {
-	s := sight{
+func observeConfigured(ctx context.Context, id identity, role facts.Role) machineResponse {
+	s := machineResponse{
 		status:  facts.Unknown[talos.EtcdStatus](whyNoEtcd),
 		members: facts.Unknown[[]talos.Member](whyNoEtcd),
 		alarms:  facts.Unknown[[]talos.Alarm](whyNoEtcd),
@@ -136,12 +136,12 @@ func lookConfigured(ctx context.Context, id identity, role facts.Role) sight {
 	}
 	var status facts.Known[talos.Status]
 	var g errgroup.Group
-	question(&g, &status, func() (talos.Status, error) { return id.talosAPI.Status(ctx) })
-	question(&g, &live.BootID, func() (string, error) { return id.talosAPI.BootID(ctx) })
-	question(&g, &live.TalosVersion, func() (string, error) { return id.talosAPI.Version(ctx) })
-	question(&g, &live.Nodename, func() (string, error) { return id.talosAPI.Nodename(ctx) })
+	queryAsync(&g, &status, func() (talos.Status, error) { return id.talosAPI.Status(ctx) })
+	queryAsync(&g, &live.BootID, func() (string, error) { return id.talosAPI.BootID(ctx) })
+	queryAsync(&g, &live.TalosVersion, func() (string, error) { return id.talosAPI.Version(ctx) })
+	queryAsync(&g, &live.Nodename, func() (string, error) { return id.talosAPI.Nodename(ctx) })
 	if role == facts.ControlPlane {
-		g.Go(func() error { lookEtcd(ctx, id.talosAPI, &s, &live); return nil })
+		g.Go(func() error { observeEtcd(ctx, id.talosAPI, &s, &live); return nil })
 	}
 	_ = g.Wait() // No goroutine returns an error; failed queries become unknown facts.
 
@@ -161,9 +161,9 @@ func lookConfigured(ctx context.Context, id identity, role facts.Role) sight {
 
 // observeEtcd reads the state and the last event of a control plane node's etcd service, and whether it has data. If etcd is running, it
 // also reads the member status, the member list and the alarms.
-func lookEtcd(ctx context.Context, talosAPI Machine, s *sight, live *facts.Live) {
+func observeEtcd(ctx context.Context, talosAPI Machine, s *machineResponse, live *facts.Live) {
 	service, err := talosAPI.EtcdService(ctx)
-	live.EtcdService, live.EtcdSays = known(service.State, err), service.Says
+	live.EtcdService, live.EtcdLastEvent = known(service.State, err), service.Says
 	if err == nil && service.State == statePreparing {
 		// The order matters: the data directory is reliable only once the service is in the Preparing state.
 		live.EtcdData = known(talosAPI.HasEtcdData(ctx))
@@ -175,9 +175,9 @@ func lookEtcd(ctx context.Context, talosAPI Machine, s *sight, live *facts.Live)
 		return
 	}
 	var g errgroup.Group
-	question(&g, &s.status, func() (talos.EtcdStatus, error) { return talosAPI.EtcdStatus(ctx) })
-	question(&g, &s.members, func() ([]talos.Member, error) { return talosAPI.EtcdMembers(ctx) })
-	question(&g, &s.alarms, func() ([]talos.Alarm, error) { return talosAPI.EtcdAlarms(ctx) })
+	queryAsync(&g, &s.status, func() (talos.EtcdStatus, error) { return talosAPI.EtcdStatus(ctx) })
+	queryAsync(&g, &s.members, func() ([]talos.Member, error) { return talosAPI.EtcdMembers(ctx) })
+	queryAsync(&g, &s.alarms, func() ([]talos.Alarm, error) { return talosAPI.EtcdAlarms(ctx) })
 	_ = g.Wait() // No goroutine returns an error.
 }
 
@@ -207,7 +207,7 @@ func memberOf(status facts.Known[talos.EtcdStatus]) facts.Known[facts.MemberID] 
 }
 
 // queryAsync runs one query in a goroutine and stores its result, or the reason why the result is unknown.
-func question[T any](g *errgroup.Group, into *facts.Known[T], ask func() (T, error)) {
+func queryAsync[T any](g *errgroup.Group, into *facts.Known[T], ask func() (T, error)) {
 	g.Go(func() error {
 		*into = known(ask())
 		return nil

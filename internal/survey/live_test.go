@@ -44,9 +44,9 @@ func TestBudgetFollowsTimeouts(t *testing.T) {
 				t.Errorf("%s with a request timeout of %s: got a budget of %s, want %s", call, request, m.allowed, want)
 			}
 		}
-		askOne(t.Context(), oneMachine{configured: m}, facts.Machine{})
+		queryMachine(t.Context(), oneMachine{configured: m}, facts.Machine{})
 		check("askOne")
-		_, _ = (&Surveyor{}).Look(t.Context(), machineObject("cp-1"), oneMachine{configured: m}) // The recorder fails each call.
+		_, _ = (&Surveyor{}).Observe(t.Context(), machineObject("cp-1"), oneMachine{configured: m}) // The recorder fails each call.
 		check("Look")
 	}
 }
@@ -76,8 +76,8 @@ func TestIdentifyDuringFirstApply(t *testing.T) {
 // TestNoEtcdCallWithoutService checks that an installing control plane node gets no etcd call. Talos blocks such calls until they time out.
 func TestNoEtcdCallWithoutService(t *testing.T) {
 	m := &fakeMachine{uuid: "uuid", stage: "installing", fail: map[string]error{"EtcdService": failed(talos.NotFound)}}
-	askOne(t.Context(), oneMachine{configured: m}, facts.Machine{Role: facts.ControlPlane})
-	if _, err := (&Surveyor{}).Look(t.Context(), machineObject("cp-1"), oneMachine{configured: m}); err != nil {
+	queryMachine(t.Context(), oneMachine{configured: m}, facts.Machine{Role: facts.ControlPlane})
+	if _, err := (&Surveyor{}).Observe(t.Context(), machineObject("cp-1"), oneMachine{configured: m}); err != nil {
 		t.Fatal(err)
 	}
 	for _, call := range m.questions() {

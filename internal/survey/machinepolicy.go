@@ -14,13 +14,13 @@ import (
 
 // PolicyInputs returns the machine policies, and the attributes of m that they are checked against, including the dialed address. The
 // reader must be uncached; see Policies.
-func Site(ctx context.Context, r client.Reader, m *v1alpha1.TalosMachine) ([]machinepolicy.Policy, machinepolicy.Machine, error) {
+func PolicyInputs(ctx context.Context, r client.Reader, m *v1alpha1.TalosMachine) ([]machinepolicy.Policy, machinepolicy.Machine, error) {
 	policies, err := Policies(ctx, r)
 	if err != nil {
 		return nil, machinepolicy.Machine{}, err
 	}
 	p := m.Spec.ForProvider
-	return policies, Declared(p.Address, p.UUID, p.MaintenanceFingerprint), nil
+	return policies, PolicyMachine(p.Address, p.UUID, p.MaintenanceFingerprint), nil
 }
 
 // Policies reads the machine policies of all ClusterProviderConfigs. The reader must be uncached, because a policy that is missing from
@@ -44,7 +44,7 @@ func Policies(ctx context.Context, r client.Reader) ([]machinepolicy.Policy, err
 }
 
 // PolicyMachine returns the attributes of a machine that machine policies are checked against.
-func Declared(at, uuid, fingerprint string) machinepolicy.Machine {
+func PolicyMachine(at, uuid, fingerprint string) machinepolicy.Machine {
 	a, _ := address.Parse(at) // An invalid address has no IP or port, so any policy that restricts either rejects it.
 	return machinepolicy.Machine{Address: at, IP: a.IP(), Port: a.Port(), UUID: uuid, Fingerprint: fingerprint}
 }

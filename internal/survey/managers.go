@@ -12,7 +12,7 @@ import (
 )
 
 // upgraderResources lists the resources of other in-cluster tools that upgrade machines.
-var plans = []struct {
+var upgraderResources = []struct {
 	tool string
 	schema.GroupVersionResource
 }{
@@ -45,7 +45,7 @@ func otherManager(ctx context.Context, a Access, nodes []*corev1.Node, at string
 	if err != nil {
 		return "", fmt.Errorf("cannot check whether another tool upgrades the machines: %w", err)
 	}
-	for _, p := range plans {
+	for _, p := range upgraderResources {
 		found, err := objects.Resource(p.GroupVersionResource).List(ctx, metav1.ListOptions{Limit: 1})
 		switch {
 		case kerrors.IsNotFound(err):

@@ -43,7 +43,7 @@ func (a nodeAPI) All(ctx context.Context) ([]*corev1.Node, string, error) {
 	}
 	all := make([]*corev1.Node, len(l.Items))
 	for i := range l.Items {
-		all[i] = Lighten(&l.Items[i])
+		all[i] = TrimNode(&l.Items[i])
 	}
 	return all, l.ResourceVersion, nil
 }
@@ -56,10 +56,10 @@ func (a nodeAPI) Version(ctx context.Context) (string, error) {
 	return l.ResourceVersion, nil
 }
 
-func (nodeAPI) Trim(n *corev1.Node) { Lighten(n) }
+func (nodeAPI) Trim(n *corev1.Node) { TrimNode(n) }
 
 // TrimNode removes the large fields of a Node that the provider does not use: images, capacity, allocatable resources and managed fields.
-func Lighten(n *corev1.Node) *corev1.Node {
+func TrimNode(n *corev1.Node) *corev1.Node {
 	n.ManagedFields, n.Status.Images, n.Status.Capacity, n.Status.Allocatable = nil, nil, nil, nil
 	return n
 }

@@ -16,13 +16,13 @@ import (
 func (o *objects) matchNodenames() {
 	running := make(map[string][]int, len(o.machines))
 	for i := range o.machines {
-		if m := &o.machines[i]; m.Nodename != "" && o.runs(i) {
+		if m := &o.machines[i]; m.Nodename != "" && o.mayUpdateNode(i) {
 			running[m.Nodename] = append(running[m.Nodename], i)
 		}
 	}
 	for i := range o.machines {
 		m := &o.machines[i]
-		if node, _ := m.Node.Get(); m.Nodename == "" || (!node.Exists && !o.runs(i)) {
+		if node, _ := m.Node.Get(); m.Nodename == "" || (!node.Exists && !o.mayUpdateNode(i)) {
 			continue // The machine no longer updates a Node, and has no Node that could be affected.
 		}
 		for _, k := range running[m.Nodename] {
@@ -70,7 +70,7 @@ func (o *objects) markHostnames() {
 // mayUpdateNode reports whether the kubelet of a machine may be updating a Node, which requires a configured and reachable machine. If
 // the machine was not queried, its last status is used. An unreachable machine does not count, because its replacement may reuse the
 // hostname.
-func (o *objects) runs(i int) bool {
+func (o *objects) mayUpdateNode(i int) bool {
 	m := &o.machines[i]
 	live, reachable := m.Live.Get()
 	switch {

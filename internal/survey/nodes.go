@@ -26,7 +26,7 @@ type nodeReader struct {
 	index cache.Indexer
 	why   string
 	// failedCheck describes the rollout check that fails, or is empty.
-	unmet string
+	failedCheck string
 	// drain holds the drain defaults of the ProviderConfig.
 	drain v1alpha1.MachineDrain
 	// signs reports whether a cordon with this signature was set for the given machine.
@@ -53,7 +53,7 @@ func (r nodeReader) all() []*corev1.Node {
 	return nodesIn(r.index.List())
 }
 
-func (r nodeReader) named(name string) *corev1.Node {
+func (r nodeReader) byName(name string) *corev1.Node {
 	if r.index == nil {
 		return nil
 	}
@@ -101,7 +101,7 @@ func readNodes(ctx context.Context, a Access, c *v1alpha1.TalosCluster, from nod
 	if r.index != nil {
 		l, err := kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{Limit: 1})
 		if err != nil {
-			return nodeReader{why: "cannot list the Nodes of the cluster: " + steady(err)}
+			return nodeReader{why: "cannot list the Nodes of the cluster: " + stableErrorText(err)}
 		}
 		if more := ptr.Deref(l.RemainingItemCount, 0); int64(len(l.Items))+more != int64(len(r.index.ListKeys())) {
 			r.index = nil
@@ -109,17 +109,17 @@ func readNodes(ctx context.Context, a Access, c *v1alpha1.TalosCluster, from nod
 	}
 	if r.index == nil {
 		if r.index, err = from.lists.read(ctx, c.GetUID(), kube.CoreV1().Nodes()); err != nil {
-			return nodeReader{why: "cannot list the Nodes of the cluster: " + steady(err)}
+			return nodeReader{why: "cannot list the Nodes of the cluster: " + stableErrorText(err)}
 		}
 	}
-	r.unmet = unmet(ctx, a, kube, c.Spec.ForProvider.Rollout.Checks)
+	r.failedCheck = firstFailedCheck(ctx, a, kube, c.Spec.ForProvider.Rollout.Checks)
 	return r
 }
 
 // stableErrorText returns the text of an error without the parts that would change a condition unnecessarily. It removes the error from a
 // previous client-go attempt, whose cause and port vary. It also removes the limit parameter, which differs between cached and uncached
 // reads.
-func steady(err error) string {
+func stableErrorText(err error) string {
 	// client-go retries closed connections until the deadline, and then blames its rate limiter.
 	if strings.Contains(err.Error(), "client rate limiter Wait returned an error") {
 		return "no response within " + nodeBudget.String()
@@ -132,9 +132,9 @@ func steady(err error) string {
 func (o *objects) matchNodes(ctx context.Context, r nodeReader, target facts.MachineID) {
 	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 	defer cancel()
-	r.signs = facts.Cluster{Machines: o.machines}.Signs
-	if o.unmet = r.unmet; r.why != "" {
-		o.unchecked(r.why)
+	r.signs = facts.Cluster{Machines: o.machines}.OwnsCordon
+	if o.failedCheck = r.failedCheck; r.why != "" {
+		o.markChecksUnknown(r.why)
 	}
 	uuids := sync.OnceValue(o.uuids)
 	for i := range o.machines {
@@ -145,7 +145,7 @@ func (o *objects) matchNodes(ctx context.Context, r nodeReader, target facts.Mac
 	for i := range o.machines {
 		m := &o.machines[i]
 		if node, ok := m.Node.Get(); ok && node.Exists && m.ID == target {
-			m.Node = r.withLoad(ctx, node, eviction.OptionsOf(o.declared[i].Spec.ForProvider.Drain, r.drain))
+			m.Node = r.withWorkloads(ctx, node, eviction.OptionsOf(o.declared[i].Spec.ForProvider.Drain, r.drain))
 		}
 	}
 }
@@ -167,10 +167,10 @@ func (r nodeReader) nodeOf(m *facts.Machine, object *v1alpha1.TalosMachine) fact
 	}
 	uuid := uuidOf(m, object)
 	found := r.withUUID(uuid)
-	if n := r.named(recorded); n != nil && n.Status.NodeInfo.SystemUUID == "" {
+	if n := r.byName(recorded); n != nil && n.Status.NodeInfo.SystemUUID == "" {
 		found = append(found, n)
 	}
-	nameTaken := hasName && r.named(own) != nil
+	nameTaken := hasName && r.byName(own) != nil
 	switch {
 	case len(found) > 1:
 		for _, n := range found {
@@ -203,7 +203,7 @@ func (r nodeReader) nodeFacts(n *corev1.Node, object *v1alpha1.TalosMachine) fac
 		KubeletVersion: n.Status.NodeInfo.KubeletVersion,
 		Cordoned:       n.Spec.Unschedulable,
 		CordonedAt:     eviction.CordonedAt(n),
-		Ours:           r.signs(facts.MachineID(object.GetUID()), n.GetAnnotations()[v1alpha1.AnnotationCordonedBy]),
+		OwnCordon:      r.signs(facts.MachineID(object.GetUID()), n.GetAnnotations()[v1alpha1.AnnotationCordonedBy]),
 	}
 	_, f.Outdated = spec.Node(object, n)
 	for _, a := range n.Status.Addresses {
@@ -229,7 +229,7 @@ func hasReadyStatus(n *corev1.Node, status corev1.ConditionStatus) bool {
 
 // withWorkloads adds the pods and volumes that remain on the Node. If they cannot be read, the whole Node is unknown, because an empty
 // list would mean that the Node is drained.
-func (r nodeReader) withLoad(ctx context.Context, n facts.Node, o eviction.Options) facts.Known[facts.Node] {
+func (r nodeReader) withWorkloads(ctx context.Context, n facts.Node, o eviction.Options) facts.Known[facts.Node] {
 	pods, err := eviction.Pods(ctx, r.kube, n.Name, n.CordonedAt, o)
 	if err != nil {
 		return facts.Unknown[facts.Node](fmt.Sprintf("cannot determine which pods remain on Node %q: %s", n.Name, err))
@@ -237,10 +237,10 @@ func (r nodeReader) withLoad(ctx context.Context, n facts.Node, o eviction.Optio
 	for i := range pods {
 		n.Evictable = append(n.Evictable, eviction.Name(&pods[i]))
 	}
-	if o.ProceedAfter > 0 && n.Ours && !n.CordonedAt.IsZero() {
+	if o.ProceedAfter > 0 && n.OwnCordon && !n.CordonedAt.IsZero() {
 		n.ProceedAt = n.CordonedAt.Add(o.ProceedAfter)
 	}
-	if n.Attached, err = attached(ctx, r.kube, n.Name, n.Evictable); err != nil {
+	if n.Attached, err = attachedVolumes(ctx, r.kube, n.Name, n.Evictable); err != nil {
 		return facts.Unknown[facts.Node](err.Error())
 	}
 	return facts.Of(n)

@@ -91,7 +91,7 @@ func TestNodes(t *testing.T) {
 				n.Spec.Unschedulable = true
 				n.Annotations = map[string]string{v1alpha1.AnnotationCordonedBy: "uid-of-before"}
 			})},
-			want: facts.Node{Exists: true, Name: "k-1", Ready: true, Cordoned: true, Ours: true},
+			want: facts.Node{Exists: true, Name: "k-1", Ready: true, Cordoned: true, OwnCordon: true},
 		},
 		"CordonedByUs": {
 			reason:  "A cordon for this very object.",
@@ -100,7 +100,7 @@ func TestNodes(t *testing.T) {
 				n.Spec.Unschedulable = true
 				n.Annotations = map[string]string{v1alpha1.AnnotationCordonedBy: "uid-cp-1"}
 			})},
-			want: facts.Node{Exists: true, Name: "k-1", Ready: true, Cordoned: true, Ours: true},
+			want: facts.Node{Exists: true, Name: "k-1", Ready: true, Cordoned: true, OwnCordon: true},
 		},
 		"NotReady": {
 			reason:  "A kubelet that stopped reporting.",
@@ -141,8 +141,8 @@ func TestNodes(t *testing.T) {
 	}
 }
 
-// TestNodesOfOneName has the kubelets of two machines of one hostname write to one Node, and others be renamed.
-func TestNodesOfOneName(t *testing.T) {
+// TestNodesWithDuplicateHostname has the kubelets of two machines of one hostname write to one Node, and others be renamed.
+func TestNodesWithDuplicateHostname(t *testing.T) {
 	was := func(name string) func(*v1alpha1.TalosMachine) {
 		return func(m *v1alpha1.TalosMachine) { m.Status.AtProvider.NodeName = name }
 	}
@@ -273,7 +273,7 @@ func TestNodesOfOneName(t *testing.T) {
 }
 
 // An overview does not ask workers. Whether one that has our hostname runs is what its object says.
-func TestOverviewOfOneName(t *testing.T) {
+func TestCachedStateWithDuplicateHostname(t *testing.T) {
 	for _, reachable := range []bool{true, false} {
 		w := machineObject("w-1", worker, func(m *v1alpha1.TalosMachine) {
 			m.Status.AtProvider.NodeName = "k-1"
@@ -384,7 +384,7 @@ func TestNodeRegisteredBeforeTheResetEnds(t *testing.T) {
 
 // Everything that has to go before a Node is drained is named: also pods that a drain may not evict as it is declared, and
 // those that are still going. Only what stays with the machine, DaemonSet and static pods, is left out.
-func TestLoadOfTheTarget(t *testing.T) {
+func TestTargetNodeWorkloads(t *testing.T) {
 	kube := kubefake.NewClientset(load()...)
 	s, _ := surveyor(t, &fakeAccess{configured: threeMembers(), kube: kube}, controlPlanes()...)
 	f, err := s.Cluster(t.Context(), home, "uid-cp-1")
@@ -413,7 +413,7 @@ func TestLoadOfTheTarget(t *testing.T) {
 }
 
 // A claim that cannot be read may be that of any volume, so all are waited for, and the text says which pod is in doubt.
-func TestVolumesInDoubt(t *testing.T) {
+func TestUnreadableVolumeClaims(t *testing.T) {
 	kube := kubefake.NewClientset(load()...)
 	kube.PrependReactor("get", "persistentvolumeclaims", func(a kubetesting.Action) (bool, kruntime.Object, error) {
 		g, _ := a.(kubetesting.GetAction)
@@ -431,7 +431,7 @@ func TestVolumesInDoubt(t *testing.T) {
 	}
 }
 
-func TestNoTargetReadsNoLoad(t *testing.T) {
+func TestWorkloadsAreNotReadWithoutTarget(t *testing.T) {
 	kube := kubefake.NewClientset(load()...)
 	s, _ := surveyor(t, &fakeAccess{configured: threeMembers(), kube: kube}, controlPlanes()...)
 	if _, err := s.Cluster(t.Context(), home, ""); err != nil {
@@ -445,7 +445,7 @@ func TestNoTargetReadsNoLoad(t *testing.T) {
 }
 
 // A Node whose pods or volumes cannot be read is not a drained one.
-func TestUnreadableLoad(t *testing.T) {
+func TestUnreadableWorkloads(t *testing.T) {
 	for _, r := range []string{"pods", "volumeattachments", "nodes"} {
 		t.Run(r, func(t *testing.T) {
 			kube := kubefake.NewClientset(load()...)

@@ -48,7 +48,7 @@ func CountApprovedControlPlanes(ctx context.Context, r client.Reader, namespace,
 func (c *Cache) ApprovedControlPlanes(ctx context.Context, cluster types.NamespacedName) (int, error) {
 	var in []client.ListOption
 	if i, ok := c.reader.(*Indexed); ok && i.Ready(ctx) {
-		in = append(in, client.MatchingFields{claimed: planesKey(cluster.Name)})
+		in = append(in, client.MatchingFields{claimIndex: controlPlanesKey(cluster.Name)})
 	}
 	return CountApprovedControlPlanes(ctx, c.reader, cluster.Namespace, cluster.Name, in...)
 }
@@ -63,7 +63,7 @@ type objects struct {
 	clusterWhy string
 
 	// failedCheck describes the rollout check that fails, or is empty.
-	unmet string
+	failedCheck string
 
 	// failed lists the changes that failed on machines that were later removed.
 	failed []facts.FailedChange
@@ -81,8 +81,8 @@ type objects struct {
 // readObjects reads the objects of a cluster without a cache. Callers that arrive before a read starts share it; in a rollout across
 // thousands of machines, there can be a hundred. Each caller gets its own copy of the machine facts, to which it can add machine and Node
 // state.
-func (s *Surveyor) objects(ctx context.Context, name types.NamespacedName) (*objects, error) {
-	all, err := s.reads.Next(ctx, name, func(ctx context.Context) (*objects, error) { return s.objectsBy(ctx, s.reader, name) })
+func (s *Surveyor) readObjects(ctx context.Context, name types.NamespacedName) (*objects, error) {
+	all, err := s.reads.Next(ctx, name, func(ctx context.Context) (*objects, error) { return s.readObjectsWith(ctx, s.reader, name) })
 	if err != nil {
 		return nil, err
 	}
@@ -91,12 +91,12 @@ func (s *Surveyor) objects(ctx context.Context, name types.NamespacedName) (*obj
 	return &own, nil
 }
 
-func (s *Surveyor) objectsBy(ctx context.Context, r client.Reader, name types.NamespacedName) (*objects, error) {
-	o, err := s.clusterBy(ctx, r, name)
+func (s *Surveyor) readObjectsWith(ctx context.Context, r client.Reader, name types.NamespacedName) (*objects, error) {
+	o, err := s.readCluster(ctx, r, name)
 	if err != nil {
 		return nil, err
 	}
-	machines, err := s.machinesBy(ctx, r, name)
+	machines, err := s.listMachines(ctx, r, name)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list TalosMachines: %w", err)
 	}
@@ -104,7 +104,7 @@ func (s *Surveyor) objectsBy(ctx context.Context, r client.Reader, name types.Na
 }
 
 // readCluster reads only the TalosCluster.
-func (s *Surveyor) clusterBy(ctx context.Context, r client.Reader, name types.NamespacedName) (*objects, error) {
+func (s *Surveyor) readCluster(ctx context.Context, r client.Reader, name types.NamespacedName) (*objects, error) {
 	o := &objects{name: name, takenAt: s.clock.Now()}
 	c := &v1alpha1.TalosCluster{}
 	switch err := r.Get(ctx, name, c); {
@@ -148,9 +148,9 @@ func (o *objects) add(machines []v1alpha1.TalosMachine) error {
 }
 
 // listMachines lists the TalosMachines of a cluster and their possible duplicates.
-func (s *Surveyor) machinesBy(ctx context.Context, r client.Reader, cluster types.NamespacedName) ([]v1alpha1.TalosMachine, error) {
+func (s *Surveyor) listMachines(ctx context.Context, r client.Reader, cluster types.NamespacedName) ([]v1alpha1.TalosMachine, error) {
 	if i, ok := r.(*Indexed); ok && i.Ready(ctx) {
-		return i.around(ctx, cluster)
+		return i.listRelated(ctx, cluster)
 	}
 	// List all namespaces: if two namespaces claim the same machine, neither TalosMachine may change it.
 	l := &v1alpha1.TalosMachineList{}
@@ -161,21 +161,21 @@ func (s *Surveyor) machinesBy(ctx context.Context, r client.Reader, cluster type
 
 // facts assembles the cluster facts from the state that was collected so far.
 func (o *objects) facts(source facts.Source) facts.Cluster {
-	o.claimAnswers()
+	o.claimObservedUUIDs()
 	f := facts.Cluster{
-		Name:     o.name.Name,
-		Source:   source,
-		TakenAt:  o.takenAt,
-		Declared: facts.Unknown[int](o.clusterWhy),
-		Gone:     o.cluster == nil,
-		Machines: o.machines,
-		Pace:     paceOf(o.cluster, o.machines, o.takenAt),
-		Etcd:     facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("no etcd member was queried")},
+		Name:         o.name.Name,
+		Source:       source,
+		TakenAt:      o.takenAt,
+		DesiredCount: facts.Unknown[int](o.clusterWhy),
+		Gone:         o.cluster == nil,
+		Machines:     o.machines,
+		Rollout:      rolloutPolicyOf(o.cluster, o.machines, o.takenAt),
+		Etcd:         facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("no etcd member was queried")},
 	}
-	f.Pace.Unmet, f.Pace.Suspended = o.unmet, cmp.Or(f.Pace.Suspended, o.pausedTopology)
+	f.Rollout.UnmetCheck, f.Rollout.Suspended = o.failedCheck, cmp.Or(f.Rollout.Suspended, o.pausedTopology)
 	if o.cluster != nil {
 		for i, m := range o.declared {
-			earlier := &o.machines[i].Earlier
+			earlier := &o.machines[i].Previous
 			earlier.Outgrown = earlier.Talos != "" &&
 				compat.CheckTalosUnder(o.cluster.Status.AtProvider.Versions.Kubernetes, earlier.Talos) != nil
 			is, notes := m.Status.AtProvider.Config, o.cluster.GetAnnotations()
@@ -184,11 +184,11 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 			}
 		}
 		if last, err := o.cluster.LastSnapshot(); err == nil && last != nil { // An unreadable record causes a new snapshot.
-			f.Saved = last.TakenAt.Time
+			f.LastSnapshot = last.TakenAt.Time
 		}
 		f.FailedChanges = o.failed
 		f.Generation = o.cluster.GetGeneration()
-		f.Declared = facts.Of(o.cluster.Spec.ForProvider.ControlPlane.Count)
+		f.DesiredCount = facts.Of(o.cluster.Spec.ForProvider.ControlPlane.Count)
 		f.Teardown = o.cluster.TearingDown()
 		f.Bootstrapped = strings.ToLower(o.cluster.GetAnnotations()[v1alpha1.AnnotationBootstrapped])
 		f.Restored = o.cluster.GetAnnotations()[v1alpha1.AnnotationRestored]
@@ -200,15 +200,15 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 }
 
 // markChecksUnknown records why the rollout checks cannot be evaluated, if the cluster has any.
-func (o *objects) unchecked(why string) {
+func (o *objects) markChecksUnknown(why string) {
 	if o.cluster != nil && len(o.cluster.Spec.ForProvider.Rollout.Checks) > 0 {
-		o.unmet = "cannot query the cluster: " + why
+		o.failedCheck = "cannot query the cluster: " + why
 	}
 }
 
 // markUnknown marks the state of every machine and its Node as unknown, with a reason.
-func (o *objects) unknown(why string) {
-	o.unchecked(why)
+func (o *objects) markUnknown(why string) {
+	o.markChecksUnknown(why)
 	for i := range o.machines {
 		o.machines[i].Live = facts.Unknown[facts.Live](why)
 		o.machines[i].Node = facts.Unknown[facts.Node](why)
@@ -222,18 +222,18 @@ var roles = map[v1alpha1.MachineRole]facts.Role{
 
 // isDeletionCanceled reports whether a user has changed the management policies to cancel a deletion. A process with a stale cache must
 // not continue such a deletion. An empty policy list only pauses the deletion.
-func calledOff(m *v1alpha1.TalosMachine) bool {
+func isDeletionCanceled(m *v1alpha1.TalosMachine) bool {
 	return m.GetDeletionTimestamp() != nil && len(m.GetManagementPolicies()) > 0 && m.LeftAlone()
 }
 
 // SetSpecFacts copies the spec and the annotations of a TalosMachine into its facts.
-func Declare(f *facts.Machine, m *v1alpha1.TalosMachine) {
+func SetSpecFacts(f *facts.Machine, m *v1alpha1.TalosMachine) {
 	p, notes := m.Spec.ForProvider, m.GetAnnotations()
 	f.ID, f.Name, f.Role = facts.MachineID(m.GetUID()), m.GetName(), roles[p.Role]
-	f.Address, f.UUID = address.Normal(p.Address), m.PinnedUUID()
-	f.Hostname, f.Disk = m.Hostname(), diskOf(p.Install)
+	f.Address, f.UUID = address.Normalize(p.Address), m.PinnedUUID()
+	f.Hostname, f.Disk = m.Hostname(), describeInstallDisk(p.Install)
 	f.Approved = p.Approved
-	f.AllowDelete = notes[v1alpha1.AnnotationAllowDelete] == "true" && !calledOff(m)
+	f.AllowDelete = notes[v1alpha1.AnnotationAllowDelete] == "true" && !isDeletionCanceled(m)
 	f.Holds, f.Restrictions = holdsOf(m), restrictionsOf(m)
 	f.RemoveUnreachable = p.Unreachable.Policy == v1alpha1.UnreachableRemoveMember
 	f.AcceptedUnwiped = strings.ToLower(notes[v1alpha1.AnnotationAcceptUnwipedDisk])
@@ -245,16 +245,16 @@ func Declare(f *facts.Machine, m *v1alpha1.TalosMachine) {
 func factsOf(m *v1alpha1.TalosMachine) (facts.Machine, error) {
 	f := facts.Machine{
 		Deleting:    m.GetDeletionTimestamp() != nil,
-		Untouched:   untouched(m),
+		Untouched:   isUntouched(m),
 		LastVersion: m.Status.AtProvider.TalosVersion,
-		Voteless:    m.IsVoteless(),
-		Joined:      joinedAs(m),
+		NonVoting:   m.IsVoteless(),
+		Joined:      joinedUUID(m),
 		ClaimedUUID: m.ClaimedUUID(),
 	}
-	Declare(&f, m)
+	SetSpecFacts(&f, m)
 	// After a rollback, the previous version is the newer one. Ignore it, or repeating the operation would upgrade the machine.
 	if at := m.Status.AtProvider; compat.Newer(at.TalosVersion, at.EarlierTalosVersion) {
-		f.Earlier.Talos, f.Earlier.Etcd = at.EarlierTalosVersion, compat.Etcd(at.EarlierTalosVersion)
+		f.Previous.Talos, f.Previous.Etcd = at.EarlierTalosVersion, compat.Etcd(at.EarlierTalosVersion)
 	}
 	record, err := m.RemovalRecord()
 	if err != nil {
@@ -289,15 +289,15 @@ func holdsOf(m *v1alpha1.TalosMachine) []facts.Hold {
 	var holds []facts.Hold
 	for k, why := range m.GetAnnotations() {
 		if who, ok := strings.CutPrefix(k, v1alpha1.AnnotationHoldPrefix); ok {
-			holds = append(holds, facts.Hold{Who: who, Why: why})
+			holds = append(holds, facts.Hold{Owner: who, Reason: why})
 		}
 	}
-	slices.SortFunc(holds, func(a, b facts.Hold) int { return cmp.Compare(a.Who, b.Who) })
+	slices.SortFunc(holds, func(a, b facts.Hold) int { return cmp.Compare(a.Owner, b.Owner) })
 	return holds
 }
 
 // claimObservedUUIDs makes each unpinned machine claim the UUID that it reported, and recomputes duplicates if any claim changed.
-func (o *objects) claimAnswers() {
+func (o *objects) claimObservedUUIDs() {
 	claims := slices.Clone(o.claims)
 	for i := range o.machines {
 		if m := &o.machines[i]; m.UUID == "" && m.Live.IsKnown() {
@@ -315,7 +315,7 @@ func (o *objects) claimAnswers() {
 func (o *objects) markDuplicates(claims []claim) {
 	byAddress, byUUID := make(map[string][]claim, len(claims)), make(map[string][]claim, len(claims))
 	for _, c := range claims {
-		if completed(c.object) {
+		if isRemovalComplete(c.object) {
 			continue
 		}
 		byAddress[c.address] = append(byAddress[c.address], c)
@@ -326,12 +326,12 @@ func (o *objects) markDuplicates(claims []claim) {
 	for i := range o.machines {
 		mine := claims[i]
 		o.machines[i].SameMachine = nil
-		if completed(mine.object) {
+		if isRemovalComplete(mine.object) {
 			continue
 		}
 		for _, c := range slices.Concat(byAddress[mine.address], byUUID[mine.uuid]) {
 			if c.object != mine.object && c.blocks(mine) {
-				o.machines[i].SameMachine = append(o.machines[i].SameMachine, o.display(c.object))
+				o.machines[i].SameMachine = append(o.machines[i].SameMachine, o.displayName(c.object))
 			}
 		}
 		slices.Sort(o.machines[i].SameMachine)
@@ -340,13 +340,13 @@ func (o *objects) markDuplicates(claims []claim) {
 }
 
 // isRemovalComplete reports whether the removal of a machine is complete. It returns false if the removal record cannot be parsed.
-func completed(m *v1alpha1.TalosMachine) bool {
+func isRemovalComplete(m *v1alpha1.TalosMachine) bool {
 	r, err := m.RemovalRecord()
 	return err == nil && r != nil && r.Completed
 }
 
 // displayName returns the name of a TalosMachine, prefixed with its namespace if that differs from the cluster's.
-func (o *objects) display(m *v1alpha1.TalosMachine) string {
+func (o *objects) displayName(m *v1alpha1.TalosMachine) string {
 	if m.GetNamespace() == o.name.Namespace {
 		return m.GetName()
 	}

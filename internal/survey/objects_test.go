@@ -93,8 +93,8 @@ func TestFactsOfObjects(t *testing.T) {
 		Name:          "home",
 		Source:        facts.Objects,
 		TakenAt:       start,
-		Declared:      facts.Of(3),
-		Pace:          facts.Pace{Together: 1},
+		DesiredCount:  facts.Of(3),
+		Rollout:       facts.RolloutPolicy{MaxConcurrent: 1},
 		Teardown:      true,
 		Bootstrapped:  "uuid-x",
 		BootstrapBoot: "boot-x",
@@ -102,8 +102,8 @@ func TestFactsOfObjects(t *testing.T) {
 		Machines: []facts.Machine{{
 			ID: "uid-cp-1", Name: "cp-1", Role: facts.ControlPlane, Address: "addr-cp-1",
 			Approved: true, Deleting: true, AllowDelete: true, UUID: "uuid-cp-1", ClaimedUUID: "uuid-cp-1",
-			Holds:             []facts.Hold{{Who: "backup", Why: "runs"}, {Who: "rook", Why: "osd.3 moves"}},
-			RemoveUnreachable: true, AcceptedUnwiped: "uuid-cp-1", LastMember: 0xff, Voteless: true,
+			Holds:             []facts.Hold{{Owner: "backup", Reason: "runs"}, {Owner: "rook", Reason: "osd.3 moves"}},
+			RemoveUnreachable: true, AcceptedUnwiped: "uuid-cp-1", LastMember: 0xff, NonVoting: true,
 			Hostname: "cp-1", Disk: "the disk that its configuration names", Joined: "uuid-cp-1",
 			Record: &facts.Record{UUID: "uuid-cp-1", BootID: "b", Member: 0xa1, Reset: true},
 			Live:   facts.NotQueried[facts.Live](), Node: facts.Unknown[facts.Node](why),
@@ -157,8 +157,8 @@ func TestTeardownIsAllowed(t *testing.T) {
 	}
 }
 
-// TestOnlyTrueAllows: any other value of the annotation is a mistake and not a permission.
-func TestOnlyTrueAllows(t *testing.T) {
+// TestAllowDeleteRequiresTrue: any other value of the annotation is a mistake and not a permission.
+func TestAllowDeleteRequiresTrue(t *testing.T) {
 	for value, want := range map[string]bool{"true": true, "": false, "false": false, "yes": false, "True": false} {
 		s, _ := surveyor(t, closed{}, cluster(), machineObject("cp-1", func(m *v1alpha1.TalosMachine) {
 			m.SetAnnotations(map[string]string{v1alpha1.AnnotationAllowDelete: value})
@@ -170,8 +170,8 @@ func TestOnlyTrueAllows(t *testing.T) {
 	}
 }
 
-// TestCalledOff: a deletion is not allowed any more once a person says that the machine is to be left alone.
-func TestCalledOff(t *testing.T) {
+// TestIsDeletionCanceled: a deletion is not allowed any more once a person says that the machine is to be left alone.
+func TestIsDeletionCanceled(t *testing.T) {
 	observe := xpv2.ManagementPolicies{xpv2.ManagementActionObserve}
 	allowed := func(m *v1alpha1.TalosMachine) {
 		m.SetAnnotations(map[string]string{v1alpha1.AnnotationAllowDelete: "true"})
@@ -321,7 +321,7 @@ func TestDuplicates(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			byIndex, err := s.objectsBy(t.Context(), indexed(t, all...), home)
+			byIndex, err := s.readObjectsWith(t.Context(), indexed(t, all...), home)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -347,7 +347,7 @@ func TestDuplicates(t *testing.T) {
 }
 
 // A machine without a pin that turns out to be another one's hardware blocks both, although only its answer shows it.
-func TestDuplicateByAnswer(t *testing.T) {
+func TestDuplicateByObservedUUID(t *testing.T) {
 	machines := threeMembers()
 	machines["addr-new"] = &fakeMachine{uuid: "uuid-cp-1", bootID: "b", version: "v1.13.9", stage: "running"}
 	s, _ := surveyor(t, &fakeAccess{configured: machines, kubeErr: errNoKube}, cluster(), machineObject("cp-1"),
@@ -367,7 +367,7 @@ func TestDuplicateByAnswer(t *testing.T) {
 
 // A pinned machine is what it is pinned to. That another one answers at its address is told of it alone, and must not block the
 // one that answers.
-func TestPinnedMachineIsNoDuplicateByAnswer(t *testing.T) {
+func TestPinnedMachineIsNoDuplicateByObservedUUID(t *testing.T) {
 	machines := threeMembers()
 	machines["addr-cp-1"].uuid = "uuid-cp-2"
 	s, _ := surveyor(t, &fakeAccess{configured: machines, kubeErr: errNoKube}, controlPlanes()...)
@@ -384,7 +384,7 @@ func TestPinnedMachineIsNoDuplicateByAnswer(t *testing.T) {
 
 // What a machine would be a duplicate of is told before it exists: of any namespace, also under its own name, and not of hardware
 // whose removal was completed.
-func TestDuplicatesOfANewMachine(t *testing.T) {
+func TestDuplicatesOfNewMachine(t *testing.T) {
 	sameHardware := func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.UUID = "uuid-cp-1" }
 	cases := map[string]struct {
 		other client.Object
@@ -415,7 +415,7 @@ func TestDuplicatesOfANewMachine(t *testing.T) {
 			if diff := cmp.Diff(tc.want, got); diff != "" {
 				t.Errorf("-want +got:\n%s", diff)
 			}
-			if got, err = indexed(t, tc.other).Twins(t.Context(), machineObject("cp-1")); err != nil {
+			if got, err = indexed(t, tc.other).CachedDuplicates(t.Context(), machineObject("cp-1")); err != nil {
 				t.Fatal(err)
 			}
 			if diff := cmp.Diff(tc.want, got); diff != "" {
@@ -428,7 +428,7 @@ func TestDuplicatesOfANewMachine(t *testing.T) {
 // indexed is a cache that has the index of claims. A look at all machines there are fails the test.
 func indexed(t *testing.T, objects ...client.Object) *Indexed {
 	t.Helper()
-	return Index(fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(objects...).WithIndex(&v1alpha1.TalosMachine{}, claimed, keysOf).
+	return Index(fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(objects...).WithIndex(&v1alpha1.TalosMachine{}, claimIndex, keysOf).
 		WithInterceptorFuncs(interceptor.Funcs{
 			List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
 				if (&client.ListOptions{}).ApplyOptions(opts).FieldSelector == nil {
@@ -469,8 +469,8 @@ func TestApprovedControlPlanes(t *testing.T) {
 	}
 }
 
-// TestEarlier: a machine goes back to an older Talos only. After that the other one is newer, and nobody may be upgraded by a rollback.
-func TestEarlier(t *testing.T) {
+// TestPreviousVersion: a machine goes back to an older Talos only. After that the other one is newer, and nobody may be upgraded by a rollback.
+func TestPreviousVersion(t *testing.T) {
 	for _, tc := range []struct{ runs, earlier, want string }{
 		{"v1.14.1", "v1.13.9", "v1.13.9 3.6"},
 		{"v1.13.9", "v1.14.1", " "},
@@ -480,14 +480,14 @@ func TestEarlier(t *testing.T) {
 		f, err := factsOf(machineObject("w-1", worker, func(m *v1alpha1.TalosMachine) {
 			m.Status.AtProvider.TalosVersion, m.Status.AtProvider.EarlierTalosVersion = tc.runs, tc.earlier
 		}))
-		if got := f.Earlier.Talos + " " + f.Earlier.Etcd; err != nil || got != tc.want {
+		if got := f.Previous.Talos + " " + f.Previous.Etcd; err != nil || got != tc.want {
 			t.Errorf("runs %q after %q: %v, got %q, want %q", tc.runs, tc.earlier, err, got, tc.want)
 		}
 	}
 }
 
-// TestManyDecideAtOnce: they share what was read, and none may find in it what another one has learnt.
-func TestManyDecideAtOnce(t *testing.T) {
+// TestConcurrentSurveysAreIsolated: they share what was read, and none may find in it what another one has learnt.
+func TestConcurrentSurveysAreIsolated(t *testing.T) {
 	s, _ := surveyor(t, &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}, controlPlanes()...)
 	decide := func(target string) facts.Cluster {
 		f, err := s.Cluster(t.Context(), home, facts.MachineID(target))

@@ -32,17 +32,17 @@ type Observation struct {
 
 // Observe reads the identity and the state of one machine. It makes at most six calls, plus one after each boot and two while the machine
 // is booting. An unreachable machine results in a classified error from package talos, and is never reported as nonexistent.
-func (s *Surveyor) Look(ctx context.Context, m *v1alpha1.TalosMachine, a Access) (Observation, error) {
+func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Access) (Observation, error) {
 	ctx, cancel := context.WithTimeout(ctx, budgetOf(a.Machine(m.Spec.ForProvider.Address)))
 	defer cancel()
-	id, err := identify(ctx, a, m.Spec.ForProvider.Address, pin(m))
+	id, err := identify(ctx, a, m.Spec.ForProvider.Address, pinnedFingerprint(m))
 	if err != nil {
 		return Observation{}, err
 	}
 	if id.mode == facts.Maintenance {
 		const why = "the machine is in maintenance mode"
 		return Observation{
-			Live: lookBlank(ctx, id), Unmet: id.status.Unmet,
+			Live: observeMaintenance(ctx, id), Unmet: id.status.Unmet,
 			Config: facts.Unknown[talos.Config](why),
 			Etcd:   facts.Unknown[talos.EtcdStatus](why),
 			Image:  known(id.talosAPI.Image(ctx)),
@@ -61,13 +61,13 @@ func (s *Surveyor) Look(ctx context.Context, m *v1alpha1.TalosMachine, a Access)
 	g.Go(func() (err error) {
 		status, err = id.talosAPI.Status(ctx)
 		if err == nil && m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
-			o.Etcd = lookMember(ctx, id.talosAPI, status.Stage)
+			o.Etcd = observeMember(ctx, id.talosAPI, status.Stage)
 		}
 		return err
 	})
-	question(&g, &o.Live.TalosVersion, func() (string, error) { return id.talosAPI.Version(ctx) })
+	queryAsync(&g, &o.Live.TalosVersion, func() (string, error) { return id.talosAPI.Version(ctx) })
 	if m.Spec.ForProvider.Role != v1alpha1.RoleControlPlane {
-		question(&g, &o.Live.Nodename, func() (string, error) { return id.talosAPI.Nodename(ctx) }) // The Cache covers control planes.
+		queryAsync(&g, &o.Live.Nodename, func() (string, error) { return id.talosAPI.Nodename(ctx) }) // The Cache covers control planes.
 	}
 	g.Go(func() error {
 		// Read the boot ID first. If a later read returns the same ID, the configuration was read during that boot.
@@ -80,13 +80,13 @@ func (s *Surveyor) Look(ctx context.Context, m *v1alpha1.TalosMachine, a Access)
 	}
 	o.Live.Stage, o.Live.Ready, o.Unmet = status.Stage, status.Ready, status.Unmet
 	o.Live.Member, o.Live.AwaitsNode, o.Live.InstallError = memberOf(o.Etcd), status.AwaitsNode(), status.InstallError
-	o.Image = s.images.of(ctx, m.GetUID(), o.Live, id.talosAPI)
+	o.Image = s.images.get(ctx, m.GetUID(), o.Live, id.talosAPI)
 	return o, nil
 }
 
 // observeMember reads the status of a control plane node's etcd member. It first checks the service of a machine that is installing,
 // booting or stopping, because Talos blocks the call while etcd is down.
-func lookMember(ctx context.Context, talosAPI Machine, stage string) facts.Known[talos.EtcdStatus] {
+func observeMember(ctx context.Context, talosAPI Machine, stage string) facts.Known[talos.EtcdStatus] {
 	if stage != stageRunning {
 		if why := whyEtcdIsDown(talosAPI.EtcdService(ctx)); why != "" {
 			return facts.Unknown[talos.EtcdStatus](why)
@@ -98,7 +98,7 @@ func lookMember(ctx context.Context, talosAPI Machine, stage string) facts.Known
 // pinnedFingerprint returns the fingerprint that a machine in maintenance mode must present. The value in the spec applies only until the
 // machine is first configured. The fingerprint changes on every boot, so it would later prevent the provider from recognizing a reset
 // machine.
-func pin(m *v1alpha1.TalosMachine) string {
+func pinnedFingerprint(m *v1alpha1.TalosMachine) string {
 	if meta.GetExternalName(m) != "" {
 		return ""
 	}
@@ -106,24 +106,24 @@ func pin(m *v1alpha1.TalosMachine) string {
 }
 
 // An imageCache caches the Talos image of each machine, which changes only on reboot. The zero value is ready for use.
-type images struct {
-	mu   sync.Mutex
-	seen map[types.UID]booted
+type imageCache struct {
+	mu        sync.Mutex
+	byMachine map[types.UID]bootedImage
 }
 
-type booted struct {
+type bootedImage struct {
 	bootID string
 	image  talos.Image
 }
 
 // get returns the image of a machine. It uses the cached value if the machine has not rebooted.
-func (s *images) of(ctx context.Context, machine types.UID, l facts.Live, talosAPI Machine) facts.Known[talos.Image] {
+func (s *imageCache) get(ctx context.Context, machine types.UID, l facts.Live, talosAPI Machine) facts.Known[talos.Image] {
 	boot, ok := l.BootID.Get()
 	if !ok {
 		return facts.Unknown[talos.Image]("the machine's boot ID is unknown")
 	}
 	s.mu.Lock()
-	last, ok := s.seen[machine]
+	last, ok := s.byMachine[machine]
 	s.mu.Unlock()
 	if ok && last.bootID == boot {
 		return facts.Of(last.image)
@@ -134,10 +134,10 @@ func (s *images) of(ctx context.Context, machine types.UID, l facts.Live, talosA
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.seen == nil {
-		s.seen = map[types.UID]booted{}
+	if s.byMachine == nil {
+		s.byMachine = map[types.UID]bootedImage{}
 	}
-	s.seen[machine] = booted{bootID: boot, image: image}
+	s.byMachine[machine] = bootedImage{bootID: boot, image: image}
 	return facts.Of(image)
 }
 
@@ -146,5 +146,5 @@ func (c *Cache) Forget(machine types.UID) {
 	s := c.surveyor
 	s.images.mu.Lock()
 	defer s.images.mu.Unlock()
-	delete(s.images.seen, machine)
+	delete(s.images.byMachine, machine)
 }

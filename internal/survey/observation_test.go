@@ -13,14 +13,14 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-func TestLook(t *testing.T) {
+func TestObserve(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers()}
 	m := a.configured["addr-cp-1"]
 	m.config = talos.Config{Active: []byte("active"), Persistent: []byte("persistent")}
 	m.image.Schematic = "abc"
 	s, _ := surveyor(t, a)
 
-	got, err := s.Look(t.Context(), machineObject("cp-1"), a)
+	got, err := s.Observe(t.Context(), machineObject("cp-1"), a)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,13 +39,13 @@ func TestLook(t *testing.T) {
 	}
 }
 
-// TestConfigIsReadInTheBoot holds that a machine is asked for its boot before it is asked what it runs: if it is in that boot
+// TestBootIDIsReadBeforeConfig holds that a machine is asked for its boot before it is asked what it runs: if it is in that boot
 // later, too, both belong together.
-func TestConfigIsReadInTheBoot(t *testing.T) {
+func TestBootIDIsReadBeforeConfig(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers()}
 	m := a.configured["addr-cp-1"]
 	s, _ := surveyor(t, a)
-	if _, err := s.Look(t.Context(), machineObject("cp-1"), a); err != nil {
+	if _, err := s.Observe(t.Context(), machineObject("cp-1"), a); err != nil {
 		t.Fatal(err)
 	}
 	m.mu.Lock()
@@ -56,7 +56,7 @@ func TestConfigIsReadInTheBoot(t *testing.T) {
 }
 
 // An unchanged machine is asked six questions, of which etcd's is for control planes only, and its Nodename for workers.
-func TestLookBudget(t *testing.T) {
+func TestObserveCallBudget(t *testing.T) {
 	cases := map[string]struct {
 		object *v1alpha1.TalosMachine
 		want   []string
@@ -73,7 +73,7 @@ func TestLookBudget(t *testing.T) {
 			look := func() Observation {
 				t.Helper()
 				m.calls = nil
-				o, err := s.Look(t.Context(), tc.object, a)
+				o, err := s.Observe(t.Context(), tc.object, a)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -103,7 +103,7 @@ func TestLookBudget(t *testing.T) {
 
 // A machine that does not answer, or not as a machine of this cluster, is an error with its class, and never a machine
 // that does not exist.
-func TestLookFails(t *testing.T) {
+func TestObserveErrors(t *testing.T) {
 	cases := map[string]struct {
 		reason string
 		access *fakeAccess
@@ -136,7 +136,7 @@ func TestLookFails(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			s, _ := surveyor(t, tc.access)
-			_, err := s.Look(t.Context(), machineObject("cp-1"), tc.access)
+			_, err := s.Observe(t.Context(), machineObject("cp-1"), tc.access)
 			if e := (*talos.Error)(nil); !errors.As(err, &e) || e.Class != tc.want {
 				t.Errorf("\n%s\ngot %v (%v), want %v", tc.reason, talos.ClassOf(err), err, tc.want)
 			}
@@ -145,13 +145,13 @@ func TestLookFails(t *testing.T) {
 }
 
 // What one question could not find out is unknown, and spoils nothing else.
-func TestLookUnknowns(t *testing.T) {
+func TestObserveUnknownFacts(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers()}
 	a.configured["addr-cp-1"].fail = map[string]error{
 		"BootID": failed(talos.Timeout), "Version": failed(talos.Timeout), "Config": failed(talos.Denied), "EtcdStatus": failed(talos.Timeout),
 	}
 	s, _ := surveyor(t, a)
-	o, err := s.Look(t.Context(), machineObject("cp-1"), a)
+	o, err := s.Observe(t.Context(), machineObject("cp-1"), a)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,7 +167,7 @@ func TestLookUnknowns(t *testing.T) {
 }
 
 // The pin holds until the machine has had its first configuration. After that its certificate is another one at each boot.
-func TestLookPins(t *testing.T) {
+func TestObserveUsesPinnedFingerprint(t *testing.T) {
 	pinned := func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.MaintenanceFingerprint = "pin" }
 	cases := map[string]struct {
 		object *v1alpha1.TalosMachine
@@ -182,7 +182,7 @@ func TestLookPins(t *testing.T) {
 				uuid: "uuid-cp-1", stage: "maintenance", version: "v1.13.9", image: talos.Image{Platform: "nocloud"},
 			}}}
 			s, _ := surveyor(t, a)
-			o, err := s.Look(t.Context(), tc.object, a)
+			o, err := s.Observe(t.Context(), tc.object, a)
 			if err != nil {
 				t.Fatal(err)
 			}

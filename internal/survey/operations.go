@@ -59,7 +59,7 @@ func Operations(
 	for _, o := range all {
 		found = append(found, facts.Operation{
 			Name: o.GetName(), Kind: string(o.Spec.Kind), Phase: string(cmp.Or(o.Status.Phase, v1alpha1.OperationPending)),
-			Parked: o.Status.GetCondition(v1alpha1.TypePaused).Reason == reasons.ClusterTransitioning,
+			Deferred: o.Status.GetCondition(v1alpha1.TypePaused).Reason == reasons.ClusterTransitioning,
 
 			InProgress: o.inProgress(), Rotating: o.record.Replaces != "",
 		})
@@ -87,12 +87,12 @@ func (o unfinished) inProgress() []string {
 
 // compare orders operations by request time, oldest first.
 func (o unfinished) compare(other unfinished) int {
-	return cmp.Or(o.askedAt().Compare(other.askedAt()), cmp.Compare(o.GetUID(), other.GetUID()))
+	return cmp.Or(o.requestedAt().Compare(other.requestedAt()), cmp.Compare(o.GetUID(), other.GetUID()))
 }
 
 // requestedAt returns when an operation was created or last retried. A retried operation is therefore queued behind operations that were
 // requested in the meantime.
-func (o unfinished) askedAt() time.Time {
+func (o unfinished) requestedAt() time.Time {
 	if created := o.GetCreationTimestamp().Time; !o.record.RetriedAt.After(created) {
 		return created
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
-// TestOperationsInTheirOrder: one that failed and is tried again waits for those that were asked for meanwhile, and they not for it.
-func TestOperationsInTheirOrder(t *testing.T) {
+// TestOperationOrder: one that failed and is tried again waits for those that were asked for meanwhile, and they not for it.
+func TestOperationOrder(t *testing.T) {
 	kube, now := kit.FakeManagement(t, interceptor.Funcs{}), kit.FakeClock().Now()
 	all := map[string]*v1alpha1.TalosOperation{}
 	for name, o := range map[string]struct {

@@ -29,37 +29,37 @@ import (
 // it the data that the survey has already read.
 
 // machineComponents holds the arguments of the Kubernetes components on one machine.
-type started struct {
+type machineComponents struct {
 	kubelet talos.Kubelet
 	pods    []talos.StaticPod
 }
 
 // componentsByMachine maps machine names to their components.
-type programs map[string]started
+type componentsByMachine map[string]machineComponents
 
 // kubeletGatesPrefix is the prefix of the pseudo machine name under which a kubelet's feature gates are checked. The library checks only
 // control plane feature gates, although a kubelet also fails to start with an unknown gate.
-const gatesOf = "kubelet of "
+const kubeletGatesPrefix = "kubelet of "
 
 // all returns the sorted machine names.
-func (p programs) all() []string { return slices.Sorted(maps.Keys(p)) }
+func (p componentsByMachine) all() []string { return slices.Sorted(maps.Keys(p)) }
 
 // controlPlanes returns the names of the machines with static pods, and the pseudo names of the kubelets with feature gates.
-func (p programs) controlPlanes() []string {
+func (p componentsByMachine) controlPlanes() []string {
 	var out []string
 	for _, name := range p.all() {
 		if len(p[name].pods) > 0 {
 			out = append(out, name)
 		}
-		if len(gates(p[name].kubelet)) > 0 {
-			out = append(out, gatesOf+name)
+		if len(kubeletFeatureGates(p[name].kubelet)) > 0 {
+			out = append(out, kubeletGatesPrefix+name)
 		}
 	}
 	return out
 }
 
 // kubeletFeatureGates returns the feature gates from a kubelet's configuration and arguments.
-func gates(k talos.Kubelet) []string {
+func kubeletFeatureGates(k talos.Kubelet) []string {
 	out := slices.Clone(k.FeatureGates)
 	for _, arg := range k.Args {
 		if list, ok := strings.CutPrefix(arg, "--feature-gates="); ok {
@@ -70,54 +70,54 @@ func gates(k talos.Kubelet) []string {
 }
 
 // stateOf returns the COSI state of one machine. For a pseudo name, it presents the kubelet's feature gates as scheduler arguments.
-func (p programs) of(_ context.Context, name string) (state.State, error) {
-	if machine, ok := strings.CutPrefix(name, gatesOf); ok {
-		flag := "--feature-gates=" + strings.Join(gates(p[machine].kubelet), ",")
-		return told{started: started{pods: []talos.StaticPod{{Name: k8s.SchedulerID, Command: []string{flag}}}}}, nil
+func (p componentsByMachine) stateOf(_ context.Context, name string) (state.State, error) {
+	if machine, ok := strings.CutPrefix(name, kubeletGatesPrefix); ok {
+		flag := "--feature-gates=" + strings.Join(kubeletFeatureGates(p[machine].kubelet), ",")
+		return recordedState{components: machineComponents{pods: []talos.StaticPod{{Name: k8s.SchedulerID, Command: []string{flag}}}}}, nil
 	}
-	return told{started: p[name]}, nil
+	return recordedState{components: p[name]}, nil
 }
 
 // locateItem returns the machine and the component that a finding belongs to, and the configuration field that sets it.
-func whose(i upgrade.ComponentItem) (machine, component, where string) {
-	if machine, ok := strings.CutPrefix(i.Node, gatesOf); ok {
-		return machine, k8s.KubeletID, settings[k8s.KubeletID] + " or extraConfig"
+func locateItem(i upgrade.ComponentItem) (machine, component, where string) {
+	if machine, ok := strings.CutPrefix(i.Node, kubeletGatesPrefix); ok {
+		return machine, k8s.KubeletID, extraArgsPaths[k8s.KubeletID] + " or extraConfig"
 	}
-	return i.Node, i.Component, settings[i.Component]
+	return i.Node, i.Component, extraArgsPaths[i.Component]
 }
 
 // recordedState is a COSI state that serves the previously read components of a machine.
-type told struct {
+type recordedState struct {
 	state.State // Always nil, because the library calls only Get.
-	started     started
+	components  machineComponents
 }
 
 // Get returns a static pod or the kubelet spec.
-func (t told) Get(_ context.Context, of resource.Pointer, _ ...state.GetOption) (resource.Resource, error) {
+func (t recordedState) Get(_ context.Context, of resource.Pointer, _ ...state.GetOption) (resource.Resource, error) {
 	if of.Type() == k8s.KubeletSpecType {
 		r := k8s.NewKubeletSpec(k8s.NamespaceName, k8s.KubeletID)
-		r.TypedSpec().Args = t.started.kubelet.Args
+		r.TypedSpec().Args = t.components.kubelet.Args
 		return r, nil
 	}
-	i := slices.IndexFunc(t.started.pods, func(p talos.StaticPod) bool { return p.Name == of.ID() })
+	i := slices.IndexFunc(t.components.pods, func(p talos.StaticPod) bool { return p.Name == of.ID() })
 	if i < 0 || of.Type() != k8s.StaticPodType {
-		return nil, untold{}
+		return nil, notFoundError{}
 	}
 	r := k8s.NewStaticPod(k8s.NamespaceName, of.ID())
-	r.TypedSpec().Pod = map[string]any{"spec": map[string]any{"containers": []any{map[string]any{"command": t.started.pods[i].Command}}}}
+	r.TypedSpec().Pod = map[string]any{"spec": map[string]any{"containers": []any{map[string]any{"command": t.components.pods[i].Command}}}}
 	return r, nil
 }
 
 // notFoundError reports that a machine does not have a resource, for example because it runs no scheduler.
-type untold struct{}
+type notFoundError struct{}
 
-func (untold) Error() string { return "the resource does not exist on the machine" }
+func (notFoundError) Error() string { return "the resource does not exist on the machine" }
 
 // NotFoundError marks the error as a COSI not-found error.
-func (untold) NotFoundError() {}
+func (notFoundError) NotFoundError() {}
 
 // restConfigFor returns a REST config whose requests are served by an existing dynamic client.
-func through(objects dynamic.Interface) *rest.Config {
+func restConfigFor(objects dynamic.Interface) *rest.Config {
 	return &rest.Config{Host: "http://cluster.invalid", Transport: lister{objects}}
 }
 

@@ -17,9 +17,9 @@ import (
 )
 
 // rolloutPolicyOf returns when the machines of a cluster may be disrupted, and how many at a time.
-func paceOf(c *v1alpha1.TalosCluster, machines []facts.Machine, now time.Time) facts.Pace {
+func rolloutPolicyOf(c *v1alpha1.TalosCluster, machines []facts.Machine, now time.Time) facts.RolloutPolicy {
 	if c == nil {
-		return facts.Pace{}
+		return facts.RolloutPolicy{}
 	}
 	r, workers := c.Spec.ForProvider.Rollout, 0
 	for _, m := range machines {
@@ -27,7 +27,7 @@ func paceOf(c *v1alpha1.TalosCluster, machines []facts.Machine, now time.Time) f
 			workers++
 		}
 	}
-	p := facts.Pace{Paused: r.Paused, AcceptDowntime: r.AcceptDowntime, Together: 1}
+	p := facts.RolloutPolicy{Paused: r.Paused, AcceptDowntime: r.AcceptDowntime, MaxConcurrent: 1}
 	p.WorkersFirst = c.GetAnnotations()[v1alpha1.AnnotationRotation] == connect.KubernetesDrop
 	if meta.IsPaused(c) {
 		p.Suspended = v1alpha1.TalosClusterKind + " " + c.GetName()
@@ -35,14 +35,14 @@ func paceOf(c *v1alpha1.TalosCluster, machines []facts.Machine, now time.Time) f
 	if r.MaxUnavailable != nil {
 		// Admission rejects invalid values. If one gets through, fall back to one machine at a time, which is always safe.
 		n, _ := intstr.GetScaledValueFromIntOrPercent(r.MaxUnavailable, workers, false)
-		p.Together = max(n, 1)
+		p.MaxConcurrent = max(n, 1)
 	}
-	opens, err := spec.Opens(r.Windows, now)
+	opens, err := spec.NextWindow(r.Windows, now)
 	switch {
 	case err != nil:
-		p.Closed = "The rollout windows are invalid: " + err.Error()
+		p.WindowClosed = "The rollout windows are invalid: " + err.Error()
 	case opens.After(now):
-		p.Closed = "The next window opens at " + opens.UTC().Format(time.RFC3339)
+		p.WindowClosed = "The next window opens at " + opens.UTC().Format(time.RFC3339)
 	}
 	return p
 }
@@ -71,7 +71,7 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 	f := facts.Config{
 		Compared: is.ClusterGeneration,
 		Contract: is.Contract, APIServer: is.APIServer, Images: is.Images,
-		Away: slices.Contains([]string{v1alpha1.StageUnknown, v1alpha1.StageMaintenance}, m.Status.AtProvider.Stage),
+		Unreachable: slices.Contains([]string{v1alpha1.StageUnknown, v1alpha1.StageMaintenance}, m.Status.AtProvider.Stage),
 		Pending: slices.Contains([]v1alpha1.ConfigState{
 			v1alpha1.ConfigDrifted, v1alpha1.ConfigTrying, v1alpha1.ConfigReverted, v1alpha1.ConfigStaged, v1alpha1.ConfigNeedsReboot,
 		}, is.State),
@@ -95,15 +95,15 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 	case v1alpha1.ChangePostponed:
 		f.Postponed = record.At.Time
 	default:
-		f.Given = record.Change != ""
+		f.Unverified = record.Change != ""
 	}
 	if c := m.GetCondition(v1alpha1.TypeConfigApplied); c.Reason == reasons.CheckUnmet {
-		f.Unmet = c.Message
+		f.UnmetCheck = c.Message
 	} else if c.Reason == reasons.RolloutStopped {
 		f.Stopped = c.Message
 	}
-	if f.Given || f.Reverted || f.Failed != "" {
-		f.With = record.With()
+	if f.Unverified || f.Reverted || f.Failed != "" {
+		f.Description = record.With()
 	}
 	return f, nil
 }

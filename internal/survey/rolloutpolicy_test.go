@@ -11,7 +11,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-func TestPace(t *testing.T) {
+func TestRolloutPolicy(t *testing.T) {
 	workers := []facts.Machine{
 		{Role: facts.ControlPlane, Approved: true},
 		{Role: facts.Worker},
@@ -25,26 +25,26 @@ func TestPace(t *testing.T) {
 	cases := map[string]struct {
 		declared v1alpha1.Rollout
 		rotation string
-		want     facts.Pace
+		want     facts.RolloutPolicy
 	}{
-		"Default":        {want: facts.Pace{Together: 1}},
-		"Number":         {declared: v1alpha1.Rollout{MaxUnavailable: at("3")}, want: facts.Pace{Together: 3}},
-		"Percentage":     {declared: v1alpha1.Rollout{MaxUnavailable: at("10%")}, want: facts.Pace{Together: 2}},
-		"LessThanOne":    {declared: v1alpha1.Rollout{MaxUnavailable: at("1%")}, want: facts.Pace{Together: 1}},
-		"Unreadable":     {declared: v1alpha1.Rollout{MaxUnavailable: at("many")}, want: facts.Pace{Together: 1}},
-		"KubernetesDrop": {rotation: "Kubernetes/Drop", want: facts.Pace{Together: 1, WorkersFirst: true}},
-		"KubernetesSwap": {rotation: "Kubernetes/Swap", want: facts.Pace{Together: 1}},
-		"TalosDrop":      {rotation: "Talos/Drop", want: facts.Pace{Together: 1}},
+		"Default":        {want: facts.RolloutPolicy{MaxConcurrent: 1}},
+		"Number":         {declared: v1alpha1.Rollout{MaxUnavailable: at("3")}, want: facts.RolloutPolicy{MaxConcurrent: 3}},
+		"Percentage":     {declared: v1alpha1.Rollout{MaxUnavailable: at("10%")}, want: facts.RolloutPolicy{MaxConcurrent: 2}},
+		"LessThanOne":    {declared: v1alpha1.Rollout{MaxUnavailable: at("1%")}, want: facts.RolloutPolicy{MaxConcurrent: 1}},
+		"Unreadable":     {declared: v1alpha1.Rollout{MaxUnavailable: at("many")}, want: facts.RolloutPolicy{MaxConcurrent: 1}},
+		"KubernetesDrop": {rotation: "Kubernetes/Drop", want: facts.RolloutPolicy{MaxConcurrent: 1, WorkersFirst: true}},
+		"KubernetesSwap": {rotation: "Kubernetes/Swap", want: facts.RolloutPolicy{MaxConcurrent: 1}},
+		"TalosDrop":      {rotation: "Talos/Drop", want: facts.RolloutPolicy{MaxConcurrent: 1}},
 		"Paused": {
-			declared: v1alpha1.Rollout{Paused: "fair", AcceptDowntime: true}, want: facts.Pace{Paused: "fair", AcceptDowntime: true, Together: 1},
+			declared: v1alpha1.Rollout{Paused: "fair", AcceptDowntime: true}, want: facts.RolloutPolicy{Paused: "fair", AcceptDowntime: true, MaxConcurrent: 1},
 		},
 		"Closed": {
 			declared: v1alpha1.Rollout{Windows: []v1alpha1.RolloutWindow{{Start: "0 22 * * 5", Duration: "1h"}}},
-			want:     facts.Pace{Together: 1, Closed: "The next one opens at 2026-03-06T22:00:00Z"},
+			want:     facts.RolloutPolicy{MaxConcurrent: 1, WindowClosed: "The next one opens at 2026-03-06T22:00:00Z"},
 		},
 		"NoWindow": {
 			declared: v1alpha1.Rollout{Windows: []v1alpha1.RolloutWindow{{Start: "0 0 30 2 *", Duration: "1h"}}},
-			want:     facts.Pace{Together: 1, Closed: `They cannot be read: cannot use rollout.windows[0] "0 0 30 2 *": there is no such time`},
+			want:     facts.RolloutPolicy{MaxConcurrent: 1, WindowClosed: `They cannot be read: cannot use rollout.windows[0] "0 0 30 2 *": there is no such time`},
 		},
 	}
 	for name, tc := range cases {
@@ -52,7 +52,7 @@ func TestPace(t *testing.T) {
 			c := &v1alpha1.TalosCluster{}
 			c.Spec.ForProvider.Rollout = tc.declared
 			c.SetAnnotations(map[string]string{v1alpha1.AnnotationRotation: tc.rotation})
-			if diff := cmp.Diff(tc.want, paceOf(c, workers, now)); diff != "" {
+			if diff := cmp.Diff(tc.want, rolloutPolicyOf(c, workers, now)); diff != "" {
 				t.Errorf("paceOf(...): -want, +got:\n%s", diff)
 			}
 		})
@@ -65,7 +65,7 @@ func TestFailedChange(t *testing.T) {
 	if err := m.SetChangeRecord(v1alpha1.ChangeRecord{Change: "c1", Talos: "Talos v1.14.1", Outcome: v1alpha1.ChangeReverted}); err != nil {
 		t.Fatal(err)
 	}
-	if c, err := configOf(m); err != nil || c.Failed != "c1" || c.With != "Talos v1.14.1" || c.Given || c.Kept != "" || !c.Upgraded {
+	if c, err := configOf(m); err != nil || c.Failed != "c1" || c.Description != "Talos v1.14.1" || c.Unverified || c.Kept != "" || !c.Upgraded {
 		t.Errorf("configOf(...) = %+v, %v", c, err)
 	}
 	m.Annotations[v1alpha1.AnnotationRetry] = "today"

@@ -35,11 +35,11 @@ func TestRotation(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := connect.Advance(pki.Data, judged.Bundle(), machineconfig.AuthorityTalos); err != nil {
+		if err := connect.Advance(pki.Data, judged.Bundle(), machineconfig.TalosCA); err != nil {
 			t.Fatal(err)
 		}
 		next := pki.DeepCopy()
-		if connect.Advance(next.Data, judged.Bundle(), machineconfig.AuthorityTalos) == nil || !maps.EqualFunc(next.Data, pki.Data, bytes.Equal) {
+		if connect.Advance(next.Data, judged.Bundle(), machineconfig.TalosCA) == nil || !maps.EqualFunc(next.Data, pki.Data, bytes.Equal) {
 			t.Error("it was taken on from a phase that no machine was asked about")
 		}
 		if err := l.kube.Update(t.Context(), pki); err != nil {
@@ -69,7 +69,7 @@ func TestRotation(t *testing.T) {
 		if a.TakenOn(t.Context(), address) == nil {
 			t.Errorf("%s: it has taken on what it was not given", want)
 		}
-		data := render(t, a.Bundle().BeganWith("v1.13.9"), "cp", machineconfig.RoleControlPlane)
+		data := render(t, a.Bundle().WithHistory("v1.13.9"), "cp", machineconfig.RoleControlPlane)
 		if _, err := a.Machine(address).ApplyConfig(t.Context(), data, talos.NoReboot); err != nil {
 			t.Fatalf("%s: it does not answer before it has taken it on: %v", want, err)
 		}
@@ -120,7 +120,7 @@ func TestUnverifiedRotationReachesOriginalConfig(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := a.Bundle().NewRotation(machineconfig.AuthorityTalos)
+	r, err := a.Bundle().NewRotation(machineconfig.TalosCA)
 	if err != nil {
 		t.Fatal(err)
 	}

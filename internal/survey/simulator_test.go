@@ -310,9 +310,9 @@ func TestWatchOfASimulatedMachine(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			sim, told, ended := l.fleet.Machine("worker"), make(chan talos.Glimpse, 100), make(chan error, 1)
+			sim, told, ended := l.fleet.Machine("worker"), make(chan talos.StateDigest, 100), make(chan error, 1)
 			go a.Watch(t.Context(), sim.Address().String(), talos.ControlPlaneKinds(),
-				func(g talos.Glimpse) { told <- g }, func(err error) { ended <- err })
+				func(g talos.StateDigest) { told <- g }, func(err error) { ended <- err })
 			declares := machineObject("worker", worker, func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Address = sim.Address().String() })
 			timeout := time.After(simulatorTimeout)
 			for same := false; !same; {
@@ -323,7 +323,7 @@ func TestWatchOfASimulatedMachine(t *testing.T) {
 						t.Fatal(err)
 					}
 					config, _ := o.Config.Get()
-					same = g == talos.GlimpseOf(config, talos.Status{Stage: o.Live.Stage, Ready: o.Live.Ready, Unmet: o.Unmet})
+					same = g == talos.StateDigestOf(config, talos.Status{Stage: o.Live.Stage, Ready: o.Live.Ready, Unmet: o.Unmet})
 				case err := <-ended:
 					t.Fatalf("the watch ended: %v", err)
 				case <-timeout:

@@ -34,7 +34,7 @@ func (h held) List(_ context.Context, l client.ObjectList, _ ...client.ListOptio
 
 // BenchmarkOverview puts together what is known of a cluster, from what was answered already. It may grow with the machines, and not with
 // their square: in the worst case all are new, and each has a Node of its name that is not known to be its own.
-func BenchmarkOverview(b *testing.B) {
+func BenchmarkCacheEntry(b *testing.B) {
 	for name, change := range map[string]func(*v1alpha1.TalosMachine){
 		"Rest": func(m *v1alpha1.TalosMachine) { m.Status.AtProvider.NodeName = m.GetName() },
 		"New":  func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.UUID = "" },
@@ -50,12 +50,12 @@ func BenchmarkOverview(b *testing.B) {
 				}
 				s, _ := surveyor(&testing.T{}, &fakeAccess{kube: kubefake.NewClientset(nodes...)})
 				s.cache.reader = h
-				v, err := s.cache.look(b.Context(), home, nil, time.Hour)
+				v, err := s.cache.buildEntry(b.Context(), home, nil, time.Hour)
 				if err != nil {
 					b.Fatal(err)
 				}
 				for b.Loop() {
-					if _, err := s.cache.look(b.Context(), home, v.answers, time.Hour); err != nil {
+					if _, err := s.cache.buildEntry(b.Context(), home, v.responses, time.Hour); err != nil {
 						b.Fatal(err)
 					}
 				}

@@ -74,7 +74,7 @@ type Opener interface {
 
 const (
 	// maxConcurrentQueries limits how many machines are queried at the same time.
-	askedAtOnce = 16
+	maxConcurrentQueries = 16
 
 	// machineBudget bounds the queries to one machine with the default timeouts. It covers a connection and two rounds of queries.
 	machineBudget = 25 * time.Second
@@ -88,7 +88,7 @@ const (
 
 // ReconcileTimeout is the deadline for a reconcile that surveys a cluster. It covers one machine, a cache refresh, a survey and a step,
 // even if each uses its whole budget. With a shorter deadline, one unresponsive machine would keep the status from being updated.
-const ReconcileTimeout = 2*maxMachineBudget + overviewBudget + 40*time.Second
+const ReconcileTimeout = 2*maxMachineBudget + refreshBudget + 40*time.Second
 
 // budgetOf returns the time for all queries to one machine, from the timeouts of its client.
 func budgetOf(m Machine) time.Duration {
@@ -115,7 +115,7 @@ type Surveyor struct {
 	clock  clock.PassiveClock
 	cache  *Cache
 
-	images    images
+	images    imageCache
 	nodeLists nodeLists
 	// reads shares one read of a cluster's objects among concurrent callers.
 	reads consistent.Reads[types.NamespacedName, *objects]
@@ -139,25 +139,25 @@ func (s *Surveyor) Cache() *Cache { return s.cache }
 // the target, which may be empty. Not every machine is queried; see machinesToQuery and possibleNameConflicts.
 func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, target facts.MachineID) (facts.Cluster, error) {
 	// An uncached survey precedes a change, so the cache must stop treating the cluster as idle.
-	s.cache.overviews.wake(cluster)
-	o, err := s.objects(ctx, cluster)
+	s.cache.entries.markActive(cluster)
+	o, err := s.readObjects(ctx, cluster)
 	if err != nil {
 		return facts.Cluster{}, err
 	}
-	access, why := s.access(ctx, o)
+	access, why := s.openAccess(ctx, o)
 	if access == nil {
-		o.unknown(why)
+		o.markUnknown(why)
 		return o.facts(facts.Survey), nil
 	}
 	if o.pausedTopology, err = pausedTopology(ctx, s.reader, o.cluster); err != nil {
 		return facts.Cluster{}, err
 	}
 
-	asked := o.asked(target)
-	var seen []sight
+	asked := o.machinesToQuery(target)
+	var seen []machineResponse
 	var nodes nodeReader
 	var g errgroup.Group
-	g.Go(func() error { seen = ask(ctx, access, asked); return nil })
+	g.Go(func() error { seen = queryMachines(ctx, access, asked); return nil })
 	g.Go(func() error {
 		nodes = readNodes(ctx, access, o.cluster, nodeSource{lists: &s.nodeLists})
 		return nil
@@ -168,12 +168,12 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 		nodes = readNodes(ctx, access, o.cluster, nodeSource{lists: &s.nodeLists})
 	}
 
-	doubtful := o.doubtful(nodes, asked, target)
-	etcd := o.hear(slices.Concat(asked, doubtful), append(seen, ask(ctx, access, doubtful)...))
+	doubtful := o.possibleNameConflicts(nodes, asked, target)
+	etcd := o.recordResponses(slices.Concat(asked, doubtful), append(seen, queryMachines(ctx, access, doubtful)...))
 	o.matchNodes(ctx, nodes, target)
 	o.matchControlPlane(ctx, access, nodes, target)
 	f := o.facts(facts.Survey)
-	f.Pace.Blocked = o.preflight(ctx, access, f, nodes.all(), target)
+	f.Rollout.Blocked = o.preflight(ctx, access, f, nodes.all(), target)
 	f.Etcd = etcd
 	return f, nil
 }
@@ -182,15 +182,15 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 // target has already received a change, it adds the machines whose change is not verified yet, because they determine whether the target
 // is next. Querying all machines would be quadratic when hundreds are updated or removed. Duplicate detection needs no query, because the
 // first reconcile of each machine records its identity. Without a target, all machines are returned.
-func (o *objects) asked(target facts.MachineID) []facts.Machine {
+func (o *objects) machinesToQuery(target facts.MachineID) []facts.Machine {
 	i := slices.IndexFunc(o.machines, func(m facts.Machine) bool { return m.ID == target })
 	if i < 0 {
 		return o.machines
 	}
-	begun := o.machines[i].Config.Given && !goes(o.machines[i])
+	begun := o.machines[i].Config.Unverified && !isBeingRemoved(o.machines[i])
 	var asked []facts.Machine
 	for i := range o.machines {
-		if m := &o.machines[i]; m.ID == target || m.Role == facts.ControlPlane || (m.Config.Given && !begun) {
+		if m := &o.machines[i]; m.ID == target || m.Role == facts.ControlPlane || (m.Config.Unverified && !begun) {
 			asked = append(asked, *m)
 		}
 	}
@@ -198,10 +198,10 @@ func (o *objects) asked(target facts.MachineID) []facts.Machine {
 }
 
 // isBeingRemoved reports whether a machine is being deleted or has a removal record.
-func goes(m facts.Machine) bool { return m.Deleting || m.Record != nil }
+func isBeingRemoved(m facts.Machine) bool { return m.Deleting || m.Record != nil }
 
 // hasFinishedReset reports whether the target is being removed and was observed in maintenance mode.
-func hasFinishedReset(asked []facts.Machine, seen []sight, target facts.MachineID) bool {
+func hasFinishedReset(asked []facts.Machine, seen []machineResponse, target facts.MachineID) bool {
 	i := slices.IndexFunc(asked, func(m facts.Machine) bool { return m.ID == target })
 	if i < 0 || asked[i].Record == nil {
 		return false
@@ -213,9 +213,9 @@ func hasFinishedReset(asked []facts.Machine, seen []sight, target facts.MachineI
 // possibleNameConflicts returns the additional machines to query before the target is removed. A machine that has taken the target's
 // hostname since it was last observed would lose its Node. A machine whose own Node is ready and has its UUID is skipped, because a
 // kubelet has only one name. A teardown needs no such check, because it preserves no Node.
-func (o *objects) doubtful(r nodeReader, asked []facts.Machine, target facts.MachineID) []facts.Machine {
+func (o *objects) possibleNameConflicts(r nodeReader, asked []facts.Machine, target facts.MachineID) []facts.Machine {
 	i := slices.IndexFunc(o.machines, func(m facts.Machine) bool { return m.ID == target })
-	if i < 0 || !goes(o.machines[i]) || o.cluster.TearingDown() || r.why != "" {
+	if i < 0 || !isBeingRemoved(o.machines[i]) || o.cluster.TearingDown() || r.why != "" {
 		return nil
 	}
 	known := make(map[facts.MachineID]bool, len(asked))
@@ -224,7 +224,7 @@ func (o *objects) doubtful(r nodeReader, asked []facts.Machine, target facts.Mac
 	}
 	var found []facts.Machine
 	for i, m := range o.machines {
-		n, uuid := r.named(o.declared[i].Status.AtProvider.NodeName), o.declared[i].ClaimedUUID()
+		n, uuid := r.byName(o.declared[i].Status.AtProvider.NodeName), o.declared[i].ClaimedUUID()
 		itself := n != nil && uuid != "" && strings.EqualFold(n.Status.NodeInfo.SystemUUID, uuid) && IsReady(n)
 		if !known[m.ID] && !m.Removed && !itself {
 			found = append(found, m)
@@ -234,8 +234,8 @@ func (o *objects) doubtful(r nodeReader, asked []facts.Machine, target facts.Mac
 }
 
 // recordResponses stores the responses in the machine facts, marks all other machines as not queried, and returns the etcd state.
-func (o *objects) hear(asked []facts.Machine, answers []sight) facts.Etcd {
-	by := make(map[facts.MachineID]*sight, len(asked))
+func (o *objects) recordResponses(asked []facts.Machine, answers []machineResponse) facts.Etcd {
+	by := make(map[facts.MachineID]*machineResponse, len(asked))
 	for i, m := range asked {
 		by[m.ID] = &answers[i]
 	}
@@ -257,7 +257,7 @@ func (o *objects) hear(asked []facts.Machine, answers []sight) facts.Etcd {
 
 // Objects reads only the objects in the management cluster, as admission does. The state of the machines and Nodes is unknown.
 func (s *Surveyor) Objects(ctx context.Context, cluster types.NamespacedName) (facts.Cluster, error) {
-	o, err := s.objects(ctx, cluster)
+	o, err := s.readObjects(ctx, cluster)
 	if err != nil {
 		return facts.Cluster{}, err
 	}
@@ -271,7 +271,7 @@ func (s *Surveyor) MachineObject(ctx context.Context, m *v1alpha1.TalosMachine) 
 	if err := s.reader.Get(ctx, client.ObjectKeyFromObject(m), now); err != nil {
 		return facts.Cluster{}, fmt.Errorf("cannot get TalosMachine %q: %w", m.GetName(), err)
 	}
-	o, err := s.clusterBy(ctx, s.reader, types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()})
+	o, err := s.readCluster(ctx, s.reader, types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()})
 	if err != nil {
 		return facts.Cluster{}, err
 	}
@@ -285,14 +285,14 @@ func (s *Surveyor) MachineObject(ctx context.Context, m *v1alpha1.TalosMachine) 
 // skipMachines marks the machines as not queried, and their Nodes as unknown.
 func (o *objects) skipMachines() {
 	skipped := facts.NotQueried[facts.Live]()
-	o.unknown(skipped.Why())
+	o.markUnknown(skipped.Why())
 	for i := range o.machines {
 		o.machines[i].Live = skipped
 	}
 }
 
 // openAccess creates the clients of the cluster. On failure it returns nil and the reason.
-func (s *Surveyor) access(ctx context.Context, o *objects) (Access, string) {
+func (s *Surveyor) openAccess(ctx context.Context, o *objects) (Access, string) {
 	if o.cluster == nil {
 		return nil, o.clusterWhy
 	}

@@ -33,7 +33,7 @@ func controlPlanes() []client.Object {
 	return []client.Object{cluster(), machineObject("cp-3"), machineObject("cp-1"), machineObject("cp-2")}
 }
 
-func TestClusterThatAnswers(t *testing.T) {
+func TestReachableCluster(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset(node("k-1", "UUID-CP-1"), node("k-2", "uuid-cp-2"))}
 	for i := 1; i <= 3; i++ {
 		a.configured[fmt.Sprintf("addr-cp-%d", i)].nodename = fmt.Sprintf("k-%d", i)
@@ -59,7 +59,7 @@ func TestClusterThatAnswers(t *testing.T) {
 		{ID: 3, Name: "cp-3", PeerHosts: []string{"addr-cp-3"}},
 	})
 	want := facts.Cluster{
-		Name: "home", Source: facts.Survey, TakenAt: start, Declared: facts.Of(3), Pace: facts.Pace{Together: 1},
+		Name: "home", Source: facts.Survey, TakenAt: start, DesiredCount: facts.Of(3), Rollout: facts.RolloutPolicy{MaxConcurrent: 1},
 		Etcd: facts.Etcd{Alarms: facts.Of([]facts.Alarm{{Member: 1, Name: "CORRUPT"}, {Member: 2, Name: "NOSPACE"}})},
 	}
 	for i, name := range []string{"cp-1", "cp-2", "cp-3"} {
@@ -94,10 +94,10 @@ func TestClusterThatAnswers(t *testing.T) {
 				TalosVersion: facts.Of(
 					"v1.13.9",
 				),
-				Nodename:    facts.Of(fmt.Sprintf("k-%d", i+1)),
-				EtcdService: facts.Of("Running"),
-				EtcdSays:    "Started task etcd",
-				Member:      facts.Of(facts.MemberID(i + 1)),
+				Nodename:      facts.Of(fmt.Sprintf("k-%d", i+1)),
+				EtcdService:   facts.Of("Running"),
+				EtcdLastEvent: "Started task etcd",
+				Member:        facts.Of(facts.MemberID(i + 1)),
 			}),
 			Node: facts.Of(n),
 		})
@@ -112,7 +112,7 @@ func TestClusterThatAnswers(t *testing.T) {
 }
 
 // A learner has no vote, also where only the lists of the others tell of it: one that passed for a voter would count for quorum.
-func TestLearnerInTheLists(t *testing.T) {
+func TestLearnerInMemberLists(t *testing.T) {
 	machines := threeMembers()
 	delete(machines, "addr-cp-3")
 	for _, m := range machines {
@@ -318,7 +318,7 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-func TestBlankMachine(t *testing.T) {
+func TestMaintenanceModeMachine(t *testing.T) {
 	cases := map[string]struct {
 		reason  string
 		version string
@@ -353,7 +353,7 @@ func TestBlankMachine(t *testing.T) {
 	}
 }
 
-func TestWorkersAreNotAskedForEtcd(t *testing.T) {
+func TestWorkersAreNotQueriedForEtcd(t *testing.T) {
 	w := &fakeMachine{uuid: "uuid-w", bootID: "b", version: "v1.13.9", stage: "running"}
 	a := &fakeAccess{configured: map[string]*fakeMachine{"addr-w": w}, kube: kubefake.NewClientset()}
 	s, _ := surveyor(t, a, cluster(), machineObject("w", worker))
@@ -369,7 +369,7 @@ func TestWorkersAreNotAskedForEtcd(t *testing.T) {
 	unknown(t, "etcd service", l.EtcdService)
 }
 
-func TestRemovedMachinesAreNotAsked(t *testing.T) {
+func TestRemovedMachinesAreNotQueried(t *testing.T) {
 	machines := threeMembers()
 	a := &fakeAccess{configured: machines, kube: kubefake.NewClientset()}
 	s, _ := surveyor(t, a, cluster(), machineObject("cp-1"), machineObject("cp-2", removed))
@@ -387,7 +387,7 @@ func TestRemovedMachinesAreNotAsked(t *testing.T) {
 }
 
 // Without its TalosCluster, or without a way in, the machines are there and nothing is known of them.
-func TestClosedCluster(t *testing.T) {
+func TestClusterWithoutAccess(t *testing.T) {
 	cases := map[string]struct {
 		opener  Opener
 		objects []client.Object
@@ -409,8 +409,8 @@ func TestClosedCluster(t *testing.T) {
 			unknown(t, "live", f.Machines[0].Live)
 			unknown(t, "node", f.Machines[0].Node)
 			unknown(t, "alarms", f.Etcd.Alarms)
-			if f.Declared.IsKnown() != tc.known {
-				t.Errorf("declared: got %+v", f.Declared)
+			if f.DesiredCount.IsKnown() != tc.known {
+				t.Errorf("declared: got %+v", f.DesiredCount)
 			}
 		})
 	}
@@ -459,7 +459,7 @@ func TestManagementAPIDown(t *testing.T) {
 	}
 }
 
-func TestObjectsAskNobody(t *testing.T) {
+func TestObjectsQueriesNoMachines(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers()}
 	s, _ := surveyor(t, a, controlPlanes()...)
 	f, err := s.Objects(t.Context(), home)
@@ -477,9 +477,9 @@ func TestObjectsAskNobody(t *testing.T) {
 	}
 }
 
-// TestWorkersDoNotAskEachOther: what is decided on a worker needs the word of control planes, and, before it is given a change itself, of the
+// TestWorkerSurveySkipsUnrelatedWorkers: what is decided on a worker needs the word of control planes, and, before it is given a change itself, of the
 // workers that were given one. A removal asks whoever may run under its hostname: all but those whose own Nodes are ready.
-func TestWorkersDoNotAskEachOther(t *testing.T) {
+func TestWorkerSurveySkipsUnrelatedWorkers(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset(
 		node("w-5", "uuid-w-5"), node("w-6", "uuid-w-6", notReady), node("w-7", "uuid-of-another"), node("w-8", ""),
 	)}

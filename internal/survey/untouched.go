@@ -14,7 +14,7 @@ import (
 // set before the first configuration is sent, with a resource version check, or by a user who imports a machine. If Crossplane calls
 // Create, it sets the external-create-pending annotation even earlier and never removes it. A machine that was observed as configured has
 // a boot ID in its status, which is not available in maintenance mode.
-func untouched(m *v1alpha1.TalosMachine) bool {
+func isUntouched(m *v1alpha1.TalosMachine) bool {
 	_, begun := m.GetAnnotations()[v1alpha1.AnnotationRemovalRecord]
 	at := m.Status.AtProvider
 	return meta.GetExternalCreatePending(m).IsZero() && meta.GetExternalName(m) == "" && !begun &&
@@ -35,7 +35,7 @@ func (o *objects) matchUntouched(r nodeReader, i int, uuids func() map[string]bo
 		return
 	}
 	name := o.declared[i].Hostname()
-	if n := r.named(name); n != nil && !uuids()[strings.ToLower(n.Status.NodeInfo.SystemUUID)] {
+	if n := r.byName(name); n != nil && !uuids()[strings.ToLower(n.Status.NodeInfo.SystemUUID)] {
 		m.LeftoverNodes = []string{name}
 		m.Node = facts.Unknown[facts.Node](fmt.Sprintf("Node %s has the hostname of this machine and belongs to no other machine, so it "+
 			"may predate this TalosMachine", name))

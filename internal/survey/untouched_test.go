@@ -74,8 +74,8 @@ func TestUntouched(t *testing.T) {
 	}
 }
 
-// TestUntouchedAnswers has a machine answer with a configuration that nobody sent for its object.
-func TestUntouchedAnswers(t *testing.T) {
+// TestUntouchedMachineRespondsWithForeignConfig has a machine answer with a configuration that nobody sent for its object.
+func TestUntouchedMachineRespondsWithForeignConfig(t *testing.T) {
 	s, _ := surveyor(t, &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}, cluster(), machineObject("cp-1"))
 	f, err := s.Cluster(t.Context(), home, "")
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 // or else after its VolumeAttachment. Volumes of pods that a drain skips, such as DaemonSet pods, are omitted: they stay attached while
 // the Node exists, so the drain would wait indefinitely. They need no cleanup after a reset. The attach-detach controller detaches them
 // once the Node is deleted, after six minutes if the kubelet reported them as mounted.
-func attached(ctx context.Context, kube kubernetes.Interface, node string, evictable []string) ([]string, error) {
+func attachedVolumes(ctx context.Context, kube kubernetes.Interface, node string, evictable []string) ([]string, error) {
 	l, err := kube.StorageV1().VolumeAttachments().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the volumes that are attached to Node %q: %w", node, err)
@@ -34,7 +34,7 @@ func attached(ctx context.Context, kube kubernetes.Interface, node string, evict
 	if len(names) == 0 {
 		return nil, nil
 	}
-	stay, caveat, err := staying(ctx, kube, node, evictable)
+	stay, caveat, err := remainingVolumes(ctx, kube, node, evictable)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func attached(ctx context.Context, kube kubernetes.Interface, node string, evict
 // remainingVolumes returns the PersistentVolumes of the pods that a drain leaves on a Node. If the volume of such a pod cannot be
 // determined, any attached volume may belong to it. In that case caveat explains the problem, and is appended to the name of each awaited
 // volume.
-func staying(ctx context.Context, kube kubernetes.Interface, node string, evictable []string) (volumes []string, caveat string, err error) {
+func remainingVolumes(ctx context.Context, kube kubernetes.Interface, node string, evictable []string) (volumes []string, caveat string, err error) {
 	l, err := kube.CoreV1().Pods("").List(ctx, metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String()})
 	if err != nil {
 		return nil, "", fmt.Errorf("cannot list the pods on Node %q: %w", node, err)
@@ -61,13 +61,13 @@ func staying(ctx context.Context, kube kubernetes.Interface, node string, evicta
 		if p.Spec.NodeName != node || slices.Contains(evictable, name) {
 			continue
 		}
-		for _, claim := range claimsOf(p) {
+		for _, claim := range volumeClaimsOf(p) {
 			c, err := kube.CoreV1().PersistentVolumeClaims(p.GetNamespace()).Get(ctx, claim, metav1.GetOptions{})
 			if err != nil {
 				caveats = append(
 					caveats,
 					fmt.Sprintf("the volume of pod %s, which is not evicted, is unknown: cannot get PersistentVolumeClaim %q: %s",
-						name, claim, steady(err)),
+						name, claim, stableErrorText(err)),
 				)
 				continue
 			}
@@ -83,7 +83,7 @@ func staying(ctx context.Context, kube kubernetes.Interface, node string, evicta
 
 // volumeClaimsOf returns the names of the PersistentVolumeClaims that a pod uses. Kubernetes names the claim of an ephemeral volume after
 // the pod and the volume.
-func claimsOf(p *corev1.Pod) []string {
+func volumeClaimsOf(p *corev1.Pod) []string {
 	var claims []string
 	for _, v := range p.Spec.Volumes {
 		switch {

@@ -73,8 +73,8 @@ func TestWatchedNodes(t *testing.T) {
 	t.Error("nobody asked whether the API answers")
 }
 
-// TestWhoseCordonItIsNow: the status of a machine is made without the other workers, which does not mean that they are gone.
-func TestWhoseCordonItIsNow(t *testing.T) {
+// TestCordonOwnerWithPartialMachineList: the status of a machine is made without the other workers, which does not mean that they are gone.
+func TestCordonOwnerWithPartialMachineList(t *testing.T) {
 	for signer, want := range map[string]bool{"uid-cp-1": true, "uid-w-1": false, "uid-gone": true} {
 		n, machine := node("k-1", "uuid-cp-1"), machineObject("cp-1")
 		n.Annotations = map[string]string{v1alpha1.AnnotationCordonedBy: signer}
@@ -91,22 +91,22 @@ func TestWhoseCordonItIsNow(t *testing.T) {
 		}
 		m, _ := f.Machine("uid-cp-1")
 		s.Cache().RefreshNode(home, &m, machine)
-		if is, _ := m.Node.Get(); is.Ours != want {
-			t.Errorf("a cordon of %s is the machine's own: %t, want %t", signer, is.Ours, want)
+		if is, _ := m.Node.Get(); is.OwnCordon != want {
+			t.Errorf("a cordon of %s is the machine's own: %t, want %t", signer, is.OwnCordon, want)
 		}
 	}
 }
 
-// TestSteady: an API that is down reads the same in an overview and in a survey for a decision.
-func TestSteady(t *testing.T) {
+// TestStableErrorText: an API that is down reads the same in an overview and in a survey for a decision.
+func TestStableErrorText(t *testing.T) {
 	says := func(query string) string {
-		return steady(&url.Error{Op: "Get", URL: "https://192.0.2.1/api/v1/nodes" + query, Err: errNoKube})
+		return stableErrorText(&url.Error{Op: "Get", URL: "https://192.0.2.1/api/v1/nodes" + query, Err: errNoKube})
 	}
 	if overview, decision := says("?limit=1"), says(""); overview != decision {
 		t.Errorf("an overview says %q, and a decision %q", overview, decision)
 	}
 	retried := fmt.Errorf("client rate limiter Wait returned an error: %w - error from a previous attempt: EOF", context.DeadlineExceeded)
-	if got, want := steady(retried), "no response within 10s"; got != want {
+	if got, want := stableErrorText(retried), "no response within 10s"; got != want {
 		t.Errorf("after retries until the deadline: got %q, want %q", got, want)
 	}
 }

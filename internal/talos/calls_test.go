@@ -352,7 +352,7 @@ func TestHasEtcdData(t *testing.T) {
 func second[T any](_ T, err error) error { return err }
 
 // An answer that says nothing is no answer: zero must not pass for a value.
-func TestEmptyAnswers(t *testing.T) {
+func TestEmptyResponses(t *testing.T) {
 	ca := newAuthority(t)
 	m := start(t, ca.configured(t))
 	c := pool(t, Options{}).Machine(m.address(), ca.client(t))

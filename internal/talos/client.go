@@ -14,7 +14,7 @@ type Client struct {
 	pool    *Pool
 	address string
 	// addressErr is set if the address is invalid. Objects that were created before addresses were validated can still have such an address.
-	unusable    error
+	addressErr  error
 	key         connKey
 	credentials Credentials
 	identity    string
@@ -70,22 +70,22 @@ func (c *Client) slowWrite(ctx context.Context, op string, atLeast time.Duration
 
 // call runs a request: it sets the deadline, acquires the connection and classifies the error. All reads and writes use it.
 func (c *Client) call(ctx context.Context, op string, a attempt, f func(context.Context, *conn) error) error {
-	if c.unusable != nil {
-		return c.fail(op, Rejected, fmt.Errorf("invalid machine address: %w", c.unusable))
+	if c.addressErr != nil {
+		return c.newError(op, Rejected, fmt.Errorf("invalid machine address: %w", c.addressErr))
 	}
 	used, err := c.pool.acquire(c)
 	if errors.Is(err, errClosed) {
-		return c.fail(op, Canceled, err)
+		return c.newError(op, Canceled, err)
 	}
 	if err != nil {
-		return c.fail(op, BadCredentials, err)
+		return c.newError(op, BadCredentials, err)
 	}
 	var sent sentFlag
 	caller := ctx
 	ctx, cancel := context.WithTimeout(context.WithValue(ctx, attemptKey{}, &sent), a.timeout)
 	defer cancel()
 
-	err = c.reach(ctx, used)
+	err = c.waitForConnection(ctx, used)
 	if err == nil {
 		err = f(ctx, used)
 	} else {
@@ -97,28 +97,28 @@ func (c *Client) call(ctx context.Context, op string, a attempt, f func(context.
 	}
 	if e := (*Error)(nil); errors.As(err, &e) { // f rejected the response and has already classified the error.
 		c.pool.release(c, used, false)
-		return c.fail(op, e.Class, e.Err)
+		return c.newError(op, e.Class, e.Err)
 	}
-	a.sent, a.maintenance, a.cut = sent.Load(), c.key.maintenance, caller.Err() != nil
-	a.proven = !a.maintenance || used.proven.Load()
+	a.sent, a.maintenance, a.callerExpired = sent.Load(), c.key.maintenance, caller.Err() != nil
+	a.isTalos = !a.maintenance || used.isTalos.Load()
 	class, cause := classify(err, a)
-	c.pool.release(c, used, broken(class))
-	return c.fail(op, class, cause)
+	c.pool.release(c, used, breaksConnection(class))
+	return c.newError(op, class, cause)
 }
 
-func (c *Client) reach(ctx context.Context, used *conn) error {
+func (c *Client) waitForConnection(ctx context.Context, used *conn) error {
 	ctx, cancel := context.WithTimeout(ctx, c.dial)
 	defer cancel()
 	return used.connect(ctx)
 }
 
-func (c *Client) fail(op string, class Class, cause error) error {
+func (c *Client) newError(op string, class Class, cause error) error {
 	return &Error{Op: op, Address: c.address, Class: class, Err: cause}
 }
 
 // breaksConnection reports whether an error of this class makes the connection unusable. A timeout counts, because the machine may have
 // gone down without closing the connection.
-func broken(c Class) bool {
+func breaksConnection(c Class) bool {
 	switch c {
 	case Unreachable, Timeout, WrongCluster, CertificateRequired, ClockSkew, NameMismatch, FingerprintMismatch, BadCredentials, Ambiguous:
 		return true
@@ -128,19 +128,21 @@ func broken(c Class) bool {
 }
 
 // responseError returns the error for a response that the client cannot accept.
-func answer(class Class, text string) error { return &Error{Class: class, Err: errors.New(text)} }
+func responseError(class Class, text string) error {
+	return &Error{Class: class, Err: errors.New(text)}
+}
 
 // A reply is a response of the machine service. It has one message for each machine that responded.
 type reply[M any] interface{ GetMessages() []M }
 
 // singleMessage returns the only message in the response to a direct call.
-func only[M any](r reply[M], err error) (M, error) {
+func singleMessage[M any](r reply[M], err error) (M, error) {
 	var zero M
 	if err != nil {
 		return zero, err
 	}
 	if n := len(r.GetMessages()); n != 1 {
-		return zero, answer(Other, "the response does not contain exactly one message")
+		return zero, responseError(Other, "the response does not contain exactly one message")
 	}
 	return r.GetMessages()[0], nil
 }

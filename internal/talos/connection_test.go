@@ -15,7 +15,7 @@ import (
 
 // All failed connections have one gRPC code. What they mean must come out the same at every try, and with the same words:
 // TLS 1.3 lets a refusal race with what the client writes, so each case is tried many times.
-func TestConnectionClasses(t *testing.T) {
+func TestConnectionErrorClasses(t *testing.T) {
 	ours, theirs := newAuthority(t), newAuthority(t)
 	expired := func(c *x509.Certificate) {
 		c.NotBefore, c.NotAfter = time.Now().Add(-2*time.Hour), time.Now().Add(-time.Hour)
@@ -223,7 +223,7 @@ func TestSilentPeer(t *testing.T) {
 }
 
 // One machine has one connection, whoever asks and however often.
-func TestOneConnection(t *testing.T) {
+func TestOneConnectionPerMachine(t *testing.T) {
 	ca := newAuthority(t)
 	m := start(t, ca.configured(t))
 	m.unary = versionTag
@@ -262,7 +262,7 @@ func TestRenewedCredentialsReplaceTheConnection(t *testing.T) {
 	}
 }
 
-func TestIdleConnectionsGo(t *testing.T) {
+func TestIdleConnectionsAreClosed(t *testing.T) {
 	ca := newAuthority(t)
 	a, b := start(t, ca.configured(t)), start(t, ca.configured(t))
 	a.unary, b.unary = versionTag, versionTag
@@ -281,7 +281,7 @@ func TestIdleConnectionsGo(t *testing.T) {
 	if got := len(p.conns); got != 2 {
 		t.Fatalf("connections kept within the idle time: got %d, want 2", got)
 	}
-	now = now.Add(time.Minute / sweeps)
+	now = now.Add(time.Minute / sweepsPerIdleTimeout)
 	ask(b)
 	if got := len(p.conns); got != 1 {
 		t.Errorf("connections kept after the idle time: got %d, want 1", got)
@@ -293,7 +293,7 @@ func TestIdleConnectionsGo(t *testing.T) {
 }
 
 // A machine that comes back is asked at once: no earlier failure is told again, and no backoff is waited for.
-func TestMachineComesBack(t *testing.T) {
+func TestReconnectsWithoutBackoff(t *testing.T) {
 	ca := newAuthority(t)
 	l := listen(t, "127.0.0.1:0")
 	address := l.Addr().String()

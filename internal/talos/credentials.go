@@ -35,14 +35,14 @@ func digest(parts ...[]byte) string {
 
 // parsedCredentials holds the decoded CA and key pair. All connections to a cluster share one instance, because a copy would use more
 // memory than the rest of a connection, and there are thousands of connections.
-type keys struct {
+type parsedCredentials struct {
 	roots *x509.CertPool
 	pair  tls.Certificate
 }
 
 // parseCredentials decodes the credentials. Its errors never include the contents of the PEM blocks.
-func load(c Credentials) (*keys, error) {
-	k := &keys{roots: x509.NewCertPool()}
+func parseCredentials(c Credentials) (*parsedCredentials, error) {
+	k := &parsedCredentials{roots: x509.NewCertPool()}
 	if !k.roots.AppendCertsFromPEM(c.CA) {
 		return nil, errors.New("the CA in the Talos API credentials contains no certificate")
 	}
@@ -54,12 +54,12 @@ func load(c Credentials) (*keys, error) {
 }
 
 // mutualTLS returns the TLS configuration for a configured machine at the given host.
-func mutualTLS(k *keys, host string) *tls.Config {
+func mutualTLS(k *parsedCredentials, host string) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
 		// verifyServerCertificate performs the standard checks in a different order.
 		InsecureSkipVerify: true,
-		VerifyConnection:   func(s tls.ConnectionState) error { return verify(s.PeerCertificates, k.roots, host) },
+		VerifyConnection:   func(s tls.ConnectionState) error { return verifyServerCertificate(s.PeerCertificates, k.roots, host) },
 		// Always present the client certificate, even if the machine requests one from a different CA. Otherwise a machine in another cluster
 		// would report a missing certificate, and that error is how the maintenance client detects a configured machine.
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &k.pair, nil },
@@ -68,7 +68,7 @@ func mutualTLS(k *keys, host string) *tls.Config {
 
 // verifyServerCertificate performs the same checks as crypto/tls, in the order issuer, validity period, names. In the default order, a
 // machine in maintenance mode with a wrong clock or a translated address would appear to be a cluster member with a faulty certificate.
-func verify(chain []*x509.Certificate, roots *x509.CertPool, host string) error {
+func verifyServerCertificate(chain []*x509.Certificate, roots *x509.CertPool, host string) error {
 	if len(chain) == 0 {
 		return errors.New(errNoCertificate)
 	}
@@ -86,7 +86,7 @@ func verify(chain []*x509.Certificate, roots *x509.CertPool, host string) error 
 		}
 	}
 	if err != nil {
-		return impersonal(err)
+		return redactCertificateError(err)
 	}
 	return leaf.VerifyHostname(host) // The cluster CA signed the certificate, so the error can safely include its names.
 }
@@ -94,7 +94,7 @@ func verify(chain []*x509.Certificate, roots *x509.CertPool, host string) error 
 const errNoCertificate = "the machine presented no certificate"
 
 // redactCertificateError removes certificate names from a verification error, because the certificate may belong to any service.
-func impersonal(err error) error {
+func redactCertificateError(err error) error {
 	invalid := x509.CertificateInvalidError{}
 	switch {
 	case errors.As(err, &x509.UnknownAuthorityError{}):

@@ -118,12 +118,12 @@ type attempt struct {
 	// isTalos is true if the peer is known to be a Talos machine: it has a certificate of this cluster, or it returned a valid Talos API
 	// response in maintenance mode. Error text from any other peer is withheld, because an address can point to a service that the provider
 	// can reach but the user cannot.
-	proven bool
+	isTalos bool
 	// sent is true once the request may have reached the machine.
 	sent    bool
 	timeout time.Duration
 	// callerExpired is true if the caller's deadline expired before the call timeout.
-	cut bool
+	callerExpired bool
 }
 
 // classify returns the class of a failed call, and a cause that is safe to display.
@@ -138,7 +138,7 @@ func classify(err error, a attempt) (Class, error) {
 			class = Unreachable
 		}
 		within := a.timeout.String()
-		if a.cut {
+		if a.callerExpired {
 			within = "the remaining time"
 		}
 		return a.unlessAmbiguous(class), fmt.Errorf("no response within %s: %w", within, context.DeadlineExceeded)
@@ -146,43 +146,43 @@ func classify(err error, a attempt) (Class, error) {
 	text := status.Convert(err).Message()
 	if code == codes.Unavailable && !a.sent {
 		// This text is generated locally, so it needs no redaction. Redaction would also remove the fingerprints, which users need.
-		text = ownWords(tidy(text))
+		text = describeConnectionError(normalizeMessage(text))
 		return classOfConnection(text, a.maintenance), errors.New(text)
 	}
-	class := classOfAnswer(code, text)
+	class := classOfResponse(code, text)
 	if class == Unreachable || class == Other {
 		class = a.unlessAmbiguous(class)
 	}
-	if !a.proven || !a.sent {
+	if !a.isTalos || !a.sent {
 		return class, fmt.Errorf("%s error; details are hidden because the server is not verified to be a Talos API", class)
 	}
 	if strings.Contains(text, "dial unix "+constants.MachineSocketPath) { // apid starts before machined and stops after it.
 		return class, errors.New("the machine is shutting down or starting")
 	}
-	return class, errors.New(tidy(scrub(text)))
+	return class, errors.New(normalizeMessage(redactSecrets(text)))
 }
 
 // These are the prefixes of gRPC connection errors, for failures while dialing and during the TLS handshake.
 const (
-	whileDialling = "Error while dialing: "
-	inHandshake   = "authentication handshake failed: "
+	dialErrorPrefix      = "Error while dialing: "
+	handshakeErrorPrefix = "authentication handshake failed: "
 )
 
 // localHandshakeError matches handshake errors whose text is generated locally: from a TLS alert code, by certificate or fingerprint
 // verification, or by the kernel. Other errors can quote received data, such as the names in a certificate that cannot be parsed.
-var madeHere = regexp.MustCompile(`^(remote error: tls: [a-z0-9() ]+|x509: .*|` + errNoCertificate + `|` + errFingerprint +
+var localHandshakeError = regexp.MustCompile(`^(remote error: tls: [a-z0-9() ]+|x509: .*|` + errNoCertificate + `|` + errFingerprint +
 	`.*|((read|write): )*(connection reset by peer|broken pipe|i/o timeout|unexpected EOF|EOF))$`)
 
 // describeConnectionError describes a connection failure without including any data that the peer sent.
-func ownWords(text string) string {
-	if strings.HasPrefix(text, whileDialling) {
+func describeConnectionError(text string) string {
+	if strings.HasPrefix(text, dialErrorPrefix) {
 		return text
 	}
-	why, ok := strings.CutPrefix(text, inHandshake)
+	why, ok := strings.CutPrefix(text, handshakeErrorPrefix)
 	switch {
 	case !ok:
 		return "the connection broke, or the server is not a Talos API: it accepted TLS but did not respond like a Talos machine"
-	case madeHere.MatchString(why):
+	case localHandshakeError.MatchString(why):
 		return text
 	case strings.HasPrefix(why, "tls: first record does not look like a TLS handshake"):
 		return "the server is not a Talos API: it does not use TLS and may be a plain HTTP server"
@@ -205,7 +205,7 @@ type rule struct {
 	fragments []string
 }
 
-func match(rules []rule, text string) (Class, bool) {
+func matchRules(rules []rule, text string) (Class, bool) {
 	for _, r := range rules {
 		for _, f := range r.fragments {
 			if strings.Contains(text, f) {
@@ -236,14 +236,14 @@ func classOfConnection(text string, maintenance bool) Class {
 		}
 		return WrongCluster
 	}
-	if c, ok := match(connectionRules, text); ok {
+	if c, ok := matchRules(connectionRules, text); ok {
 		return c
 	}
 	return Unreachable
 }
 
 // responseRules classify etcd failures, which Talos forwards with the code Unknown and the original etcd error text.
-var answerRules = []rule{
+var responseRules = []rule{
 	{IsLearner, []string{"rpc not supported for learner"}},
 	{LastMember, []string{"not enough started members", "only one member"}},
 	{EtcdUnhealthy, []string{"etcdserver: unhealthy cluster"}},
@@ -261,7 +261,7 @@ var answerRules = []rule{
 	},
 }
 
-func classOfAnswer(code codes.Code, text string) Class {
+func classOfResponse(code codes.Code, text string) Class {
 	switch code {
 	case codes.PermissionDenied, codes.Unauthenticated:
 		return Denied
@@ -278,7 +278,7 @@ func classOfAnswer(code codes.Code, text string) Class {
 	case codes.Unavailable:
 		return Unreachable
 	case codes.Unknown:
-		if c, ok := match(answerRules, text); ok {
+		if c, ok := matchRules(responseRules, text); ok {
 			return c
 		}
 	default:
@@ -292,20 +292,20 @@ const maxText = 1024
 // These patterns match text that differs on each attempt and would change a condition on every reconcile: the ports of a broken
 // connection, and the time at which a certificate failed validation.
 var (
-	brokenPorts = regexp.MustCompile(`\b(read|write) tcp \S+->\S+: `)
-	judgedAt    = regexp.MustCompile(`\bcurrent time \S+ is (after|before) `)
+	brokenPorts      = regexp.MustCompile(`\b(read|write) tcp \S+->\S+: `)
+	verificationTime = regexp.MustCompile(`\bcurrent time \S+ is (after|before) `)
 )
 
 // normalizeMessage prepares error text for display. It removes the gRPC prefix and the parts that differ on each attempt, and truncates
 // the result.
-func tidy(text string) string {
+func normalizeMessage(text string) string {
 	if inner, ok := strings.CutPrefix(text, "connection error: desc = "); ok {
 		if s, err := strconv.Unquote(inner); err == nil {
 			text = strings.TrimPrefix(s, "transport: ")
 		}
 	}
 	text = brokenPorts.ReplaceAllString(text, "$1: ")
-	text = judgedAt.ReplaceAllString(text, "current time is $1 ")
+	text = verificationTime.ReplaceAllString(text, "current time is $1 ")
 	if len(text) > maxText {
 		text = strings.ToValidUTF8(text[:maxText], "") + "…"
 	}

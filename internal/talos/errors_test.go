@@ -183,7 +183,7 @@ func TestClassOfForeignErrors(t *testing.T) {
 }
 
 // What a write did cannot be told once it was sent and not answered.
-func TestUnansweredWriteIsAmbiguous(t *testing.T) {
+func TestWriteWithoutResponseIsAmbiguous(t *testing.T) {
 	ca := newAuthority(t)
 	cases := map[string]struct {
 		reason string
@@ -235,7 +235,7 @@ func TestUnansweredWriteIsAmbiguous(t *testing.T) {
 
 // A read that times out takes its connection out of use, but must not break off a write that is under way on it: a leave
 // takes minutes, in which other questions may well hang.
-func TestFailedReadSparesTheWriteUnderWay(t *testing.T) {
+func TestFailedReadDoesNotAbortInFlightWrite(t *testing.T) {
 	ca := newAuthority(t)
 	m := start(t, ca.configured(t))
 	arrived, finish := make(chan struct{}), make(chan struct{})
@@ -261,7 +261,7 @@ func TestFailedReadSparesTheWriteUnderWay(t *testing.T) {
 	}
 }
 
-func TestScrub(t *testing.T) {
+func TestRedactSecrets(t *testing.T) {
 	const pem = "-----BEGIN PRIVATE KEY-----\nMC4CAQAwBQYDK2VwBCIEIA==\n-----END PRIVATE KEY-----"
 	cases := map[string]struct{ reason, text, want string }{
 		"PEM":    {"A key in PEM.", "bad " + pem + " here", "bad *** here"},
@@ -290,7 +290,7 @@ func TestScrub(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			if got := scrub(tc.text); got != tc.want {
+			if got := redactSecrets(tc.text); got != tc.want {
 				t.Errorf("\n%s\ngot  %q\nwant %q", tc.reason, got, tc.want)
 			}
 		})
@@ -318,7 +318,7 @@ func TestNoSecretInErrors(t *testing.T) {
 }
 
 // What is shown becomes a condition, and a condition that changes with every pass wakes everybody who watches it.
-func TestTidyDropsWhatChanges(t *testing.T) {
+func TestNormalizeMessageDropsVolatileParts(t *testing.T) {
 	cases := map[string]struct{ text, want string }{
 		"Ports": {
 			text: "read tcp 127.0.0.1:4242->127.0.0.1:50000: connection reset by peer",
@@ -335,7 +335,7 @@ func TestTidyDropsWhatChanges(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			if got := tidy(tc.text); got != tc.want {
+			if got := normalizeMessage(tc.text); got != tc.want {
 				t.Errorf("tidy(%q) = %q, want %q", tc.text, got, tc.want)
 			}
 		})
@@ -346,7 +346,7 @@ func TestTidyDropsWhatChanges(t *testing.T) {
 func TestMachinedIsDown(t *testing.T) {
 	const dial = `connection error: desc = "transport: Error while dialing: dial unix /system/run/machined/machine.sock: connect: `
 	for _, cause := range []string{"no such file or directory", "connection refused"} {
-		class, err := classify(status.Error(codes.Unavailable, dial+cause+`"`), attempt{sent: true, proven: true})
+		class, err := classify(status.Error(codes.Unavailable, dial+cause+`"`), attempt{sent: true, isTalos: true})
 		if want := "the machine is shutting down or starting"; class != Unreachable || err.Error() != want {
 			t.Errorf("classify(%q): got %v, %q, want %v, %q", cause, class, err, Unreachable, want)
 		}

@@ -48,13 +48,13 @@ type Alarm struct {
 func (c *Client) EtcdStatus(ctx context.Context) (EtcdStatus, error) {
 	var out EtcdStatus
 	err := c.read(ctx, "read the etcd status", func(ctx context.Context, n *conn) error {
-		m, err := only(n.machine.EtcdStatus(ctx, &emptypb.Empty{}))
+		m, err := singleMessage(n.machine.EtcdStatus(ctx, &emptypb.Empty{}))
 		if err != nil {
 			return err
 		}
 		s := m.GetMemberStatus()
 		if s.GetMemberId() == 0 {
-			return answer(Other, "the machine returned no etcd member ID")
+			return responseError(Other, "the machine returned no etcd member ID")
 		}
 		out = EtcdStatus{
 			Member: s.GetMemberId(), Leader: s.GetLeader(),
@@ -72,15 +72,15 @@ func (c *Client) EtcdStatus(ctx context.Context) (EtcdStatus, error) {
 func (c *Client) EtcdMembers(ctx context.Context) ([]Member, error) {
 	var out []Member
 	err := c.read(ctx, "list the etcd members", func(ctx context.Context, n *conn) error {
-		m, err := only(n.machine.EtcdMemberList(ctx, &machineapi.EtcdMemberListRequest{QueryLocal: true}))
+		m, err := singleMessage(n.machine.EtcdMemberList(ctx, &machineapi.EtcdMemberListRequest{QueryLocal: true}))
 		if err != nil {
 			return err
 		}
 		for _, e := range m.GetMembers() {
-			out = append(out, Member{ID: e.GetId(), Name: e.GetHostname(), Learner: e.GetIsLearner(), PeerHosts: hosts(e.GetPeerUrls())})
+			out = append(out, Member{ID: e.GetId(), Name: e.GetHostname(), Learner: e.GetIsLearner(), PeerHosts: hostsOf(e.GetPeerUrls())})
 		}
 		if len(out) == 0 {
-			return answer(Other, "the machine returned an empty etcd member list")
+			return responseError(Other, "the machine returned an empty etcd member list")
 		}
 		return nil
 	})
@@ -109,7 +109,7 @@ func (c *Client) EtcdAlarms(ctx context.Context) ([]Alarm, error) {
 
 // hostsOf returns the host of each URL, normalized like a machine address. A URL that cannot be parsed is returned unchanged, so it can
 // be displayed but matches no machine.
-func hosts(urls []string) []string {
+func hostsOf(urls []string) []string {
 	var out []string
 	for _, raw := range urls {
 		if u, err := url.Parse(raw); err == nil && u.Hostname() != "" {

@@ -82,8 +82,8 @@ func TestDeadlines(t *testing.T) {
 	}
 }
 
-// TestReadsKeepTheirDeadline to themselves. The machine learns all the same that a read was given up.
-func TestReadsKeepTheirDeadline(t *testing.T) {
+// TestReadDeadlineIsNotPropagated to themselves. The machine learns all the same that a read was given up.
+func TestReadDeadlineIsNotPropagated(t *testing.T) {
 	m, c := running(t)
 	told := make(chan bool, 1)
 	m.unary = func(ctx context.Context, _ string, _ any) (any, error) {
@@ -108,8 +108,8 @@ func TestReadsKeepTheirDeadline(t *testing.T) {
 	}
 }
 
-// TestOneMachineAnswers: a reply of several machines is of none, since nobody can tell which of them is the one that was asked.
-func TestOneMachineAnswers(t *testing.T) {
+// TestMultiMachineResponseIsRejected: a reply of several machines is of none, since nobody can tell which of them is the one that was asked.
+func TestMultiMachineResponseIsRejected(t *testing.T) {
 	m, c := running(t)
 	m.unary = func(context.Context, string, any) (any, error) {
 		one := &machineapi.EtcdStatus{MemberStatus: &machineapi.EtcdMemberStatus{MemberId: 11, Leader: 12}}
@@ -120,8 +120,8 @@ func TestOneMachineAnswers(t *testing.T) {
 	}
 }
 
-// TestDetailsAreScrubbed: a machine may quote a configuration in what it says of one, and that is full of keys.
-func TestDetailsAreScrubbed(t *testing.T) {
+// TestDetailsAreRedacted: a machine may quote a configuration in what it says of one, and that is full of keys.
+func TestDetailsAreRedacted(t *testing.T) {
 	const token = "abcdef.0123456789abcdef"
 	m, c := running(t)
 	m.unary = func(context.Context, string, any) (any, error) {

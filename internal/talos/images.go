@@ -45,7 +45,7 @@ func (c *Client) pullImage(ctx context.Context, image string, store ImageStore) 
 	op := "pull the image " + image
 	namespace, ok := imageNamespaces[store]
 	if !ok || image == "" {
-		return "", c.fail(op, Rejected, errors.New("the image or the image store is not specified"))
+		return "", c.newError(op, Rejected, errors.New("the image or the image store is not specified"))
 	}
 	var name string
 	err := c.call(ctx, op, attempt{timeout: max(pullTimeout, c.request)}, func(ctx context.Context, n *conn) (err error) {
@@ -55,7 +55,7 @@ func (c *Client) pullImage(ctx context.Context, image string, store ImageStore) 
 		name = image
 		// Talos 1.12 does not have the image service.
 		//nolint:staticcheck // See above.
-		_, err = only(n.machine.ImagePull(ctx, &machineapi.ImagePullRequest{Namespace: namespace, Reference: image}))
+		_, err = singleMessage(n.machine.ImagePull(ctx, &machineapi.ImagePullRequest{Namespace: namespace, Reference: image}))
 		return err
 	})
 	if e := (*Error)(nil); errors.As(err, &e) && e.Class == NotFound {
@@ -79,7 +79,7 @@ func (c *conn) pull(ctx context.Context, image string, namespace common.Containe
 		case errors.Is(err, io.EOF) && name != "":
 			return name, nil
 		case errors.Is(err, io.EOF):
-			return "", answer(Other, "the machine closed the stream before the pull completed")
+			return "", responseError(Other, "the machine closed the stream before the pull completed")
 		case err != nil:
 			return "", err
 		}

@@ -87,7 +87,7 @@ func TestPullImage(t *testing.T) {
 	}
 }
 
-func TestNoImageIsNotAskedFor(t *testing.T) {
+func TestEmptyImageIsNotPulled(t *testing.T) {
 	m, c := running(t)
 	for name, err := range map[string]error{
 		"NoImage": c.PullImage(t.Context(), "", PodImages),

@@ -36,7 +36,7 @@ func (c *Client) Manifests(ctx context.Context) ([]Manifest, error) {
 		for _, r := range list.Items {
 			m, ok := r.(*k8s.Manifest)
 			if !ok {
-				return answer(Other, "resource "+k8s.ManifestType+" has an unexpected format")
+				return responseError(Other, "resource "+k8s.ManifestType+" has an unexpected format")
 			}
 			next := Manifest{Name: m.Metadata().ID()}
 			for _, item := range m.TypedSpec().Items {
@@ -45,7 +45,7 @@ func (c *Client) Manifests(ctx context.Context) ([]Manifest, error) {
 			out = append(out, next)
 		}
 		if len(out) == 0 {
-			return answer(NotReady, "the machine has no manifests for Kubernetes yet")
+			return responseError(NotReady, "the machine has no manifests for Kubernetes yet")
 		}
 		slices.SortFunc(out, func(a, b Manifest) int { return cmp.Compare(a.Name, b.Name) })
 		return nil

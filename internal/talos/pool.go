@@ -53,13 +53,13 @@ type Pool struct {
 	conns  map[connKey]*conn
 	closed bool
 	// keys caches parsed credentials by client identity while a connection uses them.
-	keys map[string]weak.Pointer[keys]
+	keys map[string]weak.Pointer[parsedCredentials]
 	// swept is the time of the last scan for idle connections.
 	swept time.Time
 }
 
 // sweepsPerIdleTimeout is the number of scans for idle connections within one idle timeout.
-const sweeps = 4
+const sweepsPerIdleTimeout = 4
 
 // A connKey identifies a connection. It excludes the client certificate, so that a connection with a renewed certificate replaces the old
 // connection.
@@ -84,21 +84,21 @@ func NewPool(o Options) *Pool {
 	if o.Now == nil {
 		o.Now = time.Now //nolint:forbidigo // This is the default of an option, and it only measures how long a socket is idle.
 	}
-	return &Pool{options: o, conns: map[connKey]*conn{}, keys: map[string]weak.Pointer[keys]{}}
+	return &Pool{options: o, conns: map[connKey]*conn{}, keys: map[string]weak.Pointer[parsedCredentials]{}}
 }
 
 // Machine returns a client for a configured machine in the cluster that issued the credentials. The client connects on its first call.
 func (p *Pool) Machine(address string, c Credentials) *Client {
-	return p.client(address, c, connKey{trust: digest(c.CA)}, c.fingerprint())
+	return p.newClient(address, c, connKey{trust: digest(c.CA)}, c.fingerprint())
 }
 
 // Maintenance returns a client for a machine in maintenance mode. The fingerprint pins the machine's certificate. An empty fingerprint
 // accepts any certificate.
 func (p *Pool) Maintenance(address, fingerprint string) *Client {
-	return p.client(address, Credentials{}, connKey{maintenance: true, trust: fingerprint}, fingerprint)
+	return p.newClient(address, Credentials{}, connKey{maintenance: true, trust: fingerprint}, fingerprint)
 }
 
-func (p *Pool) client(to string, c Credentials, k connKey, identity string) *Client {
+func (p *Pool) newClient(to string, c Credentials, k connKey, identity string) *Client {
 	d := &Client{
 		pool:        p,
 		address:     to,
@@ -108,7 +108,7 @@ func (p *Pool) client(to string, c Credentials, k connKey, identity string) *Cli
 		credentials: c,
 		identity:    identity,
 	}
-	d.key.address, d.unusable = address.Parse(to)
+	d.key.address, d.addressErr = address.Parse(to)
 	return d
 }
 
@@ -119,7 +119,7 @@ func (p *Pool) Close() {
 	p.closed = true
 	for k, c := range p.conns {
 		delete(p.conns, k)
-		c.die()
+		c.cancelLife()
 		_ = c.grpc.Close()
 	}
 }
@@ -134,7 +134,7 @@ type conn struct {
 	// identity identifies the credentials that the connection was opened with.
 	identity string
 	// isTalos is true once a peer in maintenance mode has returned a valid Talos API response.
-	proven atomic.Bool
+	isTalos atomic.Bool
 	// users is the number of calls in progress. The connection is closed only after it has left the pool and users is zero, so a failed read
 	// never interrupts a write.
 	users    int
@@ -142,8 +142,8 @@ type conn struct {
 	lastUsed time.Time
 
 	// life is canceled when the connection leaves the pool. Calls run to completion, but watches never complete and must be canceled.
-	life context.Context //nolint:containedctx // The context represents the lifetime of the connection.
-	die  context.CancelFunc
+	life       context.Context //nolint:containedctx // The context represents the lifetime of the connection.
+	cancelLife context.CancelFunc
 }
 
 var errClosed = errors.New("the connection pool is closed")
@@ -156,7 +156,7 @@ func (p *Pool) acquire(c *Client) (*conn, error) {
 		return nil, errClosed
 	}
 	now := p.options.Now()
-	p.sweep(now)
+	p.dropIdle(now)
 	found := p.conns[c.key]
 	if found != nil && found.identity != c.identity {
 		p.drop(c.key, found)
@@ -175,8 +175,8 @@ func (p *Pool) acquire(c *Client) (*conn, error) {
 
 // dropIdle drops connections that have exceeded the idle timeout. It scans the whole pool and is therefore rate limited: thousands of
 // machines cause thousands of calls per minute.
-func (p *Pool) sweep(now time.Time) {
-	if now.Sub(p.swept) < p.options.IdleTimeout/sweeps {
+func (p *Pool) dropIdle(now time.Time) {
+	if now.Sub(p.swept) < p.options.IdleTimeout/sweepsPerIdleTimeout {
 		return
 	}
 	p.swept = now
@@ -185,7 +185,7 @@ func (p *Pool) sweep(now time.Time) {
 			p.drop(k, old)
 		}
 	}
-	maps.DeleteFunc(p.keys, func(_ string, k weak.Pointer[keys]) bool { return k.Value() == nil })
+	maps.DeleteFunc(p.keys, func(_ string, k weak.Pointer[parsedCredentials]) bool { return k.Value() == nil })
 }
 
 // release returns a connection to the pool. A broken connection is dropped, so that the next call dials again instead of receiving the
@@ -209,7 +209,7 @@ func (p *Pool) drop(k connKey, c *conn) {
 		delete(p.conns, k)
 	}
 	c.dropped = true
-	c.die()
+	c.cancelLife()
 	if c.users == 0 {
 		_ = c.grpc.Close()
 	}
@@ -222,7 +222,7 @@ func (p *Pool) tlsConfig(c *Client) (*tls.Config, error) {
 	k := p.keys[c.identity].Value()
 	if k == nil {
 		var err error
-		if k, err = load(c.credentials); err != nil {
+		if k, err = parseCredentials(c.credentials); err != nil {
 			return nil, err
 		}
 		p.keys[c.identity] = weak.Make(k)
@@ -252,7 +252,7 @@ func (p *Pool) open(c *Client) (*conn, error) {
 	}
 	life, die := context.WithCancel(context.Background())
 	return &conn{
-		life: life, die: die,
+		life: life, cancelLife: die,
 		grpc:     cc,
 		machine:  machineapi.NewMachineServiceClient(cc),
 		images:   machineapi.NewImageServiceClient(cc),

@@ -80,13 +80,13 @@ func (Config) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, "talos.Conf
 func (c *Client) System(ctx context.Context) (System, error) {
 	var out System
 	err := c.read(ctx, "read the system information", func(ctx context.Context, n *conn) error {
-		r, err := get[*hardware.SystemInformation](ctx, n, hardware.NamespaceName, hardware.SystemInformationType, hardware.SystemInformationID)
+		r, err := getResource[*hardware.SystemInformation](ctx, n, hardware.NamespaceName, hardware.SystemInformationType, hardware.SystemInformationID)
 		if err != nil {
 			return err
 		}
 		out.UUID = strings.ToLower(r.TypedSpec().UUID)
 		if out.UUID == "" {
-			return answer(NotFound, "the firmware reports no UUID, so the machine cannot be uniquely identified")
+			return responseError(NotFound, "the firmware reports no UUID, so the machine cannot be uniquely identified")
 		}
 		return nil
 	})
@@ -97,7 +97,7 @@ func (c *Client) System(ctx context.Context) (System, error) {
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	var out Status
 	err := c.read(ctx, "read the machine status", func(ctx context.Context, n *conn) error {
-		r, err := get[*runtime.MachineStatus](ctx, n, runtime.NamespaceName, runtime.MachineStatusType, runtime.MachineStatusID)
+		r, err := getResource[*runtime.MachineStatus](ctx, n, runtime.NamespaceName, runtime.MachineStatusType, runtime.MachineStatusID)
 		if err != nil {
 			return err
 		}
@@ -113,13 +113,13 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 // installError reads the error of an unattended install. A failed read is ignored: Talos before 1.14 does not have the resource, and
 // the result is only displayed.
 func installError(ctx context.Context, n *conn) string {
-	r, err := get[*runtime.UnattendedInstallStatus](
+	r, err := getResource[*runtime.UnattendedInstallStatus](
 		ctx, n, runtime.NamespaceName, runtime.UnattendedInstallStatusType, runtime.UnattendedInstallStatusID,
 	)
 	if err != nil {
 		return ""
 	}
-	return tidy(scrub(r.TypedSpec().Error))
+	return normalizeMessage(redactSecrets(r.TypedSpec().Error))
 }
 
 func statusOf(r *runtime.MachineStatus) Status {
@@ -135,12 +135,12 @@ func statusOf(r *runtime.MachineStatus) Status {
 func (c *Client) Nodename(ctx context.Context) (string, error) {
 	var out string
 	err := c.read(ctx, "read the Node name", func(ctx context.Context, n *conn) error {
-		r, err := get[*k8s.Nodename](ctx, n, k8s.NamespaceName, k8s.NodenameType, k8s.NodenameID)
+		r, err := getResource[*k8s.Nodename](ctx, n, k8s.NamespaceName, k8s.NodenameType, k8s.NodenameID)
 		if err != nil {
 			return err
 		}
 		if out = r.TypedSpec().Nodename; out == "" {
-			return answer(NotFound, "the machine has no Node name yet")
+			return responseError(NotFound, "the machine has no Node name yet")
 		}
 		return nil
 	})
@@ -151,7 +151,7 @@ func (c *Client) Nodename(ctx context.Context) (string, error) {
 func (c *Client) Version(ctx context.Context) (string, error) {
 	var out string
 	err := c.read(ctx, "read the Talos version", func(ctx context.Context, n *conn) error {
-		m, err := only(n.machine.Version(ctx, &emptypb.Empty{}))
+		m, err := singleMessage(n.machine.Version(ctx, &emptypb.Empty{}))
 		out = m.GetVersion().GetTag()
 		if status.Code(err) == codes.Unimplemented { // In maintenance mode, Talos 1.12 exposes the version only as a resource.
 			out, err = versionResource(ctx, n)
@@ -160,7 +160,7 @@ func (c *Client) Version(ctx context.Context) (string, error) {
 			return err
 		}
 		if out == "" {
-			return answer(Other, "the machine returned no version")
+			return responseError(Other, "the machine returned no version")
 		}
 		return nil
 	})
@@ -169,7 +169,7 @@ func (c *Client) Version(ctx context.Context) (string, error) {
 
 func versionResource(ctx context.Context, n *conn) (string, error) {
 	md := runtime.NewVersion().Metadata()
-	r, err := get[*runtime.Version](ctx, n, md.Namespace(), md.Type(), md.ID())
+	r, err := getResource[*runtime.Version](ctx, n, md.Namespace(), md.Type(), md.ID())
 	if err != nil {
 		return "", err
 	}
@@ -201,14 +201,14 @@ func (c *Client) BootID(ctx context.Context) (string, error) {
 			}
 			//nolint:staticcheck // Talos before 1.14 reports errors in this deprecated field.
 			if text := frame.GetMetadata().GetError(); text != "" {
-				return answer(Other, tidy(scrub(text)))
+				return responseError(Other, normalizeMessage(redactSecrets(text)))
 			}
 			if b.Write(frame.GetBytes()); b.Len() > maxBootID {
-				return answer(Other, "the machine returned an invalid boot ID")
+				return responseError(Other, "the machine returned an invalid boot ID")
 			}
 		}
 		if out = strings.TrimSpace(b.String()); out == "" {
-			return answer(Other, "the machine returned no boot ID")
+			return responseError(Other, "the machine returned no boot ID")
 		}
 		return nil
 	})
@@ -247,15 +247,15 @@ func (c *Client) Config(ctx context.Context) (Config, error) {
 func rawConfig(r resource.Resource) ([]byte, error) {
 	wrapped, ok := r.(*protobuf.Resource)
 	if !ok {
-		return nil, answer(Other, "the machine configuration has an unexpected format")
+		return nil, responseError(Other, "the machine configuration has an unexpected format")
 	}
 	m, err := wrapped.Marshal()
 	if err != nil {
-		return nil, answer(Other, "cannot decode the machine configuration resource")
+		return nil, responseError(Other, "cannot decode the machine configuration resource")
 	}
 	var spec configpb.MachineConfigSpec
 	if err := proto.Unmarshal(m.GetSpec().GetProtoSpec(), &spec); err != nil {
-		return nil, answer(Other, "cannot decode the machine configuration resource")
+		return nil, responseError(Other, "cannot decode the machine configuration resource")
 	}
 	return spec.GetYamlMarshalled(), nil
 }
@@ -288,11 +288,11 @@ func (c *Client) Image(ctx context.Context) (Image, error) {
 				out.Schematic = e.TypedSpec().Metadata.Version
 			}
 		}
-		platform, err := get[*runtime.PlatformMetadata](ctx, n, runtime.NamespaceName, runtime.PlatformMetadataType, runtime.PlatformMetadataID)
+		platform, err := getResource[*runtime.PlatformMetadata](ctx, n, runtime.NamespaceName, runtime.PlatformMetadataType, runtime.PlatformMetadataID)
 		if err != nil {
 			return err
 		}
-		security, err := get[*runtime.SecurityState](ctx, n, runtime.NamespaceName, runtime.SecurityStateType, runtime.SecurityStateID)
+		security, err := getResource[*runtime.SecurityState](ctx, n, runtime.NamespaceName, runtime.SecurityStateType, runtime.SecurityStateID)
 		if err != nil {
 			return err
 		}
@@ -306,7 +306,7 @@ func (c *Client) Image(ctx context.Context) (Image, error) {
 func (c *Client) SideroLink(ctx context.Context) (string, error) {
 	var out string
 	err := c.read(ctx, "read the SideroLink status", func(ctx context.Context, n *conn) error {
-		r, err := get[*siderolink.Status](ctx, n, config.NamespaceName, siderolink.StatusType, siderolink.StatusID)
+		r, err := getResource[*siderolink.Status](ctx, n, config.NamespaceName, siderolink.StatusType, siderolink.StatusID)
 		if err == nil {
 			out = r.TypedSpec().Host
 		}
@@ -346,19 +346,19 @@ func (c *Client) Disks(ctx context.Context) ([]Disk, error) {
 		for _, r := range list.Items {
 			d, ok := r.(*block.Disk)
 			if !ok {
-				return answer(Other, "resource "+block.DiskType+" has an unexpected format")
+				return responseError(Other, "resource "+block.DiskType+" has an unexpected format")
 			}
 			if s := d.TypedSpec(); !s.Readonly && !s.CDROM {
 				out = append(out, Disk{
-					Device:     brief(s.DevPath),
-					Size:       brief(s.PrettySize),
-					Model:      brief(s.Model),
-					Transport:  brief(s.Transport),
+					Device:     truncateLabel(s.DevPath),
+					Size:       truncateLabel(s.PrettySize),
+					Model:      truncateLabel(s.Model),
+					Transport:  truncateLabel(s.Transport),
 					Rotational: s.Rotational,
 					Bytes:      s.Size,
-					Serial:     whole(s.Serial),
-					WWID:       whole(s.WWID),
-					BusPath:    whole(s.BusPath),
+					Serial:     validIdentifier(s.Serial),
+					WWID:       validIdentifier(s.WWID),
+					BusPath:    validIdentifier(s.BusPath),
 				})
 			}
 		}
@@ -373,7 +373,7 @@ func (c *Client) Disks(ctx context.Context) ([]Disk, error) {
 func (c *Client) SystemDisk(ctx context.Context) (string, error) {
 	var out string
 	err := c.read(ctx, "read the system disk", func(ctx context.Context, n *conn) error {
-		r, err := get[*block.SystemDisk](ctx, n, block.NamespaceName, block.SystemDiskType, block.SystemDiskID)
+		r, err := getResource[*block.SystemDisk](ctx, n, block.NamespaceName, block.SystemDiskType, block.SystemDiskID)
 		if err == nil {
 			out = r.TypedSpec().DevPath
 		}
@@ -383,14 +383,14 @@ func (c *Client) SystemDisk(ctx context.Context) (string, error) {
 }
 
 // truncateLabel shortens text for display and removes invalid UTF-8.
-func brief(text string) string {
+func truncateLabel(text string) string {
 	const most = 64
 	return strings.ToValidUTF8(text[:min(len(text), most)], "")
 }
 
 // validIdentifier returns text unchanged, or an empty string if it is invalid or too long for a disk selector. A truncated identifier
 // would be useless.
-func whole(text string) string {
+func validIdentifier(text string) string {
 	const most = 512
 	if len(text) > most || !utf8.ValidString(text) {
 		return ""
@@ -414,7 +414,7 @@ const etcdService = "etcd"
 func (c *Client) EtcdService(ctx context.Context) (Service, error) {
 	var out Service
 	err := c.read(ctx, "read the state of the etcd service", func(ctx context.Context, n *conn) error {
-		m, err := only(n.machine.ServiceList(ctx, &emptypb.Empty{}))
+		m, err := singleMessage(n.machine.ServiceList(ctx, &emptypb.Empty{}))
 		if err != nil {
 			return err
 		}
@@ -422,12 +422,12 @@ func (c *Client) EtcdService(ctx context.Context) (Service, error) {
 			if s.GetId() == etcdService {
 				out.State = s.GetState()
 				if events := s.GetEvents().GetEvents(); len(events) > 0 {
-					out.Says = tidy(scrub(events[len(events)-1].GetMsg()))
+					out.Says = normalizeMessage(redactSecrets(events[len(events)-1].GetMsg()))
 				}
 				return nil
 			}
 		}
-		return answer(NotFound, "the machine has no etcd service")
+		return responseError(NotFound, "the machine has no etcd service")
 	})
 	return out, err
 }
@@ -449,11 +449,11 @@ func (c *Client) HasEtcdData(ctx context.Context) (bool, error) {
 				has = seen
 				return nil
 			case errors.Is(err, io.EOF):
-				return answer(Other, "the machine returned no directory listing")
+				return responseError(Other, "the machine returned no directory listing")
 			case err != nil:
 				return err
 			case f.GetError() != "":
-				return answer(Other, tidy(scrub(f.GetError())))
+				return responseError(Other, normalizeMessage(redactSecrets(f.GetError())))
 			}
 			listed = true // The first entry is the directory itself, named ".".
 			seen = seen || f.GetRelativeName() != "."
@@ -463,19 +463,19 @@ func (c *Client) HasEtcdData(ctx context.Context) (bool, error) {
 }
 
 // getResource reads one resource and converts it to its Go type.
-func get[R resource.Resource](ctx context.Context, n *conn, ns resource.Namespace, t resource.Type, id resource.ID) (R, error) {
+func getResource[R resource.Resource](ctx context.Context, n *conn, ns resource.Namespace, t resource.Type, id resource.ID) (R, error) {
 	var zero R
 	r, err := n.cosi.Get(ctx, resource.NewMetadata(ns, t, id, resource.VersionUndefined))
 	if state.IsNotFoundError(err) {
-		return zero, answer(NotFound, "the machine has no "+t+" yet")
+		return zero, responseError(NotFound, "the machine has no "+t+" yet")
 	}
 	if err != nil {
 		return zero, err
 	}
 	typed, ok := r.(R)
 	if !ok {
-		return zero, answer(Other, "resource "+t+" has an unexpected format")
+		return zero, responseError(Other, "resource "+t+" has an unexpected format")
 	}
-	n.proven.Store(true)
+	n.isTalos.Store(true)
 	return typed, nil
 }

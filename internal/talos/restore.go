@@ -23,7 +23,7 @@ func (c *Client) SendSnapshot(ctx context.Context, read func(to io.Writer) error
 		if err != nil {
 			return err
 		}
-		to := &chunks{send: func(p []byte) error { return stream.Send(&common.Data{Bytes: p}) }}
+		to := &chunkWriter{send: func(p []byte) error { return stream.Send(&common.Data{Bytes: p}) }}
 		if err := read(to); err != nil && !errors.Is(err, io.EOF) {
 			return &Error{Class: Canceled, Err: err}
 		}
@@ -33,9 +33,9 @@ func (c *Client) SendSnapshot(ctx context.Context, read func(to io.Writer) error
 }
 
 // chunkWriter splits written data into messages of at most snapshotChunk bytes.
-type chunks struct{ send func([]byte) error }
+type chunkWriter struct{ send func([]byte) error }
 
-func (c *chunks) Write(p []byte) (n int, err error) {
+func (c *chunkWriter) Write(p []byte) (n int, err error) {
 	for len(p) > 0 {
 		next := p[:min(len(p), snapshotChunk)]
 		if err := c.send(next); err != nil {

@@ -21,7 +21,7 @@ var (
 const unknownKeys = "unknown keys found during decoding:"
 
 // redactSecrets replaces every part of text that may be a secret.
-func scrub(text string) string {
+func redactSecrets(text string) string {
 	if head, keys, ok := strings.Cut(text, unknownKeys); ok {
 		keys = keyValue.ReplaceAllString(keys, "$1 "+redact.Hidden)
 		keys = listValue.ReplaceAllString(keys, "$1 "+redact.Hidden)

@@ -24,7 +24,7 @@ func (c *Client) Snapshot(ctx context.Context, to io.Writer) error {
 		if err != nil {
 			return err
 		}
-		return receive(stream, to)
+		return copyStream(stream, to)
 	})
 }
 
@@ -40,12 +40,12 @@ func (c *Client) EtcdDatabase(ctx context.Context, to io.Writer) error {
 		if err != nil {
 			return err
 		}
-		return receive(stream, to)
+		return copyStream(stream, to)
 	})
 }
 
 // copyStream copies a gRPC data stream to a writer.
-func receive(stream grpc.ServerStreamingClient[common.Data], to io.Writer) error {
+func copyStream(stream grpc.ServerStreamingClient[common.Data], to io.Writer) error {
 	for {
 		data, err := stream.Recv()
 		switch {
@@ -54,7 +54,7 @@ func receive(stream grpc.ServerStreamingClient[common.Data], to io.Writer) error
 		case err != nil:
 			return err
 		case data.GetMetadata().GetError() != "": //nolint:staticcheck // Talos before 1.14 reports errors only in this deprecated field.
-			return answer(Other, scrub(data.GetMetadata().GetError())) //nolint:staticcheck // See above.
+			return responseError(Other, redactSecrets(data.GetMetadata().GetError())) //nolint:staticcheck // See above.
 		}
 		if _, err := to.Write(data.GetBytes()); err != nil {
 			return &Error{Class: Canceled, Err: fmt.Errorf("cannot store the data: %w", err)}

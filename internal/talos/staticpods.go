@@ -46,7 +46,7 @@ func (c *Client) StaticPods(ctx context.Context) ([]StaticPod, error) {
 		for _, r := range list.Items {
 			p, ok := r.(*k8s.StaticPod)
 			if !ok {
-				return answer(Other, "resource "+k8s.StaticPodType+" has an unexpected format")
+				return responseError(Other, "resource "+k8s.StaticPodType+" has an unexpected format")
 			}
 			if version := PodVersion(annotationsOf(p.TypedSpec().Pod)); strings.Trim(version, "/") != "" { // User-defined pods have no version.
 				command := commandOf(p.TypedSpec().Pod)
@@ -112,7 +112,7 @@ type Kubelet struct {
 func (c *Client) Kubelet(ctx context.Context) (Kubelet, error) {
 	var out Kubelet
 	err := c.read(ctx, "read the kubelet spec", func(ctx context.Context, n *conn) error {
-		r, err := get[*k8s.KubeletSpec](ctx, n, k8s.NamespaceName, k8s.KubeletSpecType, k8s.KubeletID)
+		r, err := getResource[*k8s.KubeletSpec](ctx, n, k8s.NamespaceName, k8s.KubeletSpecType, k8s.KubeletID)
 		if err != nil {
 			return err
 		}

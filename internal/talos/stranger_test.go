@@ -152,9 +152,9 @@ func askStranger(t *testing.T, ca Credentials, serve func(*testing.T, net.Listen
 	return told
 }
 
-// TestStrangersAreNotQuoted has an address lead to any service but a machine: nothing that it says may come back to whoever
+// TestUntrustedServerResponsesAreNotQuoted has an address lead to any service but a machine: nothing that it says may come back to whoever
 // declared the address, who may not be able to ask it himself.
-func TestStrangersAreNotQuoted(t *testing.T) {
+func TestUntrustedServerResponsesAreNotQuoted(t *testing.T) {
 	ca := newAuthority(t).client(t)
 	for _, s := range strangers {
 		t.Run(s.name, func(t *testing.T) {
@@ -202,8 +202,8 @@ func FuzzStrangers(f *testing.F) {
 	})
 }
 
-// TestMachinesAreQuoted holds that a machine's own words stay, once it has shown what it is: why a configuration was refused.
-func TestMachinesAreQuoted(t *testing.T) {
+// TestMachineErrorsAreQuoted holds that a machine's own words stay, once it has shown what it is: why a configuration was refused.
+func TestMachineErrorsAreQuoted(t *testing.T) {
 	ca := newAuthority(t)
 	m := start(t, ca.blank(t))
 	m.unary = func(context.Context, string, any) (any, error) {

@@ -41,10 +41,10 @@ func (c *Client) InstallTalos(ctx context.Context, image string) error {
 		for { // Read the whole stream: Talos stops the installer if the client disconnects.
 			r, err := stream.Recv()
 			if errors.Is(err, io.EOF) {
-				return answer(Ambiguous, "the installer returned no exit code")
+				return responseError(Ambiguous, "the installer returned no exit code")
 			}
 			if strings.Contains(status.Convert(err).Message(), "not found in containerd store") {
-				return answer(NotReady, tidy(scrub(status.Convert(err).Message()))) // The code is Internal, but the installer never started.
+				return responseError(NotReady, normalizeMessage(redactSecrets(status.Convert(err).Message()))) // The code is Internal, but the installer never started.
 			}
 			if err != nil {
 				return err
@@ -53,7 +53,7 @@ func (c *Client) InstallTalos(ctx context.Context, image string) error {
 				output = output[len(output)-maxText:]
 			}
 			if code, ok := r.GetProgress().GetResponse().(*machineapi.LifecycleServiceInstallProgress_ExitCode); ok {
-				return exited(code.ExitCode, output)
+				return installerExitError(code.ExitCode, output)
 			}
 		}
 	})
@@ -63,7 +63,7 @@ func (c *Client) InstallTalos(ctx context.Context, image string) error {
 func (c *Client) InstallerRuns(ctx context.Context) (bool, error) {
 	runs := false
 	err := c.read(ctx, "list the processes", func(ctx context.Context, n *conn) error {
-		m, err := only(n.machine.Processes(ctx, &emptypb.Empty{}))
+		m, err := singleMessage(n.machine.Processes(ctx, &emptypb.Empty{}))
 		if err != nil {
 			return err
 		}
@@ -86,7 +86,7 @@ var exitCodes = map[int32]string{
 }
 
 // installerExitError converts an installer exit code to an error. The RPC succeeds even if the installer fails.
-func exited(code int32, output string) error {
+func installerExitError(code int32, output string) error {
 	if code == 0 {
 		return nil
 	}
@@ -96,7 +96,7 @@ func exited(code int32, output string) error {
 	if means := exitCodes[code]; means != "" {
 		ended += " (" + means + ")"
 	}
-	return answer(Rejected, ended+": "+tidy(scrub(last)))
+	return responseError(Rejected, ended+": "+normalizeMessage(redactSecrets(last)))
 }
 
 // UpgradeTalos installs a different Talos version and reboots the machine into it. Talos downloads the installer again before it
@@ -108,7 +108,7 @@ func (c *Client) UpgradeTalos(ctx context.Context, image string) error {
 		//nolint:staticcheck // The replacement API loses kernel arguments and is not available in Talos 1.12.
 		_, err := n.machine.Upgrade(ctx, &machineapi.UpgradeRequest{Image: image})
 		if status.Code(err) == codes.Unknown { // Talos 1.12 uses this code to reject an upgrade before starting it.
-			return answer(NotReady, tidy(scrub(status.Convert(err).Message())))
+			return responseError(NotReady, normalizeMessage(redactSecrets(status.Convert(err).Message())))
 		}
 		return err
 	})
@@ -118,7 +118,7 @@ func (c *Client) UpgradeTalos(ctx context.Context, image string) error {
 const validateTimeout = 2 * time.Minute
 
 // CauseOf returns the cause of a failed call, without the operation and the address.
-func Says(err error) string {
+func CauseOf(err error) string {
 	if e := (*Error)(nil); errors.As(err, &e) {
 		return e.Err.Error()
 	}

@@ -89,7 +89,7 @@ func TestInstallTalos(t *testing.T) {
 				return tc.fails
 			}
 			err := c.InstallTalos(t.Context(), installer)
-			if ClassOf(err) != tc.want || (err != nil && !strings.HasSuffix(Says(err), tc.words)) {
+			if ClassOf(err) != tc.want || (err != nil && !strings.HasSuffix(CauseOf(err), tc.words)) {
 				t.Errorf("\n%s\ngot class %v, want %v, ending in %q: %v", tc.reason, ClassOf(err), tc.want, tc.words, err)
 			}
 			store := &common.ContainerdInstance{Driver: common.ContainerDriver_CRI, Namespace: common.ContainerdNamespace_NS_SYSTEM}
@@ -152,7 +152,7 @@ func TestUpgradeTalos(t *testing.T) {
 				return &machineapi.UpgradeResponse{Messages: []*machineapi.Upgrade{{}}}, tc.err
 			}
 			err := c.UpgradeTalos(t.Context(), installer)
-			if ClassOf(err) != tc.want || (tc.want == NotReady && !strings.HasPrefix(Says(err), "error validating etcd for upgrade: ")) {
+			if ClassOf(err) != tc.want || (tc.want == NotReady && !strings.HasPrefix(CauseOf(err), "error validating etcd for upgrade: ")) {
 				t.Errorf("\n%s\ngot class %v, want %v: %v", tc.reason, ClassOf(err), tc.want, err)
 			}
 			if diff := cmp.Diff([]any{&machineapi.UpgradeRequest{Image: installer}}, m.asked(), protocmp.Transform()); diff != "" {

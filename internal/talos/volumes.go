@@ -32,7 +32,7 @@ func (c *Client) Volumes(ctx context.Context) ([]Volume, error) {
 		for _, r := range list.Items {
 			status, ok := r.(*block.VolumeStatus)
 			if !ok {
-				return answer(Other, "a VolumeStatus has an unexpected format")
+				return responseError(Other, "a VolumeStatus has an unexpected format")
 			}
 			spec := status.TypedSpec()
 			failed := spec.Phase == block.VolumePhaseFailed

@@ -18,11 +18,11 @@ import (
 
 // A StateDigest is a hash of the configuration and the status of a machine. While it is unchanged, the machine does not need to be
 // observed again.
-type Glimpse uint64
+type StateDigest uint64
 
 // StateDigestOf returns the digest that a watch reports for a machine with this configuration and status.
-func GlimpseOf(c Config, s Status) Glimpse {
-	return (&view{active: digest64(c.Active), persistent: digest64(c.Persistent), status: digestOf(s)}).glimpse()
+func StateDigestOf(c Config, s Status) StateDigest {
+	return (&view{active: digest64(c.Active), persistent: digest64(c.Persistent), status: digestOf(s)}).stateDigest()
 }
 
 // A view holds the state that a watch has received so far. It stores only digests, because the configuration is large and contains
@@ -41,11 +41,11 @@ func digestOf(s Status) uint64 {
 	return maphash.String(seed, fmt.Sprintf("%s %t %q", s.Stage, s.Ready, s.Unmet))
 }
 
-func (v *view) glimpse() Glimpse { return Glimpse(maphash.Comparable(seed, *v)) }
+func (v *view) stateDigest() StateDigest { return StateDigest(maphash.Comparable(seed, *v)) }
 
 // applyEvent updates the view from one resource event. It counts etcd changes only after all streams have sent their initial state; the
 // next poll detects earlier changes.
-func (v *view) hear(e *cosiv1alpha1.Event, changed bool) error {
+func (v *view) applyEvent(e *cosiv1alpha1.Event, changed bool) error {
 	r, err := protobuf.Unmarshal(e.GetResource())
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func (v *view) hear(e *cosiv1alpha1.Event, changed bool) error {
 		}
 		typed, ok := r.(*runtime.MachineStatus)
 		if !ok {
-			return answer(Other, "resource "+md.Type()+" has an unexpected format")
+			return responseError(Other, "resource "+md.Type()+" has an unexpected format")
 		}
 		v.status = digestOf(statusOf(typed))
 		return nil
@@ -84,43 +84,43 @@ func (v *view) hear(e *cosiv1alpha1.Event, changed bool) error {
 
 // These errors end a watch.
 var (
-	errSilent   = errors.New("the machine did not send its initial state in time")
-	errReplaced = errors.New("the connection was removed from the pool")
+	errNoInitialState = errors.New("the machine did not send its initial state in time")
+	errReplaced       = errors.New("the connection was removed from the pool")
 )
 
 // Watch calls onChange with the initial state of the machine and after every change, until the context is canceled or the connection
 // breaks. A reboot always breaks the connection. Watch returns once the streams are set up, and calls ended exactly once. It shares its
 // connection with all other calls to the machine.
-func (c *Client) Watch(ctx context.Context, watched Kinds, onChange func(Glimpse), ended func(error)) {
+func (c *Client) Watch(ctx context.Context, watched Kinds, onChange func(StateDigest), ended func(error)) {
 	const op = "watch the machine"
-	if c.unusable != nil {
-		ended(c.fail(op, Rejected, c.unusable))
+	if c.addressErr != nil {
+		ended(c.newError(op, Rejected, c.addressErr))
 		return
 	}
 	used, err := c.pool.acquire(c)
 	if err != nil {
-		ended(c.fail(op, Canceled, err))
+		ended(c.newError(op, Canceled, err))
 		return
 	}
 	var sent sentFlag
 	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, attemptKey{}, &sent))
-	detach := context.AfterFunc(used.life, func() { cancel(errReplaced) }) //nolint:contextcheck // It tracks the connection's lifetime.
-	silent := time.AfterFunc(c.request, func() { cancel(errSilent) })      //nolint:forbidigo // Request timeouts always use real time.
+	detach := context.AfterFunc(used.life, func() { cancel(errReplaced) })    //nolint:contextcheck // It tracks the connection's lifetime.
+	silent := time.AfterFunc(c.request, func() { cancel(errNoInitialState) }) //nolint:forbidigo // Request timeouts always use real time.
 
-	f := &follower{view: view{active: digest64(nil), persistent: digest64(nil), status: digestOf(Status{})}, untold: len(watched)}
-	f.tell = func(g Glimpse) { silent.Stop(); onChange(g) }
+	f := &machineWatch{view: view{active: digest64(nil), persistent: digest64(nil), status: digestOf(Status{})}, pending: len(watched)}
+	f.onChange = func(g StateDigest) { silent.Stop(); onChange(g) }
 	f.ended = func(err error) {
 		class, cause := Canceled, context.Cause(ctx)
 		if cause == nil {
-			class, cause = classify(err, attempt{timeout: c.request, sent: sent.Load(), proven: true})
+			class, cause = classify(err, attempt{timeout: c.request, sent: sent.Load(), isTalos: true})
 		}
 		silent.Stop()
 		detach()
 		cancel(nil)
 		c.pool.release(c, used, false)
-		ended(c.fail(op, class, cause))
+		ended(c.newError(op, class, cause))
 	}
-	if err := c.reach(ctx, used); err != nil {
+	if err := c.waitForConnection(ctx, used); err != nil {
 		f.end(err)
 		return
 	}
@@ -145,21 +145,21 @@ func ControlPlaneKinds() Kinds {
 }
 
 // A machineWatch watches one machine, with one stream per resource type. When any stream ends, all others are canceled.
-type follower struct {
-	tell  func(Glimpse)
-	ended func(error)
-	once  sync.Once
+type machineWatch struct {
+	onChange func(StateDigest)
+	ended    func(error)
+	once     sync.Once
 
 	mu sync.Mutex
 	view
 	// pending is the number of streams that have not sent their complete initial state.
-	untold int
-	told   Glimpse
+	pending  int
+	reported StateDigest
 }
 
-func (f *follower) end(err error) { f.once.Do(func() { f.ended(err) }) }
+func (f *machineWatch) end(err error) { f.once.Do(func() { f.ended(err) }) }
 
-func (f *follower) start(ctx context.Context, machine cosiv1alpha1.StateClient, watched Kinds) {
+func (f *machineWatch) start(ctx context.Context, machine cosiv1alpha1.StateClient, watched Kinds) {
 	for _, w := range watched {
 		events, err := machine.Watch(ctx, &cosiv1alpha1.WatchRequest{
 			Namespace: w.namespace, Type: w.name, Options: &cosiv1alpha1.WatchOptions{BootstrapContents: true}, ApiVersion: 1,
@@ -168,42 +168,42 @@ func (f *follower) start(ctx context.Context, machine cosiv1alpha1.StateClient, 
 			f.end(err)
 			return
 		}
-		go f.listen(events)
+		go f.receiveNext(events)
 	}
 }
 
 // receiveNext receives one message and starts a new goroutine for the next message. Decoding doubles the stack size, and the runtime
 // never shrinks the stack of a goroutine that blocks this deep in gRPC. With 10,000 machines, a loop would use 80 MB more memory.
-func (f *follower) listen(events cosiv1alpha1.State_WatchClient) {
+func (f *machineWatch) receiveNext(events cosiv1alpha1.State_WatchClient) {
 	next, err := events.Recv()
 	if err == nil {
-		err = f.hearAll(next.GetEvent())
+		err = f.applyEvents(next.GetEvent())
 	}
 	if err != nil {
 		f.end(err)
 		return
 	}
-	go f.listen(events)
+	go f.receiveNext(events)
 }
 
-func (f *follower) hearAll(events []*cosiv1alpha1.Event) error {
+func (f *machineWatch) applyEvents(events []*cosiv1alpha1.Event) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, e := range events {
 		switch e.GetEventType() {
 		case cosiv1alpha1.EventType_CREATED, cosiv1alpha1.EventType_UPDATED, cosiv1alpha1.EventType_DESTROYED:
-			if err := f.hear(e, f.untold == 0); err != nil {
+			if err := f.applyEvent(e, f.pending == 0); err != nil {
 				return err
 			}
 		case cosiv1alpha1.EventType_BOOTSTRAPPED:
-			f.untold--
+			f.pending--
 		case cosiv1alpha1.EventType_ERRORED:
-			return answer(Other, "the machine closed the watch: "+e.GetError())
+			return responseError(Other, "the machine closed the watch: "+e.GetError())
 		case cosiv1alpha1.EventType_NOOP:
 		}
-		if g := f.glimpse(); f.untold == 0 && g != f.told {
-			f.told = g
-			f.tell(g)
+		if g := f.stateDigest(); f.pending == 0 && g != f.reported {
+			f.reported = g
+			f.onChange(g)
 		}
 	}
 	return nil

@@ -15,7 +15,7 @@ import (
 
 // A watching is a watch that a test listens to.
 type watching struct {
-	told  chan Glimpse
+	told  chan StateDigest
 	ended chan error
 	stop  context.CancelFunc
 }
@@ -23,9 +23,9 @@ type watching struct {
 func watchOf(t *testing.T, c *Client) watching {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
-	w := watching{told: make(chan Glimpse), ended: make(chan error, 1), stop: stop}
+	w := watching{told: make(chan StateDigest), ended: make(chan error, 1), stop: stop}
 	t.Cleanup(stop)
-	tell := func(g Glimpse) {
+	tell := func(g StateDigest) {
 		select {
 		case w.told <- g:
 		case <-ctx.Done():
@@ -35,7 +35,7 @@ func watchOf(t *testing.T, c *Client) watching {
 	return w
 }
 
-func (w watching) next(t *testing.T) Glimpse {
+func (w watching) next(t *testing.T) StateDigest {
 	t.Helper()
 	select {
 	case g := <-w.told:
@@ -73,7 +73,7 @@ func (m *machine) change(t *testing.T, r resource.Resource) {
 }
 
 // read is what a pass sees.
-func read(t *testing.T, c *Client) Glimpse {
+func read(t *testing.T, c *Client) StateDigest {
 	t.Helper()
 	is, err := c.Config(t.Context())
 	if err != nil {
@@ -83,7 +83,7 @@ func read(t *testing.T, c *Client) Glimpse {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return GlimpseOf(is, s)
+	return StateDigestOf(is, s)
 }
 
 // TestWatch: whatever a pass would see anew is told, and nothing else looks like it.

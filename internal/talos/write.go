@@ -45,14 +45,14 @@ func (c *Client) ApplyConfig(ctx context.Context, data []byte, mode Mode) (Apply
 	const op = "apply the machine configuration"
 	m, ok := modes[mode]
 	if !ok || len(data) == 0 {
-		return out, c.fail(op, Rejected, errors.New("the configuration is empty or the apply mode is unknown"))
+		return out, c.newError(op, Rejected, errors.New("the configuration is empty or the apply mode is unknown"))
 	}
 	err := c.write(ctx, op, func(ctx context.Context, n *conn) error {
-		r, err := only(n.machine.ApplyConfiguration(ctx, &machineapi.ApplyConfigurationRequest{Data: data, Mode: m}))
+		r, err := singleMessage(n.machine.ApplyConfiguration(ctx, &machineapi.ApplyConfigurationRequest{Data: data, Mode: m}))
 		if err != nil {
 			return err
 		}
-		out = ApplyResult{Details: scrub(r.GetModeDetails())}
+		out = ApplyResult{Details: redactSecrets(r.GetModeDetails())}
 		return nil
 	})
 	return out, err
@@ -64,10 +64,10 @@ func (c *Client) ApplyConfig(ctx context.Context, data []byte, mode Mode) (Apply
 func (c *Client) TryConfig(ctx context.Context, data []byte, revertAfter time.Duration) error {
 	const op = "apply the machine configuration in try mode"
 	if len(data) == 0 || revertAfter <= 0 {
-		return c.fail(op, Rejected, errors.New("the configuration is empty or the revert timeout is not set"))
+		return c.newError(op, Rejected, errors.New("the configuration is empty or the revert timeout is not set"))
 	}
 	return c.write(ctx, op, func(ctx context.Context, n *conn) error {
-		_, err := only(n.machine.ApplyConfiguration(ctx, &machineapi.ApplyConfigurationRequest{
+		_, err := singleMessage(n.machine.ApplyConfiguration(ctx, &machineapi.ApplyConfigurationRequest{
 			Data: data, Mode: machineapi.ApplyConfigurationRequest_TRY, TryModeTimeout: durationpb.New(revertAfter),
 		}))
 		return err
@@ -143,7 +143,7 @@ type ResetOptions struct {
 func (c *Client) Reset(ctx context.Context, o ResetOptions) error {
 	const op = "reset the machine"
 	if len(o.Wipe) == 0 {
-		return c.fail(op, Rejected, errors.New("no volumes to wipe are specified, so Talos would wipe the whole disk"))
+		return c.newError(op, Rejected, errors.New("no volumes to wipe are specified, so Talos would wipe the whole disk"))
 	}
 	req := &machineapi.ResetRequest{Reboot: true, Mode: machineapi.ResetRequest_SYSTEM_DISK}
 	for _, label := range o.Wipe {

@@ -20,9 +20,9 @@ import (
 // Conditions returns the conditions of the topology. It returns all of them on every reconcile, because an omitted condition keeps its
 // last value. A message must not change while the cluster is unchanged, or every poll would trigger another reconcile.
 func Conditions(f Facts, p Plan) []*fnv1.Condition {
-	valid := condition(topology.TypeValid, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonValid, "")
-	if f.Wrong != nil {
-		valid = invalid(f.Wrong)
+	valid := newCondition(topology.TypeValid, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonValid, "")
+	if f.SpecErr != nil {
+		valid = invalidCondition(f.SpecErr)
 	}
 	return []*fnv1.Condition{
 		valid,
@@ -30,76 +30,76 @@ func Conditions(f Facts, p Plan) []*fnv1.Condition {
 		machinesReady(p),
 		upToDate(f, p),
 		machinesListed(f, p),
-		removal(p.Removal),
+		removalCondition(p.Removal),
 		deletionProtected(f),
 	}
 }
 
 // invalidCondition returns the Valid condition for a topology that is not applied because of err.
-func invalid(err error) *fnv1.Condition {
-	return condition(topology.TypeValid, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "No changes are applied: "+
+func invalidCondition(err error) *fnv1.Condition {
+	return newCondition(topology.TypeValid, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "No changes are applied: "+
 		err.Error())
 }
 
 func clusterReady(f Facts) *fnv1.Condition {
 	c := f.Cluster
 	switch {
-	case f.replaces():
-		return condition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonAwaitingTeardown,
-			"Objects from an earlier topology with this name still exist. Resumes automatically when they are deleted: "+some(f.Earlier))
-	case !c.Exists && f.Wrong != nil:
-		return condition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "The TalosCluster is "+
+	case f.awaitsTeardown():
+		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonAwaitingTeardown,
+			"Objects from an earlier topology with this name still exist. Resumes automatically when they are deleted: "+joinTruncated(f.Earlier))
+	case !c.Exists && f.SpecErr != nil:
+		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "The TalosCluster is "+
 			"not created until the topology is valid")
 	case c.Ready.True():
-		return condition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_TRUE, string(c.Ready.Reason), c.Ready.Message)
+		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_TRUE, string(c.Ready.Reason), c.Ready.Message)
 	case (c.Ready.Reason == "" || c.Ready.Stale) && c.Synced.Status == corev1.ConditionFalse:
 		// A reconcile that fails early, for example without a ProviderConfig, reports its error only in Synced.
-		return condition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotObserved, "The TalosCluster "+
+		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotObserved, "The TalosCluster "+
 			"cannot be reconciled: "+c.Synced.Message)
 	case c.Ready.Reason == "" || c.Ready.Stale:
-		return condition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_UNKNOWN, topology.ReasonNotObserved, "The TalosCluster has "+
+		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_UNKNOWN, topology.ReasonNotObserved, "The TalosCluster has "+
 			"no status yet")
 	}
-	return condition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, string(c.Ready.Reason), c.Ready.Message)
+	return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, string(c.Ready.Reason), c.Ready.Message)
 }
 
 func machinesReady(p Plan) *fnv1.Condition {
 	waiting := slices.DeleteFunc(slices.Clone(p.Machines), Planned.Ready)
 	switch {
 	case len(p.Machines) == 0:
-		return condition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotObserved, "There are no machines yet")
+		return newCondition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotObserved, "There are no machines yet")
 	case len(waiting) == 0:
-		return condition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllReady, "")
+		return newCondition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllReady, "")
 	}
-	return condition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotReady,
-		fmt.Sprintf("%d of %d machines are not ready: %s", len(waiting), len(p.Machines), worst(waiting)))
+	return newCondition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotReady,
+		fmt.Sprintf("%d of %d machines are not ready: %s", len(waiting), len(p.Machines), summarizeMachines(waiting)))
 }
 
 // upToDate returns the condition that reports whether the machines run the spec. Unapproved machines are ignored.
 func upToDate(f Facts, p Plan) *fnv1.Condition {
-	if f.Wrong != nil {
-		return condition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "The spec is not "+
-			"applied: "+f.Wrong.Error())
+	if f.SpecErr != nil {
+		return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "The spec is not "+
+			"applied: "+f.SpecErr.Error())
 	}
-	approved, behind := p.approved()
+	approved, behind := p.countApproved()
 	// Until Crossplane has applied the spec and the provider has observed it, the machines report on the previous spec.
 	isStale := f.Owner.Unsynced || f.Cluster.Ready.Stale
 	switch {
 	case approved == 0:
-		return condition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotObserved, "No machine is "+
+		return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotObserved, "No machine is "+
 			"approved yet")
 	case len(behind) == 0 && (isStale || f.Cluster.Behind):
-		return condition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonBehind,
+		return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonBehind,
 			"The TalosCluster has not reported a complete rollout of the current spec yet")
 	case len(behind) == 0:
-		return condition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllUpToDate, "")
+		return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllUpToDate, "")
 	}
 	reason := topology.ReasonBehind
 	if !isStale && slices.ContainsFunc(behind, Planned.hasFailedUpdate) {
 		reason = topology.ReasonUpdateFailed
 	}
-	return condition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, reason,
-		fmt.Sprintf("%d of %d machines are not up to date: %s", len(behind), approved, worst(behind)))
+	return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, reason,
+		fmt.Sprintf("%d of %d machines are not up to date: %s", len(behind), approved, summarizeMachines(behind)))
 }
 
 // updateFailures are the reasons of ConfigApplied that persist until a user acts.
@@ -109,17 +109,17 @@ var updateFailures = []string{
 }
 
 func (p Planned) hasFailedUpdate() bool {
-	return p.Seen != nil && p.Seen.Configured.False() && slices.Contains(updateFailures, string(p.Seen.Configured.Reason))
+	return p.Observed != nil && p.Observed.Configured.False() && slices.Contains(updateFailures, string(p.Observed.Configured.Reason))
 }
 
 // countApproved counts the approved machines, and returns those that do not report the desired configuration as applied.
-func (p Plan) approved() (n int, behind []Planned) {
+func (p Plan) countApproved() (n int, behind []Planned) {
 	for _, m := range p.Machines {
-		if !m.approved() {
+		if !m.isApproved() {
 			continue
 		}
 		n++
-		if m.Seen == nil || !m.Seen.Configured.True() {
+		if m.Observed == nil || !m.Observed.Configured.True() {
 			behind = append(behind, m)
 		}
 	}
@@ -128,34 +128,34 @@ func (p Plan) approved() (n int, behind []Planned) {
 
 // summarizeMachines names a few machines, starting with the stuck ones and their causes. It omits the state of the other machines,
 // because that state changes often and each new message causes a write to the topology.
-func worst(machines []Planned) string {
+func summarizeMachines(machines []Planned) string {
 	slices.SortStableFunc(machines, func(a, b Planned) int {
-		return cmp.Or(before(a.hasFailedUpdate(), b.hasFailedUpdate()), before(a.isStuck(), b.isStuck()))
+		return cmp.Or(trueFirst(a.hasFailedUpdate(), b.hasFailedUpdate()), trueFirst(a.isStuck(), b.isStuck()))
 	})
 	items := make([]string, 0, len(machines))
 	for _, m := range machines {
 		if m.isStuck() {
-			items = append(items, m.Name+because(m.trouble()))
+			items = append(items, m.Name+reasonSuffix(m.primaryProblem()))
 		} else {
 			items = append(items, m.Name)
 		}
 	}
-	return some(items)
+	return joinTruncated(items)
 }
 
 // primaryProblem returns the condition that best explains why a machine is unhealthy: a configuration failure first, then a failed
 // reconcile. Other problems usually follow from those two.
-func (p Planned) trouble() Condition {
-	if p.Seen == nil {
+func (p Planned) primaryProblem() Condition {
+	if p.Observed == nil {
 		return Condition{}
 	}
-	for _, c := range []Condition{p.Seen.Configured, p.Seen.Synced} {
+	for _, c := range []Condition{p.Observed.Configured, p.Observed.Synced} {
 		if c.False() && c.Reason != reasons.NotApplied {
 			return c
 		}
 	}
-	if p.Seen.Ready.False() {
-		return p.Seen.Ready
+	if p.Observed.Ready.False() {
+		return p.Observed.Ready
 	}
 	return Condition{}
 }
@@ -163,12 +163,12 @@ func (p Planned) trouble() Condition {
 // isStuck reports whether a machine has a problem, as opposed to starting normally or waiting for its place in the rollout order.
 func (p Planned) isStuck() bool {
 	normal := []xpv2.ConditionReason{"", xpv2.ReasonCreating, reasons.Booting, reasons.AwaitingCluster, reasons.WaitingForTurn}
-	reason := p.trouble().Reason
-	return !slices.Contains(normal, reason) || (reason == reasons.Booting && p.Seen.EtcdBlocked)
+	reason := p.primaryProblem().Reason
+	return !slices.Contains(normal, reason) || (reason == reasons.Booting && p.Observed.EtcdBlocked)
 }
 
 // joinTruncated joins the first few items and counts the rest.
-func some(all []string) string {
+func joinTruncated(all []string) string {
 	const few = 3
 	if len(all) <= few {
 		return strings.Join(all, ", ")
@@ -178,33 +178,33 @@ func some(all []string) string {
 
 func machinesListed(f Facts, p Plan) *fnv1.Condition {
 	switch {
-	case len(f.Sourceless) > 0:
-		return condition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInventoryUnknown,
+	case len(f.MissingInventory) > 0:
+		return newCondition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInventoryUnknown,
 			"The inventory of these pools does not exist or cannot be read, so their machines are left unchanged: "+
-				strings.Join(f.Sourceless, ", ")+". Create the inventory in the namespace of the cluster, or correct the pool's from field")
+				strings.Join(f.MissingInventory, ", ")+". Create the inventory in the namespace of the cluster, or correct the pool's from field")
 	case len(p.Kept) > 0:
 	case len(f.Short) > 0:
-		return condition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonTooFew,
+		return newCondition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonTooFew,
 			"Pools with fewer approved machines than replicas: "+strings.Join(f.Short, ", "))
 	default:
-		return condition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllListed, "")
+		return newCondition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllListed, "")
 	}
-	return condition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonKept,
+	return newCondition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonKept,
 		fmt.Sprintf("These machines are no longer listed but are kept: %s. To remove a machine, add its name to spec.removals. To keep "+
 			"it, list it again", strings.Join(p.Kept, ", ")))
 }
 
-func removal(r Removal) *fnv1.Condition {
+func removalCondition(r Removal) *fnv1.Condition {
 	status := fnv1.Status_STATUS_CONDITION_TRUE
 	if r.Step == Nothing {
 		status = fnv1.Status_STATUS_CONDITION_FALSE
 	}
-	return condition(topology.TypeRemoval, status, r.Reason, r.Message)
+	return newCondition(topology.TypeRemoval, status, r.Reason, r.Message)
 }
 
 func deletionProtected(f Facts) *fnv1.Condition {
-	if f.replaces() || (f.Wrong != nil && f.isNew()) {
-		return condition(
+	if f.awaitsTeardown() || (f.SpecErr != nil && f.isNew()) {
+		return newCondition(
 			topology.TypeDeletionProtected,
 			fnv1.Status_STATUS_CONDITION_FALSE,
 			topology.ReasonNothingToProtect,
@@ -212,7 +212,7 @@ func deletionProtected(f Facts) *fnv1.Condition {
 		)
 	}
 	if f.Owner.AllowDelete {
-		return condition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonAllowed,
+		return newCondition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonAllowed,
 			"Deleting the topology tears down the cluster and wipes its machines. Remove the annotation "+v1alpha1.AnnotationAllowDelete+" "+
 				"to protect it again")
 	}
@@ -222,15 +222,15 @@ func deletionProtected(f Facts) *fnv1.Condition {
 	}
 	for _, name := range wanted {
 		if !f.Guards[name].True() {
-			return condition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonProtecting, "The Usage "+
+			return newCondition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonProtecting, "The Usage "+
 				"that protects the topology is not ready yet")
 		}
 	}
-	return condition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonProtected,
+	return newCondition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonProtected,
 		"To tear down the cluster, annotate this resource with "+v1alpha1.AnnotationAllowDelete+": \"true\" and delete it")
 }
 
-func condition(t string, s fnv1.Status, reason, message string) *fnv1.Condition {
+func newCondition(t string, s fnv1.Status, reason, message string) *fnv1.Condition {
 	c := &fnv1.Condition{Type: t, Status: s, Reason: reason, Target: fnv1.Target_TARGET_COMPOSITE_AND_CLAIM.Enum()}
 	if message != "" {
 		c.Message = &message
@@ -239,7 +239,7 @@ func condition(t string, s fnv1.Status, reason, message string) *fnv1.Condition 
 }
 
 // formatVersions returns the running versions, followed by the desired version if it differs.
-func versions(running []string, declared string) string {
+func formatVersions(running []string, declared string) string {
 	is := cmp.Or(strings.Join(running, ","), "none")
 	if declared == "" || is == declared {
 		return is
@@ -252,8 +252,8 @@ func Status(f Facts, p Plan) (*structpb.Struct, error) {
 	s := topology.TalosTopologyStatus{
 		Cluster: f.Owner.Base(), Kept: p.Kept,
 		Versions: topology.VersionsSummary{
-			Talos:      versions(f.Cluster.Running.Talos, f.Spec.Versions.Talos),
-			Kubernetes: versions(f.Cluster.Running.Kubernetes, f.Spec.Versions.Kubernetes),
+			Talos:      formatVersions(f.Cluster.Running.Talos, f.Spec.Versions.Talos),
+			Kubernetes: formatVersions(f.Cluster.Running.Kubernetes, f.Spec.Versions.Kubernetes),
 		},
 	}
 	if p.Removal.Step != Nothing {
@@ -273,7 +273,7 @@ func Status(f Facts, p Plan) (*structpb.Struct, error) {
 			counts.Ready++
 		}
 	}
-	approved, behind := p.approved()
+	approved, behind := p.countApproved()
 	s.UpToDate = fmt.Sprintf("%d/%d", approved-len(behind), approved)
 	for _, counts := range []*topology.Counts{&s.ControlPlanes, &s.Workers} {
 		counts.Summary = fmt.Sprintf("%d/%d", counts.Ready, counts.Composed)

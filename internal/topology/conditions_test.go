@@ -13,7 +13,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 )
 
-func TestClusterReadyTellsWhatIsTheMatter(t *testing.T) {
+func TestClusterReadyReportsCause(t *testing.T) {
 	cases := map[string]struct {
 		reason  string
 		c       Cluster
@@ -83,7 +83,7 @@ func (o observedRollout) facts(t *testing.T) Facts {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.Wrong = nil // The request has no spec.
+	f.SpecErr = nil // The request has no spec.
 	return f
 }
 
@@ -114,7 +114,7 @@ func TestUpToDateReason(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			plan := Plan{Machines: []Planned{{Name: "cp-1", Seen: &Machine{Approved: true, Configured: tc.machine}}}}
+			plan := Plan{Machines: []Planned{{Name: "cp-1", Observed: &Machine{Approved: true, Configured: tc.machine}}}}
 			if diff := cmp.Diff(tc.want, upToDate(tc.rollout.facts(t), plan).GetReason()); diff != "" {
 				t.Errorf("reason: -want, +got:\n%s", diff)
 			}
@@ -125,7 +125,7 @@ func TestUpToDateReason(t *testing.T) {
 func TestIsStuckIgnoresTheMessage(t *testing.T) {
 	booting := Condition{Status: corev1.ConditionFalse, Reason: "Booting", Message: "One sentence. Another sentence"}
 	for _, blocked := range []bool{false, true} {
-		if got := (Planned{Seen: &Machine{Ready: booting, EtcdBlocked: blocked}}).isStuck(); got != blocked {
+		if got := (Planned{Observed: &Machine{Ready: booting, EtcdBlocked: blocked}}).isStuck(); got != blocked {
 			t.Errorf("isStuck() = %t for a booting machine with EtcdBlocked %t", got, blocked)
 		}
 	}

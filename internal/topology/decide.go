@@ -25,17 +25,17 @@ type Planned struct {
 	Name   string
 	Listed *roster.Machine
 	// Observed is the existing TalosMachine, or nil.
-	Seen *Machine
+	Observed *Machine
 	// Allow is true if the machine should have the allow-delete annotation.
 	Allow bool
 }
 
 // Ready reports whether the machine's Ready condition is true.
-func (p Planned) Ready() bool { return p.Seen != nil && p.Seen.Ready.True() }
+func (p Planned) Ready() bool { return p.Observed != nil && p.Observed.Ready.True() }
 
 // isApproved reports whether the machine is approved in the topology or in its TalosMachine.
-func (p Planned) approved() bool {
-	return (p.Listed != nil && p.Listed.Parameters.Approved) || (p.Seen != nil && p.Seen.Approved)
+func (p Planned) isApproved() bool {
+	return (p.Listed != nil && p.Listed.Parameters.Approved) || (p.Observed != nil && p.Observed.Approved)
 }
 
 // Role returns the role of the machine.
@@ -43,7 +43,7 @@ func (p Planned) Role() v1alpha1.MachineRole {
 	if p.Listed != nil {
 		return p.Listed.Role
 	}
-	return p.Seen.Role
+	return p.Observed.Role
 }
 
 // A Step is the action for a removal in one reconcile.
@@ -73,31 +73,31 @@ type Removal struct {
 // Decide returns the desired state. It is a pure function: the same facts give the same plan.
 func Decide(f Facts) Plan {
 	switch {
-	case f.replaces():
+	case f.awaitsTeardown():
 		return Plan{Removal: Removal{Step: Nothing, Reason: topology.ReasonNothingToRemove}}
-	case f.Wrong != nil:
-		return asItIs(f)
+	case f.SpecErr != nil:
+		return keepObserved(f)
 	}
 	plan := Plan{Removal: decideRemoval(f)}
 	for i := range f.Listed {
 		l := &f.Listed[i]
 		m, exists := f.machine(l.Name)
-		if f.asked(l.Name) && (!exists || f.going(m)) {
+		if f.isRemovalRequested(l.Name) && (!exists || f.isLeaving(m)) {
 			continue // The machine is removed or being removed. Desiring it would re-create it.
 		}
 		p := Planned{Name: l.Name, Listed: l}
 		if exists {
-			p.Seen = &m
+			p.Observed = &m
 		}
 		plan.Machines = append(plan.Machines, p)
 	}
 	for _, m := range f.Machines {
 		// Desiring a machine that is already being deleted does not protect it, and would re-create it afterwards.
-		if f.listed(m.Name) || f.going(m) {
+		if f.isListed(m.Name) || f.isLeaving(m) {
 			continue
 		}
-		plan.Machines = append(plan.Machines, Planned{Name: m.Name, Seen: &m})
-		if !f.asked(m.Name) {
+		plan.Machines = append(plan.Machines, Planned{Name: m.Name, Observed: &m})
+		if !f.isRemovalRequested(m.Name) {
 			plan.Kept = append(plan.Kept, m.Name)
 		}
 	}
@@ -117,7 +117,7 @@ func Decide(f Facts) Plan {
 
 // keepObserved returns the plan for an invalid spec. It keeps all machines unchanged and starts no removal. Deletions in progress
 // continue.
-func asItIs(f Facts) Plan {
+func keepObserved(f Facts) Plan {
 	plan := Plan{Removal: decideRemoval(f)}
 	if plan.Removal.Step == Allow || plan.Removal.Step == Drop {
 		plan.Removal = Removal{Step: Nothing, Reason: topology.ReasonInvalid, Message: "No machine is removed until the topology is " +
@@ -125,7 +125,7 @@ func asItIs(f Facts) Plan {
 	}
 	for _, m := range f.Machines {
 		if m.Referenced && !m.Deleting {
-			plan.Machines = append(plan.Machines, Planned{Name: m.Name, Seen: &m})
+			plan.Machines = append(plan.Machines, Planned{Name: m.Name, Observed: &m})
 		}
 	}
 	return plan
@@ -136,15 +136,15 @@ func decideRemoval(f Facts) Removal {
 	var going, gone []string
 	var candidates []Machine
 	for _, m := range f.Machines {
-		if f.going(m) {
-			going = append(going, goingAs(m))
+		if f.isLeaving(m) {
+			going = append(going, describeRemoval(m))
 		}
 	}
 	for _, name := range f.removals() {
 		switch m, exists := f.machine(name); {
 		case !exists:
 			gone = append(gone, name)
-		case !f.going(m):
+		case !f.isLeaving(m):
 			candidates = append(candidates, m)
 		}
 	}
@@ -152,9 +152,9 @@ func decideRemoval(f Facts) Removal {
 	case len(going) > 0:
 		return Removal{
 			Step:    Watch,
-			Machine: firstGoing(f),
+			Machine: firstLeaving(f),
 			Reason:  topology.ReasonRemoving,
-			Message: "Removal in progress: " + strings.Join(going, "; ") + alsoWaiting(candidates),
+			Message: "Removal in progress: " + strings.Join(going, "; ") + describeQueue(candidates),
 		}
 	case len(candidates) == 0 && len(gone) > 0:
 		return Removal{
@@ -166,19 +166,19 @@ func decideRemoval(f Facts) Removal {
 	case len(candidates) == 0:
 		return Removal{Step: Nothing, Reason: topology.ReasonNothingToRemove, Message: "No removal is requested"}
 	}
-	return choose(f, candidates)
+	return selectRemoval(f, candidates)
 }
 
 // selectRemoval selects one candidate. A machine that already has the allow-delete annotation is first, and the others follow in request
 // order. A blocked candidate does not delay the others, so unhealthy machines are removed first.
-func choose(f Facts, candidates []Machine) Removal {
+func selectRemoval(f Facts, candidates []Machine) Removal {
 	var waits []string
 	reason := ""
-	slices.SortStableFunc(candidates, func(a, b Machine) int { return before(a.Allowed, b.Allowed) })
+	slices.SortStableFunc(candidates, func(a, b Machine) int { return trueFirst(a.Allowed, b.Allowed) })
 	for _, m := range candidates {
-		w := gate(f, m)
+		w := checkGate(f, m)
 		if w == nil {
-			return let(m)
+			return advanceRemoval(m)
 		}
 		if reason == "" {
 			reason = w.reason
@@ -189,7 +189,7 @@ func choose(f Facts, candidates []Machine) Removal {
 }
 
 // advanceRemoval sets the allow-delete annotation first, and drops the machine once the provider has observed the annotation.
-func let(m Machine) Removal {
+func advanceRemoval(m Machine) Removal {
 	if m.Allowed && m.Referenced && m.Removable.True() {
 		return Removal{Step: Drop, Machine: m.Name, Reason: topology.ReasonRemoving, Message: fmt.Sprintf("Removing %s", m.Name)}
 	}
@@ -198,18 +198,18 @@ func let(m Machine) Removal {
 }
 
 // describeRemoval returns the name of a machine with the reason and message of its Removal condition.
-func goingAs(m Machine) string {
+func describeRemoval(m Machine) string {
 	if m.Removal.Message == "" {
 		return m.Name
 	}
 	return fmt.Sprintf("%s (%s: %s)", m.Name, m.Removal.Reason, m.Removal.Message)
 }
 
-func firstGoing(f Facts) string {
-	return f.Machines[slices.IndexFunc(f.Machines, f.going)].Name
+func firstLeaving(f Facts) string {
+	return f.Machines[slices.IndexFunc(f.Machines, f.isLeaving)].Name
 }
 
-func alsoWaiting(candidates []Machine) string {
+func describeQueue(candidates []Machine) string {
 	if len(candidates) == 0 {
 		return ""
 	}
@@ -221,7 +221,7 @@ func alsoWaiting(candidates []Machine) string {
 }
 
 // trueFirst is a comparison function that sorts true before false.
-func before(a, b bool) int {
+func trueFirst(a, b bool) int {
 	switch {
 	case a == b:
 		return 0

@@ -20,7 +20,7 @@ type Facts struct {
 	// Spec is the spec of the topology.
 	Spec topology.TalosTopologySpec
 	// SpecErr is the validation error of the spec, or nil. While it is set, all composed resources stay unchanged.
-	Wrong error
+	SpecErr error
 	// Earlier lists the remaining objects of an earlier topology with this name that is being torn down.
 	Earlier []string
 	// LookedAt is zero unless Crossplane's circuit breaker is dropping events for this topology. It then advances in whole minutes from the
@@ -33,7 +33,7 @@ type Facts struct {
 	// Inventories holds the inventories that pools refer to, by name. An inventory that does not exist or cannot be read has no entry.
 	Inventories map[string]*v1alpha1.TalosInventory
 	// MissingInventory names the pools whose inventory is unavailable.
-	Sourceless []string
+	MissingInventory []string
 	// Cluster is the observed TalosCluster.
 	Cluster Cluster
 	// Machines are the existing TalosMachines, sorted by name.
@@ -148,23 +148,23 @@ func (f Facts) machine(name string) (Machine, bool) {
 }
 
 // isListed reports whether the spec lists a machine with the given name.
-func (f Facts) listed(name string) bool {
+func (f Facts) isListed(name string) bool {
 	return slices.ContainsFunc(f.Listed, func(l roster.Machine) bool { return l.Name == name })
 }
 
 // isRemovalRequested reports whether the user has requested the removal of a machine, by name or by reducing replicas.
-func (f Facts) asked(name string) bool { return slices.Contains(f.removals(), name) }
+func (f Facts) isRemovalRequested(name string) bool { return slices.Contains(f.removals(), name) }
 
 // isLeaving reports whether a machine is being deleted, or was dropped and its deletion is not observed yet.
-func (f Facts) going(m Machine) bool {
-	return m.Deleting || (!m.Referenced && m.Allowed && f.asked(m.Name))
+func (f Facts) isLeaving(m Machine) bool {
+	return m.Deleting || (!m.Referenced && m.Allowed && f.isRemovalRequested(m.Name))
 }
 
 // approvedControlPlanes counts the approved control planes that are not being removed.
 func (f Facts) approvedControlPlanes() int {
 	n := 0
 	for _, m := range f.Machines {
-		if m.Role == v1alpha1.RoleControlPlane && m.Approved && !f.going(m) {
+		if m.Role == v1alpha1.RoleControlPlane && m.Approved && !f.isLeaving(m) {
 			n++
 		}
 	}
@@ -173,7 +173,7 @@ func (f Facts) approvedControlPlanes() int {
 
 // awaitsTeardown reports whether an earlier topology with this name is still being torn down, or may be. Nothing is composed until then,
 // because its remaining resources would be mistaken for those of this topology.
-func (f Facts) replaces() bool { return f.isNew() && (len(f.Earlier) > 0 || !f.Complete) }
+func (f Facts) awaitsTeardown() bool { return f.isNew() && (len(f.Earlier) > 0 || !f.Complete) }
 
 // isNew reports whether the topology has not composed any resources yet. If only the TalosCluster is missing, it was deleted externally.
 // Its machines still exist, and Crossplane would delete them if they were not desired.
@@ -182,13 +182,13 @@ func (f Facts) isNew() bool {
 }
 
 // isUsable reports whether clients can use the cluster. Missing or unready machines do not affect the result.
-func (f Facts) serves() bool {
+func (f Facts) isUsable() bool {
 	return f.Cluster.Exists && f.Cluster.Ready.True() && (len(f.Cluster.Connection) > 0 || len(f.Secret) > 0)
 }
 
 // isSettled reports whether no change is in progress.
 func (f Facts) isSettled(p Plan) bool {
-	return f.serves() && f.LookedAt.IsZero() && !f.Owner.AllowDelete && !f.Owner.Unsynced &&
+	return f.isUsable() && f.LookedAt.IsZero() && !f.Owner.AllowDelete && !f.Owner.Unsynced &&
 		p.Removal.Reason == topology.ReasonNothingToRemove &&
-		!slices.ContainsFunc(p.Machines, func(m Planned) bool { return m.approved() && !m.Ready() })
+		!slices.ContainsFunc(p.Machines, func(m Planned) bool { return m.isApproved() && !m.Ready() })
 }

@@ -34,7 +34,7 @@ func NewFunction(log logging.Logger, clk clock.PassiveClock) *Function {
 
 // activeTTL is the response TTL, and thus the requeue interval, while a change is in progress. Crossplane normally reacts to events
 // immediately. After a burst of events its circuit breaker drops them for minutes, and activeTTL then bounds the delay of each step.
-const soon = 6 * time.Second
+const activeTTL = 6 * time.Second
 
 // RunFunction composes one topology. It reports unreadable input as a fatal result, which makes Crossplane change nothing. It never
 // returns an error, because Crossplane would retry without showing the error to the owner of the claim.
@@ -42,7 +42,7 @@ func (fn *Function) RunFunction(_ context.Context, req *fnv1.RunFunctionRequest)
 	rsp := response.To(req, response.DefaultTTL)
 	if err := compose(req, rsp, fn.clock.Now()); err != nil {
 		fn.log.Debug("Cannot compose topology", "tag", req.GetMeta().GetTag(), "error", err)
-		rsp.Conditions = append(rsp.GetConditions(), invalid(err))
+		rsp.Conditions = append(rsp.GetConditions(), invalidCondition(err))
 		response.Fatal(rsp, err)
 		return rsp, nil
 	}
@@ -58,7 +58,7 @@ func compose(req *fnv1.RunFunctionRequest, rsp *fnv1.RunFunctionResponse, now ti
 	}
 	plan := Decide(f)
 	if !f.isSettled(plan) {
-		rsp.Meta.Ttl = durationpb.New(soon)
+		rsp.Meta.Ttl = durationpb.New(activeTTL)
 	}
 	objects, err := Render(f, plan)
 	if err != nil {
@@ -68,11 +68,11 @@ func compose(req *fnv1.RunFunctionRequest, rsp *fnv1.RunFunctionResponse, now ti
 	if err != nil {
 		return err
 	}
-	rsp.Desired = desire(f, req.GetDesired(), objects, status)
+	rsp.Desired = mergeDesired(f, req.GetDesired(), objects, status)
 	rsp.Requirements = requirements(f)
 	rsp.Conditions = append(rsp.GetConditions(), Conditions(f, plan)...)
-	if f.Wrong != nil {
-		response.Warning(rsp, f.Wrong).TargetCompositeAndClaim()
+	if f.SpecErr != nil {
+		response.Warning(rsp, f.SpecErr).TargetCompositeAndClaim()
 	}
 	if plan.Removal.Step == Drop {
 		response.Normal(rsp, plan.Removal.Message).WithReason(reasonRemoving).TargetCompositeAndClaim()
@@ -81,8 +81,8 @@ func compose(req *fnv1.RunFunctionRequest, rsp *fnv1.RunFunctionResponse, now ti
 }
 
 // mergeDesired adds the objects and the status to the desired state from earlier functions in the pipeline.
-func desire(f Facts, before *fnv1.State, objects map[string]*fnv1.Resource, status *structpb.Struct) *fnv1.State {
-	composite := &fnv1.Resource{Resource: status, Ready: ready(f.serves() && before.GetComposite().GetReady() != fnv1.Ready_READY_FALSE)}
+func mergeDesired(f Facts, before *fnv1.State, objects map[string]*fnv1.Resource, status *structpb.Struct) *fnv1.State {
+	composite := &fnv1.Resource{Resource: status, Ready: toReady(f.isUsable() && before.GetComposite().GetReady() != fnv1.Ready_READY_FALSE)}
 	for key, value := range before.GetComposite().GetResource().GetFields()["status"].GetStructValue().GetFields() {
 		if s := status.GetFields()["status"].GetStructValue(); s.GetFields()[key] == nil {
 			s.Fields[key] = value

@@ -19,11 +19,11 @@ func waitFor(reason, format string, args ...any) *wait {
 
 // checkGate returns nil if a machine may be removed now, or the reason to wait. Unknown facts cause a wait. The caller has already
 // checked that no other machine is being removed.
-func gate(f Facts, m Machine) *wait {
+func checkGate(f Facts, m Machine) *wait {
 	if !f.Complete {
 		return waitFor(topology.ReasonAwaitingRemoval, "it is not known yet whether another machine is being removed")
 	}
-	checks := []func(Facts, Machine) *wait{additionIsMissing, countWouldBreak, clusterIsUnsettled, providerRefuses}
+	checks := []func(Facts, Machine) *wait{awaitAdditions, checkControlPlaneCount, awaitSettledCluster, checkRemovable}
 	if !m.Approved || m.Voteless {
 		// The machine never became part of the cluster, so its removal is not disruptive. A member that is never promoted may also block other
 		// joins and cluster readiness. The provider verifies against etcd that the machine is still not a voter.
@@ -40,10 +40,10 @@ func gate(f Facts, m Machine) *wait {
 // awaitAdditions waits for the listed machines that have not joined. The removal of a control plane does not wait for workers. Before the
 // etcd bootstrap it waits only for the TalosMachines to exist, because no machine can join yet and a broken machine may be blocking the
 // bootstrap.
-func additionIsMissing(f Facts, m Machine) *wait {
+func awaitAdditions(f Facts, m Machine) *wait {
 	var missing []string
 	for _, l := range f.Listed {
-		if !l.Parameters.Approved || f.asked(l.Name) || (l.Role == v1alpha1.RoleWorker && m.Role == v1alpha1.RoleControlPlane) {
+		if !l.Parameters.Approved || f.isRemovalRequested(l.Name) || (l.Role == v1alpha1.RoleWorker && m.Role == v1alpha1.RoleControlPlane) {
 			continue
 		}
 		seen, exists := f.machine(l.Name)
@@ -60,7 +60,7 @@ func additionIsMissing(f Facts, m Machine) *wait {
 }
 
 // checkControlPlaneCount keeps the number of control planes from falling below the desired count.
-func countWouldBreak(f Facts, m Machine) *wait {
+func checkControlPlaneCount(f Facts, m Machine) *wait {
 	n, declared := f.approvedControlPlanes(), f.Spec.ControlPlanes.Count
 	switch {
 	case m.Role != v1alpha1.RoleControlPlane:
@@ -78,7 +78,7 @@ func countWouldBreak(f Facts, m Machine) *wait {
 
 // awaitSettledCluster waits until the cluster is ready and has no other disruption. The removal of a control plane may start or end a
 // change of the control plane count. The removal of a worker waits until that change is complete.
-func clusterIsUnsettled(f Facts, m Machine) *wait {
+func awaitSettledCluster(f Facts, m Machine) *wait {
 	c := f.Cluster
 	switch {
 	case !c.Exists:
@@ -88,19 +88,19 @@ func clusterIsUnsettled(f Facts, m Machine) *wait {
 	case !c.Bootstrapped:
 		return nil // There is no availability to protect yet, and the cluster may not become ready until this machine is removed.
 	case !c.Ready.True():
-		return waitFor(topology.ReasonAwaitingCluster, "the TalosCluster is not known to be ready%s", because(c.Ready))
+		return waitFor(topology.ReasonAwaitingCluster, "the TalosCluster is not known to be ready%s", reasonSuffix(c.Ready))
 	case c.Disruption != "":
 		return waitFor(topology.ReasonAwaitingCluster, "another disruption is in progress: %s", c.Disruption)
 	case m.Role == v1alpha1.RoleWorker && (!c.Transitioning.False() || f.approvedControlPlanes()%2 == 0):
 		return waitFor(topology.ReasonAwaitingCluster, "the number of control planes is even. Finish the control plane change first%s",
-			because(c.Transitioning))
+			reasonSuffix(c.Transitioning))
 	}
 	return nil
 }
 
 // checkRemovable checks the result of the provider's guards in the machine's Removable condition. A missing allow-delete annotation does
 // not block, because the function sets it next.
-func providerRefuses(_ Facts, m Machine) *wait {
+func checkRemovable(_ Facts, m Machine) *wait {
 	r := m.Removable
 	switch {
 	case r.True(), r.False() && r.Reason == reasons.NotAllowed:
@@ -112,7 +112,7 @@ func providerRefuses(_ Facts, m Machine) *wait {
 }
 
 // reasonSuffix formats the reason and message of a condition as a message suffix.
-func because(c Condition) string {
+func reasonSuffix(c Condition) string {
 	switch {
 	case c.Reason == "":
 		return ""

@@ -38,7 +38,7 @@ func (f *Facts) readInventories(req *fnv1.RunFunctionRequest) {
 		}
 		for _, r := range req.GetRequiredResources()[prefixInventory+p.From.Inventory].GetItems() {
 			inventory := &v1alpha1.TalosInventory{}
-			if err := into(r.GetResource(), inventory); err == nil && inventory.GetName() == p.From.Inventory {
+			if err := decode(r.GetResource(), inventory); err == nil && inventory.GetName() == p.From.Inventory {
 				f.Inventories[p.From.Inventory] = inventory
 			}
 		}
@@ -46,7 +46,7 @@ func (f *Facts) readInventories(req *fnv1.RunFunctionRequest) {
 }
 
 // isSourceKnown reports whether the machines that are available to a pool are known.
-func (f *Facts) knowsSource(p topology.Pool) bool {
+func (f *Facts) isSourceKnown(p topology.Pool) bool {
 	return p.From == nil || f.Inventories[p.From.Inventory] != nil
 }
 
@@ -54,21 +54,21 @@ func (f *Facts) knowsSource(p topology.Pool) bool {
 //
 // An approval is copied from an approved entry only when the machine is allocated. After that, the approved identity is read from the
 // TalosMachine, so that editing the entry cannot transfer the approval to another machine.
-func (f *Facts) offer(p topology.Pool) {
-	if p.From == nil || !f.knowsSource(p) {
+func (f *Facts) addInventoryMachines(p topology.Pool) {
+	if p.From == nil || !f.isSourceKnown(p) {
 		return
 	}
 	inventory := f.Inventories[p.From.Inventory]
 	for _, e := range inventory.Spec.Machines {
-		l := roster.Taken(p, e)
+		l := roster.FromInventory(p, e)
 		m, exists := f.machine(l.Name)
 		switch {
-		case f.listed(l.Name):
+		case f.isListed(l.Name):
 			continue
-		case exists && m.Pool == p.Name && address.Normal(m.forProvider("address")) == address.Normal(e.Address):
+		case exists && m.Pool == p.Name && address.Normalize(m.forProvider("address")) == address.Normalize(e.Address):
 			l.Parameters.Approved, l.Parameters.Address = m.Approved, m.forProvider("address")
 			l.Parameters.UUID, l.Parameters.MaintenanceFingerprint = m.forProvider("uuid"), m.forProvider("maintenanceFingerprint")
-		case exists || !isFree(inventory, e) || !selects(p.From, e) || f.holds(e.Address) || f.checkMachineName(l.Name) != nil:
+		case exists || !isFree(inventory, e) || !matchesSelector(p.From, e) || f.usesAddress(e.Address) || f.checkMachineName(l.Name) != nil:
 			continue
 		}
 		f.Listed = append(f.Listed, l)
@@ -82,7 +82,7 @@ func isFree(inventory *v1alpha1.TalosInventory, e v1alpha1.InventoryMachine) boo
 	})
 }
 
-func selects(from *topology.Source, e v1alpha1.InventoryMachine) bool {
+func matchesSelector(from *topology.Source, e v1alpha1.InventoryMachine) bool {
 	if from.Selector == nil {
 		return true
 	}
@@ -95,21 +95,21 @@ func selects(from *topology.Source, e v1alpha1.InventoryMachine) bool {
 }
 
 // usesAddress reports whether a machine of the topology already has an address. The inventory status may not reflect that yet.
-func (f *Facts) holds(at string) bool {
-	at = address.Normal(at)
-	return slices.ContainsFunc(f.Machines, func(m Machine) bool { return address.Normal(m.forProvider("address")) == at }) ||
-		slices.ContainsFunc(f.Listed, func(l roster.Machine) bool { return address.Normal(l.Parameters.Address) == at })
+func (f *Facts) usesAddress(at string) bool {
+	at = address.Normalize(at)
+	return slices.ContainsFunc(f.Machines, func(m Machine) bool { return address.Normalize(m.forProvider("address")) == at }) ||
+		slices.ContainsFunc(f.Listed, func(l roster.Machine) bool { return address.Normalize(l.Parameters.Address) == at })
 }
 
 // describeShortage describes a pool with fewer machines than replicas, and the next step.
-func (f *Facts) short(p topology.Pool, has int) string {
+func (f *Facts) describeShortage(p topology.Pool, has int) string {
 	if p.From == nil {
 		return fmt.Sprintf("%s (%d of %d)", p.Name, has, *p.Replicas)
 	}
 	inventory := f.Inventories[p.From.Inventory]
 	why := "has no other machine that is free, approved and selected"
 	for _, e := range inventory.Spec.Machines {
-		if err := f.checkMachineName(roster.Taken(p, e).Name); err != nil && isFree(inventory, e) {
+		if err := f.checkMachineName(roster.FromInventory(p, e).Name); err != nil && isFree(inventory, e) {
 			why = "has a free machine that cannot be used because " + err.Error()
 		}
 	}

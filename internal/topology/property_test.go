@@ -16,9 +16,9 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// TestNothingFallsOut lets people, the provider and accidents do anything in any order. Whatever happens, no machine leaves
+// TestNoMachineIsDroppedWithoutRequest lets people, the provider and accidents do anything in any order. Whatever happens, no machine leaves
 // the desired state unless its removal was asked for by name and its permission was seen, and one at a time.
-func TestNothingFallsOut(t *testing.T) {
+func TestNoMachineIsDroppedWithoutRequest(t *testing.T) {
 	moved := map[string]int{}
 	rapid.Check(t, func(t *rapid.T) {
 		c := newCore(t)

@@ -24,27 +24,27 @@ const secretType corev1.SecretType = "connection.crossplane.io/v1alpha1"
 // Render returns the composed resources of a plan, by composed resource name.
 func Render(f Facts, p Plan) (map[string]*fnv1.Resource, error) {
 	out := map[string]*fnv1.Resource{}
-	if f.replaces() || (f.Wrong != nil && f.isNew()) {
+	if f.awaitsTeardown() || (f.SpecErr != nil && f.isNew()) {
 		return out, nil // There is nothing to keep or protect.
 	}
-	objects := guards(f)
-	if f.Wrong == nil {
-		objects[nameCluster] = object{cluster(f), f.Cluster.Ready.True()}
+	objects := renderUsages(f)
+	if f.SpecErr == nil {
+		objects[nameCluster] = object{renderCluster(f), f.Cluster.Ready.True()}
 	} else if f.Cluster.Exists {
 		objects[nameCluster] = object{
-			kept(f, v1alpha1.TalosClusterKind, f.Owner.Base(), "", f.Owner.AllowDelete, f.Cluster.Spec),
+			renderKept(f, v1alpha1.TalosClusterKind, f.Owner.Base(), "", f.Owner.AllowDelete, f.Cluster.Spec),
 			f.Cluster.Ready.True(),
 		}
 	}
-	if secret := connection(f); secret != nil {
+	if secret := renderConnectionSecret(f); secret != nil {
 		objects[nameConnection] = object{secret, f.Secret != nil}
 	}
 	for _, m := range p.Machines {
 		o := object{ready: m.Ready()}
 		if m.Listed != nil {
-			o.object = listed(f, m)
+			o.object = renderMachine(f, m)
 		} else {
-			o.object = kept(f, v1alpha1.TalosMachineKind, machineName(f, m.Name), m.Seen.Pool, m.Allow, m.Seen.Spec)
+			o.object = renderKept(f, v1alpha1.TalosMachineKind, machineName(f, m.Name), m.Observed.Pool, m.Allow, m.Observed.Spec)
 		}
 		objects[prefixMachine+m.Name] = o
 	}
@@ -53,7 +53,7 @@ func Render(f Facts, p Plan) (map[string]*fnv1.Resource, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cannot render %q: %w", name, err)
 		}
-		out[name] = &fnv1.Resource{Resource: s, Ready: ready(o.ready)}
+		out[name] = &fnv1.Resource{Resource: s, Ready: toReady(o.ready)}
 	}
 	return out, nil
 }
@@ -64,21 +64,21 @@ type object struct {
 	ready  bool
 }
 
-func ready(is bool) fnv1.Ready {
+func toReady(is bool) fnv1.Ready {
 	if is {
 		return fnv1.Ready_READY_TRUE
 	}
 	return fnv1.Ready_READY_FALSE
 }
 
-func cluster(f Facts) *v1alpha1.TalosCluster {
+func renderCluster(f Facts) *v1alpha1.TalosCluster {
 	s := f.Spec
 	return &v1alpha1.TalosCluster{
 		TypeMeta: metav1.TypeMeta{APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosClusterKind},
 		ObjectMeta: metav1.ObjectMeta{
 			Name: f.Owner.Base(), Namespace: f.Owner.Namespace,
 			Labels:      map[string]string{topology.LabelTopology: f.Owner.Base()},
-			Annotations: permission(f.Owner.AllowDelete),
+			Annotations: allowDeleteAnnotations(f.Owner.AllowDelete),
 		},
 		Spec: v1alpha1.TalosClusterSpec{
 			ManagedResourceSpec: xpv2.ManagedResourceSpec{
@@ -91,7 +91,7 @@ func cluster(f Facts) *v1alpha1.TalosCluster {
 }
 
 // renderMachine returns the TalosMachine for a listed machine.
-func listed(f Facts, p Planned) *v1alpha1.TalosMachine {
+func renderMachine(f Facts, p Planned) *v1alpha1.TalosMachine {
 	parameters := p.Listed.Parameters
 	parameters.ClusterRef = &v1alpha1.ClusterReference{Name: f.Owner.Base()}
 	return &v1alpha1.TalosMachine{
@@ -99,7 +99,7 @@ func listed(f Facts, p Planned) *v1alpha1.TalosMachine {
 		ObjectMeta: metav1.ObjectMeta{
 			Name: machineName(f, p.Name), Namespace: f.Owner.Namespace,
 			Labels:      labels(f, p.Listed.Pool),
-			Annotations: permission(p.Allow),
+			Annotations: allowDeleteAnnotations(p.Allow),
 		},
 		Spec: v1alpha1.TalosMachineSpec{
 			ManagedResourceSpec: xpv2.ManagedResourceSpec{ProviderConfigReference: f.Spec.ProviderConfigRef},
@@ -110,7 +110,7 @@ func listed(f Facts, p Planned) *v1alpha1.TalosMachine {
 
 // renderKept returns an object with its observed spec. It omits the fields that the function does not own: policies, status and foreign
 // annotations.
-func kept(f Facts, kind, name, pool string, allow bool, was map[string]any) *unstructured.Unstructured {
+func renderKept(f Facts, kind, name, pool string, allow bool, was map[string]any) *unstructured.Unstructured {
 	spec := map[string]any{}
 	for _, field := range []string{"forProvider", "providerConfigRef", "writeConnectionSecretToRef"} {
 		if value, exists := was[field]; exists {
@@ -123,7 +123,7 @@ func kept(f Facts, kind, name, pool string, allow bool, was map[string]any) *uns
 	u.SetNamespace(f.Owner.Namespace)
 	u.SetName(name)
 	u.SetLabels(labels(f, pool))
-	if annotations := permission(allow); annotations != nil {
+	if annotations := allowDeleteAnnotations(allow); annotations != nil {
 		u.SetAnnotations(annotations)
 	}
 	return u
@@ -139,7 +139,7 @@ func labels(f Facts, pool string) map[string]string {
 	return l
 }
 
-func permission(allow bool) map[string]string {
+func allowDeleteAnnotations(allow bool) map[string]string {
 	if !allow {
 		return nil
 	}
@@ -148,8 +148,8 @@ func permission(allow bool) map[string]string {
 
 // renderConnectionSecret returns the connection Secret for a topology without a claim. Crossplane publishes the Secret of a claim. The
 // last published data is kept while the cluster reports no connection details.
-func connection(f Facts) *corev1.Secret {
-	data := details(f)
+func renderConnectionSecret(f Facts) *corev1.Secret {
+	data := connectionDetails(f)
 	if f.Owner.Claim != "" || (len(data) == 0 && f.Secret == nil) {
 		return nil
 	}
@@ -165,7 +165,7 @@ func connection(f Facts) *corev1.Secret {
 }
 
 // connectionDetails returns the current connection details of the cluster, or the last published ones.
-func details(f Facts) map[string][]byte {
+func connectionDetails(f Facts) map[string][]byte {
 	if len(f.Cluster.Connection) > 0 {
 		return f.Cluster.Connection
 	}
@@ -175,18 +175,18 @@ func details(f Facts) map[string][]byte {
 // renderUsages returns the Usages that protect the topology and its claim from deletion until the user allows it. Crossplane deletes a
 // topology immediately and leaves its composed resources to the garbage collector. Without a Usage, a refused teardown would leave a
 // running cluster without its topology.
-func guards(f Facts) map[string]object {
+func renderUsages(f Facts) map[string]object {
 	if f.Owner.AllowDelete {
 		return map[string]object{}
 	}
 	o := f.Owner
 	_, seen := f.Guards[nameGuard]
 	if o.Claim == "" {
-		return map[string]object{nameGuard: {usage(f, o.Name, o.APIVersion, o.Kind), seen}}
+		return map[string]object{nameGuard: {newUsage(f, o.Name, o.APIVersion, o.Kind), seen}}
 	}
 	_, claimSeen := f.Guards[nameClaimGuard]
 	return map[string]object{
-		nameClaimGuard: {usage(f, o.Claim, o.ClaimAPIVersion, o.ClaimKind), claimSeen},
+		nameClaimGuard: {newUsage(f, o.Claim, o.ClaimAPIVersion, o.ClaimKind), claimSeen},
 		nameGuard: {&protection.ClusterUsage{
 			TypeMeta:   metav1.TypeMeta{APIVersion: protection.SchemeGroupVersion.String(), Kind: protection.ClusterUsageKind},
 			ObjectMeta: metav1.ObjectMeta{Name: o.Name + "-deletion-guard"},
@@ -198,7 +198,7 @@ func guards(f Facts) map[string]object {
 	}
 }
 
-func usage(f Facts, name, apiVersion, kind string) *protection.Usage {
+func newUsage(f Facts, name, apiVersion, kind string) *protection.Usage {
 	return &protection.Usage{
 		TypeMeta:   metav1.TypeMeta{APIVersion: protection.SchemeGroupVersion.String(), Kind: protection.UsageKind},
 		ObjectMeta: metav1.ObjectMeta{Name: f.Owner.Base() + "-deletion-guard", Namespace: f.Owner.Namespace},

@@ -11,35 +11,35 @@ import (
 // applyReplicas reduces the machine list of each pool with replicas to the machines that should run. Running machines stay, new machines
 // are added in list order, and surplus machines are removed, most recently added first. Unused machines remain in maintenance mode and
 // receive no calls.
-func (f *Facts) take() {
+func (f *Facts) applyReplicas() {
 	for _, p := range f.Spec.Pools {
 		if p.Replicas == nil {
 			continue
 		}
-		f.offer(p)
-		taken, surplus := f.pick(p, *p.Replicas)
+		f.addInventoryMachines(p)
+		taken, surplus := f.selectMachines(p, *p.Replicas)
 		f.Surplus = append(f.Surplus, surplus...)
 		switch {
-		case !f.knowsSource(p):
-			f.Sourceless = append(f.Sourceless, fmt.Sprintf("%s (TalosInventory %q)", p.Name, p.From.Inventory))
+		case !f.isSourceKnown(p):
+			f.MissingInventory = append(f.MissingInventory, fmt.Sprintf("%s (TalosInventory %q)", p.Name, p.From.Inventory))
 		case len(taken) < *p.Replicas:
-			f.Short = append(f.Short, f.short(p, len(taken)))
+			f.Short = append(f.Short, f.describeShortage(p, len(taken)))
 		}
 		f.Listed = slices.DeleteFunc(f.Listed, func(l roster.Machine) bool {
-			return l.Pool == p.Name && !slices.Contains(taken, l.Name) && !f.asked(l.Name)
+			return l.Pool == p.Name && !slices.Contains(taken, l.Name) && !f.isRemovalRequested(l.Name)
 		})
 	}
 }
 
 // selectMachines returns up to n machines of a pool, and the running machines that exceed n. A machine in spec.removals is in neither
 // list, so another machine replaces it.
-func (f *Facts) pick(p topology.Pool, n int) (taken, surplus []string) {
+func (f *Facts) selectMachines(p topology.Pool, n int) (taken, surplus []string) {
 	var running []Machine
 	var free []string
 	for _, l := range f.candidates(p) {
 		m, exists := f.machine(l.Name)
 		switch {
-		case f.asked(l.Name), m.Deleting:
+		case f.isRemovalRequested(l.Name), m.Deleting:
 		case exists && m.Allowed && !m.Referenced:
 			surplus = append(surplus, l.Name) // The machine was just dropped.
 		case exists:
@@ -49,7 +49,7 @@ func (f *Facts) pick(p topology.Pool, n int) (taken, surplus []string) {
 		}
 	}
 	slices.SortStableFunc(running, func(a, b Machine) int { return a.Created.Compare(b.Created) })
-	if !f.knowsSource(p) {
+	if !f.isSourceKnown(p) {
 		n = max(n, len(running)) // Never scale down while the inventory is unavailable.
 	}
 	for _, m := range running[:min(n, len(running))] {
@@ -70,7 +70,7 @@ func (f *Facts) candidates(p topology.Pool) []roster.Machine {
 		}
 	}
 	for _, m := range f.Machines {
-		if p.From != nil && m.Pool == p.Name && !f.listed(m.Name) {
+		if p.From != nil && m.Pool == p.Name && !f.isListed(m.Name) {
 			out = append(out, roster.Machine{Name: m.Name})
 		}
 	}

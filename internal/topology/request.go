@@ -59,7 +59,7 @@ const typeResponsive xpv2.ConditionType = "Responsive"
 func Parse(req *fnv1.RunFunctionRequest, now time.Time) (Facts, error) {
 	x := &xr{}
 	composite := req.GetObserved().GetComposite().GetResource()
-	if err := into(composite, x); err != nil {
+	if err := decode(composite, x); err != nil {
 		return Facts{}, fmt.Errorf("cannot read the topology: %w", err)
 	}
 	owner, err := ownerOf(x)
@@ -76,21 +76,21 @@ func Parse(req *fnv1.RunFunctionRequest, now time.Time) (Facts, error) {
 			return Facts{}, err
 		}
 	}
-	if err := f.complete(req); err != nil {
+	if err := f.observeRequired(req); err != nil {
 		return Facts{}, err
 	}
 	slices.SortFunc(f.Machines, func(a, b Machine) int { return strings.Compare(a.Name, b.Name) })
 	declared := struct {
 		Spec topology.TalosTopologySpec `json:"spec"`
 	}{}
-	if err := into(composite, &declared); err != nil {
-		f.Wrong = fmt.Errorf("cannot read spec: %w", err)
+	if err := decode(composite, &declared); err != nil {
+		f.SpecErr = fmt.Errorf("cannot read spec: %w", err)
 		return f, nil
 	}
 	f.Spec, f.Listed = declared.Spec, roster.List(declared.Spec)
-	if f.Wrong = f.check(); f.Wrong == nil {
+	if f.SpecErr = f.validate(); f.SpecErr == nil {
 		f.readInventories(req)
-		f.take()
+		f.applyReplicas()
 	}
 	return f, nil
 }
@@ -131,7 +131,7 @@ func (f *Facts) observe(name string, r *fnv1.Resource) error {
 		return f.observeSecret(r)
 	case name == nameGuard || name == nameClaimGuard:
 		g := &guard{}
-		if err := into(r.GetResource(), g); err != nil {
+		if err := decode(r.GetResource(), g); err != nil {
 			return fmt.Errorf("cannot read the composed resource %q: %w", name, err)
 		}
 		f.Guards[name] = conditionOf(g, xpv2.TypeReady)
@@ -148,7 +148,7 @@ func (f *Facts) observe(name string, r *fnv1.Resource) error {
 
 // observeRequired adds the machines that Crossplane found by label, which were dropped but still exist. Other objects with the label are
 // not changed, and are listed in Earlier if they belong to an earlier topology with this name.
-func (f *Facts) complete(req *fnv1.RunFunctionRequest) error {
+func (f *Facts) observeRequired(req *fnv1.RunFunctionRequest) error {
 	machines, ok := req.GetRequiredResources()[requiredMachines]
 	cluster, knowsCluster := req.GetRequiredResources()[requiredCluster]
 	f.Complete = ok && knowsCluster
@@ -163,7 +163,7 @@ func (f *Facts) complete(req *fnv1.RunFunctionRequest) error {
 		}
 		name, isMachine := strings.CutPrefix(u.GetAnnotations()[annotationResourceName], prefixMachine)
 		if isEarlier(u, f.Owner.UID) {
-			f.Earlier = append(f.Earlier, u.GetKind()+" "+u.GetName()+because(removalOf(r.GetResource())))
+			f.Earlier = append(f.Earlier, u.GetKind()+" "+u.GetName()+reasonSuffix(removalOf(r.GetResource())))
 		}
 		if _, referenced := f.machine(name); referenced || !isMachine || !controlledBy(u, f.Owner.UID) {
 			continue
@@ -182,7 +182,7 @@ func removalOf(s *structpb.Struct) Condition {
 	o := struct {
 		Status xpv2.ConditionedStatus `json:"status"`
 	}{}
-	if err := into(s, &o); err != nil {
+	if err := decode(s, &o); err != nil {
 		return Condition{}
 	}
 	c := o.Status.GetCondition(v1alpha1.TypeRemoval)
@@ -204,7 +204,7 @@ func controlledBy(u *unstructured.Unstructured, uid string) bool {
 
 func (f *Facts) observeCluster(r *fnv1.Resource) error {
 	c := &v1alpha1.TalosCluster{}
-	if err := intoKind(r.GetResource(), c, nameCluster, v1alpha1.TalosClusterKind); err != nil {
+	if err := decodeKind(r.GetResource(), c, nameCluster, v1alpha1.TalosClusterKind); err != nil {
 		return err
 	}
 	f.Cluster = Cluster{
@@ -247,7 +247,7 @@ func (f *Facts) observeSecret(r *fnv1.Resource) error {
 // machineOf reads a TalosMachine.
 func machineOf(name string, s *structpb.Struct) (Machine, error) {
 	o := &v1alpha1.TalosMachine{}
-	if err := intoKind(s, o, prefixMachine+name, v1alpha1.TalosMachineKind); err != nil {
+	if err := decodeKind(s, o, prefixMachine+name, v1alpha1.TalosMachineKind); err != nil {
 		return Machine{}, err
 	}
 	m := Machine{
@@ -282,20 +282,20 @@ func specOf(s *structpb.Struct) map[string]any {
 
 // decodeKind decodes an object of one of the provider's kinds. A composed resource that has a reserved name but a different kind was
 // created by another function, and must not be overwritten.
-func intoKind(s *structpb.Struct, o any, name, kind string) error {
+func decodeKind(s *structpb.Struct, o any, name, kind string) error {
 	u := &unstructured.Unstructured{Object: s.AsMap()}
 	if u.GetKind() != kind || !strings.HasPrefix(u.GetAPIVersion(), v1alpha1.Group+"/") {
 		return fmt.Errorf("the composed resource %q is a %s (%s), but must be a %s (%s)",
 			name, u.GetKind(), u.GetAPIVersion(), kind, v1alpha1.Group)
 	}
-	if err := into(s, o); err != nil {
+	if err := decode(s, o); err != nil {
 		return fmt.Errorf("cannot read %s %q: %w", kind, u.GetName(), err)
 	}
 	return nil
 }
 
 // decode converts a JSON object to a Go value. It ignores unknown fields, which a newer version may have added.
-func into(s *structpb.Struct, o any) error {
+func decode(s *structpb.Struct, o any) error {
 	raw, err := json.Marshal(s.AsMap())
 	if err != nil {
 		return err

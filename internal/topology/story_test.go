@@ -15,7 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// TestStories tells what becomes of a topology over several passes, one kind of incident in each file of testdata/stories. Run it with
+// TestScenarios tells what becomes of a topology over several passes, one kind of incident in each file of testdata/stories. Run it with
 // -rewrite to write down what is done now, and commit that only if you understand what changed and want it.
 //
 //	topology [claim]     what is declared from now on; see declare
@@ -28,7 +28,7 @@ import (
 //	tell <name> <what>…  let one object say something else, or happen to it
 //	status               the status of the topology
 //	show <name>          what is desired of one object
-func TestStories(t *testing.T) {
+func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, filepath.Join("testdata", "stories"), func(t *testing.T, path string) {
 		c := newCore(t)
 		said := map[string]string{}
@@ -114,7 +114,7 @@ func passes(c *core, times int, said map[string]string) string {
 		if c.rsp.GetDesired().GetComposite().GetReady() == fnv1.Ready_READY_TRUE {
 			state = "ready"
 		}
-		if c.rsp.GetMeta().GetTtl().AsDuration() == soon {
+		if c.rsp.GetMeta().GetTtl().AsDuration() == activeTTL {
 			state += ", looked at again soon"
 		}
 		if said[""] != state {

@@ -18,7 +18,7 @@ var label = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
 
 // validate checks the spec. The XRDs enforce most of these rules, but a spec may have passed an older XRD, or none when a Composition is
 // rendered locally. Such a spec could otherwise shrink or break the cluster.
-func (f *Facts) check() error {
+func (f *Facts) validate() error {
 	s := f.Spec
 	endpoint, err := url.Parse(s.Endpoint)
 	switch {
@@ -58,7 +58,7 @@ func checkPool(p topology.Pool) error {
 }
 
 func (f *Facts) checkMachines() error {
-	if err := roster.Twice(f.Listed); err != nil {
+	if err := roster.CheckDuplicates(f.Listed); err != nil {
 		return err
 	}
 	for i := range f.Listed {
@@ -78,7 +78,7 @@ func (f *Facts) checkMachines() error {
 				"deleted, list it under a new name", l.Name, seen.Role, l.Role, l.Name)
 		}
 		if exists && seen.Approved && !p.Approved {
-			if err := seen.sameAs(l); err != nil {
+			if err := seen.checkApprovedIdentity(l); err != nil {
 				return err
 			}
 			p.Approved = true // An approval is irreversible, because the machine already has its configuration.
@@ -100,7 +100,7 @@ func (f *Facts) checkMachineName(name string) error {
 
 // checkApprovedIdentity returns an error unless an approved machine is listed with the identity that was approved. Otherwise a user
 // without permission to approve could transfer the approval to another machine.
-func (m Machine) sameAs(l *roster.Machine) error {
+func (m Machine) checkApprovedIdentity(l *roster.Machine) error {
 	p := l.Parameters
 	for _, field := range []struct{ name, listed string }{
 		{"address", p.Address}, {"uuid", p.UUID}, {"maintenanceFingerprint", p.MaintenanceFingerprint},

@@ -23,8 +23,8 @@ import (
 // the provider has no permission to check that. They route unauthorized writers to one path and Crossplane compositions to the other. All
 // other writes skip this webhook, so they do not depend on the availability of the provider.
 const (
-	pathNotEntitled = "/approval-without-right"
-	pathComposed    = "/approval-composed"
+	pathUnauthorized = "/approval-without-right"
+	pathComposed     = "/approval-composed"
 )
 
 // Field managers that Crossplane uses. The permissions of Crossplane do not reflect those of the user who caused the write.
@@ -35,18 +35,18 @@ const (
 )
 
 func setupApprovals(s ctrlwebhook.Server) {
-	s.Register(pathNotEntitled, &admission.Webhook{Handler: approvals{}})
-	s.Register(pathComposed, &admission.Webhook{Handler: approvals{entitled: true}})
+	s.Register(pathUnauthorized, &admission.Webhook{Handler: approvalHandler{}})
+	s.Register(pathComposed, &admission.Webhook{Handler: approvalHandler{authorized: true}})
 }
 
 // approvalHandler validates writes that approve machines, for every kind that defines machines.
-type approvals struct {
+type approvalHandler struct {
 	// authorized is true if the writer has permission to approve machines.
-	entitled bool
+	authorized bool
 }
 
 // Handle admits or denies one write.
-func (a approvals) Handle(_ context.Context, req admission.Request) admission.Response {
+func (a approvalHandler) Handle(_ context.Context, req admission.Request) admission.Response {
 	var before, after document
 	var options struct {
 		FieldManager string `json:"fieldManager"`
@@ -62,27 +62,27 @@ func (a approvals) Handle(_ context.Context, req admission.Request) admission.Re
 			return admission.Errored(http.StatusBadRequest, fmt.Errorf("cannot determine which machines the request approves: %w", err))
 		}
 	}
-	verdict, m := approval.Judge(approval.Write{
-		Before:   before.approved(),
-		After:    after.approved(),
-		Entitled: a.entitled,
-		Origin:   after.origin(options.FieldManager),
-		Says:     func(m approval.Machine) bool { return after.says(options.FieldManager, m) },
+	verdict, m := approval.Evaluate(approval.Write{
+		Before:     before.approvedMachines(),
+		After:      after.approvedMachines(),
+		Authorized: a.authorized,
+		Origin:     after.origin(options.FieldManager),
+		IsApplied:  func(m approval.Machine) bool { return after.isAppliedBy(options.FieldManager, m) },
 	})
 	subject := fmt.Sprintf("machine %q at %s", m.Name, m.Address)
 	switch verdict {
 	case approval.Admitted:
 		return admission.Allowed("")
-	case approval.NotEntitled:
+	case approval.Unauthorized:
 		advice := "Omit approved, and have a user with that permission set it"
-		if slices.ContainsFunc(before.approved(), func(b approval.Machine) bool { return b.Name == m.Name }) {
+		if slices.ContainsFunc(before.approvedMachines(), func(b approval.Machine) bool { return b.Name == m.Name }) {
 			advice = "The existing approval only covers the old values. Keep its address, uuid, maintenanceFingerprint and role unchanged, or " +
 				"have a user with that permission change them"
 		}
 		return denied(reasons.MayNotApprove, "This request would approve %s, which gives the machine the keys of its cluster. Approval "+
 			"requires the verb approve on talosmachines.%s in namespace %q, and user %q does not have that permission. %s",
 			subject, v1alpha1.Group, after.namespace(), req.UserInfo.Username, advice)
-	case approval.NotSaid:
+	case approval.NotInTopology:
 		return denied(reasons.ApprovalNotDeclared, "This request would approve %s, but the topology does not approve it. The existing "+
 			"approval was set outside the topology and only covers the old values. Set approved: true for the machine in the topology, "+
 			"which requires permission to approve machines, or undo the change", subject)
@@ -122,7 +122,7 @@ func (d *document) namespace() string {
 }
 
 // approvedMachines returns the machines that the document approves.
-func (d *document) approved() []approval.Machine {
+func (d *document) approvedMachines() []approval.Machine {
 	var out []approval.Machine
 	if p := d.Spec.ForProvider; p != nil && p.Approved {
 		m := approval.Machine{
@@ -142,7 +142,7 @@ func (d *document) approved() []approval.Machine {
 			out = append(out, approval.Machine{Name: m.Name, Address: m.Address, UUID: m.UUID, Fingerprint: m.MaintenanceFingerprint})
 		}
 	}
-	for _, l := range d.lists() {
+	for _, l := range d.machineLists() {
 		for _, m := range l.machines {
 			if m.Approved {
 				out = append(out, approval.Machine{
@@ -156,29 +156,29 @@ func (d *document) approved() []approval.Machine {
 }
 
 // A machineList is the list of control planes or of one pool in a topology.
-type list struct {
+type machineList struct {
 	role     v1alpha1.MachineRole
 	path     []string
 	machines []topology.Machine
 }
 
-func (d *document) lists() []list {
-	out := []list{{role: v1alpha1.RoleControlPlane, path: []string{"f:controlPlanes"}, machines: d.Spec.ControlPlanes.Machines}}
+func (d *document) machineLists() []machineList {
+	out := []machineList{{role: v1alpha1.RoleControlPlane, path: []string{"f:controlPlanes"}, machines: d.Spec.ControlPlanes.Machines}}
 	for _, p := range d.Spec.Pools {
-		out = append(out, list{role: v1alpha1.RoleWorker, path: []string{"f:pools", keyed(p.Name)}, machines: p.Machines})
+		out = append(out, machineList{role: v1alpha1.RoleWorker, path: []string{"f:pools", listKey(p.Name)}, machines: p.Machines})
 	}
 	return out
 }
 
 // listKey returns the managedFields key of a list element with the given name.
-func keyed(name string) string { return fmt.Sprintf(`k:{"name":%q}`, name) }
+func listKey(name string) string { return fmt.Sprintf(`k:{"name":%q}`, name) }
 
 // origin classifies a write by its field manager. A writer that uses a Crossplane manager name without permission is still denied.
 func (d *document) origin(manager string) approval.Origin {
 	controller := metav1.GetControllerOfNoCopy(&d.Metadata)
 	switch {
 	case !strings.HasPrefix(manager, managerCore):
-		return approval.Person
+		return approval.Direct
 	case d.Kind == topology.KindLegacyTopology && manager == managerClaim:
 		return approval.Topology
 	case d.Kind == v1alpha1.TalosMachineKind && strings.HasPrefix(manager, managerComposed) &&
@@ -190,13 +190,13 @@ func (d *document) origin(manager string) approval.Origin {
 
 // isAppliedBy reports whether a field manager applied the approval of a machine itself, according to managedFields. It is false if the
 // approval only exists because of an earlier write by another manager.
-func (d *document) says(manager string, m approval.Machine) bool {
+func (d *document) isAppliedBy(manager string, m approval.Machine) bool {
 	for _, entry := range d.Metadata.ManagedFields {
 		if entry.Manager != manager || entry.Operation != metav1.ManagedFieldsOperationApply || entry.FieldsV1 == nil {
 			continue
 		}
 		var fields map[string]any
-		if json.Unmarshal(entry.FieldsV1.Raw, &fields) == nil && applied(fields, d.path(m)) {
+		if json.Unmarshal(entry.FieldsV1.Raw, &fields) == nil && hasFieldPath(fields, d.approvalPath(m)) {
 			return true
 		}
 	}
@@ -204,16 +204,16 @@ func (d *document) says(manager string, m approval.Machine) bool {
 }
 
 // approvalPath returns the managedFields path of the approved field of a machine.
-func (d *document) path(m approval.Machine) []string {
-	for _, l := range d.lists() {
+func (d *document) approvalPath(m approval.Machine) []string {
+	for _, l := range d.machineLists() {
 		if string(l.role) == m.Role && slices.ContainsFunc(l.machines, func(t topology.Machine) bool { return t.Name == m.Name }) {
-			return slices.Concat([]string{"f:spec"}, l.path, []string{"f:machines", keyed(m.Name), "f:approved"})
+			return slices.Concat([]string{"f:spec"}, l.path, []string{"f:machines", listKey(m.Name), "f:approved"})
 		}
 	}
 	return []string{"f:spec", "f:forProvider", "f:approved"}
 }
 
-func applied(fields map[string]any, path []string) bool {
+func hasFieldPath(fields map[string]any, path []string) bool {
 	for _, step := range path {
 		below, ok := fields[step].(map[string]any)
 		if !ok {

@@ -59,8 +59,8 @@ func as(t *testing.T, user, namespace string) client.Client {
 	return c
 }
 
-// TestApprovalIsARight: who may create and edit machines may not have them given the keys of a cluster.
-func TestApprovalIsARight(t *testing.T) {
+// TestApprovalRequiresPermission: who may create and edit machines may not have them given the keys of a cluster.
+func TestApprovalRequiresPermission(t *testing.T) {
 	ns := newNamespace(t)
 	can, cannot := as(t, approver, ns), as(t, tenant, ns)
 	refused := []string{"MayNotApprove", "the verb approve on talosmachines.ichor.maesh.dev", ns, `"tenant"`}

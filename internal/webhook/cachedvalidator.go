@@ -16,37 +16,37 @@ import (
 //
 // A stale cache can admit a duplicate of a new machine, or a machine that a new policy forbids. This is safe, because the controllers
 // check both against the API server before they change a machine. Deletions are never validated against the cache.
-type glance struct {
+type cachedValidator struct {
 	// Validator validates against the API server.
 	admission.Validator[*v1alpha1.TalosMachine]
 
 	// cached validates against the cache.
-	first admission.Validator[*v1alpha1.TalosMachine]
+	cached admission.Validator[*v1alpha1.TalosMachine]
 	// ready reports whether the cache can be queried.
 	ready func(context.Context) bool
 }
 
 // newMachineWebhook returns a TalosMachine validator that uses the cache and falls back to the API server.
-func newMachineWebhook(cache *survey.Indexed, now client.Reader, s objectSurveyor, j *judge) *glance {
+func newMachineWebhook(cache *survey.Indexed, now client.Reader, s objectSurveyor, j *configValidator) *cachedValidator {
 	exact := func(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error) {
 		return survey.Duplicates(ctx, now, m)
 	}
-	return &glance{
-		Validator: &allowedMachines{Validator: &machineValidator{judge: j, reader: now, survey: s, twins: exact}, reader: now},
-		first:     atFirst(late{Indexed: cache, now: now}, cache, j),
+	return &cachedValidator{
+		Validator: &policyValidator{Validator: &machineValidator{configs: j, reader: now, survey: s, findDuplicates: exact}, reader: now},
+		cached:    newCacheOnlyValidator(fallbackReader{Indexed: cache, uncached: now}, cache, j),
 		ready:     cache.Ready,
 	}
 }
 
 // newCacheOnlyValidator returns a validator that reads from the cache.
-func atFirst(cached client.Reader, index *survey.Indexed, j *judge) admission.Validator[*v1alpha1.TalosMachine] {
-	return &allowedMachines{Validator: &machineValidator{judge: j, reader: cached, twins: index.Twins}, reader: cached}
+func newCacheOnlyValidator(cached client.Reader, index *survey.Indexed, j *configValidator) admission.Validator[*v1alpha1.TalosMachine] {
+	return &policyValidator{Validator: &machineValidator{configs: j, reader: cached, findDuplicates: index.CachedDuplicates}, reader: cached}
 }
 
 // ValidateCreate validates a new TalosMachine.
-func (g *glance) ValidateCreate(ctx context.Context, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
+func (g *cachedValidator) ValidateCreate(ctx context.Context, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
 	if g.ready(ctx) {
-		if warnings, err := g.first.ValidateCreate(ctx, m); err == nil {
+		if warnings, err := g.cached.ValidateCreate(ctx, m); err == nil {
 			return warnings, nil
 		}
 	}
@@ -54,9 +54,9 @@ func (g *glance) ValidateCreate(ctx context.Context, m *v1alpha1.TalosMachine) (
 }
 
 // ValidateUpdate validates a change to a TalosMachine.
-func (g *glance) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
+func (g *cachedValidator) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
 	if g.ready(ctx) {
-		if warnings, err := g.first.ValidateUpdate(ctx, before, m); err == nil {
+		if warnings, err := g.cached.ValidateUpdate(ctx, before, m); err == nil {
 			return warnings, nil
 		}
 	}
@@ -65,17 +65,17 @@ func (g *glance) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMa
 
 // fallbackReader reads from the cache, and from the API server on a cache miss. New objects and clusters in the namespaces of other
 // replicas are not cached.
-type late struct {
+type fallbackReader struct {
 	*survey.Indexed
 
-	now client.Reader
+	uncached client.Reader
 }
 
 // Get reads an object from the cache, or from the API server if it is not cached.
-func (l late) Get(ctx context.Context, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
+func (l fallbackReader) Get(ctx context.Context, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
 	err := l.Indexed.Get(ctx, key, o, opts...)
 	if kerrors.IsNotFound(err) {
-		return l.now.Get(ctx, key, o, opts...)
+		return l.uncached.Get(ctx, key, o, opts...)
 	}
 	return err
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// TestGlance: what the cache finds nothing wrong with costs the API server nothing. All else is judged by what the API server says, and
+// TestCachedValidator: what the cache finds nothing wrong with costs the API server nothing. All else is judged by what the API server says, and
 // so is every delete.
-func TestGlance(t *testing.T) {
+func TestCachedValidator(t *testing.T) {
 	site := &v1alpha1.ClusterProviderConfig{}
 	site.SetName("site")
 	site.Spec.MachinePolicy = &v1alpha1.MachinePolicy{Addresses: []string{"198.51.100.0/24"}}
@@ -63,13 +63,13 @@ func TestGlance(t *testing.T) {
 	})
 }
 
-// TestWorkersGoWithoutALookAtOthers has an API server that takes too long to list machines, as it does with ten thousand.
-func TestWorkersGoWithoutALookAtOthers(t *testing.T) {
+// TestWorkerDeleteListsNoMachines has an API server that takes too long to list machines, as it does with ten thousand.
+func TestWorkerDeleteListsNoMachines(t *testing.T) {
 	remove := func(m *v1alpha1.TalosMachine) error {
 		t.Helper()
 		m.SetManagementPolicies(xpv2.ManagementPolicies{xpv2.ManagementActionAll}) // The API server's default.
 		server := slow{fake.NewClientBuilder().WithScheme(api.Scheme()).WithObjects(newCluster("ns", "prod", 1), m).Build()}
-		v := newMachineWebhook(survey.Index(down{}, nowhere{}), server, survey.NewWith(server, nil, clock.RealClock{}), newJudge())
+		v := newMachineWebhook(survey.Index(down{}, nowhere{}), server, survey.NewWith(server, nil, clock.RealClock{}), newConfigValidator())
 		_, err := v.ValidateDelete(t.Context(), m)
 		return err
 	}
@@ -92,14 +92,14 @@ type slow struct{ client.Reader }
 func (slow) List(context.Context, client.ObjectList, ...client.ListOption) error { return errDown }
 
 // newGlance judges by a cache and by an API server, which may be down.
-func newGlance(t *testing.T, cached, now []client.Object, isDown bool) *glance {
+func newGlance(t *testing.T, cached, now []client.Object, isDown bool) *cachedValidator {
 	t.Helper()
 	cache := &indexer{builder: fake.NewClientBuilder().WithScheme(api.Scheme()).WithObjects(cached...)}
 	server := client.Reader(fake.NewClientBuilder().WithScheme(api.Scheme()).WithObjects(now...).Build())
 	if isDown {
 		server = down{}
 	}
-	return newMachineWebhook(survey.Index(cache, cache), server, survey.NewWith(server, nil, clock.RealClock{}), newJudge())
+	return newMachineWebhook(survey.Index(cache, cache), server, survey.NewWith(server, nil, clock.RealClock{}), newConfigValidator())
 }
 
 // An indexer is a cache that is filled once it has its index.

@@ -13,28 +13,28 @@ import (
 )
 
 // validateConfig rejects a write that introduces a configuration error. before is nil for a new machine.
-func (v *machineValidator) configuration(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
-	if before != nil && sameMachine(before, m) {
+func (v *machineValidator) validateConfig(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
+	if before != nil && isSpecUnchanged(before, m) {
 		return nil, nil
 	}
-	c, warning, err := v.clusterOf(ctx, m)
+	c, warning, err := v.getCluster(ctx, m)
 	if err != nil {
 		return nil, err
 	}
-	result := v.judge.machine(ctx, c, m)
+	result := v.configs.validateMachine(ctx, c, m)
 	if result.err != nil && warning == "" {
-		if own := v.judge.role(ctx, c, m.Spec.ForProvider.Role); own.err != nil {
+		if own := v.configs.validateRole(ctx, c, m.Spec.ForProvider.Role); own.err != nil {
 			warning = fmt.Sprintf("the machine was validated without TalosCluster %q, because the cluster configuration is invalid: %s",
 				c.GetName(), own.err)
 			c = nil
-			result = v.judge.machine(ctx, c, m)
+			result = v.configs.validateMachine(ctx, c, m)
 		}
 	}
-	err = result.news(func() verdict {
+	err = result.newError(func() renderResult {
 		if before == nil {
-			return verdict{}
+			return renderResult{}
 		}
-		return v.judge.machine(ctx, c, before)
+		return v.configs.validateMachine(ctx, c, before)
 	})
 	all := result.warnings(false)
 	if warning != "" {
@@ -45,14 +45,14 @@ func (v *machineValidator) configuration(ctx context.Context, before, m *v1alpha
 
 // isSpecUnchanged reports whether an update leaves the machine configuration unchanged. It ignores clusterRef, because the provider sets
 // that field when it resolves a selector, and that update must never be rejected.
-func sameMachine(before, m *v1alpha1.TalosMachine) bool {
+func isSpecUnchanged(before, m *v1alpha1.TalosMachine) bool {
 	a, b := before.Spec.ForProvider, m.Spec.ForProvider
 	a.ClusterRef, b.ClusterRef = nil, nil
 	return equality.Semantic.DeepEqual(a, b)
 }
 
 // getCluster returns the TalosCluster to validate a machine with. If there is none, it returns nil and a warning.
-func (v *machineValidator) clusterOf(ctx context.Context, m *v1alpha1.TalosMachine) (c *v1alpha1.TalosCluster, warning string, err error) {
+func (v *machineValidator) getCluster(ctx context.Context, m *v1alpha1.TalosMachine) (c *v1alpha1.TalosCluster, warning string, err error) {
 	name := m.ClusterName()
 	if name == "" {
 		return nil, "spec.forProvider.clusterSelector has not been resolved yet, so the machine was validated without a TalosCluster", nil

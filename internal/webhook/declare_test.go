@@ -8,7 +8,7 @@ import (
 )
 
 // BenchmarkDeclare creates machines one after the other, as people do who have many. What it takes must not grow with how many there are.
-func BenchmarkDeclare(b *testing.B) {
+func BenchmarkCreateMachines(b *testing.B) {
 	if err := api.Create(b.Context(), newCluster("default", "prod", 3)); err != nil {
 		b.Fatal(err)
 	}

@@ -52,7 +52,7 @@ func TestTopologySize(t *testing.T) {
 	// withWorkers returns a topology whose workers inherit a patch of 8 KiB.
 	withWorkers := func(listed, taken int) []byte {
 		top := &topology.TalosTopology{ObjectMeta: metav1.ObjectMeta{Name: "prod"}}
-		top.Spec.Endpoint, top.Spec.Versions = anyCluster().Spec.ForProvider.Endpoint, anyCluster().Spec.ForProvider.Versions
+		top.Spec.Endpoint, top.Spec.Versions = sampleCluster().Spec.ForProvider.Endpoint, sampleCluster().Spec.ForProvider.Versions
 		pool := topology.Pool{Name: "a", Settings: topology.Settings{
 			Install:       &v1alpha1.MachineInstall{Disk: "/dev/sda"},
 			ConfigPatches: []v1alpha1.ConfigPatch{{Inline: "machine: {}\n#" + strings.Repeat("x", 8<<10)}},
@@ -87,7 +87,7 @@ func TestTopologySize(t *testing.T) {
 			if tc.before != nil {
 				r.Operation = admissionv1.Update
 			}
-			got := (&topologyValidator{judge: newJudge(), reader: readerOf(t)}).Handle(t.Context(), r)
+			got := (&topologyValidator{configs: newConfigValidator(), reader: readerOf(t)}).Handle(t.Context(), r)
 			if got.Allowed != tc.admitted || (!got.Allowed && !strings.Contains(got.Result.Message, "the limit is 3584 KiB")) {
 				t.Errorf("admitted: %t, %q", got.Allowed, got.Result.Message)
 			}
@@ -100,7 +100,7 @@ func TestUpdatesOfUnapprovedMachines(t *testing.T) {
 	policy := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
 	policy.Spec.MachinePolicy = &v1alpha1.MachinePolicy{Addresses: []string{"10.0.0.0/8"}}
 	reader := readerOf(t, victim, policy)
-	v := newMachineWebhook(survey.Index(reader, nil), reader, nil, newJudge()).Validator
+	v := newMachineWebhook(survey.Index(reader, nil), reader, nil, newConfigValidator()).Validator
 	type change = func(*v1alpha1.TalosMachine)
 	moveTo := func(address string) change {
 		return func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Address = address }

@@ -15,14 +15,14 @@ import (
 
 // policyValidator rejects machines that violate a machine policy, before any other check. A machine that predates the policy can still be
 // edited, because the controller does not act on it.
-type allowedMachines struct {
+type policyValidator struct {
 	admission.Validator[*v1alpha1.TalosMachine]
 
 	reader client.Reader
 }
 
 // ValidateCreate rejects a machine that violates a machine policy.
-func (v *allowedMachines) ValidateCreate(ctx context.Context, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
+func (v *policyValidator) ValidateCreate(ctx context.Context, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
 	if err := v.check(ctx, m); err != nil {
 		return nil, err
 	}
@@ -30,7 +30,7 @@ func (v *allowedMachines) ValidateCreate(ctx context.Context, m *v1alpha1.TalosM
 }
 
 // ValidateUpdate rejects a change of the address, UUID or fingerprint that violates a machine policy.
-func (v *allowedMachines) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
+func (v *policyValidator) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
 	a, b := before.Spec.ForProvider, m.Spec.ForProvider
 	same := a.Address == b.Address && a.UUID == b.UUID && a.MaintenanceFingerprint == b.MaintenanceFingerprint
 	if !same && !isBeingRemoved(before) {
@@ -41,8 +41,8 @@ func (v *allowedMachines) ValidateUpdate(ctx context.Context, before, m *v1alpha
 	return v.Validator.ValidateUpdate(ctx, before, m)
 }
 
-func (v *allowedMachines) check(ctx context.Context, m *v1alpha1.TalosMachine) error {
-	policies, declared, err := survey.Site(ctx, v.reader, m)
+func (v *policyValidator) check(ctx context.Context, m *v1alpha1.TalosMachine) error {
+	policies, declared, err := survey.PolicyInputs(ctx, v.reader, m)
 	if err != nil {
 		return err
 	}

@@ -53,9 +53,9 @@ func TestOperations(t *testing.T) {
 	expectRefusal(t, api.Update(t.Context(), weekly), "cancel cannot be taken back")
 }
 
-// TestParkedOperationDoesNotBlockItsCure: a fourth control plane was approved, and an operation waits because of that. It holds nothing,
+// TestDeferredOperationDoesNotBlockControlPlaneRemoval: a fourth control plane was approved, and an operation waits because of that. It holds nothing,
 // so the fourth can be removed. One that waits for anything else keeps its cluster as it is.
-func TestParkedOperationDoesNotBlockItsCure(t *testing.T) {
+func TestDeferredOperationDoesNotBlockControlPlaneRemoval(t *testing.T) {
 	ns := newNamespace(t)
 	fourth := newMachine(ns, "cp-4", allowed)
 	create(t, newCluster(ns, "prod", 3), newMachine(ns, "cp-1"), newMachine(ns, "cp-2"), newMachine(ns, "cp-3"), fourth)

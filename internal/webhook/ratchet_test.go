@@ -69,9 +69,9 @@ func whileDown(t *testing.T, do func()) {
 	}
 }
 
-// TestOnlyWhatIsNewIsJudged has objects that were admitted while the provider was down. They can be changed elsewhere and mended, and
+// TestOnlyChangedFieldsAreValidated has objects that were admitted while the provider was down. They can be changed elsewhere and mended, and
 // nothing new that is wrong comes in.
-func TestOnlyWhatIsNewIsJudged(t *testing.T) {
+func TestOnlyChangedFieldsAreValidated(t *testing.T) {
 	ns := newNamespace(t)
 	c := newCluster(ns, "prod", 3, func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.Versions.Talos = "v1.15.0" })
 	m := newMachine(ns, "m", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Node.Labels = map[string]string{"a b": "c"} })
@@ -105,8 +105,8 @@ func TestOnlyWhatIsNewIsJudged(t *testing.T) {
 	expectAdmitted(t, api.Update(t.Context(), leaves))
 }
 
-// TestAFaultOfTheClusterIsNotTheMachines: whoever declares a machine cannot mend its cluster.
-func TestAFaultOfTheClusterIsNotTheMachines(t *testing.T) {
+// TestInvalidClusterDoesNotRejectMachine: whoever declares a machine cannot mend its cluster.
+func TestInvalidClusterDoesNotRejectMachine(t *testing.T) {
 	ns := newNamespace(t)
 	whileDown(t, func() {
 		create(t, newCluster(ns, "prod", 3, func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.Versions.Talos = "v1.15.0" }))

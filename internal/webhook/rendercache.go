@@ -11,45 +11,47 @@ import (
 )
 
 // renderCacheSize is the number of cached results. One entry is needed for each distinct machine spec that is admitted concurrently.
-const mostRecent = 16
+const renderCacheSize = 16
 
 // renderCache holds the most recent valid configurations, so that a thousand workers that differ only in name and address are rendered
 // once. The zero value is ready for use.
-type recent struct {
-	mu   sync.Mutex
-	fine []judged
+type renderCache struct {
+	mu      sync.Mutex
+	entries []renderCacheEntry
 }
 
-type judged struct {
+type renderCacheEntry struct {
 	cluster *v1alpha1.TalosCluster // nil if the machine was validated without a cluster
 	machine *v1alpha1.TalosMachine
-	verdict verdict
+	result  renderResult
 }
 
 // find returns the cached result for a machine with an equivalent spec in the same cluster.
-func (r *recent) find(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (verdict, bool) {
+func (r *renderCache) find(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (renderResult, bool) {
 	r.mu.Lock()
-	known := slices.Clone(r.fine)
+	known := slices.Clone(r.entries)
 	r.mu.Unlock()
-	i := slices.IndexFunc(known, func(k judged) bool { return alikeIn(k.cluster, c) && alikeAs(k.machine, m) })
+	i := slices.IndexFunc(known, func(k renderCacheEntry) bool {
+		return isEquivalentCluster(k.cluster, c) && isEquivalentMachine(k.machine, m)
+	})
 	if i < 0 {
-		return verdict{}, false
+		return renderResult{}, false
 	}
 	in := c
 	if in == nil {
-		in = anyCluster()
+		in = sampleCluster()
 	}
-	return known[i].verdict, fields(in, m) == nil
+	return known[i].result, validateFields(in, m) == nil
 }
 
-func (r *recent) add(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, v verdict) {
+func (r *renderCache) add(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, v renderResult) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.fine = append(r.fine[max(0, len(r.fine)+1-mostRecent):], judged{cluster: c, machine: m, verdict: v})
+	r.entries = append(r.entries[max(0, len(r.entries)+1-renderCacheSize):], renderCacheEntry{cluster: c, machine: m, result: v})
 }
 
 // isEquivalentCluster reports whether two clusters produce the same configuration for their machines.
-func alikeIn(a, b *v1alpha1.TalosCluster) bool {
+func isEquivalentCluster(a, b *v1alpha1.TalosCluster) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
@@ -61,6 +63,6 @@ func alikeIn(a, b *v1alpha1.TalosCluster) bool {
 }
 
 // isEquivalentMachine is like hasSamePatchInputs, but also compares the Node settings, which a patch can refer to.
-func alikeAs(a, b *v1alpha1.TalosMachine) bool {
-	return alike(a, b) && equality.Semantic.DeepEqual(a.Spec.ForProvider.Node, b.Spec.ForProvider.Node)
+func isEquivalentMachine(a, b *v1alpha1.TalosMachine) bool {
+	return hasSamePatchInputs(a, b) && equality.Semantic.DeepEqual(a.Spec.ForProvider.Node, b.Spec.ForProvider.Node)
 }

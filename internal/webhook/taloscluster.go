@@ -13,12 +13,12 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-type clusterValidator struct{ judge *judge }
+type clusterValidator struct{ configs *configValidator }
 
 // ValidateCreate rejects a cluster whose configuration would be invalid for its machines.
 func (v *clusterValidator) ValidateCreate(ctx context.Context, c *v1alpha1.TalosCluster) (admission.Warnings, error) {
-	result := v.judge.cluster(ctx, c)
-	return result.warnings(true), result.news(nothing)
+	result := v.configs.validateCluster(ctx, c)
+	return result.warnings(true), result.newError(emptyResult)
 }
 
 // ValidateUpdate rejects new configuration errors and unsupported upgrade paths from the running versions. It admits every change to a
@@ -27,16 +27,16 @@ func (v *clusterValidator) ValidateUpdate(ctx context.Context, before, c *v1alph
 	if c.GetDeletionTimestamp() != nil || equality.Semantic.DeepEqual(before.Spec.ForProvider, c.Spec.ForProvider) {
 		return nil, nil
 	}
-	if err := checkStep(before, c.Spec.ForProvider.Versions, "spec.forProvider"); err != nil {
+	if err := checkVersionChange(before, c.Spec.ForProvider.Versions, "spec.forProvider"); err != nil {
 		return nil, err
 	}
-	result := v.judge.cluster(ctx, c)
-	return result.warnings(true), result.news(func() verdict { return v.judge.cluster(ctx, before) })
+	result := v.configs.validateCluster(ctx, c)
+	return result.warnings(true), result.newError(func() renderResult { return v.configs.validateCluster(ctx, before) })
 }
 
 // checkVersionChange rejects a version change that is unsupported from the versions in the cluster status. The controllers repeat this
 // check with the version that each machine runs.
-func checkStep(c *v1alpha1.TalosCluster, to v1alpha1.ClusterVersions, at string) error {
+func checkVersionChange(c *v1alpha1.TalosCluster, to v1alpha1.ClusterVersions, at string) error {
 	from, running := c.Spec.ForProvider.Versions, c.Status.AtProvider.Versions
 	if c.Status.AtProvider.BootstrappedBy != "" { // The cluster exists, even if no machine has reported its versions yet.
 		if len(running.Talos) == 0 {
@@ -68,7 +68,7 @@ func (*clusterValidator) ValidateDelete(_ context.Context, c *v1alpha1.TalosClus
 	if r := deleteguard.CheckDelete(
 		v1alpha1.TalosClusterKind, c.GetName(), c.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true",
 	); r != nil {
-		return nil, refusal(r)
+		return nil, refusalError(r)
 	}
 	return nil, nil
 }

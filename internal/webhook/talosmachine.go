@@ -26,11 +26,11 @@ type objectSurveyor interface {
 }
 
 type machineValidator struct {
-	judge  *judge
-	reader client.Reader
-	survey objectSurveyor
+	configs *configValidator
+	reader  client.Reader
+	survey  objectSurveyor
 	// findDuplicates returns the names of other TalosMachines that refer to the same machine.
-	twins func(context.Context, *v1alpha1.TalosMachine) ([]string, error)
+	findDuplicates func(context.Context, *v1alpha1.TalosMachine) ([]string, error)
 }
 
 // ValidateCreate rejects an invalid address, a duplicate machine, and a configuration that Talos would reject.
@@ -38,7 +38,7 @@ func (v *machineValidator) ValidateCreate(ctx context.Context, m *v1alpha1.Talos
 	if err := v.validate(ctx, m); err != nil {
 		return nil, err
 	}
-	return v.configuration(ctx, nil, m)
+	return v.validateConfig(ctx, nil, m)
 }
 
 // ValidateUpdate runs the same checks as ValidateCreate, and rejects the approval of a duplicate. It admits every change to an approved
@@ -59,7 +59,7 @@ func (v *machineValidator) ValidateUpdate(ctx context.Context, before, m *v1alph
 			return nil, err
 		}
 	}
-	return v.configuration(ctx, before, m)
+	return v.validateConfig(ctx, before, m)
 }
 
 // isBeingRemoved reports whether an approved machine is being deleted. An unapproved machine has no removal to correct, and a finalizer can
@@ -83,17 +83,17 @@ func (v *machineValidator) ValidateDelete(ctx context.Context, m *v1alpha1.Talos
 	if m.ClusterName() == "" {
 		// The cluster selector was never resolved, so there is no cluster to survey.
 		if r := deleteguard.CheckDelete("TalosMachine", m.GetName(), m.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true"); r != nil {
-			return nil, refusal(r)
+			return nil, refusalError(r)
 		}
 		return nil, nil
 	}
 	cluster := types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}
-	f, err := v.objects(ctx, cluster, m)
+	f, err := v.readDeleteFacts(ctx, cluster, m)
 	if err != nil {
 		return nil, fmt.Errorf("cannot determine whether TalosMachine %q may be deleted: %w", m.GetName(), err)
 	}
 	if r := deleteguard.CheckAdmission(f, facts.MachineID(m.GetUID())); r != nil {
-		return nil, refusal(r)
+		return nil, refusalError(r)
 	}
 	target, _ := f.Machine(facts.MachineID(m.GetUID()))
 	if f.Teardown || !target.IsApprovedControlPlane() {
@@ -104,14 +104,14 @@ func (v *machineValidator) ValidateDelete(ctx context.Context, m *v1alpha1.Talos
 		return nil, err
 	}
 	if r := operation.BlocksRemoval(f, target, others); r != nil {
-		return nil, refusal(r)
+		return nil, refusalError(r)
 	}
 	return nil, nil
 }
 
 // readDeleteFacts reads the facts that are needed to validate a deletion. A worker does not affect quorum, so the other machines are not
 // read. Reading ten thousand machines would exceed the webhook timeout and block all deletions.
-func (v *machineValidator) objects(ctx context.Context, cluster types.NamespacedName, m *v1alpha1.TalosMachine) (facts.Cluster, error) {
+func (v *machineValidator) readDeleteFacts(ctx context.Context, cluster types.NamespacedName, m *v1alpha1.TalosMachine) (facts.Cluster, error) {
 	if m.Spec.ForProvider.Role == v1alpha1.RoleWorker {
 		return v.survey.MachineObject(ctx, m)
 	}
@@ -122,7 +122,7 @@ func (v *machineValidator) validate(ctx context.Context, m *v1alpha1.TalosMachin
 	if err := checkAddress(m.Spec.ForProvider.Address); err != nil {
 		return err
 	}
-	others, err := v.twins(ctx, m)
+	others, err := v.findDuplicates(ctx, m)
 	if err != nil {
 		return fmt.Errorf("cannot check TalosMachine %q for duplicates: %w", m.GetName(), err)
 	}
@@ -143,4 +143,4 @@ func checkAddress(text string) error {
 }
 
 // refusalError prefixes a refusal with its reason, so that users and scripts can match the reason in kubectl output.
-func refusal(r *guard.Refusal) error { return fmt.Errorf("%s: %w", r.Reason, r) }
+func refusalError(r *guard.Refusal) error { return fmt.Errorf("%s: %w", r.Reason, r) }

@@ -56,7 +56,7 @@ func (v *operationValidator) ValidateCreate(ctx context.Context, op *v1alpha1.Ta
 		return admission.Warnings{r.Error()}, nil
 	}
 	if r != nil {
-		return nil, refusal(r)
+		return nil, refusalError(r)
 	}
 	return nil, nil
 }
@@ -65,14 +65,14 @@ const (
 	// maxRecordSize leaves 16 KiB of the 256 KiB that Kubernetes allows for the annotations of an object.
 	maxRecordSize = 240 << 10
 	// entrySize is the size of the record of one finished machine, without its name.
-	turnSize = 170
+	entrySize = 170
 )
 
 // checkRecordSize rejects an operation whose progress would not fit into its annotation. It would stop halfway and could keep the lock.
 func checkRecordSize(targets []*v1alpha1.TalosMachine) error {
 	size := 0
 	for i, m := range targets {
-		if size += turnSize + len(m.GetName()); size > maxRecordSize {
+		if size += entrySize + len(m.GetName()); size > maxRecordSize {
 			return fmt.Errorf("the operation targets %d machines, but its progress record can only hold %d (%d KiB). Split it into several "+
 				"operations",
 				len(targets), i, maxRecordSize>>10)

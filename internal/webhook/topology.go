@@ -31,8 +31,8 @@ const topologyPath = "/validate-topology"
 // A topologyValidator validates topologies and claims by the resources that they would compose. Crossplane serves both kinds, and they
 // may not be installed. An XR that Crossplane creates from a claim is not validated, because the claim already was.
 type topologyValidator struct {
-	judge  *judge
-	reader client.Reader
+	configs *configValidator
+	reader  client.Reader
 }
 
 // Handle rejects a topology that cannot produce a valid cluster, and warns if pausing it would not pause its machines.
@@ -66,9 +66,9 @@ func (v *topologyValidator) validate(ctx context.Context, r admission.Request) a
 	}
 	if r.Operation != admissionv1.Update {
 		if err := checkSize(nil, now); err != nil {
-			return answer(err)
+			return toResponse(err)
 		}
-		return answer(v.check(ctx, now))
+		return toResponse(v.checkResources(ctx, now))
 	}
 	if err := json.Unmarshal(r.OldObject.Raw, before); err != nil {
 		before = nil // The old object predates this rule, and users must be able to fix it.
@@ -76,7 +76,7 @@ func (v *topologyValidator) validate(ctx context.Context, r admission.Request) a
 	if before != nil && equality.Semantic.DeepEqual(before.Spec, now.Spec) {
 		return admission.Allowed("") // Crossplane also writes fields that users do not set.
 	}
-	return answer(v.checkUpdate(ctx, before, now))
+	return toResponse(v.checkUpdate(ctx, before, now))
 }
 
 // checkUpdate returns an error for a problem that the update introduces. The old topology is nil if it cannot be decoded.
@@ -85,13 +85,13 @@ func (v *topologyValidator) checkUpdate(ctx context.Context, before, now *topolo
 		return err
 	}
 	if before != nil {
-		if err := v.step(ctx, before, now); err != nil {
+		if err := v.checkVersions(ctx, before, now); err != nil {
 			return err
 		}
 	}
-	err := v.check(ctx, now)
+	err := v.checkResources(ctx, now)
 	if err != nil && before != nil && roster.Size(before.GetName(), before.Spec) < roster.MaxMeasured {
-		if was := v.check(ctx, before); was != nil && was.Error() == err.Error() {
+		if was := v.checkResources(ctx, before); was != nil && was.Error() == err.Error() {
 			err = nil
 		}
 	}
@@ -109,7 +109,7 @@ func checkSize(before, now *topology.TalosTopology) error {
 		"patches of its pool. Put large patches into a Secret and use secretKeyRef", size>>10, roster.MaxSize>>10)
 }
 
-func answer(err error) admission.Response {
+func toResponse(err error) admission.Response {
 	if err != nil {
 		return admission.Denied(err.Error())
 	}
@@ -117,7 +117,7 @@ func answer(err error) admission.Response {
 }
 
 // checkVersions rejects a version change that the existing cluster cannot make.
-func (v *topologyValidator) step(ctx context.Context, before, now *topology.TalosTopology) error {
+func (v *topologyValidator) checkVersions(ctx context.Context, before, now *topology.TalosTopology) error {
 	if before.Spec.Versions == now.Spec.Versions {
 		return nil
 	}
@@ -126,21 +126,21 @@ func (v *topologyValidator) step(ctx context.Context, before, now *topology.Talo
 	if err != nil {
 		return client.IgnoreNotFound(err)
 	}
-	return checkStep(c, now.Spec.Versions, "spec")
+	return checkVersionChange(c, now.Spec.Versions, "spec")
 }
 
 // checkResources returns an error for the first resource of a topology that would be invalid.
-func (v *topologyValidator) check(ctx context.Context, t *topology.TalosTopology) error {
+func (v *topologyValidator) checkResources(ctx context.Context, t *topology.TalosTopology) error {
 	if err := roster.CheckName(t.GetName()); err != nil {
 		return err
 	}
 	machines := roster.List(t.Spec)
-	if err := roster.Twice(machines); err != nil {
+	if err := roster.CheckDuplicates(machines); err != nil {
 		return err
 	}
 	for _, p := range t.Spec.Pools {
 		if p.From != nil { // Inventory machines are selected later, so a sample machine is validated instead.
-			machines = append(machines, roster.Taken(p, v1alpha1.InventoryMachine{Name: "any", Address: "192.0.2.1"}))
+			machines = append(machines, roster.FromInventory(p, v1alpha1.InventoryMachine{Name: "any", Address: "192.0.2.1"}))
 		}
 	}
 	c := &v1alpha1.TalosCluster{}
@@ -150,8 +150,8 @@ func (v *topologyValidator) check(ctx context.Context, t *topology.TalosTopology
 	}
 	c.SetName(t.GetName())
 	c.Spec.ForProvider = roster.Cluster(t.Spec)
-	if err := v.judge.cluster(ctx, c).err; err != nil {
-		return renamed(err, func(field string) string {
+	if err := v.configs.validateCluster(ctx, c).err; err != nil {
+		return renameField(err, func(field string) string {
 			return "spec." + strings.TrimSuffix(strings.TrimPrefix(field, "spec.forProvider."), fmt.Sprintf(" of TalosCluster %q", c.GetName()))
 		})
 	}
@@ -160,21 +160,21 @@ func (v *topologyValidator) check(ctx context.Context, t *topology.TalosTopology
 		one := &v1alpha1.TalosMachine{}
 		one.SetName(t.GetName() + "-" + m.Name)
 		one.Spec.ForProvider = m.Parameters
-		err := cmp.Or(checkListed(m.Parameters), fields(c, one))
-		if err == nil && !slices.ContainsFunc(validated, func(o *v1alpha1.TalosMachine) bool { return alike(o, one) }) {
-			err = v.judge.render(ctx, c, one).err
+		err := cmp.Or(checkMachineFields(m.Parameters), validateFields(c, one))
+		if err == nil && !slices.ContainsFunc(validated, func(o *v1alpha1.TalosMachine) bool { return hasSamePatchInputs(o, one) }) {
+			err = v.configs.render(ctx, c, one).err
 			validated = append(validated, one)
 		}
 		if err != nil {
 			return fmt.Errorf("machine %q: %w", m.Name,
-				renamed(err, func(field string) string { return strings.TrimPrefix(field, "spec.forProvider.") }))
+				renameField(err, func(field string) string { return strings.TrimPrefix(field, "spec.forProvider.") }))
 		}
 	}
 	return nil
 }
 
 // hasSamePatchInputs reports whether two machines have the same patches, role and install settings. If one renders, the other does too.
-func alike(a, b *v1alpha1.TalosMachine) bool {
+func hasSamePatchInputs(a, b *v1alpha1.TalosMachine) bool {
 	x, y := a.Spec.ForProvider, b.Spec.ForProvider
 	return x.Role == y.Role && equality.Semantic.DeepEqual(x.Install, y.Install) &&
 		equality.Semantic.DeepEqual(x.ConfigPatches, y.ConfigPatches)
@@ -189,7 +189,7 @@ var (
 
 // checkMachineFields enforces the CEL rules of the TalosMachine CRD. A topology has too many machines for its schema to include these
 // rules.
-func checkListed(p v1alpha1.TalosMachineParameters) error {
+func checkMachineFields(p v1alpha1.TalosMachineParameters) error {
 	bad := func(field, value, problem string) error {
 		return &machineconfig.FieldError{Field: field, Value: value, Problem: problem}
 	}
@@ -219,7 +219,7 @@ func checkListed(p v1alpha1.TalosMachineParameters) error {
 }
 
 // renameField returns the error with its field path translated to the corresponding path in a topology.
-func renamed(err error, name func(string) string) error {
+func renameField(err error, name func(string) string) error {
 	var fe *machineconfig.FieldError
 	if errors.As(err, &fe) {
 		return &machineconfig.FieldError{Field: name(fe.Field), Value: fe.Value, Problem: fe.Problem}

@@ -9,8 +9,8 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// TestWayOfKubernetes has a cluster whose status tells what runs, changed directly and by its topology.
-func TestWayOfKubernetes(t *testing.T) {
+// TestKubernetesUpgradePath has a cluster whose status tells what runs, changed directly and by its topology.
+func TestKubernetesUpgradePath(t *testing.T) {
 	const behind = "Kubernetes v1.33.4 runs, and can only be upgraded by one minor version at a time. Declare a 1.34 version next, " +
 		"and go on when all machines run it"
 	cases := map[string]struct {
@@ -104,8 +104,8 @@ func TestWayOfKubernetes(t *testing.T) {
 	}
 }
 
-// TestWayOfTalos has the same for Talos, and for both when they have to go in turn.
-func TestWayOfTalos(t *testing.T) {
+// TestTalosUpgradePath has the same for Talos, and for both when they have to go in turn.
+func TestTalosUpgradePath(t *testing.T) {
 	type of = v1alpha1.ClusterVersions
 	seen := func(talos, kubernetes string) v1alpha1.ObservedVersions {
 		return v1alpha1.ObservedVersions{Talos: []string{talos}, Kubernetes: []string{kubernetes}}

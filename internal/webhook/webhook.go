@@ -20,13 +20,13 @@ import (
 // Setup registers the validating webhooks with the webhook server of a manager. The reader must be uncached, because a stale cache can
 // overcount control planes and admit an unsafe deletion. Creates and updates may also use the manager's cache; see cachedValidator.
 func Setup(mgr ctrl.Manager, reader client.Reader) error {
-	s, j := survey.NewWith(reader, nil, clock.RealClock{}), newJudge()
+	s, j := survey.NewWith(reader, nil, clock.RealClock{}), newConfigValidator()
 	machines := newMachineWebhook(survey.Index(mgr.GetClient(), mgr.GetFieldIndexer()), reader, s, j)
 	err := ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosMachine{}).WithValidator(machines).Complete()
 	if err != nil {
 		return fmt.Errorf("cannot set up the TalosMachine webhook: %w", err)
 	}
-	err = ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosCluster{}).WithValidator(&clusterValidator{judge: j}).Complete()
+	err = ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosCluster{}).WithValidator(&clusterValidator{configs: j}).Complete()
 	if err != nil {
 		return fmt.Errorf("cannot set up the TalosCluster webhook: %w", err)
 	}
@@ -36,6 +36,6 @@ func Setup(mgr ctrl.Manager, reader client.Reader) error {
 		return fmt.Errorf("cannot set up the TalosOperation webhook: %w", err)
 	}
 	setupApprovals(mgr.GetWebhookServer())
-	mgr.GetWebhookServer().Register(topologyPath, &admission.Webhook{Handler: &topologyValidator{judge: j, reader: reader}})
+	mgr.GetWebhookServer().Register(topologyPath, &admission.Webhook{Handler: &topologyValidator{configs: j, reader: reader}})
 	return nil
 }

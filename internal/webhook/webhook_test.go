@@ -178,8 +178,8 @@ func TestSequentialDeletes(t *testing.T) {
 	expectUntouched(t, c)
 }
 
-// TestDeleteOfOneWithoutAVote is about an approved control plane that never joined: its object says so, and etcd has the last word.
-func TestDeleteOfOneWithoutAVote(t *testing.T) {
+// TestDeleteOfNonVotingControlPlane is about an approved control plane that never joined: its object says so, and etcd has the last word.
+func TestDeleteOfNonVotingControlPlane(t *testing.T) {
 	for state, admitted := range map[string]bool{v1alpha1.EtcdAbsent: true, v1alpha1.EtcdLearner: true, "unknown": false, "unhealthy": false, "voter": false} {
 		t.Run(state, func(t *testing.T) {
 			ns := newNamespace(t)
@@ -272,9 +272,9 @@ func TestDeleteOfCluster(t *testing.T) {
 	}
 }
 
-// TestTeardownLetsMachinesGo has both halves: a cluster that is taken down lets its machines go, the last control plane
+// TestTeardownAllowsMachineDeletion has both halves: a cluster that is taken down lets its machines go, the last control plane
 // too; one whose object merely goes, with the cluster left alone, does not.
-func TestTeardownLetsMachinesGo(t *testing.T) {
+func TestTeardownAllowsMachineDeletion(t *testing.T) {
 	for _, alone := range []bool{false, true} {
 		t.Run(fmt.Sprintf("LeftAlone=%t", alone), func(t *testing.T) {
 			ns := newNamespace(t)
@@ -315,9 +315,9 @@ func TestDeleteCollectionIsGuarded(t *testing.T) {
 	}
 }
 
-// TestWebhookThatIsDown has the two failure policies: no delete goes through without an answer, and nobody's pipeline
+// TestUnavailableWebhook has the two failure policies: no delete goes through without an answer, and nobody's pipeline
 // stands still for want of one.
-func TestWebhookThatIsDown(t *testing.T) {
+func TestUnavailableWebhook(t *testing.T) {
 	ns := newNamespace(t)
 	c := newCluster(ns, "prod", 1, func(c *v1alpha1.TalosCluster) { allow(c) })
 	w := newMachine(ns, "worker", worker, allowed)

@@ -45,7 +45,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options) error {
 			Named(name).
 			WithOptions(o.Pace.Options(mgr.GetClient(), k.config, o.ForControllerRuntime())).
 			For(k.config).
-			Watches(&v1alpha1.ProviderConfigUsage{}, o.Pace.Gathered(&resource.EnqueueRequestForProviderConfig{Kind: k.gvk.Kind})).
+			Watches(&v1alpha1.ProviderConfigUsage{}, o.Pace.Coalesce(&resource.EnqueueRequestForProviderConfig{Kind: k.gvk.Kind})).
 			Complete(r)
 		if err != nil {
 			return fmt.Errorf("cannot set up the %s controller: %w", k.gvk.Kind, err)

@@ -100,9 +100,9 @@ var births = map[string]birth{
 	},
 }
 
-// TestBootstrapAnswerNotWrittenDown: whatever becomes of the answer of a machine or of what is written down of it, the same machine
+// TestBootstrapResponseNotRecorded: whatever becomes of the answer of a machine or of what is written down of it, the same machine
 // is asked once more for each call that nobody knows of, and no other one. One etcd comes of it, that of one record.
-func TestBootstrapAnswerNotWrittenDown(t *testing.T) {
+func TestBootstrapResponseNotRecorded(t *testing.T) {
 	for name, b := range births {
 		t.Run(name, func(t *testing.T) { b.run(t, false) })
 		t.Run(name+"Restarted", func(t *testing.T) { b.run(t, true) })
@@ -158,9 +158,9 @@ func (b birth) run(t *testing.T, restarted bool) {
 	}
 }
 
-// TestBootstrapAnswerOverWhatTheCacheShows: the boot of an answer is written down although a cache that lags behind shows it as
+// TestBootstrapResponseIsRecordedDespiteStaleCache: the boot of an answer is written down although a cache that lags behind shows it as
 // written down already, from before it was taken off with the record of the machine.
-func TestBootstrapAnswerOverWhatTheCacheShows(t *testing.T) {
+func TestBootstrapResponseIsRecordedDespiteStaleCache(t *testing.T) {
 	w := startedWorld(t, annotated(v1alpha1.AnnotationBootstrapBoot, "boot-0-of-cp-1"))
 	w.slow, w.behind = true, true
 	w.crash = func(_ int, after bool) error {

@@ -10,8 +10,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// TestBirth: what a cluster began with is written down once, and each endpoint that people may still use.
-func TestBirth(t *testing.T) {
+// TestClusterHistoryIsRecorded: what a cluster began with is written down once, and each endpoint that people may still use.
+func TestClusterHistoryIsRecorded(t *testing.T) {
 	const second = "https://api.example.org:6443"
 	ours, _ := bundle(t, 0)
 	without := func(key string) func(*corev1.Secret) { return func(s *corev1.Secret) { delete(s.Annotations, key) } }
@@ -61,7 +61,7 @@ func TestBirth(t *testing.T) {
 			if tc.facts != nil {
 				tc.facts(&f)
 			}
-			if diff := cmp.Diff(tc.want, (&pki{secret: s}).birth(c, f)); diff != "" {
+			if diff := cmp.Diff(tc.want, (&pki{secret: s}).missingHistory(c, f)); diff != "" {
 				t.Errorf("\n%s\n-want, +got:\n%s", tc.reason, diff)
 			}
 		})

@@ -45,7 +45,7 @@ func (e *external) readiness(f facts.Cluster, h etcdHealth, d step.Decision) xpv
 	}
 	switch d := d.(type) {
 	case step.Done:
-		return ready(f, h)
+		return readyCondition(f, h)
 	case step.Act:
 		return no("Bootstrap is pending: " + d.Message)
 	case step.Wait:
@@ -63,13 +63,13 @@ func (e *external) bootstrapTask(c *v1alpha1.TalosCluster, d step.Decision) task
 		return nil
 	}
 	if c.Spec.ForProvider.RestoreFrom != nil {
-		return e.beginRestored
+		return e.bootstrapFromSnapshot
 	}
 	return e.bootstrap
 }
 
 // bootstrapFromSnapshot creates an EtcdRestore operation that starts etcd from a snapshot. It never also bootstraps an empty etcd.
-func (e *external) beginRestored(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
+func (e *external) bootstrapFromSnapshot(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
 	op := &v1alpha1.TalosOperation{
 		// The name includes the UID, because the operation of an earlier cluster with the same name may still exist.
 		ObjectMeta: metav1.ObjectMeta{Namespace: c.GetNamespace(), Name: fmt.Sprintf("%s-restore-%.8s", c.GetName(), c.GetUID())},
@@ -85,8 +85,8 @@ func (e *external) beginRestored(ctx context.Context, c *v1alpha1.TalosCluster) 
 	if err != nil {
 		return managed.ExternalUpdate{}, fmt.Errorf("cannot create the TalosOperation that restores etcd from a snapshot: %w", err)
 	}
-	e.hints.Give(name(c))
-	e.mark(c, conditions.New(xpv2.TypeReady, corev1.ConditionFalse, reasons.Bootstrapping,
+	e.hints.Set(name(c))
+	e.setConditions(c, conditions.New(xpv2.TypeReady, corev1.ConditionFalse, reasons.Bootstrapping,
 		fmt.Sprintf("etcd is being restored from a snapshot. TalosOperation %s reports the progress", op.GetName())))
 	return managed.ExternalUpdate{}, nil
 }
@@ -120,35 +120,35 @@ func (e *external) bootstrap(ctx context.Context, c *v1alpha1.TalosCluster) (man
 		if o.Reason == reasons.ClusterTransitioning {
 			reason = reasons.EvenControlPlaneCount
 		}
-		e.mark(c, conditions.New(xpv2.TypeReady, corev1.ConditionFalse, reason, "Bootstrap is blocked: "+o.Cause.Error()))
+		e.setConditions(c, conditions.New(xpv2.TypeReady, corev1.ConditionFalse, reason, "Bootstrap is blocked: "+o.Cause.Error()))
 	default:
-		e.mark(c, e.readiness(o.Seen, healthOf(o.Seen), bootstrap.Next(o.Seen)))
+		e.setConditions(c, e.readiness(o.Observed, healthOf(o.Observed), bootstrap.Next(o.Observed)))
 		if errors.Is(err, o.Cause) {
 			err = nil // The Ready condition reports the refusal.
 		}
 	}
-	e.hints.Give(name(c))
+	e.hints.Set(name(c))
 	return managed.ExternalUpdate{}, err
 }
 
 func (e *external) reportBootstrap(c *v1alpha1.TalosCluster, o step.Outcome) {
-	m, _ := o.Seen.Machine(o.Machine)
-	if o.Seen.Bootstrapped == "" {
-		e.mark(c, bootstrapping(m, "Bootstrap is about to be sent to"))
+	m, _ := o.Observed.Machine(o.Machine)
+	if o.Observed.Bootstrapped == "" {
+		e.setConditions(c, bootstrappingCondition(m, "Bootstrap is about to be sent to"))
 		return
 	}
 	metrics.Bootstrap(c.GetNamespace(), c.GetName())
 	e.record.Event(c, event.Normal("SentBootstrap", fmt.Sprintf("Sent Bootstrap to machine %q (SMBIOS UUID %s)", m.Name, m.UUID)))
-	e.mark(c, bootstrapping(m, "Bootstrap was sent to"))
+	e.setConditions(c, bootstrappingCondition(m, "Bootstrap was sent to"))
 }
 
-func bootstrapping(m facts.Machine, prefix string) xpv2.Condition {
+func bootstrappingCondition(m facts.Machine, prefix string) xpv2.Condition {
 	message := fmt.Sprintf("%s %s; waiting until its etcd is up", prefix, m.Name)
 	return conditions.New(xpv2.TypeReady, corev1.ConditionFalse, reasons.Bootstrapping, message)
 }
 
 // releaseLock releases the lock if an interrupted reconcile of this cluster still holds it.
-func (e *external) giveBackLock(ctx context.Context, c *v1alpha1.TalosCluster) error {
+func (e *external) releaseLock(ctx context.Context, c *v1alpha1.TalosCluster) error {
 	if err := e.locks.Release(ctx, name(c), holderOf(c)); err != nil {
 		return fmt.Errorf("cannot release the cluster lock: %w", err)
 	}

@@ -156,9 +156,9 @@ func TestBootstrapNotSent(t *testing.T) {
 	}
 }
 
-// TestBootstrapOnceInABoot: a machine that has answered Bootstrap prepares for as long as its etcd takes to begin. One more call
+// TestBootstrapOncePerBoot: a machine that has answered Bootstrap prepares for as long as its etcd takes to begin. One more call
 // would end that, and at the wrong moment leave a machine with data whose etcd does not run. The boot ends what the call began.
-func TestBootstrapOnceInABoot(t *testing.T) {
+func TestBootstrapOncePerBoot(t *testing.T) {
 	w := startedWorld(t)
 	w.slow = true
 	passes := func(boot, want int) {
@@ -192,8 +192,8 @@ func TestBootstrapOnceInABoot(t *testing.T) {
 	passes(1, 2)
 }
 
-// TestBootstrapForgetsTheBootBefore: a person has taken the record of the machine before off, and not that of its boot.
-func TestBootstrapForgetsTheBootBefore(t *testing.T) {
+// TestBootstrapDiscardsPreviousBootID: a person has taken the record of the machine before off, and not that of its boot.
+func TestBootstrapDiscardsPreviousBootID(t *testing.T) {
 	w := startedWorld(t, annotated(v1alpha1.AnnotationBootstrapBoot, "boot-of-cp-9"))
 	if _, err := w.pass(w.reconciler()); err != nil {
 		t.Fatalf("Reconcile(...): %v", err)

@@ -35,13 +35,16 @@ func TestColumns(t *testing.T) {
 		fill func(c *v1alpha1.TalosCluster)
 		want map[string]any
 	}{
-		"Known":         {func(c *v1alpha1.TalosCluster) { f := controlPlanes(3, silent(2)); fill(c, f, healthOf(f), 3, nil) }, map[string]any{"VOTERS": "3", "HEALTHY": "2"}},
-		"Unknown":       {func(c *v1alpha1.TalosCluster) { fill(c, dark, healthOf(dark), 3, nil) }, map[string]any{"VOTERS": "-1", "HEALTHY": "-1"}},
+		"Known": {func(c *v1alpha1.TalosCluster) {
+			f := controlPlanes(3, silent(2))
+			setObservation(c, f, healthOf(f), 3, nil)
+		}, map[string]any{"VOTERS": "3", "HEALTHY": "2"}},
+		"Unknown":       {func(c *v1alpha1.TalosCluster) { setObservation(c, dark, healthOf(dark), 3, nil) }, map[string]any{"VOTERS": "-1", "HEALTHY": "-1"}},
 		"NeverLookedAt": {func(*v1alpha1.TalosCluster) {}, map[string]any{"VOTERS": nil, "HEALTHY": nil, "UPDATED": nil}},
 		"RollingOut": {
 			func(c *v1alpha1.TalosCluster) {
 				f := controlPlanes(3)
-				fill(c, f, healthOf(f), 3, nil)
+				setObservation(c, f, healthOf(f), 3, nil)
 				c.Spec.ForProvider.Versions = v1alpha1.ClusterVersions{Talos: "v1.14.1", Kubernetes: "v1.36.0"}
 				c.Status.AtProvider.Rollout = rolloutStatus{Progress: rollout.Progress{Total: 3, Updated: 1}}.observation(c, testNow)
 			},

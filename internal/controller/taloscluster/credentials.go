@@ -36,7 +36,7 @@ const (
 const credentialsTTL = 90 * 24 * time.Hour
 
 // desiredCredentials holds the endpoints and CAs that the published credentials must contain.
-type wanted struct {
+type desiredCredentials struct {
 	endpoint  string   // URL of the Kubernetes API.
 	clusterCA []byte   // Kubernetes CA certificate, in PEM.
 	talosCA   []byte   // Talos CA certificate, in PEM.
@@ -44,7 +44,7 @@ type wanted struct {
 }
 
 // publishedCredentials describes the credentials in a connection Secret.
-type published struct {
+type publishedCredentials struct {
 	notBefore, notAfter time.Time // Validity of the certificate that expires first.
 	problem             string    // Why the credentials are unusable or outdated, or empty.
 }
@@ -62,10 +62,10 @@ func talosEndpoints(f facts.Cluster) []string {
 }
 
 // inspectCredentials compares the credentials in a connection Secret with the desired values.
-func inspect(s *corev1.Secret, w wanted) published {
+func inspectCredentials(s *corev1.Secret, w desiredCredentials) publishedCredentials {
 	kube, kubeProblem := inspectKubeconfig(s.Data[keyKubeconfig], w)
 	talos, talosProblem := inspectTalosconfig(s.Data[keyTalosconfig], w)
-	p := published{}
+	p := publishedCredentials{}
 	switch {
 	case kubeProblem != "":
 		p.problem = kubeProblem
@@ -85,7 +85,7 @@ func inspect(s *corev1.Secret, w wanted) published {
 }
 
 // needsRenewal reports whether the credentials must be reissued at the given time, and why.
-func (p published) due(now time.Time) (string, bool) {
+func (p publishedCredentials) needsRenewal(now time.Time) (string, bool) {
 	if p.problem != "" {
 		return p.problem, true
 	}
@@ -97,10 +97,10 @@ func (p published) due(now time.Time) (string, bool) {
 }
 
 // issuedAt returns when the credentials were issued, to the second.
-func (p published) issuedAt() time.Time { return p.notAfter.Add(-credentialsTTL) }
+func (p publishedCredentials) issuedAt() time.Time { return p.notAfter.Add(-credentialsTTL) }
 
 // renewalRequestTime returns the time of a pending renewal request, or nil. Credentials issued before that time must be replaced.
-func askedAnew(c *v1alpha1.TalosCluster) (*time.Time, error) {
+func renewalRequestTime(c *v1alpha1.TalosCluster) (*time.Time, error) {
 	text, ok := c.GetAnnotations()[v1alpha1.AnnotationRenewCredentials]
 	if !ok {
 		return nil, nil
@@ -113,7 +113,7 @@ func askedAnew(c *v1alpha1.TalosCluster) (*time.Time, error) {
 }
 
 // clearRenewalRequest removes the renewal annotation after new credentials have been published.
-func (e *external) renewed(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
+func (e *external) clearRenewalRequest(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
 	if err := e.annotate(ctx, c, v1alpha1.AnnotationRenewCredentials, ""); err != nil {
 		return managed.ExternalUpdate{}, fmt.Errorf("cannot record that the credentials were renewed: %w", err)
 	}
@@ -121,7 +121,7 @@ func (e *external) renewed(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 }
 
 // inspectKubeconfig returns the client certificate in a kubeconfig, and a description of any problem with the kubeconfig.
-func inspectKubeconfig(data []byte, w wanted) (*x509.Certificate, string) {
+func inspectKubeconfig(data []byte, w desiredCredentials) (*x509.Certificate, string) {
 	if len(data) == 0 {
 		return nil, "kubeconfig is missing"
 	}
@@ -129,11 +129,11 @@ func inspectKubeconfig(data []byte, w wanted) (*x509.Certificate, string) {
 	if err != nil {
 		return nil, "kubeconfig cannot be parsed"
 	}
-	cluster, user := current(cfg)
+	cluster, user := currentContext(cfg)
 	if cluster == nil || user == nil {
 		return nil, "kubeconfig has no current context"
 	}
-	cert := certificate(user.ClientCertificateData)
+	cert := parseCertificate(user.ClientCertificateData)
 	switch {
 	case cert == nil:
 		return nil, "kubeconfig has no client certificate"
@@ -145,7 +145,7 @@ func inspectKubeconfig(data []byte, w wanted) (*x509.Certificate, string) {
 	return cert, ""
 }
 
-func current(cfg *clientcmdapi.Config) (*clientcmdapi.Cluster, *clientcmdapi.AuthInfo) {
+func currentContext(cfg *clientcmdapi.Config) (*clientcmdapi.Cluster, *clientcmdapi.AuthInfo) {
 	ctx := cfg.Contexts[cfg.CurrentContext]
 	if ctx == nil {
 		return nil, nil
@@ -154,7 +154,7 @@ func current(cfg *clientcmdapi.Config) (*clientcmdapi.Cluster, *clientcmdapi.Aut
 }
 
 // inspectTalosconfig returns the client certificate in a talosconfig, and a description of any problem with the talosconfig.
-func inspectTalosconfig(data []byte, w wanted) (*x509.Certificate, string) {
+func inspectTalosconfig(data []byte, w desiredCredentials) (*x509.Certificate, string) {
 	if len(data) == 0 {
 		return nil, "talosconfig is missing"
 	}
@@ -174,20 +174,20 @@ func inspectTalosconfig(data []byte, w wanted) (*x509.Certificate, string) {
 	if !ok {
 		return nil, "talosconfig has no current context"
 	}
-	cert := certificate(decoded(ctx.Crt))
+	cert := parseCertificate(decodeBase64(ctx.Crt))
 	switch {
 	case cert == nil:
 		return nil, "talosconfig has no client certificate"
 	case !slices.Equal(slices.Sorted(slices.Values(ctx.Endpoints)), w.endpoints):
 		return cert, "talosconfig points to different control planes"
-	case !bytes.Equal(decoded(ctx.CA), w.talosCA):
+	case !bytes.Equal(decodeBase64(ctx.CA), w.talosCA):
 		return cert, "talosconfig trusts a different CA"
 	}
 	return cert, ""
 }
 
 // decodeBase64 returns the decoded text, or nil if it is not valid base64.
-func decoded(text string) []byte {
+func decodeBase64(text string) []byte {
 	data, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
 		return nil
@@ -196,7 +196,7 @@ func decoded(text string) []byte {
 }
 
 // parseCertificate returns the first certificate in PEM data, or nil if it cannot be parsed.
-func certificate(text []byte) *x509.Certificate {
+func parseCertificate(text []byte) *x509.Certificate {
 	block, _ := pem.Decode(text)
 	if block == nil {
 		return nil
@@ -208,8 +208,8 @@ func certificate(text []byte) *x509.Certificate {
 	return cert
 }
 
-func wantedOf(c *v1alpha1.TalosCluster, f facts.Cluster, p *pki) wanted {
-	return wanted{
+func desiredCredentialsOf(c *v1alpha1.TalosCluster, f facts.Cluster, p *pki) desiredCredentials {
+	return desiredCredentials{
 		endpoint:  c.Spec.ForProvider.Endpoint,
 		clusterCA: p.bundle.K8sCA(),
 		talosCA:   p.bundle.OSCA(),
@@ -218,7 +218,7 @@ func wantedOf(c *v1alpha1.TalosCluster, f facts.Cluster, p *pki) wanted {
 }
 
 // getPublishedCredentials reads and inspects the connection Secret. It returns nil if the cluster does not specify one.
-func (e *external) published(ctx context.Context, c *v1alpha1.TalosCluster, w wanted) (*published, error) {
+func (e *external) getPublishedCredentials(ctx context.Context, c *v1alpha1.TalosCluster, w desiredCredentials) (*publishedCredentials, error) {
 	ref := c.GetWriteConnectionSecretToReference()
 	if ref == nil {
 		return nil, nil
@@ -228,12 +228,12 @@ func (e *external) published(ctx context.Context, c *v1alpha1.TalosCluster, w wa
 	if client.IgnoreNotFound(err) != nil {
 		return nil, fmt.Errorf("cannot read the connection Secret %q: %w", ref.Name, err)
 	}
-	p := inspect(s, w)
+	p := inspectCredentials(s, w)
 	return &p, nil
 }
 
 // issueCredentials issues a new kubeconfig and talosconfig. Earlier credentials are not revoked and stay valid until they expire.
-func (e *external) issue(c *v1alpha1.TalosCluster, p *pki, w wanted) (managed.ConnectionDetails, error) {
+func (e *external) issueCredentials(c *v1alpha1.TalosCluster, p *pki, w desiredCredentials) (managed.ConnectionDetails, error) {
 	now := e.clock.Now()
 	kubeconfig, err := p.bundle.Kubeconfig(c.GetName(), w.endpoint, credentialsTTL, now)
 	if err != nil {

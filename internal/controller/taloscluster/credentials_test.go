@@ -12,7 +12,7 @@ import (
 )
 
 // issued returns what a cluster with the given bundle publishes at a time, and what it wants to be published.
-func issued(t *testing.T, i int, at time.Time) (managed.ConnectionDetails, wanted) {
+func issued(t *testing.T, i int, at time.Time) (managed.ConnectionDetails, desiredCredentials) {
 	t.Helper()
 	data, _ := bundle(t, i)
 	b, err := machineconfig.ParseBundle(data)
@@ -20,16 +20,16 @@ func issued(t *testing.T, i int, at time.Time) (managed.ConnectionDetails, wante
 		t.Fatalf("ParseBundle(...): %v", err)
 	}
 	p := &pki{bundle: b}
-	w := wantedOf(newCluster(), controlPlanes(3), p)
-	details, err := (&external{clock: testclock.NewFakePassiveClock(at)}).issue(newCluster(), p, w)
+	w := desiredCredentialsOf(newCluster(), controlPlanes(3), p)
+	details, err := (&external{clock: testclock.NewFakePassiveClock(at)}).issueCredentials(newCluster(), p, w)
 	if err != nil {
 		t.Fatalf("issue(...): %v", err)
 	}
 	return details, w
 }
 
-// TestCredentialsDue holds that credentials are renewed at half of their life, and at once when they lead elsewhere.
-func TestCredentialsDue(t *testing.T) {
+// TestCredentialsNeedRenewal holds that credentials are renewed at half of their life, and at once when they lead elsewhere.
+func TestCredentialsNeedRenewal(t *testing.T) {
 	const day = 24 * time.Hour
 	ours, w := issued(t, 0, testNow)
 	older, _ := issued(t, 0, testNow.Add(-30*day))
@@ -50,7 +50,7 @@ func TestCredentialsDue(t *testing.T) {
 	cases := map[string]struct {
 		reason string
 		data   map[string][]byte
-		wanted wanted
+		wanted desiredCredentials
 		after  time.Duration
 		want   string // why they are due; empty if they are not
 	}{
@@ -135,8 +135,8 @@ func TestCredentialsDue(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			p := inspect(&corev1.Secret{Data: tc.data}, tc.wanted)
-			got, due := p.due(testNow.Add(tc.after))
+			p := inspectCredentials(&corev1.Secret{Data: tc.data}, tc.wanted)
+			got, due := p.needsRenewal(testNow.Add(tc.after))
 			if got != tc.want || due != (tc.want != "") {
 				t.Errorf("\n%s\ndue(...): %q, %t; want %q", tc.reason, got, due, tc.want)
 			}

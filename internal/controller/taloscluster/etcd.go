@@ -36,28 +36,28 @@ type etcdHealth struct {
 func healthOf(f facts.Cluster) etcdHealth {
 	is := etcd.HealthOf(f)
 	h := etcdHealth{voters: unknownCount, healthy: unknownCount}
-	if (is.Verdict == etcd.Untold || is.Verdict == etcd.QuorumLost) && install.IsClusterStarting(f) {
-		if f.Bootstrapped != "" || etcd.Begun(f) {
+	if (is.Verdict == etcd.MembersUnknown || is.Verdict == etcd.QuorumLost) && install.IsClusterStarting(f) {
+		if f.Bootstrapped != "" || etcd.HasStarted(f) {
 			h.reason, h.message = reasons.Bootstrapping, "etcd is starting"
 			return h
 		}
-		is.Verdict = etcd.NotBegun
+		is.Verdict = etcd.NotBootstrapped
 	}
 	switch is.Verdict {
-	case etcd.NotBegun:
+	case etcd.NotBootstrapped:
 		h.reason, h.message = reasons.EtcdNotBootstrapped, "etcd is not bootstrapped yet"
 		return h
-	case etcd.Untold:
+	case etcd.MembersUnknown:
 		h.reason, h.message = reasons.EtcdUnknown, "No control plane returns the etcd member list"+whyNoMemberList(f)
 		return h
-	case etcd.QuorumLost, etcd.Degraded, etcd.Well, etcd.Split:
+	case etcd.QuorumLost, etcd.Degraded, etcd.AllHealthy, etcd.Split:
 	}
 	h.voters, h.healthy, h.leader = is.Voters, is.Serving, leaderOf(f, is.Leader)
 	h.term = int64(is.Term) //nolint:gosec // The term increases by one per election.
 	for _, m := range is.Members {
 		h.members = append(h.members, v1alpha1.EtcdMemberObservation{
-			ID: memberHex(m.ID), Machine: m.Machine, Learner: m.Learner, Healthy: healthWord(m.Serves), Alarms: m.Alarms,
-			DatabaseMiB: databaseOf(f, m.ID), StorageVersion: viewOf(f, m.ID).Storage,
+			ID: memberHex(m.ID), Machine: m.Machine, Learner: m.Learner, Healthy: formatHealth(m.Healthy), Alarms: m.Alarms,
+			DatabaseMiB: databaseMiB(f, m.ID), StorageVersion: viewOf(f, m.ID).Storage,
 		})
 	}
 	count := fmt.Sprintf("%d of %d voters are healthy", h.healthy, h.voters)
@@ -69,7 +69,7 @@ func healthOf(f facts.Cluster) etcdHealth {
 	case etcd.Split:
 		h.reason, h.message = reasons.EtcdSplit, splitMessage(etcd.Stale(f))
 	case etcd.Degraded:
-		h.reason, h.message = reasons.EtcdDegraded, joinDetails(count, troublesOf(f, is))
+		h.reason, h.message = reasons.EtcdDegraded, joinDetails(count, etcdProblems(f, is))
 	default:
 		h.reason, h.message = reasons.EtcdAllHealthy, joinDetails(count, nil)
 	}
@@ -108,7 +108,7 @@ func viewOf(f facts.Cluster, id facts.MemberID) facts.View {
 
 // databaseMiB returns the database size of a member in MiB. It rounds up by at most about an eighth, because every status change triggers
 // the watchers of the object.
-func databaseOf(f facts.Cluster, id facts.MemberID) int64 {
+func databaseMiB(f facts.Cluster, id facts.MemberID) int64 {
 	mib := (viewOf(f, id).Size + 1<<20 - 1) >> 20
 	step := int64(1) << max(bits.Len64(uint64(max(mib, 0)))-4, 0)
 	return (mib + step - 1) / step * step
@@ -123,14 +123,14 @@ func leaderOf(f facts.Cluster, id facts.MemberID) string {
 }
 
 // etcdProblems describes the problems of each etcd member.
-func troublesOf(f facts.Cluster, h etcd.Health) []string {
+func etcdProblems(f facts.Cluster, h etcd.Health) []string {
 	var problems []string
 	for _, m := range h.Members {
 		if m.Unstarted {
-			problems = append(problems, unstartedLearner(f, m))
+			problems = append(problems, describeUnstartedLearner(f, m))
 			continue
 		}
-		problems = append(problems, troublesOfMember(m)...)
+		problems = append(problems, memberProblems(m)...)
 	}
 	switch {
 	case !f.Etcd.Alarms.IsKnown():
@@ -144,7 +144,7 @@ func troublesOf(f facts.Cluster, h etcd.Health) []string {
 // describeUnstartedLearner describes a learner that was added but has not started. Every control plane is in this state for a few seconds
 // while it joins. Talos before 1.14 does not resume an abandoned learner, and etcd allows only one learner at a time. Removing a learner
 // that is still starting breaks its machine, so the decision is left to the user.
-func unstartedLearner(f facts.Cluster, m etcd.Condition) string {
+func describeUnstartedLearner(f facts.Cluster, m etcd.Condition) string {
 	if slices.ContainsFunc(f.Machines, func(o facts.Machine) bool { return o.Name == m.AddedFor && install.Check(f, o).IsNormal() }) {
 		return m.AddedFor + " is joining as a learner"
 	}
@@ -160,7 +160,7 @@ func unstartedLearner(f facts.Cluster, m etcd.Condition) string {
 		"lasts longer than ten minutes, remove it with: talosctl -n %s etcd remove-member %s", memberHex(m.ID), by, address, memberHex(m.ID))
 }
 
-func troublesOfMember(m etcd.Condition) []string {
+func memberProblems(m etcd.Condition) []string {
 	name := m.Machine
 	if name == "" {
 		name = "member " + memberHex(m.ID) + ", which belongs to no TalosMachine,"
@@ -169,9 +169,9 @@ func troublesOfMember(m etcd.Condition) []string {
 	switch {
 	case m.Learner:
 		ts = append(ts, name+" is a learner")
-	case facts.Is(m.Serves, false):
+	case facts.Is(m.Healthy, false):
 		ts = append(ts, name+" is unhealthy")
-	case !m.Serves.IsKnown():
+	case !m.Healthy.IsKnown():
 		ts = append(ts, name+" does not respond")
 	}
 	for _, a := range m.Alarms {
@@ -203,7 +203,7 @@ func whyNoMemberList(f facts.Cluster) string {
 	return ": " + strings.Join(why, "; ")
 }
 
-func healthWord(k facts.Known[bool]) string {
+func formatHealth(k facts.Known[bool]) string {
 	switch healthy, known := k.Get(); {
 	case !known:
 		return unknown

@@ -39,7 +39,7 @@ type task func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalU
 type external struct {
 	kube     client.Client
 	uncached client.Reader
-	keeper   *keeper
+	pkiStore *pkiStore
 	survey   survey.Reader
 	cache    survey.CacheReader
 	locks    Locks
@@ -52,9 +52,9 @@ type external struct {
 	access wiring.Clients
 
 	// Observe sets these fields for Update and Delete.
-	todo task
-	pki  *pki
-	left []facts.Machine
+	todo      task
+	pki       *pki
+	remaining []facts.Machine
 }
 
 var _ managed.TypedExternalClient[*v1alpha1.TalosCluster] = &external{}
@@ -62,7 +62,7 @@ var _ managed.TypedExternalClient[*v1alpha1.TalosCluster] = &external{}
 // Observe reports whether the PKI exists, which is the external resource of a TalosCluster, and updates the status from its machines. It
 // never creates or changes anything, so that a badly timed observation cannot generate a second PKI.
 func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalObservation, error) {
-	p, err := e.keeper.get(ctx, c)
+	p, err := e.pkiStore.get(ctx, c)
 	if err != nil {
 		return managed.ExternalObservation{}, err
 	}
@@ -70,13 +70,13 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 		return e.observeTeardown(ctx, c, p)
 	}
 	if p == nil {
-		if err := refuseSecond(c); err != nil {
-			e.mark(c, conditions.New(xpv2.TypeReady, corev1.ConditionFalse, reasons.PKIMissing, err.Error()))
+		if err := checkNoPreviousPKI(c); err != nil {
+			e.setConditions(c, conditions.New(xpv2.TypeReady, corev1.ConditionFalse, reasons.PKIMissing, err.Error()))
 			return managed.ExternalObservation{}, err
 		}
 		return managed.ExternalObservation{}, nil
 	}
-	c.Status.AtProvider.ClusterID, c.Status.AtProvider.BeganWith = p.bundle.ClusterID(), p.beganWith(c)
+	c.Status.AtProvider.ClusterID, c.Status.AtProvider.BeganWith = p.bundle.ClusterID(), p.initialTalosVersion(c)
 
 	// Do not accept the long-lived entry of an idle cluster: this poll refreshes the cached state for all machines of the cluster.
 	f, err := e.cache.Cluster(ctx, name(c), 0)
@@ -92,31 +92,31 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 		return managed.ExternalObservation{}, err
 	}
 	h, d := healthOf(f), bootstrap.Next(f)
-	fill(c, f, h, approved, lock)
-	measure(c, h, lock, e.clock.Now())
+	setObservation(c, f, h, approved, lock)
+	recordClusterMetrics(c, h, lock, e.clock.Now())
 	ready := e.readiness(f, h, d)
-	if err := p.checkKept(); err != nil {
+	if err := p.checkNotDeleted(); err != nil {
 		// Report this in Ready as well as Synced. In a terminating namespace, publishing fails and its error would hide this one.
 		ready.Message = strings.TrimPrefix(ready.Message+"; "+err.Error(), "; ")
 	}
 	r := rolloutOf(f, c, lock)
 	r.deferred = p.defersUpgrade(c)
 	c.Status.AtProvider.Rollout = r.observation(c, e.clock.Now())
-	r.measure(c)
-	e.mark(c, transitioning(approved), etcdHealthy(h), r.condition(), ready)
+	r.recordMetrics(c)
+	e.setConditions(c, transitioningCondition(approved), etcdHealthyCondition(h), r.condition(), ready)
 	if c.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue || h.voters < approved || approved != f.ApprovedControlPlanes() ||
 		r.Active {
 		// Requeue sooner while the cluster is changing, or if the survey is older than the event that triggered this reconcile.
-		e.hints.Give(name(c))
+		e.hints.Set(name(c))
 	}
-	if e.todo, err = e.next(ctx, c, f, p, d, lock); err != nil {
+	if e.todo, err = e.nextTask(ctx, c, f, p, d, lock); err != nil {
 		return managed.ExternalObservation{}, err
 	}
 	return managed.ExternalObservation{ResourceExists: true, ResourceUpToDate: e.todo == nil}, nil
 }
 
 // nextTask returns the next task, or nil. Tasks that protect the PKI come before tasks that depend on it.
-func (e *external) next(
+func (e *external) nextTask(
 	ctx context.Context,
 	c *v1alpha1.TalosCluster,
 	f facts.Cluster,
@@ -129,27 +129,27 @@ func (e *external) next(
 		return nil, err
 	}
 	if meta.GetExternalName(c) == "" {
-		return e.nameCluster(p), nil
+		return e.externalNameTask(p), nil
 	}
-	if !p.protected() {
+	if !p.isProtected() {
 		return func(ctx context.Context, _ *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-			return managed.ExternalUpdate{}, e.keeper.protect(ctx, p)
+			return managed.ExternalUpdate{}, e.pkiStore.protect(ctx, p)
 		}, nil
 	}
-	if history := p.birth(c, f); len(history) > 0 {
+	if history := p.missingHistory(c, f); len(history) > 0 {
 		return func(ctx context.Context, _ *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-			return managed.ExternalUpdate{}, e.keeper.note(ctx, p, history)
+			return managed.ExternalUpdate{}, e.pkiStore.recordHistory(ctx, p, history)
 		}, nil
 	}
 	if t := e.bootstrapTask(c, d); t != nil {
 		return t, nil
 	}
 	if v := upgrade.NextKubelets(f, c.GetAnnotations()[v1alpha1.AnnotationKubelets]); v != "" {
-		return e.releaseKubelets(v), nil
+		return e.kubeletVersionTask(v), nil
 	}
 	if lock != nil && lock.Holder.UID == c.GetUID() {
 		return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-			return managed.ExternalUpdate{}, e.giveBackLock(ctx, c)
+			return managed.ExternalUpdate{}, e.releaseLock(ctx, c)
 		}, nil
 	}
 	if credentials != nil {
@@ -161,11 +161,11 @@ func (e *external) next(
 	if t, err := e.snapshotTask(ctx, c, f); t != nil || err != nil {
 		return t, err
 	}
-	return e.complaintTask(ctx, c, p)
+	return e.pkiErrorTask(ctx, c, p)
 }
 
 // externalNameTask sets the external name if the provider crashed after creating the PKI and before recording the name.
-func (e *external) nameCluster(p *pki) task {
+func (e *external) externalNameTask(p *pki) task {
 	return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
 		if err := e.annotate(ctx, c, meta.AnnotationKeyExternalName, p.bundle.ClusterID()); err != nil {
 			return managed.ExternalUpdate{}, fmt.Errorf("cannot record the cluster ID: %w", err)
@@ -175,7 +175,7 @@ func (e *external) nameCluster(p *pki) task {
 }
 
 // kubeletVersionTask records the Kubernetes version that kubelets may now run. The annotation triggers a reconcile of all machines.
-func (e *external) releaseKubelets(version string) task {
+func (e *external) kubeletVersionTask(version string) task {
 	return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
 		if err := e.annotate(ctx, c, v1alpha1.AnnotationKubelets, version); err != nil {
 			return managed.ExternalUpdate{}, fmt.Errorf("cannot record the Kubernetes version that kubelets may run: %w", err)
@@ -186,8 +186,8 @@ func (e *external) releaseKubelets(version string) task {
 
 // credentialsTask returns a task that renews the published credentials if necessary. It always reports their expiry in the status.
 func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster, p *pki) (task, error) {
-	w := wantedOf(c, f, p)
-	pub, err := e.published(ctx, c, w)
+	w := desiredCredentialsOf(c, f, p)
+	pub, err := e.getPublishedCredentials(ctx, c, w)
 	if err != nil {
 		return nil, err
 	}
@@ -200,14 +200,14 @@ func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster
 		c.Status.AtProvider.CredentialsExpireAt = &at
 		metrics.CredentialsExpiry(c.GetNamespace(), c.GetName(), pub.notAfter)
 	}
-	why, due := pub.due(e.clock.Now())
-	requested, err := askedAnew(c)
+	why, due := pub.needsRenewal(e.clock.Now())
+	requested, err := renewalRequestTime(c)
 	if err != nil {
 		return nil, err
 	}
 	if !due && requested != nil {
 		if !pub.issuedAt().Before(*requested) {
-			return e.renewed, nil
+			return e.clearRenewalRequest, nil
 		}
 		why, due = "a renewal was requested", true
 	}
@@ -215,7 +215,7 @@ func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster
 		return nil, nil
 	}
 	return func(_ context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-		details, err := e.issue(c, p, w)
+		details, err := e.issueCredentials(c, p, w)
 		if err != nil {
 			return managed.ExternalUpdate{}, err
 		}
@@ -226,10 +226,10 @@ func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster
 
 // pkiErrorTask returns a task that only reports a problem with the PKI Secret or its import source. It has the lowest priority, because
 // such a problem must not block other tasks.
-func (e *external) complaintTask(ctx context.Context, c *v1alpha1.TalosCluster, p *pki) (task, error) {
-	err := p.checkKept()
+func (e *external) pkiErrorTask(ctx context.Context, c *v1alpha1.TalosCluster, p *pki) (task, error) {
+	err := p.checkNotDeleted()
 	if err == nil {
-		err = e.keeper.checkSource(ctx, c, p)
+		err = e.pkiStore.checkSource(ctx, c, p)
 	}
 	if err == nil {
 		return nil, nil
@@ -246,7 +246,7 @@ func (e *external) Create(ctx context.Context, c *v1alpha1.TalosCluster) (manage
 		return managed.ExternalCreation{}, errors.New("spec.forProvider.secretsRef must be set: the ProviderConfig has credentials for " +
 			"an existing cluster (spec.credentials.source Secret), and its machines would not trust a new PKI")
 	}
-	p, err := e.keeper.create(ctx, c)
+	p, err := e.pkiStore.create(ctx, c)
 	if err != nil {
 		return managed.ExternalCreation{}, err
 	}

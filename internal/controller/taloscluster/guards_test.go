@@ -47,7 +47,7 @@ func (w *world) external(s survey.Reader, c survey.CacheReader) *external {
 func (w *world) externalWith(kube client.Client, s survey.Reader, c survey.CacheReader) *external {
 	locks := disruption.NewLocker(clusterlock.New(w.api, w.api, w.clock), w.api)
 	return &external{
-		kube: kube, uncached: w.api, keeper: &keeper{kube: kube, uncached: w.api}, survey: s, cache: c, locks: locks,
+		kube: kube, uncached: w.api, pkiStore: &pkiStore{kube: kube, uncached: w.api}, survey: s, cache: c, locks: locks,
 		runner: disruption.NewRunner(locks, s, c, act.New(kube, w.clock, act.NewBackground())),
 		clock:  w.clock, record: &events{}, hints: requeue.NewHints(0), access: clients{w: w},
 	}
@@ -67,9 +67,9 @@ func (w *world) observed(e *external) *v1alpha1.TalosCluster {
 	return c
 }
 
-// TestBootstrapLooksUnderTheLock has a control plane begin an etcd after the survey that said that Bootstrap is due, and before
+// TestBootstrapSurveysUnderLock has a control plane begin an etcd after the survey that said that Bootstrap is due, and before
 // the pass has the lock: nothing is written down then, and nothing is sent. A second etcd would split the cluster for good.
-func TestBootstrapLooksUnderTheLock(t *testing.T) {
+func TestBootstrapSurveysUnderLock(t *testing.T) {
 	for name, change := range map[string]func(*v1alpha1.TalosCluster){
 		"NotWrittenDown": func(*v1alpha1.TalosCluster) {},
 		"WrittenDown":    annotated(v1alpha1.AnnotationBootstrapped, chosen),
@@ -94,8 +94,8 @@ func TestBootstrapLooksUnderTheLock(t *testing.T) {
 	}
 }
 
-// TestBootstrapIsWrittenDownOrFails: a record that was not written must not show as one, or as a pass that did its work.
-func TestBootstrapIsWrittenDownOrFails(t *testing.T) {
+// TestBootstrapIsRecordedOrFails: a record that was not written must not show as one, or as a pass that did its work.
+func TestBootstrapIsRecordedOrFails(t *testing.T) {
 	w := startedWorld(t)
 	conflict := kerrors.NewConflict(schema.GroupResource{}, testCluster, errors.New("it was changed"))
 	inner := w.api.before
@@ -119,9 +119,9 @@ func TestBootstrapIsWrittenDownOrFails(t *testing.T) {
 	}
 }
 
-// TestBootstrapAnswers: what a machine that has an etcd answers is no failure, since the next survey tells the same; any other
+// TestBootstrapResponses: what a machine that has an etcd answers is no failure, since the next survey tells the same; any other
 // refusal is. Without access to the machines nothing can be sent.
-func TestBootstrapAnswers(t *testing.T) {
+func TestBootstrapResponses(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change func(w *world, e *external)
 		want   string // part of the error; none if empty
@@ -154,8 +154,8 @@ func (denied) Bootstrap(context.Context) error {
 	return &talos.Error{Op: "bootstrap etcd", Address: "cp-1", Class: talos.Denied, Err: errors.New("not authorized")}
 }
 
-// TestApprovedAreCountedAfresh: a cache that has not seen the fourth control plane must not show a cluster that is stable.
-func TestApprovedAreCountedAfresh(t *testing.T) {
+// TestApprovedControlPlanesAreCountedUncached: a cache that has not seen the fourth control plane must not show a cluster that is stable.
+func TestApprovedControlPlanesAreCountedUncached(t *testing.T) {
 	w := startedWorld(t)
 	e := w.external(w.surveyor())
 	e.kube = newWorld(t, newCluster()).api // the cache
@@ -173,8 +173,8 @@ func TestApprovedAreCountedAfresh(t *testing.T) {
 	}
 }
 
-// TestPKIIsAboutToGo: a PKI Secret that only its finalizer keeps is told in Ready and in Synced, and changes nothing else.
-func TestPKIIsAboutToGo(t *testing.T) {
+// TestTerminatingPKIIsReported: a PKI Secret that only its finalizer keeps is told in Ready and in Synced, and changes nothing else.
+func TestTerminatingPKIIsReported(t *testing.T) {
 	ours, id := bundle(t, 0)
 	api := newAPI(t, newCluster(annotated(meta.AnnotationKeyExternalName, id)), pkiSecret(ours), connectionSecret(t))
 	if err := api.Delete(context.Background(), pkiSecret(ours)); err != nil {
@@ -186,7 +186,7 @@ func TestPKIIsAboutToGo(t *testing.T) {
 		t.Fatalf("cannot read the TalosCluster: %v", err)
 	}
 	e := &external{
-		kube: api, uncached: api, keeper: &keeper{kube: api, uncached: api}, cache: cacheOf(controlPlanes(3)), locks: &freeLocks{},
+		kube: api, uncached: api, pkiStore: &pkiStore{kube: api, uncached: api}, cache: cacheOf(controlPlanes(3)), locks: &freeLocks{},
 		clock: newClock(), record: &events{}, hints: requeue.NewHints(0),
 	}
 	if _, err := e.Observe(context.Background(), c); err != nil {
@@ -203,9 +203,9 @@ func TestPKIIsAboutToGo(t *testing.T) {
 	}
 }
 
-// TestTeardownNeedsToKnowItsPKI: a PKI that cannot be read is not one that is gone. Whoever took it for gone would let the
+// TestTeardownRequiresReadablePKI: a PKI that cannot be read is not one that is gone. Whoever took it for gone would let the
 // cluster go and leave its keys behind.
-func TestTeardownNeedsToKnowItsPKI(t *testing.T) {
+func TestTeardownRequiresReadablePKI(t *testing.T) {
 	_, id := bundle(t, 0)
 	allowed := annotated(v1alpha1.AnnotationAllowDelete, "true")
 	for name, tc := range map[string]struct {
@@ -217,7 +217,7 @@ func TestTeardownNeedsToKnowItsPKI(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			api := newAPI(t, tc.objs...)
-			e := &external{keeper: &keeper{kube: api, uncached: unreadable{api, tc.fail}}, survey: &surveys{}, locks: &freeLocks{}}
+			e := &external{pkiStore: &pkiStore{kube: api, uncached: unreadable{api, tc.fail}}, survey: &surveys{}, locks: &freeLocks{}}
 			o, err := e.Observe(context.Background(), newCluster(annotated(meta.AnnotationKeyExternalName, id), allowed, deleted))
 			if err == nil {
 				t.Errorf("Observe(...): exists %t, without an error", o.ResourceExists)
@@ -226,12 +226,12 @@ func TestTeardownNeedsToKnowItsPKI(t *testing.T) {
 	}
 }
 
-// TestImportIsNoted: only by what was noted when a bundle was imported can anybody tell later that it has changed.
-func TestImportIsNoted(t *testing.T) {
+// TestImportIsRecorded: only by what was noted when a bundle was imported can anybody tell later that it has changed.
+func TestImportIsRecorded(t *testing.T) {
 	ours, _ := bundle(t, 0)
 	other, _ := bundle(t, 1)
 	api := newAPI(t, secret("import", "secrets.yaml", ours))
-	k, c := &keeper{kube: api, uncached: api}, newCluster(importing("import"))
+	k, c := &pkiStore{kube: api, uncached: api}, newCluster(importing("import"))
 	p, err := k.create(context.Background(), c)
 	if err != nil {
 		t.Fatalf("create(...): %v", err)
@@ -247,7 +247,7 @@ func TestImportIsNoted(t *testing.T) {
 func TestUndeletedPKIKeepsItsFinalizer(t *testing.T) {
 	ours, id := bundle(t, 0)
 	api := newAPI(t, pkiSecret(ours))
-	k := &keeper{kube: api, uncached: api}
+	k := &pkiStore{kube: api, uncached: api}
 	p, err := k.get(context.Background(), newCluster(annotated(meta.AnnotationKeyExternalName, id)))
 	if err != nil {
 		t.Fatalf("get(...): %v", err)
@@ -265,11 +265,11 @@ func TestUndeletedPKIKeepsItsFinalizer(t *testing.T) {
 	}
 }
 
-// TestProtectOverwritesNobody: what somebody else put on the Secret since it was read, such as a finalizer of a backup, stays.
-func TestProtectOverwritesNobody(t *testing.T) {
+// TestProtectPreservesConcurrentChanges: what somebody else put on the Secret since it was read, such as a finalizer of a backup, stays.
+func TestProtectPreservesConcurrentChanges(t *testing.T) {
 	ours, id := bundle(t, 0)
 	api := newAPI(t, pkiSecret(ours, func(s *corev1.Secret) { s.Finalizers = nil }))
-	k := &keeper{kube: api, uncached: api}
+	k := &pkiStore{kube: api, uncached: api}
 	p, err := k.get(context.Background(), newCluster(annotated(meta.AnnotationKeyExternalName, id)))
 	if err != nil {
 		t.Fatalf("get(...): %v", err)

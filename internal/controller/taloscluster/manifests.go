@@ -48,17 +48,17 @@ func (e *external) syncManifests(ctx context.Context, c *v1alpha1.TalosCluster) 
 	case err != nil:
 		return managed.ExternalUpdate{}, err
 	case o.Result == step.Acted:
-		m, _ := o.Seen.Machine(o.Machine)
+		m, _ := o.Observed.Machine(o.Machine)
 		e.record.Event(
 			c,
 			event.Normal("UpdatedManifests", fmt.Sprintf("Updated CoreDNS, kube-proxy and the other bootstrap manifests from %s", m.Name)),
 		)
-		return managed.ExternalUpdate{}, e.recordManifests(ctx, c, o.Seen)
+		return managed.ExternalUpdate{}, e.recordManifests(ctx, c, o.Observed)
 	case o.Reason == reasons.RollingOut:
 		c.SetConditions(conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.RollingOut, fmt.Sprintf(
 			"All machines are up to date, but %s. Resumes automatically when those pods are ready. If it does not, see kubectl describe "+
 				"for those pods", o.Cause)))
 	}
-	e.hints.Give(name(c))
+	e.hints.Set(name(c))
 	return managed.ExternalUpdate{}, nil
 }

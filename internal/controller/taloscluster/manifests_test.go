@@ -74,7 +74,7 @@ func TestManifests(t *testing.T) {
 		},
 		"SinceThen": {reason: "What counts is read under the lock.", is: earlier, want: earlier, seen: running(), fresh: pending},
 		"Paused": {
-			reason: "Nothing begins then.", is: earlier, want: earlier, seen: running(func(f *facts.Cluster) { f.Pace.Paused = "fair" }),
+			reason: "Nothing begins then.", is: earlier, want: earlier, seen: running(func(f *facts.Cluster) { f.Rollout.Paused = "fair" }),
 		},
 		"Unknown": {
 			reason: "It may run anything.", is: earlier, want: earlier,
@@ -83,7 +83,7 @@ func TestManifests(t *testing.T) {
 		"Refused": {reason: "It is tried again.", is: earlier, want: earlier, seen: running(), err: errBoom, of: []string{"cp-1"}},
 		"Pods": {
 			reason: "It is not done before pods run it.", is: earlier, want: earlier, seen: running(),
-			pods: &act.RollingOutError{Object: "Deployment kube-system/coredns", Says: "1 of 2 new pods"}, of: []string{"cp-1"},
+			pods: &act.RollingOutError{Object: "Deployment kube-system/coredns", Status: "1 of 2 new pods"}, of: []string{"cp-1"},
 		},
 	}
 	cluster := types.NamespacedName{Namespace: testNamespace, Name: testCluster}

@@ -164,7 +164,7 @@ func TestObserve(t *testing.T) {
 			}
 			l := &heldLocks{info: tc.lock}
 			e := &external{
-				kube: api, uncached: api, keeper: &keeper{kube: api, uncached: api}, cache: cacheOf(controlPlanes(3)), locks: l,
+				kube: api, uncached: api, pkiStore: &pkiStore{kube: api, uncached: api}, cache: cacheOf(controlPlanes(3)), locks: l,
 				clock: newClock(), record: &events{}, hints: requeue.NewHints(0),
 			}
 			o, err := e.Observe(context.Background(), cluster)
@@ -209,7 +209,7 @@ func TestObserveKeepsStatus(t *testing.T) {
 		t.Fatalf("cannot read the TalosCluster: %v", err)
 	}
 	e := &external{
-		kube: api, uncached: api, keeper: &keeper{kube: api, uncached: api}, cache: cacheOf(controlPlanes(3)), locks: &freeLocks{},
+		kube: api, uncached: api, pkiStore: &pkiStore{kube: api, uncached: api}, cache: cacheOf(controlPlanes(3)), locks: &freeLocks{},
 		clock: newClock(), record: &events{}, hints: requeue.NewHints(0),
 	}
 	if _, err := e.Observe(context.Background(), c); err != nil {
@@ -264,7 +264,7 @@ func TestConnect(t *testing.T) {
 			api := newAPI(t, secret("import", "secrets.yaml", ours))
 			c := &connector{
 				usage: tracker{tc.track}, open: openers{tc.open}.Open,
-				with: external{keeper: &keeper{kube: api, uncached: api}},
+				with: external{pkiStore: &pkiStore{kube: api, uncached: api}},
 			}
 			e, err := c.Connect(context.Background(), tc.cluster)
 			if (err != nil) != tc.wantErr {

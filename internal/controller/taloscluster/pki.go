@@ -36,7 +36,7 @@ type pki struct {
 //
 // Invariant: only the initial create and a requested CA rotation write the keys of a PKI Secret. The pkiStore never updates them and
 // never overwrites an existing Secret, regardless of its content.
-type keeper struct {
+type pkiStore struct {
 	kube client.Client
 	// uncached is used for all reads, because a stale cache could cause a second PKI to be generated.
 	uncached client.Reader
@@ -44,7 +44,7 @@ type keeper struct {
 
 // get returns the PKI of a cluster, or nil if the Secret does not exist. An unusable Secret, or the Secret of another cluster, is an
 // error and is never treated as missing.
-func (k *keeper) get(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, error) {
+func (k *pkiStore) get(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, error) {
 	s := &corev1.Secret{}
 	nn := types.NamespacedName{Namespace: c.GetNamespace(), Name: connect.PKISecretName(c.GetName())}
 	if err := k.uncached.Get(ctx, nn, s); kerrors.IsNotFound(err) {
@@ -57,7 +57,7 @@ func (k *keeper) get(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, error
 		return nil, fmt.Errorf("cannot use key %q of the PKI Secret %q (the Secret was not modified; restore it from a backup): %w",
 			connect.PKISecretKey, nn.Name, err)
 	}
-	if b, err = b.Rotating(s.Data[connect.PKIRotationKey]); err != nil {
+	if b, err = b.WithRotation(s.Data[connect.PKIRotationKey]); err != nil {
 		return nil, fmt.Errorf("cannot use key %q of the PKI Secret %q: %w", connect.PKIRotationKey, nn.Name, err)
 	}
 	p := &pki{secret: s, bundle: b}
@@ -89,7 +89,7 @@ func (p *pki) checkBelongs(c *v1alpha1.TalosCluster) error {
 
 // checkNoPreviousPKI returns an error if there is evidence that this cluster already had a PKI. Its machines trust only that PKI, so a
 // new one would make them permanently inaccessible.
-func refuseSecond(c *v1alpha1.TalosCluster) error {
+func checkNoPreviousPKI(c *v1alpha1.TalosCluster) error {
 	var evidence string
 	switch {
 	case meta.GetExternalName(c) != "":
@@ -111,11 +111,11 @@ func refuseSecond(c *v1alpha1.TalosCluster) error {
 
 // create generates or imports the PKI of a cluster and reads it back. If a concurrent or crashed process has already created the Secret,
 // that PKI is used.
-func (k *keeper) create(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, error) {
+func (k *pkiStore) create(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, error) {
 	if p, err := k.get(ctx, c); p != nil || err != nil {
 		return p, err
 	}
-	if err := refuseSecond(c); err != nil {
+	if err := checkNoPreviousPKI(c); err != nil {
 		return nil, err
 	}
 	s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
@@ -127,7 +127,7 @@ func (k *keeper) create(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, er
 		},
 		Finalizers: []string{v1alpha1.FinalizerPKI},
 	}}
-	data, err := k.material(ctx, c, s)
+	data, err := k.newBundleData(ctx, c, s)
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func (k *keeper) create(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, er
 }
 
 // newBundleData returns the bundle for a new PKI Secret, either imported or generated, and records its origin in the annotations of s.
-func (k *keeper) material(ctx context.Context, c *v1alpha1.TalosCluster, s *corev1.Secret) ([]byte, error) {
+func (k *pkiStore) newBundleData(ctx context.Context, c *v1alpha1.TalosCluster, s *corev1.Secret) ([]byte, error) {
 	if c.Spec.ForProvider.SecretsRef == nil {
 		b, err := machineconfig.NewBundle(c.Spec.ForProvider.Versions.Talos)
 		if err != nil {
@@ -159,7 +159,7 @@ func (k *keeper) material(ctx context.Context, c *v1alpha1.TalosCluster, s *core
 		}
 		return data, nil
 	}
-	data, err := k.source(ctx, c)
+	data, err := k.readSource(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +172,7 @@ func (k *keeper) material(ctx context.Context, c *v1alpha1.TalosCluster, s *core
 }
 
 // readSource reads the bundle to import.
-func (k *keeper) source(ctx context.Context, c *v1alpha1.TalosCluster) ([]byte, error) {
+func (k *pkiStore) readSource(ctx context.Context, c *v1alpha1.TalosCluster) ([]byte, error) {
 	ref, key := c.Spec.ForProvider.SecretsRef, sourceKey(c)
 	s := &corev1.Secret{}
 	if err := k.uncached.Get(ctx, types.NamespacedName{Namespace: c.GetNamespace(), Name: ref.Name}, s); err != nil {
@@ -187,7 +187,7 @@ func (k *keeper) source(ctx context.Context, c *v1alpha1.TalosCluster) ([]byte, 
 
 // checkSource returns an error if the import source no longer matches the source that the PKI was created from. The import happens only
 // once, so such a change never modifies the PKI.
-func (k *keeper) checkSource(ctx context.Context, c *v1alpha1.TalosCluster, p *pki) error {
+func (k *pkiStore) checkSource(ctx context.Context, c *v1alpha1.TalosCluster, p *pki) error {
 	imported, kept := p.secret.GetAnnotations()[v1alpha1.AnnotationInputsDigest], p.secret.GetName()
 	switch ref := c.Spec.ForProvider.SecretsRef; {
 	case ref == nil && imported == "":
@@ -199,7 +199,7 @@ func (k *keeper) checkSource(ctx context.Context, c *v1alpha1.TalosCluster, p *p
 		return fmt.Errorf("spec.forProvider.secretsRef (%q) was added, but the PKI in Secret %q was generated without it and remains "+
 			"unchanged. Remove secretsRef", ref.Name, kept)
 	}
-	data, err := k.source(ctx, c)
+	data, err := k.readSource(ctx, c)
 	if err != nil {
 		return fmt.Errorf("the PKI in Secret %q was imported and remains unchanged: %w", kept, err)
 	}
@@ -211,12 +211,12 @@ func (k *keeper) checkSource(ctx context.Context, c *v1alpha1.TalosCluster, p *p
 }
 
 // isProtected reports whether the Secret has its finalizer and no owner references.
-func (p *pki) protected() bool {
+func (p *pki) isProtected() bool {
 	return controllerutil.ContainsFinalizer(p.secret, v1alpha1.FinalizerPKI) && len(p.secret.GetOwnerReferences()) == 0
 }
 
 // checkNotDeleted returns an error if the Secret is being deleted. Its finalizer retains it, but a deletion cannot be undone.
-func (p *pki) checkKept() error {
+func (p *pki) checkNotDeleted() error {
 	if p.secret.GetDeletionTimestamp() == nil {
 		return nil
 	}
@@ -225,7 +225,7 @@ func (p *pki) checkKept() error {
 }
 
 // protect adds the finalizer and removes owner references, for example after a restore from a backup. It does not change the keys.
-func (k *keeper) protect(ctx context.Context, p *pki) error {
+func (k *pkiStore) protect(ctx context.Context, p *pki) error {
 	return k.patch(ctx, p, func(s *corev1.Secret) {
 		controllerutil.AddFinalizer(s, v1alpha1.FinalizerPKI)
 		s.SetOwnerReferences(nil)
@@ -234,7 +234,7 @@ func (k *keeper) protect(ctx context.Context, p *pki) error {
 
 // initialTalosVersion returns the Talos version that the cluster was created with. It is empty if the desired version has the same
 // configuration contract.
-func (p *pki) beganWith(c *v1alpha1.TalosCluster) string {
+func (p *pki) initialTalosVersion(c *v1alpha1.TalosCluster) string {
 	initial := p.secret.GetAnnotations()[v1alpha1.AnnotationTalosContract]
 	if ref := c.Spec.ForProvider.SecretsRef; ref != nil && ref.TalosVersion != "" {
 		initial = ref.TalosVersion
@@ -254,7 +254,7 @@ func (p *pki) defersUpgrade(c *v1alpha1.TalosCluster) bool {
 // missingHistory returns the annotations that the Secret still lacks about the cluster's history: its initial Talos version and every
 // endpoint that it has had. For an imported PKI, the version comes from the machines. Endpoints are never removed, because the age of an
 // adopted cluster is unknown.
-func (p *pki) birth(c *v1alpha1.TalosCluster, f facts.Cluster) map[string]string {
+func (p *pki) missingHistory(c *v1alpha1.TalosCluster, f facts.Cluster) map[string]string {
 	note, is, endpoint := map[string]string{}, p.secret.GetAnnotations(), c.Spec.ForProvider.Endpoint
 	if is[v1alpha1.AnnotationTalosContract] == "" {
 		i := slices.IndexFunc(f.Machines, func(m facts.Machine) bool { return m.IsApprovedControlPlane() && m.Config.Contract != "" })
@@ -275,12 +275,12 @@ func (p *pki) birth(c *v1alpha1.TalosCluster, f facts.Cluster) map[string]string
 }
 
 // recordHistory adds the annotations from missingHistory to the Secret.
-func (k *keeper) note(ctx context.Context, p *pki, history map[string]string) error {
+func (k *pkiStore) recordHistory(ctx context.Context, p *pki, history map[string]string) error {
 	return k.patch(ctx, p, func(s *corev1.Secret) { meta.AddAnnotations(s, history) })
 }
 
 // remove permanently deletes the Secret. It removes the finalizer last, so that the next process finds the Secret after a crash.
-func (k *keeper) remove(ctx context.Context, p *pki) error {
+func (k *pkiStore) remove(ctx context.Context, p *pki) error {
 	uid := p.secret.GetUID()
 	if p.secret.GetDeletionTimestamp() == nil {
 		err := k.kube.Delete(ctx, p.secret.DeepCopy(), client.Preconditions{UID: &uid})
@@ -304,7 +304,7 @@ func (k *keeper) remove(ctx context.Context, p *pki) error {
 }
 
 // patch changes the metadata of the Secret. It fails if the Secret has changed since it was read.
-func (k *keeper) patch(ctx context.Context, p *pki, change func(*corev1.Secret)) error {
+func (k *pkiStore) patch(ctx context.Context, p *pki, change func(*corev1.Secret)) error {
 	after := p.secret.DeepCopy()
 	change(after)
 	if err := optimistic.Patch(ctx, k.kube, p.secret, after); err != nil {

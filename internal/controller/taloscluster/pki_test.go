@@ -131,7 +131,7 @@ func TestCreatePKI(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			api := newAPI(t, tc.objs...)
-			e := &external{keeper: &keeper{kube: api, uncached: api}}
+			e := &external{pkiStore: &pkiStore{kube: api, uncached: api}}
 			before := meta.GetExternalName(tc.cluster)
 			_, err := e.Create(context.Background(), tc.cluster)
 			checkError(t, tc.reason, err, tc.wantErr)
@@ -173,7 +173,7 @@ func checkNewPKI(t *testing.T, c client.Reader, cluster *v1alpha1.TalosCluster) 
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("PKI Secret: -want, +got:\n%s", diff)
 	}
-	k := &keeper{uncached: c}
+	k := &pkiStore{uncached: c}
 	p, err := k.get(context.Background(), cluster)
 	if err != nil {
 		t.Fatalf("the PKI cannot be read back: %v", err)
@@ -193,7 +193,7 @@ func TestCreatePKIReadsBack(t *testing.T) {
 			return api.Create(context.Background(), pkiSecret(theirs))
 		}
 		c := newCluster()
-		if _, err := (&external{keeper: &keeper{kube: api, uncached: api}}).Create(context.Background(), c); err != nil {
+		if _, err := (&external{pkiStore: &pkiStore{kube: api, uncached: api}}).Create(context.Background(), c); err != nil {
 			t.Fatalf("Create(...): %v", err)
 		}
 		if got := meta.GetExternalName(c); got != theirsID {
@@ -204,7 +204,7 @@ func TestCreatePKIReadsBack(t *testing.T) {
 		api := newAPI(t)
 		api.after = func(int) error { return errors.New("connection lost") } // The write was made all the same.
 		c := newCluster()
-		e := &external{keeper: &keeper{kube: api, uncached: api}}
+		e := &external{pkiStore: &pkiStore{kube: api, uncached: api}}
 		if _, err := e.Create(context.Background(), c); err == nil {
 			t.Fatalf("Create(...): a write whose answer was lost was taken for made")
 		}
@@ -220,7 +220,7 @@ func TestCreatePKIReadsBack(t *testing.T) {
 	t.Run("DeletedAtOnce", func(t *testing.T) {
 		api := newAPI(t)
 		c := newCluster()
-		e := &external{keeper: &keeper{kube: api, uncached: newAPI(t)}} // Whoever reads does not see it.
+		e := &external{pkiStore: &pkiStore{kube: api, uncached: newAPI(t)}} // Whoever reads does not see it.
 		if _, err := e.Create(context.Background(), c); err == nil {
 			t.Errorf("Create(...): a PKI that could not be read back was taken for made")
 		}
@@ -285,7 +285,7 @@ func TestCheckSource(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			api := newAPI(t, append(tc.objs, tc.pki)...)
 			meta.SetExternalName(tc.cluster, id)
-			k := &keeper{kube: api, uncached: api}
+			k := &pkiStore{kube: api, uncached: api}
 			p, err := k.get(context.Background(), tc.cluster)
 			if err != nil {
 				t.Fatalf("get(...): %v", err)
@@ -322,7 +322,7 @@ func TestForeignPKI(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			k := &keeper{uncached: newAPI(t, tc.pki)}
+			k := &pkiStore{uncached: newAPI(t, tc.pki)}
 			_, err := k.get(context.Background(), tc.cluster)
 			checkError(t, tc.reason, err, tc.wantErr)
 		})

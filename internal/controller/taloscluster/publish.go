@@ -14,9 +14,9 @@ import (
 // The reconciler's publisher cannot be replaced. In every reconcile it compares the connection details with the Secret, byte by byte and
 // by reflection. For a kubeconfig and a talosconfig, that costs more than the rest of the reconcile. In steady state the publisher
 // therefore receives no details, and the client hides the Secret's data. Observe has already inspected the Secret.
-type publishing struct{ manager.Manager }
+type publishingManager struct{ manager.Manager }
 
-func (m publishing) GetClient() client.Client { return publishingClient{m.Manager.GetClient()} }
+func (m publishingManager) GetClient() client.Client { return publishingClient{m.Manager.GetClient()} }
 
 type publishingClient struct{ client.Client }
 

@@ -39,7 +39,7 @@ type rolloutStatus struct {
 
 func rolloutOf(f facts.Cluster, c *v1alpha1.TalosCluster, lock *clusterlock.Info) rolloutStatus {
 	return rolloutStatus{
-		Progress: progressOf(f, c, lock), took: lastTurns(f), newer: upgrade.ClusterNotice(f, upgrade.Versions(c.Spec.ForProvider.Versions)),
+		Progress: progressOf(f, c, lock), took: recentChanges(f), newer: upgrade.ClusterNotice(f, upgrade.Versions(c.Spec.ForProvider.Versions)),
 		isNew: !slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Approved }),
 	}
 }
@@ -55,7 +55,7 @@ func progressOf(f facts.Cluster, c *v1alpha1.TalosCluster, lock *clusterlock.Inf
 }
 
 // recentChanges lists the three most recently changed machines, with the duration of each change.
-func lastTurns(f facts.Cluster) []string {
+func recentChanges(f facts.Cluster) []string {
 	const most = 3
 	var changed []*facts.Machine // Use pointers, because there can be thousands of large structs.
 	for i := range f.Machines {
@@ -74,7 +74,7 @@ func lastTurns(f facts.Cluster) []string {
 }
 
 // formatVersions returns the desired version, preceded by any other versions that are running, as in "v1, v2 -> v3".
-func shownVersion(runs []string, desired string) string {
+func formatVersions(runs []string, desired string) string {
 	others := slices.DeleteFunc(slices.Clone(runs), func(v string) bool { return v == desired })
 	if len(others) == 0 && len(runs) > 0 {
 		return desired
@@ -87,7 +87,7 @@ func (r rolloutStatus) observation(c *v1alpha1.TalosCluster, now time.Time) *v1a
 	before, desired, runs := c.Status.AtProvider.Rollout, c.Spec.ForProvider.Versions, c.Status.AtProvider.Versions
 	o := &v1alpha1.RolloutObservation{
 		Machines: r.Total, Updated: r.Updated, Progress: fmt.Sprintf("%d/%d", r.Updated, r.Total), Changing: r.Changing, Failed: r.Failed,
-		Took: r.took, Talos: shownVersion(runs.Talos, desired.Talos), Kubernetes: shownVersion(runs.Kubernetes, desired.Kubernetes),
+		Took: r.took, Talos: formatVersions(runs.Talos, desired.Talos), Kubernetes: formatVersions(runs.Kubernetes, desired.Kubernetes),
 	}
 	switch {
 	case r.Updated == r.Total:
@@ -101,7 +101,7 @@ func (r rolloutStatus) observation(c *v1alpha1.TalosCluster, now time.Time) *v1a
 }
 
 // recordMetrics exports the observed rollout progress.
-func (r rolloutStatus) measure(c *v1alpha1.TalosCluster) {
+func (r rolloutStatus) recordMetrics(c *v1alpha1.TalosCluster) {
 	since := ptr.Deref(c.Status.AtProvider.Rollout.Since, metav1.Time{})
 	metrics.Rollout(c.GetNamespace(), c.GetName(), r.Updated, r.Total-r.Updated-len(r.Failed), len(r.Failed), since.Time)
 }
@@ -112,7 +112,7 @@ func (r rolloutStatus) condition() xpv2.Condition {
 	case len(r.Failed) > 0:
 		others := ""
 		if len(r.Failed) > 1 {
-			others = ". These machines were also reverted: " + step.Some(r.Failed[1:])
+			others = ". These machines were also reverted: " + step.Summarize(r.Failed[1:])
 		}
 		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.Reverted, fmt.Sprintf("%s. %s, so the change is "+
 			"not applied to other machines. See the ConfigApplied condition of that TalosMachine%s", progress, r.Failure, others))

@@ -85,10 +85,10 @@ func TestRolloutObservation(t *testing.T) {
 		},
 	} {
 		f := controlPlanes(3, pass.is...)
-		fill(c, f, healthOf(f), 3, pass.lock)
+		setObservation(c, f, healthOf(f), 3, pass.lock)
 		r := rolloutOf(f, c, pass.lock)
 		c.Status.AtProvider.Rollout = r.observation(c, testNow.Add(time.Duration(minute)*time.Minute))
-		r.measure(c)
+		r.recordMetrics(c)
 		pass.want.Kubernetes = "v1.35.4"
 		if diff := cmp.Diff(&pass.want, c.Status.AtProvider.Rollout); diff != "" {
 			t.Errorf("minute %d: %s\n-want, +got:\n%s", minute, pass.reason, diff)
@@ -99,11 +99,11 @@ func TestRolloutObservation(t *testing.T) {
 	}
 }
 
-// TestRolloutThatFailed: the condition is where people look first, and most of them go no further.
-func TestRolloutThatFailed(t *testing.T) {
+// TestFailedRollout: the condition is where people look first, and most of them go no further.
+func TestFailedRollout(t *testing.T) {
 	breaks := func(i int, with string) func(*facts.Cluster) {
 		return func(f *facts.Cluster) {
-			f.Machines[i].Config = facts.Config{Compared: 1, Pending: true, Reverted: true, With: with}
+			f.Machines[i].Config = facts.Config{Compared: 1, Pending: true, Reverted: true, Description: with}
 		}
 	}
 	const told = "1 of 3 machines run what is declared. cp-2 did not work with Talos v1.14.1 (no space is left), and no other machine is " +
@@ -125,14 +125,14 @@ func TestRolloutThatFailed(t *testing.T) {
 	}
 }
 
-// TestRolloutThatIsBlocked: what keeps the first machine from its turn is told where people look for the rollout.
-func TestRolloutThatIsBlocked(t *testing.T) {
+// TestBlockedRollout: what keeps the first machine from its turn is told where people look for the rollout.
+func TestBlockedRollout(t *testing.T) {
 	const why = "The way to the versions that TalosCluster prod declares is not begun: tuppr upgrades the machines, too"
 	f := controlPlanes(3, func(f *facts.Cluster) {
 		for i := range f.Machines {
 			f.Machines[i].Config = facts.Config{Compared: 1, Pending: true}
 		}
-		f.Machines[1].Config.Unmet = why
+		f.Machines[1].Config.UnmetCheck = why
 	})
 	if got := rolloutOf(f, newCluster(), nil).condition(); got.Reason != reasons.RollingOut || !strings.Contains(got.Message, why) {
 		t.Errorf("%s: %s", got.Reason, got.Message)

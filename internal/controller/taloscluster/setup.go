@@ -39,11 +39,11 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		usage: resource.NewProviderConfigUsageTracker(mgr.GetClient(), &v1alpha1.ProviderConfigUsage{}),
 		open:  d.Open,
 		with: external{
-			kube: hinted.GetClient(), uncached: mgr.GetAPIReader(), keeper: &keeper{kube: mgr.GetClient(), uncached: mgr.GetAPIReader()},
+			kube: hinted.GetClient(), uncached: mgr.GetAPIReader(), pkiStore: &pkiStore{kube: mgr.GetClient(), uncached: mgr.GetAPIReader()},
 			survey: d.Survey, cache: d.Survey.Cache(), locks: d.Locks, runner: engine.Runner, clock: o.Clock, record: record, hints: hints,
 		},
 	}
-	o.Shard.Leaving(func(of client.Object) bool {
+	o.Shard.OnRelease(func(of client.Object) bool {
 		if _, ok := of.(*v1alpha1.TalosCluster); ok {
 			metrics.Forget(of.GetNamespace(), of.GetName())
 		}
@@ -53,16 +53,16 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 	if err := shard.CountStates(mgr, o.Options, o.Shard, &v1alpha1.TalosClusterList{}); err != nil {
 		return err
 	}
-	ofMachines := o.Pace.Gathered(handler.EnqueueRequestsFromMapFunc(clusterOfMachine))
+	ofMachines := o.Pace.Coalesce(handler.EnqueueRequestsFromMapFunc(clusterOfMachine))
 	err = ctrl.NewControllerManagedBy(mgr).
 		Named(controllerName).
 		WithOptions(o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosCluster{}, o.ForControllerRuntime())).
 		For(&v1alpha1.TalosCluster{}, builder.WithPredicates(resource.DesiredStateChanged())).
-		Watches(&v1alpha1.TalosMachine{}, ofMachines, builder.WithPredicates(ratelimit.Later())).
+		Watches(&v1alpha1.TalosMachine{}, ofMachines, builder.WithPredicates(ratelimit.SkipInitialList())).
 		Watches(&coordinationv1.Lease{}, handler.EnqueueRequestsFromMapFunc(clusterOfLabel), builder.WithPredicates(holderChanged())).
 		// Watch only metadata, so that private keys are never cached.
 		WatchesMetadata(&corev1.Secret{}, handler.EnqueueRequestsFromMapFunc(clusterOfLabel)).
-		Complete(o.Shard.Only(mgr.GetClient(), &v1alpha1.TalosCluster{}, requeue.Wrap(r, hints)))
+		Complete(o.Shard.Wrap(mgr.GetClient(), &v1alpha1.TalosCluster{}, requeue.Wrap(r, hints)))
 	if err != nil {
 		return fmt.Errorf("cannot set up the TalosCluster controller: %w", err)
 	}
@@ -77,7 +77,7 @@ func newReconciler(mgr ctrl.Manager, o wiring.Options, conn *connector, record e
 		managed.WithCreationGracePeriod(0), // The PKI is read back uncached.
 		managed.WithPollJitterHook(o.PollInterval/10),
 	)
-	return managed.NewReconciler(publishing{mgr}, resource.ManagedKind(v1alpha1.TalosClusterGroupVersionKind), opts...)
+	return managed.NewReconciler(publishingManager{mgr}, resource.ManagedKind(v1alpha1.TalosClusterGroupVersionKind), opts...)
 }
 
 // clusterOfMachine maps a TalosMachine to the TalosCluster that it belongs to.

@@ -19,9 +19,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
-// TestClustersAreNotPolledAtOnce: each poll asks every control plane, and the polls of many clusters, which all begin when the
+// TestClusterPollsAreSpread: each poll asks every control plane, and the polls of many clusters, which all begin when the
 // provider starts, are spread.
-func TestClustersAreNotPolledAtOnce(t *testing.T) {
+func TestClusterPollsAreSpread(t *testing.T) {
 	data, _ := bundle(t, 0)
 	w := newWorld(t, importedCluster())
 	if err := w.api.Create(context.Background(), secret("import", "secrets.yaml", data)); err != nil {
@@ -66,9 +66,9 @@ func TestReconcileOutlastsSurveys(t *testing.T) {
 	}
 }
 
-// TestClusterDeletedRightAfterItWasMade: nothing keeps it. Crossplane waits for half a minute otherwise, for APIs that do not know
+// TestClusterDeletedRightAfterCreation: nothing keeps it. Crossplane waits for half a minute otherwise, for APIs that do not know
 // at once what they have.
-func TestClusterDeletedRightAfterItWasMade(t *testing.T) {
+func TestClusterDeletedRightAfterCreation(t *testing.T) {
 	ctx := context.Background()
 	data, _ := bundle(t, 0)
 	w := newWorld(t, importedCluster())
@@ -108,8 +108,8 @@ func TestClusterDeletedRightAfterItWasMade(t *testing.T) {
 	}
 }
 
-// TestPublishing: the connection Secret is written when credentials are issued, and never at rest. What others have put there stays.
-func TestPublishing(t *testing.T) {
+// TestConnectionSecretPublishing: the connection Secret is written when credentials are issued, and never at rest. What others have put there stays.
+func TestConnectionSecretPublishing(t *testing.T) {
 	data, _ := bundle(t, 0)
 	w, s := newWorld(t, importedCluster()), secret("prod-connection", "", nil)
 	must := func(err error) {

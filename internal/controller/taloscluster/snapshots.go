@@ -29,7 +29,7 @@ func (e *external) snapshotTask(ctx context.Context, c *v1alpha1.TalosCluster, f
 	if last != nil {
 		since = last.TakenAt.Time
 	}
-	if schedule == nil || !etcd.Begun(f) {
+	if schedule == nil || !etcd.HasStarted(f) {
 		metrics.Snapshot(c.GetNamespace(), c.GetName(), since, time.Time{})
 		return nil, nil
 	}
@@ -41,7 +41,7 @@ func (e *external) snapshotTask(ctx context.Context, c *v1alpha1.TalosCluster, f
 	if due.After(e.clock.Now()) {
 		return nil, nil
 	}
-	tried, err := e.snapshotTried(ctx, c, since)
+	tried, err := e.lastSnapshotAttempt(ctx, c, since)
 	if err != nil || tried == nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (e *external) snapshotTask(ctx context.Context, c *v1alpha1.TalosCluster, f
 
 // lastSnapshotAttempt returns the creation time of the cluster's latest snapshot operation, including canceled ones, or since if that is
 // later. It returns nil while a snapshot is in progress.
-func (e *external) snapshotTried(ctx context.Context, c *v1alpha1.TalosCluster, since time.Time) (*time.Time, error) {
+func (e *external) lastSnapshotAttempt(ctx context.Context, c *v1alpha1.TalosCluster, since time.Time) (*time.Time, error) {
 	l := &v1alpha1.TalosOperationList{}
 	if err := e.uncached.List(ctx, l, client.InNamespace(c.GetNamespace())); err != nil {
 		return nil, fmt.Errorf("cannot check whether an etcd snapshot is in progress: %w", err)

@@ -23,11 +23,11 @@ import (
 )
 
 // holderNameDelay is how long a lock must be held before the metric includes the name of the holder.
-const namedAfter = 10 * time.Minute
+const holderNameDelay = 10 * time.Minute
 
 // setObservation fills status.atProvider from a survey. It sets no survey timestamps or counters, so that the status is stable while the
 // cluster is unchanged. Otherwise every poll would trigger the watchers of the object.
-func fill(c *v1alpha1.TalosCluster, f facts.Cluster, h etcdHealth, approved int, lock *clusterlock.Info) {
+func setObservation(c *v1alpha1.TalosCluster, f facts.Cluster, h etcdHealth, approved int, lock *clusterlock.Info) {
 	o := &c.Status.AtProvider
 	o.BootstrappedBy = c.GetAnnotations()[v1alpha1.AnnotationBootstrapped]
 	o.ControlPlanes = v1alpha1.ControlPlaneCounts{
@@ -53,20 +53,20 @@ func fill(c *v1alpha1.TalosCluster, f facts.Cluster, h etcdHealth, approved int,
 }
 
 // recordClusterMetrics exports the etcd and lock metrics.
-func measure(c *v1alpha1.TalosCluster, h etcdHealth, lock *clusterlock.Info, now time.Time) {
+func recordClusterMetrics(c *v1alpha1.TalosCluster, h etcdHealth, lock *clusterlock.Info, now time.Time) {
 	metrics.Voters(c.GetNamespace(), c.GetName(), h.voters, h.healthy)
 	metrics.EtcdUnreachable(c.GetNamespace(), c.GetName(), h.reason == reasons.EtcdUnknown)
 	metrics.EtcdSplit(c.GetNamespace(), c.GetName(), h.reason == reasons.EtcdSplit)
-	measureLock(c, lock, now)
+	recordLockMetric(c, lock, now)
 }
 
 // recordLockMetric exports the lock holder, also during a teardown. In a rollout, thousands of machines hold the lock in succession, and
 // each name would create a time series. The name is therefore included only for a long-held lock.
-func measureLock(c *v1alpha1.TalosCluster, lock *clusterlock.Info, now time.Time) {
+func recordLockMetric(c *v1alpha1.TalosCluster, lock *clusterlock.Info, now time.Time) {
 	holder := ""
 	if lock != nil {
 		holder = lock.Holder.Kind
-		if now.Sub(lock.Since) > namedAfter {
+		if now.Sub(lock.Since) > holderNameDelay {
 			holder = holderName(lock.Holder)
 		}
 	}
@@ -76,17 +76,17 @@ func measureLock(c *v1alpha1.TalosCluster, lock *clusterlock.Info, now time.Time
 func holderName(h clusterlock.Holder) string { return h.Kind + "/" + h.Name }
 
 // transitioningCondition returns the Transitioning condition, which is true if the number n of approved control planes is even.
-func transitioning(n int) xpv2.Condition {
+func transitioningCondition(n int) xpv2.Condition {
 	if n > 0 && n%2 == 0 {
 		return conditions.New(v1alpha1.TypeTransitioning, corev1.ConditionTrue, reasons.EvenControlPlaneCount,
-			fmt.Sprintf("%d control planes are approved, which is an even number, so disruptive changes are blocked. %s", n, etcd.WayToOdd(n)))
+			fmt.Sprintf("%d control planes are approved, which is an even number, so disruptive changes are blocked. %s", n, etcd.EvenCountAdvice(n)))
 	}
 	return conditions.New(v1alpha1.TypeTransitioning, corev1.ConditionFalse, reasons.StableControlPlaneCount,
 		fmt.Sprintf("Approved control planes: %d", n))
 }
 
 // etcdHealthyCondition returns the EtcdHealthy condition, which is true if every member is a started, healthy voter without alarms.
-func etcdHealthy(h etcdHealth) xpv2.Condition {
+func etcdHealthyCondition(h etcdHealth) xpv2.Condition {
 	status := corev1.ConditionFalse
 	switch h.reason {
 	case reasons.EtcdAllHealthy:
@@ -100,7 +100,7 @@ func etcdHealthy(h etcdHealth) xpv2.Condition {
 
 // readyCondition returns a true Ready condition if etcd has quorum and the Kubernetes API is reachable. A failed or joining machine does
 // not make the cluster unready, because machines may need a CNI or other components that can only be installed in a ready cluster.
-func ready(f facts.Cluster, h etcdHealth) xpv2.Condition {
+func readyCondition(f facts.Cluster, h etcdHealth) xpv2.Condition {
 	no := func(r xpv2.ConditionReason, message string) xpv2.Condition {
 		return conditions.New(xpv2.TypeReady, corev1.ConditionFalse, r, message)
 	}
@@ -116,21 +116,21 @@ func ready(f facts.Cluster, h etcdHealth) xpv2.Condition {
 		)
 	case alarmMessage(f) != "":
 		return no(reasons.EtcdAlarm, alarmMessage(f))
-	case !apiAnswers(f) && install.IsClusterStarting(f):
+	case !isAPIReachable(f) && install.IsClusterStarting(f):
 		return no(reasons.Bootstrapping, "etcd is up, and the Kubernetes API is starting")
-	case !apiAnswers(f):
-		return no(reasons.APIUnavailable, "The Kubernetes API of the cluster is unreachable"+whyNoNodes(f))
+	case !isAPIReachable(f):
+		return no(reasons.APIUnavailable, "The Kubernetes API of the cluster is unreachable"+apiErrorDetail(f))
 	}
 	return conditions.New(xpv2.TypeReady, corev1.ConditionTrue, xpv2.ReasonAvailable, "")
 }
 
 // isAPIReachable reports whether the Node of any machine could be looked up in the cluster's Kubernetes API.
-func apiAnswers(f facts.Cluster) bool {
+func isAPIReachable(f facts.Cluster) bool {
 	return slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Node.IsKnown() })
 }
 
 // apiErrorDetail returns why the Kubernetes API is unreachable. The cause is the same for all machines.
-func whyNoNodes(f facts.Cluster) string {
+func apiErrorDetail(f facts.Cluster) string {
 	if len(f.Machines) == 0 {
 		return ""
 	}
@@ -138,7 +138,7 @@ func whyNoNodes(f facts.Cluster) string {
 }
 
 // setConditions sets conditions, and records an event for each condition whose reason has changed.
-func (e *external) mark(c *v1alpha1.TalosCluster, all ...xpv2.Condition) {
+func (e *external) setConditions(c *v1alpha1.TalosCluster, all ...xpv2.Condition) {
 	for _, cond := range all {
 		if before := c.GetCondition(cond.Type); before.Reason != cond.Reason && cond.Message != "" {
 			e.record.Event(c, event.Event{Type: eventType(cond), Reason: event.Reason(cond.Reason), Message: cond.Message})

@@ -21,7 +21,7 @@ import (
 // controlPlanes returns facts of n approved control planes whose etcd is healthy, as changed by the given functions.
 func controlPlanes(n int, changes ...func(*facts.Cluster)) facts.Cluster {
 	f := facts.Cluster{
-		Name: testCluster, Source: facts.Survey, TakenAt: testNow, Declared: facts.Of(3), Bootstrapped: "uuid-1",
+		Name: testCluster, Source: facts.Survey, TakenAt: testNow, DesiredCount: facts.Of(3), Bootstrapped: "uuid-1",
 		Etcd: facts.Etcd{Alarms: facts.Of([]facts.Alarm(nil))},
 	}
 	members := make([]facts.Member, 0, n)
@@ -241,12 +241,12 @@ func TestConditions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			h := healthOf(tc.facts)
 			got := want{
-				Ready: ready(
+				Ready: readyCondition(
 					tc.facts,
 					h,
 				).Reason,
-				EtcdHealthy:   etcdHealthy(h).Reason,
-				Transitioning: transitioning(tc.facts.ApprovedControlPlanes()).Reason,
+				EtcdHealthy:   etcdHealthyCondition(h).Reason,
+				Transitioning: transitioningCondition(tc.facts.ApprovedControlPlanes()).Reason,
 				Message:       h.message,
 				Voters:        h.voters,
 				Healthy:       h.healthy,
@@ -259,7 +259,7 @@ func TestConditions(t *testing.T) {
 	}
 }
 
-func TestFill(t *testing.T) {
+func TestSetObservation(t *testing.T) {
 	f := controlPlanes(3, silent(2), func(f *facts.Cluster) {
 		f.Machines = append(f.Machines, facts.Machine{ // A blank one runs nothing that was declared.
 			Name: "w-1", Role: facts.Worker, Live: facts.Of(facts.Live{Mode: facts.Maintenance, TalosVersion: facts.Of("v1.12.0")}),
@@ -270,7 +270,7 @@ func TestFill(t *testing.T) {
 	lock := &clusterlock.Info{Holder: clusterlock.Holder{Kind: "TalosMachine", Name: "cp-3", Purpose: "removal"}, Since: since}
 	c := newCluster(annotated(v1alpha1.AnnotationBootstrapped, "uuid-1"))
 	c.Status.AtProvider.ClusterID = "id"
-	fill(c, f, healthOf(f), 3, lock)
+	setObservation(c, f, healthOf(f), 3, lock)
 	want := v1alpha1.TalosClusterObservation{
 		ClusterID:      "id",
 		BootstrappedBy: "uuid-1",
@@ -287,22 +287,22 @@ func TestFill(t *testing.T) {
 	if diff := cmp.Diff(want, c.Status.AtProvider); diff != "" {
 		t.Errorf("fill(...): -want, +got:\n%s", diff)
 	}
-	fill(c, f, healthOf(f), 3, nil)
+	setObservation(c, f, healthOf(f), 3, nil)
 	want.Disruption = nil
 	if diff := cmp.Diff(want, c.Status.AtProvider); diff != "" {
 		t.Errorf("fill(...) with a free lock: -want, +got:\n%s", diff)
 	}
 }
 
-// TestMark holds that there is one Event for each transition, and none for what only lasts.
-func TestMark(t *testing.T) {
+// TestSetConditions holds that there is one Event for each transition, and none for what only lasts.
+func TestSetConditions(t *testing.T) {
 	record := &events{}
 	e := &external{clock: newClock(), record: record}
 	c := newCluster()
 	f, lost := controlPlanes(3), controlPlanes(3, silent(1), silent(2), leaderless)
 	for _, now := range []facts.Cluster{f, f, lost, lost, f} {
 		h := healthOf(now)
-		e.mark(c, etcdHealthy(h), ready(now, h))
+		e.setConditions(c, etcdHealthyCondition(h), readyCondition(now, h))
 	}
 	want := []string{"AllMembersHealthy", "QuorumLost", "QuorumLost", "AllMembersHealthy"}
 	if diff := cmp.Diff(want, record.reasons); diff != "" {
@@ -318,8 +318,8 @@ func TestMark(t *testing.T) {
 	}
 }
 
-// TestMeasureReportsUnreachableEtcd checks that a cluster whose control planes are all down has a series to alert on.
-func TestMeasureReportsUnreachableEtcd(t *testing.T) {
+// TestClusterMetricsReportUnreachableEtcd checks that a cluster whose control planes are all down has a series to alert on.
+func TestClusterMetricsReportUnreachableEtcd(t *testing.T) {
 	allDown := func(f *facts.Cluster) {
 		f.Etcd = facts.Etcd{}
 		for i := range f.Machines {
@@ -338,7 +338,7 @@ func TestMeasureReportsUnreachableEtcd(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Name: name}}
 			defer metrics.Forget(c.GetNamespace(), c.GetName())
-			measure(c, healthOf(tc.cluster), nil, testNow)
+			recordClusterMetrics(c, healthOf(tc.cluster), nil, testNow)
 			var got []float64
 			for _, m := range gather(t, "ichor_etcd_unreachable").GetMetric() {
 				if m.GetLabel()[0].GetValue() == name { // Labels are sorted, so the first is cluster.

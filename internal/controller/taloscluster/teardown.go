@@ -32,17 +32,17 @@ func (e *external) observeTeardown(ctx context.Context, c *v1alpha1.TalosCluster
 	if err != nil {
 		return managed.ExternalObservation{}, fmt.Errorf("cannot list the machines of the cluster: %w", err)
 	}
-	e.pki, e.left = p, awaited(f)
+	e.pki, e.remaining = p, remainingMachines(f)
 	// The metrics are deleted with the PKI, so they are set only while machines remain. The teardown does not depend on this read.
-	if lock, err := e.locks.Peek(ctx, name(c)); err == nil && len(e.left) > 0 {
-		measureLock(c, lock, e.clock.Now())
+	if lock, err := e.locks.Peek(ctx, name(c)); err == nil && len(e.remaining) > 0 {
+		recordLockMetric(c, lock, e.clock.Now())
 	}
-	return managed.ExternalObservation{ResourceExists: p != nil || len(e.left) > 0, ResourceUpToDate: true}, nil
+	return managed.ExternalObservation{ResourceExists: p != nil || len(e.remaining) > 0, ResourceUpToDate: true}, nil
 }
 
 // remainingMachines returns the machines that must still be torn down: approved machines, which may have been configured, whose removal
 // is not complete.
-func awaited(f facts.Cluster) []facts.Machine {
+func remainingMachines(f facts.Cluster) []facts.Machine {
 	var left []facts.Machine
 	for _, m := range f.Machines {
 		if m.Approved && !m.Removed {
@@ -56,27 +56,27 @@ func awaited(f facts.Cluster) []facts.Machine {
 func (e *external) Delete(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalDelete, error) {
 	allowed := c.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true"
 	if refusal := deleteguard.CheckDelete(v1alpha1.TalosClusterKind, c.GetName(), allowed); refusal != nil {
-		e.hints.Give(name(c))
+		e.hints.Set(name(c))
 		e.markRemoval(c, "", corev1.ConditionFalse, xpv2.ConditionReason(refusal.Reason), refusal.Error())
 		return managed.ExternalDelete{}, refusal
 	}
-	if err := e.giveBackLock(ctx, c); err != nil {
+	if err := e.releaseLock(ctx, c); err != nil {
 		return managed.ExternalDelete{}, err
 	}
 	switch {
-	case len(e.left) > 0 && e.pki == nil:
-		e.hints.Give(name(c))
-		e.markRemoval(c, stepMachines, corev1.ConditionFalse, reasons.PKIMissing, pkiMissing(c, e.left))
+	case len(e.remaining) > 0 && e.pki == nil:
+		e.hints.Set(name(c))
+		e.markRemoval(c, stepMachines, corev1.ConditionFalse, reasons.PKIMissing, pkiMissingMessage(c, e.remaining))
 		return managed.ExternalDelete{}, nil
-	case len(e.left) > 0:
-		e.hints.Give(name(c))
-		e.markRemoval(c, stepMachines, corev1.ConditionTrue, reasons.AwaitingMachines, awaiting(e.left))
+	case len(e.remaining) > 0:
+		e.hints.Set(name(c))
+		e.markRemoval(c, stepMachines, corev1.ConditionTrue, reasons.AwaitingMachines, remainingMessage(e.remaining))
 		return managed.ExternalDelete{}, nil
 	case e.pki == nil:
 		return managed.ExternalDelete{}, nil
 	}
 	e.markRemoval(c, stepPKI, corev1.ConditionTrue, reasons.Teardown, "All machines are torn down; deleting the PKI")
-	if err := e.keeper.remove(ctx, e.pki); err != nil {
+	if err := e.pkiStore.remove(ctx, e.pki); err != nil {
 		return managed.ExternalDelete{}, err
 	}
 	metrics.Forget(c.GetNamespace(), c.GetName())
@@ -88,7 +88,7 @@ func (e *external) markRemoval(c *v1alpha1.TalosCluster, step string, s corev1.C
 	if before := c.GetCondition(v1alpha1.TypeRemoval); s == corev1.ConditionFalse && before.Reason != r {
 		metrics.Refusal(string(r))
 	}
-	e.mark(c, conditions.New(v1alpha1.TypeRemoval, s, r, message))
+	e.setConditions(c, conditions.New(v1alpha1.TypeRemoval, s, r, message))
 	if step == "" {
 		c.Status.AtProvider.Removal = nil
 		return
@@ -103,7 +103,7 @@ func (e *external) markRemoval(c *v1alpha1.TalosCluster, step string, s corev1.C
 }
 
 // remainingMessage lists the remaining machines in teardown order.
-func awaiting(left []facts.Machine) string {
+func remainingMessage(left []facts.Machine) string {
 	workers, controlPlanes := byRole(left)
 	var parts []string
 	if len(workers) > 0 {
@@ -117,7 +117,7 @@ func awaiting(left []facts.Machine) string {
 }
 
 // pkiMissingMessage explains that a missing PKI blocks the teardown, and lists the next steps.
-func pkiMissing(c *v1alpha1.TalosCluster, left []facts.Machine) string {
+func pkiMissingMessage(c *v1alpha1.TalosCluster, left []facts.Machine) string {
 	workers, controlPlanes := byRole(left)
 	return fmt.Sprintf("The PKI Secret does not exist, so the provider cannot connect to %s. Restore the PKI Secret from a backup. "+
 		"Or, to orphan these machines, remove Delete from spec.managementPolicies of TalosCluster %s",

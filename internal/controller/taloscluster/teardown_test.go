@@ -157,7 +157,7 @@ func TestTeardown(t *testing.T) {
 			l := &freeLocks{}
 			surveyed := &surveys{objects: facts.Cluster{Machines: tc.machines}}
 			e := &external{
-				kube: api, uncached: api, keeper: &keeper{kube: api, uncached: api}, survey: surveyed, locks: l,
+				kube: api, uncached: api, pkiStore: &pkiStore{kube: api, uncached: api}, survey: surveyed, locks: l,
 				clock: newClock(), record: &events{}, hints: requeue.NewHints(0),
 			}
 			o, err := e.Observe(context.Background(), tc.cluster)
@@ -205,8 +205,8 @@ func lockedWorld(t *testing.T) (*world, *external, *v1alpha1.TalosCluster) {
 	return w, e, c
 }
 
-// TestTeardownGivesBackTheLock: machines that are to be taken down would wait for it until it expires.
-func TestTeardownGivesBackTheLock(t *testing.T) {
+// TestTeardownReleasesLock: machines that are to be taken down would wait for it until it expires.
+func TestTeardownReleasesLock(t *testing.T) {
 	w, e, c := lockedWorld(t)
 	if _, err := e.Delete(context.Background(), c); err != nil {
 		t.Fatalf("Delete(...): %v", err)
@@ -216,8 +216,8 @@ func TestTeardownGivesBackTheLock(t *testing.T) {
 	}
 }
 
-// TestTeardownShowsTheLock: who has held it for too long alerts somebody, in a teardown too.
-func TestTeardownShowsTheLock(t *testing.T) {
+// TestTeardownReportsLockHolder: who has held it for too long alerts somebody, in a teardown too.
+func TestTeardownReportsLockHolder(t *testing.T) {
 	_, e, c := lockedWorld(t)
 	metrics.Forget(c.GetNamespace(), c.GetName())
 	if _, err := e.Observe(context.Background(), c); err != nil {
@@ -228,11 +228,11 @@ func TestTeardownShowsTheLock(t *testing.T) {
 	}
 }
 
-// TestManyHoldersAreOneSeries: in a rollout thousands of machines have the lock for a moment. Who keeps it is told by name.
-func TestManyHoldersAreOneSeries(t *testing.T) {
+// TestLockHoldersShareOneMetricSeries: in a rollout thousands of machines have the lock for a moment. Who keeps it is told by name.
+func TestLockHoldersShareOneMetricSeries(t *testing.T) {
 	c, now := &v1alpha1.TalosCluster{}, time.Now()
 	for after, want := range map[time.Duration]string{time.Minute: "TalosMachine", 20 * time.Minute: "TalosMachine/cp-1"} {
-		measureLock(c, &clusterlock.Info{Holder: clusterlock.Holder{Kind: "TalosMachine", Name: "cp-1"}, Since: now}, now.Add(after))
+		recordLockMetric(c, &clusterlock.Info{Holder: clusterlock.Holder{Kind: "TalosMachine", Name: "cp-1"}, Since: now}, now.Add(after))
 		f := gather(t, "ichor_lock_held")
 		if f == nil || !strings.Contains(f.String(), fmt.Sprintf("%q", want)) {
 			t.Errorf("after %s the lock is held as %v, want %q", after, f, want)
@@ -262,8 +262,8 @@ func gather(t *testing.T, name string) *dto.MetricFamily {
 	return families[i]
 }
 
-// TestTeardownTellsOfALockThatStays: nothing goes on behind a lock that could not be given back.
-func TestTeardownTellsOfALockThatStays(t *testing.T) {
+// TestTeardownReportsFailedLockRelease: nothing goes on behind a lock that could not be given back.
+func TestTeardownReportsFailedLockRelease(t *testing.T) {
 	w, e, c := lockedWorld(t)
 	denied := errors.New("deletes are denied")
 	w.api.before = func(int) error { return denied }
@@ -275,13 +275,13 @@ func TestTeardownTellsOfALockThatStays(t *testing.T) {
 	}
 }
 
-// TestTeardownSince holds that a teardown that waits writes nothing new: its status says since when it waits.
-func TestTeardownSince(t *testing.T) {
+// TestWaitingTeardownKeepsStartTime holds that a teardown that waits writes nothing new: its status says since when it waits.
+func TestWaitingTeardownKeepsStartTime(t *testing.T) {
 	ours, id := bundle(t, 0)
 	api := newAPI(t, pkiSecret(ours))
 	clk := newClock()
 	e := &external{
-		keeper: &keeper{kube: api, uncached: api}, locks: &freeLocks{}, clock: clk, record: &events{}, hints: requeue.NewHints(0),
+		pkiStore: &pkiStore{kube: api, uncached: api}, locks: &freeLocks{}, clock: clk, record: &events{}, hints: requeue.NewHints(0),
 		survey: &surveys{objects: facts.Cluster{Machines: []facts.Machine{machineFacts("cp-1", facts.ControlPlane, true, false)}}},
 	}
 	c := newCluster(annotated(meta.AnnotationKeyExternalName, id), annotated(v1alpha1.AnnotationAllowDelete, "true"), deleted)
@@ -319,7 +319,7 @@ func keptPKI(t *testing.T, c client.Reader) bool {
 func TestTeardownFailsClosed(t *testing.T) {
 	ours, id := bundle(t, 0)
 	api := newAPI(t, pkiSecret(ours))
-	e := &external{keeper: &keeper{kube: api, uncached: api}, survey: &surveys{err: errors.New("the API server is down")}}
+	e := &external{pkiStore: &pkiStore{kube: api, uncached: api}, survey: &surveys{err: errors.New("the API server is down")}}
 	c := newCluster(annotated(meta.AnnotationKeyExternalName, id), annotated(v1alpha1.AnnotationAllowDelete, "true"), deleted)
 	if o, err := e.Observe(context.Background(), c); err == nil {
 		t.Errorf("Observe(...): %+v without an error, although the machines could not be listed", o)
@@ -337,7 +337,7 @@ func TestRemovePKIResumes(t *testing.T) {
 			}
 			return nil
 		}
-		k := &keeper{kube: api, uncached: api}
+		k := &pkiStore{kube: api, uncached: api}
 		c := newCluster(annotated(meta.AnnotationKeyExternalName, id))
 		for pass := range 2 {
 			p, err := k.get(context.Background(), c)
@@ -356,18 +356,18 @@ func TestRemovePKIResumes(t *testing.T) {
 	}
 }
 
-// TestRemovePKIReplaced holds that only the Secret that was looked at is ever deleted.
-func TestRemovePKIReplaced(t *testing.T) {
+// TestRemovePKISparesReplacedSecret holds that only the Secret that was looked at is ever deleted.
+func TestRemovePKISparesReplacedSecret(t *testing.T) {
 	ours, id := bundle(t, 0)
 	other, _ := bundle(t, 1)
 	looked := newAPI(t, pkiSecret(ours, func(s *corev1.Secret) { s.UID = "looked-at" }))
 	c := newCluster(annotated(meta.AnnotationKeyExternalName, id))
-	p, err := (&keeper{uncached: looked}).get(context.Background(), c)
+	p, err := (&pkiStore{uncached: looked}).get(context.Background(), c)
 	if err != nil {
 		t.Fatalf("get(...): %v", err)
 	}
 	now := newAPI(t, pkiSecret(other, func(s *corev1.Secret) { s.UID = "restored since" }))
-	if err := (&keeper{kube: now, uncached: now}).remove(context.Background(), p); err == nil {
+	if err := (&pkiStore{kube: now, uncached: now}).remove(context.Background(), p); err == nil {
 		t.Errorf("remove(...): another Secret than the one that was looked at was removed")
 	}
 	if !keptPKI(t, now) {
@@ -385,7 +385,7 @@ func TestRemovePKIReplaced(t *testing.T) {
 		return errors.Join(looked.Update(context.Background(), gone),
 			looked.Create(context.Background(), pkiSecret(other, func(s *corev1.Secret) { s.UID = "restored since" })))
 	}
-	if err := (&keeper{kube: looked, uncached: looked}).remove(
+	if err := (&pkiStore{kube: looked, uncached: looked}).remove(
 		context.Background(),
 		p,
 	); err == nil ||

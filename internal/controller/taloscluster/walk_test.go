@@ -21,8 +21,8 @@ import (
 // importedCluster is a cluster whose PKI is imported: making keys anew for each crash point would take minutes.
 func importedCluster() *v1alpha1.TalosCluster { return newCluster(importing("import")) }
 
-// TestWalk brings a cluster up, one pass per line.
-func TestWalk(t *testing.T) {
+// TestBringUpStepByStep brings a cluster up, one pass per line.
+func TestBringUpStepByStep(t *testing.T) {
 	data, id := bundle(t, 0)
 	w := newWorld(t, importedCluster())
 	if err := w.api.Create(context.Background(), secret("import", "secrets.yaml", data)); err != nil {

@@ -17,7 +17,7 @@ import (
 const (
 	// maxConcurrentProbes limits how many machines are queried concurrently. An unreachable machine takes five seconds, and a reconcile of
 	// the largest inventory should take less than a minute.
-	atOnce = 64
+	maxConcurrentProbes = 64
 
 	// maxDisks keeps an inventory of large storage servers within the object size limit of the API server.
 	maxDisks = 16
@@ -34,7 +34,7 @@ type talosAPI interface {
 }
 
 // observeMachines returns the status of each listed machine. It queries only the machines that no TalosMachine has claimed.
-func (r *reconciler) look(
+func (r *reconciler) observeMachines(
 	ctx context.Context, namespace string, listed []v1alpha1.InventoryMachine,
 ) ([]v1alpha1.InventoryMachineStatus, error) {
 	machines := &v1alpha1.TalosMachineList{}
@@ -48,27 +48,27 @@ func (r *reconciler) look(
 	claims := survey.ClaimsOf(machines.Items, namespace)
 	out := make([]v1alpha1.InventoryMachineStatus, len(listed))
 	var g errgroup.Group
-	g.SetLimit(atOnce)
+	g.SetLimit(maxConcurrentProbes)
 	for i, m := range listed {
 		g.Go(func() error {
 			out[i] = v1alpha1.InventoryMachineStatus{Name: m.Name, Address: m.Address}
-			if by := claims.By(m.Address, m.UUID); by != "" {
+			if by := claims.ClaimedBy(m.Address, m.UUID); by != "" {
 				out[i].State, out[i].TakenBy = v1alpha1.InventoryTaken, by
-			} else if v := machinepolicy.Check(policies, survey.Declared(m.Address, m.UUID, m.MaintenanceFingerprint)); v != nil {
+			} else if v := machinepolicy.Check(policies, survey.PolicyMachine(m.Address, m.UUID, m.MaintenanceFingerprint)); v != nil {
 				out[i].State, out[i].Message = v1alpha1.InventoryRefused, strings.ReplaceAll(v.Message, "spec.forProvider.", "")
 			} else {
-				ask(ctx, r.open(m.Address, m.MaintenanceFingerprint), m, claims, &out[i])
+				probeMachine(ctx, r.open(m.Address, m.MaintenanceFingerprint), m, claims, &out[i])
 			}
 			return nil
 		})
 	}
 	_ = g.Wait() // Query errors are reported in the state of each machine.
-	refuseTwins(out)
+	refuseDuplicates(out)
 	return out, ctx.Err()
 }
 
 // probeMachine queries a machine whose address no TalosMachine has claimed, and fills in its status.
-func ask(ctx context.Context, d talosAPI, m v1alpha1.InventoryMachine, claims survey.Claims, s *v1alpha1.InventoryMachineStatus) {
+func probeMachine(ctx context.Context, d talosAPI, m v1alpha1.InventoryMachine, claims survey.Claims, s *v1alpha1.InventoryMachineStatus) {
 	status, err := d.Status(ctx)
 	var system talos.System
 	if err == nil {
@@ -89,8 +89,8 @@ func ask(ctx context.Context, d talosAPI, m v1alpha1.InventoryMachine, claims su
 	case m.UUID != "" && !strings.EqualFold(m.UUID, system.UUID):
 		s.State, s.Message = v1alpha1.InventoryRefused, fmt.Sprintf("The machine at this address has the UUID %s. Correct the address "+
 			"or uuid field", system.UUID)
-	case claims.By("", system.UUID) != "":
-		s.State, s.TakenBy = v1alpha1.InventoryTaken, claims.By("", system.UUID)
+	case claims.ClaimedBy("", system.UUID) != "":
+		s.State, s.TakenBy = v1alpha1.InventoryTaken, claims.ClaimedBy("", system.UUID)
 	case !m.Approved:
 		s.State = v1alpha1.InventoryNotApproved
 		s.Message = "The machine is not available to pools until a user with permission to approve machines sets approved: true"
@@ -111,14 +111,14 @@ func ask(ctx context.Context, d talosAPI, m v1alpha1.InventoryMachine, claims su
 }
 
 // refuseDuplicates refuses all but the first entry for the same machine. Otherwise, two pools could each claim one of the entries.
-func refuseTwins(machines []v1alpha1.InventoryMachineStatus) {
+func refuseDuplicates(machines []v1alpha1.InventoryMachineStatus) {
 	first := map[string]string{}
 	for i := range machines {
 		m := &machines[i]
 		if m.State != v1alpha1.InventoryFree && m.State != v1alpha1.InventoryNotApproved {
 			continue
 		}
-		for _, key := range []string{address.Normal(m.Address), m.UUID} {
+		for _, key := range []string{address.Normalize(m.Address), m.UUID} {
 			if other := first[key]; other != "" && other != m.Name {
 				m.State, m.Message = v1alpha1.InventoryRefused, fmt.Sprintf("This entry is the same machine as %q: remove one of them from "+
 					"the inventory", other)

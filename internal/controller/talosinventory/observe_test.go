@@ -87,7 +87,7 @@ func unapproved(namespace, address string) *v1alpha1.TalosMachine {
 	return m
 }
 
-func TestLook(t *testing.T) {
+func TestObserveMachines(t *testing.T) {
 	site := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
 	site.Spec.MachinePolicy = &v1alpha1.MachinePolicy{Addresses: []string{"192.0.2.0/24"}}
 	at := func(address string) v1alpha1.InventoryMachine {
@@ -184,7 +184,7 @@ func TestLook(t *testing.T) {
 			for i := range tc.listed {
 				tc.listed[i].Name = string(rune('a' + i))
 			}
-			machines, err := r.look(t.Context(), "own", tc.listed)
+			machines, err := r.observeMachines(t.Context(), "own", tc.listed)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -205,8 +205,8 @@ func TestLook(t *testing.T) {
 	}
 }
 
-// TestAtRestNothingIsWritten: each write wakes whoever watches.
-func TestAtRestNothingIsWritten(t *testing.T) {
+// TestIdleInventoryCausesNoWrites: each write wakes whoever watches.
+func TestIdleInventoryCausesNoWrites(t *testing.T) {
 	inventory := &v1alpha1.TalosInventory{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "rack"}}
 	inventory.Spec.Machines = []v1alpha1.InventoryMachine{
 		{Name: "m-1", Address: "192.0.2.1", Approved: true},

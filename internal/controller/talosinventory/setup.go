@@ -38,10 +38,10 @@ func Setup(mgr ctrl.Manager, o wiring.Options) error {
 		For(&v1alpha1.TalosInventory{}, builder.WithPredicates(resource.DesiredStateChanged())).
 		Watches(
 			&v1alpha1.TalosMachine{},
-			handler.EnqueueRequestsFromMapFunc(r.listing),
-			builder.WithPredicates(resource.DesiredStateChanged(), ratelimit.Later()),
+			handler.EnqueueRequestsFromMapFunc(r.inventoriesForMachine),
+			builder.WithPredicates(resource.DesiredStateChanged(), ratelimit.SkipInitialList()),
 		).
-		Complete(o.Shard.Only(mgr.GetClient(), &v1alpha1.TalosInventory{}, r))
+		Complete(o.Shard.Wrap(mgr.GetClient(), &v1alpha1.TalosInventory{}, r))
 	if err != nil {
 		return fmt.Errorf("cannot set up the %s controller: %w", v1alpha1.TalosInventoryKind, err)
 	}
@@ -64,13 +64,13 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 		return reconcile.Result{}, client.IgnoreNotFound(err)
 	}
 	before := inventory.Status.DeepCopy()
-	machines, err := r.look(ctx, inventory.GetNamespace(), inventory.Spec.Machines)
+	machines, err := r.observeMachines(ctx, inventory.GetNamespace(), inventory.Spec.Machines)
 	if err != nil {
 		return reconcile.Result{}, fmt.Errorf("cannot observe the machines of TalosInventory %q: %w", req.Name, err)
 	}
 	inventory.Status.Machines = machines
-	inventory.Status.Free = count(machines, v1alpha1.InventoryFree)
-	inventory.Status.Taken = count(machines, v1alpha1.InventoryTaken)
+	inventory.Status.Free = countInState(machines, v1alpha1.InventoryFree)
+	inventory.Status.Taken = countInState(machines, v1alpha1.InventoryTaken)
 	inventory.Status.Summary = fmt.Sprintf("%d/%d", inventory.Status.Free, len(machines))
 	inventory.Status.SetConditions(xpv2.Available().WithObservedGeneration(inventory.GetGeneration()))
 	if !equality.Semantic.DeepEqual(before, &inventory.Status) {
@@ -85,7 +85,7 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 	return reconcile.Result{RequeueAfter: r.poll}, nil
 }
 
-func count(machines []v1alpha1.InventoryMachineStatus, state v1alpha1.InventoryState) int {
+func countInState(machines []v1alpha1.InventoryMachineStatus, state v1alpha1.InventoryState) int {
 	n := 0
 	for _, m := range machines {
 		if m.State == state {
@@ -96,7 +96,7 @@ func count(machines []v1alpha1.InventoryMachineStatus, state v1alpha1.InventoryS
 }
 
 // inventoriesForMachine maps a TalosMachine to the inventories that list its machine or that show it as the claimant in their status.
-func (r *reconciler) listing(ctx context.Context, o client.Object) []reconcile.Request {
+func (r *reconciler) inventoriesForMachine(ctx context.Context, o client.Object) []reconcile.Request {
 	m, ok := o.(*v1alpha1.TalosMachine)
 	l := &v1alpha1.TalosInventoryList{}
 	if err := r.kube.List(ctx, l); err != nil || !ok {
@@ -106,7 +106,7 @@ func (r *reconciler) listing(ctx context.Context, o client.Object) []reconcile.R
 	var requests []reconcile.Request
 	for i := range l.Items {
 		inventory := &l.Items[i]
-		if slices.ContainsFunc(inventory.Spec.Machines, func(e v1alpha1.InventoryMachine) bool { return claims.By(e.Address, e.UUID) != "" }) ||
+		if slices.ContainsFunc(inventory.Spec.Machines, func(e v1alpha1.InventoryMachine) bool { return claims.ClaimedBy(e.Address, e.UUID) != "" }) ||
 			slices.ContainsFunc(inventory.Status.Machines, func(s v1alpha1.InventoryMachineStatus) bool {
 				return s.TakenBy == m.GetNamespace()+"/"+m.GetName()
 			}) {

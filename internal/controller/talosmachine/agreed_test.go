@@ -8,8 +8,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// TestNothingIsRenderedAtRest: what was found to agree is taken to, until either side moves.
-func TestNothingIsRenderedAtRest(t *testing.T) {
+// TestIdleMachineIsNotRendered: what was found to agree is taken to, until either side moves.
+func TestIdleMachineIsNotRendered(t *testing.T) {
 	for name, tc := range map[string]struct {
 		move   func(t *testing.T, b *bench)
 		agrees bool
@@ -38,7 +38,7 @@ func TestNothingIsRenderedAtRest(t *testing.T) {
 				b.must(err)
 				_, err = e.Observe(context.Background(), m)
 				b.must(err)
-				return e.seen
+				return e.observed
 			}
 			if s := look(); rendersNothing(s) {
 				t.Fatal("a machine is taken to agree before it was compared")

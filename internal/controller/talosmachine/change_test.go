@@ -66,8 +66,8 @@ func (b *bench) has(value string) []string {
 	return names
 }
 
-// TestChangesWithoutARebootGoOneByOne: each next machine is changed when the one before it has been seen to work.
-func TestChangesWithoutARebootGoOneByOne(t *testing.T) {
+// TestChangesWithoutRebootAreSequential: each next machine is changed when the one before it has been seen to work.
+func TestChangesWithoutRebootAreSequential(t *testing.T) {
 	all := append(slices.Clone(four[:3]), "w-1", "w-2")
 	b := newConfigured(t, four[:3], all[3:])
 	changed := map[string]time.Time{}
@@ -89,8 +89,8 @@ func TestChangesWithoutARebootGoOneByOne(t *testing.T) {
 	}
 }
 
-// TestWorkersAreChangedTogether: as many as the percentage allows, and never more.
-func TestWorkersAreChangedTogether(t *testing.T) {
+// TestWorkersAreChangedConcurrently: as many as the percentage allows, and never more.
+func TestWorkersAreChangedConcurrently(t *testing.T) {
 	all := []string{"cp-1", "w-1", "w-2", "w-3", "w-4", "w-5", "w-6"}
 	b := newConfigured(t, all[:1], all[1:])
 	c := b.cluster()
@@ -114,8 +114,8 @@ func TestWorkersAreChangedTogether(t *testing.T) {
 	}
 }
 
-// TestFewerTogetherFromNowOn: a lower maxUnavailable counts at once, also for a pass that has seen the higher one.
-func TestFewerTogetherFromNowOn(t *testing.T) {
+// TestLowerMaxUnavailableAppliesImmediately: a lower maxUnavailable counts at once, also for a pass that has seen the higher one.
+func TestLowerMaxUnavailableAppliesImmediately(t *testing.T) {
 	b := newConfigured(t, four[:1], []string{"w-1", "w-2", "w-3"})
 	limit := func(n int32) {
 		b.editCluster(func(c *v1alpha1.TalosCluster) {
@@ -135,14 +135,14 @@ func TestFewerTogetherFromNowOn(t *testing.T) {
 	limit(1)
 	b.pass("cp-1") // Nobody waits for it.
 	_, err = e.Update(t.Context(), m)
-	if has := b.has("17"); err != nil || e.seen.maxConcurrent != 3 || slices.Contains(has, "w-3") {
-		t.Errorf("%v; it saw a limit of %d, and changed are %q", err, e.seen.maxConcurrent, has)
+	if has := b.has("17"); err != nil || e.observed.maxConcurrent != 3 || slices.Contains(has, "w-3") {
+		t.Errorf("%v; it saw a limit of %d, and changed are %q", err, e.observed.maxConcurrent, has)
 	}
 }
 
-// TestLooksAreShared: a change of many workers asks the control planes before each of them is changed and before it keeps that, and all who
+// TestSurveysAreShared: a change of many workers asks the control planes before each of them is changed and before it keeps that, and all who
 // wait or watch share what they see. Otherwise hundreds would keep them busy.
-func TestLooksAreShared(t *testing.T) {
+func TestSurveysAreShared(t *testing.T) {
 	const workers = 12
 	all := []string{"cp-1"}
 	for i := range workers {
@@ -355,8 +355,8 @@ func TestAChangedMachineIsWatched(t *testing.T) {
 	}
 }
 
-// TestWatchedFromTheTry: a machine that had the lock long before it was changed is watched for as long as any other.
-func TestWatchedFromTheTry(t *testing.T) {
+// TestWatchPeriodStartsAtTryApply: a machine that had the lock long before it was changed is watched for as long as any other.
+func TestWatchPeriodStartsAtTryApply(t *testing.T) {
 	b := newConfigured(t, four[:1], []string{"w-1"})
 	b.inSync("w-1")
 	b.patchAll("17")
@@ -410,7 +410,7 @@ func TestChangeSurvivesCrashes(t *testing.T) {
 					if b.Machine("cp-2").Unready {
 						broken++
 					}
-					if broken > tryPasses {
+					if broken > tryIntervals {
 						broken = 0
 						b.Machine("cp-2").GoBack()
 					}

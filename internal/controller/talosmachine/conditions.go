@@ -40,13 +40,13 @@ type marker struct {
 	clock  clock.PassiveClock
 }
 
-func mark(mg *v1alpha1.TalosMachine, t xpv2.ConditionType, s corev1.ConditionStatus, r xpv2.ConditionReason, message string) {
+func setCondition(mg *v1alpha1.TalosMachine, t xpv2.ConditionType, s corev1.ConditionStatus, r xpv2.ConditionReason, message string) {
 	mg.SetConditions(conditions.Stamp(conditions.New(t, s, r, message), mg, metav1.Now().Time))
 }
 
 // keepTransitionTimes restores the transition time of unchanged conditions. Observe reports drift and Update then reports the wait. If
 // that counted as a transition, every reconcile would write thousands of waiting machines and lose the start time of the wait.
-func keepSince(mg *v1alpha1.TalosMachine, before []xpv2.Condition) {
+func keepTransitionTimes(mg *v1alpha1.TalosMachine, before []xpv2.Condition) {
 	for i, c := range mg.Status.Conditions {
 		if same := slices.IndexFunc(before, c.Equal); same >= 0 {
 			mg.Status.Conditions[i].LastTransitionTime = before[same].LastTransitionTime
@@ -98,20 +98,20 @@ var notReady = map[phase]struct {
 
 // report sets the conditions from the observation and from the error of Observe.
 func (e *external) report(mg *v1alpha1.TalosMachine, err error) {
-	o := &e.seen
+	o := &e.observed
 	mg.Status.AtProvider.BlockedDrain = nil
 	switch {
 	case o.phase == phaseRemoved:
-		e.marker.removed(mg)
+		e.marker.markRemoved(mg)
 	case o.phase == phaseUnapproved, o.phase == phaseUnapprovedDuplicate:
 		markRemovable(mg, facts.Cluster{}, facts.Machine{})
 	case o.phase == phaseConfigured:
-		e.showDrift(mg)
+		e.setDriftStatus(mg)
 		if markReady(mg, o.Observation, o.facts); err == nil {
 			e.markConfig(mg, o.unfinished)
 		}
 	case o.phase >= phaseMaintenance:
-		markBlank(mg)
+		markUnconfigured(mg)
 	}
 	markPhase(mg, o.phase, o.detail)
 	markError(mg, err)
@@ -119,15 +119,15 @@ func (e *external) report(mg *v1alpha1.TalosMachine, err error) {
 
 func markPhase(mg *v1alpha1.TalosMachine, p phase, detail string) {
 	if c, ok := notReady[p]; ok {
-		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, c.reason, cmp.Or(c.message, detail))
+		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, c.reason, cmp.Or(c.message, detail))
 	}
 	if p == phaseUnapprovedDuplicate {
-		notItself(mg, reasons.DuplicateUUID, detail)
+		markStateUnknown(mg, reasons.DuplicateUUID, detail)
 	}
 	if p == phaseDiskLost {
 		const see = "The machine was a cluster member and is now in maintenance mode; the Ready condition has the next step"
-		mark(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reasons.DiskLost, see)
-		mark(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.DiskLost, see)
+		setCondition(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reasons.DiskLost, see)
+		setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.DiskLost, see)
 	}
 }
 
@@ -149,10 +149,10 @@ func waitingPhase(mg *v1alpha1.TalosMachine, f facts.Cluster, d step.Decision) (
 	return phaseMembershipUnknown, wait.Message
 }
 
-func (v rejoining) report(o step.Outcome) {
+func (v rejoinWorkflow) report(o step.Outcome) {
 	switch {
 	case o.Result == step.Finished || o.Message == "":
-	case o.Result == step.Refused && !rejoin.Lost(o.Seen, idOf(v.mg)):
+	case o.Result == step.Refused && !rejoin.Lost(o.Observed, idOf(v.mg)):
 		markPhase(v.mg, phaseMembershipUnknown, o.Message)
 	default:
 		markPhase(v.mg, phaseDiskLost, o.Message)
@@ -174,7 +174,7 @@ type conditionError struct {
 
 func (e *conditionError) Unwrap() error { return e.error }
 
-func unavailable(reachable xpv2.ConditionReason, format string, args ...any) error {
+func unavailableError(reachable xpv2.ConditionReason, format string, args ...any) error {
 	return &conditionError{error: fmt.Errorf(format, args...), reachable: reachable}
 }
 
@@ -183,11 +183,11 @@ func markError(mg *v1alpha1.TalosMachine, err error) {
 	switch c, ok := errors.AsType[*conditionError](err); {
 	case !ok:
 	case c.config != "":
-		mark(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, c.config, conditions.Sentence(c))
+		setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, c.config, conditions.Sentence(c))
 	default:
-		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, c.Error())
+		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, c.Error())
 		if c.reachable != "" {
-			notItself(mg, c.reachable, c.Error())
+			markStateUnknown(mg, c.reachable, c.Error())
 		}
 	}
 }

@@ -49,7 +49,7 @@ func (b *bench) rendered(name string) []byte {
 	m := b.get(name)
 	e, err := b.conn.open(context.Background(), m)
 	b.must(err)
-	e.seen.Image = facts.Of(talos.Image{})
+	e.observed.Image = facts.Of(talos.Image{})
 	config, err := e.subject(m).Render(context.Background(), "v1.13.9")
 	b.must(err)
 	return config
@@ -93,7 +93,7 @@ func (b *bench) wantReason(name string, t xpv2.ConditionType, s corev1.Condition
 	}
 }
 
-func TestBlankMachineIsConfiguredOnce(t *testing.T) {
+func TestMaintenanceModeMachineIsConfiguredOnce(t *testing.T) {
 	b, x := newBlank(t)
 	want := b.rendered("w-1")
 	for range 6 {
@@ -147,7 +147,7 @@ func TestConfiguringSurvivesCrashes(t *testing.T) {
 	}.run(t)
 }
 
-func TestNothingIsSent(t *testing.T) {
+func TestUnmetPreconditionBlocksFirstConfig(t *testing.T) {
 	cases := map[string]struct {
 		reason string
 		change func(b *bench, x *fakecluster.Machine)
@@ -337,8 +337,8 @@ func TestStaleCacheConfiguresNothing(t *testing.T) {
 	}
 }
 
-// TestConfiguringKeepsToThePolicies: whoever leaves Create out gets no machine configured, and whoever leaves Update out does.
-func TestConfiguringKeepsToThePolicies(t *testing.T) {
+// TestConfiguringHonorsManagementPolicies: whoever leaves Create out gets no machine configured, and whoever leaves Update out does.
+func TestConfiguringHonorsManagementPolicies(t *testing.T) {
 	for name, tc := range map[string]struct {
 		policies xpv2.ManagementPolicies
 		want     int
@@ -360,9 +360,9 @@ func TestConfiguringKeepsToThePolicies(t *testing.T) {
 	}
 }
 
-// TestConfiguringWritesLittle: each write of a machine's object wakes its topology, and Crossplane stops to listen to one whose parts
+// TestConfiguringLimitsObjectWrites: each write of a machine's object wakes its topology, and Crossplane stops to listen to one whose parts
 // change too often.
-func TestConfiguringWritesLittle(t *testing.T) {
+func TestConfiguringLimitsObjectWrites(t *testing.T) {
 	b, _ := newBlank(t)
 	b.passUntil("w-1", func() bool { return b.condition("w-1", xpv2.TypeReady).Status == corev1.ConditionTrue })
 	if n := strings.Count(strings.Join(b.written(), "\n"), "*v1alpha1.TalosMachine"); n > 8 {
@@ -403,9 +403,9 @@ func TestUnreachableIsAnError(t *testing.T) {
 	b.wantReason("cp-3", xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable)
 }
 
-// TestUnreachableMachineTellsWhetherItCanBeRemoved has a machine die: the very one that people want to remove. What a removal
+// TestUnreachableMachineReportsRemovability has a machine die: the very one that people want to remove. What a removal
 // would be told is then decided by the others, and must not stay what it was while the machine lived.
-func TestUnreachableMachineTellsWhetherItCanBeRemoved(t *testing.T) {
+func TestUnreachableMachineReportsRemovability(t *testing.T) {
 	b := newConfigured(t, four, nil)
 	b.declareFewer()
 	b.pass("cp-4")
@@ -500,7 +500,7 @@ func TestSecretPatch(t *testing.T) {
 	if _, err := e.Observe(context.Background(), m); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(string(e.seen.drift.Desired), secret) {
+	if !strings.Contains(string(e.observed.drift.Desired), secret) {
 		t.Error("the patch was not applied")
 	}
 	if shown := fmt.Sprintf("%+v", m.Status); strings.Contains(shown, secret) || m.Status.AtProvider.Config.Diff == "" {
@@ -520,7 +520,7 @@ func TestChangeWithoutReboot(t *testing.T) {
 	b.wantReason("w-1", v1alpha1.TypeConfigApplied, corev1.ConditionTrue, reasons.InSync)
 }
 
-func TestRejectedChangeIsShown(t *testing.T) {
+func TestRejectedChangeIsReported(t *testing.T) {
 	b := newConfigured(t, four[:1], []string{"w-1"})
 	b.Machine("w-1").Fault = func(string) (bool, error) {
 		return false, &talos.Error{Op: "apply the machine configuration", Address: "x", Class: talos.Rejected, Err: errors.New("no such disk")}

@@ -31,13 +31,13 @@ func (e *external) install(ctx context.Context, mg *v1alpha1.TalosMachine) error
 	d := rejoin.Next(f, idOf(mg))
 	if send, ok := d.(step.Act); !ok || !send.Free {
 		p, detail := waitingPhase(mg, f, d)
-		e.wait(mg)
+		e.requeueAfterWait(mg)
 		if markPhase(mg, p, detail); p == phaseClusterStarting {
 			return errClusterStarting
 		}
 		return fmt.Errorf("the state of TalosMachine %q changed before its configuration was applied; retrying", mg.GetName())
 	}
-	e.wait(mg)
+	e.requeueAfterWait(mg)
 	in, err := e.firstConfig(ctx, mg)
 	if markError(mg, err); err != nil {
 		return err
@@ -51,7 +51,7 @@ func (e *external) install(ctx context.Context, mg *v1alpha1.TalosMachine) error
 
 // firstConfig renders the first configuration, after the checks for sending it have passed.
 func (e *external) firstConfig(ctx context.Context, mg *v1alpha1.TalosMachine) (act.Install, error) {
-	if e.clients == nil || e.seen.Live.Mode != facts.Maintenance {
+	if e.clients == nil || e.observed.Live.Mode != facts.Maintenance {
 		return act.Install{}, errors.New("cannot confirm that the machine is in maintenance mode")
 	}
 	if err := e.checkMayConfigure(ctx, mg); err != nil {
@@ -64,7 +64,7 @@ func (e *external) firstConfig(ctx context.Context, mg *v1alpha1.TalosMachine) (
 	if errors.As(err, new(drift.MediumError)) {
 		err = &conditionError{error: err, config: reasons.ConfigRejected}
 	}
-	return act.Install{UUID: cmp.Or(mg.PinnedUUID(), strings.ToLower(e.seen.Live.UUID)), Config: config}, err
+	return act.Install{UUID: cmp.Or(mg.PinnedUUID(), strings.ToLower(e.observed.Live.UUID)), Config: config}, err
 }
 
 // checkMayConfigure repeats the checks for a first configuration with uncached reads.
@@ -93,7 +93,7 @@ func (e *external) checkMayConfigure(ctx context.Context, mg *v1alpha1.TalosMach
 	if meta.WasDeleted(cluster) {
 		return fmt.Errorf("cannot configure the machine: TalosCluster %q is being deleted", cluster.GetName())
 	}
-	if uuid := strings.ToLower(e.seen.Live.UUID); now.ClaimedUUID() != uuid {
+	if uuid := strings.ToLower(e.observed.Live.UUID); now.ClaimedUUID() != uuid {
 		return fmt.Errorf("the SMBIOS UUID %q of the machine at %s must be recorded before the machine is configured; retrying",
 			uuid, mg.Spec.ForProvider.Address)
 	}

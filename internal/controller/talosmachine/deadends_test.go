@@ -21,9 +21,9 @@ func (b *bench) neverAnswered(name string, role v1alpha1.MachineRole) {
 	b.forget()
 }
 
-// TestWorkerThatNeverAnsweredGoesAtOnce, also while the number of control planes is even and another one has the lock: there is
+// TestNeverReachedWorkerIsRemovedImmediately, also while the number of control planes is even and another one has the lock: there is
 // nothing to disturb.
-func TestWorkerThatNeverAnsweredGoesAtOnce(t *testing.T) {
+func TestNeverReachedWorkerIsRemovedImmediately(t *testing.T) {
 	b := newBench(t, 3, four, nil)
 	b.neverAnswered("w-9", v1alpha1.RoleWorker)
 	b.annotate("cp-4", v1alpha1.AnnotationHoldPrefix+"me", "thinking")
@@ -41,8 +41,8 @@ func TestWorkerThatNeverAnsweredGoesAtOnce(t *testing.T) {
 	}
 }
 
-// TestTeardownDoesNotWaitForWhatNeverWas, be it a worker or a control plane.
-func TestTeardownDoesNotWaitForWhatNeverWas(t *testing.T) {
+// TestTeardownDoesNotWaitForNeverReachedMachine, be it a worker or a control plane.
+func TestTeardownDoesNotWaitForNeverReachedMachine(t *testing.T) {
 	for _, role := range []v1alpha1.MachineRole{v1alpha1.RoleWorker, v1alpha1.RoleControlPlane} {
 		t.Run(string(role), func(t *testing.T) {
 			b := newBench(t, 1, four[:1], nil)
@@ -61,9 +61,9 @@ func TestTeardownDoesNotWaitForWhatNeverWas(t *testing.T) {
 	}
 }
 
-// TestMachineWithAnotherAddressWhenBlank has a machine lose its static address with its configuration. What the text says to do
+// TestMachineChangesAddressInMaintenanceMode has a machine lose its static address with its configuration. What the text says to do
 // ends the removal, also where a certificate of its first boot is pinned. Only a control plane keeps the lock meanwhile.
-func TestMachineWithAnotherAddressWhenBlank(t *testing.T) {
+func TestMachineChangesAddressInMaintenanceMode(t *testing.T) {
 	for _, victim := range []string{"cp-4", "w-1"} {
 		t.Run(victim, func(t *testing.T) {
 			b := newBench(t, 3, four, nil)
@@ -97,9 +97,9 @@ func TestMachineWithAnotherAddressWhenBlank(t *testing.T) {
 	}
 }
 
-// TestWorkerThatWasResetIsFinishedWhileEven has the number of control planes become even while a worker that was sent its reset is
+// TestResetWorkerRemovalCompletesOnEvenCount has the number of control planes become even while a worker that was sent its reset is
 // away, without the lock: there is only forward, so it is not parked.
-func TestWorkerThatWasResetIsFinishedWhileEven(t *testing.T) {
+func TestResetWorkerRemovalCompletesOnEvenCount(t *testing.T) {
 	b := newBench(t, 3, four[:3], []string{"w-1"})
 	b.remove("w-1")
 	b.passUntil("w-1", func() bool { return count(b.sent(), "Reset") > 0 })

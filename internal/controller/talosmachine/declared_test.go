@@ -10,9 +10,9 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// TestWorkersMayNotLabelThemselves: Kubernetes keeps a machine from the labels that people want most, and from taints once its Node
+// TestProviderSetsRestrictedLabelsAndTaints: Kubernetes keeps a machine from the labels that people want most, and from taints once its Node
 // exists. They follow the declaration all the same, and nobody else's are touched.
-func TestWorkersMayNotLabelThemselves(t *testing.T) {
+func TestProviderSetsRestrictedLabelsAndTaints(t *testing.T) {
 	const role = "node-role.kubernetes.io/worker"
 	b := newConfigured(t, four[:1], []string{"w-1", "w-2"})
 	b.change("w-1", func(m *v1alpha1.TalosMachine) {
@@ -33,7 +33,7 @@ func TestWorkersMayNotLabelThemselves(t *testing.T) {
 	b.inSync("w-1")
 }
 
-func TestLabellingSurvivesCrashes(t *testing.T) {
+func TestLabelingSurvivesCrashes(t *testing.T) {
 	const role = "node-role.kubernetes.io/worker"
 	sweep{
 		victim: "w-1",
@@ -51,11 +51,11 @@ func TestLabellingSurvivesCrashes(t *testing.T) {
 	}.run(t)
 }
 
-// TestUnknownContract: as long as it is not written down which Talos a cluster began with, nothing is generated for its machines, and they
+// TestUnknownVersionContract: as long as it is not written down which Talos a cluster began with, nothing is generated for its machines, and they
 // tell what they were generated for.
-func TestUnknownContract(t *testing.T) {
+func TestUnknownVersionContract(t *testing.T) {
 	b := newConfigured(t, four[:1], nil)
-	b.bundle = b.bundle.BeganWith("")
+	b.bundle = b.bundle.WithHistory("")
 	b.change("cp-1", func(m *v1alpha1.TalosMachine) {
 		m.Spec.ForProvider.Node.Labels = map[string]string{"example.org/rack": "r1"}
 	})
@@ -66,6 +66,6 @@ func TestUnknownContract(t *testing.T) {
 		t.Errorf("contract %q, sent %q", got, b.sent())
 	}
 	b.wantReason("cp-1", v1alpha1.TypeConfigApplied, corev1.ConditionUnknown, reasons.ConfigUnknown)
-	b.bundle = b.bundle.BeganWith("v1.13")
+	b.bundle = b.bundle.WithHistory("v1.13")
 	b.inSync("cp-1")
 }

@@ -170,11 +170,11 @@ func TestUnbootableEncryptionIsRefused(t *testing.T) {
 			if tc.tried {
 				b.leaveUnconfirmed("w-1", v1alpha1.ChangeKept)
 			}
-			for range tryPasses {
+			for range tryIntervals {
 				b.pass("w-1")
 			}
 			x.GoBack()
-			for range tryPasses {
+			for range tryIntervals {
 				b.pass("w-1")
 			}
 			b.wantReason("w-1", v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.ConfigRejected)

@@ -28,8 +28,8 @@ type workflow interface {
 // run advances a disruption of the machine by one step and reports the outcome.
 func (e *external) run(ctx context.Context, mg *v1alpha1.TalosMachine, w disruption.Work, v workflow) error {
 	o, err := e.runner.Run(ctx, w, v)
-	e.pace(mg, o)
-	showCordon(mg, o)
+	e.scheduleRequeue(mg, o)
+	setCordonStatus(mg, o)
 	mg.Status.AtProvider.BlockedDrain = act.BlockedDrain(o.Cause)
 	markError(mg, err)
 	v.report(o)
@@ -41,26 +41,26 @@ func (e *external) run(ctx context.Context, mg *v1alpha1.TalosMachine, w disrupt
 
 // longWaitReasons are the reasons for which hundreds of machines may wait for hours. Polling them all at the wait interval would not
 // scale, so a finished machine or a change to the cluster enqueues the next ones.
-var patient = []reasons.Reason{
+var longWaitReasons = []reasons.Reason{
 	reasons.WaitingForTurn, reasons.OutsideWindow, reasons.CheckUnmet, reasons.RolloutPaused, reasons.RolloutStopped,
 }
 
 // scheduleRequeue requeues soon after a step, and at the wait interval during a wait. A failed reconcile uses the backoff. So does one
 // that lost its lock to another process with the same work: at a fixed interval, the two would keep taking the lock from each other.
-func (e *external) pace(mg *v1alpha1.TalosMachine, o step.Outcome) {
+func (e *external) scheduleRequeue(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	switch {
 	case o.Elsewhere:
-		e.hints.TakeBack(client.ObjectKeyFromObject(mg))
+		e.hints.Clear(client.ObjectKeyFromObject(mg))
 	case o.Result == step.Acted:
-		e.soon(mg)
-	case slices.Contains(patient, o.Reason) && !o.Next && !meta.WasDeleted(mg): // A deletion would otherwise use the backoff.
+		e.requeueSoon(mg)
+	case slices.Contains(longWaitReasons, o.Reason) && !o.Next && !meta.WasDeleted(mg): // A deletion would otherwise use the backoff.
 	case o.Result == step.Waits, o.Result == step.Refused, o.Result == step.Underway:
-		e.wait(mg)
+		e.requeueAfterWait(mg)
 	}
 }
 
 // newWork returns the runner's inputs for a disruption of the machine.
-func (e *external) work(mg *v1alpha1.TalosMachine, purpose string) disruption.Work {
+func (e *external) newWork(mg *v1alpha1.TalosMachine, purpose string) disruption.Work {
 	w := disruption.Work{Cluster: clusterOf(mg), By: holderOf(mg, purpose), ConnectErr: e.connectErr, Inputs: act.Inputs{Object: mg}}
 	if e.clients != nil {
 		w.Clients, w.Drain = e.clients, eviction.OptionsOf(mg.Spec.ForProvider.Drain, e.clients.Drain())

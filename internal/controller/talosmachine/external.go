@@ -43,7 +43,7 @@ type parts struct {
 	watches watch.Sources
 	// idleMaxAge is the maximum age of the cached state of an idle cluster. It exceeds the poll interval, so that the poll of the
 	// TalosCluster refreshes the cache for all of its machines.
-	rest time.Duration
+	idleMaxAge time.Duration
 }
 
 // external holds the state of one reconcile.
@@ -56,8 +56,8 @@ type external struct {
 	clients    wiring.Clients
 	connectErr error
 	// before holds the conditions from the start of the reconcile.
-	before []xpv2.Condition
-	seen   observation
+	before   []xpv2.Condition
+	observed observation
 }
 
 // Observe changes no machine. An unreachable machine is an error, never a missing resource.
@@ -68,9 +68,9 @@ func (e *external) Observe(ctx context.Context, mg *v1alpha1.TalosMachine) (mana
 		return managed.ExternalObservation{}, err
 	}
 	return managed.ExternalObservation{
-		ResourceExists:          !e.seen.absent,
-		ResourceUpToDate:        e.seen.action == noAction && (!e.seen.absent || meta.WasDeleted(mg)),
-		ResourceLateInitialized: e.seen.annotated,
+		ResourceExists:          !e.observed.absent,
+		ResourceUpToDate:        e.observed.action == noAction && (!e.observed.absent || meta.WasDeleted(mg)),
+		ResourceLateInitialized: e.observed.annotated,
 		Diff:                    mg.Status.AtProvider.Config.Diff,
 	}, nil
 }
@@ -82,15 +82,15 @@ func (e *external) Create(ctx context.Context, mg *v1alpha1.TalosMachine) (manag
 
 // Update runs the action that Observe has selected.
 func (e *external) Update(ctx context.Context, mg *v1alpha1.TalosMachine) (_ managed.ExternalUpdate, err error) {
-	defer keepSince(mg, e.before)
-	switch e.seen.action {
+	defer keepTransitionTimes(mg, e.before)
+	switch e.observed.action {
 	case noAction:
 	case actionInstall:
 		if err = e.install(ctx, mg); errors.Is(err, errClusterStarting) {
 			err = nil
 		}
 	case actionRejoin:
-		err = e.run(ctx, mg, e.work(mg, purposeRejoin), rejoining{e, mg})
+		err = e.run(ctx, mg, e.newWork(mg, purposeRejoin), rejoinWorkflow{e, mg})
 	case actionPullImages:
 		err = e.pullImages(ctx, mg)
 	case actionReconfigure:
@@ -100,7 +100,7 @@ func (e *external) Update(ctx context.Context, mg *v1alpha1.TalosMachine) (_ man
 	case actionRemove:
 		err = e.remove(ctx, mg)
 	case actionResumeRemoval:
-		err = e.resume(ctx, mg)
+		err = e.resumeRemoval(ctx, mg)
 	case actionReleaseLock:
 		err = e.locks.Release(ctx, clusterOf(mg), holderOf(mg, purposeRemoval))
 	}
@@ -116,12 +116,12 @@ func (e *external) Delete(ctx context.Context, mg *v1alpha1.TalosMachine) (manag
 func (e *external) Disconnect(context.Context) error { return nil }
 
 // isTearingDown reports whether the machine is removed because its cluster is being deleted.
-func (e *external) tearingDown(mg *v1alpha1.TalosMachine) bool {
+func (e *external) isTearingDown(mg *v1alpha1.TalosMachine) bool {
 	return e.cluster != nil && e.cluster.TearingDown() && mg.Spec.ForProvider.Approved && !mg.LeftAlone()
 }
 
 func (e *external) subject(mg *v1alpha1.TalosMachine) drift.Subject {
-	return drift.Subject{Reader: e.reader, Access: e.clients, Cluster: e.cluster, Machine: mg, Observation: e.seen.Observation}
+	return drift.Subject{Reader: e.reader, Access: e.clients, Cluster: e.cluster, Machine: mg, Observation: e.observed.Observation}
 }
 
 // surveyCluster returns uncached facts with the machine as the target.
@@ -147,7 +147,11 @@ func clusterOf(mg *v1alpha1.TalosMachine) types.NamespacedName {
 func idOf(mg *v1alpha1.TalosMachine) facts.MachineID { return facts.MachineID(mg.GetUID()) }
 
 // requeueAfterWait requeues the machine after the fixed wait interval.
-func (e *external) wait(mg *v1alpha1.TalosMachine) { e.hints.Give(client.ObjectKeyFromObject(mg)) }
+func (e *external) requeueAfterWait(mg *v1alpha1.TalosMachine) {
+	e.hints.Set(client.ObjectKeyFromObject(mg))
+}
 
 // requeueSoon requeues the machine as soon as the cache can reflect this reconcile's write.
-func (e *external) soon(mg *v1alpha1.TalosMachine) { e.hints.GiveSoon(client.ObjectKeyFromObject(mg)) }
+func (e *external) requeueSoon(mg *v1alpha1.TalosMachine) {
+	e.hints.SetSoon(client.ObjectKeyFromObject(mg))
+}

@@ -46,7 +46,7 @@ func (f *finalizer) RemoveFinalizer(ctx context.Context, obj resource.Object) er
 		if err := f.recordFailedChange(ctx, mg); err != nil {
 			return err
 		}
-		if err := f.letGo(ctx, mg); err != nil {
+		if err := f.finalize(ctx, mg); err != nil {
 			return err
 		}
 	}
@@ -55,7 +55,7 @@ func (f *finalizer) RemoveFinalizer(ctx context.Context, obj resource.Object) er
 }
 
 // finalize releases the lock of a completed removal, or orphans the machine. It returns an error if the finalizer must stay.
-func (f *finalizer) letGo(ctx context.Context, mg *v1alpha1.TalosMachine) error {
+func (f *finalizer) finalize(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	record, err := mg.RemovalRecord()
 	if err != nil {
 		return err
@@ -67,11 +67,11 @@ func (f *finalizer) letGo(ctx context.Context, mg *v1alpha1.TalosMachine) error 
 	if !mg.LeftAlone() {
 		return errors.New("the removal of the machine is not complete")
 	}
-	return f.giveUp(ctx, mg, record, holder)
+	return f.orphan(ctx, mg, record, holder)
 }
 
 // orphan cancels any disruption in progress on a machine that is being orphaned, if the disruption is still reversible.
-func (f *finalizer) giveUp(
+func (f *finalizer) orphan(
 	ctx context.Context,
 	mg *v1alpha1.TalosMachine,
 	record *v1alpha1.RemovalRecord,
@@ -85,11 +85,11 @@ func (f *finalizer) giveUp(
 	if lock == nil && !cordoned {
 		return nil // No disruption has started.
 	}
-	if accepted(mg) {
+	if isUnwipedDiskAccepted(mg) {
 		return f.locks.Release(ctx, clusterOf(mg), holder)
 	}
 	if (lock != nil && lock.Irreversible) || (record != nil && record.Reset) || f.actor.Running(disruptionOf(mg, purposeRemoval)) {
-		return tooLate(mg)
+		return irreversibleRemovalError(mg)
 	}
 	if lock != nil {
 		// Take over the lock, so that a reconcile in another process makes no further changes to the machine.
@@ -97,11 +97,11 @@ func (f *finalizer) giveUp(
 			return err
 		}
 	}
-	return f.callOff(ctx, mg, cordoned)
+	return f.undoDisruption(ctx, mg, cordoned)
 }
 
 // undoDisruption reverts a removal or a reboot that has started.
-func (f *finalizer) callOff(ctx context.Context, mg *v1alpha1.TalosMachine, cordoned bool) error {
+func (f *finalizer) undoDisruption(ctx context.Context, mg *v1alpha1.TalosMachine, cordoned bool) error {
 	e, err := f.connector.open(ctx, mg)
 	if err != nil {
 		return err
@@ -114,11 +114,11 @@ func (f *finalizer) callOff(ctx context.Context, mg *v1alpha1.TalosMachine, cord
 		return fmt.Errorf("cannot check whether the removal can still be canceled: %w", err)
 	}
 	if removal.Irreversible(facts, idOf(mg)) {
-		return tooLate(mg)
+		return irreversibleRemovalError(mg)
 	}
-	err = f.runner.Undo(ctx, e.work(mg, purposeRemoval), cordoned)
+	err = f.runner.Undo(ctx, e.newWork(mg, purposeRemoval), cordoned)
 	if ie := (*disruption.IrreversibleError)(nil); errors.As(err, &ie) {
-		return tooLate(mg)
+		return irreversibleRemovalError(mg)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot undo the changes to %q (restore access to the Kubernetes API of its cluster. Or, to leave the machine "+
@@ -128,12 +128,12 @@ func (f *finalizer) callOff(ctx context.Context, mg *v1alpha1.TalosMachine, cord
 }
 
 // isUnwipedDiskAccepted reports whether a user has acknowledged with an annotation that the machine's disk is not wiped.
-func accepted(mg *v1alpha1.TalosMachine) bool {
+func isUnwipedDiskAccepted(mg *v1alpha1.TalosMachine) bool {
 	uuid := mg.GetAnnotations()[v1alpha1.AnnotationAcceptUnwipedDisk]
 	return uuid != "" && strings.EqualFold(uuid, mg.PinnedUUID())
 }
 
-func tooLate(mg *v1alpha1.TalosMachine) error {
+func irreversibleRemovalError(mg *v1alpha1.TalosMachine) error {
 	return fmt.Errorf("the removal of %q is past the point of no return and cannot be canceled. Add Delete to "+
 		"spec.managementPolicies again to complete the removal. Or accept that the disk is not wiped: set the annotation %s: %q",
 		mg.GetName(), v1alpha1.AnnotationAcceptUnwipedDisk, mg.PinnedUUID())

@@ -73,8 +73,8 @@ func TestFinalizerStays(t *testing.T) {
 	}
 }
 
-// TestFinalizerGivesTheLockBack: what holds the lock must not outlive its object.
-func TestFinalizerGivesTheLockBack(t *testing.T) {
+// TestFinalizerReleasesLock: what holds the lock must not outlive its object.
+func TestFinalizerReleasesLock(t *testing.T) {
 	for name, change := range map[string]func(b *bench){
 		"Completed": func(b *bench) { b.annotate("cp-4", v1alpha1.AnnotationRemovalRecord, `{"uuid":"u","completed":true}`) },
 		"Unapproved": func(b *bench) {
@@ -111,8 +111,8 @@ func (deafLocks) Peek(context.Context, types.NamespacedName) (*clusterlock.Info,
 	return nil, errDeaf
 }
 
-// TestFinalizerNeedsToKnowTheLock: a lock that cannot be read may be held, and its cordon may stand.
-func TestFinalizerNeedsToKnowTheLock(t *testing.T) {
+// TestFinalizerRequiresReadableLock: a lock that cannot be read may be held, and its cordon may stand.
+func TestFinalizerRequiresReadableLock(t *testing.T) {
 	b := newBench(t, 3, four, nil)
 	b.callOff("cp-4")
 	b.final.locks = disruption.NewLocker(deafLocks{}, b.mgmt)
@@ -121,8 +121,8 @@ func TestFinalizerNeedsToKnowTheLock(t *testing.T) {
 	}
 }
 
-// TestUntouchedMachineIsLetGo: a machine that nothing was begun with may be given up, whatever became of it.
-func TestUntouchedMachineIsLetGo(t *testing.T) {
+// TestUntouchedMachineCanBeOrphaned: a machine that nothing was begun with may be given up, whatever became of it.
+func TestUntouchedMachineCanBeOrphaned(t *testing.T) {
 	b := newBench(t, 3, four, nil)
 	x := b.Machine("cp-4") // A person took it out of etcd and wiped it.
 	b.RemoveMember(x.Member)
@@ -157,8 +157,8 @@ func leavingBench(t *testing.T) *bench {
 	return b
 }
 
-// TestNothingIsCalledOffWhileItLeaves: the leave may take effect at any time.
-func TestNothingIsCalledOffWhileItLeaves(t *testing.T) {
+// TestCancelWaitsForRunningEtcdLeave: the leave may take effect at any time.
+func TestCancelWaitsForRunningEtcdLeave(t *testing.T) {
 	b := leavingBench(t)
 	b.loseLock()
 	b.callOff("cp-4")
@@ -167,8 +167,8 @@ func TestNothingIsCalledOffWhileItLeaves(t *testing.T) {
 	b.quiet("cp-4", b.background)
 }
 
-// TestCallOffLooksAfresh has a leave take effect after the last look of anybody.
-func TestCallOffLooksAfresh(t *testing.T) {
+// TestCancelUsesUncachedSurvey has a leave take effect after the last look of anybody.
+func TestCancelUsesUncachedSurvey(t *testing.T) {
 	b := leavingBench(t)
 	_, err := b.survey.Cache().WithTarget(context.Background(), types.NamespacedName{Namespace: namespace, Name: clusterName}, "uid-cp-4")
 	b.must(err)
@@ -179,8 +179,8 @@ func TestCallOffLooksAfresh(t *testing.T) {
 	b.wantKept(b.letGo("cp-4"))
 }
 
-// TestCallOffMeetsThePointOfNoReturn has another process go past it while a removal is being called off.
-func TestCallOffMeetsThePointOfNoReturn(t *testing.T) {
+// TestCancelRacesWithPointOfNoReturn has another process go past it while a removal is being called off.
+func TestCancelRacesWithPointOfNoReturn(t *testing.T) {
 	b := newBench(t, 3, four, nil)
 	b.remove("cp-4")
 	b.cordonBy("cp-4")

@@ -34,9 +34,9 @@ func (b *bench) declareCount(n int) {
 	b.must(b.mgmt.Update(context.Background(), c))
 }
 
-// TestTheLookComesAfterTheLock has another control plane die at the moment in which a pass gets the lock, once for each pass
+// TestSurveyRunsAfterLockIsAcquired has another control plane die at the moment in which a pass gets the lock, once for each pass
 // of a disruption. What was seen before that moment must not let through what would cost etcd its quorum.
-func TestTheLookComesAfterTheLock(t *testing.T) {
+func TestSurveyRunsAfterLockIsAcquired(t *testing.T) {
 	cases := map[string]struct {
 		begin        func(t *testing.T) *bench
 		name, op, at string // at is the control plane that dies
@@ -90,9 +90,9 @@ func TestTheLookComesAfterTheLock(t *testing.T) {
 	}
 }
 
-// TestTeardownOfAnEvenCluster: nothing parks a teardown, or its workers, which go first, would wait for control planes that
+// TestTeardownWithEvenControlPlaneCount: nothing parks a teardown, or its workers, which go first, would wait for control planes that
 // wait for them.
-func TestTeardownOfAnEvenCluster(t *testing.T) {
+func TestTeardownWithEvenControlPlaneCount(t *testing.T) {
 	b := newBench(t, 3, four, []string{"w-1"})
 	b.tearDown()
 	b.passUntil("w-1", func() bool { return b.Machine("w-1").Stage == "maintenance" })
@@ -136,8 +136,8 @@ func TestUnknownCordonKeepsTheLock(t *testing.T) {
 	}
 }
 
-// TestStepAsideNeedsItsUncordon: a lock that is given back before the cordon is undone lets a second machine go out of service.
-func TestStepAsideNeedsItsUncordon(t *testing.T) {
+// TestYieldingLockRequiresUncordon: a lock that is given back before the cordon is undone lets a second machine go out of service.
+func TestYieldingLockRequiresUncordon(t *testing.T) {
 	for name, fail := range map[string]func(b *bench, err error){
 		"Closed": func(b *bench, err error) { b.closed = err },
 		"Down":   func(b *bench, err error) { b.KubeErr = err },
@@ -151,7 +151,7 @@ func TestStepAsideNeedsItsUncordon(t *testing.T) {
 			b.must(err)
 			broken := errors.New("broken")
 			fail(b, broken)
-			if err := e.runner.Undo(context.Background(), e.work(m, purposeRemoval), true); !errors.Is(err, broken) {
+			if err := e.runner.Undo(context.Background(), e.newWork(m, purposeRemoval), true); !errors.Is(err, broken) {
 				t.Errorf("Undo: %v", err)
 			}
 			if b.lockHolder() == nil {
@@ -161,9 +161,9 @@ func TestStepAsideNeedsItsUncordon(t *testing.T) {
 	}
 }
 
-// TestNothingIsUndoneWithoutItsMark has a person delete the Lease after the leave, and with it the mark that there is no way
+// TestNoUndoAfterIrreversibleLeaseIsDeleted has a person delete the Lease after the leave, and with it the mark that there is no way
 // back. A refusal undoes nothing all the same: pods that came back would go down with the machine.
-func TestNothingIsUndoneWithoutItsMark(t *testing.T) {
+func TestNoUndoAfterIrreversibleLeaseIsDeleted(t *testing.T) {
 	b := newBench(t, 3, four, nil)
 	b.remove("cp-4")
 	b.passUntil("cp-4", func() bool { return count(b.sent(), "LeaveEtcd") > 0 })
@@ -179,8 +179,8 @@ func TestNothingIsUndoneWithoutItsMark(t *testing.T) {
 	}
 }
 
-// TestRemovalOfAClosedCluster says what is missing, and sends nothing.
-func TestRemovalOfAClosedCluster(t *testing.T) {
+// TestRemovalWithoutClusterAccess says what is missing, and sends nothing.
+func TestRemovalWithoutClusterAccess(t *testing.T) {
 	b := newBench(t, 3, four, nil)
 	b.remove("cp-4")
 	b.conn.openCluster = func(context.Context, *v1alpha1.TalosCluster, bool) (wiring.Clients, error) {
@@ -241,9 +241,9 @@ func TestUnknownOutcomeIsNoFailure(t *testing.T) {
 	}
 }
 
-// TestTeardownWithoutKubernetesHoldsNothing: in a teardown nothing is cordoned, so that a machine that waits lets others go
+// TestTeardownWithoutKubernetesHoldsNoLock: in a teardown nothing is cordoned, so that a machine that waits lets others go
 // first, also when nobody can tell of its Node any more.
-func TestTeardownWithoutKubernetesHoldsNothing(t *testing.T) {
+func TestTeardownWithoutKubernetesHoldsNoLock(t *testing.T) {
 	b := newBench(t, 3, four[:3], nil)
 	b.tearDown()
 	b.passUntil("cp-3", func() bool { return b.get("cp-3").GetAnnotations()[v1alpha1.AnnotationRemovalRecord] != "" })

@@ -19,16 +19,16 @@ func (e *external) adopt(mg *v1alpha1.TalosMachine) (bool, error) {
 	}
 	if mg.PinnedUUID() == "" {
 		if err := e.subject(mg).CheckIdentity(); err != nil {
-			return false, unavailable(reasons.ForeignCluster,
+			return false, unavailableError(reasons.ForeignCluster,
 				"The machine at %s is already configured and does not match the spec: %s. The provider does not change it. Correct the spec, "+
 					"pin the machine with spec.forProvider.uuid, or reset it. If the Ready condition then requires the annotation "+
 					"ichor.maesh.dev/rejoin, set it", mg.Spec.ForProvider.Address, err)
 		}
 	}
-	if e.seen.Live.UUID == "" {
+	if e.observed.Live.UUID == "" {
 		return false, errors.New("the machine does not report its SMBIOS UUID")
 	}
-	meta.SetExternalName(mg, strings.ToLower(e.seen.Live.UUID))
+	meta.SetExternalName(mg, strings.ToLower(e.observed.Live.UUID))
 	return true, nil
 }
 
@@ -38,7 +38,7 @@ func checkUUID(mg *v1alpha1.TalosMachine, uuid string) error {
 	if pinned == "" || strings.EqualFold(pinned, uuid) {
 		return nil
 	}
-	return unavailable(reasons.IdentityMismatch, "A different machine responds at %s: its SMBIOS UUID is %s instead of %s. The "+
+	return unavailableError(reasons.IdentityMismatch, "A different machine responds at %s: its SMBIOS UUID is %s instead of %s. The "+
 		"provider does not change it. Correct spec.forProvider.address, or delete this TalosMachine and create a new one for the other "+
 		"machine",
 		mg.Spec.ForProvider.Address, strings.ToLower(uuid), pinned)
@@ -53,7 +53,7 @@ func checkNoDuplicate(mg *v1alpha1.TalosMachine, others []string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	return unavailable(reasons.DuplicateUUID, "This machine has the same UUID or address as %s, so the provider does not change it. "+
+	return unavailableError(reasons.DuplicateUUID, "This machine has the same UUID or address as %s, so the provider does not change it. "+
 		"Correct the TalosMachine that is wrong. Or remove Delete from its spec.managementPolicies and delete it; this does not affect "+
 		"any machine", strings.Join(names, ", "))
 }
@@ -65,7 +65,7 @@ func checkUniqueHostname(mg *v1alpha1.TalosMachine, f facts.Cluster) error {
 	if len(m.SameHostname) == 0 {
 		return nil
 	}
-	return unavailable("", "Hostname %q is also used by %s. The machines would share one Node and one etcd member name, so neither "+
+	return unavailableError("", "Hostname %q is also used by %s. The machines would share one Node and one etcd member name, so neither "+
 		"receives a new configuration. Set a different spec.forProvider.hostname, or remove one of the machines first",
 		mg.Hostname(), strings.Join(m.SameHostname, ", "))
 }

@@ -59,9 +59,9 @@ func (p process) look(name string, times int) {
 	}
 }
 
-// TestTakenUUID has a blank machine show the UUID of one that runs. Neither is touched, from the first look on.
+// TestDuplicateUUID has a blank machine show the UUID of one that runs. Neither is touched, from the first look on.
 // The running machine is blocked only if the other machine is approved.
-func TestTakenUUID(t *testing.T) {
+func TestDuplicateUUID(t *testing.T) {
 	for _, approved := range []bool{true, false} {
 		t.Run(fmt.Sprintf("Approved=%t", approved), func(t *testing.T) {
 			b := newConfigured(t, four[:1], []string{"w-1"})
@@ -101,9 +101,9 @@ func TestTakenUUID(t *testing.T) {
 	}
 }
 
-// TestTwinsApprovedAtOnce has two blank machines with one UUID, approved in the same moment, and two processes that work on them at
+// TestDuplicatesApprovedConcurrently has two blank machines with one UUID, approved in the same moment, and two processes that work on them at
 // the same time: one does its whole work between any two calls of the other. Never do both get a configuration.
-func TestTwinsApprovedAtOnce(t *testing.T) {
+func TestDuplicatesApprovedConcurrently(t *testing.T) {
 	const uuid = "00000000-0000-4000-8000-00000000feed"
 	for k, more := 1, true; more; k++ {
 		t.Run(fmt.Sprintf("BeforeCall%d", k), func(t *testing.T) {

@@ -50,7 +50,7 @@ func recordInstall(mg *v1alpha1.TalosMachine, progress facts.Install) {
 func (e *external) trackInstall(mg *v1alpha1.TalosMachine, f facts.Cluster) facts.Cluster {
 	now := f
 	now.TakenAt = e.marker.clock.Now()
-	return with(f, idOf(mg), func(m *facts.Machine) {
+	return withMachine(f, idOf(mg), func(m *facts.Machine) {
 		m.Install = survey.RecordedInstall(mg)
 		m.Install = install.Advance(now, *m)
 		recordInstall(mg, m.Install)
@@ -66,15 +66,15 @@ func installReport(mg *v1alpha1.TalosMachine, f facts.Cluster) install.Report {
 // markInstall reports the phase of an install in the Ready condition.
 func markInstall(mg *v1alpha1.TalosMachine, r install.Report, detail string) {
 	if r.Stalled {
-		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.InstallStalled, "The machine "+r.Text+detail)
+		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.InstallStalled, "The machine "+r.Text+detail)
 		return
 	}
-	mark(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, "The machine "+r.Text)
+	setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, "The machine "+r.Text)
 }
 
 // markNotInstalled reports a configuration that the machine has received and has not booted with yet.
 func markNotInstalled(mg *v1alpha1.TalosMachine) {
-	mark(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.NotApplied, "The configuration takes effect when Talos has started")
+	setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.NotApplied, "The configuration takes effect when Talos has started")
 }
 
 // isBeforeFirstBoot reports whether the machine has not yet booted from its disk with its first configuration.
@@ -84,24 +84,24 @@ func isBeforeFirstBoot(mg *v1alpha1.TalosMachine) bool {
 
 // reportUnreachable reports a machine that did not respond, and returns true if its install phase explains that. The cached facts are
 // empty if they could not be read.
-func (e *external) showUnreachable(mg *v1alpha1.TalosMachine, cached facts.Cluster, err error) (expected bool) {
+func (e *external) reportUnreachable(mg *v1alpha1.TalosMachine, cached facts.Cluster, err error) (expected bool) {
 	var report install.Report
 	if mg.Status.AtProvider.Install != nil {
-		unreachable := with(cached, idOf(mg), func(m *facts.Machine) { m.Live = facts.Unknown[facts.Live](err.Error()) })
+		unreachable := withMachine(cached, idOf(mg), func(m *facts.Machine) { m.Live = facts.Unknown[facts.Live](err.Error()) })
 		report = installReport(mg, e.trackInstall(mg, unreachable))
 	}
-	e.showFacts(mg, cached) // Removable depends on the other machines, and matters most for a machine that is down.
+	e.setSurveyStatus(mg, cached) // Removable depends on the other machines, and matters most for a machine that is down.
 	if report.IsNormal() && slices.Contains(bootErrors, talos.ClassOf(err)) {
 		mg.Status.AtProvider.Stage = v1alpha1.StageUnknown
 		markInstall(mg, report, "")
 		markNotInstalled(mg)
-		mark(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reasons.Booting, "The Talos API is not expected to respond in this install phase")
+		setCondition(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reasons.Booting, "The Talos API is not expected to respond in this install phase")
 		return true
 	}
 	if report.Stalled {
 		markInstall(mg, report, "")
 	} else {
-		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, conditions.Sentence(err))
+		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, conditions.Sentence(err))
 	}
 	markUnreachable(mg, err) // This comes last, because the cached facts may be from a time when the machine responded.
 	return false

@@ -119,8 +119,8 @@ func TestUpgradeWithOtherChanges(t *testing.T) {
 	}
 }
 
-// TestImagesFirst: a registry that one worker cannot reach stops an upgrade before anything has changed, and not half way.
-func TestImagesFirst(t *testing.T) {
+// TestImagesArePulledBeforeUpgrade: a registry that one worker cannot reach stops an upgrade before anything has changed, and not half way.
+func TestImagesArePulledBeforeUpgrade(t *testing.T) {
 	all := append(slices.Clone(four[:3]), "w-1")
 	b := newConfigured(t, four[:3], all[3:])
 	for _, name := range all {
@@ -158,8 +158,8 @@ func TestImagesFirst(t *testing.T) {
 	t.Errorf("cp-2 was not upgraded: %q; sent %q", b.condition("cp-2", v1alpha1.TypeConfigApplied).Message, b.sent())
 }
 
-// TestFirstKubelet: a machine that joins while another Kubernetes is on its way gets no newer kubelet than the oldest API server.
-func TestFirstKubelet(t *testing.T) {
+// TestInitialKubeletVersion: a machine that joins while another Kubernetes is on its way gets no newer kubelet than the oldest API server.
+func TestInitialKubeletVersion(t *testing.T) {
 	const before, after = "v1.35.4", "v1.36.0"
 	cases := map[string]struct {
 		reason, released string

@@ -48,9 +48,9 @@ type siege struct {
 	told *strings.Builder
 }
 
-// TestLockUnderFire takes the lock of a removal away in every way, and an API server down for longer than a lock lives. No
+// TestRemovalSurvivesLockFaults takes the lock of a removal away in every way, and an API server down for longer than a lock lives. No
 // other machine is disturbed meanwhile, the removal ends, and what everybody says is held against testdata/lock.txt.
-func TestLockUnderFire(t *testing.T) {
+func TestRemovalSurvivesLockFaults(t *testing.T) {
 	var told strings.Builder
 	for _, s := range []struct {
 		name string
@@ -399,8 +399,8 @@ func stolenForGood(s siege) {
 	s.loseLock()
 }
 
-// TestNobodyWaitsInVain: a machine that is in line for the lock, and has nothing left to do, gets out of the way of others.
-func TestNobodyWaitsInVain(t *testing.T) {
+// TestMachineWithoutWorkLeavesLockQueue: a machine that is in line for the lock, and has nothing left to do, gets out of the way of others.
+func TestMachineWithoutWorkLeavesLockQueue(t *testing.T) {
 	b := newConfigured(t, four[:3], []string{"w-1", "w-2"})
 	key := types.NamespacedName{Namespace: namespace, Name: clusterlock.LeaseName(clusterName)}
 	locks, held := clusterlock.New(b.mgmt, b.mgmt, b.clock), (*clusterlock.HeldError)(nil)

@@ -74,33 +74,33 @@ func (e *external) observe(ctx context.Context, mg *v1alpha1.TalosMachine) error
 	case err != nil:
 		return err
 	case meta.WasDeleted(mg): // Delete surveys the machine under the lock.
-		e.seen.absent = removed || !mg.Spec.ForProvider.Approved
+		e.observed.absent = removed || !mg.Spec.ForProvider.Approved
 	case removed:
-		e.seen.phase = phaseRemoved
+		e.observed.phase = phaseRemoved
 		held, err := e.locks.HeldBy(ctx, clusterOf(mg), holderOf(mg, purposeRemoval))
 		if held != nil {
-			e.seen.action = actionReleaseLock
+			e.observed.action = actionReleaseLock
 		}
 		return err
-	case e.tearingDown(mg):
-		e.seen.phase, e.seen.action = phaseTeardown, actionRemove
+	case e.isTearingDown(mg):
+		e.observed.phase, e.observed.action = phaseTeardown, actionRemove
 	case !mg.Spec.ForProvider.Approved:
 		return e.observeUnapproved(ctx, mg)
 	case record != nil:
-		e.seen.phase, e.seen.action = phaseRemovalResumed, actionResumeRemoval
+		e.observed.phase, e.observed.action = phaseRemovalResumed, actionResumeRemoval
 	case e.clients != nil:
 		return e.observeApproved(ctx, mg)
 	case meta.GetExternalName(mg) != "":
 		return fmt.Errorf("cannot connect to the machine: %w", e.connectErr)
 	default:
-		e.seen.phase, e.seen.detail = phaseAwaitingCluster, conditions.Sentence(e.connectErr)
+		e.observed.phase, e.observed.detail = phaseAwaitingCluster, conditions.Sentence(e.connectErr)
 	}
 	return nil
 }
 
 // observeUnapproved shows a user which machine an approval would affect. An unreachable or duplicate machine is not a failure yet.
 func (e *external) observeUnapproved(ctx context.Context, mg *v1alpha1.TalosMachine) error {
-	if e.seen.phase = phaseUnapproved; e.clients == nil {
+	if e.observed.phase = phaseUnapproved; e.clients == nil {
 		return nil
 	}
 	o, err := e.clients.Look(ctx, mg)
@@ -108,10 +108,10 @@ func (e *external) observeUnapproved(ctx context.Context, mg *v1alpha1.TalosMach
 		markUnreachable(mg, err)
 		return nil
 	}
-	showLive(mg, o)
+	setLiveStatus(mg, o)
 	others, err := e.duplicates(ctx, mg)
 	if duplicate := checkNoDuplicate(mg, others); duplicate != nil {
-		e.seen.phase, e.seen.detail = phaseUnapprovedDuplicate, duplicate.Error()
+		e.observed.phase, e.observed.detail = phaseUnapprovedDuplicate, duplicate.Error()
 	}
 	return err
 }
@@ -122,8 +122,8 @@ func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachin
 		return fmt.Errorf("cannot read the cluster lock: %w", err)
 	}
 	if own := lock.Of(holderOf(mg, purposeConfig)); own != nil {
-		e.seen.locked, e.seen.lockedSince = true, own.Since
-		e.wait(mg) // Poll a change in progress at the wait interval, especially during its reboot.
+		e.observed.locked, e.observed.lockedSince = true, own.Since
+		e.requeueAfterWait(mg) // Poll a change in progress at the wait interval, especially during its reboot.
 	}
 	o, err := e.clients.Look(ctx, mg)
 	e.recoverInstallRecord(mg, o)
@@ -131,38 +131,38 @@ func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachin
 		return e.observeUnreachable(ctx, mg, err)
 	}
 	first := mg.ClaimedUUID() != strings.ToLower(o.Live.UUID)
-	e.seen.Observation = o
-	showLive(mg, o)
+	e.observed.Observation = o
+	setLiveStatus(mg, o)
 	f, err := e.identify(ctx, mg, first)
 	switch {
 	case err != nil:
 		return err
 	case o.Live.Mode == facts.Maintenance && first:
-		e.seen.phase = phaseUnconfigured // The UUID must be in the status before the configuration is sent. See checkMayConfigure.
-		e.soon(mg)
+		e.observed.phase = phaseUnconfigured // The UUID must be in the status before the configuration is sent. See checkMayConfigure.
+		e.requeueSoon(mg)
 		return nil
 	case o.Live.Mode == facts.Maintenance:
 		return e.observeMaintenance(ctx, mg, f)
 	}
 	e.watch(mg) //nolint:contextcheck // The watch outlives the reconcile.
 	err = e.observeConfigured(ctx, mg, f)
-	if e.seen.action == noAction && lock.Waits(holderOf(mg, purposeConfig)) {
-		e.seen.action = actionLeaveQueue
+	if e.observed.action == noAction && lock.IsWaiting(holderOf(mg, purposeConfig)) {
+		e.observed.action = actionLeaveQueue
 	}
 	return err
 }
 
 // identify returns the cached facts with the machine's current state, or an error unless the machine is the only one with its identity.
 func (e *external) identify(ctx context.Context, mg *v1alpha1.TalosMachine, first bool) (facts.Cluster, error) {
-	if err := checkUUID(mg, e.seen.Live.UUID); err != nil {
+	if err := checkUUID(mg, e.observed.Live.UUID); err != nil {
 		return facts.Cluster{}, err
 	}
 	f, err := e.cachedFacts(ctx, mg, first)
 	if err != nil {
 		return f, fmt.Errorf("cannot survey the cluster: %w", err)
 	}
-	f = e.trackInstall(mg, e.now(f, mg, e.seen.Live))
-	e.showFacts(mg, f)
+	f = e.trackInstall(mg, e.withLiveState(f, mg, e.observed.Live))
+	e.setSurveyStatus(mg, f)
 	m, _ := f.Machine(idOf(mg))
 	if mg.PinnedUUID() == "" { // The cached facts may be older than the first observation of this machine.
 		if m.SameMachine, err = e.duplicates(ctx, mg); err != nil {
@@ -183,26 +183,26 @@ func (e *external) duplicates(ctx context.Context, mg *v1alpha1.TalosMachine) ([
 // cachedFacts accepts the long-lived entry of an idle cluster only for a known machine, because that entry may predate a new one.
 func (e *external) cachedFacts(ctx context.Context, mg *v1alpha1.TalosMachine, first bool) (f facts.Cluster, err error) {
 	switch {
-	case e.seen.Live.Mode != facts.Configured:
+	case e.observed.Live.Mode != facts.Configured:
 		f, err = e.cache.Cluster(ctx, clusterOf(mg), 0)
 	case first:
 		f, err = e.cache.ForMachine(ctx, clusterOf(mg), idOf(mg), 0)
 	default:
-		f, err = e.cache.ForMachine(ctx, clusterOf(mg), idOf(mg), e.rest)
+		f, err = e.cache.ForMachine(ctx, clusterOf(mg), idOf(mg), e.idleMaxAge)
 	}
 	if m, known := f.Machine(idOf(mg)); err == nil && (!known || m.UUID != mg.PinnedUUID() || f.Generation < e.cluster.GetGeneration()) {
-		e.wait(mg) // The facts are older than the spec, and the next poll may be half an hour away.
+		e.requeueAfterWait(mg) // The facts are older than the spec, and the next poll may be half an hour away.
 	}
 	return f, err
 }
 
 func (e *external) observeUnreachable(ctx context.Context, mg *v1alpha1.TalosMachine, cause error) (err error) {
 	f, _ := e.cache.Cluster(ctx, clusterOf(mg), 0) // The machine's own error matters more.
-	switch expected := e.showUnreachable(mg, f, cause); {
-	case e.seen.locked: // The change may be the cause. Update keeps the lock, so that no other machine is changed meanwhile.
-		e.seen.drift.Config, err = e.drift.LastChange(mg, e.clients.Drain())
-		e.seen.action, e.seen.drift.Config.Underway, e.seen.lockedSince = actionReconfigure, true, time.Time{}
-		e.seen.cordoned = mg.Status.AtProvider.Cordoned
+	switch expected := e.reportUnreachable(mg, f, cause); {
+	case e.observed.locked: // The change may be the cause. Update keeps the lock, so that no other machine is changed meanwhile.
+		e.observed.drift.Config, err = e.drift.LastChange(mg, e.clients.Drain())
+		e.observed.action, e.observed.drift.Config.Underway, e.observed.lockedSince = actionReconfigure, true, time.Time{}
+		e.observed.cordoned = mg.Status.AtProvider.Cordoned
 	case !expected:
 		err = fmt.Errorf("cannot observe the machine: %w", cause)
 	}
@@ -211,39 +211,39 @@ func (e *external) observeUnreachable(ctx context.Context, mg *v1alpha1.TalosMac
 
 // watch starts the watch of the machine. Credentials that cannot read the configuration cannot watch it either.
 func (e *external) watch(mg *v1alpha1.TalosMachine) {
-	if config, known := e.seen.Config.Get(); known {
-		state := talos.GlimpseOf(config, talos.Status{Stage: e.seen.Live.Stage, Ready: e.seen.Live.Ready, Unmet: e.seen.Unmet})
+	if config, known := e.observed.Config.Get(); known {
+		state := talos.StateDigestOf(config, talos.Status{Stage: e.observed.Live.Stage, Ready: e.observed.Live.Ready, Unmet: e.observed.Unmet})
 		e.watches.Machines.Ensure(mg, state, watch.WatcherOf(mg, e.clients, e.cache))
 	}
 }
 
 // observeConfigured compares a configured machine with its spec.
 func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMachine, f facts.Cluster) (err error) {
-	o := &e.seen
+	o := &e.observed
 	if o.annotated, err = e.adopt(mg); err != nil {
 		return err
 	}
-	o.phase, o.facts, o.annotated = phaseConfigured, f, noteJoined(mg, f, o.Live) || o.annotated
+	o.phase, o.facts, o.annotated = phaseConfigured, f, annotateJoined(mg, f, o.Live) || o.annotated
 	o.drift, err = e.drift.Detect(ctx, drift.Input{
 		Subject: e.subject(mg), API: e.clients.Machine(mg.Spec.ForProvider.Address), Facts: f, Locked: o.locked, LockedSince: o.lockedSince,
-		TracksInstaller: e.actor.Remembers(disruptionOf(mg, purposeConfig)),
+		TracksInstaller: e.actor.HasUnrecordedResult(disruptionOf(mg, purposeConfig)),
 	})
 	if err != nil {
 		return &conditionError{error: err, config: reasons.ConfigRejected}
 	}
 	m, _ := f.Machine(idOf(mg))
 	node, known := m.Node.Get()
-	e.watches.Machines.SawNode(mg.GetUID(), known)
-	showCordon(mg, step.Outcome{Seen: f})
+	e.watches.Machines.SetNodeObserved(mg.GetUID(), known)
+	setCordonStatus(mg, step.Outcome{Observed: f})
 	config := o.drift.Config
 	o.cordoned = mg.Status.AtProvider.Cordoned
-	o.unfinished = o.cordoned || node.Outdated || o.locked || config.Last.Open()
+	o.unfinished = o.cordoned || node.Outdated || o.locked || config.Last.IsOpen()
 	if config.ID() != "" { // The limit depends on all other machines.
-		all, err := e.cache.Cluster(ctx, clusterOf(mg), e.rest)
+		all, err := e.cache.Cluster(ctx, clusterOf(mg), e.idleMaxAge)
 		if err != nil {
 			return fmt.Errorf("cannot survey the cluster: %w", err)
 		}
-		o.maxConcurrent = rollout.Together(all, m, config.ID())
+		o.maxConcurrent = rollout.MaxConcurrent(all, m, config.ID())
 	}
 	switch state := configure.Verdict(config); {
 	case o.drift.Images != nil:

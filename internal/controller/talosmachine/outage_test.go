@@ -53,9 +53,9 @@ func (b *bench) wantWaiter(name string, reason xpv2.ConditionReason, names strin
 	}
 }
 
-// TestWaitersAllGetTheirTurn has one waiter always come last. Nobody queues for the lock, so it must be given back as soon
+// TestAllWaitersAcquireLock has one waiter always come last. Nobody queues for the lock, so it must be given back as soon
 // as a removal is done, and each waiter names another machine than itself.
-func TestWaitersAllGetTheirTurn(t *testing.T) {
+func TestAllWaitersAcquireLock(t *testing.T) {
 	workers := []string{"w-1", "w-2", "w-3"}
 	b := newBench(t, 3, four[:3], workers)
 	for _, name := range workers {

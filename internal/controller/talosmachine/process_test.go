@@ -238,7 +238,7 @@ func (d clusterClients) Objects() (dynamic.Interface, error) { return d.b.Access
 
 func (d clusterClients) Bundle() *machineconfig.Bundle { return d.b.bundle }
 
-func (clusterClients) Watch(_ context.Context, _ string, _ talos.Kinds, _ func(talos.Glimpse), ended func(error)) {
+func (clusterClients) Watch(_ context.Context, _ string, _ talos.Kinds, _ func(talos.StateDigest), ended func(error)) {
 	ended(errors.New("machines of this test are polled"))
 }
 
@@ -255,7 +255,7 @@ func (clusterClients) TakenOn(context.Context, string) error { return nil }
 func (clusterClients) GivenCredentials() bool { return false }
 
 func (d clusterClients) Look(ctx context.Context, mg *v1alpha1.TalosMachine) (survey.Observation, error) {
-	return d.s.Look(ctx, mg, d.b.Access())
+	return d.s.Observe(ctx, mg, d.b.Access())
 }
 
 // noIndexer keeps events from finding any TalosMachine. The tests reconcile explicitly.
@@ -312,7 +312,7 @@ func (b *bench) newProcess() process {
 			hints:   hints,
 			marker:  &marker{record: event.NewNopRecorder(), clock: b.clock},
 			watches: watch.New(nil, noIndexer{}, b.clock),
-			drift:   &drift.Detector{Clock: b.clock, Settle: 2 * pass, TryFor: tryPasses * pass},
+			drift:   &drift.Detector{Clock: b.clock, Settle: 2 * pass, TryFor: tryIntervals * pass},
 		},
 		usage: nopTracker{},
 		openCluster: func(context.Context, *v1alpha1.TalosCluster, bool) (wiring.Clients, error) {

@@ -13,9 +13,9 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// TestLastKnownIsNotShownAsNow has a machine die and come back. Nobody may read of it meanwhile that it runs, or runs what is
+// TestStaleStateIsNotReportedAsCurrent has a machine die and come back. Nobody may read of it meanwhile that it runs, or runs what is
 // declared: that is what it did before.
-func TestLastKnownIsNotShownAsNow(t *testing.T) {
+func TestStaleStateIsNotReportedAsCurrent(t *testing.T) {
 	b := newConfigured(t, four[:3], nil)
 	b.pass("cp-3")
 	b.showsNow("cp-3", "running", v1alpha1.ConfigInSync)
@@ -33,8 +33,8 @@ func TestLastKnownIsNotShownAsNow(t *testing.T) {
 	b.wantReason("cp-3", v1alpha1.TypeConfigApplied, corev1.ConditionTrue, reasons.InSync)
 }
 
-// TestAnotherMachineTellsNothingOfThisOne has another machine answer at the address.
-func TestAnotherMachineTellsNothingOfThisOne(t *testing.T) {
+// TestOtherMachineAtAddressDoesNotSetStatus has another machine answer at the address.
+func TestOtherMachineAtAddressDoesNotSetStatus(t *testing.T) {
 	b := newConfigured(t, four[:3], []string{"w-1"})
 	b.pass("w-1")
 	b.Machine("w-1").UUID = "00000000-0000-4000-8000-00000000ffff"
@@ -43,9 +43,9 @@ func TestAnotherMachineTellsNothingOfThisOne(t *testing.T) {
 	b.showsLastKnown("w-1", reasons.LastKnown, "InSync: ")
 }
 
-// TestCallOffOfARebootOfADeadMachine has a machine die once it was cordoned for a reboot: what is last known of it then must
+// TestCancelRebootOfDeadMachine has a machine die once it was cordoned for a reboot: what is last known of it then must
 // not make the finalizer forget the cordon.
-func TestCallOffOfARebootOfADeadMachine(t *testing.T) {
+func TestCancelRebootOfDeadMachine(t *testing.T) {
 	b := newConfigured(t, four[:3], []string{"w-1"})
 	b.needReboot("w-1")
 	b.passUntil("w-1", func() bool { return b.node("w-1").Spec.Unschedulable })
@@ -63,9 +63,9 @@ func TestCallOffOfARebootOfADeadMachine(t *testing.T) {
 	}
 }
 
-// TestRemovalShowsWhetherTheMachineAnswers has a machine die, come back and be reset in the middle of its removal, when
+// TestRemovalReportsReachability has a machine die, come back and be reset in the middle of its removal, when
 // nobody but the removal looks at it.
-func TestRemovalShowsWhetherTheMachineAnswers(t *testing.T) {
+func TestRemovalReportsReachability(t *testing.T) {
 	b := newConfigured(t, four[:3], []string{"w-1"})
 	b.annotate("w-1", v1alpha1.AnnotationHoldPrefix+"storage", "replicas move")
 	b.pass("w-1")
@@ -98,8 +98,8 @@ func (b *bench) showsNow(name, stage string, config v1alpha1.ConfigState) {
 func TestMachineFailsDuringTheConfigurationRead(t *testing.T) {
 	mg := &v1alpha1.TalosMachine{}
 	mg.Status.AtProvider.Config = v1alpha1.MachineConfigObservation{State: v1alpha1.ConfigUnknown, APIServer: "v1.35.4"}
-	mark(mg, v1alpha1.TypeConfigApplied, corev1.ConditionUnknown, reasons.ConfigUnknown, "EOF")
-	notItself(mg, reasons.Unreachable, "connection refused")
+	setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionUnknown, reasons.ConfigUnknown, "EOF")
+	markStateUnknown(mg, reasons.Unreachable, "connection refused")
 	if got := mg.Status.AtProvider.Config.APIServer; got != "" {
 		t.Errorf("the status of an unreachable machine shows the API server version %s", got)
 	}

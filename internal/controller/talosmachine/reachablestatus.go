@@ -14,12 +14,12 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-func markAnswering(mg *v1alpha1.TalosMachine, mode facts.Mode) {
+func markReachable(mg *v1alpha1.TalosMachine, mode facts.Mode) {
 	if mode == facts.Maintenance {
-		mark(mg, v1alpha1.TypeReachable, corev1.ConditionTrue, reasons.Maintenance, "The machine is reachable in maintenance mode")
+		setCondition(mg, v1alpha1.TypeReachable, corev1.ConditionTrue, reasons.Maintenance, "The machine is reachable in maintenance mode")
 		return
 	}
-	mark(mg, v1alpha1.TypeReachable, corev1.ConditionTrue, reasons.Answering, "The machine is reachable with the credentials of its "+
+	setCondition(mg, v1alpha1.TypeReachable, corev1.ConditionTrue, reasons.Answering, "The machine is reachable with the credentials of its "+
 		"cluster")
 }
 
@@ -35,11 +35,11 @@ func markUnreachable(mg *v1alpha1.TalosMachine, err error) {
 	if !ok {
 		reason = reasons.Unreachable
 	}
-	notItself(mg, reason, conditions.Sentence(err)+wayBack[reason])
+	markStateUnknown(mg, reason, conditions.Sentence(err)+unreachableAdvice[reason])
 }
 
 // unreachableAdvice holds the next step for a machine that responds but fails authentication.
-var wayBack = map[xpv2.ConditionReason]string{
+var unreachableAdvice = map[xpv2.ConditionReason]string{
 	reasons.ForeignCluster: ". The provider does not change this machine. Correct spec.forProvider.address. Or, to let the machine " +
 		"join this cluster, reset it",
 	reasons.FingerprintMismatch: ". The provider does not change this machine. Talos replaces this certificate during each boot, so " +
@@ -50,8 +50,8 @@ var wayBack = map[xpv2.ConditionReason]string{
 
 // markStateUnknown sets Reachable to false and marks the previously observed state as last known. The UUID, the Node name and similar
 // fields remain, because they identify the machine and do not describe its state.
-func notItself(mg *v1alpha1.TalosMachine, reason xpv2.ConditionReason, message string) {
-	mark(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reason, message)
+func markStateUnknown(mg *v1alpha1.TalosMachine, reason xpv2.ConditionReason, message string) {
+	setCondition(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reason, message)
 	at := &mg.Status.AtProvider
 	at.Stage = v1alpha1.StageUnknown
 	was := mg.GetCondition(v1alpha1.TypeConfigApplied)
@@ -60,33 +60,33 @@ func notItself(mg *v1alpha1.TalosMachine, reason xpv2.ConditionReason, message s
 		return
 	}
 	at.Config = v1alpha1.MachineConfigObservation{State: v1alpha1.ConfigUnknown}
-	mark(mg, v1alpha1.TypeConfigApplied, corev1.ConditionUnknown, reasons.LastKnown,
+	setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionUnknown, reasons.LastKnown,
 		fmt.Sprintf("The machine is unreachable or cannot be identified; see the Reachable condition. Last known: %s: %s",
 			was.Reason, was.Message))
 }
 
 // setTargetStatus updates the status from the survey of a removal, which has queried the machine directly.
-func (e *external) showTarget(mg *v1alpha1.TalosMachine, f facts.Cluster) {
-	e.showFacts(mg, f)
+func (e *external) setTargetStatus(mg *v1alpha1.TalosMachine, f facts.Cluster) {
+	e.setSurveyStatus(mg, f)
 	m, _ := f.Machine(idOf(mg))
 	live, reachable := m.Live.Get()
 	switch mismatch := checkUUID(mg, live.UUID); {
 	case !reachable && mg.GetCondition(v1alpha1.TypeReachable).Status == corev1.ConditionFalse:
 		mg.Status.AtProvider.Stage = v1alpha1.StageUnknown // Reachable already reports the cause, with a more specific reason.
 	case !reachable:
-		notItself(mg, reasons.Unreachable, conditions.Sentence(errors.New(m.Live.Why())))
+		markStateUnknown(mg, reasons.Unreachable, conditions.Sentence(errors.New(m.Live.Why())))
 	case mismatch != nil:
-		notItself(mg, reasons.IdentityMismatch, mismatch.Error())
+		markStateUnknown(mg, reasons.IdentityMismatch, mismatch.Error())
 	default:
-		markAnswering(mg, live.Mode)
+		markReachable(mg, live.Mode)
 		if live.Mode == facts.Maintenance {
-			markBlank(mg)
+			markUnconfigured(mg)
 		}
 	}
 }
 
-func markBlank(mg *v1alpha1.TalosMachine) {
-	mark(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.NotApplied, "The machine is in maintenance mode and has no "+
+func markUnconfigured(mg *v1alpha1.TalosMachine) {
+	setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.NotApplied, "The machine is in maintenance mode and has no "+
 		"configuration")
 	mg.Status.AtProvider.Config = v1alpha1.MachineConfigObservation{}
 }

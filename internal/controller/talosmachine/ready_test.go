@@ -14,9 +14,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// TestReadyOfAMachineWithOldData has a control plane whose etcd does not come up. Nothing but Ready is there to tell a
+// TestReadyConditionWithStaleEtcdData has a control plane whose etcd does not come up. Nothing but Ready is there to tell a
 // person what that may be.
-func TestReadyOfAMachineWithOldData(t *testing.T) {
+func TestReadyConditionWithStaleEtcdData(t *testing.T) {
 	member := facts.Member{ID: 0xa1, Name: "cp-1", PeerHosts: []string{"192.0.2.1"}}
 	joining := facts.Member{ID: 0xa4, Learner: true, PeerHosts: []string{"192.0.2.4"}}
 	cases := map[string]struct {
@@ -92,11 +92,11 @@ func TestReadyOfAMachineWithOldData(t *testing.T) {
 			for _, state := range tc.states {
 				live.EtcdService = facts.Unknown[string]("no answer")
 				if state != "" {
-					live.EtcdService, live.EtcdSays = facts.Of(state), "no space"
+					live.EtcdService, live.EtcdLastEvent = facts.Of(state), "no space"
 				}
 				f.Machines[1].Live = facts.Of(live)
 				if f.Machines[1].Role == facts.ControlPlane {
-					showEtcd(mg, f.Machines[1], f, now)
+					setEtcdStatus(mg, f.Machines[1], f, now)
 				}
 				markReady(mg, survey.Observation{Live: live}, f)
 				now = now.Add(tc.later)
@@ -113,9 +113,9 @@ func TestReadyOfAMachineWithOldData(t *testing.T) {
 	}
 }
 
-// TestReadyOfAFailedEtcd has a control plane whose etcd service has failed before anybody could tell that it was a member. What
+// TestReadyConditionWithFailedEtcd has a control plane whose etcd service has failed before anybody could tell that it was a member. What
 // a person can do about that depends on whether etcd was begun.
-func TestReadyOfAFailedEtcd(t *testing.T) {
+func TestReadyConditionWithFailedEtcd(t *testing.T) {
 	const (
 		waited = `. Its etcd service has failed (no space), because the cluster was not bootstrapped in time. Reboot the machine when the cluster is ready for Bootstrap`
 		failed = `. Talos does not start it again before a reboot. See talosctl service etcd and talosctl dmesg, correct the cause, and reboot the machine`
@@ -129,12 +129,12 @@ func TestReadyOfAFailedEtcd(t *testing.T) {
 	}{
 		"NotBegun": {
 			reason: "There is nothing to correct: nobody has begun the etcd that it waited for.",
-			live:   facts.Live{Stage: "booting", EtcdService: facts.Of("Failed"), EtcdSays: "no space"},
+			live:   facts.Live{Stage: "booting", EtcdService: facts.Of("Failed"), EtcdLastEvent: "no space"},
 			want:   `The machine is in stage "booting"` + waited,
 		},
 		"Begun": {
 			reason: "Something keeps it from starting.", begun: "uuid-cp-1",
-			live: facts.Live{Stage: "booting", EtcdService: facts.Of("Failed"), EtcdSays: "no space"},
+			live: facts.Live{Stage: "booting", EtcdService: facts.Of("Failed"), EtcdLastEvent: "no space"},
 			want: `The machine is in stage "booting". Its etcd service has failed (no space)` + failed,
 		},
 		"SaysNothing": {
@@ -144,7 +144,7 @@ func TestReadyOfAFailedEtcd(t *testing.T) {
 		},
 		"NotReady": {
 			reason: "It failed after the boot.", begun: "uuid-cp-1",
-			live: facts.Live{Stage: "running", EtcdService: facts.Of("Failed"), EtcdSays: "no space"},
+			live: facts.Live{Stage: "running", EtcdService: facts.Of("Failed"), EtcdLastEvent: "no space"},
 			want: `Talos says that the machine is not ready: services: etcd not running. Its etcd service has failed (no space)` + failed,
 		},
 		"Waits": {
@@ -172,16 +172,16 @@ func TestReadyOfAFailedEtcd(t *testing.T) {
 	}
 }
 
-// TestEtcdServiceOfTheOverview: a look at one machine does not ask for its etcd service, so what the overview knows of it stays.
-func TestEtcdServiceOfTheOverview(t *testing.T) {
-	before := facts.Live{Stage: "booting", EtcdService: facts.Of("Failed"), EtcdSays: "no space"}
+// TestEtcdServiceStateComesFromCache: a look at one machine does not ask for its etcd service, so what the overview knows of it stays.
+func TestEtcdServiceStateComesFromCache(t *testing.T) {
+	before := facts.Live{Stage: "booting", EtcdService: facts.Of("Failed"), EtcdLastEvent: "no space"}
 	f := facts.Cluster{Machines: []facts.Machine{{ID: "uid-cp-4", Live: facts.Of(before)}}}
 	now := facts.Live{Stage: "running", EtcdService: facts.Unknown[string]("it was not asked")}
 	mg := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{UID: "uid-cp-4"}}
-	m, _ := (&external{parts: parts{cache: &survey.Cache{}}}).now(f, mg, now).Machine("uid-cp-4")
+	m, _ := (&external{parts: parts{cache: &survey.Cache{}}}).withLiveState(f, mg, now).Machine("uid-cp-4")
 	got, _ := m.Live.Get()
-	if got.Stage != "running" || !facts.Is(got.EtcdService, "Failed") || got.EtcdSays != "no space" {
-		t.Errorf("now(...): got stage %q, and a service in state %+v that says %q", got.Stage, got.EtcdService, got.EtcdSays)
+	if got.Stage != "running" || !facts.Is(got.EtcdService, "Failed") || got.EtcdLastEvent != "no space" {
+		t.Errorf("now(...): got stage %q, and a service in state %+v that says %q", got.Stage, got.EtcdService, got.EtcdLastEvent)
 	}
 	if was, _ := f.Machines[0].Live.Get(); was.Stage != "booting" {
 		t.Error("now(...) changed the facts that others have")

@@ -24,7 +24,7 @@ const stageRunning = "running"
 func markReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster) {
 	live := o.Live
 	m, _ := f.Machine(idOf(mg))
-	problem := etcdTrouble(mg, f, m)
+	problem := etcdProblem(mg, f, m)
 	if member := mg.Status.AtProvider.Etcd; member != nil {
 		member.Blocked = problem != "" && !live.Ready
 	}
@@ -32,18 +32,18 @@ func markReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster)
 	case report.Phase != "" && problem == "" && (live.Stage != stageRunning || !live.Ready):
 		markInstall(mg, report, unmetDetail(o))
 	case live.Stage == "booting" || live.Stage == "installing":
-		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, fmt.Sprintf("The machine is in stage %q", live.Stage)+problem)
+		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, fmt.Sprintf("The machine is in stage %q", live.Stage)+problem)
 	case live.Stage != stageRunning:
-		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, fmt.Sprintf("The machine is in stage %q", live.Stage))
+		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, fmt.Sprintf("The machine is in stage %q", live.Stage))
 	case !live.Ready && f.Bootstrapped == "":
-		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, "The machine is waiting for the cluster to be bootstrapped")
+		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, "The machine is waiting for the cluster to be bootstrapped")
 	case !live.Ready:
-		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable,
+		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable,
 			"Talos reports that the machine is not ready: "+strings.Join(o.Unmet, "; ")+problem)
 	case len(m.SameNodename) > 0:
-		mark(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, guard.NodeUnknown(m))
+		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, guard.NodeUnknown(m))
 	default:
-		mark(mg, xpv2.TypeReady, corev1.ConditionTrue, xpv2.ReasonAvailable, "")
+		setCondition(mg, xpv2.TypeReady, corev1.ConditionTrue, xpv2.ReasonAvailable, "")
 	}
 }
 
@@ -56,8 +56,8 @@ func unmetDetail(o survey.Observation) string {
 }
 
 // etcdProblem describes an etcd problem of a control plane that the Talos readiness checks do not explain, or returns an empty string.
-func etcdTrouble(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) string {
-	if old := oldData(mg); old != "" {
+func etcdProblem(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) string {
+	if old := removedMemberMessage(mg); old != "" {
 		return old
 	}
 	live, _ := m.Live.Get()
@@ -73,7 +73,7 @@ func etcdTrouble(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) st
 	if m.Role != facts.ControlPlane || !facts.Is(live.EtcdService, "Failed") {
 		return ""
 	}
-	cause := cmp.Or(live.EtcdSays, "no cause reported")
+	cause := cmp.Or(live.EtcdLastEvent, "no cause reported")
 	if f.Bootstrapped == "" {
 		return fmt.Sprintf(". Its etcd service has failed (%s), because the cluster was not bootstrapped in time. "+
 			"Reboot the machine when the cluster is ready for Bootstrap", cause)
@@ -83,7 +83,7 @@ func etcdTrouble(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) st
 }
 
 // removedMemberMessage returns the likely causes and the next steps for a control plane that is no longer an etcd member.
-func oldData(mg *v1alpha1.TalosMachine) string {
+func removedMemberMessage(mg *v1alpha1.TalosMachine) string {
 	if e := mg.Status.AtProvider.Etcd; e == nil || e.State != v1alpha1.EtcdRemoved {
 		return ""
 	}

@@ -55,9 +55,9 @@ func stagedForReboot(t *testing.T) *bench {
 	return b
 }
 
-// TestParkedRebootGivesItsLockBack has the number of control planes become even after a reboot took the lock, and before it
+// TestDeferredRebootReleasesLock has the number of control planes become even after a reboot took the lock, and before it
 // cordoned anything: it would block its own cure.
-func TestParkedRebootGivesItsLockBack(t *testing.T) {
+func TestDeferredRebootReleasesLock(t *testing.T) {
 	b := stagedForReboot(t)
 	b.becomeEven()
 	b.pass("cp-2")
@@ -76,9 +76,9 @@ func TestRefusedRebootUndoesItsCordon(t *testing.T) {
 	}
 }
 
-// TestRebootThatOnlyWaitsHoldsNothing has something go away at the moment in which a reboot gets the lock, before anything was
+// TestWaitingRebootHoldsNoLock has something go away at the moment in which a reboot gets the lock, before anything was
 // cordoned: others, perhaps those that are waited for, go first.
-func TestRebootThatOnlyWaitsHoldsNothing(t *testing.T) {
+func TestWaitingRebootHoldsNoLock(t *testing.T) {
 	for name, goes := range map[string]func(b *bench){
 		"Machine": func(b *bench) { b.Machine("cp-2").Unreachable = true },
 		"Config":  func(b *bench) { b.Machine("cp-2").Boots++ },
@@ -122,8 +122,8 @@ func TestUnknownCordonOfARebootKeepsTheLock(t *testing.T) {
 	}
 }
 
-// TestUnreadableIsNamed: a reboot that waits for something that cannot be read says what that is, and why it cannot be.
-func TestUnreadableIsNamed(t *testing.T) {
+// TestRebootReportsUnreadableFacts: a reboot that waits for something that cannot be read says what that is, and why it cannot be.
+func TestRebootReportsUnreadableFacts(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change func(x *fakecluster.Machine)
 		want   string
@@ -191,8 +191,8 @@ func TestBlockedDrainOfARebootWaits(t *testing.T) {
 	b.inSync("cp-2")
 }
 
-// TestFailedRebootIsTold: a step that a machine did not take is no success.
-func TestFailedRebootIsTold(t *testing.T) {
+// TestFailedRebootIsReported: a step that a machine did not take is no success.
+func TestFailedRebootIsReported(t *testing.T) {
 	b := cordonForReboot(t)
 	b.Machine("cp-2").Fault = func(op string) (bool, error) {
 		return false, &talos.Error{Op: op, Address: "cp-2", Class: talos.NotReady, Err: errors.New("it is busy")}
@@ -210,9 +210,9 @@ func TestFailedRebootIsTold(t *testing.T) {
 	b.inSync("cp-2")
 }
 
-// TestBlankMachineNeedsNoReboot: with policies that leave Create out, a blank machine is left as it is, and is not said to wait
+// TestMaintenanceModeMachineNeedsNoReboot: with policies that leave Create out, a blank machine is left as it is, and is not said to wait
 // for a reboot.
-func TestBlankMachineNeedsNoReboot(t *testing.T) {
+func TestMaintenanceModeMachineNeedsNoReboot(t *testing.T) {
 	b, _ := newBlank(t)
 	b.change("w-1", func(m *v1alpha1.TalosMachine) {
 		m.SetManagementPolicies(xpv2.ManagementPolicies{xpv2.ManagementActionObserve, xpv2.ManagementActionUpdate})
@@ -234,9 +234,9 @@ func (b *bench) declareNamesake(of string) {
 	b.change("twin", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Hostname = of })
 }
 
-// TestBegunRebootIsFinished although another machine was declared under its hostname meanwhile: left half done, its machine
+// TestStartedRebootCompletes although another machine was declared under its hostname meanwhile: left half done, its machine
 // would stay cordoned, and the lock held, until somebody corrects that.
-func TestBegunRebootIsFinished(t *testing.T) {
+func TestStartedRebootCompletes(t *testing.T) {
 	b := cordonForReboot(t)
 	b.declareNamesake("cp-2")
 	for range 8 {
@@ -245,9 +245,9 @@ func TestBegunRebootIsFinished(t *testing.T) {
 	b.wantNothingHeld()
 }
 
-// TestHostnameIsCheckedAfresh has another machine be declared under a hostname between the look at a machine that is to get it
+// TestHostnameIsCheckedUncached has another machine be declared under a hostname between the look at a machine that is to get it
 // and the change.
-func TestHostnameIsCheckedAfresh(t *testing.T) {
+func TestHostnameIsCheckedUncached(t *testing.T) {
 	b := newConfigured(t, four[:3], []string{"w-1"})
 	b.change("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Hostname = "w-9" })
 	m := b.get("w-1")

@@ -79,9 +79,9 @@ func TestRebootSurvivesCrashes(t *testing.T) {
 	}.run(t)
 }
 
-// TestRebootedMeanwhile has the machine reboot by itself, once its new configuration is on its disk, between any two questions
+// TestExternalRebootAvoidsSecondReboot has the machine reboot by itself, once its new configuration is on its disk, between any two questions
 // of the pass that would reboot it: then it needs no reboot any more.
-func TestRebootedMeanwhile(t *testing.T) {
+func TestExternalRebootAvoidsSecondReboot(t *testing.T) {
 	about := func() *bench {
 		b := newConfigured(t, four[:3], nil)
 		b.needReboot("cp-2")
@@ -106,7 +106,7 @@ func TestRebootedMeanwhile(t *testing.T) {
 	}
 }
 
-func TestRebootsGoOneAfterTheOther(t *testing.T) {
+func TestRebootsAreSequential(t *testing.T) {
 	b := newConfigured(t, four[:3], nil)
 	for _, name := range four[:3] {
 		b.needReboot(name)
@@ -129,8 +129,8 @@ func TestRebootsGoOneAfterTheOther(t *testing.T) {
 	}
 }
 
-// TestUndrainedWorkerIsGivenBack: the pods of one worker keep no other from its turn.
-func TestUndrainedWorkerIsGivenBack(t *testing.T) {
+// TestUndrainedWorkerIsUncordoned: the pods of one worker keep no other from its turn.
+func TestUndrainedWorkerIsUncordoned(t *testing.T) {
 	b := newConfigured(t, four[:1], []string{"w-1", "w-2"})
 	relax := b.tightenBudget("w-1")
 	b.needReboot("w-1")
@@ -146,7 +146,7 @@ func TestUndrainedWorkerIsGivenBack(t *testing.T) {
 	b.inSync("w-1")
 }
 
-func TestRebootParksWhileEven(t *testing.T) {
+func TestRebootIsDeferredOnEvenCount(t *testing.T) {
 	b := newConfigured(t, four, []string{"w-1"})
 	for _, name := range []string{"cp-2", "w-1"} {
 		b.needReboot(name)
@@ -162,8 +162,8 @@ func TestRebootParksWhileEven(t *testing.T) {
 	}
 }
 
-// TestRefusedRebootHoldsNothing: the only control plane is rebooted by nobody but a person. Its configuration is staged.
-func TestRefusedRebootHoldsNothing(t *testing.T) {
+// TestRefusedRebootHoldsNoLock: the only control plane is rebooted by nobody but a person. Its configuration is staged.
+func TestRefusedRebootHoldsNoLock(t *testing.T) {
 	b := newConfigured(t, four[:1], nil)
 	b.needReboot("cp-1")
 	b.passUntil("cp-1", func() bool { return b.get("cp-1").Status.AtProvider.Config.State == v1alpha1.ConfigStaged })
@@ -183,8 +183,8 @@ func TestRefusedRebootHoldsNothing(t *testing.T) {
 	}
 }
 
-// TestRebootStepsAsideForTheCure has the number become even between the cordon and the reboot.
-func TestRebootStepsAsideForTheCure(t *testing.T) {
+// TestRebootYieldsLockOnEvenCount has the number become even between the cordon and the reboot.
+func TestRebootYieldsLockOnEvenCount(t *testing.T) {
 	b := newConfigured(t, four[:3], nil)
 	b.needReboot("cp-2")
 	b.passUntil("cp-2", func() bool { return slices.Contains(b.cordoned(), "cp-2") })
@@ -198,7 +198,7 @@ func TestRebootStepsAsideForTheCure(t *testing.T) {
 	}
 }
 
-func TestCallOffOfAReboot(t *testing.T) {
+func TestCancelReboot(t *testing.T) {
 	b := newConfigured(t, four[:3], nil)
 	b.needReboot("cp-2")
 	b.passUntil("cp-2", func() bool { return slices.Contains(b.cordoned(), "cp-2") })

@@ -26,7 +26,7 @@ func (e *external) checkMayReceive(ctx context.Context, mg *v1alpha1.TalosMachin
 		p.Address != known.Address || p.UUID != known.UUID || p.MaintenanceFingerprint != known.MaintenanceFingerprint {
 		return fmt.Errorf("TalosMachine %q was modified before its configuration was applied; retrying", mg.GetName())
 	}
-	policies, machine, err := survey.Site(ctx, e.reader, now)
+	policies, machine, err := survey.PolicyInputs(ctx, e.reader, now)
 	if err != nil {
 		return err
 	}

@@ -24,9 +24,9 @@ func (b *bench) allowOnly(cidr string) {
 	b.forget()
 }
 
-// TestPolicyIsYoungerThanTheMachine: what was admitted before the site said which machines there may be gets nothing either,
+// TestPolicyAppliesToExistingMachine: what was admitted before the site said which machines there may be gets nothing either,
 // neither its first configuration nor a changed one.
-func TestPolicyIsYoungerThanTheMachine(t *testing.T) {
+func TestPolicyAppliesToExistingMachine(t *testing.T) {
 	blank := func(t *testing.T) *bench {
 		b, _ := newBlank(t)
 		return b

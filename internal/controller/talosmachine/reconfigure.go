@@ -18,85 +18,85 @@ const purposeConfig = "new configuration"
 
 // reconfigure advances a configuration change or a Talos upgrade by one step. The lock is held until the machine is healthy with it.
 func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) error {
-	w, c := e.work(mg, purposeConfig), e.seen.drift.Config
-	running, _ := e.seen.Config.Get()
-	w.MaxConcurrent = e.seen.maxConcurrent
+	w, c := e.newWork(mg, purposeConfig), e.observed.drift.Config
+	running, _ := e.observed.Config.Get()
+	w.MaxConcurrent = e.observed.maxConcurrent
 	w.Change = act.Change{
-		Before: e.seen.drift.Previous, Runs: running.Active, TryFor: e.drift.TryFor,
+		Before: e.observed.drift.Previous, Runs: running.Active, TryFor: e.drift.TryFor,
 		Record: v1alpha1.ChangeRecord{
 			Change: c.ID(), Retry: mg.GetAnnotations()[v1alpha1.AnnotationRetry], Kubernetes: e.cluster.Spec.ForProvider.Versions.Kubernetes,
 			ClusterGeneration: e.cluster.GetGeneration(), Generation: mg.GetGeneration(),
 		},
 	}
 	if configure.Verdict(c) != configure.InSync { // Otherwise it was read from disk, and a confirmation has nothing to apply.
-		w.Change.Config = e.seen.drift.Desired
+		w.Change.Config = e.observed.drift.Desired
 	}
 	if c.IsUpgrade() {
 		w.Change.Talos = act.Upgrade{Image: c.Upgrade.Image, WithReboot: c.Upgrade.WithReboot}
 		w.Change.Record = w.Change.Record.WithTalosVersion(c.Upgrade.Version)
 	}
-	return e.run(ctx, mg, w, configuring{e, mg, c})
+	return e.run(ctx, mg, w, configWorkflow{e, mg, c})
 }
 
 // pullImages pulls the images of a Kubernetes upgrade in the background. No machine is upgraded before all machines have them.
 func (e *external) pullImages(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	version := e.cluster.Spec.ForProvider.Versions.Kubernetes
-	images := act.Images{For: "Kubernetes " + version, Pods: e.seen.drift.Images.Pods, System: e.seen.drift.Images.System}
+	images := act.Images{For: "Kubernetes " + version, Pods: e.observed.drift.Images.Pods, System: e.observed.drift.Images.System}
 	t := act.Target{ID: idOf(mg), Name: mg.GetName(), UUID: strings.ToLower(mg.PinnedUUID())}
 	done, err := e.actor.FetchImages(ctx, t, e.clients.Machine(mg.Spec.ForProvider.Address), images)
-	showPull(mg, version, done, err)
+	markImagePull(mg, version, done, err)
 	if done {
-		e.soon(mg)
+		e.requeueSoon(mg)
 	} else if err == nil {
-		e.wait(mg)
+		e.requeueAfterWait(mg)
 	}
 	return err
 }
 
 // configWorkflow is the workflow of a configuration change or a Talos upgrade. It implements disruption.Rollout.
-type configuring struct {
+type configWorkflow struct {
 	*external
 	mg     *v1alpha1.TalosMachine
 	config configure.Config
 }
 
-var _ disruption.Rollout = configuring{}
+var _ disruption.Rollout = configWorkflow{}
 
 // Exempt lets a change continue once it has started.
-func (v configuring) Exempt(bool) disruption.Exemption {
-	if v.seen.locked {
+func (v configWorkflow) Exempt(bool) disruption.Exemption {
+	if v.observed.locked {
 		return disruption.Underway
 	}
 	return disruption.NotExempt
 }
 
-func (v configuring) Next(f facts.Cluster) step.Decision {
+func (v configWorkflow) Next(f facts.Cluster) step.Decision {
 	return configure.Next(f, idOf(v.mg), v.config)
 }
-func (v configuring) Turn(f facts.Cluster) step.Decision {
-	return configure.Turn(f, idOf(v.mg), v.config)
+func (v configWorkflow) Turn(f facts.Cluster) step.Decision {
+	return configure.CheckOrder(f, idOf(v.mg), v.config)
 }
-func (v configuring) IsQueued() bool         { return v.config.IsPending() }
-func (configuring) IsLocal(s step.Step) bool { return s == step.Try || s == step.Confirm }
+func (v configWorkflow) IsQueued() bool         { return v.config.IsPending() }
+func (configWorkflow) IsLocal(s step.Step) bool { return s == step.Try || s == step.Confirm }
 
 // IsMonitoring is false for a control plane, because only one of them is changed at a time.
-func (v configuring) IsMonitoring() bool {
+func (v configWorkflow) IsMonitoring() bool {
 	return v.config.Recent && v.mg.Spec.ForProvider.Role == v1alpha1.RoleWorker
 }
 
 // Admit checks a pending change with uncached reads. A change that is already on the disk is always completed.
-func (v configuring) Admit(ctx context.Context) (maxConcurrent int, err error) {
+func (v configWorkflow) Admit(ctx context.Context) (maxConcurrent int, err error) {
 	if v.config.IsPending() {
 		if err := cmp.Or(v.checkMayReceive(ctx, v.mg), v.checkDropIsRecorded(v.mg)); err != nil {
 			return 0, err
 		}
 	}
-	if v.seen.locked || configure.Verdict(v.config) == configure.InSync {
-		return v.seen.maxConcurrent, nil
+	if v.observed.locked || configure.Verdict(v.config) == configure.InSync {
+		return v.observed.maxConcurrent, nil
 	}
 	f, err := v.survey.Objects(ctx, clusterOf(v.mg))
 	if err != nil {
 		return 0, fmt.Errorf("cannot read the machines of the cluster: %w", err)
 	}
-	return min(v.seen.maxConcurrent, max(f.Pace.Together, 1)), checkUniqueHostname(v.mg, f)
+	return min(v.observed.maxConcurrent, max(f.Rollout.MaxConcurrent, 1)), checkUniqueHostname(v.mg, f)
 }

@@ -23,7 +23,7 @@ const purposeRejoin = "return to the cluster"
 
 // observeMaintenance handles a machine in maintenance mode. A new machine is configured; a former member needs the user's confirmation.
 func (e *external) observeMaintenance(ctx context.Context, mg *v1alpha1.TalosMachine, f facts.Cluster) error {
-	o := &e.seen
+	o := &e.observed
 	o.phase = phaseMaintenance
 	f, err := e.confirmDiskLost(ctx, mg, f)
 	if err = cmp.Or(err, checkUniqueHostname(mg, f)); err != nil {
@@ -33,7 +33,7 @@ func (e *external) observeMaintenance(ctx context.Context, mg *v1alpha1.TalosMac
 		o.phase = phaseClusterDeleting
 		return nil
 	}
-	f = withNotes(f, mg)
+	f = withAnnotations(f, mg)
 	lost, d := rejoin.Lost(f, idOf(mg)), rejoin.Next(f, idOf(mg))
 	if o.locked {
 		o.action = actionRejoin // The rejoin workflow releases a lock that is no longer needed.
@@ -41,7 +41,7 @@ func (e *external) observeMaintenance(ctx context.Context, mg *v1alpha1.TalosMac
 	switch send, ok := d.(step.Act); {
 	case !ok:
 		o.phase, o.detail = waitingPhase(mg, f, d)
-		e.wait(mg)
+		e.requeueAfterWait(mg)
 	case !lost && canUpdateInstall(mg.GetManagementPolicies()): // Crossplane would write the object twice more around Create.
 		o.phase, o.action = phaseUnconfigured, actionInstall
 	case !lost:
@@ -51,7 +51,7 @@ func (e *external) observeMaintenance(ctx context.Context, mg *v1alpha1.TalosMac
 	default:
 		o.phase, o.detail, o.action = phaseDiskLost, send.Message, actionRejoin
 	}
-	if lost && noteLost(mg, f) { // The annotation is saved before any step, because it prevents a second Bootstrap.
+	if lost && annotateLost(mg, f) { // The annotation is saved before any step, because it prevents a second Bootstrap.
 		o.action, o.absent, o.annotated = noAction, false, true
 	}
 	return nil
@@ -62,7 +62,7 @@ func (e *external) observeMaintenance(ctx context.Context, mg *v1alpha1.TalosMac
 // and is older than the TalosMachine or its first observation.
 func (e *external) confirmDiskLost(ctx context.Context, mg *v1alpha1.TalosMachine, f facts.Cluster) (facts.Cluster, error) {
 	noted, _, _ := strings.Cut(mg.GetAnnotations()[v1alpha1.AnnotationJoined], "/")
-	seemsLost := !strings.EqualFold(noted, mg.ClaimedUUID()) && mayNote(mg) && rejoin.Lost(withNotes(f, mg), idOf(mg))
+	seemsLost := !strings.EqualFold(noted, mg.ClaimedUUID()) && canLateInitialize(mg) && rejoin.Lost(withAnnotations(f, mg), idOf(mg))
 	if !seemsLost && !isRefusedByStaleFacts(mg, f) {
 		return f, nil
 	}
@@ -84,8 +84,8 @@ func canUpdateInstall(p xpv2.ManagementPolicies) bool {
 }
 
 // withAnnotations returns the facts with the current joined and rejoin annotations, which may be newer than the cached facts.
-func withNotes(f facts.Cluster, mg *v1alpha1.TalosMachine) facts.Cluster {
-	return with(f, idOf(mg), func(m *facts.Machine) {
+func withAnnotations(f facts.Cluster, mg *v1alpha1.TalosMachine) facts.Cluster {
+	return withMachine(f, idOf(mg), func(m *facts.Machine) {
 		m.Joined = cmp.Or(strings.ToLower(mg.GetAnnotations()[v1alpha1.AnnotationJoined]), m.Joined)
 		m.Rejoin = strings.ToLower(mg.GetAnnotations()[v1alpha1.AnnotationRejoin])
 	})
@@ -93,29 +93,29 @@ func withNotes(f facts.Cluster, mg *v1alpha1.TalosMachine) facts.Cluster {
 
 // annotateJoined sets the annotation that records the machine's cluster membership, which Crossplane saves as a late initialization. It
 // reports whether the annotation changed.
-func noteJoined(mg *v1alpha1.TalosMachine, f facts.Cluster, live facts.Live) bool {
+func annotateJoined(mg *v1alpha1.TalosMachine, f facts.Cluster, live facts.Live) bool {
 	if _, known := f.Machine(idOf(mg)); !known { // The TalosMachine is not cached yet. If wiped now, it would count as new.
 		f.Machines = []facts.Machine{{Live: facts.Of(live)}}
-		survey.Declare(&f.Machines[0], mg)
+		survey.SetSpecFacts(&f.Machines[0], mg)
 	}
-	m, _ := withNotes(f, mg).Machine(idOf(mg))
-	return note(mg, rejoin.Note(m))
+	m, _ := withAnnotations(f, mg).Machine(idOf(mg))
+	return setJoinedAnnotation(mg, rejoin.JoinedValue(m))
 }
 
 // annotateLost records the former membership of a machine in maintenance mode, if only its status or its leftovers in the cluster showed
 // it. The annotation is skipped if the management policies forbid it.
-func noteLost(mg *v1alpha1.TalosMachine, f facts.Cluster) bool {
+func annotateLost(mg *v1alpha1.TalosMachine, f facts.Cluster) bool {
 	m, _ := f.Machine(idOf(mg))
-	return mayNote(mg) && note(mg, rejoin.Life(m))
+	return canLateInitialize(mg) && setJoinedAnnotation(mg, rejoin.MembershipID(m))
 }
 
 // canLateInitialize reports whether the management policies allow Crossplane to save annotations.
-func mayNote(mg *v1alpha1.TalosMachine) bool {
+func canLateInitialize(mg *v1alpha1.TalosMachine) bool {
 	allowed := []xpv2.ManagementAction{xpv2.ManagementActionAll, xpv2.ManagementActionLateInitialize}
 	return slices.ContainsFunc(mg.GetManagementPolicies(), func(a xpv2.ManagementAction) bool { return slices.Contains(allowed, a) })
 }
 
-func note(mg *v1alpha1.TalosMachine, value string) bool {
+func setJoinedAnnotation(mg *v1alpha1.TalosMachine, value string) bool {
 	if value == "" || strings.EqualFold(value, mg.GetAnnotations()[v1alpha1.AnnotationJoined]) {
 		return false
 	}
@@ -124,15 +124,15 @@ func note(mg *v1alpha1.TalosMachine, value string) bool {
 }
 
 // rejoinWorkflow is the workflow that returns a machine to its cluster after it has lost its disk.
-type rejoining struct {
+type rejoinWorkflow struct {
 	*external
 	mg *v1alpha1.TalosMachine
 }
 
 // Exempt always exempts a rejoin, because with a dead member the guards refuse every other way to correct an even control plane count.
-func (v rejoining) Exempt(bool) disruption.Exemption { return disruption.Restore }
+func (v rejoinWorkflow) Exempt(bool) disruption.Exemption { return disruption.Restore }
 
-func (v rejoining) Next(f facts.Cluster) step.Decision {
+func (v rejoinWorkflow) Next(f facts.Cluster) step.Decision {
 	switch d := rejoin.Next(f, idOf(v.mg)).(type) {
 	case step.Act:
 		if d.Free {
@@ -151,7 +151,7 @@ func (v rejoining) Next(f facts.Cluster) step.Decision {
 }
 
 // Prepare implements disruption.Preparer.
-func (v rejoining) Prepare(ctx context.Context, d step.Act, in *act.Inputs) (err error) {
+func (v rejoinWorkflow) Prepare(ctx context.Context, d step.Act, in *act.Inputs) (err error) {
 	if d.Step == step.Install {
 		in.Install, err = v.firstConfig(ctx, v.mg)
 	}

@@ -45,9 +45,9 @@ func (b *bench) word(name string) string {
 	return word
 }
 
-// TestLostDiskIsNotWrittenTo has a machine that was a member answer blank. Whoever restored the management cluster may have lost
+// TestMachineWithLostDiskIsNotConfigured has a machine that was a member answer blank. Whoever restored the management cluster may have lost
 // its status, or what was written down, or all of it.
-func TestLostDiskIsNotWrittenTo(t *testing.T) {
+func TestMachineWithLostDiskIsNotConfigured(t *testing.T) {
 	forgets := map[string]func(m *v1alpha1.TalosMachine){
 		"Nothing": func(*v1alpha1.TalosMachine) {},
 		"Status":  func(m *v1alpha1.TalosMachine) { m.Status = v1alpha1.TalosMachineStatus{} },
@@ -104,8 +104,8 @@ func (b *bench) rejoins(name string) {
 	b.t.Fatalf("%s is not back after %d passes: %+v; sent: %q", name, maxPasses, b.get(name).Status, b.sent())
 }
 
-// TestDeclaredAnewAfterItsRemoval has the watch of Nodes still show that of a machine that was removed a moment ago.
-func TestDeclaredAnewAfterItsRemoval(t *testing.T) {
+// TestMachineRecreatedAfterRemoval has the watch of Nodes still show that of a machine that was removed a moment ago.
+func TestMachineRecreatedAfterRemoval(t *testing.T) {
 	b, x := newSeen(t)
 	index := cache.NewIndexer(cache.MetaNamespaceKeyFunc, survey.NodeIndexers())
 	old := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "w-0"}}
@@ -191,9 +191,9 @@ func TestRejoinSurvivesCrashes(t *testing.T) {
 	}
 }
 
-// TestUnknownMemberIsNoNo has a control plane answer blank while the others are out of reach. With its configuration it would
+// TestUnknownMembershipBlocksRejoin has a control plane answer blank while the others are out of reach. With its configuration it would
 // throw its own member out of etcd as soon as they are back.
-func TestUnknownMemberIsNoNo(t *testing.T) {
+func TestUnknownMembershipBlocksRejoin(t *testing.T) {
 	for _, word := range []bool{false, true} {
 		b := newJoined(t, four[:3]...)
 		b.Machine("cp-3").LoseDisk()
@@ -212,8 +212,8 @@ func TestUnknownMemberIsNoNo(t *testing.T) {
 	}
 }
 
-// TestBackFromTheOldDisk has the machine boot from its old disk again after its removal from etcd was decided.
-func TestBackFromTheOldDisk(t *testing.T) {
+// TestMachineBootsOldDiskDuringRejoin has the machine boot from its old disk again after its removal from etcd was decided.
+func TestMachineBootsOldDiskDuringRejoin(t *testing.T) {
 	b := newJoined(t, four[:3]...)
 	x := b.Machine("cp-3")
 	old := x.Active
@@ -252,8 +252,8 @@ func TestOnlyControlPlaneLosesItsDisk(t *testing.T) {
 	}
 }
 
-// TestNobodyElseWhileOneRejoins has another control plane want a reboot meanwhile.
-func TestNobodyElseWhileOneRejoins(t *testing.T) {
+// TestRejoinBlocksOtherDisruptions has another control plane want a reboot meanwhile.
+func TestRejoinBlocksOtherDisruptions(t *testing.T) {
 	b := newJoined(t, four[:3]...)
 	b.Machine("cp-3").LoseDisk()
 	b.pass("cp-3")

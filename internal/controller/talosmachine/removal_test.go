@@ -190,8 +190,8 @@ func count(calls []string, op string) int {
 	return n
 }
 
-// TestRemovalSurvivesAnswers has calls answer what did not happen, or not tell what did.
-func TestRemovalSurvivesAnswers(t *testing.T) {
+// TestRemovalSurvivesMisleadingResponses has calls answer what did not happen, or not tell what did.
+func TestRemovalSurvivesMisleadingResponses(t *testing.T) {
 	class := func(c talos.Class) error {
 		return &talos.Error{Op: "x", Address: "y", Class: c, Err: errors.New("boom")}
 	}
@@ -248,8 +248,8 @@ func TestRemovalSurvivesAnswers(t *testing.T) {
 	}
 }
 
-// TestFromThreeToOne removes two of three control planes, the leader among them, and asks for the last one as well.
-func TestFromThreeToOne(t *testing.T) {
+// TestScaleFromThreeControlPlanesToOne removes two of three control planes, the leader among them, and asks for the last one as well.
+func TestScaleFromThreeControlPlanesToOne(t *testing.T) {
 	b := newBench(t, 1, four[:3], nil)
 	for _, name := range []string{"cp-3", "cp-1"} {
 		b.remove(name)
@@ -335,9 +335,9 @@ func TestRemovalWithoutPermissionIsRefused(t *testing.T) {
 	}
 }
 
-// TestSnapshotFromBeforeThePermissionRefusesNothing has a person allow and delete a machine just after a survey was made
+// TestStaleSurveyDoesNotRefuseAllowedRemoval has a person allow and delete a machine just after a survey was made
 // for the status.
-func TestSnapshotFromBeforeThePermissionRefusesNothing(t *testing.T) {
+func TestStaleSurveyDoesNotRefuseAllowedRemoval(t *testing.T) {
 	b := newBench(t, 3, four, nil)
 	b.clock.SetTime(metav1.Now().Time)
 	_, err := b.survey.Cache().WithTarget(
@@ -353,9 +353,9 @@ func TestSnapshotFromBeforeThePermissionRefusesNothing(t *testing.T) {
 	}
 }
 
-// TestRemovableEndsWithTheDeletion has a machine look at what a removal would be told, and then be removed: what was told
+// TestRemovableIsClearedOnDeletion has a machine look at what a removal would be told, and then be removed: what was told
 // before is not true any more.
-func TestRemovableEndsWithTheDeletion(t *testing.T) {
+func TestRemovableIsClearedOnDeletion(t *testing.T) {
 	b := newConfigured(t, four, nil)
 	b.pass("cp-4")
 	if got := b.condition("cp-4", v1alpha1.TypeRemovable).Status; got != corev1.ConditionFalse {
@@ -368,7 +368,7 @@ func TestRemovableEndsWithTheDeletion(t *testing.T) {
 	}
 }
 
-func TestTwoRemovalsGoOneAfterTheOther(t *testing.T) {
+func TestTwoRemovalsAreSequential(t *testing.T) {
 	b := newBench(t, 3, []string{"cp-1", "cp-2", "cp-3", "cp-4", "cp-5"}, nil)
 	b.remove("cp-4")
 	b.remove("cp-5")
@@ -396,8 +396,8 @@ func TestTwoRemovalsGoOneAfterTheOther(t *testing.T) {
 	}
 }
 
-// TestLongLeave has a leave take longer than many passes.
-func TestLongLeave(t *testing.T) {
+// TestSlowEtcdLeave has a leave take longer than many passes.
+func TestSlowEtcdLeave(t *testing.T) {
 	b := newBench(t, 3, four, nil)
 	x := b.Machine("cp-4")
 	x.Leaving = make(chan struct{})
@@ -439,8 +439,8 @@ func TestLongLeave(t *testing.T) {
 	}
 }
 
-// TestFailingLeaveIsTold is about a leave that fails each time: a person must see why nothing goes on.
-func TestFailingLeaveIsTold(t *testing.T) {
+// TestFailingEtcdLeaveIsReported is about a leave that fails each time: a person must see why nothing goes on.
+func TestFailingEtcdLeaveIsReported(t *testing.T) {
 	b := newBench(t, 3, four, nil)
 	b.Machine("cp-4").Fault = func(op string) (bool, error) {
 		if op != "LeaveEtcd" {
@@ -544,7 +544,7 @@ func (b *bench) callOff(name string) {
 	})
 }
 
-func TestCallOff(t *testing.T) {
+func TestCancelRemoval(t *testing.T) {
 	b := newBench(t, 3, four, nil)
 	b.annotate("cp-4", v1alpha1.AnnotationHoldPrefix+"me", "thinking")
 	b.remove("cp-4")
@@ -567,7 +567,7 @@ func TestCallOff(t *testing.T) {
 	}
 }
 
-func TestCallOffIsTooLateAfterTheLeave(t *testing.T) {
+func TestCancelIsTooLateAfterEtcdLeave(t *testing.T) {
 	for name, lose := range map[string]func(*bench){
 		"Lock": func(*bench) {},
 		"NoLock": func(b *bench) {
@@ -597,7 +597,7 @@ func TestCallOffIsTooLateAfterTheLeave(t *testing.T) {
 	}
 }
 
-func TestUnapprovedMachineGoesAtOnce(t *testing.T) {
+func TestUnapprovedMachineIsRemovedImmediately(t *testing.T) {
 	b := newBench(t, 3, four[:3], []string{"w-1"})
 	b.change("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Approved = false })
 	b.remove("w-1")
@@ -607,7 +607,7 @@ func TestUnapprovedMachineGoesAtOnce(t *testing.T) {
 	}
 }
 
-func TestWorkerParksWhileEven(t *testing.T) {
+func TestWorkerRemovalIsDeferredOnEvenCount(t *testing.T) {
 	b := newBench(t, 3, four, []string{"w-1"})
 	b.remove("w-1")
 	b.pass("w-1")
@@ -621,8 +621,8 @@ func TestWorkerParksWhileEven(t *testing.T) {
 	b.removed("w-1")
 }
 
-// TestWorkerStepsAsideForTheCure has the number of control planes become even in the middle of a worker's removal.
-func TestWorkerStepsAsideForTheCure(t *testing.T) {
+// TestWorkerRemovalYieldsLockOnEvenCount has the number of control planes become even in the middle of a worker's removal.
+func TestWorkerRemovalYieldsLockOnEvenCount(t *testing.T) {
 	b := newBench(t, 3, four[:3], []string{"w-1"})
 	b.annotate("w-1", v1alpha1.AnnotationHoldPrefix+"me", "thinking")
 	b.remove("w-1")
@@ -658,9 +658,9 @@ func TestUnreachableMachineWaits(t *testing.T) {
 	b.removed("cp-4")
 }
 
-// TestBegunRemovalThatOnlyWaitsHoldsNothing has a machine go silent after its removal has begun, before it disturbed
+// TestWaitingRemovalHoldsNoLock has a machine go silent after its removal has begun, before it disturbed
 // anything.
-func TestBegunRemovalThatOnlyWaitsHoldsNothing(t *testing.T) {
+func TestWaitingRemovalHoldsNoLock(t *testing.T) {
 	b := newBench(t, 3, four, nil)
 	b.remove("cp-4")
 	b.passUntil("cp-4", func() bool { return b.get("cp-4").GetAnnotations()[v1alpha1.AnnotationRemovalRecord] != "" })
@@ -721,9 +721,9 @@ func TestOtherMachineAtTheAddressIsLeftAlone(t *testing.T) {
 	}
 }
 
-// TestUnpinnedMachineNotesNoMember: the address of a machine that never had its configuration is another's, by a second name or
+// TestUnpinnedMachineRecordsNoMember: the address of a machine that never had its configuration is another's, by a second name or
 // since DHCP moved it. Noted for it, the member of the other one would go with it, also once the address is corrected.
-func TestUnpinnedMachineNotesNoMember(t *testing.T) {
+func TestUnpinnedMachineRecordsNoMember(t *testing.T) {
 	b := newBench(t, 3, four, nil)
 	b.Machine("cp-4").UUID, b.Machine("cp-4").Member = b.Machine("cp-3").UUID, b.Machine("cp-3").Member
 	b.change("cp-4", func(m *v1alpha1.TalosMachine) { meta.SetExternalName(m, "") })

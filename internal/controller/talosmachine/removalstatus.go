@@ -24,14 +24,14 @@ import (
 	"github.com/maesh/provider-ichor/internal/metrics"
 )
 
-func (m *marker) waiting(mg *v1alpha1.TalosMachine, o step.Outcome) {
-	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, xpv2.ConditionReason(o.Reason), o.Message)
-	m.step(mg, cmp.Or(string(o.Step), string(o.Reason)), o.Message, o.Irreversible)
+func (m *marker) markWaiting(mg *v1alpha1.TalosMachine, o step.Outcome) {
+	setCondition(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, xpv2.ConditionReason(o.Reason), o.Message)
+	m.setStep(mg, cmp.Or(string(o.Step), string(o.Reason)), o.Message, o.Irreversible)
 	m.record.Event(mg, event.Normal(eventRemovalWaits, fmt.Sprintf("%s: %s", o.Reason, o.Message)))
 }
 
 // markRefused reports a removal that a guard refuses. Crossplane records the event, because the refusal is returned as an error.
-func (m *marker) refused(mg *v1alpha1.TalosMachine, o step.Outcome) {
+func (m *marker) markRefused(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	reason := xpv2.ConditionReason(o.Reason)
 	if was := mg.GetCondition(v1alpha1.TypeRemoval); was.Status != corev1.ConditionFalse || was.Reason != reason {
 		metrics.Refusal(string(reason))
@@ -42,24 +42,24 @@ func (m *marker) refused(mg *v1alpha1.TalosMachine, o step.Outcome) {
 		message += " If the deletion was a mistake, remove Delete from spec.managementPolicies. Only the object is then deleted, and " +
 			"you can create it again."
 	}
-	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, reason, message)
-	m.step(mg, string(reason), message, o.Irreversible)
+	setCondition(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, reason, message)
+	m.setStep(mg, string(reason), message, o.Irreversible)
 }
 
-func (m *marker) acted(mg *v1alpha1.TalosMachine, o step.Outcome) {
+func (m *marker) markActed(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	name := string(o.Step)
 	if !m.isAt(mg, o.Step) {
 		metrics.Removal(name)
 	}
-	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, xpv2.ConditionReason(name), o.Message)
-	m.step(mg, name, o.Message, o.Irreversible)
+	setCondition(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, xpv2.ConditionReason(name), o.Message)
+	m.setStep(mg, name, o.Message, o.Irreversible)
 	m.record.Event(mg, event.Normal(eventRemoval, o.Message))
 }
 
 // markFailed reports a removal step that failed. Crossplane records the event from the returned error.
-func (m *marker) failing(mg *v1alpha1.TalosMachine, o step.Outcome) {
-	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, xpv2.ConditionReason(o.Step), o.Message)
-	m.step(mg, string(o.Step), o.Message, o.Irreversible)
+func (m *marker) markFailed(mg *v1alpha1.TalosMachine, o step.Outcome) {
+	setCondition(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, xpv2.ConditionReason(o.Step), o.Message)
+	m.setStep(mg, string(o.Step), o.Message, o.Irreversible)
 }
 
 // isAt reports whether the previous reconcile left the removal at step s.
@@ -69,29 +69,29 @@ func (m *marker) isAt(mg *v1alpha1.TalosMachine, s step.Step) bool {
 }
 
 // overdueMessage returns a sentence with the time limit if step s has exceeded it, or an empty string.
-func (m *marker) overdue(mg *v1alpha1.TalosMachine, s step.Step, limit time.Duration) string {
+func (m *marker) overdueMessage(mg *v1alpha1.TalosMachine, s step.Step, limit time.Duration) string {
 	if !m.isAt(mg, s) || m.clock.Since(mg.Status.AtProvider.Removal.Since.Time) <= limit {
 		return ""
 	}
 	return fmt.Sprintf(". This step has taken longer than %s", limit)
 }
 
-func (m *marker) underWay(mg *v1alpha1.TalosMachine) {
+func (m *marker) markLeavingEtcd(mg *v1alpha1.TalosMachine) {
 	const message = "The machine is leaving etcd, which takes up to nine minutes. The provider then verifies the result with the " +
 		"other members."
-	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, reasons.LeaveEtcd, message)
-	m.step(mg, reasons.LeaveEtcd, message, true)
+	setCondition(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, reasons.LeaveEtcd, message)
+	m.setStep(mg, reasons.LeaveEtcd, message, true)
 }
 
-func (m *marker) removed(mg *v1alpha1.TalosMachine) {
+func (m *marker) markRemoved(mg *v1alpha1.TalosMachine) {
 	const message = "The machine was removed from its cluster"
-	mark(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, reasons.Removed, message)
-	m.step(mg, reasons.Removed, message, true)
+	setCondition(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, reasons.Removed, message)
+	m.setStep(mg, reasons.Removed, message, true)
 }
 
 // setStep records the removal step in the status. The timestamp changes only with the step. The Removable condition is dropped from a
 // deleted machine, because it would be stale once the removal has started.
-func (m *marker) step(mg *v1alpha1.TalosMachine, step, message string, irreversible bool) {
+func (m *marker) setStep(mg *v1alpha1.TalosMachine, step, message string, irreversible bool) {
 	if meta.WasDeleted(mg) {
 		mg.Status.Conditions = slices.DeleteFunc(mg.Status.Conditions, func(c xpv2.Condition) bool { return c.Type == v1alpha1.TypeRemovable })
 	}
@@ -106,54 +106,54 @@ func (m *marker) step(mg *v1alpha1.TalosMachine, step, message string, irreversi
 	mg.Status.AtProvider.Removal = o
 }
 
-func (v removing) report(o step.Outcome) {
-	if _, surveyed := o.Seen.Machine(idOf(v.mg)); surveyed {
-		v.showTarget(v.mg, o.Seen)
+func (v removalWorkflow) report(o step.Outcome) {
+	if _, surveyed := o.Observed.Machine(idOf(v.mg)); surveyed {
+		v.setTargetStatus(v.mg, o.Observed)
 	}
 	switch o.Result {
 	case step.Underway:
-		v.marker.underWay(v.mg)
+		v.marker.markLeavingEtcd(v.mg)
 	case step.Acted:
 		again := v.marker.isAt(v.mg, o.Step)
-		o.Message += v.remark(o, again)
-		v.marker.acted(v.mg, o)
+		o.Message += v.retryAdvice(o, again)
+		v.marker.markActed(v.mg, o)
 		if again && o.Step == step.Reset {
-			v.wait(v.mg) // Retrying every second would not unblock the reset sooner.
+			v.requeueAfterWait(v.mg) // Retrying every second would not unblock the reset sooner.
 		}
 	case step.Waits:
 		if o.Reason == reasons.DrainBlocked {
-			o.Message += v.marker.overdue(v.mg, o.Step, v.drainTimeout(v.mg))
+			o.Message += v.marker.overdueMessage(v.mg, o.Step, v.drainTimeout(v.mg))
 		}
 		if o.Reason == reasons.WaitingForLock {
 			// The step did not run, and a lost lock no longer shows whether the removal is irreversible.
-			o.Irreversible = removal.Irreversible(o.Seen, idOf(v.mg)) || pastReturn(v.mg)
+			o.Irreversible = removal.Irreversible(o.Observed, idOf(v.mg)) || wasIrreversible(v.mg)
 		}
-		v.marker.waiting(v.mg, o)
+		v.marker.markWaiting(v.mg, o)
 	case step.Refused:
-		v.marker.refused(v.mg, o)
+		v.marker.markRefused(v.mg, o)
 	case step.Rejected, step.Failed:
 		if o.Step != "" {
-			v.marker.failing(v.mg, o)
+			v.marker.markFailed(v.mg, o)
 		}
 	case step.Finished:
-		v.marker.removed(v.mg)
+		v.marker.markRemoved(v.mg)
 	}
 }
 
 // retryAdvice returns the part of the message that the facts cannot provide: that a repeated step has not worked yet, and the next step.
-func (v removing) remark(o step.Outcome, again bool) string {
+func (v removalWorkflow) retryAdvice(o step.Outcome, again bool) string {
 	name := v.mg.GetName()
 	switch {
 	case o.Step == step.Drain:
-		late := v.marker.overdue(v.mg, o.Step, v.drainTimeout(v.mg))
+		late := v.marker.overdueMessage(v.mg, o.Step, v.drainTimeout(v.mg))
 		if late == "" {
 			return ""
 		}
 		return late + ". See why these pods are not terminating. If the containers of a pod are permanently gone, delete the pod: " +
 			"kubectl delete pod --force"
-	case o.Step == step.LeaveEtcd && o.Before != nil:
+	case o.Step == step.LeaveEtcd && o.LastCallErr != nil:
 		return fmt.Sprintf(". The last attempt failed: %s. If it fails again, see the etcd service of %s "+
-			"and of the other control planes", o.Before, name)
+			"and of the other control planes", o.LastCallErr, name)
 	case o.Step == step.Reset && again:
 		return fmt.Sprintf(". The last reset did not start, because Talos was busy with another operation. If it does not start now, "+
 			"see the console of %s and power-cycle it", name)
@@ -162,7 +162,7 @@ func (v removing) remark(o step.Outcome, again bool) string {
 }
 
 // wasIrreversible reports whether the status or the removal record shows that the removal is past the point of no return.
-func pastReturn(mg *v1alpha1.TalosMachine) bool {
+func wasIrreversible(mg *v1alpha1.TalosMachine) bool {
 	was := mg.Status.AtProvider.Removal
 	record, err := mg.RemovalRecord()
 	return (was != nil && was.Irreversible) || (err == nil && record != nil && record.Reset)
@@ -173,25 +173,25 @@ func pastReturn(mg *v1alpha1.TalosMachine) bool {
 func markRemovable(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) {
 	switch {
 	case !m.Approved:
-		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.NothingToUndo, "The machine was never approved")
+		setCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.NothingToUndo, "The machine was never approved")
 		return
-	case f.Teardown && f.Pace.Paused == "":
-		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.Teardown, "The cluster is being torn down")
-		return
-	}
-	if r := deleteguard.CheckRemoval(with(f, m.ID, func(m *facts.Machine) { m.AllowDelete = true }), m.ID); r != nil {
-		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), removalMessage(f, r))
+	case f.Teardown && f.Rollout.Paused == "":
+		setCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.Teardown, "The cluster is being torn down")
 		return
 	}
-	if paused, ok := step.Look(f, m).Unpaused().(step.Wait); ok {
-		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(paused.Reason), paused.Message)
+	if r := deleteguard.CheckRemoval(withMachine(f, m.ID, func(m *facts.Machine) { m.AllowDelete = true }), m.ID); r != nil {
+		setCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), removalMessage(f, r))
+		return
+	}
+	if paused, ok := step.NewTarget(f, m).WaitIfPaused().(step.Wait); ok {
+		setCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(paused.Reason), paused.Message)
 		return
 	}
 	if r := deleteguard.CheckDelete(v1alpha1.TalosMachineKind, m.Name, m.AllowDelete); r != nil {
-		mark(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), r.Error())
+		setCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), r.Error())
 		return
 	}
-	mark(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.Removable, "All guards would currently allow the removal of this "+
+	setCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.Removable, "All guards would currently allow the removal of this "+
 		"machine")
 }
 

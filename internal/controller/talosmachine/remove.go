@@ -19,22 +19,22 @@ func (e *external) remove(ctx context.Context, mg *v1alpha1.TalosMachine) error 
 	if err := e.recordFailedChange(ctx, mg); err != nil {
 		return err
 	}
-	w := e.work(mg, purposeRemoval)
+	w := e.newWork(mg, purposeRemoval)
 	w.Access = facts.Delete
-	return e.run(ctx, mg, w, removing{e, mg})
+	return e.run(ctx, mg, w, removalWorkflow{e, mg})
 }
 
 // removalWorkflow is the workflow that removes a machine from its cluster.
-type removing struct {
+type removalWorkflow struct {
 	*external
 	mg *v1alpha1.TalosMachine
 }
 
 // Exempt exempts a teardown, an irreversible removal, and a removal that can make the control plane count odd again.
-func (v removing) Exempt(irreversible bool) disruption.Exemption {
+func (v removalWorkflow) Exempt(irreversible bool) disruption.Exemption {
 	record, err := v.mg.RemovalRecord()
 	switch {
-	case v.tearingDown(v.mg):
+	case v.isTearingDown(v.mg):
 		return disruption.Teardown
 	case irreversible, err == nil && record != nil && (record.Reset || record.KeptOut):
 		return disruption.Underway
@@ -44,13 +44,13 @@ func (v removing) Exempt(irreversible bool) disruption.Exemption {
 	return disruption.NotExempt
 }
 
-func (v removing) Next(f facts.Cluster) step.Decision { return removal.Next(f, idOf(v.mg)) }
+func (v removalWorkflow) Next(f facts.Cluster) step.Decision { return removal.Next(f, idOf(v.mg)) }
 
-var _ disruption.Removal = removing{}
+var _ disruption.Removal = removalWorkflow{}
 
 // IsOutdated reports whether the deletion was allowed after the facts were cached, by its annotation or by a teardown. Kubernetes deletes
 // the TalosMachines at the same moment as their TalosCluster.
-func (v removing) IsOutdated(ctx context.Context, r *guard.Refusal) bool {
+func (v removalWorkflow) IsOutdated(ctx context.Context, r *guard.Refusal) bool {
 	if r.Reason != reasons.NotAllowed {
 		return false
 	}
@@ -60,6 +60,6 @@ func (v removing) IsOutdated(ctx context.Context, r *guard.Refusal) bool {
 }
 
 // FinishWithoutLock implements disruption.Removal.
-func (v removing) FinishWithoutLock(ctx context.Context, d step.Act) error {
+func (v removalWorkflow) FinishWithoutLock(ctx context.Context, d step.Act) error {
 	return v.actor.CompleteUntouched(ctx, v.mg, d)
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 )
 
-// TestResetThatDoesNotBegin has Talos answer OK to every reset and refuse it: a person is told so and what to do, and the
+// TestResetThatDoesNotStart has Talos answer OK to every reset and refuse it: a person is told so and what to do, and the
 // machine is not asked again each second.
-func TestResetThatDoesNotBegin(t *testing.T) {
+func TestResetThatDoesNotStart(t *testing.T) {
 	const told = "did not begin"
 	b := newBench(t, 3, four, nil)
 	b.Machine("cp-1").Fault = func(op string) (bool, error) { return op != "Reset", nil }

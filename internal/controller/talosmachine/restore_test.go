@@ -77,8 +77,8 @@ func TestRemovalIsResumedAfterARestore(t *testing.T) {
 	}
 }
 
-// TestRemovalIsCalledOffAfterARestore: what nobody allows any more, and can be undone, is undone.
-func TestRemovalIsCalledOffAfterARestore(t *testing.T) {
+// TestRemovalIsCanceledAfterRestore: what nobody allows any more, and can be undone, is undone.
+func TestRemovalIsCanceledAfterRestore(t *testing.T) {
 	b := newConfigured(t, four[:3], []string{"w-1"})
 	b.annotate("w-1", v1alpha1.AnnotationHoldPrefix+"me", "thinking")
 	b.remove("w-1")

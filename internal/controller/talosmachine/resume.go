@@ -13,7 +13,7 @@ import (
 //
 // A restored object has a new UID, no status and no deletion timestamp. A removal record is written only after a deletion request, which
 // cannot be revoked. A record on an object that is not being deleted therefore predates the restore.
-func (e *external) resume(ctx context.Context, mg *v1alpha1.TalosMachine) error {
+func (e *external) resumeRemoval(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	if mg.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true" && !mg.LeftAlone() {
 		return e.remove(ctx, mg)
 	}
@@ -23,12 +23,12 @@ func (e *external) resume(ctx context.Context, mg *v1alpha1.TalosMachine) error 
 	}
 	switch {
 	case !removal.Irreversible(f, idOf(mg)):
-		if err := e.runner.Undo(ctx, e.work(mg, purposeRemoval), true); err != nil {
+		if err := e.runner.Undo(ctx, e.newWork(mg, purposeRemoval), true); err != nil {
 			return err
 		}
-		return e.actor.Forget(ctx, mg)
+		return e.actor.ClearRemovalRecord(ctx, mg)
 	case mg.LeftAlone():
-		return tooLate(mg)
+		return irreversibleRemovalError(mg)
 	}
 	return e.remove(ctx, mg)
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// TestSnapshotFirst: what a reboot may end for good is in a snapshot before it. One is asked for, and nothing reaches the machine until it is
+// TestSnapshotPrecedesIrreversibleReboot: what a reboot may end for good is in a snapshot before it. One is asked for, and nothing reaches the machine until it is
 // kept. Others may have the lock meanwhile.
-func TestSnapshotFirst(t *testing.T) {
+func TestSnapshotPrecedesIrreversibleReboot(t *testing.T) {
 	for name, planes := range map[string][]string{"AnotherEtcd": four[:3], "TheOnlyMember": four[:1]} {
 		t.Run(name, func(t *testing.T) {
 			b := newConfigured(t, planes, nil)

@@ -14,9 +14,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 )
 
-// TestTheOtherProcessIsGivenTime has another process take the same work over in the midst of a pass: this one acts no more, and
+// TestBackoffAfterLockTakeover has another process take the same work over in the midst of a pass: this one acts no more, and
 // comes back after its backoff. Two that come back at the same pace take the lock from each other for ever.
-func TestTheOtherProcessIsGivenTime(t *testing.T) {
+func TestBackoffAfterLockTakeover(t *testing.T) {
 	cases := map[string]struct {
 		begin         func(t *testing.T, name string) *bench
 		name, purpose string

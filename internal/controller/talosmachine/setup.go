@@ -19,10 +19,10 @@ import (
 // These durations are multiples of the wait interval, which is 15 seconds by default.
 const (
 	// settleIntervals is how long a machine is monitored after a change.
-	settlePasses = 4
+	settleIntervals = 4
 	// tryIntervals is the try mode timeout. It must cover a kubelet restart, the static pods and the monitoring. A shorter timeout would
 	// revert good changes, and a longer one would leave a machine broken.
-	tryPasses = 20
+	tryIntervals = 20
 )
 
 // Setup adds the TalosMachine controller.
@@ -43,13 +43,13 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		parts: parts{
 			kube: hinted.GetClient(), reader: mgr.GetAPIReader(), survey: d.Survey, cache: cache, locks: d.Locks,
 			runner: engine.Runner, actor: engine.Actor, hints: hints, marker: &marker{record: record, clock: o.Clock}, watches: watches,
-			drift: &drift.Detector{Clock: o.Clock, Settle: settlePasses * hints.Interval(), TryFor: tryPasses * hints.Interval()},
-			rest:  o.PollInterval + o.PollInterval/4,
+			drift:      &drift.Detector{Clock: o.Clock, Settle: settleIntervals * hints.Interval(), TryFor: tryIntervals * hints.Interval()},
+			idleMaxAge: o.PollInterval + o.PollInterval/4,
 		},
 		usage:       resource.NewProviderConfigUsageTracker(mgr.GetClient(), &v1alpha1.ProviderConfigUsage{}),
 		openCluster: d.Open,
 	}
-	o.Shard.Leaving(func(of client.Object) bool {
+	o.Shard.OnRelease(func(of client.Object) bool {
 		if m, ok := of.(*v1alpha1.TalosMachine); ok {
 			watches.Nodes.Forget(clusterOf(m))
 			c.forget(m.GetUID())
@@ -65,7 +65,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		Named(name).
 		WithOptions(o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosMachine{}, o.ForControllerRuntime())).
 		For(&v1alpha1.TalosMachine{}, builder.WithPredicates(resource.DesiredStateChanged())).
-		Complete(o.Shard.Only(mgr.GetClient(), &v1alpha1.TalosMachine{}, requeue.Wrap(r, hints)))
+		Complete(o.Shard.Wrap(mgr.GetClient(), &v1alpha1.TalosMachine{}, requeue.Wrap(r, hints)))
 }
 
 func reconcilerOptions(mgr ctrl.Manager, o wiring.Options, name string, c *connector, record event.Recorder) []managed.ReconcilerOption {

@@ -14,8 +14,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 )
 
-// TestMachinesAreNotPolledAtOnePace holds that the controller asks after each pass when the next one is due.
-func TestMachinesAreNotPolledAtOnePace(t *testing.T) {
+// TestPollIntervalIsPerMachine holds that the controller asks after each pass when the next one is due.
+func TestPollIntervalIsPerMachine(t *testing.T) {
 	b := newBench(t, 3, four[:3], nil)
 	b.change("cp-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Approved = false })
 	if after := b.pass("cp-1").RequeueAfter; after != watch.UnreadyPoll {
@@ -39,8 +39,8 @@ func TestReconcileOutlastsSurveys(t *testing.T) {
 	}
 }
 
-// TestWhoWaitsIsNotWritten: thousands wait for their turn for an hour, and have nothing new to say.
-func TestWhoWaitsIsNotWritten(t *testing.T) {
+// TestWaitingMachineCausesNoWrites: thousands wait for their turn for an hour, and have nothing new to say.
+func TestWaitingMachineCausesNoWrites(t *testing.T) {
 	b := newConfigured(t, four[:1], []string{"w-1", "w-2"})
 	b.needReboot("w-1")
 	b.needReboot("w-2")

@@ -18,9 +18,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// TestCacheBehindAPerson has a person change their mind between any two passes, in a way that forbids what was asked for, and the
+// TestCacheLagsBehindUserEdit has a person change their mind between any two passes, in a way that forbids what was asked for, and the
 // cache of the process not see it yet. What cannot be taken back must not be sent any more.
-func TestCacheBehindAPerson(t *testing.T) {
+func TestCacheLagsBehindUserEdit(t *testing.T) {
 	blank := func(t *testing.T) *bench { b, _ := newBlank(t); return b }
 	cases := map[string]struct {
 		reason string
@@ -128,9 +128,9 @@ func (b *bench) cluster() *v1alpha1.TalosCluster {
 	return c
 }
 
-// TestOverviewBehindAPerson: an edit wakes a worker at once, and the overview that its status is made from is older. Its next poll may be
+// TestCachedStateLagsBehindUserEdit: an edit wakes a worker at once, and the overview that its status is made from is older. Its next poll may be
 // half an hour away.
-func TestOverviewBehindAPerson(t *testing.T) {
+func TestCachedStateLagsBehindUserEdit(t *testing.T) {
 	b := newConfigured(t, four[:3], []string{"w-1"})
 	removable := func() xpv2.ConditionReason { return b.get("w-1").GetCondition(v1alpha1.TypeRemovable).Reason }
 	justBefore := func() {
@@ -157,9 +157,9 @@ func TestOverviewBehindAPerson(t *testing.T) {
 	}
 }
 
-// TestOverviewBehindAnAdoption: a worker that runs already is declared a moment after the overview was made. If it is not noted at once as
+// TestCachedStateLagsBehindAdoption: a worker that runs already is declared a moment after the overview was made. If it is not noted at once as
 // a member, it counts as new once it is wiped, and is installed again without anybody being asked.
-func TestOverviewBehindAnAdoption(t *testing.T) {
+func TestCachedStateLagsBehindAdoption(t *testing.T) {
 	b := newConfigured(t, four[:3], nil)
 	x := b.Join("w-1", false)
 	_, err := b.survey.Cache().Cluster(t.Context(), cluster, 0)
@@ -183,8 +183,8 @@ func TestOverviewBehindAnAdoption(t *testing.T) {
 	}
 }
 
-// TestOverviewBehindThePin: the pass that adopts a worker pins its UUID, which wakes the next one at once.
-func TestOverviewBehindThePin(t *testing.T) {
+// TestCachedStateLagsBehindUUIDPin: the pass that adopts a worker pins its UUID, which wakes the next one at once.
+func TestCachedStateLagsBehindUUIDPin(t *testing.T) {
 	b := newConfigured(t, four[:3], []string{"w-1"})
 	pinned := b.get("w-1").GetAnnotations()
 	b.change("w-1", func(m *v1alpha1.TalosMachine) { m.SetAnnotations(nil) })
@@ -200,13 +200,13 @@ func TestOverviewBehindThePin(t *testing.T) {
 	}
 }
 
-// TestNoRestWithoutTheNode: a worker whose Node cannot be read looks again with the next poll, and rests once it could.
-func TestNoRestWithoutTheNode(t *testing.T) {
+// TestWorkerWithUnreadableNodeIsNotIdle: a worker whose Node cannot be read looks again with the next poll, and rests once it could.
+func TestWorkerWithUnreadableNodeIsNotIdle(t *testing.T) {
 	b := newConfigured(t, four[:3], []string{"w-1"})
 	m, w := b.get("w-1"), b.conn.watches.Machines
 	go func() { _ = w.Start(t.Context()) }()
 	b.soon("the machine is watched", func() bool {
-		w.Ensure(m, 0, func(context.Context, string, func(talos.Glimpse), func(error)) {})
+		w.Ensure(m, 0, func(context.Context, string, func(talos.StateDigest), func(error)) {})
 		return w.Has(m.GetUID())
 	})
 	longest := func() (d time.Duration) {
@@ -228,8 +228,8 @@ func TestNoRestWithoutTheNode(t *testing.T) {
 
 var cluster = types.NamespacedName{Namespace: namespace, Name: clusterName}
 
-// TestOverviewsKnowWatchedNodes: an overview that lists the Nodes again costs as much as all of them, each minute.
-func TestOverviewsKnowWatchedNodes(t *testing.T) {
+// TestCachedStateUsesWatchedNodes: an overview that lists the Nodes again costs as much as all of them, each minute.
+func TestCachedStateUsesWatchedNodes(t *testing.T) {
 	b := newBench(t, 3, four[:3], nil)
 	w := b.conn.watches.Nodes
 	go func() { _ = w.Start(t.Context()) }()

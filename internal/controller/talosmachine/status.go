@@ -20,9 +20,9 @@ import (
 )
 
 // setLiveStatus copies the state that the machine reported into the status.
-func showLive(mg *v1alpha1.TalosMachine, o survey.Observation) {
+func setLiveStatus(mg *v1alpha1.TalosMachine, o survey.Observation) {
 	at := &mg.Status.AtProvider
-	showEarlier(at, o.Live)
+	setEarlierVersion(at, o.Live)
 	if r, err := mg.ChangeRecord(); err == nil && upgrade.ReplacedBootEntry(r.TalosVersion(), drift.InstallationOf(r), o.Live.TalosVersion) {
 		at.EarlierTalosVersion = ""
 	}
@@ -35,12 +35,12 @@ func showLive(mg *v1alpha1.TalosMachine, o survey.Observation) {
 	if v, ok := o.Image.Get(); ok {
 		at.Schematic = v.Schematic
 	}
-	markAnswering(mg, o.Live.Mode)
+	markReachable(mg, o.Live.Mode)
 }
 
 // setEarlierVersion records the previously running Talos version, which is the target of a rollback. A machine in maintenance mode has
 // none. Neither does a newly installed machine, whose previous version was that of its boot medium.
-func showEarlier(at *v1alpha1.TalosMachineObservation, l facts.Live) {
+func setEarlierVersion(at *v1alpha1.TalosMachineObservation, l facts.Live) {
 	runs, known := l.TalosVersion.Get()
 	another := known && at.TalosVersion != "" && at.TalosVersion != runs && strings.EqualFold(at.UUID, l.UUID)
 	switch {
@@ -52,8 +52,8 @@ func showEarlier(at *v1alpha1.TalosMachineObservation, l facts.Live) {
 }
 
 // setSurveyStatus copies the surveyed facts about this machine into the status.
-func (e *external) showFacts(mg *v1alpha1.TalosMachine, f facts.Cluster) {
-	f = with(f, idOf(mg), func(m *facts.Machine) { survey.Declare(m, mg) }) // The cached facts may predate the latest spec change.
+func (e *external) setSurveyStatus(mg *v1alpha1.TalosMachine, f facts.Cluster) {
+	f = withMachine(f, idOf(mg), func(m *facts.Machine) { survey.SetSpecFacts(m, mg) }) // The cached facts may predate the latest spec change.
 	m, ok := f.Machine(idOf(mg))
 	if !ok {
 		return
@@ -72,7 +72,7 @@ func (e *external) showFacts(mg *v1alpha1.TalosMachine, f facts.Cluster) {
 	reported, _ := live.Nodename.Get()
 	at.NodeName = cmp.Or(reported, n.Name, at.NodeName)
 	if m.Role == facts.ControlPlane {
-		showEtcd(mg, m, f, e.marker.clock.Now())
+		setEtcdStatus(mg, m, f, e.marker.clock.Now())
 	}
 	if !meta.WasDeleted(mg) {
 		markRemovable(mg, f, m)
@@ -81,18 +81,18 @@ func (e *external) showFacts(mg *v1alpha1.TalosMachine, f facts.Cluster) {
 
 // maxAbsentTime is how long a control plane may be missing from the etcd member list while its etcd service waits, as it does during
 // boot.
-const absentFor = 5 * time.Minute
+const maxAbsentTime = 5 * time.Minute
 
 // setEtcdStatus records the state of the machine's etcd member and when it changed. A joining member starts etcd only after it is listed.
 // An unlisted machine whose etcd has started or failed therefore has the data of a removed member, or could not join. The service state
 // is Waiting before the first start and between restarts, which is most of the time.
-func showEtcd(mg *v1alpha1.TalosMachine, m facts.Machine, f facts.Cluster, now time.Time) {
+func setEtcdStatus(mg *v1alpha1.TalosMachine, m facts.Machine, f facts.Cluster, now time.Time) {
 	was, is := mg.Status.AtProvider.Etcd, etcdOf(m, f)
 	live, _ := m.Live.Get()
 	if is.State == v1alpha1.EtcdAbsent && f.Bootstrapped != "" {
 		state, _ := live.EtcdService.Get()
 		tried := was != nil &&
-			(was.State == v1alpha1.EtcdRemoved || (was.State == is.State && was.Since != nil && now.Sub(was.Since.Time) > absentFor))
+			(was.State == v1alpha1.EtcdRemoved || (was.State == is.State && was.Since != nil && now.Sub(was.Since.Time) > maxAbsentTime))
 		if state == "Running" || state == "Failed" || (state == "Waiting" && tried && !install.Check(f, m).IsNormal()) {
 			is.State = v1alpha1.EtcdRemoved
 		}
@@ -111,8 +111,8 @@ func etcdOf(m facts.Machine, f facts.Cluster) *v1alpha1.MachineEtcdObservation {
 	if id := etcd.Running(m); id != 0 && m.UUID != "" {
 		o.MemberID = v1alpha1.FormatMemberID(uint64(id))
 	}
-	member, listed := etcd.HealthOf(f).Of(m)
-	serves, known := member.Serves.Get()
+	member, listed := etcd.HealthOf(f).MemberOf(m)
+	serves, known := member.Healthy.Get()
 	switch {
 	case etcd.Find(f, m).State == etcd.Absent:
 		o.State = v1alpha1.EtcdAbsent
@@ -134,10 +134,10 @@ func etcdOf(m facts.Machine, f facts.Cluster) *v1alpha1.MachineEtcdObservation {
 // withLiveState returns the facts with the current state of the machine and its Node, because the cached survey is older and does not
 // query workers. The state and message of the etcd service, and the Node name of a control plane, are available only from the cached
 // survey.
-func (e *external) now(f facts.Cluster, mg *v1alpha1.TalosMachine, live facts.Live) facts.Cluster {
-	return with(f, idOf(mg), func(m *facts.Machine) {
+func (e *external) withLiveState(f facts.Cluster, mg *v1alpha1.TalosMachine, live facts.Live) facts.Cluster {
+	return withMachine(f, idOf(mg), func(m *facts.Machine) {
 		if before, ok := m.Live.Get(); ok {
-			live.EtcdService, live.EtcdSays, live.EtcdData = before.EtcdService, before.EtcdSays, before.EtcdData
+			live.EtcdService, live.EtcdLastEvent, live.EtcdData = before.EtcdService, before.EtcdLastEvent, before.EtcdData
 			if !live.Nodename.IsKnown() {
 				live.Nodename = before.Nodename
 			}
@@ -148,7 +148,7 @@ func (e *external) now(f facts.Cluster, mg *v1alpha1.TalosMachine, live facts.Li
 }
 
 // withMachine returns a copy of the facts with one machine changed. The original is shared and must not be modified.
-func with(f facts.Cluster, id facts.MachineID, change func(*facts.Machine)) facts.Cluster {
+func withMachine(f facts.Cluster, id facts.MachineID, change func(*facts.Machine)) facts.Cluster {
 	f.Machines = slices.Clone(f.Machines)
 	for i := range f.Machines {
 		if f.Machines[i].ID == id {
@@ -160,10 +160,10 @@ func with(f facts.Cluster, id facts.MachineID, change func(*facts.Machine)) fact
 
 // setCordonStatus records whether the provider has cordoned the Node. The finalizer needs this if the machine is orphaned while the
 // Kubernetes API of its cluster is unreachable.
-func showCordon(mg *v1alpha1.TalosMachine, o step.Outcome) {
-	m, ok := o.Seen.Machine(idOf(mg))
+func setCordonStatus(mg *v1alpha1.TalosMachine, o step.Outcome) {
+	m, ok := o.Observed.Machine(idOf(mg))
 	if node, known := m.Node.Get(); ok && known {
-		mg.Status.AtProvider.Cordoned = node.Ours
+		mg.Status.AtProvider.Cordoned = node.OwnCordon
 	}
 	if o.Result == step.Acted && (o.Step == step.Cordon || o.Step == step.Uncordon) {
 		mg.Status.AtProvider.Cordoned = o.Step == step.Cordon

@@ -46,9 +46,9 @@ func TestRefusedDeletionUndoesACordonOfAReboot(t *testing.T) {
 	b.wantNothingHeld()
 }
 
-// TestParkedRebootUndoesItsCordon has the number of control planes become even after the lock was lost: nobody else may
+// TestDeferredRebootUndoesItsCordon has the number of control planes become even after the lock was lost: nobody else may
 // cordon while cp-2 is, and cp-2 may not go on, so the cure would never come.
-func TestParkedRebootUndoesItsCordon(t *testing.T) {
+func TestDeferredRebootUndoesItsCordon(t *testing.T) {
 	b := cordonForReboot(t)
 	b.loseLock()
 	x := b.Join("cp-4", true)
@@ -58,8 +58,8 @@ func TestParkedRebootUndoesItsCordon(t *testing.T) {
 	b.wantNothingHeld()
 }
 
-// TestGivenUpRebootUndoesItsCordon has a reboot lose its lock while it waits for a pod, and its machine given up then.
-func TestGivenUpRebootUndoesItsCordon(t *testing.T) {
+// TestOrphaningDuringRebootUndoesCordon has a reboot lose its lock while it waits for a pod, and its machine given up then.
+func TestOrphaningDuringRebootUndoesCordon(t *testing.T) {
 	b := cordonForReboot(t)
 	x := b.Machine("cp-1")
 	x.Unreachable = true // Refused under the lock of another one, without a chance to undo anything.
@@ -98,9 +98,9 @@ func TestNothingIsUndonePastThePointOfNoReturn(t *testing.T) {
 	}
 }
 
-// TestCallOffWithoutACordonNeedsNoKubernetes ends the process right after it took the lock, and then the Kubernetes API of
+// TestCancelWithoutCordonNeedsNoKubernetes ends the process right after it took the lock, and then the Kubernetes API of
 // the cluster is gone for good.
-func TestCallOffWithoutACordonNeedsNoKubernetes(t *testing.T) {
+func TestCancelWithoutCordonNeedsNoKubernetes(t *testing.T) {
 	b := newBench(t, 3, four, nil)
 	b.remove("cp-4")
 	for n := len(b.written()) + 1; b.lockHolder() == nil; n++ {
@@ -119,9 +119,9 @@ func TestCallOffWithoutACordonNeedsNoKubernetes(t *testing.T) {
 	}
 }
 
-// TestCallOffTakesTheLockOver has a second process in the middle of a pass of the removal that is called off. It must not
+// TestCancelTakesOverLock has a second process in the middle of a pass of the removal that is called off. It must not
 // cordon after the cordon was undone.
-func TestCallOffTakesTheLockOver(t *testing.T) {
+func TestCancelTakesOverLock(t *testing.T) {
 	b := newBench(t, 3, four, nil)
 	b.annotate("cp-4", v1alpha1.AnnotationHoldPrefix+"me", "thinking")
 	b.remove("cp-4")

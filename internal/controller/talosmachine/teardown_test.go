@@ -116,7 +116,7 @@ func TestTeardownSurvivesCrashes(t *testing.T) {
 	}.run(t)
 }
 
-func TestTeardownLeavesAloneWhatIsToBeLeftAlone(t *testing.T) {
+func TestTeardownSkipsOrphanedMachines(t *testing.T) {
 	b := newBench(t, 1, four[:1], []string{"w-1"})
 	b.callOff("w-1")
 	b.tearDown()

@@ -14,9 +14,9 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// TestTwins has a worker run under the hostname of a control plane, whose Node has the UUID of the one and the other by
+// TestMachinesSharingOneNode has a worker run under the hostname of a control plane, whose Node has the UUID of the one and the other by
 // turns. Neither is drained or deleted for the other; both say so; and the lock is not kept from others meanwhile.
-func TestTwins(t *testing.T) {
+func TestMachinesSharingOneNode(t *testing.T) {
 	b := newBench(t, 3, four[:3], []string{"w-1"})
 	nodes, ctx := b.Kube.CoreV1().Nodes(), context.Background()
 	b.must(nodes.Delete(ctx, "w-1", metav1.DeleteOptions{}))
@@ -73,9 +73,9 @@ func TestTwins(t *testing.T) {
 	}
 }
 
-// TestNamesakes has a machine that runs be declared with the hostname of another: nothing is changed on either until that is
+// TestDuplicateHostnameBlocksChanges has a machine that runs be declared with the hostname of another: nothing is changed on either until that is
 // corrected.
-func TestNamesakes(t *testing.T) {
+func TestDuplicateHostnameBlocksChanges(t *testing.T) {
 	b := newConfigured(t, four[:3], []string{"w-1"})
 	for _, other := range []string{"cp-1", "w-1"} {
 		b.change("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Hostname = other })

@@ -106,8 +106,8 @@ func TestWithdrawnUpgradeSurvivesCrashes(t *testing.T) {
 	}.run(t)
 }
 
-// TestUpgradesGoOneByOne: the order is that of any other change, and no two machines are down at the same time.
-func TestUpgradesGoOneByOne(t *testing.T) {
+// TestUpgradesAreSequential: the order is that of any other change, and no two machines are down at the same time.
+func TestUpgradesAreSequential(t *testing.T) {
 	all := append(slices.Clone(four[:3]), "w-1")
 	b := newConfigured(t, four[:3], all[3:])
 	b.declareVersions(newer, "v1.35.4")
@@ -202,8 +202,8 @@ func TestUpgradeThenConfig(t *testing.T) {
 	}
 }
 
-// TestTalosGoesOneMinorAtATime also where admission was not asked.
-func TestTalosGoesOneMinorAtATime(t *testing.T) {
+// TestTalosUpgradesOneMinorAtATime also where admission was not asked.
+func TestTalosUpgradesOneMinorAtATime(t *testing.T) {
 	b := newConfigured(t, four[:1], nil)
 	b.Machine("cp-1").Talos = "v1.12.11"
 	b.declareVersions("v1.14.1", "v1.35.4")
@@ -359,8 +359,8 @@ func TestUpgradeKeepsKernelArgs(t *testing.T) {
 	}
 }
 
-// TestExperimentsOfEtcd: the next etcd does not start with them, and the first control plane would find that out.
-func TestExperimentsOfEtcd(t *testing.T) {
+// TestExperimentalEtcdArgsBlockUpgrade: the next etcd does not start with them, and the first control plane would find that out.
+func TestExperimentalEtcdArgsBlockUpgrade(t *testing.T) {
 	b := newConfigured(t, four[:3], nil)
 	patch := v1alpha1.ClusterConfigPatch{
 		ConfigPatch: v1alpha1.ConfigPatch{Inline: "cluster: {etcd: {extraArgs: {experimental-compact-hash-check-enabled: 'true'}}}"},
@@ -401,8 +401,8 @@ func (b *bench) beginInstallation(name string) {
 	b.t.Fatalf("%s installs nothing: %+v", name, b.get(name).Status)
 }
 
-// TestInstallerWithoutItsCaller: it goes on when the process that began it is gone. A reboot would end it half way.
-func TestInstallerWithoutItsCaller(t *testing.T) {
+// TestInstallerOutlivesProviderProcess: it goes on when the process that began it is gone. A reboot would end it half way.
+func TestInstallerOutlivesProviderProcess(t *testing.T) {
 	b := newConfigured(t, four[:1], []string{"w-1"})
 	b.Machine("cp-1").Talos = newer
 	b.declareVersions(newer, "v1.35.4")
@@ -423,8 +423,8 @@ func TestInstallerWithoutItsCaller(t *testing.T) {
 	}
 }
 
-// TestNoResetWhileItInstalls: the installer would write on a disk that is being wiped.
-func TestNoResetWhileItInstalls(t *testing.T) {
+// TestNoResetDuringInstall: the installer would write on a disk that is being wiped.
+func TestNoResetDuringInstall(t *testing.T) {
 	b := newConfigured(t, four[:1], []string{"w-1"})
 	b.Machine("cp-1").Talos = newer
 	b.declareVersions(newer, "v1.35.4")
@@ -475,8 +475,8 @@ func TestUnknownImage(t *testing.T) {
 	}
 }
 
-// TestEarlierTalos: what a machine goes back to is what it ran itself, and installed.
-func TestEarlierTalos(t *testing.T) {
+// TestPreviousTalosVersion: what a machine goes back to is what it ran itself, and installed.
+func TestPreviousTalosVersion(t *testing.T) {
 	for name, tc := range map[string]struct {
 		uuid, stage string
 		mode        facts.Mode
@@ -489,7 +489,7 @@ func TestEarlierTalos(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			at := &v1alpha1.TalosMachineObservation{UUID: "a", Stage: tc.stage, TalosVersion: "v1.13.9", EarlierTalosVersion: "v1.12.11"}
-			showEarlier(at, facts.Live{Mode: tc.mode, UUID: tc.uuid, TalosVersion: facts.Of("v1.14.1")})
+			setEarlierVersion(at, facts.Live{Mode: tc.mode, UUID: tc.uuid, TalosVersion: facts.Of("v1.14.1")})
 			if at.EarlierTalosVersion != tc.want {
 				t.Errorf("got %q, want %q", at.EarlierTalosVersion, tc.want)
 			}

@@ -22,9 +22,9 @@ func (b *bench) declareVersions(talos, kubernetes string) {
 	b.must(b.mgmt.Update(context.Background(), c))
 }
 
-// TestVersionsThatDiffer: what a machine runs besides the declared configuration is never shown as if it were declared, and Kubernetes
+// TestVersionDrift: what a machine runs besides the declared configuration is never shown as if it were declared, and Kubernetes
 // is never turned back.
-func TestVersionsThatDiffer(t *testing.T) {
+func TestVersionDrift(t *testing.T) {
 	cases := map[string]struct {
 		reason            string
 		talos, kubernetes string
@@ -74,8 +74,8 @@ func TestVersionsThatDiffer(t *testing.T) {
 	}
 }
 
-// TestKubernetesGoesOneMinorAtATime also where admission was not asked.
-func TestKubernetesGoesOneMinorAtATime(t *testing.T) {
+// TestKubernetesUpgradesOneMinorAtATime also where admission was not asked.
+func TestKubernetesUpgradesOneMinorAtATime(t *testing.T) {
 	b := newConfigured(t, []string{"cp-1"}, nil)
 	x := b.Machine("cp-1")
 	x.Active = []byte(strings.ReplaceAll(string(x.Active), ":v1.35.4", ":v1.33.4"))
@@ -87,9 +87,9 @@ func TestKubernetesGoesOneMinorAtATime(t *testing.T) {
 	}
 }
 
-// TestJoinsNewerOnes: who joins machines that were upgraded by hand gets what they run. An older member of etcd would not be let in, and an
+// TestJoiningMachineUsesNewerRunningVersions: who joins machines that were upgraded by hand gets what they run. An older member of etcd would not be let in, and an
 // older API server may not read what theirs have written.
-func TestJoinsNewerOnes(t *testing.T) {
+func TestJoiningMachineUsesNewerRunningVersions(t *testing.T) {
 	b, x := newBlank(t)
 	c := b.cluster()
 	c.Status.AtProvider.Versions = v1alpha1.ObservedVersions{Talos: []string{newer}, Kubernetes: []string{"v1.35.6"}}

@@ -15,20 +15,20 @@ import (
 )
 
 // isEnding reports whether the operation was canceled or has failed, and must end without processing its remaining machines.
-func (p *pass) over() bool { return p.calledOff() || p.failure() != "" }
+func (p *reconcileState) isEnding() bool { return p.isCanceled() || p.failureMessage() != "" }
 
-func (p *pass) calledOff() bool { return p.op.Spec.Cancel || meta.WasDeleted(p.op) }
+func (p *reconcileState) isCanceled() bool { return p.op.Spec.Cancel || meta.WasDeleted(p.op) }
 
 // isPaused reports whether a user has paused the operation, in its spec or with the Crossplane annotation.
-func (p *pass) isPaused() bool { return p.op.Spec.Paused || meta.IsPaused(p.op) }
+func (p *reconcileState) isPaused() bool { return p.op.Spec.Paused || meta.IsPaused(p.op) }
 
 // recoveryTime is how long an operation that is ending waits for a disrupted machine to recover.
 const recoveryTime = 5 * time.Minute
 
 // recordEnding records when an operation with a machine in progress was first observed to be ending.
-func (p *pass) noteEnding(ctx context.Context) error {
+func (p *reconcileState) recordEnding(ctx context.Context) error {
 	inProgress := slices.ContainsFunc(p.record.Turns, func(t v1alpha1.OperationTurn) bool { return t.Ended == nil })
-	if !p.over() || !inProgress || !p.record.EndingSince.IsZero() {
+	if !p.isEnding() || !inProgress || !p.record.EndingSince.IsZero() {
 		return nil
 	}
 	p.record.EndingSince = metav1.NewTime(p.clock.Now())
@@ -36,13 +36,13 @@ func (p *pass) noteEnding(ctx context.Context) error {
 }
 
 // hasWaitedEnough reports whether an operation that is ending should stop waiting for its machines.
-func (p *pass) hasWaitedEnough() bool {
+func (p *reconcileState) hasWaitedEnough() bool {
 	return !p.record.EndingSince.IsZero() && p.clock.Since(p.record.EndingSince.Time) > recoveryTime
 }
 
 // failureMessage returns why the operation has failed, or an empty string.
-func (p *pass) failure() string {
-	if why := p.inVain(); why != "" {
+func (p *reconcileState) failureMessage() string {
+	if why := p.firstMachineFailure(); why != "" {
 		return why
 	}
 	since := p.op.GetCreationTimestamp().Time
@@ -56,7 +56,7 @@ func (p *pass) failure() string {
 }
 
 // firstMachineFailure returns the failure message of the first failed machine, or an empty string.
-func (p *pass) inVain() string {
+func (p *reconcileState) firstMachineFailure() string {
 	for _, t := range p.record.Turns {
 		if t.Failed != "" {
 			return t.Failed
@@ -66,29 +66,29 @@ func (p *pass) inVain() string {
 }
 
 // stop ends the operation early, as Failed or Cancelled. The deletion of its cluster counts as a cancellation.
-func (p *pass) stop(ctx context.Context) error {
-	if p.record.Why = p.failure(); p.record.Why == "" || p.calledOff() {
+func (p *reconcileState) stop(ctx context.Context) error {
+	if p.record.Why = p.failureMessage(); p.record.Why == "" || p.isCanceled() {
 		return p.end(ctx, v1alpha1.OperationCancelled)
 	}
 	return p.end(ctx, v1alpha1.OperationFailed)
 }
 
 // end releases the locks, records the final phase and removes the finalizer.
-func (p *pass) end(ctx context.Context, phase v1alpha1.OperationPhase) error {
-	if err := p.giveAllBack(ctx); err != nil {
+func (p *reconcileState) end(ctx context.Context, phase v1alpha1.OperationPhase) error {
+	if err := p.releaseAllLocks(ctx); err != nil {
 		return err
 	}
 	now := metav1.NewTime(p.clock.Now())
 	p.record.Phase, p.record.At, p.record.Retry = phase, &now, p.op.GetAnnotations()[v1alpha1.AnnotationRetry]
-	p.finished()
+	p.markFinished()
 	return p.write(ctx, func() { meta.RemoveFinalizer(p.op, v1alpha1.FinalizerOperation) })
 }
 
 // retryIfRequested restarts a failed operation if its retry annotation has a new value, and reports whether it did. The retry covers the
 // machines that failed or were not processed.
-func (p *pass) again(ctx context.Context) (bool, error) {
+func (p *reconcileState) retryIfRequested(ctx context.Context) (bool, error) {
 	retry := p.op.GetAnnotations()[v1alpha1.AnnotationRetry]
-	if p.record.Phase != v1alpha1.OperationFailed || retry == "" || retry == p.record.Retry || p.calledOff() {
+	if p.record.Phase != v1alpha1.OperationFailed || retry == "" || retry == p.record.Retry || p.isCanceled() {
 		return false, nil
 	}
 	p.record.Turns = slices.DeleteFunc(p.record.Turns, func(t v1alpha1.OperationTurn) bool { return t.Failed != "" })
@@ -100,11 +100,11 @@ func (p *pass) again(ctx context.Context) (bool, error) {
 
 // deleteAfterTTL has a finished operation deleted when its TTL has expired. A provider may not delete its own kinds, so it adds a
 // reference to a nonexistent owner. The garbage collector then deletes the operation, unless it has another owner.
-func (p *pass) retire(ctx context.Context) (reconcile.Result, error) {
+func (p *reconcileState) deleteAfterTTL(ctx context.Context) (reconcile.Result, error) {
 	before := p.op.Status.DeepCopy()
-	p.finished() // The provider may have stopped before it updated the status.
+	p.markFinished() // The provider may have stopped before it updated the status.
 	ttl := p.op.Spec.TTLSecondsAfterFinished
-	if err := p.show(ctx, before); err != nil || ttl == nil || meta.WasDeleted(p.op) {
+	if err := p.updateStatus(ctx, before); err != nil || ttl == nil || meta.WasDeleted(p.op) {
 		return reconcile.Result{}, err
 	}
 	if left := time.Duration(*ttl)*time.Second - p.clock.Since(p.record.At.Time); left > 0 {

@@ -33,9 +33,9 @@ func (w *world) upgraded(m *fakecluster.Machine) {
 	w.must(w.mgmt.Status().Update(context.Background(), mg))
 }
 
-// TestFailed: a machine that boots the newer Talos again ends the operation before the next one has its turn. A person who has set the
+// TestFailedMachineStopsOperation: a machine that boots the newer Talos again ends the operation before the next one has its turn. A person who has set the
 // annotation that the message names sees it go on with that machine, once.
-func TestFailed(t *testing.T) {
+func TestFailedMachineStopsOperation(t *testing.T) {
 	w := newWorld(t, 3, v1alpha1.TalosOperationSpec{
 		Kind: v1alpha1.OperationRollback, Targets: v1alpha1.OperationTargets{Machines: []string{"cp-2", "cp-3"}},
 	})
@@ -108,8 +108,8 @@ func TestDeadline(t *testing.T) {
 	}
 }
 
-// TestDeadlineAfterAll: an operation whose machines all had their turns has succeeded, however late somebody looks at it.
-func TestDeadlineAfterAll(t *testing.T) {
+// TestCompletedOperationSucceedsAfterDeadline: an operation whose machines all had their turns has succeeded, however late somebody looks at it.
+func TestCompletedOperationSucceedsAfterDeadline(t *testing.T) {
 	limit, spec := int64(time.Hour.Seconds()), on(v1alpha1.OperationReboot, "w-1")
 	spec.ActiveDeadlineSeconds = &limit
 	w := newWorld(t, 1, spec)
@@ -123,8 +123,8 @@ func TestDeadlineAfterAll(t *testing.T) {
 	}
 }
 
-// TestRejected: what can never begin is over at once, so that it keeps nothing else from its turn.
-func TestRejected(t *testing.T) {
+// TestInvalidOperationIsRejected: what can never begin is over at once, so that it keeps nothing else from its turn.
+func TestInvalidOperationIsRejected(t *testing.T) {
 	for name, spec := range map[string]v1alpha1.TalosOperationSpec{
 		"NoSuchMachine": {Kind: v1alpha1.OperationReboot, Targets: v1alpha1.OperationTargets{Machines: []string{"cp-9"}}, Paused: true},
 		"ControlPlane":  {Kind: v1alpha1.OperationReset, Targets: v1alpha1.OperationTargets{Machines: []string{"cp-1"}}},
@@ -151,13 +151,13 @@ func TestRejected(t *testing.T) {
 	}
 }
 
-// TestFarewell: once the provider was told to stop, an operation says that nobody takes it any further, until somebody does.
-func TestFarewell(t *testing.T) {
+// TestProviderShutdownIsReported: once the provider was told to stop, an operation says that nobody takes it any further, until somebody does.
+func TestProviderShutdownIsReported(t *testing.T) {
 	w := newWorld(t, 3, everybody(v1alpha1.OperationReboot))
 	w.until("it runs", w.is(v1alpha1.OperationRunning))
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
-	w.must(farewell{reader: w.mgmt, kube: w.mgmt, clock: w.clock}.Start(stopped))
+	w.must(shutdownReporter{reader: w.mgmt, kube: w.mgmt, clock: w.clock}.Start(stopped))
 	if c := w.operation().Status.GetCondition(v1alpha1.TypePaused); c.Reason != reasons.ShuttingDown || c.Status != corev1.ConditionTrue {
 		t.Errorf("it says %+v", c)
 	}

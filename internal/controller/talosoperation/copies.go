@@ -20,19 +20,19 @@ import (
 )
 
 // purposeCopy is the purpose of the background call that copies etcd data.
-const copying = "copy"
+const purposeCopy = "copy"
 
-func (p *pass) copyKey() string {
-	return facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(p.op.GetUID()), Purpose: copying}.String()
+func (p *reconcileState) copyKey() string {
+	return facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(p.op.GetUID()), Purpose: purposeCopy}.String()
 }
 
 // observeCopies adds the copies that this restore has saved, and the stopped members that have no data. The store is the only record of the
 // copies, so a crash cannot make the restore count a copy that does not exist.
-func (p *pass) observeCopies(
+func (p *reconcileState) observeCopies(
 	ctx context.Context,
 	clients wiring.Clients,
 	f facts.Cluster,
-	keeper *snapshotstore.Keeper,
+	keeper *snapshotstore.Repository,
 	r *restore.Restore,
 ) error {
 	// Check this before listing the store. Otherwise, a copy that finishes in between would be made twice.
@@ -66,16 +66,16 @@ func (p *pass) observeCopies(
 }
 
 // saveNext starts to copy the etcd data of the next unsaved machine in the background, and reports the previous failure if there is one.
-func (p *pass) saveNext(
+func (p *reconcileState) saveNext(
 	ctx context.Context,
 	cluster *v1alpha1.TalosCluster,
 	clients wiring.Clients,
 	f facts.Cluster,
-	keeper *snapshotstore.Keeper,
+	keeper *snapshotstore.Repository,
 	r restore.Restore,
 	message string,
 ) (reconcile.Result, error) {
-	if r.Named == "" && r.Snapshot != "" && !r.Begun(f) { // The new copy may be more recent than the selected snapshot.
+	if r.Named == "" && r.Snapshot != "" && !r.HasStarted(f) { // The new copy may be more recent than the selected snapshot.
 		p.record.Restore = v1alpha1.RestoreRecord{}
 		if err := p.write(ctx, func() {}); err != nil {
 			return reconcile.Result{}, err
@@ -91,10 +91,10 @@ func (p *pass) saveNext(
 		})
 	}
 	if failure != nil && last == call {
-		return p.stuck(failure), p.giveBack(ctx)
+		return p.markStepFailed(failure), p.releaseUnusedLocks(ctx)
 	}
-	p.planned(nil)
-	p.running(message)
+	p.markPlanned(nil)
+	p.markRunning(message)
 	if p.copyRuns {
 		return reconcile.Result{RequeueAfter: p.wait}, nil
 	}
@@ -102,7 +102,7 @@ func (p *pass) saveNext(
 }
 
 // describeCopy returns the description of the nth copy, without the fields that depend on its content.
-func (p *pass) describeCopy(cluster *v1alpha1.TalosCluster, source restore.Source, n int) snapshotstore.Snapshot {
+func (p *reconcileState) describeCopy(cluster *v1alpha1.TalosCluster, source restore.Source, n int) snapshotstore.Snapshot {
 	live, _ := source.Machine.Live.Get()
 	version, _ := live.TalosVersion.Get()
 	at := source.Position
@@ -114,7 +114,7 @@ func (p *pass) describeCopy(cluster *v1alpha1.TalosCluster, source restore.Sourc
 }
 
 // saveCopy stores the etcd data of a machine. A damaged or foreign database is stored too, because the restore is about to wipe it.
-func saveCopy(ctx context.Context, keeper *snapshotstore.Keeper, m act.Machine, source restore.Source, s snapshotstore.Snapshot) error {
+func saveCopy(ctx context.Context, keeper *snapshotstore.Repository, m act.Machine, source restore.Source, s snapshotstore.Snapshot) error {
 	db, err := fetchDatabase(ctx, m, source)
 	if err != nil {
 		live, _ := source.Machine.Live.Get()
@@ -153,7 +153,7 @@ func fetchDatabase(ctx context.Context, m act.Machine, source restore.Source) (*
 }
 
 // findSnapshot returns the snapshot that the operation names, or else the snapshot with the most recent data.
-func (p *pass) findSnapshot(ctx context.Context, f facts.Cluster, keeper *snapshotstore.Keeper) (snapshotstore.Snapshot, error) {
+func (p *reconcileState) findSnapshot(ctx context.Context, f facts.Cluster, keeper *snapshotstore.Repository) (snapshotstore.Snapshot, error) {
 	if name := p.op.Spec.Restore.Snapshot; name != "" {
 		return keeper.Get(ctx, name)
 	}

@@ -26,7 +26,7 @@ func TestRestoreFromTalosctlSnapshot(t *testing.T) {
 			meta.SetExternalName(c, "id")
 			w.must(w.mgmt.Update(t.Context(), c))
 			w.must(store.Put(t.Context(), "prod/db.snapshot", bytes.NewReader(file)))
-			w.kept = snapshotstore.NewKeeper(store, "prod", snapshotstore.Keys{})
+			w.kept = snapshotstore.NewRepository(store, "prod", snapshotstore.Keys{})
 			w.loseQuorum()
 			w.requireCopiesBeforeWipes()
 			if name == "Intact" {

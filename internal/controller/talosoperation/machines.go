@@ -28,59 +28,59 @@ import (
 )
 
 // reconcileMachines advances an operation that processes machines in order, by one step for each current machine.
-func (p *pass) inTurns(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
-	if stale, err := p.ask(ctx, f); err != nil || stale {
+func (p *reconcileState) reconcileMachines(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
+	if stale, err := p.loadTargets(ctx, f); err != nil || stale {
 		return reconcile.Result{RequeueAfter: min(requeue.Soon, p.wait)}, err
 	}
-	if err := p.noteEnding(ctx); err != nil {
+	if err := p.recordEnding(ctx); err != nil {
 		return reconcile.Result{}, err
 	}
-	p.steps = p.asked.Steps(f)
-	next := operation.Next(f, p.asked)
-	started := slices.DeleteFunc(slices.Clone(next), func(id facts.MachineID) bool { return p.asked.Turns[id].BootID == "" })
+	p.steps = p.request.Steps(f)
+	next := operation.Next(f, p.request)
+	started := slices.DeleteFunc(slices.Clone(next), func(id facts.MachineID) bool { return p.request.Turns[id].BootID == "" })
 	return p.advance(ctx, cluster, f, next, started)
 }
 
 // advance ends the operation, or continues with the machines in next. started is the subset of next that is already in progress.
-func (p *pass) advance(
+func (p *reconcileState) advance(
 	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, next, started []facts.MachineID,
 ) (reconcile.Result, error) {
 	switch {
-	case len(next) == 0 && p.achieved(): // The deadline no longer applies.
+	case len(next) == 0 && p.hasSucceeded(): // The deadline no longer applies.
 		return reconcile.Result{}, p.succeed(ctx, f)
-	case p.over() && len(started) == 0, f.Gone && (p.over() || len(started) > 0):
-		return reconcile.Result{}, p.breakOff(ctx)
-	case p.over(): // Start no more machines: they would only acquire and release the lock.
+	case p.isEnding() && len(started) == 0, f.Gone && (p.isEnding() || len(started) > 0):
+		return reconcile.Result{}, p.abort(ctx)
+	case p.isEnding(): // Start no more machines: they would only acquire and release the lock.
 		next = started
 	case len(next) > len(started) || len(started) == 0:
-		if held, err := p.judged(ctx, f); err != nil {
+		if held, err := p.checkBlocked(ctx, f); err != nil {
 			return reconcile.Result{}, err
 		} else if held {
 			next = started
 		}
 	}
-	if p.asked.Down == step.Install && len(next) > 0 {
+	if p.request.Down == step.Install && len(next) > 0 {
 		return p.reinstall(ctx, next[0])
 	}
-	return p.runAll(ctx, cluster, next, operation.Together(f, p.asked))
+	return p.runAll(ctx, cluster, next, operation.MaxConcurrent(f, p.request))
 }
 
 // succeed ends an operation that has finished with every machine.
-func (p *pass) succeed(ctx context.Context, f facts.Cluster) error {
-	if p.asked.Down == step.Defragment {
+func (p *reconcileState) succeed(ctx context.Context, f facts.Cluster) error {
+	if p.request.Down == step.Defragment {
 		p.record.Notice = operation.AlarmNotice(f)
 	}
 	return p.end(ctx, v1alpha1.OperationSucceeded)
 }
 
 // hasSucceeded reports whether at least one machine was processed, none has failed, and the operation is not canceled.
-func (p *pass) achieved() bool {
-	return len(p.record.Turns) > 0 && p.inVain() == "" && !p.calledOff()
+func (p *reconcileState) hasSucceeded() bool {
+	return len(p.record.Turns) > 0 && p.firstMachineFailure() == "" && !p.isCanceled()
 }
 
 // abort withdraws pending reinstall confirmations and ends the operation early. It is called when no machine needs further steps.
-func (p *pass) breakOff(ctx context.Context) error {
-	if err := p.withdraw(ctx); err != nil {
+func (p *reconcileState) abort(ctx context.Context) error {
+	if err := p.cancelReinstalls(ctx); err != nil {
 		return err
 	}
 	return p.stop(ctx)
@@ -88,9 +88,9 @@ func (p *pass) breakOff(ctx context.Context) error {
 
 // releaseUnusedLocks releases the reversible locks of machines that are not recorded as in progress. Otherwise, other work would be
 // blocked until those locks expire.
-func (p *pass) giveBack(ctx context.Context) error {
-	return p.eachLock(ctx, func(has clusterlock.Holder) error {
-		if turn := p.asked.Turns[facts.MachineID(has.Part)]; turn.BootID != "" && !turn.Done {
+func (p *reconcileState) releaseUnusedLocks(ctx context.Context) error {
+	return p.forEachLock(ctx, func(has clusterlock.Holder) error {
+		if turn := p.request.Turns[facts.MachineID(has.Part)]; turn.BootID != "" && !turn.Done {
 			return nil
 		}
 		irreversible := (*disruption.IrreversibleError)(nil)
@@ -103,12 +103,12 @@ func (p *pass) giveBack(ctx context.Context) error {
 
 // releaseAllLocks releases every lock of an operation that ends. This includes irreversible locks, which do not expire while the
 // operation object exists.
-func (p *pass) giveAllBack(ctx context.Context) error {
-	return p.eachLock(ctx, func(has clusterlock.Holder) error { return p.locks.Release(ctx, clusterOf(p.op), has) })
+func (p *reconcileState) releaseAllLocks(ctx context.Context) error {
+	return p.forEachLock(ctx, func(has clusterlock.Holder) error { return p.locks.Release(ctx, clusterOf(p.op), has) })
 }
 
 // forEachLock calls do for each lock holder of this operation: the operation itself, or one holder per worker in a shared lock.
-func (p *pass) eachLock(ctx context.Context, do func(clusterlock.Holder) error) error {
+func (p *reconcileState) forEachLock(ctx context.Context, do func(clusterlock.Holder) error) error {
 	now, err := p.locks.Peek(ctx, clusterOf(p.op))
 	if err != nil || now == nil {
 		return err
@@ -125,20 +125,20 @@ func (p *pass) eachLock(ctx context.Context, do func(clusterlock.Holder) error) 
 }
 
 // checkBlocked reports whether the next machine is blocked. If so, it sets the reason in the status and releases unused locks.
-func (p *pass) judged(ctx context.Context, f facts.Cluster) (bool, error) {
+func (p *reconcileState) checkBlocked(ctx context.Context, f facts.Cluster) (bool, error) {
 	others, err := survey.Operations(ctx, p.reader, clusterOf(p.op), p.op)
 	if err != nil {
 		return false, err
 	}
-	held, err := p.holds(ctx, operation.Judge(f, p.asked, others))
+	held, err := p.reportIfBlocked(ctx, operation.Validate(f, p.request, others))
 	if err != nil || !held {
 		return false, err
 	}
-	return true, p.giveBack(ctx)
+	return true, p.releaseUnusedLocks(ctx)
 }
 
 // loadTargets determines the target machines and their progress. It reports whether the cached facts predate one of the targets.
-func (p *pass) ask(ctx context.Context, f facts.Cluster) (stale bool, err error) {
+func (p *reconcileState) loadTargets(ctx context.Context, f facts.Cluster) (stale bool, err error) {
 	l := &v1alpha1.TalosMachineList{}
 	if err := p.reader.List(ctx, l, client.InNamespace(p.op.GetNamespace())); err != nil {
 		return false, fmt.Errorf("cannot list the TalosMachines of namespace %q: %w", p.op.GetNamespace(), err)
@@ -146,9 +146,9 @@ func (p *pass) ask(ctx context.Context, f facts.Cluster) (stale bool, err error)
 	if !f.Gone && !f.Teardown {
 		p.failDeletedMachines(l.Items)
 	}
-	p.asked = operation.Operation{
+	p.request = operation.Operation{
 		Down:  spec.Steps[p.op.Spec.Kind],
-		Turns: map[facts.MachineID]operation.Turn{}, Stopped: p.isPaused() || p.over(), Abandoned: p.hasWaitedEnough(),
+		Turns: map[facts.MachineID]operation.MachineProgress{}, Stopped: p.isPaused() || p.isEnding(), Abandoned: p.hasWaitedEnough(),
 	}
 	targets, missing, err := spec.Targets(p.op, l.Items)
 	if err != nil {
@@ -162,30 +162,30 @@ func (p *pass) ask(ctx context.Context, f facts.Cluster) (stale bool, err error)
 			continue
 		}
 		p.machines[id] = m
-		p.asked.Targets = append(p.asked.Targets, id)
+		p.request.Targets = append(p.request.Targets, id)
 		if t := p.record.Turn(m.GetName()); t != nil {
-			p.asked.Turns[id] = operation.Turn{BootID: t.BootID, Talos: t.Talos, NodeBefore: facts.Readiness(t.NodeBefore), Done: t.Ended != nil}
+			p.request.Turns[id] = operation.MachineProgress{BootID: t.BootID, Talos: t.Talos, NodeBefore: facts.Readiness(t.NodeBefore), Done: t.Ended != nil}
 		}
 	}
 	if len(p.record.Turns) == 0 { // A machine that is missing after the start was removed in the meantime.
-		p.asked.Missing = missing
+		p.request.Missing = missing
 	}
-	p.asked.RollbackTo = p.rollbackVersion(f)
+	p.request.RollbackTo = p.rollbackVersion(f)
 	return stale, nil
 }
 
 // rollbackVersion returns the target version of a rollback, or an empty string for other operations.
-func (p *pass) rollbackVersion(f facts.Cluster) string {
-	if p.asked.Down != step.Rollback {
+func (p *reconcileState) rollbackVersion(f facts.Cluster) string {
+	if p.request.Down != step.Rollback {
 		return ""
 	}
 	return cmp.Or(ptr.Deref(p.op.Spec.Rollback, v1alpha1.RollbackParameters{}).TalosVersion, p.record.RollbackTo,
-		operation.DefaultRollbackVersion(f, p.asked))
+		operation.DefaultRollbackVersion(f, p.request))
 }
 
 // failDeletedMachines fails the machines in progress whose TalosMachine is gone. A Reinstall also fails for one that is being deleted,
 // because it does not use the runner.
-func (p *pass) failDeletedMachines(machines []v1alpha1.TalosMachine) {
+func (p *reconcileState) failDeletedMachines(machines []v1alpha1.TalosMachine) {
 	now := metav1.NewTime(p.clock.Now())
 	for i := range p.record.Turns {
 		t := &p.record.Turns[i]
@@ -198,7 +198,7 @@ func (p *pass) failDeletedMachines(machines []v1alpha1.TalosMachine) {
 }
 
 // runAll advances the given machines by one step. maxConcurrent limits how many workers of the cluster are disrupted at once.
-func (p *pass) runAll(
+func (p *reconcileState) runAll(
 	ctx context.Context, cluster *v1alpha1.TalosCluster, next []facts.MachineID, maxConcurrent int,
 ) (reconcile.Result, error) {
 	if len(next) == 0 {
@@ -209,7 +209,7 @@ func (p *pass) runAll(
 	for _, id := range next {
 		mg := p.machines[id]
 		w := disruption.Work{
-			Cluster: clusterOf(p.op), By: p.holder(string(p.asked.Down)), ConnectErr: connectErr, Access: p.asked.Access(),
+			Cluster: clusterOf(p.op), By: p.holder(string(p.request.Down)), ConnectErr: connectErr, Access: p.request.Access(),
 			Inputs: act.Inputs{Object: mg},
 		}
 		if mg.Spec.ForProvider.Role == v1alpha1.RoleWorker {
@@ -218,49 +218,51 @@ func (p *pass) runAll(
 		if connectErr == nil {
 			w.Clients, w.Drain = clients, eviction.OptionsOf(mg.Spec.ForProvider.Drain, clients.Drain())
 		}
-		o, err := p.runner.Run(ctx, w, taking{p, id})
+		o, err := p.runner.Run(ctx, w, machineWorkflow{p, id})
 		if o.Result == step.Finished && err == nil {
-			err = p.ended(ctx, o.Seen, id)
+			err = p.recordMachineEnd(ctx, o.Observed, id)
 		}
-		r, err := p.told(mg.GetName(), o, err)
+		r, err := p.newReport(mg.GetName(), o, err)
 		if err != nil {
 			return reconcile.Result{}, err
 		}
 		reports = append(reports, r)
 	}
-	return p.tell(reports...), nil
+	return p.applyReports(reports...), nil
 }
 
 // machineWorkflow is the workflow of an operation for one machine.
-type taking struct {
-	*pass
+type machineWorkflow struct {
+	*reconcileState
 	id facts.MachineID
 }
 
 // Record implements act.Recorder for the step Note.
-func (v taking) Record(ctx context.Context, d step.Act, f facts.Cluster) error {
+func (v machineWorkflow) Record(ctx context.Context, d step.Act, f facts.Cluster) error {
 	m, _ := f.Machine(d.Machine)
-	return v.begin(ctx, m)
+	return v.recordMachineStart(ctx, m)
 }
 
 // Exempt exempts a machine that is already in progress, so that its steps can be completed or undone.
-func (v taking) Exempt(bool) disruption.Exemption {
-	if v.asked.Turns[v.id].BootID != "" {
+func (v machineWorkflow) Exempt(bool) disruption.Exemption {
+	if v.request.Turns[v.id].BootID != "" {
 		return disruption.Underway
 	}
 	return disruption.NotExempt
 }
 
 // Next implements disruption.Workflow.
-func (v taking) Next(f facts.Cluster) step.Decision { return operation.Take(f, v.id, v.asked) }
+func (v machineWorkflow) Next(f facts.Cluster) step.Decision {
+	return operation.NextStep(f, v.id, v.request)
+}
 
 // recordMachineStart records the start time and boot ID of a machine. It also adds the finalizer, which retains the operation until it
 // ends.
-func (p *pass) begin(ctx context.Context, m facts.Machine) error {
+func (p *reconcileState) recordMachineStart(ctx context.Context, m facts.Machine) error {
 	live, _ := m.Live.Get()
 	boot, _ := live.BootID.Get()
 	talos, _ := live.TalosVersion.Get()
-	p.record.RollbackTo = p.asked.RollbackTo
+	p.record.RollbackTo = p.request.RollbackTo
 	p.record.Turns = append(p.record.Turns, v1alpha1.OperationTurn{
 		Machine: m.Name, BootID: boot, Talos: talos, NodeBefore: string(m.Readiness()), Began: metav1.NewTime(p.clock.Now()),
 	})
@@ -269,9 +271,9 @@ func (p *pass) begin(ctx context.Context, m facts.Machine) error {
 
 // recordMachineEnd records that the workflow of a machine has finished. If the machine was deferred, its entry is removed so that it is
 // processed again.
-func (p *pass) ended(ctx context.Context, f facts.Cluster, id facts.MachineID) error {
+func (p *reconcileState) recordMachineEnd(ctx context.Context, f facts.Cluster, id facts.MachineID) error {
 	name := p.machines[id].GetName()
-	if !operation.Took(f, id, p.asked) {
+	if !operation.IsMachineDone(f, id, p.request) {
 		p.record.Turns = slices.DeleteFunc(p.record.Turns, func(t v1alpha1.OperationTurn) bool { return t.Machine == name })
 		return p.write(ctx, func() {})
 	}
@@ -279,8 +281,8 @@ func (p *pass) ended(ctx context.Context, f facts.Cluster, id facts.MachineID) e
 	if p.record.Turn(name) == nil { // The machine is being removed and was skipped.
 		p.record.Turns = append(p.record.Turns, v1alpha1.OperationTurn{Machine: name, Began: now})
 	}
-	p.record.RollbackTo = p.asked.RollbackTo
+	p.record.RollbackTo = p.request.RollbackTo
 	turn := p.record.Turn(name)
-	turn.Ended, turn.Failed = &now, operation.Failure(f, id, p.asked)
+	turn.Ended, turn.Failed = &now, operation.Failure(f, id, p.request)
 	return p.write(ctx, func() {})
 }

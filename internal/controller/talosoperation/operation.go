@@ -39,19 +39,19 @@ type reconciler struct {
 	open   wiring.Opener
 	wait   time.Duration
 	// snapshots opens the snapshot store of a cluster, and background runs the snapshot transfers.
-	snapshots  func(ctx context.Context, cluster *v1alpha1.TalosCluster) (*snapshotstore.Keeper, error)
+	snapshots  func(ctx context.Context, cluster *v1alpha1.TalosCluster) (*snapshotstore.Repository, error)
 	background *act.Background
 }
 
 // reconcileState holds the state of one reconcile of a TalosOperation.
-type pass struct {
+type reconcileState struct {
 	*reconciler
 
 	op     *v1alpha1.TalosOperation
 	record v1alpha1.OperationRecord
 	// machines holds the target TalosMachines by ID.
 	machines map[facts.MachineID]*v1alpha1.TalosMachine
-	asked    operation.Operation
+	request  operation.Operation
 	// steps describes the planned steps to users.
 	steps []string
 	// copyRuns is true if etcd data was being copied when the snapshot store was listed.
@@ -68,30 +68,30 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	p := &pass{reconciler: r, op: op, record: record}
+	p := &reconcileState{reconciler: r, op: op, record: record}
 	before := op.Status.DeepCopy()
 	op.Status.BlockedDrain = nil
 	if record.Phase != "" {
-		again, err := p.again(ctx)
+		again, err := p.retryIfRequested(ctx)
 		if err != nil {
 			return reconcile.Result{}, err
 		}
 		if !again {
-			return p.retire(ctx)
+			return p.deleteAfterTTL(ctx)
 		}
 	}
-	after, err := p.next(ctx)
-	if p.isPaused() || p.over() { // Leave the lock queue, because an unneeded entry blocks other work.
+	after, err := p.runNextStep(ctx)
+	if p.isPaused() || p.isEnding() { // Leave the lock queue, because an unneeded entry blocks other work.
 		err = errors.Join(err, r.locks.Withdraw(ctx, clusterOf(op), p.holder("")))
 	}
 	if kerrors.IsConflict(err) {
 		return reconcile.Result{RequeueAfter: min(requeue.Soon, r.wait)}, nil
 	}
-	return after, errors.Join(err, p.show(ctx, before))
+	return after, errors.Join(err, p.updateStatus(ctx, before))
 }
 
 // runNextStep runs the next step for the kind of the operation.
-func (p *pass) next(ctx context.Context) (reconcile.Result, error) {
+func (p *reconcileState) runNextStep(ctx context.Context) (reconcile.Result, error) {
 	key, cluster := clusterOf(p.op), &v1alpha1.TalosCluster{}
 	if err := p.kube.Get(ctx, key, cluster); client.IgnoreNotFound(err) != nil {
 		return reconcile.Result{}, fmt.Errorf("cannot get TalosCluster %q: %w", key.Name, err)
@@ -111,17 +111,17 @@ func (p *pass) next(ctx context.Context) (reconcile.Result, error) {
 	case v1alpha1.OperationRenewCredentials:
 		return p.renew(ctx, cluster, f)
 	default:
-		return p.inTurns(ctx, cluster, f)
+		return p.reconcileMachines(ctx, cluster, f)
 	}
 }
 
 // holder returns the lock holder of the operation with the given purpose.
-func (p *pass) holder(purpose string) clusterlock.Holder {
+func (p *reconcileState) holder(purpose string) clusterlock.Holder {
 	return clusterlock.Holder{Kind: v1alpha1.TalosOperationKind, Name: p.op.GetName(), UID: p.op.GetUID(), Purpose: purpose}
 }
 
 // write saves the record, after change has modified the metadata. It fails if the object has changed since it was read.
-func (p *pass) write(ctx context.Context, change func()) error {
+func (p *reconcileState) write(ctx context.Context, change func()) error {
 	before := p.op.DeepCopy()
 	if err := p.op.SetOperationRecord(p.record); err != nil {
 		return err

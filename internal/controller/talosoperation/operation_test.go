@@ -55,7 +55,7 @@ type world struct {
 	together, most int
 
 	// kept are the snapshots of the cluster. Shut is why they cannot be reached.
-	kept *snapshotstore.Keeper
+	kept *snapshotstore.Repository
 	shut error
 }
 
@@ -66,7 +66,7 @@ func newWorld(t *testing.T, controlPlanes int, spec v1alpha1.TalosOperationSpec)
 		Cluster: fakecluster.New(t),
 		t:       t,
 		clock:   kit.FakeClock(),
-		kept:    snapshotstore.NewKeeper(snapshotstore.Directory(t.TempDir()), "prod", snapshotstore.Keys{}),
+		kept:    snapshotstore.NewRepository(snapshotstore.Directory(t.TempDir()), "prod", snapshotstore.Keys{}),
 	}
 	w.mgmt = kit.FakeManagement(t, w.counting())
 	w.create(&v1alpha1.TalosCluster{
@@ -166,7 +166,7 @@ func (c clients) Bundle() *machineconfig.Bundle {
 	c.w.must(c.w.mgmt.Get(context.Background(), types.NamespacedName{Namespace: namespace, Name: connect.PKISecretName(clusterName)}, s))
 	b, err := machineconfig.ParseBundle(s.Data[connect.PKISecretKey])
 	c.w.must(err)
-	b, err = b.Rotating(s.Data[connect.PKIRotationKey])
+	b, err = b.WithRotation(s.Data[connect.PKIRotationKey])
 	c.w.must(err)
 	return b
 }
@@ -198,7 +198,9 @@ func (w *world) start() {
 	w.reconciler = &reconciler{
 		kube: w.mgmt, reader: w.mgmt, survey: s, cache: s.Cache(), clock: w.clock, events: event.NewNopRecorder(), wait: requeue.Interval,
 		locks: locks, runner: disruption.NewRunner(locks, s, s.Cache(), act.New(w.mgmt, w.clock, background)),
-		background: background, snapshots: func(context.Context, *v1alpha1.TalosCluster) (*snapshotstore.Keeper, error) { return w.kept, w.shut },
+		background: background, snapshots: func(context.Context, *v1alpha1.TalosCluster) (*snapshotstore.Repository, error) {
+			return w.kept, w.shut
+		},
 		open: func(context.Context, *v1alpha1.TalosCluster, bool) (wiring.Clients, error) { return clients{w: w}, nil },
 	}
 }
@@ -213,8 +215,8 @@ func (w *world) quiet() {
 	defer cancel()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for running(step.Defragment) || running(step.Snapshot) || running(step.Step(v1alpha1.OperationRestore)) || running(verifying) ||
-		running(copying) {
+	for running(step.Defragment) || running(step.Snapshot) || running(step.Step(v1alpha1.OperationRestore)) || running(purposeVerify) ||
+		running(purposeCopy) {
 		select {
 		case <-ctx.Done():
 			w.t.Fatal("what was begun in the background does not end")
@@ -346,8 +348,8 @@ func TestRebootWithoutACNI(t *testing.T) {
 	w.wantBoots("cp-1 1, cp-2 1, cp-3 1, w-1 1")
 }
 
-// TestTogether: of many workers one has its turn first, and then as many at a time as a rollout may change.
-func TestTogether(t *testing.T) {
+// TestWorkersRunConcurrently: of many workers one has its turn first, and then as many at a time as a rollout may change.
+func TestWorkersRunConcurrently(t *testing.T) {
 	spec := v1alpha1.TalosOperationSpec{Kind: v1alpha1.OperationReboot, Targets: v1alpha1.OperationTargets{Role: v1alpha1.RoleWorker}}
 	begin := func(t *testing.T, more, together int) *world {
 		w := newWorld(t, 1, spec)
@@ -377,9 +379,9 @@ func TestTogether(t *testing.T) {
 	})
 }
 
-// TestParked: an operation that waits for an odd number of control planes holds nothing, so that its cure gets through, and goes on by
+// TestDeferredOperationHoldsNoLock: an operation that waits for an odd number of control planes holds nothing, so that its cure gets through, and goes on by
 // itself then.
-func TestParked(t *testing.T) {
+func TestDeferredOperationHoldsNoLock(t *testing.T) {
 	w := newWorld(t, 4, v1alpha1.TalosOperationSpec{
 		Kind: v1alpha1.OperationReboot, Targets: v1alpha1.OperationTargets{Machines: []string{"w-1"}},
 	})
@@ -396,8 +398,8 @@ func TestParked(t *testing.T) {
 	w.wantBoots("cp-1 0, cp-2 0, cp-3 0, cp-4 0, w-1 1")
 }
 
-// TestPausedLeavesTheLine: whoever waits for the lock and is paused does not keep others from it.
-func TestPausedLeavesTheLine(t *testing.T) {
+// TestPausedOperationLeavesLockQueue: whoever waits for the lock and is paused does not keep others from it.
+func TestPausedOperationLeavesLockQueue(t *testing.T) {
 	w := newWorld(t, 3, everybody(v1alpha1.OperationReboot))
 	locks := clusterlock.New(w.mgmt, w.mgmt, w.clock)
 	lease := types.NamespacedName{Namespace: namespace, Name: clusterlock.LeaseName(clusterName)}
@@ -416,9 +418,9 @@ func TestPausedLeavesTheLine(t *testing.T) {
 	}
 }
 
-// TestStoppedBeforeItsTurn stops an operation that has the lock, whose process has died before it wrote down whose turn it is. Others would
+// TestStopBeforeFirstMachineReleasesLock stops an operation that has the lock, whose process has died before it wrote down whose turn it is. Others would
 // wait five minutes for a lock that nobody needs.
-func TestStoppedBeforeItsTurn(t *testing.T) {
+func TestStopBeforeFirstMachineReleasesLock(t *testing.T) {
 	for phase, how := range map[v1alpha1.OperationPhase]func(*v1alpha1.TalosOperation){
 		v1alpha1.OperationPaused:    func(op *v1alpha1.TalosOperation) { op.Spec.Paused = true },
 		v1alpha1.OperationCancelled: func(op *v1alpha1.TalosOperation) { op.Spec.Cancel = true },

@@ -19,7 +19,7 @@ import (
 
 // reinstall sets the rejoin annotation, which confirms that a machine may be reinstalled. The TalosMachine controller performs the
 // install and applies its own guards.
-func (p *pass) reinstall(ctx context.Context, id facts.MachineID) (reconcile.Result, error) {
+func (p *reconcileState) reinstall(ctx context.Context, id facts.MachineID) (reconcile.Result, error) {
 	f, err := p.survey.Cluster(ctx, clusterOf(p.op), id) // A survey queries a worker only if it is the target.
 	if err != nil {
 		return reconcile.Result{}, fmt.Errorf("cannot survey the cluster: %w", err)
@@ -31,32 +31,32 @@ func (p *pass) reinstall(ctx context.Context, id facts.MachineID) (reconcile.Res
 	switch state, refusal := operation.Reinstall(f, m, turn != nil, ready.Status == corev1.ConditionTrue); state {
 	case operation.Rejoined:
 		turn.Ended = new(metav1.NewTime(p.clock.Now()))
-		p.running(m.Name + " has rejoined the cluster")
+		p.markRunning(m.Name + " has rejoined the cluster")
 		return reconcile.Result{RequeueAfter: p.wait}, p.write(ctx, func() {})
 	case operation.NotInMaintenance:
-		p.blocked(refusal)
+		p.markBlocked(refusal)
 	case operation.NeedsConfirmation:
-		if err := p.beginAnew(ctx, m); err != nil { // Without the record, a reinstalled machine appears never to have been lost.
+		if err := p.recordMachineRestart(ctx, m); err != nil { // Without the record, a reinstalled machine appears never to have been lost.
 			return reconcile.Result{}, err
 		}
-		if err := optimistic.Annotate(ctx, p.kube, mg, map[string]string{v1alpha1.AnnotationRejoin: rejoin.Life(m)}); err != nil {
+		if err := optimistic.Annotate(ctx, p.kube, mg, map[string]string{v1alpha1.AnnotationRejoin: rejoin.MembershipID(m)}); err != nil {
 			return reconcile.Result{}, fmt.Errorf("cannot request the reinstall of %q: %w", m.Name, err)
 		}
-		p.planned(nil)
-		p.running(fmt.Sprintf("Installing %s on %s", m.Name, m.Disk))
+		p.markPlanned(nil)
+		p.markRunning(fmt.Sprintf("Installing %s on %s", m.Name, m.Disk))
 	case operation.Reinstalling:
-		p.planned(nil)
-		p.running(fmt.Sprintf("%s: %s", m.Name, ready.Message))
+		p.markPlanned(nil)
+		p.markRunning(fmt.Sprintf("%s: %s", m.Name, ready.Message))
 	}
 	return reconcile.Result{RequeueAfter: p.wait}, nil
 }
 
 // cancelReinstalls removes the rejoin annotation from the machines whose reinstall has started and is not finished.
-func (p *pass) withdraw(ctx context.Context) error {
+func (p *reconcileState) cancelReinstalls(ctx context.Context) error {
 	for _, mg := range p.machines {
 		turn := p.record.Turn(mg.GetName())
 		if _, given := mg.GetAnnotations()[v1alpha1.AnnotationRejoin]; !given || turn == nil || turn.Ended != nil ||
-			p.asked.Down != step.Install {
+			p.request.Down != step.Install {
 			continue
 		}
 		if err := optimistic.Annotate(ctx, p.kube, mg, map[string]string{v1alpha1.AnnotationRejoin: ""}); err != nil {

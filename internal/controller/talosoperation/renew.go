@@ -15,28 +15,28 @@ import (
 
 // renew requests new credentials with an annotation on the TalosCluster. The operation succeeds when the TalosCluster controller has
 // removed that annotation.
-func (p *pass) renew(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
+func (p *reconcileState) renew(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
 	p.steps = []string{"issue a kubeconfig and a talosconfig", "publish them in the connection Secret"}
 	_, pending := cluster.GetAnnotations()[v1alpha1.AnnotationRenewCredentials]
 	switch {
-	case f.Gone, p.over():
+	case f.Gone, p.isEnding():
 		return reconcile.Result{}, p.stop(ctx)
 	case p.record.Asked && !pending:
 		return reconcile.Result{}, p.end(ctx, v1alpha1.OperationSucceeded)
 	case p.isPaused():
-		p.paused(nil)
+		p.markPaused(nil)
 	case cluster.GetWriteConnectionSecretToReference() == nil:
-		return p.stuck(errors.New("the TalosCluster does not publish credentials: set its spec.writeConnectionSecretToRef")), nil
+		return p.markStepFailed(errors.New("the TalosCluster does not publish credentials: set its spec.writeConnectionSecretToRef")), nil
 	case p.record.Asked:
-		p.planned(nil)
-		p.running("Issuing new credentials")
+		p.markPlanned(nil)
+		p.markRunning("Issuing new credentials")
 	default:
 		request := map[string]string{v1alpha1.AnnotationRenewCredentials: p.clock.Now().UTC().Format(time.RFC3339)}
 		if err := optimistic.Annotate(ctx, p.kube, cluster, request); err != nil {
 			return reconcile.Result{}, fmt.Errorf("cannot request new credentials for TalosCluster %q: %w", cluster.GetName(), err)
 		}
 		p.record.Asked = true
-		p.running("Requested new credentials")
+		p.markRunning("Requested new credentials")
 		return reconcile.Result{RequeueAfter: p.wait}, p.write(ctx, func() {})
 	}
 	return reconcile.Result{RequeueAfter: p.wait}, nil

@@ -28,32 +28,32 @@ import (
 )
 
 // restore restores the cluster's etcd from a snapshot. No data is wiped until the snapshot is stored and its checksum is verified.
-func (p *pass) restore(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
-	r, machines, err := p.restoring(ctx, cluster, f)
+func (p *reconcileState) restore(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
+	r, machines, err := p.loadRestore(ctx, cluster, f)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
 	p.steps = restore.Steps(f, r)
 	switch {
-	case f.Gone, r.Stopped && !r.Begun(f):
+	case f.Gone, r.Stopped && !r.HasStarted(f):
 		return reconcile.Result{}, p.stop(ctx)
-	case !r.Begun(f):
-		if held, err := p.holdsRestore(ctx, cluster, r, restore.Judge(f, r)); err != nil {
+	case !r.HasStarted(f):
+		if held, err := p.reportRestoreIfBlocked(ctx, cluster, r, restore.Validate(f, r)); err != nil {
 			return reconcile.Result{}, err
 		} else if held {
-			return reconcile.Result{RequeueAfter: p.wait}, p.giveBack(ctx)
+			return reconcile.Result{RequeueAfter: p.wait}, p.releaseUnusedLocks(ctx)
 		}
 	}
 	keeper, err := p.snapshots(ctx, cluster)
 	if err != nil {
-		return p.stuck(err), nil
+		return p.markStepFailed(err), nil
 	}
 	return p.advanceRestore(ctx, cluster, f, keeper, r, machines)
 }
 
 // advanceRestore selects the snapshot, or performs the next step once the snapshot is selected.
-func (p *pass) advanceRestore(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper *snapshotstore.Keeper, r restore.Restore,
+func (p *reconcileState) advanceRestore(
+	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper *snapshotstore.Repository, r restore.Restore,
 	machines map[facts.MachineID]*v1alpha1.TalosMachine,
 ) (reconcile.Result, error) {
 	clients, err := p.open(ctx, cluster, false)
@@ -61,14 +61,14 @@ func (p *pass) advanceRestore(
 		return reconcile.Result{}, err
 	}
 	if err := p.observeCopies(ctx, clients, f, keeper, &r); err != nil {
-		return p.stuck(err), nil
+		return p.markStepFailed(err), nil
 	}
 	if r.Snapshot != "" {
 		return p.runRestore(ctx, cluster, clients, f, keeper, r, machines)
 	}
 	// The default snapshot depends on the copies. Copying changes no machine, so it does not need the lock.
 	if restore.CanSelect(f, r, p.copyRuns) {
-		return p.choose(ctx, cluster, f, keeper)
+		return p.selectSnapshot(ctx, cluster, f, keeper)
 	}
 	if _, unsaved := restore.Unsaved(f, r); !unsaved { // A more recent survey has started another copy.
 		return reconcile.Result{RequeueAfter: p.wait}, nil
@@ -77,12 +77,12 @@ func (p *pass) advanceRestore(
 	if d.Reason == reasons.SavingEtcdData {
 		return p.saveNext(ctx, cluster, clients, f, keeper, r, d.Message)
 	}
-	p.running(d.Message)
+	p.markRunning(d.Message)
 	return reconcile.Result{RequeueAfter: p.wait}, nil
 }
 
 // reportRestoreIfBlocked is the variant of reportIfBlocked for a restore that has not started.
-func (p *pass) holdsRestore(
+func (p *reconcileState) reportRestoreIfBlocked(
 	ctx context.Context, cluster *v1alpha1.TalosCluster, r restore.Restore, refusal *guard.Refusal,
 ) (bool, error) {
 	if refusal != nil && len(p.record.Turns) > 0 { // The recorded wipes never happened, so discard their records.
@@ -92,17 +92,17 @@ func (p *pass) holdsRestore(
 		}
 	}
 	switch {
-	case restore.IsOver(r, refusal):
+	case restore.IsObsolete(r, refusal):
 		return true, p.reject(ctx, refusal)
 	case refusal != nil && refusal.Reason == reasons.NotAcknowledged && meta.GetExternalName(cluster) == "":
-		p.blocked(refusal) // The cluster has no ID yet, so a mismatch cannot be confirmed.
+		p.markBlocked(refusal) // The cluster has no ID yet, so a mismatch cannot be confirmed.
 		return true, nil
 	}
-	return p.holds(ctx, refusal)
+	return p.reportIfBlocked(ctx, refusal)
 }
 
 // loadRestore returns the progress of the restore and the TalosMachines of the cluster.
-func (p *pass) restoring(
+func (p *reconcileState) loadRestore(
 	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster,
 ) (restore.Restore, map[facts.MachineID]*v1alpha1.TalosMachine, error) {
 	l := &v1alpha1.TalosMachineList{}
@@ -113,7 +113,7 @@ func (p *pass) restoring(
 	r := restore.Restore{
 		Acknowledged: params.ClusterID == meta.GetExternalName(cluster), Snapshot: done.Snapshot, Named: params.Snapshot,
 		TakenAt: done.TakenAt.Time, Revision: done.Revision,
-		Wiped: map[facts.MachineID]string{}, Told: done.BootID, At: done.At.Time,
+		Wiped: map[facts.MachineID]string{}, RecoveryBootID: done.BootID, At: done.At.Time,
 	}
 	machines := map[facts.MachineID]*v1alpha1.TalosMachine{}
 	for i := range l.Items {
@@ -132,41 +132,41 @@ func (p *pass) restoring(
 			}
 		}
 		if done.Founder == m.GetName() {
-			r.Founder = id
+			r.RecoveryMachine = id
 		}
 	}
-	r.Stopped = p.calledOff() || (!r.Begun(f) && p.over()) // A deadline never interrupts a restore that has started.
+	r.Stopped = p.isCanceled() || (!r.HasStarted(f) && p.isEnding()) // A deadline never interrupts a restore that has started.
 	return r, machines, nil
 }
 
 // selectSnapshot selects the snapshot, verifies its checksum and records it.
-func (p *pass) choose(
+func (p *reconcileState) selectSnapshot(
 	ctx context.Context,
 	cluster *v1alpha1.TalosCluster,
 	f facts.Cluster,
-	keeper *snapshotstore.Keeper,
+	keeper *snapshotstore.Repository,
 ) (reconcile.Result, error) {
 	s, err := p.findSnapshot(ctx, f, keeper)
 	if err != nil {
-		return p.stuck(err), nil
+		return p.markStepFailed(err), nil
 	}
 	if err := restore.CheckSnapshot(candidateOf(s), meta.GetExternalName(cluster)); err != nil {
-		return p.stuck(err), nil
+		return p.markStepFailed(err), nil
 	}
-	switch verified, err := p.verified(keeper, s); {
+	switch verified, err := p.verifySnapshot(keeper, s); {
 	case err != nil:
-		return p.stuck(err), nil
+		return p.markStepFailed(err), nil
 	case !verified:
 		return reconcile.Result{RequeueAfter: min(requeue.Soon, p.wait)}, nil
 	}
 	p.record.Restore.Snapshot, p.record.Restore.Revision, p.record.Restore.TakenAt = s.Name, s.Revision, metav1.NewTime(s.TakenAt)
-	p.running("Verified the checksum of snapshot " + s.Name)
+	p.markRunning("Verified the checksum of snapshot " + s.Name)
 	return reconcile.Result{RequeueAfter: time.Second}, p.write(ctx, func() { meta.AddFinalizer(p.op, v1alpha1.FinalizerOperation) })
 }
 
 // verifySnapshot reads a snapshot in the background, which can take minutes. It reports whether this process has verified the snapshot.
-func (p *pass) verified(keeper *snapshotstore.Keeper, s snapshotstore.Snapshot) (bool, error) {
-	by := facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(p.op.GetUID()), Purpose: verifying}.String()
+func (p *reconcileState) verifySnapshot(keeper *snapshotstore.Repository, s snapshotstore.Snapshot) (bool, error) {
+	by := facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(p.op.GetUID()), Purpose: purposeVerify}.String()
 	call := act.Call{Step: step.Snapshot, With: s.Name}
 	last, failure := p.background.Last(by)
 	switch {
@@ -179,42 +179,42 @@ func (p *pass) verified(keeper *snapshotstore.Keeper, s snapshotstore.Snapshot) 
 	default:
 		p.background.Go(by, call, func(ctx context.Context) error { return keeper.Read(ctx, s, io.Discard) })
 	}
-	p.running("Verifying snapshot " + s.Name)
+	p.markRunning("Verifying snapshot " + s.Name)
 	return false, nil
 }
 
 // purposeVerify is the purpose of the background call that verifies a snapshot.
-const verifying = "verification"
+const purposeVerify = "verification"
 
 // runRestore advances the restore by one step through the runner.
-func (p *pass) runRestore(
+func (p *reconcileState) runRestore(
 	ctx context.Context,
 	cluster *v1alpha1.TalosCluster,
 	clients wiring.Clients,
 	f facts.Cluster,
-	keeper *snapshotstore.Keeper,
+	keeper *snapshotstore.Repository,
 	r restore.Restore,
 	machines map[facts.MachineID]*v1alpha1.TalosMachine,
 ) (reconcile.Result, error) {
-	if r.Founder != "" {
-		r.Behind = restore.Lag(revision(ctx, clients), p.record.Restore.Revision)
+	if r.RecoveryMachine != "" {
+		r.Behind = restore.Lag(etcdRevision(ctx, clients), p.record.Restore.Revision)
 	}
-	id := restore.Turn(f, r)
+	id := restore.NextMachine(f, r)
 	if machines[id] == nil {
-		return p.stuck(errors.New("no control plane is available to restore etcd on")), nil
+		return p.markStepFailed(errors.New("no control plane is available to restore etcd on")), nil
 	}
 	s, err := keeper.Get(ctx, r.Snapshot)
 	if err != nil {
-		return p.stuck(err), nil
+		return p.markStepFailed(err), nil
 	}
 	snapshot := act.Snapshot{Name: s.Name, Read: func(ctx context.Context, to io.Writer) error { return keeper.Read(ctx, s, to) }}
 	w := disruption.Work{
 		Cluster: clusterOf(p.op), By: p.holder(string(p.op.Spec.Kind)),
 		Inputs: act.Inputs{Object: machines[id], Clients: clients, Snapshot: snapshot},
 	}
-	o, err := p.runner.Run(ctx, w, restores{p, cluster, r, id, restore.QuorumLost(f)})
+	o, err := p.runner.Run(ctx, w, restoreWorkflow{p, cluster, r, id, restore.QuorumLost(f)})
 	if o.Reason == reasons.SavingEtcdData && err == nil {
-		return p.saveNext(ctx, cluster, clients, o.Seen, keeper, r, o.Message)
+		return p.saveNext(ctx, cluster, clients, o.Observed, keeper, r, o.Message)
 	}
 	if o.Result == step.Finished && err == nil {
 		if r.Stopped {
@@ -222,17 +222,17 @@ func (p *pass) runRestore(
 		}
 		return reconcile.Result{}, p.end(ctx, v1alpha1.OperationSucceeded)
 	}
-	return p.tellOne(machines[id].GetName(), o, err)
+	return p.applyOutcome(machines[id].GetName(), o, err)
 }
 
 // recordMachineRestart replaces any earlier entry of a machine with a new entry that has its current boot ID.
-func (p *pass) beginAnew(ctx context.Context, m facts.Machine) error {
+func (p *reconcileState) recordMachineRestart(ctx context.Context, m facts.Machine) error {
 	p.record.Turns = slices.DeleteFunc(p.record.Turns, func(t v1alpha1.OperationTurn) bool { return t.Machine == m.Name })
-	return p.begin(ctx, m)
+	return p.recordMachineStart(ctx, m)
 }
 
 // recordRecoveryMachine records the machine on which etcd is about to start from the snapshot.
-func (p *pass) recordRecoveryMachine(ctx context.Context, cluster *v1alpha1.TalosCluster, m facts.Machine) error {
+func (p *reconcileState) recordRecoveryMachine(ctx context.Context, cluster *v1alpha1.TalosCluster, m facts.Machine) error {
 	live, _ := m.Live.Get()
 	boot, _ := live.BootID.Get()
 	err := optimistic.Annotate(ctx, p.kube, cluster, map[string]string{
@@ -246,8 +246,8 @@ func (p *pass) recordRecoveryMachine(ctx context.Context, cluster *v1alpha1.Talo
 }
 
 // restoreWorkflow is the workflow of a restore for the current machine.
-type restores struct {
-	*pass
+type restoreWorkflow struct {
+	*reconcileState
 	cluster *v1alpha1.TalosCluster
 	r       restore.Restore
 	id      facts.MachineID
@@ -256,7 +256,7 @@ type restores struct {
 }
 
 // Exempt always exempts a restore, because it is the only way to recover a cluster that has lost etcd.
-func (v restores) Exempt(bool) disruption.Exemption {
+func (v restoreWorkflow) Exempt(bool) disruption.Exemption {
 	if v.lost {
 		return disruption.Recovery
 	}
@@ -264,7 +264,7 @@ func (v restores) Exempt(bool) disruption.Exemption {
 }
 
 // Next implements disruption.Workflow. The job is for one machine, so a step for another machine waits for the next reconcile.
-func (v restores) Next(f facts.Cluster) step.Decision {
+func (v restoreWorkflow) Next(f facts.Cluster) step.Decision {
 	d := restore.Next(f, v.r)
 	if a, ok := d.(step.Act); ok && a.Machine != v.id {
 		return step.Wait{Reason: reasons.RestoringEtcd, Message: "The restore continues on another machine", Lock: step.Keep}
@@ -273,10 +273,10 @@ func (v restores) Next(f facts.Cluster) step.Decision {
 }
 
 // Record implements act.Recorder for the steps Note and Recover.
-func (v restores) Record(ctx context.Context, d step.Act, f facts.Cluster) error {
+func (v restoreWorkflow) Record(ctx context.Context, d step.Act, f facts.Cluster) error {
 	m, _ := f.Machine(d.Machine)
 	if d.Step == step.Recover {
 		return v.recordRecoveryMachine(ctx, v.cluster, m)
 	}
-	return v.beginAnew(ctx, m)
+	return v.recordMachineRestart(ctx, m)
 }

@@ -117,9 +117,9 @@ func TestRestoreNotNeeded(t *testing.T) {
 	w.rests()
 }
 
-// TestCalledOffBeforeTheWipe: the process ended between the word that there is only forward and the reset. Once the restore is called off
+// TestRestoreCanceledBeforeWipe: the process ended between the word that there is only forward and the reset. Once the restore is called off
 // the lock is free: it would be held as long as its object is there.
-func TestCalledOffBeforeTheWipe(t *testing.T) {
+func TestRestoreCanceledBeforeWipe(t *testing.T) {
 	w := newWorld(t, 3, toRestore("cp-2", "cp-3"))
 	w.loseQuorum()
 	op := w.until("it is written down", func(op *v1alpha1.TalosOperation) bool { return len(op.Status.Turns) == 1 })

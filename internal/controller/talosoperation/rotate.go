@@ -27,10 +27,10 @@ import (
 )
 
 // rotate advances a CA rotation to its next phase once every machine has applied the current phase.
-func (p *pass) rotate(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
+func (p *reconcileState) rotate(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
 	soon := reconcile.Result{RequeueAfter: min(requeue.Soon, p.wait)}
 	started := p.record.Replaces != ""
-	if f.Gone || (p.over() && !started) {
+	if f.Gone || (p.isEnding() && !started) {
 		return reconcile.Result{}, p.stop(ctx)
 	}
 	clients, err := p.open(ctx, cluster, false)
@@ -38,34 +38,34 @@ func (p *pass) rotate(ctx context.Context, cluster *v1alpha1.TalosCluster, f fac
 		return reconcile.Result{}, err
 	}
 	if clients.Bundle() == nil {
-		return p.stuck(errors.New("the provider does not have the PKI of the cluster")), nil
+		return p.markStepFailed(errors.New("the provider does not have the PKI of the cluster")), nil
 	}
-	if recorded, err := p.notePhase(ctx, cluster, clients.Bundle().Rotation()); err != nil || !recorded {
+	if recorded, err := p.recordPhase(ctx, cluster, clients.Bundle().Rotation()); err != nil || !recorded {
 		return soon, err
 	}
-	r := p.rotation(ctx, cluster, f, clients)
+	r := p.observeRotation(ctx, cluster, f, clients)
 	p.steps = r.Steps()
 	if !started {
 		others, err := survey.Operations(ctx, p.reader, clusterOf(p.op), p.op)
 		if err != nil {
 			return reconcile.Result{}, err
 		}
-		if held, err := p.holds(ctx, rotation.Judge(f, r, others)); held || err != nil {
+		if held, err := p.reportIfBlocked(ctx, rotation.Validate(f, r, others)); held || err != nil {
 			return reconcile.Result{RequeueAfter: p.wait}, err
 		}
 		p.record.Replaces = fingerprint(clients.Bundle(), p.op.Spec.Authority)
 		return soon, p.write(ctx, func() { meta.AddFinalizer(p.op, v1alpha1.FinalizerOperation) })
 	}
-	if p.isPaused() && !r.Ended && !p.over() {
-		p.paused(nil)
+	if p.isPaused() && !r.Ended && !p.isEnding() {
+		p.markPaused(nil)
 		return reconcile.Result{RequeueAfter: p.wait}, nil
 	}
 	return p.runRotation(ctx, cluster, f, clients, r)
 }
 
 // observeRotation returns the progress of the rotation.
-func (p *pass) rotation(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, c wiring.Clients) rotation.Rotation {
-	r := rotation.Rotation{Of: string(p.op.Spec.Authority), Stopped: p.over(), Given: c.GivenCredentials()}
+func (p *reconcileState) observeRotation(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, c wiring.Clients) rotation.Rotation {
+	r := rotation.Rotation{Of: string(p.op.Spec.Authority), Stopped: p.isEnding(), UserCredentials: c.GivenCredentials()}
 	r.Missing, r.Progress = survey.ProbeRotation(ctx, f, c, func(address string) survey.RotationMachine { return c.Machine(address) })
 	switch is := c.Bundle().Rotation(); {
 	case is == nil:
@@ -73,7 +73,7 @@ func (p *pass) rotation(ctx context.Context, cluster *v1alpha1.TalosCluster, f f
 	case string(is.Of) != r.Of:
 		r.Other = string(is.Of)
 	default:
-		r.Phase, r.Unpublished = string(is.Phase), p.unpublished(ctx, cluster, c.Bundle())
+		r.Phase, r.Unpublished = string(is.Phase), p.checkConnectionSecret(ctx, cluster, c.Bundle())
 		r.Unverified = is.IsUnverified()
 	}
 	return r
@@ -82,7 +82,7 @@ func (p *pass) rotation(ctx context.Context, cluster *v1alpha1.TalosCluster, f f
 // fingerprint returns a hash of the CAs that clients of the given API trust.
 func fingerprint(b *machineconfig.Bundle, of v1alpha1.Authority) string {
 	trusted := b.OSCA()
-	if machineconfig.Authority(of) == machineconfig.AuthorityKubernetes {
+	if machineconfig.CAKind(of) == machineconfig.KubernetesCA {
 		trusted = b.K8sCA()
 	}
 	sum := sha256.Sum256(trusted)
@@ -90,7 +90,7 @@ func fingerprint(b *machineconfig.Bundle, of v1alpha1.Authority) string {
 }
 
 // checkConnectionSecret returns why the connection Secret lacks the credentials of the current phase, or an empty string.
-func (p *pass) unpublished(ctx context.Context, cluster *v1alpha1.TalosCluster, b *machineconfig.Bundle) string {
+func (p *reconcileState) checkConnectionSecret(ctx context.Context, cluster *v1alpha1.TalosCluster, b *machineconfig.Bundle) string {
 	ref := cluster.GetWriteConnectionSecretToReference()
 	if ref == nil {
 		return ""
@@ -98,7 +98,7 @@ func (p *pass) unpublished(ctx context.Context, cluster *v1alpha1.TalosCluster, 
 	s := &corev1.Secret{}
 	err := p.reader.Get(ctx, types.NamespacedName{Namespace: cluster.GetNamespace(), Name: ref.Name}, s)
 	if err == nil {
-		err = connect.Published(s.Data, b)
+		err = connect.CheckPublished(s.Data, b)
 	}
 	if err != nil {
 		return err.Error()
@@ -108,7 +108,7 @@ func (p *pass) unpublished(ctx context.Context, cluster *v1alpha1.TalosCluster, 
 
 // recordPhase annotates the TalosCluster with the current phase, which makes its machines compare their configurations again. It reports
 // whether the annotation was already up to date.
-func (p *pass) notePhase(ctx context.Context, cluster *v1alpha1.TalosCluster, r *machineconfig.Rotation) (bool, error) {
+func (p *reconcileState) recordPhase(ctx context.Context, cluster *v1alpha1.TalosCluster, r *machineconfig.Rotation) (bool, error) {
 	phase := r.Label()
 	if cluster.GetAnnotations()[v1alpha1.AnnotationRotation] == phase {
 		return true, nil
@@ -120,26 +120,26 @@ func (p *pass) notePhase(ctx context.Context, cluster *v1alpha1.TalosCluster, r 
 }
 
 // runRotation records the next phase under the lock, if the current phase is complete.
-func (p *pass) runRotation(
+func (p *reconcileState) runRotation(
 	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, clients wiring.Clients, r rotation.Rotation,
 ) (reconcile.Result, error) {
 	if len(rotation.Targets(f)) == 0 {
-		return p.stuck(errors.New("the cluster has no machines")), nil
+		return p.markStepFailed(errors.New("the cluster has no machines")), nil
 	}
 	w := disruption.Work{Cluster: clusterOf(p.op), By: p.holder(string(p.op.Spec.Kind)), Inputs: act.Inputs{Clients: clients}}
-	o, err := p.runner.Run(ctx, w, rotates{p, cluster, clients.Bundle(), r})
+	o, err := p.runner.Run(ctx, w, rotationWorkflow{p, cluster, clients.Bundle(), r})
 	if o.Result == step.Finished && err == nil {
 		if !r.Ended {
 			return reconcile.Result{}, p.stop(ctx)
 		}
 		return reconcile.Result{}, p.end(ctx, v1alpha1.OperationSucceeded)
 	}
-	return p.tellOne(cluster.GetName(), o, err)
+	return p.applyOutcome(cluster.GetName(), o, err)
 }
 
 // nextPhase writes the next phase to the PKI Secret, from which all configurations are rendered. The new CA is therefore stored before
 // any machine receives it. checked is the PKI that the machines were checked against; another process may have advanced the phase since.
-func (p *pass) nextPhase(ctx context.Context, cluster *v1alpha1.TalosCluster, checked *machineconfig.Bundle, repeatAccept bool) error {
+func (p *reconcileState) nextPhase(ctx context.Context, cluster *v1alpha1.TalosCluster, checked *machineconfig.Bundle, repeatAccept bool) error {
 	s := &corev1.Secret{}
 	nn := types.NamespacedName{Namespace: cluster.GetNamespace(), Name: connect.PKISecretName(cluster.GetName())}
 	if err := p.reader.Get(ctx, nn, s); err != nil {
@@ -150,7 +150,7 @@ func (p *pass) nextPhase(ctx context.Context, cluster *v1alpha1.TalosCluster, ch
 	if repeatAccept {
 		err = connect.RepeatAccept(after.Data, checked)
 	} else {
-		err = connect.Advance(after.Data, checked, machineconfig.Authority(p.op.Spec.Authority))
+		err = connect.Advance(after.Data, checked, machineconfig.CAKind(p.op.Spec.Authority))
 	}
 	if err != nil {
 		return err
@@ -162,8 +162,8 @@ func (p *pass) nextPhase(ctx context.Context, cluster *v1alpha1.TalosCluster, ch
 }
 
 // rotationWorkflow is the workflow of a CA rotation.
-type rotates struct {
-	*pass
+type rotationWorkflow struct {
+	*reconcileState
 	cluster *v1alpha1.TalosCluster
 	// bundle is the PKI that the machines were checked against.
 	bundle *machineconfig.Bundle
@@ -171,7 +171,7 @@ type rotates struct {
 }
 
 // Exempt implements disruption.Workflow.
-func (v rotates) Exempt(bool) disruption.Exemption {
+func (v rotationWorkflow) Exempt(bool) disruption.Exemption {
 	if v.r.Phase != "" {
 		return disruption.Underway
 	}
@@ -179,10 +179,10 @@ func (v rotates) Exempt(bool) disruption.Exemption {
 }
 
 // Next implements disruption.Workflow.
-func (v rotates) Next(f facts.Cluster) step.Decision { return rotation.Next(f, v.r) }
+func (v rotationWorkflow) Next(f facts.Cluster) step.Decision { return rotation.Next(f, v.r) }
 
 // Record implements act.Recorder for the step Rotate.
-func (v rotates) Record(ctx context.Context, _ step.Act, f facts.Cluster) error {
+func (v rotationWorkflow) Record(ctx context.Context, _ step.Act, f facts.Cluster) error {
 	_, repeatAccept := rotation.NeedsAcceptAgain(f, v.r)
 	return v.nextPhase(ctx, v.cluster, v.bundle, repeatAccept)
 }

@@ -67,7 +67,7 @@ func (w *world) render(b *machineconfig.Bundle, name string) []byte {
 	w.t.Helper()
 	const version = "v1.13.9"
 	data, err := machineconfig.Render(machineconfig.Input{
-		Bundle: b.BeganWith(version), ClusterName: clusterName, Endpoint: "https://192.0.2.10:6443", KubernetesVersion: "v1.35.4",
+		Bundle: b.WithHistory(version), ClusterName: clusterName, Endpoint: "https://192.0.2.10:6443", KubernetesVersion: "v1.35.4",
 		TalosVersion: version, Role: machineconfig.RoleWorker, Hostname: name, InstallDisk: "/dev/sda",
 		InstallImage: machineconfig.Installer{Version: version}.Ref(),
 	})
@@ -111,8 +111,8 @@ func TestRotationWaits(t *testing.T) {
 	}
 }
 
-// TestRotationGoesOn: half of the machines know another authority, so there is only forward, whoever asks for it.
-func TestRotationGoesOn(t *testing.T) {
+// TestPartialRotationIsResumed: half of the machines know another authority, so there is only forward, whoever asks for it.
+func TestPartialRotationIsResumed(t *testing.T) {
 	w := newWorld(t, 3, rotatesCA("Talos"))
 	before, _ := withPKI(t, w)
 	w.until("it has begun", func(*v1alpha1.TalosOperation) bool { return (clients{w: w}).Bundle().Rotation() != nil })

@@ -28,10 +28,10 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 	if err != nil {
 		return err
 	}
-	if err := mgr.Add(farewell{reader: mgr.GetAPIReader(), kube: mgr.GetClient(), clock: o.Clock, shard: o.Shard}); err != nil {
+	if err := mgr.Add(shutdownReporter{reader: mgr.GetAPIReader(), kube: mgr.GetClient(), clock: o.Clock, shard: o.Shard}); err != nil {
 		return fmt.Errorf("cannot add a runnable of the %s controller: %w", v1alpha1.TalosOperationKind, err)
 	}
-	o.Shard.Leaving(func(of client.Object) bool { return engine.Background.Leave(string(of.GetUID())) })
+	o.Shard.OnRelease(func(of client.Object) bool { return engine.Background.Leave(string(of.GetUID())) })
 	r := &reconciler{
 		kube: mgr.GetClient(), reader: mgr.GetAPIReader(), survey: d.Survey, cache: d.Survey.Cache(), locks: d.Locks, open: d.Open,
 		snapshots: d.Snapshots, runner: engine.Runner, background: engine.Background,
@@ -43,16 +43,16 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		For(&v1alpha1.TalosOperation{}, builder.WithPredicates(resource.DesiredStateChanged())).
 		Watches(
 			&v1alpha1.TalosMachine{},
-			handler.EnqueueRequestsFromMapFunc(r.ofMachine),
-			builder.WithPredicates(resource.DesiredStateChanged(), ratelimit.Later()),
+			handler.EnqueueRequestsFromMapFunc(r.operationsForMachine),
+			builder.WithPredicates(resource.DesiredStateChanged(), ratelimit.SkipInitialList()),
 		).
 		// The labels of a cluster determine which replica runs its operations.
 		Watches(
 			&v1alpha1.TalosCluster{},
-			handler.EnqueueRequestsFromMapFunc(r.ofCluster),
+			handler.EnqueueRequestsFromMapFunc(r.operationsForCluster),
 			builder.WithPredicates(resource.DesiredStateChanged()),
 		).
-		Complete(o.Shard.Only(mgr.GetClient(), &v1alpha1.TalosOperation{}, r))
+		Complete(o.Shard.Wrap(mgr.GetClient(), &v1alpha1.TalosOperation{}, r))
 	if err != nil {
 		return fmt.Errorf("cannot set up the %s controller: %w", v1alpha1.TalosOperationKind, err)
 	}
@@ -61,20 +61,20 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 
 // operationsForMachine maps a TalosMachine to the unfinished operations of its cluster, which may be waiting for the control plane count
 // to change.
-func (r *reconciler) ofMachine(ctx context.Context, o client.Object) []reconcile.Request {
+func (r *reconciler) operationsForMachine(ctx context.Context, o client.Object) []reconcile.Request {
 	m, ok := o.(*v1alpha1.TalosMachine)
 	if !ok {
 		return nil
 	}
-	return r.of(ctx, m.GetNamespace(), m.ClusterName())
+	return r.unfinishedOperations(ctx, m.GetNamespace(), m.ClusterName())
 }
 
 // operationsForCluster maps a TalosCluster to its unfinished operations.
-func (r *reconciler) ofCluster(ctx context.Context, c client.Object) []reconcile.Request {
-	return r.of(ctx, c.GetNamespace(), c.GetName())
+func (r *reconciler) operationsForCluster(ctx context.Context, c client.Object) []reconcile.Request {
+	return r.unfinishedOperations(ctx, c.GetNamespace(), c.GetName())
 }
 
-func (r *reconciler) of(ctx context.Context, namespace, cluster string) []reconcile.Request {
+func (r *reconciler) unfinishedOperations(ctx context.Context, namespace, cluster string) []reconcile.Request {
 	l := &v1alpha1.TalosOperationList{}
 	if err := r.kube.List(ctx, l, client.InNamespace(namespace)); err != nil {
 		return nil // Unfinished operations are requeued periodically.

@@ -17,11 +17,11 @@ import (
 )
 
 // shutdownTimeout limits the final status updates. Kubernetes kills a process 30 seconds after it sends SIGTERM.
-const farewellTime = 5 * time.Second
+const shutdownTimeout = 5 * time.Second
 
 // A shutdownReporter marks running operations as paused when the provider stops. Otherwise, their status would suggest that they are
 // still making progress.
-type farewell struct {
+type shutdownReporter struct {
 	reader client.Reader
 	kube   client.Client
 	clock  clock.PassiveClock
@@ -30,9 +30,9 @@ type farewell struct {
 }
 
 // Start blocks until ctx is done, and then marks the running operations as paused.
-func (f farewell) Start(ctx context.Context) error {
+func (f shutdownReporter) Start(ctx context.Context) error {
 	<-ctx.Done()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewellTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	l := &v1alpha1.TalosOperationList{}
 	if err := f.reader.List(ctx, l); err != nil {
@@ -52,7 +52,7 @@ func (f farewell) Start(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-func (f farewell) pause(ctx context.Context, op *v1alpha1.TalosOperation) error {
+func (f shutdownReporter) pause(ctx context.Context, op *v1alpha1.TalosOperation) error {
 	const message = "The provider was stopped. Resumes automatically when the provider is running again"
 	op.Status.Phase, op.Status.Message = v1alpha1.OperationPaused, message
 	paused := conditions.New(v1alpha1.TypePaused, corev1.ConditionTrue, reasons.ShuttingDown, message)

@@ -118,7 +118,7 @@ func newSimulation(t *testing.T) *simulation {
 	s.access, err = connector.Cluster(t.Context(), cluster)
 	s.must(err)
 	surveyor, locks := survey.New(mgmt, connector, now), disruption.NewLocker(clusterlock.New(mgmt, mgmt, now), mgmt)
-	keeper := snapshotstore.NewKeeper(snapshotstore.Directory(t.TempDir()), clusterName, snapshotstore.Keys{})
+	keeper := snapshotstore.NewRepository(snapshotstore.Directory(t.TempDir()), clusterName, snapshotstore.Keys{})
 	s.reconciler = &reconciler{
 		kube:       mgmt,
 		reader:     mgmt,
@@ -130,7 +130,7 @@ func newSimulation(t *testing.T) *simulation {
 		locks:      locks,
 		runner:     disruption.NewRunner(locks, surveyor, surveyor.Cache(), act.New(mgmt, now, background)),
 		background: background,
-		snapshots:  func(context.Context, *v1alpha1.TalosCluster) (*snapshotstore.Keeper, error) { return keeper, nil },
+		snapshots:  func(context.Context, *v1alpha1.TalosCluster) (*snapshotstore.Repository, error) { return keeper, nil },
 		open: func(context.Context, *v1alpha1.TalosCluster, bool) (wiring.Clients, error) {
 			return simulatedClients{s: s}, nil
 		},

@@ -30,24 +30,24 @@ func snapshotName(op *v1alpha1.TalosOperation) string {
 }
 
 // snapshot takes an etcd snapshot. This is not disruptive, so it requires neither the lock nor an odd number of control planes.
-func (p *pass) snapshot(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
-	if f.Gone || p.over() {
+func (p *reconcileState) snapshot(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
+	if f.Gone || p.isEnding() {
 		return reconcile.Result{}, p.stop(ctx)
 	}
 	keeper, err := p.snapshots(ctx, cluster)
 	if err != nil {
-		return p.stuck(err), nil
+		return p.markStepFailed(err), nil
 	}
-	s, result, err := p.taken(ctx, cluster, f, keeper)
+	s, result, err := p.ensureSnapshot(ctx, cluster, f, keeper)
 	if s == nil {
 		return result, err
 	}
-	return reconcile.Result{}, p.kept(ctx, cluster, keeper, *s)
+	return reconcile.Result{}, p.finishSnapshot(ctx, cluster, keeper, *s)
 }
 
 // ensureSnapshot returns the snapshot of this operation once it is stored. Until then it starts or monitors the transfer and returns nil.
-func (p *pass) taken(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper *snapshotstore.Keeper,
+func (p *reconcileState) ensureSnapshot(
+	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper *snapshotstore.Repository,
 ) (*snapshotstore.Snapshot, reconcile.Result, error) {
 	s, err := keeper.Get(ctx, snapshotName(p.op))
 	by := facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(p.op.GetUID()), Purpose: string(step.Snapshot)}.String()
@@ -57,24 +57,24 @@ func (p *pass) taken(
 		p.background.Forget(by)
 		return &s, reconcile.Result{}, nil
 	case !errors.Is(err, fs.ErrNotExist):
-		return nil, p.stuck(err), nil
+		return nil, p.markStepFailed(err), nil
 	case p.background.Running(by):
-		p.running("Taking an etcd snapshot")
+		p.markRunning("Taking an etcd snapshot")
 	case p.isPaused():
-		_, refusal := operation.Source(f)
-		p.paused(refusal)
+		_, refusal := operation.SnapshotSource(f)
+		p.markPaused(refusal)
 	case failure != nil:
 		p.background.Forget(by) // The next reconcile retries.
-		return nil, p.stuck(fmt.Errorf("the snapshot from %s failed: %w", call.With, failure)), p.noteFailedSource(ctx, call.With)
+		return nil, p.markStepFailed(fmt.Errorf("the snapshot from %s failed: %w", call.With, failure)), p.recordFailedSource(ctx, call.With)
 	default:
-		result, err := p.take(ctx, cluster, f, keeper, by)
+		result, err := p.startSnapshot(ctx, cluster, f, keeper, by)
 		return nil, result, err
 	}
 	return nil, reconcile.Result{RequeueAfter: p.wait}, nil
 }
 
 // recordFailedSource records that a machine did not deliver the snapshot, so that the next attempt prefers another etcd member.
-func (p *pass) noteFailedSource(ctx context.Context, machine string) error {
+func (p *reconcileState) recordFailedSource(ctx context.Context, machine string) error {
 	others := slices.DeleteFunc(slices.Clone(p.record.FailedSources), func(name string) bool { return name == machine })
 	failed := slices.Concat(others, []string{machine})
 	if slices.Equal(failed, p.record.FailedSources) {
@@ -85,12 +85,12 @@ func (p *pass) noteFailedSource(ctx context.Context, machine string) error {
 }
 
 // startSnapshot starts the snapshot in the background, because it can take minutes.
-func (p *pass) take(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper *snapshotstore.Keeper, by string,
+func (p *reconcileState) startSnapshot(
+	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper *snapshotstore.Repository, by string,
 ) (reconcile.Result, error) {
-	m, refusal := operation.Source(f, p.record.FailedSources...)
+	m, refusal := operation.SnapshotSource(f, p.record.FailedSources...)
 	if refusal != nil {
-		p.blocked(refusal)
+		p.markBlocked(refusal)
 		return reconcile.Result{RequeueAfter: p.wait}, nil
 	}
 	clients, err := p.open(ctx, cluster, false)
@@ -101,20 +101,20 @@ func (p *pass) take(
 	version, _ := live.TalosVersion.Get()
 	s := snapshotstore.Snapshot{
 		Name: snapshotName(p.op), ClusterID: meta.GetExternalName(cluster), TakenAt: p.clock.Now().UTC(), Machine: m.Name,
-		Revision: max(revision(ctx, clients), 0), TalosVersion: version, Rotates: p.op.Spec.Snapshot != nil && p.op.Spec.Snapshot.Keep > 0,
+		Revision: max(etcdRevision(ctx, clients), 0), TalosVersion: version, Rotates: p.op.Spec.Snapshot != nil && p.op.Spec.Snapshot.Keep > 0,
 	}
 	p.background.Go(by, act.Call{Step: step.Snapshot, With: m.Name}, func(ctx context.Context) error {
 		_, err := keeper.Take(ctx, s, clients.Machine(m.Address).Snapshot)
 		return err
 	})
-	p.planned(nil)
-	p.running("Taking an etcd snapshot from " + m.Name)
+	p.markPlanned(nil)
+	p.markRunning("Taking an etcd snapshot from " + m.Name)
 	return reconcile.Result{RequeueAfter: p.wait}, nil
 }
 
 // etcdRevision returns the etcd revision as reported by the Kubernetes API, or a negative value if the API is unreachable. A restore uses
 // it to verify that etcd has reached the revision of the snapshot.
-func revision(ctx context.Context, c wiring.Clients) int64 {
+func etcdRevision(ctx context.Context, c wiring.Clients) int64 {
 	kube, err := c.Kubernetes()
 	if err != nil {
 		return -1
@@ -129,7 +129,7 @@ func revision(ctx context.Context, c wiring.Clients) int64 {
 
 // finishSnapshot records the stored snapshot, prunes older ones and ends the operation. A pruning failure is only a warning, so that it
 // cannot block the next snapshot.
-func (p *pass) kept(ctx context.Context, cluster *v1alpha1.TalosCluster, keeper *snapshotstore.Keeper, s snapshotstore.Snapshot) error {
+func (p *reconcileState) finishSnapshot(ctx context.Context, cluster *v1alpha1.TalosCluster, keeper *snapshotstore.Repository, s snapshotstore.Snapshot) error {
 	o := v1alpha1.SnapshotObservation{
 		Name: s.Name, TakenAt: metav1.NewTime(s.TakenAt), Machine: s.Machine, Revision: s.Revision, Size: s.Size, SHA256: s.SHA256,
 	}
@@ -153,7 +153,7 @@ func (p *pass) kept(ctx context.Context, cluster *v1alpha1.TalosCluster, keeper 
 }
 
 // markStepFailed reports the error of a step in the status, and returns a result that retries the step.
-func (p *pass) stuck(err error) reconcile.Result {
-	p.waits(v1alpha1.OperationPaused, reasons.StepFailed, err.Error())
+func (p *reconcileState) markStepFailed(err error) reconcile.Result {
+	p.setPhase(v1alpha1.OperationPaused, reasons.StepFailed, err.Error())
 	return reconcile.Result{RequeueAfter: p.wait}
 }

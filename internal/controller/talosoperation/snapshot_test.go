@@ -46,8 +46,8 @@ func TestSnapshot(t *testing.T) {
 	}
 }
 
-// TestNoStore: without a place for it nothing is kept, and the operation says where to name one. It goes on by itself then.
-func TestNoStore(t *testing.T) {
+// TestSnapshotWithoutStore: without a place for it nothing is kept, and the operation says where to name one. It goes on by itself then.
+func TestSnapshotWithoutStore(t *testing.T) {
 	w := newWorld(t, 3, snapshots(0))
 	w.shut = errors.New("set spec.snapshots")
 	op := w.until("it says why", w.is(v1alpha1.OperationPaused))
@@ -58,8 +58,8 @@ func TestNoStore(t *testing.T) {
 	w.until("it is over", w.is(v1alpha1.OperationSucceeded))
 }
 
-// TestSnapshotCutOff: a snapshot that is not whole is none, and is taken again.
-func TestSnapshotCutOff(t *testing.T) {
+// TestTruncatedSnapshotIsRetaken: a snapshot that is not whole is none, and is taken again.
+func TestTruncatedSnapshotIsRetaken(t *testing.T) {
 	w := newWorld(t, 3, snapshots(0))
 	w.Machine("cp-2").CutsOff = true
 	op := w.until("it says why", w.is(v1alpha1.OperationPaused))

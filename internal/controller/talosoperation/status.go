@@ -32,11 +32,11 @@ const (
 )
 
 // updateStatus writes the status if it has changed.
-func (p *pass) show(ctx context.Context, before *v1alpha1.TalosOperationStatus) error {
+func (p *reconcileState) updateStatus(ctx context.Context, before *v1alpha1.TalosOperationStatus) error {
 	s := &p.op.Status
 	s.Turns, s.Snapshot = p.record.Turns, p.record.Snapshot
 	if s.FinishedAt == nil {
-		s.Progress = p.asked.Progress()
+		s.Progress = p.request.Progress()
 	}
 	if equality.Semantic.DeepEqual(before, s) {
 		return nil
@@ -60,7 +60,7 @@ type report struct {
 }
 
 // newReport converts an outcome into a report. It returns an error only for an update conflict.
-func (p *pass) told(machine string, o step.Outcome, err error) (report, error) {
+func (p *reconcileState) newReport(machine string, o step.Outcome, err error) (report, error) {
 	r := report{machine: machine, message: o.Message, drain: act.BlockedDrain(o.Cause)}
 	switch {
 	case errors.As(err, &r.refusal):
@@ -76,8 +76,8 @@ func (p *pass) told(machine string, o step.Outcome, err error) (report, error) {
 	case o.Result == step.Underway:
 		r.message = fmt.Sprintf("%s: %s is in progress and can take several minutes", machine, o.Step)
 	case o.Result == step.Acted:
-		if o.Before != nil {
-			r.message += fmt.Sprintf(". The last attempt failed: %s", o.Before)
+		if o.LastCallErr != nil {
+			r.message += fmt.Sprintf(". The last attempt failed: %s", o.LastCallErr)
 		}
 		r.soon = true
 		p.events.Event(p.op, event.Normal(eventStep, r.message))
@@ -92,16 +92,16 @@ func (p *pass) told(machine string, o step.Outcome, err error) (report, error) {
 }
 
 // applyOutcome sets the status from the outcome of a single machine.
-func (p *pass) tellOne(machine string, o step.Outcome, err error) (reconcile.Result, error) {
-	r, err := p.told(machine, o, err)
+func (p *reconcileState) applyOutcome(machine string, o step.Outcome, err error) (reconcile.Result, error) {
+	r, err := p.newReport(machine, o, err)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	return p.tell(r), nil
+	return p.applyReports(r), nil
 }
 
 // applyReports sets the status from the reports and returns when to requeue. With several reports, it prefers a refusal or a failure.
-func (p *pass) tell(all ...report) reconcile.Result {
+func (p *reconcileState) applyReports(all ...report) reconcile.Result {
 	shown, after := all[0], p.wait
 	paused := !slices.ContainsFunc(all, func(r report) bool { return r.reason == "" })
 	var names []string
@@ -115,63 +115,63 @@ func (p *pass) tell(all ...report) reconcile.Result {
 		}
 	}
 	if len(all) > 1 {
-		shown.message = fmt.Sprintf("%d workers are in progress: %s. %s", len(all), step.Some(names), shown.message)
+		shown.message = fmt.Sprintf("%d workers are in progress: %s. %s", len(all), step.Summarize(names), shown.message)
 	}
 	p.op.Status.BlockedDrain = shown.drain
-	if p.planned(shown.refusal); paused {
-		p.waits(v1alpha1.OperationPaused, shown.reason, shown.message)
+	if p.markPlanned(shown.refusal); paused {
+		p.setPhase(v1alpha1.OperationPaused, shown.reason, shown.message)
 	} else {
-		p.running(shown.message)
+		p.markRunning(shown.message)
 	}
 	return reconcile.Result{RequeueAfter: after}
 }
 
 // setCondition sets a condition with the observed generation.
-func (p *pass) mark(t xpv2.ConditionType, status corev1.ConditionStatus, reason xpv2.ConditionReason, message string) {
+func (p *reconcileState) setCondition(t xpv2.ConditionType, status corev1.ConditionStatus, reason xpv2.ConditionReason, message string) {
 	p.op.Status.SetConditions(conditions.Stamp(conditions.New(t, status, reason, message), p.op, p.clock.Now()))
 }
 
 // markPlanned reports whether the operation may start or continue with its next machine.
-func (p *pass) planned(r *guard.Refusal) {
+func (p *reconcileState) markPlanned(r *guard.Refusal) {
 	plan := &v1alpha1.OperationPlan{Verdict: v1alpha1.PlanReady, Steps: p.steps}
 	if p.op.Status.Plan = plan; r == nil {
-		p.mark(v1alpha1.TypePlanned, corev1.ConditionTrue, reasons.PlanReady, "")
+		p.setCondition(v1alpha1.TypePlanned, corev1.ConditionTrue, reasons.PlanReady, "")
 		return
 	}
-	plan.Verdict, plan.Reason, plan.Message, plan.WayOut = v1alpha1.PlanBlocked, string(r.Reason), r.Message, r.WayOut
-	p.mark(v1alpha1.TypePlanned, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), r.Error())
+	plan.Verdict, plan.Reason, plan.Message, plan.WayOut = v1alpha1.PlanBlocked, string(r.Reason), r.Message, r.NextStep
+	p.setCondition(v1alpha1.TypePlanned, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), r.Error())
 }
 
 // markBlocked reports the refusal that blocks the next machine.
-func (p *pass) blocked(r *guard.Refusal) {
+func (p *reconcileState) markBlocked(r *guard.Refusal) {
 	if r.Reason == reasons.ClusterTransitioning {
-		p.waits(v1alpha1.OperationPaused, reasons.ClusterTransitioning, r.Error())
+		p.setPhase(v1alpha1.OperationPaused, reasons.ClusterTransitioning, r.Error())
 	} else {
-		p.running(r.Error())
+		p.markRunning(r.Error())
 	}
-	p.planned(r)
+	p.markPlanned(r)
 }
 
 // markPaused reports that a user has paused the operation, and whether the next machine could otherwise start.
-func (p *pass) paused(r *guard.Refusal) {
-	p.planned(r)
+func (p *reconcileState) markPaused(r *guard.Refusal) {
+	p.markPlanned(r)
 	message := "The operation is paused. No machine is disrupted before spec.paused is false"
 	if meta.IsPaused(p.op) {
 		message = "The operation is paused. Remove its crossplane.io/paused annotation to resume"
 	}
-	p.waits(v1alpha1.OperationPaused, reasons.PausedByUser, message)
+	p.setPhase(v1alpha1.OperationPaused, reasons.PausedByUser, message)
 }
 
 // reportIfBlocked returns true and updates the status if a pause or a refusal blocks the next machine. It rejects an operation that can
 // never start, so that the operation does not block others.
-func (p *pass) holds(ctx context.Context, r *guard.Refusal) (bool, error) {
+func (p *reconcileState) reportIfBlocked(ctx context.Context, r *guard.Refusal) (bool, error) {
 	switch {
-	case operation.Never(r) && len(p.record.Turns) == 0:
+	case operation.IsPermanent(r) && len(p.record.Turns) == 0:
 		return true, p.reject(ctx, r)
 	case p.isPaused():
-		p.paused(r)
+		p.markPaused(r)
 	case r != nil:
-		p.blocked(r)
+		p.markBlocked(r)
 	default:
 		return false, nil
 	}
@@ -179,38 +179,38 @@ func (p *pass) holds(ctx context.Context, r *guard.Refusal) (bool, error) {
 }
 
 // reject ends an operation that can no longer start, and records the reason.
-func (p *pass) reject(ctx context.Context, r *guard.Refusal) error {
-	p.planned(r)
+func (p *reconcileState) reject(ctx context.Context, r *guard.Refusal) error {
+	p.markPlanned(r)
 	p.record.Why = r.Error()
 	return p.end(ctx, v1alpha1.OperationRejected)
 }
 
 // markRunning reports the current activity or wait.
-func (p *pass) running(message string) {
+func (p *reconcileState) markRunning(message string) {
 	phase := v1alpha1.OperationRunning
 	if len(p.record.Turns) == 0 && p.record.Replaces == "" {
 		phase = v1alpha1.OperationPending
 	}
-	p.waits(phase, reasons.NotPaused, message)
+	p.setPhase(phase, reasons.NotPaused, message)
 }
 
-func (p *pass) waits(phase v1alpha1.OperationPhase, reason xpv2.ConditionReason, message string) {
+func (p *reconcileState) setPhase(phase v1alpha1.OperationPhase, reason xpv2.ConditionReason, message string) {
 	status, pausedMessage := corev1.ConditionFalse, ""
 	if phase == v1alpha1.OperationPaused {
 		status, pausedMessage = corev1.ConditionTrue, message
 	}
 	p.op.Status.Phase, p.op.Status.Message = phase, message
-	p.mark(v1alpha1.TypePaused, status, reason, pausedMessage)
+	p.setCondition(v1alpha1.TypePaused, status, reason, pausedMessage)
 	if p.record.Phase != "" {
 		return
 	}
 	for _, t := range []xpv2.ConditionType{v1alpha1.TypeSucceeded, xpv2.TypeReady} {
-		p.mark(t, corev1.ConditionFalse, reasons.OperationRunning, "")
+		p.setCondition(t, corev1.ConditionFalse, reasons.OperationRunning, "")
 	}
 }
 
 // markFinished reports the result of the operation. It also sets Ready, which Compositions use to detect success.
-func (p *pass) finished() {
+func (p *reconcileState) markFinished() {
 	status, reason, message := corev1.ConditionTrue, xpv2.ConditionReason(reasons.OperationSucceeded), "All machines were processed"
 	switch {
 	case p.record.Phase == v1alpha1.OperationCancelled:
@@ -232,12 +232,12 @@ func (p *pass) finished() {
 	case p.record.Snapshot != nil:
 		message = fmt.Sprintf("Stored snapshot %s (%d bytes)", p.record.Snapshot.Name, p.record.Snapshot.Size)
 	}
-	p.waits(p.record.Phase, reasons.NotPaused, message)
+	p.setPhase(p.record.Phase, reasons.NotPaused, message)
 	for _, t := range []xpv2.ConditionType{v1alpha1.TypeSucceeded, xpv2.TypeReady} {
-		p.mark(t, status, reason, message)
+		p.setCondition(t, status, reason, message)
 	}
 	if s := &p.op.Status; s.FinishedAt == nil {
-		s.Progress = p.asked.Progress()
+		s.Progress = p.request.Progress()
 		s.FinishedAt = p.record.At
 		p.events.Event(p.op, event.Normal(eventFinished, message))
 	}

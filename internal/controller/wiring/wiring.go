@@ -33,7 +33,7 @@ type Options struct {
 	// Wait is the requeue interval of a reconcile that waits. Default: requeue.Interval.
 	Wait time.Duration
 	// Pace limits the reconcile rate of all controllers together. It replaces GlobalRateLimiter.
-	Pace *ratelimit.Pace
+	Pace *ratelimit.Limiter
 	// Shard selects the clusters of this replica.
 	Shard shard.Shard
 	// Pool holds the connections to machines. Its creator closes it after the manager has stopped.
@@ -46,7 +46,7 @@ type Dependencies struct {
 	Locks  *disruption.Locker
 	Open   Opener
 	// Snapshots opens the snapshot store of a cluster.
-	Snapshots func(context.Context, *v1alpha1.TalosCluster) (*snapshotstore.Keeper, error)
+	Snapshots func(context.Context, *v1alpha1.TalosCluster) (*snapshotstore.Repository, error)
 }
 
 // An Engine executes the steps of one controller.

@@ -20,7 +20,7 @@ type Origin int
 // Origins of a write.
 const (
 	// Direct is a user or a GitOps controller that writes the object itself.
-	Person Origin = 1 + iota
+	Direct Origin = 1 + iota
 	// Topology is Crossplane, applying a topology or claim whose approvals were validated when a user wrote it.
 	Topology
 	// Composition is Crossplane, applying any other Composition. Its approvals have not been validated.
@@ -32,12 +32,12 @@ type Write struct {
 	// Before and After are the approved machines in the old and the new object.
 	Before, After []Machine
 	// Authorized is true if the writer has permission to approve machines in the namespace.
-	Entitled bool
+	Authorized bool
 	// Origin is the kind of writer.
 	Origin Origin
 	// IsApplied reports whether the writer itself applied the approval of a machine. Server-side apply merges with existing fields, so an
 	// approval for an old address could otherwise carry over to a new address from a topology.
-	Says func(Machine) bool
+	IsApplied func(Machine) bool
 }
 
 // A Verdict is the result of evaluating a write.
@@ -48,22 +48,22 @@ const (
 	// Admitted means that the write adds no approval, or only permitted approvals.
 	Admitted Verdict = 1 + iota
 	// Unauthorized means that the writer has no permission to approve machines.
-	NotEntitled
+	Unauthorized
 	// NotInTopology means that the write would approve a machine that the topology does not approve.
-	NotSaid
+	NotInTopology
 	// Composed means that the approval comes from a Composition and cannot be attributed to a user.
 	Composed
 )
 
 // Evaluate returns the verdict on a write, and the first machine that the write may not approve.
-func Judge(w Write) (Verdict, Machine) {
-	for _, m := range given(w.Before, w.After) {
+func Evaluate(w Write) (Verdict, Machine) {
+	for _, m := range newApprovals(w.Before, w.After) {
 		switch {
-		case !w.Entitled:
-			return NotEntitled, m
-		case w.Origin == Person, w.Origin == Topology && w.Says(m):
+		case !w.Authorized:
+			return Unauthorized, m
+		case w.Origin == Direct, w.Origin == Topology && w.IsApplied(m):
 		case w.Origin == Topology:
-			return NotSaid, m
+			return NotInTopology, m
 		default:
 			return Composed, m
 		}
@@ -73,7 +73,7 @@ func Judge(w Write) (Verdict, Machine) {
 
 // newApprovals returns the approvals that the write adds. An approval with a cluster selector covers the cluster that the selector
 // matches, so it stays valid when the provider later fills in the cluster name.
-func given(before, after []Machine) []Machine {
+func newApprovals(before, after []Machine) []Machine {
 	had := make(map[Machine]bool, len(before))
 	for _, m := range before {
 		had[m] = true

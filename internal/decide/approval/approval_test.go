@@ -12,7 +12,7 @@ var (
 	second = Machine{Name: "cp-2", Cluster: "prod", Role: "controlplane", Address: "192.0.2.12"}
 )
 
-func TestJudge(t *testing.T) {
+func TestEvaluate(t *testing.T) {
 	type answer struct {
 		Verdict Verdict
 		Machine Machine
@@ -33,119 +33,119 @@ func TestJudge(t *testing.T) {
 	}{
 		"NothingApproved": {
 			reason: "Who approves nothing needs no right.",
-			write:  Write{Origin: Person}, want: admitted,
+			write:  Write{Origin: Direct}, want: admitted,
 		},
 		"Create": {
 			reason: "An approval needs the right.",
-			write:  Write{Origin: Person, After: []Machine{one}}, want: answer{NotEntitled, one},
+			write:  Write{Origin: Direct, After: []Machine{one}}, want: answer{Unauthorized, one},
 		},
 		"CreateEntitled": {
 			reason: "Who has the right may approve.",
-			write:  Write{Origin: Person, After: []Machine{one}, Entitled: true}, want: admitted,
+			write:  Write{Origin: Direct, After: []Machine{one}, Authorized: true}, want: admitted,
 		},
 		"Unchanged": {
 			reason: "A document may be edited otherwise without the right.",
-			write:  Write{Origin: Person, Before: []Machine{one, second}, After: []Machine{second, one}}, want: admitted,
+			write:  Write{Origin: Direct, Before: []Machine{one, second}, After: []Machine{second, one}}, want: admitted,
 		},
 		"Dropped": {
 			reason: "What is approved no more is not approved anew.",
-			write:  Write{Origin: Person, Before: []Machine{one, second}, After: []Machine{one}}, want: admitted,
+			write:  Write{Origin: Direct, Before: []Machine{one, second}, After: []Machine{one}}, want: admitted,
 		},
 		"SecondApproved": {
 			reason: "The refusal names the machine that is new.",
-			write:  Write{Origin: Person, Before: []Machine{one}, After: []Machine{one, second}}, want: answer{NotEntitled, second},
+			write:  Write{Origin: Direct, Before: []Machine{one}, After: []Machine{one, second}}, want: answer{Unauthorized, second},
 		},
 		"Moved": {
 			reason: "What was approved is a machine, not a name.",
-			write:  Write{Origin: Person, Before: []Machine{one}, After: []Machine{moved}}, want: answer{NotEntitled, moved},
+			write:  Write{Origin: Direct, Before: []Machine{one}, After: []Machine{moved}}, want: answer{Unauthorized, moved},
 		},
 		"Swapped": {
 			reason: "Two approved machines that swap their addresses are two others.",
 			write: Write{
-				Origin: Person,
+				Origin: Direct,
 				Before: []Machine{one, second},
 				After: []Machine{
 					with(func(m *Machine) { m.Address = second.Address }),
 					{Name: "cp-2", Cluster: "prod", Role: "controlplane", Address: one.Address},
 				},
 			},
-			want: answer{NotEntitled, with(func(m *Machine) { m.Address = second.Address })},
+			want: answer{Unauthorized, with(func(m *Machine) { m.Address = second.Address })},
 		},
 		"UUID": {
 			reason: "Without its pin an approval would hold for any machine at the address.",
 			write: Write{
-				Origin: Person,
+				Origin: Direct,
 				Before: []Machine{with(func(m *Machine) { m.UUID = "a" })},
 				After:  []Machine{one},
 			},
-			want: answer{NotEntitled, one},
+			want: answer{Unauthorized, one},
 		},
 		"Fingerprint": {
 			reason: "The same holds for the certificate.",
 			write: Write{
-				Origin: Person,
+				Origin: Direct,
 				Before: []Machine{with(func(m *Machine) { m.Fingerprint = "a" })},
 				After:  []Machine{one},
 			},
-			want: answer{NotEntitled, one},
+			want: answer{Unauthorized, one},
 		},
 		"Role": {
 			reason: "A control plane gets more keys than a worker.",
 			write: Write{
-				Origin: Person,
+				Origin: Direct,
 				Before: []Machine{with(func(m *Machine) { m.Role = "worker" })},
 				After:  []Machine{one},
 			},
-			want: answer{NotEntitled, one},
+			want: answer{Unauthorized, one},
 		},
 		"OtherCluster": {
 			reason: "The keys of another cluster were not approved.",
 			write: Write{
-				Origin: Person,
+				Origin: Direct,
 				Before: []Machine{with(func(m *Machine) { m.Cluster = "test" })},
 				After:  []Machine{one},
 			},
-			want: answer{NotEntitled, one},
+			want: answer{Unauthorized, one},
 		},
 		"Resolved": {
 			reason: "The provider writes the name that a selector found, and has no right to approve.",
-			write:  Write{Origin: Person, Before: []Machine{unresolved}, After: []Machine{one}}, want: admitted,
+			write:  Write{Origin: Direct, Before: []Machine{unresolved}, After: []Machine{one}}, want: admitted,
 		},
 		"Carried": {
 			reason: "What a topology says was judged where a person wrote it.",
-			write:  Write{Origin: Topology, After: []Machine{one}, Entitled: true, Says: only(one)}, want: admitted,
+			write:  Write{Origin: Topology, After: []Machine{one}, Authorized: true, IsApplied: only(one)}, want: admitted,
 		},
 		"CarriedElsewhere": {
 			reason: "An approval that a person gave to one address must not be merged with the address of a topology.",
 			write: Write{
-				Origin:   Topology,
-				Before:   []Machine{one},
-				After:    []Machine{moved},
-				Entitled: true,
-				Says:     never,
+				Origin:     Topology,
+				Before:     []Machine{one},
+				After:      []Machine{moved},
+				Authorized: true,
+				IsApplied:  never,
 			},
-			want: answer{NotSaid, moved},
+			want: answer{NotInTopology, moved},
 		},
 		"ForgedTopology": {
 			reason: "Whoever only claims to be Crossplane has no right of its own.",
-			write:  Write{Origin: Topology, After: []Machine{one}, Says: only(one)}, want: answer{NotEntitled, one},
+			write:  Write{Origin: Topology, After: []Machine{one}, IsApplied: only(one)}, want: answer{Unauthorized, one},
 		},
 		"Composed": {
 			reason: "Crossplane may do everything, so its right says nothing of the person behind it.",
-			write:  Write{Origin: Composition, After: []Machine{one}, Entitled: true, Says: only(one)}, want: answer{Composed, one},
+			write:  Write{Origin: Composition, After: []Machine{one}, Authorized: true, IsApplied: only(one)}, want: answer{Composed, one},
 		},
 		"ComposedUnchanged": {
 			reason: "What somebody with the right has approved stays so while Crossplane goes on to compose it.",
-			write:  Write{Origin: Composition, Before: []Machine{one}, After: []Machine{one}, Entitled: true, Says: never}, want: admitted,
+			write:  Write{Origin: Composition, Before: []Machine{one}, After: []Machine{one}, Authorized: true, IsApplied: never}, want: admitted,
 		},
 		"UnknownOrigin": {
 			reason: "Unknown refuses.",
-			write:  Write{After: []Machine{one}, Entitled: true}, want: answer{Composed, one},
+			write:  Write{After: []Machine{one}, Authorized: true}, want: answer{Composed, one},
 		},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			v, m := Judge(tc.write)
+			v, m := Evaluate(tc.write)
 			if diff := cmp.Diff(tc.want, answer{v, m}); diff != "" {
 				t.Errorf("\n%s\nJudge(...): -want, +got:\n%s", tc.reason, diff)
 			}

@@ -22,12 +22,12 @@ const AwaitingEtcd reasons.Reason = "AwaitingEtcd"
 // data. The target is recorded before the call, and Bootstrap is never sent to a different machine afterwards. It is also not resent
 // during a boot in which the machine has a recorded acknowledgement.
 func Next(f facts.Cluster) step.Decision {
-	if f.Teardown || etcd.Begun(f) {
+	if f.Teardown || etcd.HasStarted(f) {
 		return step.Done{}
 	}
 	planes := controlPlanes(f)
 	if f.Bootstrapped == "" {
-		declared, known := f.Declared.Get()
+		declared, known := f.DesiredCount.Get()
 		if !known {
 			return step.Done{} // The TalosCluster is gone, so there is no object on which to report a wait.
 		}
@@ -37,15 +37,15 @@ func Next(f facts.Cluster) step.Decision {
 		}
 	}
 	for _, m := range planes {
-		if d := blocks(f, m); d != nil {
+		if d := checkControlPlane(f, m); d != nil {
 			return d
 		}
 	}
-	return choose(f, planes)
+	return selectTarget(f, planes)
 }
 
 // checkControlPlane returns a wait or a refusal if a control plane blocks Bootstrap for the whole cluster.
-func blocks(f facts.Cluster, m facts.Machine) step.Decision {
+func checkControlPlane(f facts.Cluster, m facts.Machine) step.Decision {
 	if refusal := guard.Identity(f, m.ID); refusal != nil {
 		return step.Refuse{Refusal: refusal}
 	}
@@ -85,9 +85,9 @@ func awaitEtcdService(f facts.Cluster, m facts.Machine, live facts.Live) step.De
 	case state == "Failed" && strings.EqualFold(m.UUID, f.Bootstrapped):
 		return wait(AwaitingEtcd, "The etcd service of %s failed during Bootstrap%s, and Talos does not restart it until the next boot. "+
 			"Check talosctl service etcd and talosctl dmesg, correct the cause, and reboot the machine. If it has no etcd data after the "+
-			"reboot, Bootstrap is sent again", m.Name, says(live))
+			"reboot, Bootstrap is sent again", m.Name, lastEventSuffix(live))
 	case state == "Failed":
-		problem = fmt.Sprintf("has failed%s, which happens after waiting 30 minutes for Bootstrap", says(live))
+		problem = fmt.Sprintf("has failed%s, which happens after waiting 30 minutes for Bootstrap", lastEventSuffix(live))
 	case facts.Is(live.EtcdData, true):
 		problem = "has data and has not started yet"
 	case state == "Preparing":
@@ -98,15 +98,15 @@ func awaitEtcdService(f facts.Cluster, m facts.Machine, live facts.Live) step.De
 }
 
 // lastEventSuffix returns the last event of the etcd service in parentheses, or an empty string.
-func says(live facts.Live) string {
-	if live.EtcdSays == "" {
+func lastEventSuffix(live facts.Live) string {
+	if live.EtcdLastEvent == "" {
 		return ""
 	}
-	return fmt.Sprintf(" (%s)", live.EtcdSays)
+	return fmt.Sprintf(" (%s)", live.EtcdLastEvent)
 }
 
 // selectTarget selects the recorded machine, or else the first machine by name that is ready for Bootstrap.
-func choose(f facts.Cluster, planes []facts.Machine) step.Decision {
+func selectTarget(f facts.Cluster, planes []facts.Machine) step.Decision {
 	candidates := planes
 	if f.Bootstrapped != "" {
 		candidates = slices.DeleteFunc(slices.Clone(planes), func(m facts.Machine) bool { return !strings.EqualFold(m.UUID, f.Bootstrapped) })
@@ -116,20 +116,20 @@ func choose(f facts.Cluster, planes []facts.Machine) step.Decision {
 			Reason: reasons.UnknownIdentity,
 			Message: fmt.Sprintf("Bootstrap may have been sent to the machine with SMBIOS UUID %s, but no approved control plane has that "+
 				"UUID", f.Bootstrapped),
-			WayOut: "Re-create the TalosMachine for that machine. Only if you are sure that the machine has no etcd data, remove the " +
+			NextStep: "Re-create the TalosMachine for that machine. Only if you are sure that the machine has no etcd data, remove the " +
 				"annotation ichor.maesh.dev/bootstrapped-by from the TalosCluster. The provider then bootstraps etcd again",
 		}}
 	}
 	names := make([]string, 0, len(candidates))
 	for _, m := range candidates {
 		if live, _ := m.Live.Get(); !m.Deleting && facts.Is(live.EtcdService, "Preparing") {
-			if w := answered(f, m, live); w != nil {
+			if w := awaitAcknowledged(f, m, live); w != nil {
 				return w
 			}
 			if m.Restrictions.IsReadOnly() {
 				return step.Refuse{Refusal: guard.Policy(m, facts.Update)}
 			}
-			return step.Look(f, m).Act(step.Bootstrap, "Bootstrapping etcd on %s", m.Name)
+			return step.NewTarget(f, m).Act(step.Bootstrap, "Bootstrapping etcd on %s", m.Name)
 		}
 		names = append(names, m.Name)
 	}
@@ -143,7 +143,7 @@ func choose(f facts.Cluster, planes []facts.Machine) step.Decision {
 //
 // Every boot has a unique ID, except in a container, which reports the boot ID of its host. Talos reports no SMBIOS UUID in a container
 // either, so such a machine is treated as unreachable and never reaches this function.
-func answered(f facts.Cluster, m facts.Machine, live facts.Live) step.Decision {
+func awaitAcknowledged(f facts.Cluster, m facts.Machine, live facts.Live) step.Decision {
 	if f.BootstrapBoot == "" || f.Bootstrapped == "" {
 		return nil
 	}
@@ -157,7 +157,7 @@ func answered(f facts.Cluster, m facts.Machine, live facts.Live) step.Decision {
 		}
 		return wait(AwaitingEtcd, "%s acknowledged Bootstrap, but its etcd service is still in state Preparing%s. If the state does not "+
 			"change, check talosctl service etcd and talosctl dmesg, and reboot the machine. Bootstrap is sent again after the reboot",
-			m.Name, says(live))
+			m.Name, lastEventSuffix(live))
 	}
 	return nil
 }
@@ -173,5 +173,5 @@ func controlPlanes(f facts.Cluster) []facts.Machine {
 }
 
 func wait(r reasons.Reason, format string, args ...any) step.Decision {
-	return step.Wait{Reason: r, Message: fmt.Sprintf(format, args...), Lock: step.GiveBack}
+	return step.Wait{Reason: r, Message: fmt.Sprintf(format, args...), Lock: step.ReleaseLock}
 }

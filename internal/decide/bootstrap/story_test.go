@@ -11,9 +11,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
 
-// TestStories asks whether etcd may be begun. Run it with -rewrite to write down what is decided now, and commit that only
+// TestScenarios asks whether etcd may be begun. Run it with -rewrite to write down what is decided now, and commit that only
 // if you understand what changed and want it.
-func TestStories(t *testing.T) {
+func TestScenarios(t *testing.T) {
 	fixture.Stories(t, func(t *testing.T, _ *datadriven.TestData, f facts.Cluster, _ facts.MachineID) string {
 		decision := Next(f)
 		act, ok := decision.(step.Act)
@@ -27,9 +27,9 @@ func TestStories(t *testing.T) {
 	})
 }
 
-// TestOnceAndForAll gives three control planes every mix of what is known of them, with and without a record, and holds every
+// TestBootstrapIsSentOnlyWhenSafe gives three control planes every mix of what is known of them, with and without a record, and holds every
 // Send against what makes it safe (I9).
-func TestOnceAndForAll(t *testing.T) {
+func TestBootstrapIsSentOnlyWhenSafe(t *testing.T) {
 	kinds := []string{
 		"blank", "blank unpinned", "service=Preparing", "service=Failed", "service=Running", "silent", "", "voter", "voter sick",
 		"voter silent", "service=Preparing last=b1", "service=Preparing deleting", "service=Preparing uuid=x", "blank removed",

@@ -5,7 +5,7 @@ import "github.com/maesh/provider-ichor/internal/decide/facts"
 // requiredReadiness returns the state that the Node must be in before the machine counts as healthy. If there is no change to verify, a
 // Node that reports NotReady, for example without a CNI, does not block the remaining steps.
 func (c Config) requiredReadiness() facts.Readiness {
-	if Verdict(c) == InSync && !c.Last.Open() && c.Last.NodeBefore != facts.NodeUnreachable {
+	if Verdict(c) == InSync && !c.Last.IsOpen() && c.Last.NodeBefore != facts.NodeUnreachable {
 		return facts.NodeNotReady
 	}
 	return c.Last.NodeBefore
@@ -16,7 +16,7 @@ func (c Config) requiredReadiness() facts.Readiness {
 // machines.
 func (h change) nextBaseline() facts.Readiness {
 	now, last := h.Machine.Readiness(), h.c.Last
-	if (last.Open() || last.Recovering) && last.NodeBefore != "" && !now.Meets(last.NodeBefore) {
+	if (last.IsOpen() || last.Recovering) && last.NodeBefore != "" && !now.Meets(last.NodeBefore) {
 		return last.NodeBefore
 	}
 	return now

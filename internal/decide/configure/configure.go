@@ -32,21 +32,21 @@ func Next(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 		return step.Done{} // The removal workflow cleans up any unfinished change.
 	}
 	if !ok {
-		return step.Refuse{Refusal: guard.Identity(f, t), Lock: step.GiveBack}
+		return step.Refuse{Refusal: guard.Identity(f, t), Lock: step.ReleaseLock}
 	}
-	h := change{Reboot: reboot.Reboot{Target: step.Look(f, m), For: " to apply its new configuration", Recent: c.Recent}, c: c}
+	h := change{Reboot: reboot.Reboot{Target: step.NewTarget(f, m), Purpose: " to apply its new configuration", Recent: c.Recent}, c: c}
 	h.NodeBefore = c.requiredReadiness()
 	if c.IsUpgrade() {
-		h.For = " into Talos " + c.Upgrade.Version
+		h.Purpose = " into Talos " + c.Upgrade.Version
 	}
 	if c.Upgrade.WithReboot {
 		h.By = step.UpgradeTalos
 	}
 	if c.Withdrawn { // A rollback switches to the other boot entry, which is the running version.
-		h.By, h.For = step.Rollback, " into its current version, because the spec no longer has Talos "+c.Last.Talos
+		h.By, h.Purpose = step.Rollback, " into its current version, because the spec no longer has Talos "+c.Last.Talos
 	}
 	if c.Underway {
-		h.Correct = c.correct(m.Role)
+		h.Advice = c.remediation(m.Role)
 	}
 	return h.decide()
 }
@@ -60,46 +60,46 @@ func (h change) decide() step.Decision {
 		d.NodeBefore = h.nextBaseline()
 		return d
 	default:
-		return h.Settle(d, h.c.Underway, h.givenBack())
+		return h.SetLockAction(d, h.c.Underway, h.isPostponed())
 	}
 }
 
 // CheckOrder returns the wait that Next would return because other machines are updated before machine t. It returns nil in all other
 // cases. It does not need a response from the machine itself.
-func Turn(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
+func CheckOrder(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 	m, ok := f.Machine(t)
 	node, _ := m.Node.Get()
 	leaving := f.Teardown || m.Deleting || m.Removed || !m.Approved
-	started := c.Underway || c.Last.Open() || m.Config.Given || node.Ours
+	started := c.Underway || c.Last.IsOpen() || m.Config.Unverified || node.OwnCordon
 	if !ok || leaving || started || c.IsUnbootable() || !c.IsPending() || guard.Identity(f, t) != nil {
 		return nil
 	}
-	h := change{Reboot: reboot.Reboot{Target: step.Look(f, m)}, c: c}
-	return step.First(h.Undisturbed, h.turn)
+	h := change{Reboot: reboot.Reboot{Target: step.NewTarget(f, m)}, c: c}
+	return step.First(h.WaitUntilStable, h.awaitOrder)
 }
 
 // remediation returns the next step for a machine that is unhealthy after its last change, as a message suffix.
-func (c Config) correct(r facts.Role) string {
+func (c Config) remediation(r facts.Role) string {
 	switch {
 	case c.Last.IsOpenUpgrade():
 		return fmt.Sprintf(". If the machine is unhealthy with Talos %s, roll it back: talosctl rollback%s. No other machine is changed "+
-			"in the meantime", c.Last.Talos, exceptLast(r))
+			"in the meantime", c.Last.Talos, rollbackCaveat(r))
 	case c.Trying:
-		return correctConfig + ". If the machine is not healthy within a few minutes, Talos reverts the configuration automatically"
+		return fixConfigAdvice + ". If the machine is not healthy within a few minutes, Talos reverts the configuration automatically"
 	}
-	return correctConfig
+	return fixConfigAdvice
 }
 
 // rollbackCaveat returns a message suffix about the control plane that cannot be rolled back. It is empty for workers. Soon after all
 // etcd members run a new minor version, etcd migrates its data to a format that the previous version cannot read.
-func exceptLast(r facts.Role) string {
+func rollbackCaveat(r facts.Role) string {
 	if r != facts.ControlPlane {
 		return ""
 	}
 	return ". The last control plane to get a new minor version cannot be rolled back: replace it instead"
 }
 
-const correctConfig = ". If the new configuration is wrong, correct the spec. This machine receives the correction first, and no " +
+const fixConfigAdvice = ". If the new configuration is wrong, correct the spec. This machine receives the correction first, and no " +
 	"other machine is changed in the meantime"
 
 // A change holds the cluster facts and the configuration comparison for the machine that is being updated.
@@ -113,25 +113,25 @@ func (h change) next() step.Decision {
 	if refusal := guard.Identity(h.Cluster, h.Machine.ID); refusal != nil {
 		return step.Refuse{Refusal: refusal}
 	}
-	if !h.Answers {
-		return h.silent()
+	if !h.Reachable {
+		return h.waitForUnreachable()
 	}
 	switch h.verdict() {
 	case Staged:
-		return step.First(h.checkBootable, h.checkWithdrawn, h.nextTurn, h.postpone, h.save, h.Down)
+		return step.First(h.checkBootable, h.checkWithdrawn, h.retryPostponed, h.postpone, h.takeSnapshot, h.Start)
 	case NeedsReboot:
-		return step.First(h.fellBack, h.Undisturbed, h.upgraded, h.takeBack, h.checkBootable, h.turn, h.allowed, h.save, h.stage)
+		return step.First(h.recordFallback, h.WaitUntilStable, h.verifyUpgrade, h.revertStaleTry, h.checkBootable, h.awaitOrder, h.checkGuards, h.takeSnapshot, h.stage)
 	case Drifted:
-		return step.First(h.Undisturbed, h.upgraded, h.takeBack, h.reverted, h.checkBootable, h.turn, h.allowed, h.save, h.drained, h.try)
+		return step.First(h.WaitUntilStable, h.verifyUpgrade, h.revertStaleTry, h.recordRevert, h.checkBootable, h.awaitOrder, h.checkGuards, h.takeSnapshot, h.drainForKubelet, h.try)
 	case Reverted:
-		return h.refuse()
+		return h.refuseFailedChange()
 	case Trying:
-		return step.First(h.checkBootable, h.awaitRevert, h.Back, h.confirm)
+		return step.First(h.checkBootable, h.awaitRevert, h.Finish, h.confirm)
 	case InSync:
-		return step.First(h.Back, h.confirm, h.updateNode)
+		return step.First(h.Finish, h.confirm, h.updateNode)
 	case Unknown:
 	}
-	return h.unknown()
+	return h.waitForVerdict()
 }
 
 // verdict returns the configuration state for the machine's current boot. A comparison from an earlier boot is Unknown, because acting on
@@ -145,7 +145,7 @@ func (h change) verdict() State {
 }
 
 // waitForVerdict returns a wait that names the fact that is missing for a verdict.
-func (h change) unknown() step.Decision {
+func (h change) waitForVerdict() step.Decision {
 	read, known := h.c.BootID.Get()
 	now, hasBootID := h.Live.BootID.Get()
 	why := h.c.BootID.Why()
@@ -170,16 +170,16 @@ func (h change) waitForComparison(cause string) step.Decision {
 
 // waitForUnreachable returns the wait for an unreachable machine. The message depends on whether the provider rebooted the machine,
 // applied a change to it, or did neither.
-func (h change) silent() step.Decision {
+func (h change) waitForUnreachable() step.Decision {
 	node, _ := h.Machine.Node.Get()
-	if h.c.Last.IsOpenUpgrade() && (node.Ours || h.c.Underway) {
+	if h.c.Last.IsOpenUpgrade() && (node.OwnCordon || h.c.Underway) {
 		// A boot menu selection lasts for one boot. Without a rollback, the next installation would overwrite the working version.
 		return h.Wait(reboot.WaitingForReboot, "%s was rebooted into Talos %s and is not reachable yet (%s). Waiting until it is "+
 			"reachable. If it stays unreachable, check its console, choose the previous version in its boot menu, and keep that version "+
 			"with talosctl rollback%s. No other machine is changed in the meantime",
-			h.Machine.Name, h.c.Last.Talos, h.Machine.Live.Why(), exceptLast(h.Machine.Role))
+			h.Machine.Name, h.c.Last.Talos, h.Machine.Live.Why(), rollbackCaveat(h.Machine.Role))
 	}
-	if node.Ours {
+	if node.OwnCordon {
 		return h.Wait(reboot.WaitingForReboot, "%s was rebooted and is not reachable yet (%s). Waiting until it is reachable. If it "+
 			"stays unreachable, check its console", h.Machine.Name, h.Machine.Live.Why())
 	}
@@ -201,17 +201,17 @@ func (h change) silent() step.Decision {
 // awaitOrder waits for the machines that are ahead in the rollout order. A change in progress continues. A machine that only holds the
 // lock, or whose Node is still cordoned for a failed change, releases the lock and is uncordoned, because another machine may have
 // received a change since.
-func (h change) turn() step.Decision {
+func (h change) awaitOrder() step.Decision {
 	node, _ := h.Machine.Node.Get()
-	if (h.c.Last.Open() || h.Machine.Config.Given) && (h.c.Underway || node.Ours) {
+	if (h.c.Last.IsOpen() || h.Machine.Config.Unverified) && (h.c.Underway || node.OwnCordon) {
 		return nil
 	}
-	wait, ok := rollout.Turn(h.Target, h.c.ID()).(step.Wait)
+	wait, ok := rollout.CheckOrder(h.Target, h.c.ID()).(step.Wait)
 	if !ok {
 		return nil
 	}
-	wait.Lock = step.GiveBack
-	if node.Ours {
+	wait.Lock = step.ReleaseLock
+	if node.OwnCordon {
 		wait.Lock = step.Undo
 	}
 	return wait
@@ -222,38 +222,38 @@ func (h change) turn() step.Decision {
 func (h change) postpone() step.Decision {
 	node, _ := h.Machine.Node.Get()
 	proceeds := !node.ProceedAt.IsZero() && h.verdict() == Staged
-	if !h.c.Overdue || h.Machine.Role != facts.Worker || !node.Ours || len(node.Evictable) == 0 || proceeds {
+	if !h.c.Overdue || h.Machine.Role != facts.Worker || !node.OwnCordon || len(node.Evictable) == 0 || proceeds {
 		return nil
 	}
 	return h.Act(step.Postpone, "The drain of Node %s timed out (spec.forProvider.drain.timeout). Postponing the change and "+
 		"uncordoning the Node. Remaining pods (%d): %s",
-		node.Name, len(node.Evictable), step.Some(node.Evictable))
+		node.Name, len(node.Evictable), step.Summarize(node.Evictable))
 }
 
 // isPostponed reports whether the change was deferred because the drain of the machine timed out.
-func (h change) givenBack() bool {
+func (h change) isPostponed() bool {
 	return h.c.Last.Postponed && (h.verdict() == Staged || (h.c.Drain && h.c.Last.Change == h.c.ID()))
 }
 
 // retryPostponed restarts a postponed change, with the same checks as the first attempt.
-func (h change) nextTurn() step.Decision {
-	if !h.givenBack() {
+func (h change) retryPostponed() step.Decision {
+	if !h.isPostponed() {
 		return nil
 	}
-	if wait, ok := rollout.Turn(h.Target, h.c.ID()).(step.Wait); ok {
+	if wait, ok := rollout.CheckOrder(h.Target, h.c.ID()).(step.Wait); ok {
 		wait.Message = fmt.Sprintf("The drain of %s timed out, so its change was postponed and is retried after the other machines. %s",
 			h.Machine.Name, wait.Message)
 		return wait
 	}
-	return step.First(h.allowed, h.stage)
+	return step.First(h.checkGuards, h.stage)
 }
 
 // checkGuards returns a refusal if the machine must not be changed now, or nil. A Talos upgrade must pass the reboot guards before it is
 // installed, because any later reboot would boot the new version. So must a Kubernetes minor upgrade, which causes as much downtime as a
 // reboot.
-func (h change) allowed() step.Decision {
+func (h change) checkGuards() step.Decision {
 	check := guard.Change
-	if h.c.IsUpgrade() || h.c.Drain || h.c.isOneWay() {
+	if h.c.IsUpgrade() || h.c.Drain || h.c.isIrreversible() {
 		check = guard.Reboot
 	}
 	if refusal := check(h.Cluster, h.Machine.ID); refusal != nil {
@@ -264,11 +264,11 @@ func (h change) allowed() step.Decision {
 
 // takeSnapshot requests an etcd snapshot before the only etcd member is rebooted, and before an irreversible etcd or API server upgrade.
 // It skips the snapshot if etcd is not serving, because the change may be the fix.
-func (h change) save() step.Decision {
+func (h change) takeSnapshot() step.Decision {
 	node, _ := h.Machine.Node.Get()
-	only := h.Cluster.ApprovedControlPlanes() == 1 && h.Cluster.Pace.AcceptDowntime && h.verdict() != Drifted
-	if !h.c.Saves || h.Machine.Role != facts.ControlPlane || (!only && !h.c.isOneWay()) || etcd.Fails(h.Cluster, h.Machine) || node.Ours ||
-		h.Cluster.TakenAt.Sub(h.Cluster.Saved) < facts.SavedFor {
+	only := h.Cluster.ApprovedControlPlanes() == 1 && h.Cluster.Rollout.AcceptDowntime && h.verdict() != Drifted
+	if !h.c.HasSnapshotStore || h.Machine.Role != facts.ControlPlane || (!only && !h.c.isIrreversible()) || etcd.IsUnhealthy(h.Cluster, h.Machine) || node.OwnCordon ||
+		h.Cluster.TakenAt.Sub(h.Cluster.LastSnapshot) < facts.MaxSnapshotAge {
 		return nil
 	}
 	return h.Act(step.Snapshot, "Taking an etcd snapshot before changing %s", h.Machine.Name)
@@ -288,21 +288,21 @@ func (h change) checkWithdrawn() step.Decision {
 
 // recordFallback records that the machine failed to boot the new Talos version. The boot loader falls back to the previous version
 // without reporting an error.
-func (h change) fellBack() step.Decision {
+func (h change) recordFallback() step.Decision {
 	if !h.c.Upgrade.FellBack {
 		return nil
 	}
-	return h.Act(step.GiveUp, "%s failed to boot Talos %s and fell back to its previous version",
+	return h.Act(step.RecordFailure, "%s failed to boot Talos %s and fell back to its previous version",
 		h.Machine.Name, h.c.Upgrade.Version)
 }
 
 // verifyUpgrade waits until a machine is healthy after a Talos upgrade, before the machine gets a new configuration. It stops waiting
 // after the timeout, because the machine may need that configuration to become healthy.
-func (h change) upgraded() step.Decision {
+func (h change) verifyUpgrade() step.Decision {
 	if h.c.IsUpgrade() || !h.c.Last.IsOpenUpgrade() {
 		return nil
 	}
-	d := step.First(h.Back, h.confirm)
+	d := step.First(h.Finish, h.confirm)
 	if _, waits := d.(step.Wait); waits && h.c.Overdue {
 		return nil
 	}
@@ -311,14 +311,14 @@ func (h change) upgraded() step.Decision {
 
 // revertStaleTry restores the previous configuration if the machine runs a try that no longer matches the spec. If a second try followed
 // directly, Talos would revert to the first try instead of the last working configuration.
-func (h change) takeBack() step.Decision {
+func (h change) revertStaleTry() step.Decision {
 	switch {
 	case h.c.IsUpgrade(), h.c.Last.Change == h.c.Change:
 		return nil
 	case !h.c.Tentative:
 		return h.awaitRevert()
 	}
-	return h.Act(step.TakeBack, "%s runs an outdated configuration in try mode. Restoring its previous configuration", h.Machine.Name)
+	return h.Act(step.Revert, "%s runs an outdated configuration in try mode. Restoring its previous configuration", h.Machine.Name)
 }
 
 // awaitRevert waits until a try times out. Applying a configuration earlier would cancel the revert, or make Talos revert to the
@@ -338,16 +338,16 @@ func (h change) try() step.Decision {
 }
 
 // drainForKubelet drains a machine before a minor upgrade of its kubelet. Kubernetes supports such an upgrade only on a drained Node.
-func (h change) drained() step.Decision {
+func (h change) drainForKubelet() step.Decision {
 	if !h.c.Drain {
 		return nil
 	}
-	return step.First(h.begin, h.nextTurn, h.postpone, h.NodeKnown, h.Cordon, h.Drain)
+	return step.First(h.startDrainTimer, h.retryPostponed, h.postpone, h.WaitForNode, h.Cordon, h.Drain)
 }
 
 // startDrainTimer records the change, which starts the drain timeout.
-func (h change) begin() step.Decision {
-	if h.c.Last.Change == h.c.ID() && h.c.Last.Open() {
+func (h change) startDrainTimer() step.Decision {
+	if h.c.Last.Change == h.c.ID() && h.c.Last.IsOpen() {
 		return nil
 	}
 	return h.Act(step.Begin, "Draining %s for a kubelet upgrade", h.Machine.Name)
@@ -355,46 +355,46 @@ func (h change) begin() step.Decision {
 
 // recordRevert records that Talos has restored the previous configuration. Talos cannot revert before the try times out, so a mismatch
 // before then means that the machine never received the change.
-func (h change) reverted() step.Decision {
-	if h.c.Last.Change != h.c.ID() || !h.c.Last.Open() || h.c.Trying || h.c.Last.Begun {
+func (h change) recordRevert() step.Decision {
+	if h.c.Last.Change != h.c.ID() || !h.c.Last.IsOpen() || h.c.Trying || h.c.Last.Started {
 		return nil
 	}
-	return h.Act(step.GiveUp, "%s was unhealthy with %s and reverted to its previous configuration", h.Machine.Name, h.c.Last.With)
+	return h.Act(step.RecordFailure, "%s was unhealthy with %s and reverted to its previous configuration", h.Machine.Name, h.c.Last.With)
 }
 
-func (h change) refuse() step.Decision {
+func (h change) refuseFailedChange() step.Decision {
 	if h.c.IsUpgrade() {
-		return h.refuseTalos()
+		return h.refuseFailedUpgrade()
 	}
 	return step.Refuse{Refusal: guard.Refuse(reasons.Reverted,
 		"Correct the spec. The change is in status.atProvider.config.diff, and the events of this TalosMachine describe the failure. "+
-			"Or, "+tryAgain,
+			"Or, "+retryAdvice,
 		"%s was unhealthy with %s and reverted to its previous configuration. The change is not applied to any other machine",
 		h.Machine.Name, h.c.Last.With)}
 }
 
 // refuseFailedUpgrade refuses to repeat a failed Talos upgrade. The log of the current boot does not contain the output of the failed
 // boot.
-func (h change) refuseTalos() step.Decision {
+func (h change) refuseFailedUpgrade() step.Decision {
 	if h.c.Last.Why != "" {
 		return step.Refuse{Refusal: guard.Refuse(reasons.RolledBack,
 			"If the configuration is the cause, correct the spec. Resumes automatically when the spec is corrected. Otherwise, check "+
-				"talosctl dmesg for the full installer output, and correct the cause. Then, "+tryAgain+". Or specify a different version",
+				"talosctl dmesg for the full installer output, and correct the cause. Then, "+retryAdvice+". Or specify a different version",
 			"%s failed to install Talos %s: %s. The machine is unchanged, and no other machine is upgraded",
 			h.Machine.Name, h.c.Upgrade.Version, h.c.Last.Why)}
 	}
 	return step.Refuse{Refusal: guard.Refuse(reasons.RolledBack,
-		"Check its console or the log of the failed boot: talosctl read /var/log/kernel.log. Correct the cause. Then, "+tryAgain+". "+
+		"Check its console or the log of the failed boot: talosctl read /var/log/kernel.log. Correct the cause. Then, "+retryAdvice+". "+
 			"Or specify a newer version",
 		"%s failed to boot Talos %s and fell back to its previous version. No other machine is upgraded",
 		h.Machine.Name, h.c.Upgrade.Version)}
 }
 
-const tryAgain = "to retry the same change, set the annotation ichor.maesh.dev/retry to a new value, such as the current date"
+const retryAdvice = "to retry the same change, set the annotation ichor.maesh.dev/retry to a new value, such as the current date"
 
 // confirm persists the running configuration for the next boot, and records that the machine is healthy with the change.
 func (h change) confirm() step.Decision {
-	if h.verdict() == InSync && !h.c.Last.Open() {
+	if h.verdict() == InSync && !h.c.Last.IsOpen() {
 		return nil
 	}
 	if h.c.Withdrawn && h.Live.TalosVersion.IsKnown() { // Otherwise the machine may have booted the new version.
@@ -415,7 +415,7 @@ func (h change) updateNode() step.Decision {
 	if !node.Outdated {
 		return nil
 	}
-	return step.First(h.turn, func() step.Decision {
+	return step.First(h.awaitOrder, func() step.Decision {
 		return h.Act(step.UpdateNode, "Setting the desired labels and taints on Node %s", node.Name)
 	})
 }

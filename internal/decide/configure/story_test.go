@@ -120,17 +120,17 @@ var configs = map[string]Config{
 	},
 	"older":           upgrade(Upgrade{}, Config{}),
 	"older-at-reboot": upgrade(Upgrade{WithReboot: true}, Config{}),
-	"saves":           {BootID: boot, Active: facts.Of(false), Persistent: facts.Of(true), NeedsReboot: facts.Of(true), Saves: true},
-	"new-etcd":        upgrade(Upgrade{OneWay: true}, Config{Saves: true}),
+	"saves":           {BootID: boot, Active: facts.Of(false), Persistent: facts.Of(true), NeedsReboot: facts.Of(true), HasSnapshotStore: true},
+	"new-etcd":        upgrade(Upgrade{Irreversible: true}, Config{HasSnapshotStore: true}),
 	"new-api-server": {
-		BootID:      boot,
-		Active:      facts.Of(false),
-		Persistent:  facts.Of(false),
-		NeedsReboot: facts.Of(false),
-		OneWay:      true,
-		Saves:       true,
+		BootID:           boot,
+		Active:           facts.Of(false),
+		Persistent:       facts.Of(false),
+		NeedsReboot:      facts.Of(false),
+		Irreversible:     true,
+		HasSnapshotStore: true,
 	},
-	"new-etcd-unsaved":    upgrade(Upgrade{OneWay: true}, Config{}),
+	"new-etcd-unsaved":    upgrade(Upgrade{Irreversible: true}, Config{}),
 	"installed":           upgrade(Upgrade{Prepared: true}, Config{Last: lastUpgrade, Underway: true}),
 	"installed-at-reboot": upgrade(Upgrade{Prepared: true, WithReboot: true}, Config{Last: lastUpgrade, Underway: true}),
 	"fell-back":           upgrade(Upgrade{FellBack: true}, Config{Last: lastUpgrade, Underway: true}),
@@ -148,9 +148,9 @@ var configs = map[string]Config{
 		Underway: true, Overdue: true,
 	},
 	"other-kubelet":     kubelet(Last{}, false),
-	"draining":          kubelet(Last{Change: "c1", Begun: true}, false),
-	"draining-for-long": kubelet(Last{Change: "c1", Begun: true}, true),
-	"not-drained":       kubelet(Last{Change: "c1", Begun: true, Postponed: true}, false),
+	"draining":          kubelet(Last{Change: "c1", Started: true}, false),
+	"draining-for-long": kubelet(Last{Change: "c1", Started: true}, true),
+	"not-drained":       kubelet(Last{Change: "c1", Started: true, Postponed: true}, false),
 	"unknown":           {BootID: boot, Active: facts.Unknown[bool]("cannot read the machine configuration: not authorized")},
 	"unread": {
 		BootID:      facts.Unknown[string]("no answer within 10s"),
@@ -160,9 +160,9 @@ var configs = map[string]Config{
 	},
 }
 
-// TestStories looks at changes before each of their steps. Run it with -rewrite to write down what is decided now, and
+// TestScenarios looks at changes before each of their steps. Run it with -rewrite to write down what is decided now, and
 // commit that only if you understand what changed and want it.
-func TestStories(t *testing.T) {
+func TestScenarios(t *testing.T) {
 	fixture.Stories(t, func(t *testing.T, d *datadriven.TestData, f facts.Cluster, target facts.MachineID) string {
 		config, ok := configs[d.Cmd]
 		if !ok {
@@ -194,7 +194,7 @@ func agrees(t *testing.T, f facts.Cluster, target facts.MachineID, c Config, nex
 			m.Live = facts.Unknown[facts.Live]("not asked")
 		}
 	}
-	early, ok := Turn(f, target, c).(step.Wait)
+	early, ok := CheckOrder(f, target, c).(step.Wait)
 	if wait, waits := next.(step.Wait); ok && (!waits || wait.Message != early.Message) {
 		t.Errorf("before the machine is asked it waits: %s\nafter that: %+v", early.Message, next)
 	}
@@ -244,7 +244,7 @@ func TestCanPrefetch(t *testing.T) {
 		{"not-drained", facts.Node{}, true},
 		{"draining", facts.Node{}, false},
 		{"kept-but-unsaved", facts.Node{}, false},
-		{"same", facts.Node{Ours: true}, false},
+		{"same", facts.Node{OwnCordon: true}, false},
 	} {
 		c := configs[tc.config]
 		c.Underway = false

@@ -18,7 +18,7 @@ func TestUnknown(t *testing.T) {
 		Args: func(_ *testing.T, d *datadriven.TestData, _ facts.Cluster) []Config { return []Config{configs[d.Cmd]} },
 		Decisions: map[string]func(input) fixture.Result{
 			"Next":    func(in input) fixture.Result { return fixture.Decided(Next(in.Cluster, in.Target, in.Args)) },
-			"Turn":    func(in input) fixture.Result { return fixture.Decided(Turn(in.Cluster, in.Target, in.Args)) },
+			"Turn":    func(in input) fixture.Result { return fixture.Decided(CheckOrder(in.Cluster, in.Target, in.Args)) },
 			"Verdict": func(in input) fixture.Result { return fixture.AllowedIf(Verdict(in.Args) == InSync) },
 		},
 		Exceptions: unknownExceptions,
@@ -63,7 +63,7 @@ var unknownExceptions = []fixture.Exception[Config]{
 		From:      []string{"wait WaitingForTurn"},
 		To:        []string{"act"},
 		When: func(_ input, owner facts.Machine) bool {
-			return !owner.Config.Given
+			return !owner.Config.Unverified
 		},
 	},
 	{
@@ -92,7 +92,7 @@ var unknownExceptions = []fixture.Exception[Config]{
 		From:      []string{"act"},
 		To:        []string{"act Reboot"},
 		When: func(in input, owner facts.Machine) bool {
-			return in.Cluster.Pace.AcceptDowntime && in.Cluster.ApprovedControlPlanes() == 1 && etcd.Fails(in.Cluster, owner)
+			return in.Cluster.Rollout.AcceptDowntime && in.Cluster.ApprovedControlPlanes() == 1 && etcd.IsUnhealthy(in.Cluster, owner)
 		},
 	},
 	{

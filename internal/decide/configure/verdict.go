@@ -26,7 +26,7 @@ type Upgrade struct {
 	// WithReboot is true if the machine can only install a version in the call that reboots it.
 	WithReboot bool
 	// Irreversible is true if the previous etcd version cannot read the data of the new version.
-	OneWay bool
+	Irreversible bool
 }
 
 // A Config is the result of comparing a machine with its spec.
@@ -47,9 +47,9 @@ type Config struct {
 	// Withdrawn is true if the last change is a Talos upgrade that the machine has not booted, and the spec has an older version again.
 	Withdrawn bool
 	// Irreversible is true if the configuration upgrades the API server to a version whose data the previous version cannot read.
-	OneWay bool
+	Irreversible bool
 	// HasSnapshotStore is true if a store for etcd snapshots is configured.
-	Saves bool
+	HasSnapshotStore bool
 
 	// Drain is true if the machine must be drained before the change, although no reboot is needed.
 	Drain bool
@@ -89,11 +89,11 @@ func (c Config) ID() string {
 	return c.Change
 }
 
-func (c Config) isOneWay() bool {
+func (c Config) isIrreversible() bool {
 	if c.IsUpgrade() {
-		return c.Upgrade.OneWay
+		return c.Upgrade.Irreversible
 	}
-	return c.OneWay
+	return c.Irreversible
 }
 
 // Last describes the last change that was applied to a machine, and its outcome.
@@ -106,7 +106,7 @@ type Last struct {
 	// Postponed is true if the change was deferred because the drain timed out.
 	Postponed bool
 	// Started is true if the drain for the change has started, but the change has not been applied yet.
-	Begun bool
+	Started bool
 	// Talos is the version that the change installs, such as v1.14.1. It is empty for a configuration change.
 	Talos string
 	// With describes the change and its revision, for messages.
@@ -120,10 +120,10 @@ type Last struct {
 }
 
 // IsOpen reports whether the outcome of the last change is still unknown.
-func (l Last) Open() bool { return l.Change != "" && !l.Kept && !l.Reverted }
+func (l Last) IsOpen() bool { return l.Change != "" && !l.Kept && !l.Reverted }
 
 // IsOpenUpgrade reports whether the last change is a Talos upgrade without an outcome.
-func (l Last) IsOpenUpgrade() bool { return l.Talos != "" && l.Open() }
+func (l Last) IsOpenUpgrade() bool { return l.Talos != "" && l.IsOpen() }
 
 // A State summarizes a Config.
 type State int

@@ -54,7 +54,7 @@ func CheckControlPlaneQuorum(current int) *guard.Refusal {
 //     it still has the data, as in any single-member cluster.
 //   - With a higher desired count, the cluster is scaling up. The second member has the only other copy of the data, so it stays until a
 //     third makes the count odd. An unknown desired count is never treated as one.
-func isOneTooMany(approved int, declared facts.Known[int]) bool {
+func isScalingToOne(approved int, declared facts.Known[int]) bool {
 	return approved == 2 && facts.Is(declared, 1)
 }
 
@@ -78,7 +78,7 @@ func CheckControlPlaneCount(current, declared int) *guard.Refusal {
 // queries no machine, so it gives fast feedback but is not authoritative. It admits the cases that depend on etcd, which are decided
 // under the lock: scaling from two to one, and a machine that is recorded as non-voting.
 func CheckAdmission(f facts.Cluster, t facts.MachineID) *guard.Refusal {
-	return checkObjects(f, t, func(m facts.Machine) bool { return m.Voteless })
+	return checkObjects(f, t, func(m facts.Machine) bool { return m.NonVoting })
 }
 
 // CheckObjects is like CheckAdmission, but uses the live etcd membership instead of the recorded voting state.
@@ -104,13 +104,13 @@ func checkObjects(f facts.Cluster, t facts.MachineID, hasNoVote func(facts.Machi
 		return nil
 	}
 	n := f.ApprovedControlPlanes()
-	if isOneTooMany(n, f.Declared) || hasNoVote(m) {
+	if isScalingToOne(n, f.DesiredCount) || hasNoVote(m) {
 		return nil
 	}
 	if r := CheckControlPlaneQuorum(n); r != nil {
 		return r
 	}
-	declared, known := f.Declared.Get()
+	declared, known := f.DesiredCount.Get()
 	if !known {
 		return guard.UnknownCount(f)
 	}

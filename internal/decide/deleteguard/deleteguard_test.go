@@ -72,9 +72,9 @@ func TestCheckControlPlaneCount(t *testing.T) {
 	}
 }
 
-// TestTwo is where objects alone cannot tell: of two control planes one may go only if no more than one is declared, and then
+// TestDeleteOneOfTwoControlPlanes is where objects alone cannot tell: of two control planes one may go only if no more than one is declared, and then
 // etcd decides. The table of the decision record stands for whoever asks without that knowledge.
-func TestTwo(t *testing.T) {
+func TestDeleteOneOfTwoControlPlanes(t *testing.T) {
 	cases := []struct {
 		reason   string
 		declared facts.Known[int]
@@ -86,7 +86,7 @@ func TestTwo(t *testing.T) {
 		{"Nor is zero, which nobody can declare.", facts.Of(0), reasons.QuorumWouldBreak},
 	}
 	for _, tc := range cases {
-		f := facts.Cluster{Declared: tc.declared}
+		f := facts.Cluster{DesiredCount: tc.declared}
 		for _, id := range []facts.MachineID{"a", "b"} {
 			f.Machines = append(f.Machines, facts.Machine{ID: id, Role: facts.ControlPlane, Approved: true, AllowDelete: true})
 		}
@@ -98,7 +98,7 @@ func TestTwo(t *testing.T) {
 
 func TestAllowDeleteDoesNotOverrideQuorum(t *testing.T) {
 	for _, n := range []int{1, 2} {
-		f := facts.Cluster{Declared: facts.Of(2*n - 1)}
+		f := facts.Cluster{DesiredCount: facts.Of(2*n - 1)}
 		for i := range n {
 			f.Machines = append(
 				f.Machines,

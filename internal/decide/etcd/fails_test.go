@@ -6,8 +6,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// TestFails: what is not known may serve.
-func TestFails(t *testing.T) {
+// TestIsUnhealthy: what is not known may serve.
+func TestIsUnhealthy(t *testing.T) {
 	unknown := facts.Unknown[string]("no answer")
 	for name, tc := range map[string]struct {
 		service facts.Known[string]
@@ -21,7 +21,7 @@ func TestFails(t *testing.T) {
 	} {
 		m := facts.Machine{ID: "1", Live: facts.Of(facts.Live{EtcdService: tc.service})}
 		f := facts.Cluster{Machines: []facts.Machine{m}, Etcd: facts.Etcd{Views: []facts.View{{Machine: "1", Healthy: tc.healthy}}}}
-		if got := Fails(f, m); got != tc.want {
+		if got := IsUnhealthy(f, m); got != tc.want {
 			t.Errorf("%s: Fails is %v", name, got)
 		}
 	}

@@ -13,15 +13,15 @@ type Verdict int
 // Health verdicts.
 const (
 	// NotBootstrapped means that etcd is certain never to have been bootstrapped.
-	NotBegun Verdict = 1 + iota
+	NotBootstrapped Verdict = 1 + iota
 	// MembersUnknown means that no voter returned the member list.
-	Untold
+	MembersUnknown
 	// QuorumLost means that no reachable voter has a leader, and that too few voters are known to be healthy.
 	QuorumLost
 	// Degraded means that etcd is available, but has an alarm, a learner, an unhealthy member or an unknown state.
 	Degraded
 	// AllHealthy means that every member is a healthy voter and that no alarm is active.
-	Well
+	AllHealthy
 	// Split means that healthy voters belong to different etcd clusters, as when machines with old data return after a restore.
 	Split
 )
@@ -50,21 +50,23 @@ type Condition struct {
 	Unstarted bool
 	AddedFor  string
 	// Healthy is unknown if the member is unreachable.
-	Serves facts.Known[bool]
+	Healthy facts.Known[bool]
 	// Alarms is the sorted list of active alarms for the member.
 	Alarms []string
 }
 
-func (c Condition) isWell() bool { return !c.Learner && facts.Is(c.Serves, true) && len(c.Alarms) == 0 }
+func (c Condition) isHealthyVoter() bool {
+	return !c.Learner && facts.Is(c.Healthy, true) && len(c.Alarms) == 0
+}
 
 // HealthOf summarizes the state that the etcd voters report.
 func HealthOf(f facts.Cluster) Health {
 	voters := Voters(f, "")
-	latest := leader(voters)
+	latest := findLeaderView(voters)
 	h := Health{Leader: latest.Leader, Term: latest.Term}
-	list := members(voters)
+	list := mergeMembers(voters)
 	if len(list) == 0 && len(voters) > 0 && len(Healthy(voters)) == 0 {
-		list = remembered(f)
+		list = lastKnownMembers(f)
 	}
 	for _, e := range list {
 		c := conditionOf(f, e)
@@ -72,38 +74,38 @@ func HealthOf(f facts.Cluster) Health {
 		if !c.Learner {
 			h.Voters++
 		}
-		if !c.Learner && facts.Is(c.Serves, true) {
+		if !c.Learner && facts.Is(c.Healthy, true) {
 			h.Serving++
 		}
 	}
-	h.Verdict = h.judge(f)
+	h.Verdict = h.computeVerdict(f)
 	return h
 }
 
-func (h Health) judge(f facts.Cluster) Verdict {
+func (h Health) computeVerdict(f facts.Cluster) Verdict {
 	alarms, known := f.Etcd.Alarms.Get()
 	switch {
-	case NeverBegun(f):
-		return NotBegun
+	case NeverBootstrapped(f):
+		return NotBootstrapped
 	case len(h.Members) == 0:
-		return Untold
+		return MembersUnknown
 	case isSplit(Healthy(Voters(f, ""))):
 		return Split
 	case h.Leader == 0 && !HasQuorum(h.Serving, h.Voters):
 		return QuorumLost
-	case !known, len(alarms) > 0, slices.ContainsFunc(h.Members, func(c Condition) bool { return !c.isWell() }):
+	case !known, len(alarms) > 0, slices.ContainsFunc(h.Members, func(c Condition) bool { return !c.isHealthyVoter() }):
 		return Degraded
 	}
-	return Well
+	return AllHealthy
 }
 
 // IsAvailable reports whether etcd is known to have quorum.
-func (h Health) Serves() bool {
-	return h.Verdict == Well || h.Verdict == Degraded || h.Verdict == Split
+func (h Health) IsAvailable() bool {
+	return h.Verdict == AllHealthy || h.Verdict == Degraded || h.Verdict == Split
 }
 
 // MemberOf returns the state of the member that a machine reports as its own. It returns false if no voter lists that member.
-func (h Health) Of(m facts.Machine) (Condition, bool) {
+func (h Health) MemberOf(m facts.Machine) (Condition, bool) {
 	i := slices.IndexFunc(h.Members, func(c Condition) bool { return c.ID == Running(m) })
 	if i < 0 {
 		return Condition{}, false
@@ -112,16 +114,16 @@ func (h Health) Of(m facts.Machine) (Condition, bool) {
 }
 
 func conditionOf(f facts.Cluster, e facts.Member) Condition {
-	c := Condition{Member: e, Unstarted: e.Learner && e.Name == "", Serves: facts.Unknown[bool]("the member is unreachable")}
+	c := Condition{Member: e, Unstarted: e.Learner && e.Name == "", Healthy: facts.Unknown[bool]("the member is unreachable")}
 	if m, ok := Owner(f, e.ID); ok {
 		c.Machine = m.Name
 	}
-	for _, m := range those(f, func(m *facts.Machine) bool { return c.Unstarted && isAt(*m, e) }) {
+	for _, m := range filterMachines(f, func(m *facts.Machine) bool { return c.Unstarted && hasAddressOf(*m, e) }) {
 		c.AddedFor = m.Name
 	}
 	for _, v := range f.Etcd.Views {
-		if v.Self == e.ID && !facts.Is(c.Serves, true) {
-			c.Serves = v.Healthy
+		if v.Self == e.ID && !facts.Is(c.Healthy, true) {
+			c.Healthy = v.Healthy
 		}
 	}
 	alarms, _ := f.Etcd.Alarms.Get()
@@ -136,7 +138,7 @@ func conditionOf(f facts.Cluster, e facts.Member) Condition {
 
 // findLeaderView returns the view with the latest term among the views that have a leader, or an empty view. A term has only one leader,
 // so views that report a different leader are stale.
-func leader(views []facts.View) facts.View {
+func findLeaderView(views []facts.View) facts.View {
 	latest := facts.View{}
 	for _, v := range views {
 		if v.Leader != 0 && (latest.Leader == 0 || v.Term > latest.Term) {
@@ -148,7 +150,7 @@ func leader(views []facts.View) facts.View {
 
 // lastKnownMembers returns the last observed members of the control planes. Without a leader, no member returns the member list, but the
 // loss of quorum must still be reported.
-func remembered(f facts.Cluster) []facts.Member {
+func lastKnownMembers(f facts.Cluster) []facts.Member {
 	var all []facts.Member
 	for _, m := range f.Machines {
 		if ids := IDs(m); m.IsApprovedControlPlane() && len(ids) > 0 {
@@ -159,7 +161,7 @@ func remembered(f facts.Cluster) []facts.Member {
 }
 
 // mergeMembers returns the union of the member lists, sorted by ID. Entries from healthy members take precedence.
-func members(views []facts.View) []facts.Member {
+func mergeMembers(views []facts.View) []facts.Member {
 	byID := map[facts.MemberID]facts.Member{}
 	for _, v := range views {
 		list, _ := v.Members.Get()

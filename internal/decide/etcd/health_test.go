@@ -15,12 +15,12 @@ import (
 // tell the health of etcd as stories have it.
 func tell(h etcd.Health) string {
 	verdicts := map[etcd.Verdict]string{
-		etcd.NotBegun: "not begun", etcd.Untold: "untold", etcd.QuorumLost: "quorum lost", etcd.Degraded: "degraded", etcd.Well: "well",
+		etcd.NotBootstrapped: "not begun", etcd.MembersUnknown: "untold", etcd.QuorumLost: "quorum lost", etcd.Degraded: "degraded", etcd.AllHealthy: "well",
 	}
 	out := fmt.Sprintf("%s: %d of %d voters serve, leader %x of term %d\n", verdicts[h.Verdict], h.Serving, h.Voters, uint64(h.Leader), h.Term)
 	for _, c := range h.Members {
 		words := []string{fmt.Sprintf("%x", uint64(c.ID))}
-		switch serves, known := c.Serves.Get(); {
+		switch serves, known := c.Healthy.Get(); {
 		case !known:
 			words = append(words, "silent")
 		case !serves:
@@ -60,7 +60,7 @@ func TestHealthOfOneMachine(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			c, ok := etcd.HealthOf(f).Of(f.Machines[tc.machine])
+			c, ok := etcd.HealthOf(f).MemberOf(f.Machines[tc.machine])
 			if diff := cmp.Diff(tc.want, c.ID); diff != "" || ok != (tc.want != 0) {
 				t.Errorf("\n%s\nOf(%s): listed %t, -want, +got:\n%s", tc.reason, f.Machines[tc.machine].Name, ok, diff)
 			}

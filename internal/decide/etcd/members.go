@@ -41,30 +41,30 @@ type Finding struct {
 // Find returns the etcd membership of machine m. Only healthy voters are authoritative, because other members may be far out of date. The
 // response of m's own etcd can prove that m is a member, but never that it is not.
 func Find(f facts.Cluster, m facts.Machine) Finding {
-	if m.Role == facts.Worker || NeverBegun(f) {
+	if m.Role == facts.Worker || NeverBootstrapped(f) {
 		return Finding{State: Absent}
 	}
 	others := Voters(f, m.ID)
 	healthy := Healthy(others)
 	if len(healthy) == 0 {
-		return alone(f, m)
+		return findInOwnView(f, m)
 	}
-	member, listers := listed(f, m, others)
+	member, listers := findListed(f, m, others)
 	switch {
-	case len(listers) > 0 && slices.ContainsFunc(healthy, func(v facts.View) bool { return lacks(v, member.ID) }):
+	case len(listers) > 0 && slices.ContainsFunc(healthy, func(v facts.View) bool { return omitsMember(v, member.ID) }):
 		return Finding{State: Vanishing, Member: member, Listers: listers}
 	case len(listers) > 0:
 		return Finding{State: Listed, Member: member, Listers: listers}
 	}
-	if why := doubt(f, m, others, healthy); why != "" {
+	if why := explainUncertainty(f, m, others, healthy); why != "" {
 		return Finding{State: Unknown, Why: why}
 	}
 	return Finding{State: Absent}
 }
 
 // findInOwnView handles a machine without another healthy voter. If its own etcd is healthy, that can only confirm that it is a member.
-func alone(f facts.Cluster, m facts.Machine) Finding {
-	if member, listers := listed(f, m, ownView(f, m)); len(listers) > 0 {
+func findInOwnView(f facts.Cluster, m facts.Machine) Finding {
+	if member, listers := findListed(f, m, ownView(f, m)); len(listers) > 0 {
 		return Finding{State: Listed, Member: member, Listers: listers}
 	}
 	return Finding{State: Unknown, Why: "no other control plane has a reachable, healthy etcd voter"}
@@ -77,12 +77,12 @@ func ownView(f facts.Cluster, m facts.Machine) []facts.View {
 
 // findListed returns a member of m that appears in the views, and the names of the machines that list it. A stale member takes precedence
 // over the running member, because it blocks all other work.
-func listed(f facts.Cluster, m facts.Machine, views []facts.View) (facts.Member, []string) {
+func findListed(f facts.Cluster, m facts.Machine, views []facts.View) (facts.Member, []string) {
 	var found []facts.Member
 	for _, v := range views {
 		members, _ := v.Members.Get()
 		for _, e := range members {
-			if isOf(f, m, e) {
+			if belongsTo(f, m, e) {
 				found = append(found, e)
 			}
 		}
@@ -97,34 +97,34 @@ func listed(f facts.Cluster, m facts.Machine, views []facts.View) (facts.Member,
 	member := found[0]
 	var listers []facts.View
 	for _, v := range views {
-		if lists(v, member.ID) {
+		if listsMember(v, member.ID) {
 			listers = append(listers, v)
 		}
 	}
-	return member, machines(f, listers)
+	return member, machineNames(f, listers)
 }
 
 // belongsTo reports whether e is a current or stale member of machine m. It matches by member ID. A member that never became a voter may
 // have no recorded ID, so it is matched by peer address. Callers have already excluded duplicate addresses.
-func isOf(f facts.Cluster, m facts.Machine, e facts.Member) bool {
+func belongsTo(f facts.Cluster, m facts.Machine, e facts.Member) bool {
 	if slices.Contains(IDs(m), e.ID) {
 		// A machine that currently reports the ID takes precedence over the recorded ID of m.
-		return Running(m) == e.ID || len(runners(f, e.ID)) == 0
+		return Running(m) == e.ID || len(machinesRunning(f, e.ID)) == 0
 	}
 	if e.Name != "" && !e.Learner {
 		return false
 	}
 	_, known := Owner(f, e.ID)
-	return !known && isAt(m, e)
+	return !known && hasAddressOf(m, e)
 }
 
 // hasAddressOf reports whether a member has the address of m as a peer address. It may be left over from a join that was never observed.
-func isAt(m facts.Machine, e facts.Member) bool {
-	return m.Address != "" && slices.Contains(e.PeerHosts, host(m.Address))
+func hasAddressOf(m facts.Machine, e facts.Member) bool {
+	return m.Address != "" && slices.Contains(e.PeerHosts, stripPort(m.Address))
 }
 
 // explainUncertainty returns the reason why a machine that no voter lists may still be a member, or an empty string.
-func doubt(f facts.Cluster, m facts.Machine, others, healthy []facts.View) string {
+func explainUncertainty(f facts.Cluster, m facts.Machine, others, healthy []facts.View) string {
 	for _, v := range others {
 		if !v.Members.IsKnown() {
 			return fmt.Sprintf("%s did not return the member list: %s", Name(f, v.Self), v.Members.Why())
@@ -133,11 +133,11 @@ func doubt(f facts.Cluster, m facts.Machine, others, healthy []facts.View) strin
 	if own := ownView(f, m); len(own) > 0 {
 		return fmt.Sprintf("etcd on %s reports that it is a healthy member, but no other member lists it", m.Name)
 	}
-	anywhere := mayRunAnother(m)
+	anywhere := mayRunUnknownMember(m)
 	for _, v := range healthy {
 		members, _ := v.Members.Get()
 		for _, e := range members {
-			if _, known := Owner(f, e.ID); !known && !leftBehind(f, e.ID) && (anywhere || isAt(m, e)) {
+			if _, known := Owner(f, e.ID); !known && !isOrphaned(f, e.ID) && (anywhere || hasAddressOf(m, e)) {
 				return fmt.Sprintf("etcd lists an unidentified member (%s) that may belong to %s", Name(f, e.ID), m.Name)
 			}
 		}
@@ -146,13 +146,13 @@ func doubt(f facts.Cluster, m facts.Machine, others, healthy []facts.View) strin
 }
 
 // isOrphaned reports whether a member belonged to a machine whose removal has completed.
-func leftBehind(f facts.Cluster, id facts.MemberID) bool {
+func isOrphaned(f facts.Cluster, id facts.MemberID) bool {
 	return slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Removed && slices.Contains(IDs(m), id) })
 }
 
 // mayRunUnknownMember reports whether m may run a member with an unrecorded ID. A configured machine joins etcd automatically whenever it
 // boots without etcd data.
-func mayRunAnother(m facts.Machine) bool {
+func mayRunUnknownMember(m facts.Machine) bool {
 	if len(IDs(m)) == 0 {
 		return true
 	}
@@ -168,8 +168,8 @@ func mayRunAnother(m facts.Machine) bool {
 
 // NeverBootstrapped reports whether etcd is certain never to have been bootstrapped: no bootstrap is recorded, and every approved control
 // plane is reachable and has no member or etcd data.
-func NeverBegun(f facts.Cluster) bool {
-	if f.Bootstrapped != "" || Begun(f) {
+func NeverBootstrapped(f facts.Cluster) bool {
+	if f.Bootstrapped != "" || HasStarted(f) {
 		return false
 	}
 	return !slices.ContainsFunc(f.Machines, func(m facts.Machine) bool {
@@ -192,11 +192,11 @@ func AwaitsBootstrap(f facts.Cluster) bool {
 		}
 		reachable = true
 	}
-	return reachable && !Begun(f)
+	return reachable && !HasStarted(f)
 }
 
 // HasStarted reports whether etcd is certain to have run in the cluster: a member responds, or a control plane was observed as a member.
-func Begun(f facts.Cluster) bool {
+func HasStarted(f facts.Cluster) bool {
 	return len(f.Etcd.Views) > 0 || slices.ContainsFunc(f.Machines, func(m facts.Machine) bool {
 		return m.IsApprovedControlPlane() && (len(IDs(m)) > 0 || m.Joined != "")
 	})
@@ -213,7 +213,7 @@ func MayHaveData(l facts.Live) bool {
 }
 
 // IsUnhealthy reports whether etcd on a control plane is known to be unhealthy. It is false if the machine could not be queried.
-func Fails(f facts.Cluster, m facts.Machine) bool {
+func IsUnhealthy(f facts.Cluster, m facts.Machine) bool {
 	live, _ := m.Live.Get()
 	service, known := live.EtcdService.Get()
 	return (known && service != "Running") ||
@@ -229,7 +229,7 @@ func Voters(f facts.Cluster, except facts.MachineID) []facts.View {
 			all = append(all, v)
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(v facts.View) bool { return !facts.Is(v.Healthy, true) && disowned(all, v.Self) })
+	return slices.DeleteFunc(slices.Clone(all), func(v facts.View) bool { return !facts.Is(v.Healthy, true) && isRemovedMember(all, v.Self) })
 }
 
 // Healthy returns the views of the healthy members.
@@ -238,10 +238,10 @@ func Healthy(views []facts.View) []facts.View {
 }
 
 // isRemovedMember reports whether no healthy voter lists the given member, and at least one of them returned a member list.
-func disowned(views []facts.View, id facts.MemberID) bool {
+func isRemovedMember(views []facts.View, id facts.MemberID) bool {
 	healthy := Healthy(views)
-	return slices.ContainsFunc(healthy, func(v facts.View) bool { return lacks(v, id) }) &&
-		!slices.ContainsFunc(healthy, func(v facts.View) bool { return lists(v, id) })
+	return slices.ContainsFunc(healthy, func(v facts.View) bool { return omitsMember(v, id) }) &&
+		!slices.ContainsFunc(healthy, func(v facts.View) bool { return listsMember(v, id) })
 }
 
 // IDs returns the distinct, non-zero member IDs that are known for m: the ID that it reports now, the ID in its removal record, and its
@@ -269,9 +269,9 @@ func Running(m facts.Machine) facts.MemberID {
 // Owner returns the machine that reports running a member, or else the machine that was last observed running it. It returns false if no
 // machine or more than one machine matches.
 func Owner(f facts.Cluster, id facts.MemberID) (facts.Machine, bool) {
-	found := runners(f, id)
+	found := machinesRunning(f, id)
 	if len(found) == 0 {
-		found = those(f, func(m *facts.Machine) bool { return Running(*m) == 0 && slices.Contains(IDs(*m), id) })
+		found = filterMachines(f, func(m *facts.Machine) bool { return Running(*m) == 0 && slices.Contains(IDs(*m), id) })
 	}
 	if len(found) != 1 {
 		return facts.Machine{}, false
@@ -280,15 +280,15 @@ func Owner(f facts.Cluster, id facts.MemberID) (facts.Machine, bool) {
 }
 
 // Contested reports whether more than one machine reports running a member, which means that a machine was cloned with its data.
-func Contested(f facts.Cluster, id facts.MemberID) bool { return len(runners(f, id)) > 1 }
+func Contested(f facts.Cluster, id facts.MemberID) bool { return len(machinesRunning(f, id)) > 1 }
 
 // machinesRunning returns the machines that report running a member.
-func runners(f facts.Cluster, id facts.MemberID) []facts.Machine {
-	return those(f, func(m *facts.Machine) bool { return (id == 0 || m.Live.IsKnown()) && Running(*m) == id }) // Skips unqueried machines.
+func machinesRunning(f facts.Cluster, id facts.MemberID) []facts.Machine {
+	return filterMachines(f, func(m *facts.Machine) bool { return (id == 0 || m.Live.IsKnown()) && Running(*m) == id }) // Skips unqueried machines.
 }
 
 // filterMachines returns the machines that match the predicate and have not been removed.
-func those(f facts.Cluster, is func(*facts.Machine) bool) []facts.Machine {
+func filterMachines(f facts.Cluster, is func(*facts.Machine) bool) []facts.Machine {
 	var found []facts.Machine
 	for i := range f.Machines {
 		if m := &f.Machines[i]; !m.Removed && is(m) {
@@ -308,11 +308,11 @@ func Name(f facts.Cluster, id facts.MemberID) string {
 
 // IsListed reports whether any reachable member, healthy or not, lists the given member.
 func IsListed(f facts.Cluster, id facts.MemberID) bool {
-	return slices.ContainsFunc(f.Etcd.Views, func(v facts.View) bool { return lists(v, id) })
+	return slices.ContainsFunc(f.Etcd.Views, func(v facts.View) bool { return listsMember(v, id) })
 }
 
 // machineNames returns the sorted names of the machines that the views came from.
-func machines(f facts.Cluster, views []facts.View) []string {
+func machineNames(f facts.Cluster, views []facts.View) []string {
 	names := make([]string, 0, len(views))
 	for _, v := range views {
 		m, _ := f.Machine(v.Machine)
@@ -322,16 +322,18 @@ func machines(f facts.Cluster, views []facts.View) []string {
 	return names
 }
 
-func lists(v facts.View, id facts.MemberID) bool {
+func listsMember(v facts.View, id facts.MemberID) bool {
 	members, _ := v.Members.Get()
 	return slices.ContainsFunc(members, func(m facts.Member) bool { return m.ID == id })
 }
 
 // omitsMember reports whether a view is known not to list a member. It is false if the member list is unknown.
-func lacks(v facts.View, id facts.MemberID) bool { return v.Members.IsKnown() && !lists(v, id) }
+func omitsMember(v facts.View, id facts.MemberID) bool {
+	return v.Members.IsKnown() && !listsMember(v, id)
+}
 
 // stripPort returns the host part of an address.
-func host(address string) string {
+func stripPort(address string) string {
 	if i := strings.LastIndexByte(address, ':'); i >= 0 && strings.Count(address, ":") == 1 {
 		address = address[:i]
 	} else if end := strings.IndexByte(address, ']'); strings.HasPrefix(address, "[") && end > 0 {

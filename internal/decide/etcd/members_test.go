@@ -12,17 +12,17 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
 
-// TestStories asks what etcd says of machines. Run it with -rewrite to write down what is found now, and commit that only if
+// TestScenarios asks what etcd says of machines. Run it with -rewrite to write down what is found now, and commit that only if
 // you understand what changed and want it.
-func TestStories(t *testing.T) {
+func TestScenarios(t *testing.T) {
 	states := map[etcd.State]string{etcd.Listed: "listed", etcd.Vanishing: "vanishing", etcd.Absent: "absent", etcd.Unknown: "unknown"}
 	fixture.Stories(t, func(_ *testing.T, d *datadriven.TestData, f facts.Cluster, target facts.MachineID) string {
 		if d.Cmd == "begun" {
-			return fmt.Sprintf("begun %t, never begun %t\n", etcd.Begun(f), etcd.NeverBegun(f))
+			return fmt.Sprintf("begun %t, never begun %t\n", etcd.HasStarted(f), etcd.NeverBootstrapped(f))
 		}
 		if d.Cmd == "split" {
 			h := etcd.HealthOf(f)
-			return fmt.Sprintf("split: %t, serves: %t, stale: %q\n", h.Verdict == etcd.Split, h.Serves(), etcd.Stale(f))
+			return fmt.Sprintf("split: %t, serves: %t, stale: %q\n", h.Verdict == etcd.Split, h.IsAvailable(), etcd.Stale(f))
 		}
 		if d.Cmd == "health" {
 			return tell(etcd.HealthOf(f))

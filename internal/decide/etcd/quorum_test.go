@@ -21,7 +21,7 @@ func TestMajority(t *testing.T) {
 }
 
 // Two majorities always share a voter: without it two halves of a cluster could decide differently.
-func TestTwoMajoritiesMeet(t *testing.T) {
+func TestMajoritiesOverlap(t *testing.T) {
 	for n := 1; n < 100; n++ {
 		if 2*Majority(n) <= n {
 			t.Errorf("two majorities of %d voters need not meet", n)
@@ -29,17 +29,17 @@ func TestTwoMajoritiesMeet(t *testing.T) {
 	}
 }
 
-func TestWayToOdd(t *testing.T) {
+func TestEvenCountAdvice(t *testing.T) {
 	for approved := 2; approved < 8; approved += 2 {
 		want := fmt.Sprintf("Remove a control plane (to go back down) or approve another one (to go up). "+
 			"To remove one, spec.forProvider.controlPlane.count of the TalosCluster must be less than %d", approved)
-		if got := WayToOdd(approved); got != want {
+		if got := EvenCountAdvice(approved); got != want {
 			t.Errorf("%d approved: %q, want %q", approved, got, want)
 		}
 	}
 }
 
-func TestHost(t *testing.T) {
+func TestStripPort(t *testing.T) {
 	cases := map[string]string{
 		"192.0.2.1":          "192.0.2.1",
 		"192.0.2.1:50000":    "192.0.2.1",
@@ -50,7 +50,7 @@ func TestHost(t *testing.T) {
 		"[2001:db8::1":       "[2001:db8::1",
 	}
 	for address, want := range cases {
-		if got := host(address); got != want {
+		if got := stripPort(address); got != want {
 			t.Errorf("host(%q) = %q, want %q", address, got, want)
 		}
 	}

@@ -15,18 +15,18 @@ func TestUnknown(t *testing.T) {
 	fixture.UnknownProperty[struct{}]{
 		Decisions: map[string]func(input) fixture.Result{
 			"HealthOf is Well": func(in input) fixture.Result {
-				return fixture.AllowedIf(etcd.HealthOf(in.Cluster).Verdict == etcd.Well)
+				return fixture.AllowedIf(etcd.HealthOf(in.Cluster).Verdict == etcd.AllHealthy)
 			},
 			"HealthOf serves": func(in input) fixture.Result {
-				return fixture.AllowedIf(etcd.HealthOf(in.Cluster).Serves())
+				return fixture.AllowedIf(etcd.HealthOf(in.Cluster).IsAvailable())
 			},
 			"Find is Absent": func(in input) fixture.Result {
 				return fixture.AllowedIf(etcd.Find(in.Cluster, in.Machine()).State == etcd.Absent)
 			},
-			"NeverBegun":      func(in input) fixture.Result { return fixture.AllowedIf(etcd.NeverBegun(in.Cluster)) },
-			"Begun":           func(in input) fixture.Result { return fixture.AllowedIf(etcd.Begun(in.Cluster)) },
+			"NeverBegun":      func(in input) fixture.Result { return fixture.AllowedIf(etcd.NeverBootstrapped(in.Cluster)) },
+			"Begun":           func(in input) fixture.Result { return fixture.AllowedIf(etcd.HasStarted(in.Cluster)) },
 			"AwaitsBootstrap": func(in input) fixture.Result { return fixture.AllowedIf(etcd.AwaitsBootstrap(in.Cluster)) },
-			"Fails":           func(in input) fixture.Result { return fixture.AllowedIf(etcd.Fails(in.Cluster, in.Machine())) },
+			"Fails":           func(in input) fixture.Result { return fixture.AllowedIf(etcd.IsUnhealthy(in.Cluster, in.Machine())) },
 		},
 		Exceptions: unknownExceptions,
 	}.Check(t)
@@ -71,7 +71,7 @@ var unknownExceptions = []fixture.Exception[struct{}]{
 		From:      []string{"refuse"},
 		To:        []string{"allow"},
 		When: func(in input, _ facts.Machine) bool {
-			return !etcd.Begun(in.Cluster)
+			return !etcd.HasStarted(in.Cluster)
 		},
 	},
 }

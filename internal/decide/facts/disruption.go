@@ -16,7 +16,7 @@ type Operation struct {
 	// Name, Kind and Phase are copied from the TalosOperation.
 	Name, Kind, Phase string
 	// Deferred is true if the operation is only waiting for an odd control plane count. A deferred operation holds no lock.
-	Parked bool
+	Deferred bool
 	// InProgress names the machines that the operation has started and not finished.
 	InProgress []string
 	// Rotating is true if the operation is a CA rotation that has started. It cannot be cancelled, and it waits for every machine.
@@ -27,7 +27,7 @@ type Operation struct {
 func (d Disruption) String() string { return d.Kind + "/" + d.UID + "/" + d.Purpose }
 
 // CordonOwner returns the UID of the object in a cordon signature. Earlier provider versions used only the UID as the signature.
-func SignerOf(signature string) MachineID {
+func CordonOwner(signature string) MachineID {
 	parts := strings.SplitN(signature, "/", 3)
 	if len(parts) == 3 {
 		return MachineID(parts[1])
@@ -38,8 +38,8 @@ func SignerOf(signature string) MachineID {
 // OwnsCordon reports whether a machine is responsible for removing the cordon with this signature from its Node. A TalosMachine has a new
 // UID after a restore from backup. A signature that matches no existing machine therefore also counts, or the cordon would never be
 // removed.
-func (c Cluster) Signs(id MachineID, signature string) bool {
-	signer := SignerOf(signature)
+func (c Cluster) OwnsCordon(id MachineID, signature string) bool {
+	signer := CordonOwner(signature)
 	if signer == "" {
 		return false
 	}

@@ -20,7 +20,7 @@ const (
 )
 
 // MaxSnapshotAge is how long an etcd snapshot is considered current.
-const SavedFor = time.Hour
+const MaxSnapshotAge = time.Hour
 
 // A Cluster is the observed state of a cluster from one survey.
 type Cluster struct {
@@ -33,7 +33,7 @@ type Cluster struct {
 	TakenAt time.Time
 
 	// DesiredCount is the desired number of control planes. It is unknown if the TalosCluster cannot be read.
-	Declared Known[int]
+	DesiredCount Known[int]
 
 	// Gone is true if the TalosCluster does not exist.
 	Gone bool
@@ -53,13 +53,13 @@ type Cluster struct {
 	BootstrapBoot string
 
 	// LastSnapshot is when the latest stored etcd snapshot was taken, or zero if there is none.
-	Saved time.Time
+	LastSnapshot time.Time
 
 	// Generation is the generation of the TalosCluster, which changes with its spec.
 	Generation int64
 
 	// Rollout controls when machines may be disrupted, and how many at a time.
-	Pace Pace
+	Rollout RolloutPolicy
 
 	// FailedChanges are the changes that failed on machines that have since been removed, and that a user has not retried.
 	FailedChanges []FailedChange
@@ -74,23 +74,23 @@ type Cluster struct {
 // A FailedChange is a change that was applied to a machine and did not pass its health checks before the machine was removed.
 type FailedChange struct {
 	// Machine is the name of the machine. Change identifies the change, and Description describes it in messages.
-	Machine, Change, With string
+	Machine, Change, Description string
 }
 
 // A RolloutPolicy specifies when the machines of a cluster may be disrupted, and how many at a time.
-type Pace struct {
+type RolloutPolicy struct {
 	// Paused is the reason why no disruption may start, or empty.
 	Paused string
 	// Suspended names the object whose crossplane.io/paused annotation stops new disruptions, such as "TalosCluster prod", or is empty.
 	Suspended string
 	// WindowClosed explains that changes are outside their maintenance window, or is empty. Other disruptions may still start.
-	Closed string
+	WindowClosed string
 	// UnmetCheck describes the rollout check that prevents a change from starting, or is empty. Other disruptions may still start.
-	Unmet string
+	UnmetCheck string
 	// Blocked explains why the surveyed machine cannot move to the desired versions, or is empty.
 	Blocked string
 	// MaxConcurrent is the number of workers that may be updated at the same time.
-	Together int
+	MaxConcurrent int
 	// AcceptDowntime allows a reboot or a Kubernetes minor version upgrade of the only control plane.
 	AcceptDowntime bool
 	// WorkersFirst is true if every worker must have the desired configuration before a control plane is changed.
@@ -173,11 +173,11 @@ type Machine struct {
 
 	// NonVoting is true if the TalosMachine records that the machine was not an etcd voter when it was last observed. It is only a hint for
 	// the admission webhook, which cannot query etcd.
-	Voteless bool
+	NonVoting bool
 
 	// Previous holds the Talos version from before the last upgrade and its etcd minor version. Both are empty if unknown. Outgrown is true
 	// if that Talos version does not support the Kubernetes version of the cluster.
-	Earlier struct {
+	Previous struct {
 		Talos, Etcd string
 		Outgrown    bool
 	}
@@ -198,7 +198,7 @@ type Machine struct {
 	Live Known[Live]
 
 	// ServingProblem explains why a control plane cannot serve the Kubernetes API, or is empty. It is only set for the target of a survey.
-	Lacks string
+	ServingProblem string
 
 	// Node is the Node of the machine, read from the Kubernetes API of the workload cluster.
 	Node Known[Node]
@@ -223,7 +223,7 @@ type Config struct {
 	// Reverted is true if the machine failed its health checks and runs its previous configuration again.
 	Reverted bool
 	// Unverified is true if a change was applied and the machine has not yet passed its health checks.
-	Given bool
+	Unverified bool
 	// Kept identifies the last applied change, if the machine passed its health checks after it.
 	Kept string
 	// KeptUnready is true if the Node was not Ready before that change, so that the change is not proven to keep a Node Ready.
@@ -234,15 +234,15 @@ type Config struct {
 	// true.
 	Failed string
 	// Description describes the last applied change and its revision for use in messages.
-	With string
+	Description string
 	// UnmetCheck describes the rollout check that prevents the change from starting, or is empty.
-	Unmet string
+	UnmetCheck string
 	// Stopped explains that the pending change has failed on a machine that was since removed, or is empty.
 	Stopped string
 	// Postponed is when the change was postponed because the drain timed out, or zero.
 	Postponed time.Time
 	// Unreachable is true if the machine did not respond as a member of its cluster when it was last observed.
-	Away bool
+	Unreachable bool
 	// Contract is the Talos version for which the configuration was generated. It is empty if it was not determined.
 	Contract string
 	// Frozen is true if the TalosMachine is paused or does not allow updates.
@@ -250,7 +250,7 @@ type Config struct {
 }
 
 // A Hold blocks changes to a machine and the irreversible steps of its removal until the owner removes the hold.
-type Hold struct{ Who, Why string }
+type Hold struct{ Owner, Reason string }
 
 // A Record stores the state that can no longer be observed once a removal is in progress. It is persisted before the removal continues.
 type Record struct {
@@ -302,7 +302,7 @@ type Live struct {
 	// stays in that state until it is bootstrapped or joins. With data, it stays there for a few seconds after each boot.
 	EtcdData Known[bool]
 	// EtcdLastEvent is the last event of the etcd service, or empty. It is only displayed and never affects a decision.
-	EtcdSays string
+	EtcdLastEvent string
 	// InstallError is the error that keeps Talos 1.14 or later from installing, or empty. It is only displayed.
 	InstallError string
 	// Member is the member ID that the etcd on this machine reports. It is unknown if that etcd does not respond.
@@ -322,7 +322,7 @@ type Node struct {
 	// Addresses are the addresses that the kubelet reports, sorted and without duplicates. They are only used for the status.
 	Addresses []string
 	// Cordoned is true if the Node is unschedulable. OwnCordon is true if the provider cordoned it for this machine; see Cluster.OwnsCordon.
-	Cordoned, Ours bool
+	Cordoned, OwnCordon bool
 	// CordonedAt is when the Node was cordoned, or zero if that is unknown.
 	CordonedAt time.Time
 	// ProceedAt is when a reboot stops waiting for the drain. It is zero if the reboot waits indefinitely.

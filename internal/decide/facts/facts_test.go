@@ -49,7 +49,7 @@ func TestMachine(t *testing.T) {
 	}
 }
 
-func TestSigns(t *testing.T) {
+func TestOwnsCordon(t *testing.T) {
 	c := Cluster{Machines: []Machine{{ID: "a"}, {ID: "b"}}}
 	reboot := func(uid string) string { return Disruption{Kind: "TalosMachine", UID: uid, Purpose: "reboot"}.String() }
 	for signature, want := range map[string]bool{
@@ -63,7 +63,7 @@ func TestSigns(t *testing.T) {
 		"before": true,
 		"":       false, // Somebody else cordoned it.
 	} {
-		if got := c.Signs("a", signature); got != want {
+		if got := c.OwnsCordon("a", signature); got != want {
 			t.Errorf("Signs(a, %q) = %t, want %t", signature, got, want)
 		}
 	}

@@ -30,8 +30,8 @@ func Cordons(f facts.Cluster, t facts.MachineID) *Refusal {
 		case !known && m.Node.IsKnown() && mayBeCordoned(o):
 			return Refuse(reasons.OtherMachineCordoned, nodeRemediation(o),
 				"%s may be cordoned for a removal or reboot, and its Node state is unknown: %s", o.Name, o.Node.Why())
-		case node.Ours && node.Cordoned:
-			return Refuse(reasons.OtherMachineCordoned, afterThat(f, m, o, node.Name),
+		case node.OwnCordon && node.Cordoned:
+			return Refuse(reasons.OtherMachineCordoned, cordonRemediation(f, m, o, node.Name),
 				"%s is cordoned for an unfinished removal or reboot. Only one control plane may be out of service at a time", o.Name)
 		}
 	}
@@ -47,7 +47,7 @@ func mayBeCordoned(m facts.Machine) bool {
 // cordonRemediation returns the next step for machine m, which is blocked by the cordoned machine o. If o may have left etcd, uncordoning
 // it would schedule pods on a machine that is about to be wiped. It is therefore only suggested if the two machines are deadlocked, which
 // can happen when m rejoins etcd after a failed reset.
-func afterThat(f facts.Cluster, m, o facts.Machine, node string) string {
+func cordonRemediation(f facts.Cluster, m, o facts.Machine, node string) string {
 	if mayHaveLeft(f, o) {
 		return fmt.Sprintf("Its removal must finish first, because it may be past the point of no return. Resumes automatically when "+
 			"that removal finishes. Keep its Node cordoned, with one exception: if %s is waiting for the cluster lock and %s holds it, "+

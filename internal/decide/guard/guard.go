@@ -9,16 +9,16 @@ import (
 )
 
 // Leave refuses to remove the target's etcd member unless all voters agree that etcd remains available without it.
-func Leave(f facts.Cluster, t facts.MachineID) *Refusal { return judge(f, t, false, leave) }
+func Leave(f facts.Cluster, t facts.MachineID) *Refusal { return runChecks(f, t, false, leaveChecks) }
 
 // Reboot runs all checks that precede a reboot. It verifies the machine identity, that etcd keeps quorum while the member is down, and
 // that no other control plane is out of service. The member still counts as a voter during the reboot. The only control plane may be
 // rebooted if the user accepts downtime.
 func Reboot(f facts.Cluster, t facts.MachineID) *Refusal {
-	if r := Identity(f, t); r != nil || (f.Pace.AcceptDowntime && isOnly(f, t)) {
+	if r := Identity(f, t); r != nil || (f.Rollout.AcceptDowntime && isOnlyControlPlane(f, t)) {
 		return r
 	}
-	if r := judge(f, t, true, reboot); r != nil {
+	if r := runChecks(f, t, true, rebootChecks); r != nil {
 		return r
 	}
 	return Cordons(f, t)
@@ -30,32 +30,34 @@ func Defragment(f facts.Cluster, t facts.MachineID) *Refusal {
 	if r := Identity(f, t); r != nil {
 		return r
 	}
-	if isOnly(f, t) { // A single control plane has no redundancy to protect.
-		return judge(f, t, true, []check{dataIsCorrupt})
+	if isOnlyControlPlane(f, t) { // A single control plane has no redundancy to protect.
+		return runChecks(f, t, true, []check{dataIsCorrupt})
 	}
-	return judge(f, t, true, defragment)
+	return runChecks(f, t, true, defragmentChecks)
 }
 
 // Change runs all checks that precede a configuration change on a running machine. They are the same as for a reboot, because a change
 // can restart or break services. For the only control plane, it checks just the identity: there is no redundancy to protect, and a user
 // must be able to fix a broken configuration.
 func Change(f facts.Cluster, t facts.MachineID) *Refusal {
-	if isOnly(f, t) {
+	if isOnlyControlPlane(f, t) {
 		return Identity(f, t)
 	}
 	r := Reboot(f, t)
 	if r != nil && (r.Reason == reasons.NoLeader || r.Reason == reasons.UnknownMembers) {
-		r.WayOut += ". If an invalid configuration prevents the control planes from running, correct it on each of them: talosctl edit " +
+		r.NextStep += ". If an invalid configuration prevents the control planes from running, correct it on each of them: talosctl edit " +
 			"machineconfig"
 	}
 	return r
 }
 
-func isOnly(f facts.Cluster, t facts.MachineID) bool {
+func isOnlyControlPlane(f facts.Cluster, t facts.MachineID) bool {
 	m, ok := f.Machine(t)
 	return ok && m.IsApprovedControlPlane() && f.ApprovedControlPlanes() == 1
 }
 
 // Teardown refuses to remove the target's etcd member during a cluster teardown if etcd would lose quorum. etcd would reject that request
 // too, but only after several minutes. Teardown does not check the delete permission or the control plane count.
-func Teardown(f facts.Cluster, t facts.MachineID) *Refusal { return judge(f, t, false, teardown) }
+func Teardown(f facts.Cluster, t facts.MachineID) *Refusal {
+	return runChecks(f, t, false, teardownChecks)
+}

@@ -30,11 +30,11 @@ func Policy(m facts.Machine, access facts.Access) *Refusal {
 
 // Suspended refuses to start a disruption while the TalosCluster or its topology has the Crossplane pause annotation.
 func Suspended(f facts.Cluster) *Refusal {
-	if f.Pace.Suspended == "" {
+	if f.Rollout.Suspended == "" {
 		return nil
 	}
 	return Refuse(reasons.RolloutPaused, "Remove its crossplane.io/paused annotation",
-		"%s is paused, so no new disruption starts", f.Pace.Suspended)
+		"%s is paused, so no new disruption starts", f.Rollout.Suspended)
 }
 
 // Peer refuses to remove the target's etcd member through another control plane if every healthy voter is paused or observe-only.

@@ -17,7 +17,7 @@ import (
 //	members  the member list that they agree on
 //	victim   the member that will be removed or stopped
 //	stays    whether the victim is only down temporarily and remains a voter
-type vote struct {
+type quorumState struct {
 	f       facts.Cluster
 	m       facts.Machine
 	victim  facts.Member
@@ -27,11 +27,11 @@ type vote struct {
 }
 
 // A check returns a refusal if it detects the problem that it is named after.
-type check func(vote) *Refusal
+type check func(quorumState) *Refusal
 
 // A check may use data that earlier checks in its chain have validated, but it never relies on their decisions.
 var (
-	reboot = []check{
+	rebootChecks = []check{
 		leaderIsMissing,
 		listIsUnknown,
 		votersDisagree,
@@ -41,14 +41,14 @@ var (
 		otherIsUnhealthy,
 		memberIsUnmapped,
 	}
-	defragment = []check{leaderIsMissing, listIsUnknown, votersDisagree, dataIsCorrupt, learnerIsPresent, quorumWouldBreak, otherIsUnhealthy}
-	leave      = append(slices.Clone(reboot), replacementIsMissing)
-	teardown   = []check{leaderIsMissing, listIsUnknown, votersDisagree, quorumWouldBreak}
+	defragmentChecks = []check{leaderIsMissing, listIsUnknown, votersDisagree, dataIsCorrupt, learnerIsPresent, quorumWouldBreak, otherIsUnhealthy}
+	leaveChecks      = append(slices.Clone(rebootChecks), replacementIsMissing)
+	teardownChecks   = []check{leaderIsMissing, listIsUnknown, votersDisagree, quorumWouldBreak}
 )
 
 // runChecks runs a chain of checks to decide whether the target's member may be removed or, if stays is true, stopped temporarily. It
 // returns nil if the target has no etcd member.
-func judge(f facts.Cluster, t facts.MachineID, stays bool, chain []check) *Refusal {
+func runChecks(f facts.Cluster, t facts.MachineID, stays bool, chain []check) *Refusal {
 	m, ok := f.Machine(t)
 	if !ok {
 		return UnknownMachine(f, t)
@@ -58,7 +58,7 @@ func judge(f facts.Cluster, t facts.MachineID, stays bool, chain []check) *Refus
 	case etcd.Absent:
 		return nil
 	case etcd.Unknown:
-		if r := leaderIsMissing(newVote(f, m, facts.Member{}, stays)); r != nil && len(f.Etcd.Views) > 0 {
+		if r := leaderIsMissing(newQuorumState(f, m, facts.Member{}, stays)); r != nil && len(f.Etcd.Views) > 0 {
 			return r
 		}
 		return Refuse(reasons.UnknownMembers,
@@ -71,7 +71,7 @@ func judge(f facts.Cluster, t facts.MachineID, stays bool, chain []check) *Refus
 			"The etcd voters disagree on whether %s is a member. It is only listed by %s", m.Name, strings.Join(found.Listers, ", "))
 	case etcd.Listed:
 	}
-	g := newVote(f, m, found.Member, stays)
+	g := newQuorumState(f, m, found.Member, stays)
 	for _, c := range chain {
 		if r := c(g); r != nil {
 			return r
@@ -88,10 +88,10 @@ func HasNoVote(f facts.Cluster, m facts.Machine) bool {
 	if found.State != etcd.Absent && (found.State != etcd.Listed || !found.Member.Learner) {
 		return false
 	}
-	if etcd.NeverBegun(f) {
+	if etcd.NeverBootstrapped(f) {
 		return true
 	}
-	g := newVote(f, m, found.Member, false)
+	g := newQuorumState(f, m, found.Member, false)
 	if leaderIsMissing(g) != nil || listIsUnknown(g) != nil || votersDisagree(g) != nil {
 		return false
 	}
@@ -100,8 +100,8 @@ func HasNoVote(f facts.Cluster, m facts.Machine) bool {
 	return !slices.ContainsFunc(g.members, func(e facts.Member) bool { return !e.Learner && slices.Contains(ids, e.ID) })
 }
 
-func newVote(f facts.Cluster, m facts.Machine, victim facts.Member, stays bool) vote {
-	g := vote{f: f, m: m, victim: victim, stays: stays, views: etcd.Voters(f, "")}
+func newQuorumState(f facts.Cluster, m facts.Machine, victim facts.Member, stays bool) quorumState {
+	g := quorumState{f: f, m: m, victim: victim, stays: stays, views: etcd.Voters(f, "")}
 	g.views = slices.DeleteFunc(g.views, func(v facts.View) bool { return v.Machine == m.ID && !facts.Is(v.Healthy, true) })
 	for _, v := range etcd.Healthy(g.views) {
 		if list, ok := v.Members.Get(); ok {
@@ -112,7 +112,7 @@ func newVote(f facts.Cluster, m facts.Machine, victim facts.Member, stays bool) 
 	return g
 }
 
-func leaderIsMissing(g vote) *Refusal {
+func leaderIsMissing(g quorumState) *Refusal {
 	healthy := etcd.Healthy(g.views)
 	if i := slices.IndexFunc(healthy, func(v facts.View) bool { return v.Leader == 0 }); i < 0 && len(healthy) > 0 {
 		return nil
@@ -122,12 +122,12 @@ func leaderIsMissing(g vote) *Refusal {
 		"The etcd cluster has no leader and is unavailable. None of the reachable members (%d) has quorum", len(g.f.Etcd.Views))
 }
 
-func listIsUnknown(g vote) *Refusal {
+func listIsUnknown(g quorumState) *Refusal {
 	for _, v := range g.views {
 		if !v.Members.IsKnown() {
 			return Refuse(reasons.UnknownMembers,
 				"Repair that control plane first. Resumes automatically when it returns the list",
-				"%s did not return the etcd member list: %s", g.name(v.Self), v.Members.Why())
+				"%s did not return the etcd member list: %s", g.memberName(v.Self), v.Members.Why())
 		}
 	}
 	return nil
@@ -135,45 +135,45 @@ func listIsUnknown(g vote) *Refusal {
 
 // votersDisagree compares the member lists of all voters, and the leader and term of the healthy voters. An unhealthy voter has no
 // leader, and other checks decide whether that is acceptable.
-func votersDisagree(g vote) *Refusal {
+func votersDisagree(g quorumState) *Refusal {
 	first, rest := g.views[0], g.views[1:]
 	for _, v := range rest {
-		if !sameMembers(first, v) {
-			return disagree(g, first, v, "the member list", list(g, first), list(g, v))
+		if !hasSameMembers(first, v) {
+			return refuseDisagreement(g, first, v, "the member list", formatMembers(g, first), formatMembers(g, v))
 		}
 	}
 	healthy := etcd.Healthy(g.views)
 	for _, v := range healthy[1:] {
 		if v.Leader != healthy[0].Leader || v.Term != healthy[0].Term {
-			return disagree(g, healthy[0], v, "the leader and term",
-				fmt.Sprintf("%s in term %d", g.name(healthy[0].Leader), healthy[0].Term), fmt.Sprintf("%s in term %d", g.name(v.Leader), v.Term))
+			return refuseDisagreement(g, healthy[0], v, "the leader and term",
+				fmt.Sprintf("%s in term %d", g.memberName(healthy[0].Leader), healthy[0].Term), fmt.Sprintf("%s in term %d", g.memberName(v.Leader), v.Term))
 		}
 	}
 	return nil
 }
 
-func disagree(g vote, a, b facts.View, about, one, other string) *Refusal {
+func refuseDisagreement(g quorumState, a, b facts.View, about, one, other string) *Refusal {
 	return Refuse(reasons.MembersDisagree,
 		"Wait until the voters agree. If a voter keeps lagging behind, repair it",
-		"The etcd voters disagree on %s. %s reports: %s. %s reports: %s", about, g.name(a.Self), one, g.name(b.Self), other)
+		"The etcd voters disagree on %s. %s reports: %s. %s reports: %s", about, g.memberName(a.Self), one, g.memberName(b.Self), other)
 }
 
 // hasSameMembers reports whether two views have the same member IDs and learner flags, which are the fields that affect quorum.
-func sameMembers(a, b facts.View) bool {
+func hasSameMembers(a, b facts.View) bool {
 	one, _ := a.Members.Get()
 	two, _ := b.Members.Get()
-	return slices.EqualFunc(sorted(one), sorted(two), func(x, y facts.Member) bool { return x.ID == y.ID && x.Learner == y.Learner })
+	return slices.EqualFunc(sortMembers(one), sortMembers(two), func(x, y facts.Member) bool { return x.ID == y.ID && x.Learner == y.Learner })
 }
 
-func sorted(list []facts.Member) []facts.Member {
+func sortMembers(list []facts.Member) []facts.Member {
 	return slices.SortedFunc(slices.Values(list), func(a, b facts.Member) int { return cmp.Compare(a.ID, b.ID) })
 }
 
-func list(g vote, v facts.View) string {
+func formatMembers(g quorumState, v facts.View) string {
 	members, _ := v.Members.Get()
 	names := make([]string, 0, len(members))
-	for _, e := range sorted(members) {
-		name := g.name(e.ID)
+	for _, e := range sortMembers(members) {
+		name := g.memberName(e.ID)
 		if e.Learner {
 			name += " (learner)"
 		}
@@ -182,7 +182,7 @@ func list(g vote, v facts.View) string {
 	return strings.Join(names, ", ")
 }
 
-func alarmIsRaised(g vote) *Refusal {
+func alarmIsRaised(g quorumState) *Refusal {
 	alarms, known := g.f.Etcd.Alarms.Get()
 	if !known {
 		return Refuse(reasons.UnknownAlarms,
@@ -194,7 +194,7 @@ func alarmIsRaised(g vote) *Refusal {
 	}
 	names := make([]string, 0, len(alarms))
 	for _, a := range alarms {
-		names = append(names, fmt.Sprintf("%s on %s", a.Name, g.name(a.Member)))
+		names = append(names, fmt.Sprintf("%s on %s", a.Name, g.memberName(a.Member)))
 	}
 	return Refuse(reasons.EtcdAlarm,
 		"For NOSPACE, compact and defragment etcd, then disarm the alarm: talosctl etcd alarm disarm. For CORRUPT, restore the data of "+
@@ -203,14 +203,14 @@ func alarmIsRaised(g vote) *Refusal {
 }
 
 // dataIsCorrupt is like alarmIsRaised, but ignores NOSPACE alarms.
-func dataIsCorrupt(g vote) *Refusal {
+func dataIsCorrupt(g quorumState) *Refusal {
 	if alarms, known := g.f.Etcd.Alarms.Get(); known {
 		g.f.Etcd.Alarms = facts.Of(slices.DeleteFunc(slices.Clone(alarms), func(a facts.Alarm) bool { return a.Name == "NOSPACE" }))
 	}
 	return alarmIsRaised(g)
 }
 
-func learnerIsPresent(g vote) *Refusal {
+func learnerIsPresent(g quorumState) *Refusal {
 	for _, e := range g.members {
 		if !e.Learner || (e.ID == g.victim.ID && !g.stays) {
 			continue
@@ -224,12 +224,12 @@ func learnerIsPresent(g vote) *Refusal {
 		return Refuse(reasons.LearnerPresent,
 			fmt.Sprintf("Wait until it is promoted to a voter. If it is still a learner after ten minutes, remove its machine first, or "+
 				"remove only its member: talosctl etcd remove-member %x", uint64(e.ID)),
-			"%s is still an etcd learner", g.name(e.ID))
+			"%s is still an etcd learner", g.memberName(e.ID))
 	}
 	return nil
 }
 
-func memberIsUnmapped(g vote) *Refusal {
+func memberIsUnmapped(g quorumState) *Refusal {
 	for _, e := range g.members {
 		if etcd.Contested(g.f, e.ID) {
 			return Refuse(reasons.MemberUnmapped,
@@ -242,14 +242,14 @@ func memberIsUnmapped(g vote) *Refusal {
 		return Refuse(reasons.MemberUnmapped,
 			fmt.Sprintf("If its machine is still joining, wait. If the machine is unreachable, bring it back online. If it has no "+
 				"TalosMachine, create one. If it is permanently lost, remove the member: talosctl etcd remove-member %x", uint64(e.ID)),
-			"An etcd member does not belong to any known machine: %s", g.name(e.ID))
+			"An etcd member does not belong to any known machine: %s", g.memberName(e.ID))
 	}
 	return nil
 }
 
-func quorumWouldBreak(g vote) *Refusal {
-	n, up := g.voters(), len(g.up())
-	afterN, afterUp := g.after()
+func quorumWouldBreak(g quorumState) *Refusal {
+	n, up := g.countVoters(), len(g.healthyVoters())
+	afterN, afterUp := g.countAfter()
 	during := "Without"
 	if g.stays {
 		during = "During a restart of"
@@ -257,7 +257,7 @@ func quorumWouldBreak(g vote) *Refusal {
 	if etcd.HasQuorum(up, n) && etcd.HasQuorum(afterUp, afterN) {
 		return nil
 	}
-	nextStep, unhealthy, joining := "Approve another control plane and wait until it is a voter", g.sick(), g.joining()
+	nextStep, unhealthy, joining := "Approve another control plane and wait until it is a voter", g.unhealthyVoters(), g.joiningMachines()
 	if len(joining) > 0 {
 		nextStep = fmt.Sprintf("Wait until another control plane is a voter: %s. If it is not promoted, check the conditions of its "+
 			"TalosMachine, or approve another control plane", strings.Join(joining, ", "))
@@ -267,11 +267,11 @@ func quorumWouldBreak(g vote) *Refusal {
 	}
 	switch {
 	case len(unhealthy) > 0:
-		nextStep = repair(unhealthy)
+		nextStep = repairAdvice(unhealthy)
 	case g.f.Teardown:
 		nextStep = "Resumes automatically when no other control plane is an etcd member. The conditions of their TalosMachines show why " +
 			"they are waiting. If a machine remains a learner, remove its member: talosctl etcd remove-member <id>"
-	case g.stays && isOnly(g.f, g.m.ID):
+	case g.stays && isOnlyControlPlane(g.f, g.m.ID):
 		nextStep = "If cluster downtime is acceptable, set spec.forProvider.rollout.acceptDowntime of the TalosCluster to true. " +
 			"Otherwise, approve more control planes and wait until they are voters"
 	}
@@ -281,34 +281,34 @@ func quorumWouldBreak(g vote) *Refusal {
 }
 
 // otherIsUnhealthy refuses to disrupt a healthy voter while another voter is unhealthy. The unhealthy voter must be handled first.
-func otherIsUnhealthy(g vote) *Refusal {
-	unhealthy := g.sick()
-	if len(unhealthy) == 0 || g.victim.Learner || !g.serves(g.victim.ID) {
+func otherIsUnhealthy(g quorumState) *Refusal {
+	unhealthy := g.unhealthyVoters()
+	if len(unhealthy) == 0 || g.victim.Learner || !g.isHealthy(g.victim.ID) {
 		return nil
 	}
 	return Refuse(reasons.OtherMemberUnhealthy,
-		repair(unhealthy),
+		repairAdvice(unhealthy),
 		"%d of %d etcd voters are healthy, including %s. Unhealthy or unreachable voters: %s",
-		len(g.up()), g.voters(), g.m.Name, strings.Join(unhealthy, ", "))
+		len(g.healthyVoters()), g.countVoters(), g.m.Name, strings.Join(unhealthy, ", "))
 }
 
 // replacementIsMissing refuses to remove a healthy voter if fewer voters than the desired control plane count would remain. An approved
 // replacement already counts as a TalosMachine, but it may not have joined etcd yet.
-func replacementIsMissing(g vote) *Refusal {
-	declared, known := g.f.Declared.Get()
-	after, _ := g.after()
+func replacementIsMissing(g quorumState) *Refusal {
+	declared, known := g.f.DesiredCount.Get()
+	after, _ := g.countAfter()
 	switch {
-	case g.victim.Learner, !g.serves(g.victim.ID), known && after >= declared:
+	case g.victim.Learner, !g.isHealthy(g.victim.ID), known && after >= declared:
 		return nil
 	case !known:
 		return UnknownCount(g.f)
 	}
 	return Refuse(reasons.BelowDeclaredCount,
 		"Wait until the replacement is an etcd voter, or lower spec.forProvider.controlPlane.count of the TalosCluster",
-		"The etcd cluster has %d voters. The removal would leave %d, but the desired control plane count is %d", g.voters(), after, declared)
+		"The etcd cluster has %d voters. The removal would leave %d, but the desired control plane count is %d", g.countVoters(), after, declared)
 }
 
-func (g vote) voters() int {
+func (g quorumState) countVoters() int {
 	n := 0
 	for _, e := range g.members {
 		if !e.Learner {
@@ -318,10 +318,10 @@ func (g vote) voters() int {
 	return n
 }
 
-func (g vote) up() []facts.MemberID {
+func (g quorumState) healthyVoters() []facts.MemberID {
 	var up []facts.MemberID
 	for _, e := range g.members {
-		if !e.Learner && g.serves(e.ID) {
+		if !e.Learner && g.isHealthy(e.ID) {
 			up = append(up, e.ID)
 		}
 	}
@@ -329,12 +329,12 @@ func (g vote) up() []facts.MemberID {
 }
 
 // countAfter returns the number of voters, and the number of healthy voters, while the victim is down or after it is removed.
-func (g vote) after() (voters, up int) {
-	voters, up = g.voters(), len(g.up())
+func (g quorumState) countAfter() (voters, up int) {
+	voters, up = g.countVoters(), len(g.healthyVoters())
 	if g.victim.Learner {
 		return voters, up
 	}
-	if g.serves(g.victim.ID) {
+	if g.isHealthy(g.victim.ID) {
 		up--
 	}
 	if !g.stays {
@@ -344,16 +344,16 @@ func (g vote) after() (voters, up int) {
 }
 
 // isHealthy reports whether a member has reported itself healthy. It is false for an unreachable member.
-func (g vote) serves(id facts.MemberID) bool {
+func (g quorumState) isHealthy(id facts.MemberID) bool {
 	return slices.ContainsFunc(g.views, func(v facts.View) bool { return v.Self == id && facts.Is(v.Healthy, true) })
 }
 
 // unhealthyVoters returns the names of the other voters that are not known to be healthy.
-func (g vote) sick() []string {
+func (g quorumState) unhealthyVoters() []string {
 	var names []string
 	for _, e := range g.members {
-		if e.ID != g.victim.ID && !e.Learner && !g.serves(e.ID) {
-			names = append(names, g.name(e.ID))
+		if e.ID != g.victim.ID && !e.Learner && !g.isHealthy(e.ID) {
+			names = append(names, g.memberName(e.ID))
 		}
 	}
 	slices.Sort(names)
@@ -361,7 +361,7 @@ func (g vote) sick() []string {
 }
 
 // joiningMachines returns the names of the other control planes that are expected to become voters, in machine order.
-func (g vote) joining() []string {
+func (g quorumState) joiningMachines() []string {
 	var names []string
 	for _, m := range g.f.Machines {
 		if m.ID != g.m.ID && m.IsApprovedControlPlane() && !m.Deleting && HasNoVote(g.f, m) {
@@ -373,13 +373,13 @@ func (g vote) joining() []string {
 
 // repairAdvice returns the next step for unhealthy voters. A user can remove a member manually even if the cluster lock blocks the
 // removal of its machine.
-func repair(unhealthy []string) string {
+func repairAdvice(unhealthy []string) string {
 	return fmt.Sprintf("Repair %s first. If a machine is permanently lost, delete its TalosMachine first, or remove only its member: "+
 		"talosctl etcd remove-member <id>", strings.Join(unhealthy, " and "))
 }
 
 // memberName returns the machine name for a member, or else its ID and etcd name.
-func (g vote) name(id facts.MemberID) string {
+func (g quorumState) memberName(id facts.MemberID) string {
 	name := etcd.Name(g.f, id)
 	i := slices.IndexFunc(g.members, func(e facts.Member) bool { return e.ID == id })
 	if _, known := etcd.Owner(g.f, id); known || i < 0 {
@@ -393,5 +393,5 @@ func UnknownCount(f facts.Cluster) *Refusal {
 	return Refuse(reasons.UnknownCount,
 		fmt.Sprintf("Restore the TalosCluster %q. To delete only the TalosMachine and leave the machine unchanged, remove Delete from "+
 			"spec.managementPolicies", f.Name),
-		"Cannot determine the desired control plane count: %s", f.Declared.Why()).CoveringPolicies()
+		"Cannot determine the desired control plane count: %s", f.DesiredCount.Why()).CoveringPolicies()
 }

@@ -12,7 +12,7 @@ type Refusal struct {
 	// Message describes the problem, including any counts before and after the disruption. It has no final period.
 	Message string
 	// NextStep describes how a user can resolve the problem. It has no final period.
-	WayOut string
+	NextStep string
 	// CoversPolicies is true if NextStep already explains how to change spec.managementPolicies.
 	CoversPolicies bool
 }
@@ -24,9 +24,9 @@ func (r *Refusal) CoveringPolicies() *Refusal {
 }
 
 // Error returns the message followed by the next step.
-func (r *Refusal) Error() string { return r.Message + ". " + r.WayOut + "." }
+func (r *Refusal) Error() string { return r.Message + ". " + r.NextStep + "." }
 
 // Refuse returns a Refusal with the given reason, next step and formatted message.
 func Refuse(r reasons.Reason, nextStep, format string, args ...any) *Refusal {
-	return &Refusal{Reason: r, Message: fmt.Sprintf(format, args...), WayOut: nextStep}
+	return &Refusal{Reason: r, Message: fmt.Sprintf(format, args...), NextStep: nextStep}
 }

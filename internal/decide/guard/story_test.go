@@ -24,9 +24,9 @@ var checks = map[string]func(facts.Cluster, facts.MachineID) *guard.Refusal{
 	"cordons":    guard.Cordons,
 }
 
-// TestStories asks guards about clusters. Run it with -rewrite to write down what they say now, and commit that only if you
+// TestScenarios asks guards about clusters. Run it with -rewrite to write down what they say now, and commit that only if you
 // understand what changed and want it.
-func TestStories(t *testing.T) {
+func TestScenarios(t *testing.T) {
 	fixture.Stories(t, func(t *testing.T, d *datadriven.TestData, f facts.Cluster, target facts.MachineID) string {
 		r := checks[d.Cmd](f, target)
 		if r == nil {
@@ -36,9 +36,9 @@ func TestStories(t *testing.T) {
 	})
 }
 
-// TestChain asks about a cluster in which everything is wrong, and rights one wrong after the other: the order of a chain
+// TestGuardOrder asks about a cluster in which everything is wrong, and rights one wrong after the other: the order of a chain
 // decides which reason is shown, and here is that order.
-func TestChain(t *testing.T) {
+func TestGuardOrder(t *testing.T) {
 	cases := map[string]struct {
 		reason string
 		check  func(facts.Cluster, facts.MachineID) *guard.Refusal

@@ -30,7 +30,7 @@ func (m electorate) size() int { return len(m.health) + m.learners }
 
 // cluster are the facts of an electorate. A member whose health is unknown did not answer.
 func (m electorate) cluster() facts.Cluster {
-	f := facts.Cluster{Name: "prod", Declared: facts.Of(0), Bootstrapped: "x", Etcd: facts.Etcd{Alarms: facts.Of[[]facts.Alarm](nil)}}
+	f := facts.Cluster{Name: "prod", DesiredCount: facts.Of(0), Bootstrapped: "x", Etcd: facts.Etcd{Alarms: facts.Of[[]facts.Alarm](nil)}}
 	members := make([]facts.Member, 0, m.size())
 	for i := range m.size() {
 		members = append(members, facts.Member{ID: facts.MemberID(100 + i), Name: fmt.Sprint(i), Learner: i >= len(m.health)})
@@ -112,8 +112,8 @@ func (m electorate) mayReboot(v int) bool {
 	return m.serving() >= len(m.health)/2+1 && serving >= len(m.health)/2+1 && (sick == 0 || m.health[v] != yes)
 }
 
-// TestTwin asks about every electorate of up to seven voters of every health, with and without learners.
-func TestTwin(t *testing.T) {
+// TestQuorumGuardsMatchReferenceModel asks about every electorate of up to seven voters of every health, with and without learners.
+func TestQuorumGuardsMatchReferenceModel(t *testing.T) {
 	asked, gone, rebooted := 0, 0, 0
 	for n := 1; n <= 7; n++ {
 		for code := range pow(3, n) {
@@ -158,9 +158,9 @@ func pow(b, e int) int {
 	return p
 }
 
-// TestDoubtOnlyRefuses takes an electorate that may lose a member and puts any one fact of it in doubt, or makes it worse:
+// TestUncertainFactsNeverAllowMore takes an electorate that may lose a member and puts any one fact of it in doubt, or makes it worse:
 // whatever it is, nothing is let through because of it that was not before.
-func TestDoubtOnlyRefuses(t *testing.T) {
+func TestUncertainFactsNeverAllowMore(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := electorate{learners: rapid.IntRange(0, 1).Draw(t, "learners")}
 		for range rapid.IntRange(1, 7).Draw(t, "voters") {

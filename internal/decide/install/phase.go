@@ -107,4 +107,4 @@ func isWaiting(p facts.InstallPhase) bool {
 	return p == facts.WaitingForBootstrap || p == facts.WaitingForEtcd
 }
 
-func isBootstrapped(f facts.Cluster) bool { return f.Bootstrapped != "" || etcd.Begun(f) }
+func isBootstrapped(f facts.Cluster) bool { return f.Bootstrapped != "" || etcd.HasStarted(f) }

@@ -10,8 +10,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
 
-// TestStories checks the phases of installs. Run it with -rewrite to record the current results, and review the diff.
-func TestStories(t *testing.T) {
+// TestScenarios checks the phases of installs. Run it with -rewrite to record the current results, and review the diff.
+func TestScenarios(t *testing.T) {
 	fixture.Stories(t, func(_ *testing.T, d *datadriven.TestData, f facts.Cluster, _ facts.MachineID) string {
 		if d.Cmd == "starting" {
 			return fmt.Sprintln(IsClusterStarting(f))

@@ -44,25 +44,25 @@ func (v *Violation) Error() string { return v.Message }
 // Check returns the first violation of any policy, or nil if every policy allows the machine.
 func Check(policies []Policy, m Machine) *Violation {
 	for _, p := range policies {
-		if why := p.forbids(m); why != "" {
+		if why := p.findViolation(m); why != "" {
 			return &Violation{Message: fmt.Sprintf("%s. This rule is defined in spec.machinePolicy of ClusterProviderConfig %q", why, p.Name)}
 		}
 	}
 	return nil
 }
 
-func (p Policy) forbids(m Machine) string {
-	ranges, ports := strings.Join(p.Addresses, ", "), p.ports()
+func (p Policy) findViolation(m Machine) string {
+	ranges, ports := strings.Join(p.Addresses, ", "), p.allowedPorts()
 	switch {
 	case len(p.Addresses) > 0 && !m.IP.IsValid():
 		return fmt.Sprintf("spec.forProvider.address %q is not an IP address, but the machine policy only allows addresses in %s. Set "+
 			"the IP address of the machine", m.Address, ranges)
-	case len(p.Addresses) > 0 && !slices.ContainsFunc(p.Addresses, func(r string) bool { return within(r, m.IP) }):
+	case len(p.Addresses) > 0 && !slices.ContainsFunc(p.Addresses, func(r string) bool { return isInRange(r, m.IP) }):
 		return fmt.Sprintf("spec.forProvider.address %q is outside the allowed ranges: %s. Set an allowed address, or have an "+
 			"administrator add its range", m.Address, ranges)
 	case !slices.Contains(ports, int32(m.Port)):
 		return fmt.Sprintf("spec.forProvider.address %q uses port %d. Allowed ports: %s. Set an allowed port, or have an administrator "+
-			"add this port", m.Address, m.Port, list(ports))
+			"add this port", m.Address, m.Port, formatPorts(ports))
 	case p.UUID && m.UUID == "":
 		return "spec.forProvider.uuid is required by the machine policy. Set it to the SMBIOS UUID shown on the machine's console"
 	case p.Fingerprint && m.Fingerprint == "":
@@ -72,19 +72,19 @@ func (p Policy) forbids(m Machine) string {
 	return ""
 }
 
-func (p Policy) ports() []int32 {
+func (p Policy) allowedPorts() []int32 {
 	if len(p.Ports) == 0 {
 		return []int32{talosPort}
 	}
 	return p.Ports
 }
 
-func list(ports []int32) string {
+func formatPorts(ports []int32) string {
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ports), "[]"), " ", ", ")
 }
 
 // isInRange reports whether a CIDR range contains an address. An invalid range contains no address.
-func within(cidr string, a netip.Addr) bool {
+func isInRange(cidr string, a netip.Addr) bool {
 	r, err := netip.ParsePrefix(cidr)
 	return err == nil && r.Contains(a)
 }

@@ -13,7 +13,7 @@ import (
 
 // IsMachineDone reports whether a machine counts as finished once it has no steps left. A machine that was uncordoned before it was
 // disrupted does not count.
-func Took(f facts.Cluster, t facts.MachineID, o Operation) bool {
+func IsMachineDone(f facts.Cluster, t facts.MachineID, o Operation) bool {
 	m, _ := f.Machine(t)
 	live, reachable := m.Live.Get()
 	boot, known := live.BootID.Get()
@@ -58,7 +58,7 @@ func isAbandoned(f facts.Cluster, m facts.Machine, o Operation) bool {
 	if !o.Abandoned {
 		return false
 	}
-	switch newTurn(f, m, o).next().(type) {
+	switch newMachineRun(f, m, o).next().(type) {
 	case step.Wait, step.Refuse:
 		return true
 	case step.Act, step.Done:
@@ -89,25 +89,25 @@ func checkResult(m facts.Machine, o Operation) string {
 }
 
 // A machineRun holds the cluster facts and the operation for the machine that is in progress.
-type turn struct {
+type machineRun struct {
 	reboot.Reboot
 
-	o     Operation
-	begun string // The boot ID when the operation started on the machine, or empty.
+	o           Operation
+	startBootID string // The boot ID when the operation started on the machine, or empty.
 }
 
 // replaceAdvice is the next step for a machine that does not recover, as a message suffix.
-const replaceIt = ". If it cannot be repaired, add a replacement and delete its TalosMachine, which ends this operation"
+const replaceAdvice = ". If it cannot be repaired, add a replacement and delete its TalosMachine, which ends this operation"
 
-func newTurn(f facts.Cluster, m facts.Machine, o Operation) turn {
-	h := turn{
+func newMachineRun(f facts.Cluster, m facts.Machine, o Operation) machineRun {
+	h := machineRun{
 		Reboot: reboot.Reboot{
-			Target: step.Look(f, m), For: " as requested", By: o.Down, NodeBefore: o.Turns[m.ID].NodeBefore, Correct: replaceIt,
+			Target: step.NewTarget(f, m), Purpose: " as requested", By: o.Down, NodeBefore: o.Turns[m.ID].NodeBefore, Advice: replaceAdvice,
 		},
-		o: o, begun: o.Turns[m.ID].BootID,
+		o: o, startBootID: o.Turns[m.ID].BootID,
 	}
 	if o.Down == step.Rollback {
-		h.For = " into its previous version, Talos " + m.Earlier.Talos
+		h.Purpose = " into its previous version, Talos " + m.Previous.Talos
 	}
 	return h
 }
@@ -122,10 +122,10 @@ func newTurn(f facts.Cluster, m facts.Machine, o Operation) turn {
 //
 // The boot ID is recorded first, so that a different boot ID proves the reboot. A machine that is being removed or is in maintenance mode
 // is done, because its removal or rejoin may need the lock.
-func Take(f facts.Cluster, t facts.MachineID, o Operation) step.Decision {
+func NextStep(f facts.Cluster, t facts.MachineID, o Operation) step.Decision {
 	m, ok := f.Machine(t)
 	if !ok {
-		return step.Refuse{Refusal: guard.UnknownMachine(f, t), Lock: step.GiveBack}
+		return step.Refuse{Refusal: guard.UnknownMachine(f, t), Lock: step.ReleaseLock}
 	}
 	if live, _ := m.Live.Get(); f.Teardown || m.Deleting || m.Removed || !m.Approved || live.Mode == facts.Maintenance {
 		return step.Done{}
@@ -133,7 +133,7 @@ func Take(f facts.Cluster, t facts.MachineID, o Operation) step.Decision {
 	if isAbandoned(f, m, o) {
 		return step.Done{}
 	}
-	h := newTurn(f, m, o)
+	h := newMachineRun(f, m, o)
 	d := h.next()
 	if a, ok := d.(step.Act); ok && a.Step == step.Shutdown {
 		a.Message = fmt.Sprintf("Shutting down %s", m.Name)
@@ -144,35 +144,35 @@ func Take(f facts.Cluster, t facts.MachineID, o Operation) step.Decision {
 		return a
 	}
 	if d != nil {
-		return h.Settle(d, h.begun != "", false)
+		return h.SetLockAction(d, h.startBootID != "", false)
 	}
 	return step.Done{}
 }
 
-func (h turn) next() step.Decision {
+func (h machineRun) next() step.Decision {
 	if refusal := guard.Identity(h.Cluster, h.Machine.ID); refusal != nil {
 		return step.Refuse{Refusal: refusal}
 	}
 	boot, known := h.Live.BootID.Get()
 	switch {
-	case h.o.Down == step.Defragment && h.begun != "":
-		return h.defragmented()
-	case !h.Answers:
-		return h.silent()
+	case h.o.Down == step.Defragment && h.startBootID != "":
+		return h.defragment()
+	case !h.Reachable:
+		return h.handleUnreachable()
 	case !known:
 		return h.Wait(reasons.MachineUnreachable, "The boot ID of %s cannot be read (%s), so the operation does not disrupt the "+
 			"machine. Resumes automatically when the boot ID can be read", h.Machine.Name, h.Live.BootID.Why())
-	case h.begun == "":
-		return step.First(h.stopped, h.tellsTalos, h.skip, h.Undisturbed, h.unpaused, h.held, h.allowed, h.checked, h.note)
-	case h.begun == boot:
-		return step.First(h.Undisturbed, h.stopped, h.allowed, h.tellsTalos, h.Down)
+	case h.startBootID == "":
+		return step.First(h.undoIfStopped, h.awaitTalosVersion, h.skipRolledBack, h.WaitUntilStable, h.awaitUnpaused, h.awaitHolds, h.checkGuards, h.awaitChecks, h.recordBoot)
+	case h.startBootID == boot:
+		return step.First(h.WaitUntilStable, h.undoIfStopped, h.checkGuards, h.awaitTalosVersion, h.Start)
 	}
-	return step.First(h.Back, h.tellsTalos)
+	return step.First(h.Finish, h.awaitTalosVersion)
 }
 
 // awaitTalosVersion waits for the Talos version if the operation depends on it. A rollback is verified by the version, and the version
 // determines which volumes a reset wipes.
-func (h turn) tellsTalos() step.Decision {
+func (h machineRun) awaitTalosVersion() step.Decision {
 	if talos := h.Live.TalosVersion; (h.o.Down == step.Rollback || h.o.Down == step.Reset) && !talos.IsKnown() {
 		return h.Wait(reboot.WaitingForMachine, "The Talos version of %s cannot be read (%s). Waiting until it can be read. If this "+
 			"persists, check the machine's console", h.Machine.Name, talos.Why())
@@ -181,7 +181,7 @@ func (h turn) tellsTalos() step.Decision {
 }
 
 // skipRolledBack skips a machine that already runs the target version of a rollback.
-func (h turn) skip() step.Decision {
+func (h machineRun) skipRolledBack() step.Decision {
 	if h.o.isRolledBack(h.Machine) {
 		return step.Done{}
 	}
@@ -190,29 +190,29 @@ func (h turn) skip() step.Decision {
 
 // awaitChecks waits for the rollout checks. A defragmentation does not wait during an etcd alarm, because the checked objects cannot
 // update their status while etcd rejects writes.
-func (h turn) checked() step.Decision {
+func (h machineRun) awaitChecks() step.Decision {
 	if alarms, _ := h.Cluster.Etcd.Alarms.Get(); h.o.Down == step.Defragment && len(alarms) > 0 {
 		return nil
 	}
-	return h.Checked()
+	return h.WaitForChecks()
 }
 
 // undoIfStopped uncordons the machine if the operation was stopped before the machine was disrupted.
-func (h turn) stopped() step.Decision {
+func (h machineRun) undoIfStopped() step.Decision {
 	switch {
 	case !h.o.Stopped:
 		return nil
-	case h.begun == "":
+	case h.startBootID == "":
 		return step.Done{}
 	}
-	if d := step.First(h.NodeKnown, h.Uncordon); d != nil {
+	if d := step.First(h.WaitForNode, h.Uncordon); d != nil {
 		return d
 	}
 	return step.Done{}
 }
 
 // defragment returns nil once at most a tenth of the database is unused. Directly after a defragmentation, no space is unused.
-func (h turn) defragmented() step.Decision {
+func (h machineRun) defragment() step.Decision {
 	if h.o.Stopped || h.Machine.Role == facts.Worker {
 		return nil
 	}
@@ -225,54 +225,56 @@ func (h turn) defragmented() step.Decision {
 	if v.Unused <= v.Size/10 {
 		return nil
 	}
-	return step.First(h.Undisturbed, h.allowed, func() step.Decision {
+	return step.First(h.WaitUntilStable, h.checkGuards, func() step.Decision {
 		return h.Act(step.Defragment, "Defragmenting the etcd member on %s: %d of %d MiB are unused", h.Machine.Name, v.Unused>>20, v.Size>>20)
 	})
 }
 
 // awaitUnpaused waits while the cluster is paused. A rollback ignores rollout.paused, because that pause keeps the machine from being
 // upgraded again.
-func (h turn) unpaused() step.Decision {
+func (h machineRun) awaitUnpaused() step.Decision {
 	if h.o.Down == step.Rollback {
-		return h.Unsuspended()
+		return h.WaitIfSuspended()
 	}
-	return h.Unpaused()
+	return h.WaitIfPaused()
 }
 
-func (h turn) held() step.Decision { return h.Unheld(h.Machine.Name, "The machine was not disrupted") }
+func (h machineRun) awaitHolds() step.Decision {
+	return h.WaitIfHeld(h.Machine.Name, "The machine was not disrupted")
+}
 
-func (h turn) allowed() step.Decision {
-	if refusal := h.o.guard(h.Cluster, h.Machine.ID); refusal != nil {
+func (h machineRun) checkGuards() step.Decision {
+	if refusal := h.o.runGuards(h.Cluster, h.Machine.ID); refusal != nil {
 		return step.Refuse{Refusal: refusal}
 	}
 	return nil
 }
 
-func (h turn) note() step.Decision {
-	return h.Act(step.Note, "Starting the operation on %s", h.Machine.Name)
+func (h machineRun) recordBoot() step.Decision {
+	return h.Act(step.RecordBoot, "Starting the operation on %s", h.Machine.Name)
 }
 
 // handleUnreachable returns the decision for an unreachable machine, depending on whether the operation has disrupted it.
-func (h turn) silent() step.Decision {
+func (h machineRun) handleUnreachable() step.Decision {
 	node, known := h.Machine.Node.Get()
 	switch {
-	case h.begun == "" && h.o.Stopped:
+	case h.startBootID == "" && h.o.Stopped:
 		return step.Done{}
-	case h.begun == "":
+	case h.startBootID == "":
 		return h.Wait(reasons.MachineUnreachable, "%s is unreachable (%s), so the operation cannot start on it. Bring it back online",
 			h.Machine.Name, h.Machine.Live.Why())
-	case h.o.Down == step.Shutdown && ((known && !node.Ready) || h.isOnly()):
+	case h.o.Down == step.Shutdown && ((known && !node.Ready) || h.isOnlyControlPlane()):
 		return nil
 	case h.o.Down == step.Shutdown:
 		return h.Wait(reboot.WaitingForReboot, "%s is no longer reachable. Waiting until its Node is NotReady. If the Node stays Ready, "+
 			"check the machine's console", h.Machine.Name)
 	}
 	return h.Wait(reboot.WaitingForReboot, "%s was rebooted and is not reachable yet (%s). Waiting until it is reachable. If it "+
-		"stays unreachable, check its console%s", h.Machine.Name, h.Machine.Live.Why(), replaceIt)
+		"stays unreachable, check its console%s", h.Machine.Name, h.Machine.Live.Why(), replaceAdvice)
 }
 
 // isOnlyControlPlane reports whether the machine is the only control plane. While that machine is down, no Kubernetes API reports its
 // Node.
-func (h turn) isOnly() bool {
+func (h machineRun) isOnlyControlPlane() bool {
 	return h.Machine.Role == facts.ControlPlane && h.Cluster.ApprovedControlPlanes() == 1
 }

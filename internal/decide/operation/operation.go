@@ -25,7 +25,7 @@ type Operation struct {
 	Targets []facts.MachineID
 	Missing []string
 	// Turns holds the progress of each machine that is in progress or finished.
-	Turns map[facts.MachineID]Turn
+	Turns map[facts.MachineID]MachineProgress
 	// Stopped is true if the user has paused or canceled the operation, so no new disruption may start.
 	Stopped bool
 	// Abandoned is true once an ending operation has timed out waiting for a disrupted machine to recover.
@@ -35,7 +35,7 @@ type Operation struct {
 }
 
 // A MachineProgress is the progress of an operation on one machine.
-type Turn struct {
+type MachineProgress struct {
 	// BootID is the boot ID of the machine when the operation started on it.
 	BootID string
 	// Talos is the Talos version that the machine ran at that time.
@@ -60,8 +60,8 @@ func (o Operation) Steps(f facts.Cluster) []string {
 		return append(down[:4], "wipe STATE, EPHEMERAL and the volumes in reset.wipe", "verify maintenance mode")
 	case step.Rollback:
 		for _, m := range f.Machines {
-			if slices.Contains(o.Targets, m.ID) && !o.Turns[m.ID].Done && m.Earlier.Talos != "" && !o.isRolledBack(m) {
-				boot := fmt.Sprintf("boot Talos %s on %s", m.Earlier.Talos, m.Name)
+			if slices.Contains(o.Targets, m.ID) && !o.Turns[m.ID].Done && m.Previous.Talos != "" && !o.isRolledBack(m) {
+				boot := fmt.Sprintf("boot Talos %s on %s", m.Previous.Talos, m.Name)
 				if !m.Config.Upgraded { // Talos does not guarantee that an older version can read a newer configuration.
 					boot += ", whose configuration has changed since it ran that version"
 				}
@@ -85,20 +85,20 @@ func (o Operation) Steps(f facts.Cluster) []string {
 
 // Validate returns a refusal if the operation cannot start or continue with its next machine, or nil. It is a precheck: each guard runs
 // again under the lock.
-func Judge(f facts.Cluster, o Operation, others []facts.Operation) *guard.Refusal {
+func Validate(f facts.Cluster, o Operation, others []facts.Operation) *guard.Refusal {
 	if r := CheckObjects(f, o, others); r != nil {
 		return r
 	}
 	for _, id := range Next(f, o) {
 		if o.Turns[id].BootID == "" {
-			return o.guard(f, id)
+			return o.runGuards(f, id)
 		}
 	}
 	return nil
 }
 
 // IsPermanent reports whether a refusal can never be resolved, so that the user must create a new operation.
-func Never(r *guard.Refusal) bool {
+func IsPermanent(r *guard.Refusal) bool {
 	return r != nil && slices.Contains([]reasons.Reason{
 		reasons.NoTargets, reasons.RemoveInstead, reasons.NotOffered, reasons.NotAcknowledged,
 	}, r.Reason)
@@ -119,7 +119,7 @@ func (o Operation) Access() facts.Access {
 
 // checkTarget refuses a target that the operation must not change. The machine in progress is checked again before each step.
 func (o Operation) checkTarget(f facts.Cluster, t facts.MachineID) *guard.Refusal {
-	if r := o.resetsControlPlane(f, t); r != nil || o.Down == "" || o.Turns[t].Done {
+	if r := o.checkResetRole(f, t); r != nil || o.Down == "" || o.Turns[t].Done {
 		return r
 	}
 	m, _ := f.Machine(t)
@@ -127,7 +127,7 @@ func (o Operation) checkTarget(f facts.Cluster, t facts.MachineID) *guard.Refusa
 }
 
 // checkResetRole refuses to reset a control plane, because etcd would be missing a voter indefinitely.
-func (o Operation) resetsControlPlane(f facts.Cluster, t facts.MachineID) *guard.Refusal {
+func (o Operation) checkResetRole(f facts.Cluster, t facts.MachineID) *guard.Refusal {
 	if m, _ := f.Machine(t); o.Down == step.Reset && m.Role == facts.ControlPlane {
 		return guard.Refuse(reasons.RemoveInstead,
 			"Remove the machine instead: approve a replacement first, and delete the old TalosMachine when the replacement is an etcd voter",
@@ -137,8 +137,8 @@ func (o Operation) resetsControlPlane(f facts.Cluster, t facts.MachineID) *guard
 }
 
 // runGuards runs the guards that must pass before a machine is taken out of service.
-func (o Operation) guard(f facts.Cluster, t facts.MachineID) *guard.Refusal {
-	if r := o.resetsControlPlane(f, t); r != nil {
+func (o Operation) runGuards(f facts.Cluster, t facts.MachineID) *guard.Refusal {
+	if r := o.checkResetRole(f, t); r != nil {
 		return r
 	}
 	switch o.Down {
@@ -168,11 +168,11 @@ func CheckObjects(f facts.Cluster, o Operation, others []facts.Operation) *guard
 			return r
 		}
 	}
-	if r := Unfinished(others, false); r != nil {
+	if r := CheckUnfinished(others, false); r != nil {
 		return r
 	}
 	if n := f.ApprovedControlPlanes(); n > 0 && n%2 == 0 {
-		return guard.Refuse(reasons.ClusterTransitioning, etcd.WayToOdd(n)+". Resumes automatically when the number is odd",
+		return guard.Refuse(reasons.ClusterTransitioning, etcd.EvenCountAdvice(n)+". Resumes automatically when the number is odd",
 			"TalosCluster %s has an even number of approved control planes (%d)", f.Name, n)
 	}
 	return nil
@@ -180,11 +180,11 @@ func CheckObjects(f facts.Cluster, o Operation, others []facts.Operation) *guard
 
 // CheckUnfinished returns a refusal if another operation is unfinished. endsTransition is true for an action that makes the number of
 // control planes odd again. An operation that only waits for an odd number holds no lock, and does not block such an action.
-func Unfinished(others []facts.Operation, endsTransition bool) *guard.Refusal {
+func CheckUnfinished(others []facts.Operation, endsTransition bool) *guard.Refusal {
 	for _, o := range others {
 		switch {
-		case o.Parked && endsTransition:
-		case o.Parked:
+		case o.Deferred && endsTransition:
+		case o.Deferred:
 			return guard.Refuse(reasons.OperationUnfinished, "Remove or approve a control plane to complete the replacement",
 				"TalosOperation %s (%s) is waiting for an odd number of control planes, and then resumes automatically", o.Name, o.Kind)
 		default:
@@ -200,9 +200,9 @@ func Unfinished(others []facts.Operation, endsTransition bool) *guard.Refusal {
 // machine that it may be waiting for, because the operation could not end without that removal. The removal guards still apply.
 func BlocksRemoval(f facts.Cluster, m facts.Machine, others []facts.Operation) *guard.Refusal {
 	others = slices.DeleteFunc(slices.Clone(others), func(o facts.Operation) bool {
-		return m.Config.Away || o.Rotating || slices.Contains(o.InProgress, m.Name)
+		return m.Config.Unreachable || o.Rotating || slices.Contains(o.InProgress, m.Name)
 	})
-	return Unfinished(others, f.ApprovedControlPlanes()%2 == 0)
+	return CheckUnfinished(others, f.ApprovedControlPlanes()%2 == 0)
 }
 
 // AlarmNotice describes the etcd alarms that remain after a defragmentation. It is empty if there are none.
@@ -222,11 +222,11 @@ func AlarmNotice(f facts.Cluster) string {
 // one at a time, with the etcd leader last so that leadership moves only once. One worker follows alone, and then the other workers
 // follow concurrently, up to the limit. Unreachable machines are last, so they do not block others.
 func Next(f facts.Cluster, o Operation) []facts.MachineID {
-	left := o.left(f)
+	left := o.remaining(f)
 	if len(left) == 0 {
 		return nil
 	}
-	n, limit := 1, Together(f, o)
+	n, limit := 1, MaxConcurrent(f, o)
 	for n < len(left) && left[0].Role == facts.Worker && left[n].Role == facts.Worker && (n < limit || o.Turns[left[n].ID].BootID != "") {
 		n++
 	}
@@ -239,16 +239,16 @@ func Next(f facts.Cluster, o Operation) []facts.MachineID {
 
 // MaxConcurrent returns how many workers may be in progress at the same time. It is 1 until one worker has finished, so that an operation
 // that breaks a worker does not reach a second one.
-func Together(f facts.Cluster, o Operation) int {
+func MaxConcurrent(f facts.Cluster, o Operation) int {
 	proven := slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Role == facts.Worker && o.Turns[m.ID].Done })
 	if !proven || o.Down == step.Install {
 		return 1
 	}
-	return max(f.Pace.Together, 1)
+	return max(f.Rollout.MaxConcurrent, 1)
 }
 
 // remaining returns the unfinished machines in processing order.
-func (o Operation) left(f facts.Cluster) []facts.Machine {
+func (o Operation) remaining(f facts.Cluster) []facts.Machine {
 	var left []facts.Machine
 	for _, m := range f.Machines {
 		if slices.Contains(o.Targets, m.ID) && !o.Turns[m.ID].Done {
@@ -259,11 +259,11 @@ func (o Operation) left(f facts.Cluster) []facts.Machine {
 		switch {
 		case o.Turns[m.ID].BootID != "":
 			return 0
-		case m.Config.Away:
+		case m.Config.Unreachable:
 			return 4
 		case m.Role == facts.Worker:
 			return 3
-		case step.Look(f, m).Leads():
+		case step.NewTarget(f, m).IsLeader():
 			return 2
 		}
 		return 1

@@ -35,7 +35,7 @@ func Reinstall(f facts.Cluster, m facts.Machine, started, ready bool) (Reinstall
 		return NotInMaintenance, guard.Refuse(reasons.NotBlank,
 			"To wipe the machine first, cancel this operation and create a Reset operation",
 			"Cannot reinstall %s: it is not in maintenance mode", m.Name)
-	case rejoin.Lost(f, m.ID) && !strings.EqualFold(m.Rejoin, rejoin.Life(m)):
+	case rejoin.Lost(f, m.ID) && !strings.EqualFold(m.Rejoin, rejoin.MembershipID(m)):
 		return NeedsConfirmation, nil
 	}
 	return Reinstalling, nil

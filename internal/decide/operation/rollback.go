@@ -17,12 +17,12 @@ import (
 // is unknown.
 func DefaultRollbackVersion(f facts.Cluster, o Operation) string {
 	newest, previous := "", ""
-	for _, m := range o.left(f) {
+	for _, m := range o.remaining(f) {
 		switch runs := talosVersion(m); {
 		case newest == "", compat.Newer(runs, newest):
-			newest, previous = runs, m.Earlier.Talos
+			newest, previous = runs, m.Previous.Talos
 		case runs == newest:
-			previous = cmp.Or(previous, m.Earlier.Talos)
+			previous = cmp.Or(previous, m.Previous.Talos)
 		}
 	}
 	return previous
@@ -47,43 +47,43 @@ func (o Operation) checkRollback(f facts.Cluster, t facts.MachineID) *guard.Refu
 	switch {
 	case o.isRolledBack(m):
 		return nil
-	case m.Earlier.Talos != "" && m.Earlier.Talos != o.RollbackTo:
+	case m.Previous.Talos != "" && m.Previous.Talos != o.RollbackTo:
 		return guard.Refuse(reasons.NothingToRollBack,
 			"Set spec.cancel of this operation to true, and create an operation without this machine or with that version",
-			"A rollback of %s would boot Talos %s, which is not the target version of the operation", m.Name, m.Earlier.Talos)
+			"A rollback of %s would boot Talos %s, which is not the target version of the operation", m.Name, m.Previous.Talos)
 	}
-	return cmp.Or(goesBack(f, t), guard.Reboot(f, t))
+	return cmp.Or(checkPreviousVersion(f, t), guard.Reboot(f, t))
 }
 
 // checkPreviousVersion refuses a rollback to a Talos version that is unknown, that would be upgraded again, or whose etcd would not
 // start.
-func goesBack(f facts.Cluster, t facts.MachineID) *guard.Refusal {
+func checkPreviousVersion(f facts.Cluster, t facts.MachineID) *guard.Refusal {
 	m, _ := f.Machine(t)
 	switch {
-	case m.Earlier.Talos == "" || m.Earlier.Etcd == "" || m.Config.Given:
+	case m.Previous.Talos == "" || m.Previous.Etcd == "" || m.Config.Unverified:
 		return guard.Refuse(reasons.NothingToRollBack,
 			"If it was upgraded manually, roll it back manually: talosctl rollback",
 			"%s has no recorded previous Talos version, or has a change in progress", m.Name)
-	case m.Earlier.Outgrown: // Kubernetes is never downgraded.
+	case m.Previous.Outgrown: // Kubernetes is never downgraded.
 		return guard.Refuse(reasons.KubernetesTooNew,
 			"Set spec.cancel of this operation to true, and specify a newer Talos version instead",
 			"Talos %s, the previous version of %s, does not support the current Kubernetes version of TalosCluster %s",
-			m.Earlier.Talos, m.Name, f.Name)
-	case f.Pace.Paused == "":
+			m.Previous.Talos, m.Name, f.Name)
+	case f.Rollout.Paused == "":
 		return guard.Refuse(reasons.NotPausedYet,
 			"Set spec.forProvider.rollout.paused of TalosCluster "+f.Name+" to a reason. When all machines run the previous version, "+
 				"specify that version in the spec, and remove the paused field",
-			"%s would be upgraded again immediately after a rollback to %s", m.Name, m.Earlier.Talos)
+			"%s would be upgraded again immediately after a rollback to %s", m.Name, m.Previous.Talos)
 	case m.Role != facts.ControlPlane:
 		return nil
 	}
 	reported := slices.ContainsFunc(f.Etcd.Views, func(v facts.View) bool { return v.Machine == t })
-	newer := slices.ContainsFunc(f.Etcd.Views, func(v facts.View) bool { return !strings.HasPrefix(v.Storage, m.Earlier.Etcd+".") })
+	newer := slices.ContainsFunc(f.Etcd.Views, func(v facts.View) bool { return !strings.HasPrefix(v.Storage, m.Previous.Etcd+".") })
 	if reported && !newer {
 		return nil
 	}
 	return guard.Refuse(reasons.EtcdTooNew,
-		"Take an etcd snapshot, and downgrade etcd: talosctl etcd downgrade enable "+m.Earlier.Etcd+". Resumes automatically when "+
+		"Take an etcd snapshot, and downgrade etcd: talosctl etcd downgrade enable "+m.Previous.Etcd+". Resumes automatically when "+
 			"talosctl etcd status shows that storage version for all members",
-		"Talos %s needs etcd storage version %s, and not all etcd members are known to have that version", m.Earlier.Talos, m.Earlier.Etcd)
+		"Talos %s needs etcd storage version %s, and not all etcd members are known to have that version", m.Previous.Talos, m.Previous.Etcd)
 }

@@ -15,7 +15,7 @@ import (
 //
 // failed lists the machines whose snapshot failed, with the latest failure last. A healthy member that has not failed, or failed earlier,
 // is preferred.
-func Source(f facts.Cluster, failed ...string) (facts.Machine, *guard.Refusal) {
+func SnapshotSource(f facts.Cluster, failed ...string) (facts.Machine, *guard.Refusal) {
 	views := slices.DeleteFunc(slices.Clone(f.Etcd.Views), func(v facts.View) bool { return v.Learner })
 	if len(views) == 0 {
 		return facts.Machine{}, guard.Refuse(reasons.NoLeader, "Bring a control plane back online. Resumes automatically when an etcd "+

@@ -13,13 +13,13 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
 
-// TestStories asks for operations in testdata. Run it with -rewrite to write down what is decided now, and commit that only if you
+// TestScenarios asks for operations in testdata. Run it with -rewrite to write down what is decided now, and commit that only if you
 // understand what changed and want it.
 //
 //	plan for=cp-1,cp-2 done=cp-1          may it go on, and whose turn is it
 //	source                                whose member of etcd gives a snapshot
 //	take cp-1 begun=boot-1 [stopped]      what comes next for a machine whose turn it is
-func TestStories(t *testing.T) {
+func TestScenarios(t *testing.T) {
 	fixture.Stories(t, func(t *testing.T, d *datadriven.TestData, f facts.Cluster, target facts.MachineID) string {
 		o, others := read(t, d, f)
 		switch d.Cmd {
@@ -30,7 +30,7 @@ func TestStories(t *testing.T) {
 			for _, a := range d.CmdArgs {
 				failed = append(failed, a.Vals...)
 			}
-			m, refusal := Source(f, failed...)
+			m, refusal := SnapshotSource(f, failed...)
 			return m.Name + "\n" + verdict(refusal)
 		case "remove":
 			m, _ := f.Machine(target)
@@ -38,21 +38,21 @@ func TestStories(t *testing.T) {
 		case "alarms":
 			return AlarmNotice(f)
 		}
-		if a, ok := Take(f, target, o).(step.Act); ok {
+		if a, ok := NextStep(f, target, o).(step.Act); ok {
 			if err := a.Permit.Check(target, a.Step, f.TakenAt); err != nil {
 				t.Errorf("the permit is not good: %v", err)
 			}
 			return fmt.Sprintf("%s\n  %s\n", a.Step, a.Message)
 		}
-		text := fixture.Outcome(t, Take(f, target, o))
-		switch d := Take(f, target, o).(type) {
+		text := fixture.Outcome(t, NextStep(f, target, o))
+		switch d := NextStep(f, target, o).(type) {
 		case step.Act:
 		case step.Wait:
 			text += fmt.Sprintf("  the lock: %s\n", locks[d.Lock])
 		case step.Refuse:
 			text += fmt.Sprintf("  the lock: %s\n", locks[d.Lock])
 		case step.Done:
-			text += fmt.Sprintf("  it had its turn: %t\n", Took(f, target, o))
+			text += fmt.Sprintf("  it had its turn: %t\n", IsMachineDone(f, target, o))
 			if why := Failure(f, target, o); why != "" {
 				text += "  in vain: " + why + "\n"
 			}
@@ -61,12 +61,12 @@ func TestStories(t *testing.T) {
 	})
 }
 
-var locks = map[step.Lock]string{step.Keep: "kept", step.GiveBack: "given back", step.Undo: "given back, and the cordon undone"}
+var locks = map[step.Lock]string{step.Keep: "kept", step.ReleaseLock: "given back", step.Undo: "given back, and the cordon undone"}
 
 func plan(f facts.Cluster, o Operation, others []facts.Operation) string {
-	refusal := Judge(f, o, others)
+	refusal := Validate(f, o, others)
 	text := verdict(refusal)
-	if Never(refusal) {
+	if IsPermanent(refusal) {
 		text += "  whatever happens\n"
 	}
 	next := []string{}
@@ -90,7 +90,7 @@ func verdict(r *guard.Refusal) string {
 // read the operation that a story tells of.
 func read(t *testing.T, d *datadriven.TestData, f facts.Cluster) (Operation, []facts.Operation) {
 	t.Helper()
-	o, others := Operation{Down: step.Reboot, Turns: map[facts.MachineID]Turn{}}, []facts.Operation{}
+	o, others := Operation{Down: step.Reboot, Turns: map[facts.MachineID]MachineProgress{}}, []facts.Operation{}
 	for _, a := range d.CmdArgs {
 		for _, v := range a.Vals {
 			id := facts.MachineID("id-" + v)
@@ -102,17 +102,17 @@ func read(t *testing.T, d *datadriven.TestData, f facts.Cluster) (Operation, []f
 				}
 				o.Targets = append(o.Targets, id)
 			case "done":
-				o.Turns[id] = Turn{BootID: "boot-0", Done: true}
+				o.Turns[id] = MachineProgress{BootID: "boot-0", Done: true}
 			case "now":
-				o.Turns[id] = Turn{BootID: "boot-0"}
+				o.Turns[id] = MachineProgress{BootID: "boot-0"}
 			case "begun":
-				o.Turns[facts.MachineID("id-"+d.CmdArgs[0].Key)] = Turn{BootID: v, Talos: "v1.13.10"}
+				o.Turns[facts.MachineID("id-"+d.CmdArgs[0].Key)] = MachineProgress{BootID: v, Talos: "v1.13.10"}
 			case "ran":
 				id := facts.MachineID("id-" + d.CmdArgs[0].Key)
-				o.Turns[id] = Turn{BootID: o.Turns[id].BootID, Talos: v}
+				o.Turns[id] = MachineProgress{BootID: o.Turns[id].BootID, Talos: v}
 			case "beside":
 				others = append(others, facts.Operation{
-					Name: "weekly", Kind: "Reboot", Phase: v, Parked: v == "Parked", Rotating: v == "Rotating", InProgress: []string{"cp-2"},
+					Name: "weekly", Kind: "Reboot", Phase: v, Deferred: v == "Parked", Rotating: v == "Rotating", InProgress: []string{"cp-2"},
 				})
 			case "to":
 				o.RollbackTo = v
@@ -149,7 +149,7 @@ func TestSteps(t *testing.T) {
 	}
 	f.Machines[2].Config.Upgraded = true
 	for i := range f.Machines {
-		f.Machines[i].Earlier.Talos = "v1.13.9"
+		f.Machines[i].Previous.Talos = "v1.13.9"
 	}
 	for down, want := range map[step.Step]string{
 		step.Reboot:     "reboot, verify that it works, uncordon",
@@ -161,7 +161,7 @@ func TestSteps(t *testing.T) {
 		step.Shutdown: "shut down, verify that it is off",
 		step.Install:  "configure cp-2 (this overwrites disk /dev/sdb unless Talos is still installed, as after a reset), verify that it works",
 	} {
-		o := Operation{Down: down, Targets: []facts.MachineID{"1", "2"}, Turns: map[facts.MachineID]Turn{"1": {Done: true}}}
+		o := Operation{Down: down, Targets: []facts.MachineID{"1", "2"}, Turns: map[facts.MachineID]MachineProgress{"1": {Done: true}}}
 		if down == step.Rollback {
 			o.Targets = append(o.Targets, "3")
 		}

@@ -25,11 +25,11 @@ func TestUnknown(t *testing.T) {
 		},
 		Decisions: map[string]func(input) fixture.Result{
 			"Take": func(in input) fixture.Result {
-				result := fixture.Decided(Take(in.Cluster, in.Target, in.Args))
+				result := fixture.Decided(NextStep(in.Cluster, in.Target, in.Args))
 				switch {
 				case result != "done":
 					return result
-				case !Took(in.Cluster, in.Target, in.Args):
+				case !IsMachineDone(in.Cluster, in.Target, in.Args):
 					return "done skipped"
 				case Failure(in.Cluster, in.Target, in.Args) != "":
 					return "done failed"
@@ -37,7 +37,7 @@ func TestUnknown(t *testing.T) {
 				return "done succeeded"
 			},
 			"Judge": func(in input) fixture.Result {
-				return fixture.Decided(step.Refuse{Refusal: Judge(in.Cluster, in.Args, nil)})
+				return fixture.Decided(step.Refuse{Refusal: Validate(in.Cluster, in.Args, nil)})
 			},
 			"CheckObjects": func(in input) fixture.Result {
 				return fixture.Decided(step.Refuse{Refusal: CheckObjects(in.Cluster, in.Args, nil)})
@@ -50,7 +50,7 @@ func TestUnknown(t *testing.T) {
 				return fixture.AllowedIf(state == Rejoined)
 			},
 			"Source": func(in input) fixture.Result {
-				_, refusal := Source(in.Cluster)
+				_, refusal := SnapshotSource(in.Cluster)
 				return fixture.Decided(step.Refuse{Refusal: refusal})
 			},
 		},

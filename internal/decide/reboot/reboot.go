@@ -25,7 +25,7 @@ const (
 type Reboot struct {
 	step.Target
 	// Purpose is appended to the reboot message and describes why the machine is rebooted.
-	For string
+	Purpose string
 	// By is the step that reboots the machine. It defaults to step.Reboot.
 	By step.Step
 	// Recent is true shortly after the disruption, while the machine and its peers may still report the earlier state.
@@ -33,30 +33,30 @@ type Reboot struct {
 	// NodeBefore is the state of the Node before the disruption. The Node must return to at least that state; the default is Ready.
 	NodeBefore facts.Readiness
 	// Advice is appended to wait messages and gives the next step if the machine stays unhealthy. It may be empty.
-	Correct string
+	Advice string
 }
 
 // Start drains and reboots the machine. It skips the drain if etcd is unhealthy on the only control plane, because the Kubernetes API is
 // then unavailable and the reboot may restore it.
-func (r Reboot) Down() step.Decision {
-	if r.Cluster.ApprovedControlPlanes() == 1 && r.Machine.IsApprovedControlPlane() && r.Cluster.Pace.AcceptDowntime &&
-		!r.Machine.Node.IsKnown() && etcd.Fails(r.Cluster, r.Machine) {
-		return step.First(r.Undisturbed, r.allowed, r.reboot)
+func (r Reboot) Start() step.Decision {
+	if r.Cluster.ApprovedControlPlanes() == 1 && r.Machine.IsApprovedControlPlane() && r.Cluster.Rollout.AcceptDowntime &&
+		!r.Machine.Node.IsKnown() && etcd.IsUnhealthy(r.Cluster, r.Machine) {
+		return step.First(r.WaitUntilStable, r.checkGuards, r.reboot)
 	}
-	return step.First(r.Undisturbed, r.allowed, r.NodeKnown, r.Cordon, r.drain, r.leadership, r.reboot)
+	return step.First(r.WaitUntilStable, r.checkGuards, r.WaitForNode, r.Cordon, r.drain, r.transferLeadership, r.reboot)
 }
 
 // Finish waits until the machine is healthy and then uncordons its Node. It returns nil when the reboot is complete. It does not wait
 // before bootstrap, because no machine can be healthy yet and holding the lock would block Bootstrap.
-func (r Reboot) Back() step.Decision {
+func (r Reboot) Finish() step.Decision {
 	if etcd.AwaitsBootstrap(r.Cluster) {
 		return nil
 	}
-	return step.First(r.running, r.voting, r.serving, r.nodeReady, r.Uncordon)
+	return step.First(r.waitForRunning, r.waitForVoter, r.waitForAPIServer, r.waitForNodeReady, r.Uncordon)
 }
 
 // WaitUntilStable waits while Talos is running another sequence on the machine, or while the control plane count is even.
-func (r Reboot) Undisturbed() step.Decision {
+func (r Reboot) WaitUntilStable() step.Decision {
 	if r.Live.Stage == "rebooting" {
 		return r.Wait(WaitingForReboot, "%s is in stage %q. Waiting until it has booted, which can take 30 minutes if its pods do not "+
 			"terminate. If it takes longer, check its console and power-cycle it", r.Machine.Name, r.Live.Stage)
@@ -66,12 +66,12 @@ func (r Reboot) Undisturbed() step.Decision {
 			r.Machine.Name, r.Live.Stage)
 	}
 	if n := r.Cluster.ApprovedControlPlanes(); n > 0 && n%2 == 0 {
-		return r.Wait(reasons.ClusterTransitioning, "Cluster %s", etcd.Parked(r.Cluster.Name, n))
+		return r.Wait(reasons.ClusterTransitioning, "Cluster %s", etcd.EvenCountMessage(r.Cluster.Name, n))
 	}
 	return nil
 }
 
-func (r Reboot) allowed() step.Decision {
+func (r Reboot) checkGuards() step.Decision {
 	if refusal := guard.Reboot(r.Cluster, r.Machine.ID); refusal != nil {
 		return step.Refuse{Refusal: refusal}
 	}
@@ -84,65 +84,65 @@ func (r Reboot) drain() step.Decision {
 	node, _ := r.Machine.Node.Get()
 	isOverdue := !node.ProceedAt.IsZero() && r.Cluster.TakenAt.After(node.ProceedAt)
 	isRestart := r.By != step.Shutdown && r.By != step.Reset
-	if isOverdue && isRestart && r.Cluster.Pace.Unmet == "" && len(r.Machine.Holds) == 0 {
+	if isOverdue && isRestart && r.Cluster.Rollout.UnmetCheck == "" && len(r.Machine.Holds) == 0 {
 		return nil
 	}
 	return r.Drain()
 }
 
 // transferLeadership moves etcd leadership to another member, if there is one.
-func (r Reboot) leadership() step.Decision {
+func (r Reboot) transferLeadership() step.Decision {
 	if r.Cluster.ApprovedControlPlanes() == 1 {
 		return nil
 	}
-	return r.Leadership()
+	return r.MoveLeadership()
 }
 
 func (r Reboot) reboot() step.Decision {
-	return r.Act(cmp.Or(r.By, step.Reboot), "Rebooting %s%s", r.Machine.Name, r.For)
+	return r.Act(cmp.Or(r.By, step.Reboot), "Rebooting %s%s", r.Machine.Name, r.Purpose)
 }
 
-func (r Reboot) running() step.Decision {
+func (r Reboot) waitForRunning() step.Decision {
 	// Talos is not ready while its Node is not Ready. waitForNodeReady handles that case, because it uses the state before the disruption.
 	node, _ := r.Machine.Node.Get()
 	if r.Live.Stage == "running" && (r.Live.Ready || (r.Live.AwaitsNode && node.Exists && !node.Ready)) {
 		return nil
 	}
 	return r.Wait(WaitingForMachine, "%s is in stage %q. Waiting until it is ready. If it hangs, check its console%s",
-		r.Machine.Name, r.Live.Stage, r.Correct)
+		r.Machine.Name, r.Live.Stage, r.Advice)
 }
 
 // waitForVoter waits until the machine's etcd member is a healthy voter, unless the machine has no member.
-func (r Reboot) voting() step.Decision {
+func (r Reboot) waitForVoter() step.Decision {
 	votes := slices.ContainsFunc(etcd.Healthy(etcd.Voters(r.Cluster, "")), func(v facts.View) bool { return v.Machine == r.Machine.ID })
 	if votes || r.Etcd.State == etcd.Absent {
 		return nil
 	}
 	return r.Wait(WaitingForMachine, "Waiting until %s is a healthy etcd voter. If it stays unhealthy, check its etcd service%s",
-		r.Machine.Name, r.Correct)
+		r.Machine.Name, r.Advice)
 }
 
 // waitForAPIServer waits until a control plane runs the desired static pods and its API server is available. The next control plane may
 // be disrupted after that.
-func (r Reboot) serving() step.Decision {
-	if r.Machine.Lacks == "" {
+func (r Reboot) waitForAPIServer() step.Decision {
+	if r.Machine.ServingProblem == "" {
 		return nil
 	}
 	return r.Wait(WaitingForMachine, "%s is not serving the Kubernetes API yet: %s. Waiting until it is available. If it stays "+
-		"unavailable, check the logs of its static pods%s", r.Machine.Name, r.Machine.Lacks, r.Correct)
+		"unavailable, check the logs of its static pods%s", r.Machine.Name, r.Machine.ServingProblem, r.Advice)
 }
 
 // waitForNodeReady waits for the machine's Node. A shared Node counts as ready, because the machine appears healthy and the other machine
 // may need the lock to change its hostname.
-func (r Reboot) nodeReady() step.Decision {
+func (r Reboot) waitForNodeReady() step.Decision {
 	node, known := r.Machine.Node.Get()
 	switch {
 	case !known && len(r.Machine.SameNodename) > 0:
 		return nil
 	case !known:
-		return r.NodeKnown()
+		return r.WaitForNode()
 	case node.Exists && !r.Machine.Readiness().Meets(r.NodeBefore):
-		return r.Wait(WaitingForMachine, "Waiting until Node %s is Ready. If it stays NotReady, check its kubelet%s", node.Name, r.Correct)
+		return r.Wait(WaitingForMachine, "Waiting until Node %s is Ready. If it stays NotReady, check its kubelet%s", node.Name, r.Advice)
 	case r.Recent:
 		return r.Wait(WaitingForMachine, "%s has its new configuration and is being monitored. Resumes automatically when it has stayed "+
 			"healthy for a short time", r.Machine.Name)
@@ -152,7 +152,7 @@ func (r Reboot) nodeReady() step.Decision {
 
 // Uncordon returns an Uncordon step if the provider cordoned the Node.
 func (r Reboot) Uncordon() step.Decision {
-	if node, _ := r.Machine.Node.Get(); node.Ours {
+	if node, _ := r.Machine.Node.Get(); node.OwnCordon {
 		return r.Act(step.Uncordon, "%s is healthy and needs no reboot. Uncordoning Node %s", r.Machine.Name, node.Name)
 	}
 	return nil

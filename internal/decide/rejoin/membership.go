@@ -15,7 +15,7 @@ const stageRunning = "running"
 
 // MembershipID identifies the current or last period in which a machine was a cluster member. It is the UUID, followed by a counter from
 // the second period on. The rejoin annotation must match it, which makes the annotation single-use.
-func Life(m facts.Machine) string {
+func MembershipID(m facts.Machine) string {
 	if uuid, _, _ := strings.Cut(m.Joined, "/"); uuid != "" && strings.EqualFold(uuid, cmp.Or(uuidOf(m), uuid)) {
 		return m.Joined
 	}
@@ -25,11 +25,11 @@ func Life(m facts.Machine) string {
 // JoinedValue returns the value of facts.Machine.Joined to record for a configured machine. Once the machine runs as a member, the value
 // differs from its rejoin annotation, so an existing annotation is no longer valid. A machine that was never observed running has no
 // value, and its install is retried automatically.
-func Note(m facts.Machine) string {
-	if !runs(m) {
+func JoinedValue(m facts.Machine) string {
+	if !isRunningMember(m) {
 		return m.Joined
 	}
-	id := Life(m)
+	id := MembershipID(m)
 	if m.Rejoin != id {
 		return id
 	}
@@ -41,7 +41,7 @@ func Note(m facts.Machine) string {
 
 // isRunningMember reports whether a machine runs as a cluster member. A control plane must report its etcd member ID, and a worker must
 // be fully booted and healthy.
-func runs(m facts.Machine) bool {
+func isRunningMember(m facts.Machine) bool {
 	live, _ := m.Live.Get()
 	if m.Role == facts.ControlPlane {
 		return etcd.Running(m) != 0

@@ -37,19 +37,19 @@ func Next(f facts.Cluster, t facts.MachineID) step.Decision {
 	if refusal := guard.Identity(f, t); refusal != nil {
 		return refuse(refusal)
 	}
-	l := look(f, m)
+	l := newCandidate(f, m)
 	lost, unknown := l.wasMember()
 	switch {
 	case unknown != nil:
 		return refuse(unknown)
 	case !lost:
 		return l.install(true, "Applying the initial configuration to %s", m.Name)
-	case m.Rejoin != l.life:
-		return step.Wait{Reason: reasons.DiskLost, Message: l.whatNow(), Lock: step.GiveBack}
-	case m.Role == facts.Worker, l.dataIsGone():
+	case m.Rejoin != l.membershipID:
+		return step.Wait{Reason: reasons.DiskLost, Message: l.diskLostMessage(), Lock: step.ReleaseLock}
+	case m.Role == facts.Worker, l.isEtcdDataLost():
 		return l.install(true, "Reinstalling %s on %s", m.Name, m.Disk)
 	}
-	return l.joinAgain()
+	return l.rejoinControlPlane()
 }
 
 // Lost reports whether machine t is known to be a former cluster member that is now in maintenance mode.
@@ -58,42 +58,42 @@ func Lost(f facts.Cluster, t facts.MachineID) bool {
 	if live, _ := m.Live.Get(); live.Mode != facts.Maintenance || guard.Identity(f, t) != nil {
 		return false
 	}
-	lost, _ := look(f, m).wasMember()
+	lost, _ := newCandidate(f, m).wasMember()
 	return lost
 }
 
-func refuse(r *guard.Refusal) step.Decision { return step.Refuse{Refusal: r, Lock: step.GiveBack} }
+func refuse(r *guard.Refusal) step.Decision { return step.Refuse{Refusal: r, Lock: step.ReleaseLock} }
 
-func (l loss) install(free bool, format string, args ...any) step.Decision {
-	a := step.Look(l.f, l.m).Act(step.Install, format, args...)
+func (l candidate) install(free bool, format string, args ...any) step.Decision {
+	a := step.NewTarget(l.f, l.m).Act(step.Install, format, args...)
 	a.Free = free
 	return a
 }
 
 // A candidate holds the facts for one machine in maintenance mode.
-type loss struct {
+type candidate struct {
 	f facts.Cluster
 	m facts.Machine
 	// membershipID is the value that the rejoin annotation must have.
-	life string
+	membershipID string
 	// etcd is the membership of the machine as reported by the other control planes.
 	etcd etcd.Finding
 }
 
-func look(f facts.Cluster, m facts.Machine) loss {
-	l := loss{f: f, m: m, life: Life(m)}
-	if id := namesake(f, m); id != 0 {
+func newCandidate(f facts.Cluster, m facts.Machine) candidate {
+	l := candidate{f: f, m: m, membershipID: MembershipID(m)}
+	if id := findMemberByHostname(f, m); id != 0 {
 		// Treat a member with the same name as the machine's own, because Talos removes it by name when the machine joins.
 		l.m.LastMember = id
 		l.f.Machines = slices.Clone(f.Machines)
 		l.f.Machines[slices.IndexFunc(f.Machines, func(o facts.Machine) bool { return o.ID == m.ID })] = l.m
 	}
-	l.etcd = l.found()
+	l.etcd = l.findMembership()
 	return l
 }
 
 // findMemberByHostname returns the etcd member that has the machine's hostname and that no other machine runs, or zero.
-func namesake(f facts.Cluster, m facts.Machine) facts.MemberID {
+func findMemberByHostname(f facts.Cluster, m facts.Machine) facts.MemberID {
 	for _, v := range etcd.Voters(f, m.ID) {
 		members, _ := v.Members.Get()
 		for _, e := range members {
@@ -108,34 +108,34 @@ func namesake(f facts.Cluster, m facts.Machine) facts.MemberID {
 // findMembership returns the etcd membership of the machine. A machine in maintenance mode runs no member. If it has no recorded member
 // ID and no member has its name, one healthy voter therefore proves that it is absent, even if other members are unidentified. The
 // machine is also absent if etcd was never bootstrapped.
-func (l loss) found() etcd.Finding {
+func (l candidate) findMembership() etcd.Finding {
 	hasMemberList := slices.ContainsFunc(etcd.Healthy(etcd.Voters(l.f, l.m.ID)), func(v facts.View) bool { return v.Members.IsKnown() })
-	if l.m.Role == facts.Worker || !l.begun() || (hasMemberList && len(etcd.IDs(l.m)) == 0) {
+	if l.m.Role == facts.Worker || !l.isBootstrapped() || (hasMemberList && len(etcd.IDs(l.m)) == 0) {
 		return etcd.Finding{State: etcd.Absent}
 	}
 	return etcd.Find(l.f, l.m)
 }
 
 // isBootstrapped reports whether a bootstrap is recorded or etcd is known to have run.
-func (l loss) begun() bool { return l.f.Bootstrapped != "" || etcd.Begun(l.f) }
+func (l candidate) isBootstrapped() bool { return l.f.Bootstrapped != "" || etcd.HasStarted(l.f) }
 
 // wasMember reports whether the machine was a cluster member, or returns a refusal if that cannot be determined. A recorded membership is
 // sufficient. The record may be missing after a restore or on an older object. An etcd member or a Node with the machine's UUID then
 // counts as evidence, as does the Bootstrap record if etcd is unreachable.
-func (l loss) wasMember() (bool, *guard.Refusal) {
+func (l candidate) wasMember() (bool, *guard.Refusal) {
 	node, known := l.m.Node.Get()
 	bootstrapped := l.etcd.State == etcd.Unknown && l.f.Bootstrapped != "" && strings.EqualFold(l.f.Bootstrapped, l.uuid())
 	switch {
-	case l.noted(), node.Exists, bootstrapped, l.etcd.State == etcd.Listed, l.etcd.State == etcd.Vanishing:
+	case l.hasJoinRecord(), node.Exists, bootstrapped, l.etcd.State == etcd.Listed, l.etcd.State == etcd.Vanishing:
 		return true, nil
 	case l.etcd.State == etcd.Unknown:
 		return false, guard.Rejoin(l.f, l.m.ID)
-	case l.m.Role == facts.Worker && !known && l.begun():
+	case l.m.Role == facts.Worker && !known && l.isBootstrapped():
 		return false, &guard.Refusal{
 			Reason: reasons.UnknownMembers,
 			Message: fmt.Sprintf("%s is in maintenance mode, and the provider cannot determine whether it was a cluster member before: %s",
 				l.m.Name, l.m.Node.Why()),
-			WayOut: "The machine is not configured until its Node can be read. Bring the Kubernetes API of the workload cluster back " +
+			NextStep: "The machine is not configured until its Node can be read. Bring the Kubernetes API of the workload cluster back " +
 				"online. Resumes automatically when the API is reachable",
 		}
 	}
@@ -143,15 +143,15 @@ func (l loss) wasMember() (bool, *guard.Refusal) {
 }
 
 // hasJoinRecord reports whether a membership is recorded for this machine, rather than for an earlier machine of the same TalosMachine.
-func (l loss) noted() bool {
+func (l candidate) hasJoinRecord() bool {
 	uuid, _, _ := strings.Cut(l.m.Joined, "/")
 	return uuid != "" && (l.uuid() == "" || strings.EqualFold(uuid, l.uuid()))
 }
 
-func (l loss) uuid() string { return uuidOf(l.m) }
+func (l candidate) uuid() string { return uuidOf(l.m) }
 
 // isEtcdDataLost reports whether every other control plane is reachable and is known to have no etcd data.
-func (l loss) dataIsGone() bool {
+func (l candidate) isEtcdDataLost() bool {
 	return l.m.Role == facts.ControlPlane && !slices.ContainsFunc(l.f.Machines, func(o facts.Machine) bool {
 		live, reachable := o.Live.Get()
 		return o.ID != l.m.ID && o.IsApprovedControlPlane() && (!reachable || etcd.MayHaveData(live))
@@ -162,21 +162,21 @@ func (l loss) dataIsGone() bool {
 // neither it nor any other control plane has etcd data.
 func AwaitsRestore(f facts.Cluster, m facts.Machine) bool {
 	live, _ := m.Live.Get()
-	l := loss{f: f, m: m}
-	return l.noted() && facts.Is(live.EtcdService, "Preparing") && !etcd.MayHaveData(live) && l.dataIsGone()
+	l := candidate{f: f, m: m}
+	return l.hasJoinRecord() && facts.Is(live.EtcdService, "Preparing") && !etcd.MayHaveData(live) && l.isEtcdDataLost()
 }
 
 // rejoinControlPlane returns the next step for a control plane whose rejoin a user has confirmed.
-func (l loss) joinAgain() step.Decision {
+func (l candidate) rejoinControlPlane() step.Decision {
 	if l.etcd.State == etcd.Absent {
 		return l.install(false, "Reinstalling %s on %s. It rejoins etcd after the install", l.m.Name, l.m.Disk)
 	}
 	if refusal := guard.Rejoin(l.f, l.m.ID); refusal != nil {
 		return refuse(refusal)
 	}
-	t := step.Look(l.f, l.m)
-	if d := step.First(t.Unpaused, func() step.Decision { return t.Unheld(l.m.Name, "Its old etcd member has not been removed") }); d != nil {
-		return t.Settle(d, false, false)
+	t := step.NewTarget(l.f, l.m)
+	if d := step.First(t.WaitIfPaused, func() step.Decision { return t.WaitIfHeld(l.m.Name, "Its old etcd member has not been removed") }); d != nil {
+		return t.SetLockAction(d, false, false)
 	}
 	a := t.Act(step.RemoveLostMember, "%s has lost its disk. Removing its old etcd member %x through another control plane",
 		l.m.Name, uint64(l.etcd.Member.ID))
@@ -185,18 +185,18 @@ func (l loss) joinAgain() step.Decision {
 }
 
 // diskLostMessage explains that the machine has lost its disk, and lists the possible next steps.
-func (l loss) whatNow() string {
+func (l candidate) diskLostMessage() string {
 	text := fmt.Sprintf("%s was a cluster member and is now in maintenance mode. Its disk was wiped or replaced, or it booted from "+
 		"other media. The provider does not reinstall it without confirmation. If its disk still has the data, boot it from that disk", l.m.Name)
 	if l.m.Rejoin != "" {
 		text += fmt.Sprintf(". Its annotation ichor.maesh.dev/rejoin: %q is outdated and is ignored", l.m.Rejoin)
 	}
-	confirm := fmt.Sprintf("annotate this TalosMachine with ichor.maesh.dev/rejoin: %q", l.life)
+	confirm := fmt.Sprintf("annotate this TalosMachine with ichor.maesh.dev/rejoin: %q", l.membershipID)
 	switch {
 	case l.m.Role == facts.Worker:
 		text += fmt.Sprintf(". To remove it, annotate this TalosMachine with ichor.maesh.dev/allow-delete: \"true\" and delete it. To "+
 			"reinstall it on %s, %s", l.m.Disk, confirm)
-	case l.dataIsGone():
+	case l.isEtcdDataLost():
 		text += fmt.Sprintf(". Otherwise the etcd data is lost, because no other control plane has a copy. Without an etcd snapshot, "+
 			"delete the TalosCluster and re-create it. With a snapshot, reinstall the machine on %s: %s. When its etcd service is in state "+
 			"Preparing, run talosctl bootstrap --recover-from=<snapshot>", l.m.Disk, confirm)

@@ -11,16 +11,16 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
 
-// TestStories looks at blank machines. Run it with -rewrite to write down what is decided now, and commit that only if you
+// TestScenarios looks at blank machines. Run it with -rewrite to write down what is decided now, and commit that only if you
 // understand what changed and want it.
-func TestStories(t *testing.T) {
+func TestScenarios(t *testing.T) {
 	fixture.Stories(t, func(t *testing.T, d *datadriven.TestData, f facts.Cluster, target facts.MachineID) string {
 		m, _ := f.Machine(target)
 		if d.Cmd == "restore" {
 			return fmt.Sprintln(AwaitsRestore(f, m))
 		}
 		if d.Cmd == "note" {
-			return fmt.Sprintf("%q\n", Note(m))
+			return fmt.Sprintf("%q\n", JoinedValue(m))
 		}
 		lost := Lost(f, target)
 		switch d := Next(f, target).(type) {

@@ -39,7 +39,7 @@ var unknownExceptions = []fixture.Exception[struct{}]{
 		From:      []string{"wait DiskLost"},
 		To:        []string{"act Install"},
 		When: func(in input, owner facts.Machine) bool {
-			return owner.Joined == "" && (owner.Role == facts.ControlPlane || !etcd.Begun(in.Cluster))
+			return owner.Joined == "" && (owner.Role == facts.ControlPlane || !etcd.HasStarted(in.Cluster))
 		},
 	},
 	{

@@ -22,12 +22,12 @@ func Next(f facts.Cluster, t facts.MachineID) step.Decision {
 	m, ok := f.Machine(t)
 	switch {
 	case !ok:
-		return step.Refuse{Refusal: guard.Identity(f, t), Lock: step.GiveBack}
+		return step.Refuse{Refusal: guard.Identity(f, t), Lock: step.ReleaseLock}
 	case !m.Approved, m.Removed:
 		return step.Done{}
 	}
-	r := look(f, m)
-	return r.settle(r.next())
+	r := newRemoval(f, m)
+	return r.setLockAction(r.next())
 }
 
 func (r removal) next() step.Decision {
@@ -37,27 +37,27 @@ func (r removal) next() step.Decision {
 	switch {
 	case r.Cluster.Teardown:
 		return r.teardown()
-	case r.forward():
+	case r.hasLeftEtcd():
 		return r.finish()
-	case r.Etcd.State == etcd.Unknown && r.irreversible():
+	case r.Etcd.State == etcd.Unknown && r.isIrreversible():
 		return refuse(guard.Leave(r.Cluster, r.Machine.ID))
 	}
-	return r.begin()
+	return r.start()
 }
 
 // setLockAction marks whether a decision is past the point of no return, and sets how a wait or a refusal handles the cluster lock.
-func (r removal) settle(decided step.Decision) step.Decision {
+func (r removal) setLockAction(decided step.Decision) step.Decision {
 	switch d := decided.(type) {
 	case step.Act:
-		d.Irreversible = d.Irreversible || r.irreversible()
+		d.Irreversible = d.Irreversible || r.isIrreversible()
 		decided = d
 	case step.Wait:
-		d.Irreversible = r.irreversible()
-		d.Lock = r.lock(d.Irreversible, step.Keep)
+		d.Irreversible = r.isIrreversible()
+		d.Lock = r.lockAction(d.Irreversible, step.Keep)
 		decided = d
 	case step.Refuse:
-		d.Irreversible = r.irreversible()
-		d.Lock = r.lock(d.Irreversible, step.Undo)
+		d.Irreversible = r.isIrreversible()
+		d.Lock = r.lockAction(d.Irreversible, step.Undo)
 		decided = d
 	case step.Done:
 	}
@@ -66,17 +66,17 @@ func (r removal) settle(decided step.Decision) step.Decision {
 
 // lockAction returns how the lock is handled while the removal is blocked. Releasing it after work has started could allow the disruption
 // of a second control plane. Before that, the lock is released, because the removal may be waiting for another disruption.
-func (r removal) lock(irreversible bool, ifStarted step.Lock) step.Lock {
+func (r removal) lockAction(irreversible bool, ifStarted step.Lock) step.Lock {
 	node, known := r.Machine.Node.Get()
 	switch {
-	case r.lends():
+	case r.canLendLock():
 		return step.Lend
 	case irreversible:
 		return step.Keep
-	case node.Ours, r.Machine.Record != nil && (ifStarted == step.Undo || (!known && !r.Cluster.Teardown)):
+	case node.OwnCordon, r.Machine.Record != nil && (ifStarted == step.Undo || (!known && !r.Cluster.Teardown)):
 		return ifStarted
 	}
-	return step.GiveBack
+	return step.ReleaseLock
 }
 
 // canLendLock reports whether the removal record allows the lock to be released after the point of no return. There are two cases:
@@ -86,43 +86,43 @@ func (r removal) lock(irreversible bool, ifStarted step.Lock) step.Lock {
 //
 // Any other control plane holds the lock until it is in maintenance mode. If a reset wipes its etcd data but not its configuration, it
 // rejoins etcd automatically, which must not happen while another member is down.
-func (r removal) lends() bool {
-	return r.Machine.IsKeptOut() || (r.resetSent() && r.Machine.Role == facts.Worker)
+func (r removal) canLendLock() bool {
+	return r.Machine.IsKeptOut() || (r.isResetSent() && r.Machine.Role == facts.Worker)
 }
 
 // Irreversible reports whether the removal of machine t is or may be past the point of no return: its member has left etcd, a reset was
 // sent, or the state of its recorded member is unknown.
 func Irreversible(f facts.Cluster, t facts.MachineID) bool {
 	m, ok := f.Machine(t)
-	return ok && look(f, m).irreversible()
+	return ok && newRemoval(f, m).isIrreversible()
 }
 
 // A removal holds the facts for the removal of one machine.
 type removal struct {
 	step.Target
 	// unwipedAccepted is true if a user has accepted that the disk of this machine is not wiped.
-	accepted bool
+	unwipedAccepted bool
 	// resetNote explains why the machine is reset although it has not left etcd, or is empty.
-	anyway string
+	resetNote string
 }
 
-func look(f facts.Cluster, m facts.Machine) removal {
+func newRemoval(f facts.Cluster, m facts.Machine) removal {
 	pinned := guard.Pinned(m)
 	accepted := pinned != "" && strings.EqualFold(m.AcceptedUnwiped, pinned)
 	if live, _ := m.Live.Get(); accepted && live.UUID != "" && !strings.EqualFold(live.UUID, pinned) {
 		// A user has confirmed that the machine is permanently lost, and a different machine now has its address.
-		f, m = without(f, m)
+		f, m = withoutLiveState(f, m)
 	}
-	r := removal{Target: step.Look(f, m), accepted: accepted}
-	if r.triesAgain() {
-		r.anyway = fmt.Sprintf(" (it re-added itself to etcd as member %x, which never started; that member is removed when the machine "+
+	r := removal{Target: step.NewTarget(f, m), unwipedAccepted: accepted}
+	if r.hasUnstartedLearner() {
+		r.resetNote = fmt.Sprintf(" (it re-added itself to etcd as member %x, which never started; that member is removed when the machine "+
 			"is in maintenance mode)", uint64(r.Etcd.Member.ID))
 	}
 	return r
 }
 
 // withoutLiveState returns the facts without the responses from m's address, which came from a different machine.
-func without(f facts.Cluster, m facts.Machine) (facts.Cluster, facts.Machine) {
+func withoutLiveState(f facts.Cluster, m facts.Machine) (facts.Cluster, facts.Machine) {
 	m.Live = facts.Unknown[facts.Live]("a different machine has its address")
 	f.Machines = slices.Clone(f.Machines)
 	for i := range f.Machines {
@@ -136,22 +136,22 @@ func without(f facts.Cluster, m facts.Machine) (facts.Cluster, facts.Machine) {
 
 // hasLeftEtcd reports whether the facts confirm the point of no return: the recorded member has left etcd, or a reset is recorded and no
 // voter lists a member of the machine. A machine that rejoins with a new member after a failed reset must pass the guards again.
-func (r removal) forward() bool {
+func (r removal) hasLeftEtcd() bool {
 	if r.Machine.Record == nil || (r.Machine.Record.Member == 0 && !r.Machine.Record.Reset) {
 		return false
 	}
 	if r.Etcd.State == etcd.Vanishing {
 		return r.Etcd.Member.ID == r.Machine.Record.Member
 	}
-	return r.absent() || r.triesAgain()
+	return r.isAbsent() || r.hasUnstartedLearner()
 }
 
 // hasUnstartedLearner reports whether the machine re-added itself to etcd after its member was removed, and the new learner has not
 // started. It may never start, and removing it first would only make the machine retry indefinitely. The learner is not running and has
 // no vote, so a reset is safe. It is removed after the machine is in maintenance mode.
-func (r removal) triesAgain() bool {
-	if r.Machine.Record == nil || r.Machine.Record.Member == 0 || r.Machine.IsKeptOut() || r.Etcd.State != etcd.Listed || !r.Answers ||
-		r.blank() {
+func (r removal) hasUnstartedLearner() bool {
+	if r.Machine.Record == nil || r.Machine.Record.Member == 0 || r.Machine.IsKeptOut() || r.Etcd.State != etcd.Listed || !r.Reachable ||
+		r.isInMaintenance() {
 		return false
 	}
 	e, running := r.Etcd.Member, slices.ContainsFunc(r.Cluster.Etcd.Views, func(v facts.View) bool { return v.Machine == r.Machine.ID })
@@ -159,40 +159,42 @@ func (r removal) triesAgain() bool {
 }
 
 // isIrreversible reports whether the removal is or may be past the point of no return.
-func (r removal) irreversible() bool {
+func (r removal) isIrreversible() bool {
 	unsure := r.Machine.Record != nil && r.Machine.Record.Member != 0 && r.Etcd.State == etcd.Unknown
-	return r.forward() || r.resetSent() || unsure
+	return r.hasLeftEtcd() || r.isResetSent() || unsure
 }
 
 // isResetSent reports whether a reset was sent or was about to be sent.
-func (r removal) resetSent() bool { return r.Machine.Record != nil && r.Machine.Record.Reset }
+func (r removal) isResetSent() bool { return r.Machine.Record != nil && r.Machine.Record.Reset }
 
-func (r removal) blank() bool { return r.Answers && r.Live.Mode == facts.Maintenance }
+func (r removal) isInMaintenance() bool { return r.Reachable && r.Live.Mode == facts.Maintenance }
 
-func (r removal) absent() bool { return r.Etcd.State == etcd.Absent }
+func (r removal) isAbsent() bool { return r.Etcd.State == etcd.Absent }
 
 // isUnidentified reports whether the machine has neither an etcd member nor a pinned UUID, so that its Node and disk cannot be
 // identified.
-func (r removal) nameless() bool { return r.absent() && guard.Pinned(r.Machine) == "" }
+func (r removal) isUnidentified() bool { return r.isAbsent() && guard.Pinned(r.Machine) == "" }
 
 // isUntouched reports whether the machine was never configured. Such a machine cannot return to the cluster, so it may be unreachable.
-func (r removal) untouched() bool { return r.Machine.Untouched && (!r.Answers || r.blank()) }
+func (r removal) isUntouched() bool {
+	return r.Machine.Untouched && (!r.Reachable || r.isInMaintenance())
+}
 
 // start returns the next step of a removal that can still be canceled. The last of these steps is the point of no return.
-func (r removal) begin() step.Decision {
-	return step.First(r.paused, r.stopped, r.checked, r.record, r.empty, r.held, r.voteless, r.idle, r.leave)
+func (r removal) start() step.Decision {
+	return step.First(r.waitIfPaused, r.checkGuards, r.waitForChecks, r.record, r.drainNode, r.waitIfHeld, r.finishNonMember, r.waitIfBusy, r.leaveEtcd)
 }
 
 // finishNonMember finishes the removal of a machine that has no etcd member.
-func (r removal) voteless() step.Decision {
-	if r.absent() {
+func (r removal) finishNonMember() step.Decision {
+	if r.isAbsent() {
 		return r.finish()
 	}
 	return nil
 }
 
 // waitIfBusy waits while Talos would reject the next step.
-func (r removal) idle() step.Decision {
+func (r removal) waitIfBusy() step.Decision {
 	if r.Busy() {
 		return r.waitForStage(reasons.MachineBusy)
 	}
@@ -201,62 +203,62 @@ func (r removal) idle() step.Decision {
 
 // waitIfPaused prevents a removal from starting while the cluster is paused. A removal in progress continues, which ends the disruption
 // sooner.
-func (r removal) paused() step.Decision {
-	if node, _ := r.Machine.Node.Get(); node.Ours || r.Machine.Record != nil {
+func (r removal) waitIfPaused() step.Decision {
+	if node, _ := r.Machine.Node.Get(); node.OwnCordon || r.Machine.Record != nil {
 		return nil
 	}
-	return r.Unpaused()
+	return r.WaitIfPaused()
 }
 
 // waitForChecks prevents the removal of a running machine from starting while a rollout check fails. The drain itself may make a check
 // fail, so a removal that has started continues.
-func (r removal) checked() step.Decision {
-	if node, _ := r.Machine.Node.Get(); node.Ours || r.Machine.Record != nil || r.blank() || r.untouched() {
+func (r removal) waitForChecks() step.Decision {
+	if node, _ := r.Machine.Node.Get(); node.OwnCordon || r.Machine.Record != nil || r.isInMaintenance() || r.isUntouched() {
 		return nil
 	}
-	return r.Checked()
+	return r.WaitForChecks()
 }
 
 // checkGuards returns a refusal or a wait if the removal must not start or continue.
-func (r removal) stopped() step.Decision {
+func (r removal) checkGuards() step.Decision {
 	if refusal := deleteguard.CheckObjects(r.Cluster, r.Machine.ID); refusal != nil {
 		return refuse(refusal)
 	}
-	needsNoWipe := r.absent() && (r.accepted || r.untouched())
-	removable := r.Machine.RemoveUnreachable && !r.nameless()
-	if !r.Answers && !removable && !needsNoWipe {
-		return r.unreachable()
+	needsNoWipe := r.isAbsent() && (r.unwipedAccepted || r.isUntouched())
+	removable := r.Machine.RemoveUnreachable && !r.isUnidentified()
+	if !r.Reachable && !removable && !needsNoWipe {
+		return r.waitUnreachable()
 	}
 	for _, check := range []func(facts.Cluster, facts.MachineID) *guard.Refusal{guard.Leave, guard.Cordons} {
 		if refusal := check(r.Cluster, r.Machine.ID); refusal != nil {
 			return refuse(refusal)
 		}
 	}
-	if !r.Machine.Node.IsKnown() && !r.blank() && !r.untouched() {
-		return r.NodeKnown() // Wait before recording, because a removal that has started holds the lock.
+	if !r.Machine.Node.IsKnown() && !r.isInMaintenance() && !r.isUntouched() {
+		return r.WaitForNode() // Wait before recording, because a removal that has started holds the lock.
 	}
 	return nil
 }
 
 // record persists the state that cannot be observed after the following steps.
 func (r removal) record() step.Decision {
-	if !r.unrecorded() {
+	if !r.needsRecord() {
 		return nil
 	}
-	return recording(r.Act(step.Record, "Recording the machine UUID and etcd member ID of %s", r.Machine.Name), r.noted(false))
+	return withRecord(r.Act(step.Record, "Recording the machine UUID and etcd member ID of %s", r.Machine.Name), r.newRecord(false))
 }
 
 // needsRecord reports whether the following steps would lose unrecorded state. If the member ID differs from the recorded ID, the machine
 // has rejoined etcd and the removal starts over.
-func (r removal) unrecorded() bool {
-	nothingToLose := (r.blank() || r.untouched()) && r.absent()
+func (r removal) needsRecord() bool {
+	nothingToLose := (r.isInMaintenance() || r.isUntouched()) && r.isAbsent()
 	return !nothingToLose &&
-		(r.Machine.Record == nil || (r.Machine.Record.Reset && !r.absent()) || r.Machine.Record.Member != r.Etcd.Member.ID)
+		(r.Machine.Record == nil || (r.Machine.Record.Reset && !r.isAbsent()) || r.Machine.Record.Member != r.Etcd.Member.ID)
 }
 
 // newRecord returns the record for the current state. It preserves the reset count, or a machine that rejoins etcd after each reset would
 // be reset indefinitely.
-func (r removal) noted(reset bool) facts.Record {
+func (r removal) newRecord(reset bool) facts.Record {
 	boot, _ := r.Live.BootID.Get()
 	now := facts.Record{
 		UUID:   cmp.Or(guard.Pinned(r.Machine), strings.ToLower(r.Live.UUID)),
@@ -266,7 +268,7 @@ func (r removal) noted(reset bool) facts.Record {
 	}
 	if previous := r.Machine.Record; previous != nil {
 		now.Resets = previous.Resets
-		now.KeptOut = previous.KeptOut || (r.isHopeless() && !r.blank())
+		now.KeptOut = previous.KeptOut || (r.isResetLimitReached() && !r.isInMaintenance())
 		if !reset && previous.Resets > 0 {
 			now.BootID = previous.BootID // The old boot ID shows whether the machine has rebooted since that reset.
 		}
@@ -275,50 +277,50 @@ func (r removal) noted(reset bool) facts.Record {
 }
 
 // canSkipDrain reports whether the machine is in maintenance mode, has no Node, or is unreachable with a Node that is not Ready.
-func (r removal) runsNothing() bool {
+func (r removal) canSkipDrain() bool {
 	node, _ := r.Machine.Node.Get()
-	return r.blank() || !node.Exists || (!r.Answers && !node.Ready)
+	return r.isInMaintenance() || !node.Exists || (!r.Reachable && !node.Ready)
 }
 
 // drainNode cordons and drains the Node, and waits for its volumes to detach.
-func (r removal) empty() step.Decision {
-	if r.runsNothing() {
+func (r removal) drainNode() step.Decision {
+	if r.canSkipDrain() {
 		return nil
 	}
-	return step.First(r.Cordon, r.Drain, r.Volumes)
+	return step.First(r.Cordon, r.Drain, r.WaitForVolumes)
 }
 
 // waitIfHeld waits while the machine has a hold, unless the removal is past the point of no return.
-func (r removal) held() step.Decision {
-	if r.forward() || r.resetSent() {
+func (r removal) waitIfHeld() step.Decision {
+	if r.hasLeftEtcd() || r.isResetSent() {
 		return nil
 	}
-	return r.Unheld("The removal", "No irreversible step has been taken")
+	return r.WaitIfHeld("The removal", "No irreversible step has been taken")
 }
 
 // leaveEtcd removes the machine's member from etcd. The guards must have passed on the same facts.
-func (r removal) leave() step.Decision {
+func (r removal) leaveEtcd() step.Decision {
 	member := r.Etcd.Member
-	own, serves := r.serves()
+	own, serves := r.ownMember()
 	runsIt := serves && own == member.ID
 	switch {
-	case runsIt && r.Leads() && !r.Cluster.Teardown:
-		return r.Leadership()
+	case runsIt && r.IsLeader() && !r.Cluster.Teardown:
+		return r.MoveLeadership()
 	case !runsIt || r.Machine.IsKeptOut():
 		// A machine that leaves etcd deletes its data and rejoins on its next boot. A member that is removed through a peer keeps its data, and
 		// etcd does not let it rejoin with that data.
-		return of(r.irreversibly(step.RemoveMember, "Removing the etcd member of %s (%x) through another control plane%s",
-			r.Machine.Name, uint64(member.ID), r.keptOut(". ")), member.ID)
+		return withMember(r.actIrreversibly(step.RemoveMember, "Removing the etcd member of %s (%x) through another control plane%s",
+			r.Machine.Name, uint64(member.ID), r.keptOutMessage(". ")), member.ID)
 	}
-	return of(r.irreversibly(step.LeaveEtcd, "%s is leaving etcd (member %x). This is the point of no return",
+	return withMember(r.actIrreversibly(step.LeaveEtcd, "%s is leaving etcd (member %x). This is the point of no return",
 		r.Machine.Name, uint64(member.ID)), member.ID)
 }
 
 // ownMember returns the member that the machine runs, and whether it is a healthy voter. Only a healthy voter can remove itself.
-func (r removal) serves() (facts.MemberID, bool) {
+func (r removal) ownMember() (facts.MemberID, bool) {
 	for _, v := range r.Cluster.Etcd.Views {
 		if v.Machine == r.Machine.ID {
-			return v.Self, !v.Learner && r.Answers && facts.Is(v.Healthy, true)
+			return v.Self, !v.Learner && r.Reachable && facts.Is(v.Healthy, true)
 		}
 	}
 	return 0, false
@@ -327,19 +329,19 @@ func (r removal) serves() (facts.MemberID, bool) {
 // finish returns the remaining steps for a machine that has no etcd member, or whose member is no longer relevant.
 func (r removal) finish() step.Decision {
 	switch {
-	case r.triesAgain() && r.hasUnknownMemberList(): // That voter may still list the recorded member.
+	case r.hasUnstartedLearner() && r.hasUnknownMemberList(): // That voter may still list the recorded member.
 		return refuse(guard.Leave(r.Cluster, r.Machine.ID))
 	case r.Etcd.State == etcd.Vanishing:
 		return r.Wait(reasons.WaitingForAbsence, "Member %x of %s has been removed from etcd. Waiting until it is no longer listed by "+
 			"%s. If this takes more than ten minutes, check etcd on %[3]s",
 			uint64(r.Etcd.Member.ID), r.Machine.Name, strings.Join(r.Etcd.Listers, ", "))
-	case r.blank(), r.untouched(), !r.Answers && r.accepted:
-		return r.end()
+	case r.isInMaintenance(), r.isUntouched(), !r.Reachable && r.unwipedAccepted:
+		return r.finalize()
 	case r.Machine.IsKeptOut():
-		return r.Wait(reasons.KeptOut, "%s", r.keptOut(""))
-	case !r.Answers:
-		return r.unanswered()
-	case r.Busy() && r.resetSent():
+		return r.Wait(reasons.KeptOut, "%s", r.keptOutMessage(""))
+	case !r.Reachable:
+		return r.finishUnreachable()
+	case r.Busy() && r.isResetSent():
 		return r.waitForStage(reasons.WaitingForReset)
 	case r.Busy():
 		return r.waitForStage(reasons.MachineBusy)
@@ -348,14 +350,14 @@ func (r removal) finish() step.Decision {
 }
 
 // keptOutMessage explains why the machine is kept out of etcd and gives the next step, after a prefix. It is empty for other machines.
-func (r removal) keptOut(prefix string) string {
+func (r removal) keptOutMessage(prefix string) string {
 	if !r.Machine.IsKeptOut() {
 		return ""
 	}
 	return fmt.Sprintf("%s%s still has its configuration after %d resets. Either its disk is failing, or its platform supplies the "+
 		"configuration again. The provider has stopped resetting it and keeps it out of etcd. Remove the configuration from its "+
 		"platform, and wipe or replace its disk manually. Resumes automatically when the machine is in maintenance mode. Alternatively, "+
-		"shut it down. %s", prefix, r.Machine.Name, r.Machine.Record.Resets, r.accept())
+		"shut it down. %s", prefix, r.Machine.Name, r.Machine.Record.Resets, r.unwipedDiskAdvice())
 }
 
 func (r removal) waitForStage(reason reasons.Reason) step.Decision {
@@ -364,40 +366,40 @@ func (r removal) waitForStage(reason reasons.Reason) step.Decision {
 }
 
 // finishUnreachable handles an unreachable machine that has no etcd member and for which no user has accepted an unwiped disk.
-func (r removal) unanswered() step.Decision {
-	if r.resetSent() {
-		return r.Wait(reasons.WaitingForReset, "%s%s", r.awaitBlank(), r.accept())
+func (r removal) finishUnreachable() step.Decision {
+	if r.isResetSent() {
+		return r.Wait(reasons.WaitingForReset, "%s%s", r.resetSentMessage(), r.unwipedDiskAdvice())
 	}
-	if !r.Machine.RemoveUnreachable || r.nameless() {
-		return r.unreachable()
+	if !r.Machine.RemoveUnreachable || r.isUnidentified() {
+		return r.waitUnreachable()
 	}
 	node, known := r.Machine.Node.Get()
 	switch {
 	case !known && !r.Cluster.Teardown:
-		return r.NodeKnown()
+		return r.WaitForNode()
 	case node.Exists:
 		return r.deleteNode(node)
 	}
 	return r.Wait(reasons.DiskNotWiped, "%s has been removed from the cluster, but its disk is not wiped because the machine is "+
-		"unreachable (%s). It is reset when it becomes reachable. %s", r.Machine.Name, r.Machine.Live.Why(), r.accept())
+		"unreachable (%s). It is reset when it becomes reachable. %s", r.Machine.Name, r.Machine.Live.Why(), r.unwipedDiskAdvice())
 }
 
 // finalize deletes the Node and completes the removal. It handles a machine that is in maintenance mode, whose unwiped disk a user has
 // accepted, or that was never configured and therefore has no Node.
-func (r removal) end() step.Decision {
+func (r removal) finalize() step.Decision {
 	node, known := r.Machine.Node.Get()
-	none := r.untouched() && len(r.Machine.LeftoverNodes) == 0
+	none := r.isUntouched() && len(r.Machine.LeftoverNodes) == 0
 	switch {
 	case !known && !none && !r.Cluster.Teardown:
-		return r.NodeKnown()
+		return r.WaitForNode()
 	case node.Exists:
 		return r.deleteNode(node)
 	}
 	why := "%s has been removed; a user accepted that its disk is not wiped"
 	switch {
-	case r.blank():
+	case r.isInMaintenance():
 		why = "%s has been wiped and is in maintenance mode"
-	case r.untouched():
+	case r.isUntouched():
 		why = "%s was never configured, so no cleanup is needed"
 	}
 	last := r.Act(step.Release, why, r.Machine.Name)
@@ -410,18 +412,18 @@ func (r removal) deleteNode(node facts.Node) step.Decision {
 }
 
 // actIrreversibly is like Act, for a step at or after the point of no return.
-func (r removal) irreversibly(s step.Step, format string, args ...any) step.Act {
+func (r removal) actIrreversibly(s step.Step, format string, args ...any) step.Act {
 	a := r.Act(s, format, args...)
 	a.Irreversible = true
 	return a
 }
 
-func recording(a step.Act, r facts.Record) step.Act {
+func withRecord(a step.Act, r facts.Record) step.Act {
 	a.Record = r
 	return a
 }
 
-func of(a step.Act, id facts.MemberID) step.Act {
+func withMember(a step.Act, id facts.MemberID) step.Act {
 	a.Member = id
 	return a
 }

@@ -14,23 +14,23 @@ func (r removal) reset() step.Decision {
 		return r.waitForFact("boot ID", r.Live.BootID.Why())
 	case !r.Live.TalosVersion.IsKnown():
 		return r.waitForFact("Talos version", r.Live.TalosVersion.Why())
-	case r.isHopeless():
-		return recording(r.irreversibly(step.Record, "Recording that %s will not be reset again: it still has its configuration after "+
-			"%d resets", r.Machine.Name, r.Machine.Record.Resets), r.keepingOut())
-	case !r.resetSent():
-		return recording(r.irreversibly(step.Record, "Recording that %s will be reset%s", r.Machine.Name, r.anyway), r.resetting())
-	case r.isBack():
-		return recording(r.irreversibly(step.Record, "Recording that %s will be reset again%s: it still has its configuration after a "+
-			"reboot, so the last reset did not wipe it", r.Machine.Name, r.anyway), r.resetting())
+	case r.isResetLimitReached():
+		return withRecord(r.actIrreversibly(step.Record, "Recording that %s will not be reset again: it still has its configuration after "+
+			"%d resets", r.Machine.Name, r.Machine.Record.Resets), r.keptOutRecord())
+	case !r.isResetSent():
+		return withRecord(r.actIrreversibly(step.Record, "Recording that %s will be reset%s", r.Machine.Name, r.resetNote), r.resetRecord())
+	case r.hasRebootedSinceReset():
+		return withRecord(r.actIrreversibly(step.Record, "Recording that %s will be reset again%s: it still has its configuration after a "+
+			"reboot, so the last reset did not wipe it", r.Machine.Name, r.resetNote), r.resetRecord())
 	}
 	if r.Machine.Record.Resets > 1 {
-		return r.irreversibly(step.Reset,
+		return r.actIrreversibly(step.Reset,
 			"Resetting %s again%s: it still has its configuration after a reboot, so the last reset did not wipe it. If this recurs, check "+
 				"its console: its disk may be failing, or its platform may supply the configuration again. Wipe it manually, or shut it down. "+
 				"%s",
-			r.Machine.Name, r.anyway, r.accept())
+			r.Machine.Name, r.resetNote, r.unwipedDiskAdvice())
 	}
-	return r.irreversibly(step.Reset, "Resetting %s%s", r.Machine.Name, r.anyway)
+	return r.actIrreversibly(step.Reset, "Resetting %s%s", r.Machine.Name, r.resetNote)
 }
 
 func (r removal) waitForFact(name, why string) step.Decision {
@@ -40,36 +40,36 @@ func (r removal) waitForFact(name, why string) step.Decision {
 
 // maxResets limits the resets of a control plane that keeps its configuration. One failure may be transient, but two are unlikely to be.
 // Each attempt adds and removes an etcd member, and holds the cluster lock.
-const mostResets = 2
+const maxResets = 2
 
 // isResetLimitReached reports whether a control plane still has its configuration after the maximum number of resets. Workers have no
 // limit, because their resets do not affect etcd.
-func (r removal) isHopeless() bool {
-	return r.Machine.Role == facts.ControlPlane && r.isBack() && r.Machine.Record.Resets >= mostResets
+func (r removal) isResetLimitReached() bool {
+	return r.Machine.Role == facts.ControlPlane && r.hasRebootedSinceReset() && r.Machine.Record.Resets >= maxResets
 }
 
 // hasRebootedSinceReset reports whether the boot ID has changed since the last recorded reset. For a configured machine, this means that
 // the reset failed.
-func (r removal) isBack() bool {
+func (r removal) hasRebootedSinceReset() bool {
 	boot, known := r.Live.BootID.Get()
 	return known && r.Machine.Record != nil && r.Machine.Record.Resets > 0 && r.Machine.Record.BootID != "" && boot != r.Machine.Record.BootID
 }
 
 // resetRecord returns the record for a machine that is about to be reset, and preserves the recorded member ID. A reset that was recorded
 // during the current boot is not counted again: it never started, or the machine rejoined etcd before it was sent.
-func (r removal) resetting() facts.Record {
-	record := r.noted(true)
+func (r removal) resetRecord() facts.Record {
+	record := r.newRecord(true)
 	if r.Machine.Record != nil {
 		record.Member = r.Machine.Record.Member
 	}
-	if record.Resets == 0 || r.isBack() {
+	if record.Resets == 0 || r.hasRebootedSinceReset() {
 		record.Resets++
 	}
 	return record
 }
 
 // keptOutRecord returns the record for a machine that will not be reset again.
-func (r removal) keepingOut() facts.Record {
+func (r removal) keptOutRecord() facts.Record {
 	record := *r.Machine.Record
 	record.Reset, record.KeptOut = true, true
 	return record

@@ -12,9 +12,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
 
-// TestStories tells one kind of incident in each file of testdata. Run it with -rewrite to write down what is decided now,
+// TestScenarios tells one kind of incident in each file of testdata. Run it with -rewrite to write down what is decided now,
 // and commit that only if you understand what changed and want it.
-func TestStories(t *testing.T) {
+func TestScenarios(t *testing.T) {
 	fixture.Stories(t, func(t *testing.T, d *datadriven.TestData, f facts.Cluster, target facts.MachineID) string {
 		switch d.Cmd {
 		case "remove":
@@ -57,7 +57,7 @@ func tell(t *testing.T, f facts.Cluster, target facts.MachineID, d step.Decision
 		if d.Refusal.CoversPolicies != strings.Contains(d.Refusal.Error(), "spec.managementPolicies") {
 			t.Errorf("CoversPolicies does not match the text: %+v", d.Refusal)
 		}
-		if d.Refusal.Message == "" || d.Refusal.WayOut == "" {
+		if d.Refusal.Message == "" || d.Refusal.NextStep == "" {
 			t.Errorf("a refusal without message or way out: %+v", d.Refusal)
 		}
 	case step.Done:

@@ -15,39 +15,39 @@ import (
 // cordon, the drain and the control plane count checks. While etcd is available, machines still leave it one at a time, so that an
 // interrupted teardown leaves a working cluster.
 func (r removal) teardown() step.Decision {
-	if d := step.First(r.paused, r.held); d != nil {
+	if d := step.First(r.waitIfPaused, r.waitIfHeld); d != nil {
 		return d
 	}
 	if r.Machine.Role == facts.Worker {
 		return r.finish()
 	}
-	if workers := r.others(facts.Worker); len(workers) > 0 && !r.forward() && !r.resetSent() {
+	if workers := r.remainingMachines(facts.Worker); len(workers) > 0 && !r.hasLeftEtcd() && !r.isResetSent() {
 		return r.Wait(reasons.AwaitingWorkers, "Waiting until the workers are removed: %s", strings.Join(workers, ", "))
 	}
 	switch {
-	case r.absent(), r.Etcd.State == etcd.Vanishing, r.triesAgain():
+	case r.isAbsent(), r.Etcd.State == etcd.Vanishing, r.hasUnstartedLearner():
 		return r.finish()
-	case r.last():
-		r.anyway = " without leaving etcd (it is the last control plane)"
+	case r.isLastMember():
+		r.resetNote = " without leaving etcd (it is the last control plane)"
 		return r.finish()
-	case r.etcdIsLost():
-		r.anyway = " without leaving etcd (no reachable member is healthy)"
+	case r.isEtcdLost():
+		r.resetNote = " without leaving etcd (no reachable member is healthy)"
 		return r.finish()
 	}
-	return r.leaveFirst()
+	return r.leaveBeforeReset()
 }
 
 // leaveBeforeReset removes the member from an available etcd cluster that has other members, provided that they keep quorum.
-func (r removal) leaveFirst() step.Decision {
+func (r removal) leaveBeforeReset() step.Decision {
 	switch {
-	case !r.Answers && !r.Machine.RemoveUnreachable && !r.accepted:
-		return r.unreachable()
-	case r.unrecorded() && r.Etcd.State != etcd.Unknown: // An unknown member must not overwrite the recorded member ID.
+	case !r.Reachable && !r.Machine.RemoveUnreachable && !r.unwipedAccepted:
+		return r.waitUnreachable()
+	case r.needsRecord() && r.Etcd.State != etcd.Unknown: // An unknown member must not overwrite the recorded member ID.
 		return r.record()
 	}
 	if refusal := guard.Teardown(r.Cluster, r.Machine.ID); refusal != nil {
-		if dead := r.inTheWay(); dead != 0 && refusal.Reason == reasons.QuorumWouldBreak {
-			return of(r.Act(step.RemoveMember, "Removing member %x from etcd: its machine is permanently down, and the member prevents %s "+
+		if dead := r.findDeadMember(); dead != 0 && refusal.Reason == reasons.QuorumWouldBreak {
+			return withMember(r.Act(step.RemoveMember, "Removing member %x from etcd: its machine is permanently down, and the member prevents %s "+
 				"from leaving", uint64(dead), r.Machine.Name), dead)
 		}
 		return r.Wait(reasons.AwaitingOtherMachines, "%s", refusal.Error())
@@ -55,11 +55,11 @@ func (r removal) leaveFirst() step.Decision {
 	if r.Busy() {
 		return r.waitForStage(reasons.MachineBusy)
 	}
-	return r.leave()
+	return r.leaveEtcd()
 }
 
 // remainingMachines returns the names of the other machines with a role that the teardown has not removed yet.
-func (r removal) others(role facts.Role) []string {
+func (r removal) remainingMachines(role facts.Role) []string {
 	var names []string
 	for _, m := range r.Cluster.Machines {
 		if m.ID != r.Machine.ID && m.Role == role && m.Approved && !m.Removed {
@@ -71,7 +71,7 @@ func (r removal) others(role facts.Role) []string {
 
 // isLastMember reports whether no other control plane has an etcd member. A control plane has none if it was approved too late to be
 // configured, or if its member was removed. It is ignored because it may be waiting for the lock that this removal holds.
-func (r removal) last() bool {
+func (r removal) isLastMember() bool {
 	return !slices.ContainsFunc(r.Cluster.Machines, func(m facts.Machine) bool {
 		return m.ID != r.Machine.ID && m.IsApprovedControlPlane() && etcd.Find(r.Cluster, m).State != etcd.Absent
 	})
@@ -79,16 +79,16 @@ func (r removal) last() bool {
 
 // isEtcdLost reports whether no reachable member, learner or voter, is healthy. No member can leave then, and there is no quorum to
 // preserve.
-func (r removal) etcdIsLost() bool { return len(etcd.Healthy(r.Cluster.Etcd.Views)) == 0 }
+func (r removal) isEtcdLost() bool { return len(etcd.Healthy(r.Cluster.Etcd.Views)) == 0 }
 
 // findDeadMember returns the voter of another machine that is permanently down, or zero. etcd rejects a leave while too many members are
 // dead. The dead machine cannot remove its own member while this removal holds the lock.
-func (r removal) inTheWay() facts.MemberID {
+func (r removal) findDeadMember() facts.MemberID {
 	for _, v := range etcd.Healthy(etcd.Voters(r.Cluster, r.Machine.ID)) {
 		members, _ := v.Members.Get()
 		for _, e := range members {
 			if !e.Learner &&
-				slices.ContainsFunc(r.Cluster.Machines, func(m facts.Machine) bool { return m.ID != r.Machine.ID && r.downForGood(m, e.ID) }) {
+				slices.ContainsFunc(r.Cluster.Machines, func(m facts.Machine) bool { return m.ID != r.Machine.ID && r.isPermanentlyDown(m, e.ID) }) {
 				return e.ID
 			}
 		}
@@ -98,14 +98,14 @@ func (r removal) inTheWay() facts.MemberID {
 
 // isPermanentlyDown reports whether a member belonged to m and can never recover. That is the case if m was removed, is in maintenance
 // mode, or is unreachable and a user has allowed its removal.
-func (r removal) downForGood(m facts.Machine, id facts.MemberID) bool {
+func (r removal) isPermanentlyDown(m facts.Machine, id facts.MemberID) bool {
 	owner, owned := etcd.Owner(r.Cluster, id)
 	if !slices.Contains(etcd.IDs(m), id) || (owned && owner.ID != m.ID) {
 		return false
 	}
-	o := look(r.Cluster, m)
-	if o.Answers && !m.Removed {
-		return o.blank() && guard.Identity(r.Cluster, m.ID) == nil
+	o := newRemoval(r.Cluster, m)
+	if o.Reachable && !m.Removed {
+		return o.isInMaintenance() && guard.Identity(r.Cluster, m.ID) == nil
 	}
-	return m.Removed || m.RemoveUnreachable || o.accepted
+	return m.Removed || m.RemoveUnreachable || o.unwipedAccepted
 }

@@ -13,13 +13,13 @@ import (
 
 // resetSentMessage reports that a reset was sent, and gives the next step if the machine does not return. A reset also wipes a static
 // address, which is part of the configuration.
-func (r removal) awaitBlank() string {
+func (r removal) resetSentMessage() string {
 	return fmt.Sprintf("%s is unreachable after its reset was sent (%s). Waiting until it responds in maintenance mode. If it stays "+
 		"unreachable, check its console. If its address has changed, correct spec.forProvider.address. ", r.Machine.Name, r.Machine.Live.Why())
 }
 
 // waitUnreachable returns the wait for an unreachable machine that has or may have an etcd member.
-func (r removal) unreachable() step.Decision {
+func (r removal) waitUnreachable() step.Decision {
 	const orphan = "To delete only the TalosMachine and leave the machine unchanged, remove Delete from spec.managementPolicies"
 	if guard.Pinned(r.Machine) == "" {
 		// Without a UUID, neither the Node nor the disk can be identified, so the other options would not work.
@@ -27,11 +27,11 @@ func (r removal) unreachable() step.Decision {
 			"spec.forProvider.uuid, and bring it back online. If it has moved, correct spec.forProvider.address. %s",
 			r.Machine.Name, r.Machine.Live.Why(), orphan)
 	}
-	advice := "To remove it from etcd and Kubernetes now, set spec.forProvider.unreachable.policy to RemoveMember. " + r.accept()
+	advice := "To remove it from etcd and Kubernetes now, set spec.forProvider.unreachable.policy to RemoveMember. " + r.unwipedDiskAdvice()
 	switch {
-	case r.resetSent():
-		return r.Wait(reasons.WaitingForReset, "%s%s", r.awaitBlank(), advice)
-	case !r.irreversible():
+	case r.isResetSent():
+		return r.Wait(reasons.WaitingForReset, "%s%s", r.resetSentMessage(), advice)
+	case !r.isIrreversible():
 		advice += ". " + orphan
 	}
 	return r.Wait(reasons.MachineUnreachable, "%s is unreachable (%s). Bring it back online. If it has moved, correct "+
@@ -39,7 +39,7 @@ func (r removal) unreachable() step.Decision {
 }
 
 // unwipedDiskAdvice explains how to accept that a disk is not wiped.
-func (r removal) accept() string {
+func (r removal) unwipedDiskAdvice() string {
 	return fmt.Sprintf("If its disk is lost or must not be wiped, set the annotation ichor.maesh.dev/accept-unwiped-disk: %q",
 		guard.Pinned(r.Machine))
 }

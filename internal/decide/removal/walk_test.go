@@ -107,9 +107,9 @@ func (w *world) round(takes, fails bool) {
 	w.settle(fails)
 }
 
-// TestWalk removes machines of a cluster in which everything that can go wrong does, at every moment. The invariants are held
+// TestRemovalInvariantsUnderFaults removes machines of a cluster in which everything that can go wrong does, at every moment. The invariants are held
 // against every step (world.check). In the end everything works again, and nothing that was begun for good stays half done.
-func TestWalk(t *testing.T) {
+func TestRemovalInvariantsUnderFaults(t *testing.T) {
 	finished, parked, wiped := 0, 0, 0
 	walk := func(t *rapid.T) {
 		w := newWorld(t)
@@ -192,8 +192,8 @@ func (w *world) wipe() bool {
 
 func learns(e facts.Member) bool { return e.Learner }
 
-// TestWalkInOrder is the walk of one removal without anything going wrong, step by step.
-func TestWalkInOrder(t *testing.T) {
+// TestRemovalStepOrder is the walk of one removal without anything going wrong, step by step.
+func TestRemovalStepOrder(t *testing.T) {
 	cases := map[string]struct {
 		victim string
 		want   string

@@ -135,7 +135,7 @@ func (w *world) runner(id facts.MemberID) *box {
 
 // facts are what a survey would find. Only what answers is known.
 func (w *world) facts() facts.Cluster {
-	f := facts.Cluster{Name: "prod", TakenAt: fixture.TakenAt, Declared: facts.Of(w.declared), Teardown: w.teardown, Bootstrapped: "uuid-cp-1"}
+	f := facts.Cluster{Name: "prod", TakenAt: fixture.TakenAt, DesiredCount: facts.Of(w.declared), Teardown: w.teardown, Bootstrapped: "uuid-cp-1"}
 	f.Etcd.Alarms = facts.Of[[]facts.Alarm](nil)
 	for _, b := range w.boxes {
 		m := facts.Machine{
@@ -152,7 +152,7 @@ func (w *world) facts() facts.Cluster {
 		m.Node = facts.Unknown[facts.Node]("down")
 		if w.kube {
 			m.Node = facts.Of(
-				facts.Node{Exists: b.node, Name: b.name, Ready: b.kubelet, Cordoned: b.cordoned, Ours: b.ours, Evictable: make([]string, b.pods)},
+				facts.Node{Exists: b.node, Name: b.name, Ready: b.kubelet, Cordoned: b.cordoned, OwnCordon: b.ours, Evictable: make([]string, b.pods)},
 			)
 		}
 		f.Machines = append(f.Machines, m)
@@ -309,7 +309,7 @@ func (w *world) checkReset(b *box) {
 	if b.inBoot != b.boots {
 		b.inBoot, b.resets = b.boots, b.resets+1
 	}
-	if b.isKeptOut() || (!b.worker && b.resets > mostResets) {
+	if b.isKeptOut() || (!b.worker && b.resets > maxResets) {
 		w.violatedf("%s is reset again (%d times so far), which does not help", b.name, b.resets)
 	}
 	if b.worker || !w.serves() {

@@ -66,11 +66,11 @@ func SourceOf(f facts.Cluster, m facts.Machine) Source {
 // Unsaved returns the machine whose etcd data must be copied next. All control planes are saved before the first wipe and before a
 // snapshot is selected. Later, each machine is checked again directly before its wipe.
 func Unsaved(f facts.Cluster, r Restore) (Source, bool) {
-	if r.Founder != "" && !r.founderLost(f) {
+	if r.RecoveryMachine != "" && !r.isRecoveryMachineLost(f) {
 		return Source{}, false
 	}
-	planes := r.planes(f)
-	if r.Snapshot != "" && r.Begun(f) {
+	planes := r.controlPlanes(f)
+	if r.Snapshot != "" && r.HasStarted(f) {
 		next, _ := r.wipeNext(f, planes).(step.Act)
 		planes = slices.DeleteFunc(planes, func(m facts.Machine) bool { return next.Step != step.WipeData || m.ID != next.Machine })
 	}
@@ -88,15 +88,15 @@ func Unsaved(f facts.Cluster, r Restore) (Source, bool) {
 }
 
 // copyData waits while etcd data must be copied before the next wipe. Otherwise it returns nil.
-func (r Restore) save(f facts.Cluster) step.Decision {
+func (r Restore) copyData(f facts.Cluster) step.Decision {
 	s, unsaved := Unsaved(f, r)
 	if !unsaved {
 		return nil
 	}
-	if d := ready(step.Look(f, s.Machine)); d != nil {
+	if d := awaitMachine(step.NewTarget(f, s.Machine)); d != nil {
 		return d
 	}
-	return step.Wait{Reason: reasons.SavingEtcdData, Lock: step.Keep, Irreversible: r.Begun(f), Message: fmt.Sprintf(
+	return step.Wait{Reason: reasons.SavingEtcdData, Lock: step.Keep, Irreversible: r.HasStarted(f), Message: fmt.Sprintf(
 		"Copying the etcd data of %s to the snapshot store", s.Machine.Name)}
 }
 

@@ -88,7 +88,7 @@ func TestUnsavedAfterBootstrap(t *testing.T) {
 	if _, unsaved := Unsaved(f, Restore{}); !unsaved {
 		t.Error("Unsaved() = false before the bootstrap, want true")
 	}
-	if _, unsaved := Unsaved(f, Restore{Founder: f.Machines[0].ID}); unsaved {
+	if _, unsaved := Unsaved(f, Restore{RecoveryMachine: f.Machines[0].ID}); unsaved {
 		t.Error("Unsaved() = true after the bootstrap, want false")
 	}
 }

@@ -25,14 +25,14 @@ import (
 
 // recoverTimeout is how long a machine may take to unpack a snapshot before the provider assumes that the bootstrap request was lost. The
 // machine reports the same state in both cases.
-const patience = 15 * time.Minute
+const recoverTimeout = 15 * time.Minute
 
 // preparing is the state of an etcd service that waits for bootstrap or is about to run.
 const preparing = "Preparing"
 
 // settleTime is how long etcd may take to recover automatically after it was observed not to serve. etcd does not serve during a leader
 // election, or directly after all control planes have booted. A power cut must not cause the loss of the writes since the snapshot.
-const settling = 2 * time.Minute
+const settleTime = 2 * time.Minute
 
 // A Restore is a requested restore and its progress.
 type Restore struct {
@@ -55,9 +55,9 @@ type Restore struct {
 	Since time.Time
 	// RecoveryMachine is the machine that received the bootstrap request, RecoveryBootID is its boot ID then, and At is the time of the
 	// request. They are empty before that request.
-	Founder facts.MachineID
-	Told    string
-	At      time.Time
+	RecoveryMachine facts.MachineID
+	RecoveryBootID  string
+	At              time.Time
 	// Stopped is true if the user has canceled the restore. It has an effect before the first wipe, and after etcd has failed to start from
 	// the snapshot, so that another restore can follow. In between, canceling would leave the cluster without etcd.
 	Stopped bool
@@ -67,20 +67,20 @@ type Restore struct {
 
 // HasStarted reports whether an irreversible step has happened or may have happened. A wipe is recorded before it is sent. A machine that
 // still runs in the recorded boot was not wiped, and its etcd member may be serving again.
-func (r Restore) Begun(f facts.Cluster) bool {
+func (r Restore) HasStarted(f facts.Cluster) bool {
 	for id, wipeBoot := range r.Wiped {
 		m, _ := f.Machine(id)
-		if t := step.Look(f, m); !t.Answers || t.Busy() || !facts.Is(t.Live.BootID, wipeBoot) {
+		if t := step.NewTarget(f, m); !t.Reachable || t.Busy() || !facts.Is(t.Live.BootID, wipeBoot) {
 			return true
 		}
 	}
-	return r.Founder != ""
+	return r.RecoveryMachine != ""
 }
 
 // Steps describes the steps of the restore, for display in the plan.
 func Steps(f facts.Cluster, r Restore) []string {
 	var wiped []string
-	for _, m := range r.planes(f) {
+	for _, m := range r.controlPlanes(f) {
 		wiped = append(wiped, m.Name)
 	}
 	from := "select the most recent data among those copies and the stored snapshots"
@@ -104,10 +104,10 @@ func Steps(f facts.Cluster, r Restore) []string {
 
 // controlPlanes returns the control planes that take part in the restore. A machine that is marked as lost but responds before the
 // bootstrap is included and wiped, because it would otherwise keep running the old etcd cluster.
-func (r Restore) planes(f facts.Cluster) []facts.Machine {
+func (r Restore) controlPlanes(f facts.Cluster) []facts.Machine {
 	var all []facts.Machine
 	for _, m := range f.Machines {
-		lost := slices.Contains(r.Lost, m.ID) && (r.Founder != "" || !m.Live.IsKnown())
+		lost := slices.Contains(r.Lost, m.ID) && (r.RecoveryMachine != "" || !m.Live.IsKnown())
 		if m.IsApprovedControlPlane() && !m.IsKeptOut() && !lost {
 			all = append(all, m)
 		}
@@ -116,16 +116,16 @@ func (r Restore) planes(f facts.Cluster) []facts.Machine {
 }
 
 // Validate returns a refusal if the restore cannot start, or nil.
-func Judge(f facts.Cluster, r Restore) *guard.Refusal {
+func Validate(f facts.Cluster, r Restore) *guard.Refusal {
 	if !r.Acknowledged {
 		return guard.Refuse(reasons.NotAcknowledged,
 			"Read status.atProvider.clusterID of the TalosCluster. If this is the intended cluster, create a new operation with that ID",
 			"The specified cluster ID does not match TalosCluster %s", f.Name)
 	}
 	h := etcd.HealthOf(f)
-	serves := h.Serves()
+	serves := h.IsAvailable()
 	// Without a member list there is no health verdict. A healthy voter follows a leader, which also proves that etcd is serving.
-	if healthy := len(etcd.Healthy(etcd.Voters(f, ""))); h.Verdict == etcd.Untold && healthy > 0 {
+	if healthy := len(etcd.Healthy(etcd.Voters(f, ""))); h.Verdict == etcd.MembersUnknown && healthy > 0 {
 		serves, h.Serving, h.Voters = true, healthy, f.ApprovedControlPlanes()
 	}
 	switch {
@@ -140,11 +140,11 @@ func Judge(f facts.Cluster, r Restore) *guard.Refusal {
 			"TalosCluster %s was already restored from snapshot %s, and etcd is serving", f.Name, r.Named)
 	}
 	for _, m := range f.Machines {
-		if r := r.plane(f, m); r != nil {
+		if r := r.checkControlPlane(f, m); r != nil {
 			return r
 		}
 	}
-	if !slices.ContainsFunc(r.planes(f), isConfigured) {
+	if !slices.ContainsFunc(r.controlPlanes(f), isConfigured) {
 		return guard.Refuse(reasons.NoTargets,
 			"Rejoin one control plane as described in the conditions of its TalosMachine, with a new disk if necessary. Then create a new "+
 				"operation that does not list it in spec.restore.lost",
@@ -155,7 +155,7 @@ func Judge(f facts.Cluster, r Restore) *guard.Refusal {
 
 // checkControlPlane refuses the restore if it is unknown whether a control plane has old etcd data. Together with a second such machine,
 // it could keep the old etcd cluster running.
-func (r Restore) plane(f facts.Cluster, m facts.Machine) *guard.Refusal {
+func (r Restore) checkControlPlane(f facts.Cluster, m facts.Machine) *guard.Refusal {
 	if !m.IsApprovedControlPlane() || m.IsKeptOut() {
 		return nil
 	}
@@ -183,34 +183,34 @@ func isConfigured(m facts.Machine) bool {
 
 // Next returns the next step of the restore. The step names its target machine.
 func Next(f facts.Cluster, r Restore) step.Decision {
-	if !r.Begun(f) {
+	if !r.HasStarted(f) {
 		if r.Stopped {
 			return step.Done{}
 		}
-		if refusal := Judge(f, r); refusal != nil {
-			return step.Refuse{Refusal: refusal, Lock: step.GiveBack}
+		if refusal := Validate(f, r); refusal != nil {
+			return step.Refuse{Refusal: refusal, Lock: step.ReleaseLock}
 		}
-		if d := r.settles(f); d != nil {
+		if d := r.awaitSelfRecovery(f); d != nil {
 			return d
 		}
 	}
-	if r.founderLost(f) {
-		r.Founder = ""
+	if r.isRecoveryMachineLost(f) {
+		r.RecoveryMachine = ""
 	}
-	planes := r.planes(f)
-	if r.Founder == "" {
-		if d := r.save(f); d != nil {
+	planes := r.controlPlanes(f)
+	if r.RecoveryMachine == "" {
+		if d := r.copyData(f); d != nil {
 			return d
 		}
 		if d := r.wipeNext(f, planes); d != nil {
 			return d
 		}
 	}
-	if d := r.recover(f, planes); d != nil {
+	if d := r.recoverEtcd(f, planes); d != nil {
 		return d
 	}
 	for _, m := range planes {
-		if d := joined(f, m); d != nil {
+		if d := awaitJoin(f, m); d != nil {
 			return d
 		}
 	}
@@ -223,12 +223,12 @@ func Next(f facts.Cluster, r Restore) step.Decision {
 
 // awaitSelfRecovery delays the first wipe while etcd may still recover automatically. It does not wait if the user has named a snapshot,
 // because the user then wants the earlier state.
-func (r Restore) settles(f facts.Cluster) step.Decision {
+func (r Restore) awaitSelfRecovery(f facts.Cluster) step.Decision {
 	since := f.TakenAt.Sub(r.Since)
-	if r.Since.IsZero() || since >= settling || r.isNamed(f) || !mayServe(f) {
+	if r.Since.IsZero() || since >= settleTime || r.isNamed(f) || !mayServe(f) {
 		return nil
 	}
-	return step.Wait{Reason: reasons.RestoringEtcd, Lock: step.GiveBack, Message: "etcd is not serving, but enough control planes " +
+	return step.Wait{Reason: reasons.RestoringEtcd, Lock: step.ReleaseLock, Message: "etcd is not serving, but enough control planes " +
 		"are reachable that it may recover automatically. Waiting until it recovers, for up to two minutes, before any data is wiped"}
 }
 
@@ -249,16 +249,16 @@ func mayServe(f facts.Cluster) bool {
 
 // IsObsolete reports whether a refusal means that the restore is no longer needed: etcd is serving, and the user has not specified a
 // snapshot. If such a restore stayed pending, any short etcd outage would start it.
-func IsOver(r Restore, refusal *guard.Refusal) bool {
+func IsObsolete(r Restore, refusal *guard.Refusal) bool {
 	return refusal != nil && refusal.Reason == reasons.EtcdServes && r.Named == ""
 }
 
 // NextMachine returns the target of the next step. If there is no step now, it returns any control plane that takes part, or an empty ID.
-func Turn(f facts.Cluster, r Restore) facts.MachineID {
+func NextMachine(f facts.Cluster, r Restore) facts.MachineID {
 	if a, ok := Next(f, r).(step.Act); ok {
 		return a.Machine
 	}
-	for _, m := range r.planes(f) {
+	for _, m := range r.controlPlanes(f) {
 		return m.ID
 	}
 	return ""
@@ -266,17 +266,17 @@ func Turn(f facts.Cluster, r Restore) facts.MachineID {
 
 // isRecoveryMachineLost reports whether the recovery machine is lost and no other machine can have data from the new etcd cluster. The
 // restore then selects another machine. It is not enough that no member is serving, because that also happens during a leader election.
-func (r Restore) founderLost(f facts.Cluster) bool {
-	m, _ := f.Machine(r.Founder)
-	return r.Founder != "" && slices.Contains(r.Lost, r.Founder) && !m.Live.IsKnown() &&
-		!slices.ContainsFunc(r.planes(f), func(o facts.Machine) bool {
+func (r Restore) isRecoveryMachineLost(f facts.Cluster) bool {
+	m, _ := f.Machine(r.RecoveryMachine)
+	return r.RecoveryMachine != "" && slices.Contains(r.Lost, r.RecoveryMachine) && !m.Live.IsKnown() &&
+		!slices.ContainsFunc(r.controlPlanes(f), func(o facts.Machine) bool {
 			live, reachable := o.Live.Get()
 			return !reachable || etcd.MayHaveData(live)
 		})
 }
 
 // checkSurvivors returns nil if the other control planes keep etcd serving without the recovery machine.
-func (r Restore) withoutFounder(f facts.Cluster) step.Decision {
+func (r Restore) checkSurvivors(f facts.Cluster) step.Decision {
 	switch {
 	case len(etcd.Healthy(etcd.Voters(f, ""))) > 0:
 		return nil
@@ -293,7 +293,7 @@ func (r Restore) withoutFounder(f facts.Cluster) step.Decision {
 // was restarted without quorum does not respond, so there may be no member left to report the loss.
 func QuorumLost(f facts.Cluster) bool {
 	verdict := etcd.HealthOf(f).Verdict
-	return verdict == etcd.QuorumLost || (verdict == etcd.Untold && len(f.Etcd.Views) == 0 && !mayServe(f))
+	return verdict == etcd.QuorumLost || (verdict == etcd.MembersUnknown && len(f.Etcd.Views) == 0 && !mayServe(f))
 }
 
 // wait returns a wait that keeps the lock, because no other disruption may run while the cluster has no etcd.
@@ -302,10 +302,10 @@ func wait(format string, args ...any) step.Decision {
 }
 
 // awaitMachine waits until a machine can accept a request.
-func ready(t step.Target) step.Decision {
+func awaitMachine(t step.Target) step.Decision {
 	boot := t.Live.BootID
 	switch {
-	case !t.Answers:
+	case !t.Reachable:
 		return wait("%s is unreachable (%s). Waiting until it is reachable. If it stays unreachable, check its console. If it is "+
 			"destroyed or permanently powered off, add its name to spec.restore.lost of this operation", t.Machine.Name, t.Machine.Live.Why())
 	case t.Busy():
@@ -333,19 +333,19 @@ func (r Restore) wipeNext(f facts.Cluster, planes []facts.Machine) step.Decision
 	holders := 0
 	for _, m := range planes {
 		d := r.wipe(f, m)
-		first = earliest(first, d)
+		first = firstNonNil(first, d)
 		switch d := d.(type) {
 		case step.Act:
-			if etcd.MayHaveData(step.Look(f, m).Live) {
+			if etcd.MayHaveData(step.NewTarget(f, m).Live) {
 				holders++
 			}
-			if d.Step == step.Note {
-				note = earliest(note, d)
+			if d.Step == step.RecordBoot {
+				note = firstNonNil(note, d)
 			} else {
-				wipe = earliest(wipe, d)
+				wipe = firstNonNil(wipe, d)
 			}
 		case step.Refuse:
-			refusal = earliest(refusal, d)
+			refusal = firstNonNil(refusal, d)
 		case step.Wait, step.Done:
 		}
 	}
@@ -354,13 +354,13 @@ func (r Restore) wipeNext(f facts.Cluster, planes []facts.Machine) step.Decision
 	case (!serves && !r.isNamed(f)) || !etcd.HasQuorum(holders, f.ApprovedControlPlanes()):
 		return first
 	case holders == len(planes):
-		return earliest(note, wipe)
+		return firstNonNil(note, wipe)
 	}
-	return earliest(refusal, wipe, note)
+	return firstNonNil(refusal, wipe, note)
 }
 
 // firstNonNil returns the first decision that is not nil.
-func earliest(all ...step.Decision) step.Decision {
+func firstNonNil(all ...step.Decision) step.Decision {
 	for _, d := range all {
 		if d != nil {
 			return d
@@ -372,14 +372,14 @@ func earliest(all ...step.Decision) step.Decision {
 // wipe returns nil once a control plane has no etcd data. If a reset has left data behind, the new boot ID is recorded and the wipe is
 // repeated.
 func (r Restore) wipe(f facts.Cluster, m facts.Machine) step.Decision {
-	t := step.Look(f, m)
+	t := step.NewTarget(f, m)
 	if r.isEmpty(t) {
 		return nil
 	}
 	if refusal := guard.Identity(f, m.ID); refusal != nil {
 		return step.Refuse{Refusal: refusal, Irreversible: true, Lock: step.Keep}
 	}
-	if d := ready(t); d != nil {
+	if d := awaitMachine(t); d != nil {
 		return d
 	}
 	wipeBoot, boot := r.Wiped[m.ID], t.Live.BootID
@@ -389,7 +389,7 @@ func (r Restore) wipe(f facts.Cluster, m facts.Machine) step.Decision {
 		a.Irreversible = true
 		return a
 	case wipeBoot == "" || etcd.Running(m) != 0 || facts.Is(t.Live.EtcdService, "Running") || facts.Is(t.Live.EtcdService, "Failed"):
-		return t.Act(step.Note, "Preparing to wipe the etcd data on %s", m.Name)
+		return t.Act(step.RecordBoot, "Preparing to wipe the etcd data on %s", m.Name)
 	}
 	state, _ := t.Live.EtcdService.Get()
 	if data := t.Live.EtcdData; state == preparing {
@@ -409,31 +409,33 @@ func (r Restore) wipe(f facts.Cluster, m facts.Machine) step.Decision {
 func (r Restore) isEmpty(t step.Target) bool {
 	wipeBoot, boot := r.Wiped[t.Machine.ID], t.Live.BootID
 	wiped := wipeBoot != "" && boot.IsKnown() && !facts.Is(boot, wipeBoot)
-	return t.Answers && !etcd.MayHaveData(t.Live) && (wiped || t.Live.Mode == facts.Maintenance)
+	return t.Reachable && !etcd.MayHaveData(t.Live) && (wiped || t.Live.Mode == facts.Maintenance)
 }
 
 // recoverEtcd returns nil once the new etcd cluster is serving on the recovery machine.
-func (r Restore) recover(f facts.Cluster, planes []facts.Machine) step.Decision {
-	i := slices.IndexFunc(planes, func(m facts.Machine) bool { return m.ID == r.Founder || (r.Founder == "" && isConfigured(m)) })
-	if i < 0 && r.Founder != "" {
-		return r.withoutFounder(f)
+func (r Restore) recoverEtcd(f facts.Cluster, planes []facts.Machine) step.Decision {
+	i := slices.IndexFunc(planes, func(m facts.Machine) bool {
+		return m.ID == r.RecoveryMachine || (r.RecoveryMachine == "" && isConfigured(m))
+	})
+	if i < 0 && r.RecoveryMachine != "" {
+		return r.checkSurvivors(f)
 	}
 	if i < 0 {
 		return wait("Cannot bootstrap etcd: no control plane is configured. Check the conditions of the control plane TalosMachines, " +
 			"and rejoin one of them")
 	}
 	m := planes[i]
-	if votes(f, m) {
+	if isHealthyVoter(f, m) {
 		return nil
 	}
-	t := step.Look(f, m)
-	if d := ready(t); d != nil {
+	t := step.NewTarget(f, m)
+	if d := awaitMachine(t); d != nil {
 		return d
 	}
 	// A machine that has unpacked data continues with that data. A second bootstrap request, or a reboot during unpacking, would destroy it.
 	failed, prepares := facts.Is(t.Live.EtcdService, "Failed"), !etcd.MayHaveData(t.Live)
 	switch {
-	case r.Founder == "", prepares && !facts.Is(t.Live.BootID, r.Told): // A bootstrap request does not survive a reboot.
+	case r.RecoveryMachine == "", prepares && !facts.Is(t.Live.BootID, r.RecoveryBootID): // A bootstrap request does not survive a reboot.
 		a := t.Act(step.Recover, "Sending snapshot %s to %s to bootstrap etcd from it", r.Snapshot, m.Name)
 		a.Irreversible = true
 		return a
@@ -442,17 +444,17 @@ func (r Restore) recover(f facts.Cluster, planes []facts.Machine) step.Decision 
 	case failed:
 		return step.Refuse{Irreversible: true, Lock: step.Keep, Refusal: guard.Refuse(reasons.RestoreFailed,
 			"To try another snapshot, set spec.cancel of this operation to true, and create a new operation",
-			"etcd on %s failed to start from snapshot %s: %s", m.Name, r.Snapshot, t.Live.EtcdSays)}
+			"etcd on %s failed to start from snapshot %s: %s", m.Name, r.Snapshot, t.Live.EtcdLastEvent)}
 	case facts.Is(t.Live.EtcdService, "Running"): // The bootstrap has succeeded.
-		return r.withoutQuorum(m)
-	case prepares && f.TakenAt.Sub(r.At) > patience:
+		return r.awaitQuorum(m)
+	case prepares && f.TakenAt.Sub(r.At) > recoverTimeout:
 		return t.Act(step.Reboot, "%s has not started etcd after the bootstrap request. Rebooting it to repeat the request", m.Name)
 	}
 	return wait("%s is unpacking the snapshot. Waiting until etcd is serving", m.Name)
 }
 
 // awaitQuorum waits until the new etcd cluster is serving. That never happens if control planes joined it and were lost afterwards.
-func (r Restore) withoutQuorum(m facts.Machine) step.Decision {
+func (r Restore) awaitQuorum(m facts.Machine) step.Decision {
 	if r.Stopped {
 		return step.Done{}
 	}
@@ -460,18 +462,18 @@ func (r Restore) withoutQuorum(m facts.Machine) step.Decision {
 		"permanently lost, set spec.cancel of this operation to true, and create a new operation", m.Name)
 }
 
-func votes(f facts.Cluster, m facts.Machine) bool {
+func isHealthyVoter(f facts.Cluster, m facts.Machine) bool {
 	return slices.ContainsFunc(etcd.Healthy(etcd.Voters(f, "")), func(v facts.View) bool { return v.Machine == m.ID })
 }
 
 // awaitJoin waits until a control plane is a voter in the new etcd cluster. It skips a machine in maintenance mode, which needs the
 // user's confirmation to rejoin.
-func joined(f facts.Cluster, m facts.Machine) step.Decision {
-	if live, reachable := m.Live.Get(); (reachable && live.Mode == facts.Maintenance) || votes(f, m) {
+func awaitJoin(f facts.Cluster, m facts.Machine) step.Decision {
+	if live, reachable := m.Live.Get(); (reachable && live.Mode == facts.Maintenance) || isHealthyVoter(f, m) {
 		return nil
 	}
 	for _, other := range etcd.HealthOf(f).Members {
-		if other.Learner && !other.Serves.IsKnown() { // etcd allows only one learner.
+		if other.Learner && !other.Healthy.IsKnown() { // etcd allows only one learner.
 			return wait("%s is not a voter yet, and no control plane can join while the unreachable etcd member %x is a learner. This is "+
 				"normal while that member starts. If its machine is destroyed, add its name to spec.restore.lost of this operation. Then "+
 				"remove the member: talosctl etcd remove-member %x", m.Name, other.ID, other.ID)

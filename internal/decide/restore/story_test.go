@@ -13,7 +13,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
 
-// TestStories restores etcd in testdata. Run it with -rewrite to write down what is decided now, and commit that only if you understand
+// TestScenarios restores etcd in testdata. Run it with -rewrite to write down what is decided now, and commit that only if you understand
 // what changed and want it.
 //
 //	next [unknown] [named] [lost=cp-2] [wiped=cp-1:boot-1] [founder=cp-1:boot-2] [minutes=20] [behind]
@@ -21,7 +21,7 @@ import (
 //	steps [known]
 //
 // Without the argument copies, every machine has a current copy. A duration is the age of a copy of the serving cluster.
-func TestStories(t *testing.T) {
+func TestScenarios(t *testing.T) {
 	fixture.Stories(t, func(t *testing.T, d *datadriven.TestData, f facts.Cluster, _ facts.MachineID) string {
 		r := read(d)
 		r.Copies = readCopies(d, f)
@@ -33,8 +33,8 @@ func TestStories(t *testing.T) {
 		}
 		switch d := Next(f, r).(type) {
 		case step.Act:
-			if Turn(f, r) != d.Machine {
-				t.Errorf("it is the turn of %s, and the step is for %s", Turn(f, r), d.Machine)
+			if NextMachine(f, r) != d.Machine {
+				t.Errorf("it is the turn of %s, and the step is for %s", NextMachine(f, r), d.Machine)
 			}
 			if err := d.Permit.Check(d.Machine, d.Step, f.TakenAt); err != nil {
 				t.Errorf("the permit is not good: %v", err)
@@ -44,7 +44,7 @@ func TestStories(t *testing.T) {
 			return fmt.Sprintf("wait\n  %s\n", d.Message)
 		case step.Refuse:
 			text := fmt.Sprintf("refuse %s, irreversible: %t\n  %s\n", d.Refusal.Reason, d.Irreversible, d.Refusal.Error())
-			if IsOver(r, d.Refusal) {
+			if IsObsolete(r, d.Refusal) {
 				text += "  it is not needed any more\n"
 			}
 			return text
@@ -81,7 +81,7 @@ func readCopies(d *datadriven.TestData, f facts.Cluster) (all []Copy) {
 	return all
 }
 
-func TestTurn(t *testing.T) {
+func TestNextMachine(t *testing.T) {
 	nobody, err := fixture.Parse("prod declared=1\nw-1 worker")
 	if err != nil {
 		t.Fatal(err)
@@ -90,8 +90,8 @@ func TestTurn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := Restore{Founder: "id-cp-1", Told: "boot-1", At: fixture.TakenAt}
-	if a, b := Turn(nobody, r), Turn(unpacks, r); a != "" || b != "id-cp-1" {
+	r := Restore{RecoveryMachine: "id-cp-1", RecoveryBootID: "boot-1", At: fixture.TakenAt}
+	if a, b := NextMachine(nobody, r), NextMachine(unpacks, r); a != "" || b != "id-cp-1" {
 		t.Errorf("it is the turn of %q where nobody is left, and of %q while that waits", a, b)
 	}
 }
@@ -126,7 +126,7 @@ func read(d *datadriven.TestData) Restore {
 				_, _ = fmt.Sscanf(v, "%d", &seconds) // Stories have numbers here.
 				r.Since = fixture.TakenAt.Add(-time.Duration(seconds) * time.Second)
 			case "founder":
-				r.Founder, r.Told = id, boot
+				r.RecoveryMachine, r.RecoveryBootID = id, boot
 			case "minutes":
 				minutes := 0
 				_, _ = fmt.Sscanf(v, "%d", &minutes) // Stories have numbers here.

@@ -21,7 +21,7 @@ func TestUnknown(t *testing.T) {
 		Decisions: map[string]func(input) fixture.Result{
 			"Next": func(in input) fixture.Result { return fixture.Decided(Next(in.Cluster, in.Args)) },
 			"Judge": func(in input) fixture.Result {
-				return fixture.Decided(step.Refuse{Refusal: Judge(in.Cluster, in.Args)})
+				return fixture.Decided(step.Refuse{Refusal: Validate(in.Cluster, in.Args)})
 			},
 		},
 		Exceptions: unknownExceptions,

@@ -33,7 +33,7 @@ func Includes(m facts.Machine) bool {
 // ProgressOf returns the progress toward a generation of the spec and its Kubernetes version. The facts may be older than that generation.
 // holders are the machines that hold the lock.
 func ProgressOf(f facts.Cluster, generation int64, kubernetes string, holders ...facts.MachineID) Progress {
-	p, hasOldKubelet := Progress{Waits: pacing(f.Pace)}, false
+	p, hasOldKubelet := Progress{Waits: policyWaitReason(f.Rollout)}, false
 	for _, m := range f.Machines {
 		if !Includes(m) {
 			continue
@@ -41,10 +41,10 @@ func ProgressOf(f facts.Cluster, generation int64, kubernetes string, holders ..
 		node, _ := m.Node.Get()
 		behind := compat.Newer(kubernetes, node.KubeletVersion)
 		hasOldKubelet = hasOldKubelet || behind
-		p.Waits, p.Stopped = cmp.Or(p.Waits, m.Config.Unmet), cmp.Or(p.Stopped, m.Config.Stopped)
+		p.Waits, p.Stopped = cmp.Or(p.Waits, m.Config.UnmetCheck), cmp.Or(p.Stopped, m.Config.Stopped)
 		p.count(m, behind, generation, slices.Contains(holders, m.ID))
 	}
-	if held := HoldsKubelets(f, kubernetes); hasOldKubelet && held != "" && p.Waits == "" && len(p.Changing) == 0 {
+	if held := KubeletBlocker(f, kubernetes); hasOldKubelet && held != "" && p.Waits == "" && len(p.Changing) == 0 {
 		p.Waits = fmt.Sprintf("Kubelets are upgraded to Kubernetes %s after all API servers run that version. %s", kubernetes, held)
 	}
 	return p
@@ -61,13 +61,13 @@ func (p *Progress) count(m facts.Machine, hasOldKubelet bool, generation int64, 
 	p.Active = p.Active || uncompared || ((m.Config.Pending || hasOldKubelet) && !m.Config.Reverted)
 	switch {
 	case m.Config.Reverted:
-		p.Failure = cmp.Or(p.Failure, fmt.Sprintf("%s was unhealthy with %s", m.Name, m.Config.With))
+		p.Failure = cmp.Or(p.Failure, fmt.Sprintf("%s was unhealthy with %s", m.Name, m.Config.Description))
 		p.Failed = append(p.Failed, m.Name)
 	case holdsLock:
 		p.Changing = append(p.Changing, m.Name)
 	case isUpdated(m, generation) && !hasOldKubelet:
 		p.Updated++
-	case m.Role == facts.Worker && !up && (m.Node.IsKnown() || m.Config.Away): // An unknown Node does not show that a worker is down.
+	case m.Role == facts.Worker && !up && (m.Node.IsKnown() || m.Config.Unreachable): // An unknown Node does not show that a worker is down.
 		p.Absent++
 	}
 }
@@ -77,14 +77,14 @@ func isUpdated(m facts.Machine, generation int64) bool {
 	return !m.Config.Pending && m.Config.Compared == generation && m.Install.Phase == ""
 }
 
-func pacing(p facts.Pace) string {
+func policyWaitReason(p facts.RolloutPolicy) string {
 	switch {
 	case p.Paused != "":
 		return "Paused: " + p.Paused
-	case p.Closed != "":
-		return "Outside the rollout windows. " + p.Closed
-	case p.Unmet != "":
-		return "A rollout check is failing: " + p.Unmet
+	case p.WindowClosed != "":
+		return "Outside the rollout windows. " + p.WindowClosed
+	case p.UnmetCheck != "":
+		return "A rollout check is failing: " + p.UnmetCheck
 	}
 	return ""
 }

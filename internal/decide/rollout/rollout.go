@@ -24,23 +24,23 @@ import (
 
 // CheckOrder returns a wait if a change may not start on a machine now, or nil. change has the same value on all machines that get the
 // same change.
-func Turn(t step.Target, change string) step.Decision {
-	r := &turn{Target: t, change: change, leaders: leaders(t.Cluster), proven: Together(t.Cluster, t.Machine, change) > 0}
-	return step.First(t.Unpaused, r.held, r.closed, r.unmet, r.blocked, r.failedBefore, r.stopped, r.awaitWorkers, r.order)
+func CheckOrder(t step.Target, change string) step.Decision {
+	r := &candidate{Target: t, change: change, leaders: findLeaders(t.Cluster), proven: MaxConcurrent(t.Cluster, t.Machine, change) > 0}
+	return step.First(t.WaitIfPaused, r.awaitHolds, r.awaitWindow, r.awaitChecks, r.awaitPreflight, r.checkRemovedFailures, r.checkFailures, r.awaitWorkers, r.awaitOrder)
 }
 
 // MaxConcurrent returns how many workers, including this machine, may be updated at the same time. It returns zero if the machine must be
 // updated alone. Each change is applied to a single worker first.
-func Together(f facts.Cluster, m facts.Machine, change string) int {
-	if m.Role != facts.Worker || !proven(f, m, change) {
+func MaxConcurrent(f facts.Cluster, m facts.Machine, change string) int {
+	if m.Role != facts.Worker || !isProven(f, m, change) {
 		return 0
 	}
-	return max(f.Pace.Together, 1)
+	return max(f.Rollout.MaxConcurrent, 1)
 }
 
 // isProven reports whether another worker is healthy with the same change. A worker whose Node was not Ready before the change is no
 // evidence for a worker whose Node is Ready.
-func proven(f facts.Cluster, m facts.Machine, change string) bool {
+func isProven(f facts.Cluster, m facts.Machine, change string) bool {
 	for i := range f.Machines {
 		o := &f.Machines[i]
 		if change != "" && o.Config.Kept == change && o.Role == facts.Worker && o.ID != m.ID &&
@@ -53,9 +53,9 @@ func proven(f facts.Cluster, m facts.Machine, change string) bool {
 
 // maxAheadToPoll is the largest number of machines ahead at which a waiting machine polls for its place in the rollout order. Machines
 // further back wait to be enqueued.
-const few = 5
+const maxAheadToPoll = 5
 
-type turn struct {
+type candidate struct {
 	step.Target
 
 	change string
@@ -65,63 +65,63 @@ type turn struct {
 	proven  bool
 }
 
-func (r *turn) held() step.Decision {
-	return r.Unheld(r.Machine.Name, "Its configuration was not changed")
+func (r *candidate) awaitHolds() step.Decision {
+	return r.WaitIfHeld(r.Machine.Name, "Its configuration was not changed")
 }
 
-func (r *turn) closed() step.Decision {
-	if r.Cluster.Pace.Closed == "" {
+func (r *candidate) awaitWindow() step.Decision {
+	if r.Cluster.Rollout.WindowClosed == "" {
 		return nil
 	}
 	return r.Wait(reasons.OutsideWindow, "Changes start only within spec.forProvider.rollout.windows of TalosCluster %s. %s. Resumes "+
 		"automatically when a window opens",
-		r.Cluster.Name, r.Cluster.Pace.Closed)
+		r.Cluster.Name, r.Cluster.Rollout.WindowClosed)
 }
 
-func (r *turn) unmet() step.Decision {
-	if r.Cluster.Pace.Unmet == "" {
+func (r *candidate) awaitChecks() step.Decision {
+	if r.Cluster.Rollout.UnmetCheck == "" {
 		return nil
 	}
 	return r.Wait(reasons.CheckUnmet, "Changes start only when spec.forProvider.rollout.checks of TalosCluster %s pass: %s. Resumes "+
 		"automatically when the checks pass",
-		r.Cluster.Name, r.Cluster.Pace.Unmet)
+		r.Cluster.Name, r.Cluster.Rollout.UnmetCheck)
 }
 
 // awaitPreflight waits until the upgrade preflight checks pass. Without them, a problem would show only when an upgraded machine fails to
 // start.
-func (r *turn) blocked() step.Decision {
-	if r.Cluster.Pace.Blocked == "" {
+func (r *candidate) awaitPreflight() step.Decision {
+	if r.Cluster.Rollout.Blocked == "" {
 		return nil
 	}
 	return r.Wait(reasons.CheckUnmet, "The upgrade of TalosCluster %s is blocked by a preflight check: %s. Resumes automatically "+
 		"when the check passes",
-		r.Cluster.Name, r.Cluster.Pace.Blocked)
+		r.Cluster.Name, r.Cluster.Rollout.Blocked)
 }
 
 // checkRemovedFailures blocks a change on all machines after a machine that failed with that change was removed.
-func (r *turn) failedBefore() step.Decision {
+func (r *candidate) checkRemovedFailures() step.Decision {
 	for _, f := range r.Cluster.FailedChanges {
 		if f.Change == r.change {
 			return r.Wait(reasons.RolloutStopped, "The rollout is stopped: %s was removed before it became healthy with %s. "+
 				"Correct the spec. Or, to continue with the same change, set the annotation ichor.maesh.dev/retry of TalosCluster %s to a new value",
-				f.Machine, f.With, r.Cluster.Name)
+				f.Machine, f.Description, r.Cluster.Name)
 		}
 	}
 	return nil
 }
 
 // checkFailures blocks the rollout if another machine was unhealthy with the change, or has been unreachable since it received a change.
-func (r *turn) stopped() step.Decision {
+func (r *candidate) checkFailures() step.Decision {
 	for i := range r.Cluster.Machines { // Avoid copies: there can be thousands of large entries.
 		o := &r.Cluster.Machines[i]
 		switch {
-		case !r.counts(o):
-		case r.failed(o):
+		case !r.participates(o):
+		case r.hasFailed(o):
 			return r.Wait(reasons.WaitingForTurn, "%s was unhealthy with %s, so the change is not applied to any other machine. Check the "+
-				"ConfigApplied condition of TalosMachine %[1]s, and correct the spec", o.Name, o.Config.With)
-		case o.Config.Given && !r.isThere(o):
+				"ConfigApplied condition of TalosMachine %[1]s, and correct the spec", o.Name, o.Config.Description)
+		case o.Config.Unverified && !r.isAvailable(o):
 			return r.Wait(reasons.WaitingForTurn, "%s received %s and is unreachable, so the change is not applied to any other machine. "+
-				"Check the ConfigApplied condition of TalosMachine %[1]s, and bring the machine back online", o.Name, o.Config.With)
+				"Check the ConfigApplied condition of TalosMachine %[1]s, and bring the machine back online", o.Name, o.Config.Description)
 		}
 	}
 	return nil
@@ -129,15 +129,15 @@ func (r *turn) stopped() step.Decision {
 
 // hasFailed reports whether a machine has failed with this change, regardless of its current state, or with the spec of its last
 // comparison. The second case counts only for an available machine, because an unavailable machine cannot be compared again.
-func (r *turn) failed(o *facts.Machine) bool {
-	return (r.change != "" && o.Config.Failed == r.change) || (o.Config.Reverted && r.isThere(o))
+func (r *candidate) hasFailed(o *facts.Machine) bool {
+	return (r.change != "" && o.Config.Failed == r.change) || (o.Config.Reverted && r.isAvailable(o))
 }
 
 // awaitWorkers blocks a control plane until every worker has the desired configuration, if workers are updated first. Unlike awaitOrder,
 // it also waits for workers that are on hold, paused, unreachable or being removed, because changing a control plane would disconnect
 // their kubelets.
-func (r *turn) awaitWorkers() step.Decision {
-	if !r.Cluster.Pace.WorkersFirst || r.Machine.Role == facts.Worker || r.Machine.Config.Given {
+func (r *candidate) awaitWorkers() step.Decision {
+	if !r.Cluster.Rollout.WorkersFirst || r.Machine.Role == facts.Worker || r.Machine.Config.Unverified {
 		return nil
 	}
 	for i := range r.Cluster.Machines {
@@ -151,19 +151,19 @@ func (r *turn) awaitWorkers() step.Decision {
 }
 
 // needsChange reports whether a machine is not known to be healthy with the desired configuration.
-func (r *turn) needsChange(o *facts.Machine) bool {
-	return o.Config.Pending || o.Config.Given || o.Config.Compared != r.Cluster.Generation
+func (r *candidate) needsChange(o *facts.Machine) bool {
+	return o.Config.Pending || o.Config.Unverified || o.Config.Compared != r.Cluster.Generation
 }
 
 // awaitOrder waits for the machines that are ahead in the rollout order. Workers do not wait for each other once one of them is healthy
 // with the same change.
-func (r *turn) order() step.Decision {
+func (r *candidate) awaitOrder() step.Decision {
 	var first *facts.Machine
 	ahead := 0
 	for i := range r.Cluster.Machines {
 		o := &r.Cluster.Machines[i]
-		held := len(o.Holds) > 0 && !o.Config.Given // A hold can last indefinitely.
-		if (o.Role == facts.Worker && r.proven) || !r.needsChange(o) || held || !r.counts(o) || !r.isThere(o) || r.compare(o, &r.Machine) > 0 {
+		held := len(o.Holds) > 0 && !o.Config.Unverified // A hold can last indefinitely.
+		if (o.Role == facts.Worker && r.proven) || !r.needsChange(o) || held || !r.participates(o) || !r.isAvailable(o) || r.compare(o, &r.Machine) > 0 {
 			continue
 		}
 		ahead++
@@ -174,26 +174,26 @@ func (r *turn) order() step.Decision {
 	if first == nil {
 		return nil
 	}
-	return step.Wait{Reason: reasons.WaitingForTurn, Next: ahead <= few, Message: first.Name + " is updated first. Resumes " +
+	return step.Wait{Reason: reasons.WaitingForTurn, Next: ahead <= maxAheadToPoll, Message: first.Name + " is updated first. Resumes " +
 		"automatically when that machine is healthy with the desired configuration. The ConfigApplied condition of its TalosMachine " +
 		"shows its progress"}
 }
 
 // participates reports whether another machine takes part in the rollout. A machine that is being removed, paused or observe-only does
 // not.
-func (r *turn) counts(o *facts.Machine) bool {
+func (r *candidate) participates(o *facts.Machine) bool {
 	return o.ID != r.Machine.ID && o.Approved && !o.Deleting && !o.Removed && !o.Config.Frozen
 }
 
 // isAvailable reports whether a machine can be updated. The rollout does not wait for a machine that was unavailable before it received a
 // change. A worker is queried directly only if it has received a change, and never for the cached cluster state.
-func (r *turn) isThere(o *facts.Machine) bool {
+func (r *candidate) isAvailable(o *facts.Machine) bool {
 	node, known := o.Node.Get()
 	switch {
-	case o.Role == facts.Worker && !o.Config.Given: // A failed change keeps stopping the rollout while the Node is unknown.
-		return (node.Ready || node.ReportsNotReady || (!known && o.Config.Reverted)) && !o.Config.Away
+	case o.Role == facts.Worker && !o.Config.Unverified: // A failed change keeps stopping the rollout while the Node is unknown.
+		return (node.Ready || node.ReportsNotReady || (!known && o.Config.Reverted)) && !o.Config.Unreachable
 	case o.Role == facts.Worker && r.Cluster.Source == facts.Cache:
-		return !o.Config.Away // Ignore the Node: among dozens of workers, some kubelet is always restarting.
+		return !o.Config.Unreachable // Ignore the Node: among dozens of workers, some kubelet is always restarting.
 	}
 	live, reachable := o.Live.Get()
 	return reachable && live.Mode == facts.Configured && guard.Identity(r.Cluster, o.ID) == nil
@@ -202,31 +202,31 @@ func (r *turn) isThere(o *facts.Machine) bool {
 // compare sorts two machines in rollout order. A machine that has received a change is first, even if etcd leadership has moved or
 // another machine has returned. If its lock was lost, only this rule keeps the change from reaching a second machine. A machine whose
 // drain timed out is retried after the machines that have not been tried since.
-func (r *turn) compare(a, b *facts.Machine) int {
+func (r *candidate) compare(a, b *facts.Machine) int {
 	return cmp.Or(
-		cmp.Compare(waits(a), waits(b)), r.compareRoles(a, b), a.Config.Postponed.Compare(b.Config.Postponed),
-		cmp.Compare(r.leads(a), r.leads(b)), cmp.Compare(a.Name, b.Name),
+		cmp.Compare(progressRank(a), progressRank(b)), r.compareRoles(a, b), a.Config.Postponed.Compare(b.Config.Postponed),
+		cmp.Compare(r.leaderRank(a), r.leaderRank(b)), cmp.Compare(a.Name, b.Name),
 	)
 }
 
 // compareRoles sorts control planes before workers, unless workers are updated first.
-func (r *turn) compareRoles(a, b *facts.Machine) int {
-	if r.Cluster.Pace.WorkersFirst {
+func (r *candidate) compareRoles(a, b *facts.Machine) int {
+	if r.Cluster.Rollout.WorkersFirst {
 		return cmp.Compare(b.Role, a.Role)
 	}
 	return cmp.Compare(a.Role, b.Role)
 }
 
 // progressRank returns 0 for a machine that has received a change and is not yet known to be healthy with it, and 1 otherwise.
-func waits(m *facts.Machine) int {
-	if m.Config.Given {
+func progressRank(m *facts.Machine) int {
+	if m.Config.Unverified {
 		return 0
 	}
 	return 1
 }
 
 // leaderRank returns 1 for the machine that runs the etcd leader, and 0 otherwise.
-func (r *turn) leads(m *facts.Machine) int {
+func (r *candidate) leaderRank(m *facts.Machine) int {
 	if slices.Contains(r.leaders, m.ID) {
 		return 1
 	}
@@ -234,7 +234,7 @@ func (r *turn) leads(m *facts.Machine) int {
 }
 
 // findLeaders returns the machines that healthy etcd members report as their leader.
-func leaders(f facts.Cluster) []facts.MachineID {
+func findLeaders(f facts.Cluster) []facts.MachineID {
 	var all []facts.MachineID
 	for _, v := range etcd.Healthy(f.Etcd.Views) {
 		if owner, known := etcd.Owner(f, v.Leader); known {

@@ -13,11 +13,11 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
 
-// TestStories asks every machine of a cluster at the same moment whether it is its turn. Run it with -rewrite to write down what is
+// TestScenarios asks every machine of a cluster at the same moment whether it is its turn. Run it with -rewrite to write down what is
 // decided now, and commit that only if you understand what changed and want it.
-func TestStories(t *testing.T) {
+func TestScenarios(t *testing.T) {
 	fixture.Stories(t, func(t *testing.T, d *datadriven.TestData, f facts.Cluster, _ facts.MachineID) string {
-		f.Pace.Together = cmp.Or(f.Pace.Together, 3)
+		f.Rollout.MaxConcurrent = cmp.Or(f.Rollout.MaxConcurrent, 3)
 		var names, answers []string
 		for _, m := range f.Machines {
 			if !m.Config.Pending && d.Cmd != "all" {
@@ -31,10 +31,10 @@ func TestStories(t *testing.T) {
 
 // ask a machine whether it is its turn.
 func ask(f facts.Cluster, m facts.Machine, change string) string {
-	if wait, ok := Turn(step.Look(f, m), change).(step.Wait); ok {
+	if wait, ok := CheckOrder(step.NewTarget(f, m), change).(step.Wait); ok {
 		return fmt.Sprintf("waits: %s\n  %s\n", wait.Reason, wait.Message)
 	}
-	if n := Together(f, m, change); n > 0 {
+	if n := MaxConcurrent(f, m, change); n > 0 {
 		return fmt.Sprintf("begins, with others: %d in all\n", n)
 	}
 	return "begins\n"

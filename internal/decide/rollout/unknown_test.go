@@ -18,7 +18,7 @@ func TestUnknown(t *testing.T) {
 		Args: func(_ *testing.T, d *datadriven.TestData, _ facts.Cluster) []string { return []string{d.Cmd} },
 		Decisions: map[string]func(input) fixture.Result{
 			"Turn": func(in input) fixture.Result {
-				return fixture.Decided(Turn(step.Look(in.Cluster, in.Machine()), in.Args))
+				return fixture.Decided(CheckOrder(step.NewTarget(in.Cluster, in.Machine()), in.Args))
 			},
 		},
 		Exceptions: unknownExceptions,
@@ -33,7 +33,7 @@ var unknownExceptions = []fixture.Exception[string]{
 		From:      []string{"wait WaitingForTurn"},
 		To:        []string{"allow"},
 		When: func(_ input, owner facts.Machine) bool {
-			return !owner.Config.Given && (!owner.Config.Reverted || owner.Role == facts.ControlPlane)
+			return !owner.Config.Unverified && (!owner.Config.Reverted || owner.Role == facts.ControlPlane)
 		},
 	},
 	{
@@ -43,7 +43,7 @@ var unknownExceptions = []fixture.Exception[string]{
 		From:      []string{"wait WaitingForTurn"},
 		To:        []string{"allow"},
 		When: func(in input, _ facts.Machine) bool {
-			return len(leaders(in.Cluster)) == 0
+			return len(findLeaders(in.Cluster)) == 0
 		},
 	},
 }

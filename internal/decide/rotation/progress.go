@@ -17,23 +17,23 @@ type Progress struct {
 }
 
 // incompleteReason returns why the machine is not verified to stay in a phase after a reboot, or an empty string.
-func (p Progress) lacks(phase string) string {
+func (p Progress) incompleteReason(phase string) string {
 	running, isRunningKnown := p.Running.Get()
 	disk, isDiskKnown := p.Disk.Get()
 	switch {
 	case !isRunningKnown:
 		return "its running configuration is unknown: " + p.Running.Why()
 	case running != phase:
-		return "it runs " + describe(running)
+		return "it runs " + describePhase(running)
 	case !isDiskKnown:
 		return "the configuration on its disk is unknown: " + p.Disk.Why()
 	case disk != phase:
-		return "its disk has " + describe(disk)
+		return "its disk has " + describePhase(disk)
 	}
 	return ""
 }
 
-func describe(phase string) string {
+func describePhase(phase string) string {
 	if phase == "" {
 		return "a configuration without the new CA"
 	}
@@ -59,7 +59,7 @@ func NeedsAcceptAgain(f facts.Cluster, r Rotation) (facts.Machine, bool) {
 func (r Rotation) mayLackNewCA(m facts.Machine) bool {
 	running, known := r.Progress[m.ID].Running.Get()
 	if !known {
-		return r.Of == "Talos" && m.Role == facts.Worker && m.Config.Away
+		return r.Of == "Talos" && m.Role == facts.Worker && m.Config.Unreachable
 	}
 	return running == ""
 }

@@ -29,7 +29,7 @@ type Rotation struct {
 	// Of names the CA to rotate. Other names a different CA whose rotation is already in progress, if any.
 	Of, Other string
 	// UserCredentials is true if the provider connects to machines with credentials that the user supplied.
-	Given bool
+	UserCredentials bool
 	// Phase is the recorded phase. It is empty before the first phase. Ended is true after the last phase.
 	Phase string
 	Ended bool
@@ -63,14 +63,14 @@ func (r Rotation) Steps() []string {
 }
 
 // Validate returns a refusal if the rotation cannot start now, or nil.
-func Judge(f facts.Cluster, r Rotation, others []facts.Operation) *guard.Refusal {
+func Validate(f facts.Cluster, r Rotation, others []facts.Operation) *guard.Refusal {
 	switch {
 	case r.Phase != "": // A rotation in progress continues unless another operation is unfinished.
-		return operation.Unfinished(others, false)
+		return operation.CheckUnfinished(others, false)
 	case r.Of == Etcd:
 		return guard.Refuse(reasons.NotOffered, "Create a new cluster if you need a different etcd CA",
 			"Talos does not support rotating the etcd CA")
-	case r.Given && r.Of == "Talos":
+	case r.UserCredentials && r.Of == "Talos":
 		return guard.Refuse(
 			reasons.CredentialsGiven,
 			"Set spec.credentials.source of the ProviderConfig to None, so that the provider issues its own credentials from the cluster "+
@@ -101,7 +101,7 @@ func Judge(f facts.Cluster, r Rotation, others []facts.Operation) *guard.Refusal
 			return guard.Refuse(reasons.NotRolledOut, "Add Update to its spec.managementPolicies, and remove the annotation "+
 				"crossplane.io/paused",
 				"Cannot rotate the CA: TalosMachine %s is paused or does not allow updates, so it would not receive the new CA", m.Name)
-		case behind(f, m):
+		case isOutOfDate(f, m):
 			return guard.Refuse(reasons.NotRolledOut, "Check the ConfigApplied condition of its TalosMachine. Resumes automatically when "+
 				"the machine is up to date",
 				"Cannot rotate the CA: %s does not run the desired configuration", m.Name)
@@ -116,8 +116,8 @@ func Targets(f facts.Cluster) []facts.Machine {
 }
 
 // isOutOfDate reports whether a machine is not known to be healthy with the current spec.
-func behind(f facts.Cluster, m facts.Machine) bool {
-	return m.Config.Pending || m.Config.Given || m.Config.Compared != f.Generation
+func isOutOfDate(f facts.Cluster, m facts.Machine) bool {
+	return m.Config.Pending || m.Config.Unverified || m.Config.Compared != f.Generation
 }
 
 // Next returns the next step of the rotation.
@@ -127,12 +127,12 @@ func Next(f facts.Cluster, r Rotation) step.Decision {
 		return step.Done{}
 	}
 	if r.Phase == "" {
-		if refusal := Judge(f, r, nil); refusal != nil {
-			return step.Refuse{Refusal: refusal, Lock: step.GiveBack}
+		if refusal := Validate(f, r, nil); refusal != nil {
+			return step.Refuse{Refusal: refusal, Lock: step.ReleaseLock}
 		}
 	}
 	if m, repeats := NeedsAcceptAgain(f, r); repeats {
-		return step.Look(f, all[0]).Act(step.Rotate, "%s may have booted without the new CA. Repeating phase Accept", m.Name)
+		return step.NewTarget(f, all[0]).Act(step.Rotate, "%s may have booted without the new CA. Repeating phase Accept", m.Name)
 	}
 	for _, m := range all {
 		if d := r.awaitMachine(f, m); d != nil {
@@ -140,40 +140,40 @@ func Next(f facts.Cluster, r Rotation) step.Decision {
 		}
 	}
 	if r.Phase != "" && r.Unpublished != "" { // Clients need the new CA before the next phase, or they would not trust the machines.
-		return waits("Phase %s: waiting until the connection Secret has the credentials for this phase (%s). If the Secret is not "+
+		return wait("Phase %s: waiting until the connection Secret has the credentials for this phase (%s). If the Secret is not "+
 			"updated, check the conditions of TalosCluster %s", r.Phase, r.Unpublished, f.Name)
 	}
-	return step.Look(f, all[0]).Act(step.Rotate, "Every machine is ready for the next phase of the rotation")
+	return step.NewTarget(f, all[0]).Act(step.Rotate, "Every machine is ready for the next phase of the rotation")
 }
 
 // awaitMachine waits until a machine runs the current phase and has it on its disk.
 func (r Rotation) awaitMachine(f facts.Cluster, m facts.Machine) step.Decision {
-	why := r.lacks(f, m)
+	why := r.incompleteReason(f, m)
 	switch {
 	case why == "":
 		return nil
 	case m.Config.Frozen:
-		return waits("Phase %s: %s has not completed this phase (%s), and is paused or does not allow updates. Add Update to its "+
+		return wait("Phase %s: %s has not completed this phase (%s), and is paused or does not allow updates. Add Update to its "+
 			"spec.managementPolicies, and remove the annotation crossplane.io/paused", r.Phase, m.Name, why)
 	}
-	return waits("Phase %s: waiting until %s runs this phase and has it on disk (%s). If this persists, check the ConfigApplied "+
+	return wait("Phase %s: waiting until %s runs this phase and has it on disk (%s). If this persists, check the ConfigApplied "+
 		"condition of its TalosMachine", r.Phase, m.Name, why)
 }
 
 // incompleteReason returns why a machine has not completed the current phase, or an empty string.
-func (r Rotation) lacks(f facts.Cluster, m facts.Machine) string {
+func (r Rotation) incompleteReason(f facts.Cluster, m facts.Machine) string {
 	if r.Phase == "" {
 		return "" // Validate has already checked the machines.
 	}
-	if behind(f, m) {
+	if isOutOfDate(f, m) {
 		return "it does not run the desired configuration yet"
 	}
 	if why, missing := r.Missing[m.ID]; missing {
 		return cmp.Or(why, "it is unreachable")
 	}
-	return r.Progress[m.ID].lacks(r.Phase)
+	return r.Progress[m.ID].incompleteReason(r.Phase)
 }
 
-func waits(format string, args ...any) step.Decision {
-	return step.Wait{Reason: reasons.RotatingCA, Lock: step.GiveBack, Message: fmt.Sprintf(format, args...)}
+func wait(format string, args ...any) step.Decision {
+	return step.Wait{Reason: reasons.RotatingCA, Lock: step.ReleaseLock, Message: fmt.Sprintf(format, args...)}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
 
-// TestStories rotates the authority in testdata. Run it with -rewrite to write down what is decided now, and commit that only if you
+// TestScenarios rotates the authority in testdata. Run it with -rewrite to write down what is decided now, and commit that only if you
 // understand what changed and want it.
 //
 //	judge begins beside a reboot, with the same arguments
@@ -22,12 +22,12 @@ import (
 //	     [runs=w-1:Accept] [disk=(w-1:Old, cp-1:?)] [unread=w-1] [away=w-1]
 //
 // Machines run the phase and have it on their disks, unless runs or disk specifies another phase, Old (no new CA) or ? (unknown).
-func TestStories(t *testing.T) {
+func TestScenarios(t *testing.T) {
 	fixture.Stories(t, func(t *testing.T, d *datadriven.TestData, f facts.Cluster, _ facts.MachineID) string {
 		r := Rotation{Of: "Talos", Missing: map[facts.MachineID]string{}}
 		for _, a := range d.CmdArgs {
 			r.Ended, r.Stopped = r.Ended || a.Key == "ended", r.Stopped || a.Key == "stopped"
-			r.Given = r.Given || a.Key == "given"
+			r.UserCredentials = r.UserCredentials || a.Key == "given"
 			if a.Key == "unpublished" {
 				r.Unpublished = "it has those of the earlier one"
 			}
@@ -42,13 +42,13 @@ func TestStories(t *testing.T) {
 				case "missing":
 					r.Missing[facts.MachineID("id-"+v)] = "connection refused"
 				case "away":
-					f.Machines[slices.IndexFunc(f.Machines, func(m facts.Machine) bool { return m.Name == v })].Config.Away = true
+					f.Machines[slices.IndexFunc(f.Machines, func(m facts.Machine) bool { return m.Name == v })].Config.Unreachable = true
 				}
 			}
 		}
 		r.Unverified, r.Progress = d.HasArg("unverified"), progressOf(d, f, r.Phase)
 		if d.Cmd == "judge" {
-			return Judge(f, r, []facts.Operation{{Name: "weekly", Kind: "Reboot", Phase: "Running"}}).Error() + "\n"
+			return Validate(f, r, []facts.Operation{{Name: "weekly", Kind: "Reboot", Phase: "Running"}}).Error() + "\n"
 		}
 		switch d := Next(f, r).(type) {
 		case step.Act:

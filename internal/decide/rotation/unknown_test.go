@@ -32,7 +32,7 @@ func TestUnknown(t *testing.T) {
 		Decisions: map[string]func(input) fixture.Result{
 			"Next": func(in input) fixture.Result { return fixture.Decided(Next(in.Cluster, in.Args)) },
 			"Judge": func(in input) fixture.Result {
-				return fixture.Decided(step.Refuse{Refusal: Judge(in.Cluster, in.Args, nil)})
+				return fixture.Decided(step.Refuse{Refusal: Validate(in.Cluster, in.Args, nil)})
 			},
 		},
 		Exceptions: unknownExceptions,

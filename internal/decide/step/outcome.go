@@ -22,11 +22,11 @@ type Outcome struct {
 	// Irreversible is true after the point of no return.
 	Irreversible bool
 	// Observed holds the facts that the decision was based on. It has no machines if the reconcile ended before the decision.
-	Seen facts.Cluster
+	Observed facts.Cluster
 	// Elsewhere is true if another process is running the same disruption. This process then retries with backoff.
 	Elsewhere bool
 	// LastCallErr is the error of the last background call of the disruption. It does not prove that the call had no effect.
-	Before error
+	LastCallErr error
 }
 
 // A Result classifies an Outcome.

@@ -73,7 +73,7 @@ func TestCheck(t *testing.T) {
 func TestOnlyUncachedFactsAuthorize(t *testing.T) {
 	now := time.Unix(1, 0)
 	for _, source := range []facts.Source{"", facts.Survey, facts.Objects, facts.Cache, facts.Status} {
-		a := Look(facts.Cluster{Source: source, TakenAt: now}, facts.Machine{ID: "a"}).Act(Reset, "")
+		a := NewTarget(facts.Cluster{Source: source, TakenAt: now}, facts.Machine{ID: "a"}).Act(Reset, "")
 		if err := a.Permit.Check("a", Reset, now); (err == nil) != (source == facts.Survey) {
 			t.Errorf("Check(...) of a permit from source %q: %v", source, err)
 		}

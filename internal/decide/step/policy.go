@@ -26,5 +26,5 @@ func EnforcePolicy(f facts.Cluster, d Decision, access facts.Access) Decision {
 	if refusal == nil {
 		return d
 	}
-	return Look(f, m).Settle(Refuse{Refusal: refusal}, false, false)
+	return NewTarget(f, m).SetLockAction(Refuse{Refusal: refusal}, false, false)
 }

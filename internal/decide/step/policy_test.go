@@ -32,7 +32,7 @@ func TestEnforcePolicy(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			d := step.EnforcePolicy(f, step.Look(f, f.Machines[0]).Act(tc.step, "step"), tc.access)
+			d := step.EnforcePolicy(f, step.NewTarget(f, f.Machines[0]).Act(tc.step, "step"), tc.access)
 			if got := fixture.Decided(d); got != tc.want {
 				t.Errorf("got %q, want %q", got, tc.want)
 			}

@@ -22,11 +22,11 @@ const (
 	// Confirm makes the desired configuration permanent after the machine has passed its health checks.
 	Confirm Step = "Confirm"
 	// Revert cancels a configuration that is in try mode, because the desired configuration has changed.
-	TakeBack Step = "TakeBack"
+	Revert Step = "TakeBack"
 	// Discard removes the record of a Talos upgrade that was withdrawn before the machine booted it.
 	Discard Step = "Discard"
 	// RecordFailure records that the machine failed its health checks after a change.
-	GiveUp Step = "GiveUp"
+	RecordFailure Step = "GiveUp"
 	// Stage writes the declared configuration to disk, for the next boot.
 	Stage Step = "Stage"
 	// InstallTalos installs another Talos version next to the running one, for the next boot.
@@ -52,7 +52,7 @@ const (
 	// Bootstrap bootstraps etcd on the machine.
 	Bootstrap Step = "Bootstrap"
 	// RecordBoot records the boot ID of the machine before an operation reboots it or shuts it down.
-	Note Step = "Note"
+	RecordBoot Step = "Note"
 	// Reboot restarts the machine.
 	Reboot Step = "Reboot"
 	// Defragment releases the unused disk space of the machine's etcd member.
@@ -144,7 +144,7 @@ const (
 	// Keep retains the lock, because work is in progress that must not overlap with another disruption.
 	Keep Lock = 1 + iota
 	// ReleaseLock releases the lock, because no work has started and the wait may depend on another disruption.
-	GiveBack
+	ReleaseLock
 	// Undo reverts the work that has started, and then releases the lock.
 	Undo
 	// Lend releases the lock after the point of no return, because the remaining work is recorded and is safe to overlap with other

@@ -17,16 +17,16 @@ type Target struct {
 	Cluster facts.Cluster
 	Machine facts.Machine
 	// Live is the state that the machine reports. It is only valid if Reachable is true.
-	Live    facts.Live
-	Answers bool
+	Live      facts.Live
+	Reachable bool
 	// Etcd is the etcd membership of the machine.
 	Etcd etcd.Finding
 }
 
 // NewTarget returns the Target for machine m in cluster f.
-func Look(f facts.Cluster, m facts.Machine) Target {
+func NewTarget(f facts.Cluster, m facts.Machine) Target {
 	t := Target{Cluster: f, Machine: m, Etcd: etcd.Find(f, m)}
-	t.Live, t.Answers = m.Live.Get()
+	t.Live, t.Reachable = m.Live.Get()
 	return t
 }
 
@@ -65,13 +65,13 @@ func (t Target) Cordon() Decision {
 func (t Target) Drain() Decision {
 	alone := !slices.ContainsFunc(t.Cluster.Machines, func(m facts.Machine) bool { return m.ID != t.Machine.ID && m.Approved && !m.Removed })
 	if n := t.node(); len(n.Evictable) > 0 && !alone {
-		return t.Act(Drain, "Draining Node %s; remaining pods (%d): %s", n.Name, len(n.Evictable), Some(n.Evictable))
+		return t.Act(Drain, "Draining Node %s; remaining pods (%d): %s", n.Name, len(n.Evictable), Summarize(n.Evictable))
 	}
 	return nil
 }
 
 // WaitForVolumes waits until all volumes are detached from the Node.
-func (t Target) Volumes() Decision {
+func (t Target) WaitForVolumes() Decision {
 	n := t.node()
 	if len(n.Attached) == 0 {
 		return nil
@@ -81,21 +81,21 @@ func (t Target) Volumes() Decision {
 		"Waiting until the volumes of Node %s are detached: %s. If a volume stays attached, check which pod uses it, or delete its "+
 			"VolumeAttachment",
 		n.Name,
-		Some(n.Attached),
+		Summarize(n.Attached),
 	)
 }
 
 // WaitIfPaused waits while the rollout is paused, or while WaitIfSuspended waits.
-func (t Target) Unpaused() Decision {
-	if t.Cluster.Pace.Paused == "" {
-		return t.Unsuspended()
+func (t Target) WaitIfPaused() Decision {
+	if t.Cluster.Rollout.Paused == "" {
+		return t.WaitIfSuspended()
 	}
 	return t.Wait(reasons.RolloutPaused, "TalosCluster %s is paused: %s. Resumes automatically when spec.forProvider.rollout.paused "+
-		"is removed", t.Cluster.Name, t.Cluster.Pace.Paused)
+		"is removed", t.Cluster.Name, t.Cluster.Rollout.Paused)
 }
 
 // WaitIfSuspended waits while the TalosCluster or its topology has the Crossplane pause annotation.
-func (t Target) Unsuspended() Decision {
+func (t Target) WaitIfSuspended() Decision {
 	if refusal := guard.Suspended(t.Cluster); refusal != nil {
 		return t.Wait(refusal.Reason, "%s", refusal.Error())
 	}
@@ -104,25 +104,25 @@ func (t Target) Unsuspended() Decision {
 
 // WaitForChecks waits until the rollout checks pass. A machine whose Node is missing or not Ready does not wait: it provides no capacity,
 // and it may be the reason why a check fails.
-func (t Target) Checked() Decision {
+func (t Target) WaitForChecks() Decision {
 	node, known := t.Machine.Node.Get()
-	if t.Cluster.Pace.Unmet == "" || (known && !node.Ready) || etcd.Fails(t.Cluster, t.Machine) {
+	if t.Cluster.Rollout.UnmetCheck == "" || (known && !node.Ready) || etcd.IsUnhealthy(t.Cluster, t.Machine) {
 		return nil
 	}
 	return t.Wait(reasons.CheckUnmet, "%s is not disrupted while a check in spec.forProvider.rollout.checks of TalosCluster %s fails: %s. "+
 		"Resumes automatically when the check passes. To proceed without it, remove the check",
-		t.Machine.Name, t.Cluster.Name, t.Cluster.Pace.Unmet)
+		t.Machine.Name, t.Cluster.Name, t.Cluster.Rollout.UnmetCheck)
 }
 
 // WaitIfHeld waits while the machine has a hold. In the message, subject names the work or machine on hold, and effect describes the
 // consequence.
-func (t Target) Unheld(subject, effect string) Decision {
+func (t Target) WaitIfHeld(subject, effect string) Decision {
 	if len(t.Machine.Holds) == 0 {
 		return nil
 	}
 	holds := make([]string, 0, len(t.Machine.Holds))
 	for _, h := range t.Machine.Holds {
-		holds = append(holds, fmt.Sprintf("%s (%s)", h.Who, h.Why))
+		holds = append(holds, fmt.Sprintf("%s (%s)", h.Owner, h.Reason))
 	}
 	return t.Wait(reasons.Held, "%s is on hold: %s. %s. Resumes automatically when the annotation hold.ichor.maesh.dev/<who> is "+
 		"removed",
@@ -130,15 +130,15 @@ func (t Target) Unheld(subject, effect string) Decision {
 }
 
 // IsLeader reports whether any voter reports the machine's etcd member as the leader.
-func (t Target) Leads() bool {
+func (t Target) IsLeader() bool {
 	return t.Etcd.State == etcd.Listed &&
 		slices.ContainsFunc(etcd.Voters(t.Cluster, ""), func(v facts.View) bool { return v.Leader == t.Etcd.Member.ID })
 }
 
 // MoveLeadership returns a MoveLeadership step if the machine is the etcd leader. Without it, etcd would be unavailable during an
 // election.
-func (t Target) Leadership() Decision {
-	if t.Leads() {
+func (t Target) MoveLeadership() Decision {
+	if t.IsLeader() {
 		return t.Act(MoveLeadership, "Transferring etcd leadership away from %s", t.Machine.Name)
 	}
 	return nil
@@ -147,17 +147,17 @@ func (t Target) Leadership() Decision {
 // SetLockAction sets how a wait or a refusal handles the cluster lock. After work has started, a wait keeps the lock until the machine is
 // healthy, so that no other machine is disrupted. The lock is released if the change was postponed, or if the control plane count is
 // even, because holding it would block the fix.
-func (t Target) Settle(d Decision, underway, postponed bool) Decision {
+func (t Target) SetLockAction(d Decision, underway, postponed bool) Decision {
 	node, known := t.Machine.Node.Get()
-	release := GiveBack
-	if node.Ours || (!known && underway) {
+	release := ReleaseLock
+	if node.OwnCordon || (!known && underway) {
 		release = Undo
 	}
 	switch d := d.(type) {
 	case Wait:
 		switch {
 		case d.Lock != 0:
-		case !postponed && d.Reason != reasons.ClusterTransitioning && (underway || node.Ours):
+		case !postponed && d.Reason != reasons.ClusterTransitioning && (underway || node.OwnCordon):
 			d.Lock = Keep
 		default:
 			d.Lock = release
@@ -172,7 +172,7 @@ func (t Target) Settle(d Decision, underway, postponed bool) Decision {
 }
 
 // WaitForNode waits until the machine's Node is known.
-func (t Target) NodeKnown() Decision {
+func (t Target) WaitForNode() Decision {
 	if t.Machine.Node.IsKnown() {
 		return nil
 	}
@@ -180,7 +180,7 @@ func (t Target) NodeKnown() Decision {
 }
 
 // Summarize joins the first five names and counts the rest, which keeps condition messages readable.
-func Some(names []string) string {
+func Summarize(names []string) string {
 	const limit = 5
 	if len(names) <= limit {
 		return strings.Join(names, ", ")

@@ -48,7 +48,7 @@ func KubeletNotice(f facts.Cluster, kubelet, desired string) string {
 	if !compat.Newer(desired, kubelet) {
 		return ""
 	}
-	held := rollout.HoldsKubelets(f, desired)
+	held := rollout.KubeletBlocker(f, desired)
 	return strings.TrimSpace(
 		fmt.Sprintf("The kubelet is upgraded to Kubernetes %s after all API servers run that version. %s", desired, held),
 	)

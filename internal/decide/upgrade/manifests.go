@@ -52,13 +52,13 @@ func NextManifests(f facts.Cluster, recorded string, p rollout.Progress) Manifes
 // because the Ready condition of the TalosCluster already reports the outage.
 func SyncManifests(f facts.Cluster, p rollout.Progress) step.Decision {
 	if !p.IsSettled() {
-		return step.Wait{Message: "The rollout is not complete", Lock: step.GiveBack}
+		return step.Wait{Message: "The rollout is not complete", Lock: step.ReleaseLock}
 	}
 	for _, m := range f.Machines {
 		live, reachable := m.Live.Get()
 		if m.IsApprovedControlPlane() && !m.Deleting && reachable && live.Mode == facts.Configured && guard.Identity(f, m.ID) == nil {
-			return step.Look(f, m).Act(step.SyncManifests, "Applying the bootstrap manifests from %s", m.Name)
+			return step.NewTarget(f, m).Act(step.SyncManifests, "Applying the bootstrap manifests from %s", m.Name)
 		}
 	}
-	return step.Wait{Message: "No configured control plane is reachable", Lock: step.GiveBack}
+	return step.Wait{Message: "No configured control plane is reachable", Lock: step.ReleaseLock}
 }

@@ -33,10 +33,10 @@ type Findings struct {
 func PreflightFor(f facts.Cluster, m facts.Machine, desired Versions, changesSchematic bool, running []string) (Preflight, bool) {
 	p := Preflight{From: kubernetesVersion(m, running), To: desired.Kubernetes}
 	kubernetes, talos := compat.Newer(p.To, p.From), changesSchematic || compat.Newer(desired.Talos, m.LastVersion)
-	if !m.Approved || m.Deleting || m.Removed || m.Config.Given || (!kubernetes && !talos) {
+	if !m.Approved || m.Deleting || m.Removed || m.Config.Unverified || (!kubernetes && !talos) {
 		return Preflight{}, false
 	}
-	p.isOnly = m.IsApprovedControlPlane() && f.ApprovedControlPlanes() == 1 && f.Pace.AcceptDowntime
+	p.isOnly = m.IsApprovedControlPlane() && f.ApprovedControlPlanes() == 1 && f.Rollout.AcceptDowntime
 	if kubernetes && m.IsApprovedControlPlane() {
 		p.Machines = slices.DeleteFunc(slices.Clone(f.Machines), func(m facts.Machine) bool { return !participates(m) })
 	}
@@ -59,7 +59,7 @@ func participates(m facts.Machine) bool {
 	}
 	node, known := m.Node.Get()
 	mayBeUp := node.ReportsNotReady || (!known && !m.Untouched)
-	return m.Approved && !m.Removed && !m.Deleting && (node.Ready || (mayBeUp && !m.Config.Away))
+	return m.Approved && !m.Removed && !m.Deleting && (node.Ready || (mayBeUp && !m.Config.Unreachable))
 }
 
 // NeedsFeatures reports whether Blocked depends on Findings.RemovedFeatures, which costs a query to every machine.

@@ -11,9 +11,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
 
-// TestStories asks which machine is taken. Run it with -rewrite to write down what is decided now, and commit that only if you understand
+// TestScenarios asks which machine is taken. Run it with -rewrite to write down what is decided now, and commit that only if you understand
 // what changed and want it.
-func TestStories(t *testing.T) {
+func TestScenarios(t *testing.T) {
 	fixture.Stories(t, func(t *testing.T, _ *datadriven.TestData, f facts.Cluster, _ facts.MachineID) string {
 		act, ok := SyncManifests(f, rollout.Progress{}).(step.Act)
 		if !ok {

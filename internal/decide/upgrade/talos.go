@@ -77,7 +77,7 @@ func Plan(f facts.Cluster, c configure.Config, t Talos, last Installation) (conf
 		return c, nil
 	}
 	boot, _ := c.BootID.Get()
-	c.Withdrawn = c.Last.Open() && compat.Newer(c.Last.Talos, t.Desired) && !facts.Is(t.Running, c.Last.Talos)
+	c.Withdrawn = c.Last.IsOpen() && compat.Newer(c.Last.Talos, t.Desired) && !facts.Is(t.Running, c.Last.Talos)
 	if c.Last.IsOpenUpgrade() && boot != "" && last.BootID == boot {
 		return t.track(c, c.Last.Talos, c.Last.Change, last), nil
 	}
@@ -93,7 +93,7 @@ func Plan(f facts.Cluster, c configure.Config, t Talos, last Installation) (conf
 
 // isChanging reports whether a configuration change is in progress. The reboot of an upgrade would lose an unsaved configuration.
 func isChanging(c configure.Config) bool {
-	return (c.Last.Open() && c.Last.Talos == "") || configure.Verdict(c) == configure.Trying
+	return (c.Last.IsOpen() && c.Last.Talos == "") || configure.Verdict(c) == configure.Trying
 }
 
 // mayNeedCorrection reports whether a pending configuration change takes precedence, because a machine has failed with this installer.
@@ -123,7 +123,7 @@ func (t Talos) check() error {
 func (t Talos) track(c configure.Config, version, image string, last Installation) configure.Config {
 	running, _ := t.Running.Get()
 	boot, _ := c.BootID.Get()
-	recorded, sameBoot := c.Last.Open() && c.Last.Change == image, last.BootID == boot
+	recorded, sameBoot := c.Last.IsOpen() && c.Last.Change == image, last.BootID == boot
 	installed := (last.Prepared && last.BootID == "") || (sameBoot && (last.Prepared || last.Ended))
 	withReboot := compat.UpgradesWithReboot(running) || t.LosesKernelArgs
 	c.Kind, c.Upgrade = configure.TalosUpgrade, configure.Upgrade{
@@ -131,7 +131,7 @@ func (t Talos) track(c configure.Config, version, image string, last Installatio
 		Prepared:      recorded && installed,
 		IsDefaultBoot: last.Prepared && sameBoot && !withReboot,
 		FellBack:      recorded && last.BootID != "" && !sameBoot && (last.Prepared || last.Again),
-		OneWay:        !c.Withdrawn && compat.ChangesEtcd(running, version),
+		Irreversible:  !c.Withdrawn && compat.ChangesEtcd(running, version),
 	}
 	return c
 }

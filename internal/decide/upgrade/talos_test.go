@@ -84,7 +84,7 @@ func TestPlan(t *testing.T) {
 func describe(c configure.Config) string {
 	u := c.Upgrade
 	flags := map[string]bool{
-		"prepared": u.Prepared, "default": u.IsDefaultBoot, "fell-back": u.FellBack, "with-reboot": u.WithReboot, "one-way": u.OneWay,
+		"prepared": u.Prepared, "default": u.IsDefaultBoot, "fell-back": u.FellBack, "with-reboot": u.WithReboot, "one-way": u.Irreversible,
 		"withdrawn": c.Withdrawn,
 	}
 	maps.DeleteFunc(flags, func(_ string, set bool) bool { return !set })

@@ -107,7 +107,7 @@ func (t Talos) Notice(secret string) string {
 	running, _ := t.Running.Get()
 	switch {
 	case compat.Newer(running, t.Desired):
-		next := editSpec(t.Cluster, "talos", running)
+		next := editSpecAdvice(t.Cluster, "talos", running)
 		if err := compat.CheckTalos(running); err != nil {
 			next = "Update the provider: " + err.Error()
 		}
@@ -128,9 +128,9 @@ func KubernetesNotice(cluster, desired string, running []string) string {
 	}
 	return fmt.Sprintf("The machine runs Kubernetes %s, which is newer than the desired version %s. The provider does not downgrade "+
 		"it. %s",
-		v, desired, editSpec(cluster, "kubernetes", v))
+		v, desired, editSpecAdvice(cluster, "kubernetes", v))
 }
 
-func editSpec(cluster, component, version string) string {
+func editSpecAdvice(cluster, component, version string) string {
 	return fmt.Sprintf("Set %s: %s under versions in TalosCluster %s, or in the topology that composes it", component, version, cluster)
 }

@@ -100,7 +100,7 @@ func TestPreflight(t *testing.T) {
 		"NoUpgrade":     {func(in *input) { unknownManager(in); in.desired.Kubernetes = oldKube }, "", false},
 		"TalosOnly":     {func(in *input) { unknownManager(in); in.desired = Versions{newer, oldKube} }, "cannot tell", false},
 		"OtherManager":  {func(in *input) { in.found.OtherManager = facts.Of("Omni") }, "Omni", false},
-		"DowntimeIsOK":  {func(in *input) { unknownManager(in); in.facts.Pace.AcceptDowntime = true }, "", true},
+		"DowntimeIsOK":  {func(in *input) { unknownManager(in); in.facts.Rollout.AcceptDowntime = true }, "", true},
 		"MissingImages": {func(in *input) { in.facts.Machines[1].Config.Images = "" }, "w-1 has not fetched", false},
 		"WorkerIsDown": {func(in *input) {
 			in.facts.Machines[1].Config.Images, in.facts.Machines[1].Node = "", facts.Of(facts.Node{})

@@ -15,7 +15,7 @@ import (
 )
 
 // maxConcurrency is the number of machines that are queried concurrently.
-const atOnce = 16
+const maxConcurrency = 16
 
 // An API is the read-only part of the Talos API that this package uses.
 type API interface {
@@ -39,29 +39,29 @@ type Machine struct {
 
 	// config is the active machine configuration. parsed holds the settings from it that map to spec fields.
 	config []byte
-	says   machineconfig.Input
+	parsed machineconfig.Input
 }
 
 // Read queries the machines at the given addresses. It omits machines that cannot be read and returns an error for each of them.
 func Read(ctx context.Context, open func(address string) API, addresses []string) ([]Machine, []error) {
 	machines, errs := make([]Machine, len(addresses)), make([]error, len(addresses))
 	var g errgroup.Group
-	g.SetLimit(atOnce)
+	g.SetLimit(maxConcurrency)
 	for i, address := range addresses {
 		g.Go(func() error {
-			machines[i], errs[i] = read(ctx, open(address), address)
+			machines[i], errs[i] = readMachine(ctx, open(address), address)
 			return nil
 		})
 	}
 	_ = g.Wait() // The errors are collected in errs.
 	found := slices.DeleteFunc(machines, func(m Machine) bool { return m.config == nil })
 	slices.SortStableFunc(found, func(a, b Machine) int {
-		return cmp.Or(cmp.Compare(a.says.Role, b.says.Role), cmp.Compare(a.name(), b.name())) // Control plane nodes sort first.
+		return cmp.Or(cmp.Compare(a.parsed.Role, b.parsed.Role), cmp.Compare(a.name(), b.name())) // Control plane nodes sort first.
 	})
 	return found, slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 }
 
-func read(ctx context.Context, api API, address string) (Machine, error) {
+func readMachine(ctx context.Context, api API, address string) (Machine, error) {
 	m := Machine{Address: address}
 	system, err := api.System(ctx)
 	if err != nil {
@@ -89,7 +89,7 @@ func read(ctx context.Context, api API, address string) (Machine, error) {
 	case config.Active == nil:
 		return Machine{}, fmt.Errorf("the machine at %s has no active configuration", address)
 	}
-	if m.says, err = machineconfig.ReadBack(config.Active); err != nil {
+	if m.parsed, err = machineconfig.ReadBack(config.Active); err != nil {
 		return Machine{}, fmt.Errorf("cannot parse the configuration of the machine at %s: %w", address, err)
 	}
 	m.config = config.Active
@@ -97,7 +97,7 @@ func read(ctx context.Context, api API, address string) (Machine, error) {
 }
 
 // name returns the Node name of the machine, or else its hostname or address.
-func (m Machine) name() string { return cmp.Or(m.Node, m.says.Hostname, m.Address) }
+func (m Machine) name() string { return cmp.Or(m.Node, m.parsed.Hostname, m.Address) }
 
 // isControlPlane reports whether the active configuration has the control plane role. It is not based on a TalosMachine spec.
-func (m Machine) isControlPlane() bool { return m.says.Role == machineconfig.RoleControlPlane }
+func (m Machine) isControlPlane() bool { return m.parsed.Role == machineconfig.RoleControlPlane }

@@ -46,7 +46,7 @@ func keys(t *testing.T, version string) *machineconfig.Bundle {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return b.BeganWith(version)
+	return b.WithHistory(version)
 }
 
 // made is the configuration of a machine of a cluster that began with some Talos, and has patches of people.
@@ -72,9 +72,9 @@ const (
 	network = "machine: {network: {interfaces: [{interface: eth0, addresses: [%s/24]}]}}"
 )
 
-// TestDeclare reads a cluster that somebody has made and patched, and wants it declared so that next to nothing would change. Run it with
+// TestGenerate reads a cluster that somebody has made and patched, and wants it declared so that next to nothing would change. Run it with
 // -rewrite to write down what is declared now.
-func TestDeclare(t *testing.T) {
+func TestGenerate(t *testing.T) {
 	bundle := keys(t, "v1.13.9")
 	boxes := map[string]box{}
 	for i, name := range []string{"cp-1", "cp-2", "cp-3", "w-1"} {
@@ -97,7 +97,7 @@ func TestDeclare(t *testing.T) {
 	if len(found) != 4 || len(errs) != 1 {
 		t.Fatalf("found %d machines, errors %v", len(found), errs)
 	}
-	d, err := Declare("metal", "", found)
+	d, err := Generate("metal", "", found)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,8 +117,8 @@ func TestDeclare(t *testing.T) {
 	datadriven.RunTest(t, filepath.Join("testdata", "declared.txt"), func(*testing.T, *datadriven.TestData) string { return all.String() })
 }
 
-// TestDeclareOurOwn wants nothing to say of a cluster that was made as the provider does, whatever it began with.
-func TestDeclareOurOwn(t *testing.T) {
+// TestGenerateForProviderCreatedCluster wants nothing to say of a cluster that was made as the provider does, whatever it began with.
+func TestGenerateForProviderCreatedCluster(t *testing.T) {
 	for _, version := range []string{"v1.12.7", "v1.13.9", "v1.14.1"} {
 		bundle := keys(t, version)
 		var found []Machine
@@ -130,7 +130,7 @@ func TestDeclareOurOwn(t *testing.T) {
 			}
 			found = append(found, is...)
 		}
-		d, err := Declare("metal", "old", found)
+		d, err := Generate("metal", "old", found)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -142,8 +142,8 @@ func TestDeclareOurOwn(t *testing.T) {
 	}
 }
 
-// TestDeclareRefuses wants to be told why a cluster cannot be declared.
-func TestDeclareRefuses(t *testing.T) {
+// TestGenerateRefuses wants to be told why a cluster cannot be declared.
+func TestGenerateRefuses(t *testing.T) {
 	for _, tc := range []struct{ name, role, talos, want string }{
 		{"", machineconfig.RoleWorker, "v1.13.9", "no control plane could be read"},
 		{"Prod", machineconfig.RoleControlPlane, "v1.13.9", `cannot name the cluster "Prod"`},
@@ -155,14 +155,14 @@ func TestDeclareRefuses(t *testing.T) {
 		if len(errs) > 0 {
 			t.Fatal(errs)
 		}
-		if _, err := Declare("metal", tc.name, found); err == nil || !strings.Contains(err.Error(), tc.want) {
+		if _, err := Generate("metal", tc.name, found); err == nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("error %v, want %q", err, tc.want)
 		}
 	}
 }
 
-// TestInstaller wants the image named that most machines run, and none where the official one is enough.
-func TestInstaller(t *testing.T) {
+// TestSelectInstaller wants the image named that most machines run, and none where the official one is enough.
+func TestSelectInstaller(t *testing.T) {
 	const a, b = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba", "ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515"
 	for _, tc := range []struct {
 		image      string
@@ -175,15 +175,15 @@ func TestInstaller(t *testing.T) {
 		{"factory.talos.dev/metal-installer/" + a + ":v1.13.0", map[string]int{a: 1, b: 2}, &v1alpha1.Installer{Schematic: b}},
 		{"factory.example.org/metal-installer/" + a + ":v1.13.0", map[string]int{a: 1, b: 1}, &v1alpha1.Installer{Schematic: a, Factory: "factory.example.org"}},
 	} {
-		first := Machine{Schematic: map[bool]string{true: a}[tc.schematics[a] > 0], says: machineconfig.Input{InstallImage: tc.image}}
-		if diff := cmp.Diff(tc.want, installerOf(first, tc.schematics, "v1.13.9")); diff != "" {
+		first := Machine{Schematic: map[bool]string{true: a}[tc.schematics[a] > 0], parsed: machineconfig.Input{InstallImage: tc.image}}
+		if diff := cmp.Diff(tc.want, selectInstaller(first, tc.schematics, "v1.13.9")); diff != "" {
 			t.Errorf("%s: -want, +got:\n%s", tc.image, diff)
 		}
 	}
 }
 
 // noKeys wants keys in the Secret alone.
-func noKeys(t *testing.T, d *Declaration) {
+func noKeys(t *testing.T, d *Manifests) {
 	t.Helper()
 	files, err := d.Files(true)
 	if err != nil {

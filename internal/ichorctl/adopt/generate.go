@@ -26,28 +26,28 @@ const (
 )
 
 // Manifests holds the generated objects for an existing cluster.
-type Declaration struct {
+type Manifests struct {
 	// Secret contains the secrets bundle and the patches that may contain secrets.
 	Secret   *corev1.Secret
 	Cluster  *v1alpha1.TalosCluster
-	Machines []Declared
+	Machines []MachineManifest
 
 	bundle *machineconfig.Bundle
 }
 
 // A MachineManifest is a generated TalosMachine with the changes that adoption would make to the machine.
-type Declared struct {
+type MachineManifest struct {
 	*v1alpha1.TalosMachine
 
 	// Changes holds descriptions and redacted diff lines. It is empty if the machine would not change.
 	Changes []string
 
-	runs Machine
+	observed Machine
 }
 
 // Generate builds the manifests of a cluster from its running machines. If name is empty, it is derived from the cluster name in the
 // machine configuration.
-func Declare(namespace, name string, found []Machine) (*Declaration, error) {
+func Generate(namespace, name string, found []Machine) (*Manifests, error) {
 	i := slices.IndexFunc(found, Machine.isControlPlane)
 	if i < 0 {
 		return nil, errors.New("cannot read any control plane node, which is required for the cluster settings. Specify a reachable " +
@@ -58,12 +58,12 @@ func Declare(namespace, name string, found []Machine) (*Declaration, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot extract the cluster secrets from %s: %w", first.name(), err)
 	}
-	if name = cmp.Or(name, nameOf(first.says.ClusterName)); name == "" || len(name) > maxClusterName || name != nameOf(name) {
+	if name = cmp.Or(name, sanitizeName(first.parsed.ClusterName)); name == "" || len(name) > maxClusterName || name != sanitizeName(name) {
 		return nil, fmt.Errorf("invalid cluster name %q. Specify a name of at most %d lowercase letters, digits and hyphens: import "+
 			"<name>",
 			name, maxClusterName)
 	}
-	d := &Declaration{bundle: bundle, Cluster: clusterOf(namespace, name, first, found)}
+	d := &Manifests{bundle: bundle, Cluster: buildCluster(namespace, name, first, found)}
 	if err := compat.CheckTalos(d.Cluster.Spec.ForProvider.Versions.Talos); err != nil {
 		return nil, fmt.Errorf("the machines run Talos %s: %w", d.Cluster.Spec.ForProvider.Versions.Talos, err)
 	}
@@ -78,32 +78,32 @@ func Declare(namespace, name string, found []Machine) (*Declaration, error) {
 	d.Secret.StringData = map[string]string{bundleKey: string(data)}
 	d.Cluster.Spec.ForProvider.SecretsRef = &v1alpha1.SecretsBundleReference{Name: d.Secret.GetName(), Key: bundleKey}
 	for _, m := range found {
-		d.Machines = append(d.Machines, Declared{TalosMachine: machineOf(d.Cluster, m), runs: m})
+		d.Machines = append(d.Machines, MachineManifest{TalosMachine: buildMachine(d.Cluster, m), observed: m})
 	}
-	contract, err := machineconfig.FindContract(d.input(d.Machines[i]))
+	contract, err := machineconfig.FindContract(d.renderInput(d.Machines[i]))
 	if err != nil {
 		return nil, err
 	}
 	d.Cluster.Spec.ForProvider.SecretsRef.TalosVersion = contract
-	d.bundle = bundle.BeganWith(contract, d.Cluster.Spec.ForProvider.Endpoint)
-	d.patch()
+	d.bundle = bundle.WithHistory(contract, d.Cluster.Spec.ForProvider.Endpoint)
+	d.generatePatches()
 	return d, nil
 }
 
 var notInNames = regexp.MustCompile(`[^a-z0-9]+`)
 
 // sanitizeName converts text to a valid object name.
-func nameOf(text string) string {
+func sanitizeName(text string) string {
 	return strings.Trim(notInNames.ReplaceAllString(strings.ToLower(text), "-"), "-")
 }
 
-func clusterOf(namespace, name string, first Machine, found []Machine) *v1alpha1.TalosCluster {
+func buildCluster(namespace, name string, first Machine, found []Machine) *v1alpha1.TalosCluster {
 	c := &v1alpha1.TalosCluster{
 		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosClusterKind},
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
 	}
 	c.SetManagementPolicies(xpv2.ManagementPolicies{xpv2.ManagementActionObserve})
-	parsed, count := first.says, 0
+	parsed, count := first.parsed, 0
 	p := &c.Spec.ForProvider
 	p.Endpoint = strings.TrimSuffix(parsed.Endpoint, "/")
 	p.Network = &v1alpha1.ClusterNetwork{
@@ -129,30 +129,30 @@ func clusterOf(namespace, name string, first Machine, found []Machine) *v1alpha1
 	}
 	// The API accepts only odd counts. An even count tolerates no more failures than the next lower odd count.
 	p.ControlPlane.Count = min(count-(count+1)%2, 5)
-	p.Installer = installerOf(first, schematics, p.Versions.Talos)
-	p.CertSANs = commonNames(found)
+	p.Installer = selectInstaller(first, schematics, p.Versions.Talos)
+	p.CertSANs = commonCertSANs(found)
 	return c
 }
 
 // selectInstaller returns the installer for the image that most machines run, to avoid reinstalling them. It returns nil for the official
 // image without extensions.
-func installerOf(first Machine, schematics map[string]int, talos string) *v1alpha1.Installer {
+func selectInstaller(first Machine, schematics map[string]int, talos string) *v1alpha1.Installer {
 	schematic := first.Schematic
 	for other, n := range schematics {
 		if n > schematics[schematic] || (n == schematics[schematic] && other > schematic && schematic != first.Schematic) {
 			schematic = other
 		}
 	}
-	image := machineconfig.Installer{Image: first.says.InstallImage}
+	image := machineconfig.Installer{Image: first.parsed.InstallImage}
 	host, rest, _ := strings.Cut(image.Image, "/")
 	switch {
 	case schematic != "":
 		i := &v1alpha1.Installer{Schematic: schematic}
-		if image.MadeFrom() != "" && host != "factory.talos.dev" {
+		if image.SchematicID() != "" && host != "factory.talos.dev" {
 			i.Factory = host
 		}
 		return i
-	case rest == "" || strings.HasPrefix(image.Image, "ghcr.io/siderolabs/installer:") || image.MadeFrom() != "":
+	case rest == "" || strings.HasPrefix(image.Image, "ghcr.io/siderolabs/installer:") || image.SchematicID() != "":
 		return nil
 	}
 	tag := machineconfig.ImageVersion(image.Image)
@@ -161,10 +161,10 @@ func installerOf(first Machine, schematics map[string]int, talos string) *v1alph
 
 // commonCertSANs returns the certificate SANs that all machines share. It omits the address of each machine, which the provider adds
 // automatically.
-func commonNames(found []Machine) []string {
+func commonCertSANs(found []Machine) []string {
 	var common []string
 	for i, m := range found {
-		names := slices.DeleteFunc(slices.Clone(m.says.CertSANs), func(n string) bool { return n == address.Host(m.Address) })
+		names := slices.DeleteFunc(slices.Clone(m.parsed.CertSANs), func(n string) bool { return n == address.Host(m.Address) })
 		if i == 0 {
 			common = names
 			continue
@@ -174,29 +174,29 @@ func commonNames(found []Machine) []string {
 	return common
 }
 
-func machineOf(c *v1alpha1.TalosCluster, m Machine) *v1alpha1.TalosMachine {
+func buildMachine(c *v1alpha1.TalosCluster, m Machine) *v1alpha1.TalosMachine {
 	o := &v1alpha1.TalosMachine{
 		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosMachineKind},
-		ObjectMeta: metav1.ObjectMeta{Namespace: c.GetNamespace(), Name: nameOf(m.name())},
+		ObjectMeta: metav1.ObjectMeta{Namespace: c.GetNamespace(), Name: sanitizeName(m.name())},
 	}
 	o.SetManagementPolicies(xpv2.ManagementPolicies{xpv2.ManagementActionObserve})
 	p := &o.Spec.ForProvider
 	p.ClusterRef = &v1alpha1.ClusterReference{Name: c.GetName()}
-	p.Role, p.Approved, p.Address, p.UUID = v1alpha1.MachineRole(m.says.Role), true, m.Address, m.UUID
+	p.Role, p.Approved, p.Address, p.UUID = v1alpha1.MachineRole(m.parsed.Role), true, m.Address, m.UUID
 	p.Drain.DeleteEmptyDirData = true
-	hostname, _, _ := strings.Cut(cmp.Or(m.says.Hostname, m.Node), ".")
+	hostname, _, _ := strings.Cut(cmp.Or(m.parsed.Hostname, m.Node), ".")
 	if len(o.GetName()) > maxMachineName {
-		o.SetName(nameOf(hostname))
+		o.SetName(sanitizeName(hostname))
 	}
 	if hostname != o.GetName() {
 		p.Hostname = hostname
 	}
-	if s := m.says.InstallDiskSelector; s != nil {
+	if s := m.parsed.InstallDiskSelector; s != nil {
 		p.Install.DiskSelector = &v1alpha1.DiskSelector{
 			Size: s.Size, Model: s.Model, Serial: s.Serial, WWID: s.WWID, BusPath: s.BusPath, Type: s.Type,
 		}
 		return o
 	}
-	p.Install.Disk = cmp.Or(m.says.InstallDisk, m.Disk, "/dev/sda")
+	p.Install.Disk = cmp.Or(m.parsed.InstallDisk, m.Disk, "/dev/sda")
 	return o
 }

@@ -13,9 +13,9 @@ import (
 )
 
 // renderInput returns the input from which the provider would render the configuration of a machine.
-func (d *Declaration) input(m Declared) machineconfig.Input {
+func (d *Manifests) renderInput(m MachineManifest) machineconfig.Input {
 	in := spec.Input(d.Cluster, m.TalosMachine, "")
-	in.Bundle, in.ContractVersion, in.Running = d.bundle, m.runs.Talos, m.runs.config
+	in.Bundle, in.ContractVersion, in.Running = d.bundle, m.observed.Talos, m.observed.config
 	for _, p := range spec.Patches(d.Cluster, m.TalosMachine) {
 		data := p.Inline
 		if p.SecretKeyRef != nil {
@@ -28,24 +28,24 @@ func (d *Declaration) input(m Declared) machineconfig.Input {
 
 // generatePatches adds the patches that preserve the active configuration of each machine. Common patches go into the TalosCluster,
 // unless per-machine patches would change fewer machines.
-func (d *Declaration) patch() {
+func (d *Manifests) generatePatches() {
 	adaptations := make([]machineconfig.Adaptation, len(d.Machines))
 	for i, m := range d.Machines {
 		// If rendering fails, the machine gets no patches, and its Changes report the error.
-		adaptations[i], _ = machineconfig.AdaptTo(d.input(m))
+		adaptations[i], _ = machineconfig.AdaptTo(d.renderInput(m))
 	}
-	d.sayShared(adaptations)
-	if changed := d.compare(); changed > 0 {
-		d.sayApart(adaptations)
-		if d.compare() >= changed {
-			d.sayShared(adaptations)
-			d.compare()
+	d.setSharedPatches(adaptations)
+	if changed := d.computeChanges(); changed > 0 {
+		d.setMachinePatches(adaptations)
+		if d.computeChanges() >= changed {
+			d.setSharedPatches(adaptations)
+			d.computeChanges()
 		}
 	}
 }
 
 // clearPatches removes all generated patches.
-func (d *Declaration) forget() {
+func (d *Manifests) clearPatches() {
 	d.Secret.StringData = map[string]string{bundleKey: d.Secret.StringData[bundleKey]}
 	d.Cluster.Spec.ForProvider.ConfigPatches = nil
 	for _, m := range d.Machines {
@@ -54,17 +54,17 @@ func (d *Declaration) forget() {
 }
 
 // setMachinePatches puts all patches into the individual TalosMachines.
-func (d *Declaration) sayApart(adaptations []machineconfig.Adaptation) {
-	d.forget()
+func (d *Manifests) setMachinePatches(adaptations []machineconfig.Adaptation) {
+	d.clearPatches()
 	for i, m := range d.Machines {
-		m.Spec.ForProvider.ConfigPatches = d.patches(m.GetName(), adaptations[i])
+		m.Spec.ForProvider.ConfigPatches = d.buildPatches(m.GetName(), adaptations[i])
 	}
 }
 
 // setSharedPatches puts each patch into the widest scope that shares it: all machines, one role or one machine.
-func (d *Declaration) sayShared(adaptations []machineconfig.Adaptation) {
+func (d *Manifests) setSharedPatches(adaptations []machineconfig.Adaptation) {
 	left := append([]machineconfig.Adaptation{}, adaptations...)
-	share := func(scope v1alpha1.PatchScope, of func(Declared) bool) {
+	share := func(scope v1alpha1.PatchScope, of func(MachineManifest) bool) {
 		var which []int
 		var some []machineconfig.Adaptation
 		for i, m := range d.Machines {
@@ -75,26 +75,26 @@ func (d *Declaration) sayShared(adaptations []machineconfig.Adaptation) {
 		if len(which) < 2 {
 			return
 		}
-		common, rest := machineconfig.Share(some)
+		common, rest := machineconfig.ExtractCommon(some)
 		for i, at := range which {
 			left[at] = rest[i]
 		}
-		for _, p := range d.patches(strings.ToLower(string(scope)), common) {
+		for _, p := range d.buildPatches(strings.ToLower(string(scope)), common) {
 			d.Cluster.Spec.ForProvider.ConfigPatches = append(d.Cluster.Spec.ForProvider.ConfigPatches,
 				v1alpha1.ClusterConfigPatch{Scope: scope, ConfigPatch: p})
 		}
 	}
-	d.forget()
-	share(v1alpha1.PatchScopeAll, func(Declared) bool { return true })
-	share(v1alpha1.PatchScopeControlPlane, func(m Declared) bool { return m.runs.isControlPlane() })
-	share(v1alpha1.PatchScopeWorker, func(m Declared) bool { return !m.runs.isControlPlane() })
+	d.clearPatches()
+	share(v1alpha1.PatchScopeAll, func(MachineManifest) bool { return true })
+	share(v1alpha1.PatchScopeControlPlane, func(m MachineManifest) bool { return m.observed.isControlPlane() })
+	share(v1alpha1.PatchScopeWorker, func(m MachineManifest) bool { return !m.observed.isControlPlane() })
 	for i, m := range d.Machines {
-		m.Spec.ForProvider.ConfigPatches = d.patches(m.GetName(), left[i])
+		m.Spec.ForProvider.ConfigPatches = d.buildPatches(m.GetName(), left[i])
 	}
 }
 
 // buildPatches converts an adaptation to ConfigPatches. Patches that may contain secrets are stored in the Secret.
-func (d *Declaration) patches(of string, a machineconfig.Adaptation) []v1alpha1.ConfigPatch {
+func (d *Manifests) buildPatches(of string, a machineconfig.Adaptation) []v1alpha1.ConfigPatch {
 	var all []v1alpha1.ConfigPatch
 	for i, p := range a.Patches() {
 		if !p.Secret {
@@ -111,10 +111,10 @@ func (d *Declaration) patches(of string, a machineconfig.Adaptation) []v1alpha1.
 }
 
 // computeChanges compares the manifests with the running machines, sets Changes, and returns the number of machines that would change.
-func (d *Declaration) compare() (changed int) {
+func (d *Manifests) computeChanges() (changed int) {
 	for i := range d.Machines {
 		m := &d.Machines[i]
-		if m.Changes = append(d.upgrade(*m), d.changes(*m)...); len(m.Changes) > 0 {
+		if m.Changes = append(d.describeUpgrade(*m), d.describeConfigChanges(*m)...); len(m.Changes) > 0 {
 			changed++
 		}
 	}
@@ -122,13 +122,13 @@ func (d *Declaration) compare() (changed int) {
 }
 
 // describeUpgrade describes the Talos version or image change that adoption would cause, if any.
-func (d *Declaration) upgrade(m Declared) []string {
+func (d *Manifests) describeUpgrade(m MachineManifest) []string {
 	to := d.Cluster.Spec.ForProvider.Versions.Talos
-	schematic := spec.Installer(d.Cluster, "").MadeFrom()
+	schematic := spec.Installer(d.Cluster, "").SchematicID()
 	switch {
-	case compat.Newer(to, m.runs.Talos):
-		return []string{fmt.Sprintf("Adoption would upgrade this machine from Talos %s to %s, which drains and reboots it.", m.runs.Talos, to)}
-	case schematic != "" && schematic != m.runs.Schematic:
+	case compat.Newer(to, m.observed.Talos):
+		return []string{fmt.Sprintf("Adoption would upgrade this machine from Talos %s to %s, which drains and reboots it.", m.observed.Talos, to)}
+	case schematic != "" && schematic != m.observed.Schematic:
 		return []string{"This machine uses a different schematic than most machines. Adoption would install their image, which drains " +
 			"and reboots it."}
 	}
@@ -136,19 +136,19 @@ func (d *Declaration) upgrade(m Declared) []string {
 }
 
 // describeConfigChanges describes how adoption would change the active configuration of a machine.
-func (d *Declaration) changes(m Declared) []string {
-	wanted, err := machineconfig.Render(d.input(m))
+func (d *Manifests) describeConfigChanges(m MachineManifest) []string {
+	wanted, err := machineconfig.Render(d.renderInput(m))
 	if err != nil {
 		return []string{fmt.Sprintf("The provider could not update this machine, because its configuration cannot be rendered: %v.", err)}
 	}
-	c, err := machineconfig.Compare(wanted, m.runs.config)
+	c, err := machineconfig.Compare(wanted, m.observed.config)
 	switch {
 	case err != nil:
 		return []string{fmt.Sprintf("Cannot compare the active configuration of this machine: %v.", err)}
 	case c.Equal:
 		return nil
 	}
-	reboot := map[machineconfig.Answer]string{
+	reboot := map[machineconfig.Tristate]string{
 		machineconfig.Yes: "with a reboot", machineconfig.No: "without a reboot", machineconfig.Unknown: "possibly with a reboot",
 	}
 	heading := "Adoption would change the configuration of this machine, " + reboot[c.NeedsReboot] + ":"

@@ -16,7 +16,7 @@ type File struct {
 }
 
 // Files returns the manifests as YAML files, in the order in which to apply them.
-func (d *Declaration) Files(withSecrets bool) ([]File, error) {
+func (d *Manifests) Files(withSecrets bool) ([]File, error) {
 	var files []File
 	if withSecrets {
 		secret, err := yamlfile.Write(d.Secret,
@@ -50,7 +50,7 @@ func (d *Declaration) Files(withSecrets bool) ([]File, error) {
 }
 
 // summary returns the comment above the TalosCluster, which describes the effects of adoption and the next step.
-func (d *Declaration) summary() []string {
+func (d *Manifests) summary() []string {
 	changed := 0
 	for _, m := range d.Machines {
 		if len(m.Changes) > 0 {

@@ -33,7 +33,7 @@ type Files struct {
 	Clusters []*v1alpha1.TalosCluster
 	Machines []*v1alpha1.TalosMachine
 	// Complete marks the clusters whose machines are all listed in the files. Any other machine of such a cluster was removed from the spec.
-	Whole map[string]bool
+	Complete map[string]bool
 
 	// composed is the estimated size of the objects that all topologies compose.
 	composed int
@@ -41,11 +41,11 @@ type Files struct {
 
 // Load reads YAML or JSON documents. It checks the sizes of all documents before it parses any of them.
 func Load(r io.Reader) (*Files, error) {
-	documents, err := split(r)
+	documents, err := splitDocuments(r)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the YAML: %w", err)
 	}
-	f := &Files{Whole: map[string]bool{}}
+	f := &Files{Complete: map[string]bool{}}
 	for i, data := range documents {
 		if err := machineconfig.CheckAliases(data); err != nil {
 			return nil, fmt.Errorf("cannot read YAML document %d: %w", i+1, err)
@@ -58,7 +58,7 @@ func Load(r io.Reader) (*Files, error) {
 }
 
 // split returns the documents of the input, unless it exceeds a limit.
-func split(r io.Reader) ([][]byte, error) {
+func splitDocuments(r io.Reader) ([][]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(r, maxInput+1))
 	if err != nil {
 		return nil, err
@@ -132,7 +132,7 @@ func (f *Files) compose(t *topology.TalosTopology) {
 	c.SetNamespace(t.GetNamespace())
 	c.SetName(t.GetName())
 	c.Spec.ForProvider = roster.Cluster(t.Spec)
-	f.Clusters, f.Whole[t.GetName()] = append(f.Clusters, c), true
+	f.Clusters, f.Complete[t.GetName()] = append(f.Clusters, c), true
 	for _, declared := range roster.List(t.Spec) {
 		m := &v1alpha1.TalosMachine{}
 		m.SetNamespace(t.GetNamespace())
@@ -143,14 +143,14 @@ func (f *Files) compose(t *topology.TalosTopology) {
 	}
 	for _, p := range t.Spec.Pools {
 		if p.From != nil { // The machines of this pool are allocated from an inventory later.
-			f.Whole[t.GetName()] = false
+			f.Complete[t.GetName()] = false
 		}
 	}
 }
 
 // Overlay returns the objects of one cluster that would result from applying the files to the existing objects.
-func (f *Files) Over(is Declaration, cluster string) Declaration {
-	after := Declaration{Cluster: is.Cluster, Machines: map[string]*v1alpha1.TalosMachine{}}
+func (f *Files) Overlay(is ClusterObjects, cluster string) ClusterObjects {
+	after := ClusterObjects{Cluster: is.Cluster, Machines: map[string]*v1alpha1.TalosMachine{}}
 	for _, c := range f.Clusters {
 		if c.GetName() != cluster {
 			continue
@@ -160,7 +160,7 @@ func (f *Files) Over(is Declaration, cluster string) Declaration {
 			after.Cluster.Status, after.Cluster.Annotations = is.Cluster.Status, is.Cluster.Annotations
 		}
 	}
-	if !f.Whole[cluster] {
+	if !f.Complete[cluster] {
 		for name, m := range is.Machines {
 			after.Machines[name] = m
 		}

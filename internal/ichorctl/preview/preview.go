@@ -16,7 +16,7 @@ import (
 )
 
 // ClusterObjects holds a TalosCluster and its TalosMachines by name.
-type Declaration struct {
+type ClusterObjects struct {
 	Cluster  *v1alpha1.TalosCluster
 	Machines map[string]*v1alpha1.TalosMachine
 }
@@ -31,7 +31,7 @@ const (
 	// Restarts means that Kubernetes components restart. Change.Restarted lists them.
 	Restarts Effect = "restarts"
 	// MayReboot means that Talos decides whether to reboot when it receives the change.
-	Unsure Effect = "may need a reboot"
+	MayReboot Effect = "may need a reboot"
 	// Reboots means that each machine is drained and rebooted.
 	Reboots Effect = "needs a reboot"
 	// Removes means that the machine is no longer in the manifests. It stays in the cluster until its removal is requested.
@@ -53,12 +53,12 @@ type Change struct {
 }
 
 // Compare returns the changes between two sets of objects. Machines with identical changes are grouped.
-func Compare(before, after Declaration) ([]Change, error) {
+func Compare(before, after ClusterObjects) ([]Change, error) {
 	if after.Cluster == nil {
 		return nil, errors.New("the TalosCluster was not found. Also specify the file that contains it")
 	}
 	var all []Change
-	for _, name := range names(before, after) {
+	for _, name := range machineNames(before, after) {
 		was, is := before.Machines[name], after.Machines[name]
 		c := Change{Effect: Joins}
 		switch {
@@ -66,7 +66,7 @@ func Compare(before, after Declaration) ([]Change, error) {
 			c.Effect = Removes
 		case was != nil && before.Cluster != nil:
 			var err error
-			if c, err = between(before.Cluster, was, after.Cluster, is); err != nil {
+			if c, err = compareMachine(before.Cluster, was, after.Cluster, is); err != nil {
 				return nil, fmt.Errorf("machine %q: %w", name, err)
 			}
 		}
@@ -83,7 +83,7 @@ func Compare(before, after Declaration) ([]Change, error) {
 }
 
 // machineNames returns all machine names in rollout order, with control plane nodes first.
-func names(d ...Declaration) []string {
+func machineNames(d ...ClusterObjects) []string {
 	roles := map[string]v1alpha1.MachineRole{}
 	for _, one := range d {
 		for name, m := range one.Machines {
@@ -99,7 +99,7 @@ func names(d ...Declaration) []string {
 }
 
 // compareMachine compares two versions of one machine. The effect is empty if the machine would not change.
-func between(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, toC *v1alpha1.TalosCluster, toM *v1alpha1.TalosMachine) (Change, error) {
+func compareMachine(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, toC *v1alpha1.TalosCluster, toM *v1alpha1.TalosMachine) (Change, error) {
 	have, unread, err := render(c, m)
 	if err != nil {
 		return Change{}, fmt.Errorf("cannot render the current configuration: %w", err)
@@ -125,7 +125,7 @@ func between(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, toC *v1alpha1.T
 		change.Effect = Reboots
 	case is.Equal:
 	case is.NeedsReboot == machineconfig.Unknown:
-		change.Effect = Unsure
+		change.Effect = MayReboot
 	case len(change.Restarted) > 0:
 		change.Effect = Restarts
 	default:
@@ -143,7 +143,7 @@ func render(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (config []byte, 
 	c = c.DeepCopy()
 	delete(c.Annotations, v1alpha1.AnnotationKubelets) // Kubelets are upgraded later. Show their final version.
 	in := spec.Input(c, m, "")
-	in.Bundle, in.ContractVersion = bundle.BeganWith(spec.BeganWith(c)), compat.Oldest(c.Status.AtProvider.Versions.Talos)
+	in.Bundle, in.ContractVersion = bundle.WithHistory(spec.ContractVersion(c)), compat.Oldest(c.Status.AtProvider.Versions.Talos)
 	for _, p := range spec.Patches(c, m) {
 		if p.SecretKeyRef != nil {
 			unread = append(unread, p.Name)

@@ -15,9 +15,9 @@ import (
 
 const (
 	// maxConcurrency is the number of machines that are queried concurrently.
-	atOnce = 64
+	maxConcurrency = 64
 	// minDiskSize is the minimum size of a Talos install disk in bytes.
-	leastDisk = 10 << 30
+	minDiskSize = 10 << 30
 
 	stageMaintenance = "maintenance"
 )
@@ -40,13 +40,13 @@ type Machine struct {
 
 // Discover queries each address and returns the usable machines. For each other address, it returns the reason and the next step. Both
 // results are in address order.
-func Look(ctx context.Context, open func(address string) API, addresses []string) (found []Machine, others []string) {
+func Discover(ctx context.Context, open func(address string) API, addresses []string) (found []Machine, others []string) {
 	machines, why := make([]Machine, len(addresses)), make([]string, len(addresses))
 	var g errgroup.Group
-	g.SetLimit(atOnce)
+	g.SetLimit(maxConcurrency)
 	for i, a := range addresses {
 		g.Go(func() error {
-			machines[i], why[i] = ask(ctx, open(a), a)
+			machines[i], why[i] = probeMachine(ctx, open(a), a)
 			return nil
 		})
 	}
@@ -68,7 +68,7 @@ func Look(ctx context.Context, open func(address string) API, addresses []string
 }
 
 // probeMachine queries one machine. If the machine cannot join a cluster, it also returns the reason.
-func ask(ctx context.Context, api API, at string) (m Machine, why string) {
+func probeMachine(ctx context.Context, api API, at string) (m Machine, why string) {
 	m.Address = at
 	status, err := api.Status(ctx)
 	if err == nil {
@@ -90,7 +90,7 @@ func ask(ctx context.Context, api API, at string) (m Machine, why string) {
 	if m.Disks, err = api.Disks(ctx); err != nil {
 		return m, err.Error()
 	}
-	if _, ok := m.disk(); !ok {
+	if _, ok := m.selectDisk(); !ok {
 		return m, "the machine has no suitable install disk of at least 10 GiB"
 	}
 	return m, ""
@@ -98,8 +98,8 @@ func ask(ctx context.Context, api API, at string) (m Machine, why string) {
 
 // selectDisk returns the install disk. It prefers non-rotational disks and then the smallest disk, to leave larger disks for data. It
 // ignores USB disks.
-func (m Machine) disk() (talos.Disk, bool) {
-	fit := slices.DeleteFunc(slices.Clone(m.Disks), func(d talos.Disk) bool { return d.Bytes < leastDisk || d.Transport == "usb" })
+func (m Machine) selectDisk() (talos.Disk, bool) {
+	fit := slices.DeleteFunc(slices.Clone(m.Disks), func(d talos.Disk) bool { return d.Bytes < minDiskSize || d.Transport == "usb" })
 	if len(fit) == 0 {
 		return talos.Disk{}, false
 	}

@@ -32,7 +32,7 @@ func (b box) Disks(context.Context) ([]talos.Disk, error) { return b.disks, nil 
 
 var disk = talos.Disk{Device: "/dev/sda", Bytes: 20 << 30}
 
-func TestLook(t *testing.T) {
+func TestDiscover(t *testing.T) {
 	boxes := map[string]box{
 		"a": {uuid: "1", stage: stageMaintenance, disks: []talos.Disk{disk}},
 		"b": {uuid: "1", stage: stageMaintenance, disks: []talos.Disk{disk}},
@@ -41,7 +41,7 @@ func TestLook(t *testing.T) {
 		"e": {err: &talos.Error{Op: "read the machine status", Address: "e", Class: talos.CertificateRequired, Err: errors.New("x")}},
 		"f": {err: &talos.Error{Op: "read the machine status", Address: "f", Class: talos.Other, Err: errors.New("it is broken")}},
 	}
-	found, others := Look(t.Context(), func(a string) API { return boxes[a] }, []string{"a", "b", "c", "d", "e", "f"})
+	found, others := Discover(t.Context(), func(a string) API { return boxes[a] }, []string{"a", "b", "c", "d", "e", "f"})
 	if len(found) != 1 || found[0].Address != "a" {
 		t.Errorf("found %v", found)
 	}
@@ -57,8 +57,8 @@ func TestLook(t *testing.T) {
 	}
 }
 
-// TestInstall wants a disk that is known by what stays with it.
-func TestInstall(t *testing.T) {
+// TestInstallDiskSelection wants a disk that is known by what stays with it.
+func TestInstallDiskSelection(t *testing.T) {
 	one := func(change func(*talos.Disk)) talos.Disk {
 		d := disk
 		change(&d)
@@ -103,18 +103,18 @@ func machines(n int) []Machine {
 func TestTopology(t *testing.T) {
 	const endpoint = "https://192.0.2.10:6443"
 	for name, tc := range map[string]struct {
-		wish     Wish
+		wish     Options
 		machines int
 		want     string
 	}{
-		"One":           {Wish{Name: "prod"}, 2, ""},
-		"Five":          {Wish{Name: "prod", Endpoint: endpoint, ControlPlanes: 5, Talos: "v1.13.9"}, 7, ""},
-		"NoEndpoint":    {Wish{Name: "prod"}, 3, "Name it: --endpoint https://192.0.2.10:6443"},
-		"Even":          {Wish{Name: "prod", ControlPlanes: 2}, 3, "1, 3 or 5 control planes, and not 2"},
-		"BadName":       {Wish{Name: "Prod"}, 1, `the name "Prod" must be`},
-		"BadEndpoint":   {Wish{Name: "prod", Endpoint: "192.0.2.10"}, 1, "it must be an https URL"},
-		"BadKubernetes": {Wish{Name: "prod", Talos: "v1.13.9", Kubernetes: "v1.20.0"}, 1, "Talos 1.13 runs Kubernetes 1.31 to 1.36"},
-		"BadTalos":      {Wish{Name: "prod", Talos: "v1.1.0"}, 1, "does not work with Talos 1.1"},
+		"One":           {Options{Name: "prod"}, 2, ""},
+		"Five":          {Options{Name: "prod", Endpoint: endpoint, ControlPlanes: 5, Talos: "v1.13.9"}, 7, ""},
+		"NoEndpoint":    {Options{Name: "prod"}, 3, "Name it: --endpoint https://192.0.2.10:6443"},
+		"Even":          {Options{Name: "prod", ControlPlanes: 2}, 3, "1, 3 or 5 control planes, and not 2"},
+		"BadName":       {Options{Name: "Prod"}, 1, `the name "Prod" must be`},
+		"BadEndpoint":   {Options{Name: "prod", Endpoint: "192.0.2.10"}, 1, "it must be an https URL"},
+		"BadKubernetes": {Options{Name: "prod", Talos: "v1.13.9", Kubernetes: "v1.20.0"}, 1, "Talos 1.13 runs Kubernetes 1.31 to 1.36"},
+		"BadTalos":      {Options{Name: "prod", Talos: "v1.1.0"}, 1, "does not work with Talos 1.1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			found := machines(tc.machines)
@@ -148,7 +148,7 @@ func TestDefaultVersionsSuitAllMedia(t *testing.T) {
 			Disks:   []talos.Disk{disk},
 		})
 	}
-	got, err := Topology(Wish{Name: "prod", Namespace: "metal"}, found)
+	got, err := Topology(Options{Name: "prod", Namespace: "metal"}, found)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ import (
 )
 
 // Options holds the cluster settings that the user requested. Empty fields get defaults.
-type Wish struct {
+type Options struct {
 	Namespace, Name string
 	// Endpoint is the Kubernetes API URL. With one control plane node, it defaults to the address of that node.
 	Endpoint string
@@ -33,7 +33,7 @@ type Wish struct {
 }
 
 // DefaultControlPlanes returns the default number of control plane nodes for a number of machines.
-func Count(machines int) int {
+func DefaultControlPlanes(machines int) int {
 	if machines < 3 {
 		return 1
 	}
@@ -42,8 +42,8 @@ func Count(machines int) int {
 
 // Topology builds a topology in which the first machines are control plane nodes and the others are workers. It returns an error if the
 // provider would reject the topology.
-func Topology(w Wish, found []Machine) (*topology.TalosTopology, error) {
-	count := cmp.Or(w.ControlPlanes, Count(len(found)))
+func Topology(w Options, found []Machine) (*topology.TalosTopology, error) {
+	count := cmp.Or(w.ControlPlanes, DefaultControlPlanes(len(found)))
 	switch {
 	case !slices.Contains([]int{1, 3, 5}, count):
 		return nil, fmt.Errorf("the number of control plane nodes must be 1, 3 or 5, not %d", count)
@@ -58,19 +58,19 @@ func Topology(w Wish, found []Machine) (*topology.TalosTopology, error) {
 		ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: w.Name},
 	}
 	t.Spec.Endpoint = cmp.Or(w.Endpoint, "https://"+net.JoinHostPort(address.Host(found[0].Address), "6443"))
-	t.Spec.Versions.Talos = cmp.Or(w.Talos, runs(found))
+	t.Spec.Versions.Talos = cmp.Or(w.Talos, defaultTalosVersion(found))
 	t.Spec.Versions.Kubernetes = cmp.Or(w.Kubernetes, compat.NewestKubernetes(oldestTalos(t.Spec.Versions.Talos, found)))
 	settings := topology.Settings{Drain: &v1alpha1.MachineDrain{DeleteEmptyDirData: true}}
-	t.Spec.ControlPlanes = topology.ControlPlanes{Count: count, Settings: settings, Machines: listed("cp", found[:count])}
+	t.Spec.ControlPlanes = topology.ControlPlanes{Count: count, Settings: settings, Machines: buildMachines("cp", found[:count])}
 	if workers := found[count:]; len(workers) > 0 {
-		t.Spec.Pools = []topology.Pool{{Name: "default", Settings: settings, Machines: listed("worker", workers)}}
+		t.Spec.Pools = []topology.Pool{{Name: "default", Settings: settings, Machines: buildMachines("worker", workers)}}
 	}
-	return t, check(t)
+	return t, validateTopology(t)
 }
 
 // defaultTalosVersion returns the newest supported Talos version that the machines run. If there is none, it returns the newest supported
 // version.
-func runs(found []Machine) string {
+func defaultTalosVersion(found []Machine) string {
 	newest := ""
 	for _, m := range found {
 		if m.Talos != "" && compat.CheckTalos(m.Talos) == nil && (newest == "" || compat.Newer(m.Talos, newest)) {
@@ -95,7 +95,7 @@ func oldestTalos(desired string, found []Machine) string {
 	return oldest
 }
 
-func listed(name string, found []Machine) []topology.Machine {
+func buildMachines(name string, found []Machine) []topology.Machine {
 	all := make([]topology.Machine, 0, len(found))
 	for i, m := range found {
 		install := m.install()
@@ -109,7 +109,7 @@ func listed(name string, found []Machine) []topology.Machine {
 
 // install selects the disk by a stable identifier if possible, because device names can change when a disk is added.
 func (m Machine) install() v1alpha1.MachineInstall {
-	disk, _ := m.disk()
+	disk, _ := m.selectDisk()
 	only := func(of func(talos.Disk) string) bool {
 		n := 0
 		for _, d := range m.Disks {
@@ -117,7 +117,7 @@ func (m Machine) install() v1alpha1.MachineInstall {
 				n++
 			}
 		}
-		return n == 1 && selects(of(disk))
+		return n == 1 && isLiteralSelector(of(disk))
 	}
 	switch {
 	case only(func(d talos.Disk) string { return d.WWID }):
@@ -129,15 +129,15 @@ func (m Machine) install() v1alpha1.MachineInstall {
 }
 
 // isLiteralSelector reports whether text matches only itself when it is used in a disk selector.
-func selects(text string) bool {
+func isLiteralSelector(text string) bool {
 	return text != "" && text == strings.TrimSpace(text) && !strings.Contains(text, "*") &&
 		!strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
 }
 
 // validateTopology renders the configuration of each machine, as the admission webhook does.
-func check(t *topology.TalosTopology) error {
+func validateTopology(t *topology.TalosTopology) error {
 	machines := roster.List(t.Spec)
-	if err := cmp.Or(roster.CheckName(t.GetName()), roster.Twice(machines)); err != nil {
+	if err := cmp.Or(roster.CheckName(t.GetName()), roster.CheckDuplicates(machines)); err != nil {
 		return err
 	}
 	bundle, err := machineconfig.Sample()
@@ -169,7 +169,7 @@ func Write(t *topology.TalosTopology, found []Machine) ([]byte, error) {
 	}
 	for _, m := range found {
 		comment = append(comment, fmt.Sprintf("%s  %s  %s", names[m.Address], m.Address, m.UUID))
-		chosen, _ := m.disk()
+		chosen, _ := m.selectDisk()
 		for _, d := range m.Disks {
 			mark := " "
 			if d == chosen {

@@ -11,24 +11,24 @@ import (
 )
 
 // publicFields lists the fields whose values resemble keys but are not secret.
-var public = []string{"clusterID", "schematic"}
+var publicFields = []string{"clusterID", "schematic"}
 
 // redactValue returns a copy of an object or field without secrets. Inline patches keep their structure, but their values are redacted.
-func (b *Bundle) redacted(v any, field string) any {
+func (b *Bundle) redactValue(v any, field string) any {
 	switch v := v.(type) {
 	case map[string]any:
 		all := map[string]any{}
 		for key, below := range v {
-			all[key] = b.redacted(below, key)
+			all[key] = b.redactValue(below, key)
 		}
-		if name, _ := v["name"].(string); v["value"] != nil && redact.Named(name) { // This is an environment variable.
+		if name, _ := v["name"].(string); v["value"] != nil && redact.IsSecretField(name) { // This is an environment variable.
 			all["value"] = redact.Hidden
 		}
 		return all
 	case []any:
 		all := make([]any, 0, len(v))
 		for _, e := range v {
-			all = append(all, b.redacted(e, field))
+			all = append(all, b.redactValue(e, field))
 		}
 		return all
 	case string:
@@ -37,9 +37,9 @@ func (b *Bundle) redacted(v any, field string) any {
 			shown, secrets := machineconfig.RedactPatch([]byte(v))
 			b.secrets = append(b.secrets, secrets...)
 			return shown
-		case redact.Named(field):
+		case redact.IsSecretField(field):
 			return redact.Hidden
-		case slices.Contains(public, field):
+		case slices.Contains(publicFields, field):
 			return v
 		}
 		return redact.Text(v)
@@ -48,7 +48,7 @@ func (b *Bundle) redacted(v any, field string) any {
 }
 
 // secretReplacer returns a replacer that redacts the values found in patches, in both plain and quoted form.
-func (b *Bundle) known() *strings.Replacer {
+func (b *Bundle) secretReplacer() *strings.Replacer {
 	secrets := slices.Clone(b.secrets)
 	for _, s := range b.secrets {
 		quoted := strconv.Quote(s)

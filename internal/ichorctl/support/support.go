@@ -54,7 +54,7 @@ const (
 	providerLabel = "pkg.crossplane.io/provider"
 	functionLabel = "pkg.crossplane.io/function"
 	// projectName appears in the package name or container spec of the pods of this project, regardless of the registry.
-	ours = "ichor"
+	projectName = "ichor"
 )
 
 // kinds lists the collected resources other than events and pods. Cluster-scoped resources are listed without a namespace.
@@ -84,13 +84,13 @@ func Collect(ctx context.Context, s Source) *Bundle {
 			namespace = ""
 		}
 		for _, o := range b.list(ctx, s, k.GroupVersionResource, namespace, "") {
-			if s.concerns(k.Resource, o) {
-				b.object(k.Resource, o)
+			if s.isInScope(k.Resource, o) {
+				b.addObject(k.Resource, o)
 			}
 		}
 	}
-	b.events(ctx, s)
-	b.pods(ctx, s)
+	b.collectEvents(ctx, s)
+	b.collectPods(ctx, s)
 	return b
 }
 
@@ -101,13 +101,13 @@ func (b *Bundle) list(ctx context.Context, s Source, of schema.GroupVersionResou
 	case kerrors.IsNotFound(err):
 		return nil
 	case err != nil:
-		b.Miss(of.Resource+in(ns), err)
+		b.RecordMissing(of.Resource+namespaceSuffix(ns), err)
 		return nil
 	}
 	return found.Items
 }
 
-func in(namespace string) string {
+func namespaceSuffix(namespace string) string {
 	if namespace == "" {
 		return ""
 	}
@@ -115,7 +115,7 @@ func in(namespace string) string {
 }
 
 // RecordMissing records an item that could not be collected.
-func (b *Bundle) Miss(item string, err error) {
+func (b *Bundle) RecordMissing(item string, err error) {
 	why := err.Error()
 	if kerrors.IsForbidden(err) {
 		why = "permission denied"
@@ -127,7 +127,7 @@ func (b *Bundle) Miss(item string, err error) {
 func (b *Bundle) Missing() []string {
 	texts := slices.Sorted(slices.Values(b.missing))
 	for i := range texts {
-		texts[i] = redact.Text(b.known().Replace(texts[i]))
+		texts[i] = redact.Text(b.secretReplacer().Replace(texts[i]))
 	}
 	return texts
 }
@@ -137,7 +137,7 @@ func (b *Bundle) Add(name, text string) { b.files[name] = text }
 
 // isInScope reports whether an object is relevant to the selected cluster. It excludes Leases without the cluster label, which are not
 // cluster locks.
-func (s Source) concerns(resource string, o unstructured.Unstructured) bool {
+func (s Source) isInScope(resource string, o unstructured.Unstructured) bool {
 	cluster := ""
 	switch resource {
 	case "leases":
@@ -157,22 +157,22 @@ func (s Source) concerns(resource string, o unstructured.Unstructured) bool {
 }
 
 // addObject adds a redacted object to the bundle, without its managed fields and last-applied annotation.
-func (b *Bundle) object(resource string, o unstructured.Unstructured) {
+func (b *Bundle) addObject(resource string, o unstructured.Unstructured) {
 	b.uids[string(o.GetUID())] = true
 	o.SetManagedFields(nil)
 	annotations := o.GetAnnotations()
 	delete(annotations, corev1.LastAppliedConfigAnnotation)
 	o.SetAnnotations(annotations)
-	data, err := yaml.Marshal(b.redacted(o.Object, ""))
+	data, err := yaml.Marshal(b.redactValue(o.Object, ""))
 	if err != nil {
-		b.Miss(resource+"/"+o.GetName(), err)
+		b.RecordMissing(resource+"/"+o.GetName(), err)
 		return
 	}
 	b.objects[path.Join("objects", o.GetNamespace(), resource, o.GetName()+".yaml")] = string(data)
 }
 
 // collectEvents adds the events of the collected objects, oldest first.
-func (b *Bundle) events(ctx context.Context, s Source) {
+func (b *Bundle) collectEvents(ctx context.Context, s Source) {
 	type event struct{ at, line string }
 	var all []event
 	for _, e := range b.list(ctx, s, corev1.SchemeGroupVersion.WithResource("events"), s.Namespace, "") {
@@ -201,20 +201,20 @@ func (b *Bundle) events(ctx context.Context, s Source) {
 
 // collectPods adds the provider and function pods with their logs. It searches all namespaces, because these pods do not run in the
 // namespace of the cluster.
-func (b *Bundle) pods(ctx context.Context, s Source) {
+func (b *Bundle) collectPods(ctx context.Context, s Source) {
 	found := 0
 	for _, label := range []string{providerLabel, functionLabel} {
 		for _, o := range b.list(ctx, s, corev1.SchemeGroupVersion.WithResource("pods"), "", label) {
 			containers, _, _ := unstructured.NestedSlice(o.Object, "spec", "containers")
-			if !strings.Contains(o.GetLabels()[label]+fmt.Sprint(containers), ours) {
+			if !strings.Contains(o.GetLabels()[label]+fmt.Sprint(containers), projectName) {
 				continue
 			}
 			found++
-			b.object("pods", o)
+			b.addObject("pods", o)
 			for _, c := range containers {
 				container, _ := c.(map[string]any)
 				name, _ := container["name"].(string)
-				b.logs(ctx, s, o, name)
+				b.collectLogs(ctx, s, o, name)
 			}
 		}
 	}
@@ -223,21 +223,21 @@ func (b *Bundle) pods(ctx context.Context, s Source) {
 	}
 }
 
-func (b *Bundle) logs(ctx context.Context, s Source, pod unstructured.Unstructured, container string) {
+func (b *Bundle) collectLogs(ctx context.Context, s Source, pod unstructured.Unstructured, container string) {
 	for name, previous := range map[string]bool{container + ".log": false, container + ".previous.log": true} {
 		text, err := s.Logs(ctx, pod.GetNamespace(), pod.GetName(), container, previous)
 		switch {
 		case err == nil:
 			b.Add(path.Join("logs", pod.GetNamespace(), pod.GetName(), name), string(text))
 		case !previous: // Most containers have no previous instance.
-			b.Miss(fmt.Sprintf("logs of pod %s/%s", pod.GetNamespace(), pod.GetName()), err)
+			b.RecordMissing(fmt.Sprintf("logs of pod %s/%s", pod.GetNamespace(), pod.GetName()), err)
 		}
 	}
 }
 
 // Write writes the redacted bundle as a gzip-compressed tar archive.
 func (b *Bundle) Write(w io.Writer, now time.Time) error {
-	files, known := map[string]string{"missing.txt": strings.Join(append(b.Missing(), ""), "\n")}, b.known()
+	files, known := map[string]string{"missing.txt": strings.Join(append(b.Missing(), ""), "\n")}, b.secretReplacer()
 	for name, text := range b.objects {
 		files[name] = known.Replace(text)
 	}

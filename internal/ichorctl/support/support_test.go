@@ -124,8 +124,8 @@ func unpacked(t *testing.T, b *Bundle) map[string]string {
 	}
 }
 
-// TestNoSecretGetsOut puts the keys of a cluster wherever one could be, and a password that looks like nothing.
-func TestNoSecretGetsOut(t *testing.T) {
+// TestBundleContainsNoSecrets puts the keys of a cluster wherever one could be, and a password that looks like nothing.
+func TestBundleContainsNoSecrets(t *testing.T) {
 	sample, err := machineconfig.Sample()
 	if err != nil {
 		t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 )
 
 // idleFactor is the minimum ratio of the pause between reads to the duration of a read. It limits the API server load for large fleets.
-const restFactor = 5
+const idleFactor = 5
 
 // A feed polls the clusters on behalf of all viewers, and only while a viewer is connected. Each viewer fetches the latest state when it
 // is ready, so a slow viewer does not block the others.
@@ -23,23 +23,23 @@ type feed struct {
 	every time.Duration
 	clock clock.Clock
 	// viewerAdded signals that a viewer has connected.
-	woken chan struct{}
+	viewerAdded chan struct{}
 
 	mu      sync.Mutex
 	viewers int
-	now     shown
+	current feedState
 	// changed is closed and replaced whenever the current state changes.
 	changed chan struct{}
 }
 
 // A feedState holds the clusters as JSON and the error of the last read, if any.
-type shown struct {
-	fleet   []byte
-	trouble string
+type feedState struct {
+	fleet     []byte
+	readError string
 }
 
 func newFeed(p Page) *feed {
-	return &feed{read: p.Read, every: p.Every, clock: p.Clock, woken: make(chan struct{}, 1), changed: make(chan struct{})}
+	return &feed{read: p.Read, every: p.Interval, clock: p.Clock, viewerAdded: make(chan struct{}, 1), changed: make(chan struct{})}
 }
 
 // run polls until the context ends.
@@ -49,27 +49,27 @@ func (f *feed) run(ctx context.Context) {
 		if !f.isWatched() {
 			select {
 			case <-ctx.Done():
-			case <-f.woken:
+			case <-f.viewerAdded:
 			}
 			continue
 		}
 		start := f.clock.Now()
-		last = f.take(ctx, last)
+		last = f.poll(ctx, last)
 		select {
 		case <-ctx.Done():
-		case <-f.clock.After(max(f.every, restFactor*f.clock.Since(start))):
+		case <-f.clock.After(max(f.every, idleFactor*f.clock.Since(start))):
 		}
 	}
 }
 
 // poll reads the clusters once and publishes any change. It returns the result without its timestamp, for comparison with the next read.
-func (f *feed) take(ctx context.Context, last []byte) []byte {
+func (f *feed) poll(ctx context.Context, last []byte) []byte {
 	fleet, err := f.read(ctx)
 	if ctx.Err() != nil {
 		return last
 	}
 	if err != nil {
-		f.show(func(s *shown) { s.trouble = err.Error() })
+		f.update(func(s *feedState) { s.readError = err.Error() })
 		return last
 	}
 	at := fleet.TakenAt
@@ -79,35 +79,35 @@ func (f *feed) take(ctx context.Context, last []byte) []byte {
 	data, again := json.Marshal(fleet)
 	switch {
 	case err != nil || again != nil:
-		f.show(func(s *shown) { s.trouble = fmt.Sprintf("cannot encode the cluster status: %v", err) })
+		f.update(func(s *feedState) { s.readError = fmt.Sprintf("cannot encode the cluster status: %v", err) })
 		return last
 	case bytes.Equal(found, last):
-		f.show(func(s *shown) { s.trouble = "" })
+		f.update(func(s *feedState) { s.readError = "" })
 	default:
-		f.show(func(s *shown) { *s = shown{fleet: data} })
+		f.update(func(s *feedState) { *s = feedState{fleet: data} })
 	}
 	return found
 }
 
 // update applies a change to the state and notifies the viewers if the result differs.
-func (f *feed) show(change func(*shown)) {
+func (f *feed) update(change func(*feedState)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	next := f.now
+	next := f.current
 	change(&next)
-	if next.trouble == f.now.trouble && bytes.Equal(next.fleet, f.now.fleet) {
+	if next.readError == f.current.readError && bytes.Equal(next.fleet, f.current.fleet) {
 		return
 	}
-	f.now = next
+	f.current = next
 	close(f.changed)
 	f.changed = make(chan struct{})
 }
 
 // state returns the current state and a channel that is closed at the next change.
-func (f *feed) look() (shown, <-chan struct{}) {
+func (f *feed) state() (feedState, <-chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.now, f.changed
+	return f.current, f.changed
 }
 
 func (f *feed) isWatched() bool {
@@ -117,12 +117,12 @@ func (f *feed) isWatched() bool {
 }
 
 // addViewer registers a viewer and returns a function that unregisters it.
-func (f *feed) enter() (leave func()) {
+func (f *feed) addViewer() (leave func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.viewers++
 	select {
-	case f.woken <- struct{}{}:
+	case f.viewerAdded <- struct{}{}:
 	default:
 	}
 	return func() {

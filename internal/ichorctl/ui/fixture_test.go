@@ -51,7 +51,7 @@ func open(t *testing.T, s *stored) string {
 	t.Helper()
 	server := httptest.NewUnstartedServer(nil)
 	page := Page{
-		Read: s.read, Every: 20 * time.Millisecond, Hosts: []string{server.Listener.Addr().String()}, Token: "secret", Clock: storyClock{},
+		Read: s.read, Interval: 20 * time.Millisecond, Hosts: []string{server.Listener.Addr().String()}, Token: "secret", Clock: storyClock{},
 	}
 	handler, err := page.handler(t.Context())
 	if err != nil {
@@ -93,7 +93,7 @@ func story(t *testing.T, name string) view.Fleet {
 			objects.Machines = append(objects.Machines, *o)
 		}
 	}
-	f := view.Of(objects, kit.FakeClock().Now())
+	f := view.NewFleet(objects, kit.FakeClock().Now())
 	for i := range f.Clusters {
 		f.Clusters[i].Namespace = "metal"
 	}

@@ -15,7 +15,7 @@ func NewToken() string { return rand.Text() }
 
 // securityHeaders are set on every response. Messages from machines are untrusted, so the browser may load only the scripts and styles of
 // this server, and may not parse strings as HTML.
-var policies = map[string]string{
+var securityHeaders = map[string]string{
 	"Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 		"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'",
 	"Cross-Origin-Opener-Policy":   "same-origin",
@@ -26,17 +26,17 @@ var policies = map[string]string{
 }
 
 // withAccessChecks rejects requests with an unknown host, a foreign origin or no valid token.
-func (p Page) guarded(next http.Handler) http.Handler {
+func (p Page) withAccessChecks(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		for name, value := range policies {
+		for name, value := range securityHeaders {
 			w.Header().Set(name, value)
 		}
 		switch {
-		case !p.isOurs(r.Host):
+		case !p.isAllowedHost(r.Host):
 			http.Error(w, "Unknown host name. Use the URL that ichorctl ui printed.", http.StatusMisdirectedRequest)
-		case !p.fromHere(r):
+		case !p.isSameOrigin(r):
 			http.Error(w, "Cross-origin requests are not allowed.", http.StatusForbidden)
-		case !p.letIn(w, r):
+		case !p.authenticate(w, r):
 			http.Error(w, "Missing or invalid token. Open the full URL that ichorctl ui printed.", http.StatusUnauthorized)
 		default:
 			next.ServeHTTP(w, r)
@@ -44,23 +44,23 @@ func (p Page) guarded(next http.Handler) http.Handler {
 	})
 }
 
-func (p Page) isOurs(host string) bool {
+func (p Page) isAllowedHost(host string) bool {
 	return slices.ContainsFunc(p.Hosts, func(h string) bool { return strings.EqualFold(h, host) })
 }
 
 // isSameOrigin reports whether a request comes from this page. Direct navigation sends no Origin header and is allowed.
-func (p Page) fromHere(r *http.Request) bool {
+func (p Page) isSameOrigin(r *http.Request) bool {
 	given := r.Header.Get("Origin")
 	if given == "" {
 		return true
 	}
 	origin, err := url.Parse(given)
-	return err == nil && p.isOurs(origin.Host)
+	return err == nil && p.isAllowedHost(origin.Host)
 }
 
 // authenticate reports whether a request has a valid token. The first request carries the token in its URL, and later requests carry it
 // in a cookie.
-func (p Page) letIn(w http.ResponseWriter, r *http.Request) bool {
+func (p Page) authenticate(w http.ResponseWriter, r *http.Request) bool {
 	if p.Token == "" {
 		return true
 	}

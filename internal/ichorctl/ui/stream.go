@@ -13,9 +13,9 @@ import (
 const (
 	// heartbeatInterval is the interval between heartbeats. They show the browser that its data is current and keep proxies from closing the
 	// stream.
-	beatEvery = 10 * time.Second
+	heartbeatInterval = 10 * time.Second
 	// writeTimeout limits the time to send one event, because a client that lost its connection would block indefinitely.
-	writeTime = 30 * time.Second
+	writeTimeout = 30 * time.Second
 )
 
 // A stream sends server-sent events to one browser: "beat" with the server time, "fleet" with all clusters, and "trouble" with the error
@@ -23,20 +23,20 @@ const (
 type stream struct {
 	w    http.ResponseWriter
 	page Page
-	sent shown
+	sent feedState
 }
 
 // stream sends changes until the client disconnects.
 func (p Page) stream(w http.ResponseWriter, r *http.Request, f *feed) {
-	defer f.enter()()
+	defer f.addViewer()()
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("X-Accel-Buffering", "no") // Prevent nginx from buffering the events.
 	s := &stream{w: w, page: p}
-	beat := p.Clock.NewTicker(beatEvery)
+	beat := p.Clock.NewTicker(heartbeatInterval)
 	defer beat.Stop()
-	for s.beat() == nil {
-		now, changed := f.look()
-		if s.show(now) != nil {
+	for s.sendHeartbeat() == nil {
+		now, changed := f.state()
+		if s.sendChanges(now) != nil {
 			return
 		}
 		select {
@@ -49,18 +49,18 @@ func (p Page) stream(w http.ResponseWriter, r *http.Request, f *feed) {
 }
 
 // sendHeartbeat sends the server time. The browser computes ages from it, because the client clock may be wrong.
-func (s *stream) beat() error {
+func (s *stream) sendHeartbeat() error {
 	return s.send("beat", []byte(s.page.Clock.Now().UTC().Format(time.RFC3339)))
 }
 
-func (s *stream) show(now shown) error {
+func (s *stream) sendChanges(now feedState) error {
 	if now.fleet != nil && !bytes.Equal(now.fleet, s.sent.fleet) {
 		if err := s.send("fleet", now.fleet); err != nil {
 			return err
 		}
 	}
-	if now.trouble != s.sent.trouble {
-		text, err := json.Marshal(now.trouble) // JSON encoding keeps a multi-line error on one line.
+	if now.readError != s.sent.readError {
+		text, err := json.Marshal(now.readError) // JSON encoding keeps a multi-line error on one line.
 		if err != nil {
 			return err
 		}
@@ -74,7 +74,7 @@ func (s *stream) show(now shown) error {
 
 func (s *stream) send(event string, data []byte) error {
 	c := http.NewResponseController(s.w)
-	if err := c.SetWriteDeadline(s.page.Clock.Now().Add(writeTime)); err != nil {
+	if err := c.SetWriteDeadline(s.page.Clock.Now().Add(writeTimeout)); err != nil {
 		return err
 	}
 	// Text from users and machines must not reorder the text around it. The escapes are inside JSON strings, so the backslash is doubled.

@@ -21,9 +21,9 @@ var files embed.FS
 
 const (
 	// readHeaderTimeout limits the time that a client may take to send its request headers.
-	headerTime = 10 * time.Second
+	readHeaderTimeout = 10 * time.Second
 	// shutdownTimeout limits the wait for in-flight responses at shutdown.
-	endTime = 3 * time.Second
+	shutdownTimeout = 3 * time.Second
 )
 
 // A Page serves the web UI.
@@ -31,7 +31,7 @@ type Page struct {
 	// Read returns the clusters to display.
 	Read func(context.Context) (view.Fleet, error)
 	// Interval is the minimum pause between reads while a viewer is connected.
-	Every time.Duration
+	Interval time.Duration
 	// Hosts lists the allowed values of the Host header, including any non-default port. Other hosts are rejected to prevent DNS rebinding.
 	Hosts []string
 	// Token is the access token. It is empty if a proxy authenticates the clients.
@@ -48,7 +48,7 @@ func (p Page) Serve(ctx context.Context, l net.Listener) error {
 		return err
 	}
 	// Streams end only with their context. BaseContext cancels them, so that Shutdown does not wait for them.
-	s := &http.Server{Handler: handler, ReadHeaderTimeout: headerTime, BaseContext: func(net.Listener) context.Context { return ctx }}
+	s := &http.Server{Handler: handler, ReadHeaderTimeout: readHeaderTimeout, BaseContext: func(net.Listener) context.Context { return ctx }}
 	failed := make(chan error, 1)
 	go func() { failed <- s.Serve(l) }()
 	select {
@@ -56,7 +56,7 @@ func (p Page) Serve(ctx context.Context, l net.Listener) error {
 		return fmt.Errorf("cannot serve the UI: %w", err)
 	case <-ctx.Done():
 	}
-	last, done := context.WithTimeout(context.WithoutCancel(ctx), endTime)
+	last, done := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer done()
 	if err := s.Shutdown(last); err != nil {
 		return s.Close() // A slow client exceeded the shutdown timeout.
@@ -76,7 +76,7 @@ func (p Page) handler(ctx context.Context) (http.Handler, error) {
 	shown.Handle("GET /", http.FileServerFS(static))
 	shown.HandleFunc("GET /events", func(w http.ResponseWriter, r *http.Request) { p.stream(w, r, f) })
 	all := http.NewServeMux()
-	all.Handle("/", p.guarded(shown))
+	all.Handle("/", p.withAccessChecks(shown))
 	// Health probes use an IP address as the host and have no token. This endpoint exposes no data.
 	all.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	return all, nil

@@ -46,7 +46,7 @@ func ask(t *testing.T, address string, headers map[string]string) answer {
 	return answer{status: got.StatusCode, header: got.Header, body: got.Body}
 }
 
-func TestOnlyWhoWasLetInIsAnswered(t *testing.T) {
+func TestRequestsRequireAuthentication(t *testing.T) {
 	address := open(t, &stored{})
 	host := strings.TrimPrefix(address, "http://")
 	cookie := cookieName(host) + "=secret"
@@ -105,7 +105,7 @@ func TestOnlyWhoWasLetInIsAnswered(t *testing.T) {
 	}
 }
 
-func TestNothingButOurFilesRuns(t *testing.T) {
+func TestSecurityHeaders(t *testing.T) {
 	got := ask(t, open(t, &stored{})+"/?token=secret", nil)
 	policy := got.header.Get("Content-Security-Policy")
 	for _, want := range []string{"default-src 'none'", "script-src 'self';", "style-src 'self';", "frame-ancestors 'none'"} {
@@ -166,12 +166,12 @@ func TestChangesAreSentOnce(t *testing.T) {
 	}
 }
 
-// TestOnlyWhoLooksCostsReads has somebody come, look for a minute without taking anything, and go.
-func TestOnlyWhoLooksCostsReads(t *testing.T) {
+// TestNoReadsWithoutViewers has somebody come, look for a minute without taking anything, and go.
+func TestNoReadsWithoutViewers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		s := &stored{}
-		f := newFeed(Page{Read: s.read, Every: 2 * time.Second, Clock: clock.RealClock{}})
+		f := newFeed(Page{Read: s.read, Interval: 2 * time.Second, Clock: clock.RealClock{}})
 		go f.run(ctx)
 		reads := func(d time.Duration) int {
 			s.change(func(s *stored) { s.reads = 0 })
@@ -182,7 +182,7 @@ func TestOnlyWhoLooksCostsReads(t *testing.T) {
 		if n := reads(time.Minute); n != 0 {
 			t.Errorf("%d reads while nobody looks", n)
 		}
-		leave := f.enter()
+		leave := f.addViewer()
 		if n := reads(time.Minute + time.Second); n != 31 {
 			t.Errorf("%d reads in a minute, want one every two seconds", n)
 		}
@@ -195,14 +195,14 @@ func TestOnlyWhoLooksCostsReads(t *testing.T) {
 	})
 }
 
-// TestPageEndsWhileSomebodyLooks has a stream open, which has no end of its own.
-func TestPageEndsWhileSomebodyLooks(t *testing.T) {
+// TestShutdownWithOpenStream has a stream open, which has no end of its own.
+func TestShutdownWithOpenStream(t *testing.T) {
 	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, end := context.WithCancel(t.Context())
-	page := Page{Read: (&stored{}).read, Every: time.Second, Hosts: []string{l.Addr().String()}, Clock: clock.RealClock{}}
+	page := Page{Read: (&stored{}).read, Interval: time.Second, Hosts: []string{l.Addr().String()}, Clock: clock.RealClock{}}
 	ended := make(chan error, 1)
 	go func() { ended <- page.Serve(ctx, l) }()
 	stream := ask(t, "http://"+l.Addr().String()+"/events", nil).body

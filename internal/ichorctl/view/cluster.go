@@ -20,13 +20,13 @@ func clusterOf(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, oper
 		Namespace: c.GetNamespace(), Name: c.GetName(), Endpoint: desired.Endpoint, Paused: desired.Rollout.Paused,
 		Talos: desired.Versions.Talos, Kubernetes: desired.Versions.Kubernetes, Deleting: c.GetDeletionTimestamp() != nil,
 		Etcd: etcdOf(c), Lock: lockOf(at.Disruption), Rollout: rolloutOf(c), Operations: operationsOf(operations),
-		ControlPlanes: []Machine{}, CredentialsExpireAt: moment(at.CredentialsExpireAt),
+		ControlPlanes: []Machine{}, CredentialsExpireAt: utcTime(at.CredentialsExpireAt),
 	}
 	if r := at.Rollout; r != nil {
 		v.Talos, v.Kubernetes = cmp.Or(r.Talos, v.Talos), cmp.Or(r.Kubernetes, v.Kubernetes)
 	}
 	if at.Snapshot != nil {
-		v.SnapshotAt = moment(&at.Snapshot.TakenAt)
+		v.SnapshotAt = utcTime(&at.Snapshot.TakenAt)
 	}
 	slices.SortFunc(machines, func(a, b *v1alpha1.TalosMachine) int { return cmp.Compare(a.GetName(), b.GetName()) })
 	pools := map[string]*Pool{}
@@ -46,13 +46,13 @@ func clusterOf(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, oper
 	}
 	slices.SortFunc(v.Pools, func(a, b Pool) int { return cmp.Compare(a.Name, b.Name) })
 	v.Problems = problemsOf(c, machines, operations)
-	v.State = stateOf(c, v)
+	v.State = clusterState(c, v)
 	return v
 }
 
 // clusterState returns the state of a cluster. A cluster that has not been observed is never reported as healthy.
-func stateOf(c *v1alpha1.TalosCluster, v Cluster) State {
-	busy := slices.ContainsFunc(v.Operations, func(o Operation) bool { return !over(o.Phase) }) ||
+func clusterState(c *v1alpha1.TalosCluster, v Cluster) State {
+	busy := slices.ContainsFunc(v.Operations, func(o Operation) bool { return !isFinished(o.Phase) }) ||
 		slices.ContainsFunc(v.Machines(), func(m Machine) bool { return m.Doing != "" })
 	switch {
 	case v.Etcd.Says == reasons.QuorumLost:
@@ -92,7 +92,7 @@ func lockOf(d *v1alpha1.DisruptionObservation) *Lock {
 	if d == nil {
 		return nil
 	}
-	return &Lock{Holder: d.Holder, For: d.For, Since: moment(d.Since)}
+	return &Lock{Holder: d.Holder, For: d.For, Since: utcTime(d.Since)}
 }
 
 func rolloutOf(c *v1alpha1.TalosCluster) *Rollout {
@@ -101,12 +101,12 @@ func rolloutOf(c *v1alpha1.TalosCluster) *Rollout {
 		return nil
 	}
 	return &Rollout{
-		Updated: r.Updated, Machines: r.Machines, Changing: r.Changing, Failed: r.Failed, Message: cond.Message, Since: moment(r.Since),
+		Updated: r.Updated, Machines: r.Machines, Changing: r.Changing, Failed: r.Failed, Message: cond.Message, Since: utcTime(r.Since),
 	}
 }
 
 // isFinished reports whether an operation phase is terminal.
-func over(phase string) bool {
+func isFinished(phase string) bool {
 	return slices.Contains([]v1alpha1.OperationPhase{
 		v1alpha1.OperationSucceeded, v1alpha1.OperationCancelled, v1alpha1.OperationFailed, v1alpha1.OperationRejected,
 	}, v1alpha1.OperationPhase(phase))
@@ -136,13 +136,13 @@ func operationsOf(all []*v1alpha1.TalosOperation) []Operation {
 func operationOf(o *v1alpha1.TalosOperation) Operation {
 	v := Operation{
 		Name: o.GetName(), Kind: string(o.Spec.Kind), Phase: string(cmp.Or(o.Status.Phase, v1alpha1.OperationPending)),
-		Progress: o.Status.Progress, Message: o.Status.Message, Since: moment(&o.CreationTimestamp), Plan: planOf(o), Turns: turnsOf(o),
+		Progress: o.Status.Progress, Message: o.Status.Message, Since: utcTime(&o.CreationTimestamp), Plan: planOf(o), Turns: turnsOf(o),
 	}
 	if paused := o.Status.GetCondition(v1alpha1.TypePaused); paused.Status == corev1.ConditionTrue {
 		v.Reason = string(paused.Reason)
 	}
 	if o.Status.FinishedAt != nil {
-		v.Since = moment(o.Status.FinishedAt)
+		v.Since = utcTime(o.Status.FinishedAt)
 	}
 	return v
 }
@@ -157,15 +157,15 @@ func machineOf(m *v1alpha1.TalosMachine) Machine {
 	if at.Etcd != nil {
 		v.Etcd = at.Etcd.State
 	}
-	if active := doing(m); active.Type != "" {
-		v.Doing, v.Message, v.Since = string(active.Reason), active.Message, moment(&active.LastTransitionTime)
-		v.Stuck = needsPerson(active)
+	if active := activeCondition(m); active.Type != "" {
+		v.Doing, v.Message, v.Since = string(active.Reason), active.Message, utcTime(&active.LastTransitionTime)
+		v.Stuck = needsIntervention(active)
 	}
 	return v
 }
 
 // activeCondition returns the condition that describes the current activity of a machine. The result has no type if the machine is idle.
-func doing(m *v1alpha1.TalosMachine) xpv2.Condition {
+func activeCondition(m *v1alpha1.TalosMachine) xpv2.Condition {
 	if removal := m.GetCondition(v1alpha1.TypeRemoval); m.GetDeletionTimestamp() != nil && removal.Reason != "" {
 		return removal
 	}
@@ -178,7 +178,7 @@ func doing(m *v1alpha1.TalosMachine) xpv2.Condition {
 }
 
 // utcTime converts an API timestamp to UTC. It returns nil if the timestamp is not set.
-func moment(t *metav1.Time) *time.Time {
+func utcTime(t *metav1.Time) *time.Time {
 	if t.IsZero() {
 		return nil
 	}

@@ -62,22 +62,22 @@ func (c *chain) follow(object string, why reasons.Reason) (string, reasons.Reaso
 	switch kind {
 	case v1alpha1.TalosMachineKind:
 		if m := c.machine(name); m != nil {
-			status := Says(m)
+			status := Summarize(m)
 			c.addWithPods(status, m.Status.AtProvider.BlockedDrain)
-			return c.cause(m.ClusterName(), status)
+			return c.findBlocker(m.ClusterName(), status)
 		}
 	case v1alpha1.TalosOperationKind:
 		if op := c.operation(name); op != nil {
-			status := Says(op)
+			status := Summarize(op)
 			c.addWithPods(status, op.Status.BlockedDrain)
 			if op.Status.FinishedAt != nil {
 				return "", ""
 			}
-			return c.cause(op.Spec.ClusterRef.Name, status)
+			return c.findBlocker(op.Spec.ClusterRef.Name, status)
 		}
 	case v1alpha1.TalosClusterKind:
 		if cluster := c.cluster(name); cluster != nil {
-			return c.inCluster(cluster, why)
+			return c.followCluster(cluster, why)
 		}
 	default:
 		c.add(Link{Object: object, Message: "The provider does not manage this object. Contact its owner"})
@@ -118,7 +118,7 @@ func (c *chain) addWithPods(l Link, drain *v1alpha1.BlockedDrain) {
 }
 
 // findBlocker derives the blocking object and the reason from the status of a blocked object.
-func (c *chain) cause(cluster string, status Link) (string, reasons.Reason) {
+func (c *chain) findBlocker(cluster string, status Link) (string, reasons.Reason) {
 	of, why := v1alpha1.TalosClusterKind+"/"+cluster, reasons.Reason(status.Reason)
 	switch why {
 	case reasons.WaitingForLock, reasons.LockHeld:
@@ -130,28 +130,28 @@ func (c *chain) cause(cluster string, status Link) (string, reasons.Reason) {
 		reasons.EtcdNotBootstrapped, reasons.QuorumLost:
 		return of, why
 	case reasons.OtherMemberUnhealthy, reasons.AwaitingMembers:
-		return c.other(cluster, func(m *v1alpha1.TalosMachine) bool {
+		return c.findControlPlane(cluster, func(m *v1alpha1.TalosMachine) bool {
 			return m.Status.AtProvider.Etcd == nil || m.Status.AtProvider.Etcd.Healthy != "yes"
 		})
 	}
-	return c.named(status.Message), why
+	return c.objectInMessage(status.Message), why
 }
 
 // objectInMessage returns the machine or operation that is named at the start of a message. Messages about waiting for another object
 // start with its name.
-func (c *chain) named(message string) string {
+func (c *chain) objectInMessage(message string) string {
 	words := strings.Fields(message)
 	switch {
 	case len(words) > 1 && words[0] == v1alpha1.TalosOperationKind && c.operation(words[1]) != nil:
-		return c.unseen(v1alpha1.TalosOperationKind + "/" + words[1])
+		return c.ifUnseen(v1alpha1.TalosOperationKind + "/" + words[1])
 	case len(words) > 0 && c.machine(words[0]) != nil:
-		return c.unseen(v1alpha1.TalosMachineKind + "/" + words[0])
+		return c.ifUnseen(v1alpha1.TalosMachineKind + "/" + words[0])
 	}
 	return ""
 }
 
 // ifUnseen returns the object, or an empty string if it is already in the chain. Messages of a machine often start with its own name.
-func (c *chain) unseen(object string) string {
+func (c *chain) ifUnseen(object string) string {
 	if slices.Contains(c.seen, object) {
 		return ""
 	}
@@ -159,10 +159,10 @@ func (c *chain) unseen(object string) string {
 }
 
 // findControlPlane returns the first approved control plane machine that matches the predicate and is not yet in the chain.
-func (c *chain) other(cluster string, matches func(*v1alpha1.TalosMachine) bool) (string, reasons.Reason) {
+func (c *chain) findControlPlane(cluster string, matches func(*v1alpha1.TalosMachine) bool) (string, reasons.Reason) {
 	for i := range c.all.Machines {
 		m := &c.all.Machines[i]
-		object := c.unseen(v1alpha1.TalosMachineKind + "/" + m.GetName())
+		object := c.ifUnseen(v1alpha1.TalosMachineKind + "/" + m.GetName())
 		if object != "" && m.GetNamespace() == c.namespace && m.IsApprovedControlPlane(cluster) && matches(m) {
 			return object, ""
 		}
@@ -172,25 +172,25 @@ func (c *chain) other(cluster string, matches func(*v1alpha1.TalosMachine) bool)
 
 // followCluster adds the cluster status that explains the given reason, or else the most important cluster status. It returns the next
 // blocking object.
-func (c *chain) inCluster(o *v1alpha1.TalosCluster, why reasons.Reason) (string, reasons.Reason) {
+func (c *chain) followCluster(o *v1alpha1.TalosCluster, why reasons.Reason) (string, reasons.Reason) {
 	object, at := v1alpha1.TalosClusterKind+"/"+o.GetName(), o.Status.AtProvider
 	isJoiningOrLeaving := func(m *v1alpha1.TalosMachine) bool {
 		return m.GetDeletionTimestamp() != nil || !isTrue(m.GetCondition(xpv2.TypeReady))
 	}
-	status := Says(o)
+	status := Summarize(o)
 	switch transitioning := o.GetCondition(v1alpha1.TypeTransitioning); {
 	case why == reasons.RolloutPaused, status.Reason == reasons.RolloutPaused:
-		c.add(pausedOf(o))
+		c.add(pausedLink(o))
 		return "", ""
 	case why == reasons.ClusterTransitioning, status.Reason == reasons.EvenControlPlaneCount:
 		c.add(linkOf(object, transitioning))
-		return c.other(o.GetName(), isJoiningOrLeaving)
+		return c.findControlPlane(o.GetName(), isJoiningOrLeaving)
 	}
 	c.add(status)
 	switch d, r := at.Disruption, at.Rollout; {
 	case status.Reason == "":
 	case o.GetDeletionTimestamp() != nil || !isTrue(o.GetCondition(v1alpha1.TypeEtcdHealthy)) || !isTrue(o.GetCondition(xpv2.TypeReady)):
-		return c.other(o.GetName(), isJoiningOrLeaving)
+		return c.findControlPlane(o.GetName(), isJoiningOrLeaving)
 	case d != nil && d.Holder != object:
 		return d.Holder, reasons.WaitingForLock
 	case r != nil && len(r.Failed)+len(r.Changing) > 0:

@@ -12,7 +12,7 @@ import (
 
 // transientReasons lists the reasons that resolve automatically. Every other reason is shown as a problem, so that a new reason causes a
 // false alarm instead of being missed.
-var patient = []xpv2.ConditionReason{
+var transientReasons = []xpv2.ConditionReason{
 	reasons.AwaitingControlPlanes, reasons.Bootstrapping, reasons.AwaitingApproval, reasons.AwaitingCluster, reasons.RemovalResumed,
 	reasons.Booting, reasons.AwaitingMembers, reasons.EtcdNotBootstrapped, reasons.RollingOut, reasons.Maintenance,
 	reasons.Verifying, reasons.WaitingForTurn, reasons.RolloutPaused, reasons.OutsideWindow, reasons.Drifted, reasons.Staged,
@@ -23,17 +23,17 @@ var patient = []xpv2.ConditionReason{
 }
 
 // needsIntervention reports whether a condition requires manual action.
-func needsPerson(c xpv2.Condition) bool {
-	return c.Status == corev1.ConditionFalse && c.Reason != "" && !slices.Contains(patient, c.Reason)
+func needsIntervention(c xpv2.Condition) bool {
+	return c.Status == corev1.ConditionFalse && c.Reason != "" && !slices.Contains(transientReasons, c.Reason)
 }
 
 func problemsOf(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, operations []*v1alpha1.TalosOperation) []Problem {
 	var found []Problem
 	add := func(kind, name string, cs ...xpv2.Condition) {
 		for _, c := range cs {
-			if needsPerson(c) && !slices.ContainsFunc(found, func(p Problem) bool { return p.Message == c.Message }) {
+			if needsIntervention(c) && !slices.ContainsFunc(found, func(p Problem) bool { return p.Message == c.Message }) {
 				found = append(found, Problem{
-					Object: kind + "/" + name, Reason: string(c.Reason), Message: c.Message, Since: moment(&c.LastTransitionTime),
+					Object: kind + "/" + name, Reason: string(c.Reason), Message: c.Message, Since: utcTime(&c.LastTransitionTime),
 				})
 			}
 		}
@@ -44,7 +44,7 @@ func problemsOf(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, ope
 		if !m.Spec.ForProvider.Approved && m.GetDeletionTimestamp() == nil {
 			continue // The provider does not act on an unapproved machine, so it cannot be blocked.
 		}
-		add(v1alpha1.TalosMachineKind, m.GetName(), doing(m), m.GetCondition(xpv2.TypeSynced))
+		add(v1alpha1.TalosMachineKind, m.GetName(), activeCondition(m), m.GetCondition(xpv2.TypeSynced))
 	}
 	for _, o := range operations {
 		paused := o.Status.GetCondition(v1alpha1.TypePaused)

@@ -28,7 +28,7 @@ var (
 )
 
 // parentSteps maps substeps and wait reasons to the displayed step. A removal that has not started has no step.
-var partOf = map[string]string{
+var parentSteps = map[string]string{
 	reasons.DrainBlocked:      reasons.Drain,
 	reasons.WaitingForVolumes: reasons.Drain,
 	reasons.Held:              reasons.Drain,
@@ -48,11 +48,11 @@ func removalOf(m *v1alpha1.TalosMachine) *Removal {
 		return nil
 	}
 	at := cmp.Or(m.Status.AtProvider.Removal, &v1alpha1.RemovalObservation{Step: string(cond.Reason), Since: cond.LastTransitionTime})
-	r := &Removal{Steps: workerSteps, Irreversible: at.Irreversible, Since: moment(&at.Since)}
+	r := &Removal{Steps: workerSteps, Irreversible: at.Irreversible, Since: utcTime(&at.Since)}
 	if m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
 		r.Steps = controlPlaneSteps
 	}
-	r.Step = cmp.Or(partOf[at.Step], at.Step)
+	r.Step = cmp.Or(parentSteps[at.Step], at.Step)
 	switch {
 	case slices.Contains(r.Steps, r.Step):
 	case at.Irreversible: // The reason maps to no step. The removal is past the point of no return, and the reset is not complete.
@@ -88,17 +88,17 @@ func planOf(o *v1alpha1.TalosOperation) *Plan {
 func turnsOf(o *v1alpha1.TalosOperation) []Turn {
 	var turns []Turn
 	for _, t := range o.Status.Turns {
-		turns = append(turns, Turn{Machine: t.Machine, Began: moment(&t.Began), Ended: moment(t.Ended), Failed: t.Failed})
+		turns = append(turns, Turn{Machine: t.Machine, Began: utcTime(&t.Began), Ended: utcTime(t.Ended), Failed: t.Failed})
 	}
 	return turns
 }
 
 // maxEvents limits the events that are shown per cluster. Kubernetes retains events for an hour, and a large cluster produces too many to
 // read.
-const shownEvents = 60
+const maxEvents = 60
 
 // objectNames returns the kind/name of a cluster, its machines and its operations.
-func about(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, operations []*v1alpha1.TalosOperation) map[string]bool {
+func objectNames(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, operations []*v1alpha1.TalosOperation) map[string]bool {
 	names := map[string]bool{v1alpha1.TalosClusterKind + "/" + c.GetName(): true}
 	for _, m := range machines {
 		names[v1alpha1.TalosMachineKind+"/"+m.GetName()] = true
@@ -126,7 +126,7 @@ func eventsOf(all []corev1.Event, about map[string]bool) []Event {
 	slices.SortFunc(found, func(a, b Event) int {
 		return cmp.Or(b.At.Compare(a.At), cmp.Compare(a.Object, b.Object), cmp.Compare(a.Reason, b.Reason), cmp.Compare(a.Message, b.Message))
 	})
-	return found[:min(len(found), shownEvents)]
+	return found[:min(len(found), maxEvents)]
 }
 
 // lastSeen returns the time of the last occurrence of an event. Clients record it in either the legacy timestamp fields or the event

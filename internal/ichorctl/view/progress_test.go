@@ -15,7 +15,7 @@ import (
 
 var testNow = time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
 
-func TestRemovalIsAtAStepThatPeopleKnow(t *testing.T) {
+func TestRemovalProgressUsesUserFacingSteps(t *testing.T) {
 	cases := map[string]struct {
 		reason string
 		role   v1alpha1.MachineRole
@@ -67,7 +67,7 @@ func TestRemovalIsAtAStepThatPeopleKnow(t *testing.T) {
 	}
 }
 
-func TestEventsAreOfOneClusterTheLatestFirst(t *testing.T) {
+func TestEventsAreFilteredByClusterAndSorted(t *testing.T) {
 	event := func(object string, at time.Time) corev1.Event {
 		return corev1.Event{
 			ObjectMeta:     metav1.ObjectMeta{Namespace: "metal"},
@@ -88,7 +88,7 @@ func TestEventsAreOfOneClusterTheLatestFirst(t *testing.T) {
 		Events:   []corev1.Event{event("cp-1", testNow.Add(-time.Minute)), event("cp-9", testNow), elsewhere, series},
 	}
 	var got []string
-	for _, e := range Of(o, testNow).Clusters[0].Events {
+	for _, e := range NewFleet(o, testNow).Clusters[0].Events {
 		got = append(got, fmt.Sprintf("%s %s %d", e.At.Format(time.TimeOnly), e.Object, e.Count))
 	}
 	if diff := cmp.Diff([]string{"05:06:07 TalosMachine/cp-1 3", "05:05:07 TalosMachine/cp-1 1"}, got); diff != "" {

@@ -42,7 +42,7 @@ func Read(ctx context.Context, r client.Reader, namespace string) (Objects, erro
 			err := r.List(ctx, l.into, client.InNamespace(namespace))
 			switch {
 			case kerrors.IsForbidden(err):
-				missing[i] = fmt.Sprintf("You do not have permission to list %s.%s %s", l.kind, v1alpha1.Group, where(namespace))
+				missing[i] = fmt.Sprintf("You do not have permission to list %s.%s %s", l.kind, v1alpha1.Group, describeScope(namespace))
 			case kerrors.IsNotFound(err), meta.IsNoMatchError(err):
 				missing[i] = fmt.Sprintf("The API server does not serve %s.%s. Check that the provider is installed and that the kubeconfig "+
 					"context is correct",
@@ -67,7 +67,7 @@ func (o *Objects) ReadEvents(ctx context.Context, r client.Reader, namespace str
 		client.MatchingFields{"involvedObject.apiVersion": v1alpha1.SchemeGroupVersion.String()})
 	switch {
 	case kerrors.IsForbidden(err):
-		o.Missing = append(o.Missing, "You do not have permission to list events "+where(namespace))
+		o.Missing = append(o.Missing, "You do not have permission to list events "+describeScope(namespace))
 	case err != nil:
 		return fmt.Errorf("cannot list events: %w", err)
 	}
@@ -75,7 +75,7 @@ func (o *Objects) ReadEvents(ctx context.Context, r client.Reader, namespace str
 	return nil
 }
 
-func where(namespace string) string {
+func describeScope(namespace string) string {
 	if namespace == "" {
 		return "in all namespaces. Select a namespace that you can read with --namespace"
 	}
@@ -83,7 +83,7 @@ func where(namespace string) string {
 }
 
 // NewFleet builds the view of the given objects.
-func Of(o Objects, now time.Time) Fleet {
+func NewFleet(o Objects, now time.Time) Fleet {
 	f := Fleet{TakenAt: now, Clusters: []Cluster{}, Missing: o.Missing}
 	type key struct{ namespace, cluster string }
 	machines, operations := map[key][]*v1alpha1.TalosMachine{}, map[key][]*v1alpha1.TalosOperation{}
@@ -105,7 +105,7 @@ func Of(o Objects, now time.Time) Fleet {
 		c := &o.Clusters[i]
 		k := key{c.GetNamespace(), c.GetName()}
 		v := clusterOf(c, machines[k], operations[k])
-		v.Events = eventsOf(events[c.GetNamespace()], about(c, machines[k], operations[k]))
+		v.Events = eventsOf(events[c.GetNamespace()], objectNames(c, machines[k], operations[k]))
 		f.Clusters = append(f.Clusters, v)
 	}
 	slices.SortFunc(f.Clusters, func(a, b Cluster) int {

@@ -14,19 +14,19 @@ import (
 )
 
 const (
-	atRest      = "No work is pending"
-	neverLooked = "The provider has not reconciled this object yet. If this persists, check that the provider is running"
+	messageIdle          = "No work is pending"
+	messageNotReconciled = "The provider has not reconciled this object yet. If this persists, check that the provider is running"
 )
 
 // Summarize returns the current activity or blocker of a cluster, machine or operation. The reason is empty if the object is idle.
-func Says(o client.Object) Link {
+func Summarize(o client.Object) Link {
 	switch o := o.(type) {
 	case *v1alpha1.TalosCluster:
-		return clusterSays(o)
+		return summarizeCluster(o)
 	case *v1alpha1.TalosMachine:
-		return machineSays(o)
+		return summarizeMachine(o)
 	case *v1alpha1.TalosOperation:
-		return operationSays(o)
+		return summarizeOperation(o)
 	}
 	return Link{}
 }
@@ -34,15 +34,15 @@ func Says(o client.Object) Link {
 func isTrue(c xpv2.Condition) bool { return c.Status == corev1.ConditionTrue }
 
 func linkOf(object string, c xpv2.Condition) Link {
-	return Link{Object: object, Reason: string(c.Reason), Message: c.Message, Since: moment(&c.LastTransitionTime)}
+	return Link{Object: object, Reason: string(c.Reason), Message: c.Message, Since: utcTime(&c.LastTransitionTime)}
 }
 
-func machineSays(m *v1alpha1.TalosMachine) Link {
+func summarizeMachine(m *v1alpha1.TalosMachine) Link {
 	object := v1alpha1.TalosMachineKind + "/" + m.GetName()
-	active, synced := doing(m), m.GetCondition(xpv2.TypeSynced)
+	active, synced := activeCondition(m), m.GetCondition(xpv2.TypeSynced)
 	switch {
 	case len(m.Status.Conditions) == 0:
-		return Link{Object: object, Message: neverLooked}
+		return Link{Object: object, Message: messageNotReconciled}
 	case !m.Spec.ForProvider.Approved && m.GetDeletionTimestamp() == nil:
 		return Link{Object: object, Reason: reasons.AwaitingApproval, Message: "The machine is not configured until you approve it"}
 	case active.Type == "" && synced.Status == corev1.ConditionFalse:
@@ -54,25 +54,25 @@ func machineSays(m *v1alpha1.TalosMachine) Link {
 			Message: "Removal was requested, but the provider has not reported progress yet",
 		}
 	case active.Type == "":
-		return Link{Object: object, Message: atRest}
+		return Link{Object: object, Message: messageIdle}
 	}
 	return linkOf(object, active)
 }
 
-func operationSays(o *v1alpha1.TalosOperation) Link {
+func summarizeOperation(o *v1alpha1.TalosOperation) Link {
 	object, s := v1alpha1.TalosOperationKind+"/"+o.GetName(), o.Status
 	paused, planned := s.GetCondition(v1alpha1.TypePaused), s.GetCondition(v1alpha1.TypePlanned)
 	l := Link{
 		Object:  object,
 		Reason:  string(cmp.Or(s.Phase, v1alpha1.OperationPending)),
 		Message: s.Message,
-		Since:   moment(&o.CreationTimestamp),
+		Since:   utcTime(&o.CreationTimestamp),
 	}
 	switch {
 	case s.FinishedAt != nil:
-		l.Since = moment(s.FinishedAt)
+		l.Since = utcTime(s.FinishedAt)
 	case len(s.Conditions) == 0:
-		l.Message = neverLooked
+		l.Message = messageNotReconciled
 	case isTrue(paused):
 		return linkOf(object, paused)
 	case planned.Status == corev1.ConditionFalse:
@@ -85,10 +85,10 @@ func operationSays(o *v1alpha1.TalosOperation) Link {
 
 // summarizeCluster returns the most important status of a cluster. The order is teardown, etcd health, API readiness, a change in
 // progress, and the rollout policy.
-func clusterSays(c *v1alpha1.TalosCluster) Link {
+func summarizeCluster(c *v1alpha1.TalosCluster) Link {
 	object, at := v1alpha1.TalosClusterKind+"/"+c.GetName(), c.Status.AtProvider
 	if len(c.Status.Conditions) == 0 {
-		return Link{Object: object, Message: neverLooked}
+		return Link{Object: object, Message: messageNotReconciled}
 	}
 	if removal := c.GetCondition(v1alpha1.TypeRemoval); c.GetDeletionTimestamp() != nil && removal.Reason != "" {
 		return linkOf(object, removal)
@@ -101,7 +101,7 @@ func clusterSays(c *v1alpha1.TalosCluster) Link {
 	transitioning, rolledOut := c.GetCondition(v1alpha1.TypeTransitioning), c.GetCondition(v1alpha1.TypeRolledOut)
 	switch d, r := at.Disruption, at.Rollout; {
 	case d != nil:
-		l := Link{Object: object, Reason: string(Changing), Since: moment(d.Since), Message: fmt.Sprintf(
+		l := Link{Object: object, Reason: string(Changing), Since: utcTime(d.Since), Message: fmt.Sprintf(
 			"Only one disruption runs at a time. The cluster lock is held by %[2]s (%[1]s)",
 			cmp.Or(d.For, "work"), strings.Replace(d.Holder, "/", " ", 1))}
 		if r != nil && r.Updated < r.Machines {
@@ -111,14 +111,14 @@ func clusterSays(c *v1alpha1.TalosCluster) Link {
 	case isTrue(transitioning):
 		return linkOf(object, transitioning)
 	case c.Spec.ForProvider.Rollout.Paused != "":
-		return pausedOf(c)
+		return pausedLink(c)
 	case rolledOut.Status != corev1.ConditionFalse:
-		return Link{Object: object, Message: atRest}
+		return Link{Object: object, Message: messageIdle}
 	}
 	return linkOf(object, rolledOut)
 }
 
-func pausedOf(c *v1alpha1.TalosCluster) Link {
+func pausedLink(c *v1alpha1.TalosCluster) Link {
 	return Link{Object: v1alpha1.TalosClusterKind + "/" + c.GetName(), Reason: reasons.RolloutPaused, Message: fmt.Sprintf(
 		"Disruptions are paused: %s. Resumes automatically when spec.forProvider.rollout.paused is removed", c.Spec.ForProvider.Rollout.Paused,
 	)}

@@ -31,14 +31,14 @@ func Write(o any, comment ...string) ([]byte, error) {
 	}
 	var b bytes.Buffer
 	for _, line := range comment {
-		fmt.Fprintln(&b, strings.TrimRight("# "+strings.Map(printable, line), " "))
+		fmt.Fprintln(&b, strings.TrimRight("# "+strings.Map(toPrintable, line), " "))
 	}
 	b.Write(data)
 	return b.Bytes(), nil
 }
 
 // toPrintable replaces a non-printable character with a space, so that a comment stays on one line.
-func printable(r rune) rune {
+func toPrintable(r rune) rune {
 	if !unicode.IsPrint(r) {
 		return ' '
 	}

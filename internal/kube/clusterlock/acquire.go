@@ -39,7 +39,7 @@ func (l *Locks) Seize(ctx context.Context, key types.NamespacedName, h Holder) (
 func (l *Locks) Withdraw(ctx context.Context, key types.NamespacedName, h Holder) error {
 	_, err := l.change(ctx, key, func(_ *coordinationv1.Lease, now State) (*State, error) {
 		i := slices.IndexFunc(now.Waiters, func(w Slot) bool { return w.Holder.Is(h) })
-		if i < 0 || now.Alone {
+		if i < 0 || now.Exclusive {
 			return nil, nil
 		}
 		now.Waiters = slices.Delete(now.Waiters, i, i+1)
@@ -55,9 +55,9 @@ func (l *Locks) enter(ctx context.Context, key types.NamespacedName, h Holder, l
 		return nil, fmt.Errorf("cannot take lock %q: holder %q has no kind or no UID", key.Name, h.Name)
 	}
 	l.mu.Lock()
-	s := l.sessions[placeOf(key, h)]
+	s := l.sessions[sessionKeyOf(key, h)]
 	l.mu.Unlock()
-	if s != nil && s.alone == (limit == 0) {
+	if s != nil && s.exclusive == (limit == 0) {
 		held := &Held{locks: l, session: s, holder: h}
 		err := held.rewrite(ctx, func(i *Info) { i.Holder = h })
 		if err == nil {
@@ -80,7 +80,7 @@ func (l *Locks) take(
 			return nil, fmt.Errorf("cannot take lock %q: its Lease is being deleted and is blocked by finalizers %q",
 				key.Name, lease.GetFinalizers())
 		}
-		if err := l.findGone(ctx, key, now, h); err != nil {
+		if err := l.markGoneHolders(ctx, key, now, h); err != nil {
 			return nil, err
 		}
 		want.Since = l.clock.Now()
@@ -93,18 +93,18 @@ func (l *Locks) take(
 	if err != nil {
 		return nil, err
 	}
-	s := &session{key: key, alone: alone, slot: want}
-	s.written(lease, want.Since)
+	s := &session{key: key, exclusive: alone, slot: want}
+	s.recordWrite(lease, want.Since)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	maps.DeleteFunc(l.sessions, func(_ place, o *session) bool { return o.left(l) <= 0 })
-	l.sessions[placeOf(key, h)] = s
+	maps.DeleteFunc(l.sessions, func(_ sessionKey, o *session) bool { return o.timeLeft(l) <= 0 })
+	l.sessions[sessionKeyOf(key, h)] = s
 	return &Held{locks: l, session: s, holder: h}, nil
 }
 
 // markGoneHolders checks whether the objects of expired holders with irreversible work still exist. Such a holder can be replaced only
 // after its object is deleted.
-func (l *Locks) findGone(ctx context.Context, key types.NamespacedName, s State, h Holder) error {
+func (l *Locks) markGoneHolders(ctx context.Context, key types.NamespacedName, s State, h Holder) error {
 	for i, o := range s.Holders {
 		if l.gone == nil || !o.Expired || !o.Irreversible || o.Holder.Is(h) {
 			continue
@@ -118,6 +118,6 @@ func (l *Locks) findGone(ctx context.Context, key types.NamespacedName, s State,
 	return nil
 }
 
-func placeOf(key types.NamespacedName, h Holder) place {
-	return place{lock: key, kind: h.Kind, uid: h.UID, part: h.Part}
+func sessionKeyOf(key types.NamespacedName, h Holder) sessionKey {
+	return sessionKey{lock: key, kind: h.Kind, uid: h.UID, part: h.Part}
 }

@@ -23,7 +23,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
-func TestAcquireWritesWhoHoldsIt(t *testing.T) {
+func TestAcquireRecordsHolder(t *testing.T) {
 	a, clk := newAPI(), fakeClock()
 	l := a.process(clk, WithLabels(func(k types.NamespacedName) map[string]string {
 		return map[string]string{"cluster": ClusterName(k.Name)}
@@ -53,7 +53,7 @@ func TestAcquireWritesWhoHoldsIt(t *testing.T) {
 	}
 }
 
-func TestAcquireKeepsWhatOthersPutOnTheLease(t *testing.T) {
+func TestAcquirePreservesForeignLeaseMetadata(t *testing.T) {
 	a := newAPI(
 		&coordinationv1.Lease{
 			ObjectMeta: metav1.ObjectMeta{
@@ -147,7 +147,7 @@ func TestExpiry(t *testing.T) {
 	}
 }
 
-func TestARenewalBeginsTheWaitAnew(t *testing.T) {
+func TestRenewalRestartsExpiryTimer(t *testing.T) {
 	a, clk := newAPI(), fakeClock()
 	held, other := acquire(t, a.process(clk), alice), a.process(clk)
 	for range 5 {
@@ -161,7 +161,7 @@ func TestARenewalBeginsTheWaitAnew(t *testing.T) {
 	}
 }
 
-func TestExpiredHalfWay(t *testing.T) {
+func TestExpiredIrreversibleLock(t *testing.T) {
 	for _, tc := range []struct {
 		reason string
 		opts   []Option
@@ -219,7 +219,7 @@ func TestExpiredHalfWay(t *testing.T) {
 	}
 }
 
-func TestSameWorkGoesOnAtOnce(t *testing.T) {
+func TestSameHolderReacquiresImmediately(t *testing.T) {
 	a, clk := newAPI(), fakeClock()
 	l := a.process(clk)
 	first := acquire(t, l, alice)
@@ -268,9 +268,9 @@ func (behind) Get(context.Context, client.ObjectKey, client.Object, ...client.Ge
 	return kerrors.NewNotFound(coordinationv1.Resource("leases"), key.Name)
 }
 
-// TestRestoredLeaseBeginsTheWaitAnew: an API server that was restored from a backup gives out versions a second time, so
+// TestRestoredLeaseRestartsExpiryTimer: an API server that was restored from a backup gives out versions a second time, so
 // that only its UID tells a Lease from the one of that version before it.
-func TestRestoredLeaseBeginsTheWaitAnew(t *testing.T) {
+func TestRestoredLeaseRestartsExpiryTimer(t *testing.T) {
 	a, clk := newAPI(), fakeClock()
 	acquire(t, a.process(clk), alice)
 	l := a.process(clk)
@@ -294,7 +294,7 @@ func TestRestoredLeaseBeginsTheWaitAnew(t *testing.T) {
 	}
 }
 
-func TestAnotherProcessGoesOnAtOnce(t *testing.T) {
+func TestAnotherProcessResumesImmediately(t *testing.T) {
 	a, clk := newAPI(), fakeClock()
 	before := acquire(t, a.process(clk), alice)
 	since := a.lease(t).Spec.AcquireTime
@@ -390,7 +390,7 @@ func TestLeaseThatIsBeingDeletedIsNotTaken(t *testing.T) {
 	}
 }
 
-func TestUnreadableHolderIsOne(t *testing.T) {
+func TestUnparsableHolderStillHoldsLock(t *testing.T) {
 	a, clk := newAPI(
 		&coordinationv1.Lease{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: key.Name},

@@ -58,7 +58,7 @@ func (h Holder) Is(other Holder) bool {
 }
 
 // describe returns a noun phrase for the holder's work, for use in messages.
-func (h Holder) work() string {
+func (h Holder) describe() string {
 	return fmt.Sprintf("%s of %s %q", cmp.Or(h.Purpose, "work"), h.Kind, h.Name)
 }
 
@@ -73,8 +73,8 @@ type Info struct {
 	Expired bool `json:"-"`
 
 	// Shared is true for a shared lock, and Others lists its other holders.
-	Together bool   `json:"-"`
-	Others   []Info `json:"-"`
+	Shared bool   `json:"-"`
+	Others []Info `json:"-"`
 	// Waiting lists the queued requests for exclusive access, in order. They take precedence over new shared holders.
 	Waiting []Info `json:"-"`
 }
@@ -93,14 +93,14 @@ func (i *Info) Of(h Holder) *Info {
 }
 
 // IsWaiting reports whether h is queued for exclusive access.
-func (i *Info) Waits(h Holder) bool {
+func (i *Info) IsWaiting(h Holder) bool {
 	return i != nil && slices.ContainsFunc(i.Waiting, func(w Info) bool { return w.Holder.Is(h) })
 }
 
 // Full returns a *HeldError with the effective limit if the shared lock is full, or nil if another holder may try to join.
 func (i *Info) Full(limit int) *HeldError {
 	limit = min(limit, maxHolders)
-	if i == nil || !i.Together || limit > len(i.Others)+1 {
+	if i == nil || !i.Shared || limit > len(i.Others)+1 {
 		return nil
 	}
 	for _, o := range append([]Info{*i}, i.Others...) {
@@ -120,14 +120,14 @@ type Locks struct {
 	labels func(key types.NamespacedName) map[string]string
 
 	mu       sync.Mutex
-	sessions map[place]*session
-	edits    map[types.NamespacedName]*edits
+	sessions map[sessionKey]*session
+	edits    map[types.NamespacedName]*editQueue
 	// seen records when this process first observed each version of a slot, by its monotonic clock.
 	seen map[types.NamespacedName]map[string]time.Time
 }
 
 // A sessionKey identifies one holder of one lock.
-type place struct {
+type sessionKey struct {
 	lock types.NamespacedName
 	kind string
 	uid  types.UID
@@ -154,8 +154,8 @@ func New(c client.Client, uncached client.Reader, clk clock.WithTicker, opts ...
 		client:   c,
 		reader:   uncached,
 		clock:    clk,
-		sessions: map[place]*session{},
-		edits:    map[types.NamespacedName]*edits{},
+		sessions: map[sessionKey]*session{},
+		edits:    map[types.NamespacedName]*editQueue{},
 		seen:     map[types.NamespacedName]map[string]time.Time{},
 	}
 	for _, o := range opts {

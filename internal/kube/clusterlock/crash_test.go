@@ -117,7 +117,7 @@ func (s *sweep) pass(t *testing.T, l *Locks, j *job) error {
 	if lease := s.api.lease(t); lease != nil {
 		before = decode(lease)
 	}
-	was := (&session{slot: Slot{Info: Info{Holder: j.holder}}}).mine(before) != nil
+	was := (&session{slot: Slot{Info: Info{Holder: j.holder}}}).holderSlot(before) != nil
 	if j.calls == 2 && !was {
 		j.ended = true
 		return nil
@@ -156,8 +156,8 @@ func (s *sweep) judge(t *testing.T, j *job) {
 			}
 		}
 	}
-	if now := decode(s.api.lease(t)); halfDone > 1 || len(now.Holders) > 2 || now.Alone != j.alone {
-		t.Errorf("a call for %s while %d others are half done; %d hold it, alone: %t", j.holder.Name, halfDone, len(now.Holders), now.Alone)
+	if now := decode(s.api.lease(t)); halfDone > 1 || len(now.Holders) > 2 || now.Exclusive != j.alone {
+		t.Errorf("a call for %s while %d others are half done; %d hold it, alone: %t", j.holder.Name, halfDone, len(now.Holders), now.Exclusive)
 	}
 }
 

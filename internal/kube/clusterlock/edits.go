@@ -14,7 +14,7 @@ import (
 
 // editQueue batches this process's pending edits of one Lease into a single write. In a rollout across thousands of machines, about a
 // hundred holders share the lock, and separate writes would spend most of their time waiting for each other.
-type edits struct {
+type editQueue struct {
 	// writing is a semaphore that admits one writer.
 	writing chan struct{}
 
@@ -32,13 +32,13 @@ type edit struct {
 	err   error
 }
 
-func (w *edits) add(e *edit) {
+func (w *editQueue) add(e *edit) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.wait = append(w.wait, e)
 }
 
-func (w *edits) take() []*edit {
+func (w *editQueue) take() []*edit {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	all := w.wait
@@ -47,7 +47,7 @@ func (w *edits) take() []*edit {
 }
 
 // withdraw removes an edit from the queue. It returns false if a writer has already taken the edit.
-func (w *edits) withdraw(e *edit) bool {
+func (w *editQueue) withdraw(e *edit) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	i := slices.Index(w.wait, e)
@@ -64,7 +64,7 @@ func (l *Locks) change(
 ) (*coordinationv1.Lease, error) {
 	l.mu.Lock()
 	if l.edits[key] == nil {
-		l.edits[key] = &edits{writing: make(chan struct{}, 1)}
+		l.edits[key] = &editQueue{writing: make(chan struct{}, 1)}
 	}
 	w := l.edits[key]
 	l.mu.Unlock()
@@ -89,7 +89,7 @@ func (l *Locks) writeAll(key types.NamespacedName, all []*edit) {
 	if len(all) == 0 {
 		return // A previous writer has already written the caller's edit.
 	}
-	ctx, cancel := lastOf(all)
+	ctx, cancel := batchContext(all)
 	defer cancel()
 	err := errRace // If an edit panics, all edits of the batch fail with this error.
 	defer func() {
@@ -129,7 +129,7 @@ func (l *Locks) tryAll(ctx context.Context, key types.NamespacedName, all []*edi
 }
 
 // batchContext returns a context that is canceled when the contexts of all edits are done.
-func lastOf(all []*edit) (context.Context, context.CancelFunc) {
+func batchContext(all []*edit) (context.Context, context.CancelFunc) {
 	if len(all) == 1 {
 		return context.WithCancel(all[0].ctx)
 	}

@@ -55,8 +55,8 @@ func (c *crowd) renew(ctx context.Context) []chan error {
 	return told
 }
 
-// TestOneWritesForAll: if each wrote for itself, a rollout over thousands would mostly wait for its own writes.
-func TestOneWritesForAll(t *testing.T) {
+// TestEditsAreBatched: if each wrote for itself, a rollout over thousands would mostly wait for its own writes.
+func TestEditsAreBatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCrowd(t)
 		told := c.renew(t.Context())
@@ -84,8 +84,8 @@ func TestOneWritesForAll(t *testing.T) {
 	})
 }
 
-// TestWriteForAllFails: whoever is told that the lock was renewed acts on it.
-func TestWriteForAllFails(t *testing.T) {
+// TestBatchedWriteFails: whoever is told that the lock was renewed acts on it.
+func TestBatchedWriteFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, broken := newCrowd(t), errors.New("broken")
 		told := c.renew(t.Context())
@@ -102,8 +102,8 @@ func TestWriteForAllFails(t *testing.T) {
 	})
 }
 
-// TestWhoGivesUpIsNotWritten: the others are, also if it is the one who would have written for all.
-func TestWhoGivesUpIsNotWritten(t *testing.T) {
+// TestCanceledEditIsNotWritten: the others are, also if it is the one who would have written for all.
+func TestCanceledEditIsNotWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCrowd(t)
 		first := make(chan error, 1)
@@ -126,8 +126,8 @@ func TestWhoGivesUpIsNotWritten(t *testing.T) {
 	})
 }
 
-// TestWriterGivesUp while it writes for others, who still wait.
-func TestWriterGivesUp(t *testing.T) {
+// TestBatchWriterIsCanceled while it writes for others, who still wait.
+func TestBatchWriterIsCanceled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCrowd(t)
 		hangs := make(chan struct{})
@@ -163,8 +163,8 @@ func TestWriterGivesUp(t *testing.T) {
 	})
 }
 
-// TestRenewedAndReplacedAtOnce: in the Lease stands who came last. Whoever was renewed by the same write must not take that for its own place.
-func TestRenewedAndReplacedAtOnce(t *testing.T) {
+// TestRenewedAndReplacedInOneBatch: in the Lease stands who came last. Whoever was renewed by the same write must not take that for its own place.
+func TestRenewedAndReplacedInOneBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCrowd(t)
 		written := make(chan error, 3)

@@ -25,14 +25,14 @@ func (e *HeldError) Error() string {
 	case e.Limit > 0:
 		s = fmt.Sprintf("the lock has %d of at most %d holders: ", len(holders), min(e.Limit, maxHolders))
 	}
-	s += list(holders)
+	s += describeAll(holders)
 	if len(e.Waiting) > 0 {
-		s += "; queued: " + list(e.Waiting)
+		s += "; queued: " + describeAll(e.Waiting)
 	}
 	for _, h := range holders {
 		subject := "that"
 		if len(holders) > 1 {
-			subject = "the " + h.Holder.work()
+			subject = "the " + h.Holder.describe()
 		}
 		switch {
 		case h.Irreversible && h.Expired:
@@ -46,10 +46,10 @@ func (e *HeldError) Error() string {
 }
 
 // describeAll lists the work and the start time of each holder or waiter.
-func list(all []Info) string {
+func describeAll(all []Info) string {
 	var texts []string
 	for _, i := range all {
-		text := "the " + i.Holder.work()
+		text := "the " + i.Holder.describe()
 		if !i.Since.IsZero() {
 			text += " since " + i.Since.UTC().Format(time.RFC3339)
 		}
@@ -69,5 +69,5 @@ type LostError struct {
 }
 
 func (e *LostError) Error() string {
-	return fmt.Sprintf("the lock %q is no longer held for the %s: %s", e.Key.Name, e.Holder.work(), e.Why)
+	return fmt.Sprintf("the lock %q is no longer held for the %s: %s", e.Key.Name, e.Holder.describe(), e.Why)
 }

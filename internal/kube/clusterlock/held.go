@@ -29,7 +29,7 @@ func (h *Held) Renew(ctx context.Context) error {
 	return h.rewrite(ctx, func(*Info) {})
 }
 
-// Restart renews the lock and resets its acquisition time to the current time.
+// Begin renews the lock and resets its acquisition time to the current time.
 func (h *Held) Begin(ctx context.Context) error {
 	return h.rewrite(ctx, func(i *Info) { i.Since = h.locks.clock.Now() })
 }
@@ -56,7 +56,7 @@ func (h *Held) Release(ctx context.Context) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if w := placeOf(s.key, h.holder); l.sessions[w] == s {
+	if w := sessionKeyOf(s.key, h.holder); l.sessions[w] == s {
 		delete(l.sessions, w)
 	}
 	return nil
@@ -70,8 +70,8 @@ func (h *Held) RenewWhile(ctx context.Context, fn func(ctx context.Context) erro
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watchers sync.WaitGroup
-	watchers.Go(func() { h.keep(ctx, cancel) })
-	watchers.Go(func() { h.expire(ctx, cancel) })
+	watchers.Go(func() { h.renewLoop(ctx, cancel) })
+	watchers.Go(func() { h.cancelAtDeadline(ctx, cancel) })
 	err := fn(ctx)
 	lost, isLost := context.Cause(ctx).(*LostError) //nolint:errorlint // It is never wrapped.
 	cancel(nil)
@@ -86,7 +86,7 @@ func (h *Held) RenewWhile(ctx context.Context, fn func(ctx context.Context) erro
 }
 
 // renewLoop renews the lock until ctx is done.
-func (h *Held) keep(ctx context.Context, cancel context.CancelCauseFunc) {
+func (h *Held) renewLoop(ctx context.Context, cancel context.CancelCauseFunc) {
 	tick := h.locks.clock.NewTicker(retryEvery)
 	defer tick.Stop()
 	for {
@@ -109,10 +109,10 @@ func (h *Held) renewIfDue(ctx context.Context) error {
 	s := h.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.left(h.locks) <= 0 {
-		return overdue(s.key, h.holder)
+	if s.timeLeft(h.locks) <= 0 {
+		return overdueError(s.key, h.holder)
 	}
-	if s.left(h.locks) > renewDeadline-renewEvery {
+	if s.timeLeft(h.locks) > renewDeadline-renewEvery {
 		return nil
 	}
 	if lost, ok := s.rewrite(ctx, h.locks, func(*Info) {}).(*LostError); ok { //nolint:errorlint // It is never wrapped.
@@ -122,9 +122,9 @@ func (h *Held) renewIfDue(ctx context.Context) error {
 }
 
 // cancelAtDeadline cancels the work at the renewal deadline, even if a renewal request hangs.
-func (h *Held) expire(ctx context.Context, cancel context.CancelCauseFunc) {
+func (h *Held) cancelAtDeadline(ctx context.Context, cancel context.CancelCauseFunc) {
 	s := h.session
-	for left := s.left(h.locks); left > 0; left = s.left(h.locks) {
+	for left := s.timeLeft(h.locks); left > 0; left = s.timeLeft(h.locks) {
 		timer := h.locks.clock.NewTimer(left)
 		select {
 		case <-ctx.Done():
@@ -133,5 +133,5 @@ func (h *Held) expire(ctx context.Context, cancel context.CancelCauseFunc) {
 		case <-timer.C():
 		}
 	}
-	cancel(overdue(s.key, h.holder))
+	cancel(overdueError(s.key, h.holder))
 }

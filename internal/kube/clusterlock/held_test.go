@@ -89,7 +89,7 @@ func TestCheckCountsItsOwnTime(t *testing.T) {
 }
 
 // The deadline counts from when a renewal was sent, not from when it was answered.
-func TestRenewalCountsFromItsSending(t *testing.T) {
+func TestDeadlineStartsWhenRenewalIsSent(t *testing.T) {
 	a, clk := newAPI(), fakeClock()
 	held := acquire(t, a.process(clk), alice)
 	a.once("update", func() error { clk.Step(time.Minute); return nil })
@@ -102,7 +102,7 @@ func TestRenewalCountsFromItsSending(t *testing.T) {
 	}
 }
 
-func TestRenewSurvivesWhatDoesNotTouchTheHolder(t *testing.T) {
+func TestRenewSurvivesUnrelatedLeaseChanges(t *testing.T) {
 	a, clk := newAPI(), fakeClock()
 	held := acquire(t, a.process(clk), alice)
 	a.edit(t, func(l *coordinationv1.Lease) { l.Labels = map[string]string{"x": "y"} })
@@ -124,7 +124,7 @@ func TestRenewSurvivesWhatDoesNotTouchTheHolder(t *testing.T) {
 }
 
 // A write that was carried out and not answered is one's own, not somebody else's.
-func TestLateAnswers(t *testing.T) {
+func TestLostWriteResponses(t *testing.T) {
 	ctx, clk := context.Background(), fakeClock()
 	t.Run("of a renewal", func(t *testing.T) {
 		a := newAPI()
@@ -206,8 +206,8 @@ func TestMarkIrreversible(t *testing.T) {
 	}
 }
 
-// TestBegin: whoever asks since when the work goes on hears of the latest piece of it, after a restart as well.
-func TestBegin(t *testing.T) {
+// TestRestart: whoever asks since when the work goes on hears of the latest piece of it, after a restart as well.
+func TestRestart(t *testing.T) {
 	ctx, a, clk := context.Background(), newAPI(), fakeClock()
 	held := acquire(t, a.process(clk), alice)
 	since := func() time.Time {
@@ -292,7 +292,7 @@ func TestRelease(t *testing.T) {
 	}
 }
 
-func TestReleasedIsLost(t *testing.T) {
+func TestReleasedLockIsLost(t *testing.T) {
 	ctx, a := context.Background(), newAPI()
 	l := a.process(fakeClock())
 	held, twin := acquire(t, l, alice), acquire(t, l, alice)

@@ -20,18 +20,18 @@ import (
 
 // These annotations store the lock state for which a Lease has no fields.
 const (
-	annotationPrefix       = "clusterlock.ichor.maesh.dev/"
-	annotationName         = annotationPrefix + "holder-name"
-	annotationPurpose      = annotationPrefix + "purpose"
-	annotationSession      = annotationPrefix + "session"
-	annotationIrreversible = annotationPrefix + "irreversible"
-	annotationTogether     = annotationPrefix + "together"
-	annotationWaiting      = annotationPrefix + "waiting"
+	annotationPrefix        = "clusterlock.ichor.maesh.dev/"
+	annotationName          = annotationPrefix + "holder-name"
+	annotationPurpose       = annotationPrefix + "purpose"
+	annotationSession       = annotationPrefix + "session"
+	annotationIrreversible  = annotationPrefix + "irreversible"
+	annotationSharedHolders = annotationPrefix + "together"
+	annotationWaiting       = annotationPrefix + "waiting"
 )
 
 // sharedIdentity is the holder identity of a shared lock. A provider version that supports only exclusive locks treats it as an unknown
 // holder and waits.
-const together = "together"
+const sharedIdentity = "together"
 
 // errRace indicates that the Lease was modified between the read and the write.
 var errRace = errors.New("it was modified concurrently")
@@ -43,8 +43,8 @@ func decode(lease *coordinationv1.Lease) State {
 	if identity == "" {
 		return s
 	}
-	if identity == together {
-		if s.Holders = decodeSlots(lease, annotationTogether); s.Holders != nil {
+	if identity == sharedIdentity {
+		if s.Holders = decodeSlots(lease, annotationSharedHolders); s.Holders != nil {
 			return s
 		}
 	}
@@ -59,7 +59,7 @@ func decode(lease *coordinationv1.Lease) State {
 	if t := lease.Spec.AcquireTime; t != nil {
 		one.Since = t.Time
 	}
-	s.Holders, s.Alone = []Slot{one}, true
+	s.Holders, s.Exclusive = []Slot{one}, true
 	return s
 }
 
@@ -98,7 +98,7 @@ func encode(lease *coordinationv1.Lease, s State, now time.Time) error {
 	if len(s.Holders) == 0 {
 		return nil
 	}
-	first, names, identity := s.Holders[0], []string{}, together
+	first, names, identity := s.Holders[0], []string{}, sharedIdentity
 	for _, h := range s.Holders {
 		names = append(names, h.Holder.Name)
 		if h.Irreversible {
@@ -106,10 +106,10 @@ func encode(lease *coordinationv1.Lease, s State, now time.Time) error {
 		}
 	}
 	a[annotationName] = strings.Join(names, ", ")
-	if s.Alone {
+	if s.Exclusive {
 		identity = first.Holder.Kind + "/" + string(first.Holder.UID)
 		a[annotationPurpose], a[annotationSession] = first.Holder.Purpose, first.Session
-	} else if err := encodeSlots(a, annotationTogether, s.Holders); err != nil {
+	} else if err := encodeSlots(a, annotationSharedHolders, s.Holders); err != nil {
 		return err
 	}
 	if before != "" && before != identity {
@@ -140,12 +140,12 @@ func (l *Locks) read(ctx context.Context, key types.NamespacedName) (*coordinati
 		return nil, State{}, fmt.Errorf("cannot read Lease %q: %w", key.Name, err)
 	}
 	s := decode(lease)
-	l.judge(key, s, max(leaseDuration, time.Duration(ptr.Deref(lease.Spec.LeaseDurationSeconds, 0))*time.Second))
+	l.markExpired(key, s, max(leaseDuration, time.Duration(ptr.Deref(lease.Spec.LeaseDurationSeconds, 0))*time.Second))
 	return lease, s, nil
 }
 
 // markExpired marks each slot that this process has observed unchanged for the lease duration, measured by its monotonic clock.
-func (l *Locks) judge(key types.NamespacedName, s State, lasts time.Duration) {
+func (l *Locks) markExpired(key types.NamespacedName, s State, lasts time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// Read the clock after the response, so that the time is never earlier than the write.
@@ -159,7 +159,7 @@ func (l *Locks) judge(key types.NamespacedName, s State, lasts time.Duration) {
 			seen[slots[i].version] = at
 			slots[i].Expired, slots[i].Due = now.Sub(at) >= lasts, now.Sub(at) >= renewEvery
 		}
-		if s.Alone {
+		if s.Exclusive {
 			break // Waiters cannot renew their entries while the lock is exclusive.
 		}
 	}
@@ -209,6 +209,6 @@ func (l *Locks) delete(ctx context.Context, key types.NamespacedName, lease *coo
 	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("cannot delete Lease %q: %w", key.Name, err)
 	}
-	l.judge(key, State{}, leaseDuration)
+	l.markExpired(key, State{}, leaseDuration)
 	return nil
 }

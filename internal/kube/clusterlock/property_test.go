@@ -12,7 +12,7 @@ import (
 
 // However two processes with three pieces of work take turns, and whatever their clocks show, at no time may two of them
 // act, and nobody may act on a lock past whose point of no return somebody else is.
-func TestNeverTwo(t *testing.T) {
+func TestMutualExclusion(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ctx, a := context.Background(), newAPI()
 		clocks := []*testclock.FakeClock{fakeClock(), fakeClock()}

@@ -53,7 +53,7 @@ func TestRenewWhileRenews(t *testing.T) {
 	}
 }
 
-func TestRenewWhileIsNotPutOutByLaterPasses(t *testing.T) {
+func TestRenewWhileSurvivesLaterReconciles(t *testing.T) {
 	ran, _, err := work(t, 10*time.Minute, func(t *testing.T, _ *api, l *Locks, _ context.CancelFunc) {
 		for i := range 30 {
 			time.AfterFunc(time.Duration(i)*15*time.Second, func() { acquire(t, l, alice) })
@@ -64,8 +64,8 @@ func TestRenewWhileIsNotPutOutByLaterPasses(t *testing.T) {
 	}
 }
 
-// TestASlowAPIServerTakesNoLock: one that is busy has a request wait for a quarter of a minute before it begins with it.
-func TestASlowAPIServerTakesNoLock(t *testing.T) {
+// TestLockSurvivesSlowAPIServer: one that is busy has a request wait for a quarter of a minute before it begins with it.
+func TestLockSurvivesSlowAPIServer(t *testing.T) {
 	ran, _, err := work(t, 30*time.Minute, func(_ *testing.T, a *api, _ *Locks, _ context.CancelFunc) {
 		for _, verb := range []string{"get", "update"} {
 			a.before(verb, func(ctx context.Context, _ client.Object) error {
@@ -130,7 +130,7 @@ func TestRenewWhileCancels(t *testing.T) {
 	}
 }
 
-func TestRenewWhileOutlivesShortTrouble(t *testing.T) {
+func TestRenewWhileSurvivesTransientErrors(t *testing.T) {
 	ran, _, err := work(t, 20*time.Minute, func(_ *testing.T, a *api, _ *Locks, _ context.CancelFunc) {
 		for i := range 5 {
 			// Never at once: the first renewal is what lets the work begin.
@@ -143,7 +143,7 @@ func TestRenewWhileOutlivesShortTrouble(t *testing.T) {
 	}
 }
 
-func TestRenewWhileDoesNotBegin(t *testing.T) {
+func TestRenewWhileDoesNotStartWithoutLock(t *testing.T) {
 	for reason, harm := range map[string]func(*testing.T, *api, *Locks, context.CancelFunc){
 		"it is lost":              func(t *testing.T, a *api, _ *Locks, _ context.CancelFunc) { a.remove(t) },
 		"it cannot be renewed":    func(_ *testing.T, a *api, _ *Locks, _ context.CancelFunc) { a.fail("update") },
@@ -157,7 +157,7 @@ func TestRenewWhileDoesNotBegin(t *testing.T) {
 	}
 }
 
-func TestRenewWhileReturnsWhatTheWorkReturns(t *testing.T) {
+func TestRenewWhileReturnsCallbackResult(t *testing.T) {
 	a := newAPI()
 	held := acquire(t, a.process(fakeClock()), alice)
 	want := errors.New("mine")
@@ -168,7 +168,7 @@ func TestRenewWhileReturnsWhatTheWorkReturns(t *testing.T) {
 }
 
 // A work that ends well although the lock was lost did so without a lock, and the caller must know.
-func TestRenewWhileTellsOfALossThatTheWorkIgnored(t *testing.T) {
+func TestRenewWhileReportsIgnoredLockLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAPI()
 		held := acquire(t, a.process(clock.RealClock{}), alice)
@@ -227,7 +227,7 @@ func TestPausedProcess(t *testing.T) {
 	}
 }
 
-func TestLateAnswerDoesNotEndTheWork(t *testing.T) {
+func TestLateResponseDoesNotCancelWork(t *testing.T) {
 	ran, _, err := work(t, 10*time.Minute, func(_ *testing.T, a *api, _ *Locks, _ context.CancelFunc) {
 		time.AfterFunc(2*time.Minute, func() { a.lateAnswer.Store(true) })
 		time.AfterFunc(4*time.Minute, func() { a.lateAnswer.Store(false) })
@@ -238,7 +238,7 @@ func TestLateAnswerDoesNotEndTheWork(t *testing.T) {
 }
 
 // A request that hangs must leave time for others before the deadline.
-func TestRequestsEnd(t *testing.T) {
+func TestRequestsTimeOut(t *testing.T) {
 	for verb, do := range map[string]func(ctx context.Context, l *Locks, held *Held) error{
 		"get":    func(ctx context.Context, _ *Locks, held *Held) error { return held.Check(ctx) },
 		"update": func(ctx context.Context, _ *Locks, held *Held) error { return held.Renew(ctx) },

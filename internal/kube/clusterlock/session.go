@@ -16,8 +16,8 @@ import (
 // A session is one acquisition of a lock by this process. All handles for the same holder share the session, so a reconcile that acquires
 // the lock again does not cancel work that an earlier reconcile started.
 type session struct {
-	key   types.NamespacedName
-	alone bool
+	key       types.NamespacedName
+	exclusive bool
 
 	// mu is held during API requests to serialize the writes of the session.
 	mu sync.Mutex
@@ -33,8 +33,8 @@ type session struct {
 
 // recordWrite stores the result of a write that was sent at the given time. If the same batch assigned the slot to another session, the
 // slot is not stored, so that this session detects the loss.
-func (s *session) written(lease *coordinationv1.Lease, sent time.Time) {
-	if mine := s.mine(decode(lease)); mine != nil && mine.Session == s.slot.Session {
+func (s *session) recordWrite(lease *coordinationv1.Lease, sent time.Time) {
+	if mine := s.holderSlot(decode(lease)); mine != nil && mine.Session == s.slot.Session {
 		s.slot = *mine
 	}
 	s.uid, s.unsure = lease.GetUID(), false
@@ -42,7 +42,7 @@ func (s *session) written(lease *coordinationv1.Lease, sent time.Time) {
 }
 
 // holderSlot returns the slot of this session's holder, or nil.
-func (s *session) mine(now State) *Slot {
+func (s *session) holderSlot(now State) *Slot {
 	i := slices.IndexFunc(now.Holders, func(o Slot) bool { return o.Holder.Is(s.slot.Holder) })
 	if i < 0 {
 		return nil
@@ -52,18 +52,18 @@ func (s *session) mine(now State) *Slot {
 
 // find returns the slot of this session, or a *LostError. It ignores other changes to the Lease.
 func (s *session) find(lease *coordinationv1.Lease, now State) (*Slot, error) {
-	mine := s.mine(now)
+	mine := s.holderSlot(now)
 	switch {
 	case lease.GetResourceVersion() == "":
-		return nil, s.lost("its Lease was deleted")
+		return nil, s.lostError("its Lease was deleted")
 	case lease.GetDeletionTimestamp() != nil:
-		return nil, s.lost("its Lease is being deleted")
+		return nil, s.lostError("its Lease is being deleted")
 	case len(now.Holders) == 0:
-		return nil, s.lost("its Lease was cleared")
+		return nil, s.lostError("its Lease was cleared")
 	case mine == nil:
-		return nil, s.lost("it is held for the " + now.Holders[0].Holder.work())
+		return nil, s.lostError("it is held for the " + now.Holders[0].Holder.describe())
 	case mine.Session != s.slot.Session || lease.GetUID() != s.uid:
-		err := s.lost("another process has taken over this work")
+		err := s.lostError("another process has taken over this work")
 		err.Elsewhere = true
 		return nil, err
 	}
@@ -89,7 +89,7 @@ func (s *session) rewrite(ctx context.Context, l *Locks, how func(*Info)) error 
 		s.unsure = s.unsure || !sent.IsZero() && !errors.Is(err, errRace)
 		return err
 	}
-	s.written(lease, sent)
+	s.recordWrite(lease, sent)
 	return nil
 }
 
@@ -104,22 +104,22 @@ func (s *session) check(ctx context.Context, l *Locks) error {
 		return err
 	}
 	if mine.version != s.slot.version && !s.unsure {
-		return s.lost("its Lease was modified by another client")
+		return s.lostError("its Lease was modified by another client")
 	}
 	// Check the deadline last, because the read may have been slow.
-	if s.left(l) <= 0 {
-		return overdue(s.key, s.slot.Holder)
+	if s.timeLeft(l) <= 0 {
+		return overdueError(s.key, s.slot.Holder)
 	}
 	return nil
 }
 
 // timeLeft returns how long the holder may still act without another renewal, by the monotonic clock.
-func (s *session) left(l *Locks) time.Duration {
+func (s *session) timeLeft(l *Locks) time.Duration {
 	return renewDeadline - l.clock.Since(*s.renewed.Load())
 }
 
 // overdueError returns the error for a lock that was not renewed in time.
-func overdue(key types.NamespacedName, h Holder) *LostError {
+func overdueError(key types.NamespacedName, h Holder) *LostError {
 	return &LostError{Key: key, Holder: h, Why: fmt.Sprintf("it was not renewed for %s", renewDeadline)}
 }
 
@@ -138,6 +138,6 @@ func (s *session) release(ctx context.Context, l *Locks) error {
 	return err
 }
 
-func (s *session) lost(why string) *LostError {
+func (s *session) lostError(why string) *LostError {
 	return &LostError{Key: s.key, Holder: s.slot.Holder, Why: why}
 }

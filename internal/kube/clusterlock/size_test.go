@@ -74,8 +74,8 @@ func FuzzDecode(f *testing.F) {
 	fuzz.Seed(f, 300, slots, "[]", "null")
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s := decode(&coordinationv1.Lease{
-			ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{annotationTogether: string(data), annotationWaiting: string(data)}},
-			Spec:       coordinationv1.LeaseSpec{HolderIdentity: ptr.To(together)},
+			ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{annotationSharedHolders: string(data), annotationWaiting: string(data)}},
+			Spec:       coordinationv1.LeaseSpec{HolderIdentity: ptr.To(sharedIdentity)},
 		})
 		if len(s.Holders) == 0 {
 			t.Errorf("a Lease with the holders %q is free", data)

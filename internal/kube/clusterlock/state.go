@@ -16,8 +16,8 @@ const (
 // A State is the lock state that a Lease stores. Its methods compute transitions without a clock or API requests.
 type State struct {
 	// Holders lists the holders in order of arrival. It has exactly one element if Exclusive is true.
-	Holders []Slot
-	Alone   bool
+	Holders   []Slot
+	Exclusive bool
 	// Waiters is the FIFO queue of requests for exclusive access that found the lock shared.
 	Waiters []Slot
 }
@@ -48,27 +48,27 @@ type Slot struct {
 func (s State) Enter(want Slot, limit int) (State, error) {
 	limit = min(limit, maxHolders)
 	is := func(o Slot) bool { return o.Holder.Is(want.Holder) }
-	s = s.without(func(o Slot) bool { return !is(o) && o.vanished() })
+	s = s.without(func(o Slot) bool { return !is(o) && o.isAbandoned() })
 	rest := s.without(is)
 	others := len(rest.Holders)
-	fits := others == 0 || !rest.Alone && others < limit
+	fits := others == 0 || !rest.Exclusive && others < limit
 
 	inside, position := slices.IndexFunc(s.Holders, is), slices.IndexFunc(s.Waiters, is)
 	if position < 0 {
 		position = len(s.Waiters)
 	}
-	mark := s.mark(position, want.Info)
+	mark := s.queueEntry(position, want.Info)
 	if inside >= 0 {
 		want.Since, want.Irreversible = s.Holders[inside].Since, s.Holders[inside].Irreversible
 		fits = limit > 0 || others == 0
 	}
 	if fits && (position == 0 || inside >= 0) {
-		rest.Holders, rest.Alone = append(rest.Holders, want), limit == 0
+		rest.Holders, rest.Exclusive = append(rest.Holders, want), limit == 0
 		return rest, nil
 	}
 	held := &HeldError{Info: State{Holders: rest.Holders, Waiters: s.Waiters[:position]}.info()}
 	switch {
-	case rest.Alone:
+	case rest.Exclusive:
 		return s, held
 	case limit > 0:
 		if !fits {
@@ -77,7 +77,7 @@ func (s State) Enter(want Slot, limit int) (State, error) {
 		return rest, held
 	case want.Irreversible:
 		return s, fmt.Errorf("the %s is past the point of no return under a shared lock and cannot switch to an exclusive lock",
-			want.Holder.work())
+			want.Holder.describe())
 	}
 	rest.Waiters = slices.Insert(rest.Waiters, position, mark)
 	rest.Waiters = rest.Waiters[:min(len(rest.Waiters), maxWaiters)]
@@ -87,15 +87,15 @@ func (s State) Enter(want Slot, limit int) (State, error) {
 // Seize makes want the exclusive holder and drops all current holders.
 func (s State) Seize(want Slot) (State, error) {
 	s = s.without(func(o Slot) bool { return o.Holder.Is(want.Holder) })
-	s.Holders, s.Alone = []Slot{want}, true
+	s.Holders, s.Exclusive = []Slot{want}, true
 	return s, nil
 }
 
 // isAbandoned reports whether the slot may be given to another holder.
-func (s Slot) vanished() bool { return s.Expired && (!s.Irreversible || s.Gone) }
+func (s Slot) isAbandoned() bool { return s.Expired && (!s.Irreversible || s.Gone) }
 
 // queueEntry returns the waiter's entry at a queue position: a new entry, or the existing one, renewed if it is due.
-func (s State) mark(position int, waits Info) Slot {
+func (s State) queueEntry(position int, waits Info) Slot {
 	if position == len(s.Waiters) {
 		return Slot{Info: waits}
 	}
@@ -114,8 +114,8 @@ func (s State) Leave(h Holder) State {
 func (s State) without(out func(Slot) bool) State {
 	s.Holders = slices.DeleteFunc(slices.Clone(s.Holders), out)
 	s.Waiters = slices.DeleteFunc(slices.Clone(s.Waiters), out)
-	if s.Alone && len(s.Holders) == 0 {
-		s.Alone = false
+	if s.Exclusive && len(s.Holders) == 0 {
+		s.Exclusive = false
 		for i := range s.Waiters {
 			s.Waiters[i].Beat++ // Waiters could not renew under the exclusive lock, so restart their expiry timers.
 		}
@@ -127,7 +127,7 @@ func (s State) without(out func(Slot) bool) State {
 func (s State) info() Info {
 	var all Info
 	for i, h := range s.Holders {
-		h.Together = !s.Alone
+		h.Shared = !s.Exclusive
 		if i == 0 {
 			all = h.Info
 		} else {

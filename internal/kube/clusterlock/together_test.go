@@ -38,7 +38,7 @@ func refused(t testing.TB, err error, want string) {
 	}
 }
 
-func TestTogether(t *testing.T) {
+func TestSharedLock(t *testing.T) {
 	ctx, a, clk := context.Background(), newAPI(), fakeClock()
 	l, other := a.process(clk), a.process(clk)
 	first, second := join(t, l, alice), join(t, other, bob)
@@ -67,8 +67,8 @@ func TestTogether(t *testing.T) {
 	}
 	begun := fakeClock().Now().UTC()
 	want := &Info{
-		Holder: alice, Since: begun, Together: true,
-		Others:  []Info{{Holder: bob, Since: begun, Irreversible: true, Together: true}},
+		Holder: alice, Since: begun, Shared: true,
+		Others:  []Info{{Holder: bob, Since: begun, Irreversible: true, Shared: true}},
 		Waiting: []Info{{Holder: carol, Since: begun}},
 	}
 	if d := cmp.Diff(want, info); d != "" {
@@ -115,9 +115,9 @@ func TestJoinNeedsALimit(t *testing.T) {
 	}
 }
 
-// TestWhoWaitsGoesInTurn: whoever marked first goes first, also after somebody who had it alone for long, and whoever lets go
+// TestWaitersAcquireInOrder: whoever marked first goes first, also after somebody who had it alone for long, and whoever lets go
 // or vanishes is not waited for.
-func TestWhoWaitsGoesInTurn(t *testing.T) {
+func TestWaitersAcquireInOrder(t *testing.T) {
 	ctx := context.Background()
 	for _, tc := range []struct {
 		reason string
@@ -182,8 +182,8 @@ func TestWhoWaitsGoesInTurn(t *testing.T) {
 	}
 }
 
-// TestOneVanishesBeforeWhoWaits: nobody can renew a mark under one who has the lock alone, so no mark expires with that one.
-func TestOneVanishesBeforeWhoWaits(t *testing.T) {
+// TestWaitersOutliveExpiredExclusiveHolder: nobody can renew a mark under one who has the lock alone, so no mark expires with that one.
+func TestWaitersOutliveExpiredExclusiveHolder(t *testing.T) {
 	ctx, a, clk := context.Background(), newAPI(), fakeClock()
 	l := a.process(clk)
 	first := join(t, l, alice)
@@ -203,8 +203,8 @@ func TestOneVanishesBeforeWhoWaits(t *testing.T) {
 	acquire(t, l, carol)
 }
 
-// TestOneOfThemVanishes: a slot expires by itself, though others write the same Lease all the time.
-func TestOneOfThemVanishes(t *testing.T) {
+// TestSharedSlotExpires: a slot expires by itself, though others write the same Lease all the time.
+func TestSharedSlotExpires(t *testing.T) {
 	ctx := context.Background()
 	for _, tc := range []struct {
 		reason       string
@@ -248,8 +248,8 @@ func TestOneOfThemVanishes(t *testing.T) {
 	}
 }
 
-// TestFromTogetherToAlone: two that are in and both want it alone must not wait for each other.
-func TestFromTogetherToAlone(t *testing.T) {
+// TestUpgradeFromSharedToExclusive: two that are in and both want it alone must not wait for each other.
+func TestUpgradeFromSharedToExclusive(t *testing.T) {
 	ctx, a, clk := context.Background(), newAPI(), fakeClock()
 	l := a.process(clk)
 	first, second := join(t, l, alice), join(t, l, bob)
@@ -296,8 +296,8 @@ func sample(t *testing.T, name string) *coordinationv1.Lease {
 	return l
 }
 
-// TestLeaseOfAnOlderVersion: it is held by whom it says, and what is written for one who has it alone is still the same.
-func TestLeaseOfAnOlderVersion(t *testing.T) {
+// TestReadsLeaseFromOlderVersion: it is held by whom it says, and what is written for one who has it alone is still the same.
+func TestReadsLeaseFromOlderVersion(t *testing.T) {
 	ctx, clk := context.Background(), fakeClock()
 	a := newAPI(sample(t, "alone.yaml"))
 	l := a.process(clk)
@@ -315,9 +315,9 @@ func TestLeaseOfAnOlderVersion(t *testing.T) {
 	}
 }
 
-// TestLeaseForAnOlderVersion: one that knows only who has a lock alone reads the identity, whether the work can be taken back,
+// TestOlderVersionCanReadLease: one that knows only who has a lock alone reads the identity, whether the work can be taken back,
 // and the version of the Lease. It must find a holder that is none of its own, half done if any of them is.
-func TestLeaseForAnOlderVersion(t *testing.T) {
+func TestOlderVersionCanReadLease(t *testing.T) {
 	ctx, a, clk := context.Background(), newAPI(), fakeClock()
 	l := a.process(clk)
 	join(t, l, alice)
@@ -345,7 +345,7 @@ func TestLeaseForAnOlderVersion(t *testing.T) {
 func TestUnreadableSlotsAreHeld(t *testing.T) {
 	for _, text := range []string{"", "[]", "[1]", "{", `[{"holder":3}]`} {
 		lease := sample(t, "together.yaml")
-		lease.Annotations[annotationTogether] = text
+		lease.Annotations[annotationSharedHolders] = text
 		lease.Annotations[annotationWaiting] = text
 		a, clk := newAPI(lease), fakeClock()
 		l := a.process(clk, gone(true, nil))

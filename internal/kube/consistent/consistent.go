@@ -22,32 +22,32 @@ func Manager(mgr manager.Manager) (manager.Manager, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot create an uncached client: %w", err)
 	}
-	return sharing{Manager: mgr, reader: newReader(server, synced(mgr.GetCache()))}, nil
+	return coalescingManager{Manager: mgr, reader: newReader(server, cacheIfSynced(mgr.GetCache()))}, nil
 }
 
-type sharing struct {
+type coalescingManager struct {
 	manager.Manager
 
 	reader *reader
 }
 
 // GetAPIReader returns a reader whose results are never older than the request.
-func (m sharing) GetAPIReader() client.Reader { return m.reader }
+func (m coalescingManager) GetAPIReader() client.Reader { return m.reader }
 
 // A reader reads from the API server. It is safe for concurrent use.
 type reader struct {
 	client.Reader
 
-	source machines
+	source machineSource
 	reads  Reads[struct{}, v1alpha1.TalosMachineList]
 	lists  Lists[struct{}, *v1alpha1.TalosMachine]
 }
 
 func newReader(server client.WithWatch, cached func(context.Context) client.Reader) *reader {
-	return &reader{Reader: server, source: machines{server: server, cached: cached}}
+	return &reader{Reader: server, source: machineSource{server: server, cached: cached}}
 }
 
-func synced(c cache.Cache) func(context.Context) client.Reader {
+func cacheIfSynced(c cache.Cache) func(context.Context) client.Reader {
 	return func(ctx context.Context) client.Reader {
 		i, err := c.GetInformer(ctx, &v1alpha1.TalosMachine{}, cache.BlockUntilSynced(false))
 		if err != nil || !i.HasSynced() {
@@ -64,7 +64,7 @@ func (r *reader) List(ctx context.Context, list client.ObjectList, opts ...clien
 	if !ok || o.LabelSelector != nil || o.FieldSelector != nil || o.Limit > 0 || o.Continue != "" || o.Raw != nil {
 		return r.Reader.List(ctx, list, opts...)
 	}
-	all, err := r.reads.Next(ctx, struct{}{}, r.all)
+	all, err := r.reads.Next(ctx, struct{}{}, r.listAll)
 	if err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (r *reader) List(ctx context.Context, list client.ObjectList, opts ...clien
 }
 
 // listAll returns all TalosMachines at a single resource version.
-func (r *reader) all(ctx context.Context) (v1alpha1.TalosMachineList, error) {
+func (r *reader) listAll(ctx context.Context) (v1alpha1.TalosMachineList, error) {
 	all, version, err := r.lists.Read(ctx, struct{}{}, r.source)
 	out := v1alpha1.TalosMachineList{Items: make([]v1alpha1.TalosMachine, len(all))}
 	out.ResourceVersion = version

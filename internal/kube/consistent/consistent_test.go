@@ -68,8 +68,8 @@ func (s *server) List(ctx context.Context, l client.ObjectList, opts ...client.L
 	return err
 }
 
-// TestNothingIsOlderThanTheQuestion: whoever asks while a read is under way waits for the next one, and all who do share that.
-func TestNothingIsOlderThanTheQuestion(t *testing.T) {
+// TestResultIsNeverOlderThanRequest: whoever asks while a read is under way waits for the next one, and all who do share that.
+func TestResultIsNeverOlderThanRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		r := newReader(s, none)
@@ -96,8 +96,8 @@ func TestNothingIsOlderThanTheQuestion(t *testing.T) {
 	})
 }
 
-// TestWhatIsShared: each namespace gets its own, and nobody sees what another one writes into its answer.
-func TestWhatIsShared(t *testing.T) {
+// TestSharedReadsAreIsolated: each namespace gets its own, and nobody sees what another one writes into its answer.
+func TestSharedReadsAreIsolated(t *testing.T) {
 	s := newServer()
 	close(s.goesOn)
 	r := newReader(s, none)
@@ -114,8 +114,8 @@ func TestWhatIsShared(t *testing.T) {
 	}
 }
 
-// TestAFailedReadIsEverybodys, and a caller that gives up ends nobody else's.
-func TestAFailedReadIsEverybodys(t *testing.T) {
+// TestFailedReadFailsAllCallers, and a caller that gives up ends nobody else's.
+func TestFailedReadFailsAllCallers(t *testing.T) {
 	s := newServer()
 	r := newReader(s, none)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -137,8 +137,8 @@ func TestAFailedReadIsEverybodys(t *testing.T) {
 
 func none(context.Context) client.Reader { return nil }
 
-// TestAsTheyAreNow: what is read is what the API server has, whatever the cache has. What both have is not sent again.
-func TestAsTheyAreNow(t *testing.T) {
+// TestReadsMatchAPIServer: what is read is what the API server has, whatever the cache has. What both have is not sent again.
+func TestReadsMatchAPIServer(t *testing.T) {
 	const few, many = 5, 200
 	cases := map[string]struct {
 		// behind changes what the server has after the cache has seen it all.
@@ -161,7 +161,7 @@ func TestAsTheyAreNow(t *testing.T) {
 		}},
 		"FarBehind": {whole: 1, behind: func(server client.Client, all []v1alpha1.TalosMachine) error {
 			var err error
-			for i := range all[:few+mostUnknown] {
+			for i := range all[:few+maxCacheMisses] {
 				all[i].Spec.ForProvider.Approved = true
 				err = errors.Join(err, server.Update(t.Context(), &all[i]))
 			}
@@ -221,7 +221,7 @@ func TestAsTheyAreNow(t *testing.T) {
 // TestCacheRunsAhead: thousands of versions take seconds to list, and the cache hears of dozens of writes meanwhile.
 func TestCacheRunsAhead(t *testing.T) {
 	var all []client.Object
-	for i := range 2 * mostUnknown {
+	for i := range 2 * maxCacheMisses {
 		all = append(all, machine(fmt.Sprint("w-", i), fmt.Sprint("uid-", i)))
 	}
 	cached := newAPI(t, interceptor.Funcs{}, all...)
@@ -243,8 +243,8 @@ func TestCacheRunsAhead(t *testing.T) {
 	}
 }
 
-// TestKeysAreApart: nobody gets the keys or the lock of another cluster, or waits for them.
-func TestKeysAreApart(t *testing.T) {
+// TestReadsOfDifferentKeysAreIndependent: nobody gets the keys or the lock of another cluster, or waits for them.
+func TestReadsOfDifferentKeysAreIndependent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r Reads[string, string]
 		begun, goOn := make(chan string, 4), make(chan struct{})

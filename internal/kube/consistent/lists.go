@@ -17,10 +17,10 @@ import (
 
 const (
 	// minRetainedLength is the minimum length of a list that is retained. Listing fewer objects again is faster than waiting for a bookmark.
-	long = 2000
+	minRetainedLength = 2000
 
 	// retention covers the time between two reconciles of a disruption. An idle provider retains no lists.
-	keptFor = 30 * time.Second
+	retention = 30 * time.Second
 
 	// watchSeconds is the watch timeout. The API server sends a bookmark two seconds before the timeout.
 	watchSeconds = 3
@@ -61,29 +61,29 @@ type list[T client.Object] struct {
 func (ls *Lists[K, T]) Read(ctx context.Context, key K, from Source[T]) ([]T, string, error) {
 	last, _ := ls.last.LoadAndDelete(key)
 	if l, ok := last.(*list[T]); ok && l.expiry.Stop() && l.catchUp(ctx, from) {
-		defer ls.keep(key, l)
+		defer ls.retain(key, l)
 		return slices.SortedFunc(maps.Values(l.objects), byName), l.version, nil
 	}
 	all, version, err := from.All(ctx)
-	if err == nil && len(all) >= long {
+	if err == nil && len(all) >= minRetainedLength {
 		l := &list[T]{version: version, objects: make(map[client.ObjectKey]T, len(all))}
 		for _, o := range all {
 			l.objects[client.ObjectKeyFromObject(o)] = o
 		}
-		ls.keep(key, l)
+		ls.retain(key, l)
 	}
 	return all, version, err
 }
 
-func (ls *Lists[K, T]) keep(key K, l *list[T]) {
-	l.expiry = time.AfterFunc(keptFor, func() { ls.last.CompareAndDelete(key, l) }) //nolint:forbidigo // It only frees memory.
+func (ls *Lists[K, T]) retain(key K, l *list[T]) {
+	l.expiry = time.AfterFunc(retention, func() { ls.last.CompareAndDelete(key, l) }) //nolint:forbidigo // It only frees memory.
 	ls.last.Store(key, l)
 }
 
 // catchUp applies watch events to the list and reports whether it reached the current resource version or a later one.
 func (l *list[T]) catchUp(ctx context.Context, from Source[T]) bool {
 	now, err := from.Version(ctx)
-	if err != nil || !reached(now, l.version) { // Resource versions decrease after an etcd restore.
+	if err != nil || !isAtLeast(now, l.version) { // Resource versions decrease after an etcd restore.
 		return false
 	}
 	if now == l.version {
@@ -109,7 +109,7 @@ func (l *list[T]) catchUp(ctx context.Context, from Source[T]) bool {
 			delete(l.objects, client.ObjectKeyFromObject(o))
 		default: // A bookmark confirms that there are no other changes up to its version.
 		}
-		if l.version = o.GetResourceVersion(); reached(l.version, now) {
+		if l.version = o.GetResourceVersion(); isAtLeast(l.version, now) {
 			return true
 		}
 	}
@@ -117,7 +117,7 @@ func (l *list[T]) catchUp(ctx context.Context, from Source[T]) bool {
 }
 
 // isAtLeast reports whether a resource version is known to be equal to or later than the wanted version.
-func reached(version, wanted string) bool {
+func isAtLeast(version, wanted string) bool {
 	order, err := resourceversion.CompareResourceVersion(version, wanted)
 	return err == nil && order >= 0
 }

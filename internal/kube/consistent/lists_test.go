@@ -39,7 +39,7 @@ func event(t watch.EventType, name, version string) watch.Event {
 
 func (s *script) All(context.Context) (all []*v1alpha1.TalosMachine, version string, err error) {
 	s.lists++
-	for i := range long {
+	for i := range minRetainedLength {
 		all = append(all, machine(fmt.Sprint("w-", i), ""))
 	}
 	if s.short {
@@ -61,8 +61,8 @@ func (s *script) Watch(context.Context, metav1.ListOptions) (watch.Interface, er
 
 func (*script) Trim(*v1alpha1.TalosMachine) {}
 
-// TestListedAgainInDoubt: only events that lead all the way to the current version take the place of a list.
-func TestListedAgainInDoubt(t *testing.T) {
+// TestRelistsWhenEventsAreIncomplete: only events that lead all the way to the current version take the place of a list.
+func TestRelistsWhenEventsAreIncomplete(t *testing.T) {
 	added, boom := event(watch.Added, "new", "99"), errors.New("boom")
 	bookmark := func(version string) watch.Event { return event(watch.Bookmark, "", version) }
 	for name, tc := range map[string]struct {
@@ -85,7 +85,7 @@ func TestListedAgainInDoubt(t *testing.T) {
 		"NoVersion":  {script: script{now: "98", versionErr: boom}, again: true},
 		"NoWatch":    {script: script{now: "99", events: []watch.Event{added}, watchErr: boom}, again: true},
 		"Short":      {script: script{now: "98", short: true}, again: true, more: -1},
-		"LongAgo":    {script: script{now: "98"}, after: keptFor + time.Second, again: true},
+		"LongAgo":    {script: script{now: "98"}, after: retention + time.Second, again: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -95,16 +95,16 @@ func TestListedAgainInDoubt(t *testing.T) {
 				}
 				<-time.After(tc.after)
 				got, _, err := ls.Read(t.Context(), "", &tc.script)
-				if again := tc.lists > 1; err != nil || again != tc.again || len(got) != long+tc.more {
-					t.Errorf("%v; %d objects, listed again: %t; want %d, %t", err, len(got), again, long+tc.more, tc.again)
+				if again := tc.lists > 1; err != nil || again != tc.again || len(got) != minRetainedLength+tc.more {
+					t.Errorf("%v; %d objects, listed again: %t; want %d, %t", err, len(got), again, minRetainedLength+tc.more, tc.again)
 				}
 			})
 		})
 	}
 }
 
-// TestEventsMakeTheList of a real API server: whatever was written before a read is in it.
-func TestEventsMakeTheList(t *testing.T) {
+// TestListIsBuiltFromEvents of a real API server: whatever was written before a read is in it.
+func TestListIsBuiltFromEvents(t *testing.T) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -125,7 +125,7 @@ func TestEventsMakeTheList(t *testing.T) {
 		p.ClusterRef, p.Role, p.Address, p.Install.Disk = &v1alpha1.ClusterReference{Name: "prod"}, v1alpha1.RoleWorker, "192.0.2.9", "/dev/sda"
 		return server.Create(ctx, m)
 	}
-	source, a, b := machines{server: server, cached: none}, machine("a", ""), machine("b", "")
+	source, a, b := machineSource{server: server, cached: none}, machine("a", ""), machine("b", "")
 	l := &list[*v1alpha1.TalosMachine]{objects: map[client.ObjectKey]*v1alpha1.TalosMachine{}}
 	_, l.version, err = source.All(ctx)
 	must(err)

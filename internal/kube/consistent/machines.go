@@ -13,10 +13,10 @@ import (
 )
 
 // maxCacheMisses is the maximum number of machines that are read individually. With more cache misses, All lists every machine.
-const mostUnknown = 50
+const maxCacheMisses = 50
 
 // machineSource is the Source for TalosMachines.
-type machines struct {
+type machineSource struct {
 	server client.WithWatch
 	// cached returns the informer cache, or nil until it has synced.
 	cached func(context.Context) client.Reader
@@ -32,19 +32,19 @@ func revisionOf(o client.Object) revision { return revision{o.GetUID(), o.GetRes
 
 // All lists the metadata of the machines and takes objects with a matching resource version from the cache. This avoids a full list,
 // which for 10,000 machines is 60 MB of JSON and takes ten seconds.
-func (s machines) All(ctx context.Context) ([]*v1alpha1.TalosMachine, string, error) {
+func (s machineSource) All(ctx context.Context) ([]*v1alpha1.TalosMachine, string, error) {
 	cached := s.cached(ctx)
 	if cached == nil {
-		return s.whole(ctx)
+		return s.listFull(ctx)
 	}
 	// Read the cache twice. It may be behind the metadata list before the request, and several seconds ahead of the list afterward.
 	known := map[revision]*v1alpha1.TalosMachine{}
-	collect(ctx, cached, known)
-	now, err := s.versions(ctx)
+	collectCached(ctx, cached, known)
+	now, err := s.listMetadata(ctx)
 	if err != nil {
 		return nil, "", err
 	}
-	collect(ctx, cached, known)
+	collectCached(ctx, cached, known)
 
 	all := make([]*v1alpha1.TalosMachine, len(now.Items))
 	var unknown []int
@@ -53,11 +53,11 @@ func (s machines) All(ctx context.Context) ([]*v1alpha1.TalosMachine, string, er
 			unknown = append(unknown, i)
 		}
 	}
-	if len(unknown) > mostUnknown {
-		return s.whole(ctx)
+	if len(unknown) > maxCacheMisses {
+		return s.listFull(ctx)
 	}
 	for _, i := range unknown {
-		if all[i], err = s.at(ctx, now.ResourceVersion, &now.Items[i]); err != nil {
+		if all[i], err = s.getAtVersion(ctx, now.ResourceVersion, &now.Items[i]); err != nil {
 			return nil, "", err
 		}
 	}
@@ -65,7 +65,7 @@ func (s machines) All(ctx context.Context) ([]*v1alpha1.TalosMachine, string, er
 }
 
 // collectCached adds the cached machines to a map by revision.
-func collect(ctx context.Context, cached client.Reader, into map[revision]*v1alpha1.TalosMachine) {
+func collectCached(ctx context.Context, cached client.Reader, into map[revision]*v1alpha1.TalosMachine) {
 	l := &v1alpha1.TalosMachineList{}
 	_ = cached.List(ctx, l, client.UnsafeDisableDeepCopy) // Missing machines are read from the API server.
 	for i := range l.Items {
@@ -73,14 +73,14 @@ func collect(ctx context.Context, cached client.Reader, into map[revision]*v1alp
 	}
 }
 
-func (s machines) versions(ctx context.Context, opts ...client.ListOption) (*metav1.PartialObjectMetadataList, error) {
+func (s machineSource) listMetadata(ctx context.Context, opts ...client.ListOption) (*metav1.PartialObjectMetadataList, error) {
 	l := &metav1.PartialObjectMetadataList{}
 	l.SetGroupVersionKind(v1alpha1.TalosMachineGroupVersionKind.GroupVersion().WithKind("TalosMachineList"))
 	return l, s.server.List(ctx, l, opts...)
 }
 
 // listFull lists the complete machine objects from the API server.
-func (s machines) whole(ctx context.Context, opts ...client.ListOption) ([]*v1alpha1.TalosMachine, string, error) {
+func (s machineSource) listFull(ctx context.Context, opts ...client.ListOption) ([]*v1alpha1.TalosMachine, string, error) {
 	l := &v1alpha1.TalosMachineList{}
 	if err := s.server.List(ctx, l, opts...); err != nil {
 		return nil, "", err
@@ -94,8 +94,8 @@ func (s machines) whole(ctx context.Context, opts ...client.ListOption) ([]*v1al
 }
 
 // getAtVersion reads one machine at the resource version of a list, because decisions require a consistent snapshot of all machines.
-func (s machines) at(ctx context.Context, version string, is client.Object) (*v1alpha1.TalosMachine, error) {
-	found, _, err := s.whole(ctx, client.InNamespace(is.GetNamespace()), client.MatchingFields{"metadata.name": is.GetName()},
+func (s machineSource) getAtVersion(ctx context.Context, version string, is client.Object) (*v1alpha1.TalosMachine, error) {
+	found, _, err := s.listFull(ctx, client.InNamespace(is.GetNamespace()), client.MatchingFields{"metadata.name": is.GetName()},
 		&client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: version, ResourceVersionMatch: metav1.ResourceVersionMatchExact}})
 	if err != nil {
 		return nil, err
@@ -106,13 +106,13 @@ func (s machines) at(ctx context.Context, version string, is client.Object) (*v1
 	return found[0], nil
 }
 
-func (s machines) Version(ctx context.Context) (string, error) {
-	l, err := s.versions(ctx, client.Limit(1))
+func (s machineSource) Version(ctx context.Context) (string, error) {
+	l, err := s.listMetadata(ctx, client.Limit(1))
 	return l.ResourceVersion, err
 }
 
-func (s machines) Watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+func (s machineSource) Watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 	return s.server.Watch(ctx, &v1alpha1.TalosMachineList{}, &client.ListOptions{Raw: &o})
 }
 
-func (machines) Trim(m *v1alpha1.TalosMachine) { m.ManagedFields = nil }
+func (machineSource) Trim(m *v1alpha1.TalosMachine) { m.ManagedFields = nil }

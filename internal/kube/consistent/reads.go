@@ -8,7 +8,7 @@ import (
 )
 
 // readTimeout limits one read. A read does not use the context of a caller, because other callers share the result.
-const budget = 30 * time.Second
+const readTimeout = 30 * time.Second
 
 // Reads coalesces concurrent reads with the same key. Results are shared and must not be modified. The zero value is ready to use and
 // safe for concurrent use.
@@ -20,10 +20,10 @@ type Reads[K comparable, T any] struct {
 }
 
 type read[T any] struct {
-	do   func(context.Context) (T, error)
-	done chan struct{}
-	is   T
-	err  error
+	do     func(context.Context) (T, error)
+	done   chan struct{}
+	result T
+	err    error
 }
 
 // Next returns the result of the next read that starts after the call. That read may use the function of any caller that shares it.
@@ -34,7 +34,7 @@ func (r *Reads[K, T]) Next(ctx context.Context, key K, do func(context.Context) 
 		var none T
 		return none, ctx.Err()
 	case <-next.done:
-		return next.is, next.err
+		return next.result, next.err
 	}
 }
 
@@ -57,7 +57,7 @@ func (r *Reads[K, T]) join(key K, do func(context.Context) (T, error)) *read[T] 
 
 // readAll runs reads for a key until no caller is waiting.
 func (r *Reads[K, T]) readAll(key K) {
-	for now := r.begin(key); now != nil; now = r.begin(key) {
+	for now := r.takeNext(key); now != nil; now = r.takeNext(key) {
 		now.run()
 	}
 }
@@ -70,13 +70,13 @@ func (r *read[T]) run() {
 			r.err = fmt.Errorf("cannot complete the shared read: panic: %v", p)
 		}
 	}()
-	ctx, cancel := context.WithTimeout(context.Background(), budget)
+	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()
-	r.is, r.err = r.do(ctx)
+	r.result, r.err = r.do(ctx)
 }
 
 // takeNext returns the pending read, if any, and closes it to new callers.
-func (r *Reads[K, T]) begin(key K) *read[T] {
+func (r *Reads[K, T]) takeNext(key K) *read[T] {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := r.next[key]

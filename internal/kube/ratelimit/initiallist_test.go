@@ -6,9 +6,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/event"
 )
 
-// TestLater: who is there at the start wakes nobody up, and whatever happens then does.
-func TestLater(t *testing.T) {
-	p := Later()
+// TestSkipInitialList: who is there at the start wakes nobody up, and whatever happens then does.
+func TestSkipInitialList(t *testing.T) {
+	p := SkipInitialList()
 	if p.Create(event.CreateEvent{IsInInitialList: true}) {
 		t.Error("what was there at the start wakes others up")
 	}

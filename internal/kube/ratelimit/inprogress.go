@@ -13,13 +13,13 @@ import (
 
 // isInProgress reports whether an object has work in progress that users or other objects wait for. This includes every holder of a
 // cluster lock: an operation, or a machine or cluster that is being created, updated or removed.
-func underway(o client.Object) bool {
+func isInProgress(o client.Object) bool {
 	if o.GetDeletionTimestamp() != nil {
 		return true
 	}
 	switch o := o.(type) {
 	case *v1alpha1.TalosMachine:
-		return machineUnderway(o)
+		return isMachineInProgress(o)
 	case *v1alpha1.TalosCluster:
 		return o.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue
 	case *v1alpha1.TalosOperation:
@@ -29,11 +29,11 @@ func underway(o client.Object) bool {
 }
 
 // updatingReasons are the ConfigApplied reasons of a machine that is being updated.
-var begun = []xpv2.ConditionReason{reasons.Verifying, reasons.Rebooting, reasons.Upgrading}
+var updatingReasons = []xpv2.ConditionReason{reasons.Verifying, reasons.Rebooting, reasons.Upgrading}
 
 // isMachineInProgress reports whether a machine has work in progress. An unreachable machine is not urgent for that reason alone. Each of
 // its reconciles lasts until the connection times out, so a large outage would delay all other objects.
-func machineUnderway(m *v1alpha1.TalosMachine) bool {
+func isMachineInProgress(m *v1alpha1.TalosMachine) bool {
 	removal, err := m.RemovalRecord()
 	if err != nil || removal != nil && !removal.Completed {
 		return true
@@ -44,7 +44,7 @@ func machineUnderway(m *v1alpha1.TalosMachine) bool {
 	}
 	// A machine that has committed its change stays urgent until it releases the lock. The reason is also checked, because thousands of
 	// machines may be in the same state while they wait for new Node labels.
-	if m.Status.AtProvider.Config.State == v1alpha1.ConfigTrying && slices.Contains(begun, m.GetCondition(v1alpha1.TypeConfigApplied).Reason) {
+	if m.Status.AtProvider.Config.State == v1alpha1.ConfigTrying && slices.Contains(updatingReasons, m.GetCondition(v1alpha1.TypeConfigApplied).Reason) {
 		return true
 	}
 	return m.Spec.ForProvider.Approved && m.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue &&

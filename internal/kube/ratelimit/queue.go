@@ -14,52 +14,52 @@ import (
 
 const (
 	// These are the queue priorities. Changed objects have priority 0, which lies between them.
-	first = 100
-	last  = handler.LowPriority
+	highPriority = 100
+	lowPriority  = handler.LowPriority
 
 	// maxShortDelay is the longest requeue delay that keeps its priority. Consecutive steps and conflict retries use shorter delays.
-	patience = 5 * time.Second
+	maxShortDelay = 5 * time.Second
 )
 
 // A queue returns the most urgent due object whenever the rate limit allows another reconcile.
 type queue struct {
 	priorityqueue.PriorityQueue[reconcile.Request]
 
-	pace    *Pace
+	limiter *Limiter
 	name    string
 	backoff workqueue.TypedRateLimiter[reconcile.Request]
 	kube    client.Client
 	kind    client.Object
 
 	// nextWorker is held by the worker that receives the next request. Otherwise, each idle worker would hold a rate limit reservation.
-	turn chan struct{}
+	nextWorker chan struct{}
 	// done is closed when the queue is shut down.
 	done chan struct{}
 }
 
-func newQueue(p *Pace, name string, backoff workqueue.TypedRateLimiter[reconcile.Request], kube client.Client, kind client.Object) *queue {
+func newQueue(p *Limiter, name string, backoff workqueue.TypedRateLimiter[reconcile.Request], kube client.Client, kind client.Object) *queue {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.due[name] = map[reconcile.Request]time.Time{}
 	return &queue{
 		PriorityQueue: priorityqueue.New(name, func(o *priorityqueue.Opts[reconcile.Request]) { o.RateLimiter = backoff }),
-		pace:          p, name: name, backoff: backoff, kube: kube, kind: kind,
-		turn: make(chan struct{}, 1), done: make(chan struct{}),
+		limiter:       p, name: name, backoff: backoff, kube: kube, kind: kind,
+		nextWorker: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 }
 
 // isUrgent reports whether an object has work in progress.
-func (q *queue) urgent(r reconcile.Request) bool {
+func (q *queue) isUrgent(r reconcile.Request) bool {
 	o, ok := q.kind.DeepCopyObject().(client.Object)
-	return ok && q.kube.Get(wait.ContextForChannel(q.done), r.NamespacedName, o, client.UnsafeDisableDeepCopy) == nil && underway(o)
+	return ok && q.kube.Get(wait.ContextForChannel(q.done), r.NamespacedName, o, client.UnsafeDisableDeepCopy) == nil && isInProgress(o)
 }
 
 // GetWithPriority first waits for the rate limit and then for a due object.
 func (q *queue) GetWithPriority() (reconcile.Request, int, bool) {
-	q.turn <- struct{}{}
-	defer func() { <-q.turn }()
-	if d := q.pace.reserve(); d > 0 {
-		timer := q.pace.clock.NewTimer(d)
+	q.nextWorker <- struct{}{}
+	defer func() { <-q.nextWorker }()
+	if d := q.limiter.reserve(); d > 0 {
+		timer := q.limiter.clock.NewTimer(d)
 		defer timer.Stop()
 		select {
 		case <-timer.C():
@@ -67,7 +67,7 @@ func (q *queue) GetWithPriority() (reconcile.Request, int, bool) {
 		}
 	}
 	r, priority, shutdown := q.PriorityQueue.GetWithPriority()
-	q.pace.begin(q.name, r)
+	q.limiter.recordStart(q.name, r)
 	return r, priority, shutdown
 }
 
@@ -86,12 +86,12 @@ func (q *queue) AddWithOpts(o priorityqueue.AddOpts, requests ...reconcile.Reque
 			each.After = q.backoff.When(r)
 		}
 		switch {
-		case q.urgent(r):
-			each.Priority = ptr.To(first)
-		case each.After > patience:
-			each.Priority = ptr.To(last)
+		case q.isUrgent(r):
+			each.Priority = ptr.To(highPriority)
+		case each.After > maxShortDelay:
+			each.Priority = ptr.To(lowPriority)
 		}
-		q.pace.expect(q.name, r, each.After) // Record this first, because the reconcile may start immediately.
+		q.limiter.recordDue(q.name, r, each.After) // Record this first, because the reconcile may start immediately.
 		q.PriorityQueue.AddWithOpts(each, r)
 	}
 }

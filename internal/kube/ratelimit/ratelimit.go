@@ -20,15 +20,15 @@ import (
 const (
 	// DefaultConcurrency is the default maximum of concurrent reconciles per controller. An unreachable machine occupies a worker for ten
 	// seconds, and a rack of unreachable machines must not occupy all workers.
-	AtOnce = 100
+	DefaultConcurrency = 100
 
 	// minRate is the lower bound of the automatic rate, in reconciles per second.
-	least = 40
+	minRate = 40
 	// startupPeriod is the time over which the first reconciles of all objects are spread. They open connections, and the handshakes cost
 	// more than the reconciles.
-	firstRound = 100 * time.Second
+	startupPeriod = 100 * time.Second
 	// headroom is the ratio of the allowed reconcile rate to the rate that polling requires.
-	spare = 2
+	headroom = 2
 
 	// syncTimeout limits the initial list of each kind. It is long, because the provider exits on timeout, and a restart would only repeat
 	// the list against a slow API server.
@@ -36,33 +36,33 @@ const (
 )
 
 // A Limiter limits the combined reconcile rate of all controllers in a provider. It is safe for concurrent use.
-type Pace struct {
-	clock clock.Clock
-	poll  time.Duration
-	given int
-	limit *rate.Limiter
+type Limiter struct {
+	clock     clock.Clock
+	poll      time.Duration
+	fixedRate int
+	limit     *rate.Limiter
 
 	mu sync.Mutex
 	// started is the time of the first reconcile.
-	begun time.Time
+	started time.Time
 	// due holds the time of the next reconcile of each object, by controller. An idle object is absent only while it is being reconciled.
 	due map[string]map[reconcile.Request]time.Time
 }
 
 // New returns a Limiter for objects with the given poll interval. If fixedRate is positive, it is the maximum number of reconciles per
 // second. Otherwise, the rate scales with the number of objects.
-func New(clk clock.Clock, poll time.Duration, fixedRate int) *Pace {
-	p := &Pace{clock: clk, poll: poll, given: max(fixedRate, 0), due: map[string]map[reconcile.Request]time.Time{}}
-	burst := least
-	if p.given > 0 {
-		burst = p.given
+func New(clk clock.Clock, poll time.Duration, fixedRate int) *Limiter {
+	p := &Limiter{clock: clk, poll: poll, fixedRate: max(fixedRate, 0), due: map[string]map[reconcile.Request]time.Time{}}
+	burst := minRate
+	if p.fixedRate > 0 {
+		burst = p.fixedRate
 	}
 	p.limit = rate.NewLimiter(rate.Limit(burst), burst)
 	return p
 }
 
 // Options returns controller options with a queue that uses the Limiter.
-func (p *Pace) Options(kube client.Client, kind client.Object, o controller.Options) controller.Options {
+func (p *Limiter) Options(kube client.Client, kind client.Object, o controller.Options) controller.Options {
 	o.CacheSyncTimeout = syncTimeout
 	o.NewQueue = func(
 		name string, backoff workqueue.TypedRateLimiter[reconcile.Request],
@@ -73,7 +73,7 @@ func (p *Pace) Options(kube client.Client, kind client.Object, o controller.Opti
 }
 
 // Overdue returns the delay of the most overdue reconcile, by controller.
-func (p *Pace) Overdue() map[string]time.Duration {
+func (p *Limiter) Overdue() map[string]time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	out, now := map[string]time.Duration{}, p.clock.Now()
@@ -87,21 +87,21 @@ func (p *Pace) Overdue() map[string]time.Duration {
 }
 
 // reserve reserves the next reconcile and returns how long it must wait.
-func (p *Pace) reserve() time.Duration {
+func (p *Limiter) reserve() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := p.clock.Now()
-	if p.begun.IsZero() {
-		p.begun = now
+	if p.started.IsZero() {
+		p.started = now
 	}
-	if p.given == 0 {
-		p.limit.SetLimitAt(now, perSecond(p.objects(), p.poll, now.Sub(p.begun)))
+	if p.fixedRate == 0 {
+		p.limit.SetLimitAt(now, perSecond(p.countObjects(), p.poll, now.Sub(p.started)))
 	}
 	return p.limit.ReserveN(now, 1).DelayFrom(now)
 }
 
 // countObjects returns the number of queued objects of all kinds. The caller must hold the mutex.
-func (p *Pace) objects() int {
+func (p *Limiter) countObjects() int {
 	n := 0
 	for _, due := range p.due {
 		n += len(due)
@@ -111,15 +111,15 @@ func (p *Pace) objects() int {
 
 // perSecond returns the automatic reconcile rate at the given time after the first reconcile.
 func perSecond(objects int, poll, after time.Duration) rate.Limit {
-	round := poll / spare
-	if after < firstRound || round <= 0 {
-		round = firstRound
+	round := poll / headroom
+	if after < startupPeriod || round <= 0 {
+		round = startupPeriod
 	}
-	return max(least, rate.Limit(float64(objects)/round.Seconds()))
+	return max(minRate, rate.Limit(float64(objects)/round.Seconds()))
 }
 
 // recordDue records when an object is due, unless it is already due earlier.
-func (p *Pace) expect(name string, r reconcile.Request, after time.Duration) {
+func (p *Limiter) recordDue(name string, r reconcile.Request, after time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	at := p.clock.Now().Add(after)
@@ -129,7 +129,7 @@ func (p *Pace) expect(name string, r reconcile.Request, after time.Duration) {
 }
 
 // recordStart records that the reconcile of an object has started.
-func (p *Pace) begin(name string, r reconcile.Request) {
+func (p *Limiter) recordStart(name string, r reconcile.Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.due[name], r)

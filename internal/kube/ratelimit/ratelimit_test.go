@@ -59,7 +59,7 @@ func (f *fleet) Get(_ context.Context, key client.ObjectKey, o client.Object, _ 
 }
 
 // start has a controller get the list of all machines, as it does before its workers begin.
-func (f *fleet) start(ctx context.Context, p *Pace) priorityqueue.PriorityQueue[reconcile.Request] {
+func (f *fleet) start(ctx context.Context, p *Limiter) priorityqueue.PriorityQueue[reconcile.Request] {
 	o := p.Options(f, &v1alpha1.TalosMachine{}, controller.Options{})
 	q := o.NewQueue("machines", workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](time.Second, time.Minute))
 	for _, name := range f.names {
@@ -68,9 +68,9 @@ func (f *fleet) start(ctx context.Context, p *Pace) priorityqueue.PriorityQueue[
 	return q.(priorityqueue.PriorityQueue[reconcile.Request])
 }
 
-// TestWhatIsUnderWayGoesFirst: a provider that starts with ten thousand machines first looks at those with which something is going on,
+// TestInProgressObjectsHavePriority: a provider that starts with ten thousand machines first looks at those with which something is going on,
 // wherever they are in the list. It takes its time for the others, and no more than three minutes.
-func TestWhatIsUnderWayGoesFirst(t *testing.T) {
+func TestInProgressObjectsHavePriority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := machines(10_000)
 		now := metav1.Now()
@@ -109,9 +109,9 @@ func TestWhatIsUnderWayGoesFirst(t *testing.T) {
 	})
 }
 
-// TestNobodyWaitsForThoseAtRest: while all others have their first look, what changes is looked at at once, and a removal goes on at its
+// TestIdleObjectsDoNotDelayOthers: while all others have their first look, what changes is looked at at once, and a removal goes on at its
 // pace. Machines that do not answer, and are tried again and again, are in nobody's way.
-func TestNobodyWaitsForThoseAtRest(t *testing.T) {
+func TestIdleObjectsDoNotDelayOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := machines(10_000)
 		q := f.start(t.Context(), New(clock.RealClock{}, poll, 0))
@@ -149,14 +149,14 @@ func TestNobodyWaitsForThoseAtRest(t *testing.T) {
 	})
 }
 
-// TestFewMachinesNeedNoPace: all of them are looked at in the moment in which the provider starts, though the workers of another kind have
+// TestSmallFleetIsNotRateLimited: all of them are looked at in the moment in which the provider starts, though the workers of another kind have
 // nothing to do and would begin a pass as well.
-func TestFewMachinesNeedNoPace(t *testing.T) {
+func TestSmallFleetIsNotRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, p := machines(30), New(clock.RealClock{}, poll, 0)
 		idle := machines(0).start(t.Context(), p)
 		defer idle.ShutDown()
-		for range AtOnce {
+		for range DefaultConcurrency {
 			go idle.Get()
 		}
 		synctest.Wait()
@@ -194,8 +194,8 @@ func TestPerSecond(t *testing.T) {
 	}
 }
 
-// TestAGivenPaceIsKept, whatever the number of objects.
-func TestAGivenPaceIsKept(t *testing.T) {
+// TestFixedRateIsHonored, whatever the number of objects.
+func TestFixedRateIsHonored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := machines(1000)
 		q := f.start(t.Context(), New(clock.RealClock{}, poll, 5))
@@ -232,12 +232,12 @@ func TestOverdue(t *testing.T) {
 	})
 }
 
-// TestWorkersEndAtOnce: a provider that ends gives its Lease back only when all of its workers have ended.
-func TestWorkersEndAtOnce(t *testing.T) {
+// TestWorkersStopImmediately: a provider that ends gives its Lease back only when all of its workers have ended.
+func TestWorkersStopImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := machines(1000).start(t.Context(), New(clock.RealClock{}, poll, 1))
 		ended := make(chan struct{})
-		for range AtOnce {
+		for range DefaultConcurrency {
 			go func() {
 				for {
 					r, shutdown := q.Get()
@@ -252,7 +252,7 @@ func TestWorkersEndAtOnce(t *testing.T) {
 		synctest.Wait()
 		before := time.Now()
 		q.ShutDown()
-		for range AtOnce {
+		for range DefaultConcurrency {
 			<-ended
 		}
 		if took := time.Since(before); took > 0 {
@@ -261,8 +261,8 @@ func TestWorkersEndAtOnce(t *testing.T) {
 	})
 }
 
-// TestGathered: of thousands one always changes. Whoever counts them is neither woken each time nor put off for ever.
-func TestGathered(t *testing.T) {
+// TestCoalesce: of thousands one always changes. Whoever counts them is neither woken each time nor put off for ever.
+func TestCoalesce(t *testing.T) {
 	for objects, want := range map[int]int{10: 600, 10_000: 12} {
 		synctest.Test(t, func(t *testing.T) {
 			p := New(clock.RealClock{}, poll, 0)
@@ -271,7 +271,7 @@ func TestGathered(t *testing.T) {
 			defer q.ShutDown()
 			passes := 0
 			for range 600 {
-				p.Gathered(&handler.EnqueueRequestForObject{}).Create(t.Context(), event.CreateEvent{Object: &v1alpha1.TalosCluster{}}, q)
+				p.Coalesce(&handler.EnqueueRequestForObject{}).Create(t.Context(), event.CreateEvent{Object: &v1alpha1.TalosCluster{}}, q)
 				<-time.After(100 * time.Millisecond)
 				if synctest.Wait(); q.Len() > 0 {
 					r, _ := q.Get()

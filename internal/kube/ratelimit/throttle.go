@@ -19,7 +19,7 @@ const (
 	// time, so that it probes the server slowly at first and an old 429 has no effect.
 	probeAfter = 15 * time.Second
 	// maxSlotTime is the longest time that one request counts against the limit. A request can be slow because of a webhook or a large list.
-	longestTurn = time.Second
+	maxSlotTime = time.Second
 )
 
 // Throttled returns a transport that reduces its concurrency after the management API server responds with status 429.
@@ -27,7 +27,7 @@ const (
 // client-go delays only the rejected request, by the Retry-After time, and keeps sending all others. A server that stays overloaded
 // doubles that time up to 32 s. Eventually, all reconciles sleep while the server is idle.
 func Throttled(next http.RoundTripper, c clock.WithDelayedExecution) http.RoundTripper {
-	return &throttled{next: next, clock: c, reads: newLine(), writes: newLine()}
+	return &throttled{next: next, clock: c, reads: newDynamicSemaphore(), writes: newDynamicSemaphore()}
 }
 
 type throttled struct {
@@ -35,13 +35,13 @@ type throttled struct {
 	clock clock.WithDelayedExecution
 	// Reads never queue behind writes. A write may wait for the provider's webhook, which may wait for a read that it shares with
 	// reconciles.
-	reads, writes line
+	reads, writes dynamicSemaphore
 
 	mu       sync.Mutex
 	inFlight int
 	// rejectedAt is the time of the last 429 response. accepted is the number of other requests that were in flight at that time.
-	refused  time.Time
-	accepted int
+	rejectedAt time.Time
+	accepted   int
 }
 
 // RoundTrip sends a request when the concurrency limit allows it. Lease requests bypass the limit, because a late renewal loses the lock.
@@ -55,7 +55,7 @@ func (t *throttled) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method == http.MethodGet {
 		l = t.reads
 	}
-	release, err := l.enter(r.Context(), t.limit)
+	release, err := l.acquire(r.Context(), t.limit)
 	if err != nil {
 		if r.Body != nil {
 			_ = r.Body.Close()
@@ -63,7 +63,7 @@ func (t *throttled) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	defer release()
-	defer t.clock.AfterFunc(longestTurn, release).Stop()
+	defer t.clock.AfterFunc(maxSlotTime, release).Stop()
 	return t.send(r)
 }
 
@@ -74,7 +74,7 @@ func (t *throttled) WrappedRoundTripper() http.RoundTripper { return t.next }
 func (t *throttled) limit() int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	elapsed := float64(t.clock.Since(t.refused)) / float64(probeAfter)
+	elapsed := float64(t.clock.Since(t.rejectedAt)) / float64(probeAfter)
 	return int64(min(float64(max(t.accepted/2, 1))+elapsed*elapsed*elapsed, unlimited))
 }
 
@@ -89,27 +89,27 @@ func (t *throttled) send(r *http.Request) (*http.Response, error) {
 	defer t.mu.Unlock()
 	t.inFlight--
 	if err == nil && resp.StatusCode == http.StatusTooManyRequests {
-		t.refused, t.accepted = t.clock.Now(), t.inFlight
+		t.rejectedAt, t.accepted = t.clock.Now(), t.inFlight
 	}
 	return resp, err
 }
 
 // A dynamicSemaphore is a semaphore with a variable limit. The lower the limit, the more weight each request acquires.
-type line struct{ front, room *semaphore.Weighted }
+type dynamicSemaphore struct{ front, capacity *semaphore.Weighted }
 
-func newLine() line {
-	return line{front: semaphore.NewWeighted(1), room: semaphore.NewWeighted(unlimited)}
+func newDynamicSemaphore() dynamicSemaphore {
+	return dynamicSemaphore{front: semaphore.NewWeighted(1), capacity: semaphore.NewWeighted(unlimited)}
 }
 
 // acquire waits for a slot. It reads the limit only at the front of the queue, because the limit may drop while the request waits.
-func (l line) enter(ctx context.Context, limit func() int64) (release func(), err error) {
+func (l dynamicSemaphore) acquire(ctx context.Context, limit func() int64) (release func(), err error) {
 	if err := l.front.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
 	defer l.front.Release(1)
 	weight := unlimited / limit()
-	if err := l.room.Acquire(ctx, weight); err != nil {
+	if err := l.capacity.Acquire(ctx, weight); err != nil {
 		return nil, err
 	}
-	return sync.OnceFunc(func() { l.room.Release(weight) }), nil
+	return sync.OnceFunc(func() { l.capacity.Release(weight) }), nil
 }

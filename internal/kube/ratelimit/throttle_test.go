@@ -57,7 +57,7 @@ func request(ctx context.Context, api http.RoundTripper, method, path string) er
 func crowd(ctx context.Context, api http.RoundTripper, times int) time.Duration {
 	began := time.Now()
 	var passes sync.WaitGroup
-	for range AtOnce {
+	for range DefaultConcurrency {
 		passes.Go(func() {
 			for range times {
 				_ = request(ctx, api, http.MethodPut, machinePath)
@@ -77,8 +77,8 @@ func refusedOnce(ctx context.Context) http.RoundTripper {
 	return api
 }
 
-// TestFewRefusals: an API server asks for ever longer pauses while it refuses three requests a second.
-func TestFewRefusals(t *testing.T) {
+// TestThrottlingLimitsRejectedRequests: an API server asks for ever longer pauses while it refuses three requests a second.
+func TestThrottlingLimitsRejectedRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &busyServer{}
 		s.seats.Store(3)
@@ -91,10 +91,10 @@ func TestFewRefusals(t *testing.T) {
 	})
 }
 
-func TestNoLimitWithoutRefusals(t *testing.T) {
+func TestNoLimitWithoutRejections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &busyServer{}
-		s.seats.Store(AtOnce)
+		s.seats.Store(DefaultConcurrency)
 		if took := crowd(t.Context(), Throttled(s, clock.RealClock{}), 1); took != answerTakes {
 			t.Errorf("before any refusal all were answered in %s, want %s", took, answerTakes)
 		}
@@ -106,14 +106,14 @@ func TestNoLimitWithoutRefusals(t *testing.T) {
 	})
 }
 
-func TestBehindAWriteThatHangs(t *testing.T) {
+func TestRequestsBehindHangingWrite(t *testing.T) {
 	for name, tc := range map[string]struct {
 		method, path string
 		waits        time.Duration
 	}{
 		"Renewal": {http.MethodPut, leasePath, 0},
 		"Read":    {http.MethodGet, machinePath, 0},
-		"Write":   {http.MethodPut, machinePath, longestTurn},
+		"Write":   {http.MethodPut, machinePath, maxSlotTime},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -130,13 +130,13 @@ func TestBehindAWriteThatHangs(t *testing.T) {
 	}
 }
 
-// TestGivenUpInLine: the write of a pass that has ended, perhaps because its lock is lost, is not sent later.
-func TestGivenUpInLine(t *testing.T) {
+// TestCanceledQueuedWriteIsNotSent: the write of a pass that has ended, perhaps because its lock is lost, is not sent later.
+func TestCanceledQueuedWriteIsNotSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := refusedOnce(t.Context())
 		go func() { _ = request(t.Context(), api, http.MethodPut, hangingPath) }()
 		synctest.Wait()
-		ctx, cancel := context.WithTimeout(t.Context(), longestTurn/2)
+		ctx, cancel := context.WithTimeout(t.Context(), maxSlotTime/2)
 		defer cancel()
 		if err := request(ctx, api, http.MethodPut, machinePath); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v, want the error of the context", err)
@@ -147,7 +147,7 @@ func TestGivenUpInLine(t *testing.T) {
 func TestWebhookDoesNotQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := refusedOnce(t.Context())
-		for range AtOnce {
+		for range DefaultConcurrency {
 			go func() { _ = request(t.Context(), api, http.MethodGet, hangingPath) }()
 		}
 		synctest.Wait()

@@ -16,16 +16,16 @@ import (
 // cache, a few consecutive conflicts would cause a backoff of a minute. The short hint replaces any earlier hint of the same reconcile,
 // which would delay the failed write for a full interval.
 func (h *Hints) Manager(mgr manager.Manager) manager.Manager {
-	return noticing{Manager: mgr, client: conflictClient{Client: mgr.GetClient(), hints: h}}
+	return conflictManager{Manager: mgr, client: conflictClient{Client: mgr.GetClient(), hints: h}}
 }
 
-type noticing struct {
+type conflictManager struct {
 	manager.Manager
 
 	client client.Client
 }
 
-func (m noticing) GetClient() client.Client { return m.client }
+func (m conflictManager) GetClient() client.Client { return m.client }
 
 type conflictClient struct {
 	client.Client
@@ -34,11 +34,11 @@ type conflictClient struct {
 }
 
 func (c conflictClient) Update(ctx context.Context, o client.Object, opts ...client.UpdateOption) error {
-	return c.hints.notice(o, c.Client.Update(ctx, o, opts...))
+	return c.hints.hintOnConflict(o, c.Client.Update(ctx, o, opts...))
 }
 
 func (c conflictClient) Patch(ctx context.Context, o client.Object, p client.Patch, opts ...client.PatchOption) error {
-	return c.hints.notice(o, c.Client.Patch(ctx, o, p, opts...))
+	return c.hints.hintOnConflict(o, c.Client.Patch(ctx, o, p, opts...))
 }
 
 func (c conflictClient) Status() client.SubResourceWriter {
@@ -55,15 +55,15 @@ type conflictWriter struct {
 // Update writes the status unless it is unchanged. The managed reconciler updates the status after every reconcile, so hundreds of idle
 // machines would otherwise cause needless API server load.
 func (w conflictWriter) Update(ctx context.Context, o client.Object, opts ...client.SubResourceUpdateOption) error {
-	if w.stands(ctx, o) {
+	if w.isUnchanged(ctx, o) {
 		return nil
 	}
-	return w.hints.notice(o, w.SubResourceWriter.Update(ctx, o, opts...))
+	return w.hints.hintOnConflict(o, w.SubResourceWriter.Update(ctx, o, opts...))
 }
 
 // isUnchanged reports whether o equals the cached object in every field. It returns false if the cache is stale or the read fails,
 // because an extra write is harmless.
-func (w conflictWriter) stands(ctx context.Context, o client.Object) bool {
+func (w conflictWriter) isUnchanged(ctx context.Context, o client.Object) bool {
 	last, ok := o.DeepCopyObject().(client.Object)
 	if !ok {
 		return false
@@ -73,13 +73,13 @@ func (w conflictWriter) stands(ctx context.Context, o client.Object) bool {
 }
 
 func (w conflictWriter) Patch(ctx context.Context, o client.Object, p client.Patch, opts ...client.SubResourcePatchOption) error {
-	return w.hints.notice(o, w.SubResourceWriter.Patch(ctx, o, p, opts...))
+	return w.hints.hintOnConflict(o, w.SubResourceWriter.Patch(ctx, o, p, opts...))
 }
 
 // hintOnConflict sets a short requeue hint for o if err is a conflict. It returns err unchanged.
-func (h *Hints) notice(o client.Object, err error) error {
+func (h *Hints) hintOnConflict(o client.Object, err error) error {
 	if kerrors.IsConflict(err) {
-		h.GiveSoon(client.ObjectKeyFromObject(o))
+		h.SetSoon(client.ObjectKeyFromObject(o))
 	}
 	return err
 }

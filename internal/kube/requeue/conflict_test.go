@@ -25,7 +25,7 @@ type clientManager struct {
 
 func (m clientManager) GetClient() client.Client { return m.client }
 
-func TestConflictIsRepeatedSoon(t *testing.T) {
+func TestConflictIsRetriedSoon(t *testing.T) {
 	conflict := kerrors.NewConflict(schema.GroupResource{Resource: "pods"}, "p", errors.New("changed meanwhile"))
 	writes := map[string]func(client.Client, client.Object) error{
 		"Update":       func(c client.Client, o client.Object) error { return c.Update(context.Background(), o) },
@@ -65,7 +65,7 @@ func TestConflictIsRepeatedSoon(t *testing.T) {
 				}).Build()
 				hints := NewHints(0)
 				pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: "p"}}
-				hints.Give(client.ObjectKeyFromObject(pod))
+				hints.Set(client.ObjectKeyFromObject(pod))
 
 				err := do(hints.Manager(clientManager{client: inner}).GetClient(), pod)
 				if !errors.Is(err, tc.answer) {

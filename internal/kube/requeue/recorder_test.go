@@ -60,7 +60,7 @@ func TestRecorder(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("events: -want, +got:\n%s", diff)
 	}
-	if n := len(r.said.last); n != 1 {
+	if n := len(r.history.last); n != 1 {
 		t.Errorf("%d remarks are remembered, want 1: those that hold nothing back must be forgotten", n)
 	}
 }

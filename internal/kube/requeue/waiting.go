@@ -28,8 +28,8 @@ const Soon = time.Second
 type Hints struct {
 	interval time.Duration
 
-	mu  sync.Mutex
-	set map[types.NamespacedName]time.Duration
+	mu     sync.Mutex
+	delays map[types.NamespacedName]time.Duration
 }
 
 // NewHints returns empty Hints with the given requeue interval. If interval is not positive, it uses Interval.
@@ -37,33 +37,33 @@ func NewHints(interval time.Duration) *Hints {
 	if interval <= 0 {
 		interval = Interval
 	}
-	return &Hints{interval: interval, set: map[types.NamespacedName]time.Duration{}}
+	return &Hints{interval: interval, delays: map[types.NamespacedName]time.Duration{}}
 }
 
 // Interval returns the requeue delay of a waiting object.
 func (h *Hints) Interval() time.Duration { return h.interval }
 
 // Set requests a requeue of the named object after the interval.
-func (h *Hints) Give(nn types.NamespacedName) { h.give(nn, h.interval) }
+func (h *Hints) Set(nn types.NamespacedName) { h.setDelay(nn, h.interval) }
 
 // SetSoon requests a short requeue of the named object, because a step has completed and the next step can run.
-func (h *Hints) GiveSoon(nn types.NamespacedName) { h.give(nn, min(Soon, h.interval)) }
+func (h *Hints) SetSoon(nn types.NamespacedName) { h.setDelay(nn, min(Soon, h.interval)) }
 
 // Clear removes the hint of the named object, so that the normal backoff applies.
-func (h *Hints) TakeBack(nn types.NamespacedName) { h.take(nn) }
+func (h *Hints) Clear(nn types.NamespacedName) { h.take(nn) }
 
-func (h *Hints) give(nn types.NamespacedName, after time.Duration) {
+func (h *Hints) setDelay(nn types.NamespacedName, after time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.set[nn] = after
+	h.delays[nn] = after
 }
 
 // take removes the hint of the named object and returns its delay, if there was a hint.
 func (h *Hints) take(nn types.NamespacedName) (time.Duration, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	after, ok := h.set[nn]
-	delete(h.set, nn)
+	after, ok := h.delays[nn]
+	delete(h.delays, nn)
 	return after, ok
 }
 

@@ -85,13 +85,13 @@ func TestWrap(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			hints := NewHints(0)
 			for _, n := range tc.left {
-				hints.Give(n)
+				hints.Set(n)
 			}
 			r := Wrap(reconcile.Func(func(context.Context, reconcile.Request) (reconcile.Result, error) {
 				for _, n := range tc.given {
-					hints.Give(n)
+					hints.Set(n)
 					if tc.soon {
-						hints.GiveSoon(n)
+						hints.SetSoon(n)
 					}
 				}
 				return tc.res, tc.err

@@ -57,16 +57,18 @@ func (r *hashRange) selector() string {
 // shardedResources lists the resources that a replica caches only for its own namespaces. TalosMachines are excluded, because duplicates
 // must be detected across namespaces. ProviderConfigUsages are excluded, because a partial count would allow the deletion of a
 // ClusterProviderConfig that is in use.
-var narrowed = []string{"talosclusters", "talosoperations", "talosinventories", "providerconfigs", "leases", "secrets"}
+var shardedResources = []string{"talosclusters", "talosoperations", "talosinventories", "providerconfigs", "leases", "secrets"}
 
 // RestrictCache configures a cache to list and watch only the namespaces of the shard. Uncached reads are not affected.
-func (s Shard) Narrow(api *rest.Config, o *cache.Options) (err error) {
+func (s Shard) RestrictCache(api *rest.Config, o *cache.Options) (err error) {
 	if s.part == nil || s.namespaces == nil {
 		return nil
 	}
 	api = rest.CopyConfig(api)
 	api.UserAgent = cmp.Or(api.UserAgent, rest.DefaultKubernetesUserAgent()) // The manager sets the same default.
-	api.Wrap(func(next http.RoundTripper) http.RoundTripper { return selecting{next, s.namespaces.selector()} })
+	api.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		return selectorTransport{next, s.namespaces.selector()}
+	})
 	if o.HTTPClient, err = rest.HTTPClientFor(api); err != nil {
 		return fmt.Errorf("cannot create the client for the namespaces of this replica: %w", err)
 	}
@@ -75,14 +77,14 @@ func (s Shard) Narrow(api *rest.Config, o *cache.Options) (err error) {
 
 // A selectorTransport adds a shard selector to the list and watch requests of a cache. ListOptions has no such field before client-go
 // v0.36.
-type selecting struct {
+type selectorTransport struct {
 	next     http.RoundTripper
 	selector string
 }
 
 // RoundTrip adds the shard selector to requests for sharded resources.
-func (s selecting) RoundTrip(r *http.Request) (*http.Response, error) {
-	if slices.Contains(narrowed, path.Base(r.URL.Path)) {
+func (s selectorTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if slices.Contains(shardedResources, path.Base(r.URL.Path)) {
 		r = r.Clone(r.Context())
 		query := r.URL.Query()
 		query.Set("shardSelector", s.selector)

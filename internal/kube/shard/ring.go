@@ -58,7 +58,7 @@ func (s Shard) Lease(api *rest.Config, namespace string, renewDeadline time.Dura
 }
 
 // isDraining reports whether the sharder has requested that this replica release a cluster.
-func (r *ring) wantsBack(c *v1alpha1.TalosCluster) bool {
+func (r *ring) isDraining(c *v1alpha1.TalosCluster) bool {
 	if r == nil {
 		return false
 	}

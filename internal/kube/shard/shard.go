@@ -29,7 +29,7 @@ type part struct {
 	ring *ring
 	// namespaces replaces the label selector if it is not nil.
 	namespaces *hashRange
-	work       work
+	work       tracker
 }
 
 // Parse returns the shard for a TalosCluster label selector. An empty selector selects all clusters.
@@ -56,7 +56,7 @@ func (s Shard) Suffix() string {
 }
 
 // Wrap returns a reconciler that calls next only for objects in the shard. The kind argument is an empty object of the reconciled type.
-func (s Shard) Only(kube client.Client, kind client.Object, next reconcile.Reconciler) reconcile.Reconciler {
+func (s Shard) Wrap(kube client.Client, kind client.Object, next reconcile.Reconciler) reconcile.Reconciler {
 	if s.part == nil {
 		return next
 	}
@@ -70,24 +70,24 @@ func (s Shard) Only(kube client.Client, kind client.Object, next reconcile.Recon
 		}
 		// Register the reconcile before checking ownership. Either a concurrent release sees this reconcile, or this reconcile sees the drain
 		// label.
-		defer s.work.begin(clusterOf(o))()
+		defer s.work.startReconcile(clusterOf(o))()
 		ours, err := s.Has(ctx, kube, o)
 		switch c, isCluster := o.(*v1alpha1.TalosCluster); {
 		case err != nil:
 			return reconcile.Result{}, err
 		case ours:
 			return next.Reconcile(ctx, r)
-		case isCluster && s.ring.wantsBack(c):
-			return s.giveBack(ctx, kube, c)
+		case isCluster && s.ring.isDraining(c):
+			return s.releaseCluster(ctx, kube, c)
 		}
-		return s.letGo(o), nil
+		return s.releaseObject(o), nil
 	})
 }
 
 // releaseObject drops the local state of an object that another replica owns. It requeues the object if work is still in progress or if
 // ownership can change without an event.
-func (s Shard) letGo(o client.Object) reconcile.Result {
-	if settled := s.work.leave(o); !settled || (s.ring != nil && clusterOf(o).Name == "") {
+func (s Shard) releaseObject(o client.Object) reconcile.Result {
+	if settled := s.work.release(o); !settled || (s.ring != nil && clusterOf(o).Name == "") {
 		return reconcile.Result{RequeueAfter: time.Minute}
 	}
 	return reconcile.Result{}

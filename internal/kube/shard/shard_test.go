@@ -53,7 +53,7 @@ func seen(t *testing.T, s Shard, kube client.Client, all []client.Object) []stri
 	t.Helper()
 	var found []string
 	for _, o := range all {
-		r := s.Only(kube, o, reconcile.Func(func(_ context.Context, r reconcile.Request) (reconcile.Result, error) {
+		r := s.Wrap(kube, o, reconcile.Func(func(_ context.Context, r reconcile.Request) (reconcile.Result, error) {
 			found = append(found, r.Name)
 			return reconcile.Result{}, nil
 		}))
@@ -64,8 +64,8 @@ func seen(t *testing.T, s Shard, kube client.Client, all []client.Object) []stri
 	return found
 }
 
-// TestOnly: each object is worked on by one replica, and all of a cluster by the same. Whoever has no cluster is somebody's, too.
-func TestOnly(t *testing.T) {
+// TestWrap: each object is worked on by one replica, and all of a cluster by the same. Whoever has no cluster is somebody's, too.
+func TestWrap(t *testing.T) {
 	all := []client.Object{
 		&v1alpha1.TalosCluster{ObjectMeta: named("east", map[string]string{label: "a"})},
 		&v1alpha1.TalosCluster{ObjectMeta: named("west", nil)},
@@ -144,8 +144,8 @@ func TestRing(t *testing.T) {
 	}
 }
 
-// TestSuffix: replicas with the same Lease would work one at a time.
-func TestSuffix(t *testing.T) {
+// TestLeaseNameSuffix: replicas with the same Lease would work one at a time.
+func TestLeaseNameSuffix(t *testing.T) {
 	a, _ := Parse(label + "=a")
 	b, _ := Parse(label + "=b")
 	first, _ := OfNamespaces("1/2")
@@ -159,8 +159,8 @@ func TestSuffix(t *testing.T) {
 	}
 }
 
-// TestOfNamespaces: no hash is left out, and none is in two parts. Its namespaces would have no replica, or two.
-func TestOfNamespaces(t *testing.T) {
+// TestNamespaceShardsCoverHashRange: no hash is left out, and none is in two parts. Its namespaces would have no replica, or two.
+func TestNamespaceShardsCoverHashRange(t *testing.T) {
 	for n := 1; n <= 20; n++ {
 		next := uint64(0)
 		for i := 1; i <= n; i++ {

@@ -19,7 +19,7 @@ func CountStates(mgr manager.Manager, o controller.Options, ours Shard, list res
 		return nil
 	}
 	r := statemetrics.NewMRStateRecorder(
-		counted{mgr.GetClient(), ours}, o.Logger, o.MetricOptions.MRStateMetrics, list, o.MetricOptions.PollStateMetricInterval,
+		filteredClient{mgr.GetClient(), ours}, o.Logger, o.MetricOptions.MRStateMetrics, list, o.MetricOptions.PollStateMetricInterval,
 	)
 	// The recorder returns its first error, which would stop the manager. It waits for one interval whenever it starts.
 	restarting := manager.RunnableFunc(func(ctx context.Context) error {
@@ -37,14 +37,14 @@ func CountStates(mgr manager.Manager, o controller.Options, ours Shard, list res
 }
 
 // A filteredClient lists only the objects of this replica, so that a sum over all replicas counts each object once.
-type counted struct {
+type filteredClient struct {
 	client.Client
-	ours Shard
+	shard Shard
 }
 
-func (c counted) List(ctx context.Context, l client.ObjectList, opts ...client.ListOption) error {
+func (c filteredClient) List(ctx context.Context, l client.ObjectList, opts ...client.ListOption) error {
 	if err := c.Client.List(ctx, l, append(opts, client.UnsafeDisableDeepCopy)...); err != nil {
 		return err
 	}
-	return c.ours.Filter(ctx, c.Client, l)
+	return c.shard.Filter(ctx, c.Client, l)
 }

@@ -16,44 +16,44 @@ import (
 
 // A tracker tracks the active reconciles and release callbacks of this replica. A cluster may be released only when no work is in
 // progress for it.
-type work struct {
-	mu      sync.Mutex
-	passes  map[client.ObjectKey]int
-	leaving []func(client.Object) bool
+type tracker struct {
+	mu         sync.Mutex
+	reconciles map[client.ObjectKey]int
+	callbacks  []func(client.Object) bool
 }
 
 // OnRelease registers a callback for objects that another replica owns. The callback must drop the cached state and watches of the
 // object, and report whether all work for the object has finished.
-func (s Shard) Leaving(callback func(o client.Object) (settled bool)) {
+func (s Shard) OnRelease(callback func(o client.Object) (settled bool)) {
 	if s.part == nil {
 		return
 	}
 	s.work.mu.Lock()
 	defer s.work.mu.Unlock()
-	s.work.leaving = append(s.work.leaving, callback)
+	s.work.callbacks = append(s.work.callbacks, callback)
 }
 
 // startReconcile counts an active reconcile for a cluster until the returned function is called.
-func (w *work) begin(cluster client.ObjectKey) (end func()) {
+func (w *tracker) startReconcile(cluster client.ObjectKey) (end func()) {
 	w.add(cluster, 1)
 	return func() { w.add(cluster, -1) }
 }
 
-func (w *work) add(cluster client.ObjectKey, n int) {
+func (w *tracker) add(cluster client.ObjectKey, n int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.passes == nil {
-		w.passes = map[client.ObjectKey]int{}
+	if w.reconciles == nil {
+		w.reconciles = map[client.ObjectKey]int{}
 	}
-	if w.passes[cluster] += n; w.passes[cluster] == 0 {
-		delete(w.passes, cluster)
+	if w.reconciles[cluster] += n; w.reconciles[cluster] == 0 {
+		delete(w.reconciles, cluster)
 	}
 }
 
 // release calls all release callbacks for an object and reports whether all work for the object has finished.
-func (w *work) leave(o client.Object) bool {
+func (w *tracker) release(o client.Object) bool {
 	w.mu.Lock()
-	leaving := w.leaving
+	leaving := w.callbacks
 	w.mu.Unlock()
 	settled := true
 	for _, callback := range leaving {
@@ -64,17 +64,17 @@ func (w *work) leave(o client.Object) bool {
 
 // releaseCluster returns a cluster to the ring after all work for it has finished. Meanwhile, no new reconcile starts. Background calls
 // run to completion, because an interrupted call would leave the next replica with an unknown outcome.
-func (s Shard) giveBack(ctx context.Context, kube client.Client, c *v1alpha1.TalosCluster) (reconcile.Result, error) {
+func (s Shard) releaseCluster(ctx context.Context, kube client.Client, c *v1alpha1.TalosCluster) (reconcile.Result, error) {
 	key := client.ObjectKeyFromObject(c)
 	s.work.mu.Lock()
-	settled := s.work.passes[key] == 1 // Only the current reconcile is active.
+	settled := s.work.reconciles[key] == 1 // Only the current reconcile is active.
 	s.work.mu.Unlock()
-	all, err := belonging(ctx, kube, key)
+	all, err := listClusterObjects(ctx, kube, key)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
 	for _, o := range append(all, c) {
-		settled = s.work.leave(o) && settled
+		settled = s.work.release(o) && settled
 	}
 	if !settled {
 		return reconcile.Result{RequeueAfter: time.Second}, nil
@@ -90,7 +90,7 @@ func (s Shard) giveBack(ctx context.Context, kube client.Client, c *v1alpha1.Tal
 }
 
 // listClusterObjects returns the machines and operations of a cluster. It ignores kinds that the API server does not serve.
-func belonging(ctx context.Context, kube client.Client, cluster client.ObjectKey) ([]client.Object, error) {
+func listClusterObjects(ctx context.Context, kube client.Client, cluster client.ObjectKey) ([]client.Object, error) {
 	machines, operations := &v1alpha1.TalosMachineList{}, &v1alpha1.TalosOperationList{}
 	for _, l := range []client.ObjectList{machines, operations} {
 		err := kube.List(ctx, l, client.InNamespace(cluster.Namespace), client.UnsafeDisableDeepCopy)

@@ -13,9 +13,9 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// TestGiveBack has a cluster move to another replica while a pass runs over one of its machines, and then a call for the other in the
+// TestReleaseCluster has a cluster move to another replica while a pass runs over one of its machines, and then a call for the other in the
 // background. It is given back once both have ended, and nothing begins meanwhile.
-func TestGiveBack(t *testing.T) {
+func TestReleaseCluster(t *testing.T) {
 	const mine, drain = "shard.alpha.sharding.timebertt.dev/ichor", "drain.alpha.sharding.timebertt.dev/ichor"
 	east := &v1alpha1.TalosCluster{ObjectMeta: named("east", map[string]string{mine: "ichor-a", "site": "east"})}
 	one, two, other := machine("east-1", "east", nil), machine("east-2", "east", nil), machine("west-1", "west", nil)
@@ -26,7 +26,7 @@ func TestGiveBack(t *testing.T) {
 	}
 	calling := ""
 	var left []string
-	s.Leaving(func(o client.Object) bool {
+	s.OnRelease(func(o client.Object) bool {
 		left = append(left, o.GetName())
 		return o.GetName() != calling
 	})
@@ -34,7 +34,7 @@ func TestGiveBack(t *testing.T) {
 	passes, running, end := 0, make(chan struct{}), make(chan struct{})
 	pass := func(o client.Object) reconcile.Result {
 		t.Helper()
-		got, err := s.Only(kube, o, reconcile.Func(func(context.Context, reconcile.Request) (reconcile.Result, error) {
+		got, err := s.Wrap(kube, o, reconcile.Func(func(context.Context, reconcile.Request) (reconcile.Result, error) {
 			if passes++; o == one {
 				close(running)
 				<-end

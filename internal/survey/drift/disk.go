@@ -20,7 +20,7 @@ func (c *comparison) compareDisk(context.Context) error {
 	switch {
 	case !known:
 		config.Persistent = facts.Of(false)
-		config.AwaitsRevert = config.Last.Open() && config.Change != "" && c.mayStillRevert()
+		config.AwaitsRevert = config.Last.IsOpen() && config.Change != "" && c.mayStillRevert()
 		return nil
 	case bytes.Equal(c.actual.Active, disk):
 		config.Persistent = config.Active
@@ -31,7 +31,7 @@ func (c *comparison) compareDisk(context.Context) error {
 		return fmt.Errorf("cannot compare the configuration on disk: %w", err)
 	}
 	config.Persistent = facts.Of(persistent.Equal)
-	if !c.record.Tried || !config.Last.Open() {
+	if !c.record.Tried || !config.Last.IsOpen() {
 		return nil
 	}
 	running, err := machineconfig.Compare(c.actual.Active, disk)

@@ -108,7 +108,7 @@ func (d *Detector) lastChange(mg *v1alpha1.TalosMachine, r v1alpha1.ChangeRecord
 	return configure.Config{
 		Last: configure.Last{
 			Change: r.Change, Kept: r.Outcome == v1alpha1.ChangeKept, Reverted: r.Outcome == v1alpha1.ChangeReverted,
-			Postponed: r.Outcome == v1alpha1.ChangePostponed, Talos: r.TalosVersion(), Why: r.Why, Begun: r.Begun, With: r.With(),
+			Postponed: r.Outcome == v1alpha1.ChangePostponed, Talos: r.TalosVersion(), Why: r.Why, Started: r.Begun, With: r.With(),
 			NodeBefore: before, Recovering: recovering,
 		},
 		Trying:  r.Outcome == "" && r.Tried && since < d.TryFor,
@@ -123,8 +123,8 @@ func (c *comparison) run(ctx context.Context) (err error) {
 	c.actual, _ = c.Config.Get()
 	c.result.Config = c.lastChange(c.Machine, c.record, c.Access.Drain())
 	config := &c.result.Config
-	config.BootID, config.Underway, config.Saves = c.Live.BootID, c.Locked, c.Access.KeepsSnapshots()
-	config.Recent = c.Locked && config.Last.Open() && c.Clock.Since(c.LockedSince) < c.Settle
+	config.BootID, config.Underway, config.HasSnapshotStore = c.Live.BootID, c.Locked, c.Access.KeepsSnapshots()
+	config.Recent = c.Locked && config.Last.IsOpen() && c.Clock.Since(c.LockedSince) < c.Settle
 	if why := c.missingInput(); why != "" {
 		config.Active = facts.Unknown[bool](why)
 		return nil
@@ -208,6 +208,6 @@ func (c *comparison) compareActive(ctx context.Context) error {
 		config.NeedsReboot = facts.Of(active.NeedsReboot == machineconfig.Yes)
 	}
 	config.Drain = !active.Equal && machineconfig.ReplacesKubelet(desired, running)
-	config.OneWay = !upgrade.SameMinor(machineconfig.APIServerVersion(running), machineconfig.APIServerVersion(desired))
+	config.Irreversible = !upgrade.SameMinor(machineconfig.APIServerVersion(running), machineconfig.APIServerVersion(desired))
 	return nil
 }

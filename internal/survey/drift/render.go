@@ -131,7 +131,7 @@ func (s Subject) checkInstaller(i machineconfig.Installer) error {
 			"reports its image",
 			s.Machine.GetName(), s.Image.Why())
 	}
-	if err := i.Fits(); err != nil {
+	if err := i.CheckPlatform(); err != nil {
 		return fmt.Errorf("cannot install Talos with spec.forProvider.installer.image of TalosCluster %q: %w", s.Cluster.GetName(), err)
 	}
 	return nil

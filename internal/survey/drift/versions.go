@@ -19,7 +19,7 @@ import (
 func (s Subject) talosBuild() upgrade.Talos {
 	t := upgrade.Talos{
 		Cluster: s.Cluster.GetName(), Running: s.Live.TalosVersion, Desired: s.Cluster.Spec.ForProvider.Versions.Talos,
-		DesiredSchematic: s.installer().MadeFrom(), Deferred: s.Access.DefersUpgrade(spec.Build(s.Cluster)),
+		DesiredSchematic: s.installer().SchematicID(), Deferred: s.Access.DefersUpgrade(spec.Build(s.Cluster)),
 	}
 	if image, known := s.Image.Get(); known {
 		t.Schematic = facts.Of(image.Schematic)
@@ -40,7 +40,7 @@ func (c *comparison) planUpgrade(ctx context.Context) (err error) {
 		if c.Cluster.Spec.ForProvider.Installer == nil {
 			i.Schematic, _ = t.Schematic.Get() // The machine keeps its extensions.
 		}
-		t.Image, t.ImageVersion, t.ImageErr = i.Ref(), machineconfig.ImageVersion(i.Ref()), i.Fits()
+		t.Image, t.ImageVersion, t.ImageErr = i.Ref(), machineconfig.ImageVersion(i.Ref()), i.CheckPlatform()
 		t.ExperimentalEtcdArgs = slices.Concat(
 			machineconfig.ExperimentalEtcdArgs(c.actual.Active),
 			machineconfig.ExperimentalEtcdArgs(c.result.Desired),

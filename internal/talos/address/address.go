@@ -17,7 +17,7 @@ import (
 const DefaultPort = 50000
 
 // FormatHint describes the accepted address formats. It is appended to errors about an invalid address.
-const Accepted = "Use an IP address or a hostname with an optional port (default 50000), such as 192.0.2.11 or " +
+const FormatHint = "Use an IP address or a hostname with an optional port (default 50000), such as 192.0.2.11 or " +
 	"[2001:db8::11]:50001"
 
 // An Address is the normalized Talos API endpoint of one machine. Equal values refer to the same endpoint. Different values can still
@@ -36,7 +36,7 @@ type Address struct {
 func Parse(text string) (Address, error) {
 	a, err := parse(text)
 	if err != nil {
-		return Address{}, fmt.Errorf("%w. %s", err, Accepted)
+		return Address{}, fmt.Errorf("%w. %s", err, FormatHint)
 	}
 	return a, nil
 }
@@ -67,7 +67,7 @@ func (a Address) String() string {
 }
 
 // Normalize returns the canonical form of an address. An invalid address is returned unchanged, so that it matches no other address.
-func Normal(text string) string {
+func Normalize(text string) string {
 	if a, err := Parse(text); err == nil {
 		return a.String()
 	}
@@ -83,7 +83,7 @@ func Host(text string) string {
 }
 
 func parse(text string) (Address, error) {
-	host, port, err := split(text)
+	host, port, err := splitHostPort(text)
 	if err != nil {
 		return Address{}, err
 	}
@@ -97,14 +97,14 @@ func parse(text string) (Address, error) {
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
 		a.ip = ip.Unmap()
-		return a, usable(a.ip)
+		return a, validateIP(a.ip)
 	}
 	a.name = strings.ToLower(strings.TrimSuffix(host, "."))
-	return a, named(a.name)
+	return a, validateHostname(a.name)
 }
 
 // splitHostPort separates the host from the port and removes brackets. An IPv6 address without brackets has no port.
-func split(text string) (host, port string, err error) {
+func splitHostPort(text string) (host, port string, err error) {
 	if inner, ok := strings.CutPrefix(text, "["); ok {
 		host, rest, closed := strings.Cut(inner, "]")
 		port, hasPort := strings.CutPrefix(rest, ":")
@@ -132,7 +132,7 @@ var broadcast = netip.AddrFrom4([4]byte{255, 255, 255, 255})
 var thisNetwork = netip.PrefixFrom(netip.AddrFrom4([4]byte{}), 8)
 
 // validateIP returns an error unless an IP address identifies a single machine, regardless of the client's network.
-func usable(ip netip.Addr) error {
+func validateIP(ip netip.Addr) error {
 	switch {
 	case ip.IsUnspecified() || thisNetwork.Contains(ip):
 		return errors.New("an unspecified address does not identify a machine")
@@ -160,7 +160,7 @@ var (
 )
 
 // validateHostname returns an error unless name is a valid RFC 1123 hostname.
-func named(name string) error {
+func validateHostname(name string) error {
 	labels := strings.Split(name, ".")
 	switch {
 	case name == "":

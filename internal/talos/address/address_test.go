@@ -65,8 +65,8 @@ func TestParse(t *testing.T) {
 						t.Errorf("Parse(%q): got %q, %v; want what it was made of", written, again, err)
 					}
 				}
-				if Normal(text) != got.String() || Host(text) != got.Host() {
-					t.Errorf("%q is normally %q with host %q, want %q with %q", text, Normal(text), Host(text), got, got.Host())
+				if Normalize(text) != got.String() || Host(text) != got.Host() {
+					t.Errorf("%q is normally %q with host %q, want %q with %q", text, Normalize(text), Host(text), got, got.Host())
 				}
 			}
 		})
@@ -148,14 +148,14 @@ func TestParseRefuses(t *testing.T) {
 	}
 	for text, want := range cases {
 		got, err := Parse(text)
-		if err == nil || !strings.Contains(err.Error(), want) || !strings.HasSuffix(err.Error(), ". "+Accepted) {
+		if err == nil || !strings.Contains(err.Error(), want) || !strings.HasSuffix(err.Error(), ". "+FormatHint) {
 			t.Errorf("Parse(%q): got %q, %v; want an error with %q and what is accepted", text, got, err, want)
 		}
 		if got != (Address{}) {
 			t.Errorf("Parse(%q): got %q beside an error", text, got)
 		}
-		if Host(text) != text || Normal(text) != text {
-			t.Errorf("Host(%q) is %q and Normal %q, want what is no address as it is", text, Host(text), Normal(text))
+		if Host(text) != text || Normalize(text) != text {
+			t.Errorf("Host(%q) is %q and Normal %q, want what is no address as it is", text, Host(text), Normalize(text))
 		}
 	}
 }
@@ -179,7 +179,7 @@ func TestString(t *testing.T) {
 		"[2001:DB8::11]:50000": "2001:db8::11", "[2001:DB8::11]:050001": "[2001:db8::11]:50001",
 	}
 	for text, want := range cases {
-		if got := Normal(text); got != want {
+		if got := Normalize(text); got != want {
 			t.Errorf("Normal(%q): got %q, want %q", text, got, want)
 		}
 	}

@@ -10,12 +10,12 @@ import (
 func FuzzNormal(f *testing.F) {
 	fuzz.Seed(f, 1000, "192.0.2.1", "192.0.2.1:50001", "2001:db8::1", "[2001:DB8::1]:50000", "::ffff:192.0.2.1", "Node-1.example.org.")
 	f.Fuzz(func(t *testing.T, data []byte) {
-		normal := Normal(string(data))
+		normal := Normalize(string(data))
 		if _, err := Parse(string(data)); err != nil {
 			return
 		}
-		if _, err := Parse(normal); err != nil || Normal(normal) != normal {
-			t.Errorf("%q becomes %q, and then %q: %v", data, normal, Normal(normal), err)
+		if _, err := Parse(normal); err != nil || Normalize(normal) != normal {
+			t.Errorf("%q becomes %q, and then %q: %v", data, normal, Normalize(normal), err)
 		}
 	})
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // maxAddresses limits the number of addresses in a list, so that a mistyped range does not expand to a large part of a network.
-const most = 1024
+const maxAddresses = 1024
 
 // Range expands a comma-separated list of addresses and ranges. A range is written as 192.0.2.1-192.0.2.5 or 192.0.2.1-5.
 func Range(list string) ([]string, error) {
@@ -34,8 +34,8 @@ func Range(list string) ([]string, error) {
 			return nil, fmt.Errorf("cannot use the range %q: specify the first and the last address, such as 192.0.2.1-192.0.2.5", part)
 		}
 		for a := first; a.IsValid() && !last.Less(a); a = a.Next() {
-			if all = append(all, a.String()); len(all) > most {
-				return nil, fmt.Errorf("cannot scan more than %d addresses at once: range %q is too large", most, part)
+			if all = append(all, a.String()); len(all) > maxAddresses {
+				return nil, fmt.Errorf("cannot scan more than %d addresses at once: range %q is too large", maxAddresses, part)
 			}
 		}
 	}

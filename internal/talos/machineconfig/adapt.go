@@ -61,15 +61,15 @@ func AdaptTo(in Input) (Adaptation, error) {
 	}
 	var all Adaptation
 	for i, p := range stages {
-		if all[i], err = patchable(p); err != nil {
+		if all[i], err = patchableDocuments(p); err != nil {
 			return Adaptation{}, err
 		}
 	}
-	return in.fitting(all), nil
+	return in.dropRejected(all), nil
 }
 
 // patchableDocuments returns the documents of a patch, without the paths that a patch must not change.
-func patchable(p configpatcher.Patch) (map[string]any, error) {
+func patchableDocuments(p configpatcher.Patch) (map[string]any, error) {
 	merge, ok := p.(configpatcher.StrategicMergePatch)
 	if !ok {
 		return nil, errors.New("cannot express the running configuration as patches")
@@ -78,7 +78,7 @@ func patchable(p configpatcher.Patch) (map[string]any, error) {
 	if err != nil {
 		return nil, errors.New("cannot encode the patches for the running configuration")
 	}
-	documents, err := parse(data)
+	documents, err := parseDocuments(data)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func patchable(p configpatcher.Patch) (map[string]any, error) {
 }
 
 // dropRejected removes the sections of an adaptation that Talos or the provider would reject in a patch.
-func (in *Input) fitting(a Adaptation) Adaptation {
+func (in *Input) dropRejected(a Adaptation) Adaptation {
 	fits := func(a Adaptation) bool {
 		try := *in
 		for _, p := range a.Patches() {
@@ -120,7 +120,7 @@ func (in *Input) fitting(a Adaptation) Adaptation {
 	for _, at := range a.sections() {
 		next := kept
 		for stage := range a {
-			next[stage] = joinedTrees(kept[stage], only(a[stage], at))
+			next[stage] = mergeTrees(kept[stage], extractPath(a[stage], at))
 		}
 		if fits(next) {
 			kept = next

@@ -15,7 +15,7 @@ func adopted(t *testing.T, running []byte, talos string) Input {
 	if err != nil {
 		t.Fatal(err)
 	}
-	in.Bundle, in.TalosVersion, in.ContractVersion, in.KubernetesVersion = testBundle(t).BeganWith(talos), talos, talos, "v1.35.4"
+	in.Bundle, in.TalosVersion, in.ContractVersion, in.KubernetesVersion = testBundle(t).WithHistory(talos), talos, talos, "v1.35.4"
 	return in
 }
 
@@ -66,7 +66,7 @@ func TestAdaptTo(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%s %s with %d patches", tc.talos, tc.role, len(tc.patches)), func(t *testing.T) {
 			running := render(t, func(in *Input) {
-				in.Bundle, in.TalosVersion, in.ContractVersion = testBundle(t).BeganWith(tc.talos), tc.talos, tc.talos
+				in.Bundle, in.TalosVersion, in.ContractVersion = testBundle(t).WithHistory(tc.talos), tc.talos, tc.talos
 				in.Role, in.Patches = tc.role, patches(tc.patches...)
 			})
 			in := adopted(t, running, tc.talos)
@@ -95,8 +95,8 @@ func TestAdaptTo(t *testing.T) {
 	}
 }
 
-// TestAdaptToWhatNoPatchMaySay leaves out what would be refused, and keeps the rest.
-func TestAdaptToWhatNoPatchMaySay(t *testing.T) {
+// TestAdaptToOmitsForbiddenFields leaves out what would be refused, and keeps the rest.
+func TestAdaptToOmitsForbiddenFields(t *testing.T) {
 	running := render(t, func(in *Input) { in.Patches = patches("machine: {sysctls: {vm.overcommit_memory: \"1\"}}") })
 	running = []byte(strings.Replace(string(running), "hostname: cp-1", "hostname: other", 1))
 	in := adopted(t, running, "v1.13.9")
@@ -113,23 +113,23 @@ func TestAdaptToWhatNoPatchMaySay(t *testing.T) {
 	}
 }
 
-func TestFitting(t *testing.T) {
+func TestDropRejected(t *testing.T) {
 	in := testInput(t, nil)
 	bad := Adaptation{{mainDocument: map[string]any{"machine": map[string]any{
 		"token": "another", "sysctls": map[string]any{"a.b": "1"},
 	}}, "Nonsense": map[string]any{"kind": "Nonsense", "apiVersion": "v1alpha1"}}}
 	want := map[string]any{mainDocument: map[string]any{"machine": map[string]any{"sysctls": map[string]any{"a.b": "1"}}}}
-	if diff := cmp.Diff(want, in.fitting(bad)[0]); diff != "" {
+	if diff := cmp.Diff(want, in.dropRejected(bad)[0]); diff != "" {
 		t.Errorf("-want, +got:\n%s", diff)
 	}
 }
 
-func TestShare(t *testing.T) {
+func TestExtractCommon(t *testing.T) {
 	machine := func(of map[string]any) Adaptation {
 		return Adaptation{{mainDocument: map[string]any{"machine": of}}}
 	}
 	sysctls := map[string]any{"a": "1", "b": "2"}
-	common, rest := Share([]Adaptation{
+	common, rest := ExtractCommon([]Adaptation{
 		machine(
 			map[string]any{"sysctls": sysctls, "certSANs": []any{"x"}},
 		),
@@ -157,7 +157,7 @@ func TestBundleOf(t *testing.T) {
 	}
 	for _, talos := range []string{"v1.13.9", "v1.14.1"} {
 		b, err := BundleOf(render(t, func(in *Input) {
-			in.Bundle, in.TalosVersion, in.ContractVersion = in.Bundle.BeganWith(talos), talos, talos
+			in.Bundle, in.TalosVersion, in.ContractVersion = in.Bundle.WithHistory(talos), talos, talos
 		}))
 		if err != nil {
 			t.Fatal(err)

@@ -27,18 +27,18 @@ func (a Adaptation) Patches() []WrittenPatch {
 	for _, documents := range a {
 		open, secret := map[string]any{}, map[string]any{}
 		for id, body := range documents {
-			public, hidden := part(body, path{id})
+			public, hidden := splitSecrets(body, path{id})
 			p, _ := public.(map[string]any)
 			h, _ := hidden.(map[string]any)
 			names := identityFields(p)
 			if len(h) > 0 {
-				secret[id] = joinedTrees(names, h)
+				secret[id] = mergeTrees(names, h)
 			}
 			if len(p) > len(names) || (len(h) == 0 && len(p) > 0) {
 				open[id] = p
 			}
 		}
-		for _, p := range []WrittenPatch{{Data: written(open)}, {Data: written(secret), Secret: true}} {
+		for _, p := range []WrittenPatch{{Data: encodeDocuments(open)}, {Data: encodeDocuments(secret), Secret: true}} {
 			if len(p.Data) > 0 {
 				all = append(all, p)
 			}
@@ -48,7 +48,7 @@ func (a Adaptation) Patches() []WrittenPatch {
 }
 
 // encodeDocuments encodes documents as YAML, with the main document first.
-func written(documents map[string]any) []byte {
+func encodeDocuments(documents map[string]any) []byte {
 	var b bytes.Buffer
 	e := yaml.NewEncoder(&b)
 	e.SetIndent(2)
@@ -64,11 +64,11 @@ func written(documents map[string]any) []byte {
 }
 
 // splitSecrets separates the sensitive values of a tree from the rest. It never splits a list.
-func part(v any, at path) (open, secret any) {
+func splitSecrets(v any, at path) (open, secret any) {
 	m, ok := v.(map[string]any)
 	if !ok {
 		found := false
-		leaves(v, at, func(p path, leaf any) { found = found || isSecret(p, leaf) })
+		walkLeaves(v, at, func(p path, leaf any) { found = found || isSecret(p, leaf) })
 		if found {
 			return nil, v
 		}
@@ -79,7 +79,7 @@ func part(v any, at path) (open, secret any) {
 	}
 	opens, secrets := map[string]any{}, map[string]any{}
 	for key, below := range m {
-		o, s := part(below, at.to(key))
+		o, s := splitSecrets(below, at.child(key))
 		if o != nil {
 			opens[key] = o
 		}
@@ -87,12 +87,12 @@ func part(v any, at path) (open, secret any) {
 			secrets[key] = s
 		}
 	}
-	return orNothing(opens), orNothing(secrets)
+	return nilIfEmpty(opens), nilIfEmpty(secrets)
 }
 
 // ExtractCommon splits adaptations into their common part and the remainder of each. Documents other than the main document are shared
 // only if they are identical.
-func Share(all []Adaptation) (common Adaptation, rest []Adaptation) {
+func ExtractCommon(all []Adaptation) (common Adaptation, rest []Adaptation) {
 	rest = slices.Clone(all)
 	if len(all) == 0 {
 		return common, rest
@@ -102,7 +102,7 @@ func Share(all []Adaptation) (common Adaptation, rest []Adaptation) {
 		for id, same := range all[0][stage] {
 			for _, a := range all[1:] {
 				if id == mainDocument {
-					same = shared(same, a[stage][id])
+					same = intersectTrees(same, a[stage][id])
 				} else if !reflect.DeepEqual(same, a[stage][id]) {
 					same = nil
 				}
@@ -112,7 +112,7 @@ func Share(all []Adaptation) (common Adaptation, rest []Adaptation) {
 			}
 		}
 		for i := range rest {
-			left, _ := without(all[i][stage], common[stage]).(map[string]any)
+			left, _ := subtractTree(all[i][stage], common[stage]).(map[string]any)
 			rest[i][stage] = left
 		}
 	}
@@ -134,13 +134,13 @@ func identityFields(body map[string]any) map[string]any {
 func isDeletion(m map[string]any) bool { return m["$patch"] != nil }
 
 // asMaps returns both values as maps, and reports whether both are maps and neither is a delete directive.
-func branches(a, b any) (ma, mb map[string]any, ok bool) {
+func asMaps(a, b any) (ma, mb map[string]any, ok bool) {
 	ma, isA := a.(map[string]any)
 	mb, isB := b.(map[string]any)
 	return ma, mb, isA && isB && !isDeletion(ma) && !isDeletion(mb)
 }
 
-func orNothing(m map[string]any) any {
+func nilIfEmpty(m map[string]any) any {
 	if len(m) == 0 {
 		return nil
 	}
@@ -148,8 +148,8 @@ func orNothing(m map[string]any) any {
 }
 
 // intersectTrees returns the common part of two trees, or nil if they have nothing in common.
-func shared(a, b any) any {
-	ma, mb, ok := branches(a, b)
+func intersectTrees(a, b any) any {
+	ma, mb, ok := asMaps(a, b)
 	if !ok {
 		if reflect.DeepEqual(a, b) {
 			return a
@@ -158,16 +158,16 @@ func shared(a, b any) any {
 	}
 	all := map[string]any{}
 	for key := range ma {
-		if same := shared(ma[key], mb[key]); same != nil {
+		if same := intersectTrees(ma[key], mb[key]); same != nil {
 			all[key] = same
 		}
 	}
-	return orNothing(all)
+	return nilIfEmpty(all)
 }
 
 // subtractTree returns a tree without its common part, or nil if nothing remains.
-func without(v, common any) any {
-	mv, mc, ok := branches(v, common)
+func subtractTree(v, common any) any {
+	mv, mc, ok := asMaps(v, common)
 	if !ok {
 		if common == nil {
 			return v
@@ -176,11 +176,11 @@ func without(v, common any) any {
 	}
 	all := map[string]any{}
 	for key := range mv {
-		if left := without(mv[key], mc[key]); left != nil {
+		if left := subtractTree(mv[key], mc[key]); left != nil {
 			all[key] = left
 		}
 	}
-	return orNothing(all)
+	return nilIfEmpty(all)
 }
 
 // prune deletes the value at a path, and every parent map that becomes empty.
@@ -198,7 +198,7 @@ func prune(tree map[string]any, at path) {
 }
 
 // extractPath returns a tree that contains only the value at a path, or nil if the path does not exist.
-func only(tree map[string]any, at path) map[string]any {
+func extractPath(tree map[string]any, at path) map[string]any {
 	v, ok := tree[at[0]]
 	switch {
 	case !ok:
@@ -207,19 +207,19 @@ func only(tree map[string]any, at path) map[string]any {
 		return map[string]any{at[0]: v}
 	}
 	below, _ := v.(map[string]any)
-	if inner := only(below, at[1:]); inner != nil {
+	if inner := extractPath(below, at[1:]); inner != nil {
 		return map[string]any{at[0]: inner}
 	}
 	return nil
 }
 
 // mergeTrees returns the union of two trees that have no leaf in common.
-func joinedTrees(a, b map[string]any) map[string]any {
+func mergeTrees(a, b map[string]any) map[string]any {
 	all := map[string]any{}
 	maps.Copy(all, a)
 	for key, v := range b {
-		if have, more, ok := branches(all[key], v); ok {
-			v = joinedTrees(have, more)
+		if have, more, ok := asMaps(all[key], v); ok {
+			v = mergeTrees(have, more)
 		}
 		all[key] = v
 	}

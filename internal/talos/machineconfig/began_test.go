@@ -27,7 +27,7 @@ func TestFindContract(t *testing.T) {
 	}
 	for _, began := range []string{"v1.6.0", "v1.9.3", "v1.11.0", "v1.13.9", "v1.14.0"} {
 		t.Run(began, func(t *testing.T) {
-			in := contractInput(t, secrets.BeganWith(began))
+			in := contractInput(t, secrets.WithHistory(began))
 			in.CertSANs = []string{"from-another-tool.example.org"} // What the declaration lacks does not confuse it.
 			runs, err := Render(in)
 			if err != nil {
@@ -39,7 +39,7 @@ func TestFindContract(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			in.Bundle, in.CertSANs = secrets.BeganWith(found), []string{"from-another-tool.example.org"}
+			in.Bundle, in.CertSANs = secrets.WithHistory(found), []string{"from-another-tool.example.org"}
 			again, err := Render(in)
 			if err != nil {
 				t.Fatal(err)
@@ -51,14 +51,14 @@ func TestFindContract(t *testing.T) {
 	}
 }
 
-// TestAnotherEndpoint: pods have tokens of the first endpoint, and people kubeconfigs of each.
-func TestAnotherEndpoint(t *testing.T) {
+// TestChangedEndpoint: pods have tokens of the first endpoint, and people kubeconfigs of each.
+func TestChangedEndpoint(t *testing.T) {
 	secrets, err := Sample()
 	if err != nil {
 		t.Fatal(err)
 	}
 	const first, second, third = "https://192.0.2.10:6443", "https://api.example.org:6443", "https://192.0.2.11:6443"
-	in := contractInput(t, secrets.BeganWith("v1.13.9", first, second, third))
+	in := contractInput(t, secrets.WithHistory("v1.13.9", first, second, third))
 	in.Endpoint = third
 	data, err := Render(in)
 	if err != nil {
@@ -85,7 +85,7 @@ func TestAnotherEndpoint(t *testing.T) {
 		t.Errorf("until all control planes know of it, nobody can use the new endpoint: %v", err)
 	}
 
-	in.Endpoint, in.Bundle = first, secrets.BeganWith("v1.13.9", first)
+	in.Endpoint, in.Bundle = first, secrets.WithHistory("v1.13.9", first)
 	if data, err = Render(in); err != nil || strings.Contains(string(data), "service-account-issuer") {
 		t.Errorf("a cluster with one endpoint has what it had before: %v", err)
 	}

@@ -33,7 +33,7 @@ type Bundle struct {
 
 // WithHistory returns a copy of the bundle for a cluster that was created with the given Talos version and the first of the given
 // endpoints. Empty values mean unknown.
-func (b *Bundle) BeganWith(talosVersion string, endpoints ...string) *Bundle {
+func (b *Bundle) WithHistory(talosVersion string, endpoints ...string) *Bundle {
 	return &Bundle{secrets: b.secrets, contract: talosVersion, endpoints: endpoints, rotation: b.rotation}
 }
 
@@ -60,7 +60,7 @@ var Sample = sync.OnceValues(func() (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.BeganWith(""), nil
+	return b.WithHistory(""), nil
 })
 
 // ParseBundle parses secrets in the format of `talosctl gen secrets`. The error names every missing or invalid field, but includes no
@@ -71,7 +71,7 @@ func ParseBundle(data []byte) (*Bundle, error) {
 	}
 	b := &secrets.Bundle{}
 	if err := yaml.Unmarshal(data, b); err != nil {
-		return nil, fmt.Errorf("the secrets bundle is not valid YAML in the format of talosctl gen secrets%s", where(err))
+		return nil, fmt.Errorf("the secrets bundle is not valid YAML in the format of talosctl gen secrets%s", lineSuffix(err))
 	}
 	if err := b.Validate(config.TalosVersionCurrent); err != nil {
 		return nil, fmt.Errorf("cannot use the secrets bundle: %s", oneLine(err))
@@ -80,7 +80,7 @@ func ParseBundle(data []byte) (*Bundle, error) {
 		name string
 		pair *cryptox509.PEMEncodedCertificateAndKey
 	}{{"certs.etcd", b.Certs.Etcd}, {"certs.k8s", b.Certs.K8s}, {"certs.k8saggregator", b.Certs.K8sAggregator}, {"certs.os", b.Certs.OS}} {
-		if err := checkAuthority(ca.pair); err != nil {
+		if err := validateCA(ca.pair); err != nil {
 			return nil, fmt.Errorf("cannot use the secrets bundle: %s is invalid: %w", ca.name, err)
 		}
 	}
@@ -88,7 +88,7 @@ func ParseBundle(data []byte) (*Bundle, error) {
 }
 
 // validateCA returns an error unless the pair is a CA certificate with a matching signing key.
-func checkAuthority(pair *cryptox509.PEMEncodedCertificateAndKey) error {
+func validateCA(pair *cryptox509.PEMEncodedCertificateAndKey) error {
 	cert, err := pair.GetCert()
 	if err != nil {
 		return err
@@ -97,17 +97,17 @@ func checkAuthority(pair *cryptox509.PEMEncodedCertificateAndKey) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(isAuthority(cert), matches(cert, key))
+	return errors.Join(checkIsCA(cert), checkKeyMatches(cert, key))
 }
 
-func isAuthority(cert *x509.Certificate) error {
+func checkIsCA(cert *x509.Certificate) error {
 	if !cert.IsCA {
 		return errors.New("the certificate is not a CA certificate")
 	}
 	return nil
 }
 
-func matches(cert *x509.Certificate, key any) error {
+func checkKeyMatches(cert *x509.Certificate, key any) error {
 	signer, ok := key.(crypto.Signer)
 	if !ok {
 		return errors.New("the key is not a signing key")
@@ -132,10 +132,10 @@ func (b *Bundle) Marshal() ([]byte, error) {
 func (b *Bundle) ClusterID() string { return b.secrets.Cluster.ID }
 
 // OSCA returns the PEM certificate of the Talos API CA. During a rotation it returns both the old and the new certificate.
-func (b *Bundle) OSCA() []byte { return b.trusted(AuthorityTalos) }
+func (b *Bundle) OSCA() []byte { return b.trustedCAs(TalosCA) }
 
 // K8sCA returns the PEM certificate of the Kubernetes API CA. During a rotation it returns both the old and the new certificate.
-func (b *Bundle) K8sCA() []byte { return b.trusted(AuthorityKubernetes) }
+func (b *Bundle) K8sCA() []byte { return b.trustedCAs(KubernetesCA) }
 
 // String returns the cluster ID of the bundle, without any secrets.
 func (b *Bundle) String() string {
@@ -163,11 +163,11 @@ func (b *Bundle) secretValues() (controlPlane, everywhere []string) {
 }
 
 // yamlErrorLine matches the line number in a YAML error. Some errors use the form L2.C1 for line 2.
-var line = regexp.MustCompile(`\b(?:line |L)(\d+)\b`)
+var yamlErrorLine = regexp.MustCompile(`\b(?:line |L)(\d+)\b`)
 
 // lineSuffix returns only the line number of a YAML error, as a message suffix. The rest of the error may quote a secret from the input.
-func where(err error) string {
-	if at := line.FindStringSubmatch(err.Error()); at != nil {
+func lineSuffix(err error) string {
+	if at := yamlErrorLine.FindStringSubmatch(err.Error()); at != nil {
 		return " (line " + at[1] + ")"
 	}
 	return ""

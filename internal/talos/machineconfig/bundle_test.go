@@ -28,7 +28,7 @@ func cloneSecrets(t *testing.T, b *Bundle) *secrets.Bundle {
 	return c
 }
 
-func TestParseBundleReadsWhatMarshalWrites(t *testing.T) {
+func TestBundleRoundTrip(t *testing.T) {
 	first, err := testBundle(t).Marshal()
 	if err != nil {
 		t.Fatal(err)
@@ -49,7 +49,7 @@ func TestParseBundleReadsWhatMarshalWrites(t *testing.T) {
 	}
 }
 
-func TestParseBundleNamesWhatIsMissing(t *testing.T) {
+func TestParseBundleReportsMissingFields(t *testing.T) {
 	whole := testBundle(t)
 	for _, tc := range []struct {
 		part   string
@@ -87,7 +87,7 @@ func TestParseBundleNamesWhatIsMissing(t *testing.T) {
 	}
 }
 
-func TestParseBundleNeedsAuthorities(t *testing.T) {
+func TestParseBundleRequiresCAs(t *testing.T) {
 	b := cloneSecrets(t, testBundle(t))
 	_, crt, key, err := testBundle(t).TalosClient([]string{"os:admin"}, time.Hour, time.Now())
 	if err != nil {
@@ -104,7 +104,7 @@ func TestParseBundleNeedsAuthorities(t *testing.T) {
 	}
 }
 
-func TestParseBundleShowsNothing(t *testing.T) {
+func TestParseBundleErrorsContainNoSecrets(t *testing.T) {
 	for _, tc := range []struct{ reason, data, want string }{
 		{"empty", " \n", "is empty"},
 		{"not YAML", "cluster:\n\tid: " + sesame, "(line 2)"},
@@ -124,7 +124,7 @@ func TestParseBundleShowsNothing(t *testing.T) {
 	}
 }
 
-func TestNewBundleRefusesWhatIsNoVersion(t *testing.T) {
+func TestNewBundleRejectsInvalidVersion(t *testing.T) {
 	if _, err := NewBundle("latest"); err == nil || !strings.Contains(err.Error(), `versions.talos "latest"`) {
 		t.Errorf("error = %v", err)
 	}

@@ -25,7 +25,7 @@ var (
 	image    = regexp.MustCompile(`^[^\s@]+(:[\w][\w.-]{0,127}|@sha256:[0-9a-f]{64})$`)
 )
 
-func bad(field, value, problem string) error {
+func newFieldError(field, value, problem string) error {
 	return &FieldError{Field: field, Value: value, Problem: problem}
 }
 
@@ -43,22 +43,22 @@ func (in *Input) Check() error {
 func (in *Input) checkCluster() error {
 	switch {
 	case in.ClusterName == "":
-		return bad("cluster name", in.ClusterName, "it must not be empty")
+		return newFieldError("cluster name", in.ClusterName, "it must not be empty")
 	case !isEndpoint(in.Endpoint):
-		return bad("endpoint", in.Endpoint, "it must be an https URL with only a host and a port, such as https://192.0.2.10:6443")
+		return newFieldError("endpoint", in.Endpoint, "it must be an https URL with only a host and a port, such as https://192.0.2.10:6443")
 	case !image.MatchString(in.InstallImage):
-		return bad("installer.image", in.InstallImage, "it must be a full image reference with a tag, such as "+
+		return newFieldError("installer.image", in.InstallImage, "it must be a full image reference with a tag, such as "+
 			"registry.example.org/talos/installer:v1.14.1")
 	}
 	if err := compat.CheckTalos(in.TalosVersion); err != nil {
-		return bad("versions.talos", in.TalosVersion, err.Error())
+		return newFieldError("versions.talos", in.TalosVersion, err.Error())
 	}
 	if err := compat.CheckKubernetes(in.TalosVersion, in.KubernetesVersion); err != nil {
-		return bad("versions.kubernetes", in.KubernetesVersion, err.Error())
+		return newFieldError("versions.kubernetes", in.KubernetesVersion, err.Error())
 	}
 	for i, name := range in.CertSANs {
 		if !isSAN(name) {
-			return bad(fmt.Sprintf("certSANs[%d]", i), name, "it must be an IP address or a DNS name, such as api.example.org or *.example.org")
+			return newFieldError(fmt.Sprintf("certSANs[%d]", i), name, "it must be an IP address or a DNS name, such as api.example.org or *.example.org")
 		}
 	}
 	return nil
@@ -90,16 +90,16 @@ func (in *Input) checkMachine() error {
 	s := in.InstallDiskSelector
 	switch {
 	case in.Role != RoleControlPlane && in.Role != RoleWorker:
-		return bad("role", in.Role, "it must be controlplane or worker")
+		return newFieldError("role", in.Role, "it must be controlplane or worker")
 	case len(in.Hostname) > 63 || !hostname.MatchString(in.Hostname):
-		return bad("hostname", in.Hostname, "it must be a single DNS label of at most 63 lowercase letters, digits and hyphens. The "+
+		return newFieldError("hostname", in.Hostname, "it must be a single DNS label of at most 63 lowercase letters, digits and hyphens. The "+
 			"default is the name of the TalosMachine")
 	case (in.InstallDisk == "") == (s == nil):
-		return bad("install.disk", in.InstallDisk, "exactly one of install.disk and install.diskSelector must be set")
+		return newFieldError("install.disk", in.InstallDisk, "exactly one of install.disk and install.diskSelector must be set")
 	case s == nil && !device.MatchString(in.InstallDisk):
-		return bad("install.disk", in.InstallDisk, "it must be a device path, such as /dev/sda")
+		return newFieldError("install.disk", in.InstallDisk, "it must be a device path, such as /dev/sda")
 	case s != nil && *s == DiskSelector{}:
-		return bad("install.diskSelector", "", "it must not be empty, or it would select any disk")
+		return newFieldError("install.diskSelector", "", "it must not be empty, or it would select any disk")
 	}
 	return nil
 }
@@ -109,35 +109,35 @@ func (n Network) check() error {
 		return err
 	}
 	if n.DNSDomain != "" && !domain.MatchString(n.DNSDomain) {
-		return bad("network.dnsDomain", n.DNSDomain, "it must be a domain name such as cluster.local")
+		return newFieldError("network.dnsDomain", n.DNSDomain, "it must be a domain name such as cluster.local")
 	}
 	if n.CNI != "" && n.CNI != "flannel" && n.CNI != "none" {
-		return bad("network.cni", n.CNI, "it must be flannel or none")
+		return newFieldError("network.cni", n.CNI, "it must be flannel or none")
 	}
 	return nil
 }
 
 // checkCIDRs rejects invalid CIDRs, and pod CIDRs that overlap with service CIDRs.
 func (n Network) checkCIDRs() error {
-	pods, err := prefixes("network.podCIDRs", n.PodCIDRs, constants.DefaultIPv4PodCIDR)
+	pods, err := parsePrefixes("network.podCIDRs", n.PodCIDRs, constants.DefaultIPv4PodCIDR)
 	if err != nil {
 		return err
 	}
-	services, err := prefixes("network.serviceCIDRs", n.ServiceCIDRs, constants.DefaultIPv4ServiceCIDR)
+	services, err := parsePrefixes("network.serviceCIDRs", n.ServiceCIDRs, constants.DefaultIPv4ServiceCIDR)
 	if err != nil {
 		return err
 	}
 	for _, p := range pods {
 		for _, s := range services {
 			if p.Overlaps(s) {
-				return bad("network.podCIDRs", p.String(), fmt.Sprintf("it overlaps with the service CIDR %s", s))
+				return newFieldError("network.podCIDRs", p.String(), fmt.Sprintf("it overlaps with the service CIDR %s", s))
 			}
 		}
 	}
 	return nil
 }
 
-func prefixes(field string, all []string, instead string) ([]netip.Prefix, error) {
+func parsePrefixes(field string, all []string, instead string) ([]netip.Prefix, error) {
 	if len(all) == 0 {
 		return []netip.Prefix{netip.MustParsePrefix(instead)}, nil
 	}
@@ -146,10 +146,10 @@ func prefixes(field string, all []string, instead string) ([]netip.Prefix, error
 		at := fmt.Sprintf("%s[%d]", field, i)
 		p, err := netip.ParsePrefix(text)
 		if err != nil || p != p.Masked() {
-			return nil, bad(at, text, "it must be a CIDR without host bits, such as 10.244.0.0/16")
+			return nil, newFieldError(at, text, "it must be a CIDR without host bits, such as 10.244.0.0/16")
 		}
 		if slices.ContainsFunc(out, func(other netip.Prefix) bool { return other.Addr().Is4() == p.Addr().Is4() }) {
-			return nil, bad(at, text, "at most one IPv4 CIDR and one IPv6 CIDR are allowed")
+			return nil, newFieldError(at, text, "at most one IPv4 CIDR and one IPv6 CIDR are allowed")
 		}
 		out = append(out, p)
 	}
@@ -159,18 +159,18 @@ func prefixes(field string, all []string, instead string) ([]netip.Prefix, error
 func (in *Input) checkNode() error {
 	for _, key := range slices.Sorted(maps.Keys(in.NodeLabels)) {
 		if err := cmp.Or(labels.ValidateQualifiedName(key), labels.ValidateLabelValue(in.NodeLabels[key])); err != nil {
-			return bad(fmt.Sprintf("node.labels[%q]", key), in.NodeLabels[key], "it must be a valid Kubernetes label, such as "+
+			return newFieldError(fmt.Sprintf("node.labels[%q]", key), in.NodeLabels[key], "it must be a valid Kubernetes label, such as "+
 				"example.org/rack: r1")
 		}
 	}
 	if err := labels.ValidateAnnotations(in.NodeAnnotations); err != nil {
 		for _, key := range slices.Sorted(maps.Keys(in.NodeAnnotations)) {
 			if labels.ValidateAnnotations(map[string]string{key: ""}) != nil {
-				return bad("node.annotations", key, "it must be a valid Kubernetes annotation key that Talos does not reserve, such as "+
+				return newFieldError("node.annotations", key, "it must be a valid Kubernetes annotation key that Talos does not reserve, such as "+
 					"example.org/owner")
 			}
 		}
-		return bad("node.annotations", "", "the total size of all annotations must not exceed 256 KiB")
+		return newFieldError("node.annotations", "", "the total size of all annotations must not exceed 256 KiB")
 	}
 	return in.checkTaints()
 }
@@ -186,14 +186,14 @@ func (in *Input) checkTaints() error {
 		}
 		switch {
 		case !slices.Contains(constants.ValidEffects, t.Effect):
-			return bad(field+".effect", t.Effect, "it must be NoSchedule, PreferNoSchedule or NoExecute")
+			return newFieldError(field+".effect", t.Effect, "it must be NoSchedule, PreferNoSchedule or NoExecute")
 		case labels.ValidateQualifiedName(t.Key) != nil:
-			return bad(field+".key", t.Key, "it must be a valid Kubernetes taint key, such as example.org/storage")
+			return newFieldError(field+".key", t.Key, "it must be a valid Kubernetes taint key, such as example.org/storage")
 		case labels.ValidateLabelValue(t.Value) != nil:
-			return bad(field+".value", t.Value, "it must be at most 63 letters, digits, hyphens, dots and underscores, and must start and "+
+			return newFieldError(field+".value", t.Value, "it must be at most 63 letters, digits, hyphens, dots and underscores, and must start and "+
 				"end with a letter or digit")
 		case seen[id]:
-			return bad(field+".key", t.Key, "it is listed twice. A control plane node can have one taint per key, and a worker can have "+
+			return newFieldError(field+".key", t.Key, "it is listed twice. A control plane node can have one taint per key, and a worker can have "+
 				"one taint per key and effect")
 		}
 		seen[id] = true

@@ -26,7 +26,7 @@ type Comparison struct {
 	// Equal is true if the configurations are semantically equal.
 	Equal bool
 	// NeedsReboot reports whether applying the desired configuration requires a reboot. It is No if the configurations are equal.
-	NeedsReboot Answer
+	NeedsReboot Tristate
 	// Diff is the redacted diff from the running to the desired configuration, with one line per value. It is empty if they are equal.
 	Diff string
 
@@ -47,23 +47,23 @@ func Compare(desired, actual []byte) (Comparison, error) {
 		return Comparison{Equal: true, NeedsReboot: No}, nil
 	}
 	known := normalize(&desired, &actual)
-	want, err := parse(desired)
+	want, err := parseDocuments(desired)
 	if err != nil {
 		return Comparison{}, fmt.Errorf("cannot read the desired machine configuration: %w", err)
 	}
-	have, err := parse(actual)
+	have, err := parseDocuments(actual)
 	if err != nil {
 		return Comparison{}, fmt.Errorf("cannot read the running machine configuration: %w", err)
 	}
 	for _, at := range installers {
-		has, ok := branch(find(have, at.document), at.main...)
-		wanted, too := branch(find(want, at.document), at.main...)
+		has, ok := mapAt(findDocument(have, at.document), at.main...)
+		wanted, too := mapAt(findDocument(want, at.document), at.main...)
 		if ok && too {
 			has["image"] = wanted["image"]
 		}
 	}
-	d := diff{known: known, secrets: secretsIn(bodies(want), bodies(have)), digest: sha256.New(), restarts: map[string]bool{}}
-	differences(bodies(have), bodies(want), nil, d.add)
+	d := diff{known: known, secrets: secretsIn(documentTree(want), documentTree(have)), digest: sha256.New(), restarts: map[string]bool{}}
+	walkDifferences(documentTree(have), documentTree(want), nil, d.add)
 	return Comparison{
 		Equal:       d.count == 0,
 		NeedsReboot: needsReboot(have, want),
@@ -114,7 +114,7 @@ func normalize(configs ...*[]byte) bool {
 }
 
 // documentTree returns a single tree of all documents, keyed by ID.
-func bodies(all []document) any {
+func documentTree(all []document) any {
 	tree := map[string]any{}
 	for _, d := range all {
 		tree[d.id] = d.body
@@ -136,7 +136,7 @@ type diff struct {
 
 func (d *diff) add(at path, have, want any) {
 	d.count++
-	if part := restarts(at); part != "" {
+	if part := restartedComponent(at); part != "" {
 		d.restarts[part] = true
 	}
 	fmt.Fprintf(d.digest, "%q %v %v\n", at, have, want) // fmt prints maps in key order, so the digest is deterministic.
@@ -157,7 +157,7 @@ func (d *diff) line(at path, have, want any) string {
 		if !d.known {
 			return hidden
 		}
-		return show(at, v)
+		return formatValue(at, v)
 	}
 	var s string
 	switch {
@@ -168,7 +168,7 @@ func (d *diff) line(at path, have, want any) string {
 	default:
 		s = fmt.Sprintf("~ %s: %s -> %s", name, value(have), value(want))
 	}
-	return scrub(s, d.secrets)
+	return redactStrings(s, d.secrets)
 }
 
 func (d *diff) String() string {

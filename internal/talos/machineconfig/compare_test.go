@@ -114,7 +114,7 @@ func future(config []byte, body string) []byte {
 	return append(slices.Clone(config), "---\napiVersion: v1alpha1\nkind: FutureConfig\n"+body+"\n"...)
 }
 
-func TestCompareErrorsShowNothing(t *testing.T) {
+func TestCompareErrorsContainNoSecrets(t *testing.T) {
 	plain := render(t, nil)
 	for _, bad := range []string{"machine:\n\ttoken: " + sesame, "- " + sesame, "version: v1alpha1\n---\nversion: " + sesame} {
 		if _, err := Compare(
@@ -187,7 +187,7 @@ func TestNeedsReboot(t *testing.T) {
 	main := func(machine string) []byte { return []byte("version: v1alpha1\nmachine: {" + machine + "}\n") }
 	for _, tc := range []struct {
 		reason, have, want string
-		answer             Answer
+		answer             Tristate
 	}{
 		{"an environment", "env: {A: b}", "env: {A: c}", Yes},
 		{"a feature that can change", "features: {hostDNS: {enabled: true}}", "features: {hostDNS: {enabled: false}}", No},
@@ -200,11 +200,11 @@ func TestNeedsReboot(t *testing.T) {
 		{"the whole of features", "features: {rbac: true}", "", Yes},
 	} {
 		t.Run(tc.reason, func(t *testing.T) {
-			have, err := parse(main(tc.have))
+			have, err := parseDocuments(main(tc.have))
 			if err != nil {
 				t.Fatal(err)
 			}
-			want, err := parse(main(tc.want))
+			want, err := parseDocuments(main(tc.want))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -245,8 +245,8 @@ func TestIdentify(t *testing.T) {
 	}
 }
 
-func TestAnswerString(t *testing.T) {
-	for a, want := range map[Answer]string{Yes: "yes", No: "no", Unknown: "unknown", 0: "unknown"} {
+func TestTristateString(t *testing.T) {
+	for a, want := range map[Tristate]string{Yes: "yes", No: "no", Unknown: "unknown", 0: "unknown"} {
 		if a.String() != want {
 			t.Errorf("%d is %q", a, a)
 		}

@@ -22,12 +22,12 @@ func (in *Input) contract() (*config.VersionContract, error) {
 		if err != nil {
 			return nil, err
 		}
-		c = older(c, running)
+		c = olderContract(c, running)
 	}
 	if in.Bundle != nil && in.Bundle.secrets.Secrets.SecretboxEncryptionSecret == "" {
 		// This cluster encrypts Secrets in etcd with AES-CBC, as Talos did before 1.3. From 1.14 on, the generator renders that key for a
 		// different cipher, so the API servers could no longer read the Secrets.
-		c = older(c, config.TalosVersion1_13)
+		c = olderContract(c, config.TalosVersion1_13)
 	}
 	return c, nil
 }
@@ -39,7 +39,7 @@ func SameContract(a, b string) bool {
 	return errX == nil && errY == nil && x.Minor == y.Minor
 }
 
-func older(a, b *config.VersionContract) *config.VersionContract {
+func olderContract(a, b *config.VersionContract) *config.VersionContract {
 	if a.Greater(b) {
 		return b
 	}
@@ -70,7 +70,7 @@ func FindContract(in Input) (string, error) {
 	var failed error
 	for minor := newest.Minor; minor >= 0; minor-- {
 		version := fmt.Sprintf("v%d.%d", newest.Major, minor)
-		in.Bundle = secrets.BeganWith(version, secrets.endpoints...)
+		in.Bundle = secrets.WithHistory(version, secrets.endpoints...)
 		rendered, err := Render(in)
 		if err != nil {
 			failed = err // The cluster cannot have been created with a version that does not support its spec.

@@ -107,7 +107,7 @@ func renderDeclared(t *testing.T, file string, role v1alpha1.MachineRole, began 
 			t.Fatal(err)
 		}
 	}
-	in.Bundle, in.ContractVersion = bundle.BeganWith(began+".0"), runs.talos
+	in.Bundle, in.ContractVersion = bundle.WithHistory(began+".0"), runs.talos
 	for _, p := range spec.Patches(c, m) {
 		in.Patches = append(in.Patches, machineconfig.Patch{Name: p.Name, Data: []byte(p.Inline)})
 	}

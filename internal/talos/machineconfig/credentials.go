@@ -23,7 +23,7 @@ func (b *Bundle) TalosClient(roles []string, ttl time.Duration, now time.Time) (
 		return nil, nil, nil, fmt.Errorf("cannot issue a client certificate for the Talos API: roles %q are empty or include an unknown "+
 			"role", roles)
 	}
-	pair, err := secrets.NewAdminCertificateAndKey(now.Add(-backdate), b.issuing(AuthorityTalos), set, ttl+backdate)
+	pair, err := secrets.NewAdminCertificateAndKey(now.Add(-backdate), b.issuingCA(TalosCA), set, ttl+backdate)
 	if err != nil {
 		return nil, nil, nil, fmt.Errorf("cannot issue a client certificate for the Talos API: %w", err)
 	}
@@ -40,16 +40,16 @@ func (b *Bundle) Talosconfig(name string, endpoints []string, ttl time.Duration,
 		"context": name,
 		"contexts": map[string]any{name: map[string]any{
 			"endpoints": endpoints,
-			"ca":        inBase64(ca),
-			"crt":       inBase64(crt),
-			"key":       inBase64(key),
+			"ca":        encodeBase64(ca),
+			"crt":       encodeBase64(crt),
+			"key":       encodeBase64(key),
 		}},
 	})
 }
 
 // Kubeconfig returns a kubeconfig with an admin certificate that expires ttl after now.
 func (b *Bundle) Kubeconfig(name, endpoint string, ttl time.Duration, now time.Time) ([]byte, error) {
-	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(b.issuing(AuthorityKubernetes))
+	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(b.issuingCA(KubernetesCA))
 	if err != nil {
 		return nil, errors.New("cannot issue a client certificate for the Kubernetes API: the cluster CA is invalid")
 	}
@@ -68,7 +68,7 @@ func (b *Bundle) Kubeconfig(name, endpoint string, ttl time.Duration, now time.T
 	named := func(name, kind string, what map[string]any) []any {
 		return []any{map[string]any{"name": name, kind: what}}
 	}
-	cluster := map[string]any{"server": endpoint, "certificate-authority-data": inBase64(b.K8sCA())}
+	cluster := map[string]any{"server": endpoint, "certificate-authority-data": encodeBase64(b.K8sCA())}
 	if len(b.endpoints) > 0 && b.endpoints[0] != endpoint {
 		// Until a new endpoint is rolled out to every control plane node, some API server certificates are not valid for it.
 		cluster["tls-server-name"] = "kubernetes.default.svc"
@@ -81,10 +81,10 @@ func (b *Bundle) Kubeconfig(name, endpoint string, ttl time.Duration, now time.T
 		"users": named(
 			user,
 			"user",
-			map[string]any{"client-certificate-data": inBase64(pair.CrtPEM), "client-key-data": inBase64(pair.KeyPEM)},
+			map[string]any{"client-certificate-data": encodeBase64(pair.CrtPEM), "client-key-data": encodeBase64(pair.KeyPEM)},
 		),
 		"contexts": named(user, "context", map[string]any{"cluster": name, "user": user, "namespace": "default"}),
 	})
 }
 
-func inBase64(data []byte) string { return base64.StdEncoding.EncodeToString(data) }
+func encodeBase64(data []byte) string { return base64.StdEncoding.EncodeToString(data) }

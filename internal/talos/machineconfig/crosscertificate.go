@@ -12,7 +12,7 @@ import (
 // CrossCertificate returns the certificate of the rotation's new CA, signed by the old CA, in PEM. A server that trusts only the old CA
 // accepts a client certificate of the new CA if the client also sends this certificate. It grants nothing to holders of the old key.
 func (b *Bundle) CrossCertificate(ttl time.Duration, now time.Time) ([]byte, error) {
-	old := b.began(b.rotation.Of)
+	old := b.oldCA(b.rotation.Of)
 	parent, parentErr := old.GetCert()
 	key, keyErr := old.GetKey()
 	ca, caErr := b.rotation.CA.GetCert()

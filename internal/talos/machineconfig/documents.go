@@ -23,10 +23,10 @@ import (
 func (in *Input) completeDocument(d config.Document) (wanted bool) {
 	switch d := d.(type) {
 	case *k8s.KubeNodeConfigV1Alpha1:
-		d.LabelsConfig = joined(d.LabelsConfig, in.NodeLabels)
-		d.AnnotationsConfig = joined(d.AnnotationsConfig, in.NodeAnnotations)
+		d.LabelsConfig = mergeMaps(d.LabelsConfig, in.NodeLabels)
+		d.AnnotationsConfig = mergeMaps(d.AnnotationsConfig, in.NodeAnnotations)
 		if in.Role == RoleControlPlane {
-			d.TaintsConfig = joined(d.TaintsConfig, in.ownTaints())
+			d.TaintsConfig = mergeMaps(d.TaintsConfig, in.ownTaints())
 		}
 	case *k8s.KubeletConfigV1Alpha1:
 		if taints := in.registerTaints(); taints != nil {
@@ -45,7 +45,7 @@ func (in *Input) completeDocument(d config.Document) (wanted bool) {
 }
 
 // installDocument returns the document that makes a machine in maintenance mode install Talos.
-func (in *Input) installation() (config.Document, error) {
+func (in *Input) installDocument() (config.Document, error) {
 	disk, err := in.installDisk()
 	if err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func (in *Input) installDisk() (*cel.Expression, error) {
 	}
 	match, err := cel.ParseBooleanExpression(text, celenv.DiskLocator())
 	if err != nil {
-		return nil, bad("install.disk", in.InstallDisk, "it must be a device path, such as /dev/sda")
+		return nil, newFieldError("install.disk", in.InstallDisk, "it must be a device path, such as /dev/sda")
 	}
 	return &match, nil
 }

@@ -11,15 +11,15 @@ import (
 // inDocuments makes an input one of a cluster that began with Talos 1.14.
 func inDocuments(change func(*Input)) func(*Input) {
 	return func(in *Input) {
-		in.Bundle, in.TalosVersion, in.ContractVersion = in.Bundle.BeganWith("v1.14.1"), "v1.14.1", "v1.14.1"
+		in.Bundle, in.TalosVersion, in.ContractVersion = in.Bundle.WithHistory("v1.14.1"), "v1.14.1", "v1.14.1"
 		if change != nil {
 			change(in)
 		}
 	}
 }
 
-// TestDocumentsSetWhatIsDeclared is TestRenderSetsWhatIsDeclared for clusters that began with Talos 1.14.
-func TestDocumentsSetWhatIsDeclared(t *testing.T) {
+// TestDocumentsMatchSpec is TestRenderSetsWhatIsDeclared for clusters that began with Talos 1.14.
+func TestDocumentsMatchSpec(t *testing.T) {
 	const role = `KubeNodeConfig.taints["node-role.kubernetes.io/control-plane"]`
 	for _, tc := range []struct {
 		reason string
@@ -52,7 +52,7 @@ func TestDocumentsSetWhatIsDeclared(t *testing.T) {
 			in.Role, in.NodeTaints = RoleWorker, []Taint{{"a", "b", "NoSchedule"}}
 		}, map[string]any{"KubeNodeConfig.taints.a": nil, "KubeletConfig.config.registerWithTaints[0].key": "a", role: nil}},
 		{"another endpoint", func(in *Input) {
-			in.Bundle = in.Bundle.BeganWith("v1.14.1", "https://192.0.2.9:6443", "https://192.0.2.10:6443")
+			in.Bundle = in.Bundle.WithHistory("v1.14.1", "https://192.0.2.9:6443", "https://192.0.2.10:6443")
 		}, map[string]any{
 			"KubeServiceAccountConfig.issuer.issuerURL": "https://192.0.2.9:6443", "KubeAPIServerConfig.certExtraSANs[0]": "192.0.2.9",
 			"KubeClusterConfig.endpoint": "https://192.0.2.10:6443",
@@ -86,7 +86,7 @@ func TestDocumentsAreRead(t *testing.T) {
 			t.Errorf("%s is turned back to %q", component, image)
 		}
 	}
-	for patch, want := range map[string]Answer{
+	for patch, want := range map[string]Tristate{
 		"apiVersion: v1alpha1\nkind: KubeletConfig\nextraArgs: {max-pods: '200'}\n":                   No,
 		"apiVersion: v1alpha1\nkind: SecurityProfileConfig\nworkloadIsolation: false\n":               Yes,
 		"apiVersion: v1alpha1\nkind: VolumeConfig\nname: EPHEMERAL\nmount: {secure: false}\n":         Yes,
@@ -100,8 +100,8 @@ func TestDocumentsAreRead(t *testing.T) {
 	}
 }
 
-// TestDocumentsKeepWhatIsTheClusters: a patch must not change it in its new place either.
-func TestDocumentsKeepWhatIsTheClusters(t *testing.T) {
+// TestDocumentsKeepProtectedFields: a patch must not change it in its new place either.
+func TestDocumentsKeepProtectedFields(t *testing.T) {
 	const document = "apiVersion: v1alpha1\nkind: "
 	for patch, want := range map[string]string{
 		document + "DiscoveryIdentityConfig\nclusterID: AAAA\n":             "it must not change DiscoveryIdentityConfig",
@@ -125,7 +125,7 @@ func TestDocumentsKeepWhatIsTheClusters(t *testing.T) {
 func TestOldSecretsStayReadable(t *testing.T) {
 	b := &Bundle{secrets: cloneSecrets(t, testBundle(t))}
 	b.secrets.Secrets.AESCBCEncryptionSecret, b.secrets.Secrets.SecretboxEncryptionSecret = "b2xkZXI=", ""
-	got := values(t, render(t, inDocuments(func(in *Input) { in.Bundle = b.BeganWith("v1.14.1") })))
+	got := values(t, render(t, inDocuments(func(in *Input) { in.Bundle = b.WithHistory("v1.14.1") })))
 	if got["cluster.aescbcEncryptionSecret"] != "b2xkZXI=" {
 		t.Errorf("aescbc %v", got["cluster.aescbcEncryptionSecret"])
 	}

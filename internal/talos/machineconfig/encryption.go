@@ -18,9 +18,9 @@ var systemVolumes = []string{
 // VolumeKeys returns the encryption keys that a configuration specifies for each system volume. A volume without encryption has none.
 // Each key is a digest of the settings that unlock the volume, so equal digests mean the same key in the same slot.
 func VolumeKeys(config []byte) (map[string][]string, error) {
-	all, err := parse(config)
+	all, err := parseDocuments(config)
 	if (err != nil || mayEncrypt(all)) && normalize(&config) { // Normalizing takes three times as long as parsing.
-		all, err = parse(config)
+		all, err = parseDocuments(config)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the volume encryption of the machine configuration: %w", err)
@@ -34,15 +34,15 @@ func VolumeKeys(config []byte) (map[string][]string, error) {
 
 // mayEncrypt reports whether a configuration has a place in which volume keys can be specified.
 func mayEncrypt(all []document) bool {
-	_, hasField := branch(find(all, mainDocument), "machine", "systemDiskEncryption")
+	_, hasField := mapAt(findDocument(all, mainDocument), "machine", "systemDiskEncryption")
 	return hasField || slices.ContainsFunc(all, func(d document) bool { return strings.HasPrefix(d.id, "VolumeConfig") })
 }
 
 // volumeKeys returns the sorted key digests of one volume. As in Talos, a VolumeConfig takes precedence over systemDiskEncryption.
 func volumeKeys(all []document, volume string) []string {
-	encryption, _ := branch(find(all, "VolumeConfig/"+volume), "encryption")
-	if provider := text(encryption, "provider"); provider == "" || provider == "none" {
-		encryption, _ = branch(find(all, mainDocument), "machine", "systemDiskEncryption", strings.ToLower(volume))
+	encryption, _ := mapAt(findDocument(all, "VolumeConfig/"+volume), "encryption")
+	if provider := stringAt(encryption, "provider"); provider == "" || provider == "none" {
+		encryption, _ = mapAt(findDocument(all, mainDocument), "machine", "systemDiskEncryption", strings.ToLower(volume))
 	}
 	list, _ := encryption["keys"].([]any)
 	var digests []string
@@ -51,7 +51,7 @@ func volumeKeys(all []document, volume string) []string {
 		_, nodeID := key["nodeID"]
 		_, tpm := key["tpm"] // Its options apply only when the key is enrolled.
 		digests = append(digests, fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%v %t %t %q %q %t",
-			key["slot"], nodeID, tpm, text(key, "static", "passphrase"), text(key, "kms", "endpoint"), key["lockToState"] == true))))
+			key["slot"], nodeID, tpm, stringAt(key, "static", "passphrase"), stringAt(key, "kms", "endpoint"), key["lockToState"] == true))))
 	}
 	slices.Sort(digests)
 	return digests

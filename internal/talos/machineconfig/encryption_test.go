@@ -16,7 +16,7 @@ func TestVolumeKeys(t *testing.T) {
 		running, desired []byte
 		// shared is how many keys are in both configurations, and total how many are in the desired one.
 		shared, total int
-		reboot        Answer
+		reboot        Tristate
 	}{
 		"Enabled":        {render(t, nil), document(nodeID), 0, 1, No},
 		"Disabled":       {document(nodeID), render(t, nil), 0, 0, No},

@@ -21,9 +21,9 @@ import (
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
 )
 
-// TestChangedEndpointLocksNobodyOut runs two real API servers of one cluster, as while another endpoint is rolled out: one does not know of
+// TestChangedEndpointKeepsCredentialsValid runs two real API servers of one cluster, as while another endpoint is rolled out: one does not know of
 // it yet. Kubeconfigs and the tokens of pods must work at both, whichever endpoint or server they are from.
-func TestChangedEndpointLocksNobodyOut(t *testing.T) {
+func TestChangedEndpointKeepsCredentialsValid(t *testing.T) {
 	if testing.Short() {
 		t.Skip("needs etcd and kube-apiserver")
 	}
@@ -45,7 +45,7 @@ func TestChangedEndpointLocksNobodyOut(t *testing.T) {
 	const first, second = "https://api.example.org:6443", "https://192.0.2.10:6443"
 	for _, began := range []string{"v1.13.9", "v1.14.1"} { // Their configurations have different forms.
 		t.Run(began, func(t *testing.T) {
-			before, after := secrets.BeganWith(began, first), secrets.BeganWith(began, first, second)
+			before, after := secrets.WithHistory(began, first), secrets.WithHistory(began, first, second)
 			servers := map[string]*labkube.APIServer{
 				"the old server": serve(t, binaries.APIServer, etcd.Endpoint, before, first),
 				"the new server": serve(t, binaries.APIServer, etcd.Endpoint, after, second),

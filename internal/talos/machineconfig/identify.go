@@ -18,11 +18,11 @@ type Identity struct {
 
 // Identify reads the identity from a machine configuration of any Talos version. Errors never include configuration contents.
 func Identify(data []byte) (Identity, error) {
-	all, err := parse(data)
+	all, err := parseDocuments(data)
 	if err != nil {
 		return Identity{}, fmt.Errorf("cannot read the machine configuration: %w", err)
 	}
-	m := find(all, mainDocument)
+	m := findDocument(all, mainDocument)
 	if m == nil {
 		return Identity{}, errors.New("cannot read the machine configuration: the v1alpha1 document with the machine and cluster " +
 			"sections is missing")
@@ -32,11 +32,11 @@ func Identify(data []byte) (Identity, error) {
 
 func identityOf(all []document, main map[string]any) Identity {
 	is := Identity{
-		ClusterID: cmp.Or(text(main, "cluster", "id"), text(find(all, "DiscoveryIdentityConfig"), "clusterID")),
-		Role:      text(main, "machine", "type"),
-		Hostname:  text(main, "machine", "network", "hostname"),
+		ClusterID: cmp.Or(stringAt(main, "cluster", "id"), stringAt(findDocument(all, "DiscoveryIdentityConfig"), "clusterID")),
+		Role:      stringAt(main, "machine", "type"),
+		Hostname:  stringAt(main, "machine", "network", "hostname"),
 	}
-	if h := text(find(all, "HostnameConfig"), "hostname"); h != "" {
+	if h := stringAt(findDocument(all, "HostnameConfig"), "hostname"); h != "" {
 		is.Hostname = h
 	}
 	return is

@@ -15,22 +15,22 @@ import (
 // LosesKernelArgs reports whether a configuration sets kernel arguments that would be lost if a new Talos version were installed next to
 // the running one.
 func LosesKernelArgs(data []byte) bool {
-	all, err := parse(data)
+	all, err := parseDocuments(data)
 	if err != nil {
 		return false // The caller has already parsed and compared this configuration.
 	}
-	install, _ := branch(find(all, mainDocument), "machine", "install")
+	install, _ := mapAt(findDocument(all, mainDocument), "machine", "install")
 	args, _ := install["extraKernelArgs"].([]any)
 	return len(args) > 0 && install["grubUseUKICmdline"] != true
 }
 
 // ExperimentalEtcdArgs returns the experimental etcd flags in a configuration. They are not supported by etcd 3.7.
 func ExperimentalEtcdArgs(data []byte) []string {
-	all, err := parse(data)
+	all, err := parseDocuments(data)
 	if err != nil {
 		return nil // The caller has already parsed and compared this configuration.
 	}
-	args, _ := branch(find(all, mainDocument), "cluster", "etcd", "extraArgs")
+	args, _ := mapAt(findDocument(all, mainDocument), "cluster", "etcd", "extraArgs")
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(args)), func(a string) bool { return !strings.HasPrefix(a, "experimental-") })
 }
 
@@ -74,7 +74,7 @@ func (i Installer) Ref() string {
 	case i.Schematic == "":
 		i.Schematic, i.Factory = emptySchematic, officialFactory
 	}
-	name := flavour(i.Platform, i.SecureBoot)
+	name := installerName(i.Platform, i.SecureBoot)
 	if config.TalosVersion1_10.Greater(talos) { // Factory image names include the platform since Talos 1.10.
 		name = strings.TrimPrefix(name, constants.PlatformMetal+"-")
 	}
@@ -82,7 +82,7 @@ func (i Installer) Ref() string {
 }
 
 // installerName returns the name that an image factory uses for the installer of a platform.
-func flavour(platform string, secureBoot bool) string {
+func installerName(platform string, secureBoot bool) string {
 	name := strings.ToLower(cmp.Or(platform, constants.PlatformMetal)) + "-installer"
 	if secureBoot {
 		name += "-secureboot"
@@ -91,12 +91,12 @@ func flavour(platform string, secureBoot bool) string {
 }
 
 // factoryImage matches the installer name and the schematic ID in the reference of a factory image.
-var made = regexp.MustCompile(`/([0-9a-z]+-installer(?:-secureboot)?)/([0-9a-f]{64})[:@]`)
+var factoryImage = regexp.MustCompile(`/([0-9a-z]+-installer(?:-secureboot)?)/([0-9a-f]{64})[:@]`)
 
 // SchematicID returns the schematic that a machine reports when it runs the image. It returns an empty string if the image reference does
 // not contain a schematic.
-func (i Installer) MadeFrom() string {
-	if found := made.FindStringSubmatch(i.Image); found != nil {
+func (i Installer) SchematicID() string {
+	if found := factoryImage.FindStringSubmatch(i.Image); found != nil {
 		return found[2]
 	}
 	if i.Image != "" {
@@ -107,9 +107,9 @@ func (i Installer) MadeFrom() string {
 
 // CheckPlatform returns an error if the image was built for a different platform than the machine's. An image whose reference does not
 // name a platform is accepted.
-func (i Installer) Fits() error {
-	found := made.FindStringSubmatch(i.Image)
-	if want := flavour(i.Platform, i.SecureBoot); found != nil && i.Platform != "" && found[1] != want {
+func (i Installer) CheckPlatform() error {
+	found := factoryImage.FindStringSubmatch(i.Image)
+	if want := installerName(i.Platform, i.SecureBoot); found != nil && i.Platform != "" && found[1] != want {
 		return fmt.Errorf("the image is a %s, but this machine needs a %s. Set installer.schematic instead of installer.image, so that "+
 			"each machine gets the image for its platform", found[1], want)
 	}

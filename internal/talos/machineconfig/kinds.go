@@ -10,7 +10,7 @@ import (
 
 // kindsByMinor lists the document kinds that each Talos 1.x minor version added after the oldest supported version. The Talos machinery
 // module accepts all kinds for every version, but a machine rejects a configuration that has an unknown kind.
-var since = map[int][]string{
+var kindsByMinor = map[int][]string{
 	13: {
 		"BlackholeRouteConfig", "EnvironmentConfig", "ExternalVolumeConfig", "ImageVerificationConfig", "KubeSpanConfig", "RoutingRuleConfig",
 		"TCPProbeConfig", "VRFConfig",
@@ -30,13 +30,13 @@ var since = map[int][]string{
 
 // checkKindsSupported returns an error if a configuration has a document kind that the machine's Talos version does not support. It uses
 // the running version, or the desired version if the running version is unknown.
-func (in *Input) knows(c coreconfig.Provider) error {
+func (in *Input) checkKindsSupported(c coreconfig.Provider) error {
 	talos, err := contractOf("versions.talos", cmp.Or(in.ContractVersion, in.TalosVersion))
 	if err != nil {
 		return err
 	}
 	for _, d := range c.Documents() {
-		for minor, kinds := range since {
+		for minor, kinds := range kindsByMinor {
 			if minor > talos.Minor && slices.Contains(kinds, d.Kind()) {
 				//nolint:staticcheck // The message starts with a proper noun.
 				return fmt.Errorf("Talos 1.%d does not support %s documents. They can be used once all machines run Talos 1.%d",

@@ -10,7 +10,7 @@ import (
 
 // TestKindsAreKnown: a document that is misspelt here would be sent to machines that refuse it.
 func TestKindsAreKnown(t *testing.T) {
-	for minor, kinds := range since {
+	for minor, kinds := range kindsByMinor {
 		if !slices.IsSorted(kinds) {
 			t.Errorf("those of 1.%d are not in order", minor)
 		}

@@ -48,7 +48,7 @@ func KubernetesVersions(data []byte) ([]string, error) {
 
 // checkVersionStep returns an error if the upgrade would skip a Kubernetes minor version, or if the running Talos version does not
 // support the desired Kubernetes version. A running version that is newer than the desired one is not an error, and is kept.
-func (in *Input) checkStep() error {
+func (in *Input) checkVersionStep() error {
 	if in.Running == nil {
 		return nil
 	}
@@ -64,7 +64,7 @@ func (in *Input) checkStep() error {
 	talos := []string{in.ContractVersion}
 	err = cmp.Or(compat.CheckStep(runs, in.KubernetesVersion), compat.CheckKubernetesOn(talos, in.KubernetesVersion))
 	if err != nil {
-		return bad("versions.kubernetes", in.KubernetesVersion, err.Error())
+		return newFieldError("versions.kubernetes", in.KubernetesVersion, err.Error())
 	}
 	return nil
 }
@@ -81,7 +81,7 @@ func (in *Input) holdKubelet(documents []config.Document) error {
 		newest = versionOf(images[0])
 	}
 	runs := in.ContractVersion == "" || compat.CheckKubernetes(in.ContractVersion, newest) == nil
-	if image := imagesIn(documents)[0]; image != nil && newest != "" && runs && compat.Newer(in.KubernetesVersion, newest) {
+	if image := imageFields(documents)[0]; image != nil && newest != "" && runs && compat.Newer(in.KubernetesVersion, newest) {
 		*image = strings.TrimSuffix(*image, in.KubernetesVersion) + newest
 	}
 	return nil
@@ -139,11 +139,11 @@ func ReplacesKubelet(desired, running []byte) bool {
 }
 
 // maxCachedImages limits the number of configurations in imageCache. It allows two per machine in a large fleet.
-const rememberedImages = 32768
+const maxCachedImages = 32768
 
 // imageCache holds the images of previously parsed configurations, keyed by configuration hash. Each reconcile of a machine queries the
 // same two configurations about six times, and parsing them would be most of its cost.
-var known = struct {
+var imageCache = struct {
 	sync.Mutex
 
 	images map[[sha256.Size]byte][]string
@@ -152,9 +152,9 @@ var known = struct {
 // imagesOf returns the Kubernetes images in a configuration, in the order of components. An image that is not set is an empty string.
 func imagesOf(data []byte) ([]string, error) {
 	sum := sha256.Sum256(data)
-	known.Lock()
-	images, ok := known.images[sum]
-	known.Unlock()
+	imageCache.Lock()
+	images, ok := imageCache.images[sum]
+	imageCache.Unlock()
 	if ok {
 		return slices.Clone(images), nil
 	}
@@ -162,24 +162,24 @@ func imagesOf(data []byte) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	known.Lock()
-	defer known.Unlock()
-	if len(known.images) >= rememberedImages {
-		clear(known.images)
+	imageCache.Lock()
+	defer imageCache.Unlock()
+	if len(imageCache.images) >= maxCachedImages {
+		clear(imageCache.images)
 	}
-	known.images[sum] = slices.Clone(images)
+	imageCache.images[sum] = slices.Clone(images)
 	return images, nil
 }
 
 func readImages(data []byte) ([]string, error) {
-	all, err := parse(data)
+	all, err := parseDocuments(data)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the machine configuration: %w", err)
 	}
-	main := find(all, mainDocument)
+	main := findDocument(all, mainDocument)
 	images := make([]string, len(components))
 	for i, c := range components {
-		images[i] = cmp.Or(text(main, c.main...), text(find(all, c.document), "image"))
+		images[i] = cmp.Or(stringAt(main, c.main...), stringAt(findDocument(all, c.document), "image"))
 	}
 	return images, nil
 }
@@ -197,7 +197,7 @@ func versionOf(image string) string {
 
 // keepNewerImages keeps each running Kubernetes image that is newer than the desired one, as after a manual upgrade. An older API server
 // may be unable to read the data that a newer one has written to etcd.
-func (in *Input) keepNewer(c coreconfig.Provider) (coreconfig.Provider, error) {
+func (in *Input) keepNewerImages(c coreconfig.Provider) (coreconfig.Provider, error) {
 	if in.Running == nil {
 		return c, nil
 	}
@@ -206,7 +206,7 @@ func (in *Input) keepNewer(c coreconfig.Provider) (coreconfig.Provider, error) {
 		return nil, err
 	}
 	documents := c.Clone().Documents()
-	for i, image := range imagesIn(documents) {
+	for i, image := range imageFields(documents) {
 		runs := versionOf(running[i])
 		back := runs == in.Given && compat.Minor(runs) == compat.Minor(in.KubernetesVersion)
 		if image != nil && !back && compat.Newer(runs, versionOf(*image)) {
@@ -221,12 +221,12 @@ func (in *Input) keepNewer(c coreconfig.Provider) (coreconfig.Provider, error) {
 }
 
 // imageFields returns pointers to the image fields of the components. An entry is nil if the documents have no field for that component.
-func imagesIn(documents []config.Document) []*string {
+func imageFields(documents []config.Document) []*string {
 	all := make([]*string, len(components))
 	for _, d := range documents {
 		switch d := d.(type) {
 		case *v1alpha1.Config:
-			imagesInMain(d, all)
+			mainImageFields(d, all)
 		case *k8s.KubeletConfigV1Alpha1:
 			all[0] = &d.KubeletImage
 		case *k8s.KubeAPIServerConfigV1Alpha1:
@@ -242,7 +242,7 @@ func imagesIn(documents []config.Document) []*string {
 	return all
 }
 
-func imagesInMain(c *v1alpha1.Config, all []*string) {
+func mainImageFields(c *v1alpha1.Config, all []*string) {
 	if k := c.MachineConfig.MachineKubelet; k != nil {
 		all[0] = &k.KubeletImage
 	}

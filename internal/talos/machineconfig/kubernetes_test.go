@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestKubernetesIsNeverTurnedBack(t *testing.T) {
+func TestKubernetesIsNeverDowngraded(t *testing.T) {
 	older := render(t, func(in *Input) { in.KubernetesVersion = "v1.34.2" })
 	newer := render(t, func(in *Input) { in.KubernetesVersion = "v1.36.0" })
 	halfWay := []byte(strings.Replace(string(older), "kube-apiserver:v1.34.2", "kube-apiserver:v1.36.0", 1))
@@ -46,7 +46,7 @@ func TestKubernetesIsNeverTurnedBack(t *testing.T) {
 	}
 }
 
-func TestKubernetesGoesOneMinorAtATime(t *testing.T) {
+func TestKubernetesUpgradesOneMinorAtATime(t *testing.T) {
 	running := render(t, func(in *Input) { in.KubernetesVersion = "v1.33.2" })
 	_, err := Render(testInput(t, func(in *Input) { in.Running = running }))
 	var fe *FieldError

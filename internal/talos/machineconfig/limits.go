@@ -180,8 +180,8 @@ func (m *meter) measureOperations(all []operation) error {
 	}
 	kinds := map[string]int{}
 	for _, o := range all {
-		kinds[text(o, "op")]++
-		if err := m.measureValue(o["value"], strings.Count(text(o, "path"), "/")); err != nil {
+		kinds[stringAt(o, "op")]++
+		if err := m.measureValue(o["value"], strings.Count(stringAt(o, "path"), "/")); err != nil {
 			return err
 		}
 	}

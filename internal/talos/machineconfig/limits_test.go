@@ -152,7 +152,7 @@ func FuzzPatch(f *testing.F) {
 		RedactPatch(data)
 		rendered, err := Render(testInput(t, func(in *Input) { in.Patches = patches(string(data)) }))
 		if err == nil {
-			_, err = parse(rendered)
+			_, err = parseDocuments(rendered)
 		}
 		if pe := (*PatchError)(nil); err != nil && !errors.As(err, &pe) {
 			t.Errorf("patch %q: %v", data, err)
@@ -160,8 +160,8 @@ func FuzzPatch(f *testing.F) {
 	})
 }
 
-// TestAliasesThatAreFine: people do use them.
-func TestAliasesThatAreFine(t *testing.T) {
+// TestHarmlessYAMLAliasesAreAccepted: people do use them.
+func TestHarmlessYAMLAliasesAreAccepted(t *testing.T) {
 	got := values(t, render(t, func(in *Input) {
 		in.Patches = patches("machine:\n  sysctls: &all\n    vm.x: '1'\n  sysfs: *all\n")
 	}))

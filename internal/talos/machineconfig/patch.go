@@ -19,13 +19,13 @@ import (
 )
 
 // applyPatches applies the patches in order. Only the final configuration must be valid; intermediate results are not validated.
-func (in *Input) patch(c coreconfig.Provider) (coreconfig.Provider, error) {
+func (in *Input) applyPatches(c coreconfig.Provider) (coreconfig.Provider, error) {
 	if err := checkSizes(in.Patches); err != nil {
 		return nil, err
 	}
 	original, total := c, meter{}
 	for _, p := range in.Patches {
-		loaded, err := load(p)
+		loaded, err := loadPatch(p)
 		if err != nil {
 			return nil, err
 		}
@@ -33,24 +33,24 @@ func (in *Input) patch(c coreconfig.Provider) (coreconfig.Provider, error) {
 			return nil, &PatchError{Name: p.Name, Problem: "together with the earlier patches of the machine, " + err.Error()}
 		}
 		if c, err = loaded.apply(c); err == nil {
-			err = cmp.Or(in.knows(c), in.keeps(c))
+			err = cmp.Or(in.checkKindsSupported(c), in.checkProtectedFields(c))
 		}
 		if err != nil {
-			return nil, &PatchError{Name: p.Name, Problem: problem(err, p.Data)}
+			return nil, &PatchError{Name: p.Name, Problem: describePatchError(err, p.Data)}
 		}
 	}
 	if err := validate(c); err != nil {
-		return nil, in.blame(original, err)
+		return nil, in.findInvalidPatch(original, err)
 	}
 	return c, nil
 }
 
 // findInvalidPatch returns an error that names the patch that made the configuration invalid, which is the last patch with a valid input.
 // It applies the patches again, because keeping every intermediate configuration would multiply the memory of each render.
-func (in *Input) blame(c coreconfig.Provider, invalid error) error {
+func (in *Input) findInvalidPatch(c coreconfig.Provider, invalid error) error {
 	culprit := 0
 	for i, p := range in.Patches[:len(in.Patches)-1] {
-		loaded, err := load(p)
+		loaded, err := loadPatch(p)
 		if err == nil {
 			c, err = loaded.apply(c)
 		}
@@ -65,7 +65,7 @@ func (in *Input) blame(c coreconfig.Provider, invalid error) error {
 	for _, p := range in.Patches {
 		contents = append(append(contents, "\n---\n"...), p.Data...)
 	}
-	why := problem(invalid, contents)
+	why := describePatchError(invalid, contents)
 	return &PatchError{Name: in.Patches[culprit].Name, Problem: "Talos rejects the patched configuration: " + why}
 }
 
@@ -78,7 +78,7 @@ type loadedPatch struct {
 }
 
 // loadPatch parses one patch. Its errors do not depend on the configuration.
-func load(p Patch) (loadedPatch, error) {
+func loadPatch(p Patch) (loadedPatch, error) {
 	var l loadedPatch
 	malformed := func(why string) (loadedPatch, error) {
 		return loadedPatch{}, &PatchError{Name: p.Name, Problem: why, Malformed: true}
@@ -91,7 +91,7 @@ func load(p Patch) (loadedPatch, error) {
 		return malformed(err.Error())
 	}
 	if l.patch, err = configpatcher.LoadPatch(p.Data); err != nil {
-		return malformed(problem(err, p.Data))
+		return malformed(describePatchError(err, p.Data))
 	}
 	if _, ok := l.patch.(configpatcher.StrategicMergePatch); ok {
 		return l, nil
@@ -120,7 +120,7 @@ type limitError struct{ error }
 type operationsError struct{ error }
 
 // operationsHint is appended to the text of an operationsError.
-const wayOut = ". A JSON 6902 patch can only change the v1alpha1 document, which has the machine and cluster sections. For other " +
+const operationsHint = ". A JSON 6902 patch can only change the v1alpha1 document, which has the machine and cluster sections. For other " +
 	"documents, use a strategic merge patch"
 
 // applyOperations applies a JSON 6902 patch to the main document. Such a patch cannot select a document, so the Talos machinery module
@@ -130,7 +130,7 @@ const wayOut = ". A JSON 6902 patch can only change the v1alpha1 document, which
 func (l loadedPatch) applyOperations(c coreconfig.Provider) (coreconfig.Provider, error) {
 	out, from := configpatcher.WithConfig(container.NewV1Alpha1(c.RawV1Alpha1())), 0
 	for i, o := range l.operations {
-		kind := text(o, "op")
+		kind := stringAt(o, "op")
 		relocates := kind == "copy" || kind == "move"
 		if !relocates && i < len(l.operations)-1 {
 			continue
@@ -167,7 +167,7 @@ func (l loadedPatch) applyOperations(c coreconfig.Provider) (coreconfig.Provider
 }
 
 // checkWorkerSecrets returns an error if a worker's configuration contains a secret that only control plane nodes may have.
-func (in *Input) withholds(all []document) error {
+func (in *Input) checkWorkerSecrets(all []document) error {
 	if in.Role != RoleWorker {
 		return nil
 	}
@@ -177,7 +177,7 @@ func (in *Input) withholds(all []document) error {
 		forms = append(forms, strings.TrimSpace(secret), base64.StdEncoding.EncodeToString([]byte(secret)))
 	}
 	var found error
-	leaves(bodies(all), nil, func(at path, v any) {
+	walkLeaves(documentTree(all), nil, func(at path, v any) {
 		s, _ := v.(string)
 		for _, form := range forms {
 			if strings.Contains(s, form) {
@@ -198,19 +198,19 @@ const maxProblem = 16 << 10
 const maxKeyNames = 32
 
 // describePatchError describes a patch error without the values that the patch sets, because they may come from a Secret.
-func problem(err error, data []byte) string {
+func describePatchError(err error, data []byte) string {
 	if le := (*limitError)(nil); errors.As(err, &le) {
 		return le.Error()
 	}
 	var oe *operationsError
 	if errors.As(err, &oe) {
-		return problem(oe.error, data) + wayOut
+		return describePatchError(oe.error, data) + operationsHint
 	}
 	if _, keys, ok := strings.Cut(err.Error(), unknownKeys); ok {
 		return "Talos does not recognize " + keyNames(keys)
 	}
 	if !isYAML(data) {
-		return "it is not valid YAML or JSON" + where(err)
+		return "it is not valid YAML or JSON" + lineSuffix(err)
 	}
 	if len(err.Error()) > maxProblem {
 		return fmt.Sprintf("the error is longer than %d KiB and is not shown", maxProblem>>10)
@@ -221,7 +221,7 @@ func problem(err error, data []byte) string {
 // keyNames lists the keys in YAML text, without their values.
 func keyNames(s string) string {
 	var names []string
-	for _, tree := range anyDocuments([]byte(s)) {
+	for _, tree := range decodeValidDocuments([]byte(s)) {
 		names = appendKeys(names, tree, nil)
 	}
 	if len(names) == 0 {
@@ -239,13 +239,13 @@ func appendKeys(names []string, v any, at path) []string {
 		return append(names, at.String())
 	}
 	for _, k := range slices.Sorted(maps.Keys(m)) {
-		names = appendKeys(names, m[k], at.to(k))
+		names = appendKeys(names, m[k], at.child(k))
 	}
 	return names
 }
 
 // decodeValidDocuments decodes YAML documents up to the first error.
-func anyDocuments(data []byte) []any {
+func decodeValidDocuments(data []byte) []any {
 	var all []any
 	for d := yaml.NewDecoder(bytes.NewReader(data)); ; {
 		var tree any

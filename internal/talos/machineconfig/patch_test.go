@@ -44,7 +44,7 @@ func TestPatches(t *testing.T) {
 // sesame is a secret that patches below set in many ways. No error may show it or a piece of it.
 const sesame = "open-sesame-0123456789"
 
-func TestPatchesThatCannotBeUsed(t *testing.T) {
+func TestInvalidPatches(t *testing.T) {
 	good := "machine:\n  sysctls:\n    vm.x: '1'\n"
 	for _, tc := range []struct {
 		reason string
@@ -120,7 +120,7 @@ func TestPatchesThatCannotBeUsed(t *testing.T) {
 	}
 }
 
-func TestTheRightPatchIsBlamed(t *testing.T) {
+func TestErrorNamesInvalidPatch(t *testing.T) {
 	for i := range 3 {
 		all := []string{"machine:\n  sysctls:\n    vm.x: '1'\n", "machine:\n  sysctls:\n    vm.y: '1'\n", "machine:\n  sysctls:\n    vm.z: '1'\n"}
 		all[i] = "machine:\n  nodeLabels:\n    'not a label': x\n"

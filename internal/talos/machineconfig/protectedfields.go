@@ -14,7 +14,7 @@ import (
 )
 
 // A protectedField is a field that a patch must not change.
-type fixedField struct {
+type protectedField struct {
 	// name is the path of the field in the main document. document is the kind of the separate document that holds the field in newer
 	// layouts.
 	name, document string
@@ -25,7 +25,7 @@ type fixedField struct {
 
 // checkProtectedFields returns an error if a patch changed a value that comes from the spec or from the cluster secrets. After such a
 // change, the provider would misidentify the machine or lose access to it.
-func (in *Input) keeps(c coreconfig.Provider) error {
+func (in *Input) checkProtectedFields(c coreconfig.Provider) error {
 	main := c.RawV1Alpha1()
 	if main == nil || main.MachineConfig == nil || main.ClusterConfig == nil {
 		return errors.New("it removes the machine or cluster section from the configuration")
@@ -34,12 +34,12 @@ func (in *Input) keeps(c coreconfig.Provider) error {
 	if err != nil {
 		return err
 	}
-	all, err := parse(data)
+	all, err := parseDocuments(data)
 	if err != nil {
 		return err
 	}
-	s, is := in.Bundle.current(), identityOf(all, find(all, mainDocument))
-	fixed := []fixedField{
+	s, is := in.Bundle.currentSecrets(), identityOf(all, findDocument(all, mainDocument))
+	fixed := []protectedField{
 		{name: "machine.type", instead: "role", changed: is.Role != in.Role},
 		{name: "the hostname", instead: "hostname", changed: is.Hostname != in.Hostname},
 		{name: "machine.token", changed: main.MachineConfig.MachineToken != s.TrustdInfo.Token},
@@ -47,27 +47,27 @@ func (in *Input) keeps(c coreconfig.Provider) error {
 		{name: "cluster.id", document: cluster.DiscoveryIdentityKind, changed: is.ClusterID != s.Cluster.ID},
 		{name: "cluster.secret", document: cluster.DiscoveryIdentityKind, changed: secretOf(c) != s.Cluster.Secret},
 		{name: "cluster.token", changed: main.ClusterConfig.BootstrapToken != s.Secrets.BootstrapToken},
-		{name: "cluster.ca", document: k8s.KubeAPIServerCAConfig, changed: !trusts(c, s.Certs.K8s.Crt)},
+		{name: "cluster.ca", document: k8s.KubeAPIServerCAConfig, changed: !hasKubernetesCA(c, s.Certs.K8s.Crt)},
 		{
 			name: "cluster.controlPlane.endpoint", document: k8s.KubeClusterConfig, instead: "endpoint",
-			changed: endpointOf(c) != asTalosWrites(in.Endpoint),
+			changed: endpointOf(c) != normalizeEndpoint(in.Endpoint),
 		},
 	}
 	if in.Role == RoleControlPlane {
-		fixed = append(fixed, in.fixedOfControlPlanes(c)...)
+		fixed = append(fixed, in.controlPlaneProtectedFields(c)...)
 	}
 	for _, f := range fixed {
 		if f.changed {
 			return f.error(all)
 		}
 	}
-	return in.withholds(all)
+	return in.checkWorkerSecrets(all)
 }
 
 // error returns an error that names the field according to the layout of the configuration.
-func (f fixedField) error(all []document) error {
+func (f protectedField) error(all []document) error {
 	name := f.name
-	if f.document != "" && find(all, f.document) != nil {
+	if f.document != "" && findDocument(all, f.document) != nil {
 		name = f.document
 	}
 	if f.instead != "" {
@@ -77,14 +77,14 @@ func (f fixedField) error(all []document) error {
 }
 
 // controlPlaneProtectedFields returns the protected keys that only control plane nodes have.
-func (in *Input) fixedOfControlPlanes(c coreconfig.Provider) []fixedField {
+func (in *Input) controlPlaneProtectedFields(c coreconfig.Provider) []protectedField {
 	s, main := in.Bundle.secrets, c.RawV1Alpha1().ClusterConfig
 	aggregator, account := c.K8sAggregatorCAConfig(), c.K8sServiceAccountConfig()
-	return []fixedField{
-		{name: "cluster.etcd.ca", changed: main.EtcdConfig == nil || !same(main.EtcdConfig.RootCA, s.Certs.Etcd)},
+	return []protectedField{
+		{name: "cluster.etcd.ca", changed: main.EtcdConfig == nil || !isSameKeyPair(main.EtcdConfig.RootCA, s.Certs.Etcd)},
 		{
 			name: "cluster.aggregatorCA", document: k8s.KubeAggregatorCAConfig,
-			changed: aggregator == nil || !same(aggregator.IssuingCA(), s.Certs.K8sAggregator),
+			changed: aggregator == nil || !isSameKeyPair(aggregator.IssuingCA(), s.Certs.K8sAggregator),
 		},
 		{
 			name: "cluster.serviceAccount", document: k8s.KubeServiceAccountConfig,
@@ -92,7 +92,7 @@ func (in *Input) fixedOfControlPlanes(c coreconfig.Provider) []fixedField {
 		},
 		{
 			name: "cluster.secretboxEncryptionSecret", document: k8s.KubeEtcdEncryptionConfig,
-			changed: !encrypts(c, s.Secrets.SecretboxEncryptionSecret),
+			changed: !hasEncryptionSecret(c, s.Secrets.SecretboxEncryptionSecret),
 		},
 	}
 }
@@ -106,7 +106,7 @@ func secretOf(c config.Config) string {
 }
 
 // hasKubernetesCA reports whether ca is the first accepted CA of the Kubernetes API.
-func trusts(c config.Config, ca []byte) bool {
+func hasKubernetesCA(c config.Config, ca []byte) bool {
 	roots := c.K8sAPIServerCAConfig()
 	return roots != nil && len(roots.AcceptedCAs()) > 0 && bytes.Equal(roots.AcceptedCAs()[0].Crt, ca)
 }
@@ -120,7 +120,7 @@ func endpointOf(c config.Config) string {
 }
 
 // normalizeEndpoint formats an endpoint as Talos does, which can differ from the user's spelling.
-func asTalosWrites(endpoint string) string {
+func normalizeEndpoint(endpoint string) string {
 	if u, err := url.Parse(endpoint); err == nil {
 		return u.String()
 	}
@@ -128,17 +128,17 @@ func asTalosWrites(endpoint string) string {
 }
 
 // hasEncryptionSecret reports whether the API server can still decrypt data that was encrypted with the given secret.
-func encrypts(c config.Config, secret string) bool {
+func hasEncryptionSecret(c config.Config, secret string) bool {
 	own := c.K8sEtcdEncryptionConfig()
 	if own == nil {
 		return c.Cluster().SecretboxEncryptionSecret() == secret
 	}
 	found := false
-	leaves(plain(own.EtcdEncryptionConfig()), nil, func(_ path, v any) { found = found || v == secret })
+	walkLeaves(normalizeTree(own.EtcdEncryptionConfig()), nil, func(_ path, v any) { found = found || v == secret })
 	return found
 }
 
 // isSameKeyPair reports whether a certificate and key in the configuration equal those in the cluster PKI.
-func same(a, b *x509.PEMEncodedCertificateAndKey) bool {
+func isSameKeyPair(a, b *x509.PEMEncodedCertificateAndKey) bool {
 	return a != nil && bytes.Equal(a.Crt, b.Crt) && bytes.Equal(a.Key, b.Key)
 }

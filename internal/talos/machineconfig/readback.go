@@ -40,11 +40,11 @@ func ReadBack(config []byte) (Input, error) {
 	if err != nil {
 		return Input{}, errUnreadable
 	}
-	all, err := parse(config)
+	all, err := parseDocuments(config)
 	if err != nil {
 		return Input{}, fmt.Errorf("cannot read the machine configuration: %w", err)
 	}
-	main := find(all, mainDocument)
+	main := findDocument(all, mainDocument)
 	is := identityOf(all, main)
 	in := Input{Role: is.Role, Hostname: is.Hostname, Endpoint: endpointOf(c), Running: config}
 	if in.Role != RoleWorker {
@@ -54,22 +54,22 @@ func ReadBack(config []byte) (Input, error) {
 		in.ClusterName = k.ClusterName()
 	}
 	if n := c.K8sNetworkConfig(); n != nil {
-		in.Network = Network{PodCIDRs: texts(n.PodCIDRs()), ServiceCIDRs: texts(n.ServiceCIDRs()), DNSDomain: n.DNSDomain()}
+		in.Network = Network{PodCIDRs: prefixStrings(n.PodCIDRs()), ServiceCIDRs: prefixStrings(n.ServiceCIDRs()), DNSDomain: n.DNSDomain()}
 	}
 	if m := c.Machine(); m != nil {
 		in.CertSANs = m.Security().CertSANs()
 	}
-	if in.Network.CNI = text(main, "cluster", "network", "cni", "name"); in.Network.CNI != "none" && in.Network.CNI != "flannel" {
+	if in.Network.CNI = stringAt(main, "cluster", "network", "cni", "name"); in.Network.CNI != "none" && in.Network.CNI != "flannel" {
 		in.Network.CNI = "" // Any other CNI is expressed as a patch.
 	}
-	if find(all, "KubeNetworkConfig") != nil && c.K8sFlannelCNIConfig() == nil {
+	if findDocument(all, "KubeNetworkConfig") != nil && c.K8sFlannelCNIConfig() == nil {
 		in.Network.CNI = "none"
 	}
 	in.readInstallation(all, main)
 	return in, nil
 }
 
-func texts(prefixes []netip.Prefix) []string {
+func prefixStrings(prefixes []netip.Prefix) []string {
 	var all []string
 	for _, p := range prefixes {
 		all = append(all, p.String())
@@ -82,16 +82,16 @@ var diskPath = regexp.MustCompile(`^(?:disk\.dev_path == "([^"]+)"|"([^"]+)" in 
 
 // readInstallation reads the installer image and, if the configuration specifies one, the install disk.
 func (in *Input) readInstallation(all []document, main map[string]any) {
-	own := find(all, runtime.UnattendedInstallConfigKind)
-	in.InstallImage = cmp.Or(text(main, "machine", "install", "image"), text(own, "installer", "image"))
-	in.InstallDisk = text(main, "machine", "install", "disk")
-	if at := diskPath.FindStringSubmatch(text(own, "provisioning", "diskSelector", "match")); at != nil {
+	own := findDocument(all, runtime.UnattendedInstallConfigKind)
+	in.InstallImage = cmp.Or(stringAt(main, "machine", "install", "image"), stringAt(own, "installer", "image"))
+	in.InstallDisk = stringAt(main, "machine", "install", "disk")
+	if at := diskPath.FindStringSubmatch(stringAt(own, "provisioning", "diskSelector", "match")); at != nil {
 		in.InstallDisk = cmp.Or(at[1], at[2])
 	}
-	if s, ok := branch(main, "machine", "install", "diskSelector"); ok {
+	if s, ok := mapAt(main, "machine", "install", "diskSelector"); ok {
 		selector := DiskSelector{
-			Size: text(s, "size"), Model: text(s, "model"), Serial: text(s, "serial"), WWID: text(s, "wwid"),
-			BusPath: text(s, "busPath"), Type: text(s, "type"),
+			Size: stringAt(s, "size"), Model: stringAt(s, "model"), Serial: stringAt(s, "serial"), WWID: stringAt(s, "wwid"),
+			BusPath: stringAt(s, "busPath"), Type: stringAt(s, "type"),
 		}
 		if selector != (DiskSelector{}) {
 			in.InstallDisk, in.InstallDiskSelector = "", &selector

@@ -3,17 +3,17 @@ package machineconfig
 import "slices"
 
 // A Tristate is a boolean that can be unknown. The zero value is neither Yes nor No, and is printed as unknown.
-type Answer int
+type Tristate int
 
 // These are the values of a Tristate.
 const (
-	Yes Answer = 1 + iota
+	Yes Tristate = 1 + iota
 	No
 	Unknown
 )
 
 // String returns yes, no or unknown.
-func (a Answer) String() string {
+func (a Tristate) String() string {
 	switch a {
 	case Yes:
 		return "yes"
@@ -60,16 +60,16 @@ var (
 var rebootDocuments = []path{{"SecurityProfileConfig"}, {"VolumeConfig/EPHEMERAL", "mount"}}
 
 // needsReboot reports whether changing the configuration from have to want requires a reboot.
-func needsReboot(have, want []document) Answer {
-	if find(have, mainDocument) == nil || find(want, mainDocument) == nil {
+func needsReboot(have, want []document) Tristate {
+	if findDocument(have, mainDocument) == nil || findDocument(want, mainDocument) == nil {
 		return Unknown
 	}
 	if changesVolumeKeys(have, want) {
 		return Yes
 	}
 	result := No
-	differences(bodies(have), bodies(want), nil, func(at path, _, _ any) {
-		switch partOf(at) {
+	walkDifferences(documentTree(have), documentTree(want), nil, func(at path, _, _ any) {
+		switch pathNeedsReboot(at) {
 		case Yes:
 			result = Yes
 		case Unknown:
@@ -83,9 +83,9 @@ func needsReboot(have, want []document) Answer {
 }
 
 // pathNeedsReboot reports whether changing the value at a configuration path requires a reboot.
-func partOf(at path) Answer {
+func pathNeedsReboot(at path) Tristate {
 	if at[0] == mainDocument {
-		return section(at[1:])
+		return mainPathNeedsReboot(at[1:])
 	}
 	if slices.ContainsFunc(rebootDocuments, func(p path) bool { return len(at) >= len(p) && slices.Equal(at[:len(p)], p) }) {
 		return Yes
@@ -94,21 +94,21 @@ func partOf(at path) Answer {
 }
 
 // mainPathNeedsReboot reports whether changing the value at a path in the main document requires a reboot.
-func section(at path) Answer {
+func mainPathNeedsReboot(at path) Tristate {
 	switch {
 	case at[0] == "cluster" && len(at) > 1 && at[1] == "etcd":
 		return Yes // Talos accepts the change immediately, but etcd uses it only after the next boot.
 	case at[0] != "machine":
-		return listed(at[0], immediateTop, rebootTop)
+		return keyNeedsReboot(at[0], immediateTop, rebootTop)
 	case len(at) > 2 && at[1] == "features":
-		return listed(at[2], immediateFeatures, rebootFeatures)
+		return keyNeedsReboot(at[2], immediateFeatures, rebootFeatures)
 	case len(at) > 1:
-		return listed(at[1], immediateMachine, rebootMachine)
+		return keyNeedsReboot(at[1], immediateMachine, rebootMachine)
 	}
 	return Unknown
 }
 
-func listed(key string, immediate, reboot []string) Answer {
+func keyNeedsReboot(key string, immediate, reboot []string) Tristate {
 	switch {
 	case slices.Contains(immediate, key):
 		return No
@@ -119,7 +119,7 @@ func listed(key string, immediate, reboot []string) Answer {
 }
 
 // componentPaths maps each Kubernetes component to its settings in the main document and in separate documents.
-var parts = map[string][]path{
+var componentPaths = map[string][]path{
 	"API server": {
 		{mainDocument, "cluster", "apiServer"}, {"KubeAPIServerConfig"}, {"KubeAdmissionControlConfig"}, {"KubeAuditPolicyConfig"},
 		{"KubeAuthenticationConfig"}, {"KubeAuthorizerConfig"}, {"KubeEtcdEncryptionConfig"},
@@ -130,8 +130,8 @@ var parts = map[string][]path{
 }
 
 // restartedComponent returns the Kubernetes component that restarts when the value at a path changes, or an empty string.
-func restarts(at path) string {
-	for part, places := range parts {
+func restartedComponent(at path) string {
+	for part, places := range componentPaths {
 		if slices.ContainsFunc(places, func(p path) bool { return len(at) >= len(p) && slices.Equal(at[:len(p)], p) }) {
 			return part
 		}

@@ -35,7 +35,7 @@ const registries = "registries"
 func isSecret(at path, v any) bool {
 	for i, step := range at {
 		step = strings.ToLower(step)
-		if step == "key" || redact.Named(step) {
+		if step == "key" || redact.IsSecretField(step) {
 			return true
 		}
 		if slices.Contains(opaque, step) && (i == 0 || !strings.EqualFold(at[i-1], registries)) {
@@ -43,11 +43,11 @@ func isSecret(at path, v any) bool {
 		}
 	}
 	s, ok := v.(string)
-	return ok && looksSecret(s)
+	return ok && hasSecretContent(s)
 }
 
 // hasSecretContent reports whether a string is a private key or a URL that may contain credentials.
-func looksSecret(s string) bool {
+func hasSecretContent(s string) bool {
 	if decoded, err := base64.StdEncoding.DecodeString(s); err == nil && strings.Contains(string(decoded), "-----BEGIN") {
 		s = string(decoded)
 	}
@@ -62,7 +62,7 @@ func looksSecret(s string) bool {
 func secretsIn(trees ...any) []string {
 	var all []string
 	for _, tree := range trees {
-		leaves(tree, nil, func(at path, v any) {
+		walkLeaves(tree, nil, func(at path, v any) {
 			if s, ok := v.(string); ok && isSecret(at, v) && len(s) >= minSecret {
 				all = append(all, s)
 			}
@@ -82,7 +82,7 @@ func longestFirst(all []string) []string {
 }
 
 // redactStrings replaces every occurrence of the given strings, in plain or quoted form.
-func scrub(s string, texts []string) string {
+func redactStrings(s string, texts []string) string {
 	for _, t := range texts {
 		s = strings.ReplaceAll(s, t, hidden)
 		quoted := fmt.Sprintf("%q", t)
@@ -92,7 +92,7 @@ func scrub(s string, texts []string) string {
 }
 
 // formatValue formats a value for display, and hides it if it may be secret.
-func show(at path, v any) string {
+func formatValue(at path, v any) string {
 	switch s, isText := v.(string); {
 	case isSecret(at, v):
 		return hidden
@@ -106,18 +106,18 @@ func show(at path, v any) string {
 }
 
 // identifierFields lists the patch fields whose values are identifiers and are safe to display.
-var named = []string{"apiVersion", "kind", "name", "op", "path", "from", "$patch", "type"}
+var identifierFields = []string{"apiVersion", "kind", "name", "op", "path", "from", "$patch", "type"}
 
 // contentsOf returns every string value that a patch sets, longest first.
 func contentsOf(data []byte) []string {
 	var all []string
 	visit := func(at path, v any) {
-		if s, ok := v.(string); ok && len(s) > 3 && !slices.Contains(named, at[len(at)-1]) {
+		if s, ok := v.(string); ok && len(s) > 3 && !slices.Contains(identifierFields, at[len(at)-1]) {
 			all = append(all, s, strings.TrimSpace(s))
 		}
 	}
-	for _, tree := range anyDocuments(data) {
-		leaves(plain(tree), path{"patch"}, visit)
+	for _, tree := range decodeValidDocuments(data) {
+		walkLeaves(normalizeTree(tree), path{"patch"}, visit)
 	}
 	return longestFirst(all)
 }
@@ -126,7 +126,7 @@ var quotedByYAML = regexp.MustCompile("`[^`]*`")
 
 // hideContents redacts the values that a patch sets, and quoted fragments of them, from a message about the patch.
 func hideContents(s string, data []byte) string {
-	return scrub(quotedByYAML.ReplaceAllString(s, hidden), contentsOf(data))
+	return redactStrings(quotedByYAML.ReplaceAllString(s, hidden), contentsOf(data))
 }
 
 // RedactPatch returns a patch with its structure intact and its values hidden. It also returns the values that may be secret, so that the
@@ -136,12 +136,12 @@ func RedactPatch(data []byte) (shown string, secrets []string) {
 		return hidden, nil
 	}
 	var trees []any
-	for _, tree := range anyDocuments(data) {
-		tree = plain(tree)
+	for _, tree := range decodeValidDocuments(data) {
+		tree = normalizeTree(tree)
 		trees = append(trees, withoutValues(tree, ""))
-		leaves(tree, path{"patch"}, func(at path, v any) {
+		walkLeaves(tree, path{"patch"}, func(at path, v any) {
 			s, ok := v.(string)
-			if ok && len(s) >= minSecret && !slices.Contains(named, at[len(at)-1]) && isSecret(append(targetOf(tree, at), at...), v) {
+			if ok && len(s) >= minSecret && !slices.Contains(identifierFields, at[len(at)-1]) && isSecret(append(targetOf(tree, at), at...), v) {
 				secrets = append(secrets, s)
 			}
 		})
@@ -164,8 +164,8 @@ func RedactPatch(data []byte) (shown string, secrets []string) {
 func targetOf(tree any, at path) path {
 	operations, _ := tree.([]any)
 	for i, o := range operations {
-		if operation, ok := o.(map[string]any); ok && len(at) > 1 && at[1] == index(i) {
-			return strings.Split(text(operation, "path"), "/")
+		if operation, ok := o.(map[string]any); ok && len(at) > 1 && at[1] == indexStep(i) {
+			return strings.Split(stringAt(operation, "path"), "/")
 		}
 	}
 	return nil
@@ -187,7 +187,7 @@ func withoutValues(v any, field string) any {
 		}
 		return all
 	}
-	if slices.Contains(named, field) {
+	if slices.Contains(identifierFields, field) {
 		return v
 	}
 	return hidden

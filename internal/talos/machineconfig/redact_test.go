@@ -199,7 +199,7 @@ func fill(places, secret string) []byte {
 // exposed returns which of the secrets, or their encodings, are in a text.
 func exposed(s string, secrets ...string) (found []string) {
 	for _, secret := range secrets {
-		for _, form := range []string{secret, inBase64([]byte(secret)), strings.TrimSpace(secret)} {
+		for _, form := range []string{secret, encodeBase64([]byte(secret)), strings.TrimSpace(secret)} {
 			if strings.Contains(s, form) {
 				found = append(found, form)
 			}
@@ -217,17 +217,17 @@ func exposed(s string, secrets ...string) (found []string) {
 func wholeDiff(t *testing.T, desired, actual []byte) string {
 	t.Helper()
 	known := normalize(&desired, &actual)
-	want, err := parse(desired)
+	want, err := parseDocuments(desired)
 	if err != nil {
 		t.Fatal(err)
 	}
-	have, err := parse(actual)
+	have, err := parseDocuments(actual)
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := diff{known: known, secrets: secretsIn(bodies(want), bodies(have))}
+	d := diff{known: known, secrets: secretsIn(documentTree(want), documentTree(have))}
 	var lines []string
-	differences(bodies(have), bodies(want), nil, func(at path, a, b any) { lines = append(lines, d.line(at, a, b)) })
+	walkDifferences(documentTree(have), documentTree(want), nil, func(at path, a, b any) { lines = append(lines, d.line(at, a, b)) })
 	return strings.Join(lines, "\n")
 }
 
@@ -271,8 +271,8 @@ func TestDiffShowsNoSecretOfPatches(t *testing.T) {
 	for reason, pair := range map[string][2][]byte{"changed": {now, old}, "added": {now, []byte("machine: {type: worker}\n")}, "removed": {[]byte("machine: {type: worker}\n"), old}} {
 		s := wholeDiff(t, pair[0], pair[1])
 		for line := range strings.Lines(s) {
-			if strings.Contains(line, "sesame") || strings.Contains(line, inBase64([]byte("new-sesame"))[:8]) ||
-				strings.Contains(line, inBase64([]byte("old-sesame"))[:8]) {
+			if strings.Contains(line, "sesame") || strings.Contains(line, encodeBase64([]byte("new-sesame"))[:8]) ||
+				strings.Contains(line, encodeBase64([]byte("old-sesame"))[:8]) {
 				t.Errorf("%s: %s", reason, line)
 			}
 		}
@@ -283,7 +283,7 @@ func TestDiffShowsNoSecretOfPatches(t *testing.T) {
 }
 
 // What the machinery itself takes for a secret must be one here, in every document.
-func TestMachineryKnowsNoFurtherSecret(t *testing.T) {
+func TestAllMachinerySecretsAreRedacted(t *testing.T) {
 	for _, data := range [][]byte{fill(secretPlaces, "new-sesame"), fill(documentPlaces, "new-sesame"), render(t, nil), render(t, func(in *Input) { in.Role = RoleWorker })} {
 		loaded, err := configloader.NewFromBytes(data)
 		if err != nil {
@@ -297,16 +297,16 @@ func TestMachineryKnowsNoFurtherSecret(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		a, err := parse(whole)
+		a, err := parseDocuments(whole)
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := parse(redacted)
+		b, err := parseDocuments(redacted)
 		if err != nil {
 			t.Fatal(err)
 		}
 		count := 0
-		differences(bodies(a), bodies(b), nil, func(at path, v, _ any) {
+		walkDifferences(documentTree(a), documentTree(b), nil, func(at path, v, _ any) {
 			count++
 			if !isSecret(at, v) {
 				t.Errorf("%s is a secret to Talos and not here", at)

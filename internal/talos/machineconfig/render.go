@@ -24,9 +24,9 @@ import (
 // *FieldError or *PatchError. No error contains a secret.
 func Render(in Input) ([]byte, error) {
 	if in.Bundle == nil {
-		return nil, bad("secrets bundle", "", "it is missing")
+		return nil, newFieldError("secrets bundle", "", "it is missing")
 	}
-	if err := cmp.Or(in.Check(), in.checkStep()); err != nil {
+	if err := cmp.Or(in.Check(), in.checkVersionStep()); err != nil {
 		return nil, err
 	}
 	generated, err := in.generate()
@@ -36,11 +36,11 @@ func Render(in Input) ([]byte, error) {
 	if err := validate(generated); err != nil {
 		return nil, fmt.Errorf("cannot render the configuration of %q: %w", in.Hostname, err)
 	}
-	patched, err := in.patch(generated)
+	patched, err := in.applyPatches(generated)
 	if err != nil {
 		return nil, err
 	}
-	if patched, err = in.keepNewer(patched); err != nil {
+	if patched, err = in.keepNewerImages(patched); err != nil {
 		return nil, err
 	}
 	return encode(patched)
@@ -49,7 +49,7 @@ func Render(in Input) ([]byte, error) {
 func encode(c coreconfig.Encoder) ([]byte, error) {
 	data, err := c.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
 	if err != nil {
-		return nil, fmt.Errorf("cannot encode a machine configuration%s", where(err))
+		return nil, fmt.Errorf("cannot encode a machine configuration%s", lineSuffix(err))
 	}
 	return data, nil
 }
@@ -61,7 +61,7 @@ func (in *Input) generate() (coreconfig.Provider, error) {
 		return nil, err
 	}
 	options := []generate.Option{
-		generate.WithSecretsBundle(in.Bundle.current()),
+		generate.WithSecretsBundle(in.Bundle.currentSecrets()),
 		generate.WithVersionContract(contract),
 		generate.WithInstallDisk(in.InstallDisk),
 		generate.WithInstallImage(in.InstallImage),
@@ -85,7 +85,7 @@ func (in *Input) generate() (coreconfig.Provider, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot render the configuration of %q: %w", in.Hostname, err)
 	}
-	if made, err = in.Bundle.accept(made); err != nil {
+	if made, err = in.Bundle.addAcceptedCA(made); err != nil {
 		return nil, fmt.Errorf("cannot render the configuration of %q: %w", in.Hostname, err)
 	}
 	return in.complete(made)
@@ -146,7 +146,7 @@ func (in *Input) complete(c coreconfig.Provider) (coreconfig.Provider, error) {
 func (in *Input) completeMain(c *v1alpha1.Config) ([]config.Document, error) {
 	m := c.MachineConfig
 	if m.MachineInstall == nil {
-		d, err := in.installation()
+		d, err := in.installDocument()
 		return []config.Document{d}, err
 	}
 	selector, err := in.diskSelector()
@@ -154,8 +154,8 @@ func (in *Input) completeMain(c *v1alpha1.Config) ([]config.Document, error) {
 		return nil, err
 	}
 	m.MachineInstall.InstallDiskSelector = selector
-	m.MachineNodeLabels = joined(m.MachineNodeLabels, in.NodeLabels)
-	m.MachineNodeAnnotations = joined(m.MachineNodeAnnotations, in.NodeAnnotations)
+	m.MachineNodeLabels = mergeMaps(m.MachineNodeLabels, in.NodeLabels)
+	m.MachineNodeAnnotations = mergeMaps(m.MachineNodeAnnotations, in.NodeAnnotations)
 	if taints := in.registerTaints(); taints != nil {
 		m.MachineKubelet.KubeletExtraConfig = meta.Unstructured{Object: map[string]any{"registerWithTaints": taints}}
 	}
@@ -208,7 +208,7 @@ func (in *Input) keepEndpoints(api *v1alpha1.APIServerConfig) {
 	api.ExtraCertSANs = in.withEarlierHosts(api.ExtraCertSANs)
 }
 
-func joined(a, b map[string]string) map[string]string {
+func mergeMaps(a, b map[string]string) map[string]string {
 	if len(a)+len(b) == 0 {
 		return nil
 	}

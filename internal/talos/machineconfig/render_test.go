@@ -13,16 +13,16 @@ import (
 // values reads a rendered configuration by its paths.
 func values(t *testing.T, data []byte) map[string]any {
 	t.Helper()
-	all, err := parse(data)
+	all, err := parseDocuments(data)
 	if err != nil {
 		t.Fatal(err)
 	}
 	got := map[string]any{}
-	leaves(bodies(all), nil, func(at path, v any) { got[strings.TrimPrefix(at.String(), mainDocument+".")] = v })
+	walkLeaves(documentTree(all), nil, func(at path, v any) { got[strings.TrimPrefix(at.String(), mainDocument+".")] = v })
 	return got
 }
 
-func TestRenderSetsWhatIsDeclared(t *testing.T) {
+func TestRenderMatchesSpec(t *testing.T) {
 	worker := func(in *Input) { in.Role, in.Hostname = RoleWorker, "w-1" }
 	for _, tc := range []struct {
 		reason string
@@ -144,7 +144,7 @@ func TestWorkerHasNoSecretOfControlPlanes(t *testing.T) {
 		t.Fatalf("secrets: %d of control planes, %d of all", len(controlPlane), len(everywhere))
 	}
 	has := func(data []byte, secret string) bool {
-		return bytes.Contains(data, []byte(inBase64([]byte(secret)))) || bytes.Contains(data, []byte(secret))
+		return bytes.Contains(data, []byte(encodeBase64([]byte(secret)))) || bytes.Contains(data, []byte(secret))
 	}
 	cp, w := render(t, nil), render(t, func(in *Input) { in.Role = RoleWorker })
 	for i, s := range controlPlane {
@@ -213,7 +213,7 @@ func TestRenderRefuses(t *testing.T) {
 	}
 }
 
-func TestRenderSaysWhatTalosWouldSay(t *testing.T) {
+func TestRenderReportsTalosValidationErrors(t *testing.T) {
 	_, err := Render(testInput(t, func(in *Input) { in.NodeLabels = map[string]string{"not a label": "x"} }))
 	if err == nil || !strings.Contains(err.Error(), "not a label") || strings.Contains(err.Error(), "\n") {
 		t.Errorf("error = %v", err)
@@ -265,7 +265,7 @@ func TestInstaller(t *testing.T) {
 	}
 }
 
-func TestInstallerFits(t *testing.T) {
+func TestInstallerCheckPlatform(t *testing.T) {
 	abc := strings.Repeat("abcd", 16)
 	for _, tc := range []struct {
 		image, platform string
@@ -278,7 +278,7 @@ func TestInstallerFits(t *testing.T) {
 		{"factory.talos.dev/metal-installer/" + abc + ":v1.14.1", "", false, ""},
 		{"registry.example.org/own/installer:v1.14.1", "nocloud", false, ""},
 	} {
-		err := Installer{Image: tc.image, Platform: tc.platform, SecureBoot: tc.secure}.Fits()
+		err := Installer{Image: tc.image, Platform: tc.platform, SecureBoot: tc.secure}.CheckPlatform()
 		if (err == nil) != (tc.want == "") || (err != nil && !strings.Contains(err.Error(), tc.want)) {
 			t.Errorf("%s on %s: %v, want %q", tc.image, tc.platform, err, tc.want)
 		}
@@ -289,7 +289,7 @@ func TestInstallerFits(t *testing.T) {
 func TestContract(t *testing.T) {
 	with := func(began, declared, runs string) []byte {
 		return render(t, func(in *Input) {
-			in.Bundle, in.TalosVersion, in.ContractVersion = in.Bundle.BeganWith(began), declared, runs
+			in.Bundle, in.TalosVersion, in.ContractVersion = in.Bundle.WithHistory(began), declared, runs
 			in.InstallImage = "installer.example.org/talos:v1"
 		})
 	}

@@ -14,12 +14,12 @@ import (
 )
 
 // A CAKind identifies a CA by the API whose server and client certificates it signs.
-type Authority string
+type CAKind string
 
 // These are the CAs that can be rotated.
 const (
-	AuthorityTalos      Authority = "Talos"
-	AuthorityKubernetes Authority = "Kubernetes"
+	TalosCA      CAKind = "Talos"
+	KubernetesCA CAKind = "Kubernetes"
 )
 
 // A RotationPhase specifies how machines use the new CA. A phase must not start until every machine has applied the previous one, because
@@ -38,7 +38,7 @@ const (
 
 // A Rotation holds the state of a CA rotation. Printing a Rotation does not reveal the key.
 type Rotation struct {
-	Of    Authority     `yaml:"of"`
+	Of    CAKind        `yaml:"of"`
 	Phase RotationPhase `yaml:"phase"`
 	// CA is the certificate and key of the new CA.
 	CA *cryptox509.PEMEncodedCertificateAndKey `yaml:"ca"`
@@ -79,10 +79,10 @@ func (r *Rotation) Marshal() ([]byte, error) {
 }
 
 // NewRotation generates a new CA for the cluster. No machine receives the CA before the rotation is stored.
-func (b *Bundle) NewRotation(of Authority) (*Rotation, error) {
+func (b *Bundle) NewRotation(of CAKind) (*Rotation, error) {
 	since := secrets.NewClock().Now().Add(-backdate)
 	ca, err := secrets.NewTalosCA(since)
-	if of == AuthorityKubernetes {
+	if of == KubernetesCA {
 		ca, err = secrets.NewKubernetesCA(since, config.TalosVersionCurrent) // The version contract only selects the default key type.
 	}
 	if err != nil {
@@ -95,19 +95,19 @@ func (b *Bundle) NewRotation(of Authority) (*Rotation, error) {
 //
 // A stored phase that is not verified is read as the previous phase, because the disks may not have that phase yet. Adjacent phases trust
 // each other, so machines that already run the stored phase keep working.
-func (b *Bundle) Rotating(data []byte) (*Bundle, error) {
+func (b *Bundle) WithRotation(data []byte) (*Bundle, error) {
 	if len(data) == 0 {
 		return b, nil
 	}
 	r := &Rotation{}
 	if err := yaml.Unmarshal(data, r); err != nil {
-		return nil, fmt.Errorf("cannot parse the stored CA rotation%s", where(err))
+		return nil, fmt.Errorf("cannot parse the stored CA rotation%s", lineSuffix(err))
 	}
 	if !slices.Contains([]RotationPhase{RotationAccept, RotationSwap, RotationDrop}, r.Phase) ||
-		!slices.Contains([]Authority{AuthorityTalos, AuthorityKubernetes}, r.Of) || r.CA == nil {
+		!slices.Contains([]CAKind{TalosCA, KubernetesCA}, r.Of) || r.CA == nil {
 		return nil, errors.New("the stored CA rotation has an unknown phase, or its CA is missing or of an unknown kind")
 	}
-	if err := checkAuthority(r.CA); err != nil {
+	if err := validateCA(r.CA); err != nil {
 		return nil, fmt.Errorf("cannot use the new CA of the %s API: %w", r.Of, err)
 	}
 	if r.IsUnverified() {
@@ -123,13 +123,13 @@ func (b *Bundle) Rotation() *Rotation { return b.rotation }
 
 // Rotated returns the bundle as it will be after the rotation, with only the new CA.
 func (b *Bundle) Rotated() *Bundle {
-	return &Bundle{secrets: b.with(b.rotation.Of, b.rotation.CA), contract: b.contract, endpoints: b.endpoints}
+	return &Bundle{secrets: b.withCA(b.rotation.Of, b.rotation.CA), contract: b.contract, endpoints: b.endpoints}
 }
 
 // withCA returns a copy of the secrets with one CA replaced.
-func (b *Bundle) with(of Authority, ca *cryptox509.PEMEncodedCertificateAndKey) *secrets.Bundle {
+func (b *Bundle) withCA(of CAKind, ca *cryptox509.PEMEncodedCertificateAndKey) *secrets.Bundle {
 	s, certs := *b.secrets, *b.secrets.Certs
-	if of == AuthorityKubernetes {
+	if of == KubernetesCA {
 		certs.K8s = ca
 	} else {
 		certs.OS = ca
@@ -139,53 +139,53 @@ func (b *Bundle) with(of Authority, ca *cryptox509.PEMEncodedCertificateAndKey) 
 }
 
 // oldCA returns the CA from before the rotation.
-func (b *Bundle) began(of Authority) *cryptox509.PEMEncodedCertificateAndKey {
-	if of == AuthorityKubernetes {
+func (b *Bundle) oldCA(of CAKind) *cryptox509.PEMEncodedCertificateAndKey {
+	if of == KubernetesCA {
 		return b.secrets.Certs.K8s
 	}
 	return b.secrets.Certs.OS
 }
 
 // issuingCA returns the CA that currently signs server and client certificates.
-func (b *Bundle) issuing(of Authority) *cryptox509.PEMEncodedCertificateAndKey {
+func (b *Bundle) issuingCA(of CAKind) *cryptox509.PEMEncodedCertificateAndKey {
 	if r := b.rotation; r != nil && r.Of == of && r.Phase != RotationAccept {
 		return r.CA
 	}
-	return b.began(of)
+	return b.oldCA(of)
 }
 
 // trustedCAs returns the PEM certificates of all CAs that may have signed a machine's certificate. Their order changes in the Swap phase,
 // so that callers that cache clients by CA also create a new client.
-func (b *Bundle) trusted(of Authority) []byte {
+func (b *Bundle) trustedCAs(of CAKind) []byte {
 	switch r := b.rotation; {
 	case r == nil || r.Of != of:
-		return b.began(of).Crt
+		return b.oldCA(of).Crt
 	case r.Phase == RotationAccept:
-		return slices.Concat(b.began(of).Crt, r.CA.Crt)
+		return slices.Concat(b.oldCA(of).Crt, r.CA.Crt)
 	default:
-		return slices.Concat(r.CA.Crt, b.began(of).Crt)
+		return slices.Concat(r.CA.Crt, b.oldCA(of).Crt)
 	}
 }
 
 // currentSecrets returns the secrets that machines use in the current rotation phase.
-func (b *Bundle) current() *secrets.Bundle {
+func (b *Bundle) currentSecrets() *secrets.Bundle {
 	if b.rotation == nil {
 		return b.secrets
 	}
-	return b.with(b.rotation.Of, b.issuing(b.rotation.Of))
+	return b.withCA(b.rotation.Of, b.issuingCA(b.rotation.Of))
 }
 
 // addAcceptedCA adds the non-issuing CA of a rotation to the accepted CAs of a configuration.
-func (b *Bundle) accept(c config.Provider) (config.Provider, error) {
+func (b *Bundle) addAcceptedCA(c config.Provider) (config.Provider, error) {
 	r := b.rotation
 	if r == nil || r.Phase == RotationDrop {
 		return c, nil
 	}
 	other := r.CA.Crt
 	if r.Phase == RotationSwap {
-		other = b.began(r.Of).Crt
+		other = b.oldCA(r.Of).Crt
 	}
-	if r.Of == AuthorityKubernetes {
+	if r.Of == KubernetesCA {
 		return rotatepatcher.K8sAddAcceptedCA(other)(c)
 	}
 	return c.PatchV1Alpha1(func(c *v1alpha1.Config) error {
@@ -196,19 +196,19 @@ func (b *Bundle) accept(c config.Provider) (config.Provider, error) {
 
 // ProbeBundles returns bundles for clients that test whether a machine has applied the current phase. Once it has, the machine accepts
 // the first client and rejects the second. The second bundle is nil except in the last phase.
-func (b *Bundle) Witnesses() (accepted, rejected *Bundle) {
+func (b *Bundle) ProbeBundles() (accepted, rejected *Bundle) {
 	switch b.rotation.Phase {
 	case RotationAccept:
-		return b.in(RotationSwap), nil
+		return b.withPhase(RotationSwap), nil
 	case RotationSwap:
 		return b.Rotated(), nil
 	case RotationDrop:
 	}
-	return b.Rotated(), b.in(RotationAccept)
+	return b.Rotated(), b.withPhase(RotationAccept)
 }
 
 // withPhase returns a copy of the bundle in a different rotation phase.
-func (b *Bundle) in(p RotationPhase) *Bundle {
+func (b *Bundle) withPhase(p RotationPhase) *Bundle {
 	other, r := *b, *b.rotation
 	r.Phase, other.rotation = p, &r
 	return &other

@@ -15,7 +15,7 @@ import (
 )
 
 // rotating are the secrets of the tests in a phase of a rotation.
-func rotating(t *testing.T, of Authority, phase RotationPhase) *Bundle {
+func rotating(t *testing.T, of CAKind, phase RotationPhase) *Bundle {
 	t.Helper()
 	r, err := testBundle(t).NewRotation(of)
 	if err != nil {
@@ -26,7 +26,7 @@ func rotating(t *testing.T, of Authority, phase RotationPhase) *Bundle {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := testBundle(t).Rotating(data)
+	b, err := testBundle(t).WithRotation(data)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,12 +38,12 @@ func rotating(t *testing.T, of Authority, phase RotationPhase) *Bundle {
 func authorities(t *testing.T, b *Bundle, role, contract string) (issues []byte, hasKey bool, accepts [][]byte) {
 	t.Helper()
 	c, err := configloader.NewFromBytes(render(t, func(in *Input) {
-		in.Bundle, in.Role, in.TalosVersion, in.ContractVersion = b.BeganWith(contract), role, contract, contract
+		in.Bundle, in.Role, in.TalosVersion, in.ContractVersion = b.WithHistory(contract), role, contract, contract
 	}))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b.Rotation().Of == AuthorityTalos {
+	if b.Rotation().Of == TalosCA {
 		m := c.RawV1Alpha1().MachineConfig
 		for _, ca := range m.MachineAcceptedCAs {
 			accepts = append(accepts, ca.Crt)
@@ -62,10 +62,10 @@ func TestRotation(t *testing.T) {
 	for phase, want := range map[RotationPhase]string{
 		RotationAccept: "old, accepts new", RotationSwap: "new, accepts old", RotationDrop: "new, accepts ",
 	} {
-		for _, of := range []Authority{AuthorityTalos, AuthorityKubernetes} {
+		for _, of := range []CAKind{TalosCA, KubernetesCA} {
 			b := rotating(t, of, phase)
 			name := func(crt []byte) string {
-				if bytes.Equal(crt, b.began(of).Crt) {
+				if bytes.Equal(crt, b.oldCA(of).Crt) {
 					return "old"
 				}
 				if bytes.Equal(crt, b.Rotation().CA.Crt) {
@@ -92,7 +92,7 @@ func TestRotation(t *testing.T) {
 				t.Fatal(err)
 			}
 			pool := x509.NewCertPool()
-			pool.AppendCertsFromPEM(b.issuing(of).Crt)
+			pool.AppendCertsFromPEM(b.issuingCA(of).Crt)
 			if _, err := client.Verify(x509.VerifyOptions{Roots: pool, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}); err != nil {
 				t.Errorf("%s of %s: the client is of another authority: %v", phase, of, err)
 			}
@@ -104,9 +104,9 @@ func TestRotation(t *testing.T) {
 }
 
 // clientOf an API: the authorities that it trusts, and its certificate.
-func clientOf(t *testing.T, b *Bundle, of Authority) (trusts, crt []byte) {
+func clientOf(t *testing.T, b *Bundle, of CAKind) (trusts, crt []byte) {
 	t.Helper()
-	if of == AuthorityTalos {
+	if of == TalosCA {
 		trusts, crt, _, err := b.TalosClient(adminRoles, time.Hour, time.Now())
 		if err != nil {
 			t.Fatal(err)
@@ -124,18 +124,18 @@ func clientOf(t *testing.T, b *Bundle, of Authority) (trusts, crt []byte) {
 	return c.CAData, c.CertData
 }
 
-// TestWitnesses: who asks a machine how far it is has the certificate that it accepts from then on, or not any more.
-func TestWitnesses(t *testing.T) {
+// TestProbeBundles: who asks a machine how far it is has the certificate that it accepts from then on, or not any more.
+func TestProbeBundles(t *testing.T) {
 	for phase, want := range map[RotationPhase]string{RotationAccept: "new of 2", RotationSwap: "new of 1", RotationDrop: "new of 1, old of 2"} {
-		b := rotating(t, AuthorityTalos, phase)
-		answered, refused := b.Witnesses()
+		b := rotating(t, TalosCA, phase)
+		answered, refused := b.ProbeBundles()
 		got := []string{}
 		for _, w := range []*Bundle{answered, refused} {
 			if w == nil {
 				continue
 			}
 			name := "old"
-			if bytes.Equal(w.issuing(AuthorityTalos).Crt, b.Rotation().CA.Crt) {
+			if bytes.Equal(w.issuingCA(TalosCA).Crt, b.Rotation().CA.Crt) {
 				name = "new"
 			}
 			got = append(got, fmt.Sprintf("%s of %d", name, bytes.Count(w.OSCA(), []byte("BEGIN CERTIFICATE"))))
@@ -147,7 +147,7 @@ func TestWitnesses(t *testing.T) {
 }
 
 func TestRotated(t *testing.T) {
-	b := rotating(t, AuthorityKubernetes, RotationDrop)
+	b := rotating(t, KubernetesCA, RotationDrop)
 	data, err := b.Rotated().Marshal()
 	if err != nil {
 		t.Fatal(err)
@@ -163,7 +163,7 @@ func TestRotated(t *testing.T) {
 		t.Errorf("it is printed as %s", text)
 	}
 	for _, data := range []string{"phase: [", "of: Talos\nphase: Sideways", "phase: Swap", "of: Talos\nphase: Swap\nca: {crt: '', key: ''}"} {
-		if _, err := testBundle(t).Rotating([]byte(data)); err == nil {
+		if _, err := testBundle(t).WithRotation([]byte(data)); err == nil {
 			t.Errorf("%q is taken", data)
 		}
 	}
@@ -171,15 +171,15 @@ func TestRotated(t *testing.T) {
 
 // TestPhaseOf renders each phase for each role and configuration format, and reads the phase back.
 func TestPhaseOf(t *testing.T) {
-	for _, of := range []Authority{AuthorityTalos, AuthorityKubernetes} {
+	for _, of := range []CAKind{TalosCA, KubernetesCA} {
 		b := rotating(t, of, RotationDrop)
 		for want, from := range map[RotationPhase]*Bundle{
-			"": testBundle(t), RotationAccept: b.in(RotationAccept), RotationSwap: b.in(RotationSwap), RotationDrop: b,
+			"": testBundle(t), RotationAccept: b.withPhase(RotationAccept), RotationSwap: b.withPhase(RotationSwap), RotationDrop: b,
 		} {
 			for _, role := range []string{RoleControlPlane, RoleWorker} {
 				for _, contract := range []string{"v1.13.9", "v1.14.1"} {
 					got, err := b.PhaseOf(render(t, func(in *Input) {
-						in.Bundle, in.Role, in.TalosVersion, in.ContractVersion = from.BeganWith(contract), role, contract, contract
+						in.Bundle, in.Role, in.TalosVersion, in.ContractVersion = from.WithHistory(contract), role, contract, contract
 					}))
 					if got != want || err != nil {
 						t.Errorf("%s CA, %s of Talos %s: PhaseOf(...) = %q, %v, want %q", of, role, contract, got, err, want)
@@ -187,7 +187,7 @@ func TestPhaseOf(t *testing.T) {
 				}
 			}
 		}
-		foreign := render(t, func(in *Input) { in.Bundle = rotating(t, of, RotationDrop).BeganWith("v1.13.9") })
+		foreign := render(t, func(in *Input) { in.Bundle = rotating(t, of, RotationDrop).WithHistory("v1.13.9") })
 		for name, data := range map[string][]byte{
 			"empty": nil, "invalid": []byte("["), "partial": []byte("version: v1alpha1"), "foreign": foreign,
 		} {
@@ -201,11 +201,11 @@ func TestPhaseOf(t *testing.T) {
 // TestUnverifiedPhases checks how a rotation is read that was stored without the field verified.
 func TestUnverifiedPhases(t *testing.T) {
 	for stored, want := range map[RotationPhase]string{RotationAccept: "Accept", RotationSwap: "Accept", RotationDrop: "Swap, unverified"} {
-		data, err := rotating(t, AuthorityTalos, stored).Rotation().Marshal()
+		data, err := rotating(t, TalosCA, stored).Rotation().Marshal()
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := testBundle(t).Rotating(bytes.Replace(data, []byte("verified: true\n"), nil, 1))
+		b, err := testBundle(t).WithRotation(bytes.Replace(data, []byte("verified: true\n"), nil, 1))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -221,7 +221,7 @@ func TestUnverifiedPhases(t *testing.T) {
 
 // TestCrossCertificate verifies a client certificate of the new CA against each CA alone, as the Talos API and the API server do.
 func TestCrossCertificate(t *testing.T) {
-	for _, of := range []Authority{AuthorityTalos, AuthorityKubernetes} {
+	for _, of := range []CAKind{TalosCA, KubernetesCA} {
 		b := rotating(t, of, RotationSwap)
 		cross, err := b.CrossCertificate(time.Hour, time.Now())
 		if err != nil {
@@ -237,9 +237,9 @@ func TestCrossCertificate(t *testing.T) {
 			root, intermediate []byte
 			want               bool
 		}{
-			"old CA":                           {root: b.began(of).Crt, intermediate: cross, want: true},
+			"old CA":                           {root: b.oldCA(of).Crt, intermediate: cross, want: true},
 			"new CA":                           {root: b.Rotation().CA.Crt, intermediate: cross, want: true},
-			"old CA without cross certificate": {root: b.began(of).Crt},
+			"old CA without cross certificate": {root: b.oldCA(of).Crt},
 		} {
 			o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), KeyUsages: client.ExtKeyUsage}
 			o.Roots.AppendCertsFromPEM(tc.root)

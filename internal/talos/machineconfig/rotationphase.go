@@ -24,7 +24,7 @@ func (b *Bundle) PhaseOf(data []byte) (RotationPhase, error) {
 			return bytes.Equal(bytes.TrimSpace(other.Crt), bytes.TrimSpace(ca.Crt))
 		})
 	}
-	switch oldCA, newCA := index(b.began(b.rotation.Of)), index(b.rotation.CA); {
+	switch oldCA, newCA := index(b.oldCA(b.rotation.Of)), index(b.rotation.CA); {
 	case oldCA == 0 && newCA < 0:
 		return "", nil
 	case oldCA == 0:
@@ -38,8 +38,8 @@ func (b *Bundle) PhaseOf(data []byte) (RotationPhase, error) {
 }
 
 // configuredCAs returns the CAs that a configuration trusts for an API, with the issuing CA first.
-func configuredCAs(c config.Provider, of Authority) []*cryptox509.PEMEncodedCertificate {
-	if of == AuthorityKubernetes {
+func configuredCAs(c config.Provider, of CAKind) []*cryptox509.PEMEncodedCertificate {
+	if of == KubernetesCA {
 		if roots := c.K8sAPIServerCAConfig(); roots != nil {
 			return roots.AcceptedCAs()
 		}

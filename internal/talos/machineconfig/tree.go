@@ -26,7 +26,7 @@ type document struct {
 }
 
 // parseDocuments parses the documents of a configuration. Errors never include their contents.
-func parse(data []byte) ([]document, error) {
+func parseDocuments(data []byte) ([]document, error) {
 	var all []document
 	seen := map[string]bool{}
 	for d := yaml.NewDecoder(bytes.NewReader(data)); ; {
@@ -34,12 +34,12 @@ func parse(data []byte) ([]document, error) {
 		if err := d.Decode(&raw); errors.Is(err, io.EOF) {
 			return all, nil
 		} else if err != nil {
-			return nil, fmt.Errorf("it is not valid YAML%s", where(err))
+			return nil, fmt.Errorf("it is not valid YAML%s", lineSuffix(err))
 		}
 		if raw == nil {
 			continue
 		}
-		body, ok := plain(raw).(map[string]any)
+		body, ok := normalizeTree(raw).(map[string]any)
 		if !ok {
 			return nil, errors.New("one of its documents is not a map")
 		}
@@ -53,18 +53,18 @@ func parse(data []byte) ([]document, error) {
 }
 
 func idOf(body map[string]any) string {
-	kind := text(body, "kind")
+	kind := stringAt(body, "kind")
 	if kind == "" {
 		return mainDocument
 	}
-	if name := text(body, "name"); name != "" {
+	if name := stringAt(body, "name"); name != "" {
 		return kind + "/" + name
 	}
 	return kind
 }
 
 // findDocument returns the body of the document with the given ID, or nil.
-func find(all []document, id string) map[string]any {
+func findDocument(all []document, id string) map[string]any {
 	i := slices.IndexFunc(all, func(d document) bool { return d.id == id })
 	if i < 0 {
 		return nil
@@ -73,7 +73,7 @@ func find(all []document, id string) map[string]any {
 }
 
 // stringAt returns the string at a path of keys, or an empty string if there is none.
-func text(body map[string]any, path ...string) string {
+func stringAt(body map[string]any, path ...string) string {
 	for _, key := range path[:len(path)-1] {
 		body, _ = body[key].(map[string]any)
 	}
@@ -82,7 +82,7 @@ func text(body map[string]any, path ...string) string {
 }
 
 // mapAt returns the map at a path, and reports whether it exists.
-func branch(body map[string]any, at ...string) (map[string]any, bool) {
+func mapAt(body map[string]any, at ...string) (map[string]any, bool) {
 	for _, step := range at {
 		next, ok := body[step].(map[string]any)
 		if !ok {
@@ -94,16 +94,16 @@ func branch(body map[string]any, at ...string) (map[string]any, bool) {
 }
 
 // normalizeTree converts all keys to strings and drops empty values, because Talos treats an empty map, an empty list and null as unset.
-func plain(v any) any {
+func normalizeTree(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
-		return plainMap(maps.All(v))
+		return normalizeMap(maps.All(v))
 	case map[any]any:
-		return plainMap(maps.All(v))
+		return normalizeMap(maps.All(v))
 	case []any:
 		var all []any
 		for _, e := range v {
-			all = append(all, plain(e))
+			all = append(all, normalizeTree(e))
 		}
 		if len(all) > 0 {
 			return all
@@ -116,11 +116,11 @@ func plain(v any) any {
 // emptyMap stands for an empty map whose presence has a meaning: `nodeID: {}` and `tpm: {}` select the type of an encryption key.
 type emptyMap struct{}
 
-func plainMap[K comparable](all func(func(K, any) bool)) any {
+func normalizeMap[K comparable](all func(func(K, any) bool)) any {
 	m := map[string]any{}
 	for k, v := range all {
 		key := fmt.Sprint(k)
-		if p := plain(v); p != nil {
+		if p := normalizeTree(v); p != nil {
 			m[key] = p
 		} else if _, isMap := v.(map[string]any); isMap && (key == "nodeID" || key == "tpm") {
 			m[key] = emptyMap{}
@@ -155,19 +155,19 @@ func (p path) String() string {
 	return b.String()
 }
 
-func (p path) to(step string) path { return append(slices.Clone(p), step) }
+func (p path) child(step string) path { return append(slices.Clone(p), step) }
 
 // walkLeaves calls visit for every scalar in v, in sorted order.
-func leaves(v any, at path, visit func(path, any)) {
+func walkLeaves(v any, at path, visit func(path, any)) {
 	switch v := v.(type) {
 	case nil:
 	case map[string]any:
 		for _, k := range slices.Sorted(maps.Keys(v)) {
-			leaves(v[k], at.to(k), visit)
+			walkLeaves(v[k], at.child(k), visit)
 		}
 	case []any:
 		for i, e := range v {
-			leaves(e, at.to(index(i)), visit)
+			walkLeaves(e, at.child(indexStep(i)), visit)
 		}
 	default:
 		visit(at, v)
@@ -175,18 +175,18 @@ func leaves(v any, at path, visit func(path, any)) {
 }
 
 // walkDifferences calls visit for every path at which a and b differ, in sorted order. A missing value is passed as nil.
-func differences(a, b any, at path, visit func(at path, a, b any)) {
-	if ma, mb, ok := both[map[string]any](a, b); ok {
+func walkDifferences(a, b any, at path, visit func(at path, a, b any)) {
+	if ma, mb, ok := castBoth[map[string]any](a, b); ok {
 		keys := slices.AppendSeq(slices.Collect(maps.Keys(ma)), maps.Keys(mb))
 		slices.Sort(keys)
 		for _, k := range slices.Compact(keys) {
-			differences(ma[k], mb[k], at.to(k), visit)
+			walkDifferences(ma[k], mb[k], at.child(k), visit)
 		}
 		return
 	}
-	if la, lb, ok := both[[]any](a, b); ok {
+	if la, lb, ok := castBoth[[]any](a, b); ok {
 		for i := range max(len(la), len(lb)) {
-			differences(element(la, i), element(lb, i), at.to(index(i)), visit)
+			walkDifferences(elementAt(la, i), elementAt(lb, i), at.child(indexStep(i)), visit)
 		}
 		return
 	}
@@ -196,12 +196,12 @@ func differences(a, b any, at path, visit func(at path, a, b any)) {
 		}
 		return
 	}
-	leaves(a, at, func(p path, v any) { visit(p, v, nil) })
-	leaves(b, at, func(p path, v any) { visit(p, nil, v) })
+	walkLeaves(a, at, func(p path, v any) { visit(p, v, nil) })
+	walkLeaves(b, at, func(p path, v any) { visit(p, nil, v) })
 }
 
 // castBoth converts two values to type T. It succeeds if both have that type, or if one has it and the other is nil.
-func both[T any](a, b any) (ta, tb T, ok bool) {
+func castBoth[T any](a, b any) (ta, tb T, ok bool) {
 	ta, isA := a.(T)
 	tb, isB := b.(T)
 	return ta, tb, (isA || a == nil) && (isB || b == nil) && (isA || isB)
@@ -215,11 +215,11 @@ func isScalar(v any) bool {
 	return true
 }
 
-func element(list []any, i int) any {
+func elementAt(list []any, i int) any {
 	if i < len(list) {
 		return list[i]
 	}
 	return nil
 }
 
-func index(i int) string { return "[" + strconv.Itoa(i) + "]" }
+func indexStep(i int) string { return "[" + strconv.Itoa(i) + "]" }

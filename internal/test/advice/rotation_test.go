@@ -27,7 +27,7 @@ func (a machineClients) TakenOn(_ context.Context, machine string) error {
 	if err != nil {
 		return err
 	}
-	if r := a.Bundle().Rotation(); r.Of == machineconfig.AuthorityTalos && phase != r.Phase {
+	if r := a.Bundle().Rotation(); r.Of == machineconfig.TalosCA && phase != r.Phase {
 		return errors.New("certificate signed by unknown authority")
 	}
 	return nil

@@ -302,7 +302,7 @@ func (a machineClients) Maintenance(address, fingerprint string) act.Configurer 
 }
 
 func (a machineClients) Look(ctx context.Context, mg *v1alpha1.TalosMachine) (survey.Observation, error) {
-	return a.survey.Look(ctx, mg, surveyAccess{a.access})
+	return a.survey.Observe(ctx, mg, surveyAccess{a.access})
 }
 
 func (a access) Drain() v1alpha1.MachineDrain { return a.Settings.Drain }

@@ -76,9 +76,9 @@ type want struct {
 	problem
 }
 
-// TestEachCheckIsSeenToFail lays files over the tree that break every check. What a check must say stands at the end of
+// TestEachCheckDetectsViolations lays files over the tree that break every check. What a check must say stands at the end of
 // the line where it must say it, and it must say nothing else.
-func TestEachCheckIsSeenToFail(t *testing.T) {
+func TestEachCheckDetectsViolations(t *testing.T) {
 	overlay := violations(t)
 	wants := map[string][]want{}
 	for file, text := range overlay {

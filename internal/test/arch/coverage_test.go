@@ -93,7 +93,7 @@ func uncovered(profiles []*cover.Profile) []string {
 	return out
 }
 
-func TestUncoveredPlacesAreFound(t *testing.T) {
+func TestUncoveredStatementsAreFound(t *testing.T) {
 	profiles, err := cover.ParseProfilesFromReader(strings.NewReader(`mode: set
 github.com/maesh/provider-ichor/internal/decide/b.go:10.2,12.3 2 0
 github.com/maesh/provider-ichor/internal/decide/b.go:10.2,12.3 2 1

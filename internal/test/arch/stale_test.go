@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestTablesDoNotRot adds to each table a row that nothing in the tree matches, and wants to be told so and nothing else.
-func TestTablesDoNotRot(t *testing.T) {
+// TestStaleTableRowsAreReported adds to each table a row that nothing in the tree matches, and wants to be told so and nothing else.
+func TestStaleTableRowsAreReported(t *testing.T) {
 	tr := asIs(t)
 	cases := map[string]struct {
 		problems []problem

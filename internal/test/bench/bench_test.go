@@ -30,7 +30,7 @@ func TestOptionsThatMeasureNothingAreRefused(t *testing.T) {
 	}
 }
 
-func TestCallsAreCountedByRoleAndPass(t *testing.T) {
+func TestCallsAreCountedByRoleAndReconcile(t *testing.T) {
 	call := func(machine, peer, method, detail string) lab.RPC {
 		return lab.RPC{Machine: machine, Peer: peer, Method: method, Detail: detail}
 	}
@@ -49,7 +49,7 @@ func TestCallsAreCountedByRoleAndPass(t *testing.T) {
 	}
 }
 
-func TestRequestsAreOfOurGroupOrEvents(t *testing.T) {
+func TestOnlyProviderAndEventRequestsAreCounted(t *testing.T) {
 	const text = `# TYPE apiserver_request_total counter
 apiserver_request_total{group="ichor.maesh.dev",resource="talosmachines",verb="GET",code="200"} 1
 apiserver_request_total{group="ichor.maesh.dev",resource="talosmachines",verb="LIST",code="200"} 2
@@ -75,7 +75,7 @@ apiserver_request_total{group="coordination.k8s.io",resource="leases",verb="PUT"
 	}
 }
 
-func TestTablesAreByTheMinute(t *testing.T) {
+func TestTablesShowPerMinuteRates(t *testing.T) {
 	out := &bytes.Buffer{}
 	b := &bench{o: Options{Out: out, Scale: 40}, samples: []sample{
 		{
@@ -119,41 +119,41 @@ func TestTablesAreByTheMinute(t *testing.T) {
 	if err := b.report(); err != nil {
 		t.Fatal(err)
 	}
-	_, tables, _ := strings.Cut(out.String(), "At rest")
-	want := `, a minute; beside it a provider that only asks each machine for its version once a minute:
-         machines  RSS MiB    CPU s  calls  KiB  connections  object reads  writes  changes  events    asks: RSS MiB    CPU s
-               10       64     0.50     65   10           10             0       0      0.0     0.0               20     0.10
-               20       65     1.00    115   20           20             0      20      0.5     0.0               21     0.20
-  each of 10 more  102 KiB  0.05000   5.00  1.0          1.0          0.00    2.00     0.05    0.00          102 KiB  0.01000
+	_, tables, _ := strings.Cut(out.String(), "Idle")
+	want := `, per minute; the baseline is a provider that only queries the version of each machine once a minute:
+         machines  RSS MiB    CPU s  calls  KiB  connections  object reads  writes  changes  events    baseline RSS MiB    CPU s
+               10       64     0.50     65   10           10             0       0      0.0     0.0                  20     0.10
+               20       65     1.00    115   20           20             0      20      0.5     0.0                  21     0.20
+  each of 10 more  102 KiB  0.05000   5.00  1.0          1.0          0.00    2.00     0.05    0.00             102 KiB  0.01000
 
-Calls to machines (a pass is one Observe; an overview is read once for a whole cluster):
-  machines  per worker and pass  per control plane and pass  overviews a minute  connections a machine  that change one
-        10                 5.00                       10.00                 1.0                      1                0
-        20                 5.00                           -                 0.0                      1                0
+Talos API calls (the cluster state is read once per cluster, not per machine):
+  machines  per worker reconcile  per control plane reconcile  cluster reads per minute  connections per machine  mutating
+        10                  5.00                        10.00                       1.0                        1         0
+        20                  5.00                            -                       0.0                        1         0
 
-When something happens:
-  machines  declared, each  change seen: p50   p99  not seen  delete until first act  restart until all were asked
-        10              0s             100ms    1s   0 of 14                    1.5s                            8s
-        20            20ms             100ms  2m0s   1 of 34                      1s                            9s
+Latency:
+  machines  create one object  detect change p50   p99   missed  delete to first step  restart to all observed
+        10                 0s              100ms    1s  0 of 14                  1.5s                       8s
+        20               20ms              100ms  2m0s  1 of 34                    1s                       9s
 
 ichorctl:
-  machines  until its first request  until status is shown
-        10                     30ms                  300ms
-        20                       0s                     0s
+  machines  to first request  to status output
+        10              30ms             300ms
+        20                0s                0s
 
-Removal of a worker: 4s from the delete to the end of the finalizer
+Removal of a worker: 4s from the delete until the finalizer is removed
   1s  Drain  ##########
   3s  Reset  ##############################
 
-A changed declaration reached 20 of 30 workers, 10% at a time, in 1m30s, with at most 70 MiB resident:
-  in all  for each worker and turn
-      20                      1.00  looks at the cluster: its control planes were asked
-      20                      1.00  looks at the objects: LIST of all TalosMachines, uncached
-      80                      4.00  GET to the management API
-      60                      3.00  PUT to the management API
-     400                     20.00  calls to machines
-      40                      2.00  of them such as change one
-       5                      0.25  seconds of CPU
+A configuration change reached 20 of 30 workers, 10% at a time, in 1m30s, with at most 70 MiB resident:
+  total  per updated worker
+     20                1.00  cluster state reads from the control planes
+     20                1.00  uncached LIST requests for all TalosMachines
+     80                4.00  GET to the management API
+     60                3.00  PUT to the management API
+    400               20.00  Talos API calls
+     40                2.00  mutating Talos API calls
+      5                0.25  seconds of CPU
 `
 	if diff := cmp.Diff(want, tables); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)

@@ -52,11 +52,11 @@ func (b *bench) measureReplicas(ctx context.Context) (err error) {
 	for i, name := range []string{"second", "third"} {
 		s, err := b.share(ctx, r.machines(), name, fmt.Sprintf("https://127.20.0.%d:6443", 9-i))
 		if err != nil {
-			return fmt.Errorf("cannot have a %s replica: %w", name, err)
+			return fmt.Errorf("cannot start a %s replica: %w", name, err)
 		}
 		r.shares = append(slices.Clone(r.shares), s)
 		if err := b.killFirst(ctx, &r); err != nil {
-			return fmt.Errorf("cannot do without the first of %d replicas: %w", len(r.shares), err)
+			return fmt.Errorf("cannot measure the failure of the first of %d replicas: %w", len(r.shares), err)
 		}
 		b.replicas = append(b.replicas, r)
 	}
@@ -71,8 +71,8 @@ func (b *bench) killFirst(ctx context.Context, r *replicas) (err error) {
 	if err := errors.Join(lab.Pause(ctx, b.o.Settle), b.weigh(r.shares)); err != nil {
 		return err
 	}
-	b.progressf("the first of %d replicas is killed, and machines of the others change", len(r.shares))
-	if err := errors.Join(r.shares[1].replica.Ask(ctx), b.lab.KillProvider()); err != nil {
+	b.progressf("killing the first of %d replicas and changing machines in the other shards", len(r.shares))
+	if err := errors.Join(r.shares[1].replica.RouteWebhooks(ctx), b.lab.KillProvider()); err != nil {
 		return err
 	}
 	var workers []worker
@@ -85,12 +85,12 @@ func (b *bench) killFirst(ctx context.Context, r *replicas) (err error) {
 	if r.restart, err = b.measureRestart(ctx); err != nil {
 		return err
 	}
-	return b.lab.AskProvider(ctx)
+	return b.lab.RouteWebhooksToProvider(ctx)
 }
 
 // share starts another replica, and brings up a cluster for it. There are so many machines already.
 func (b *bench) share(ctx context.Context, there int, name, endpoint string) (s share, err error) {
-	b.progressf("a %s replica starts, and a cluster comes up for it", name)
+	b.progressf("starting a %s replica and a cluster for it", name)
 	if s.replica, err = b.lab.StartReplica(shardLabel + "=" + name); err != nil {
 		return s, err
 	}
@@ -125,11 +125,11 @@ func (b *bench) weigh(shares []share) error {
 		}
 		p, err := procfs.NewProc(pid)
 		if err != nil {
-			return fmt.Errorf("cannot look at replica %d: %w", i+1, err)
+			return fmt.Errorf("cannot read the process statistics of replica %d: %w", i+1, err)
 		}
 		st, err := p.Stat()
 		if err != nil {
-			return fmt.Errorf("cannot look at replica %d: %w", i+1, err)
+			return fmt.Errorf("cannot read the process statistics of replica %d: %w", i+1, err)
 		}
 		shares[i].resident = st.ResidentMemory()
 	}
@@ -146,9 +146,10 @@ func (r *replicas) machines() int {
 }
 
 func (r *replicas) print(out io.Writer) {
-	fmt.Fprintf(out, "\n%d replicas, each with clusters of its own:\n", len(r.shares))
+	fmt.Fprintf(out, "\n%d replicas, each with its own shard of clusters:\n", len(r.shares))
 	for i, s := range r.shares {
-		fmt.Fprintf(out, "  replica %d has %d machines and takes %d MiB\n", i+1, s.machines, s.resident>>20)
+		fmt.Fprintf(out, "  replica %d manages %d machines and uses %d MiB\n", i+1, s.machines, s.resident>>20)
 	}
-	fmt.Fprintf(out, "The first was killed. At the others %s. It was back after %s, with all machines asked\n", r.seen, short(r.restart))
+	fmt.Fprintf(out, "The first replica was killed. In the other shards, %s. After its restart, it observed all its machines within "+
+		"%s\n", r.seen, short(r.restart))
 }

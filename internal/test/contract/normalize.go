@@ -29,7 +29,7 @@ func (s *Suite) describe(result any, err error) string {
 	text := fmt.Sprintf("%+v", result)
 	switch class := talos.ClassOf(err); {
 	case class != 0:
-		text = fmt.Sprintf("error %s: %s", class, talos.Says(err))
+		text = fmt.Sprintf("error %s: %s", class, talos.CauseOf(err))
 	case err != nil:
 		text = fmt.Sprintf("gRPC error %s: %s", status.Code(err), status.Convert(err).Message())
 	}

@@ -160,6 +160,6 @@ func probeWatch(ctx context.Context, m *machine) (any, error) {
 		default:
 		}
 	}
-	m.client().Watch(ctx, talos.ControlPlaneKinds(), func(talos.Glimpse) { report(nil) }, report)
+	m.client().Watch(ctx, talos.ControlPlaneKinds(), func(talos.StateDigest) { report(nil) }, report)
 	return "delivers the initial state", <-results
 }

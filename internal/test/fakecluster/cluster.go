@@ -1,5 +1,5 @@
-// Package fakecluster is a cluster in memory: machines that answer the Talos API, their etcd, and their Kubernetes API. It must
-// never import who uses it, or the tests of that could not.
+// Package fakecluster is an in-memory cluster: machines that serve the Talos API, their etcd and their Kubernetes API. It must never
+// import the packages whose tests use it, because that would create an import cycle.
 package fakecluster
 
 import (
@@ -247,7 +247,7 @@ func (c *Cluster) MaintenanceAPI(host, fingerprint string) API {
 func (c *Cluster) open(host string, maintenance bool, pin string) API {
 	a := API{maintenance: maintenance, pin: pin}
 	for _, m := range c.Machines {
-		if m.Address == host || address.Normal(m.Address) == address.Normal(host) {
+		if m.Address == host || address.Normalize(m.Address) == address.Normalize(host) {
 			a.m = m
 		}
 	}

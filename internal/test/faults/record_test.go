@@ -235,8 +235,8 @@ func (w *world) count(since mark, machine, method string) int {
 	return n
 }
 
-// TestCatalogue holds the table of the package comment against the texts: each is in it.
-func TestCatalogue(t *testing.T) {
+// TestCatalog holds the table of the package comment against the texts: each is in it.
+func TestCatalog(t *testing.T) {
 	doc, err := os.ReadFile("doc.go")
 	must(t, err)
 	table := strings.ReplaceAll(string(doc), "…", "the Kubernetes API is down")

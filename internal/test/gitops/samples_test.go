@@ -362,8 +362,8 @@ func set(u *unstructured.Unstructured, value any, path ...string) {
 	}
 }
 
-// TestEveryWaitGoesOn proves that both tools know what a removal may wait for by itself. What they do not know needs a person.
-func TestEveryWaitGoesOn(t *testing.T) {
+// TestRemovalWaitReasonsMapToHealth proves that both tools know what a removal may wait for by itself. What they do not know needs a person.
+func TestRemovalWaitReasonsMapToHealth(t *testing.T) {
 	argo, flux := loadLua(t), loadExpressions(t)
 	goOn := []xpv2.ConditionReason{
 		reasons.ClusterTransitioning, reasons.WaitingForLock, reasons.DrainBlocked, reasons.OutcomeUnknown,

@@ -16,25 +16,25 @@ import (
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
 )
 
-// etcdTimeout is how long a member may take to take a connection.
+// etcdTimeout is the dial timeout for an etcd member.
 const etcdTimeout = 3 * time.Second
 
-// EtcdAt is where the member of a machine answers.
-func EtcdAt(address string) string { return "https://" + net.JoinHostPort(address, "2379") }
+// EtcdURL returns the client URL of the etcd member on a machine.
+func EtcdURL(address string) string { return "https://" + net.JoinHostPort(address, "2379") }
 
-// DialEtcd makes a client of one member.
+// DialEtcd creates a client for one etcd member.
 func DialEtcd(ctx context.Context, endpoint string, config *tls.Config) (*clientv3.Client, error) {
 	c, err := clientv3.New(clientv3.Config{
 		Endpoints: []string{endpoint}, TLS: config, DialTimeout: etcdTimeout, Context: ctx, Logger: zap.NewNop(),
 	})
 	if err != nil {
-		return nil, fmt.Errorf("cannot make a client of etcd: %w", err)
+		return nil, fmt.Errorf("cannot create an etcd client: %w", err)
 	}
 	return c, nil
 }
 
-// EtcdTLS makes a client's certificate from the authority of etcd in a Talos secrets bundle, so that etcd can be looked at
-// without the product. No error tells what is in the bundle.
+// EtcdTLS issues a client certificate from the etcd CA in a Talos secrets bundle, so that tests can query etcd independently of the
+// provider. Errors never include the contents of the bundle.
 func EtcdTLS(bundle []byte) (*tls.Config, error) {
 	var secrets struct {
 		Certs struct {
@@ -42,7 +42,7 @@ func EtcdTLS(bundle []byte) (*tls.Config, error) {
 		}
 	}
 	if err := yaml.Unmarshal(bundle, &secrets); err != nil {
-		return nil, errors.New("cannot read the authority of etcd from the PKI Secret")
+		return nil, errors.New("cannot read the etcd CA from the PKI Secret")
 	}
 	ca := labkube.KeyPair{Cert: secrets.Certs.Etcd.Crt, Key: secrets.Certs.Etcd.Key}
 	pair, err := ca.Issue(labkube.Leaf{CommonName: "lab"})
@@ -51,7 +51,7 @@ func EtcdTLS(bundle []byte) (*tls.Config, error) {
 	}
 	cert, err := tls.X509KeyPair(pair.Cert, pair.Key)
 	if err != nil {
-		return nil, fmt.Errorf("cannot use the certificate for etcd: %w", err)
+		return nil, fmt.Errorf("cannot load the etcd client certificate: %w", err)
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca.Cert)

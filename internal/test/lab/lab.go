@@ -1,6 +1,5 @@
-// Package lab runs provider-ichor with everything around it on loopback: a management cluster, a fleet of simulated
-// machines and the provider itself, each as a process of its own. It must never decide anything about a cluster: it only
-// starts, stops and looks.
+// Package lab runs a management cluster, a fleet of simulated machines and the provider as separate processes on loopback addresses. It
+// must never make decisions about a cluster: it only starts, stops and observes processes.
 package lab
 
 import (
@@ -22,106 +21,106 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/tools"
 )
 
-// Options of a Lab.
+// Options configures a Lab.
 type Options struct {
-	// Root is the root of the source tree: CRDs, webhooks and examples are read from it.
+	// Root is the root of the source tree. CRDs, webhook configurations and examples are read from it.
 	Root string
-	// Bin is the directory with the binaries of provider and talossim.
+	// Bin is the directory that contains the provider and talossim binaries.
 	Bin string
-	// Machines is how many blank machines there are, and Subnet where: from .11 on.
+	// Machines is the number of machines to start in maintenance mode. Their addresses start at .11 in Subnet.
 	Machines int
 	Subnet   netip.Prefix
-	// Scale divides the waits of simulated machines.
+	// Scale is the speed-up factor of the simulated machines.
 	Scale int
-	// Logs is where logs are kept of a lab that did not do what it should. It is emptied by Start.
+	// Logs is the directory that receives the logs of a failed lab. Start empties it.
 	Logs string
-	// SharedAPIServer has one API server stand for those of all control planes of a simulated cluster, where their cost matters more
-	// than what happens when one of them is gone.
+	// SharedAPIServer runs one API server per simulated cluster instead of one per control plane. Use it when resource usage matters more
+	// than the effect of losing one API server.
 	SharedAPIServer bool
-	// Light leaves out what hundreds of simulated machines would cost.
+	// Light omits simulator features that are too expensive with hundreds of machines.
 	Light bool
-	// Bare leaves out the provider with its kinds and webhooks: whoever started the lab installs them.
+	// Bare omits the provider, its CRDs and its webhooks. The caller installs them.
 	Bare bool
-	// Poll is how often the provider looks at each object; 0 is the pace of a demo.
+	// Poll is the poll interval of the provider. 0 selects the short intervals of the demo.
 	Poll time.Duration
-	// Tell is the URL that each call that changed a machine is posted to before it is answered; empty tells nobody.
-	Tell string
-	// Behind is where the Kubernetes API of the machines' cluster answers, if whoever started the lab stands at its endpoint.
+	// NotifyURL receives a POST for each call that changed a machine, before the call returns. It is optional.
+	NotifyURL string
+	// Behind is the address of the workload cluster's API server, if the caller runs a proxy on the cluster endpoint.
 	Behind netip.Addr
-	// Front stands between the provider and the management cluster: it gets how to reach the cluster, and returns how the
-	// provider is to reach it. Nil is no front.
+	// Front inserts a proxy between the provider and the management cluster. It receives the client configuration of the cluster and returns
+	// the configuration for the provider. It is optional.
 	Front func(*rest.Config) (*rest.Config, error)
-	// Out gets progress.
+	// Out receives progress messages.
 	Out io.Writer
 }
 
-// A Lab is a running lab.
+// A Lab is a running test environment.
 type Lab struct {
 	// Dir holds logs, disks and certificates.
 	Dir string
-	// Fleet is the control API of the simulated machines.
+	// Fleet controls the simulated machines.
 	Fleet *Fleet
-	// Kubectl is the path of a kubectl of the management cluster's version; Kubeconfig that of its kubeconfig.
+	// Kubectl is the path of a kubectl binary that matches the management cluster. Kubeconfig is the path of that cluster's kubeconfig.
 	Kubectl, Kubeconfig string
 
 	o        Options
 	cp       *labkube.ControlPlane
 	fleet    *labkube.Process
 	provider *labkube.Process
-	// kubeconfig is the provider's.
+	// kubeconfig is the path of the provider's kubeconfig.
 	kubeconfig string
 	webhook    netip.AddrPort
-	// watched are the labels of the clusters that the provider works on; empty is all.
+	// watched is the label selector for the clusters that the provider reconciles. If it is empty, all clusters match.
 	watched string
 	certs   string
 
-	mu       sync.Mutex // of what follows: providers are started while others are
-	undo     []func() error
+	mu       sync.Mutex // mu guards the fields below, because providers can start concurrently.
+	cleanups []func() error
 	replicas []*Replica
 }
 
-// Start starts a lab. If that fails, whatever was started is stopped again and the logs are kept.
+// Start starts a lab. On failure, it stops all started processes and keeps their logs.
 func Start(ctx context.Context, o Options) (*Lab, error) {
 	if _, err := labkube.EnsureBinaries(ctx, o.Out); err != nil {
 		return nil, err
 	}
-	l, err := Begin(ctx, o)
+	l, err := StartMachines(ctx, o)
 	if err != nil {
 		return nil, err
 	}
-	for _, step := range []func(context.Context) error{l.Manage, l.Control} {
+	for _, step := range []func(context.Context) error{l.StartManagementCluster, l.StartControllers} {
 		if err := step(ctx); err != nil {
-			return nil, errors.Join(err, l.keepLogsOf(ctx), l.Stop())
+			return nil, errors.Join(err, l.keepStartupLogs(ctx), l.Stop())
 		}
 	}
 	return l, nil
 }
 
-// Begin starts the machines, which need nothing that has to be built. Manage and Control have to follow before one of them is given a
-// configuration. If it fails, whatever was started is stopped again and the logs are kept.
-func Begin(ctx context.Context, o Options) (_ *Lab, err error) {
+// StartMachines starts only the machines, which need no external programs. Call StartManagementCluster and StartControllers before a
+// machine is configured. On failure, it stops all started processes and keeps their logs.
+func StartMachines(ctx context.Context, o Options) (_ *Lab, err error) {
 	l := &Lab{o: o}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, l.keepLogsOf(ctx), l.Stop())
+			err = errors.Join(err, l.keepStartupLogs(ctx), l.Stop())
 		}
 	}()
 	if err := os.RemoveAll(o.Logs); err != nil {
 		return nil, fmt.Errorf("cannot remove the logs of an earlier lab: %w", err)
 	}
 	if l.Dir, err = os.MkdirTemp("", "ichor-lab-"); err != nil {
-		return nil, fmt.Errorf("cannot make a directory: %w", err)
+		return nil, fmt.Errorf("cannot create a directory: %w", err)
 	}
 	swept, err := sweepLater(l.Dir)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(l.Dir))
 	}
-	l.later(swept)
+	l.addCleanup(swept)
 	return l, l.startFleet(ctx)
 }
 
-// Manage starts the management cluster, without controllers, and the provider in it.
-func (l *Lab) Manage(ctx context.Context) error {
+// StartManagementCluster starts the provider and the management cluster, without its Kubernetes controllers.
+func (l *Lab) StartManagementCluster(ctx context.Context) error {
 	paths, err := tools.Ensure(ctx, l.o.Out, tools.Etcd, tools.KubeAPIServer, tools.Kubectl)
 	if err != nil {
 		return err
@@ -140,8 +139,8 @@ func (l *Lab) Manage(ctx context.Context) error {
 	return nil
 }
 
-// Control starts the controllers of the management cluster. Machines run the same programs, and one more.
-func (l *Lab) Control(ctx context.Context) error {
+// StartControllers starts the controllers of the management cluster. It also builds kube-scheduler, which only the machines run.
+func (l *Lab) StartControllers(ctx context.Context) error {
 	paths, err := tools.Ensure(ctx, l.o.Out, tools.KubeControllerManager, tools.KubeScheduler)
 	if err != nil {
 		return err
@@ -152,19 +151,19 @@ func (l *Lab) Control(ctx context.Context) error {
 	return nil
 }
 
-// Config reaches the management cluster as an administrator.
+// Config returns an administrator's client configuration for the management cluster.
 func (l *Lab) Config() *rest.Config { return l.cp.RESTConfig() }
 
-// Subnet is where the machines are.
+// Subnet returns the subnet of the machines.
 func (l *Lab) Subnet() netip.Prefix { return l.o.Subnet }
 
-// ManagementPID is the process ID of the management cluster's kube-apiserver.
+// ManagementPID returns the process ID of the management cluster's kube-apiserver.
 func (l *Lab) ManagementPID() int { return l.cp.APIServerPID() }
 
-// ManagementEtcd is the URL of the management cluster's etcd.
+// ManagementEtcd returns the URL of the management cluster's etcd.
 func (l *Lab) ManagementEtcd() string { return l.cp.EtcdEndpoint() }
 
-// Err says which part of the lab has ended by itself, if one has: then nothing can be waited for any more.
+// Err returns an error if a lab process has exited unexpectedly. Callers should then stop waiting.
 func (l *Lab) Err() error {
 	var err error
 	if l.fleet != nil {
@@ -184,45 +183,45 @@ func (l *Lab) Err() error {
 	return err
 }
 
-// Root is the root of the source tree.
+// Root returns the root of the source tree.
 func (l *Lab) Root() string { return l.o.Root }
 
-// Program is the path of one of the commands of the source tree.
+// Program returns the path of a binary that was built from the source tree.
 func (l *Lab) Program(name string) string { return filepath.Join(l.o.Bin, name) }
 
-// ProviderLog is the path of the provider's log: of all providers that ran, one after another.
+// ProviderLog returns the path of the log that all provider processes append to.
 func (l *Lab) ProviderLog() string { return filepath.Join(l.Dir, "provider.log") }
 
-// Stop stops everything, last things first, and removes the lab's directory.
+// Stop stops all processes in reverse order and removes the lab's directory.
 func (l *Lab) Stop() error {
 	var errs []error
-	for i := len(l.undo) - 1; i >= 0; i-- {
-		errs = append(errs, l.undo[i]())
+	for i := len(l.cleanups) - 1; i >= 0; i-- {
+		errs = append(errs, l.cleanups[i]())
 	}
-	l.undo = nil
+	l.cleanups = nil
 	return errors.Join(errs...)
 }
 
-// sayf writes a line for whoever looks on. One who does not any more misses it.
-func (l *Lab) sayf(format string, args ...any) { _, _ = fmt.Fprintf(l.o.Out, format+"\n", args...) }
+// printf writes a progress line and ignores write errors.
+func (l *Lab) printf(format string, args ...any) { _, _ = fmt.Fprintf(l.o.Out, format+"\n", args...) }
 
-// later notes what Stop has to undo.
-func (l *Lab) later(undo func() error) {
+// addCleanup registers a function for Stop to call.
+func (l *Lab) addCleanup(undo func() error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.undo = append(l.undo, undo)
+	l.cleanups = append(l.cleanups, undo)
 }
 
 func (l *Lab) startManagement(ctx context.Context, binaries labkube.Binaries) (err error) {
-	l.sayf("starting the management cluster (etcd, kube-apiserver)")
+	l.printf("starting the management cluster (etcd, kube-apiserver)")
 	l.cp, err = labkube.Start(ctx, labkube.Options{
 		Binaries: binaries, Dir: filepath.Join(l.Dir, "management"),
-		APIServerArgs: []string{"--enable-priority-and-fairness=true"}, // as it is for users
+		APIServerArgs: []string{"--enable-priority-and-fairness=true"}, // Match a production cluster.
 	})
 	if err != nil {
 		return fmt.Errorf("cannot start the management cluster: %w", err)
 	}
-	l.later(l.cp.Stop)
+	l.addCleanup(l.cp.Stop)
 	kubeconfig, err := l.cp.Kubeconfig()
 	if err != nil {
 		return err
@@ -239,7 +238,7 @@ func (l *Lab) installCRDs(ctx context.Context) error {
 }
 
 func (l *Lab) startFleet(ctx context.Context) error {
-	l.sayf("starting %d blank machines in %s", l.o.Machines, l.o.Subnet)
+	l.printf("starting %d machines in maintenance mode in %s", l.o.Machines, l.o.Subnet)
 	port, err := labkube.ReservePort()
 	if err != nil {
 		return err
@@ -258,8 +257,8 @@ func (l *Lab) startFleet(ctx context.Context) error {
 	if l.o.Behind.IsValid() {
 		args = append(args, "--behind", l.o.Behind.String())
 	}
-	if l.o.Tell != "" {
-		args = append(args, "--tell", l.o.Tell)
+	if l.o.NotifyURL != "" {
+		args = append(args, "--tell", l.o.NotifyURL)
 	}
 	p, err := labkube.StartProcess(labkube.Command{
 		Name:  "talossim",
@@ -272,9 +271,9 @@ func (l *Lab) startFleet(ctx context.Context) error {
 		return fmt.Errorf("cannot start the machines: %w", err)
 	}
 	l.fleet = p
-	l.later(p.Stop)
+	l.addCleanup(p.Stop)
 	l.Fleet = &Fleet{address: port.Loopback().String()}
-	return Await(ctx, "the machines answer", time.Minute, func(ctx context.Context) error {
+	return Await(ctx, "the simulator is reachable", time.Minute, func(ctx context.Context) error {
 		if err := p.Err(); err != nil {
 			return err
 		}
@@ -283,24 +282,24 @@ func (l *Lab) startFleet(ctx context.Context) error {
 	})
 }
 
-// The service account of the provider.
+// AccountNamespace and Account identify the service account of the provider.
 const (
 	AccountNamespace = "crossplane-system"
 	Account          = "provider-ichor"
 )
 
-// writeProviderKubeconfig says how the provider reaches the management cluster: as a service account that may do everything.
+// writeProviderKubeconfig writes a kubeconfig for the provider's service account, which has full access to the management cluster.
 func (l *Lab) writeProviderKubeconfig(ctx context.Context) error {
 	config, err := l.cp.AccountConfig(AccountNamespace, Account)
 	if err != nil {
-		return fmt.Errorf("cannot make an account for the provider: %w", err)
+		return fmt.Errorf("cannot create a service account for the provider: %w", err)
 	}
 	if err := labkube.BindAdmin(ctx, l.Config(), AccountNamespace, Account); err != nil {
 		return err
 	}
 	if l.o.Front != nil {
 		if config, err = l.o.Front(config); err != nil {
-			return fmt.Errorf("cannot stand in front of the management cluster: %w", err)
+			return fmt.Errorf("cannot start the proxy for the management cluster: %w", err)
 		}
 	}
 	kubeconfig, err := labkube.Kubeconfig(config)
@@ -325,7 +324,7 @@ func (l *Lab) issueWebhookCertificate(context.Context) error {
 	}
 	l.certs = filepath.Join(l.Dir, "webhook")
 	if err := os.MkdirAll(l.certs, 0o700); err != nil {
-		return fmt.Errorf("cannot make a directory: %w", err)
+		return fmt.Errorf("cannot create a directory: %w", err)
 	}
 	for name, data := range map[string][]byte{"tls.crt": pair.Cert, "tls.key": pair.Key, "ca.crt": ca.Cert} {
 		if err := os.WriteFile(filepath.Join(l.certs, name), data, 0o600); err != nil {
@@ -337,11 +336,11 @@ func (l *Lab) issueWebhookCertificate(context.Context) error {
 		return err
 	}
 	l.webhook = port.Loopback()
-	l.later(func() error { port.Release(); return nil })
+	l.addCleanup(func() error { port.Release(); return nil })
 	return nil
 }
 
-// StartProvider starts the provider as Crossplane does: settings from the environment, no arguments of importance.
+// StartProvider starts the provider. As under Crossplane, the essential settings come from environment variables.
 func (l *Lab) StartProvider(context.Context) (err error) {
 	l.provider, err = l.startProvider(l.webhook, l.watched)
 	return err
@@ -358,7 +357,7 @@ func (l *Lab) startProvider(webhook netip.AddrPort, watched string) (*labkube.Pr
 	if l.o.Poll > 0 {
 		args = append(args, "--poll="+l.o.Poll.String())
 	} else {
-		// Machines whose waits are scaled need not be waited for as long as real ones.
+		// Accelerated machines need shorter intervals than real machines.
 		args = append(args, "--poll=5s", "--wait=1500ms", "--debug")
 	}
 	p, err := labkube.StartProcess(labkube.Command{
@@ -369,15 +368,17 @@ func (l *Lab) startProvider(webhook netip.AddrPort, watched string) (*labkube.Pr
 	if err != nil {
 		return nil, fmt.Errorf("cannot start the provider: %w", err)
 	}
-	l.later(p.Stop)
+	l.addCleanup(p.Stop)
 	return p, nil
 }
 
 // AwaitProvider waits until the provider serves its webhooks.
-func (l *Lab) AwaitProvider(ctx context.Context) error { return serves(ctx, l.provider, l.webhook) }
+func (l *Lab) AwaitProvider(ctx context.Context) error {
+	return awaitWebhooks(ctx, l.provider, l.webhook)
+}
 
-// serves waits until a provider serves its webhooks.
-func serves(ctx context.Context, p *labkube.Process, webhook netip.AddrPort) error {
+// awaitWebhooks waits until a provider serves its webhooks.
+func awaitWebhooks(ctx context.Context, p *labkube.Process, webhook netip.AddrPort) error {
 	return Await(ctx, "the webhooks are served", time.Minute, func(ctx context.Context) error {
 		if err := p.Err(); err != nil {
 			return err
@@ -390,21 +391,21 @@ func serves(ctx context.Context, p *labkube.Process, webhook netip.AddrPort) err
 	})
 }
 
-// ProviderPID is the process ID of the provider.
+// ProviderPID returns the process ID of the provider.
 func (l *Lab) ProviderPID() int { return l.provider.PID() }
 
-// KillProvider ends the provider at once, as kill -9 does.
+// KillProvider sends SIGKILL to the provider.
 func (l *Lab) KillProvider() error { return l.provider.Kill() }
 
 func (l *Lab) installWebhooks(ctx context.Context) error {
 	if err := l.AwaitProvider(ctx); err != nil {
 		return err
 	}
-	return l.askWebhooksAt(ctx, l.webhook)
+	return l.routeWebhooksTo(ctx, l.webhook)
 }
 
-// askWebhooksAt has the management cluster ask the provider that serves there.
-func (l *Lab) askWebhooksAt(ctx context.Context, webhook netip.AddrPort) error {
+// routeWebhooksTo points the webhook configurations of the management cluster at the given address.
+func (l *Lab) routeWebhooksTo(ctx context.Context, webhook netip.AddrPort) error {
 	ca, err := os.ReadFile(filepath.Join(l.certs, "ca.crt"))
 	if err != nil {
 		return fmt.Errorf("cannot read a certificate: %w", err)

@@ -9,8 +9,7 @@ import (
 	"strings"
 )
 
-// KeepLogs copies the logs of everything that runs to Options.Logs, each through clean, which takes out what must not be
-// kept. It returns where they are.
+// KeepLogs copies the logs of all processes to Options.Logs and returns that directory. The function clean redacts each log.
 func (l *Lab) KeepLogs(clean func(text string) string) (string, error) {
 	err := filepath.WalkDir(l.Dir, func(path string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() || filepath.Ext(path) != ".log" {
@@ -36,14 +35,14 @@ func (l *Lab) KeepLogs(clean func(text string) string) (string, error) {
 	return l.o.Logs, nil
 }
 
-// keepLogsOf keeps the logs of a lab that does not start, unless somebody interrupted it. No cluster has secrets yet.
-func (l *Lab) keepLogsOf(ctx context.Context) error {
+// keepStartupLogs keeps the logs of a lab that failed to start, unless it was interrupted. No cluster secrets exist at that point.
+func (l *Lab) keepStartupLogs(ctx context.Context) error {
 	if ctx.Err() != nil || l.Dir == "" {
-		return nil //nolint:nilerr // Whoever interrupts wants no logs.
+		return nil //nolint:nilerr // An interrupted run needs no logs.
 	}
 	dir, err := l.KeepLogs(func(text string) string { return text })
 	if err == nil {
-		l.sayf("the logs are in %s", dir)
+		l.printf("the logs are in %s", dir)
 	}
 	return err
 }

@@ -15,7 +15,7 @@ func StartWithoutFleet(ctx context.Context, o Options, binaries labkube.Binaries
 	l := &Lab{o: o, Dir: dir}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, l.keepLogsOf(ctx), l.Stop())
+			err = errors.Join(err, l.keepStartupLogs(ctx), l.Stop())
 		}
 	}()
 	if err := os.RemoveAll(o.Logs); err != nil {
@@ -23,13 +23,13 @@ func StartWithoutFleet(ctx context.Context, o Options, binaries labkube.Binaries
 	}
 	if dir == "" {
 		if l.Dir, err = os.MkdirTemp("", "ichor-lab-"); err != nil {
-			return nil, fmt.Errorf("cannot make a directory: %w", err)
+			return nil, fmt.Errorf("cannot create a directory: %w", err)
 		}
 		swept, err := sweepLater(l.Dir)
 		if err != nil {
 			return nil, errors.Join(err, os.RemoveAll(l.Dir))
 		}
-		l.later(swept)
+		l.addCleanup(swept)
 	}
 	if err := l.startManagement(ctx, binaries); err != nil {
 		return nil, err

@@ -8,23 +8,25 @@ import (
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
 )
 
-// A Replica is a provider that works beside the first one, as two may run where a node is lost: none asks to be the only one.
+// A Replica is an additional provider process without leader election. Two providers can run at the same time after a node failure.
 type Replica struct {
 	lab     *Lab
 	process *labkube.Process
 	webhook *labkube.Port
 }
 
-// WatchOnly has the providers that StartProvider starts from now on work on clusters with these labels only. Empty is all clusters.
+// WatchOnly restricts the providers that StartProvider starts later to clusters with these labels. An empty selector matches all
+// clusters.
 func (l *Lab) WatchOnly(labels string) { l.watched = labels }
 
-// StartReplica starts a replica for the clusters with these labels; empty is all clusters. Nobody calls its webhooks until Ask.
+// StartReplica starts a replica for the clusters with these labels. An empty selector matches all clusters. The replica receives no
+// webhook requests until RouteWebhooks is called.
 func (l *Lab) StartReplica(labels string) (*Replica, error) {
 	port, err := labkube.ReservePort()
 	if err != nil {
 		return nil, err
 	}
-	l.later(func() error { port.Release(); return nil })
+	l.addCleanup(func() error { port.Release(); return nil })
 	p, err := l.startProvider(port.Loopback(), labels)
 	if err != nil {
 		return nil, err
@@ -36,26 +38,28 @@ func (l *Lab) StartReplica(labels string) (*Replica, error) {
 	return r, nil
 }
 
-// PID is its process ID.
+// PID returns the process ID of the replica.
 func (r *Replica) PID() int { return r.process.PID() }
 
-// Await waits until it serves its webhooks.
+// Await waits until the replica serves its webhooks.
 func (r *Replica) Await(ctx context.Context) error {
-	return serves(ctx, r.process, r.webhook.Loopback())
+	return awaitWebhooks(ctx, r.process, r.webhook.Loopback())
 }
 
-// Ask has the management cluster call its webhooks instead of those of the first one, as a Service does.
-func (r *Replica) Ask(ctx context.Context) error {
-	return r.lab.askWebhooksAt(ctx, r.webhook.Loopback())
+// RouteWebhooks sends webhook requests to the replica instead of the first provider, as a Service would.
+func (r *Replica) RouteWebhooks(ctx context.Context) error {
+	return r.lab.routeWebhooksTo(ctx, r.webhook.Loopback())
 }
 
-// AskProvider has the management cluster call the webhooks of the first provider again.
-func (l *Lab) AskProvider(ctx context.Context) error { return l.askWebhooksAt(ctx, l.webhook) }
+// RouteWebhooksToProvider sends webhook requests to the first provider again.
+func (l *Lab) RouteWebhooksToProvider(ctx context.Context) error {
+	return l.routeWebhooksTo(ctx, l.webhook)
+}
 
-// Stop ends it. An error says so if it had ended by itself.
+// Stop stops the replica. It returns an error if the replica had already exited unexpectedly.
 func (r *Replica) Stop() error { return r.end((*labkube.Process).Stop) }
 
-// Kill ends it at once, as kill -9 does. An error says so if it had ended by itself.
+// Kill sends SIGKILL to the replica. It returns an error if the replica had already exited unexpectedly.
 func (r *Replica) Kill() error { return r.end((*labkube.Process).Kill) }
 
 func (r *Replica) end(end func(*labkube.Process) error) error {

@@ -103,10 +103,10 @@ func (d dawns) why(w dawn) []string {
 // facts are what a survey finds.
 func (d dawns) facts(w *dawn) facts.Cluster {
 	f := facts.Cluster{
-		Name:     "prod",
-		TakenAt:  fixture.TakenAt,
-		Declared: facts.Of(founders),
-		Etcd:     facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("nobody told")},
+		Name:         "prod",
+		TakenAt:      fixture.TakenAt,
+		DesiredCount: facts.Of(founders),
+		Etcd:         facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("nobody told")},
 	}
 	if w.record != 0 && d.broken != forgetsItsRecord {
 		f.Bootstrapped = uuids[w.record-1]
@@ -251,10 +251,10 @@ func (d dawns) look(w dawn, r uint8, f func(move[dawn])) {
 	}
 	var again violation
 	if w.answered == i+1 && d.broken != forgetsItsRecord { // Whose it is that has answered is another question.
-		again = violation{"2", "Bootstrap is to be sent once more in a boot in which it was answered"}
+		again = violation{"bootstrap", "Bootstrap is to be sent once more in a boot in which it was answered"}
 	}
 	if slices.ContainsFunc(w.machines[:], func(m founder) bool { return m.joined }) {
-		again = violation{"4.7", "Bootstrap is to be sent once more to a cluster that had an etcd, whose data is gone"}
+		again = violation{"disk-loss", "Bootstrap is to be sent once more to a cluster that had an etcd, whose data is gone"}
 	}
 	f(move[dawn]{to: n, did: action{verb: chooses, replica: r, machine: i}, class: product, broken: again})
 }
@@ -332,7 +332,7 @@ func (w *dawn) judge() violation {
 	case w.apart():
 		return violation{"I9", "two etcds of one cluster live side by side"}
 	case w.answered != 0 && w.answered != oldBoot && w.machines[w.answered-1].waits():
-		return violation{"2", "it is written down that a machine has answered which was told nothing in this boot"}
+		return violation{"bootstrap", "it is written down that a machine has answered which was told nothing in this boot"}
 	}
 	return violation{}
 }

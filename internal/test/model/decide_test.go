@@ -223,7 +223,7 @@ func (j *judge) decide(w *world, i uint8, k work) verdict {
 		d, again = rejoin.Next(f, id), rejoin.Next(f, id)
 	case operating:
 		o := w.machines[i].operation(i)
-		d, again = operation.Take(f, id, o), operation.Take(f, id, o)
+		d, again = operation.NextStep(f, id, o), operation.NextStep(f, id, o)
 	case removing:
 		d, again = removal.Next(f, id), removal.Next(f, id)
 	}

@@ -113,9 +113,9 @@ func (d errands) canon(w errand) errand { return w }
 func (d errands) why(w errand) []string {
 	f, o := d.ask(&w)
 	id, left := next(f, o)
-	lines := []string{fmt.Sprintf("(%+v)", w), fmt.Sprintf("(the operation: %v)", operation.Judge(f, o, nil))}
+	lines := []string{fmt.Sprintf("(%+v)", w), fmt.Sprintf("(the operation: %v)", operation.Validate(f, o, nil))}
 	if left {
-		lines = append(lines, fmt.Sprintf("(the turn of %s: %+v)", id, operation.Take(f, id, o)))
+		lines = append(lines, fmt.Sprintf("(the turn of %s: %+v)", id, operation.NextStep(f, id, o)))
 	}
 	return lines
 }

@@ -18,7 +18,7 @@ const (
 // ask is what the product gets to see: a survey, and how far the operation is.
 func (d errands) ask(w *errand) (facts.Cluster, operation.Operation) {
 	f, o := d.facts(w), operation.Operation{
-		Down: d.down, Turns: map[facts.MachineID]operation.Turn{}, Stopped: w.paused || w.cancelled, RollbackTo: olderTalos,
+		Down: d.down, Turns: map[facts.MachineID]operation.MachineProgress{}, Stopped: w.paused || w.cancelled, RollbackTo: olderTalos,
 	}
 	for i := range d.size() {
 		m, id := &w.machines[i], facts.MachineID(ids[i])
@@ -26,7 +26,7 @@ func (d errands) ask(w *errand) (facts.Cluster, operation.Operation) {
 			continue
 		}
 		o.Targets = append(o.Targets, id)
-		t := operation.Turn{BootID: firstBoot, Talos: newerTalos, Done: m.turn == hadTurn}
+		t := operation.MachineProgress{BootID: firstBoot, Talos: newerTalos, Done: m.turn == hadTurn}
 		if m.booted {
 			t.BootID = "the boot before"
 		}
@@ -46,11 +46,11 @@ func (d errands) isFor(i uint8) bool { return d.everybody || d.workers == 0 || i
 // facts are what a survey finds.
 func (d errands) facts(w *errand) facts.Cluster {
 	f := facts.Cluster{
-		Name: "prod", TakenAt: fixture.TakenAt, Declared: facts.Of(int(d.cps)), Bootstrapped: uuids[0],
+		Name: "prod", TakenAt: fixture.TakenAt, DesiredCount: facts.Of(int(d.cps)), Bootstrapped: uuids[0],
 		Etcd: facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("nobody told")},
 	}
 	if d.down == decision.Rollback {
-		f.Pace.Paused = "a version is taken back"
+		f.Rollout.Paused = "a version is taken back"
 	}
 	members := make([]facts.Member, d.cps)
 	for i := range d.cps {
@@ -82,10 +82,10 @@ func (d errands) machine(w *errand, i uint8, quorum bool) facts.Machine {
 	o := facts.Machine{
 		ID: facts.MachineID(ids[i]), Name: d.name(i), Role: rollouts{cps: d.cps}.role(i), Address: d.name(i), Hostname: d.name(i),
 		Approved: true, UUID: uuids[i], Joined: uuids[i], Live: facts.Unknown[facts.Live]("no answer"),
-		Node: facts.Unknown[facts.Node]("the API does not answer"), Config: facts.Config{Away: !m.answers()},
+		Node: facts.Unknown[facts.Node]("the API does not answer"), Config: facts.Config{Unreachable: !m.answers()},
 	}
 	if !m.older {
-		o.Earlier.Talos, o.Earlier.Etcd = olderTalos, "3.5"
+		o.Previous.Talos, o.Previous.Etcd = olderTalos, "3.5"
 	}
 	if i < d.cps {
 		o.LastMember = memberID(i, 1)
@@ -94,7 +94,7 @@ func (d errands) machine(w *errand, i uint8, quorum bool) facts.Machine {
 		o.Live = facts.Of(d.live(w, i))
 	}
 	if quorum {
-		n := facts.Node{Exists: true, Name: d.name(i), Ready: m.power == isOn && !m.blank, Cordoned: m.cordoned, Ours: m.cordoned}
+		n := facts.Node{Exists: true, Name: d.name(i), Ready: m.power == isOn && !m.blank, Cordoned: m.cordoned, OwnCordon: m.cordoned}
 		if !m.empty {
 			n.Evictable = pods
 		}

@@ -28,11 +28,11 @@ func (d errands) look(w errand, r uint8, f func(move[errand])) {
 		free.outdate(r)
 		did, broken := d.tells("writes down that the operation is over", 0, r), violation{}
 		if free.lock.holder == errandHolder {
-			broken = violation{"4.2", "an operation that is over has the lock"}
+			broken = violation{"lock", "an operation that is over has the lock"}
 		}
 		f(move[errand]{to: free, did: did, class: product, broken: broken})
 		return
-	case !begun && (w.paused || operation.Judge(seen, o, nil) != nil):
+	case !begun && (w.paused || operation.Validate(seen, o, nil) != nil):
 		if free != w {
 			f(move[errand]{to: free, did: d.tells("gives the lock back, since no machine may have its turn", 0, r), class: product})
 		}
@@ -42,8 +42,8 @@ func (d errands) look(w errand, r uint8, f func(move[errand])) {
 	if w.machines[i].writes && w.lock.holder == errandHolder && w.lock.session == r+1 {
 		return // The call that it made is under way.
 	}
-	p := errandPass{machine: i + 1, took: operation.Took(seen, id, o), failed: operation.Failure(seen, id, o) != ""}
-	d.run(w, r, p, operation.Take(seen, id, o), f)
+	p := errandPass{machine: i + 1, took: operation.IsMachineDone(seen, id, o), failed: operation.Failure(seen, id, o) != ""}
+	d.run(w, r, p, operation.NextStep(seen, id, o), f)
 }
 
 // tidy begins a pass of a machine's own controller, which finds its Node cordoned, or has the lock.
@@ -79,10 +79,10 @@ func (d errands) run(w errand, r uint8, p errandPass, decided decision.Decision,
 	case decision.Act:
 		did, p.step = "decides for %s: "+string(s.Step), s.Step
 	case decision.Done:
-		did, lock, p.step = "has nothing left to do for %s", decision.GiveBack, endsTurn
+		did, lock, p.step = "has nothing left to do for %s", decision.ReleaseLock, endsTurn
 	}
 	was := w.lock.holder == p.holder()
-	if (!was && p.step == "" && lock == decision.GiveBack) || !n.enter(r, p.holder()) {
+	if (!was && p.step == "" && lock == decision.ReleaseLock) || !n.enter(r, p.holder()) {
 		return
 	}
 	switch {
@@ -90,7 +90,7 @@ func (d errands) run(w errand, r uint8, p errandPass, decided decision.Decision,
 		n.lock = lease{}
 	case lock == decision.Undo && !n.lock.irreversible:
 		p.step = stepsBack
-	case lock == decision.GiveBack && !n.lock.irreversible:
+	case lock == decision.ReleaseLock && !n.lock.irreversible:
 		n.lock = lease{}
 	}
 	if n.passes[r] = p; p.step == "" || (p.own && p.step == endsTurn) {
@@ -132,10 +132,10 @@ func isTakenDownBy(s decision.Step) bool {
 func (d errands) judge(w *errand, p errandPass) violation {
 	i := p.machine - 1
 	m := &w.machines[i]
-	if p.step == decision.Note && d.serves(w, i) && w.leader == i+1 {
+	if p.step == decision.RecordBoot && d.serves(w, i) && w.leader == i+1 {
 		for k := range d.cps {
 			if k != i && d.isFor(k) && w.machines[k].turn == noTurn && w.machines[k].answers() {
-				return violation{"6", "the leader of etcd has its turn before others"}
+				return violation{"operation", "the leader of etcd has its turn before others"}
 			}
 		}
 	}
@@ -150,14 +150,14 @@ func (d errands) judge(w *errand, p errandPass) violation {
 	case i < d.cps && d.cps > 1 && left <= d.cps/2:
 		return violation{"I1", "a control plane is taken out of service, and etcd has no quorum then"}
 	case i < d.cps && p.step == decision.Reset:
-		return violation{"6", "a control plane is wiped with its member of etcd"}
+		return violation{"operation", "a control plane is wiped with its member of etcd"}
 	case w.paused || w.cancelled:
-		return violation{"6", "a machine is taken down for an operation that was stopped"}
+		return violation{"operation", "a machine is taken down for an operation that was stopped"}
 	case p.step == decision.Defragment:
 	case !m.cordoned || !m.empty:
-		return violation{"4.4", "a machine is taken down with its pods"}
+		return violation{"order", "a machine is taken down with its pods"}
 	case i < d.cps && d.cps > 1 && w.leader == i+1:
-		return violation{"4.4", "the leader of etcd is taken down"}
+		return violation{"order", "the leader of etcd is taken down"}
 	}
 	return violation{}
 }
@@ -195,7 +195,7 @@ func (d errands) act(w errand, r uint8, f func(move[errand])) {
 func (w *errand) small(d errands, r, i uint8, p errandPass) violation {
 	m := &w.machines[i]
 	switch p.step {
-	case decision.Note:
+	case decision.RecordBoot:
 		if !p.outdated {
 			m.turn, m.booted, m.went = inTurn, p.booted, false
 			w.outdate(r)
@@ -256,11 +256,11 @@ func (d errands) judgeCall(w *errand, r, i uint8, holds bool) violation {
 	case !holds:
 		return violation{"I7", "a machine is taken down without the lock"}
 	case m.writes:
-		return violation{"6", "a member of etcd is to give its space back while it does"}
+		return violation{"operation", "a member of etcd is to give its space back while it does"}
 	case m.went:
-		return violation{"6", "a machine is taken down twice in one turn"}
+		return violation{"operation", "a machine is taken down twice in one turn"}
 	case w.passes[r].booted && w.passes[r].step != decision.Reset:
-		return violation{"6", "a machine is taken down that has booted since it was looked at"}
+		return violation{"operation", "a machine is taken down that has booted since it was looked at"}
 	}
 	return violation{}
 }

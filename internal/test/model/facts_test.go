@@ -46,7 +46,7 @@ const firstBoot = "boot"
 // facts are what a survey finds: only what answers is known.
 func (w *world) facts() facts.Cluster {
 	f := facts.Cluster{
-		Name: "prod", TakenAt: fixture.TakenAt, Declared: facts.Of(int(w.declared)), Teardown: w.teardown, Bootstrapped: uuids[0],
+		Name: "prod", TakenAt: fixture.TakenAt, DesiredCount: facts.Of(int(w.declared)), Teardown: w.teardown, Bootstrapped: uuids[0],
 		Machines: make([]facts.Machine, 0, maxMachines),
 	}
 	f.Etcd.Alarms = facts.Unknown[[]facts.Alarm]("nobody told")
@@ -90,7 +90,7 @@ func (w *world) object(i uint8) facts.Machine {
 		UUID:              uuids[i],
 		RemoveUnreachable: m.policy,
 		LastMember:        memberID(i, m.seen),
-		Config:            facts.Config{Pending: m.config != inSync, Given: m.config == tried},
+		Config:            facts.Config{Pending: m.config != inSync, Unverified: m.config == tried},
 		Live:              w.live(i),
 		Node:              w.nodeOf(i),
 		Hostname:          names[i],
@@ -169,7 +169,7 @@ func (w *world) nodeOf(i uint8) facts.Known[facts.Node] {
 	if !w.serves() {
 		return facts.Unknown[facts.Node]("the API does not answer")
 	}
-	n := facts.Node{Exists: m.node, Name: nodes[i], Ready: m.up && !m.blank && !m.resetting, Cordoned: m.ours, Ours: m.ours}
+	n := facts.Node{Exists: m.node, Name: nodes[i], Ready: m.up && !m.blank && !m.resetting, Cordoned: m.ours, OwnCordon: m.ours}
 	if m.pods {
 		n.Evictable = pods
 	}
@@ -223,14 +223,14 @@ func (w *world) listOf(k uint8) []facts.Member {
 // operation is the one that reboots a machine, as far as it is.
 func (m *machine) operation(i uint8) operation.Operation {
 	id := facts.MachineID(ids[i])
-	o := operation.Operation{Down: decision.Reboot, Targets: []facts.MachineID{id}, Turns: map[facts.MachineID]operation.Turn{}}
+	o := operation.Operation{Down: decision.Reboot, Targets: []facts.MachineID{id}, Turns: map[facts.MachineID]operation.MachineProgress{}}
 	switch m.turn {
 	case bootedSince:
-		o.Turns[id] = operation.Turn{BootID: "the boot before"}
+		o.Turns[id] = operation.MachineProgress{BootID: "the boot before"}
 	case begunTurn:
 		live, _ := liveOf(m, i).Get()
 		boot, _ := live.BootID.Get()
-		o.Turns[id] = operation.Turn{BootID: cmp.Or(boot, "the boot before")}
+		o.Turns[id] = operation.MachineProgress{BootID: cmp.Or(boot, "the boot before")}
 	}
 	return o
 }

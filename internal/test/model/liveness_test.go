@@ -172,7 +172,7 @@ func (d combinations) config(w *healthyCluster, i uint8) configure.Config {
 		Active: facts.Of(next == 0), Persistent: facts.Of(m.disk&configChanges == d.desired(w, i)&configChanges),
 		NeedsReboot: facts.Of(next&rebootChange != 0), Drain: next&kubeletUpgrade != 0,
 		Trying: m.open && m.tried, Tentative: m.open && m.tried && m.running != m.disk,
-		Last: configure.Last{Change: m.last.name(), Kept: !m.open, Begun: m.begun, Postponed: m.deferred},
+		Last: configure.Last{Change: m.last.name(), Kept: !m.open, Started: m.begun, Postponed: m.deferred},
 	}
 	if m.last == talosUpgrade {
 		c.Last.Talos = talosNames[1]
@@ -200,7 +200,7 @@ func (d combinations) facts(w *healthyCluster, i uint8) facts.Cluster {
 	f.Generation = int64(w.spec)
 	for k := range f.Machines {
 		m, o := w.machines[k], &f.Machines[k]
-		o.Config = facts.Config{Compared: int64(m.compared), Pending: m.pending, Given: m.open && !m.deferred}
+		o.Config = facts.Config{Compared: int64(m.compared), Pending: m.pending, Unverified: m.open && !m.deferred}
 		if m.deferred {
 			o.Config.Postponed = f.TakenAt
 		}
@@ -208,10 +208,10 @@ func (d combinations) facts(w *healthyCluster, i uint8) facts.Cluster {
 		node.Outdated = d.lacksLabel(w, uint8(k))
 		o.Node = facts.Of(node)
 	}
-	if i < d.cps && w.spec&kubernetesUpgrade != 0 && !w.machines[i].upgraded && !f.Machines[i].Config.Given {
+	if i < d.cps && w.spec&kubernetesUpgrade != 0 && !w.machines[i].upgraded && !f.Machines[i].Config.Unverified {
 		for k := range f.Machines {
 			if !w.machines[k].hasImages {
-				f.Pace.Blocked = f.Machines[k].Name + " has not pulled the images"
+				f.Rollout.Blocked = f.Machines[k].Name + " has not pulled the images"
 			}
 		}
 	}
@@ -223,7 +223,7 @@ func (d combinations) reconcile(w *healthyCluster, i uint8) string {
 	m, c, f := &w.machines[i], d.config(w, i), d.facts(w, i)
 	node, _ := f.Machines[i].Node.Get()
 	m.compared = w.spec
-	m.pending = configure.Verdict(c) != configure.InSync || node.Ours || node.Outdated || c.Underway || c.Last.Open()
+	m.pending = configure.Verdict(c) != configure.InSync || node.OwnCordon || node.Outdated || c.Underway || c.Last.IsOpen()
 	prefetches := d.prefetches
 	if prefetches == nil {
 		prefetches = configure.CanPrefetch
@@ -236,7 +236,7 @@ func (d combinations) reconcile(w *healthyCluster, i uint8) string {
 		m.upgraded = m.running&kubernetesUpgrade != 0
 		return "it is in sync"
 	}
-	lock, what := decision.GiveBack, "it is done"
+	lock, what := decision.ReleaseLock, "it is done"
 	switch next := configure.Next(f, f.Machines[i].ID, c).(type) {
 	case decision.Act:
 		if w.holder != 0 && !c.Underway {
@@ -281,7 +281,7 @@ func (d combinations) act(w *healthyCluster, i uint8, s decision.Step) {
 	case decision.Confirm:
 		next, m.disk = 0, m.running
 		record()
-	case decision.TakeBack:
+	case decision.Revert:
 		next, m.running = 0, m.disk
 		record()
 	case decision.Postpone:
@@ -309,7 +309,7 @@ func livenessMutants() []mutantSearch {
 		return configure.CanPrefetch(c, node) && !node.Outdated
 	}}
 	drain := combinations{cps: 1, workers: 1, slowDrains: 1, prefetches: func(c configure.Config, node facts.Node) bool {
-		return configure.CanPrefetch(c, node) && !c.Last.Open()
+		return configure.CanPrefetch(c, node) && !c.Last.IsOpen()
 	}}
 	return []mutantSearch{
 		newSearch("a pending Node label delays the image pull", label),

@@ -52,7 +52,7 @@ func itIsWhoItShouldBe(m *facts.Machine, _ bool) {
 
 func noOtherIsCordoned(m *facts.Machine, isTarget bool) {
 	if n, ok := m.Node.Get(); ok && !isTarget {
-		n.Ours = false
+		n.OwnCordon = false
 		m.Node = facts.Of(n)
 	}
 }
@@ -71,12 +71,12 @@ func whatWasResetIsBlank(m *facts.Machine, isTarget bool) {
 }
 
 func nothingIsDeclared(f facts.Cluster, _ facts.MachineID) facts.Cluster {
-	f.Declared = facts.Of(0)
+	f.DesiredCount = facts.Of(0)
 	return f
 }
 
 func oneIsDeclared(f facts.Cluster, _ facts.MachineID) facts.Cluster {
-	f.Declared = facts.Of(1)
+	f.DesiredCount = facts.Of(1)
 	return f
 }
 
@@ -94,7 +94,7 @@ func oneMoreThanThereIs(f facts.Cluster, _ facts.MachineID) facts.Cluster {
 		slices.Clone(f.Machines),
 		facts.Machine{ID: "gone", Name: "gone", Role: facts.ControlPlane, Approved: true, UUID: "uuid-gone", Node: facts.Of(facts.Node{})},
 	)
-	f.Declared = facts.Of(1)
+	f.DesiredCount = facts.Of(1)
 	return f
 }
 
@@ -192,7 +192,7 @@ var (
 	loses    = config{name: "loses", voters: 4, declared: 1, replicas: 1, faults: 1, deletes: 2, edits: 1, callsOff: true}
 )
 
-// mutants are all rules of design.md 4 that the model can tell the loss of.
+// mutants returns one mutant for each safety rule (docs/safety.md) whose absence the model can detect.
 func mutants() []mutant {
 	return []mutant{
 		{"a delete needs no permission", rules{show: ofMachines(nobodyAsks)}, prunes, 0},

@@ -95,7 +95,7 @@ func errandMutants() (all []mutantSearch) {
 		{"a turn is not written down", lying(reboots, func(f facts.Cluster, o *operation.Operation) facts.Cluster {
 			for _, id := range o.Targets {
 				if _, begun := o.Turns[id]; !begun {
-					o.Turns[id] = operation.Turn{BootID: firstBoot}
+					o.Turns[id] = operation.MachineProgress{BootID: firstBoot}
 				}
 			}
 			return f

@@ -47,7 +47,7 @@ var decided = []decision.Step{
 	release:        decision.Release,
 	applied:        decision.Try,
 	confirmed:      decision.Confirm,
-	noted:          decision.Note,
+	noted:          decision.RecordBoot,
 	stagedStep:     decision.Stage,
 	rebooted:       decision.Reboot,
 	uncordoned:     decision.Uncordon,
@@ -191,7 +191,7 @@ func (w *world) yields(v verdict) step {
 		return 0 // Nothing is undone past the point of no return.
 	case v.lock == decision.Undo:
 		return stepAside
-	case v.lock == decision.GiveBack:
+	case v.lock == decision.ReleaseLock:
 		return letGo
 	}
 	return 0

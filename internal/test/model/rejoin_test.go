@@ -39,7 +39,7 @@ func (c *checker) lookAtLost(w world, r, i uint8) {
 	c.acting = true
 	var broken violation
 	if m := &w.machines[i]; v.kind == act && !m.word {
-		broken = violation{"4.7", "a machine that has lost its disk joins again, and nobody asked for it"}
+		broken = violation{"disk-loss", "a machine that has lost its disk joins again, and nobody asked for it"}
 	}
 	c.emit(n, action{verb: looks, replica: r, machine: i, step: p.step, reason: v.reason}, product, broken)
 }
@@ -57,9 +57,9 @@ func (w *world) checkInstall(i uint8) violation {
 	}
 	switch {
 	case m.noted && !m.word:
-		return violation{"4.7", "a machine that has lost its disk is written to unasked"}
+		return violation{"disk-loss", "a machine that has lost its disk is written to unasked"}
 	case others && m.voters|m.learner != 0:
-		return violation{"4.7", "a machine is to join while etcd lists its member, past every guard"}
+		return violation{"disk-loss", "a machine is to join while etcd lists its member, past every guard"}
 	}
 	return violation{}
 }
@@ -67,7 +67,7 @@ func (w *world) checkInstall(i uint8) violation {
 // checkLostRemoval judges that the member of a machine is removed that has lost its disk.
 func (w *world) checkLostRemoval(i uint8, p pass) violation {
 	if p.owner != i || !w.machines[i].blank {
-		return violation{"4.7", "a member is removed that has not lost its disk"}
+		return violation{"disk-loss", "a member is removed that has not lost its disk"}
 	}
 	return w.checkLoss(i, p.member, p.up)
 }
@@ -92,4 +92,4 @@ func silenceIsNo(f facts.Cluster, target facts.MachineID) facts.Cluster {
 }
 
 // everybodyGaveTheWord has a person ask for whatever a blank machine would need to be asked for.
-func everybodyGaveTheWord(m *facts.Machine, _ bool) { m.Rejoin = rejoin.Life(*m) }
+func everybodyGaveTheWord(m *facts.Machine, _ bool) { m.Rejoin = rejoin.MembershipID(*m) }

@@ -22,7 +22,7 @@ func bootNamed(which uint8) string {
 func (d rescues) ask(w *rescue) (facts.Cluster, restore.Restore) {
 	f := d.facts(w)
 	r := restore.Restore{
-		Acknowledged: true, Snapshot: snapshotName, Wiped: map[facts.MachineID]string{}, Told: bootNamed(w.told), At: fixture.TakenAt,
+		Acknowledged: true, Snapshot: snapshotName, Wiped: map[facts.MachineID]string{}, RecoveryBootID: bootNamed(w.told), At: fixture.TakenAt,
 		Stopped: w.cancelled, Empty: map[facts.MachineID]string{},
 	}
 	if d.named {
@@ -45,7 +45,7 @@ func (d rescues) ask(w *rescue) (facts.Cluster, restore.Restore) {
 	}
 	r.Copies = d.copies(w)
 	if w.founder != 0 && d.broken != forgetsTheFounder {
-		r.Founder = facts.MachineID(ids[w.founder-1])
+		r.RecoveryMachine = facts.MachineID(ids[w.founder-1])
 	}
 	return f, r
 }
@@ -97,7 +97,7 @@ func (d rescues) save(w rescue, s restore.Source, r uint8, f func(move[rescue]))
 // facts are what a survey finds.
 func (d rescues) facts(w *rescue) facts.Cluster {
 	f := facts.Cluster{
-		Name: "prod", TakenAt: fixture.TakenAt, Declared: facts.Of(founders), Bootstrapped: uuids[0],
+		Name: "prod", TakenAt: fixture.TakenAt, DesiredCount: facts.Of(founders), Bootstrapped: uuids[0],
 		Etcd: facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("nobody told")},
 	}
 	if w.restored {
@@ -229,11 +229,11 @@ func (d rescues) judgeEnd(w *rescue) violation {
 	}
 	for i := range w.machines {
 		if m := &w.machines[i]; !m.lost && (!m.runs() || m.data != newData) {
-			return violation{"6", "a restore ends before all control planes have the new etcd"}
+			return violation{"operation", "a restore ends before all control planes have the new etcd"}
 		}
 	}
 	if w.serving() != newData {
-		return violation{"6", "a restore ends before etcd serves"}
+		return violation{"operation", "a restore ends before etcd serves"}
 	}
 	return violation{}
 }
@@ -244,9 +244,9 @@ func (d rescues) judge(w *rescue, i uint8, s decision.Step) violation {
 		return violation{"I1", "the data of the new etcd is wiped, which serves"}
 	}
 	if s == decision.WipeData && !w.isSaved(i) {
-		return violation{"6", "etcd data is wiped that the snapshot store does not have"}
+		return violation{"operation", "etcd data is wiped that the snapshot store does not have"}
 	}
-	if (s == decision.Note || s == decision.WipeData) && w.untouched() && w.serving() != noData && !d.named {
+	if (s == decision.RecordBoot || s == decision.WipeData) && w.untouched() && w.serving() != noData && !d.named {
 		return violation{"I1", "an etcd is given up that serves, and nobody has asked for that"}
 	}
 	for k := range w.machines {
@@ -273,7 +273,7 @@ func (d rescues) act(w rescue, r uint8, f func(move[rescue])) {
 		return
 	}
 	switch {
-	case p.step == decision.Note && !p.outdated:
+	case p.step == decision.RecordBoot && !p.outdated:
 		if m.noted = thisBoot; p.booted {
 			m.noted = earlierBoot
 		}

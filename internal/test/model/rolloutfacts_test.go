@@ -89,14 +89,14 @@ func (d rollouts) glimpse(w *rolling, i uint8) glimpse {
 	g.change = g.due()
 	g.replacesTheKubelet = d.of == kubernetesVersions && kubelet(g.runs) != kubelet(g.declared)
 	if i >= d.cps && g.change != (change{}) && !g.ours { // Who is in stays in as it came in.
-		f := facts.Cluster{Pace: facts.Pace{Together: togetherLimit}, Machines: make([]facts.Machine, d.size())}
+		f := facts.Cluster{Rollout: facts.RolloutPolicy{MaxConcurrent: togetherLimit}, Machines: make([]facts.Machine, d.size())}
 		for k := range f.Machines {
 			f.Machines[k] = facts.Machine{ID: facts.MachineID(ids[k]), Role: d.role(uint8(k)), Config: w.machines[k].config()}
 		}
 		if d.show != nil {
 			f = d.show(f, f.Machines[i].ID, g.change.name())
 		}
-		g.together = rollout.Together(f, f.Machines[i], g.change.name()) > 0
+		g.together = rollout.MaxConcurrent(f, f.Machines[i], g.change.name()) > 0
 	}
 	return g
 }
@@ -129,7 +129,7 @@ func (n note) last() configure.Last {
 	if n.is == reverted && n.pardoned {
 		return configure.Last{}
 	}
-	l := configure.Last{Change: n.change.name(), Kept: n.is == kept, Reverted: n.is == reverted, Begun: n.begun}
+	l := configure.Last{Change: n.change.name(), Kept: n.is == kept, Reverted: n.is == reverted, Started: n.begun}
 	if n.install.talos {
 		l.Talos = talosNames[n.change.to]
 	}
@@ -139,9 +139,9 @@ func (n note) last() configure.Last {
 // config is what Observe says of a configuration.
 func (g *glimpse) config() configure.Config {
 	last := g.note.last()
-	tried := last.Open() && !last.Begun && last.Talos == ""
+	tried := last.IsOpen() && !last.Started && last.Talos == ""
 	c := configure.Config{
-		Last: last, Underway: g.ours, Recent: g.ours && last.Open() && g.age == begun, Trying: tried && g.ours && g.age < timeIsUp,
+		Last: last, Underway: g.ours, Recent: g.ours && last.IsOpen() && g.age == begun, Trying: tried && g.ours && g.age < timeIsUp,
 	}
 	if !g.answers {
 		return c
@@ -162,7 +162,7 @@ func (g *glimpse) status() uint8 {
 	c := g.config()
 	switch configure.Verdict(c) {
 	case configure.InSync:
-		if (c.Underway || c.Last.Open() || g.cordoned) && !g.finished {
+		if (c.Underway || c.Last.IsOpen() || g.cordoned) && !g.finished {
 			return pending
 		}
 		return same
@@ -185,8 +185,8 @@ func (d rollouts) role(i uint8) facts.Role {
 // facts are what a survey finds.
 func (d rollouts) facts(w *rolling) facts.Cluster {
 	f := facts.Cluster{
-		Name: "prod", TakenAt: fixture.TakenAt, Declared: facts.Of(int(d.cps)), Bootstrapped: uuids[0], Generation: int64(w.edition()),
-		Pace: facts.Pace{Together: togetherLimit, AcceptDowntime: true}, Etcd: facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("nobody told")},
+		Name: "prod", TakenAt: fixture.TakenAt, DesiredCount: facts.Of(int(d.cps)), Bootstrapped: uuids[0], Generation: int64(w.edition()),
+		Rollout: facts.RolloutPolicy{MaxConcurrent: togetherLimit, AcceptDowntime: true}, Etcd: facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("nobody told")},
 	}
 	members := make([]facts.Member, d.cps)
 	for i := range d.cps {
@@ -223,7 +223,7 @@ func (d rollouts) facts(w *rolling) facts.Cluster {
 			o.Live = facts.Of(live)
 		}
 		if serves {
-			node := facts.Node{Exists: true, Name: d.name(i), Ready: d.works(m), Cordoned: m.node != inService, Ours: m.node != inService}
+			node := facts.Node{Exists: true, Name: d.name(i), Ready: d.works(m), Cordoned: m.node != inService, OwnCordon: m.node != inService}
 			if m.node != drained {
 				node.Evictable = pods
 			}
@@ -245,7 +245,7 @@ func (m *rolled) config() facts.Config {
 			c.Failed = m.note.change.name()
 		}
 	case notKnown:
-		c.Given = m.note.change != change{}
+		c.Unverified = m.note.change != change{}
 	}
 	return c
 }

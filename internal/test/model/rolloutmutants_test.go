@@ -67,7 +67,7 @@ func rolloutMutants() []mutantSearch {
 		in   rollouts
 	}{
 		{"machines are changed in any order", lying(small, func(c *facts.Config, f facts.Cluster, _ string) {
-			c.Pending, c.Given, c.Compared = false, false, f.Generation
+			c.Pending, c.Unverified, c.Compared = false, false, f.Generation
 		})},
 		{"a change goes on after a machine went back", lying(small, func(c *facts.Config, _ facts.Cluster, _ string) {
 			c.Reverted, c.Failed = false, ""

@@ -15,7 +15,7 @@ func (d rollouts) look(w rolling, r, i uint8, f func(move[rolling])) {
 	if w.machines[i].upgrade.call == calls { // Nothing else is done to the machine meanwhile.
 		return
 	}
-	if g.answers && g.change == (change{}) && !g.ours && !g.cordoned && !last.Open() && !g.hidden {
+	if g.answers && g.change == (change{}) && !g.ours && !g.cordoned && !last.IsOpen() && !g.hidden {
 		d.tell(&n, r, i, g)
 		if broken := d.checkSaved(&w.machines[i]); n != w || broken != (violation{}) {
 			f(move[rolling]{to: n, did: d.rolls("sees that %s runs what is declared", i, r), class: product, broken: broken})
@@ -122,7 +122,7 @@ func (w *rolling) leave(i uint8) {
 
 // rollFirst is what a pass does first for a step.
 var rollFirst = map[decision.Step]rollStep{
-	decision.Try: renews, decision.Confirm: confirms, decision.TakeBack: takesBack, decision.GiveUp: reverts,
+	decision.Try: renews, decision.Confirm: confirms, decision.Revert: takesBack, decision.RecordFailure: reverts,
 	decision.Begin: beginsDrain, decision.Cordon: cordons, decision.Drain: drains, decision.MoveLeadership: movesLeader,
 	decision.Uncordon: freesNode, decision.InstallTalos: installs, decision.UpgradeTalos: notesBoot, decision.Reboot: sendsReboot,
 }
@@ -207,7 +207,7 @@ func (x *doing) change() {
 		x.writes("writes down that %s is drained for a change", tells, note{fate: fate{change: x.pass.seen.change}, begun: true})
 	case notesKept:
 		switch {
-		case !is.last().Open():
+		case !is.last().IsOpen():
 		case is.begun || is.change.to != x.pass.seen.runs:
 			is = note{} // The machine does not run that change.
 		default:
@@ -361,7 +361,7 @@ func (d rollouts) judge(w *rolling, r, i uint8) violation {
 	case !w.holds(r, i):
 		return violation{"I13", "a change is sent without the lock"}
 	case d.of == kubernetesVersions && kubelet(sent.to) > d.oldest(w):
-		return violation{"5", "a kubelet gets newer than an API server"}
+		return violation{"upgrade", "a kubelet gets newer than an API server"}
 	case others > 0 && !together:
 		return violation{"I14", "two machines are changed at the same time, and nobody knows yet that it works"}
 	case others >= togetherLimit:

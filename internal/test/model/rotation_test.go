@@ -148,19 +148,19 @@ func (d turnovers) judge(w *turnover) violation {
 		return violation{}
 	}
 	if d.hidden && w.machines[0].runs == forgetsOld && !w.machines[1].hasNewKubeletCertificate {
-		return violation{"6", "the API server rejects the client certificate of a kubelet"}
+		return violation{"operation", "the API server rejects the client certificate of a kubelet"}
 	}
 	for i := range w.machines {
 		m := w.machines[i].runs
 		switch {
 		case !meet(w.pki, m, true):
-			return violation{"6", "a machine and the provider do not trust each other any more"}
+			return violation{"operation", "a machine and the provider do not trust each other any more"}
 		case !meet(w.published, m, true):
-			return violation{"6", "a machine and the clients do not trust each other any more"}
+			return violation{"operation", "a machine and the clients do not trust each other any more"}
 		}
 		for k := range w.machines[:i] {
 			if !meet(w.machines[k].runs, m, false) || !meet(w.machines[k].disk, m, false) {
-				return violation{"6", "two machines do not trust each other any more"}
+				return violation{"operation", "two machines do not trust each other any more"}
 			}
 		}
 	}
@@ -255,7 +255,7 @@ func (d turnovers) isNext(w *turnover, i uint8) bool {
 		return false
 	}
 	f, _ := d.ask(w, turnoverPass{})
-	return rollout.Turn(decision.Look(f, f.Machines[i]), phaseNames[w.pki]) == nil
+	return rollout.CheckOrder(decision.NewTarget(f, f.Machines[i]), phaseNames[w.pki]) == nil
 }
 
 // isReachable reports whether the provider can use the Talos API of a machine. In an unverified phase it has a cross certificate.
@@ -348,20 +348,20 @@ func (p turnoverPass) progress(i uint8) (is rotation.Progress) {
 
 // ask is what the product gets to see.
 func (d turnovers) ask(w *turnover, p turnoverPass) (facts.Cluster, rotation.Rotation) {
-	f := facts.Cluster{Name: "prod", TakenAt: fixture.TakenAt, Declared: facts.Of(1), Generation: 1}
+	f := facts.Cluster{Name: "prod", TakenAt: fixture.TakenAt, DesiredCount: facts.Of(1), Generation: 1}
 	r := rotation.Rotation{
 		Of: "Talos", Phase: phaseNames[p.phase], Ended: p.phase == rotated, Missing: map[facts.MachineID]string{}, Stopped: p.stopped,
 		Unverified: p.unverified, Progress: map[facts.MachineID]rotation.Progress{},
 	}
 	if d.hidden {
-		r.Of, f.Pace.WorkersFirst = "Kubernetes", w.noted == forgetsOld
+		r.Of, f.Rollout.WorkersFirst = "Kubernetes", w.noted == forgetsOld
 	}
 	if p.unpublished {
 		r.Unpublished = "it has those of the earlier one"
 	}
 	for i := range uint8(maxRotators) {
 		m, id := &w.machines[i], facts.MachineID(ids[i])
-		c := facts.Config{Pending: m.differs, Given: m.given, Away: !d.isReachable(w, i)}
+		c := facts.Config{Pending: m.differs, Unverified: m.given, Unreachable: !d.isReachable(w, i)}
 		r.Progress[id] = p.progress(i)
 		if m.compared == w.noted+1 {
 			c.Compared = f.Generation
@@ -404,7 +404,7 @@ func (d turnovers) pass(w *turnover, r uint8, emit telling) {
 	case w.paused && !w.cancelled && w.pki != rotated:
 	case !w.begun:
 		f, asked := d.ask(w, seen)
-		if rotation.Judge(f, asked, nil) == nil {
+		if rotation.Validate(f, asked, nil) == nil {
 			emit("writes down that the rotation has begun", 0, r, product, func(n *turnover) { n.begun = true })
 		}
 	case d.canAct(w, seen):
@@ -417,7 +417,7 @@ func (d turnovers) pass(w *turnover, r uint8, emit telling) {
 func (d turnovers) canAct(w *turnover, p turnoverPass) bool {
 	f, asked := d.ask(w, p)
 	for i := range f.Machines {
-		f.Machines[i].Config = facts.Config{Compared: f.Generation, Away: true}
+		f.Machines[i].Config = facts.Config{Compared: f.Generation, Unreachable: true}
 	}
 	_, waits := rotation.Next(f, asked).(decision.Wait)
 	return !waits
@@ -485,7 +485,7 @@ func rotationMutants() (all []mutantSearch) {
 		{"a tried phase counts as complete", lying(turnovers{}, func(f *facts.Cluster, r *rotation.Rotation) {
 			trustRunning(r)
 			for i := range f.Machines {
-				f.Machines[i].Config.Given, f.Machines[i].Config.Pending = false, false
+				f.Machines[i].Config.Unverified, f.Machines[i].Config.Pending = false, false
 			}
 		})},
 		{"the running phase counts as proof of the disk", lying(turnovers{inherits: acceptsNew}, func(_ *facts.Cluster, r *rotation.Rotation) {
@@ -497,7 +497,7 @@ func rotationMutants() (all []mutantSearch) {
 			r.Unverified = false
 		})},
 		{"control planes drop the Kubernetes CA first", lying(turnovers{hidden: true}, func(f *facts.Cluster, _ *rotation.Rotation) {
-			f.Pace.WorkersFirst = false
+			f.Rollout.WorkersFirst = false
 		})},
 		{"a control plane starts phase Drop before it is recorded", turnovers{replicas: 1, hidden: true, broken: ignoresUnrecordedDrop}},
 	} {

@@ -93,7 +93,7 @@ func (s sharing) begin() shared {
 
 // state is the lock as clusterlock reads it.
 func (s sharing) state(w *shared) clusterlock.State {
-	l := clusterlock.State{Alone: w.alone}
+	l := clusterlock.State{Exclusive: w.alone}
 	for i := range w.sharers {
 		t := &w.sharers[i]
 		info := clusterlock.Info{Holder: sharerOf(uint8(i)), Irreversible: t.irreversible, Expired: t.expired}
@@ -114,7 +114,7 @@ func (s sharing) state(w *shared) clusterlock.State {
 
 // put is the lock after a write.
 func (w *shared) put(l clusterlock.State) {
-	w.alone = l.Alone
+	w.alone = l.Exclusive
 	for i := range w.sharers {
 		t, is := &w.sharers[i], func(o clusterlock.Slot) bool { return o.Holder.Is(sharerOf(uint8(i))) }
 		if k := slices.IndexFunc(l.Holders, is); k < 0 {
@@ -317,7 +317,7 @@ func (s sharing) pass(w shared, i uint8, f func(move[shared])) {
 	}
 }
 
-// judge holds what sharer i has written against design.md 4.2.
+// judge checks the write of sharer i against the rules of the cluster lock (docs/safety.md).
 func (w *shared) judge(n *shared, i uint8) violation {
 	in, turn, entered := 0, w.sharers[i].mark, !w.sharers[i].in && n.sharers[i].in
 	for k := range n.sharers {
@@ -327,20 +327,20 @@ func (w *shared) judge(n *shared, i uint8) violation {
 		}
 		switch {
 		case k != int(i) && was.in && !is.in && !was.expired:
-			return violation{"4.2", "the slot of another is dropped"}
+			return violation{"lock", "the slot of another is dropped"}
 		case was.in && !is.in && was.stage == halfDone && !was.gone:
-			return violation{"4.2", "half done work has lost the lock"}
+			return violation{"lock", "half done work has lost the lock"}
 		case k != int(i) && was.mark != 0 && is.mark > was.mark:
-			return violation{"4.2", "who waits is put back in the line"}
+			return violation{"lock", "who waits is put back in the line"}
 		case entered && k != int(i) && was.mark != 0 && !was.late && (turn == 0 || was.mark < turn):
-			return violation{"4.2", "somebody gets in before who waits"}
+			return violation{"lock", "somebody gets in before who waits"}
 		}
 	}
 	switch {
 	case n.alone && in > 1:
-		return violation{"4.2", "one has the lock alone beside another"}
+		return violation{"lock", "one has the lock alone beside another"}
 	case in > togetherLimit:
-		return violation{"4.2", "more have the lock together than may"}
+		return violation{"lock", "more have the lock together than may"}
 	}
 	return violation{}
 }

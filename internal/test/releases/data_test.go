@@ -183,7 +183,7 @@ func checkSnapshots(t *testing.T, data string) {
 	}](t, data, "snapshots.json")
 	keys, err := snapshotstore.ParseKeys(nil, stored.Identity)
 	must(t, err)
-	keeper := snapshotstore.NewKeeper(snapshotstore.Directory(filepath.Join(data, "store")), "prod", keys)
+	keeper := snapshotstore.NewRepository(snapshotstore.Directory(filepath.Join(data, "store")), "prod", keys)
 	listed, err := keeper.List(t.Context())
 	must(t, err)
 	slices.SortFunc(listed, func(a, b snapshotstore.Snapshot) int { return strings.Compare(a.Name, b.Name) })

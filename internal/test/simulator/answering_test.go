@@ -8,9 +8,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/machine"
 )
 
-// TestAnsweringIsToldFirst holds the answer to a call that has changed something until whoever is told of it lets it go. What
+// TestHookRunsBeforeResponse holds the answer to a call that has changed something until whoever is told of it lets it go. What
 // changes nothing is not told, nor what was refused.
-func TestAnsweringIsToldFirst(t *testing.T) {
+func TestHookRunsBeforeResponse(t *testing.T) {
 	told, release := make(chan RPC, 10), make(chan struct{})
 	f := newTestFleet(t, Options{Answering: func(r RPC) { told <- r; <-release }})
 	m := addMachine(t, f, MachineSpec{Name: "m1"})

@@ -189,7 +189,7 @@ func TestTry(t *testing.T) {
 	})
 }
 
-func TestPowerCutLosesWhatIsNotWritten(t *testing.T) {
+func TestPowerCutLosesUnwrittenData(t *testing.T) {
 	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")

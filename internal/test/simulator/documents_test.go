@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// TestConfigurationOfDocuments brings up a machine with a configuration as Talos 1.14 generates it, which an older one refuses.
-func TestConfigurationOfDocuments(t *testing.T) {
+// TestMultiDocumentConfiguration brings up a machine with a configuration as Talos 1.14 generates it, which an older one refuses.
+func TestMultiDocumentConfiguration(t *testing.T) {
 	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	data := c.config(t, machinetype.TypeControlPlane, generate.WithVersionContract(config.TalosVersion1_14),

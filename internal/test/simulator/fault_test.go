@@ -41,7 +41,7 @@ func TestFaultTable(t *testing.T) {
 	}
 }
 
-func TestFaultsOfTheNetwork(t *testing.T) {
+func TestNetworkFaults(t *testing.T) {
 	f := newTestFleet(t, Options{})
 	m := addMachine(t, f, MachineSpec{Name: "m"})
 	awaitStage(t, m, "maintenance")
@@ -98,7 +98,7 @@ func eventually(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-func TestFaultsOfIdentity(t *testing.T) {
+func TestIdentityFaults(t *testing.T) {
 	f := newTestFleet(t, Options{})
 	first := addMachine(t, f, MachineSpec{Name: "first", PoweredOff: true})
 	m := addMachine(t, f, MachineSpec{Name: "m"})
@@ -174,7 +174,7 @@ func TestCanceledBootstrap(t *testing.T) {
 	}
 }
 
-func TestFaultsOfBootstrap(t *testing.T) {
+func TestBootstrapFaults(t *testing.T) {
 	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	cp := configured(t, f, c, "cp", machinetype.TypeControlPlane)

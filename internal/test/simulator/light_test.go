@@ -36,7 +36,7 @@ func runningWorker(t *testing.T) (*Fleet, *testCluster, *Machine) {
 }
 
 // Copies are machines like all others: each answers at its own address, as itself, and tells of its own changes.
-func TestCopies(t *testing.T) {
+func TestClonedMachines(t *testing.T) {
 	f, c, worker := runningWorker(t)
 	copies, err := f.Copy(testContext(t), worker, []string{"worker-2", "worker-3"})
 	if err != nil {

@@ -117,7 +117,7 @@ func TestMaintenanceMode(t *testing.T) {
 	}
 }
 
-func TestMaintenanceModeOf112(t *testing.T) {
+func TestMaintenanceModeOnTalos112(t *testing.T) {
 	f := newFakeEtcdFleet(t)
 	m := addMachine(t, f, MachineSpec{Name: "m", TalosVersion: "v1.12.4"})
 	awaitStage(t, m, "maintenance")

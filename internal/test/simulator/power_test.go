@@ -64,7 +64,7 @@ func readBootID(t *testing.T, c *client.Client) string {
 	return string(data)
 }
 
-func TestUpgradeTheOldWay(t *testing.T) {
+func TestLegacyUpgradeAPI(t *testing.T) {
 	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
@@ -106,7 +106,7 @@ func TestUpgradeTheOldWay(t *testing.T) {
 	await(t, m, "the way back", func(m *Machine) bool { return m.TalosVersion() == "v1.13.10" && m.Ready() })
 }
 
-func TestUpgradeTheNewWay(t *testing.T) {
+func TestLifecycleUpgradeAPI(t *testing.T) {
 	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")

@@ -281,7 +281,7 @@ func TestRebootCancelsReset(t *testing.T) {
 	}
 }
 
-func TestResetOfOneThing(t *testing.T) {
+func TestPartialReset(t *testing.T) {
 	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// TestFromBlankToRunning is the life of a machine from its first boot to a node that is ready, through the real client.
-func TestFromBlankToRunning(t *testing.T) {
+// TestFromMaintenanceModeToRunning is the life of a machine from its first boot to a node that is ready, through the real client.
+func TestFromMaintenanceModeToRunning(t *testing.T) {
 	f := newFakeEtcdFleet(t)
 	m := addMachine(t, f, MachineSpec{Name: "cp1"})
 	awaitStage(t, m, "maintenance")

@@ -70,8 +70,8 @@ func checkRead(t *testing.T, cl *client.Client, ctx context.Context, path string
 	}
 }
 
-// TestAuthorities wants the resources that `talosctl rotate-ca` begins with: a worker has nobody's key.
-func TestAuthorities(t *testing.T) {
+// TestCAResources wants the resources that `talosctl rotate-ca` begins with: a worker has nobody's key.
+func TestCAResources(t *testing.T) {
 	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	cp, w := bootstrapped(t, f, c, "cp"), configured(t, f, c, "w", machinetype.TypeWorker)
@@ -94,8 +94,8 @@ func TestAuthorities(t *testing.T) {
 	})
 }
 
-// TestOldImageCalls are those of Talos 1.12, which `talosctl upgrade-k8s` makes of every version.
-func TestOldImageCalls(t *testing.T) {
+// TestLegacyImageCalls are those of Talos 1.12, which `talosctl upgrade-k8s` makes of every version.
+func TestLegacyImageCalls(t *testing.T) {
 	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := configured(t, f, c, "cp", machinetype.TypeControlPlane)

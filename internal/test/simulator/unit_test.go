@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// TestTakeovers goes through every pair of sequences: who may take over whom.
-func TestTakeovers(t *testing.T) {
+// TestSequenceTakeovers goes through every pair of sequences: who may take over whom.
+func TestSequenceTakeovers(t *testing.T) {
 	yes := map[[2]sequence]bool{ // requested, running
 		{seqReboot, seqInitialize}: true, {seqReboot, seqBoot}: true, {seqReboot, seqReboot}: true, {seqReboot, seqReset}: true,
 		{seqReset, seqBoot}: true, {seqUpgrade, seqBoot}: true, {seqStageUpgrade, seqBoot}: true, {seqMaintenanceUpgrade, seqInitialize}: true,

@@ -91,7 +91,7 @@ func lastLine(text string) string {
 	return text[strings.LastIndex(text, "\n")+1:]
 }
 
-func TestInstallersJudge(t *testing.T) {
+func TestInstallerValidation(t *testing.T) {
 	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
@@ -221,7 +221,7 @@ func TestImages(t *testing.T) {
 	}
 }
 
-func TestUpgradeRevertsForGood(t *testing.T) {
+func TestUpgradeRevertsPermanently(t *testing.T) {
 	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")

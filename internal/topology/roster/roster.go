@@ -73,7 +73,7 @@ func List(s topology.TalosTopologySpec) []Machine {
 }
 
 // FromInventory returns the machine for an inventory entry in a pool. Its name combines the pool name and the entry name.
-func Taken(p topology.Pool, m v1alpha1.InventoryMachine) Machine {
+func FromInventory(p topology.Pool, m v1alpha1.InventoryMachine) Machine {
 	return Machine{Name: p.Name + "-" + m.Name, Role: v1alpha1.RoleWorker, Pool: p.Name, Parameters: parameters(p.Settings, topology.Machine{
 		Address: m.Address, Approved: m.Approved, UUID: m.UUID, MaintenanceFingerprint: m.MaintenanceFingerprint, Zone: m.Zone,
 	}, v1alpha1.RoleWorker)}
@@ -88,17 +88,17 @@ func parameters(pool topology.Settings, m topology.Machine, role v1alpha1.Machin
 		UUID:                   m.UUID,
 		MaintenanceFingerprint: m.MaintenanceFingerprint,
 		Hostname:               m.Hostname,
-		Install:                first(m.Install, pool.Install),
-		Node:                   node(pool.Node, m.Node, m.Zone),
+		Install:                firstSet(m.Install, pool.Install),
+		Node:                   mergeNode(pool.Node, m.Node, m.Zone),
 		ConfigPatches:          slices.Concat(pool.ConfigPatches, m.ConfigPatches),
-		Drain:                  first(m.Drain, pool.Drain),
-		Reset:                  first(m.Reset, pool.Reset),
-		Unreachable:            first(m.Unreachable, pool.Unreachable),
+		Drain:                  firstSet(m.Drain, pool.Drain),
+		Reset:                  firstSet(m.Reset, pool.Reset),
+		Unreachable:            firstSet(m.Unreachable, pool.Unreachable),
 	}
 }
 
 // firstSet returns the first value that is not nil, or the zero value.
-func first[T any](values ...*T) T {
+func firstSet[T any](values ...*T) T {
 	for _, v := range values {
 		if v != nil {
 			return *v
@@ -109,7 +109,7 @@ func first[T any](values ...*T) T {
 }
 
 // mergeNode merges the labels, annotations and taints of a machine into those of its pool.
-func node(pool, own *v1alpha1.MachineNode, zone string) v1alpha1.MachineNode {
+func mergeNode(pool, own *v1alpha1.MachineNode, zone string) v1alpha1.MachineNode {
 	out := v1alpha1.MachineNode{Labels: map[string]string{}, Annotations: map[string]string{}}
 	for _, n := range []*v1alpha1.MachineNode{pool, own} {
 		if n == nil {
@@ -126,10 +126,10 @@ func node(pool, own *v1alpha1.MachineNode, zone string) v1alpha1.MachineNode {
 }
 
 // CheckDuplicates returns an error if two machines have the same name or address.
-func Twice(machines []Machine) error {
+func CheckDuplicates(machines []Machine) error {
 	names, addresses := map[string]bool{}, map[string]string{}
 	for _, m := range machines {
-		at := address.Normal(m.Parameters.Address)
+		at := address.Normalize(m.Parameters.Address)
 		switch other := addresses[at]; {
 		case names[m.Name]:
 			return fmt.Errorf("machine %q is listed twice: names must be unique across control planes and all pools", m.Name)

@@ -28,8 +28,8 @@ type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
 // enqueueCluster enqueues every machine of a TalosCluster. Control planes come first, as in a rollout. Reconciling thousands of workers
 // takes minutes, so they are enqueued in rollout order and with low priority.
-func (f finder) wakeCluster(ctx context.Context, cluster client.Object, q queue, workersAfter time.Duration) {
-	planes, workers := byRole(f.find(ctx, client.ObjectKeyFromObject(cluster), all))
+func (f finder) enqueueCluster(ctx context.Context, cluster client.Object, q queue, workersAfter time.Duration) {
+	planes, workers := byRole(f.find(ctx, client.ObjectKeyFromObject(cluster), allMachines))
 	for _, r := range planes {
 		q.Add(r)
 	}
@@ -44,11 +44,11 @@ func (f finder) wakeCluster(ctx context.Context, cluster client.Object, q queue,
 }
 
 // clusterHandler enqueues the machines of a TalosCluster that has changed.
-func (f finder) ofCluster() handler.EventHandler {
+func (f finder) clusterHandler() handler.EventHandler {
 	return handler.Funcs{
-		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) { f.wakeCluster(ctx, e.Object, q, 0) },
-		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) { f.wakeCluster(ctx, e.ObjectNew, q, 0) },
-		DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) { f.wakeCluster(ctx, e.Object, q, 0) },
+		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) { f.enqueueCluster(ctx, e.Object, q, 0) },
+		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) { f.enqueueCluster(ctx, e.ObjectNew, q, 0) },
+		DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) { f.enqueueCluster(ctx, e.Object, q, 0) },
 	}
 }
 
@@ -58,13 +58,13 @@ const headStart = 5 * time.Second
 
 // configHandler enqueues the machines of the clusters that use a provider config of this kind, when the config is created or its spec
 // changes. The machine configuration includes its image factory.
-func (f finder) ofConfig(kind string) handler.EventHandler {
+func (f finder) configHandler(kind string) handler.EventHandler {
 	enqueue := func(ctx context.Context, config client.Object, q queue) {
 		l := &v1alpha1.TalosClusterList{}
 		_ = f.cached.List(ctx, l, client.InNamespace(config.GetNamespace())) // After an error, the next poll detects the change.
 		for i := range l.Items {
 			if ref := l.Items[i].GetProviderConfigReference(); ref != nil && ref.Kind == kind && ref.Name == config.GetName() {
-				f.wakeCluster(ctx, &l.Items[i], q, headStart)
+				f.enqueueCluster(ctx, &l.Items[i], q, headStart)
 			}
 		}
 	}
@@ -84,7 +84,7 @@ func (f finder) ofConfig(kind string) handler.EventHandler {
 
 // duplicateHandler enqueues the duplicates of a TalosMachine that has just detected them. An idle duplicate would otherwise continue to
 // report that it is ready and removable.
-func ofDuplicate(s Cache) handler.EventHandler {
+func duplicateHandler(s Cache) handler.EventHandler {
 	blocked := func(o client.Object) bool {
 		m, ok := o.(*v1alpha1.TalosMachine)
 		return ok && m.GetCondition(v1alpha1.TypeReachable).Reason == reasons.DuplicateUUID
@@ -120,10 +120,10 @@ func byRole(machines []v1alpha1.TalosMachine) (planes, workers []reconcile.Reque
 
 // lockWaitersHandler enqueues the machines that wait for a cluster's lock when it is released. This excludes the machine that released
 // the lock, which would otherwise trigger itself in a loop.
-func (f finder) waitingForLock() handler.EventHandler {
+func (f finder) lockWaitersHandler() handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
 		cluster := types.NamespacedName{Namespace: o.GetNamespace(), Name: o.GetLabels()[v1alpha1.LabelCluster]}
-		return requests(f.find(ctx, cluster, waiting(reasons.WaitingForLock)))
+		return requests(f.find(ctx, cluster, waitingFor(reasons.WaitingForLock)))
 	})
 }
 
@@ -131,13 +131,13 @@ func (f finder) waitingForLock() handler.EventHandler {
 // which the etcd leader is updated last. It enqueues only two workers, because most would find that they are not next: the first one, and
 // an arbitrary one in case several machines finish at once. Each machine that starts triggers the next, up to the concurrency limit. The
 // next poll covers any machine that is missed.
-func (f finder) nextInTurn() handler.EventHandler {
+func (f finder) rolloutHandler() handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
 		done, ok := o.(*v1alpha1.TalosMachine)
 		if !ok {
 			return nil
 		}
-		next, workers := byRole(f.find(ctx, clusterOf(done), waiting(reasons.WaitingForTurn)))
+		next, workers := byRole(f.find(ctx, clusterOf(done), waitingFor(reasons.WaitingForTurn)))
 		if len(workers) > 0 {
 			other := fnv.New32a()
 			_, _ = other.Write([]byte(done.GetName())) // It never fails.
@@ -149,7 +149,7 @@ func (f finder) nextInTurn() handler.EventHandler {
 
 // rolloutProgressed accepts the events that can unblock other machines: a machine stops waiting in the rollout, becomes up to date, or is
 // deleted. It also accepts a change of the spec or the pause annotation, because the rollout skips machines that it may not update.
-func movesOn() predicate.Predicate {
+func rolloutProgressed() predicate.Predicate {
 	synced := []v1alpha1.ConfigState{v1alpha1.ConfigInSync, v1alpha1.ConfigVersionDiffers}
 	waits := func(m *v1alpha1.TalosMachine) bool {
 		return m.GetCondition(v1alpha1.TypeConfigApplied).Reason == reasons.WaitingForTurn
@@ -173,16 +173,16 @@ func movesOn() predicate.Predicate {
 }
 
 // lockReleased accepts only the release of a lock, not its acquisition or renewal.
-func released() predicate.Predicate {
+func lockReleased() predicate.Predicate {
 	return predicate.Funcs{
 		CreateFunc:  func(event.CreateEvent) bool { return false },
 		GenericFunc: func(event.GenericEvent) bool { return false },
 		DeleteFunc:  func(event.DeleteEvent) bool { return true },
-		UpdateFunc:  func(e event.UpdateEvent) bool { return held(e.ObjectOld) && !held(e.ObjectNew) },
+		UpdateFunc:  func(e event.UpdateEvent) bool { return isHeld(e.ObjectOld) && !isHeld(e.ObjectNew) },
 	}
 }
 
-func held(o client.Object) bool {
+func isHeld(o client.Object) bool {
 	l, ok := o.(*coordinationv1.Lease)
 	return ok && l.Spec.HolderIdentity != nil && *l.Spec.HolderIdentity != ""
 }

@@ -98,9 +98,9 @@ func wakes(h handler.EventHandler, p predicate.Predicate, before, after client.O
 	return names
 }
 
-// TestWhoIsWokenByALock: those who wait for it, when it is free, and nobody else: one that gave it back itself would take it
+// TestLockReleaseEnqueuesWaiters: those who wait for it, when it is free, and nobody else: one that gave it back itself would take it
 // again at once, and so forever.
-func TestWhoIsWokenByALock(t *testing.T) {
+func TestLockReleaseEnqueuesWaiters(t *testing.T) {
 	lease := func(holder string) client.Object {
 		return &coordinationv1.Lease{
 			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Labels: map[string]string{v1alpha1.LabelCluster: clusterName}},
@@ -127,24 +127,24 @@ func TestWhoIsWokenByALock(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			if diff := cmp.Diff(tc.want, wakes(fleet(t).waitingForLock(), released(), tc.before, tc.after)); diff != "" {
+			if diff := cmp.Diff(tc.want, wakes(fleet(t).lockWaitersHandler(), lockReleased(), tc.before, tc.after)); diff != "" {
 				t.Errorf("\n%s\nwoken: -want, +got:\n%s", tc.reason, diff)
 			}
 		})
 	}
 }
 
-// TestWhoIsWokenByACluster: all of its machines, and those of no other.
-func TestWhoIsWokenByACluster(t *testing.T) {
+// TestClusterChangeEnqueuesItsMachines: all of its machines, and those of no other.
+func TestClusterChangeEnqueuesItsMachines(t *testing.T) {
 	c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterName}}
 	want := []string{"holds-it", "reboot-waits", "removal-waits"}
-	if diff := cmp.Diff(want, wakes(fleet(t).ofCluster(), predicate.Funcs{}, c, c)); diff != "" {
+	if diff := cmp.Diff(want, wakes(fleet(t).clusterHandler(), predicate.Funcs{}, c, c)); diff != "" {
 		t.Errorf("woken: -want, +got:\n%s", diff)
 	}
 }
 
-// TestWorkersComeLast: a cluster of thousands must not keep its control planes, who go first, or a machine that changes meanwhile.
-func TestWorkersComeLast(t *testing.T) {
+// TestWorkersAreEnqueuedLast: a cluster of thousands must not keep its control planes, who go first, or a machine that changes meanwhile.
+func TestWorkersAreEnqueuedLast(t *testing.T) {
 	var all []client.Object
 	for _, name := range []string{"w-3", "cp-2", "w-1", "cp-1", "w-2"} {
 		m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
@@ -163,7 +163,7 @@ func TestWorkersComeLast(t *testing.T) {
 	was := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterName, ResourceVersion: "1"}}
 	is := was.DeepCopy()
 	is.ResourceVersion = "2"
-	findsAmong(t, all...).ofCluster().Update(t.Context(), event.UpdateEvent{ObjectOld: was, ObjectNew: is}, q)
+	findsAmong(t, all...).clusterHandler().Update(t.Context(), event.UpdateEvent{ObjectOld: was, ObjectNew: is}, q)
 	q.Add(reconcile.Request{NamespacedName: types.NamespacedName{Name: "changes-meanwhile"}})
 	var got []string
 	for range 6 {
@@ -175,8 +175,8 @@ func TestWorkersComeLast(t *testing.T) {
 	}
 }
 
-// TestNextInTurn: a machine that is done wakes who may be changed next, and not all who wait.
-func TestNextInTurn(t *testing.T) {
+// TestRolloutEnqueuesNextMachines: a machine that is done wakes who may be changed next, and not all who wait.
+func TestRolloutEnqueuesNextMachines(t *testing.T) {
 	machine := func(name string, role v1alpha1.MachineRole, waits bool) *v1alpha1.TalosMachine {
 		m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
 		m.Spec.ForProvider.Role, m.Spec.ForProvider.ClusterRef = role, &v1alpha1.ClusterReference{Name: clusterName}
@@ -189,13 +189,13 @@ func TestNextInTurn(t *testing.T) {
 	for i := range 50 {
 		all = append(all, machine(fmt.Sprintf("w-%02d", i), v1alpha1.RoleWorker, i > 0))
 	}
-	wakesUp := findsAmong(t, all...).nextInTurn()
+	wakesUp := findsAmong(t, all...).rolloutHandler()
 	is := machine("w-00", v1alpha1.RoleWorker, false)
 	was := is.DeepCopy()
 	was.Status.AtProvider.Config.State = v1alpha1.ConfigTrying
 	for _, done := range []v1alpha1.ConfigState{v1alpha1.ConfigInSync, v1alpha1.ConfigVersionDiffers} {
 		is.Status.AtProvider.Config.State = done
-		woken := wakes(wakesUp, movesOn(), was, is)
+		woken := wakes(wakesUp, rolloutProgressed(), was, is)
 		if len(woken) < 2 || len(woken) > 3 || woken[0] != "cp-1" || woken[1] != "w-01" {
 			t.Errorf("%s: woken: %q, want cp-1, w-01 and at most one more", done, woken)
 		}
@@ -204,34 +204,34 @@ func TestNextInTurn(t *testing.T) {
 		"Begins": {v1alpha1.ConfigDrifted, v1alpha1.ConfigTrying}, "Rests": {v1alpha1.ConfigInSync, v1alpha1.ConfigInSync},
 	} {
 		was.Status.AtProvider.Config.State, is.Status.AtProvider.Config.State = states[0], states[1]
-		if woken := wakes(wakesUp, movesOn(), was, is); len(woken) > 0 {
+		if woken := wakes(wakesUp, rolloutProgressed(), was, is); len(woken) > 0 {
 			t.Errorf("%s: woken: %q", name, woken)
 		}
 	}
 	was.Status.AtProvider.Config.State, is.Status.AtProvider.Config.State = v1alpha1.ConfigInSync, v1alpha1.ConfigInSync
 	is.Status.AtProvider.Config.ClusterGeneration++
-	if woken := wakes(wakesUp, movesOn(), was, is); len(woken) == 0 {
+	if woken := wakes(wakesUp, rolloutProgressed(), was, is); len(woken) == 0 {
 		t.Error("nobody is woken by a machine that has nothing to change, and was to go first")
 	}
 	was = machine("w-00", v1alpha1.RoleWorker, true)
-	if woken := wakes(wakesUp, movesOn(), was, machine("w-00", v1alpha1.RoleWorker, false)); len(woken) == 0 {
+	if woken := wakes(wakesUp, rolloutProgressed(), was, machine("w-00", v1alpha1.RoleWorker, false)); len(woken) == 0 {
 		t.Error("nobody is woken by a machine that has its turn: the next minute has room for more")
 	}
-	if woken := wakes(wakesUp, movesOn(), was, was); len(woken) > 0 {
+	if woken := wakes(wakesUp, rolloutProgressed(), was, was); len(woken) > 0 {
 		t.Errorf("a machine that waits on wakes %q, who wait as well", woken)
 	}
 }
 
-// TestWhoIsWokenByATwin: the machine that was there first, once. Both are blocked from then on, and would wake each other for ever.
-func TestWhoIsWokenByATwin(t *testing.T) {
+// TestDuplicateEnqueuesOriginalMachine: the machine that was there first, once. Both are blocked from then on, and would wake each other for ever.
+func TestDuplicateEnqueuesOriginalMachine(t *testing.T) {
 	fine := pinned("twin", "uuid-1")
 	cache := survey.NewWith(findsAmong(t, pinned("w-1", "uuid-1"), pinned("w-2", "uuid-2")).cached, nil, nil).Cache()
 	blocked := fine.DeepCopy()
 	blocked.SetConditions(xpv2.Condition{Type: v1alpha1.TypeReachable, Status: corev1.ConditionFalse, Reason: reasons.DuplicateUUID})
-	if got := wakes(ofDuplicate(cache), predicate.Funcs{}, fine, blocked); !slices.Equal(got, []string{"w-1"}) {
+	if got := wakes(duplicateHandler(cache), predicate.Funcs{}, fine, blocked); !slices.Equal(got, []string{"w-1"}) {
 		t.Errorf("a twin that was found wakes %q", got)
 	}
-	if got := wakes(ofDuplicate(cache), predicate.Funcs{}, blocked, blocked); len(got) > 0 {
+	if got := wakes(duplicateHandler(cache), predicate.Funcs{}, blocked, blocked); len(got) > 0 {
 		t.Errorf("a twin that was known wakes %q", got)
 	}
 }

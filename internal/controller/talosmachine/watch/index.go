@@ -24,7 +24,7 @@ type finder struct {
 }
 
 // indexName is the name of the field index.
-const concerns = "concerns"
+const indexName = "concerns"
 
 func newFinder(cached client.Reader, indexer client.FieldIndexer) finder {
 	var mu sync.Mutex
@@ -35,7 +35,7 @@ func newFinder(cached client.Reader, indexer client.FieldIndexer) finder {
 		if made {
 			return nil
 		}
-		err := indexer.IndexField(ctx, &v1alpha1.TalosMachine{}, concerns, concernsOf)
+		err := indexer.IndexField(ctx, &v1alpha1.TalosMachine{}, indexName, indexKeys)
 		made = err == nil
 		return err
 	}}
@@ -46,24 +46,24 @@ type trait string
 
 const (
 	// allMachines matches every machine of a cluster.
-	all trait = ""
+	allMachines trait = ""
 	// secretPatch matches machines whose own spec references a patch in a Secret.
 	secretPatch trait = "patch in a Secret"
 )
 
-func waiting(why xpv2.ConditionReason) trait { return trait("waits " + string(why)) }
-func nodeName(name string) trait             { return trait("node " + name) }
-func systemUUID(uuid string) trait           { return trait("uuid " + strings.ToLower(uuid)) }
+func waitingFor(why xpv2.ConditionReason) trait { return trait("waits " + string(why)) }
+func nodeName(name string) trait                { return trait("node " + name) }
+func systemUUID(uuid string) trait              { return trait("uuid " + strings.ToLower(uuid)) }
 
 func (t trait) in(cluster string) string { return cluster + " " + string(t) }
 
 // indexKeys returns the index keys for all traits of a machine.
-func concernsOf(o client.Object) []string {
+func indexKeys(o client.Object) []string {
 	m, ok := o.(*v1alpha1.TalosMachine)
 	if !ok || m.ClusterName() == "" {
 		return nil
 	}
-	traits := []trait{all}
+	traits := []trait{allMachines}
 	if name := m.Status.AtProvider.NodeName; name != "" {
 		traits = append(traits, nodeName(name))
 	}
@@ -75,10 +75,10 @@ func concernsOf(o client.Object) []string {
 	}
 	removal, change := m.GetCondition(v1alpha1.TypeRemoval).Reason, m.GetCondition(v1alpha1.TypeConfigApplied).Reason
 	if removal == reasons.WaitingForLock || change == reasons.WaitingForLock {
-		traits = append(traits, waiting(reasons.WaitingForLock))
+		traits = append(traits, waitingFor(reasons.WaitingForLock))
 	}
 	if change == reasons.WaitingForTurn {
-		traits = append(traits, waiting(reasons.WaitingForTurn))
+		traits = append(traits, waitingFor(reasons.WaitingForTurn))
 	}
 	keys := make([]string, 0, len(traits))
 	for _, t := range traits {
@@ -93,7 +93,7 @@ func (f finder) find(ctx context.Context, cluster types.NamespacedName, t trait)
 	if f.index(ctx) != nil {
 		return nil // The next poll detects the change.
 	}
-	_ = f.cached.List(ctx, l, client.InNamespace(cluster.Namespace), client.MatchingFields{concerns: t.in(cluster.Name)},
+	_ = f.cached.List(ctx, l, client.InNamespace(cluster.Namespace), client.MatchingFields{indexName: t.in(cluster.Name)},
 		client.UnsafeDisableDeepCopy)
 	return l.Items
 }

@@ -66,7 +66,7 @@ func (w *Nodes) Ensure(cluster types.NamespacedName, api kubernetes.Interface) {
 	w.forget(cluster)
 	ctx, stop := context.WithCancel(w.base)
 	nodes := coreinformers.NewNodeInformer(api, 0, survey.NodeIndexers())
-	_ = nodes.SetTransform(lighten) // It fails only after the informer has started.
+	_ = nodes.SetTransform(trimNode) // It fails only after the informer has started.
 	w.watches[cluster] = nodeWatch{api: api, nodes: nodes, stop: stop}
 	go w.run(ctx, cluster, nodes)
 }
@@ -104,15 +104,15 @@ func (w *Nodes) run(ctx context.Context, cluster types.NamespacedName, nodes cac
 			// Skip healthy Nodes in the initial list, because each machine is reconciled at startup anyway. For other Nodes, that reconcile may
 			// have used older data than this list.
 			if n, ok := o.(*corev1.Node); !first || !ok || !survey.IsReady(n) || n.Spec.Unschedulable {
-				w.wake(ctx, cluster, o)
+				w.enqueue(ctx, cluster, o)
 			}
 		},
 		UpdateFunc: func(was, is any) {
-			if matters(was, is) {
-				w.wake(ctx, cluster, is)
+			if isRelevantChange(was, is) {
+				w.enqueue(ctx, cluster, is)
 			}
 		},
-		DeleteFunc: func(o any) { w.wake(ctx, cluster, o) },
+		DeleteFunc: func(o any) { w.enqueue(ctx, cluster, o) },
 	})
 	if err != nil {
 		return
@@ -121,7 +121,7 @@ func (w *Nodes) run(ctx context.Context, cluster types.NamespacedName, nodes cac
 }
 
 // enqueue triggers a reconcile of the machine that a Node belongs to.
-func (w *Nodes) wake(ctx context.Context, cluster types.NamespacedName, o any) {
+func (w *Nodes) enqueue(ctx context.Context, cluster types.NamespacedName, o any) {
 	if gone, ok := o.(cache.DeletedFinalStateUnknown); ok {
 		o = gone.Obj
 	}
@@ -144,7 +144,7 @@ func (w *Nodes) wake(ctx context.Context, cluster types.NamespacedName, o any) {
 }
 
 // isRelevantChange reports whether a Node update affects the status or a wait of its machine. Heartbeats and image lists do not.
-func matters(was, is any) bool {
+func isRelevantChange(was, is any) bool {
 	a, ok := was.(*corev1.Node)
 	b, also := is.(*corev1.Node)
 	if !ok || !also {
@@ -158,9 +158,9 @@ func matters(was, is any) bool {
 }
 
 // trimNode drops unused fields. The image list accounts for most of a Node's size.
-func lighten(o any) (any, error) {
+func trimNode(o any) (any, error) {
 	if n, ok := o.(*corev1.Node); ok {
-		return survey.Lighten(n), nil
+		return survey.TrimNode(n), nil
 	}
 	return o, nil
 }

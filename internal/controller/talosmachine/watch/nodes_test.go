@@ -29,7 +29,7 @@ func woken(t *testing.T, w *Nodes) string {
 	return ""
 }
 
-func TestNodeChangesWakeTheirMachine(t *testing.T) {
+func TestNodeChangesEnqueueTheirMachine(t *testing.T) {
 	ctx := t.Context()
 	w := watchNodes(t, pinned("cp-1", "uuid-1"), pinned("cp-2", "uuid-2"))
 	api, watched := newWatchedAPI()

@@ -38,7 +38,7 @@ func (s *patchSecrets) Start(ctx context.Context) error {
 	tick := s.clock.NewTicker(s.poll)
 	defer tick.Stop()
 	for {
-		s.look(ctx)
+		s.checkSecrets(ctx)
 		select {
 		case <-tick.C():
 		case <-ctx.Done():
@@ -49,9 +49,9 @@ func (s *patchSecrets) Start(ctx context.Context) error {
 
 // checkSecrets enqueues the machines whose Secrets have changed. A newly tracked Secret counts as changed, because it may have changed
 // since a reconcile read it. The first poll is an exception, because no reconcile has read a Secret yet.
-func (s *patchSecrets) look(ctx context.Context) {
+func (s *patchSecrets) checkSecrets(ctx context.Context) {
 	seen := map[types.NamespacedName]string{}
-	for secret, machines := range s.users(ctx) {
+	for secret, machines := range s.machinesBySecret(ctx) {
 		is, err := s.version(ctx, secret)
 		if err != nil { // A reconcile that needs the Secret reports the error.
 			is = s.versions[secret]
@@ -61,7 +61,7 @@ func (s *patchSecrets) look(ctx context.Context) {
 			continue
 		}
 		for _, m := range machines {
-			s.machines.wake(ctx, m)
+			s.machines.enqueue(ctx, m)
 		}
 	}
 	s.versions = seen
@@ -79,7 +79,7 @@ func (s *patchSecrets) version(ctx context.Context, secret types.NamespacedName)
 }
 
 // machinesBySecret returns the watched machines that use each Secret. Unwatched machines detect changes in their own polls.
-func (s *patchSecrets) users(ctx context.Context) map[types.NamespacedName][]*v1alpha1.TalosMachine {
+func (s *patchSecrets) machinesBySecret(ctx context.Context) map[types.NamespacedName][]*v1alpha1.TalosMachine {
 	clusters := &v1alpha1.TalosClusterList{}
 	if err := s.finder.cached.List(ctx, clusters, client.UnsafeDisableDeepCopy); err != nil {
 		return nil
@@ -88,7 +88,7 @@ func (s *patchSecrets) users(ctx context.Context) map[types.NamespacedName][]*v1
 	for i := range clusters.Items {
 		c, which := &clusters.Items[i], secretPatch
 		if slices.ContainsFunc(c.Spec.ForProvider.ConfigPatches, func(p v1alpha1.ClusterConfigPatch) bool { return inSecret(p.ConfigPatch) }) {
-			which = all
+			which = allMachines
 		}
 		machines := s.finder.find(ctx, client.ObjectKeyFromObject(c), which)
 		for k := range machines {

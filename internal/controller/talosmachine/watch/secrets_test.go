@@ -46,7 +46,7 @@ func TestPatchSecrets(t *testing.T) {
 
 	watchOver(t, func(t *testing.T, w *Machines, m *watchedMachine, wakes func() int) {
 		for _, o := range objects[3:] {
-			w.Ensure(o.(*v1alpha1.TalosMachine), talos.Glimpse(7), m.watch) //nolint:forcetypeassert // A test may panic.
+			w.Ensure(o.(*v1alpha1.TalosMachine), talos.StateDigest(7), m.watch) //nolint:forcetypeassert // A test may panic.
 		}
 		s := newPatchSecrets(newFinder(kube, fakeIndexer{kube}), kube, w, clock.RealClock{}, time.Minute)
 		var got []int
@@ -72,7 +72,7 @@ func TestPatchSecrets(t *testing.T) {
 			if err := change(); err != nil {
 				t.Fatal(err)
 			}
-			s.look(t.Context())
+			s.checkSecrets(t.Context())
 			got = append(got, wakes())
 		}
 		if want := []int{0, 0, 2, 1, 2, 0, 1}; !slices.Equal(got, want) {

@@ -25,24 +25,24 @@ import (
 
 const (
 	// minWatchDuration is how long a watch must last to count as successful. Some machines accept a watch and close it immediately.
-	brief = time.Minute
+	minWatchDuration = time.Minute
 	// maxWatchBackoff is the maximum delay before a failed watch is retried.
-	mostPatience = 30 * time.Minute
+	maxWatchBackoff = 30 * time.Minute
 )
 
 // Machines watches the Talos API and enqueues a machine when its state changes, which avoids frequent polling. The first reconcile of a
 // machine starts its watch. This is only an optimization: a machine that cannot be watched is polled, and watched machines are polled
 // less often.
 type Machines struct {
-	events chan event.GenericEvent
-	clock  clock.PassiveClock
-	tries  *flowcontrol.Backoff
+	events  chan event.GenericEvent
+	clock   clock.PassiveClock
+	backoff *flowcontrol.Backoff
 
 	mu      sync.Mutex
 	base    context.Context //nolint:containedctx // This is the manager's context, which is set later by Start.
 	watches map[types.UID]*machineWatch
 	// counts holds the number of watches per cluster.
-	numbers map[types.NamespacedName]int
+	counts map[types.NamespacedName]int
 	// polled holds the machines that currently cannot be watched.
 	polled map[types.UID]bool
 }
@@ -51,9 +51,9 @@ type machineWatch struct {
 	cluster types.NamespacedName
 	address string
 	stop    context.CancelFunc
-	began   time.Time
+	started time.Time
 	// last is the most recently reported state. Initially, it is the state that the reconcile observed when it started the watch.
-	last talos.Glimpse
+	last talos.StateDigest
 	// missesNode is true if the last reconcile could not read the machine's Node.
 	missesNode bool
 }
@@ -61,11 +61,11 @@ type machineWatch struct {
 // NewMachines returns a Machines that starts no watches until Start is called.
 func NewMachines(c clock.Clock) *Machines {
 	const jitter = 0.5 // A network outage ends many watches at once.
-	tries := flowcontrol.NewBackOffWithJitter(brief, mostPatience, jitter)
+	tries := flowcontrol.NewBackOffWithJitter(minWatchDuration, maxWatchBackoff, jitter)
 	tries.Clock = c
 	return &Machines{
-		events: make(chan event.GenericEvent), clock: c, tries: tries,
-		watches: map[types.UID]*machineWatch{}, numbers: map[types.NamespacedName]int{}, polled: map[types.UID]bool{},
+		events: make(chan event.GenericEvent), clock: c, backoff: tries,
+		watches: map[types.UID]*machineWatch{}, counts: map[types.NamespacedName]int{}, polled: map[types.UID]bool{},
 	}
 }
 
@@ -81,15 +81,15 @@ func (w *Machines) Start(ctx context.Context) error {
 // idlePollFactor multiplies the poll interval of a watched, idle worker. A reconcile costs about ten times as much as one call, so with a
 // smaller factor these polls would dominate the steady-state cost. It does not apply to control planes, which are few and whose etcd
 // state mostly cannot be watched.
-const restPolls = 30
+const idlePollFactor = 30
 
 const (
 	// maxPollingWorkers is how many waiting workers of a cluster may poll at the normal interval for their rollout position or their Node.
 	// Thousands of such polls would starve the machines that are being updated. In a rollout, each machine that starts or finishes enqueues
 	// the next.
-	mayQueue = 500
+	maxPollingWorkers = 500
 	// maxWaitPollFactor caps the poll interval multiplier of waiting workers. It limits how long a rollout stalls after a lost event.
-	queuePolls = 10
+	maxWaitPollFactor = 10
 )
 
 // PollInterval returns the delay until the next reconcile of a machine if no event occurs.
@@ -101,9 +101,9 @@ func (w *Machines) PollInterval(mg resource.Managed, poll time.Duration) time.Du
 	if ok && m.Spec.ForProvider.Role == v1alpha1.RoleWorker && w.Has(m.GetUID()) {
 		switch c := m.GetCondition(v1alpha1.TypeConfigApplied); {
 		case c.Status == corev1.ConditionTrue && !w.missesNode(m.GetUID()):
-			return untilSlot(m.GetUID(), poll*restPolls, w.clock.Now())
+			return untilSlot(m.GetUID(), poll*idlePollFactor, w.clock.Now())
 		case c.Status == corev1.ConditionTrue || c.Reason == reasons.WaitingForTurn:
-			poll *= time.Duration(min(1+w.number(clusterOf(m))/mayQueue, queuePolls))
+			poll *= time.Duration(min(1+w.watchCount(clusterOf(m))/maxPollingWorkers, maxWaitPollFactor))
 		}
 	}
 	return poll + time.Duration((rand.Float64()*2-1)*pollJitter*float64(poll))
@@ -111,36 +111,36 @@ func (w *Machines) PollInterval(mg resource.Managed, poll time.Duration) time.Du
 
 // pollSlots is the number of time slots across which idle polls are spread. With 10,000 machines, about 30 use the same slot and share
 // their reads of the management cluster's API.
-const slots = 300
+const pollSlots = 300
 
 // untilSlot returns the time until the machine's fixed slot in each period. After a restart or a cluster change, all machines are
 // reconciled within two minutes. If each interval started from that reconcile, their polls would stay synchronized indefinitely.
 func untilSlot(machine types.UID, period time.Duration, now time.Time) time.Duration {
-	own := period / slots * time.Duration(crc32.ChecksumIEEE([]byte(machine))%slots)
+	own := period / pollSlots * time.Duration(crc32.ChecksumIEEE([]byte(machine))%pollSlots)
 	return now.Add(-own).Truncate(period).Add(own + period).Sub(now)
 }
 
 // A Watcher reports the state of the machine at an address and each change, until the context or the connection ends.
-type Watcher func(ctx context.Context, address string, notify func(talos.Glimpse), ended func(error))
+type Watcher func(ctx context.Context, address string, notify func(talos.StateDigest), ended func(error))
 
 // WatcherOf returns the Watcher for a machine. Events of a control plane affect etcd, so they invalidate the cached cluster state before
 // they trigger a reconcile.
 func WatcherOf(mg *v1alpha1.TalosMachine, c Client, s Cache) Watcher {
 	cluster, role := clusterOf(mg), mg.Spec.ForProvider.Role
-	return func(ctx context.Context, address string, notify func(talos.Glimpse), ended func(error)) {
+	return func(ctx context.Context, address string, notify func(talos.StateDigest), ended func(error)) {
 		if role == v1alpha1.RoleWorker {
 			c.Watch(ctx, address, talos.WorkerKinds(), notify, ended)
 			return
 		}
 		c.Watch(ctx, address, talos.ControlPlaneKinds(),
-			func(g talos.Glimpse) { s.Invalidate(cluster); notify(g) },
+			func(g talos.StateDigest) { s.Invalidate(cluster); notify(g) },
 			func(err error) { s.Invalidate(cluster); ended(err) })
 	}
 }
 
 // Ensure starts the watch of a machine if it is not running. The state that the caller has just observed does not trigger a reconcile. A
 // failed watch is retried with backoff.
-func (w *Machines) Ensure(mg *v1alpha1.TalosMachine, seen talos.Glimpse, watch Watcher) {
+func (w *Machines) Ensure(mg *v1alpha1.TalosMachine, seen talos.StateDigest, watch Watcher) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	id, address := mg.GetUID(), mg.Spec.ForProvider.Address
@@ -148,46 +148,46 @@ func (w *Machines) Ensure(mg *v1alpha1.TalosMachine, seen talos.Glimpse, watch W
 		return
 	}
 	w.forget(id)
-	defer w.count()
+	defer w.recordMetrics()
 	now := w.clock.Now()
-	if w.base == nil || w.base.Err() != nil || w.tries.IsInBackOffSinceUpdate(string(id), now) {
+	if w.base == nil || w.base.Err() != nil || w.backoff.IsInBackOffSinceUpdate(string(id), now) {
 		w.polled[id] = true
 		return
 	}
 	delete(w.polled, id)
 	ctx, stop := context.WithCancel(w.base)
-	is := &machineWatch{cluster: clusterOf(mg), address: address, stop: stop, began: now, last: seen}
+	is := &machineWatch{cluster: clusterOf(mg), address: address, stop: stop, started: now, last: seen}
 	w.watches[id] = is
-	w.numbers[is.cluster]++
+	w.counts[is.cluster]++
 	// Retain only the metadata that is needed to enqueue the machine.
 	ref := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: mg.GetNamespace(), Name: mg.GetName(), UID: id}}
-	notify := func(g talos.Glimpse) {
-		if w.news(is, g) {
-			w.wake(ctx, ref)
+	notify := func(g talos.StateDigest) {
+		if w.updateState(is, g) {
+			w.enqueue(ctx, ref)
 		}
 	}
 	base := w.base
-	go watch(ctx, address, notify, func(error) { w.ended(ctx, base, ref, is) }) // The next reconcile observes the machine.
+	go watch(ctx, address, notify, func(error) { w.handleWatchEnd(ctx, base, ref, is) }) // The next reconcile observes the machine.
 }
 
 // handleWatchEnd enqueues a machine whose watch has broken, which usually indicates a reboot. It ignores a watch that was canceled.
-func (w *Machines) ended(ctx, base context.Context, mg client.Object, is *machineWatch) {
+func (w *Machines) handleWatchEnd(ctx, base context.Context, mg client.Object, is *machineWatch) {
 	if ctx.Err() != nil {
 		return
 	}
 	w.mu.Lock()
 	if id := mg.GetUID(); w.watches[id] == is {
-		if w.clock.Since(is.began) < brief {
-			w.tries.Next(string(id), w.clock.Now())
+		if w.clock.Since(is.started) < minWatchDuration {
+			w.backoff.Next(string(id), w.clock.Now())
 		}
 		w.forget(id)
 	}
 	w.mu.Unlock()
-	w.wake(base, mg)
+	w.enqueue(base, mg)
 }
 
 // updateState stores the state of a machine and reports whether it has changed.
-func (w *Machines) news(is *machineWatch, g talos.Glimpse) bool {
+func (w *Machines) updateState(is *machineWatch, g talos.StateDigest) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	was := is.last
@@ -195,7 +195,7 @@ func (w *Machines) news(is *machineWatch, g talos.Glimpse) bool {
 	return was != g
 }
 
-func (w *Machines) wake(ctx context.Context, mg client.Object) {
+func (w *Machines) enqueue(ctx context.Context, mg client.Object) {
 	select {
 	case w.events <- event.GenericEvent{Object: mg}:
 	case <-ctx.Done():
@@ -211,7 +211,7 @@ func (w *Machines) Has(id types.UID) bool {
 
 // SetNodeObserved records whether a reconcile could read the machine's Node. If not, the machine is polled more often: no event signals
 // the recovery of the Kubernetes API, and the Node may lack labels that were added to the spec in the meantime.
-func (w *Machines) SawNode(id types.UID, saw bool) {
+func (w *Machines) SetNodeObserved(id types.UID, saw bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if is := w.watches[id]; is != nil {
@@ -226,30 +226,30 @@ func (w *Machines) missesNode(id types.UID) bool {
 }
 
 // watchCount returns the number of watched machines in a cluster.
-func (w *Machines) number(cluster types.NamespacedName) int {
+func (w *Machines) watchCount(cluster types.NamespacedName) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.numbers[cluster]
+	return w.counts[cluster]
 }
 
 // Forget stops the watch of a machine that was deleted or is no longer managed by this replica.
 func (w *Machines) Forget(id types.UID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	defer w.count()
+	defer w.recordMetrics()
 	w.forget(id)
 	delete(w.polled, id)
-	w.tries.DeleteEntry(string(id))
+	w.backoff.DeleteEntry(string(id))
 }
 
-func (w *Machines) count() { metrics.Watches(len(w.watches), len(w.polled)) }
+func (w *Machines) recordMetrics() { metrics.Watches(len(w.watches), len(w.polled)) }
 
 func (w *Machines) forget(id types.UID) {
 	if is := w.watches[id]; is != nil {
 		is.stop()
 		delete(w.watches, id)
-		if w.numbers[is.cluster]--; w.numbers[is.cluster] == 0 {
-			delete(w.numbers, is.cluster)
+		if w.counts[is.cluster]--; w.counts[is.cluster] == 0 {
+			delete(w.counts, is.cluster)
 		}
 	}
 }

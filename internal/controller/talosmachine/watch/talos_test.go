@@ -29,14 +29,14 @@ func workerAt(address string) *v1alpha1.TalosMachine {
 
 // A watchedMachine tells what the test wants, over as many watches as are begun.
 type watchedMachine struct {
-	moves  chan talos.Glimpse
+	moves  chan talos.StateDigest
 	breaks chan struct{}
 
 	mu    sync.Mutex
 	begun []string
 }
 
-func (m *watchedMachine) watch(ctx context.Context, address string, tell func(talos.Glimpse), ended func(error)) {
+func (m *watchedMachine) watch(ctx context.Context, address string, tell func(talos.StateDigest), ended func(error)) {
 	m.mu.Lock()
 	m.begun = append(m.begun, address)
 	m.mu.Unlock()
@@ -58,7 +58,7 @@ func (m *watchedMachine) watch(ctx context.Context, address string, tell func(ta
 func watchOver(t *testing.T, test func(t *testing.T, w *Machines, m *watchedMachine, wakes func() int)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w, m := NewMachines(clock.RealClock{}), &watchedMachine{moves: make(chan talos.Glimpse), breaks: make(chan struct{})}
+		w, m := NewMachines(clock.RealClock{}), &watchedMachine{moves: make(chan talos.StateDigest), breaks: make(chan struct{})}
 		ctx, stop := context.WithCancel(t.Context())
 		woken := 0
 		go func() { _ = w.Start(ctx) }()
@@ -85,7 +85,7 @@ func TestMachineWatches(t *testing.T) {
 		mg := workerAt("192.0.2.9")
 		w.Ensure(mg, 7, m.watch)
 		for _, step := range []struct {
-			is   talos.Glimpse
+			is   talos.StateDigest
 			want int
 		}{{is: 7}, {is: 8, want: 1}, {is: 8}, {is: 7, want: 1}} {
 			m.moves <- step.is
@@ -110,7 +110,7 @@ func TestBrokenWatches(t *testing.T) {
 	watchOver(t, func(t *testing.T, w *Machines, m *watchedMachine, wakes func() int) {
 		mg := workerAt("192.0.2.9")
 		w.Ensure(mg, 7, m.watch)
-		time.Sleep(2 * brief)
+		time.Sleep(2 * minWatchDuration)
 		m.breaks <- struct{}{}
 		if n := wakes(); n != 1 || w.Has(mg.GetUID()) {
 			t.Errorf("it was woken %d times, want once; it is still said to be watched: %t", n, w.Has(mg.GetUID()))
@@ -132,8 +132,8 @@ func TestBrokenWatches(t *testing.T) {
 	})
 }
 
-// TestRestPolls: only what wakes by itself is polled rarely.
-func TestRestPolls(t *testing.T) {
+// TestIdlePollInterval: only what wakes by itself is polled rarely.
+func TestIdlePollInterval(t *testing.T) {
 	rests := func(change func(*v1alpha1.TalosMachine)) *v1alpha1.TalosMachine {
 		m := workerAt("192.0.2.9")
 		m.SetConditions(xpv2.Available(), xpv2.Condition{Type: v1alpha1.TypeConfigApplied, Status: corev1.ConditionTrue})
@@ -170,7 +170,7 @@ func TestRestPolls(t *testing.T) {
 		}
 		for i := range 5000 {
 			other := rests(func(m *v1alpha1.TalosMachine) { m.UID = types.UID(strconv.Itoa(i)) })
-			w.Ensure(other, 7, func(context.Context, string, func(talos.Glimpse), func(error)) {})
+			w.Ensure(other, 7, func(context.Context, string, func(talos.StateDigest), func(error)) {})
 		}
 		if got := w.PollInterval(waits, time.Minute); got < 5*time.Minute {
 			t.Errorf("one of thousands that wait for their turn is looked at again after %s", got)
@@ -188,8 +188,8 @@ func TestRestPolls(t *testing.T) {
 	})
 }
 
-// TestNoHerdAtRest: machines that all had a pass at the same moment have their polls evenly over the period, and then once in each.
-func TestNoHerdAtRest(t *testing.T) {
+// TestIdlePollsAreSpread: machines that all had a pass at the same moment have their polls evenly over the period, and then once in each.
+func TestIdlePollsAreSpread(t *testing.T) {
 	const period, pass = 10 * time.Minute, 3 * time.Second
 	now, minutes := time.Date(2026, 1, 1, 12, 34, 56, 0, time.UTC), [10]int{}
 	for i := range 10_000 {
@@ -210,11 +210,11 @@ func TestNoHerdAtRest(t *testing.T) {
 // tellingClients hand out what a watch tells and ends by.
 type tellingClients struct {
 	kinds talos.Kinds
-	tell  func(talos.Glimpse)
+	tell  func(talos.StateDigest)
 	ended func(error)
 }
 
-func (c *tellingClients) Watch(_ context.Context, _ string, kinds talos.Kinds, tell func(talos.Glimpse), ended func(error)) {
+func (c *tellingClients) Watch(_ context.Context, _ string, kinds talos.Kinds, tell func(talos.StateDigest), ended func(error)) {
 	c.kinds, c.tell, c.ended = kinds, tell, ended
 }
 
@@ -239,7 +239,7 @@ func TestWatcherOf(t *testing.T) {
 		mg.Spec.ForProvider.Role = role
 		var times []int
 		wake := func() { times = append(times, s.times) }
-		WatcherOf(mg, c, s)(t.Context(), "", func(talos.Glimpse) { wake() }, func(error) { wake() })
+		WatcherOf(mg, c, s)(t.Context(), "", func(talos.StateDigest) { wake() }, func(error) { wake() })
 		c.tell(8)
 		c.ended(errors.New("the connection broke"))
 		if !slices.Equal(times, want.times) || !slices.Equal(c.kinds, want.kinds) {

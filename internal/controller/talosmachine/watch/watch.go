@@ -31,7 +31,7 @@ const (
 
 // A Client watches the Talos API of machines.
 type Client interface {
-	Watch(ctx context.Context, address string, kinds talos.Kinds, notify func(talos.Glimpse), ended func(error))
+	Watch(ctx context.Context, address string, kinds talos.Kinds, notify func(talos.StateDigest), ended func(error))
 }
 
 // A Cache is the part of survey.Cache that events use.
@@ -66,12 +66,12 @@ func (s Sources) Start(mgr manager.Manager, c clock.WithTicker, poll time.Durati
 // AddTo adds the watches to a controller.
 func (s Sources) AddTo(b *builder.Builder, c Cache) *builder.Builder {
 	return b.
-		Watches(&v1alpha1.TalosCluster{}, s.finder.ofCluster(), builder.WithPredicates(resource.DesiredStateChanged(), ratelimit.Later())).
-		Watches(&v1alpha1.ProviderConfig{}, s.finder.ofConfig(v1alpha1.ProviderConfigKind)).
-		Watches(&v1alpha1.ClusterProviderConfig{}, s.finder.ofConfig(v1alpha1.ClusterProviderConfigKind)).
-		Watches(&v1alpha1.TalosMachine{}, s.finder.nextInTurn(), builder.WithPredicates(movesOn())).
-		Watches(&v1alpha1.TalosMachine{}, ofDuplicate(c)).
-		Watches(&coordinationv1.Lease{}, s.finder.waitingForLock(), builder.WithPredicates(released())).
+		Watches(&v1alpha1.TalosCluster{}, s.finder.clusterHandler(), builder.WithPredicates(resource.DesiredStateChanged(), ratelimit.SkipInitialList())).
+		Watches(&v1alpha1.ProviderConfig{}, s.finder.configHandler(v1alpha1.ProviderConfigKind)).
+		Watches(&v1alpha1.ClusterProviderConfig{}, s.finder.configHandler(v1alpha1.ClusterProviderConfigKind)).
+		Watches(&v1alpha1.TalosMachine{}, s.finder.rolloutHandler(), builder.WithPredicates(rolloutProgressed())).
+		Watches(&v1alpha1.TalosMachine{}, duplicateHandler(c)).
+		Watches(&coordinationv1.Lease{}, s.finder.lockWaitersHandler(), builder.WithPredicates(lockReleased())).
 		WatchesRawSource(source.Channel(s.Nodes.events, &handler.EnqueueRequestForObject{})).
 		WatchesRawSource(source.Channel(s.Machines.events, &handler.EnqueueRequestForObject{}))
 }

@@ -22,8 +22,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// TestFuse has many write at once: exactly so many writes are counted, and there is one end.
-func TestFuse(t *testing.T) {
+// TestKillAfterWriteCount has many write at once: exactly so many writes are counted, and there is one end.
+func TestKillAfterWriteCount(t *testing.T) {
 	kills := 0
 	f := &fuse{kill: func() error { kills++; return nil }}
 	f.light(5)
@@ -71,9 +71,9 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, "done") // A caller who left gets nothing.
 }
 
-// TestManagementFront kills whoever writes after their second write: it has been done, they are not told, and nothing that they
+// TestManagementProxy kills whoever writes after their second write: it has been done, they are not told, and nothing that they
 // write reaches the server any more.
-func TestManagementFront(t *testing.T) {
+func TestManagementProxy(t *testing.T) {
 	s := &server{}
 	upstream := httptest.NewServer(s)
 	t.Cleanup(upstream.Close)
@@ -145,7 +145,7 @@ func TestManagementFront(t *testing.T) {
 	}
 }
 
-func TestChange(t *testing.T) {
+func TestDescribeWriteRequest(t *testing.T) {
 	for path, want := range map[string]string{
 		"/apis/coordination.k8s.io/v1/namespaces/default/leases/x": "PUT leases/x",
 		"/api/v1/nodes/cp-1": "PUT nodes/cp-1",
@@ -188,8 +188,8 @@ func TestCalls(t *testing.T) {
 	}
 }
 
-// TestUnasked holds that a removal disturbs no machine but its own.
-func TestUnasked(t *testing.T) {
+// TestUnrequestedDisruptionsAreDetected holds that a removal disturbs no machine but its own.
+func TestUnrequestedDisruptionsAreDetected(t *testing.T) {
 	cases := map[string]struct {
 		machine, method string
 		want            bool
@@ -265,8 +265,8 @@ func TestReport(t *testing.T) {
 	}
 }
 
-// TestShares holds that labs sweep each write once between them, each on machines of its own.
-func TestShares(t *testing.T) {
+// TestWritesAreSplitAcrossLabs holds that labs sweep each write once between them, each on machines of its own.
+func TestWritesAreSplitAcrossLabs(t *testing.T) {
 	for _, o := range []Options{{}, {Labs: 3}, {Labs: 4, Every: 2, Offset: 5}} {
 		o.Subnet = netip.MustParsePrefix("127.10.9.0/24")
 		swept, subnets := map[int]int{}, map[netip.Prefix]bool{}
@@ -291,8 +291,8 @@ func TestShares(t *testing.T) {
 	}
 }
 
-// TestSharesOfJobs: where time is short each lab has jobs of its own, and none is left out.
-func TestSharesOfJobs(t *testing.T) {
+// TestJobsAreSplitAcrossLabs: where time is short each lab has jobs of its own, and none is left out.
+func TestJobsAreSplitAcrossLabs(t *testing.T) {
 	o := Options{Labs: 3, Limit: time.Minute, Jobs: Jobs(), Subnet: netip.MustParsePrefix("127.10.9.0/24")}
 	var dealt []string
 	for _, share := range o.shares() {
@@ -319,8 +319,8 @@ func TestUnknown(t *testing.T) {
 	}
 }
 
-// TestPast shows caches what was there before the last write until the time is over, and everybody else what is.
-func TestPast(t *testing.T) {
+// TestCachesSeeStaleState shows caches what was there before the last write until the time is over, and everybody else what is.
+func TestCachesSeeStaleState(t *testing.T) {
 	s := &server{}
 	p := &past{}
 	h := p.before(s)
@@ -387,18 +387,18 @@ func TestInstallations(t *testing.T) {
 		"NeverBegan": {sent: slices.Concat(usual("m1", "m2", "m3", "m4"), late), killed: true},
 		"NobodyDied": {
 			sent: slices.Concat(usual("m1", "m2", "m3", "m4"), late),
-			want: "m5 was told 1 times to install and 2 times to reboot",
+			want: "m5 received 1 install calls and 2 reboot calls",
 		},
 		"InstalledTwice": {
 			sent:   slices.Concat(usual("m1", "m2", "m3", "m4"), upgrade("m5", probe.CallInstall), usual("m5")),
 			killed: true,
-			want:   "m5 was told 2",
+			want:   "m5 received 2",
 		},
 		"Together": {
 			sent: slices.Concat(upgrade("m5", probe.CallInstall), usual("m1", "m2", "m3", "m4", "m5")),
 			want: "m5 was changed again after m4",
 		},
-		"Reset": {sent: upgrade("m1", probe.CallReset), want: "which nobody asked for"},
+		"Reset": {sent: upgrade("m1", probe.CallReset), want: "unexpected call"},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {

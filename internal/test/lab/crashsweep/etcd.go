@@ -54,7 +54,7 @@ func (s *sweep) withEtcd(ctx context.Context, address string, ask func(*clientv3
 	if err != nil {
 		return err
 	}
-	c, err := lab.DialEtcd(ctx, lab.EtcdAt(address), config)
+	c, err := lab.DialEtcd(ctx, lab.EtcdURL(address), config)
 	if err != nil {
 		return err
 	}
@@ -88,10 +88,10 @@ func (s *sweep) wasteful(ctx context.Context) error {
 		return err
 	}
 	// Each member does that in its own time, and has nothing to give back before.
-	return s.await(ctx, "no member of etcd uses most of its database", func(ctx context.Context) error {
+	return s.await(ctx, "the database of every etcd member is mostly unused space", func(ctx context.Context) error {
 		for _, address := range addresses {
 			if is, err := s.unused(ctx, address); err != nil || is <= waste/2 {
-				return errors.Join(err, fmt.Errorf("the etcd of %s does not use %d bytes", address, is))
+				return errors.Join(err, fmt.Errorf("the etcd member on %s has only %d unused bytes", address, is))
 			}
 		}
 		return nil
@@ -101,7 +101,7 @@ func (s *sweep) wasteful(ctx context.Context) error {
 // unused is how many bytes the member at an address could give back.
 func (s *sweep) unused(ctx context.Context, address string) (bytes int64, err error) {
 	err = s.withEtcd(ctx, address, func(c *clientv3.Client) error {
-		is, err := c.Status(ctx, lab.EtcdAt(address))
+		is, err := c.Status(ctx, lab.EtcdURL(address))
 		if err == nil {
 			bytes = is.DbSize - is.DbSizeInUse
 		}
@@ -129,7 +129,7 @@ func (s *sweep) gaveBack(ctx context.Context, _ asked) error {
 		if is, err := s.unused(ctx, address); err != nil {
 			return err
 		} else if is > waste/2 {
-			return fmt.Errorf("the etcd of %s still has %d bytes that it does not use", address, is)
+			return fmt.Errorf("the etcd member on %s still has %d unused bytes", address, is)
 		}
 	}
 	return s.serves(ctx, declared, workers)
@@ -143,12 +143,12 @@ func (s *sweep) defragmented(ctx context.Context, a asked) error {
 	}
 	for _, c := range sent {
 		if c.Method != probe.CallDefragment {
-			return fmt.Errorf("%s was sent to %s, which nobody asked for", c.Method, c.Machine)
+			return fmt.Errorf("unexpected call %s to %s", c.Method, c.Machine)
 		}
 	}
 	order, err := probe.InTurns(sent, probe.CallDefragment)
 	if err == nil && len(order) != declared {
-		err = fmt.Errorf("%d members were told to, want %d", len(order), declared)
+		err = fmt.Errorf("%d members were defragmented, want %d", len(order), declared)
 	}
 	return err
 }
@@ -221,7 +221,7 @@ func wholeSnapshot(objects map[string][]byte, operation string) error {
 			return fmt.Errorf("snapshot %s has %d bytes", name, len(data))
 		}
 		if sum := sha256.Sum256(data[:at]); !bytes.Equal(sum[:], data[at:]) {
-			return fmt.Errorf("snapshot %s is not whole", name)
+			return fmt.Errorf("snapshot %s is incomplete", name)
 		}
 	}
 	if kept != 1 {
@@ -256,7 +256,7 @@ func (s *sweep) quorumLost(ctx context.Context) error {
 			return err
 		}
 	}
-	return s.await(ctx, "the cluster says that etcd has lost its quorum", func(ctx context.Context) error {
+	return s.await(ctx, "the cluster reports that etcd has lost quorum", func(ctx context.Context) error {
 		c := &v1alpha1.TalosCluster{}
 		if err := s.kube.Get(ctx, client.ObjectKey{Namespace: namespace, Name: clusterName}, c); err != nil {
 			return err
@@ -290,7 +290,7 @@ func (s *sweep) restored(ctx context.Context, _ asked) error {
 		return err
 	}
 	if _, err := s.nodes.CoreV1().ConfigMaps(namespace).Get(ctx, remembered, metav1.GetOptions{}); err != nil {
-		return fmt.Errorf("what the cluster knew is gone: %w", err)
+		return fmt.Errorf("the cluster lost its data: %w", err)
 	}
 	return nil
 }
@@ -306,7 +306,7 @@ func (s *sweep) beganOnce(ctx context.Context, a asked) error {
 	}
 	return s.withEtcd(ctx, a.Before.Address, func(c *clientv3.Client) error {
 		l, err := c.MemberList(ctx)
-		if err == nil && (len(l.Members) != 1 || !slices.Contains(l.Members[0].ClientURLs, lab.EtcdAt(a.Before.Address))) {
+		if err == nil && (len(l.Members) != 1 || !slices.Contains(l.Members[0].ClientURLs, lab.EtcdURL(a.Before.Address))) {
 			err = fmt.Errorf("etcd has the members %v", l.Members)
 		}
 		return err
@@ -317,12 +317,12 @@ func (s *sweep) beganOnce(ctx context.Context, a asked) error {
 func restorations(sent []lab.RPC, machine string) error {
 	for _, c := range sent {
 		if c.Machine != machine || !slices.Contains([]string{probe.CallReset, probe.CallRecover, probe.CallBootstrap}, c.Method) {
-			return fmt.Errorf("%s was sent to %s, which nobody asked for", c.Method, c.Machine)
+			return fmt.Errorf("unexpected call %s to %s", c.Method, c.Machine)
 		}
 	}
 	wiped, given, began := probe.Count(sent, probe.CallReset), probe.Count(sent, probe.CallRecover), probe.Count(sent, probe.CallBootstrap)
 	if wiped != 1 || given < 1 || began != 1 {
-		return fmt.Errorf("%s was wiped %d times, sent a snapshot %d times, and told %d times to begin etcd", machine, wiped, given, began)
+		return fmt.Errorf("%s was wiped %d times, sent a snapshot %d times, and bootstrapped %d times", machine, wiped, given, began)
 	}
 	return nil
 }
@@ -337,10 +337,10 @@ func (s *sweep) whole(ctx context.Context) error {
 		if err := s.lab.Fleet.SetPower(ctx, m.Name, true); err != nil {
 			return err
 		}
-		err = s.await(ctx, m.Name+" is blank", func(ctx context.Context) error {
+		err = s.await(ctx, m.Name+" is in maintenance mode", func(ctx context.Context) error {
 			now, err := s.lab.Fleet.At(ctx, address)
 			if err == nil && now.Stage != probe.StageMaintenance {
-				err = fmt.Errorf("it is in stage %q", now.Stage)
+				err = fmt.Errorf("the machine is in stage %q", now.Stage)
 			}
 			return err
 		})
@@ -355,6 +355,6 @@ func (s *sweep) whole(ctx context.Context) error {
 	if err := s.operate(ctx, v1alpha1.OperationReinstall, names[1:]...); err != nil {
 		return err
 	}
-	err = s.await(ctx, "everybody has joined again", func(ctx context.Context) error { return s.reinstalled(ctx, asked{}) })
+	err = s.await(ctx, "every machine has rejoined", func(ctx context.Context) error { return s.reinstalled(ctx, asked{}) })
 	return errors.Join(err, s.lookAnew(ctx))
 }

@@ -54,7 +54,7 @@ func sent(calls ...string) (out []lab.RPC) {
 	return out
 }
 
-func TestOnceDown(t *testing.T) {
+func TestMachineIsShutDownOnce(t *testing.T) {
 	cases := map[string]struct {
 		sent []lab.RPC
 		want string
@@ -62,7 +62,7 @@ func TestOnceDown(t *testing.T) {
 		"Once":     {sent: sent("m1 EtcdForfeitLeadership", "m1 Shutdown")},
 		"Never":    {sent: sent("m1 EtcdForfeitLeadership"), want: "0 times"},
 		"Twice":    {sent: sent("m1 Shutdown", "m1 Shutdown"), want: "2 times"},
-		"Another":  {sent: sent("m1 Shutdown", "m2 Shutdown"), want: "which nobody asked for"},
+		"Another":  {sent: sent("m1 Shutdown", "m2 Shutdown"), want: "unexpected call"},
 		"Rebooted": {sent: sent("m1 Shutdown", "m1 Reboot"), want: "Reboot was sent to m1"},
 	}
 	for name, tc := range cases {
@@ -70,7 +70,7 @@ func TestOnceDown(t *testing.T) {
 	}
 }
 
-func TestRestorations(t *testing.T) {
+func TestRestoreCalls(t *testing.T) {
 	cases := map[string]struct {
 		sent []lab.RPC
 		want string
@@ -78,16 +78,16 @@ func TestRestorations(t *testing.T) {
 		"Once":       {sent: sent("m1 Reset", "m1 EtcdRecover", "m1 Bootstrap")},
 		"SentAgain":  {sent: sent("m1 Reset", "m1 EtcdRecover", "m1 EtcdRecover", "m1 Bootstrap")},
 		"WipedAgain": {sent: sent("m1 Reset", "m1 EtcdRecover", "m1 Bootstrap", "m1 Reset"), want: "wiped 2 times"},
-		"BeganAgain": {sent: sent("m1 Reset", "m1 EtcdRecover", "m1 Bootstrap", "m1 Bootstrap"), want: "told 2 times"},
+		"BeganAgain": {sent: sent("m1 Reset", "m1 EtcdRecover", "m1 Bootstrap", "m1 Bootstrap"), want: "bootstrapped 2 times"},
 		"Empty":      {sent: sent("m1 Reset", "m1 Bootstrap"), want: "sent a snapshot 0 times"},
-		"Elsewhere":  {sent: sent("m1 Reset", "m1 EtcdRecover", "m2 Bootstrap"), want: "which nobody asked for"},
+		"Elsewhere":  {sent: sent("m1 Reset", "m1 EtcdRecover", "m2 Bootstrap"), want: "unexpected call"},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) { says(t, restorations(tc.sent, "m1"), tc.want) })
 	}
 }
 
-func TestWholeSnapshot(t *testing.T) {
+func TestSnapshotIsComplete(t *testing.T) {
 	sum := sha256.Sum256([]byte("data"))
 	whole := append([]byte("data"), sum[:]...)
 	cases := map[string]struct {
@@ -97,7 +97,7 @@ func TestWholeSnapshot(t *testing.T) {
 		"One":     {objects: map[string][]byte{"1-operation-7.db": whole, "1-operation-7.json": nil, "1-operation-6.db": nil}},
 		"None":    {objects: map[string][]byte{"1-operation-17.db": whole}, want: "has 0 snapshots"},
 		"Two":     {objects: map[string][]byte{"1-operation-7.db": whole, "2-operation-7.db": whole}, want: "has 2 snapshots"},
-		"CutOff":  {objects: map[string][]byte{"1-operation-7.db": whole[:len(whole)-1]}, want: "is not whole"},
+		"CutOff":  {objects: map[string][]byte{"1-operation-7.db": whole[:len(whole)-1]}, want: "is incomplete"},
 		"NoBytes": {objects: map[string][]byte{"1-operation-7.db": nil}, want: "has 0 bytes"},
 	}
 	for name, tc := range cases {

@@ -82,7 +82,7 @@ func (s *sweep) start(ctx context.Context) (err error) {
 	if slices.Contains(s.o.Jobs, kubernetesCA) {
 		o.SharedAPIServer = false
 	}
-	o.Machines, o.Subnet, o.Tell = machineCount, s.o.Subnet, "http://"+s.heard.listener.Addr().String()
+	o.Machines, o.Subnet, o.NotifyURL = machineCount, s.o.Subnet, "http://"+s.heard.listener.Addr().String()
 	o.Behind = netip.MustParseAddrPort(s.behind()).Addr()
 	o.Front = func(to *rest.Config) (through *rest.Config, err error) {
 		s.entrance, through, err = management(ctx, to, s.fuse, s.past)
@@ -122,13 +122,13 @@ func (s *sweep) stop(failed bool) (err error) {
 func (s *sweep) keepLog() error {
 	text, err := os.ReadFile(s.lab.ProviderLog())
 	if err != nil {
-		return fmt.Errorf("cannot read the log of the providers: %w", err)
+		return fmt.Errorf("cannot read the provider log: %w", err)
 	}
 	to := filepath.Join(s.o.Lab.Logs, "provider.log")
 	if err := write(to, text); err != nil {
-		return fmt.Errorf("cannot keep the log of the providers: %w", err)
+		return fmt.Errorf("cannot save the provider log: %w", err)
 	}
-	s.sayf("the log of the providers is in %s", to)
+	s.sayf("the provider log is in %s", to)
 	return nil
 }
 
@@ -218,7 +218,7 @@ func (s *sweep) sweepCourses(ctx context.Context, v variant, courses []*course) 
 		}
 	}
 	for _, c := range courses {
-		s.sayf("%s, %s: %d kills, each after another write of up to %d", c.Name, c.Variant, c.Points, c.Writes)
+		s.sayf("%s, %s: %d kills, each after a different one of up to %d writes", c.Name, c.Variant, c.Points, c.Writes)
 	}
 	return nil
 }
@@ -232,13 +232,13 @@ func (s *sweep) advance(ctx context.Context, v variant, c *course) error {
 		return err
 	}
 	if c.Violations = p.violations; !p.killed {
-		s.sayf("%s, %s: it took %d writes this time%s", c.Name, c.Variant, len(p.writes), told(p.violations))
+		s.sayf("%s, %s: this run needed only %d writes%s", c.Name, c.Variant, len(p.writes), told(p.violations))
 		c.over = true
 		return nil
 	}
 	c.Points, c.Writes = c.Points+1, max(c.Writes, k)
 	s.sayf(
-		"%s, %s %3d/%d  %-60s at its end after %5.1f s%s",
+		"%s, %s %3d/%d  %-60s completed after %5.1f s%s",
 		c.Name,
 		c.Variant,
 		k,
@@ -305,10 +305,10 @@ func (s *sweep) point(ctx context.Context, v variant, j job, k int) (point, erro
 	begun := time.Now()
 	a, refused := j.ask(ctx)
 	if refused != nil && s.fuse.alive() {
-		return point{}, fmt.Errorf("cannot ask: %w", refused)
+		return point{}, fmt.Errorf("cannot start the job: %w", refused)
 	}
 	a.From = from
-	ended := lab.Await(ctx, "the job has ended", patience+j.longer, func(ctx context.Context) error {
+	ended := lab.Await(ctx, "the job is complete", patience+j.longer, func(ctx context.Context) error {
 		if !s.fuse.alive() {
 			return nil
 		}
@@ -327,13 +327,13 @@ func (s *sweep) point(ctx context.Context, v variant, j job, k int) (point, erro
 				return p, err
 			}
 			if a, err = j.ask(ctx); err != nil {
-				return p, fmt.Errorf("cannot ask again: %w", err)
+				return p, fmt.Errorf("cannot restart the job: %w", err)
 			}
 			a.From = from
 		}
 		begun = time.Now()
 		a.killed = true
-		ended = lab.Await(ctx, "a new provider has ended the job", patience+j.longer, func(ctx context.Context) error { return j.ended(ctx, a) })
+		ended = lab.Await(ctx, "a new provider completes the job", patience+j.longer, func(ctx context.Context) error { return j.ended(ctx, a) })
 	}
 	p.took = time.Since(begun)
 	if err := errors.Join(ctx.Err(), s.lab.Err()); err != nil {
@@ -349,7 +349,7 @@ func mend(ctx context.Context, j job, p point) error {
 		return ctx.Err()
 	}
 	if err := j.mend(ctx); err != nil {
-		return fmt.Errorf("cannot mend what the job has left: %w", err)
+		return fmt.Errorf("cannot restore the cluster after the job: %w", err)
 	}
 	return ctx.Err()
 }
@@ -407,7 +407,7 @@ func (s *sweep) up(ctx context.Context) error {
 	}
 	if err := s.await(
 		ctx,
-		"the cluster rests",
+		"the cluster is idle",
 		func(ctx context.Context) error { return s.serves(ctx, declared, workers) },
 	); err != nil ||
 		s.watch != nil {

@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-func TestWantsChecksStatusAndWords(t *testing.T) {
+func TestWantsChecksStatusAndMessage(t *testing.T) {
 	u := &unstructured.Unstructured{
 		Object: map[string]any{"kind": "Claim", "metadata": map[string]any{"name": "three"}, "status": map[string]any{
 			"conditions": []any{map[string]any{"type": "Ready", "status": "False", "reason": "Creating", "message": "cp-1 boots"}},

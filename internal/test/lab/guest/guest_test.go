@@ -20,7 +20,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
 )
 
-func TestOnlyANewNamespaceIsAccepted(t *testing.T) {
+func TestOnlyNewNamespaceIsAccepted(t *testing.T) {
 	if err := checkAllDown([]net.Interface{{Name: "lo", Flags: net.FlagLoopback}}); err != nil {
 		t.Errorf("a new namespace is rejected: %v", err)
 	}

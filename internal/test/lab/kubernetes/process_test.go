@@ -44,7 +44,7 @@ func exists(pid int) bool {
 	return !strings.HasPrefix(rest, "Z")
 }
 
-func TestProcessThatDiesSaysWhy(t *testing.T) {
+func TestExitedProcessReportsCause(t *testing.T) {
 	p := shell(t, "echo first; echo the disk is on fire >&2; exit 3", 0)
 	<-p.Died()
 	err := p.Err()
@@ -71,7 +71,7 @@ func TestStoppedProcessIsNoError(t *testing.T) {
 	}
 }
 
-func TestStopKillsWhatIgnoresSIGTERM(t *testing.T) {
+func TestStopKillsProcessThatIgnoresSIGTERM(t *testing.T) {
 	dir := t.TempDir()
 	ready := filepath.Join(dir, "grandchild")
 	p := shell(
@@ -129,7 +129,7 @@ func TestChildrenDieWithTheirParent(t *testing.T) {
 	within(t, "the child is gone", func() bool { return !exists(child) })
 }
 
-func TestReservedPortIsGivenOnce(t *testing.T) {
+func TestReservedPortIsUnique(t *testing.T) {
 	seen := map[uint16]bool{}
 	for range 50 {
 		p, err := ReservePort()
@@ -151,7 +151,7 @@ func TestReservedPortIsGivenOnce(t *testing.T) {
 	}
 }
 
-func TestChildOutlivesTheThreadThatAskedForIt(t *testing.T) {
+func TestChildOutlivesSpawningThread(t *testing.T) {
 	var p *Process
 	onDoomedThread(func() { p = shell(t, "echo up; exec sleep 1000", 0) })
 	// Had the thread's end been the child's, it would have come within milliseconds; a second is plenty.

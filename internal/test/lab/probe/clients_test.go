@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestAnswers: one answer may be missing, such as that of an API server that restarts, and not the next one as well.
-func TestAnswers(t *testing.T) {
+// TestOneMissedResponseIsTolerated: one answer may be missing, such as that of an API server that restarts, and not the next one as well.
+func TestOneMissedResponseIsTolerated(t *testing.T) {
 	no := errors.New("no")
 	for name, tc := range map[string]struct {
 		answers []error

@@ -12,7 +12,7 @@ import (
 // at is a time, in seconds since the change was declared.
 func at(seconds int) time.Time { return time.Unix(int64(seconds), 0) }
 
-func TestAwayInTurn(t *testing.T) {
+func TestMachinesAreUnavailableOneAtATime(t *testing.T) {
 	sent := func(machine string, seconds int) lab.RPC {
 		return lab.RPC{Method: CallApply, Machine: machine, Time: at(seconds)}
 	}
@@ -45,19 +45,19 @@ func TestAwayInTurn(t *testing.T) {
 		},
 		"TooEarly": {
 			reason: "Two control planes are never away at once.",
-			calls:  calls, away: []span{{at(18), at(19)}}, want: "when a had its turn",
+			calls:  calls, away: []span{{at(18), at(19)}}, want: "while a was being updated",
 		},
 		"NextTooSoon": {
 			reason: "The next one waits until the one before serves.",
-			calls:  calls, away: []span{{at(28), at(29)}, {at(30), at(31)}}, want: "when c had its turn",
+			calls:  calls, away: []span{{at(28), at(29)}, {at(30), at(31)}}, want: "while c was being updated",
 		},
 		"BeforeAll": {
 			reason: "Nothing goes down before anything is sent.",
-			calls:  calls, away: []span{{at(5), at(6)}}, want: "when no machine had its turn",
+			calls:  calls, away: []span{{at(5), at(6)}}, want: "while no machine was being updated",
 		},
 		"NothingSent": {
 			reason: "Nor when nothing ever is.",
-			away:   []span{{at(5), at(6)}}, want: "when no machine had its turn",
+			away:   []span{{at(5), at(6)}}, want: "while no machine was being updated",
 		},
 		"OtherCalls": {
 			reason: "Only the call that begins turns does, where it arrives.",
@@ -74,7 +74,7 @@ func TestAwayInTurn(t *testing.T) {
 	}
 }
 
-func TestAllInOrder(t *testing.T) {
+func TestControlPlanesPrecedeWorkers(t *testing.T) {
 	roles := map[string]v1alpha1.MachineRole{"a": v1alpha1.RoleControlPlane, "b": v1alpha1.RoleControlPlane, "w": v1alpha1.RoleWorker}
 	for order, want := range map[string]string{
 		"a b w": "", "b a w": "", "a b": "2 of 3 machines were changed", "a w b": "workers were changed before control planes",
@@ -86,7 +86,7 @@ func TestAllInOrder(t *testing.T) {
 	}
 }
 
-func TestTriedOnce(t *testing.T) {
+func TestConfigIsTriedOnOneMachine(t *testing.T) {
 	try, keep := lab.RPC{Method: CallApply, Machine: "a", Detail: "TRY"}, lab.RPC{Method: CallApply, Machine: "a", Detail: "NO_REBOOT"}
 	other := lab.RPC{Method: CallApply, Machine: "b", Detail: "TRY"}
 	cases := map[string]struct {
@@ -95,7 +95,7 @@ func TestTriedOnce(t *testing.T) {
 	}{
 		"Once":     {calls: []lab.RPC{{Method: CallReboot, Machine: "b"}, try}},
 		"Staged":   {calls: []lab.RPC{{Method: CallApply, Machine: "a", Detail: "STAGED"}, try}},
-		"Never":    {want: "one machine was to try it"},
+		"Never":    {want: "want one configuration in try mode"},
 		"Again":    {calls: []lab.RPC{try, try}, want: `["a TRY" "a TRY"]`},
 		"SentBack": {calls: []lab.RPC{try, keep}, want: `["a TRY" "a NO_REBOOT"]`},
 		"Kept":     {calls: []lab.RPC{keep}, want: `["a NO_REBOOT"]`},

@@ -96,8 +96,8 @@ func TestLearnFrom(t *testing.T) {
 	}
 }
 
-// TestHideTakesTheWholeKey holds that no body is left of a key that was never learned.
-func TestHideTakesTheWholeKey(t *testing.T) {
+// TestHideRedactsEntireKey holds that no body is left of a key that was never learned.
+func TestHideRedactsEntireKey(t *testing.T) {
 	key := somePEM("PRIVATE KEY")
 	for name, tc := range map[string]struct{ text, want string }{
 		"PEM":       {key, "a (hidden)-----END PRIVATE KEY-----\n z"},
@@ -110,7 +110,7 @@ func TestHideTakesTheWholeKey(t *testing.T) {
 	}
 }
 
-func TestLearnShowsNothing(t *testing.T) {
+func TestLearnLeaksNoSecrets(t *testing.T) {
 	err := Secrets{}.Learn("pki", []byte("a: b: abcdef.0123456789abcdef"))
 	if err == nil || strings.Contains(err.Error(), "abcdef") {
 		t.Errorf("error %v, want one that does not quote the document", err)

@@ -9,7 +9,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab"
 )
 
-func TestTell(t *testing.T) {
+func TestScenarioOutput(t *testing.T) {
 	good := Check{Says: "it stands", Hold: func(context.Context) error { return nil }}
 	bad := Check{Says: "it flies", Hold: func(context.Context) error { return errors.Join(errors.New("it fell"), errors.New("twice")) }}
 	var out strings.Builder
@@ -25,7 +25,7 @@ func TestTell(t *testing.T) {
 
 	out.Reset()
 	err := Tell(t.Context(), "demo", []Check{good, bad, good}, &out)
-	if errorText(err) != "a check did not hold" {
+	if errorText(err) != "a check failed" {
 		t.Errorf("error %v", err)
 	}
 	if text := out.String(); !strings.Contains(text, "FAIL  it flies: it fell; twice\n") ||
@@ -48,7 +48,7 @@ func TestTell(t *testing.T) {
 	}
 }
 
-func TestInOrder(t *testing.T) {
+func TestRemovalCallOrder(t *testing.T) {
 	leave, lost := lab.RPC{Method: CallLeave, Done: true}, lab.RPC{Method: CallLeave, Done: true, Code: 14}
 	reset, apply := lab.RPC{Method: CallReset}, lab.RPC{Method: CallApply}
 	cases := map[string]struct {

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// readTold counts the faults of the catalogue by what the provider is to tell: the texts that the fault suite holds, in which
-// each fault has a heading and below it the condition with its reason.
-func readTold(text string) (map[string]int, error) {
+// readOutcomes counts the faults by expected outcome. It parses the golden file of the fault suite, in which each fault has a heading
+// that is followed by the condition and its reason.
+func readOutcomes(text string) (map[string]int, error) {
 	out := map[string]int{}
 	fault := ""
 	for line := range strings.Lines(text) {

@@ -1,6 +1,6 @@
-// Package prove runs what proves the product and prints one table of it: the model check, the crash sweeps, the fault
-// catalogue, the slow suites with the race detector, and the crash sweep on a lab. It must never evaluate results itself: it only
-// reports the results of those tests.
+// Package prove runs the long test suites and prints one summary table. The suites are the model check, the in-process crash sweeps, the
+// fault suite, the slow tests with the race detector, and the crash sweep with real processes. It must never evaluate the product itself:
+// it only reports the results of those tests.
 package prove
 
 import (
@@ -23,30 +23,30 @@ import (
 )
 
 const (
-	// limit is how long each part may take.
+	// limit is the timeout of each suite.
 	limit = "20m"
-	// told is where the fault catalogue keeps its texts.
-	told = "internal/test/faults/testdata/told.txt"
+	// outcomesFile is the golden file of the fault suite.
+	outcomesFile = "internal/test/faults/testdata/told.txt"
 )
 
-// racePackages have concurrent code, and are too slow with the race detector for make test.
+// racePackages contain concurrent code, but are too slow for make test when the race detector is enabled.
 var racePackages = []string{
 	"./internal/test/misuse", "./internal/controller/talosmachine", "./internal/controller/taloscluster",
 	"./internal/controller/talosoperation", "./internal/controller/talosinventory", "./internal/test/simulator/...",
 	"./internal/ichorctl/...", "./cmd/provider",
 }
 
-// Options of a proof.
+// Options configures Run.
 type Options struct {
-	// Root is the root of the source tree, and Depth how far the model check goes: short or full.
+	// Root is the root of the source tree. Depth is the depth of the model check: short or full.
 	Root, Depth string
-	// Sweep kills the provider after its writes on real parts.
+	// Sweep runs the crash sweep with real processes.
 	Sweep func(context.Context) (crashsweep.Report, error)
-	// Out gets progress and the table.
+	// Out receives progress messages and the table.
 	Out io.Writer
 }
 
-// A proof is what was found.
+// A proof holds the results of all suites.
 type proof struct {
 	model           model.Result
 	crashes, faults suite
@@ -56,7 +56,7 @@ type proof struct {
 	took            map[string]time.Duration
 }
 
-// Run proves, and returns an error unless all of it holds. The table is printed either way, as far as it got.
+// Run runs all suites and returns an error unless all of them pass. It always prints the results collected so far.
 func Run(ctx context.Context, o Options) error {
 	p := proof{took: map[string]time.Duration{}}
 	err := p.run(ctx, o)
@@ -65,18 +65,18 @@ func Run(ctx context.Context, o Options) error {
 }
 
 func (p *proof) run(ctx context.Context, o Options) error {
-	text, err := os.ReadFile(filepath.Join(o.Root, filepath.FromSlash(told)))
+	text, err := os.ReadFile(filepath.Join(o.Root, filepath.FromSlash(outcomesFile)))
 	if err != nil {
-		return fmt.Errorf("cannot read what faults are to tell: %w", err)
+		return fmt.Errorf("cannot read the expected fault outcomes: %w", err)
 	}
-	if p.outcomes, err = readTold(string(text)); err != nil {
+	if p.outcomes, err = readOutcomes(string(text)); err != nil {
 		return err
 	}
 	dir, err := os.MkdirTemp("", "ichor-prove-")
 	if err != nil {
-		return fmt.Errorf("cannot make a directory: %w", err)
+		return fmt.Errorf("cannot create a directory: %w", err)
 	}
-	defer os.RemoveAll(dir) //nolint:errcheck // Nothing depends on it.
+	defer os.RemoveAll(dir) //nolint:errcheck // Cleanup is best effort.
 	out := filepath.Join(dir, "model.json")
 	model, err := p.test(ctx, o, "model check", "./internal/test/model", "-run=^TestModel$", "-model.depth="+o.Depth, "-model.out="+out)
 	if err != nil {
@@ -94,10 +94,10 @@ func (p *proof) run(ctx context.Context, o Options) error {
 	if p.races, err = p.test(ctx, o, "race detector", append([]string{"-race", "-p=2", "-skip=Crash"}, racePackages...)...); err != nil {
 		return err
 	}
-	fmt.Fprintf(o.Out, "running the crash sweep on real parts\n")
-	begun := time.Now()
+	fmt.Fprintf(o.Out, "running the crash sweep with real processes\n")
+	start := time.Now()
 	p.real, err = o.Sweep(ctx)
-	p.took["real"] = time.Since(begun)
+	p.took["real"] = time.Since(start)
 	return err
 }
 
@@ -113,11 +113,11 @@ func readModel(path string) (model.Result, error) {
 	return r, nil
 }
 
-// test runs tests. That some fail is no error; that it cannot be told is one.
+// test runs go test. Failed tests are reported in the suite. An error means that the results could not be determined.
 func (p *proof) test(ctx context.Context, o Options, name string, args ...string) (suite, error) {
 	fmt.Fprintf(o.Out, "running the %s\n", name)
-	begun := time.Now()
-	defer func() { p.took[name] = time.Since(begun) }()
+	start := time.Now()
+	defer func() { p.took[name] = time.Since(start) }()
 	cmd := testCommand(ctx, args)
 	cmd.Dir = o.Root
 	var errs bytes.Buffer
@@ -127,7 +127,7 @@ func (p *proof) test(ctx context.Context, o Options, name string, args ...string
 		return suite{}, ctx.Err()
 	}
 	s, err := readSuite(bytes.NewReader(text))
-	if err != nil || failed != nil && len(s.failed) == 0 { // A build, or a test with parts that failed by itself.
+	if err != nil || failed != nil && len(s.failed) == 0 { // The build failed, or a parent test failed outside its subtests.
 		return s, fmt.Errorf(
 			"the %s did not run: %w",
 			name,
@@ -148,20 +148,20 @@ func testCommand(ctx context.Context, args []string) *exec.Cmd {
 	return cmd
 }
 
-// problem is an error unless some tests passed and all did.
+// problem returns an error if a test failed or no test passed.
 func (s suite) problem(what string) error {
 	switch {
 	case len(s.failed) > 0:
 		return fmt.Errorf("%s: %s failed:\n%s", what, strings.Join(s.failed, ", "), strings.Join(s.last, ""))
 	case len(s.passed) == 0:
-		return fmt.Errorf("%s: nothing was run", what)
+		return fmt.Errorf("%s: no tests ran", what)
 	}
 	return nil
 }
 
-// verdict is an error unless everything was looked at and holds.
+// verdict returns an error unless every suite ran and passed.
 func (p *proof) verdict() error {
-	errs := []error{p.crashes.problem("the crash sweep"), p.faults.problem("the faults"), p.races.problem("the race detector")}
+	errs := []error{p.crashes.problem("the crash sweep"), p.faults.problem("the fault suite"), p.races.problem("the race detector")}
 	for _, r := range p.model.Rows {
 		if r.Violation != "" {
 			errs = append(errs, fmt.Errorf("the model check: %s: %s", r.Config, r.Violation))
@@ -170,33 +170,33 @@ func (p *proof) verdict() error {
 	if n := len(p.model.Mutants) - p.model.Found(); n > 0 || len(p.model.Mutants) == 0 || len(p.model.Rows) == 0 {
 		errs = append(
 			errs,
-			fmt.Errorf("the model check: %d of %d mutants were not found in %d configurations", n, len(p.model.Mutants), len(p.model.Rows)),
+			fmt.Errorf("the model check: %d of %d mutants were not detected in %d configurations", n, len(p.model.Mutants), len(p.model.Rows)),
 		)
 	}
 	for _, v := range p.real.Violations() {
-		errs = append(errs, fmt.Errorf("the crash sweep on real parts: %s", v))
+		errs = append(errs, fmt.Errorf("the crash sweep with real processes: %s", v))
 	}
 	if p.real.Points() == 0 {
-		errs = append(errs, errors.New("the crash sweep on real parts: nobody was killed"))
+		errs = append(errs, errors.New("the crash sweep with real processes: no crash point was tested"))
 	}
 	return errors.Join(errs...)
 }
 
-// table is all of it for people to read.
+// table formats the results.
 func (p *proof) table() string {
 	var b strings.Builder
 	line := func(what string, n int, of string) { fmt.Fprintf(&b, "%-58s %12d  %s\n", what, n, of) }
 	fmt.Fprintf(&b, "\n%s\n", p.model.Table())
-	fmt.Fprintf(&b, "crash points: the process ends after the k-th of its writes, for every k\n")
-	by := p.crashes.by()
+	fmt.Fprintf(&b, "crash points: the process exits after its k-th write, for every k\n")
+	by := p.crashes.countByParent()
 	for _, test := range slices.Sorted(maps.Keys(by)) {
 		line("  "+test, by[test], "")
 	}
-	fmt.Fprintf(&b, "crash points on real parts: kill -9 after the k-th write, for as many k as there is time for\n")
+	fmt.Fprintf(&b, "crash points with real processes: kill -9 after the k-th write, for as many k as the time limit allows\n")
 	for _, j := range p.real.Jobs {
 		line("  "+j.Name+", "+j.Variant, j.Points, fmt.Sprintf("of %d writes", j.Writes))
 	}
-	fmt.Fprintf(&b, "faults, by what is told of them\n")
+	fmt.Fprintf(&b, "faults, by reported condition\n")
 	for _, outcome := range slices.Sorted(maps.Keys(p.outcomes)) {
 		line("  "+outcome, p.outcomes[outcome], "")
 	}
@@ -210,9 +210,9 @@ func (p *proof) table() string {
 	}
 	fmt.Fprintf(&b, "\n")
 	line("states explored", states, fmt.Sprintf("and %d transitions, in %s", transitions, p.since("model check")))
-	line("mutants found", p.model.Found(), fmt.Sprintf("of %d", len(p.model.Mutants)))
+	line("mutants detected", p.model.Found(), fmt.Sprintf("of %d", len(p.model.Mutants)))
 	line("crash points", len(p.crashes.passed), fmt.Sprintf("in %s", p.since("crash sweep")))
-	line("crash points on real parts", p.real.Points(), fmt.Sprintf("in %s; etcd was looked at %d times", p.since("real"), p.real.Looks))
+	line("crash points with real processes", p.real.Points(), fmt.Sprintf("in %s; %d etcd samples", p.since("real"), p.real.Looks))
 	line("faults", total, fmt.Sprintf("in %s", p.since("faults")))
 	line("tests with the race detector", len(p.races.passed), fmt.Sprintf("in %s", p.since("race detector")))
 	line("violations", p.model.Violations()+len(p.crashes.failed)+len(p.faults.failed)+len(p.races.failed)+len(p.real.Violations()), "")

@@ -45,9 +45,9 @@ func TestReadSuite(t *testing.T) {
 		},
 		"Skipped": {
 			reason: "What was skipped proves nothing.",
-			text:   events(`{"Action":"skip","Package":"a","Test":"TestX"}`, `{"Action":"pass","Package":"a"}`), problem: "nothing was run",
+			text:   events(`{"Action":"skip","Package":"a","Test":"TestX"}`, `{"Action":"pass","Package":"a"}`), problem: "no tests ran",
 		},
-		"NoTests": {reason: "A name that fits nothing proves nothing.", text: `{"Action":"pass","Package":"a"}`, problem: "nothing was run"},
+		"NoTests": {reason: "A name that fits nothing proves nothing.", text: `{"Action":"pass","Package":"a"}`, problem: "no tests ran"},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -79,7 +79,7 @@ func TestVerdict(t *testing.T) {
 		p    proof
 		want string
 	}{
-		"NotSwept": {p: proof{model: good, crashes: one, faults: one}, want: "nobody was killed"},
+		"NotSwept": {p: proof{model: good, crashes: one, faults: one}, want: "no crash point was tested"},
 		"Broken":   {p: proof{model: good, crashes: one, faults: one, real: broken}, want: "removal, plain: I1"},
 		"Holds":    {p: proof{model: good, crashes: one, faults: one, races: one, real: swept}},
 		"NoRaces":  {p: proof{model: good, crashes: one, faults: one, real: swept}, want: "the race detector"},
@@ -93,7 +93,7 @@ func TestVerdict(t *testing.T) {
 			want: "1 of 1 mutants",
 		},
 		"NoCrashes": {p: proof{model: good, faults: one}, want: "the crash sweep"},
-		"NoFaults":  {p: proof{model: good, crashes: one}, want: "the faults"},
+		"NoFaults":  {p: proof{model: good, crashes: one}, want: "the fault suite"},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -105,13 +105,13 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
-// TestReadTold reads the texts that there are, and refuses what is cut short.
-func TestReadTold(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join("..", "..", "..", "..", filepath.FromSlash(told)))
+// TestReadRecordedMessages reads the texts that there are, and refuses what is cut short.
+func TestReadRecordedMessages(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join("..", "..", "..", "..", filepath.FromSlash(outcomesFile)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := readTold(string(text))
+	got, err := readOutcomes(string(text))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +123,7 @@ func TestReadTold(t *testing.T) {
 		t.Errorf("%d faults in %v, want %d", n, got, want)
 	}
 	for _, text := range []string{"## one\n\n## two\nReady=False X\n", "## one\n"} {
-		if _, err := readTold(text); err == nil {
+		if _, err := readOutcomes(text); err == nil {
 			t.Errorf("%q was read", text)
 		}
 	}

@@ -10,11 +10,11 @@ import (
 	"strings"
 )
 
-// A suite is what `go test -json` told of the tests that it ran.
+// A suite holds the results that `go test -json` reported.
 type suite struct {
-	// passed and failed are the leaves: tests, and parts of tests, that have no parts themselves. A skipped one is neither.
+	// passed and failed list the leaf tests, which have no subtests. Skipped tests are in neither list.
 	passed, failed []string
-	// last is what the failed ones printed.
+	// last is the output of the failed tests.
 	last []string
 }
 
@@ -25,14 +25,14 @@ type event struct {
 
 // readSuite reads all events, in any order.
 func readSuite(r io.Reader) (suite, error) {
-	ended := map[string]string{} // how, by name
+	ended := map[string]string{} // result by test name
 	printed := map[string][]string{}
 	for d := json.NewDecoder(r); ; {
 		var e event
 		if err := d.Decode(&e); errors.Is(err, io.EOF) {
-			return summed(ended, printed), nil
+			return summarize(ended, printed), nil
 		} else if err != nil {
-			return suite{}, fmt.Errorf("cannot read what go test tells: %w", err)
+			return suite{}, fmt.Errorf("cannot parse the output of go test: %w", err)
 		}
 		name := e.Package + " " + e.Test
 		switch e.Action {
@@ -44,9 +44,9 @@ func readSuite(r io.Reader) (suite, error) {
 	}
 }
 
-// summed leaves out tests that have parts, and the packages themselves. A test with parts may fail by itself, too: then what it
-// printed is kept.
-func summed(ended map[string]string, printed map[string][]string) suite {
+// summarize collects the results of the leaf tests. It also keeps the output of failed parent tests and packages, because they can fail
+// outside their subtests.
+func summarize(ended map[string]string, printed map[string][]string) suite {
 	parents := map[string]bool{}
 	for name := range ended {
 		pkg, test, _ := strings.Cut(name, " ")
@@ -74,8 +74,8 @@ func summed(ended map[string]string, printed map[string][]string) suite {
 	return s
 }
 
-// by counts the leaves that passed by what the test is called, and its first part if that has parts itself.
-func (s suite) by() map[string]int {
+// countByParent counts the passed leaf tests by the name of their parent test.
+func (s suite) countByParent() map[string]int {
 	out := map[string]int{}
 	for _, test := range s.passed {
 		out[test[:max(strings.LastIndexByte(test, '/'), 0)]]++

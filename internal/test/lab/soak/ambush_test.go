@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestStruck has the lives of a lock and of the providers, and when a fault was there.
-func TestStruck(t *testing.T) {
+// TestFaultOverlapsLockTenure has the lives of a lock and of the providers, and when a fault was there.
+func TestFaultOverlapsLockTenure(t *testing.T) {
 	const s = time.Second
 	mine := machineHolder + "1"
 	held := tenure{holder: mine, from: after(10 * s), to: after(20 * s), renewed: after(10 * s)}
@@ -52,8 +52,8 @@ func TestStruck(t *testing.T) {
 	}
 }
 
-// TestAbsent holds that nobody is there only while neither provider is.
-func TestAbsent(t *testing.T) {
+// TestProviderDowntime holds that nobody is there only while neither provider is.
+func TestProviderDowntime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newJudge()
 		there := func(want bool) {
@@ -79,8 +79,8 @@ func TestAbsent(t *testing.T) {
 	})
 }
 
-// TestLieInWait holds that what lies in wait strikes when the job has gone on for long enough, or when none came for long.
-func TestLieInWait(t *testing.T) {
+// TestFaultWaitsForRunningJob holds that what lies in wait strikes when the job has gone on for long enough, or when none came for long.
+func TestFaultWaitsForRunningJob(t *testing.T) {
 	for name, tc := range map[string]struct {
 		takes, leaves time.Duration // when the job takes the lock and gives it up again; negative for never
 		after         time.Duration
@@ -91,10 +91,10 @@ func TestLieInWait(t *testing.T) {
 	}{
 		"AtOnce":     {takes: 0, leaves: -1, after: 0, ends: time.Hour, want: 0, where: "into the job of m1", ok: true},
 		"LaterOn":    {takes: 5 * time.Second, leaves: -1, after: 3 * time.Second, ends: time.Hour, want: 8 * time.Second, where: "3s into the job of m1", ok: true},
-		"TooShort":   {takes: 5 * time.Second, leaves: 7 * time.Second, after: 3 * time.Second, ends: time.Hour, want: lurk, where: "no job came", baits: true, ok: true},
-		"NeverComes": {takes: -1, leaves: -1, ends: time.Hour, want: lurk, where: "no job came", baits: true, ok: true},
+		"TooShort":   {takes: 5 * time.Second, leaves: 7 * time.Second, after: 3 * time.Second, ends: time.Hour, want: lurk, where: "no job started", baits: true, ok: true},
+		"NeverComes": {takes: -1, leaves: -1, ends: time.Hour, want: lurk, where: "no job started", baits: true, ok: true},
 		"Baited":     {takes: patient + 2*time.Second, leaves: -1, after: time.Second, ends: time.Hour, want: patient + 3*time.Second, where: "1s into the job of m1", baits: true, ok: true},
-		"AllEnds":    {takes: -1, leaves: -1, ends: 9 * time.Second, want: 9 * time.Second, where: "no job came"},
+		"AllEnds":    {takes: -1, leaves: -1, ends: 9 * time.Second, want: 9 * time.Second, where: "no job started"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -126,9 +126,9 @@ func TestLieInWait(t *testing.T) {
 	}
 }
 
-// TestLinger holds that what is short comes to its end before everything is mended, and that what is long is not waited for, nor
+// TestShortFaultsEndBeforeRecovery holds that what is short comes to its end before everything is mended, and that what is long is not waited for, nor
 // anything once a rule is broken.
-func TestLinger(t *testing.T) {
+func TestShortFaultsEndBeforeRecovery(t *testing.T) {
 	for name, tc := range map[string]struct {
 		lasts, broken, want time.Duration
 	}{

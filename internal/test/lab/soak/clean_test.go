@@ -16,8 +16,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// TestClean holds that logs lose the secrets that there are now and those that were learned before, also when nobody answers.
-func TestClean(t *testing.T) {
+// TestLogsAreRedacted holds that logs lose the secrets that there are now and those that were learned before, also when nobody answers.
+func TestLogsAreRedacted(t *testing.T) {
 	there := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: pkiSecret},
 		Data:       map[string][]byte{"secrets.yaml": []byte("{secrets: {bootstraptoken: abcdef.0123456789abcdef}}")},
@@ -33,7 +33,7 @@ func TestClean(t *testing.T) {
 		want, told string
 	}{
 		"Up":   {interceptor.Funcs{}, "joined with (hidden), and (hidden)", ""},
-		"Down": {down, "joined with abcdef.0123456789abcdef, and (hidden)", "not all known: nobody answers"},
+		"Down": {down, "joined with abcdef.0123456789abcdef, and (hidden)", "cannot read all cluster secrets: nobody answers"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := &campaign{

@@ -46,8 +46,8 @@ func answered(c lab.RPC) lab.RPC {
 	return c
 }
 
-// TestJudge has a fabricated log for each rule: one that breaks it, and one that looks like it and does not.
-func TestJudge(t *testing.T) {
+// TestInvariantChecks has a fabricated log for each rule: one that breaks it, and one that looks like it and does not.
+func TestInvariantChecks(t *testing.T) {
 	s := time.Second
 	cases := map[string]struct {
 		reason string
@@ -363,8 +363,8 @@ func TestSlowIsNotDown(t *testing.T) {
 	}
 }
 
-// TestPatience lets an election pass where nobody is in a hurry, and not a quorum that stays lost.
-func TestPatience(t *testing.T) {
+// TestQuorumLossGracePeriod lets an election pass where nobody is in a hurry, and not a quorum that stays lost.
+func TestQuorumLossGracePeriod(t *testing.T) {
 	cases := map[string]struct {
 		patience time.Duration
 		back     bool // after a while

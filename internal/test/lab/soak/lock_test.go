@@ -107,8 +107,8 @@ func TestUnderLock(t *testing.T) {
 	}
 }
 
-// TestUnderLockIsAsked holds that calls that disturb are held against the lock at all.
-func TestUnderLockIsAsked(t *testing.T) {
+// TestDisruptiveCallsAreCheckedAgainstLock holds that calls that disturb are held against the lock at all.
+func TestDisruptiveCallsAreCheckedAgainstLock(t *testing.T) {
 	for _, method := range []string{probe.CallForfeit, probe.CallLeave, probe.CallRemoveMember, probe.CallReset, probe.CallReboot} {
 		j := newJudge()
 		j.followed, j.approved["m1"] = after(-time.Second), true

@@ -67,7 +67,7 @@ func watch(ctx context.Context, l *lab.Lab, j *judge, pki, connection *corev1.Se
 	access.Timeout = lookTimeout
 	nodes, err := kubernetes.NewForConfig(access)
 	if err != nil {
-		return nil, fmt.Errorf("cannot make a client of the cluster: %w", err)
+		return nil, fmt.Errorf("cannot create a client for the workload cluster: %w", err)
 	}
 	machines, err := l.Fleet.Machines(ctx)
 	if err != nil {
@@ -89,7 +89,7 @@ func watch(ctx context.Context, l *lab.Lab, j *judge, pki, connection *corev1.Se
 	}
 	for _, machine := range machines {
 		m.names[machine.Address] = machine.Name
-		if m.members[machine.Name], err = lab.DialEtcd(watching, lab.EtcdAt(machine.Address), config); err != nil {
+		if m.members[machine.Name], err = lab.DialEtcd(watching, lab.EtcdURL(machine.Address), config); err != nil {
 			cancel()
 			m.close()
 			return nil, err
@@ -162,7 +162,7 @@ func (m *monitor) read(p page) {
 		delete(m.machines, p.key)
 		how := endOf(last)
 		m.removals[how]++
-		m.tell("        the removal of %s has ended: %s", last.GetName(), how)
+		m.tell("        the removal of %s ended: %s", last.GetName(), how)
 		if how == endedDone {
 			m.judge.endings = append(m.judge.endings, ending{at: p.at, machine: m.names[last.Spec.ForProvider.Address], object: last.GetName()})
 		}
@@ -177,7 +177,7 @@ func (m *monitor) tally(t *Tally) {
 	maps.Copy(t.Removals, m.removals)
 	for _, is := range m.machines {
 		if leaving(is) {
-			t.Removals["that wait: "+string(is.GetCondition(v1alpha1.TypeRemoval).Reason)]++
+			t.Removals["waiting: "+string(is.GetCondition(v1alpha1.TypeRemoval).Reason)]++
 		}
 	}
 }
@@ -214,7 +214,7 @@ func (m *monitor) show(calls []lab.RPC) {
 		switch c.Method {
 		case probe.CallBootstrap, probe.CallLeave, probe.CallRemoveMember, probe.CallReset, probe.CallReboot:
 			if len(c.Forwarded) == 0 {
-				m.tell("        %s gets %s %s", c.Machine, short(c.Method), c.Detail)
+				m.tell("        %s receives %s %s", c.Machine, short(c.Method), c.Detail)
 			}
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// TestUnanswered holds that silence is told from a refusal.
-func TestUnanswered(t *testing.T) {
+// TestNoResponseDiffersFromRefusal holds that silence is told from a refusal.
+func TestNoResponseDiffersFromRefusal(t *testing.T) {
 	for name, tc := range map[string]struct {
 		err  error
 		want bool
@@ -33,8 +33,8 @@ func TestUnanswered(t *testing.T) {
 	}
 }
 
-// TestPersist holds that silence is not taken for success.
-func TestPersist(t *testing.T) {
+// TestNoResponseIsNotSuccess holds that silence is not taken for success.
+func TestNoResponseIsNotSuccess(t *testing.T) {
 	c := &campaign{}
 	conflict := kerrors.NewConflict(schema.GroupResource{}, "cp-1", errors.New("somebody was faster"))
 	for name, answers := range map[string][]error{
@@ -52,14 +52,14 @@ func TestPersist(t *testing.T) {
 	}
 }
 
-func TestName(t *testing.T) {
+func TestEventName(t *testing.T) {
 	for want, e := range map[string]struct {
 		event  Event
 		lasted time.Duration
 	}{
-		"fault api-down":                           {Event{Do: Break, Fault: "api-down", For: time.Second}, time.Second},
-		"stop the provider":                        {Event{Do: Pause, For: 6 * time.Minute}, time.Minute}, // It was cut short.
-		"steal the Lease, for longer than a lease": {Event{Do: Steal, For: 6 * time.Minute}, 6 * time.Minute},
+		"fault api-down":    {Event{Do: Break, Fault: "api-down", For: time.Second}, time.Second},
+		"stop the provider": {Event{Do: Pause, For: 6 * time.Minute}, time.Minute}, // It was cut short.
+		"steal the Lease, for longer than the lease duration": {Event{Do: Steal, For: 6 * time.Minute}, 6 * time.Minute},
 	} {
 		if got := e.event.name(e.lasted); got != want {
 			t.Errorf("%q, want %q", got, want)

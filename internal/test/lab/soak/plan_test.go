@@ -40,8 +40,8 @@ func TestSeedsDiffer(t *testing.T) {
 	}
 }
 
-// TestEachKindComes holds that a few campaigns have every kind of event and of fault, and something that outlives the lock.
-func TestEachKindComes(t *testing.T) {
+// TestPlansCoverEveryKind holds that a few campaigns have every kind of event and of fault, and something that outlives the lock.
+func TestPlansCoverEveryKind(t *testing.T) {
 	for seed := range uint64(20) {
 		done, broken, long := map[Action]bool{}, map[string]bool{}, 0
 		for _, e := range NewPlan(seed, 40*time.Minute).Events {
@@ -56,9 +56,9 @@ func TestEachKindComes(t *testing.T) {
 	}
 }
 
-// TestStrikesMidway holds that every campaign has what is to strike a job, and every other one a provider that sleeps for longer
+// TestPlansInjectFaultsDuringJobs holds that every campaign has what is to strike a job, and every other one a provider that sleeps for longer
 // than the lock lives and wakes up before the campaign ends.
-func TestStrikesMidway(t *testing.T) {
+func TestPlansInjectFaultsDuringJobs(t *testing.T) {
 	slept := 0
 	for seed := range uint64(50) {
 		strikes, sleeps := 0, false
@@ -83,8 +83,8 @@ func TestStrikesMidway(t *testing.T) {
 	}
 }
 
-// TestOnly holds that what is left of a plan stays as it was, but for the time in which nothing happens any more.
-func TestOnly(t *testing.T) {
+// TestPlanSubset holds that what is left of a plan stays as it was, but for the time in which nothing happens any more.
+func TestPlanSubset(t *testing.T) {
 	p := NewPlan(7, 10*time.Minute)
 	last := len(p.Events)
 	got := p.Only([]int{2, 3, last})
@@ -101,8 +101,8 @@ func TestOnly(t *testing.T) {
 	}
 }
 
-// TestDraw holds that a choice stays when others come or go, so that a plan does the same after it was shrunk.
-func TestDraw(t *testing.T) {
+// TestChoicesAreStableAfterShrinking holds that a choice stays when others come or go, so that a plan does the same after it was shrunk.
+func TestChoicesAreStableAfterShrinking(t *testing.T) {
 	all := []string{"cp-1", "cp-2", "cp-3", "cp-e4", "worker-1"}
 	is := func(name string) string { return name }
 	chosen := map[string]bool{}
@@ -148,8 +148,8 @@ func TestShrink(t *testing.T) {
 	}
 }
 
-// TestShrinkWastesNothing holds that no try is made with nothing left as long as more than one event is.
-func TestShrinkWastesNothing(t *testing.T) {
+// TestShrinkSkipsEmptyPlans holds that no try is made with nothing left as long as more than one event is.
+func TestShrinkSkipsEmptyPlans(t *testing.T) {
 	p := NewPlan(7, 10*time.Minute)
 	p.Events = p.Events[:9]
 	small := Shrink(p, 1000, nil, func(less Plan) bool {
@@ -163,8 +163,8 @@ func TestShrinkWastesNothing(t *testing.T) {
 	}
 }
 
-// TestGuesses holds that what nothing came of goes first, then what goes wrong, each in one try, and comes back if it was needed.
-func TestGuesses(t *testing.T) {
+// TestShrinkHeuristics holds that what nothing came of goes first, then what goes wrong, each in one try, and comes back if it was needed.
+func TestShrinkHeuristics(t *testing.T) {
 	r := Report{Plan: NewPlan(7, 10*time.Minute), Came: map[int]Outcome{}}
 	for _, e := range r.Plan.Events {
 		r.Came[e.Number] = Done

@@ -62,7 +62,7 @@ func (c *campaign) withProvider(ctx context.Context, e Event, set func(ctx conte
 	select {
 	case c.provider <- struct{}{}:
 	default:
-		return "not now: it is not running", nil
+		return "skipped: the provider is not running", nil
 	}
 	return "", c.lasts(ctx, e, func(ctx context.Context, on bool) error {
 		if !on {
@@ -83,18 +83,18 @@ func (c *campaign) relieve(ctx context.Context, e Event) {
 		c.fail(err)
 		return
 	}
-	if err := c.webhooks(ctx, c.replica.Ask); err != nil {
-		c.fail(fmt.Errorf("cannot have the webhooks of the second provider asked: %w", err))
+	if err := c.webhooks(ctx, c.replica.RouteWebhooks); err != nil {
+		c.fail(fmt.Errorf("cannot route webhooks to the second provider: %w", err))
 	}
-	c.tellf("        another provider takes over from that of #%d", e.Number)
+	c.tellf("        a second provider replaces the provider affected by #%d", e.Number)
 	c.until(ctx, e.For-relief+together)
-	if err := c.webhooks(context.WithoutCancel(ctx), c.lab.AskProvider); err != nil {
-		c.fail(fmt.Errorf("cannot have the webhooks of the first provider asked: %w", err))
+	if err := c.webhooks(context.WithoutCancel(ctx), c.lab.RouteWebhooksToProvider); err != nil {
+		c.fail(fmt.Errorf("cannot route webhooks to the first provider: %w", err))
 	}
 	if err := c.stopSecond(false); err != nil {
 		c.fail(err)
 	}
-	c.tellf("        the provider that took over from that of #%d has ended", e.Number)
+	c.tellf("        the replacement provider for #%d has stopped", e.Number)
 }
 
 // webhooks changes who is asked, however long the API server is away.
@@ -111,7 +111,7 @@ func (c *campaign) runTwin(ctx context.Context, e Event) (string, error) {
 	select {
 	case c.second <- struct{}{}:
 	default:
-		return "not now: there is a second one already", nil
+		return "skipped: a second provider is already running", nil
 	}
 	if err := c.startSecond(ctx); err != nil {
 		return "", err

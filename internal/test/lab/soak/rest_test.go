@@ -10,8 +10,8 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// TestLastWord holds what counts as rest: the same reason, told for long enough, and not merely silence.
-func TestLastWord(t *testing.T) {
+// TestSteadyStateDetection holds what counts as rest: the same reason, told for long enough, and not merely silence.
+func TestSteadyStateDetection(t *testing.T) {
 	cases := map[string]struct {
 		reason string
 		is     xpv2.Condition

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// TestFailedAhead has a tool fail that nobody needs yet.
-func TestFailedAhead(t *testing.T) {
+// TestFailedBackgroundBuild has a tool fail that nobody needs yet.
+func TestFailedBackgroundBuild(t *testing.T) {
 	root, broken := toy(t, "package main\n\nfunc main() { undefinedName() }\n")
 	good := broken
 	good.Name, good.Dir = "good", "hack/good"
@@ -44,8 +44,8 @@ func TestFailedAhead(t *testing.T) {
 		t.Errorf("the good one: %q, %v", path, err)
 	}
 	mu.Lock()
-	const want = "building toy v1.2.3 in the background (once, a moment), 1 more to come\n" +
-		"building good v1.2.3 in the background (once, a moment), 0 more to come\n"
+	const want = "building toy v1.2.3 in the background (once, a moment), 1 more queued\n" +
+		"building good v1.2.3 in the background (once, a moment), 0 more queued\n"
 	if got := strings.ReplaceAll(said.String(), "waiting for good, which is being built (a moment)\n", ""); got != want {
 		t.Errorf("said %q, want %q", got, want)
 	}
@@ -56,8 +56,8 @@ func TestFailedAhead(t *testing.T) {
 	}
 }
 
-// TestStopAhead has a Go command that takes forever, and says its process ID first.
-func TestStopAhead(t *testing.T) {
+// TestStopBackgroundBuild has a Go command that takes forever, and says its process ID first.
+func TestStopBackgroundBuild(t *testing.T) {
 	root, tool := toy(t, goodMain)
 	bin := t.TempDir()
 	pipe := filepath.Join(bin, "pipe")

@@ -101,7 +101,7 @@ func TestQuickBuild(t *testing.T) {
 	}
 }
 
-func TestChangedPinsBuildAnew(t *testing.T) {
+func TestChangedPinsTriggerRebuild(t *testing.T) {
 	root, tool := toy(t, goodMain)
 	b := builder{root: root, cache: t.TempDir(), progress: new(bytes.Buffer)}
 	first, err := b.ensure(t.Context(), tool)
@@ -159,7 +159,7 @@ func TestConcurrentCallersShareOneBuild(t *testing.T) {
 	}
 }
 
-func TestBrokenModuleSaysWhatAndWhere(t *testing.T) {
+func TestBrokenModuleErrorHasCauseAndLocation(t *testing.T) {
 	root, tool := toy(t, "package main\n\nfunc main() { undefinedName() }\n")
 	b := builder{root: root, cache: t.TempDir(), progress: new(bytes.Buffer)}
 
@@ -194,7 +194,7 @@ func TestUnpinnedToolIsRefused(t *testing.T) {
 	}
 }
 
-func TestWaiterGivesUpWithItsContext(t *testing.T) {
+func TestWaiterStopsOnContextCancel(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "lock")
 	unlock, err := lockFile(t.Context(), path, func() {})
 	if err != nil {
@@ -238,7 +238,7 @@ func TestFindRoot(t *testing.T) {
 	}
 }
 
-func TestCatalogueIsPinned(t *testing.T) {
+func TestCatalogIsPinned(t *testing.T) {
 	wd, err := os.Getwd()
 	if err != nil {
 		t.Fatal(err)

@@ -21,8 +21,8 @@ func script(t *testing.T, path, lines string) string {
 	return path
 }
 
-// TestWhereAProgramIsTakenFrom has three places with a program each, and v1.2.3 pinned.
-func TestWhereAProgramIsTakenFrom(t *testing.T) {
+// TestProgramLookupOrder has three places with a program each, and v1.2.3 pinned.
+func TestProgramLookupOrder(t *testing.T) {
 	cases := map[string]struct {
 		reason              string
 		assets, path, stock string // What the program there prints; empty if there is none.
@@ -32,16 +32,16 @@ func TestWhereAProgramIsTakenFrom(t *testing.T) {
 		"Assets": {
 			reason: "Who sets $KUBEBUILDER_ASSETS wants what is there.",
 			assets: "Toy v1.2.9 of assets", path: "Toy v1.2.3 of path", stock: "Toy v1.2.3 of stock",
-			want: "Toy v1.2.9 of assets", says: "taking toy v1.2.9 from ",
+			want: "Toy v1.2.9 of assets", says: "using toy v1.2.9 from ",
 		},
 		"Path": {
 			reason: "Another minor version does not fit, and whoever set it is told.",
 			assets: "Toy v1.1.3 of assets", path: "toy version: 1.2.0 of path", stock: "Toy v1.2.3 of stock",
-			want: "toy version: 1.2.0 of path", says: "it is v1.1.3, and v1.2 is needed",
+			want: "toy version: 1.2.0 of path", says: "its version is v1.1.3, but v1.2 is required",
 		},
 		"Stock": {
 			reason: "What does not tell its version is something else.",
-			path:   "a toy", stock: "Toy v1.2.4 of stock", want: "Toy v1.2.4 of stock", says: "it does not tell its version",
+			path:   "a toy", stock: "Toy v1.2.4 of stock", want: "Toy v1.2.4 of stock", says: "its output contains no version",
 		},
 		"Longer": {
 			reason: "v1.20 is not v1.2.", path: "Toy v1.20.3", want: "v1.2.3", says: "building toy v1.2.3",
@@ -83,7 +83,7 @@ func TestWhereAProgramIsTakenFrom(t *testing.T) {
 	}
 }
 
-func TestSilentProgramIsNotWaitedFor(t *testing.T) {
+func TestUnresponsiveProgramIsNotWaitedFor(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	from := time.Now()

@@ -83,7 +83,7 @@ func TestLeaveFaults(t *testing.T) {
 	}
 }
 
-func TestResetPassesOverTheLeaveOfWhatIsNotRunning(t *testing.T) {
+func TestResetSkipsLeaveIfEtcdIsNotRunning(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	a := l.add("a")

@@ -64,7 +64,7 @@ func TestBootstrapNeedsEmptyData(t *testing.T) {
 	}
 }
 
-func TestBootstrapOfTwoMachinesSplitsTheBrain(t *testing.T) {
+func TestBootstrapOfTwoMachinesCausesSplitBrain(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	// Both wait for a cluster before either has one: that is when nothing guards against it.
@@ -97,7 +97,7 @@ func TestBootstrapOfTwoMachinesSplitsTheBrain(t *testing.T) {
 	}
 }
 
-func TestBootstrapFailsAfterItsAnswer(t *testing.T) {
+func TestBootstrapFailsAfterResponse(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	a := l.add("a")

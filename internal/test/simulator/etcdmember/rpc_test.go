@@ -46,7 +46,7 @@ func TestOnlyMemberCannotLeaveOrForfeit(t *testing.T) {
 	}
 }
 
-func TestForfeitLeadershipNamesTheHeir(t *testing.T) {
+func TestForfeitLeadershipReturnsNewLeader(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	a := l.bootstrapped("a")
@@ -144,7 +144,7 @@ func TestCallsHangUntilTheDeadlineWithoutEtcd(t *testing.T) {
 	}
 }
 
-func TestEtcdWantsClientCertificates(t *testing.T) {
+func TestEtcdRequiresClientCertificates(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	a := l.bootstrapped("a")

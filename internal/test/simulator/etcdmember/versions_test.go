@@ -73,7 +73,7 @@ func TestMembersOfTwoVersions(t *testing.T) {
 }
 
 // Once all members are upgraded there is no way back but the one that etcd was asked for.
-func TestNoWayBackFromTheLastUpgrade(t *testing.T) {
+func TestNoRollbackAfterLastMemberUpgrade(t *testing.T) {
 	t.Parallel()
 	older, newer := binaries(t)
 	l := newLab(t)

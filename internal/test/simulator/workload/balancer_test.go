@@ -79,7 +79,7 @@ func TestBalancerFollowsTheMembers(t *testing.T) {
 	}
 }
 
-func TestBalancerPassesOverDeadMembers(t *testing.T) {
+func TestBalancerSkipsDeadMembers(t *testing.T) {
 	b, err := newBalancer(reservePort(t))
 	if err != nil {
 		t.Fatal(err)

@@ -129,8 +129,8 @@ func (w *world) apiServer(t *testing.T) int {
 	return 0
 }
 
-// TestLifeOfACluster goes through one cluster's life in order; each part needs the parts before it.
-func TestLifeOfACluster(t *testing.T) {
+// TestClusterLifecycle goes through one cluster's life in order; each part needs the parts before it.
+func TestClusterLifecycle(t *testing.T) {
 	w := newWorld(t)
 	if _, known := w.NodeReady("cp-1"); known {
 		t.Error("a node is known while the API is down")

@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-func TestShapeOwnsOnlyItsOwn(t *testing.T) {
+func TestShapePreservesForeignMetadata(t *testing.T) {
 	foreign := corev1.Taint{Key: "someone", Effect: corev1.TaintEffectNoExecute}
 	gpu := corev1.Taint{Key: "gpu", Value: "yes", Effect: corev1.TaintEffectNoSchedule}
 	plane := corev1.Taint{Key: controlPlaneRole, Effect: corev1.TaintEffectNoSchedule}
@@ -117,7 +117,7 @@ func TestShapeOwnsOnlyItsOwn(t *testing.T) {
 	}
 }
 
-func TestOnlyTalosOwnCordonIsTakenBack(t *testing.T) {
+func TestOnlyTalosCordonIsReverted(t *testing.T) {
 	type cordon struct{ On, Marked bool }
 	none, theirs, talos := cordon{}, cordon{On: true}, cordon{On: true, Marked: true}
 	for _, tc := range []struct {

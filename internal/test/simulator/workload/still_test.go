@@ -11,7 +11,7 @@ import (
 )
 
 // Thousands of kubelets without a heartbeat write nothing but what has changed.
-func TestStillKubeletsTellOnlyWhatHasChanged(t *testing.T) {
+func TestKubeletsWithoutHeartbeatWriteOnlyChanges(t *testing.T) {
 	client := fake.NewClientset()
 	factory := informers.NewSharedInformerFactory(client, 0)
 	c := &Cluster{o: Options{Still: true}, client: client, nodes: map[string]kubelet{}}
