@@ -13,7 +13,7 @@ func KubeletBlocker(f facts.Cluster, version string) string {
 		switch {
 		case m.Config.APIServer == version:
 		case m.Config.Frozen:
-			return fmt.Sprintf("TalosMachine %s is paused, or its spec.managementPolicies does not include Update. Allow updates to it", m.Name)
+			return fmt.Sprintf("%s is paused, or its spec.managementPolicies does not include Update. Allow updates to it", m.Name)
 		case m.Config.Unreachable:
 			return m.Name + " is unreachable. Bring it back online, or remove it"
 		case m.Config.APIServer == "":

@@ -143,7 +143,7 @@ func (r *candidate) awaitWorkers() step.Decision {
 	for i := range r.Cluster.Machines {
 		o := &r.Cluster.Machines[i]
 		if o.Role == facts.Worker && o.Approved && !o.Removed && !o.IsKeptOut() && r.needsChange(o) {
-			return r.Wait(reasons.WaitingForTurn, "Worker %s is updated first, because its kubelet needs a certificate signed by the new "+
+			return r.Wait(reasons.WaitingForTurn, "%s is updated first, because its kubelet needs a certificate signed by the new "+
 				"Kubernetes CA before the API servers stop trusting the old CA. Check the conditions of TalosMachine %[1]s", o.Name)
 		}
 	}

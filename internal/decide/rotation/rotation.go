@@ -96,7 +96,7 @@ func Validate(f facts.Cluster, r Rotation, others []facts.Operation) *guard.Refu
 		switch why, missing := r.Missing[m.ID]; {
 		case missing:
 			return guard.Refuse(reasons.MachineUnreachable, "Bring it back online, or remove it",
-				"Cannot rotate the CA: %s is unreachable (%s). A machine that misses the rotation becomes permanently unreachable", m.Name, why)
+				"%s is unreachable (%s), which blocks the CA rotation. A machine that misses the rotation becomes permanently unreachable", m.Name, why)
 		case m.Config.Frozen:
 			return guard.Refuse(reasons.NotRolledOut, "Add Update to its spec.managementPolicies, and remove the annotation "+
 				"crossplane.io/paused",
@@ -104,7 +104,7 @@ func Validate(f facts.Cluster, r Rotation, others []facts.Operation) *guard.Refu
 		case isOutOfDate(f, m):
 			return guard.Refuse(reasons.NotRolledOut, "Check the ConfigApplied condition of its TalosMachine. Resumes automatically when "+
 				"the machine is up to date",
-				"Cannot rotate the CA: %s does not run the desired configuration", m.Name)
+				"%s does not run the desired configuration, which blocks the CA rotation", m.Name)
 		}
 	}
 	return guard.Suspended(f)
