@@ -1,8 +1,8 @@
-# Few linters, each chosen for bugs that it finds or for a boundary that it guards. internal/test/arch proves the rest.
+# Each linter finds real bugs or guards a package boundary. internal/test/arch checks the remaining rules.
 version: "2"
 run:
   timeout: 20m
-  # Two runs on one machine, such as CI and an editor, take turns. Else the second fails as if it had found something.
+  # Concurrent runs on one machine, such as CI and an editor, wait for each other instead of failing.
   allow-serial-runners: true
 linters:
   default: none
@@ -43,12 +43,12 @@ linters:
   settings:
     depguard:
       rules:
-        # Deciding is pure: it cannot read a clock, a network or a log because it cannot import one.
+        # Decisions are pure: they cannot import a clock, a network client or a logger.
         decide:
           list-mode: strict
           files: ["**/internal/decide/**/*.go", "!$test"]
           allow: [cmp$, errors$, fmt$, maps$, net/netip$, slices$, strings$, time$, github.com/maesh/provider-ichor/apis/reasons, github.com/maesh/provider-ichor/internal/compat, github.com/maesh/provider-ichor/internal/decide]
-        # One client to a Talos API. The simulator is the other side of it, machineconfig only uses its configuration types.
+        # internal/talos is the only Talos API client. The simulator implements the server, and machineconfig uses only configuration types.
         # The real Talos lab verifies machines with a client that is independent of the product, and the contract suite lists resources.
         talos-client:
           files:
@@ -60,28 +60,28 @@ linters:
           deny:
             - {pkg: github.com/siderolabs/talos/pkg/machinery/client, desc: "internal/talos is the only client of a Talos API"}
             - {pkg: github.com/siderolabs/talos/pkg/machinery/api, desc: "internal/talos is the only client of a Talos API"}
-        # The simulator may not share the product's opinions, or a wrong opinion would pass its own test.
+        # The simulator must be independent of the product, so that a wrong assumption cannot pass its own test.
         simulator:
           files: ["**/internal/test/simulator/**"]
           deny:
-            - {pkg: github.com/maesh/provider-ichor/internal/decide, desc: "the simulator shares no opinion with the product"}
-            - {pkg: github.com/maesh/provider-ichor/internal/survey, desc: "the simulator shares no opinion with the product"}
-            - {pkg: github.com/maesh/provider-ichor/internal/act, desc: "the simulator shares no opinion with the product"}
-            - {pkg: github.com/maesh/provider-ichor/internal/controller, desc: "the simulator shares no opinion with the product"}
+            - {pkg: github.com/maesh/provider-ichor/internal/decide, desc: "the simulator must be independent of the product"}
+            - {pkg: github.com/maesh/provider-ichor/internal/survey, desc: "the simulator must be independent of the product"}
+            - {pkg: github.com/maesh/provider-ichor/internal/act, desc: "the simulator must be independent of the product"}
+            - {pkg: github.com/maesh/provider-ichor/internal/controller, desc: "the simulator must be independent of the product"}
         tests:
           files: ["$test"]
           deny:
-            - {pkg: github.com/stretchr/testify, desc: "tables and cmp.Diff"}
-            - {pkg: github.com/onsi, desc: "tables and cmp.Diff"}
+            - {pkg: github.com/stretchr/testify, desc: "use table tests and cmp.Diff"}
+            - {pkg: github.com/onsi, desc: "use table tests and cmp.Diff"}
     errcheck:
-      # What is printed for people: nobody is left to tell that nobody reads. Writers that buffer report it when they are flushed.
+      # A failed write to the terminal cannot be reported. Buffered writers return the error when they are flushed.
       exclude-functions: [fmt.Fprint, fmt.Fprintf, fmt.Fprintln]
     exhaustive:
       default-signifies-exhaustive: true
     forbidigo:
       analyze-types: true
       forbid:
-        - {pattern: '^time\.(Now|Since|Until|Sleep|After|AfterFunc|NewTimer|NewTicker|Tick)$', pkg: '^time$', msg: "take the clock as a value"}
+        - {pattern: '^time\.(Now|Since|Until|Sleep|After|AfterFunc|NewTimer|NewTicker|Tick)$', pkg: '^time$', msg: "inject the clock"}
         - {pattern: '^fmt\.Print', pkg: '^fmt$', msg: "log, or write to a given writer"}
     gocyclo:
       min-complexity: 16
@@ -113,20 +113,20 @@ linters:
   exclusions:
     warn-unused: true
     rules:
-      # The clock is read where processes are wired, and by the other side of the wire, which has real waits to keep.
+      # Only commands and test infrastructure may use the real clock.
       - {path: '(^|/)(cmd|hack)/', linters: [forbidigo]}
       - {path: 'internal/test/', linters: [forbidigo]}
-      # A simulated machine lives by its own context, as a real one lives on when its caller has gone.
+      # A simulated machine has its own context, because it outlives the request that started it.
       - {path: '^(cmd/talossim|internal/test/simulator)/', linters: [contextcheck]}
-      # Clusters that began before Talos 1.14 keep the old form of a configuration for as long as they live.
+      # Clusters created before Talos 1.14 keep the deprecated configuration format.
       - {path: 'internal/talos/machineconfig/', text: 'SA1019: .* is deprecated', linters: [staticcheck]}
-      # A simulated machine serves what old clients call, and its tests call it as they do.
+      # The simulator serves deprecated RPCs for old clients, and its tests call them.
       - {path: 'internal/test/simulator/', text: 'SA1019: .* is deprecated', linters: [staticcheck]}
-      # A marker of controller-gen is one line, whatever it says.
+      # A controller-gen marker cannot be wrapped.
       - {source: '\+kubebuilder', linters: [lll]}
       - {path: '_test\.go$', linters: [lll, forbidigo, gocyclo, unparam, noctx, errcheck, contextcheck, revive]}
 issues:
-  # Everything at once: a finding that hides behind others, of its kind or on its line, is found by whoever fixes those.
+  # Report all findings in one run.
   max-issues-per-linter: 0
   max-same-issues: 0
   uniq-by-line: false
