@@ -46,18 +46,18 @@ data:
       return health("Degraded", "Removal")
     end
     if obj.metadata.deletionTimestamp ~= nil then
-      return { status = "Progressing", message = "Deleting: the provider has not told yet what becomes of it" }
+      return { status = "Progressing", message = "Deleting: the provider has not reported the removal status yet" }
     end
 
     if because("Synced", { ReconcilePaused = true }) then
-      return { status = "Suspended", message = "Paused: nothing is looked at and nothing is changed" }
+      return { status = "Suspended", message = "Paused: the resource is not reconciled" }
     end
     if conditions.Synced == nil or conditions.Ready == nil then
-      return { status = "Progressing", message = "The provider has not looked at it yet" }
+      return { status = "Progressing", message = "The provider has not reconciled the resource yet" }
     end
     local seen = conditions.Synced.observedGeneration
     if seen ~= nil and seen ~= obj.metadata.generation then
-      return { status = "Progressing", message = "The provider has not looked at the last change yet" }
+      return { status = "Progressing", message = "The provider has not reconciled the latest change yet" }
     end
 
     -- These reasons do not resolve without user action.
@@ -153,20 +153,20 @@ data:
     end
 
     if obj.metadata.deletionTimestamp ~= nil then
-      return { status = "Progressing", message = "Deleting: the machines of the cluster tell what becomes of them" }
+      return { status = "Progressing", message = "Deleting: each TalosMachine reports its removal status" }
     end
     if because("Synced", { ReconcilePaused = true }) then
-      return { status = "Suspended", message = "Paused: nothing is looked at and nothing is changed" }
+      return { status = "Suspended", message = "Paused: the resource is not reconciled" }
     end
     if is("Valid", "False") then
       return health("Degraded", "Valid")
     end
     if conditions.Synced == nil or conditions.Ready == nil then
-      return { status = "Progressing", message = "Crossplane has not looked at it yet" }
+      return { status = "Progressing", message = "Crossplane has not reconciled the resource yet" }
     end
     local seen = conditions.Synced.observedGeneration
     if seen ~= nil and seen ~= obj.metadata.generation then
-      return { status = "Progressing", message = "Crossplane has not looked at the last change yet" }
+      return { status = "Progressing", message = "Crossplane has not reconciled the latest change yet" }
     end
     if is("Synced", "False") then
       return health("Degraded", "Synced")
