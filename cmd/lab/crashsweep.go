@@ -13,26 +13,26 @@ import (
 )
 
 const (
-	// sweepScale divides the waits of simulated machines in a crash sweep, as in the demo.
+	// sweepScale is the speed-up factor of the simulated machines in a crash sweep. The demo uses the same factor.
 	sweepScale = 40
-	// sweepLabs share the writes in a proof: two cores have more labs than that wait for each other.
+	// sweepLabs is the number of labs that share the crash points in "lab prove". More labs than this would saturate two cores.
 	sweepLabs = 3
-	// sweepSubnet is where its machines are: not where those of the demo are.
+	// sweepSubnet holds the machines of a crash sweep. It does not overlap with demoSubnet.
 	sweepSubnet = "127.10.9.0/24"
 )
 
-// runCrashSweep kills the provider after its writes, on a lab of its own.
+// runCrashSweep starts dedicated labs and kills the provider after its writes.
 func runCrashSweep(ctx context.Context, o crashsweep.Options) (crashsweep.Report, error) {
 	self, err := os.Executable()
 	if err != nil {
-		return crashsweep.Report{}, fmt.Errorf("cannot find my own directory: %w", err)
+		return crashsweep.Report{}, fmt.Errorf("cannot find the lab binary: %w", err)
 	}
 	o.Out = os.Stdout
 	o.Lab = lab.Options{
 		Root:  ".",
 		Bin:   filepath.Dir(self),
 		Scale: sweepScale,
-		// Several labs share the CPUs, and start hundreds of clusters.
+		// Several labs share the CPUs and start hundreds of clusters.
 		SharedAPIServer: true,
 		Logs:            filepath.Join(".cache", "crashsweep-logs"),
 		Out:             os.Stdout,
@@ -44,9 +44,9 @@ func runCrashSweep(ctx context.Context, o crashsweep.Options) (crashsweep.Report
 	return r, err
 }
 
-func sweepAlone(ctx context.Context, o crashsweep.Options) error {
+func runCrashSweepCommand(ctx context.Context, o crashsweep.Options) error {
 	r, err := runCrashSweep(ctx, o)
-	fmt.Printf("%d crash points, %d looks at etcd, %d violations\n", r.Points(), r.Looks, len(r.Violations()))
+	fmt.Printf("%d crash points, %d etcd samples, %d violations\n", r.Points(), r.Looks, len(r.Violations()))
 	if err != nil {
 		return err
 	}

@@ -12,18 +12,18 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/e2e"
 )
 
-// e2eScale divides the waits of simulated machines, as in the demo.
+// e2eScale is the speed-up factor of the simulated machines. The demo uses the same factor.
 const e2eScale = 40
 
-// runE2E uses the addresses of the examples, as the demo does.
+// runE2E runs the end-to-end test with real Crossplane. Like the demo, it uses the addresses from the examples.
 func runE2E(ctx context.Context, part e2e.Part) (err error) {
 	self, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("cannot find my own directory: %w", err)
+		return fmt.Errorf("cannot find the lab binary: %w", err)
 	}
 	l, err := lab.Start(ctx, lab.Options{
 		Root: ".", Bin: filepath.Dir(self), Machines: e2e.Machines(part), Subnet: netip.MustParsePrefix("127.10.0.0/24"), Scale: e2eScale,
-		SharedAPIServer: true, // its times are measured, and nothing in it is about one API server
+		SharedAPIServer: true, // The test measures latency and does not depend on individual API servers.
 		Logs:            filepath.Join(".cache", "e2e-logs"), Bare: true, Out: os.Stdout,
 	})
 	if err != nil {

@@ -1,4 +1,4 @@
-// Command lab builds what tests and the demo need, and runs what shows, measures and proves the product on a lab.
+// Command lab builds the external programs for the tests and the demo. It also runs the demo, the benchmarks and the long test suites.
 package main
 
 import (
@@ -22,7 +22,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/bench"
 	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/lab/crashsweep"
-	story "github.com/maesh/provider-ichor/internal/test/lab/demo"
+	"github.com/maesh/provider-ichor/internal/test/lab/demo"
 	"github.com/maesh/provider-ichor/internal/test/lab/e2e"
 	"github.com/maesh/provider-ichor/internal/test/lab/prove"
 	"github.com/maesh/provider-ichor/internal/test/lab/tools"
@@ -36,70 +36,76 @@ func main() {
 }
 
 func run(args []string) error {
-	app := kingpin.New("lab", "Runs provider-ichor with everything around it on loopback.")
-	build := app.Command("tools", "Build the external binaries that tests and the demo need, once.")
-	demo := app.Command("demo", "Show the main job and check each step of it. Run it from the root of the source tree.")
-	keep := demo.Flag("keep", "Leave everything running after the demo, until Ctrl-C.").Bool()
-	scale := demo.Flag("scale", "Factor that divides the waits of simulated machines.").Default("40").Int()
-	short := demo.Flag("short", "Run the short path: bring-up, a rollout, a refused delete, a replacement and teardown.").Bool()
-	only := demo.Flag(
+	app := kingpin.New("lab", "Run provider-ichor with a management cluster and simulated machines on loopback addresses.")
+	build := app.Command("tools", "Build and cache the external programs for the tests and the demo.")
+	demoCmd := app.Command("demo", "Run the cluster lifecycle demo and verify each step. Run it from the root of the source tree.")
+	keep := demoCmd.Flag("keep", "Leave everything running after the demo, until Ctrl-C.").Bool()
+	scale := demoCmd.Flag("scale", "Speed-up factor of the simulated machines.").Default("40").Int()
+	short := demoCmd.Flag("short", "Run the short path: bring-up, a rollout, a refused delete, a replacement and teardown.").Bool()
+	only := demoCmd.Flag(
 		"only",
-		"Show this chapter only, besides up and down: "+strings.Join(story.Chapters(), ", ")+". May be repeated.",
+		"Run only this chapter, in addition to bring-up and teardown: "+strings.Join(demo.Chapters(), ", ")+". May be repeated.",
 	).Enums(
-		story.Chapters()...)
-	end := app.Command("e2e", "Install the packages on real Crossplane and check what a user of claims sees. Run it from the root of the "+
-		"source tree.")
-	part := end.Flag("part", "What is told: the whole, short (installed, claimed, one replacement, down), or times (how long the owners "+
-		"of claims wait).").
+		demo.Chapters()...)
+	end := app.Command("e2e", "Install the packages on real Crossplane and test the claim API. Run it from the root of the source "+
+		"tree.")
+	part := end.Flag("part", "Part to run: whole, short (install, claim, one replacement, teardown), or times (claim latency).").
 		Default(string(e2e.Whole)).Enum(string(e2e.Whole), string(e2e.MainRoad), string(e2e.Times))
-	measure := app.Command("bench", "Measure what the provider costs, and print tables. Run it from the root of the source tree.")
-	sizes := measure.Flag("sizes", "Numbers of machines to measure at, separated by commas.").Default("100,1000,5000,10000").String()
-	parts := measure.Flag("part", "What is measured: "+strings.Join(bench.Parts(), ", ")+". May be repeated. Default: all.").
+	measure := app.Command("bench", "Measure the provider's resource usage and latency, and print tables. Run it from the root of "+
+		"the source tree.")
+	sizes := measure.Flag("sizes", "Comma-separated numbers of machines to measure.").Default("100,1000,5000,10000").String()
+	parts := measure.Flag("part", "Benchmark to run: "+strings.Join(bench.Parts(), ", ")+". May be repeated. Default: all.").
 		Enums(bench.Parts()...)
-	settle := measure.Flag("settle", "How long nothing is measured after the last machine became ready.").Default("2m").Duration()
-	window := measure.Flag("window", "How long is measured at each size.").Default("2m").Duration()
-	rollout := measure.Flag("rollout", "How long a rollout is watched at most. One over thousands takes an hour.").Default("10m").Duration()
-	ask := app.Command("ask", "Ask machines for their versions once a minute, as bench has it done beside the provider.").Hidden()
-	campaign := app.Command("soak", "Run random campaigns of requests and faults while a monitor looks on. Run it from the root of the "+
-		"source tree.")
-	seed := campaign.Flag("seed", "Seed of the first campaign; each further one has the next. 0 is a random one.").Default("0").Uint64()
-	minutes := campaign.Flag("minutes", "How long.").Default("10").Int()
-	tries := campaign.Flag("tries", "How often a campaign that broke a rule is run again to make it shorter.").Default("8").Int()
-	onlyEvents := campaign.Flag("only", "Number of an event to do; may be repeated. Default: all. Later campaigns are left out.").Ints()
-	campaignSubnet := campaign.Flag("subnet", "A /24 of loopback for the machines.").Default("127.10.0.0/24").String()
-	crashes := app.Command("crashsweep", "Kill the provider right after each of its writes, on real parts, and let another one go on. "+
-		"Run it from the root of the source tree.")
+	settle := measure.Flag("settle", "Delay between the last machine becoming ready and the start of the measurement.").
+		Default("2m").Duration()
+	window := measure.Flag("window", "Duration of the measurement at each size.").Default("2m").Duration()
+	rollout := measure.Flag("rollout", "Maximum time to observe a rollout. A rollout to thousands of machines takes an hour.").
+		Default("10m").Duration()
+	ask := app.Command("ask", "Query the version of each machine once a minute. The benchmark uses this as its baseline.").Hidden()
+	campaign := app.Command("soak", "Run random campaigns of requests and faults, and monitor the invariants. Run it from the root "+
+		"of the source tree.")
+	seed := campaign.Flag("seed", "Seed of the first campaign. Each later campaign uses the next seed. 0 selects a random seed.").
+		Default("0").Uint64()
+	minutes := campaign.Flag("minutes", "Total duration in minutes.").Default("10").Int()
+	tries := campaign.Flag("tries", "Maximum number of reruns used to shrink a campaign that violated a rule.").Default("8").Int()
+	onlyEvents := campaign.Flag("only", "Number of an event to run. May be repeated. If set, only the first campaign runs. Default: "+
+		"all.").Ints()
+	campaignSubnet := campaign.Flag("subnet", "Loopback /24 subnet for the machines.").Default("127.10.0.0/24").String()
+	crashes := app.Command("crashsweep", "Kill the provider process after each of its writes, and check that a new process completes "+
+		"the job. Run it from the root of the source tree.")
 	jobs := crashes.Flag(
 		"job",
-		"What is swept: "+strings.Join(crashsweep.Jobs(), ", ")+". May be repeated. Default: all.",
+		"Job to sweep: "+strings.Join(crashsweep.Jobs(), ", ")+". May be repeated. Default: all.",
 	).Default(
 		crashsweep.Jobs()...).Enums(
 		crashsweep.Jobs()...)
-	variants := crashes.Flag("variant", "What happens besides the kill: "+strings.Join(crashsweep.Variants(), ", ")+". May be repeated. "+
-		"Default: all.").Default(crashsweep.Variants()...).Enums(crashsweep.Variants()...)
+	variants := crashes.Flag("variant", "Additional fault to combine with the kill: "+strings.Join(crashsweep.Variants(), ", ")+". "+
+		"May be repeated. Default: all.").Default(crashsweep.Variants()...).Enums(crashsweep.Variants()...)
 	labs := crashes.Flag(
 		"labs",
-		"How many labs share the writes. Each has a core busy for a third of the time, and needs 2 GiB, or 3 for kubernetes-ca.",
+		"Number of labs that share the crash points. Each uses about a third of a core and 2 GiB of memory, or 3 GiB for kubernetes-ca.",
 	).Default(
 		"1",
 	).Int()
 	sweepAt := crashes.Flag(
 		"subnet",
-		"A /24 of loopback for the machines of the first lab; those of the others follow.",
+		"Loopback /24 subnet for the machines of the first lab. The other labs use the following subnets.",
 	).Default(
 		sweepSubnet,
 	).String()
-	every := crashes.Flag("every", "Kill after every n-th write only.").Default("1").Int()
-	offset := crashes.Flag("offset", "The first write to kill after.").Default("1").Int()
+	every := crashes.Flag("every", "Kill the provider only after every n-th write.").Default("1").Int()
+	offset := crashes.Flag("offset", "Number of the first write after which the provider is killed.").Default("1").Int()
 	bound := crashes.Flag(
 		"limit",
-		"About how long each variant is swept; it leaves out as many writes as it has to. 0 has no end.",
+		"Approximate time limit for each variant. Writes are skipped to meet it. 0 means no limit.",
 	).Default(
 		"0",
 	).Duration()
-	proof := app.Command("prove", "Run what proves the product, and print one table. Run it from the root of the source tree.")
-	depth := proof.Flag("depth", "How far the model check goes: full takes minutes and 4 GiB.").Default("full").Enum("short", "full")
-	sweeping := proof.Flag("sweep", "About how long the crash sweep on real parts may take.").Default("6m").Duration()
+	proof := app.Command("prove", "Run the model check, crash sweeps, fault suite and race tests, and print a summary. Run it from "+
+		"the root of the source tree.")
+	depth := proof.Flag("depth", "Depth of the model check. A full check takes several minutes and 4 GiB of memory.").
+		Default("full").Enum("short", "full")
+	sweeping := proof.Flag("sweep", "Approximate time limit for the crash sweep with real processes.").Default("6m").Duration()
 	talos := newTalosCommand(app)
 	flags.NameFlags(app)
 	command, err := app.Parse(args)
@@ -142,7 +148,7 @@ func run(args []string) error {
 		if err != nil {
 			return fmt.Errorf("cannot read --subnet: %w", err)
 		}
-		return sweepAlone(
+		return runCrashSweepCommand(
 			ctx,
 			crashsweep.Options{Subnet: at, Jobs: *jobs, Variants: *variants, Labs: *labs, Every: *every, Offset: *offset, Limit: *bound},
 		)
@@ -152,13 +158,13 @@ func run(args []string) error {
 			return fmt.Errorf("cannot read --subnet: %w", err)
 		}
 		if *minutes < 1 {
-			return fmt.Errorf("--minutes=%d is no time to do anything in: at least one", *minutes)
+			return fmt.Errorf("--minutes is %d, it must be at least 1", *minutes)
 		}
 		return runSoak(ctx, soakOptions{seed: *seed, length: time.Duration(*minutes) * time.Minute, tries: *tries, only: *onlyEvents, subnet: at})
 	}
-	// The main road is not about one API server. The upgrades are: nobody may notice that each of them restarts.
-	return runDemo(ctx, lab.Options{Machines: story.Machines, Scale: *scale, SharedAPIServer: *short},
-		story.Options{Only: *only, Short: *short, Keep: *keep, Out: os.Stdout})
+	// The short path does not depend on individual API servers. The upgrades do: they check that clients are unaffected by each restart.
+	return runDemo(ctx, lab.Options{Machines: demo.Machines, Scale: *scale, SharedAPIServer: *short},
+		demo.Options{Only: *only, Short: *short, Keep: *keep, Out: os.Stdout})
 }
 
 func buildTools(ctx context.Context) error {
@@ -166,15 +172,14 @@ func buildTools(ctx context.Context) error {
 	return err
 }
 
-// demoSubnet is where the examples say that the machines are.
+// demoSubnet contains the machine addresses that the examples use.
 const demoSubnet = "127.10.0.0/24"
 
-// runDemo shows each chapter as soon as the programs are there that it needs. The whole demo ends with real Crossplane, which takes the
-// longest to build.
-func runDemo(ctx context.Context, o lab.Options, tells story.Options) (err error) {
+// runDemo runs each chapter as soon as its programs are built. The full demo ends with real Crossplane, which takes the longest to build.
+func runDemo(ctx context.Context, o lab.Options, options demo.Options) (err error) {
 	o.Subnet = netip.MustParsePrefix(demoSubnet)
-	needs := slices.Concat(tools.Lab(), story.Needs(tells))
-	whole := tells.IsFull() && !tells.Keep
+	needs := slices.Concat(tools.Lab(), demo.Needs(options))
+	whole := options.IsFull() && !options.Keep
 	if whole {
 		needs = append(needs, tools.Crossplane)
 	}
@@ -183,35 +188,35 @@ func runDemo(ctx context.Context, o lab.Options, tells story.Options) (err error
 		return err
 	}
 	defer stop()
-	if err := tellDemo(ctx, o, tells); err != nil || !whole {
+	if err := runDemoChapters(ctx, o, options); err != nil || !whole {
 		return err
 	}
 	return runE2E(ctx, e2e.MainRoad)
 }
 
-func tellDemo(ctx context.Context, o lab.Options, tells story.Options) (err error) {
+func runDemoChapters(ctx context.Context, o lab.Options, options demo.Options) (err error) {
 	self, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("cannot find my own directory: %w", err)
+		return fmt.Errorf("cannot find the lab binary: %w", err)
 	}
 	o.Root, o.Bin, o.Logs, o.Out = ".", filepath.Dir(self), filepath.Join(".cache", "demo-logs"), os.Stdout
-	l, err := lab.Begin(ctx, o)
+	l, err := lab.StartMachines(ctx, o)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, l.Stop()) }()
-	err = story.Run(ctx, l, tells)
+	err = demo.Run(ctx, l, options)
 	if ctx.Err() != nil {
 		return errors.New("interrupted")
 	}
-	if tells.Keep && l.Kubeconfig != "" {
-		fmt.Printf("kept until Ctrl-C, with logs in %s; %s", l.Dir, story.Beside(l))
+	if options.Keep && l.Kubeconfig != "" {
+		fmt.Printf("the lab keeps running until Ctrl-C, with logs in %s; %s", l.Dir, demo.InspectCommands(l))
 		<-ctx.Done()
 	}
 	return err
 }
 
-// benchScale divides the waits of simulated machines in a bench, as in the demo.
+// benchScale is the speed-up factor of the simulated machines in a benchmark. The demo uses the same factor.
 const benchScale = 40
 
 func runBench(ctx context.Context, sizes string, o bench.Options) (err error) {
@@ -227,12 +232,12 @@ func runBench(ctx context.Context, sizes string, o bench.Options) (err error) {
 	}
 	self, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("cannot find my own directory: %w", err)
+		return fmt.Errorf("cannot find the lab binary: %w", err)
 	}
 	o.Link = &bench.Link{}
 	l, err := lab.Start(ctx, lab.Options{
 		Root: ".", Bin: filepath.Dir(self), Machines: o.Machines(), Subnet: netip.MustParsePrefix(bench.Subnet), Scale: o.Scale,
-		SharedAPIServer: true, Light: true, // they would take the CPUs from what is measured
+		SharedAPIServer: true, Light: true, // A full simulation would take CPU time from the provider.
 		Poll: bench.Poll, Out: os.Stdout,
 		Front: func(to *rest.Config) (*rest.Config, error) { return o.Link.Open(ctx, to) },
 	})

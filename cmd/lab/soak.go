@@ -19,49 +19,49 @@ import (
 )
 
 const (
-	// soakScale divides the waits of simulated machines in a campaign, as in the demo.
+	// soakScale is the speed-up factor of the simulated machines in a campaign. The demo uses the same factor.
 	soakScale = 40
-	// perPlan is how long one campaign is: a cluster that is soaked for long is a few, each begun anew with a seed of its own.
-	perPlan = 10 * time.Minute
+	// campaignLength is the maximum duration of one campaign. A longer run consists of several campaigns, each with a new cluster and seed.
+	campaignLength = 10 * time.Minute
 )
 
-// soakOptions are what a person asks of campaigns.
+// soakOptions holds the flags of "lab soak".
 type soakOptions struct {
 	seed   uint64
 	length time.Duration
 	tries  int
-	// only are the numbers of the events to be done, of the first campaign; none means all.
+	// only lists the numbers of the events to run in the first campaign. If it is empty, all events run.
 	only   []int
 	subnet netip.Prefix
 }
 
-// runSoak runs campaigns for some time. The first has the given seed, or a random one, and each further one the next. One that
-// breaks a rule is shrunk and ends it all.
+// runSoak runs campaigns for the configured duration. The first campaign uses the given or a random seed, and each later campaign uses
+// the next seed. If a campaign violates a rule, runSoak shrinks it and returns an error.
 func runSoak(ctx context.Context, o soakOptions) error {
 	if o.seed == 0 {
-		o.seed = uint64(rand.Uint32()) + 1 //nolint:gosec // Nobody has to guess it.
+		o.seed = uint64(rand.Uint32()) + 1 //nolint:gosec // The seed need not be unpredictable.
 	}
 	var all soak.Tally
 	defer func() { fmt.Printf("\nall campaigns:\n%s", all) }()
-	for begun := time.Now(); ; o.seed++ {
-		left := o.length - time.Since(begun)
+	for start := time.Now(); ; o.seed++ {
+		left := o.length - time.Since(start)
 		if left <= 0 {
 			return all.Proof()
 		}
-		minutes := math.Ceil(min(left, perPlan).Minutes())
+		minutes := math.Ceil(min(left, campaignLength).Minutes())
 		p := soak.NewPlan(o.seed, time.Duration(minutes)*time.Minute)
 		if len(o.only) > 0 {
 			p = p.Only(o.only)
 		}
 		fmt.Printf(
-			"seed %d: %d control planes, %d events; again with: make soak SEED=%d MINUTES=%.0f\n",
+			"seed %d: %d control planes, %d events; reproduce with: make soak SEED=%d MINUTES=%.0f\n",
 			p.Seed,
 			p.Size,
 			len(p.Events),
 			p.Seed,
 			minutes,
 		)
-		r, err := soakOnce(ctx, o.subnet, p)
+		r, err := runCampaign(ctx, o.subnet, p)
 		fmt.Printf("\nseed %d:\n%s\n", p.Seed, r)
 		all.Add(r.Tally)
 		if err != nil {
@@ -69,7 +69,7 @@ func runSoak(ctx context.Context, o soakOptions) error {
 		}
 		if len(r.Found) > 0 {
 			shrinkPlan(ctx, o, minutes, r)
-			return fmt.Errorf("seed %d broke a rule: %s", p.Seed, r.Found[0])
+			return fmt.Errorf("seed %d violated a rule: %s", p.Seed, r.Found[0])
 		}
 		if len(o.only) > 0 {
 			return nil
@@ -77,7 +77,7 @@ func runSoak(ctx context.Context, o soakOptions) error {
 	}
 }
 
-// shrinkPlan prints the story of the shortest plan that is found to break the same rule.
+// shrinkPlan searches for the shortest plan that violates the same rule, and prints its event log.
 func shrinkPlan(ctx context.Context, o soakOptions, minutes float64, r soak.Report) {
 	p, rule := r.Plan, r.Found[0].Rule
 	p.Events = slices.DeleteFunc(slices.Clone(p.Events), func(e soak.Event) bool { return e.Number > r.Broken })
@@ -85,10 +85,10 @@ func shrinkPlan(ctx context.Context, o soakOptions, minutes float64, r soak.Repo
 		if ctx.Err() != nil {
 			return false
 		}
-		fmt.Printf("\nagain with %d events:\n", len(p.Events))
-		again, err := soakOnce(ctx, o.subnet, p)
+		fmt.Printf("\nretrying with %d events:\n", len(p.Events))
+		again, err := runCampaign(ctx, o.subnet, p)
 		if err != nil {
-			fmt.Printf("that could not be run: %v\n", err)
+			fmt.Printf("cannot run the shortened plan: %v\n", err)
 			return false
 		}
 		broken := slices.ContainsFunc(again.Found, func(v soak.Violation) bool { return v.Rule == rule })
@@ -101,22 +101,22 @@ func shrinkPlan(ctx context.Context, o soakOptions, minutes float64, r soak.Repo
 	for _, e := range p.Events {
 		numbers = append(numbers, strconv.Itoa(e.Number))
 	}
-	fmt.Printf("\nThe story, with %d control planes and these %d events of seed %d:\n", p.Size, len(p.Events), p.Seed)
+	fmt.Printf("\nEvent log, with %d control planes and these %d events of seed %d:\n", p.Size, len(p.Events), p.Seed)
 	for _, line := range r.Story {
 		fmt.Println("  " + line)
 	}
-	fmt.Printf("again with: make soak SEED=%d MINUTES=%.0f SOAK_FLAGS='--only %s'\n", p.Seed, minutes, strings.Join(numbers, " --only "))
+	fmt.Printf("reproduce with: make soak SEED=%d MINUTES=%.0f SOAK_FLAGS='--only %s'\n", p.Seed, minutes, strings.Join(numbers, " --only "))
 }
 
-// soakOnce runs one plan on a lab of its own. The logs of one that did not do what it should are kept.
-func soakOnce(ctx context.Context, subnet netip.Prefix, p soak.Plan) (r soak.Report, err error) {
+// runCampaign runs one plan in a new lab. The logs are kept if the campaign fails.
+func runCampaign(ctx context.Context, subnet netip.Prefix, p soak.Plan) (r soak.Report, err error) {
 	self, err := os.Executable()
 	if err != nil {
-		return r, fmt.Errorf("cannot find my own directory: %w", err)
+		return r, fmt.Errorf("cannot find the lab binary: %w", err)
 	}
 	l, err := lab.Start(ctx, lab.Options{
 		Root: ".", Bin: filepath.Dir(self), Machines: p.Machines(), Subnet: subnet, Scale: soakScale,
-		SharedAPIServer: true, // of up to five control planes, whose power is cut again and again
+		SharedAPIServer: true, // A campaign repeatedly cuts the power of up to five control planes.
 		Logs:            filepath.Join(".cache", "soak-logs", fmt.Sprintf("%d-%d", p.Seed, len(p.Events))), Out: os.Stdout,
 	})
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/simulator/control"
 )
 
-// A command talks to a fleet that another process runs.
+// A command calls the control API of a fleet that runs in another process.
 type command func(ctx context.Context, address string, stdout io.Writer) error
 
 func newCommands(app *kingpin.Application) map[string]command {
@@ -22,27 +22,27 @@ func newCommands(app *kingpin.Application) map[string]command {
 	add := func(cmd *kingpin.CmdClause, run command) { commands[cmd.FullCommand()] = run }
 
 	add(app.Command("machines", "List the machines."), listMachines)
-	add(app.Command("faults", "List the faults that there are."), listFaults)
+	add(app.Command("faults", "List the available faults."), listFaults)
 
-	fault := app.Command("fault", "Switch a fault of a machine.")
+	fault := app.Command("fault", "Enable or disable a fault on a machine.")
 	faultMachine := fault.Arg("machine", "Name of the machine.").Required().String()
-	faultName := fault.Arg("fault", "Name of the fault; see the command faults.").Required().String()
+	faultName := fault.Arg("fault", "Name of the fault, as listed by the faults command.").Required().String()
 	faultState := fault.Arg("state", "on or off.").Required().Enum("on", "off")
 	add(fault, func(ctx context.Context, address string, _ io.Writer) error {
 		return (&control.Client{Address: address}).SetFault(ctx, *faultMachine, *faultName, *faultState == "on")
 	})
 
-	power := app.Command("power", "Switch the power of a machine.")
+	power := app.Command("power", "Power a machine on or off.")
 	powerMachine := power.Arg("machine", "Name of the machine.").Required().String()
 	powerState := power.Arg("state", "on or off.").Required().Enum("on", "off")
 	add(power, func(ctx context.Context, address string, _ io.Writer) error {
 		return (&control.Client{Address: address}).SetPower(ctx, *powerMachine, *powerState == "on")
 	})
 
-	rpcs := app.Command("rpcs", "List the calls that reached the machines.")
-	since := rpcs.Flag("since", "Only calls with a sequence number above this.").Uint64()
-	mutating := rpcs.Flag("mutating", "Only calls that may change something.").Bool()
-	asJSON := rpcs.Flag("json", "Print one JSON object a line.").Bool()
+	rpcs := app.Command("rpcs", "List the Talos API calls that the machines received.")
+	since := rpcs.Flag("since", "List only calls with a higher sequence number.").Uint64()
+	mutating := rpcs.Flag("mutating", "List only mutating calls.").Bool()
+	asJSON := rpcs.Flag("json", "Print one JSON object per line.").Bool()
 	add(rpcs, func(ctx context.Context, address string, stdout io.Writer) error {
 		return listRPCs(ctx, address, stdout, *since, *mutating, *asJSON)
 	})

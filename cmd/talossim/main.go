@@ -1,5 +1,5 @@
-// Command talossim simulates Talos machines on loopback addresses, for tests, demonstrations and an unmodified talosctl. It must
-// never listen on anything but loopback.
+// Command talossim simulates Talos machines on loopback addresses, for tests, demos and an unmodified talosctl. It must never listen on a
+// non-loopback address.
 package main
 
 import (
@@ -28,16 +28,16 @@ func main() {
 	}
 }
 
-// run parses the command line and carries it out.
+// run parses the command line and runs the selected command.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	app := kingpin.New("talossim", "Simulated Talos machines on loopback addresses.")
+	app := kingpin.New("talossim", "Simulate Talos machines on loopback addresses.")
 	helped := false
 	app.Terminate(func(int) { helped = true })
 	app.UsageWriter(stderr)
 	app.ErrorWriter(stderr)
-	control := app.Flag("control", "Address of the HTTP control API, on loopback.").Default(defaultControl).String()
+	control := app.Flag("control", "Loopback address of the HTTP control API.").Default(defaultControl).String()
 
-	serve := newServe(app)
+	serve := newServeCommand(app)
 	commands := newCommands(app)
 	flags.NameFlags(app)
 	name, err := app.Parse(args)
@@ -51,7 +51,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	}
 	command, ok := commands[name]
 	if !ok {
-		return errors.New("no such command: " + name)
+		return errors.New("unknown command: " + name)
 	}
 	return command(ctx, *control, stdout)
 }

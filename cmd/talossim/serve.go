@@ -20,8 +20,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/simulator/control"
 )
 
-// A serve runs a fleet until it is interrupted.
-type serve struct {
+// serveCommand runs a fleet until it is interrupted.
+type serveCommand struct {
 	name       string
 	machines   *int
 	subnet     *string
@@ -34,33 +34,32 @@ type serve struct {
 	version    *string
 	installed  *bool
 	quiet      *bool
-	tell       *string
+	notifyURL  *string
 	behind     *string
 }
 
-func newServe(app *kingpin.Application) *serve {
+func newServeCommand(app *kingpin.Application) *serveCommand {
 	cmd := app.Command("serve", "Run a fleet until interrupted.").Default()
-	return &serve{
+	return &serveCommand{
 		name:       cmd.FullCommand(),
-		machines:   cmd.Flag("machines", "How many machines to start, called m1, m2 and so on.").Default("3").Int(),
-		subnet:     cmd.Flag("subnet", "A /24 within 127.0.0.0/8; machines get its addresses from .11 on.").Default("127.10.0.0/24").String(),
-		scale:      cmd.Flag("scale", "Factor that divides Talos's waits; 1 is real time.").Default("20").Float64(),
+		machines:   cmd.Flag("machines", "Number of machines to start. They are named m1, m2 and so on.").Default("3").Int(),
+		subnet:     cmd.Flag("subnet", "A /24 subnet within 127.0.0.0/8. Machine addresses start at .11.").Default("127.10.0.0/24").String(),
+		scale:      cmd.Flag("scale", "Speed-up factor for the delays of Talos. 1 is real time.").Default("20").Float64(),
 		kubernetes: cmd.Flag("kubernetes", "Run a real Kubernetes API for each bootstrapped cluster.").Bool(),
-		later: cmd.Flag("later", "Start before the programs of Kubernetes are built. They have to be there before a machine gets a "+
-			"configuration.").Bool(),
-		shared:    cmd.Flag("shared-api-server", "Have one API server stand for those of all control planes of a cluster.").Bool(),
-		light:     cmd.Flag("light", "Leave out what costs memory with hundreds of machines.").Bool(),
-		dir:       cmd.Flag("dir", "Directory of the machines' disks; empty means a temporary one.").String(),
-		version:   cmd.Flag("talos-version", "Version on the machines' boot media.").Default(simulator.DefaultTalosVersion).String(),
-		installed: cmd.Flag("installed", "Talos is on the machines' disks already, without a configuration.").Bool(),
-		quiet:     cmd.Flag("quiet", "Do not log what the machines do.").Bool(),
-		tell: cmd.Flag("tell", "URL that each call that changed a machine is posted to before it is answered; the answer waits for "+
-			"that of the URL.").String(),
-		behind: cmd.Flag("behind", "Address of the Kubernetes API, if something else stands at the declared endpoint.").String(),
+		later:      cmd.Flag("later", "Start before the Kubernetes binaries are built. They must exist before a machine is configured.").Bool(),
+		shared:     cmd.Flag("shared-api-server", "Run one API server per cluster instead of one per control plane.").Bool(),
+		light:      cmd.Flag("light", "Omit memory-intensive features, to simulate hundreds of machines.").Bool(),
+		dir:        cmd.Flag("dir", "Directory for the machine disks. Default: a temporary directory.").String(),
+		version:    cmd.Flag("talos-version", "Talos version on the boot media.").Default(simulator.DefaultTalosVersion).String(),
+		installed:  cmd.Flag("installed", "Start with Talos installed on disk, but without a configuration.").Bool(),
+		quiet:      cmd.Flag("quiet", "Do not log machine activity.").Bool(),
+		notifyURL: cmd.Flag("tell", "URL that receives a POST for each call that changed a machine. The call returns only after the URL has "+
+			"responded.").String(),
+		behind: cmd.Flag("behind", "Address of the Kubernetes API server, if a proxy listens on the cluster endpoint.").String(),
 	}
 }
 
-func (s *serve) run(ctx context.Context, address string, stdout, stderr io.Writer) (err error) {
+func (s *serveCommand) run(ctx context.Context, address string, stdout, stderr io.Writer) (err error) {
 	opts, err := s.options(ctx, stderr)
 	if err != nil {
 		return err
@@ -86,7 +85,7 @@ func (s *serve) run(ctx context.Context, address string, stdout, stderr io.Write
 	return serveHTTP(ctx, listener, control.Handler(fleet))
 }
 
-func (s *serve) options(ctx context.Context, stderr io.Writer) (simulator.Options, error) {
+func (s *serveCommand) options(ctx context.Context, stderr io.Writer) (simulator.Options, error) {
 	subnet, err := netip.ParsePrefix(*s.subnet)
 	if err != nil {
 		return simulator.Options{}, fmt.Errorf("cannot read --subnet: %w", err)
@@ -108,8 +107,8 @@ func (s *serve) options(ctx context.Context, stderr io.Writer) (simulator.Option
 	if !*s.quiet {
 		opts.Log = slog.New(slog.NewTextHandler(stderr, nil))
 	}
-	if *s.tell != "" {
-		opts.Answering = teller(ctx, *s.tell)
+	if *s.notifyURL != "" {
+		opts.Answering = newNotifier(ctx, *s.notifyURL)
 	}
 	switch {
 	case *s.kubernetes && *s.later:
@@ -120,8 +119,8 @@ func (s *serve) options(ctx context.Context, stderr io.Writer) (simulator.Option
 	return opts, err
 }
 
-// teller posts calls to a URL. One that nobody listens to is not told: the machines go on.
-func teller(ctx context.Context, to string) func(simulator.RPC) {
+// newNotifier returns a function that posts calls to a URL. It ignores errors, so the machines keep running without a listener.
+func newNotifier(ctx context.Context, to string) func(simulator.RPC) {
 	return func(r simulator.RPC) {
 		body, err := json.Marshal(r)
 		if err != nil {
@@ -131,8 +130,8 @@ func teller(ctx context.Context, to string) func(simulator.RPC) {
 		if err != nil {
 			return
 		}
-		if answer, err := http.DefaultClient.Do(req); err == nil {
-			_ = answer.Body.Close() // That it came is all.
+		if resp, err := http.DefaultClient.Do(req); err == nil {
+			_ = resp.Body.Close() // The response is not used.
 		}
 	}
 }
@@ -147,18 +146,18 @@ func listenLoopback(ctx context.Context, address string) (net.Listener, error) {
 	}
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
 	if err != nil {
-		return nil, fmt.Errorf("cannot listen for control: %w", err)
+		return nil, fmt.Errorf("cannot listen on the control address: %w", err)
 	}
 	return listener, nil
 }
 
-// serveHTTP serves until ctx ends.
+// serveHTTP serves until ctx is done.
 func serveHTTP(ctx context.Context, listener net.Listener, handler http.Handler) error {
 	server := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second}
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
 	defer stop()
 	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("cannot serve control: %w", err)
+		return fmt.Errorf("cannot serve the control API: %w", err)
 	}
 	return nil
 }

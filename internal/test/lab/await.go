@@ -7,54 +7,54 @@ import (
 	"time"
 )
 
-// awaitInterval is how often Await asks: often enough to see the steps of a scaled machine go by.
+// awaitInterval is the polling interval of Await. It is short enough to observe each step of an accelerated machine.
 const awaitInterval = 250 * time.Millisecond
 
-// grace is what the last question may take beyond the limit.
+// grace is how long the last check may run past the time limit.
 const grace = 5 * time.Second
 
-// Await asks until the answer is no error. It returns an error that says what it waited for and the last answer once the
-// limit is over, and one that has ctx's error as well if that ends first.
-func Await(ctx context.Context, what string, limit time.Duration, ask func(context.Context) error) error {
+// Await polls a check until it returns nil. On timeout, the error describes the awaited state and wraps the last error of the check. If
+// ctx is done first, the error also wraps the error of ctx.
+func Await(ctx context.Context, state string, limit time.Duration, check func(context.Context) error) error {
 	within, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	asking, stop := context.WithTimeout(ctx, limit+grace) // Or the last answer would mostly be that there is no time left for one.
+	checkCtx, stop := context.WithTimeout(ctx, limit+grace) // Otherwise the last check would usually fail with a timeout.
 	defer stop()
 	ticker := time.NewTicker(awaitInterval)
 	defer ticker.Stop()
-	var answer error
+	var lastErr error
 	for {
-		now := ask(asking)
-		if now == nil {
+		err := check(checkCtx)
+		if err == nil {
 			return nil
 		}
-		if answer == nil || within.Err() == nil {
-			answer = now // The one that the limit cut off says nothing but that.
+		if lastErr == nil || within.Err() == nil {
+			lastErr = err // A check that the limit interrupted reports only the timeout.
 		}
 		select {
 		case <-within.Done():
 			if err := ctx.Err(); err != nil {
-				return fmt.Errorf("%w, while waiting until %s: %w", err, what, answer)
+				return fmt.Errorf("%w, while waiting until %s: %w", err, state, lastErr)
 			}
-			return fmt.Errorf("waited %s in vain until %s: %w", limit, what, answer)
+			return fmt.Errorf("timed out after %s waiting until %s: %w", limit, state, lastErr)
 		case <-ticker.C:
 		}
 	}
 }
 
-// Await asks as the function does, and gives up at once when a part of the lab has died.
-func (l *Lab) Await(ctx context.Context, what string, limit time.Duration, ask func(context.Context) error) error {
+// Await is like the function Await, but returns immediately if a lab process has exited.
+func (l *Lab) Await(ctx context.Context, state string, limit time.Duration, check func(context.Context) error) error {
 	var died error
-	err := Await(ctx, what, limit, func(ctx context.Context) error {
+	err := Await(ctx, state, limit, func(ctx context.Context) error {
 		if died = l.Err(); died != nil {
-			return nil //nolint:nilerr // Returned below, without waiting any longer.
+			return nil //nolint:nilerr // Stop polling; the error is returned below.
 		}
-		return ask(ctx)
+		return check(ctx)
 	})
 	return errors.Join(died, err)
 }
 
-// Pause waits, or returns ctx's error if that comes first.
+// Pause sleeps for d. It returns the error of ctx if ctx is done first.
 func Pause(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -12,15 +12,15 @@ import (
 	"time"
 )
 
-// A Fleet is the control API of the simulated machines: what a person in front of them would see and do.
+// A Fleet is a client for the control API of the simulated machines. It is the equivalent of physical access to them.
 type Fleet struct{ address string }
 
-// A Machine is what is seen of one machine from outside of the product.
+// A Machine is the state of one machine, as reported by the simulator and not by the provider.
 type Machine struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
 	UUID    string `json:"uuid"`
-	// TalosVersion is the one that it runs.
+	// TalosVersion is the running Talos version.
 	TalosVersion string `json:"talosVersion"`
 	Stage        string `json:"stage"`
 	Ready        bool   `json:"ready"`
@@ -31,31 +31,31 @@ type Machine struct {
 	PoweredOn    bool   `json:"poweredOn"`
 }
 
-// An RPC is one call that reached a machine.
+// An RPC is one Talos API call that a machine received.
 type RPC struct {
 	Seq uint64 `json:"seq"`
-	// Time is when it arrived.
+	// Time is the arrival time of the call.
 	Time     time.Time `json:"time"`
 	Machine  string    `json:"machine"`
 	Method   string    `json:"method"`
 	Peer     string    `json:"peer"`
 	Mutating bool      `json:"mutating"`
 	Detail   string    `json:"detail"`
-	// Forwarded are the machines that it was passed on to, where it shows again.
+	// Forwarded lists the machines to which the call was proxied. Each of them also records the call.
 	Forwarded []string `json:"forwarded"`
-	// Done is false while the call runs; Code means nothing until then, and 0 is OK.
+	// Done is false while the call is running. Code is valid only after that, and 0 means OK.
 	Done bool `json:"done"`
 	Code int  `json:"code"`
 }
 
-// Machines are all machines.
+// Machines returns all machines.
 func (f *Fleet) Machines(ctx context.Context) ([]Machine, error) {
 	var out []Machine
 	err := f.call(ctx, http.MethodGet, "/machines", nil, &out)
 	return out, err
 }
 
-// At is the machine at an address, as it is seen from outside of the product.
+// At returns the machine that has the given address.
 func (f *Fleet) At(ctx context.Context, address string) (Machine, error) {
 	all, err := f.Machines(ctx)
 	if err != nil {
@@ -63,26 +63,25 @@ func (f *Fleet) At(ctx context.Context, address string) (Machine, error) {
 	}
 	i := slices.IndexFunc(all, func(m Machine) bool { return m.Address == address })
 	if i < 0 {
-		return Machine{}, fmt.Errorf("no machine is at %q", address)
+		return Machine{}, fmt.Errorf("no machine has the address %q", address)
 	}
 	return all[i], nil
 }
 
-// RPCs are all calls after one of the given number, in order.
+// RPCs returns all calls after the given sequence number, in order.
 func (f *Fleet) RPCs(ctx context.Context, since uint64) ([]RPC, error) {
 	var out []RPC
 	err := f.call(ctx, http.MethodGet, "/rpcs", url.Values{"since": {strconv.FormatUint(since, 10)}}, &out)
 	return out, err
 }
 
-// LastCall is the number of the latest call that reached any machine; 0 if none did.
+// LastCall returns the sequence number of the latest call to any machine, or 0 if there was none.
 func (f *Fleet) LastCall(ctx context.Context) (uint64, error) {
 	t, err := f.Traffic(ctx)
 	return t.Calls, err
 }
 
-// Changes are the calls after the given one that changed, or could have changed, a machine: of all machines if the name is
-// empty.
+// Changes returns the mutating calls to a machine after the given sequence number. An empty name selects all machines.
 func (f *Fleet) Changes(ctx context.Context, machine string, after uint64) ([]RPC, error) {
 	all, err := f.RPCs(ctx, after)
 	if err != nil {
@@ -97,20 +96,20 @@ func (f *Fleet) Changes(ctx context.Context, machine string, after uint64) ([]RP
 	return out, nil
 }
 
-// SetFault switches a fault of a machine.
+// SetFault enables or disables a fault on a machine.
 func (f *Fleet) SetFault(ctx context.Context, machine, fault string, on bool) error {
 	return f.call(ctx, http.MethodPost, "/machines/"+machine+"/faults/"+fault, url.Values{"on": {strconv.FormatBool(on)}}, nil)
 }
 
-// SetPower switches the power of a machine. When it returns after a cut, the machine is dark.
+// SetPower powers a machine on or off. After a power cut, it returns only when the machine has stopped.
 func (f *Fleet) SetPower(ctx context.Context, machine string, on bool) error {
 	return f.call(ctx, http.MethodPost, "/machines/"+machine+"/power", url.Values{"on": {strconv.FormatBool(on)}}, nil)
 }
 
-// faultDiskLost has each boot of a machine find an empty disk.
+// faultDiskLost makes a machine boot with an empty disk every time.
 const faultDiskLost = "disk-lost"
 
-// Lose a machine with its disk: it is dark, and has a new disk if it is ever turned on again.
+// Lose simulates the loss of a machine and its disk. The machine is powered off, and has an empty disk if it is powered on again.
 func (f *Fleet) Lose(ctx context.Context, machine string) error {
 	if err := f.SetFault(ctx, machine, faultDiskLost, true); err != nil {
 		return err
@@ -118,13 +117,13 @@ func (f *Fleet) Lose(ctx context.Context, machine string) error {
 	return f.SetPower(ctx, machine, false)
 }
 
-// KeepDisk has a machine that was lost keep what is written to its new disk.
+// KeepDisk makes writes to the new disk of a lost machine persistent again.
 func (f *Fleet) KeepDisk(ctx context.Context, machine string) error {
 	return f.SetFault(ctx, machine, faultDiskLost, false)
 }
 
-// Copy adds machines that run already, as those of a cluster that has been there for long: configured like the one of that name, but with
-// hostnames of their own, which are the prefix and a number. It returns once all of them run.
+// Copy adds running machines, to simulate an established cluster. They have the configuration of the named machine, and their hostnames
+// are the prefix followed by a number. Copy returns when all of them are running.
 func (f *Fleet) Copy(ctx context.Context, machine, prefix string, first, last int) ([]Machine, error) {
 	var out []Machine
 	err := f.call(ctx, http.MethodPost, "/machines/"+machine+"/copies",
@@ -132,18 +131,18 @@ func (f *Fleet) Copy(ctx context.Context, machine, prefix string, first, last in
 	return out, err
 }
 
-// Traffic is what has gone through the Talos API of all machines.
+// Traffic holds the Talos API traffic counters of all machines.
 type Traffic struct {
-	// Calls so far: the number of the latest.
+	// Calls is the total number of calls, which is also the latest sequence number.
 	Calls uint64 `json:"calls"`
-	// Connections that are open now.
+	// Connections is the number of open connections.
 	Connections int `json:"connections"`
-	// Received and Sent are bytes, from the machines' point of view.
+	// Received and Sent count the bytes that the machines received and sent.
 	Received int `json:"received"`
 	Sent     int `json:"sent"`
 }
 
-// Traffic of all machines so far.
+// Traffic returns the current traffic counters.
 func (f *Fleet) Traffic(ctx context.Context) (Traffic, error) {
 	var out Traffic
 	err := f.call(ctx, http.MethodGet, "/traffic", nil, &out)
@@ -154,25 +153,25 @@ func (f *Fleet) call(ctx context.Context, method, path string, query url.Values,
 	u := url.URL{Scheme: "http", Host: f.address, Path: path, RawQuery: query.Encode()}
 	req, err := http.NewRequestWithContext(ctx, method, u.String(), http.NoBody)
 	if err != nil {
-		return fmt.Errorf("cannot ask the fleet for %s: %w", path, err)
+		return fmt.Errorf("cannot request %s from the simulator: %w", path, err)
 	}
-	answer, err := http.DefaultClient.Do(req)
+	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return fmt.Errorf("cannot ask the fleet for %s: %w", path, err)
+		return fmt.Errorf("cannot request %s from the simulator: %w", path, err)
 	}
-	defer answer.Body.Close() //nolint:errcheck // read only
-	body, err := io.ReadAll(answer.Body)
+	defer resp.Body.Close() //nolint:errcheck // read only
+	body, err := io.ReadAll(resp.Body)
 	if err != nil {
-		return fmt.Errorf("cannot read the fleet's answer to %s: %w", path, err)
+		return fmt.Errorf("cannot read the simulator's response to %s: %w", path, err)
 	}
-	if answer.StatusCode/100 != 2 {
-		return fmt.Errorf("the fleet refuses %s: %s", path, body)
+	if resp.StatusCode/100 != 2 {
+		return fmt.Errorf("the simulator rejected %s: %s", path, body)
 	}
 	if out == nil {
 		return nil
 	}
 	if err := json.Unmarshal(body, out); err != nil {
-		return fmt.Errorf("cannot read the fleet's answer to %s: %w", path, err)
+		return fmt.Errorf("cannot parse the simulator's response to %s: %w", path, err)
 	}
 	return nil
 }

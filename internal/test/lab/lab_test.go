@@ -143,7 +143,7 @@ func TestAwait(t *testing.T) {
 		<-ctx.Done()
 		return ctx.Err()
 	})
-	if !errors.Is(err, no) || !strings.Contains(err.Error(), "waited 1s in vain until yes") {
+	if !errors.Is(err, no) || !strings.Contains(err.Error(), "timed out after 1s waiting until yes") {
 		t.Errorf("error %v, want what was waited for and the last answer", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

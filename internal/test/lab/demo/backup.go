@@ -18,16 +18,16 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// afterBackup is a patch for all machines that no other chapter gives them.
+// afterBackup is a patch for all machines that no other chapter applies.
 const afterBackup = "machine: {sysctls: {vm.dirty_ratio: '17'}}"
 
-// managementLost loses the management cluster while a change goes out and a worker is being removed, and restores it from a backup. All
-// objects have other UIDs then and no status, nobody deletes them any more, and the lock is gone.
-func (d *Demo) managementLost(ctx context.Context) (err error) {
-	if _, err := d.lastJoins(ctx); err != nil {
+// loseManagementCluster deletes the management cluster's objects during a rollout and a worker removal, and restores them from a backup.
+// The restored objects have new UIDs, no status and no deletion timestamp, and the cluster lock is gone.
+func (d *Demo) loseManagementCluster(ctx context.Context) (err error) {
+	if _, err := d.addLastWorker(ctx); err != nil {
 		return err
 	}
-	if d.restoredWorker, err = d.beginRemoval(ctx, lastWorker); err != nil {
+	if d.restoredWorker, err = d.trackRemoval(ctx, lastWorker); err != nil {
 		return err
 	}
 	if err := d.remove(ctx, lastWorker); err != nil {
@@ -39,17 +39,18 @@ func (d *Demo) managementLost(ctx context.Context) (err error) {
 	err = d.await(ctx, lastWorker+" is being removed", func(ctx context.Context) error {
 		m, err := d.machine(ctx, lastWorker)
 		if err == nil && m.GetAnnotations()[v1alpha1.AnnotationRemovalRecord] == "" {
-			err = errors.New("its removal has not begun")
+			err = errors.New("its removal has not started")
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(d.quorumHeld(ctx), d.lab.KillProvider()); err != nil { // Who watches takes what is lost for removed.
+	// Stop the etcd watch, which would treat the lost objects as removed machines.
+	if err := errors.Join(d.quorumHeld(ctx), d.lab.KillProvider()); err != nil {
 		return err
 	}
-	if err := d.kube.DeleteAllOf(ctx, &admissionv1.ValidatingWebhookConfiguration{}); err != nil { // Nobody answers them now.
+	if err := d.kube.DeleteAllOf(ctx, &admissionv1.ValidatingWebhookConfiguration{}); err != nil { // No provider serves the webhooks now.
 		return err
 	}
 	restored := 0
@@ -57,18 +58,19 @@ func (d *Demo) managementLost(ctx context.Context) (err error) {
 		&v1alpha1.TalosMachineList{}, &v1alpha1.TalosClusterList{}, &v1alpha1.TalosOperationList{}, &corev1.SecretList{},
 		&coordinationv1.LeaseList{},
 	} {
-		n, err := d.loseAndRestore(ctx, list)
+		n, err := d.deleteAndRestore(ctx, list)
 		if err != nil {
 			return err
 		}
 		restored += n
 	}
-	d.sayf("        %d objects were restored from a backup, with other UIDs\n", restored)
-	return errors.Join(d.lab.StartProvider(ctx), d.lab.AwaitProvider(ctx), d.lab.AskProvider(ctx))
+	d.printf("        restored %d objects from a backup, with new UIDs\n", restored)
+	return errors.Join(d.lab.StartProvider(ctx), d.lab.AwaitProvider(ctx), d.lab.RouteWebhooksToProvider(ctx))
 }
 
-// loseAndRestore deletes all objects of a kind, whatever holds them, and creates them as a backup has them. Leases are in none.
-func (d *Demo) loseAndRestore(ctx context.Context, of client.ObjectList) (int, error) {
+// deleteAndRestore deletes all objects of a kind, regardless of finalizers, and re-creates them as a backup would. Backups exclude
+// Leases.
+func (d *Demo) deleteAndRestore(ctx context.Context, of client.ObjectList) (int, error) {
 	gvk, err := d.kube.GroupVersionKindFor(of)
 	if err != nil {
 		return 0, err
@@ -76,17 +78,17 @@ func (d *Demo) loseAndRestore(ctx context.Context, of client.ObjectList) (int, e
 	all := &unstructured.UnstructuredList{}
 	all.SetGroupVersionKind(gvk)
 	if err := d.kube.List(ctx, all, client.InNamespace(namespace)); err != nil {
-		return 0, fmt.Errorf("cannot make a backup: %w", err)
+		return 0, fmt.Errorf("cannot create a backup: %w", err)
 	}
 	for i := range all.Items {
 		o := &all.Items[i]
 		saved := backup(o)
 		o.SetFinalizers(nil)
 		if err := d.kube.Update(ctx, o); client.IgnoreNotFound(err) != nil {
-			return 0, fmt.Errorf("cannot lose %s %q: %w", o.GetKind(), o.GetName(), err)
+			return 0, fmt.Errorf("cannot remove the finalizers of %s %q: %w", o.GetKind(), o.GetName(), err)
 		}
 		if err := d.kube.Delete(ctx, o); client.IgnoreNotFound(err) != nil {
-			return 0, fmt.Errorf("cannot lose %s %q: %w", o.GetKind(), o.GetName(), err)
+			return 0, fmt.Errorf("cannot delete %s %q: %w", o.GetKind(), o.GetName(), err)
 		}
 		if o.GroupVersionKind().Group == coordinationv1.GroupName {
 			continue
@@ -98,7 +100,7 @@ func (d *Demo) loseAndRestore(ctx context.Context, of client.ObjectList) (int, e
 	return len(all.Items), nil
 }
 
-// backup of an object, as the usual tools make one.
+// backup returns a copy of an object without the fields that common backup tools omit.
 func backup(o *unstructured.Unstructured) *unstructured.Unstructured {
 	saved := o.DeepCopy()
 	for _, field := range []string{"uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp",
@@ -109,20 +111,20 @@ func backup(o *unstructured.Unstructured) *unstructured.Unstructured {
 	return saved
 }
 
-// goesOn wants the change and the removal to come to their ends, and nothing else to have happened to any machine.
-func (d *Demo) goesOn(ctx context.Context) error {
+// checkResumesAfterRestore checks that the rollout and the removal complete, and that no machine received any other mutating call.
+func (d *Demo) checkResumesAfterRestore(ctx context.Context) error {
 	r := d.restoredWorker
-	err := d.await(ctx, "the change has reached everybody, and the worker is blank", func(ctx context.Context) error {
+	err := d.await(ctx, "every machine has the change, and the worker is in maintenance mode", func(ctx context.Context) error {
 		now, err := d.lab.Fleet.At(ctx, r.Before.Address)
 		if err == nil && now.Stage != probe.StageMaintenance {
 			err = fmt.Errorf("%s is in stage %q", lastWorker, now.Stage)
 		}
-		return errors.Join(err, d.rolledOut(ctx, corev1.ConditionTrue, reasons.AllUpdated))
+		return errors.Join(err, d.checkRollout(ctx, corev1.ConditionTrue, reasons.AllUpdated))
 	})
 	if err != nil {
 		return err
 	}
-	// Nobody deletes the object any more, so that is asked for once more.
+	// The restored object has no deletion timestamp, so delete it again.
 	if _, err := d.kubectl(ctx, "delete", "talosmachine", lastWorker); err != nil {
 		return err
 	}
@@ -132,7 +134,7 @@ func (d *Demo) goesOn(ctx context.Context) error {
 	}
 	for _, c := range sent {
 		if c.Method != probe.CallApply && (c.Method != probe.CallReset || c.Machine != r.Before.Name) {
-			return fmt.Errorf("%s was sent to %s, which nobody asked for", c.Method, c.Machine)
+			return fmt.Errorf("unexpected call %s to %s", c.Method, c.Machine)
 		}
 	}
 	all, err := d.declared(ctx) // An earlier chapter may have removed a worker.
@@ -143,5 +145,5 @@ func (d *Demo) goesOn(ctx context.Context) error {
 	if err == nil && len(order) != len(all) {
 		err = fmt.Errorf("%d machines were changed, want %d", len(order), len(all))
 	}
-	return errors.Join(err, d.watchAgain(ctx))
+	return errors.Join(err, d.restartEtcdWatch(ctx))
 }

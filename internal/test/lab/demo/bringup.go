@@ -10,31 +10,31 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// declaredMachines are how many examples/cluster/machines.yaml has, half of them control planes.
+// declaredMachines is the number of machines in examples/cluster/machines.yaml. Half of them are control planes.
 const declaredMachines = 6
 
-// Machines is how many machines the demo needs: those and one to spare. Those that were reset are used again.
+// Machines is the number of machines that the demo needs, including one spare. Machines are reused after a reset.
 const Machines = declaredMachines + 1
 
-func (d *Demo) blankMachines(ctx context.Context) error {
+func (d *Demo) awaitMaintenanceMode(ctx context.Context) error {
 	return d.await(ctx, "all machines are in maintenance mode", func(ctx context.Context) error {
 		return probe.AllBlank(ctx, d.lab.Fleet)
 	})
 }
 
-// managed starts what looks after the machines.
-func (d *Demo) managed(ctx context.Context) (err error) {
-	if err := d.lab.Manage(ctx); err != nil {
+// startManagement starts the management cluster and the provider.
+func (d *Demo) startManagement(ctx context.Context) (err error) {
+	if err := d.lab.StartManagementCluster(ctx); err != nil {
 		return err
 	}
 	if d.keep {
-		d.sayf("%s", indent(Beside(d.lab)))
+		d.printf("%s", indent(InspectCommands(d.lab)))
 	}
 	d.kube, err = probe.Client(d.lab.Config())
 	return err
 }
 
-func (d *Demo) nothingBeforeApproval(ctx context.Context) error {
+func (d *Demo) checkNoCallsBeforeApproval(ctx context.Context) error {
 	if _, err := d.kubectl(
 		ctx,
 		"apply",
@@ -47,7 +47,7 @@ func (d *Demo) nothingBeforeApproval(ctx context.Context) error {
 	); err != nil {
 		return err
 	}
-	err := d.await(ctx, "every machine says that it awaits approval", func(ctx context.Context) error {
+	err := d.await(ctx, "every machine reports that it awaits approval", func(ctx context.Context) error {
 		all, err := d.declared(ctx)
 		for i := range all {
 			err = errors.Join(err, d.condition(ctx, all[i].GetName(), "Ready", string(reasons.AwaitingApproval)))
@@ -60,8 +60,8 @@ func (d *Demo) nothingBeforeApproval(ctx context.Context) error {
 	return probe.Untouched(ctx, d.lab.Fleet, "", 0)
 }
 
-func (d *Demo) comesUp(ctx context.Context) error {
-	if err := d.lab.Control(ctx); err != nil {
+func (d *Demo) approveAndBootstrap(ctx context.Context) error {
+	if err := d.lab.StartControllers(ctx); err != nil {
 		return err
 	}
 	_, err := d.kubectl(
@@ -92,19 +92,19 @@ func (d *Demo) comesUp(ctx context.Context) error {
 		return err
 	}
 	if n := probe.Count(sent, probe.CallBootstrap); n != 1 {
-		return fmt.Errorf("the call Bootstrap was sent %d times", n)
+		return fmt.Errorf("Bootstrap was called %d times", n)
 	}
 	return d.watchEtcd(ctx, 0)
 }
 
-func (d *Demo) nodesReady(ctx context.Context) error {
-	err := d.await(ctx, "kubectl wait can tell that every Node is Ready", func(ctx context.Context) error {
-		return d.nodes(ctx, declaredMachines)
+func (d *Demo) awaitNodesReady(ctx context.Context) error {
+	err := d.await(ctx, "the Kubernetes API reports every Node as Ready", func(ctx context.Context) error {
+		return d.checkNodes(ctx, declaredMachines)
 	})
 	if err != nil {
 		return err
 	}
-	// A busy computer may have one miss its heartbeat for a moment.
+	// On a busy host, a Node can briefly miss its heartbeat.
 	err = d.await(ctx, "kubectl lists every Node as Ready", func(ctx context.Context) error {
 		text, err := d.kubectlDemo(ctx, "", "get", "nodes", "--no-headers")
 		ready := 0

@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// rackLabel is something that Talos changes while it runs.
+	// rackLabel is a Node label, which Talos can change without a reboot.
 	rackLabel = "topology.example.org/rack"
-	// envName is something that Talos changes only with a reboot.
+	// envName is an environment variable, which Talos can change only with a reboot.
 	envName  = "DEMO"
 	envPatch = `{"spec":{"forProvider":{"configPatches":[{"scope":"ControlPlane","inline":"machine:\n  env:\n    DEMO: reboots\n"}]}}}`
 )
@@ -43,15 +43,15 @@ func (d *Demo) changeWithoutReboot(ctx context.Context) error {
 	); err != nil {
 		return err
 	}
-	err = d.await(ctx, "worker-1 runs the changed configuration and its Node shows it", func(ctx context.Context) error {
-		runs, err := d.runs(ctx, before.Address)
+	err = d.await(ctx, "worker-1 runs the new configuration and its Node has the label", func(ctx context.Context) error {
+		runs, err := d.activeConfig(ctx, before.Address)
 		if err != nil {
 			return err
 		}
 		if got := runs.K8sNodeConfig().Labels()[rackLabel]; got != "r1" {
 			return fmt.Errorf("the machine runs with label %s=%q", rackLabel, got)
 		}
-		return d.nodeHasLabel(ctx, before.Hostname, "r1")
+		return d.checkNodeLabel(ctx, before.Hostname, "r1")
 	})
 	if err != nil {
 		return err
@@ -70,8 +70,8 @@ func (d *Demo) changeWithoutReboot(ctx context.Context) error {
 	return nil
 }
 
-// runs is the configuration that a machine runs, as it tells itself to whoever has the talosconfig of the connection Secret.
-func (d *Demo) runs(ctx context.Context, address string) (config.Config, error) {
+// activeConfig reads the active configuration from a machine, using the talosconfig from the connection Secret.
+func (d *Demo) activeConfig(ctx context.Context, address string) (config.Config, error) {
 	s := &corev1.Secret{}
 	if err := d.object(ctx, connectionSecret, s); err != nil {
 		return nil, fmt.Errorf("cannot get the connection Secret: %w", err)
@@ -88,12 +88,12 @@ func (d *Demo) runs(ctx context.Context, address string) (config.Config, error) 
 	}
 	provider, err := configloader.NewFromBytes(runs.Active)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read what %s runs: %w", address, err)
+		return nil, fmt.Errorf("cannot parse the active configuration of %s: %w", address, err)
 	}
 	return provider, nil
 }
 
-func (d *Demo) nodeHasLabel(ctx context.Context, node, want string) error {
+func (d *Demo) checkNodeLabel(ctx context.Context, node, want string) error {
 	kube, err := d.workload(ctx)
 	if err != nil {
 		return err
@@ -108,8 +108,7 @@ func (d *Demo) nodeHasLabel(ctx context.Context, node, want string) error {
 	return nil
 }
 
-// changeWithReboot changes what all control planes run. A machine that runs the change has been rebooted by the end, and a
-// rebootWatch has looked on.
+// changeWithReboot applies a change that requires a reboot to all control planes. A rebootWatch checks each reboot.
 func (d *Demo) changeWithReboot(ctx context.Context) error {
 	names, err := d.controlPlanes(ctx)
 	if err != nil {
@@ -124,11 +123,11 @@ func (d *Demo) changeWithReboot(ctx context.Context) error {
 		return err
 	}
 	err = d.await(ctx, "every control plane runs the change and is in service again", func(ctx context.Context) error {
-		if err := w.broken(); err != nil {
-			return nil //nolint:nilerr // Told below, without waiting any longer.
+		if err := w.violation(); err != nil {
+			return nil //nolint:nilerr // Stop polling; the error is returned below.
 		}
 		for _, name := range names {
-			if err := d.rebooted(ctx, name); err != nil {
+			if err := d.checkRebooted(ctx, name); err != nil {
 				return err
 			}
 		}
@@ -139,13 +138,13 @@ func (d *Demo) changeWithReboot(ctx context.Context) error {
 	}
 	w.Stop()
 	for _, r := range w.order {
-		d.sayf("        %s was rebooted: emptied before, lock held, back after %s\n", r.machine, r.took.Round(100*time.Millisecond))
+		d.printf("        %s rebooted: drained first, lock held, ready after %s\n", r.machine, r.took.Round(100*time.Millisecond))
 	}
 	return w.verdict(len(names))
 }
 
-// rebooted wants a machine to run the change, and its Node to take pods again.
-func (d *Demo) rebooted(ctx context.Context, name string) error {
+// checkRebooted checks that a machine runs the change and that its Node is schedulable and Ready again.
+func (d *Demo) checkRebooted(ctx context.Context, name string) error {
 	m, err := d.seen(ctx, name)
 	if err != nil {
 		return err
@@ -153,7 +152,7 @@ func (d *Demo) rebooted(ctx context.Context, name string) error {
 	if m.Stage != probe.StageRunning || !m.Ready {
 		return fmt.Errorf("%s is in stage %q", name, m.Stage)
 	}
-	runs, err := d.runs(ctx, m.Address)
+	runs, err := d.activeConfig(ctx, m.Address)
 	if err != nil {
 		return err
 	}

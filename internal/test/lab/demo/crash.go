@@ -10,15 +10,15 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// killInterval is how often the calls are looked at for the leave. The step after it is a second away at least.
+// killInterval is the polling interval for the etcd leave call. The next removal step follows at least one second later.
 const killInterval = 20 * time.Millisecond
 
-func (d *Demo) killedAfterLeave(ctx context.Context) error {
+func (d *Demo) killProviderAfterLeave(ctx context.Context) error {
 	names, err := d.controlPlanes(ctx)
 	if err != nil {
 		return err
 	}
-	r, err := d.beginRemoval(ctx, names[0])
+	r, err := d.trackRemoval(ctx, names[0])
 	if err != nil {
 		return err
 	}
@@ -28,7 +28,7 @@ func (d *Demo) killedAfterLeave(ctx context.Context) error {
 	if err := d.awaitLeave(ctx, r); err != nil {
 		return err
 	}
-	d.sayf("      $ kill -9 <provider>   # %s has just left etcd\n", r.Object.Name)
+	d.printf("      $ kill -9 <provider>   # %s has just left etcd\n", r.Object.Name)
 	if err := d.lab.KillProvider(); err != nil {
 		return err
 	}
@@ -37,21 +37,21 @@ func (d *Demo) killedAfterLeave(ctx context.Context) error {
 		return err
 	}
 	if probe.Count(sent, probe.CallReset) > 0 {
-		return errors.New("the provider was killed too late: the machine is being reset already")
+		return errors.New("the provider was killed too late: the machine is already being reset")
 	}
-	d.sayf("        starting another provider\n")
+	d.printf("        starting another provider\n")
 	if err := d.lab.StartProvider(ctx); err != nil {
 		return err
 	}
-	if err := d.ends(ctx, r); err != nil {
+	if err := d.awaitRemoval(ctx, r); err != nil {
 		return err
 	}
-	return d.serve(ctx, len(names)-1)
+	return d.awaitControlPlanes(ctx, len(names)-1)
 }
 
 // awaitLeave returns as soon as a machine has left etcd.
 func (d *Demo) awaitLeave(ctx context.Context, r *probe.Removal) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
 	defer cancel()
 	ticker := time.NewTicker(killInterval)
 	defer ticker.Stop()
@@ -65,7 +65,7 @@ func (d *Demo) awaitLeave(ctx context.Context, r *probe.Removal) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("waited in vain until %s leaves etcd: %w", r.Object.Name, ctx.Err())
+			return fmt.Errorf("timed out waiting until %s leaves etcd: %w", r.Object.Name, ctx.Err())
 		case <-ticker.C:
 		}
 	}

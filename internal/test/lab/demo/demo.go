@@ -1,6 +1,6 @@
-// Package demo shows the main job on a lab, as an operator would read it, and checks each promise from outside of the
-// product: at the machines, in etcd, in both Kubernetes APIs. It must never take the product's word where the world can
-// be asked, nor know how the product works.
+// Package demo runs the cluster lifecycle in a lab and prints each step as an operator would see it. It verifies each guarantee
+// independently of the provider: on the machines, in etcd and in both Kubernetes APIs. It must never rely on the provider's status where
+// it can check directly, or depend on provider internals.
 package demo
 
 import (
@@ -22,59 +22,59 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/tools"
 )
 
-// Options of a demo.
+// Options configures a demo.
 type Options struct {
 	// Only selects chapters by name, in addition to the base chapters. Chapters returns the names.
 	Only []string
 	// Short selects the short path, in addition to the chapters in Only. If neither is set, every chapter runs.
 	Short bool
-	// Keep leaves the cluster as it is at the end, and says at the beginning how to look at it.
+	// Keep leaves the cluster running at the end, and prints the commands to inspect it at the start.
 	Keep bool
-	// Out gets what is done and what it showed.
+	// Out receives the commands and their output.
 	Out io.Writer
 }
 
 // IsFull reports whether the options select every chapter.
 func (o Options) IsFull() bool { return !o.Short && len(o.Only) == 0 }
 
-// A Demo is one run of the story on one lab.
+// A Demo is one run of the chapters in one lab.
 type Demo struct {
 	lab  *lab.Lab
 	out  io.Writer
 	keep bool
-	// kube is the management cluster; nil until there is one.
+	// kube is the client for the management cluster. It is nil until that cluster has started.
 	kube client.Client
 
 	etcd   *soak.Watch
 	secret probe.Secrets
 
-	// joined counts the control planes that were added besides that of the examples.
+	// joined counts the control planes that were added beyond those in the examples.
 	joined int
-	// second is the removal of the second control plane, and quiet that of the machine that stops answering: each takes
-	// more than one check.
-	second, quiet *probe.Removal
-	// stayed is the removal that was refused, of two at once.
-	stayed *probe.Removal
+	// second is the removal of the second control plane, and unreachable is the removal of the unreachable machine. Each spans several
+	// checks.
+	second, unreachable *probe.Removal
+	// blocked is the refused one of two concurrent removals.
+	blocked *probe.Removal
 	// lost is the control plane that loses its disk.
 	lost *probe.Removal
-	// store keeps snapshots, and gone are the control planes that are lost with their disks.
+	// store holds the etcd snapshots, and gone lists the control planes that were lost with their disks.
 	store   *s3.Service
 	buckets string
 	gone    []string
 	// restoredWorker is the worker that is being removed when the management cluster is lost.
 	restoredWorker *probe.Removal
-	// shop is watched while versions go up.
+	// shop watches the sample application during the upgrades.
 	shop *podWatch
 }
 
-// A chapter is what belongs together. Each stands on nothing but the base, so that it can be shown alone.
+// A chapter is a group of related checks. It depends only on the base chapters, so it can run alone.
 type chapter struct {
 	name string
-	// base chapters are always shown: without them there is no cluster, or it is not taken down.
+	// base marks a chapter that always runs, because it creates or tears down the cluster.
 	base bool
 	// short is the number of leading checks that belong to the short path.
 	short int
-	// needs are programs that no other chapter does.
+	// needs lists the programs that only this chapter requires.
 	needs  []tools.Tool
 	checks []probe.Check
 }
@@ -90,7 +90,7 @@ func (c chapter) selectChecks(o Options) []probe.Check {
 	return nil
 }
 
-// Chapters are the names of all chapters, in the order in which they are shown.
+// Chapters returns the names of all chapters in the order in which they run.
 func Chapters() []string {
 	return names((&Demo{}).story())
 }
@@ -106,23 +106,23 @@ func Needs(o Options) []tools.Tool {
 	return needs
 }
 
-func names(story []chapter) []string {
-	out := make([]string, 0, len(story))
-	for _, c := range story {
+func names(all []chapter) []string {
+	out := make([]string, 0, len(all))
+	for _, c := range all {
 		out = append(out, c.name)
 	}
 	return out
 }
 
-// Run shows the main job on a lab that has only begun, and returns an error unless every check held. What follows a check that does not
-// hold is not shown, since it builds on it.
+// Run runs the demo in a lab from lab.StartMachines. It stops and returns an error at the first failed check, because later checks depend
+// on earlier ones.
 func Run(ctx context.Context, l *lab.Lab, o Options) error {
 	d := &Demo{lab: l, out: o.Out, keep: o.Keep, secret: probe.Secrets{}}
-	story := d.story()
+	all := d.story()
 	if o.Keep {
-		story = story[:len(story)-1] // The last chapter takes the cluster down.
+		all = all[:len(all)-1] // The last chapter tears down the cluster.
 	}
-	checks, err := choose(story, o)
+	checks, err := choose(all, o)
 	if err != nil {
 		return err
 	}
@@ -146,11 +146,11 @@ func Run(ctx context.Context, l *lab.Lab, o Options) error {
 	return fmt.Errorf("%w; the logs are in %s", err, dir)
 }
 
-// keepLogs keeps the logs of a demo that failed, without the cluster's secrets as far as they can be known.
+// keepLogs saves the logs of a failed demo, with all known cluster secrets redacted.
 func (d *Demo) keepLogs(ctx context.Context) (string, error) {
 	if d.kube != nil {
 		if err := d.secret.LearnAll(ctx, d.kube, namespace); err != nil {
-			d.sayf("        %v\n", err)
+			d.printf("        %v\n", err)
 		}
 	}
 	return d.lab.KeepLogs(d.secret.Hide)
@@ -160,7 +160,7 @@ func (d *Demo) keepLogs(ctx context.Context) (string, error) {
 func choose(all []chapter, o Options) ([]probe.Check, error) {
 	for _, name := range o.Only {
 		if known := names(all); !slices.Contains(known, name) {
-			return nil, fmt.Errorf("there is no chapter %q; there are %s", name, strings.Join(known, ", "))
+			return nil, fmt.Errorf("unknown chapter %q; valid chapters are %s", name, strings.Join(known, ", "))
 		}
 	}
 	var checks []probe.Check
@@ -170,13 +170,12 @@ func choose(all []chapter, o Options) ([]probe.Check, error) {
 	return checks, nil
 }
 
-func (d *Demo) sayf(format string, args ...any) { probe.Sayf(d.out, format, args...) }
+func (d *Demo) printf(format string, args ...any) { probe.Sayf(d.out, format, args...) }
 
-// patience is how long the demo waits for what takes a machine a few boots.
-const patience = 4 * time.Minute
+// awaitTimeout is the time limit for a step that reboots a machine several times.
+const awaitTimeout = 4 * time.Minute
 
-// await asks until the answer is no error, and no longer than its patience. It gives up at once when a part of the lab has
-// died.
+// await polls a check until it returns nil or awaitTimeout expires. It returns immediately if a lab process has exited.
 func (d *Demo) await(ctx context.Context, what string, ask func(context.Context) error) error {
-	return d.lab.Await(ctx, what, patience, ask)
+	return d.lab.Await(ctx, what, awaitTimeout, ask)
 }

@@ -41,7 +41,7 @@ func TestChoose(t *testing.T) {
 		"Unknown": {
 			reason: "A chapter that does not exist must not make an empty demo.",
 			only:   []string{"three"},
-			err:    `there is no chapter "three"; there are up, one, two, down`,
+			err:    `unknown chapter "three"; valid chapters are up, one, two, down`,
 		},
 	}
 	for name, tc := range cases {

@@ -15,16 +15,16 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// keepsake is an object of the cluster that has to be there afterwards.
-const keepsake = "keepsake"
+// reinstallMarker is the name of a ConfigMap in the workload cluster that must survive the reinstall.
+const reinstallMarker = "keepsake"
 
-// diskLost has a control plane boot with an empty disk, and watches that nobody touches it for a few polls.
-func (d *Demo) diskLost(ctx context.Context) error {
+// loseDisk boots a control plane with an empty disk, and checks for several poll intervals that no machine receives a mutating call.
+func (d *Demo) loseDisk(ctx context.Context) error {
 	names, err := d.controlPlanes(ctx)
 	if err != nil {
 		return err
 	}
-	if d.lost, err = d.beginRemoval(ctx, names[len(names)-1]); err != nil {
+	if d.lost, err = d.trackRemoval(ctx, names[len(names)-1]); err != nil {
 		return err
 	}
 	kube, err := d.workload(ctx)
@@ -35,16 +35,16 @@ func (d *Demo) diskLost(ctx context.Context) error {
 		namespace,
 	).Create(
 		ctx,
-		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: keepsake}},
+		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: reinstallMarker}},
 		metav1.CreateOptions{},
 	); err != nil {
 		return err
 	}
-	d.sayf("        the disk of %s is replaced by an empty one\n", d.lost.Object.Name)
-	if err := d.emptyDisk(ctx, d.lost.Before.Name); err != nil {
+	d.printf("        replacing the disk of %s with an empty disk\n", d.lost.Object.Name)
+	if err := d.bootWithEmptyDisk(ctx, d.lost.Before.Name); err != nil {
 		return err
 	}
-	err = d.await(ctx, d.lost.Object.Name+" says that it has lost its disk", func(ctx context.Context) error {
+	err = d.await(ctx, d.lost.Object.Name+" reports that its disk is lost", func(ctx context.Context) error {
 		return d.condition(ctx, d.lost.Object.Name, "Ready", string(reasons.DiskLost))
 	})
 	if err != nil {
@@ -61,18 +61,18 @@ func (d *Demo) diskLost(ctx context.Context) error {
 	return probe.Untouched(ctx, d.lab.Fleet, "", d.lost.From)
 }
 
-// emptyDisk cuts the power of a machine and has it boot blank.
-func (d *Demo) emptyDisk(ctx context.Context, machine string) error {
+// bootWithEmptyDisk cuts the power of a machine and boots it into maintenance mode with an empty disk.
+func (d *Demo) bootWithEmptyDisk(ctx context.Context, machine string) error {
 	if err := d.lab.Fleet.Lose(ctx, machine); err != nil {
 		return err
 	}
 	if err := d.lab.Fleet.SetPower(ctx, machine, true); err != nil {
 		return err
 	}
-	err := d.await(ctx, "it is in maintenance mode", func(ctx context.Context) error {
+	err := d.await(ctx, "the machine is in maintenance mode", func(ctx context.Context) error {
 		now, err := d.lab.Fleet.At(ctx, d.lost.Before.Address)
 		if err == nil && now.Stage != probe.StageMaintenance {
-			return fmt.Errorf("it is in stage %q", now.Stage)
+			return fmt.Errorf("the machine is in stage %q", now.Stage)
 		}
 		return err
 	})
@@ -91,8 +91,8 @@ spec:
   targets: {machines: [%s]}
 `
 
-// joinsAgain asks for the same machine to be installed again, and looks at what comes of it.
-func (d *Demo) joinsAgain(ctx context.Context) error {
+// reinstallMachine creates a Reinstall operation for the machine that lost its disk, and checks the result.
+func (d *Demo) reinstallMachine(ctx context.Context) error {
 	before, err := d.declared(ctx)
 	if err != nil {
 		return err
@@ -100,13 +100,13 @@ func (d *Demo) joinsAgain(ctx context.Context) error {
 	if err := d.apply(ctx, fmt.Sprintf(reinstall, d.lost.Object.Name)); err != nil {
 		return err
 	}
-	if err := d.killedMidway(ctx, "reinstall"); err != nil {
+	if err := d.restartProviderDuring(ctx, "reinstall"); err != nil {
 		return err
 	}
-	if err := d.operationIs(ctx, "reinstall", v1alpha1.OperationSucceeded); err != nil {
+	if err := d.awaitPhase(ctx, "reinstall", v1alpha1.OperationSucceeded); err != nil {
 		return err
 	}
-	if err := d.serve(ctx, 3); err != nil {
+	if err := d.awaitControlPlanes(ctx, 3); err != nil {
 		return err
 	}
 	now, err := d.declared(ctx)
@@ -114,32 +114,32 @@ func (d *Demo) joinsAgain(ctx context.Context) error {
 		return err
 	}
 	if len(now) != len(before) {
-		return fmt.Errorf("there were %d TalosMachines, and there are %d: it took another machine", len(before), len(now))
+		return fmt.Errorf("the number of TalosMachines changed from %d to %d: another machine was used", len(before), len(now))
 	}
-	return d.cameBack(ctx)
+	return d.checkReinstalled(ctx)
 }
 
-// comeBack has a machine that lost its disk join again, in the way that it says itself.
-func (d *Demo) comeBack(ctx context.Context, name string) error {
+// confirmRejoin makes a machine that lost its disk rejoin, by setting the annotation that its Ready condition suggests.
+func (d *Demo) confirmRejoin(ctx context.Context, name string) error {
 	m, err := d.machine(ctx, name)
 	if err != nil {
 		return err
 	}
-	told, asks := m.GetCondition("Ready").Message, v1alpha1.AnnotationRejoin+": \""
-	at := strings.LastIndex(told, asks) // Before that it may name one that does not count any more.
+	message, prefix := m.GetCondition("Ready").Message, v1alpha1.AnnotationRejoin+": \""
+	at := strings.LastIndex(message, prefix) // The message may name an expired value first.
 	if at < 0 {
-		return fmt.Errorf("%s does not say how it can join again: %s", name, told)
+		return fmt.Errorf("%s does not report how to rejoin: %s", name, message)
 	}
-	word, _, _ := strings.Cut(told[at+len(asks):], "\"")
-	if _, err := d.kubectl(ctx, "annotate", "talosmachine", name, v1alpha1.AnnotationRejoin+"="+word, "--overwrite"); err != nil {
+	value, _, _ := strings.Cut(message[at+len(prefix):], "\"")
+	if _, err := d.kubectl(ctx, "annotate", "talosmachine", name, v1alpha1.AnnotationRejoin+"="+value, "--overwrite"); err != nil {
 		return err
 	}
 	return d.await(ctx, name+" is Ready again", func(ctx context.Context) error { return d.condition(ctx, name, "Ready", "Available") })
 }
 
-// cameBack wants the dead member to have gone before the same machine got its configuration, nothing else to have been sent to
-// any machine, and what Kubernetes knew to be there.
-func (d *Demo) cameBack(ctx context.Context) error {
+// checkReinstalled checks that the stale etcd member was removed before the machine was configured, that no other mutating call was sent,
+// and that the Kubernetes data survived.
+func (d *Demo) checkReinstalled(ctx context.Context) error {
 	sent, err := d.lab.Fleet.Changes(ctx, "", d.lost.From)
 	if err != nil {
 		return err
@@ -152,17 +152,18 @@ func (d *Demo) cameBack(ctx context.Context) error {
 		}
 		calls = append(calls, c.Method+" to "+who)
 	}
-	d.sayf("        sent: %s\n", strings.Join(calls, ", "))
+	d.printf("        sent: %s\n", strings.Join(calls, ", "))
 	if len(sent) != 2 || sent[0].Method != probe.CallRemoveMember || sent[0].Machine == d.lost.Before.Name ||
 		sent[1].Method != probe.CallApply || sent[1].Machine != d.lost.Before.Name {
-		return errors.New("that is not the removal of its old member through another control plane, and then its configuration")
+		return errors.New("want the removal of the old etcd member through another control plane, followed by the configuration of the " +
+			"machine")
 	}
 	kube, err := d.workload(ctx)
 	if err != nil {
 		return err
 	}
-	if _, err := kube.CoreV1().ConfigMaps(namespace).Get(ctx, keepsake, metav1.GetOptions{}); err != nil {
-		return fmt.Errorf("what the cluster knew is gone: %w", err)
+	if _, err := kube.CoreV1().ConfigMaps(namespace).Get(ctx, reinstallMarker, metav1.GetOptions{}); err != nil {
+		return fmt.Errorf("the cluster lost its data: %w", err)
 	}
 	return nil
 }

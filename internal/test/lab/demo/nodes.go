@@ -10,8 +10,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// nodes wants so many Nodes, and every one of them Ready.
-func (d *Demo) nodes(ctx context.Context, want int) error {
+// checkNodes checks that the cluster has the given number of Nodes and that all of them are Ready.
+func (d *Demo) checkNodes(ctx context.Context, want int) error {
 	kube, err := d.workload(ctx)
 	if err != nil {
 		return err
@@ -19,8 +19,8 @@ func (d *Demo) nodes(ctx context.Context, want int) error {
 	return probe.NodesReady(ctx, kube, want)
 }
 
-// emptied wants a Node to be cordoned and to have no pod left that a drain moves away.
-func emptied(ctx context.Context, kube kubernetes.Interface, node string) (bool, error) {
+// isDrained reports whether a Node is cordoned and has no evictable pods.
+func isDrained(ctx context.Context, kube kubernetes.Interface, node string) (bool, error) {
 	n, err := kube.CoreV1().Nodes().Get(ctx, node, metav1.GetOptions{})
 	if err != nil {
 		return false, err
@@ -30,15 +30,15 @@ func emptied(ctx context.Context, kube kubernetes.Interface, node string) (bool,
 		return false, err
 	}
 	for i := range pods.Items {
-		if movable(&pods.Items[i]) {
+		if isEvictable(&pods.Items[i]) {
 			return false, nil
 		}
 	}
 	return n.Spec.Unschedulable, nil
 }
 
-// movable leaves out what a drain leaves alone: static pods and those of daemon sets.
-func movable(p *corev1.Pod) bool {
+// isEvictable reports whether a drain evicts a pod. A drain skips static pods and DaemonSet pods.
+func isEvictable(p *corev1.Pod) bool {
 	if _, static := p.Annotations[corev1.MirrorPodAnnotationKey]; static {
 		return false
 	}

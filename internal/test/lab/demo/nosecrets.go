@@ -7,9 +7,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// noSecrets looks for the cluster's secrets in every object of every kind in the management cluster, Events included, and
-// in the provider's log.
-func (d *Demo) noSecrets(ctx context.Context) error {
+// checkNoSecrets searches for the cluster's secrets in the provider's log and in all objects of the management cluster, including Events.
+func (d *Demo) checkNoSecrets(ctx context.Context) error {
 	if err := d.secret.LearnAll(ctx, d.kube, namespace); err != nil {
 		return err
 	}
@@ -17,7 +16,7 @@ func (d *Demo) noSecrets(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.sayf("        looked for %d texts in %d objects of %d kinds and in the provider's log\n", len(d.secret), objects, kinds)
+	d.printf("        searched for %d secret values in %d objects of %d kinds and in the provider's log\n", len(d.secret), objects, kinds)
 	return d.secret.ScanLogs(d.lab.ProviderLog())
 }
 

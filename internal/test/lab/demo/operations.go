@@ -20,11 +20,11 @@ spec:
   targets: {role: controlplane}
 `
 
-func (d *Demo) defragments(ctx context.Context) error {
+func (d *Demo) defragmentEtcd(ctx context.Context) error {
 	if err := d.apply(ctx, defragment); err != nil {
 		return err
 	}
-	return d.operationIs(ctx, "defragment", v1alpha1.OperationSucceeded)
+	return d.awaitPhase(ctx, "defragment", v1alpha1.OperationSucceeded)
 }
 
 const rebootWorker = `apiVersion: ichor.maesh.dev/v1alpha1
@@ -41,38 +41,38 @@ func (d *Demo) operation(ctx context.Context, name string) (*v1alpha1.TalosOpera
 	return op, d.object(ctx, name, op)
 }
 
-// operationIs waits until an operation is in a phase.
-func (d *Demo) operationIs(ctx context.Context, name string, phase v1alpha1.OperationPhase) error {
+// awaitPhase waits until an operation is in the given phase.
+func (d *Demo) awaitPhase(ctx context.Context, name string, phase v1alpha1.OperationPhase) error {
 	return d.await(ctx, fmt.Sprintf("TalosOperation %s is %s", name, phase), func(ctx context.Context) error {
 		op, err := d.operation(ctx, name)
 		if err != nil {
 			return err
 		}
 		if op.Status.Phase != phase {
-			return fmt.Errorf("it is %s (%s): %s", op.Status.Phase, op.Status.Progress, op.Status.Message)
+			return fmt.Errorf("the phase is %s (%s): %s", op.Status.Phase, op.Status.Progress, op.Status.Message)
 		}
 		return nil
 	})
 }
 
-// killedMidway kills the provider once an operation has begun with a machine, and starts another one.
-func (d *Demo) killedMidway(ctx context.Context, name string) error {
-	err := d.await(ctx, fmt.Sprintf("TalosOperation %s has begun", name), func(ctx context.Context) error {
+// restartProviderDuring waits until an operation has started on a machine, then kills the provider and starts a new one.
+func (d *Demo) restartProviderDuring(ctx context.Context, name string) error {
+	err := d.await(ctx, fmt.Sprintf("TalosOperation %s has started", name), func(ctx context.Context) error {
 		op, err := d.operation(ctx, name)
 		if err == nil && len(op.Status.Turns) == 0 {
-			err = fmt.Errorf("it is %s: %s", op.Status.Phase, op.Status.Message)
+			err = fmt.Errorf("the phase is %s: %s", op.Status.Phase, op.Status.Message)
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	d.sayf("      $ kill -9 <provider>   # in the midst of %s\n", name)
+	d.printf("      $ kill -9 <provider>   # during %s\n", name)
 	return errors.Join(d.lab.KillProvider(), d.lab.StartProvider(ctx))
 }
 
-// rebootsOnDemand reboots the control planes, as the documentation shows it, while a rebootWatch looks on.
-func (d *Demo) rebootsOnDemand(ctx context.Context) error {
+// rebootControlPlanes reboots the control planes with the example operation. A rebootWatch checks each reboot.
+func (d *Demo) rebootControlPlanes(ctx context.Context) error {
 	names, err := d.controlPlanes(ctx)
 	if err != nil {
 		return err
@@ -89,28 +89,28 @@ func (d *Demo) rebootsOnDemand(ctx context.Context) error {
 		return err
 	}
 	defer w.Stop()
-	if err := d.killedMidway(ctx, op.GetName()); err != nil {
+	if err := d.restartProviderDuring(ctx, op.GetName()); err != nil {
 		return err
 	}
-	if err := d.operationIs(ctx, op.GetName(), v1alpha1.OperationSucceeded); err != nil {
+	if err := d.awaitPhase(ctx, op.GetName(), v1alpha1.OperationSucceeded); err != nil {
 		return err
 	}
 	w.Stop()
 	for _, r := range w.order {
-		d.sayf("        %s was rebooted: emptied before, lock held, back after %s\n", r.machine, r.took.Round(100*time.Millisecond))
+		d.printf("        %s rebooted: drained first, lock held, ready after %s\n", r.machine, r.took.Round(100*time.Millisecond))
 	}
 	return w.verdict(len(names))
 }
 
-// parks approves a fourth control plane, and asks for a reboot that waits because of it.
-func (d *Demo) parks(ctx context.Context) error {
-	if err := d.anotherJoins(ctx); err != nil {
+// createPausedReboot approves a fourth control plane and creates a reboot operation, which pauses because the cluster is transitioning.
+func (d *Demo) createPausedReboot(ctx context.Context) error {
+	if err := d.addControlPlane(ctx); err != nil {
 		return err
 	}
 	if err := d.apply(ctx, rebootWorker); err != nil {
 		return err
 	}
-	if err := d.operationIs(ctx, "reboot-worker", v1alpha1.OperationPaused); err != nil {
+	if err := d.awaitPhase(ctx, "reboot-worker", v1alpha1.OperationPaused); err != nil {
 		return err
 	}
 	op, err := d.operation(ctx, "reboot-worker")
@@ -118,22 +118,22 @@ func (d *Demo) parks(ctx context.Context) error {
 		return err
 	}
 	if c := op.Status.GetCondition(v1alpha1.TypePaused); c.Reason != reasons.ClusterTransitioning {
-		return fmt.Errorf("it is paused for %s: %s", c.Reason, c.Message)
+		return fmt.Errorf("the operation is paused with reason %s: %s", c.Reason, c.Message)
 	}
-	return d.refused(ctx, []string{reasons.OperationUnfinished, "reboot-worker", "It resumes by itself then"},
+	return d.expectRefusal(ctx, []string{reasons.OperationUnfinished, "reboot-worker", "It resumes by itself then"},
 		"create", "-f", example("reboot.yaml"), "--dry-run=server")
 }
 
-// resumes removes the fourth control plane, which the parked operation does not hold up.
-func (d *Demo) resumes(ctx context.Context) error {
+// resumePausedReboot removes the fourth control plane, which the paused operation must not block, and checks that the reboot completes.
+func (d *Demo) resumePausedReboot(ctx context.Context) error {
 	before, err := d.seen(ctx, "worker-1")
 	if err != nil {
 		return err
 	}
-	if err := d.workerGoes(ctx, fmt.Sprintf("cp-%d", firstReplacement+d.joined)); err != nil {
+	if err := d.removeMachine(ctx, fmt.Sprintf("cp-%d", firstReplacement+d.joined)); err != nil {
 		return err
 	}
-	if err := d.operationIs(ctx, "reboot-worker", v1alpha1.OperationSucceeded); err != nil {
+	if err := d.awaitPhase(ctx, "reboot-worker", v1alpha1.OperationSucceeded); err != nil {
 		return err
 	}
 	after, err := d.seen(ctx, "worker-1")
@@ -141,7 +141,7 @@ func (d *Demo) resumes(ctx context.Context) error {
 		return err
 	}
 	if after.BootID == before.BootID || after.Stage != probe.StageRunning {
-		return fmt.Errorf("worker-1 is in stage %q, in the same boot: %t", after.Stage, after.BootID == before.BootID)
+		return fmt.Errorf("worker-1 is in stage %q; boot ID unchanged: %t", after.Stage, after.BootID == before.BootID)
 	}
 	return nil
 }

@@ -31,12 +31,12 @@ func (d *Demo) survivesPowerCut(ctx context.Context) error {
 				return err
 			}
 		}
-		return errors.Join(d.allServe(ctx), d.rolledOut(ctx, corev1.ConditionTrue, reasons.AllUpdated))
+		return errors.Join(d.checkAllHealthy(ctx), d.checkRollout(ctx, corev1.ConditionTrue, reasons.AllUpdated))
 	})
 	if err != nil {
 		return err
 	}
-	return errors.Join(probe.Untouched(ctx, d.lab.Fleet, "", from), d.watchAgain(ctx))
+	return errors.Join(probe.Untouched(ctx, d.lab.Fleet, "", from), d.restartEtcdWatch(ctx))
 }
 
 // powerCycle turns all machines of the cluster off and then on. It returns their state before the power cut.
@@ -70,7 +70,7 @@ func (d *Demo) bootedWithChange(ctx context.Context, before lab.Machine) error {
 	if now.BootID == before.BootID || now.Stage != probe.StageRunning || !now.Ready {
 		return fmt.Errorf("%s has not finished booting", before.Name)
 	}
-	config, err := d.runs(ctx, before.Address)
+	config, err := d.activeConfig(ctx, before.Address)
 	if err != nil {
 		return err
 	}

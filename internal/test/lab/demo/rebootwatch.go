@@ -20,44 +20,44 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// lookInterval is how often machines are looked at: one that reboots is down for seconds.
-const lookInterval = 250 * time.Millisecond
+// sampleInterval is the polling interval for machines. A reboot takes several seconds.
+const sampleInterval = 250 * time.Millisecond
 
-// A rebootWatch looks at machines, their Nodes and the cluster's lock, again and again, while machines are rebooted.
+// A rebootWatch polls machines, their Nodes and the cluster lock during reboots.
 type rebootWatch struct {
 	probe.Watch
 
-	look func(ctx context.Context) (sample, error)
+	takeSample func(ctx context.Context) (sample, error)
 	// node reports whether a Node is cordoned and empty.
 	node func(ctx context.Context, name string) (bool, error)
 
-	// boots are the boot IDs in the beginning, and uids who has to have the lock, by the name of the TalosMachine.
+	// boots holds the initial boot IDs and uids holds the expected lock holders, both by TalosMachine name.
 	boots map[string]string
 	uids  map[string]types.UID
 
-	order []reboot
-	mu    sync.Mutex
-	wrong error
+	order          []reboot
+	mu             sync.Mutex
+	firstViolation error
 }
 
-// A reboot that was seen.
+// A reboot is one observed reboot.
 type reboot struct {
 	machine string
-	// emptied is true once its Node was seen to be cordoned and empty while the machine was down or just back.
-	emptied bool
-	began   time.Time
+	// drained is true if the Node was observed cordoned and empty during or just after the reboot.
+	drained bool
+	started time.Time
 	took    time.Duration
 }
 
-// A sample is what is seen at one time.
+// A sample is the state observed at one time.
 type sample struct {
 	at       time.Time
 	machines map[string]lab.Machine
-	// holder of the cluster's lock: all of them if workers have it together, and empty if nobody does.
+	// holder is the holder of the cluster lock. It lists all holders of a shared lock, and is empty if the lock is free.
 	holder string
 }
 
-// watchReboots watches machines that are rebooted for themselves, or for the object with the UID by, which has the lock then.
+// watchReboots starts a rebootWatch. The expected lock holder is the object with the UID by, or each TalosMachine if by is empty.
 func (d *Demo) watchReboots(ctx context.Context, names []string, by types.UID) (*rebootWatch, error) {
 	kube, err := d.workload(ctx)
 	if err != nil {
@@ -76,18 +76,18 @@ func (d *Demo) watchReboots(ctx context.Context, names []string, by types.UID) (
 		}
 		w.boots[name], w.uids[name], addresses[seen.Address] = seen.BootID, cmp.Or(by, m.GetUID()), name
 	}
-	w.look = func(ctx context.Context) (sample, error) { return d.sample(ctx, addresses) }
-	w.node = func(ctx context.Context, name string) (bool, error) { return emptied(ctx, kube, name) }
-	w.Watch = probe.Again(ctx, lookInterval, func(ctx context.Context) {
-		// What cannot be looked at now is looked at again; a reboot that was never looked at is an error in the end.
-		if s, err := w.look(ctx); err == nil {
-			w.note(ctx, s)
+	w.takeSample = func(ctx context.Context) (sample, error) { return d.sample(ctx, addresses) }
+	w.node = func(ctx context.Context, name string) (bool, error) { return isDrained(ctx, kube, name) }
+	w.Watch = probe.Again(ctx, sampleInterval, func(ctx context.Context) {
+		// Failed samples are skipped. The verdict reports any reboot that was never observed.
+		if s, err := w.takeSample(ctx); err == nil {
+			w.record(ctx, s)
 		}
 	})
 	return w, nil
 }
 
-// sample looks at the machines first and at the lock after them: whoever is down has to hold it until long after it is back.
+// sample reads the machines before the lock. This order is safe because a rebooting machine holds the lock until well after it is ready.
 func (d *Demo) sample(ctx context.Context, addresses map[string]string) (sample, error) {
 	s := sample{at: time.Now(), machines: map[string]lab.Machine{}}
 	all, err := d.lab.Fleet.Machines(ctx)
@@ -108,8 +108,8 @@ func (d *Demo) sample(ctx context.Context, addresses map[string]string) (sample,
 	return s, nil
 }
 
-// note compares a sample to those before it.
-func (w *rebootWatch) note(ctx context.Context, s sample) {
+// record compares a sample with the earlier samples.
+func (w *rebootWatch) record(ctx context.Context, s sample) {
 	var down []string
 	names := slices.Sorted(maps.Keys(s.machines))
 	for _, name := range names {
@@ -122,19 +122,19 @@ func (w *rebootWatch) note(ctx context.Context, s sample) {
 	}
 	for _, name := range names {
 		if m := s.machines[name]; m.BootID != w.boots[name] || m.Stage != probe.StageRunning {
-			w.disturbed(ctx, s, name)
+			w.recordReboot(ctx, s, name)
 		}
 	}
 }
 
 func inService(m lab.Machine) bool { return m.Stage == probe.StageRunning && m.Ready }
 
-// disturbed is a machine that goes down, is down or has been. It has to hold the lock until it is ready, and must not have
-// gone down before it was empty. Once it is ready its Node may have been given back, so that only tells nothing.
-func (w *rebootWatch) disturbed(ctx context.Context, s sample, name string) {
+// recordReboot checks a machine that is rebooting or has rebooted. The lock must be held until the machine is ready, and the Node must be
+// drained before the reboot. A ready machine may already be uncordoned, so its Node is no evidence of a violation.
+func (w *rebootWatch) recordReboot(ctx context.Context, s sample, name string) {
 	m, i := s.machines[name], w.find(name)
 	if i < 0 {
-		w.order, i = append(w.order, reboot{machine: name, began: s.at}), len(w.order)
+		w.order, i = append(w.order, reboot{machine: name, started: s.at}), len(w.order)
 	}
 	r := &w.order[i]
 	holds := strings.Contains(s.holder, string(w.uids[name]))
@@ -142,16 +142,16 @@ func (w *rebootWatch) disturbed(ctx context.Context, s sample, name string) {
 		w.fail(fmt.Errorf("%s was down in stage %q while the lock was held by %q", name, m.Stage, s.holder))
 	}
 	if inService(m) && r.took == 0 {
-		r.took = s.at.Sub(r.began)
+		r.took = s.at.Sub(r.started)
 	}
-	if r.emptied || !holds {
+	if r.drained || !holds {
 		return
 	}
 	empty, err := w.node(ctx, m.Hostname)
 	if err == nil && !empty && !inService(m) {
 		w.fail(fmt.Errorf("%s went down before its Node was cordoned and empty", name))
 	}
-	r.emptied = err == nil && empty
+	r.drained = err == nil && empty
 }
 
 func (w *rebootWatch) find(name string) int {
@@ -166,29 +166,29 @@ func (w *rebootWatch) find(name string) int {
 func (w *rebootWatch) fail(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.wrong == nil {
-		w.wrong = err
+	if w.firstViolation == nil {
+		w.firstViolation = err
 	}
 }
 
-// broken is what was seen that must not be, so far.
-func (w *rebootWatch) broken() error {
+// violation returns the first violation observed so far, or nil.
+func (w *rebootWatch) violation() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.wrong
+	return w.firstViolation
 }
 
-// verdict is an error unless so many machines were rebooted, each as it should be. The watch has to be stopped.
+// verdict returns an error unless the given number of machines rebooted without a violation. Stop the watch first.
 func (w *rebootWatch) verdict(want int) error {
-	if w.wrong != nil {
-		return w.wrong
+	if w.firstViolation != nil {
+		return w.firstViolation
 	}
 	if len(w.order) != want {
-		return fmt.Errorf("%d machines were seen to be rebooted, want %d", len(w.order), want)
+		return fmt.Errorf("observed %d reboots, want %d", len(w.order), want)
 	}
 	for _, r := range w.order {
-		if !r.emptied {
-			return errors.New("the Node of " + r.machine + " was never seen to be cordoned and empty")
+		if !r.drained {
+			return errors.New("the Node of " + r.machine + " was never observed cordoned and empty")
 		}
 	}
 	return nil

@@ -72,12 +72,12 @@ func TestRebootWatch(t *testing.T) {
 		"NeverLookedAt": {
 			reason: "What could not be seen is not taken for good.",
 			frames: []frame{before, change(oneBack, func(f *frame) { f.err = errors.New("no answer") }), twoBack, after},
-			want:   "was never seen to be cordoned and empty",
+			want:   "was never observed cordoned and empty",
 		},
 		"OnlyOne": {
 			reason: "Every machine is rebooted.",
 			frames: []frame{before, oneDown, oneBack, before.with("a2", "b1")},
-			want:   "1 machines were seen to be rebooted, want 2",
+			want:   "observed 1 reboots, want 2",
 		},
 	}
 	for name, tc := range cases {
@@ -85,7 +85,7 @@ func TestRebootWatch(t *testing.T) {
 			w := &rebootWatch{boots: map[string]string{"one": "a1", "two": "b1"}, uids: map[string]types.UID{"one": "u1", "two": "u2"}}
 			for i, f := range tc.frames {
 				w.node = func(context.Context, string) (bool, error) { return f.empty, f.err }
-				w.note(t.Context(), sample{
+				w.record(t.Context(), sample{
 					at: time.Unix(int64(i), 0), holder: f.holder, machines: map[string]lab.Machine{"one": machineOf(f.one), "two": machineOf(f.two)},
 				})
 			}

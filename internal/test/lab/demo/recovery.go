@@ -20,15 +20,15 @@ import (
 
 const (
 	bucket = "etcd-snapshots"
-	// remembered is an object that has to be there after the restore.
-	remembered = "remembered"
+	// restoreMarker is the name of a ConfigMap that must survive the restore.
+	restoreMarker = "remembered"
 )
 
-// snapshotKept takes a snapshot as the documentation shows it, to a real S3 service.
-func (d *Demo) snapshotKept(ctx context.Context) error {
+// takeSnapshot uses the example manifest to store an etcd snapshot in a real S3 service.
+func (d *Demo) takeSnapshot(ctx context.Context) error {
 	dir, err := os.MkdirTemp("", "ichor-s3-")
 	if err != nil {
-		return fmt.Errorf("cannot make a place for snapshots: %w", err)
+		return fmt.Errorf("cannot create a directory for snapshots: %w", err)
 	}
 	d.buckets = dir
 	if d.store, err = s3.Start(ctx, dir, bucket, d.out); err != nil {
@@ -45,7 +45,7 @@ func (d *Demo) snapshotKept(ctx context.Context) error {
 	if err := d.apply(ctx, text); err != nil {
 		return err
 	}
-	if err := d.operationIs(ctx, "snapshot-now", v1alpha1.OperationSucceeded); err != nil {
+	if err := d.awaitPhase(ctx, "snapshot-now", v1alpha1.OperationSucceeded); err != nil {
 		return err
 	}
 	op, err := d.operation(ctx, "snapshot-now")
@@ -55,23 +55,23 @@ func (d *Demo) snapshotKept(ctx context.Context) error {
 	kept, err := d.store.Objects(bucket)
 	size := int64(len(kept[op.Status.Snapshot.Name+".db"]))
 	if err != nil || size == 0 || size != op.Status.Snapshot.Size {
-		return errors.Join(err, fmt.Errorf("the bucket has %d bytes of it, and the operation says %d", size, op.Status.Snapshot.Size))
+		return errors.Join(err, fmt.Errorf("the stored snapshot has %d bytes, but the operation reports %d", size, op.Status.Snapshot.Size))
 	}
-	d.sayf("        %s: %d KiB of %s, at revision %d\n",
+	d.printf("        %s: %d KiB from %s, at revision %d\n",
 		op.Status.Snapshot.Name, size>>10, op.Status.Snapshot.Machine, op.Status.Snapshot.Revision)
 	return nil
 }
 
-// quorumLost has two of three control planes be gone for good, with their disks.
-func (d *Demo) quorumLost(ctx context.Context) error {
-	if err := d.quorumHeld(ctx); err != nil { // What follows breaks it on purpose.
+// loseQuorum destroys two of the three control planes, including their disks.
+func (d *Demo) loseQuorum(ctx context.Context) error {
+	if err := d.quorumHeld(ctx); err != nil { // The next steps break quorum on purpose.
 		return err
 	}
 	kube, err := d.workload(ctx)
 	if err != nil {
 		return err
 	}
-	c := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: remembered}}
+	c := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: restoreMarker}}
 	if _, err := kube.CoreV1().ConfigMaps(namespace).Create(ctx, c, metav1.CreateOptions{}); err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (d *Demo) quorumLost(ctx context.Context) error {
 			return err
 		}
 	}
-	err = d.await(ctx, "the cluster says that etcd has lost its quorum", func(ctx context.Context) error {
+	err = d.await(ctx, "the cluster reports that etcd has lost quorum", func(ctx context.Context) error {
 		c, err := d.cluster(ctx)
 		if err != nil {
 			return err
@@ -102,8 +102,8 @@ func (d *Demo) quorumLost(ctx context.Context) error {
 	return d.status(ctx)
 }
 
-// restored takes the cluster back to what the last control plane has, as the documentation shows it.
-func (d *Demo) restored(ctx context.Context) error {
+// restoreEtcd uses the example manifest to restore etcd from the surviving control plane.
+func (d *Demo) restoreEtcd(ctx context.Context) error {
 	c, err := d.cluster(ctx)
 	if err != nil {
 		return err
@@ -117,24 +117,24 @@ func (d *Demo) restored(ctx context.Context) error {
 	if err := d.apply(ctx, text); err != nil {
 		return err
 	}
-	if err := d.killedMidway(ctx, "restore"); err != nil {
+	if err := d.restartProviderDuring(ctx, "restore"); err != nil {
 		return err
 	}
-	if err := d.operationIs(ctx, "restore", v1alpha1.OperationSucceeded); err != nil {
+	if err := d.awaitPhase(ctx, "restore", v1alpha1.OperationSucceeded); err != nil {
 		return err
 	}
 	kube, err := d.workload(ctx)
 	if err != nil {
 		return err
 	}
-	if _, err := kube.CoreV1().ConfigMaps(namespace).Get(ctx, remembered, metav1.GetOptions{}); err != nil {
-		return fmt.Errorf("what the cluster knew is gone: %w", err)
+	if _, err := kube.CoreV1().ConfigMaps(namespace).Get(ctx, restoreMarker, metav1.GetOptions{}); err != nil {
+		return fmt.Errorf("the cluster lost its data: %w", err)
 	}
 	return nil
 }
 
-// whole has the two others come back with new disks, and does what they say.
-func (d *Demo) whole(ctx context.Context) error {
+// rejoinLostMachines boots the two lost control planes with empty disks, and follows the next step in their conditions.
+func (d *Demo) rejoinLostMachines(ctx context.Context) error {
 	for _, name := range d.gone {
 		m, err := d.seen(ctx, name)
 		if err != nil {
@@ -143,34 +143,34 @@ func (d *Demo) whole(ctx context.Context) error {
 		if err := d.lab.Fleet.SetPower(ctx, m.Name, true); err != nil {
 			return err
 		}
-		err = d.await(ctx, name+" says that it has lost its disk", func(ctx context.Context) error {
+		err = d.await(ctx, name+" reports that its disk is lost", func(ctx context.Context) error {
 			return d.condition(ctx, name, "Ready", string(reasons.DiskLost))
 		})
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(d.lab.Fleet.KeepDisk(ctx, m.Name), d.comeBack(ctx, name)); err != nil {
+		if err := errors.Join(d.lab.Fleet.KeepDisk(ctx, m.Name), d.confirmRejoin(ctx, name)); err != nil {
 			return err
 		}
 	}
-	if err := d.serve(ctx, 3); err != nil {
+	if err := d.awaitControlPlanes(ctx, 3); err != nil {
 		return err
 	}
 	if _, err := d.kubectl(ctx, "delete", "secret", "snapshot-store"); err != nil {
 		return err
 	}
-	return d.watchAgain(ctx)
+	return d.restartEtcdWatch(ctx)
 }
 
-// watchAgain goes on after what nobody may do but on purpose.
-func (d *Demo) watchAgain(ctx context.Context) error {
+// restartEtcdWatch starts a new etcd watch after an intentional outage.
+func (d *Demo) restartEtcdWatch(ctx context.Context) error {
 	last, err := d.lab.Fleet.LastCall(ctx)
 	return errors.Join(err, d.watchEtcd(ctx, last))
 }
 
-// watchEtcd from outside from now on, and judge the calls after one.
+// watchEtcd starts to monitor etcd independently of the provider. It also checks the calls after the given sequence number.
 func (d *Demo) watchEtcd(ctx context.Context, after uint64) (err error) {
 	cluster := client.ObjectKey{Namespace: namespace, Name: clusterName}
-	d.etcd, err = soak.NewWatch(ctx, d.lab, d.kube, cluster, after, func(format string, args ...any) { d.sayf(format+"\n", args...) })
+	d.etcd, err = soak.NewWatch(ctx, d.lab, d.kube, cluster, after, func(format string, args ...any) { d.printf(format+"\n", args...) })
 	return err
 }

@@ -8,7 +8,7 @@ import (
 )
 
 func (d *Demo) deleteNotAllowed(ctx context.Context) error {
-	return d.refused(
+	return d.expectRefusal(
 		ctx,
 		[]string{string(reasons.NotAllowed), v1alpha1.AnnotationAllowDelete},
 		"delete",
@@ -19,11 +19,11 @@ func (d *Demo) deleteNotAllowed(ctx context.Context) error {
 }
 
 func (d *Demo) deleteBelowCount(ctx context.Context) error {
-	if err := d.allow(ctx, "talosmachine", "cp-2"); err != nil {
+	if err := d.allowDelete(ctx, "talosmachine", "cp-2"); err != nil {
 		return err
 	}
 	words := []string{string(reasons.BelowDeclaredCount), "Approve a replacement first"}
-	return d.refused(ctx, words, "delete", "talosmachine", "cp-2", "--wait=false")
+	return d.expectRefusal(ctx, words, "delete", "talosmachine", "cp-2", "--wait=false")
 }
 
-func (d *Demo) removeWorker(ctx context.Context) error { return d.workerGoes(ctx, "worker-1") }
+func (d *Demo) removeWorker(ctx context.Context) error { return d.removeMachine(ctx, "worker-1") }

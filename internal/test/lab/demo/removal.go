@@ -14,22 +14,22 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// beginRemoval looks at a machine before its delete.
-func (d *Demo) beginRemoval(ctx context.Context, name string) (*probe.Removal, error) {
+// trackRemoval records the state of a machine before it is deleted.
+func (d *Demo) trackRemoval(ctx context.Context, name string) (*probe.Removal, error) {
 	return probe.NewRemoval(ctx, d.kube, d.lab.Fleet, client.ObjectKey{Namespace: namespace, Name: name})
 }
 
-// ends waits until a removal has come to its end, and looks at what it left.
-func (d *Demo) ends(ctx context.Context, r *probe.Removal) error {
+// awaitRemoval waits until a removal completes and checks the result.
+func (d *Demo) awaitRemoval(ctx context.Context, r *probe.Removal) error {
 	err := d.await(ctx, r.Object.Name+" is gone", func(ctx context.Context) error { return r.Gone(ctx, d.kube, d.out) })
 	if err != nil {
 		return err
 	}
-	return d.left(ctx, r)
+	return d.checkRemoved(ctx, r)
 }
 
-// left wants what a removal has to leave at the machine, and no Node.
-func (d *Demo) left(ctx context.Context, r *probe.Removal) error {
+// checkRemoved checks the state of a removed machine, and that its Node is deleted.
+func (d *Demo) checkRemoved(ctx context.Context, r *probe.Removal) error {
 	if err := r.Left(ctx, d.lab.Fleet); err != nil {
 		return err
 	}
@@ -39,13 +39,14 @@ func (d *Demo) left(ctx context.Context, r *probe.Removal) error {
 	}
 	_, err = kube.CoreV1().Nodes().Get(ctx, r.Before.Hostname, metav1.GetOptions{})
 	if err == nil {
-		return fmt.Errorf("the Node %q is still there", r.Before.Hostname)
+		return fmt.Errorf("the Node %q still exists", r.Before.Hostname)
 	}
 	return client.IgnoreNotFound(err)
 }
 
-// serve waits until so many control planes serve. An even number is a change half done, and is said to be.
-func (d *Demo) serve(ctx context.Context, controlPlanes int) error {
+// awaitControlPlanes waits until the given number of control planes are healthy. With an even number, the cluster must report
+// Transitioning.
+func (d *Demo) awaitControlPlanes(ctx context.Context, controlPlanes int) error {
 	transitioning := corev1.ConditionFalse
 	if controlPlanes%2 == 0 {
 		transitioning = corev1.ConditionTrue
@@ -71,8 +72,8 @@ spec:
     install: {disk: /dev/sda}
 `
 
-// declare an approved machine on a blank one.
-func (d *Demo) declare(ctx context.Context, name string, role v1alpha1.MachineRole) error {
+// createMachine creates an approved TalosMachine for an unused machine.
+func (d *Demo) createMachine(ctx context.Context, name string, role v1alpha1.MachineRole) error {
 	free, err := d.blank(ctx)
 	if err != nil {
 		return err
@@ -80,52 +81,52 @@ func (d *Demo) declare(ctx context.Context, name string, role v1alpha1.MachineRo
 	return d.apply(ctx, strings.NewReplacer("NAME", name, "ROLE", string(role), "ADDRESS", free.Address).Replace(manifest))
 }
 
-// declareControlPlane under the next name that is free.
-func (d *Demo) declareControlPlane(ctx context.Context) error {
+// createControlPlane creates a control plane with the next unused name.
+func (d *Demo) createControlPlane(ctx context.Context) error {
 	d.joined++
-	return d.declare(ctx, fmt.Sprintf("cp-%d", firstReplacement+d.joined), v1alpha1.RoleControlPlane)
+	return d.createMachine(ctx, fmt.Sprintf("cp-%d", firstReplacement+d.joined), v1alpha1.RoleControlPlane)
 }
 
-// anotherJoins adds a control plane, and waits until it serves.
-func (d *Demo) anotherJoins(ctx context.Context) error {
+// addControlPlane adds a control plane and waits until it is healthy.
+func (d *Demo) addControlPlane(ctx context.Context) error {
 	names, err := d.controlPlanes(ctx)
 	if err != nil {
 		return err
 	}
-	if err := d.declareControlPlane(ctx); err != nil {
+	if err := d.createControlPlane(ctx); err != nil {
 		return err
 	}
-	return d.serve(ctx, len(names)+1)
+	return d.awaitControlPlanes(ctx, len(names)+1)
 }
 
-// lastWorker is one that the examples do not have, and that some chapters add. It is changed after all other machines.
+// lastWorker is a worker that some chapters add to those in the examples. It is updated after all other machines.
 const lastWorker = "worker-4"
 
-// lastJoins declares the last worker, and waits until it serves and its Node is known.
-func (d *Demo) lastJoins(ctx context.Context) (known *v1alpha1.TalosMachine, err error) {
-	if err := d.declare(ctx, lastWorker, v1alpha1.RoleWorker); err != nil {
+// addLastWorker creates lastWorker and waits until it is Ready and its status has a Node name.
+func (d *Demo) addLastWorker(ctx context.Context) (known *v1alpha1.TalosMachine, err error) {
+	if err := d.createMachine(ctx, lastWorker, v1alpha1.RoleWorker); err != nil {
 		return nil, err
 	}
-	err = d.await(ctx, lastWorker+" is Ready and its Node is known", func(ctx context.Context) (err error) {
+	err = d.await(ctx, lastWorker+" is Ready and has a Node name", func(ctx context.Context) (err error) {
 		if err := d.condition(ctx, lastWorker, "Ready", "Available"); err != nil {
 			return err
 		}
 		if known, err = d.machine(ctx, lastWorker); err == nil && known.Status.AtProvider.NodeName == "" {
-			return errors.New("its Node is not known yet")
+			return errors.New("its status has no Node name yet")
 		}
 		return err
 	})
 	return known, err
 }
 
-// workerGoes removes a worker.
-func (d *Demo) workerGoes(ctx context.Context, name string) error {
-	r, err := d.beginRemoval(ctx, name)
+// removeMachine deletes a TalosMachine and waits until the removal completes.
+func (d *Demo) removeMachine(ctx context.Context, name string) error {
+	r, err := d.trackRemoval(ctx, name)
 	if err != nil {
 		return err
 	}
 	if err := d.remove(ctx, name); err != nil {
 		return err
 	}
-	return d.ends(ctx, r)
+	return d.awaitRemoval(ctx, r)
 }

@@ -18,7 +18,7 @@ import (
 // firstReplacement is the number of the control plane in examples/cluster/replacement.yaml.
 const firstReplacement = 4
 
-// guarded is a pod that may not be disturbed, on the Node of the control plane that is to go.
+// guarded defines a pod that its PodDisruptionBudget protects, on the Node of the control plane to be removed.
 const guarded = `apiVersion: apps/v1
 kind: Deployment
 metadata: {name: ledger, namespace: default}
@@ -39,11 +39,11 @@ spec:
   selector: {matchLabels: {app: ledger}}
 `
 
-// fourthJoins has an operator who works with ichorctl ask whether a control plane may go, be told no, and approve another one first.
-func (d *Demo) fourthJoins(ctx context.Context) error {
+// approveReplacement checks that ichorctl refuses to remove a control plane, and then approves a replacement with ichorctl.
+func (d *Demo) approveReplacement(ctx context.Context) error {
 	text, err := d.ichorctl(ctx, "plan", "remove", "cp-2")
 	if err == nil {
-		return errors.New("one of three declared control planes may go, says ichorctl")
+		return errors.New("ichorctl allows the removal of one of three desired control planes")
 	}
 	if err := probe.Says(text, string(reasons.BelowDeclaredCount), "Approve"); err != nil {
 		return err
@@ -61,33 +61,33 @@ func (d *Demo) fourthJoins(ctx context.Context) error {
 	if _, err := d.ichorctl(ctx, "wait", "machine/cp-4", "--for=ready", "--timeout=5m"); err != nil {
 		return err
 	}
-	return d.serve(ctx, 4)
+	return d.awaitControlPlanes(ctx, 4)
 }
 
-func (d *Demo) budgetBlocks(ctx context.Context) error {
+func (d *Demo) checkBudgetBlocksDrain(ctx context.Context) error {
 	if _, err := d.kubectlDemo(ctx, guarded, "apply", "-f", "-"); err != nil {
 		return err
 	}
-	pod, err := d.guardedPod(ctx)
+	pod, err := d.awaitGuardedPod(ctx)
 	if err != nil {
 		return err
 	}
-	if d.second, err = d.beginRemoval(ctx, "cp-2"); err != nil {
+	if d.second, err = d.trackRemoval(ctx, "cp-2"); err != nil {
 		return err
 	}
-	err = d.await(ctx, "ichorctl says that cp-2 may go", func(ctx context.Context) error {
+	err = d.await(ctx, "ichorctl accepts the removal of cp-2", func(ctx context.Context) error {
 		_, err := d.ichorctl(ctx, "remove", "cp-2", "--confirm=cp-2")
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	err = d.await(ctx, "the removal of cp-2 says that its drain is blocked, and by what", func(ctx context.Context) error {
-		told := d.second.Gone(ctx, d.kube, d.out)
-		if told == nil {
-			return errors.New("it is gone")
+	err = d.await(ctx, "cp-2 reports the pod and PodDisruptionBudget that block its drain", func(ctx context.Context) error {
+		pending := d.second.Gone(ctx, d.kube, d.out)
+		if pending == nil {
+			return errors.New("cp-2 was removed")
 		}
-		return probe.Says(told.Error(), string(reasons.DrainBlocked), pod, "ledger-stays")
+		return probe.Says(pending.Error(), string(reasons.DrainBlocked), pod, "ledger-stays")
 	})
 	if err != nil {
 		return err
@@ -100,19 +100,19 @@ func (d *Demo) budgetBlocks(ctx context.Context) error {
 	return probe.Untouched(ctx, d.lab.Fleet, d.second.Before.Name, d.second.From)
 }
 
-// guardedPod waits until the pod runs and its budget is known to allow nothing.
-func (d *Demo) guardedPod(ctx context.Context) (name string, err error) {
+// awaitGuardedPod waits until the pod is running and its PodDisruptionBudget allows no disruptions.
+func (d *Demo) awaitGuardedPod(ctx context.Context) (name string, err error) {
 	kube, err := d.workload(ctx)
 	if err != nil {
 		return "", err
 	}
-	err = d.await(ctx, "the pod runs and its budget allows no disruption", func(ctx context.Context) error {
+	err = d.await(ctx, "the pod is running and its PodDisruptionBudget allows no disruptions", func(ctx context.Context) error {
 		pods, err := kube.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: "app=ledger"})
 		if err != nil {
 			return err
 		}
 		if len(pods.Items) != 1 || pods.Items[0].Status.Phase != corev1.PodRunning {
-			return fmt.Errorf("there are %d pods, want one that runs", len(pods.Items))
+			return fmt.Errorf("there are %d pods, want one running pod", len(pods.Items))
 		}
 		name = pods.Items[0].Name
 		budget, err := kube.PolicyV1().PodDisruptionBudgets(namespace).Get(ctx, "ledger-stays", metav1.GetOptions{})
@@ -121,7 +121,7 @@ func (d *Demo) guardedPod(ctx context.Context) (name string, err error) {
 		}
 		if budget.Status.CurrentHealthy != 1 || budget.Status.DisruptionsAllowed != 0 {
 			return fmt.Errorf(
-				"the budget counts %d healthy pods and allows %d disruptions",
+				"the PodDisruptionBudget counts %d healthy pods and allows %d disruptions",
 				budget.Status.CurrentHealthy,
 				budget.Status.DisruptionsAllowed,
 			)
@@ -131,15 +131,15 @@ func (d *Demo) guardedPod(ctx context.Context) (name string, err error) {
 	return name, err
 }
 
-func (d *Demo) budgetReleased(ctx context.Context) error {
+func (d *Demo) deleteBudget(ctx context.Context) error {
 	if _, err := d.kubectlDemo(ctx, "", "delete", "poddisruptionbudget", "ledger-stays"); err != nil {
 		return err
 	}
 	if _, err := d.ichorctl(ctx, "wait", "machine/cp-2", "--for=removed", "--timeout=10m"); err != nil {
 		return err
 	}
-	if err := d.ends(ctx, d.second); err != nil {
+	if err := d.awaitRemoval(ctx, d.second); err != nil {
 		return err
 	}
-	return d.serve(ctx, 3)
+	return d.awaitControlPlanes(ctx, 3)
 }

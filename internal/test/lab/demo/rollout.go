@@ -14,13 +14,13 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// goesOutOneByOne gives all machines a harmless change.
-func (d *Demo) goesOutOneByOne(ctx context.Context) error {
-	r, err := d.goesOut(
+// rollOutHarmlessChange applies a harmless change to all machines and checks that they are updated one at a time.
+func (d *Demo) rollOutHarmlessChange(ctx context.Context) error {
+	r, err := d.rollOut(
 		ctx,
 		probe.CallApply,
-		func(ctx context.Context) error { return d.declarePatches(ctx, probe.Harmless()) },
-		func(ctx context.Context) error { return d.rolledOut(ctx, corev1.ConditionTrue, reasons.AllUpdated) },
+		func(ctx context.Context) error { return d.setPatches(ctx, probe.Harmless()) },
+		func(ctx context.Context) error { return d.checkRollout(ctx, corev1.ConditionTrue, reasons.AllUpdated) },
 	)
 	if err != nil {
 		return err
@@ -28,9 +28,9 @@ func (d *Demo) goesOutOneByOne(ctx context.Context) error {
 	return r.OneByOne(ctx, d.out)
 }
 
-// goesOut declares a change, kills the provider once the first machine was sent a call that shows it to have its turn, and waits until the
-// change is done. The Kubernetes API has to answer all the while.
-func (d *Demo) goesOut(ctx context.Context, call string, declare, done func(context.Context) error) (*probe.Rollout, error) {
+// rollOut changes the spec, restarts the provider after the first machine receives the given call, and waits until the rollout is done.
+// The Kubernetes API must stay available throughout.
+func (d *Demo) rollOut(ctx context.Context, call string, declare, done func(context.Context) error) (*probe.Rollout, error) {
 	secret := client.ObjectKey{Namespace: namespace, Name: connectionSecret}
 	r, err := probe.WatchRollout(ctx, d.kube, d.lab.Fleet, secret, call)
 	if err != nil {
@@ -40,21 +40,21 @@ func (d *Demo) goesOut(ctx context.Context, call string, declare, done func(cont
 	if err := declare(ctx); err != nil {
 		return nil, err
 	}
-	if err := d.await(ctx, "the first machine has its turn", func(ctx context.Context) error { return r.Sent(ctx, 1) }); err != nil {
+	if err := d.await(ctx, "the rollout reaches the first machine", func(ctx context.Context) error { return r.Sent(ctx, 1) }); err != nil {
 		return nil, err
 	}
-	d.sayf("      $ kill -9 <provider>   # in the midst of the change\n")
+	d.printf("      $ kill -9 <provider>   # during the rollout\n")
 	if err := errors.Join(d.lab.KillProvider(), d.lab.StartProvider(ctx)); err != nil {
 		return nil, err
 	}
-	if err := d.lab.Await(ctx, "every machine had its turn", 2*patience, done); err != nil {
+	if err := d.lab.Await(ctx, "the rollout is done", 2*awaitTimeout, done); err != nil {
 		return nil, err
 	}
 	return r, r.Answered(d.out)
 }
 
-// breaksOne declares what cuts every machine off that takes it. Two providers look after the cluster, of which one is killed.
-func (d *Demo) breaksOne(ctx context.Context) error {
+// rollOutBreakingChange applies a change that makes a machine unreachable. Two providers run, and one of them is killed.
+func (d *Demo) rollOutBreakingChange(ctx context.Context) error {
 	second, err := d.lab.StartReplica("")
 	if err != nil {
 		return err
@@ -62,13 +62,13 @@ func (d *Demo) breaksOne(ctx context.Context) error {
 	if err := second.Await(ctx); err != nil {
 		return err
 	}
-	r, err := d.goesOut(
+	r, err := d.rollOut(
 		ctx,
 		probe.CallApply,
 		func(ctx context.Context) error {
-			return d.declarePatches(ctx, append(probe.Harmless(), probe.CutOff()...))
+			return d.setPatches(ctx, append(probe.Harmless(), probe.CutOff()...))
 		},
-		func(ctx context.Context) error { return d.rolledOut(ctx, corev1.ConditionFalse, reasons.Reverted) },
+		func(ctx context.Context) error { return d.checkRollout(ctx, corev1.ConditionFalse, reasons.Reverted) },
 	)
 	if err := errors.Join(err, second.Stop()); err != nil {
 		return err
@@ -76,48 +76,48 @@ func (d *Demo) breaksOne(ctx context.Context) error {
 	if err := d.status(ctx); err != nil {
 		return err
 	}
-	if err := d.await(ctx, "every machine serves again", d.allServe); err != nil {
+	if err := d.await(ctx, "every machine is healthy again", d.checkAllHealthy); err != nil {
 		return err
 	}
-	return r.OnlyOne(ctx, d.out) // So it is back without anybody's help.
+	return r.OnlyOne(ctx, d.out) // This shows that the machine recovered without intervention.
 }
 
-func (d *Demo) takenBack(ctx context.Context) error {
-	if err := d.declarePatches(ctx, probe.Harmless()); err != nil {
+func (d *Demo) revertBreakingChange(ctx context.Context) error {
+	if err := d.setPatches(ctx, probe.Harmless()); err != nil {
 		return err
 	}
-	return d.await(ctx, "every machine runs what is declared", func(ctx context.Context) error {
-		return errors.Join(d.rolledOut(ctx, corev1.ConditionTrue, reasons.AllUpdated), d.allServe(ctx))
+	return d.await(ctx, "every machine runs the desired configuration", func(ctx context.Context) error {
+		return errors.Join(d.checkRollout(ctx, corev1.ConditionTrue, reasons.AllUpdated), d.checkAllHealthy(ctx))
 	})
 }
 
-// allServe wants all machines of the examples to.
-func (d *Demo) allServe(ctx context.Context) error {
-	return errors.Join(d.clusterHas(ctx, 3), d.nodes(ctx, declaredMachines))
+// checkAllHealthy checks that all machines from the examples are healthy.
+func (d *Demo) checkAllHealthy(ctx context.Context) error {
+	return errors.Join(d.clusterHas(ctx, 3), d.checkNodes(ctx, declaredMachines))
 }
 
-func (d *Demo) declarePatches(ctx context.Context, patches []v1alpha1.ClusterConfigPatch) error {
+func (d *Demo) setPatches(ctx context.Context, patches []v1alpha1.ClusterConfigPatch) error {
 	text, err := json.Marshal(patches)
 	if err != nil {
-		return fmt.Errorf("cannot write patches: %w", err)
+		return fmt.Errorf("cannot encode patches: %w", err)
 	}
 	_, err = d.kubectl(ctx, "patch", "taloscluster", clusterName, "--type=merge", "-p",
 		fmt.Sprintf(`{"spec":{"forProvider":{"configPatches":%s}}}`, text))
 	return err
 }
 
-// addPatch leaves the patches of earlier chapters as they are: to take one away would be another change.
+// addPatch appends a patch. It keeps the patches of earlier chapters, because removing one would be another change.
 func (d *Demo) addPatch(ctx context.Context, inline string) error {
 	c, err := d.cluster(ctx)
 	if err != nil {
 		return err
 	}
 	patch := v1alpha1.ClusterConfigPatch{ConfigPatch: v1alpha1.ConfigPatch{Inline: inline}}
-	return d.declarePatches(ctx, append(c.Spec.ForProvider.ConfigPatches, patch))
+	return d.setPatches(ctx, append(c.Spec.ForProvider.ConfigPatches, patch))
 }
 
-// rolledOut wants the cluster to say this of the declaration that it has now.
-func (d *Demo) rolledOut(ctx context.Context, want corev1.ConditionStatus, reason string) error {
+// checkRollout checks the rollout status and reason that the cluster reports for its current spec.
+func (d *Demo) checkRollout(ctx context.Context, want corev1.ConditionStatus, reason string) error {
 	c, err := d.cluster(ctx)
 	if err != nil {
 		return err

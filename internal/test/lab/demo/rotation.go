@@ -21,11 +21,11 @@ spec:
   clusterRef: {name: demo}
 `
 
-// A caller asks an API of the cluster with the credentials in a connection Secret.
+// A caller calls an API of the cluster with the credentials from a connection Secret.
 type caller func(ctx context.Context, credentials map[string][]byte) error
 
-// rotatesTalos replaces the authority of the Talos API, while somebody with the published talosconfig asks every machine again and again.
-func (d *Demo) rotatesTalos(ctx context.Context) error {
+// rotateTalosCA rotates the Talos API CA while a client polls every machine with the published talosconfig.
+func (d *Demo) rotateTalosCA(ctx context.Context) error {
 	all, err := d.declared(ctx)
 	if err != nil {
 		return err
@@ -38,22 +38,22 @@ func (d *Demo) rotatesTalos(ctx context.Context) error {
 		_, err := d.kubectl(ctx, "apply", "-f", example("rotate-ca.yaml"))
 		return err
 	}
-	return d.rotates(ctx, "rotate-ca", apply, func(ctx context.Context, credentials map[string][]byte) error {
+	return d.rotateCA(ctx, "rotate-ca", apply, func(ctx context.Context, credentials map[string][]byte) error {
 		return probe.AskTalos(ctx, credentials, addresses...)
 	})
 }
 
-// rotatesKubernetes replaces the authority of the Kubernetes API, while somebody with the published kubeconfig lists the Nodes.
-func (d *Demo) rotatesKubernetes(ctx context.Context) error {
+// rotateKubernetesCA rotates the Kubernetes API CA while a client lists the Nodes with the published kubeconfig.
+func (d *Demo) rotateKubernetesCA(ctx context.Context) error {
 	apply := func(ctx context.Context) error { return d.apply(ctx, rotateKubernetes) }
-	return d.rotates(ctx, "rotate-kubernetes", apply, func(ctx context.Context, credentials map[string][]byte) error {
+	return d.rotateCA(ctx, "rotate-kubernetes", apply, func(ctx context.Context, credentials map[string][]byte) error {
 		return probe.AskKubernetes(ctx, credentials, "")
 	})
 }
 
-// rotates has an operation replace an authority, and kills the provider in its midst. Whoever has the credentials of the connection Secret
-// is answered all the while. Those from before are of no use in the end.
-func (d *Demo) rotates(ctx context.Context, name string, apply func(context.Context) error, ask caller) error {
+// rotateCA runs a CA rotation and restarts the provider during it. The current credentials in the connection Secret must work throughout,
+// and the old credentials must fail afterwards.
+func (d *Demo) rotateCA(ctx context.Context, name string, apply func(context.Context) error, ask caller) error {
 	before, err := d.credentials(ctx)
 	if err != nil {
 		return err
@@ -62,7 +62,7 @@ func (d *Demo) rotates(ctx context.Context, name string, apply func(context.Cont
 		return err
 	}
 	killed, answers := false, &probe.Answers{}
-	err = d.lab.Await(ctx, "the authority was replaced", 3*patience, func(ctx context.Context) error {
+	err = d.lab.Await(ctx, "the CA is rotated", 3*awaitTimeout, func(ctx context.Context) error {
 		credentials, err := d.credentials(ctx)
 		if err == nil {
 			err = ask(ctx, credentials)
@@ -74,28 +74,28 @@ func (d *Demo) rotates(ctx context.Context, name string, apply func(context.Cont
 		}
 		if phase := c.GetAnnotations()[v1alpha1.AnnotationRotation]; strings.HasSuffix(phase, "/Swap") && !killed {
 			killed = true
-			d.sayf("      $ kill -9 <provider>   # in phase %s\n", phase)
+			d.printf("      $ kill -9 <provider>   # in phase %s\n", phase)
 			if err := errors.Join(d.lab.KillProvider(), d.lab.StartProvider(ctx)); err != nil {
 				return err
 			}
 		}
 		op, err := d.operation(ctx, name)
 		if err == nil && op.Status.Phase != v1alpha1.OperationSucceeded {
-			err = fmt.Errorf("it is %s: %s", op.Status.Phase, op.Status.Message)
+			err = fmt.Errorf("the phase is %s: %s", op.Status.Phase, op.Status.Message)
 		}
 		return err
 	})
 	if err := errors.Join(err, answers.Err()); err != nil {
 		return err
 	}
-	d.sayf("        a client asked %d times meanwhile\n", answers.Asked)
+	d.printf("        a client sent %d requests during the rotation\n", answers.Asked)
 	if ask(ctx, before) == nil {
-		return errors.New("credentials from before still work")
+		return errors.New("the old credentials still work")
 	}
 	return nil
 }
 
-// credentials are those in the connection Secret.
+// credentials returns the data of the connection Secret.
 func (d *Demo) credentials(ctx context.Context) (map[string][]byte, error) {
 	s := &corev1.Secret{}
 	err := d.object(ctx, connectionSecret, s)

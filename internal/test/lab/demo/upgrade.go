@@ -22,16 +22,16 @@ const (
 	// nextTalos and nextKubernetes are one minor version newer than those of the examples.
 	nextTalos      = "v1.14.1"
 	nextKubernetes = "v1.36.3"
-	// faultFallsBack makes a machine that boots another version go back to the one before, without a word.
-	faultFallsBack = "upgrade-rolls-back"
-	// apiServers is how the names of the static pods begin that are API servers.
+	// faultRollsBack makes an upgraded machine silently boot its previous Talos version.
+	faultRollsBack = "upgrade-rolls-back"
+	// apiServers is the name prefix of the kube-apiserver static pods.
 	apiServers = "kube-apiserver-"
 )
 
 const (
-	// shopPods serve, of which shopServes have to at any time.
-	shopPods, shopServes = 3, 2
-	shop                 = `apiVersion: apps/v1
+	// shopPods is the replica count of the sample application, and shopMinAvailable is the minimum in its PodDisruptionBudget.
+	shopPods, shopMinAvailable = 3, 2
+	shop                       = `apiVersion: apps/v1
 kind: Deployment
 metadata: {name: shop, namespace: default}
 spec:
@@ -51,9 +51,9 @@ spec:
 `
 )
 
-// opensShop adds a worker and an application, which is watched from then on.
-func (d *Demo) opensShop(ctx context.Context) error {
-	if _, err := d.lastJoins(ctx); err != nil {
+// deployShop adds a worker, deploys the sample application and starts to watch its pods.
+func (d *Demo) deployShop(ctx context.Context) error {
+	if _, err := d.addLastWorker(ctx); err != nil {
 		return err
 	}
 	if _, err := d.kubectlDemo(ctx, shop, "apply", "-f", "-"); err != nil {
@@ -63,10 +63,10 @@ func (d *Demo) opensShop(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = d.await(ctx, "all pods of the shop serve", func(ctx context.Context) error {
+	err = d.await(ctx, "all pods of the sample application are ready", func(ctx context.Context) error {
 		budget, err := kube.PolicyV1().PodDisruptionBudgets(namespace).Get(ctx, "shop", metav1.GetOptions{})
 		if err == nil && budget.Status.CurrentHealthy != shopPods {
-			err = fmt.Errorf("the budget counts %d healthy pods", budget.Status.CurrentHealthy)
+			err = fmt.Errorf("the PodDisruptionBudget counts %d healthy pods", budget.Status.CurrentHealthy)
 		}
 		return err
 	})
@@ -76,25 +76,26 @@ func (d *Demo) opensShop(ctx context.Context) error {
 	return err
 }
 
-// closesShop says how it fared, and gives the worker back. Its machine has the newer Talos as well then, for later chapters.
-func (d *Demo) closesShop(ctx context.Context) error {
+// removeShop checks the availability of the sample application, then deletes it and removes the additional worker. That machine keeps the
+// newer Talos version for later chapters.
+func (d *Demo) removeShop(ctx context.Context) error {
 	d.shop.Stop()
-	d.sayf("        of %d pods never fewer than %d served, in %d looks\n", shopPods, d.shop.fewest, d.shop.looks)
-	if err := d.shop.verdict(shopServes); err != nil {
+	d.printf("        of %d pods, at least %d were ready in each of %d samples\n", shopPods, d.shop.fewest, d.shop.looks)
+	if err := d.shop.verdict(shopMinAvailable); err != nil {
 		return err
 	}
 	if _, err := d.kubectlDemo(ctx, "", "delete", "deployment/shop", "poddisruptionbudget/shop"); err != nil {
 		return err
 	}
-	return d.workerGoes(ctx, lastWorker)
+	return d.removeMachine(ctx, lastWorker)
 }
 
-// upgradesTalos declares the next minor version of Talos, which the last worker does not boot.
-func (d *Demo) upgradesTalos(ctx context.Context) error {
-	if _, err := tools.Ensure(ctx, d.out, tools.Etcd37); err != nil { // It is the etcd of that Talos.
+// upgradeTalos upgrades to the next minor Talos version, which lastWorker fails to boot.
+func (d *Demo) upgradeTalos(ctx context.Context) error {
+	if _, err := tools.Ensure(ctx, d.out, tools.Etcd37); err != nil { // The next Talos version runs this etcd version.
 		return err
 	}
-	if err := d.fallsBack(ctx, true); err != nil {
+	if err := d.setRollbackFault(ctx, true); err != nil {
 		return err
 	}
 	all, err := d.declared(ctx)
@@ -120,9 +121,9 @@ func (d *Demo) upgradesTalos(ctx context.Context) error {
 		return err
 	})
 	// The first machine that reboots has the new version on its disk.
-	_, err = d.goesOut(ctx, probe.CallReboot, func(ctx context.Context) error { return d.declareVersion(ctx, "talos", nextTalos) },
+	_, err = d.rollOut(ctx, probe.CallReboot, func(ctx context.Context) error { return d.setVersion(ctx, "talos", nextTalos) },
 		func(ctx context.Context) error {
-			if err := d.runTalos(ctx, map[string]bool{lastWorker: true}); err != nil {
+			if err := d.checkTalosVersions(ctx, map[string]bool{lastWorker: true}); err != nil {
 				return err
 			}
 			return errors.Join(release(), d.condition(ctx, lastWorker, string(v1alpha1.TypeConfigApplied), reasons.RolledBack))
@@ -132,38 +133,38 @@ func (d *Demo) upgradesTalos(ctx context.Context) error {
 	}
 	w.Stop()
 	for _, r := range w.order {
-		d.sayf("        %s was rebooted: emptied before, lock held, back after %s\n", r.machine, r.took.Round(100*time.Millisecond))
+		d.printf("        %s rebooted: drained first, lock held, ready after %s\n", r.machine, r.took.Round(100*time.Millisecond))
 	}
 	if err := d.status(ctx); err != nil {
 		return err
 	}
-	return errors.Join(w.verdict(len(names)), d.runTalos(ctx, map[string]bool{lastWorker: true}))
+	return errors.Join(w.verdict(len(names)), d.checkTalosVersions(ctx, map[string]bool{lastWorker: true}))
 }
 
-// followsAdvice does what the machine says that was not upgraded.
-func (d *Demo) followsAdvice(ctx context.Context) error {
-	if err := d.fallsBack(ctx, false); err != nil {
+// retryUpgrade sets the retry annotation, as the condition of the rolled-back machine suggests.
+func (d *Demo) retryUpgrade(ctx context.Context) error {
+	if err := d.setRollbackFault(ctx, false); err != nil {
 		return err
 	}
 	if _, err := d.kubectl(ctx, "annotate", "talosmachine", lastWorker, v1alpha1.AnnotationRetry+"=today"); err != nil {
 		return err
 	}
 	return d.await(ctx, "every machine runs Talos "+nextTalos, func(ctx context.Context) error {
-		return errors.Join(d.runTalos(ctx, nil), d.rolledOut(ctx, corev1.ConditionTrue, reasons.AllUpdated))
+		return errors.Join(d.checkTalosVersions(ctx, nil), d.checkRollout(ctx, corev1.ConditionTrue, reasons.AllUpdated))
 	})
 }
 
-// fallsBack switches whether the last worker goes back to the Talos that it ran.
-func (d *Demo) fallsBack(ctx context.Context, on bool) error {
+// setRollbackFault enables or disables faultRollsBack on lastWorker.
+func (d *Demo) setRollbackFault(ctx context.Context, on bool) error {
 	m, err := d.seen(ctx, lastWorker)
 	if err != nil {
 		return err
 	}
-	return d.lab.Fleet.SetFault(ctx, m.Name, faultFallsBack, on)
+	return d.lab.Fleet.SetFault(ctx, m.Name, faultRollsBack, on)
 }
 
-// runTalos wants all machines to run the next Talos, but for those that are old.
-func (d *Demo) runTalos(ctx context.Context, old map[string]bool) error {
+// checkTalosVersions checks that exactly the machines that are not listed in old run the next Talos version.
+func (d *Demo) checkTalosVersions(ctx context.Context, old map[string]bool) error {
 	all, err := d.declared(ctx)
 	for i := range all {
 		name := all[i].GetName()
@@ -176,19 +177,19 @@ func (d *Demo) runTalos(ctx context.Context, old map[string]bool) error {
 	return err
 }
 
-// upgradesKubernetes declares the next minor version of Kubernetes.
-func (d *Demo) upgradesKubernetes(ctx context.Context) error {
+// upgradeKubernetes upgrades to the next minor Kubernetes version.
+func (d *Demo) upgradeKubernetes(ctx context.Context) error {
 	kube, err := d.workload(ctx)
 	if err != nil {
 		return err
 	}
 	var early error
-	_, err = d.goesOut(ctx, probe.CallApply, func(ctx context.Context) error { return d.declareVersion(ctx, "kubernetes", nextKubernetes) },
+	_, err = d.rollOut(ctx, probe.CallApply, func(ctx context.Context) error { return d.setVersion(ctx, "kubernetes", nextKubernetes) },
 		func(ctx context.Context) error {
-			if early = kubeletsFollow(ctx, kube); early != nil {
-				return nil //nolint:nilerr // Told below, without waiting any longer.
+			if early = checkKubeletSkew(ctx, kube); early != nil {
+				return nil //nolint:nilerr // Stop polling; the error is returned below.
 			}
-			return d.rolledOut(ctx, corev1.ConditionTrue, reasons.AllUpdated)
+			return d.checkRollout(ctx, corev1.ConditionTrue, reasons.AllUpdated)
 		})
 	if err := errors.Join(err, early); err != nil {
 		return err
@@ -202,13 +203,13 @@ func (d *Demo) upgradesKubernetes(ctx context.Context) error {
 			return fmt.Errorf("the kubelet of %s runs %s, cordoned: %t", n.Name, runs, n.Spec.Unschedulable)
 		}
 	}
-	return d.await(ctx, "kube-proxy, which no Talos updates by itself, runs the next Kubernetes", func(ctx context.Context) error {
-		return proxiesFollow(ctx, kube, len(nodes.Items))
+	return d.await(ctx, "kube-proxy, which Talos does not update, runs the next Kubernetes version", func(ctx context.Context) error {
+		return checkKubeProxyVersion(ctx, kube, len(nodes.Items))
 	})
 }
 
-// proxiesFollow wants the pods of kube-proxy on so many Nodes to run the next Kubernetes.
-func proxiesFollow(ctx context.Context, kube kubernetes.Interface, nodes int) error {
+// checkKubeProxyVersion checks that kube-proxy runs the next Kubernetes version on the given number of Nodes.
+func checkKubeProxyVersion(ctx context.Context, kube kubernetes.Interface, nodes int) error {
 	proxy, err := kube.AppsV1().DaemonSets(metav1.NamespaceSystem).Get(ctx, "kube-proxy", metav1.GetOptions{})
 	if err != nil {
 		return err
@@ -216,13 +217,15 @@ func proxiesFollow(ctx context.Context, kube kubernetes.Interface, nodes int) er
 	image, s := proxy.Spec.Template.Spec.Containers[0].Image, proxy.Status
 	if !strings.HasSuffix(image, ":"+nextKubernetes) || s.ObservedGeneration != proxy.GetGeneration() ||
 		int(s.UpdatedNumberScheduled) != nodes || int(s.NumberAvailable) != nodes {
-		return fmt.Errorf("of %d pods %d are up to date and %d serve; the image is %s", nodes, s.UpdatedNumberScheduled, s.NumberAvailable, image)
+		return fmt.Errorf("of %d pods, %d are up to date and %d are available; the image is %s",
+			nodes, s.UpdatedNumberScheduled, s.NumberAvailable, image)
 	}
 	return nil
 }
 
-// kubeletsFollow wants no kubelet to run the next Kubernetes before all API servers do. What cannot be looked at now is looked at again.
-func kubeletsFollow(ctx context.Context, kube kubernetes.Interface) error {
+// checkKubeletSkew checks that no kubelet runs the next Kubernetes version before all API servers do. It ignores API errors, because the
+// caller polls.
+func checkKubeletSkew(ctx context.Context, kube kubernetes.Interface) error {
 	nodes, err := kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil //nolint:nilerr // See above.
@@ -237,14 +240,14 @@ func kubeletsFollow(ctx context.Context, kube kubernetes.Interface) error {
 		}
 		for _, n := range nodes.Items {
 			if n.Status.NodeInfo.KubeletVersion == nextKubernetes {
-				return fmt.Errorf("the kubelet of %s runs %s, and %s is %s", n.Name, nextKubernetes, p.Name, p.Spec.Containers[0].Image)
+				return fmt.Errorf("the kubelet of %s runs %s, but %s runs %s", n.Name, nextKubernetes, p.Name, p.Spec.Containers[0].Image)
 			}
 		}
 	}
 	return nil
 }
 
-func (d *Demo) declareVersion(ctx context.Context, of, version string) error {
+func (d *Demo) setVersion(ctx context.Context, of, version string) error {
 	_, err := d.kubectl(ctx, "patch", "taloscluster", clusterName, "--type=merge", "-p",
 		fmt.Sprintf(`{"spec":{"forProvider":{"versions":{%q:%q}}}}`, of, version))
 	return err

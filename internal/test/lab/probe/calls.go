@@ -63,17 +63,17 @@ func InOrder(calls []lab.RPC, controlPlane bool) error {
 	for _, c := range calls {
 		switch {
 		case c.Method == CallLeave && resets > 0:
-			return errors.New("it was told to leave etcd after it was reset")
+			return errors.New("the machine received an etcd leave call after it was reset")
 		case HasLeft(c):
 			left++
 		case c.Method == CallReset && left < want:
-			return errors.New("it was reset before it left etcd")
+			return errors.New("the machine was reset before it left etcd")
 		case c.Method == CallReset:
 			resets++
 		}
 	}
 	if left != want || resets == 0 {
-		return fmt.Errorf("it left etcd %d times, want %d, and was reset %d times, want at least 1", left, want, resets)
+		return fmt.Errorf("the machine left etcd %d times, want %d, and was reset %d times, want at least 1", left, want, resets)
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ func AskTalos(ctx context.Context, credentials map[string][]byte, addresses ...s
 	defer pool.Close()
 	for _, address := range addresses {
 		if _, err := pool.Machine(address, c).System(ctx); err != nil {
-			return fmt.Errorf("%s does not answer: %w", address, err)
+			return fmt.Errorf("%s is unreachable: %w", address, err)
 		}
 	}
 	return nil
@@ -56,7 +56,7 @@ type Answers struct {
 // Note one answer.
 func (a *Answers) Note(err error) {
 	if a.Asked++; err != nil && a.missed != nil && a.silent == nil {
-		a.silent = fmt.Errorf("a client was not answered twice in a row: %w", err)
+		a.silent = fmt.Errorf("two consecutive client requests failed: %w", err)
 	}
 	a.missed = err
 }

@@ -90,7 +90,7 @@ func (r *Removal) Gone(ctx context.Context, kube client.Reader, out io.Writer) e
 		r.told = now
 		Sayf(out, "        %s: %s\n", r.Object.Name, now)
 	}
-	return fmt.Errorf("its removal says: %s", r.told)
+	return fmt.Errorf("the removal reports: %s", r.told)
 }
 
 // Left wants what a removal has to leave: a machine that left etcd before it was reset, and is blank in a new boot.
@@ -101,7 +101,7 @@ func (r *Removal) Left(ctx context.Context, f *lab.Fleet) error {
 	}
 	if after.Stage != StageMaintenance || after.BootID == r.Before.BootID || after.UUID != r.Before.UUID {
 		return fmt.Errorf(
-			"machine %s is in stage %q of boot %s (it was in boot %s): it was not reset",
+			"machine %s is in stage %q with boot ID %s (previously %s): it was not reset",
 			after.Name,
 			after.Stage,
 			after.BootID,

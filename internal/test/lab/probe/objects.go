@@ -23,11 +23,11 @@ import (
 func Client(config *rest.Config) (client.Client, error) {
 	scheme := runtime.NewScheme()
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
-		return nil, fmt.Errorf("cannot make a scheme: %w", err)
+		return nil, fmt.Errorf("cannot create a scheme: %w", err)
 	}
 	kube, err := client.New(config, client.Options{Scheme: scheme})
 	if err != nil {
-		return nil, fmt.Errorf("cannot make a client: %w", err)
+		return nil, fmt.Errorf("cannot create a client: %w", err)
 	}
 	return kube, nil
 }
@@ -36,7 +36,7 @@ func Client(config *rest.Config) (client.Client, error) {
 func Says(text string, words ...string) error {
 	for _, w := range words {
 		if !strings.Contains(text, w) {
-			return fmt.Errorf("it does not say %q, but: %s", w, text)
+			return fmt.Errorf("the message does not contain %q: %s", w, text)
 		}
 	}
 	return nil
@@ -60,7 +60,7 @@ func True(o Conditioned, kind xpv2.ConditionType) error {
 func Voters(c *v1alpha1.TalosCluster, want int) error {
 	is := c.Status.AtProvider.ControlPlanes
 	if is.Approved != want || is.Voters.IntValue() != want || is.HealthyVoters.IntValue() != want {
-		return fmt.Errorf("of %d approved control planes %s are voters and %s of those healthy, want %d of each (Ready: %s)",
+		return fmt.Errorf("of %d approved control planes, %s are voters and %s are healthy voters, want %d of each (Ready: %s)",
 			is.Approved, is.Voters.String(), is.HealthyVoters.String(), want, c.GetCondition(xpv2.TypeReady).Message)
 	}
 	return nil
@@ -103,10 +103,10 @@ func None(ctx context.Context, kube client.Reader, list client.ObjectList, o ...
 		}
 		if is, ok := o.(Conditioned); ok {
 			removal := is.GetCondition(v1alpha1.TypeRemoval)
-			text += fmt.Sprintf(", whose removal says: %s: %s (%s)", removal.Reason, removal.Message, is.GetCondition(xpv2.TypeSynced).Message)
+			text += fmt.Sprintf(", whose removal reports: %s: %s (%s)", removal.Reason, removal.Message, is.GetCondition(xpv2.TypeSynced).Message)
 		}
 		left = append(left, text)
 		return nil
 	})
-	return errors.Join(fmt.Errorf("there still is %s", strings.Join(left, "; ")), err)
+	return errors.Join(fmt.Errorf("objects remain: %s", strings.Join(left, "; ")), err)
 }

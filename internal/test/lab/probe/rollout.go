@@ -126,12 +126,12 @@ func (r *Rollout) Sent(ctx context.Context, want int) error {
 // Answered ends the looks, and wants the Kubernetes API to have answered all the while.
 func (r *Rollout) Answered(out io.Writer) error {
 	r.Stop()
-	Sayf(out, "        the Kubernetes API was asked %d times, and failed at most %d in a row\n", r.api.asked, r.api.inARow)
+	Sayf(out, "        the Kubernetes API received %d requests, with at most %d consecutive failures\n", r.api.asked, r.api.inARow)
 	if r.api.inARow > 1 {
 		return fmt.Errorf("the Kubernetes API failed %d times in a row: %w", r.api.inARow, r.api.why)
 	}
 	if r.api.asked == 0 {
-		return errors.New("the Kubernetes API was never asked")
+		return errors.New("the Kubernetes API was never probed")
 	}
 	return nil
 }
@@ -149,9 +149,9 @@ func (r *Rollout) restarts(sent []lab.RPC, out io.Writer) error {
 		}
 	}
 	if len(seen) == 0 {
-		return errors.New("no API server was seen to restart, so it says nothing that the others served")
+		return errors.New("no API server restart was observed, so the availability check is inconclusive")
 	}
-	Sayf(out, "        API servers were away in the turn of their machine only: %s\n", strings.Join(seen, ", "))
+	Sayf(out, "        each API server was down only while its machine was updated: %s\n", strings.Join(seen, ", "))
 	return nil
 }
 
@@ -172,7 +172,7 @@ func awayInTurn(calls []lab.RPC, call, machine string, away []span) error {
 			had, its = c.Machine, its || c.Machine == machine
 		}
 		if !its {
-			return fmt.Errorf("the API server of %s did not serve at %s, when %s had its turn", machine, a.to.Format(time.StampMilli), had)
+			return fmt.Errorf("the API server of %s was down at %s, while %s was being updated", machine, a.to.Format(time.StampMilli), had)
 		}
 	}
 	return nil
@@ -192,7 +192,7 @@ func (r *Rollout) OneByOne(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	Sayf(out, "        changed one after the other: %s\n", strings.Join(order, ", "))
+	Sayf(out, "        updated in this order: %s\n", strings.Join(order, ", "))
 	return r.restarts(sent, out)
 }
 
@@ -215,7 +215,7 @@ func (r *Rollout) OnlyOne(ctx context.Context, out io.Writer) error {
 	}
 	machine, err := triedOnce(sent)
 	if err == nil {
-		Sayf(out, "        only %s was sent it, once, and nothing since\n", machine)
+		Sayf(out, "        only %s received the change, once, and no later configuration\n", machine)
 	}
 	return err
 }
@@ -235,7 +235,7 @@ func triedOnce(calls []lab.RPC) (string, error) {
 			return machine, nil
 		}
 	}
-	return "", fmt.Errorf("one machine was to try it, and these were sent configurations: %q", sent)
+	return "", fmt.Errorf("want one configuration in try mode on one machine, got %q", sent)
 }
 
 // RolledOut wants a cluster to say this of the declaration that it has now.

@@ -28,7 +28,7 @@ func (t Secrets) ScanLogs(paths ...string) error {
 			return fmt.Errorf("cannot read a log: %w", err)
 		}
 		if secret := t.Find(string(text)); secret != "" {
-			return fmt.Errorf("%s has %s", filepath.Base(path), secret)
+			return fmt.Errorf("%s contains %s", filepath.Base(path), secret)
 		}
 	}
 	return nil
@@ -42,21 +42,21 @@ func (t Secrets) Scan(
 	mayHold func(schema.GroupVersionResource, *unstructured.Unstructured) bool,
 ) (objects, kinds int, err error) {
 	if len(t) < MinSecrets {
-		return 0, 0, fmt.Errorf("only %d secret texts are known, want at least %d", len(t), MinSecrets) // It is not known where they are.
+		return 0, 0, fmt.Errorf("only %d secret values are known, want at least %d", len(t), MinSecrets) // It is not known where they are.
 	}
 	config = rest.CopyConfig(config)
 	config.WarningHandler = rest.NoWarnings{} // Every kind is listed, the deprecated ones as well.
 	disco, err := discovery.NewDiscoveryClientForConfig(config)
 	if err != nil {
-		return 0, 0, fmt.Errorf("cannot make a client: %w", err)
+		return 0, 0, fmt.Errorf("cannot create a client: %w", err)
 	}
 	all, err := dynamic.NewForConfig(config)
 	if err != nil {
-		return 0, 0, fmt.Errorf("cannot make a client: %w", err)
+		return 0, 0, fmt.Errorf("cannot create a client: %w", err)
 	}
 	lists, err := disco.ServerPreferredResources()
 	if err != nil {
-		return 0, 0, fmt.Errorf("cannot list the kinds that there are: %w", err)
+		return 0, 0, fmt.Errorf("cannot discover the API resources: %w", err)
 	}
 	for _, list := range lists {
 		gv, err := schema.ParseGroupVersion(list.GroupVersion)
@@ -93,7 +93,8 @@ func (t Secrets) scanKind(
 			continue
 		}
 		if path, secret := t.FindIn(o.Object); secret != "" {
-			return 0, fmt.Errorf("%s %s/%s has %s at %s", kind.GroupResource(), o.GetNamespace(), o.GetName(), secret, strings.TrimSuffix(path, "."))
+			return 0, fmt.Errorf("%s %s/%s contains %s at %s",
+				kind.GroupResource(), o.GetNamespace(), o.GetName(), secret, strings.TrimSuffix(path, "."))
 		}
 	}
 	return len(list.Items), nil

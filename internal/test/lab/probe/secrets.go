@@ -57,7 +57,7 @@ func (t Secrets) LearnAll(ctx context.Context, kube client.Reader, namespace str
 		err = errors.Join(err, t.LearnFrom(&all.Items[i]))
 	}
 	if err != nil {
-		return fmt.Errorf("the secrets of the cluster are not all known: %w", err)
+		return fmt.Errorf("cannot read all cluster secrets: %w", err)
 	}
 	return nil
 }
@@ -66,7 +66,7 @@ func (t Secrets) LearnAll(ctx context.Context, kube client.Reader, namespace str
 func (t Secrets) Learn(name string, document []byte) error {
 	var root any
 	if err := yaml.Unmarshal(document, &root); err != nil {
-		return fmt.Errorf("cannot read %s as YAML", name) // The error may quote a secret.
+		return fmt.Errorf("cannot parse %s as YAML", name) // The error may quote a secret.
 	}
 	t.walk(name, "", root)
 	return nil

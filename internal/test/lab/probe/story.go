@@ -1,6 +1,5 @@
-// Package probe holds what the stories that are shown on a lab have in common: checks that are told one after another, and
-// looks at machines, Nodes and objects from outside
-// of the product. It must never ask anybody to change anything.
+// Package probe contains the code that lab scenarios share: a runner for sequences of checks, and functions that inspect machines, Nodes
+// and objects independently of the provider. It must never request a change.
 package probe
 
 import (
@@ -26,7 +25,7 @@ func Tell(ctx context.Context, name string, checks []Check, out io.Writer) error
 	for _, c := range checks {
 		from := time.Now()
 		if err := c.Hold(ctx); err != nil {
-			failed = errors.New("a check did not hold")
+			failed = errors.New("a check failed")
 			if ctx.Err() != nil {
 				failed = ctx.Err()
 				break

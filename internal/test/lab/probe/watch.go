@@ -67,13 +67,13 @@ const startPatience = 2 * time.Minute
 func watchAPI(ctx context.Context, config *rest.Config, patience time.Duration) (*apiWatch, error) {
 	kube, err := kubernetes.NewForConfig(config)
 	if err != nil {
-		return nil, fmt.Errorf("cannot make a client: %w", err)
+		return nil, fmt.Errorf("cannot create a client: %w", err)
 	}
 	ask := func(ctx context.Context) error {
 		_, err := kube.Discovery().RESTClient().Get().AbsPath("/readyz").Timeout(patience).DoRaw(ctx)
 		return err
 	}
-	if err := lab.Await(ctx, config.Host+" answers", startPatience, ask); err != nil {
+	if err := lab.Await(ctx, config.Host+" is reachable", startPatience, ask); err != nil {
 		return nil, err
 	}
 	w := &apiWatch{}

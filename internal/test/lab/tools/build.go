@@ -41,7 +41,7 @@ func (b builder) ensure(ctx context.Context, t Tool) (string, error) {
 
 	dir := filepath.Dir(binary)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return "", fmt.Errorf("cannot make a place for %s: %w", t.Name, err)
+		return "", fmt.Errorf("cannot create the directory for %s: %w", t.Name, err)
 	}
 	unlock, err := lockFile(ctx, filepath.Join(dir, "lock"), func() {
 		if !b.ahead {
@@ -110,7 +110,7 @@ func (b builder) key(t Tool, version string, flags []string) (string, error) {
 		for _, name := range []string{"go.mod", "go.sum"} {
 			pins, err := os.ReadFile(filepath.Join(b.root, t.Dir, name))
 			if err != nil {
-				return "", fmt.Errorf("cannot read the pins of %s: %w", t.Name, err)
+				return "", fmt.Errorf("cannot read the pinned dependencies of %s: %w", t.Name, err)
 			}
 			h.Write(pins)
 		}
@@ -128,7 +128,7 @@ func (b builder) build(ctx context.Context, t Tool, version string, flags []stri
 		return fmt.Errorf("cannot build %s: %w", title, err)
 	}
 	if b.ahead {
-		b.sayf(t, "building %s in the background (once, %s), %d more to come\n", title, t.Size, b.more)
+		b.sayf(t, "building %s in the background (once, %s), %d more queued\n", title, t.Size, b.more)
 	} else {
 		b.sayf(t, "building %s (once, %s) ...", title, t.Size)
 	}

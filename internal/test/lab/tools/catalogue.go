@@ -92,7 +92,7 @@ var (
 		Dir:     "hack/tools/setup-envtest",
 		Package: "sigs.k8s.io/controller-runtime/tools/setup-envtest",
 		Module:  "sigs.k8s.io/controller-runtime/tools/setup-envtest",
-		Size:    "some seconds",
+		Size:    "a few seconds",
 	}
 
 	// Talosctl is Talos's own client, as people run it.

@@ -102,7 +102,7 @@ func findRoot(dir string) (string, error) {
 	for at := dir; ; at = filepath.Dir(at) {
 		mod, err := os.ReadFile(filepath.Join(at, "go.mod"))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return "", fmt.Errorf("cannot look for the module root: %w", err)
+			return "", fmt.Errorf("cannot search for the module root: %w", err)
 		}
 		if line, _, _ := bytes.Cut(mod, []byte("\n")); bytes.Equal(bytes.TrimSpace(line), want) {
 			return at, nil
@@ -119,7 +119,7 @@ func cacheDir() (string, error) {
 	}
 	dir, err := os.UserCacheDir()
 	if err != nil {
-		return "", fmt.Errorf("cannot find a place for built tools (set %s): %w", dirVariable, err)
+		return "", fmt.Errorf("cannot find a cache directory for built tools (set %s): %w", dirVariable, err)
 	}
 	return filepath.Join(dir, "provider-ichor", "tools"), nil
 }

@@ -37,16 +37,16 @@ func (b builder) take(ctx context.Context, t Tool, pinned, binary string) bool {
 		}
 		version, err := versionOf(ctx, path, t.Asks)
 		if err == nil && minor(version) != minor(pinned) {
-			err = fmt.Errorf("it is %s, and %s is needed", version, minor(pinned))
+			err = fmt.Errorf("its version is %s, but %s is required", version, minor(pinned))
 		}
 		if err == nil {
 			err = copyProgram(path, binary)
 		}
 		if err != nil {
-			b.sayf(t, "not taking %s: %v\n", path, err)
+			b.sayf(t, "skipping %s: %v\n", path, err)
 			continue
 		}
-		b.sayf(t, "taking %s %s from %s\n", t.Name, version, path)
+		b.sayf(t, "using %s %s from %s\n", t.Name, version, path)
 		return true
 	}
 	return false
@@ -70,11 +70,11 @@ func versionOf(ctx context.Context, path string, asks []string) (string, error) 
 	cmd.WaitDelay = time.Second // What it has started may keep the pipe open.
 	output, err := cmd.Output()
 	if err != nil {
-		return "", fmt.Errorf("cannot ask for its version: %w", err)
+		return "", fmt.Errorf("cannot query its version: %w", err)
 	}
 	found := versionText.FindSubmatch(output)
 	if found == nil {
-		return "", errors.New("it does not tell its version")
+		return "", errors.New("its output contains no version")
 	}
 	return "v" + string(found[1]), nil
 }
@@ -125,7 +125,7 @@ func fromStock(ctx context.Context, b builder) string {
 		}
 		if err != nil && ctx.Err() == nil {
 			words := err.Error() // Long, and begins with what was tried.
-			b.sayf(SetupEnvtest, "setup-envtest has nothing to take:%s\n", words[strings.LastIndex(words, ": ")+1:])
+			b.sayf(SetupEnvtest, "setup-envtest cannot provide binaries:%s\n", words[strings.LastIndex(words, ": ")+1:])
 		}
 	})
 	return envtest.dir
@@ -151,7 +151,7 @@ func answer(ctx context.Context, limit time.Duration, program string, args ...st
 	cmd.WaitDelay = time.Second
 	output, err := cmd.Output()
 	if within.Err() != nil {
-		return "", fmt.Errorf("no answer within %s", limit)
+		return "", fmt.Errorf("timed out after %s", limit)
 	}
 	if failed := (&exec.ExitError{}); errors.As(err, &failed) {
 		lines := strings.Split(strings.TrimSpace(string(failed.Stderr)), "\n")

@@ -12,7 +12,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// A podWatch counts the pods of an application that serve.
+// A podWatch counts the ready pods of an application.
 type podWatch struct {
 	probe.Watch
 
@@ -23,14 +23,14 @@ func watchPods(ctx context.Context, kube kubernetes.Interface, selector string) 
 	w := &podWatch{}
 	w.Watch = probe.Again(ctx, probe.AskEvery, func(ctx context.Context) {
 		pods, err := kube.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: selector})
-		if err == nil { // Whether the API answers is for others to judge.
+		if err == nil { // Other checks cover API availability.
 			w.note(pods.Items)
 		}
 	})
 	return w
 }
 
-// note counts as budgets do: a pod that is being deleted serves no more.
+// record counts the ready pods. Like a PodDisruptionBudget, it excludes terminating pods.
 func (w *podWatch) note(pods []corev1.Pod) {
 	serve := 0
 	for i := range pods {
@@ -44,13 +44,13 @@ func (w *podWatch) note(pods []corev1.Pod) {
 	w.looks++
 }
 
-// verdict is an error if fewer pods served than have to. The watch has to be stopped.
+// verdict returns an error if fewer than want pods were ready in any sample. Stop the watch first.
 func (w *podWatch) verdict(want int) error {
 	if w.looks == 0 {
-		return errors.New("the pods were never looked at")
+		return errors.New("the pods were never sampled")
 	}
 	if w.fewest < want {
-		return fmt.Errorf("only %d pods served at a time, and their budget wants %d", w.fewest, want)
+		return fmt.Errorf("only %d pods were ready at one point, but the PodDisruptionBudget requires %d", w.fewest, want)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// Names of what the examples declare.
+// These are the object names that the examples use.
 const (
 	namespace        = "default"
 	clusterName      = "demo"
@@ -43,7 +43,7 @@ func (d *Demo) declared(ctx context.Context) ([]v1alpha1.TalosMachine, error) {
 	return list.Items, err
 }
 
-// controlPlanes are the names of those control planes that nobody has deleted.
+// controlPlanes returns the names of the approved control planes that are not being deleted.
 func (d *Demo) controlPlanes(ctx context.Context) ([]string, error) {
 	all, err := d.declared(ctx)
 	if err != nil {
@@ -58,7 +58,7 @@ func (d *Demo) controlPlanes(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// condition wants a condition of a machine to have this reason.
+// checkCondition checks that a condition of a machine has the given reason.
 func (d *Demo) condition(ctx context.Context, machine, kind, reason string) error {
 	m, err := d.machine(ctx, machine)
 	if err != nil {
@@ -76,7 +76,7 @@ func (d *Demo) condition(ctx context.Context, machine, kind, reason string) erro
 	return fmt.Errorf("%s has no condition %s yet, want reason %s", machine, kind, reason)
 }
 
-// clusterHas wants so many approved control planes, every one of them a healthy voter, and a cluster that is Ready.
+// checkVoters checks that the cluster is Ready and has the given number of approved control planes, all of them healthy voters.
 func (d *Demo) clusterHas(ctx context.Context, controlPlanes int) error {
 	c, err := d.cluster(ctx)
 	if err != nil {
@@ -96,7 +96,7 @@ func (d *Demo) transitioning(ctx context.Context, want corev1.ConditionStatus) e
 	return nil
 }
 
-// seen is the machine that a TalosMachine declares, as it is seen from outside of the product.
+// simulatedMachine returns the simulator's state for the machine that a TalosMachine refers to.
 func (d *Demo) seen(ctx context.Context, name string) (lab.Machine, error) {
 	m, err := d.machine(ctx, name)
 	if err != nil {
@@ -105,7 +105,7 @@ func (d *Demo) seen(ctx context.Context, name string) (lab.Machine, error) {
 	return d.lab.Fleet.At(ctx, m.Spec.ForProvider.Address)
 }
 
-// blank is a machine in maintenance mode that no TalosMachine declares.
+// findUnusedMachine returns a machine in maintenance mode that no TalosMachine refers to.
 func (d *Demo) blank(ctx context.Context) (lab.Machine, error) {
 	all, err := d.lab.Fleet.Machines(ctx)
 	if err != nil {
@@ -124,10 +124,10 @@ func (d *Demo) blank(ctx context.Context) (lab.Machine, error) {
 			return m, nil
 		}
 	}
-	return lab.Machine{}, fmt.Errorf("none of %d machines is blank and free", len(all))
+	return lab.Machine{}, fmt.Errorf("none of the %d machines is unused and in maintenance mode", len(all))
 }
 
-// workload reaches the cluster that the demo makes, with the kubeconfig of its connection Secret.
+// workload returns a client for the workload cluster, using the kubeconfig from the connection Secret.
 func (d *Demo) workload(ctx context.Context) (kubernetes.Interface, error) {
 	return probe.Workload(ctx, d.kube, client.ObjectKey{Namespace: namespace, Name: connectionSecret})
 }

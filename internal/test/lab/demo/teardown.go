@@ -8,14 +8,14 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// quorumHeld ends the watch: what follows takes the cluster down on purpose.
+// stopEtcdWatch stops the etcd watch and returns its violations. Call it before a step that breaks quorum on purpose.
 func (d *Demo) quorumHeld(context.Context) error {
 	w := d.etcd
 	d.etcd = nil
 	if err := w.Stop(); err != nil {
 		return err
 	}
-	d.sayf("        looked at etcd %d times\n", w.Looks())
+	d.sayf("        sampled etcd %d times\n", w.Looks())
 	if broken := w.Broken(); len(broken) > 0 {
 		return errors.New(strings.Join(broken, "; "))
 	}
@@ -29,7 +29,7 @@ func (d *Demo) teardown(ctx context.Context) error {
 	if _, err := d.kubectl(ctx, "delete", "taloscluster", clusterName, "--wait=false"); err != nil {
 		return err
 	}
-	return d.await(ctx, "every machine is blank and nothing remains", func(ctx context.Context) error {
+	return d.await(ctx, "every machine is in maintenance mode and no objects remain", func(ctx context.Context) error {
 		if err := probe.NothingRemains(ctx, d.kube, namespace); err != nil {
 			return err
 		}

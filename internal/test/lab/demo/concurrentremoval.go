@@ -9,7 +9,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// twoAtOnce deletes two of four control planes in one call. Both deletes are admitted, since either one alone is fine.
+// deleteTwoControlPlanes deletes two of four control planes in one command. The webhook admits both deletes, because each is safe alone.
 func (d *Demo) twoAtOnce(ctx context.Context) error {
 	names, err := d.controlPlanes(ctx)
 	if err != nil {
@@ -28,15 +28,15 @@ func (d *Demo) twoAtOnce(ctx context.Context) error {
 		return err
 	}
 	var goes, stays *probe.Removal
-	err = d.await(ctx, "one of the two is gone", func(ctx context.Context) error {
-		told := [2]error{both[0].Gone(ctx, d.kube, d.out), both[1].Gone(ctx, d.kube, d.out)}
+	err = d.await(ctx, "one of the two control planes is removed", func(ctx context.Context) error {
+		pending := [2]error{both[0].Gone(ctx, d.kube, d.out), both[1].Gone(ctx, d.kube, d.out)}
 		switch {
-		case told[0] == nil:
+		case pending[0] == nil:
 			goes, stays = both[0], both[1]
-		case told[1] == nil:
+		case pending[1] == nil:
 			goes, stays = both[1], both[0]
 		default:
-			return errors.Join(told[:]...)
+			return errors.Join(pending[:]...)
 		}
 		return nil
 	})
@@ -46,12 +46,12 @@ func (d *Demo) twoAtOnce(ctx context.Context) error {
 	if err := d.left(ctx, goes); err != nil {
 		return err
 	}
-	err = d.await(ctx, stays.Object.Name+" says why it stays", func(ctx context.Context) error {
-		told := stays.Gone(ctx, d.kube, d.out)
-		if told == nil {
-			return errors.New("it is gone as well")
+	err = d.await(ctx, stays.Object.Name+" reports why its removal is blocked", func(ctx context.Context) error {
+		pending := stays.Gone(ctx, d.kube, d.out)
+		if pending == nil {
+			return errors.New("both control planes were removed")
 		}
-		return probe.Says(told.Error(), string(reasons.BelowDeclaredCount), "Approve a replacement first")
+		return probe.Says(pending.Error(), string(reasons.BelowDeclaredCount), "Approve a replacement first")
 	})
 	if err != nil {
 		return err
@@ -60,8 +60,8 @@ func (d *Demo) twoAtOnce(ctx context.Context) error {
 	return d.untouched(ctx, stays)
 }
 
-// replacementApproved does what the control plane that stayed says. The chapters that follow count on three control planes, none of them
-// deleted.
+// unblockRemoval approves a replacement, as the blocked control plane suggests. Later chapters require three control planes that are not
+// being deleted.
 func (d *Demo) replacementApproved(ctx context.Context) error {
 	if err := d.declareControlPlane(ctx); err != nil {
 		return err
@@ -72,14 +72,14 @@ func (d *Demo) replacementApproved(ctx context.Context) error {
 	return d.serve(ctx, 3)
 }
 
-// untouched wants a machine whose delete was asked for to be what it was before: nothing was sent to it.
+// checkUntouched checks that the machine of a deleted TalosMachine is unchanged and received no mutating call.
 func (d *Demo) untouched(ctx context.Context, r *probe.Removal) error {
 	now, err := d.lab.Fleet.At(ctx, r.Before.Address)
 	if err != nil {
 		return err
 	}
 	if now.Stage != probe.StageRunning || now.BootID != r.Before.BootID || now.EtcdHealthy != r.Before.EtcdHealthy {
-		return fmt.Errorf("%s is in stage %q of boot %s", r.Object.Name, now.Stage, now.BootID)
+		return fmt.Errorf("%s is in stage %q with boot ID %s", r.Object.Name, now.Stage, now.BootID)
 	}
 	return probe.Untouched(ctx, d.lab.Fleet, r.Before.Name, r.From)
 }

@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// faultSilent makes a machine accept connections and never answer.
+	// faultBlackhole makes a machine accept connections but never respond.
 	faultSilent = "api-blackhole"
-	// silence is how long a machine that does not answer is watched: a few polls.
+	// observationPeriod is how long the demo checks that nothing changes. It covers several poll intervals.
 	silence = 10 * time.Second
 )
 
-// silent cuts a machine off, first while it is wanted and then while it is being deleted.
+// deleteUnreachableMachine makes a machine unreachable, and checks its status before and after the TalosMachine is deleted.
 func (d *Demo) silent(ctx context.Context) error {
 	known, err := d.lastJoins(ctx)
 	if err != nil {
@@ -29,11 +29,11 @@ func (d *Demo) silent(ctx context.Context) error {
 	if d.quiet, err = d.beginRemoval(ctx, lastWorker); err != nil {
 		return err
 	}
-	d.sayf("        %s stops answering\n", lastWorker)
+	d.sayf("        %s becomes unreachable\n", lastWorker)
 	if err := d.lab.Fleet.SetFault(ctx, d.quiet.Before.Name, faultSilent, true); err != nil {
 		return err
 	}
-	err = d.await(ctx, "Observe fails, and says why", func(ctx context.Context) error {
+	err = d.await(ctx, "Observe fails and reports the cause", func(ctx context.Context) error {
 		return d.notObserved(ctx, known)
 	})
 	if err != nil {
@@ -42,8 +42,8 @@ func (d *Demo) silent(ctx context.Context) error {
 	if err := d.remove(ctx, lastWorker); err != nil {
 		return err
 	}
-	err = d.await(ctx, "its removal says that it waits for the machine", func(ctx context.Context) error {
-		_ = d.quiet.Gone(ctx, d.kube, d.out) // Shows what it says.
+	err = d.await(ctx, "the removal reports that the machine is unreachable", func(ctx context.Context) error {
+		_ = d.quiet.Gone(ctx, d.kube, d.out) // Print the progress of the removal.
 		return d.condition(ctx, lastWorker, string(v1alpha1.TypeRemoval), string(reasons.MachineUnreachable))
 	})
 	if err != nil {
@@ -52,7 +52,7 @@ func (d *Demo) silent(ctx context.Context) error {
 	return d.stays(ctx, known)
 }
 
-// notObserved wants a machine's object to say that it cannot be observed, and to still know what it knew.
+// checkUnreachable checks that a TalosMachine reports that its machine is unreachable, and keeps its last observed identity.
 func (d *Demo) notObserved(ctx context.Context, known *v1alpha1.TalosMachine) error {
 	m, err := d.machine(ctx, known.GetName())
 	if err != nil {
@@ -67,12 +67,12 @@ func (d *Demo) notObserved(ctx context.Context, known *v1alpha1.TalosMachine) er
 	return remembers(m, known)
 }
 
-// remembers wants an object to hold everything by which its machine is known, and the finalizer.
+// checkIdentityKept checks that a TalosMachine still has its finalizer and all fields that identify its machine.
 func remembers(m, known *v1alpha1.TalosMachine) error {
 	is, was := m.Status.AtProvider, known.Status.AtProvider
 	if meta.GetExternalName(m) != meta.GetExternalName(known) || is.UUID != was.UUID || is.BootID != was.BootID ||
 		is.NodeName != was.NodeName {
-		return fmt.Errorf("%s has forgotten what it knew: it was UUID %s, boot %s, Node %s, and is UUID %s, boot %s, Node %s",
+		return fmt.Errorf("%s lost its observed identity: it had UUID %s, boot ID %s, Node %s, and has UUID %s, boot ID %s, Node %s",
 			m.GetName(), was.UUID, was.BootID, was.NodeName, is.UUID, is.BootID, is.NodeName)
 	}
 	if !slices.Contains(m.GetFinalizers(), v1alpha1.FinalizerMachine) {
@@ -81,7 +81,8 @@ func remembers(m, known *v1alpha1.TalosMachine) error {
 	return nil
 }
 
-// stays watches the object of a machine that does not answer for a while. The machine itself must not have been touched.
+// checkRemovalWaits checks that the TalosMachine of an unreachable machine remains for observationPeriod, and that the machine receives
+// no mutating call.
 func (d *Demo) stays(ctx context.Context, known *v1alpha1.TalosMachine) error {
 	until := time.NewTimer(silence)
 	defer until.Stop()
@@ -90,7 +91,7 @@ func (d *Demo) stays(ctx context.Context, known *v1alpha1.TalosMachine) error {
 	for {
 		m, err := d.machine(ctx, known.GetName())
 		if err != nil {
-			return fmt.Errorf("%s is gone although nobody could ask its machine: %w", known.GetName(), err)
+			return fmt.Errorf("%s is gone although its machine is unreachable: %w", known.GetName(), err)
 		}
 		if err := remembers(m, known); err != nil {
 			return err
@@ -106,7 +107,7 @@ func (d *Demo) stays(ctx context.Context, known *v1alpha1.TalosMachine) error {
 }
 
 func (d *Demo) answersAgain(ctx context.Context) error {
-	d.sayf("        %s answers again\n", lastWorker)
+	d.sayf("        %s is reachable again\n", lastWorker)
 	if err := d.lab.Fleet.SetFault(ctx, d.quiet.Before.Name, faultSilent, false); err != nil {
 		return err
 	}
