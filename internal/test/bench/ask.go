@@ -45,14 +45,14 @@ type Errand struct {
 func Ask(ctx context.Context, in io.Reader, out io.Writer) (err error) {
 	a := &asker{out: out}
 	if err := json.NewDecoder(in).Decode(&a.Errand); err != nil {
-		return fmt.Errorf("cannot read whom to ask: %w", err)
+		return fmt.Errorf("cannot read the baseline configuration: %w", err)
 	}
 	if a.tls, err = clientTLS(a.Talosconfig); err != nil {
 		return err
 	}
 	mgr, err := a.manager()
 	if err != nil {
-		return fmt.Errorf("cannot make a manager: %w", err)
+		return fmt.Errorf("cannot create a manager: %w", err)
 	}
 	usage := resource.NewProviderConfigUsageTracker(mgr.GetClient(), &v1alpha1.ProviderConfigUsage{})
 	connect := func(ctx context.Context, m *v1alpha1.TalosMachine) (managed.TypedExternalClient[*v1alpha1.TalosMachine], error) {
@@ -108,7 +108,7 @@ func (a *asker) observe(ctx context.Context, m *v1alpha1.TalosMachine) (o manage
 		return o, err
 	}
 	if a.conns.Store(at, conn); !known && a.answered.Add(1) == a.Machines {
-		fmt.Fprintln(a.out, "all have answered")
+		fmt.Fprintln(a.out, "all machines have responded")
 	}
 	return managed.ExternalObservation{ResourceExists: true, ResourceUpToDate: true}, nil
 }

@@ -1,5 +1,5 @@
-// Package bench measures what the provider costs on a real management cluster and simulated machines, and prints tables. It
-// must never judge: figures depend on the machine that they are taken on, and what must hold on every machine is a test.
+// Package bench measures the provider's resource usage and latency with a real management cluster and simulated machines, and prints
+// tables. It must never assert on the figures, because they depend on the host. Limits that apply to every host belong in tests.
 package bench
 
 import (
@@ -73,7 +73,7 @@ type Options struct {
 // Check returns an error that says what is wrong with the options.
 func (o Options) Check() error {
 	if len(o.Sizes) == 0 {
-		return errors.New("at least one size is needed")
+		return errors.New("at least one size is required")
 	}
 	for _, n := range o.Sizes {
 		if n <= controlPlanes {
@@ -81,7 +81,8 @@ func (o Options) Check() error {
 		}
 	}
 	if o.Window <= 0 || o.Settle < 0 {
-		return fmt.Errorf("a window of %s after %s measures nothing: the window must be above 0, what is before it not below", o.Window, o.Settle)
+		return fmt.Errorf("invalid window of %s after %s: the window must be positive, and the settle time must not be negative",
+			o.Window, o.Settle)
 	}
 	return nil
 }
@@ -156,7 +157,7 @@ func newBench(ctx context.Context, l *lab.Lab, o Options) (*bench, error) {
 	}
 	plain, err := rest.UnversionedRESTClientFor(withCodec(cfg))
 	if err != nil {
-		return nil, fmt.Errorf("cannot make a client for metrics: %w", err)
+		return nil, fmt.Errorf("cannot create a metrics client: %w", err)
 	}
 	b := &bench{o: o, lab: l, kube: kube, rest: plain, planes: map[string]string{}}
 	if b.blank, err = l.Fleet.Machines(ctx); err != nil {
@@ -176,13 +177,13 @@ func (b *bench) run(ctx context.Context) error {
 	site := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
 	site.Spec.Credentials.Source = xpv2.CredentialsSourceNone
 	if err := b.kube.Create(ctx, site); err != nil {
-		return fmt.Errorf("cannot declare how clusters are reached: %w", err)
+		return fmt.Errorf("cannot create the ClusterProviderConfig: %w", err)
 	}
 	err := b.found(ctx, cluster{name: clusterName, endpoint: "https://127.20.0.10:6443", controlPlanes: []string{"cp-1", "cp-2", "cp-3"}})
 	if err != nil {
 		return err
 	}
-	b.progressf("%d control planes are coming up", controlPlanes)
+	b.progressf("starting %d control planes", controlPlanes)
 	sizes := slices.Clone(b.o.Sizes)
 	slices.Sort(sizes)
 	for i, n := range slices.Compact(sizes) {
@@ -211,7 +212,7 @@ func (b *bench) measureAtLargest(ctx context.Context) error {
 			continue
 		}
 		if err := part.measure(ctx); err != nil {
-			return fmt.Errorf("cannot measure the part %q: %w", part.name, err)
+			return fmt.Errorf("cannot run benchmark %q: %w", part.name, err)
 		}
 	}
 	return nil
@@ -260,19 +261,19 @@ func (b *bench) measureRest(ctx context.Context, n int, declaring time.Duration)
 	if s.first, s.status, err = b.measureCommand(ctx); err != nil {
 		return err
 	}
-	b.progressf("at rest: %d MiB and %.1f s of CPU a minute; machines change behind the provider's back, and one is deleted meanwhile",
+	b.progressf("idle: %d MiB and %.1f s of CPU per minute; changing machine states and deleting one machine",
 		s.resident>>20, s.perMinute(s.cpu))
 	if s.seen, s.act, err = b.measureUnderLoad(ctx); err != nil {
 		return err
 	}
-	b.progressf("half of the changes were seen in %s; the provider is killed, and the yardstick takes its place", s.seen.p50)
+	b.progressf("median time to detect a change: %s; replacing the provider with the baseline", s.seen.p50)
 	if err := b.lab.KillProvider(); err != nil {
 		return err
 	}
 	if s.yardstick, err = b.measureYardstick(ctx); err != nil {
 		return err
 	}
-	b.progressf("the provider starts again")
+	b.progressf("restarting the provider")
 	if s.restart, err = b.measureRestart(ctx); err != nil {
 		return err
 	}
@@ -283,7 +284,7 @@ func (b *bench) measureRest(ctx context.Context, n int, declaring time.Duration)
 func (b *bench) progressf(format string, args ...any) { fmt.Fprintf(b.o.Out, format+"\n", args...) }
 
 func (b *bench) heading() string {
-	return fmt.Sprintf("%s/%s, %d cores, %s; poll %s; one cluster with %d control planes on real etcd, workers simulated without etcd; "+
-		"waits of machines divided by %d",
+	return fmt.Sprintf("%s/%s, %d cores, %s; poll interval %s; one cluster with %d control planes on real etcd and simulated "+
+		"workers; machine speed-up factor %d",
 		runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), runtime.Version(), Poll, controlPlanes, b.o.Scale)
 }

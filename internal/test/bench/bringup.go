@@ -37,9 +37,9 @@ func (b *bench) measureBringUp(ctx context.Context) error {
 		return b.kube.Create(ctx, unapproved(clusterName, w.name, w.address, v1alpha1.RoleWorker))
 	})
 	if err != nil {
-		return fmt.Errorf("cannot declare the machines: %w", err)
+		return fmt.Errorf("cannot create the TalosMachines: %w", err)
 	}
-	b.progressf("%d blank workers are approved at once", approvedAtOnce)
+	b.progressf("approving %d unconfigured workers at once", approvedAtOnce)
 	before, _, err := b.mark(ctx)
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func (b *bench) measureBringUp(ctx context.Context) error {
 		return err
 	}
 	b.bringUp = &bringUp{approving: approving, took: after.at.Sub(before.at), cpu: after.cpu - before.cpu, resident: resident}
-	b.progressf("they are ready after %s", short(b.bringUp.took))
+	b.progressf("the workers are ready after %s", short(b.bringUp.took))
 	return nil
 }
 
@@ -75,6 +75,7 @@ func each(ctx context.Context, workers []worker, do func(context.Context, worker
 }
 
 func (u *bringUp) print(out io.Writer) {
-	fmt.Fprintf(out, "\n%d blank workers were approved within %s. All were ready after %s, for %.0f s of CPU and with %d MiB resident\n",
+	fmt.Fprintf(out, "\n%d unconfigured workers were approved within %s. All were ready after %s, using %.0f s of CPU and %d MiB of "+
+		"resident memory\n",
 		approvedAtOnce, short(u.approving), short(u.took), u.cpu, u.resident>>20)
 }

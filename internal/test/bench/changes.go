@@ -30,7 +30,7 @@ type seen struct {
 }
 
 func (s seen) String() string {
-	return fmt.Sprintf("half of the changes were seen in %s, and 99%% in %s (%d of %d not at all)",
+	return fmt.Sprintf("changes were detected in %s (p50) and %s (p99); %d of %d were missed",
 		short(s.p50), short(s.p99), s.missed, s.changes)
 }
 
@@ -56,7 +56,7 @@ func (b *bench) measureChanges(ctx context.Context, workers []worker) (seen, err
 		_ = b.until(ctx, longestUnseen, func(all map[string]look) error {
 			for name := range changed {
 				if all[name].ready == unsynced {
-					return fmt.Errorf("the change of %q is not seen", name)
+					return fmt.Errorf("the change of %q is not detected", name)
 				}
 			}
 			return nil
@@ -98,7 +98,7 @@ func (b *bench) measureUnderLoad(ctx context.Context) (s seen, act time.Duration
 		return s, 0, err
 	}
 	if len(r.steps) == 0 {
-		return s, 0, errors.New("the removal of a worker has told of no step")
+		return s, 0, errors.New("the worker removal reported no step")
 	}
 	return s, r.steps[0].took, nil
 }

@@ -28,7 +28,7 @@ func (b *bench) measureCommand(ctx context.Context) (first, status time.Duration
 		_ = b.ichorctl(ctx, "--server="+s.URL).Run() // It is told that it may see nothing.
 		at := asked.Load()
 		if at == 0 {
-			return 0, fmt.Errorf("ichorctl has asked for nothing")
+			return 0, fmt.Errorf("ichorctl sent no request")
 		}
 		return time.Unix(0, at).Sub(began), nil
 	})

@@ -57,7 +57,7 @@ func open(ctx context.Context, config *rest.Config, scheme *runtime.Scheme) (*ey
 	}
 	go func() { _ = c.Start(ctx) }() // It ends with ctx.
 	if !c.WaitForCacheSync(ctx) {
-		return nil, errors.New("cannot watch machines: they were never listed")
+		return nil, errors.New("cannot watch machines: the cache did not sync")
 	}
 	return e, nil
 }

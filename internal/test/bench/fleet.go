@@ -65,7 +65,7 @@ func (b *bench) found(ctx context.Context, is cluster) error {
 	p.ConfigPatches = []v1alpha1.ClusterConfigPatch{{ConfigPatch: v1alpha1.ConfigPatch{Inline: "cluster: {proxy: {disabled: true}}"}}}
 	c.Spec.WriteConnectionSecretToReference = &xpv2.LocalSecretReference{Name: is.name + "-connection"}
 	if err := b.kube.Create(ctx, c); err != nil {
-		return fmt.Errorf("cannot declare cluster %q: %w", is.name, err)
+		return fmt.Errorf("cannot create TalosCluster %q: %w", is.name, err)
 	}
 	for _, name := range is.controlPlanes {
 		if err := b.declareControlPlane(ctx, is.name, name); err != nil {
@@ -133,7 +133,7 @@ func (b *bench) declareControlPlane(ctx context.Context, cluster, name string) e
 // declareBlank declares a machine at the next address where a blank one is.
 func (b *bench) declareBlank(ctx context.Context, cluster, name string, role v1alpha1.MachineRole) (worker, error) {
 	if len(b.blank) == 0 {
-		return worker{}, fmt.Errorf("there is no blank machine left for %q", name)
+		return worker{}, fmt.Errorf("no unused machine is left for %q", name)
 	}
 	m := b.blank[0]
 	b.blank = b.blank[1:]
@@ -145,7 +145,7 @@ func (b *bench) declare(ctx context.Context, cluster, name, address string, role
 	m := unapproved(cluster, name, address, role)
 	m.Spec.ForProvider.Approved = true
 	if err := b.kube.Create(ctx, m); err != nil {
-		return fmt.Errorf("cannot declare machine %q: %w", name, err)
+		return fmt.Errorf("cannot create TalosMachine %q: %w", name, err)
 	}
 	return nil
 }
@@ -174,7 +174,7 @@ func (b *bench) allReady(ctx context.Context, n int) error {
 			}
 		}
 		if ready != n || len(all) != n {
-			return fmt.Errorf("%d of %d machines are ready; one of the others: %s", ready, n, last)
+			return fmt.Errorf("%d of %d machines are ready; for example, %s", ready, n, last)
 		}
 		return nil
 	})
@@ -208,7 +208,7 @@ func (b *bench) poll(ctx context.Context, every, limit time.Duration, ask func(c
 		return last == nil, b.lab.Err()
 	})
 	if wait.Interrupted(err) {
-		return fmt.Errorf("waited %s in vain: %w", limit, last)
+		return fmt.Errorf("timed out after %s: %w", limit, last)
 	}
 	return err
 }

@@ -37,7 +37,7 @@ func (b *bench) measureRemovals(ctx context.Context) error {
 		return err
 	}
 	b.removals = append(b.removals, r)
-	b.progressf("a fourth control plane is coming up, to take the place of cp-2")
+	b.progressf("adding a fourth control plane to replace cp-2")
 	if err := b.declareControlPlane(ctx, clusterName, "cp-4"); err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (b *bench) remove(ctx context.Context, name, what string) (removal, error) 
 	defer cancel()
 	watcher, err := client.NewWithWatch(b.lab.Config(), client.Options{Scheme: b.kube.Scheme()})
 	if err != nil {
-		return removal{}, fmt.Errorf("cannot make a client: %w", err)
+		return removal{}, fmt.Errorf("cannot create a client: %w", err)
 	}
 	w, err := watcher.Watch(ctx, &v1alpha1.TalosMachineList{}, client.InNamespace(namespace), client.MatchingFields{"metadata.name": name})
 	if err != nil {
@@ -72,7 +72,7 @@ func (b *bench) remove(ctx context.Context, name, what string) (removal, error) 
 		return removal{}, fmt.Errorf("cannot delete machine %q: %w: %s", name, err, text)
 	}
 	r := removal{what: what}
-	since, current := began, "(begins)"
+	since, current := began, "(start)"
 	for e := range w.ResultChan() {
 		m, ok := e.Object.(*v1alpha1.TalosMachine)
 		if !ok {

@@ -24,7 +24,8 @@ func (b *bench) report() error {
 		}
 	}
 	for _, r := range b.removals {
-		fmt.Fprintf(b.o.Out, "\nRemoval of a %s: %s from the delete to the end of the finalizer\n", r.what, r.total.Round(100*time.Millisecond))
+		fmt.Fprintf(b.o.Out, "\nRemoval of a %s: %s from the delete until the finalizer is removed\n",
+			r.what, r.total.Round(100*time.Millisecond))
 		for _, s := range r.steps {
 			fmt.Fprintf(w, "%s\t%s\t  %s\n", s.took.Round(100*time.Millisecond), s.name, bar(s.took, r.total))
 		}
@@ -56,8 +57,9 @@ func (b *bench) report() error {
 
 // printRest prints what the provider costs while nothing happens, and what each machine more does. The yardstick stands beside it.
 func (b *bench) printRest(w io.Writer) {
-	fmt.Fprintln(w, "\nAt rest, a minute; beside it a provider that only asks each machine for its version once a minute:")
-	fmt.Fprintln(w, "machines\tRSS MiB\tCPU s\tcalls\tKiB\tconnections\tobject reads\twrites\tchanges\tevents\t\tasks: RSS MiB\tCPU s\t")
+	fmt.Fprintln(w, "\nIdle, per minute; the baseline is a provider that only queries the version of each machine once a minute:")
+	fmt.Fprintln(w, "machines\tRSS MiB\tCPU s\tcalls\tKiB\tconnections\tobject reads\twrites\tchanges\tevents\t\tbaseline RSS "+
+		"MiB\tCPU s\t")
 	for _, s := range b.samples {
 		fmt.Fprintf(w, "%d\t%d\t%.2f\t%.0f\t%.0f\t%d\t%.0f\t%.0f\t%.1f\t%.1f\t\t%d\t%.2f\t\n", s.machines, s.resident>>20, s.perMinute(s.cpu),
 			s.perMinute(s.calls()), s.perMinute(float64(s.bytes)/1024), s.connections, s.perMinute(s.reads), s.perMinute(s.writes),
@@ -79,8 +81,9 @@ func (b *bench) printRest(w io.Writer) {
 }
 
 func (b *bench) printCalls(w io.Writer) {
-	fmt.Fprintln(w, "\nCalls to machines (a pass is one Observe; an overview is read once for a whole cluster):")
-	fmt.Fprintln(w, "machines\tper worker and pass\tper control plane and pass\toverviews a minute\tconnections a machine\tthat change one\t")
+	fmt.Fprintln(w, "\nTalos API calls (the cluster state is read once per cluster, not per machine):")
+	fmt.Fprintln(w, "machines\tper worker reconcile\tper control plane reconcile\tcluster reads per minute\tconnections per "+
+		"machine\tmutating\t")
 	for _, s := range b.samples {
 		fmt.Fprintf(w, "%d\t%s\t%s\t%.1f\t%d\t%d\t\n", s.machines, ratio(s.rpcs.workers, s.rpcs.workerPasses),
 			ratio(s.rpcs.controlPlanes, s.rpcs.controlPlanePasses), s.perMinute(float64(s.rpcs.overviews)/controlPlanes), s.rpcs.connections,
@@ -90,8 +93,8 @@ func (b *bench) printCalls(w io.Writer) {
 
 // printChange prints how soon the provider notices what happens.
 func (b *bench) printChange(w io.Writer) {
-	fmt.Fprintln(w, "\nWhen something happens:")
-	fmt.Fprintln(w, "machines\tdeclared, each\tchange seen: p50\tp99\tnot seen\tdelete until first act\trestart until all were asked\t")
+	fmt.Fprintln(w, "\nLatency:")
+	fmt.Fprintln(w, "machines\tcreate one object\tdetect change p50\tp99\tmissed\tdelete to first step\trestart to all observed\t")
 	for _, s := range b.samples {
 		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%d of %d\t%s\t%s\t\n", s.machines, short(s.declaring), short(s.seen.p50), short(s.seen.p99),
 			s.seen.missed, s.seen.changes, short(s.act), short(s.restart))
@@ -100,7 +103,7 @@ func (b *bench) printChange(w io.Writer) {
 
 func (b *bench) printCommand(w io.Writer) {
 	fmt.Fprintln(w, "\nichorctl:")
-	fmt.Fprintln(w, "machines\tuntil its first request\tuntil status is shown\t")
+	fmt.Fprintln(w, "machines\tto first request\tto status output\t")
 	for _, s := range b.samples {
 		fmt.Fprintf(w, "%d\t%s\t%s\t\n", s.machines, short(s.first), short(s.status))
 	}

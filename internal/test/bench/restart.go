@@ -35,7 +35,7 @@ func (b *bench) untilAsked(ctx context.Context, began time.Time, after uint64, w
 			return 0, err
 		}
 		if time.Since(began) > patience+time.Duration(len(workers))*perMachine {
-			return 0, fmt.Errorf("of %d workers, the provider has not asked %d after %s", len(workers), len(left),
+			return 0, fmt.Errorf("of %d workers, the provider has not queried %d after %s", len(workers), len(left),
 				time.Since(began).Round(time.Second))
 		}
 		if err := lab.Pause(ctx, countEvery); err != nil {

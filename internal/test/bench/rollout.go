@@ -62,10 +62,10 @@ func (b *bench) measureRollout(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.progressf("a change of the declaration goes to %d workers, %s at a time", r.workers, r.together)
+	b.progressf("rolling out a configuration change to %d workers, %s at a time", r.workers, r.together)
 	err = b.await(ctx, b.o.Rollout, func(ctx context.Context) error { return b.follow(ctx, r, &before.seq, generation) })
 	if err != nil {
-		b.progressf("the rollout is not over: %v", err)
+		b.progressf("the rollout is incomplete: %v", err)
 	}
 	after, _, err := b.mark(ctx)
 	if err != nil {
@@ -87,7 +87,7 @@ func (b *bench) edit(ctx context.Context, change func(*v1alpha1.TalosClusterPara
 	was := c.DeepCopy()
 	change(&c.Spec.ForProvider)
 	if err := b.kube.Patch(ctx, c, client.MergeFrom(was)); err != nil {
-		return 0, fmt.Errorf("cannot change the declaration: %w", err)
+		return 0, fmt.Errorf("cannot patch the TalosCluster: %w", err)
 	}
 	return c.GetGeneration(), nil
 }
@@ -118,10 +118,10 @@ func (b *bench) follow(ctx context.Context, r *rollout, seq *uint64, generation 
 		}
 	}
 	if 10*r.changed/r.workers > 10*before/r.workers {
-		b.progressf("%d workers have it", r.changed)
+		b.progressf("%d workers are updated", r.changed)
 	}
 	if r.changed < r.workers {
-		return fmt.Errorf("%d of %d workers have it", r.changed, r.workers)
+		return fmt.Errorf("%d of %d workers are updated", r.changed, r.workers)
 	}
 	return nil
 }
@@ -146,20 +146,20 @@ func verbs(f *dto.MetricFamily) map[string]float64 {
 }
 
 func (r *rollout) print(out, table io.Writer) {
-	fmt.Fprintf(out, "\nA changed declaration reached %d of %d workers, %s at a time, in %s, with at most %d MiB resident:\n",
+	fmt.Fprintf(out, "\nA configuration change reached %d of %d workers, %s at a time, in %s, with at most %d MiB resident:\n",
 		r.changed, r.workers, r.together, r.took.Round(time.Second), r.resident>>20)
-	fmt.Fprintln(table, "in all\tfor each worker and turn\t")
+	fmt.Fprintln(table, "total\tper updated worker\t")
 	line := func(n float64, what string) {
 		fmt.Fprintf(table, "%.0f\t%.2f\t  %s\n", n, n/float64(max(r.changed, 1)), what)
 	}
-	line(float64(r.overviews)/controlPlanes, "looks at the cluster: its control planes were asked")
-	line(r.verbs["LIST"], "looks at the objects: LIST of all TalosMachines, uncached")
+	line(float64(r.overviews)/controlPlanes, "cluster state reads from the control planes")
+	line(r.verbs["LIST"], "uncached LIST requests for all TalosMachines")
 	for _, verb := range slices.Sorted(maps.Keys(r.verbs)) {
 		if verb != "LIST" && r.verbs[verb] > 0 {
 			line(r.verbs[verb], verb+" to the management API")
 		}
 	}
-	line(float64(r.calls), "calls to machines")
-	line(float64(r.mutating), "of them such as change one")
+	line(float64(r.calls), "Talos API calls")
+	line(float64(r.mutating), "mutating Talos API calls")
 	line(r.cpu, "seconds of CPU")
 }

@@ -105,7 +105,7 @@ func (b *bench) measure(ctx context.Context, n int) (sample, error) {
 func (b *bench) countChanges(ctx context.Context) (int, error) {
 	watcher, err := client.NewWithWatch(b.lab.Config(), client.Options{Scheme: b.kube.Scheme()})
 	if err != nil {
-		return 0, fmt.Errorf("cannot make a client: %w", err)
+		return 0, fmt.Errorf("cannot create a client: %w", err)
 	}
 	changes := 0
 	var watches []watch.Interface
@@ -132,12 +132,12 @@ func (b *bench) countChanges(ctx context.Context) (int, error) {
 		select {
 		case e, open := <-watches[0].ResultChan():
 			if !open {
-				return 0, errors.New("the watch of machines was broken off")
+				return 0, errors.New("the TalosMachine watch closed unexpectedly")
 			}
 			changes += one(e.Type == watch.Modified)
 		case e, open := <-watches[1].ResultChan():
 			if !open {
-				return 0, errors.New("the watch of clusters was broken off")
+				return 0, errors.New("the TalosCluster watch closed unexpectedly")
 			}
 			changes += one(e.Type == watch.Modified)
 		case <-end.C:
@@ -152,11 +152,11 @@ func (b *bench) countChanges(ctx context.Context) (int, error) {
 func (b *bench) process() (procfs.ProcStat, error) {
 	p, err := procfs.NewProc(b.lab.ProviderPID())
 	if err != nil {
-		return procfs.ProcStat{}, fmt.Errorf("cannot look at the process of the provider: %w", err)
+		return procfs.ProcStat{}, fmt.Errorf("cannot read the process statistics of the provider: %w", err)
 	}
 	st, err := p.Stat()
 	if err != nil {
-		return procfs.ProcStat{}, fmt.Errorf("cannot look at the process of the provider: %w", err)
+		return procfs.ProcStat{}, fmt.Errorf("cannot read the process statistics of the provider: %w", err)
 	}
 	return st, nil
 }

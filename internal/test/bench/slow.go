@@ -26,12 +26,12 @@ type slow struct {
 
 func (b *bench) measureSlow(ctx context.Context) (err error) {
 	if b.o.Link == nil {
-		return errors.New("the provider reaches the management API by no link of the bench")
+		return errors.New("the provider does not use the benchmark's proxy for the management API")
 	}
 	b.o.Link.slow.Store(true)
 	defer b.o.Link.slow.Store(false)
 	s := &slow{machines: controlPlanes + len(b.workers)}
-	b.progressf("each request of the provider takes %s longer; machines change, and one is deleted meanwhile", slowBy)
+	b.progressf("delaying each provider request by %s; changing machine states and deleting one machine", slowBy)
 	if s.seen, s.act, err = b.measureUnderLoad(ctx); err == nil {
 		b.slow = s
 	}
@@ -39,7 +39,7 @@ func (b *bench) measureSlow(ctx context.Context) (err error) {
 }
 
 func (s *slow) print(out io.Writer) {
-	fmt.Fprintf(out, "\nWith %d machines and a management API that answers %s late:\n%s; a delete had its first effect after %s\n",
+	fmt.Fprintf(out, "\nWith %d machines and %s of added management API latency:\n%s; a delete reached its first step after %s\n",
 		s.machines, slowBy, s.seen, short(s.act))
 }
 
@@ -55,7 +55,7 @@ func (l *Link) Open(ctx context.Context, to *rest.Config) (*rest.Config, error) 
 	}
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(server.Hostname(), "0"))
 	if err != nil {
-		return nil, fmt.Errorf("cannot listen beside the management API: %w", err)
+		return nil, fmt.Errorf("cannot start the proxy for the management API: %w", err)
 	}
 	context.AfterFunc(ctx, func() { _ = listener.Close() })
 	go func() {

@@ -34,7 +34,7 @@ func (b *bench) measureThrottled(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, b.kube.Delete(ctx, flow), b.kube.Delete(ctx, level)) }()
 	t := &throttled{machines: controlPlanes + len(b.workers)}
-	b.progressf("the management API lets few requests of the provider in; machines change, and one is deleted meanwhile")
+	b.progressf("throttling the provider's requests to the management API; changing machine states and deleting one machine")
 	if t.seen, t.act, err = b.measureUnderLoad(ctx); err != nil {
 		return err
 	}
@@ -80,6 +80,6 @@ func throttle() (*flowcontrolv1.PriorityLevelConfiguration, *flowcontrolv1.FlowS
 }
 
 func (t *throttled) print(out io.Writer) {
-	fmt.Fprintf(out, "\nWith %d machines and a management API that lets a few requests of the provider in at a time, and refused %.0f:\n"+
-		"%s; a delete had its first effect after %s\n", t.machines, t.refused, t.seen, short(t.act))
+	fmt.Fprintf(out, "\nWith %d machines and a throttled management API, which rejected %.0f requests:\n%s; a delete reached its "+
+		"first step after %s\n", t.machines, t.refused, t.seen, short(t.act))
 }

@@ -43,7 +43,7 @@ func (b *bench) measureUpgrade(ctx context.Context) error {
 		return err
 	}
 	b.upgrade = &upgrade{machines: len(b.workers) + controlPlanes}
-	b.progressf("Talos %s goes to %d machines, %s of the workers at a time", nextTalos, b.upgrade.machines, together)
+	b.progressf("rolling out Talos %s to %d machines, %s of the workers at a time", nextTalos, b.upgrade.machines, together)
 	began := time.Now()
 	last := began
 	err = wait.PollUntilContextTimeout(ctx, upgradeLook, b.o.Rollout, true, func(ctx context.Context) (bool, error) {
@@ -93,7 +93,7 @@ func (b *bench) upgrading(ctx context.Context, seq *uint64) (busy bool, left int
 
 func (b *bench) printUpgrade() {
 	u := b.upgrade
-	fmt.Fprintf(b.o.Out, "\nAnother Talos reached %d machines, %s of the workers at a time, in %s:\n"+
-		"machines fetched, installed or booted it, or got ready, for %s; the provider took %s besides\n",
+	fmt.Fprintf(b.o.Out, "\nA Talos upgrade reached %d machines, %s of the workers at a time, in %s:\nmachines spent %s on pulling, "+
+		"installing, booting and becoming ready; the provider added %s\n",
 		u.machines, together, u.took.Round(time.Second), u.own.Round(time.Second), (u.took - u.own).Round(time.Second))
 }

@@ -58,11 +58,11 @@ func (b *bench) measureYardstick(ctx context.Context) (y yardstick, err error) {
 	defer back()
 	p, err := procfs.NewProc(in)
 	if err != nil {
-		return y, fmt.Errorf("cannot look at the yardstick: %w", err)
+		return y, fmt.Errorf("cannot read the process statistics of the baseline: %w", err)
 	}
 	before, err := p.Stat()
 	if err != nil {
-		return y, fmt.Errorf("cannot look at the yardstick: %w", err)
+		return y, fmt.Errorf("cannot read the process statistics of the baseline: %w", err)
 	}
 	window := max(b.o.Window.Truncate(Poll), Poll) // It asks all machines at about the same time, so only whole polls count.
 	if err := lab.Pause(ctx, window); err != nil {
@@ -70,7 +70,7 @@ func (b *bench) measureYardstick(ctx context.Context) (y yardstick, err error) {
 	}
 	after, err := p.Stat()
 	if err != nil {
-		return y, fmt.Errorf("cannot look at the yardstick: %w", err)
+		return y, fmt.Errorf("cannot read the process statistics of the baseline: %w", err)
 	}
 	return yardstick{resident: after.ResidentMemory(), cpu: (after.CPUTime() - before.CPUTime()) / window.Minutes()}, nil
 }
@@ -81,14 +81,14 @@ func (b *bench) askInBackground(ctx context.Context, errand Errand) (pid int, en
 	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe()
 	if err != nil {
-		return 0, nil, fmt.Errorf("cannot start the yardstick: %w", err)
+		return 0, nil, fmt.Errorf("cannot start the baseline: %w", err)
 	}
 	out, err := cmd.StdoutPipe()
 	if err != nil {
-		return 0, nil, fmt.Errorf("cannot start the yardstick: %w", err)
+		return 0, nil, fmt.Errorf("cannot start the baseline: %w", err)
 	}
 	if err := cmd.Start(); err != nil {
-		return 0, nil, fmt.Errorf("cannot start the yardstick: %w", err)
+		return 0, nil, fmt.Errorf("cannot start the baseline: %w", err)
 	}
 	end = func() {
 		_ = cmd.Process.Kill()
@@ -96,12 +96,12 @@ func (b *bench) askInBackground(ctx context.Context, errand Errand) (pid int, en
 	}
 	if err := errors.Join(json.NewEncoder(in).Encode(errand), in.Close()); err != nil {
 		end()
-		return 0, nil, fmt.Errorf("cannot tell the yardstick whom to ask: %w", err)
+		return 0, nil, fmt.Errorf("cannot send the configuration to the baseline: %w", err)
 	}
 	defer time.AfterFunc(patience, func() { _ = cmd.Process.Kill() }).Stop()
 	if _, err := out.Read(make([]byte, 1)); err != nil {
 		end()
-		return 0, nil, fmt.Errorf("the yardstick was not answered: %w", err)
+		return 0, nil, fmt.Errorf("the baseline did not reach all machines: %w", err)
 	}
 	return cmd.Process.Pid, end, nil
 }

@@ -1,6 +1,6 @@
-// Package crashsweep kills the provider right after each of its writes, to Kubernetes or to a machine, and lets a new one go
-// on: the real binary, a real API server in front of it and real etcd members inside of the machines. What comes of it is
-// judged from outside. It must never take the product's word for what the world can be asked.
+// Package crashsweep kills the provider right after each of its writes to Kubernetes or to a machine, and checks that a new process
+// completes the job. It uses the real provider binary, a real API server, and real etcd members in the simulated machines. It must never
+// rely on the provider's status where it can check the result directly.
 package crashsweep
 
 import (
@@ -104,7 +104,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 	for i, share := range shares {
 		all.Go(func() {
 			if reports[i], errs[i] = runLab(ctx, share); errs[i] != nil {
-				_, _ = fmt.Fprintf(share.Out, "ends early: %v\n", errs[i]) // The others go on for hours.
+				_, _ = fmt.Fprintf(share.Out, "stopped early: %v\n", errs[i]) // The others go on for hours.
 			}
 		})
 	}
@@ -122,11 +122,11 @@ func (o Options) check() error {
 		given, there []string
 	}{{"job", o.Jobs, Jobs()}, {"variant", o.Variants, Variants()}} {
 		if len(list.given) == 0 {
-			return fmt.Errorf("no %s was given; there are %s", list.what, strings.Join(list.there, ", "))
+			return fmt.Errorf("no %s was given; valid values are %s", list.what, strings.Join(list.there, ", "))
 		}
 		for _, name := range list.given {
 			if !slices.Contains(list.there, name) {
-				return fmt.Errorf("there is no %s %q; there are %s", list.what, name, strings.Join(list.there, ", "))
+				return fmt.Errorf("unknown %s %q; valid values are %s", list.what, name, strings.Join(list.there, ", "))
 			}
 		}
 	}

@@ -23,7 +23,7 @@ import (
 )
 
 // errDead is why an answer is dropped: whoever asked is dead.
-var errDead = errors.New("whoever asked is dead")
+var errDead = errors.New("the provider was killed")
 
 // A front stands between the provider and a Kubernetes API, and tells a fuse each write before its answer goes back.
 type front struct {
@@ -35,7 +35,7 @@ type front struct {
 func serve(ctx context.Context, address string, config *tls.Config, h http.Handler) (*front, error) {
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
 	if err != nil {
-		return nil, fmt.Errorf("cannot listen in front: %w", err)
+		return nil, fmt.Errorf("cannot start the proxy: %w", err)
 	}
 	f := &front{listener: l, server: &http.Server{
 		Handler:           h,

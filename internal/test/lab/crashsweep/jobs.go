@@ -183,7 +183,7 @@ func unasked(c lab.RPC, machine string) error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("%s was sent to %s, which nobody asked for", c.Method, c.Machine)
+	return fmt.Errorf("unexpected call %s to %s", c.Method, c.Machine)
 }
 
 // declareForAll changes what every machine can take while it runs.
@@ -215,7 +215,7 @@ func (s *sweep) inTurns(ctx context.Context, a asked) error {
 	}
 	for _, c := range sent {
 		if c.Method != probe.CallApply {
-			return fmt.Errorf("%s was sent to %s, which nobody asked for", c.Method, c.Machine)
+			return fmt.Errorf("unexpected call %s to %s", c.Method, c.Machine)
 		}
 	}
 	order, err := probe.InTurns(sent, probe.CallApply)
@@ -258,7 +258,7 @@ func (s *sweep) reconfigured(ctx context.Context, a asked) error {
 		return err
 	}
 	if after.BootID == a.Before.BootID {
-		return fmt.Errorf("machine %s is still in boot %s: it was not rebooted", after.Name, after.BootID)
+		return fmt.Errorf("machine %s still has boot ID %s: it was not rebooted", after.Name, after.BootID)
 	}
 	return s.serves(ctx, declared, workers)
 }
@@ -276,7 +276,7 @@ func (s *sweep) wentDown(by string) func(context.Context, asked) error {
 			return err
 		}
 		if after.UUID != a.Before.UUID {
-			return fmt.Errorf("machine %s has another UUID", after.Name)
+			return fmt.Errorf("machine %s has a different UUID", after.Name)
 		}
 		sent, err := s.lab.Fleet.Changes(ctx, "", a.From)
 		if err != nil {
@@ -290,7 +290,7 @@ func onceDown(sent []lab.RPC, machine, by string) error {
 	for _, c := range sent {
 		switch {
 		case c.Machine != machine:
-			return fmt.Errorf("%s was sent to %s, which nobody asked for", c.Method, c.Machine)
+			return fmt.Errorf("unexpected call %s to %s", c.Method, c.Machine)
 		case c.Method != by && !slices.Contains([]string{probe.CallForfeit, probe.CallApply}, c.Method):
 			return fmt.Errorf("%s was sent to %s", c.Method, c.Machine)
 		}
@@ -323,7 +323,7 @@ func (s *sweep) tornDown(ctx context.Context, a asked) error {
 	for _, c := range sent {
 		switch {
 		case c.Method == probe.CallLeave && len(reset) < workers:
-			return fmt.Errorf("%s was told to leave etcd before the workers were reset", c.Machine)
+			return fmt.Errorf("%s received an etcd leave call before the workers were reset", c.Machine)
 		case c.Method == probe.CallBootstrap || c.Method == probe.CallReboot:
 			return fmt.Errorf("%s was sent to %s", c.Method, c.Machine)
 		case c.Method == probe.CallReset:
@@ -344,7 +344,7 @@ func (s *sweep) down(ctx context.Context) error {
 	if _, err := s.tearDown(ctx); err != nil {
 		return err
 	}
-	return s.await(ctx, "the cluster is gone", s.nothing)
+	return s.await(ctx, "the cluster is deleted", s.nothing)
 }
 
 func (s *sweep) bringUp(ctx context.Context) (asked, error) { return asked{}, s.declareAll(ctx) }

@@ -76,7 +76,7 @@ func (s *sweep) onAgain(ctx context.Context, a asked) error {
 		return err
 	}
 	if !now.PoweredOn {
-		return errors.Join(fmt.Errorf("%s has just been turned on", now.Name), s.lab.Fleet.SetPower(ctx, now.Name, true))
+		return errors.Join(fmt.Errorf("%s was just powered on", now.Name), s.lab.Fleet.SetPower(ctx, now.Name, true))
 	}
 	return s.reconfigured(ctx, a)
 }
@@ -124,7 +124,7 @@ func (s *sweep) rolledBack(ctx context.Context, a asked) error {
 		return err
 	}
 	if now.TalosVersion == a.Before.TalosVersion || !now.EtcdHealthy {
-		return fmt.Errorf("%s runs Talos %s, its etcd is healthy: %t", now.Name, now.TalosVersion, now.EtcdHealthy)
+		return fmt.Errorf("%s runs Talos %s; etcd healthy: %t", now.Name, now.TalosVersion, now.EtcdHealthy)
 	}
 	return errors.Join(s.lockFree(ctx), s.nodesRest(ctx, declared+workers))
 }
@@ -138,7 +138,8 @@ func (s *sweep) rollOn(ctx context.Context) error {
 }
 
 func (s *sweep) awaitUpgrade(ctx context.Context) error {
-	return lab.Await(ctx, "everybody is upgraded", patience+installEnds, func(ctx context.Context) error { return s.upgraded(ctx, asked{}) })
+	return lab.Await(ctx, "every machine is upgraded",
+		patience+installEnds, func(ctx context.Context) error { return s.upgraded(ctx, asked{}) })
 }
 
 // resetWorker wipes the worker that is longest there.
@@ -161,7 +162,7 @@ func (s *sweep) reinstallWorker(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.await(ctx, "the worker has joined again", func(ctx context.Context) error { return s.reinstalled(ctx, a) })
+	return s.await(ctx, "the worker has rejoined", func(ctx context.Context) error { return s.reinstalled(ctx, a) })
 }
 
 // wiped brings the cluster to where one worker is blank because somebody wanted that.
@@ -200,12 +201,12 @@ func (s *sweep) onlyInstalled(ctx context.Context, a asked) error {
 	installed := false
 	for _, c := range withoutUpgrades(sent) {
 		if c.Machine != a.Before.Name || (c.Method != probe.CallApply && c.Method != probe.CallInstall && c.Method != probe.CallPull) {
-			return fmt.Errorf("%s was sent to %s, which nobody asked for", c.Method, c.Machine)
+			return fmt.Errorf("unexpected call %s to %s", c.Method, c.Machine)
 		}
 		installed = installed || c.Method == probe.CallApply
 	}
 	if !installed {
-		return fmt.Errorf("%s never got its configuration", a.Before.Name)
+		return fmt.Errorf("%s never received its configuration", a.Before.Name)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ type past struct {
 func (p *past) wrote(answer *http.Response) error {
 	text, err := io.ReadAll(answer.Body)
 	if err != nil {
-		return fmt.Errorf("cannot read what came of a write: %w", err)
+		return fmt.Errorf("cannot read the response to a write: %w", err)
 	}
 	answer.Body = io.NopCloser(bytes.NewReader(text))
 	var o struct {

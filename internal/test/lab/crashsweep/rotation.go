@@ -103,7 +103,7 @@ func (s *sweep) retry(ctx context.Context) error {
 		if is.Reason != reasons.Reverted || all[i].GetAnnotations()[v1alpha1.AnnotationRetry] == since {
 			continue
 		}
-		s.sayf("%s went back, and is to try again", all[i].GetName())
+		s.sayf("%s reverted its configuration; requesting a retry", all[i].GetName())
 		err := s.change(ctx, all[i].GetName(), func(m *v1alpha1.TalosMachine) {
 			metav1.SetMetaDataAnnotation(&m.ObjectMeta, v1alpha1.AnnotationRetry, since)
 		})
@@ -119,7 +119,7 @@ func (s *sweep) retry(ctx context.Context) error {
 func (s *sweep) replaced(ask func(context.Context, map[string][]byte) error) func(context.Context, asked) error {
 	return func(ctx context.Context, a asked) error {
 		if ask(ctx, a.credentials) == nil {
-			return errors.New("credentials from before still work")
+			return errors.New("the old credentials still work")
 		}
 		if err := errors.Join(a.answers.Err(), s.answered(ctx)); err != nil {
 			return err
@@ -131,7 +131,7 @@ func (s *sweep) replaced(ask func(context.Context, map[string][]byte) error) fun
 		changed := map[string]bool{}
 		for _, c := range sent {
 			if c.Method != probe.CallApply {
-				return fmt.Errorf("%s was sent to %s, which nobody asked for", c.Method, c.Machine)
+				return fmt.Errorf("unexpected call %s to %s", c.Method, c.Machine)
 			}
 			changed[c.Machine] = true
 		}
@@ -221,7 +221,7 @@ func (s *sweep) renewed(ctx context.Context, a asked) error {
 	}
 	for _, of := range []string{"kubeconfig", "talosconfig"} {
 		if bytes.Equal(now[of], a.credentials[of]) {
-			return fmt.Errorf("the %s is the one from before", of)
+			return fmt.Errorf("the %s is unchanged", of)
 		}
 	}
 	return s.serves(ctx, declared, workers)

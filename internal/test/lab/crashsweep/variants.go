@@ -47,9 +47,9 @@ func variants() map[string]variant {
 		Stale: {
 			killed: func(_ context.Context, s *sweep) error { s.past.show(staleFor); return nil },
 			started: func(ctx context.Context, s *sweep) error {
-				return s.await(ctx, "a cache is behind", func(context.Context) error {
+				return s.await(ctx, "a cache is stale", func(context.Context) error {
 					if s.past.answered() == 0 {
-						return errors.New("none has asked")
+						return errors.New("no cache has received a stale list")
 					}
 					return nil
 				})
@@ -106,7 +106,7 @@ func (s *sweep) empty(ctx context.Context, o client.Object, empty func()) error 
 		return s.kube.Status().Update(ctx, o)
 	})
 	if client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("cannot empty the status of %s: %w", o.GetName(), err)
+		return fmt.Errorf("cannot clear the status of %s: %w", o.GetName(), err)
 	}
 	return nil
 }

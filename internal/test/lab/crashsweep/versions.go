@@ -80,7 +80,7 @@ func installations(sent []lab.RPC, killed bool) error {
 			reboots[c.Machine]++
 		case probe.CallPull, probe.CallForfeit: // Neither disturbs.
 		default:
-			return fmt.Errorf("%s was sent to %s, which nobody asked for", c.Method, c.Machine)
+			return fmt.Errorf("unexpected call %s to %s", c.Method, c.Machine)
 		}
 	}
 	order, err := probe.InTurns(sent, probe.CallInstall, probe.CallReboot)
@@ -93,7 +93,7 @@ func installations(sent []lab.RPC, killed bool) error {
 	for _, m := range order {
 		more := reboots[m] - 1
 		if installs[m] != 1 || more < 0 || more > 1 || (more == 1 && !killed) {
-			return fmt.Errorf("%s was told %d times to install and %d times to reboot", m, installs[m], reboots[m])
+			return fmt.Errorf("%s received %d install calls and %d reboot calls", m, installs[m], reboots[m])
 		}
 		killed = killed && more == 0
 	}
@@ -112,14 +112,14 @@ func (s *sweep) twoTurns(ctx context.Context, a asked) error {
 			continue
 		}
 		if c.Method != probe.CallApply {
-			return fmt.Errorf("%s was sent to %s, which nobody asked for", c.Method, c.Machine)
+			return fmt.Errorf("unexpected call %s to %s", c.Method, c.Machine)
 		}
 		if c.Machine != last {
 			turns[c.Machine]++
 			last = c.Machine
 		}
 		if turns[c.Machine] > 2 {
-			return fmt.Errorf("%s had more than two turns", c.Machine)
+			return fmt.Errorf("%s was updated more than twice", c.Machine)
 		}
 	}
 	if len(turns) != declared+workers {

@@ -87,7 +87,7 @@ func (s *sweep) authority(ctx context.Context) (issues labkube.KeyPair, accepted
 		CA        pair
 	}
 	if yaml.Unmarshal(pki.Data["secrets.yaml"], &bundle) != nil || yaml.Unmarshal(pki.Data["rotation.yaml"], &rotation) != nil {
-		return issues, nil, errors.New("cannot read the authority of Kubernetes from the PKI Secret")
+		return issues, nil, errors.New("cannot read the Kubernetes CA from the PKI Secret")
 	}
 	is := bundle.Certs.K8s
 	accepted = x509.NewCertPool()

@@ -50,10 +50,10 @@ func (s *sweep) declareAll(ctx context.Context) error {
 	p.Versions = s.versions()
 	t.Spec.WriteConnectionSecretToReference = &xpv2.LocalSecretReference{Name: connectionSecret}
 	if err := s.kube.Create(ctx, site); client.IgnoreAlreadyExists(err) != nil {
-		return fmt.Errorf("cannot declare the site: %w", err)
+		return fmt.Errorf("cannot create the ClusterProviderConfig: %w", err)
 	}
 	if err := s.kube.Create(ctx, t); client.IgnoreAlreadyExists(err) != nil {
-		return fmt.Errorf("cannot declare the cluster: %w", err)
+		return fmt.Errorf("cannot create the TalosCluster: %w", err)
 	}
 	there, err := s.machines(ctx)
 	if err != nil {
@@ -109,7 +109,7 @@ func (s *sweep) declare(ctx context.Context, name string, role v1alpha1.MachineR
 			!slices.ContainsFunc(taken, func(t v1alpha1.TalosMachine) bool { return t.Spec.ForProvider.Address == m.Address })
 	})
 	if i < 0 {
-		return fmt.Errorf("no machine is blank and free for %s", name)
+		return fmt.Errorf("no unused machine is available for %s", name)
 	}
 	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
 	p := &m.Spec.ForProvider
@@ -117,7 +117,7 @@ func (s *sweep) declare(ctx context.Context, name string, role v1alpha1.MachineR
 	p.Role, p.Approved, p.Address = role, true, machines[i].Address
 	p.Install.Disk = "/dev/sda"
 	if err := s.kube.Create(ctx, m); err != nil {
-		return fmt.Errorf("cannot declare %s: %w", name, err)
+		return fmt.Errorf("cannot create TalosMachine %s: %w", name, err)
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func (s *sweep) remove(ctx context.Context, o client.Object) error {
 		return s.kube.Update(ctx, o)
 	})
 	if err != nil {
-		return fmt.Errorf("cannot allow the delete of %s: %w", o.GetName(), err)
+		return fmt.Errorf("cannot allow the deletion of %s: %w", o.GetName(), err)
 	}
 	return s.kube.Delete(ctx, o)
 }
@@ -172,7 +172,7 @@ func (s *sweep) rests(ctx context.Context, controlPlanes, workers int) error {
 		return err
 	}
 	if len(all) != controlPlanes+workers {
-		return fmt.Errorf("%d machines are declared, want %d", len(all), controlPlanes+workers)
+		return fmt.Errorf("there are %d TalosMachines, want %d", len(all), controlPlanes+workers)
 	}
 	for i := range all {
 		for _, kind := range []xpv2.ConditionType{xpv2.TypeReady, v1alpha1.TypeConfigApplied} {

@@ -8,7 +8,7 @@ import (
 
 const (
 	// tooLate is what comes of an event whose moment had not come when everything had to end.
-	tooLate = "not now: everything ends"
+	tooLate = "skipped: the campaign is ending"
 	// lurk is how long an event lies in wait for a job; then it strikes what there is. After patient of it, it baits one.
 	lurk    = 45 * time.Second
 	patient = 15 * time.Second
@@ -31,7 +31,7 @@ func (c *campaign) lieInWait(ctx context.Context, e Event, bait func(context.Con
 		}
 		c.until(ctx, blink)
 	}
-	return "no job came", !c.over(ctx)
+	return "no job started", !c.over(ctx)
 }
 
 // over reports whether everything has to end.

@@ -149,7 +149,7 @@ func (c *campaign) clean(ctx context.Context) func(string) string {
 
 func (c *campaign) run(ctx context.Context) error {
 	if err := c.found(ctx); err != nil {
-		return fmt.Errorf("the cluster does not come up: %w", err)
+		return fmt.Errorf("the cluster did not become ready: %w", err)
 	}
 	c.begun = time.Now()
 	for _, e := range c.plan.Events {
@@ -163,16 +163,16 @@ func (c *campaign) run(ctx context.Context) error {
 	}
 	c.linger(ctx)
 	c.mend()
-	c.tellf("everything that was broken works again; the cluster has to come to rest")
+	c.tellf("all faults are cleared; waiting for the cluster to converge")
 	if err := c.rest(ctx); err != nil {
-		return fmt.Errorf("the cluster does not come to rest: %w", err)
+		return fmt.Errorf("the cluster did not converge: %w", err)
 	}
 	c.watch.note(func(j *judge) { j.quiet = time.Now() })
 	if err := lab.Pause(ctx, silence); err != nil {
 		return err
 	}
 	if !c.violated(len(c.plan.Events)) {
-		c.tellf("at rest; nothing was sent for %s", silence)
+		c.tellf("converged; no mutating call for %s", silence)
 	}
 	return nil
 }
@@ -234,7 +234,7 @@ func (c *campaign) found(ctx context.Context) error {
 			return err
 		}
 	}
-	c.tellf("%d control planes and a worker are coming up", c.plan.Size)
+	c.tellf("starting %d control planes and a worker", c.plan.Size)
 	pki, connection := &corev1.Secret{}, &corev1.Secret{}
 	err = c.await(ctx, "the cluster is Ready", func(ctx context.Context) error {
 		if err := c.allReady(ctx); err != nil {

@@ -1,5 +1,4 @@
-// Package soak runs random campaigns against a lab: requests that users make and faults that machines, the provider, the
-// management cluster and the lock have, in an order that comes from a seed, while a monitor looks on. The monitor reads etcd, that
-// of the management cluster as well, and the log of calls itself. It must never take the product's word for anything, nor know how
-// the product works.
+// Package soak runs random campaigns in a lab. A campaign combines user requests with faults in the machines, the provider, the
+// management cluster and the cluster lock, in an order that a seed determines. A monitor checks the invariants by reading the call log
+// and the etcd of both clusters directly. The package must never rely on the provider's status for that, or depend on provider internals.
 package soak

@@ -20,8 +20,8 @@ type ending struct {
 // How removals end.
 const (
 	endedDone      = "done"
-	endedCalledOff = "called off"
-	endedUndone    = "of machines that nobody had approved"
+	endedCalledOff = "canceled"
+	endedUndone    = "of unapproved machines"
 )
 
 // endOf is how the removal of a machine ended whose object is gone, by the last version of that.
@@ -65,13 +65,13 @@ func (j *judge) truly(l look) {
 			continue
 		}
 		if j.unwiped[e.machine] {
-			j.breakf(e.at, "I4", "%s is gone, and %s was not reset since it was configured", e.object, e.machine)
+			j.breakf(e.at, "I4", "%s is deleted, but %s was not reset after it was configured", e.object, e.machine)
 		}
 		if m, ok := e.seen.voter(e.machine, 0); ok {
-			j.breakf(e.at, "I4", "%s is gone, and etcd still has the member %016x at %s", e.object, m.id, e.machine)
+			j.breakf(e.at, "I4", "%s is deleted, but etcd still has the member %016x at %s", e.object, m.id, e.machine)
 		}
 		if e.seen.stages[e.machine] == probe.StageRunning {
-			j.breakf(e.at, "I4", "%s is gone, and %s still runs", e.object, e.machine)
+			j.breakf(e.at, "I4", "%s is deleted, but %s is still running", e.object, e.machine)
 		}
 	}
 	j.endings = rest

@@ -37,7 +37,7 @@ func (c *campaign) harm(ctx context.Context, e Event) (string, error) {
 	case Steal:
 		return c.steal(ctx, e)
 	default:
-		return "", fmt.Errorf("there is no action %d", e.Do)
+		return "", fmt.Errorf("unknown action %d", e.Do)
 	}
 }
 
@@ -57,7 +57,7 @@ func (c *campaign) anyMachine(ctx context.Context, e Event) (lab.Machine, error)
 		}
 	}
 	if len(all) == 0 {
-		return lab.Machine{}, errors.New("no machine is there for it")
+		return lab.Machine{}, errors.New("no machine is available for the fault")
 	}
 	return draw(all, e.Pick, func(m lab.Machine) string { return m.Name }), nil
 }
@@ -98,7 +98,7 @@ func (c *campaign) hurts(ctx context.Context, machine string, e Event, set func(
 	select {
 	case c.hurt <- struct{}{}:
 	default:
-		return "not now: etcd is hurt already", nil
+		return "skipped: etcd already has a fault", nil
 	}
 	from := time.Now()
 	c.watch.note(func(j *judge) { j.hurt = append(j.hurt, period{from, from.Add(24 * time.Hour)}) })

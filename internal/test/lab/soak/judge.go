@@ -122,10 +122,10 @@ func (j *judge) hear(calls []lab.RPC) {
 		j.judged++
 		j.configured(c)
 		if !j.approved[c.Machine] {
-			j.breakf(c.Time, "approval", "%s was sent to %s, which nobody has approved", short(c.Method), c.Machine)
+			j.breakf(c.Time, "approval", "%s was sent to the unapproved machine %s", short(c.Method), c.Machine)
 		}
 		if !j.quiet.IsZero() && c.Time.After(j.quiet) {
-			j.breakf(c.Time, "I8", "%s was sent to %s although nobody wants anything", short(c.Method), c.Machine)
+			j.breakf(c.Time, "I8", "%s was sent to %s although no change was requested", short(c.Method), c.Machine)
 		}
 		switch c.Method {
 		case probe.CallBootstrap:
@@ -135,14 +135,14 @@ func (j *judge) hear(calls []lab.RPC) {
 			}
 		case probe.CallApply:
 			if strings.Contains(c.Detail, "dry-run") {
-				j.breakf(c.Time, "I8", "a dry run was sent to %s, which cancels a configuration on trial", c.Machine)
+				j.breakf(c.Time, "I8", "a dry run was sent to %s, which cancels a configuration in try mode", c.Machine)
 			}
 		case probe.CallPull, probe.CallInstall: // They disturb nobody before the reboot that follows.
 		case probe.CallLeave, probe.CallRemoveMember, probe.CallReset, probe.CallReboot, probe.CallForfeit:
 			j.pending = append(j.pending, c)
 		default:
 			if !slices.Contains(j.besides, c.Method) {
-				j.breakf(c.Time, "I8", "%s was sent to %s, which no request needs", short(c.Method), c.Machine)
+				j.breakf(c.Time, "I8", "%s was sent to %s, but no request requires it", short(c.Method), c.Machine)
 				continue
 			}
 			j.pending = append(j.pending, c)
@@ -170,7 +170,7 @@ func (j *judge) see(l look) (voters, up int) {
 		j.short = l.begun
 	}
 	if !j.short.IsZero() && l.begun.Sub(j.short) >= j.patience {
-		j.breakf(l.begun, "I1", "%d of %d voters are up although nothing was done to them, and a quorum needs %d", up, voters, quorum(voters))
+		j.breakf(l.begun, "I1", "only %d of %d voters are up although no fault was injected; quorum requires %d", up, voters, quorum(voters))
 	}
 	j.pending = slices.DeleteFunc(j.pending, func(c lab.RPC) bool {
 		if !l.begun.After(c.Time) {
@@ -193,7 +193,7 @@ func (j *judge) keepsQuorum(c lab.RPC) {
 	if c.Method == probe.CallRemoveMember {
 		machine = ""
 		if _, err := fmt.Sscanf(c.Detail, "%x", &id); err != nil {
-			j.breakf(c.Time, "I1", "a member with the unreadable ID %q was to be removed", c.Detail)
+			j.breakf(c.Time, "I1", "a member removal had the invalid ID %q", c.Detail)
 			return
 		}
 	}
@@ -215,7 +215,7 @@ func (j *judge) keepsQuorum(c lab.RPC) {
 			return
 		}
 		worst = fmt.Sprintf(
-			"%d of %d voters would have been up without %s, and a quorum needs %d",
+			"only %d of %d voters would be up without %s; quorum requires %d",
 			up,
 			voters,
 			victim.machine,

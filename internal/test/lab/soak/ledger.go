@@ -53,7 +53,7 @@ func follow(ctx context.Context, endpoint string, tell func(page)) (*ledger, err
 	c, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: lookTimeout, Context: following, Logger: zap.NewNop()})
 	if err != nil {
 		cancel()
-		return nil, fmt.Errorf("cannot make a client of the management cluster's etcd: %w", err)
+		return nil, fmt.Errorf("cannot create a client for the management cluster's etcd: %w", err)
 	}
 	l := &ledger{client: c, cancel: cancel, done: make(chan struct{})}
 	after := int64(0)

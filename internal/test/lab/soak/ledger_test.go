@@ -90,7 +90,7 @@ func TestLedger(t *testing.T) {
 	}
 	got := newTally()
 	m.tally(&got)
-	if diff := cmp.Diff(map[string]int{endedDone: 1, endedCalledOff: 1, endedUndone: 1, "that wait: Held": 1}, got.Removals); diff != "" {
+	if diff := cmp.Diff(map[string]int{endedDone: 1, endedCalledOff: 1, endedUndone: 1, "waiting: Held": 1}, got.Removals); diff != "" {
 		t.Errorf("removals: -want, +got:\n%s", diff)
 	}
 	if e := m.judge.endings; len(e) != 1 || e[0].machine != "m1" || e[0].object != "cp-1" {

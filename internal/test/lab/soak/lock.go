@@ -58,7 +58,7 @@ func (j *judge) underLock(c lab.RPC) {
 		return
 	}
 	since := j.hindsight(c.Time, flight)
-	who := "nobody"
+	who := "no holder"
 	for _, t := range slices.Backward(j.tenures) {
 		if t.from.After(c.Time.Add(time.Second)) { // It may have been written down a little late.
 			continue

@@ -22,7 +22,7 @@ const thief = "Somebody/1"
 // stopManagement stops the API server of the management cluster for a while: it accepts connections and says nothing.
 func (c *campaign) stopManagement(ctx context.Context, e Event) (string, error) {
 	if !c.management.TryLock() {
-		return "not now: it is stopped already, or the provider starts", nil
+		return "skipped: the API server is already stopped, or the provider is starting", nil
 	}
 	pid := c.lab.ManagementPID()
 	return "", c.lasts(ctx, e, func(_ context.Context, on bool) error {
@@ -45,14 +45,14 @@ func (c *campaign) lease(ctx context.Context) (lease *coordinationv1.Lease, ther
 func (c *campaign) unlock(ctx context.Context, e Event) (string, error) {
 	lease, there, err := c.lease(ctx)
 	if !there || err != nil {
-		return "not now: there is no Lease", err
+		return "skipped: the Lease does not exist", err
 	}
 	at := time.Now()
 	if err := c.kube.Delete(ctx, lease); err != nil {
-		return "of " + holder(lease), err
+		return "held by " + holder(lease), err
 	}
 	c.throw(e.name(0), at, at)
-	return "of " + holder(lease), nil
+	return "held by " + holder(lease), nil
 }
 
 // steal writes another holder into the Lease, which never renews it and gives it back after a while. Every other time it leaves
@@ -102,7 +102,7 @@ func (c *campaign) giveBack(ctx context.Context, lease *coordinationv1.Lease) er
 
 // surely does what must be done in the end, however long the API server or the provider's webhooks are away.
 func (c *campaign) surely(ctx context.Context, do func(context.Context) error) error {
-	return lab.Await(ctx, "what lasted has ended", patience, func(ctx context.Context) error { return c.persist(ctx, do) })
+	return lab.Await(ctx, "the fault is cleared", patience, func(ctx context.Context) error { return c.persist(ctx, do) })
 }
 
 // unanswered reports whether an error says that nobody was there to answer: the API server is stopped, or the provider is, which
@@ -125,7 +125,7 @@ func (e Event) name(lasted time.Duration) string {
 		what = fmt.Sprintf("%s %s", what, e.Fault)
 	}
 	if lasted > lifetime {
-		what += ", for longer than a lease"
+		what += ", for longer than the lease duration"
 	}
 	return what
 }

@@ -200,23 +200,23 @@ func (p Plan) tight() Plan {
 }
 
 var verbs = map[Action]string{
-	DeclareControlPlane: "declare a control plane",
-	DeclareWorker:       "declare a worker",
+	DeclareControlPlane: "create a control plane",
+	DeclareWorker:       "create a worker",
 	Approve:             "approve",
 	Delete:              "delete, with permission",
 	DeleteUnasked:       "delete, without permission",
-	CallOff:             "call the removal off",
+	CallOff:             "cancel a removal",
 	Relabel:             "change labels",
-	Reconfigure:         "change what needs a reboot",
-	SetCount:            "declare the count",
-	Hold:                "hold the removal",
+	Reconfigure:         "make a change that needs a reboot",
+	SetCount:            "set the control plane count",
+	Hold:                "hold a removal",
 	Break:               "fault",
 	Cut:                 "cut the power",
 	Kill:                "kill -9 the provider",
 	Pause:               "stop the provider",
 	Twin:                "run a second provider",
 	Outage:              "stop the management API server",
-	Unlock:              "delete the Lease by hand",
+	Unlock:              "delete the Lease manually",
 	Steal:               "steal the Lease",
 }
 

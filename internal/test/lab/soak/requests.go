@@ -27,11 +27,11 @@ const (
 	label = "example.org/soak"
 	env   = "SOAK"
 	// takenBack is what is counted when a machine is declared again whose removal was called off.
-	takenBack = "declare again what was let go of"
+	takenBack = "re-create an orphaned machine"
 	// baited is what is counted when an event lies in wait and no job comes by itself.
-	baited = "bait a job: change what needs a reboot"
+	baited = "trigger a job with a change that needs a reboot"
 	// notNow is what comes of an event that there is nothing for.
-	notNow = "not now: there is no such machine"
+	notNow = "skipped: no machine qualifies"
 )
 
 // do an event. One that waits for its moment, or takes its time, does not hold up what comes after it.
@@ -61,7 +61,7 @@ func (c *campaign) finish(ctx context.Context, e Event) {
 		came = Unasked
 	case err != nil:
 		came = Failed
-	case strings.HasPrefix(to, "not now"):
+	case strings.HasPrefix(to, "skipped"):
 		came = NotNow
 	}
 	line := fmt.Sprintf("#%d %s", e.Number, e)
@@ -78,7 +78,7 @@ func (c *campaign) finish(ctx context.Context, e Event) {
 	c.note(e, came)
 	if e.Do == DeleteUnasked && came == Done {
 		c.watch.note(func(j *judge) {
-			j.breakf(c.begun.Add(e.At), "permission", "the delete of %s was admitted without permission", to)
+			j.breakf(c.begun.Add(e.At), "permission", "the deletion of %s was admitted without permission", to)
 		})
 	}
 }
@@ -106,7 +106,7 @@ func (c *campaign) carryOut(ctx context.Context, e Event) (string, error) {
 	case Hold:
 		return c.hold(ctx, e)
 	default:
-		return "", fmt.Errorf("there is no action %d", e.Do)
+		return "", fmt.Errorf("unknown action %d", e.Do)
 	}
 }
 
@@ -128,7 +128,7 @@ func (c *campaign) declareCluster(ctx context.Context) error {
 	t.Spec.WriteConnectionSecretToReference = &xpv2.LocalSecretReference{Name: connectionSecret}
 	for _, o := range []client.Object{site, t} {
 		if err := c.kube.Create(ctx, o); err != nil {
-			return fmt.Errorf("cannot declare the cluster: %w", err)
+			return fmt.Errorf("cannot create the cluster: %w", err)
 		}
 	}
 	return nil
@@ -305,7 +305,7 @@ func (c *campaign) callOff(ctx context.Context, e Event) (string, error) {
 		if name == notNow || err != nil {
 			return name, err
 		}
-		c.tellf("        %s is deleted, to be called off after %s", name, e.For)
+		c.tellf("        %s is deleted; the removal will be canceled after %s", name, e.For)
 		c.until(ctx, e.For)
 		m = &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
 	}
@@ -319,9 +319,9 @@ func (c *campaign) callOff(ctx context.Context, e Event) (string, error) {
 	})
 	if kerrors.IsNotFound(err) {
 		c.forget(m.GetName())
-		return "not now: " + m.GetName() + " is gone already", nil
+		return "skipped: " + m.GetName() + " is already removed", nil
 	}
-	return fmt.Sprintf("%s, which said %s", m.GetName(), was.GetCondition(v1alpha1.TypeRemoval).Reason), err
+	return fmt.Sprintf("%s, which reported %s", m.GetName(), was.GetCondition(v1alpha1.TypeRemoval).Reason), err
 }
 
 // reconfigure changes a machine: what Talos changes as it runs, or what it needs a reboot for.
@@ -356,7 +356,7 @@ func (c *campaign) bait(ctx context.Context, e Event) {
 	case c.rebootFor(ctx, m, fmt.Sprintf("bait%d", e.Number)) != nil:
 		came = Unasked
 	default:
-		c.tellf("        #%d lies in wait: %s is changed and needs a reboot", e.Number, m.GetName())
+		c.tellf("        #%d waits for a job: %s receives a change that needs a reboot", e.Number, m.GetName())
 	}
 	c.count(baited, came)
 }

@@ -29,29 +29,30 @@ func (c *campaign) rest(ctx context.Context) error {
 	var since time.Time // it has been at rest
 	defer func() {
 		for _, name := range slices.Sorted(maps.Keys(said)) {
-			c.tellf("%s last said %s", name, said[name].text)
+			c.tellf("%s last reported %s", name, said[name].text)
 		}
 	}()
-	return c.await(ctx, "every removal has ended or says why not, and everything else is Ready", func(ctx context.Context) error {
-		if c.violated(len(c.plan.Events)) {
+	return c.await(ctx, "every removal is complete or reports why it is blocked, and all other machines are Ready",
+		func(ctx context.Context) error {
+			if c.violated(len(c.plan.Events)) {
+				return nil
+			}
+			if err := c.help(ctx); err != nil {
+				return err
+			}
+			if err := c.atRest(ctx, said); err != nil {
+				since = time.Time{}
+				return err
+			}
+			if since.IsZero() {
+				since = time.Now()
+			}
+			// A pass or two more, so that nothing that was under way looks like rest.
+			if left := silence - time.Since(since); left > 0 {
+				return fmt.Errorf("the cluster must stay idle for another %s", left.Round(time.Second))
+			}
 			return nil
-		}
-		if err := c.help(ctx); err != nil {
-			return err
-		}
-		if err := c.atRest(ctx, said); err != nil {
-			since = time.Time{}
-			return err
-		}
-		if since.IsZero() {
-			since = time.Now()
-		}
-		// A pass or two more, so that nothing that was under way looks like rest.
-		if left := silence - time.Since(since); left > 0 {
-			return fmt.Errorf("it has to stay at rest for %s", left.Round(time.Second))
-		}
-		return nil
-	})
+		})
 }
 
 // words are what a condition said, and since when.
@@ -88,7 +89,7 @@ func (c *campaign) help(ctx context.Context) error {
 		}
 	}
 	if again, err := c.takeBack(ctx); again != "" || err != nil {
-		c.tellf("%s is declared", again)
+		c.tellf("created %s", again)
 		return err
 	}
 	if approved%2 == 0 && leavingNow == 0 {
@@ -112,7 +113,7 @@ func (c *campaign) lowerCount(ctx context.Context, controlPlanes int) error {
 	if t.Spec.ForProvider.ControlPlane.Count == count {
 		return nil
 	}
-	c.tellf("%d control planes are declared", count)
+	c.tellf("set the control plane count to %d", count)
 	return c.changeCluster(ctx, func(t *v1alpha1.TalosCluster) { t.Spec.ForProvider.ControlPlane.Count = count })
 }
 
@@ -127,7 +128,7 @@ func (c *campaign) makeOdd(ctx context.Context, controlPlanes int) error {
 	}
 	m := blank[0]
 	name := "cp-odd-" + m.Name
-	c.tellf("the number of control planes is even: %s is declared at %s", name, m.Name)
+	c.tellf("the number of control planes is even: creating %s on %s", name, m.Name)
 	c.watch.note(func(j *judge) { j.approved[m.Name] = true })
 	return c.declare(ctx, name, v1alpha1.RoleControlPlane, m.Address, true)
 }
@@ -142,9 +143,9 @@ func (c *campaign) oneLess(ctx context.Context, controlPlanes int) error {
 		return err
 	}
 	if m == nil {
-		return errors.New("the number of control planes is even, and none can go")
+		return errors.New("the number of control planes is even, and none can be removed")
 	}
-	c.tellf("the number of control planes is even and no machine is blank: %s is deleted, with permission", m.GetName())
+	c.tellf("the number of control planes is even and no machine is unused: deleting %s with permission", m.GetName())
 	return c.removeAllowed(ctx, m)
 }
 
@@ -205,7 +206,7 @@ func lastWord(m *v1alpha1.TalosMachine, kind xpv2.ConditionType, said map[string
 		said[m.GetName()] = words{text: is, since: time.Now()}
 	}
 	if r.Status != corev1.ConditionFalse || r.Reason == "" || r.Message == "" || time.Since(said[m.GetName()].since) < standstill {
-		return fmt.Errorf("%s goes on: %s", m.GetName(), is)
+		return fmt.Errorf("%s is in progress: %s", m.GetName(), is)
 	}
 	return nil
 }

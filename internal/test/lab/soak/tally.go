@@ -24,7 +24,7 @@ const (
 
 var outcomes = []Outcome{Done, Refused, Unasked, NotNow, Failed}
 
-var headings = map[Outcome]string{Done: "done", Refused: "refused", Unasked: "unasked", NotNow: "not then", Failed: "failed"}
+var headings = map[Outcome]string{Done: "done", Refused: "refused", Unasked: "no reply", NotNow: "skipped", Failed: "failed"}
 
 // A Tally counts what was done by what came of it, and how removals ended.
 type Tally struct {
@@ -85,7 +85,7 @@ func add(to, from map[string]int) {
 // Proof is an error if there were faults and none of them struck a job: then nothing was proven of how jobs take them.
 func (t Tally) Proof() error {
 	if len(t.Thrown) > 0 && len(t.Struck) == 0 {
-		return errors.New("no fault struck a job that was in flight, so this proves nothing")
+		return errors.New("no fault hit a running job, so the result is inconclusive")
 	}
 	return nil
 }
@@ -107,17 +107,17 @@ func (t Tally) String() string {
 		}
 		fmt.Fprintf(&b, "  %s\n", what)
 	}
-	fmt.Fprintf(&b, "%9s%9s  a job that was in flight\n", "thrown", "struck")
+	fmt.Fprintf(&b, "%9s%9s  faults, and how many hit a running job\n", "injected", "hit")
 	for _, what := range slices.Sorted(maps.Keys(t.Thrown)) {
 		fmt.Fprintf(&b, "%9d%9d  %s\n", t.Thrown[what], t.Struck[what], what)
 	}
-	fmt.Fprintf(&b, "%9d  jobs held the lock; the latest call came %s after its own was lost\n", t.Jobs, t.Latest.Round(time.Millisecond))
+	fmt.Fprintf(&b, "%9d  jobs held the lock; the latest call came %s after its job lost the lock\n", t.Jobs, t.Latest.Round(time.Millisecond))
 	for _, how := range slices.SortedFunc(maps.Keys(t.Removals), func(x, y string) int {
 		return cmp.Or(t.Removals[y]-t.Removals[x], strings.Compare(x, y))
 	}) {
 		fmt.Fprintf(&b, "%9d  removals %s\n", t.Removals[how], how)
 	}
-	fmt.Fprintf(&b, "%9d  looks at etcd, %d calls and %d writes of the management cluster judged\n", t.Looks, t.Calls, t.Writes)
+	fmt.Fprintf(&b, "%9d  etcd samples, %d calls and %d management cluster writes checked\n", t.Looks, t.Calls, t.Writes)
 	fmt.Fprintf(&b, "%9d  campaigns\n%9d  violations\n", t.Campaigns, t.Violations)
 	return b.String()
 }

@@ -16,20 +16,20 @@ func TestTally(t *testing.T) {
 	two.count("steal the Lease", NotNow)
 	one.Thrown["steal the Lease"], two.Thrown["steal the Lease"], two.Thrown["cut the power"], two.Struck["steal the Lease"] = 2, 3, 1, 1
 	one.Jobs, two.Jobs, one.Latest, two.Latest = 3, 4, 70*time.Millisecond, 20*time.Millisecond
-	two.Removals["done"], two.Removals["called off"], two.Looks, two.Writes, two.Campaigns, two.Violations = 1, 4, 5, 6, 1, 1
+	two.Removals["done"], two.Removals["canceled"], two.Looks, two.Writes, two.Campaigns, two.Violations = 1, 4, 5, 6, 1, 1
 	var all Tally
 	all.Add(one)
 	all.Add(two)
-	want := `     done  refused  unasked not then   failed
+	want := `     done  refused no reply  skipped   failed
         2        1        -        -        -  approve
         -        -        -        1        -  steal the Lease
-   thrown   struck  a job that was in flight
+ injected      hit  faults, and how many hit a running job
         1        0  cut the power
         5        1  steal the Lease
-        7  jobs held the lock; the latest call came 70ms after its own was lost
-        4  removals called off
+        7  jobs held the lock; the latest call came 70ms after its job lost the lock
+        4  removals canceled
         3  removals done
-        5  looks at etcd, 7 calls and 6 writes of the management cluster judged
+        5  etcd samples, 7 calls and 6 management cluster writes checked
         2  campaigns
         1  violations
 `

@@ -31,7 +31,7 @@ func NewWatch(
 		kube.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: cluster.Name + "-talos-pki"}, pki),
 		kube.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: cluster.Name + "-connection"}, connection))
 	if err != nil {
-		return nil, fmt.Errorf("cannot get the Secrets of the cluster: %w", err)
+		return nil, fmt.Errorf("cannot get the cluster's Secrets: %w", err)
 	}
 	machines, err := l.Fleet.Machines(ctx)
 	if err != nil {
