@@ -74,7 +74,7 @@ func (w *world) checkRemoval(i uint8, p pass) violation {
 		}
 	}
 	if p.owner == i && listed && m.recorded != p.member+1 {
-		return violation{"4.4", "a member is removed that was not written down"}
+		return violation{"order", "a member is removed that was not written down"}
 	}
 	return w.checkLoss(p.owner, p.member, p.up)
 }
@@ -91,9 +91,9 @@ func (w *world) checkReset(i uint8, p pass) violation {
 	m := &w.machines[i]
 	switch {
 	case !m.resetNoted:
-		return violation{"4.4", "a reset that was not written down"}
+		return violation{"order", "a reset that was not written down"}
 	case m.keptOut:
-		return violation{"4.4", "a reset of a machine that is only kept out"}
+		return violation{"order", "a reset of a machine that is only kept out"}
 	}
 	if w.teardown {
 		return w.checkLastReset(i, p)
@@ -177,10 +177,10 @@ func (w *world) checkDrop(i uint8) violation {
 // checkLook judges what is decided, by what is true at the look.
 func (w *world) checkLook(i uint8, p pass) violation {
 	if (p.step == reboot || p.step == apply) && w.approved()%2 == 0 {
-		return violation{"4.2", "a reboot or a change while the number of control planes is even"}
+		return violation{"lock", "a reboot or a change while the number of control planes is even"}
 	}
 	if p.step == reboot && w.alarm != noAlarm {
-		return violation{"4.3", "a reboot while etcd has an alarm, or may have"}
+		return violation{"etcd", "a reboot while etcd has an alarm, or may have"}
 	}
 	if w.teardown || p.work != removing || p.step == 0 || p.step > release {
 		return violation{}
@@ -189,33 +189,33 @@ func (w *world) checkLook(i uint8, p pass) violation {
 	switch p.step {
 	case cordon, drain:
 		if m.gone() && m.data == 0 && w.lagger == 0 {
-			return violation{"4.4", "a drain after the leave"}
+			return violation{"order", "a drain after the leave"}
 		}
 	case leaveEtcd, removeMember:
 		return w.checkLeave(i, p)
 	default: // Nothing more is asked of the others.
 	}
 	if !m.allowed && !m.left() {
-		return violation{"4.1", "a removal that nobody allowed"}
+		return violation{"guard", "a removal that nobody allowed"}
 	}
 	return violation{}
 }
 
-// checkLeave judges the point of no return against what design.md 4.1, 4.3 and 4.4 ask for, one by one.
+// checkLeave checks each guard that must hold at the point of no return (docs/safety.md).
 func (w *world) checkLeave(i uint8, p pass) violation {
 	m := &w.machines[i]
 	serving := m.runs() && m.isVoter() && m.data == p.member
 	switch {
 	case !m.allowed:
-		return violation{"4.1", "a removal that nobody allowed"}
+		return violation{"guard", "a removal that nobody allowed"}
 	case w.alarm != noAlarm:
-		return violation{"4.3", "a member goes while etcd has an alarm, or may have"}
+		return violation{"etcd", "a member goes while etcd has an alarm, or may have"}
 	case m.voters != 0 && !m.keptOut && w.approved()-1 < int(w.declared), serving && w.voters()-1 < int(w.declared):
-		return violation{"4.1", "fewer control planes than declared are left"}
+		return violation{"guard", "fewer control planes than declared are left"}
 	case w.serves() && m.node && (!m.ours || m.pods) && m.up && !m.blank:
-		return violation{"4.4", "a leave before the drain"}
+		return violation{"order", "a leave before the drain"}
 	case p.step == leaveEtcd && w.leader == i+1:
-		return violation{"4.4", "the leader leaves"}
+		return violation{"order", "the leader leaves"}
 	}
 	for k := range uint8(maxMachines) {
 		o := &w.machines[k]
@@ -224,11 +224,11 @@ func (w *world) checkLeave(i uint8, p pass) violation {
 		}
 		switch {
 		case o.learner != 0:
-			return violation{"4.3", "a voter goes while another is a learner"}
+			return violation{"etcd", "a voter goes while another is a learner"}
 		case o.voters != 0 && (!o.present() || !o.approved):
-			return violation{"4.3", "a voter goes while nobody knows who another is"}
+			return violation{"etcd", "a voter goes while nobody knows who another is"}
 		case serving && o.voters != 0 && w.heardVoters()&bit(k) == 0:
-			return violation{"4.3", "a healthy voter goes while another is not known to be healthy"}
+			return violation{"etcd", "a healthy voter goes while another is not known to be healthy"}
 		}
 	}
 	return violation{}

@@ -11,7 +11,8 @@ type Result struct {
 	Rows []Row `json:"rows"`
 	// Mutants are the rules that were broken on purpose, each in turn.
 	Mutants []Mutant `json:"mutants"`
-	// Rules that every move of every row was held against: invariants of design.md 7, sections of design.md, progress.
+	// Rules lists the rules that every move was checked against: the invariants in docs/safety.md, further safety rules by topic, and
+	// progress.
 	Rules []string `json:"rules"`
 }
 
@@ -81,11 +82,11 @@ func (r Result) Table() string {
 	}
 	fmt.Fprintf(&b, "%-44s %10d %12d %10d %8.1f  %d\n", "all", all.States, all.Transitions, all.Questions, all.Seconds, r.Violations())
 	fmt.Fprintf(&b, "rules: %s\n", strings.Join(r.Rules, ", "))
-	fmt.Fprintf(&b, "\n%-52s %-9s %s\n", "broken on purpose", "seen as", "moves")
+	fmt.Fprintf(&b, "\n%-52s %-9s %s\n", "mutant", "violates", "moves")
 	for _, m := range r.Mutants {
 		fmt.Fprintf(&b, "%-52s %-9s %5d\n", m.Name, none(m.Rule), len(m.Story))
 	}
-	fmt.Fprintf(&b, "mutants found: %d of %d\n", r.Found(), len(r.Mutants))
+	fmt.Fprintf(&b, "mutants detected: %d of %d\n", r.Found(), len(r.Mutants))
 	return b.String()
 }
 

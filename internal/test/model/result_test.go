@@ -13,7 +13,7 @@ func TestTable(t *testing.T) {
 			{Config: "five", States: 1000, Transitions: 4000, Questions: 50, Seconds: 20, Violation: "I1"},
 		},
 		Mutants: []Mutant{
-			{Name: "anybody may go", Rule: "4.1", Story: []string{"asked", "gone"}},
+			{Name: "anybody may go", Rule: "guard", Story: []string{"asked", "gone"}},
 			{Name: "nobody looks"},
 		},
 		Rules: []string{"I1", "progress"},
@@ -24,10 +24,10 @@ five                                               1000         4000         50 
 all                                                1010         4030         54     21.5  1
 rules: I1, progress
 
-broken on purpose                                    seen as   moves
-anybody may go                                       4.1           2
+mutant                                               violates  moves
+anybody may go                                       guard         2
 nobody looks                                         none          0
-mutants found: 1 of 2
+mutants detected: 1 of 2
 `
 	if diff := cmp.Diff(want, r.Table()); diff != "" {
 		t.Errorf("the table: -want, +got:\n%s", diff)

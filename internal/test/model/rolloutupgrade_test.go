@@ -344,13 +344,13 @@ func (x *doing) reboot() {
 	x.call("reboots %s", tells, broken)
 }
 
-// judgeUpgrade holds a version that a machine gets against I13, I14 and design.md 5.
+// judgeUpgrade checks an installation against invariants I13 and I14 (docs/safety.md) and the upgrade rules.
 func (x *doing) judgeUpgrade() violation {
 	switch was := x.was.machines[x.i].upgrade; {
 	case was.touched:
-		return violation{"5", "two installations in one boot"}
+		return violation{"upgrade", "two installations in one boot"}
 	case was.fell > 1 && x.was.machines[x.i].truth.change == x.pass.seen.change:
-		return violation{"5", "a machine is given once more what it fell back from"}
+		return violation{"upgrade", "a machine is given once more what it fell back from"}
 	}
 	return x.judge(&x.was, x.r, x.i)
 }
