@@ -1,24 +1,23 @@
-// Package advice does what the product tells people to do, word for word and nothing besides, and expects that it helps. It must
+// Package advice follows each next step that the product suggests, literally and with no other action, and checks that it works. It must
 // never contain anything but tests.
 //
-// The ways out are found in the source: every text that a statement of the product may show, and in it each thing that a person
-// can do or wait for ("restore it from a backup", "this goes on by itself then"). Each has to be followed by a story, or
-// TestAdvice names it with its file and line; so a new text cannot be forgotten, and one that is gone leaves a story that nobody
-// is told any more, which fails as well.
+// The suggested actions are extracted from the source. Each message can suggest several actions or a wait, such as "restore it from a
+// backup" or "Resumes automatically". TestAdvice reports the file and line of any action that no scenario follows. It also fails for a
+// scenario whose action no message suggests.
 //
-// A story begins with a situation, in which the real controllers, webhooks and the composition function of this tree say
-// something, in a condition or in what kubectl prints. The words that it follows have to be in there; it does what they say, and
-// within a quarter of an hour (of a clock that takes no time) it ends well:
+// A scenario starts from a state in which the real controllers, webhooks or composition function report a problem, in a condition or in
+// kubectl output. That message must contain the words of the action. The scenario performs the action and must reach its end state within
+// 15 minutes of simulated time:
 //
 //	{
 //		name:  "Held",
-//		begin: worker(func(w *world) { w.annotate("w-1", holding, "moving replicas") }), // w-1 is being removed, and held
-//		told:  removalOf("w-1"),                                                         // where it is read
+//		begin: worker(func(w *world) { w.annotate("w-1", holding, "moving replicas") }), // w-1 is being removed and has a hold
+//		told:  removalOf("w-1"),                                                         // the source of the message
 //		ends:  gone("w-1"),
-//		ways: []follow{{words: "Each takes its annotation hold.ichor.maesh.dev/<who> off", do: func(w *world, _ string) { w.letGo("w-1") }}},
+//		ways:  []follow{{words: "<the suggested action>", do: func(w *world, _ string) { w.letGo("w-1") }}},
 //	},
 //
-// Package fakecluster provides the machines, etcd and Kubernetes. User actions are in people_test.go, and the stories are
-// in a file for each part of the product that speaks. There is no API server either: a story says whether the writer may approve
-// machines, and the webhook for that case is asked. That an API server asks the right one is tested in package webhook.
+// Package fakecluster provides the machines, etcd and Kubernetes. User actions are in useractions_test.go, and there is one scenario file for
+// each component that reports messages. There is no API server: a scenario specifies whether the user may approve machines, and the test
+// calls the matching webhook. Package webhook tests that an API server calls the correct webhook.
 package advice

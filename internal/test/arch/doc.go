@@ -1,4 +1,4 @@
-// Package arch proves about the tree what its documents promise: who may import what, who may make which call, and that
-// words are documented. It must never be imported, and it holds nothing but tests. Each check is a function from the tree to
-// problems; testdata/violations.txtar breaks every one of them on purpose, so that a check that sees nothing is seen.
+// Package arch checks that the source tree follows its documented architecture: the allowed imports, the allowed callers of sensitive
+// functions, and the documentation of API terms. It contains only tests and must never be imported. Each check is a function that returns
+// the problems in a tree. The file testdata/violations.txtar violates every check on purpose, to detect checks that find nothing.
 package arch

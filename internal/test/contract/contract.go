@@ -1,8 +1,8 @@
 // Package contract compares the simulator with real Talos.
 //
 // One suite takes two machines through their life cycle. In each state it calls the product's Talos client and records the normalized
-// results. The real Talos lab produces the stored recording, and the simulator's tests must reproduce it. The suite must never assert
-// what Talos does: expected behavior comes only from the recording.
+// results. The real Talos lab produces the stored recording, and the simulator's tests must reproduce it. The suite must never make its
+// own assertions about Talos: expected behavior comes only from the recording.
 package contract
 
 import (

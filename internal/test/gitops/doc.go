@@ -1,3 +1,3 @@
-// Package gitops tests examples/gitops: that the health checks say what they promise, and that what Flux's own controller
-// does to a cluster loses nothing. It must never hold anything that the product needs: all of it is tests.
+// Package gitops tests examples/gitops. It checks that the health checks report the documented states, and that the real Flux controller
+// causes no data loss in a cluster. It must never contain product code.
 package gitops

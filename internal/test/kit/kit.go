@@ -1,5 +1,5 @@
-// Package kit has what tests start real parts with: an API server, webhooks, a manager, options of controllers. It must never
-// import what it helps to test, or the tests of that could not use it.
+// Package kit provides test helpers that start real components: an API server, webhooks, a manager and controller options. It must never
+// import the packages whose tests use it, because that would create an import cycle.
 package kit
 
 import (

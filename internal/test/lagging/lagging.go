@@ -1,5 +1,5 @@
-// Package lagging stands in for the cache of a process that is one write behind the API server, so that tests can tell
-// whether anything is done that only holds if a cache is up to date. It must never be used by the product.
+// Package lagging simulates a cache that is one write behind the API server. Tests use it to detect actions that are safe only with an
+// up-to-date cache. The product must never use it.
 package lagging
 
 import (

@@ -1,3 +1,3 @@
-// Package misuse holds what people, GitOps tools and Kubernetes itself do to objects by mistake, told as one story on a
-// real API server with real controllers and simulated machines. It must never hold product code: it is tests only.
+// Package misuse tests accidental changes to objects by users, GitOps tools and Kubernetes itself. The cases run as one scenario with a
+// real API server, real controllers and simulated machines. It must never contain product code.
 package misuse

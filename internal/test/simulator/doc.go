@@ -1,69 +1,67 @@
-// Package simulator simulates Talos machines: each has a loopback address of its own, serves the Talos API on port 50000, keeps
-// disks over reboots and resets, and can be told to misbehave. It must never import the product's decide, survey or act: it
-// knows Talos, and shares no opinion about what is safe to do with one.
+// Package simulator simulates Talos machines. Each machine has its own loopback address, serves the Talos API on port 50000, keeps its
+// disks across reboots and resets, and supports fault injection. The package must never import the product's decide, survey or act
+// packages: it models Talos, and shares no safety logic with the provider.
 //
-// A Fleet holds Machines. A Machine is hardware: power, disks (disks.go), faults (faults.go). While it is on, it runs one
-// system after another (system.go), each from one boot to the next, with a boot ID, resources, events and services that are
-// lost with it. What happens in a boot happens in sequences (sequencer.go), and every call passes one interceptor (api.go) that
-// records it in the fleet's RPCLog, whether it is answered, forwarded or refused.
+// A Fleet holds Machines. A Machine models the hardware: power, disks (disks.go) and faults (faults.go). Each boot creates a system
+// (system.go) with its own boot ID, resources, events and services, which are lost at the next boot. The work of a boot runs in sequences
+// (sequencer.go). One interceptor (api.go) records every call in the fleet's RPCLog, whether it is served, forwarded or refused.
 //
-//	power on -> initialize -> (maintenance mode, until a configuration comes) -> install -> reboot -> initialize -> boot -> running
+//	power on -> initialize -> (maintenance mode, until it is configured) -> install -> reboot -> initialize -> boot -> running
 //
-// What is faithful, and what is not:
+// Fidelity:
 //
-//	area            as on Talos                                                  not as on Talos
-//	TLS             TLS 1.3, mutual, exact key usage, roles from the certificate, no trustd port: workers get certificates within
-//	                maintenance mode with a per-boot certificate                 the process, from a control plane with their token
-//	authorisation   the table of 1.13, impersonation, access policy of resources
+//	area            same as Talos                                                different from Talos
+//	TLS             TLS 1.3, mutual, exact key usage, certificate roles,         no trustd port: workers get certificates in process,
+//	                maintenance mode with a per-boot certificate                 from a control plane that has their token
+//	authorization   the 1.13 rules, impersonation, resource access policy
 //	forwarding      node and nodes, merged replies, errors as messages           names resolve by discovery only, not by DNS
-//	resources       real COSI server, all types and namespaces, real watches     only those are filled that tell of the machine, its
-//	                                                                             disks, network, cluster, node and etcd
-//	configuration   machinery's own loader and validation, all modes, try,       only what is listed below can break; nothing reads the rest
-//	                dry run, delayed writing, read back byte for byte; no
-//	                persistent MachineConfig after a boot from disk
-//	sequences       one lock, takeovers, events in order, fatal errors           tasks of a phase run one by one
-//	reset           checks and texts, order of phases, API gone before the wipe  the drain evicts with an administrator's rights
-//	upgrade         both ways, staged, A/B entries, automatic and asked rollback images are names, and tell what they hold: installer.go,
-//	                what each version's installer checks, and how it exits       registry.go
-//	etcd            real members, and Talos around them: package etcdmember.     nothing is synced; elections do not scale
-//	                From 1.14 on they are 3.7, if Options.Binaries has it
-//	Kubernetes      a real API server for each control plane, on its own member  one controller manager and one scheduler for all control
-//	                of etcd, with the flags of its static pod: package workload  planes; nodes and pods are played
-//	discovery       per cluster ID, TTL of 30 minutes, gone at once on reset     a registry within the process
+//	resources       real COSI server, all types and namespaces, real watches     only machine, disk, network, cluster, node and etcd
+//	                                                                             resources are populated
+//	configuration   machinery's loader and validation, all modes, try, dry run,  only the fields listed below can break a machine;
+//	                delayed writing, byte-exact read-back; no persistent         other fields are ignored
+//	                MachineConfig after a boot from disk
+//	sequences       one lock, takeovers, ordered events, fatal errors            the tasks of a phase run sequentially
+//	reset           checks, messages, phase order, API stops before the wipe     the drain evicts with administrator rights
+//	upgrade         both APIs, staged, A/B entries, automatic and requested      image names determine the image contents: installer.go,
+//	                rollback, the checks and exit codes of each installer        registry.go
+//	etcd            real members with the Talos life cycle: package etcdmember;  no fsync; election timing is not scaled
+//	                etcd 3.7 from Talos 1.14, if Options.Binaries has it
+//	Kubernetes      a real API server per control plane, with its own etcd       one controller manager and one scheduler for all control
+//	                member and its static pod flags: package workload            planes; nodes and pods are simulated
+//	discovery       per cluster ID, TTL of 30 minutes, removed on reset          an in-process registry
 //	versions        1.13; 1.12's maintenance server and missing services;        the services that are new in 1.14
 //	                1.14's configurations, and the upgrade to it
-//	usage           processes, containers, memory, sockets, mounts and       numbers come from a table of programs and do not move; pods
-//	                files agree with each other and with the services        that Kubernetes schedules have no containers
+//	usage           processes, containers, memory, sockets, mounts and files     constant numbers from a table of programs; pods that
+//	                are consistent with each other and with the services         Kubernetes schedules have no containers
 //	encryption      STATE and EPHEMERAL keep their format and keys; a boot       no data is encrypted; that boot fails instead of hanging
 //	                with a configuration that does not match cannot open them
-//	user volumes, extensions, KubeSpan, SideroLink: not simulated; their calls are Unimplemented
+//	user volumes, extensions, KubeSpan, SideroLink: not simulated; their calls return Unimplemented
 //
-// TestContract compares the simulator with a recording of real Talos 1.13.
-// TALOSCTL.md says how close each command of talosctl comes to that; a test holds it against the real program.
+// TestContract compares the simulator with a recording of real Talos 1.13. TALOSCTL.md lists the support for each talosctl command, and a
+// test checks that list against the real program.
 //
-// What a configuration can break, so that a client can be tested against it:
+// These configuration errors break a machine, so that clients can be tested against them:
 //
-//	the address     machine.network.interfaces gives eth0 a static address that is not the machine's own, ignores it, or speaks of it
-//	                without `dhcp: true`; or any LinkConfig or DHCPv4Config document is there and none of them gives eth0 its address.
-//	                100 ms after the answer nobody reaches the machine's API, etcd and kubelet any more: connections open, and stay
-//	                silent. The end of a try brings them back, and so does a reboot during one. Of the machine whose address it took instead,
-//	                every other connection to the Talos API breaks.
-//	the kubelet     machine.kubelet with a flag in extraArgs that it does not know, or an image without such a release: the service does
-//	                not run, the Node becomes NotReady, pods and API server run on until a reboot. What Talos itself cannot use (extraArgs of
-//	                its own, an unknown field in extraConfig) changes nothing until a reboot, after which there is no kubelet.
-//	static pods     cluster.apiServer, controllerManager and scheduler likewise: within 20 s the pod is stopped, and the new one does not
-//	                get ready. Any change there restarts the pod; one of the scheduler's restarts the API server too. MachineStatus
-//	                hears of it up to 15 s later, and an API server answers 15 s after its pod is ready. Its
-//	                flags reach the real program, except for files, so that a value that it refuses breaks it too.
-//	etcd            cluster.etcd.extraArgs with an unknown flag: nothing happens until the next boot, in which etcd does not run.
-//	the CNI         without Flannel, every Node is NotReady, and Talos with it, until Fleet.InstallCNI is called.
-//	the Node        machine.nodeLabels of a worker with one that NodeRestriction refuses (such as node-role.kubernetes.io/worker), or
-//	                machine.nodeTaints on a worker: Talos writes all in one call, so nothing of it comes, nor of nodeAnnotations. Taints in
-//	                the kubelet's registerWithTaints come only with a Node that it creates.
+//	the address     machine.network.interfaces gives eth0 a wrong static address, ignores eth0, or lists it without `dhcp: true`; or
+//	                LinkConfig or DHCPv4Config documents exist and none gives eth0 its address. 100 ms after the response, the Talos API,
+//	                etcd and the kubelet become unreachable: connections open but hang. They recover when a try expires, or after a reboot
+//	                during the try. If another machine has the wrong address, every second Talos API connection to that machine fails.
+//	the kubelet     machine.kubelet has an unknown flag in extraArgs, or an image tag that does not exist. The service stops and the Node
+//	                becomes NotReady; pods and the API server keep running until a reboot. A setting that Talos rejects (reserved
+//	                extraArgs, an unknown field in extraConfig) has no effect until a reboot, after which the kubelet does not start.
+//	static pods     cluster.apiServer, controllerManager or scheduler has the same errors: the pod stops within 20 s, and the new pod does
+//	                not become ready. Any change restarts the pod, and a scheduler change also restarts the API server. MachineStatus
+//	                reflects this up to 15 s later, and an API server responds 15 s after its pod is ready. The real program receives
+//	                the flags, except for file paths, so an invalid value also breaks it.
+//	etcd            cluster.etcd.extraArgs has an unknown flag: there is no effect until the next boot, in which etcd does not start.
+//	the CNI         without Flannel, every Node is NotReady and Talos is not ready until Fleet.InstallCNI is called.
+//	the Node        a worker has machine.nodeTaints, or a label in machine.nodeLabels that NodeRestriction rejects (such as
+//	                node-role.kubernetes.io/worker). Talos uses one call, so no labels, taints or nodeAnnotations are applied. Taints in
+//	                the kubelet's registerWithTaints apply only when the kubelet creates the Node.
 //
-// A control plane's API server answers on <address>:6443 while its pod runs, and ends with its own etcd; the declared endpoint leads to
-// all that are healthy. With Options.SharedAPIServer one process does that for all of them.
+// The API server of a control plane listens on <address>:6443 while its pod and its etcd member run. The cluster endpoint balances across
+// all healthy API servers. With Options.SharedAPIServer, one process serves all of them.
 //
-// Time: Options.Scale divides every wait of Talos's, but not the time for which a client has a configuration tried. What the protocols
-// themselves need (TLS, gRPC, etcd's elections) is not scaled.
+// Options.Scale divides every Talos delay, except the timeout of a configuration in try mode. Protocol timing (TLS, gRPC, etcd elections)
+// is not scaled.
 package simulator

@@ -58,46 +58,53 @@ type Fault struct {
 }
 
 var faults = []Fault{
-	{FaultResetLocked, "Reset answers OK with an actor ID, but the sequence is refused as if another one ran (a LOCKED event without " +
-		"actor ID)."},
-	{FaultResetFatal, "The reset sequence fails right before the services stop, so the machine reboots with its disks as they were."},
-	{FaultWipeFails, "The wipe fails after the API has stopped, so the machine comes back with its disks as they were and nobody was told."},
-	{FaultResetHangs, "The reset sequence hangs in its cleanup phase until a reboot takes it over or the power goes."},
-	{FaultRebootHangs, "The reboot sequence hangs in its cleanup phase until another reboot takes it over or the power goes."},
+	{FaultResetLocked, "Reset returns OK with an actor ID, but the sequence is refused as if another were running (a LOCKED event " +
+		"without an actor ID)."},
+	{FaultResetFatal, "The reset sequence fails right before the services stop, so the machine reboots with its disks unchanged."},
+	{FaultWipeFails, "The wipe fails after the API has stopped, so the machine reboots with its disks unchanged and reports no error."},
+	{FaultResetHangs, "The reset sequence hangs in its cleanup phase until a reboot takes over or the power is cut."},
+	{FaultRebootHangs, "The reboot sequence hangs in its cleanup phase until another reboot takes over or the power is cut."},
 	{FaultKubeletSlowStop, "Stopping the kubelet takes its worst case of 20 minutes (scaled) in reset, reboot, shutdown and upgrade."},
-	{FaultAPIBlackhole, "The Talos API accepts TCP connections and never answers; connections that are open go silent."},
-	{FaultAPIDown, "The Talos API refuses connections; connections that are open break."},
+	{FaultAPIBlackhole, "The Talos API accepts TCP connections but never responds; open connections hang."},
+	{FaultAPIDown, "The Talos API refuses connections; open connections are closed."},
 	{FaultApplyFails, "ApplyConfiguration validates the configuration and then fails to store it."},
 	{FaultDuplicateUUID, "The machine reports the SMBIOS UUID of the fleet's first other machine as its own."},
 	{FaultClockBehind, "The machine's clock is an hour behind, so it refuses client certificates that were issued within that hour."},
-	{FaultClockFarBehind, "The machine's clock is two hours behind, so it also refuses client certificates that are made valid from an " +
-		"hour ago on."},
-	{FaultTimeUnsynced, "Time never synchronises: Bootstrap is refused and MachineStatus is not ready."},
-	{FaultFingerprintChange, "In maintenance mode every new connection meets a new certificate, so that a pinned fingerprint never matches."},
-	{FaultPlatformConfig, "The platform supplies the machine's last configuration again after a wipe, so it never shows maintenance mode."},
-	{FaultNoBootMedia, "There is nothing to boot from but the system disk: a machine whose whole disk was wiped stays dark."},
-	{FaultDiskLost, "Each boot finds an empty system disk, as after it was replaced: the machine boots from its boot media, blank."},
-	{FaultUpgradeFails, "The installer exits with a non-zero code: LifecycleService.Upgrade still ends OK, the legacy sequence is fatal."},
+	{FaultClockFarBehind, "The machine's clock is two hours behind, so it also refuses client certificates that are backdated by an " +
+		"hour."},
+	{FaultTimeUnsynced, "Time never synchronizes: Bootstrap is refused and MachineStatus is not ready."},
+	{FaultFingerprintChange, "In maintenance mode, every connection gets a new certificate, so a pinned fingerprint never matches."},
+	{FaultPlatformConfig, "The platform supplies the last configuration again after a wipe, so the machine never enters maintenance " +
+		"mode."},
+	{FaultNoBootMedia, "The machine has no boot media, so it does not boot after its system disk is wiped completely."},
+	{FaultDiskLost, "Each boot finds an empty system disk, as after a replacement: the machine boots from its media into maintenance " +
+		"mode."},
+	{FaultUpgradeFails, "The installer exits with a non-zero code: LifecycleService.Upgrade still returns OK, and the legacy " +
+		"sequence fails fatally."},
 	{FaultUpgradeHangs, "The installer hangs before it writes anything, until this fault is off or the machine restarts."},
-	{FaultUpgradeRollsBack, "A newly installed version fails fatally in its first boot, so the machine reverts to the version before."},
-	{FaultUpgradeNeverBoots, "A newly installed version hangs before it runs: the machine stays dark, and so it does after a power cycle."},
-	{FaultProxyLag, "Calls that other machines forward here fail as Unavailable for 15 seconds (scaled) after this machine's API came up."},
-	{FaultBootHangs, "A machine that restarts hangs in its firmware and stays dark, until its power is cycled without this fault."},
-	{FaultOtherCluster, "The Talos API of a configured machine shows the certificate of another cluster, and takes only clients of that."},
-	{FaultDuplicateHostname, "The machine takes the hostname of the fleet's first other machine, whatever its configuration says."},
-	{FaultKubernetesDown, "The Kubernetes API of the machine's cluster is down, as if the declared endpoint led to this machine."},
+	{FaultUpgradeRollsBack, "A newly installed version fails fatally in its first boot, so the machine reverts to the previous " +
+		"version."},
+	{FaultUpgradeNeverBoots, "A newly installed version hangs during boot: the machine stays unreachable, even after a power cycle."},
+	{FaultProxyLag, "Calls that other machines forward to this machine fail as Unavailable for 15 seconds (scaled) after its API " +
+		"starts."},
+	{FaultBootHangs, "A restarting machine hangs in its firmware until it is power cycled without this fault."},
+	{FaultOtherCluster, "The Talos API of a configured machine presents the certificate of another cluster and accepts only that " +
+		"cluster's clients."},
+	{FaultDuplicateHostname, "The machine uses the hostname of the fleet's first other machine, regardless of its configuration."},
+	{FaultKubernetesDown, "The Kubernetes API of the machine's cluster is down, as if the cluster endpoint pointed to this machine."},
 
-	{FaultEtcdLeaveFails, "Leaving etcd fails; a graceful reset then ends in a reboot of the un-wiped member."},
+	{FaultEtcdLeaveFails, "Leaving etcd fails; a graceful reset then reboots the member without wiping it."},
 	{FaultEtcdLeaveHangs, "Leaving etcd never returns before the caller's deadline, and nothing is changed."},
-	{FaultEtcdLeaveOKButError, "Leaving etcd succeeds, but an error is answered."},
-	{FaultEtcdLeaveLate, "Leaving etcd succeeds, but only after the caller gave up."},
-	{FaultEtcdNoPromote, "The learner is never promoted, so that it blocks every other join."},
-	{FaultEtcdSnapshotTruncate, "A snapshot ends early, with OK."},
-	{FaultEtcdJoinInterrupted, "The join dies between MemberAdd and the start of etcd, which leaves a member without a name."},
-	{FaultEtcdBootstrapFails, "Bootstrap answers OK, and then the etcd service fails."},
+	{FaultEtcdLeaveOKButError, "Leaving etcd succeeds, but the call returns an error."},
+	{FaultEtcdLeaveLate, "Leaving etcd succeeds, but only after the caller has timed out."},
+	{FaultEtcdNoPromote, "The learner is never promoted, so it blocks every other join."},
+	{FaultEtcdSnapshotTruncate, "A snapshot is truncated, but the call returns OK."},
+	{FaultEtcdJoinInterrupted, "The join is interrupted between MemberAdd and the start of etcd, which leaves a member without a " +
+		"name."},
+	{FaultEtcdBootstrapFails, "Bootstrap returns OK, and then the etcd service fails."},
 	{FaultEtcdStopHangs, "Bootstrap waits for the etcd service to stop until this fault is off. If the caller cancels, etcd stays stopped."},
-	{FaultEtcdStopped, "The etcd process is stopped; the service says so, the member stays in the list."},
-	{FaultEtcdMembersDiffer, "The list of members that the machine tells lacks the last one by name, besides its own."},
+	{FaultEtcdStopped, "The etcd process is stopped; the service reports this, and the member stays in the member list."},
+	{FaultEtcdMembersDiffer, "The machine's etcd member list omits the last other member in name order."},
 }
 
 // Faults returns every fault there is, in the order of the documentation.

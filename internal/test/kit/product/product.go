@@ -1,5 +1,5 @@
-// Package product starts the provider in tests, as its command does: with its caches, its clients and its features. It must never
-// wire anything in a way that the command does not.
+// Package product starts the provider in tests with the same caches, clients and features as the provider command. It must never wire a
+// component differently from that command.
 package product
 
 import (

@@ -1,5 +1,5 @@
-// Package flux runs Flux's real kustomize-controller against a Kubernetes API, and plays the one part that needs a network:
-// Git, with the controller that fetches from it. It must never apply or delete anything itself.
+// Package flux runs the real Flux kustomize-controller against a Kubernetes API. It simulates the components that need a network: the Git
+// repository and the source controller. It must never apply or delete manifests itself.
 package flux
 
 import (

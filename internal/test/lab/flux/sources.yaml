@@ -1,4 +1,4 @@
-# What kustomize-controller watches of Flux's source-controller, whose part the tests take. Its schemas are not needed.
+# The source-controller CRDs that kustomize-controller watches. The tests simulate source-controller, and need no schemas.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:

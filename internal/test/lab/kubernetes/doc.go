@@ -1,8 +1,8 @@
-// Package kubernetes starts and stops the processes of a Kubernetes control plane on this machine's loopback addresses:
-// etcd, kube-apiserver, kube-controller-manager and kube-scheduler, each the real program.
+// Package kubernetes starts and stops a real Kubernetes control plane on loopback addresses: etcd, kube-apiserver,
+// kube-controller-manager and kube-scheduler.
 //
-// Start gives a whole one, in a few seconds, for tests and the lab. The parts can also be had one by one, for a cluster
-// whose etcd or certificates come from somewhere else. Every child ends with this process, however this process ends.
-// Nothing here is hardened or durable (etcd does not even sync its disk), so it must never listen on an address that
-// another machine can reach; it refuses to.
+// Start runs a complete control plane for tests and the lab within a few seconds. The components can also be started individually, for a
+// cluster with external etcd or certificates. Every child process exits with this process, even if it is killed. Nothing is hardened or
+// durable, and etcd does not sync to disk. The package must never listen on an address that another host can reach, and rejects such
+// addresses.
 package kubernetes

@@ -1,4 +1,4 @@
-// Package s3 runs a real S3 service that keeps its buckets in a directory. It must never be reached from another machine.
+// Package s3 runs a real S3 service that stores its buckets in a directory. It must never be reachable from another host.
 package s3
 
 import (

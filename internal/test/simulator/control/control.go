@@ -1,5 +1,5 @@
-// Package control lets another process look at a fleet of simulated machines and misuse it: HTTP with JSON on loopback, and a
-// client for it. It must never do what the Talos API does: whoever wants something of Talos calls Talos.
+// Package control lets another process inspect a fleet of simulated machines and inject faults. It provides a JSON HTTP API on loopback
+// and a client for it. It must never duplicate the Talos API: callers use that API for Talos operations.
 package control
 
 import (

@@ -1,13 +1,13 @@
-// Package etcdmember is the etcd service of one simulated machine: a real etcd, within this program or as a child of it, with the life
-// cycle that Talos puts around it. It must never import anything of the product, whose opinions it is there to test.
+// Package etcdmember is the etcd service of one simulated machine. It runs a real etcd, embedded or as a child process, with the life
+// cycle that Talos implements. It must never import product code, because it exists to test the product's assumptions.
 //
-// What Start does depends on the data directory alone, as in Talos:
+// As in Talos, the behavior of Start depends only on the data directory:
 //
 //	empty ─► Preparing: join loop (remove members of the same name, add itself as a learner) ─► Running ─► promotion
 //	empty ─► Preparing ─► Bootstrap ─► Running as the only member of a new cluster
-//	data  ─► Running, whatever the cluster thinks of it: a member that was removed keeps exiting and being started again
+//	data  ─► Running, regardless of membership: a removed member repeatedly exits and restarts
 //
-// What is faithful: membership, elections, quorum, learners, strict reconfiguration checks, mutual TLS, snapshots and all errors
-// that etcd makes, since it is etcd; and Talos's waits, retries, texts and gaps around it. What is not: nothing is synced to disk,
-// and neither etcd's election timing nor the five seconds after which it counts a peer as connected scale with Options.Scale.
+// Membership, elections, quorum, learners, strict reconfiguration checks, mutual TLS, snapshots and errors come from real etcd. The
+// waits, retries, messages and race windows match Talos. There are two differences: data is not synced to disk, and Options.Scale affects
+// neither election timing nor the five seconds after which etcd counts a peer as connected.
 package etcdmember
