@@ -11,7 +11,7 @@ import (
 
 // cleanupScript removes the directory in its argument when its standard input closes. It retries, because processes that are killed with
 // the lab may briefly keep writing to the directory.
-const sweep = `cat >/dev/null
+const cleanupScript = `cat >/dev/null
 for try in 1 2 3 4 5 6 7 8 9 10; do
   rm -rf -- "$0" 2>/dev/null && exit
   sleep 1
@@ -19,9 +19,9 @@ done`
 
 // removeOnExit starts a process that removes a directory when this process exits, even on SIGKILL. The returned function removes the
 // directory immediately and waits for the cleanup process to exit.
-func sweepLater(dir string) (swept func() error, err error) {
-	cmd := exec.Command("/bin/sh", "-c", sweep, dir)     //nolint:noctx // It has to outlive this process.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // A Ctrl-C in the terminal must not reach it.
+func removeOnExit(dir string) (swept func() error, err error) {
+	cmd := exec.Command("/bin/sh", "-c", cleanupScript, dir) //nolint:noctx // It has to outlive this process.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}     // A Ctrl-C in the terminal must not reach it.
 	input, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, fmt.Errorf("cannot start the cleanup process: %w", err)

@@ -111,7 +111,7 @@ func StartMachines(ctx context.Context, o Options) (_ *Lab, err error) {
 	if l.Dir, err = os.MkdirTemp("", "ichor-lab-"); err != nil {
 		return nil, fmt.Errorf("cannot create a directory: %w", err)
 	}
-	swept, err := sweepLater(l.Dir)
+	swept, err := removeOnExit(l.Dir)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(l.Dir))
 	}

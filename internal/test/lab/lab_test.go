@@ -21,7 +21,7 @@ const envSweep = "ICHOR_TEST_SWEEP"
 
 func TestMain(m *testing.M) {
 	if dir := os.Getenv(envSweep); dir != "" {
-		if _, err := sweepLater(dir); err != nil {
+		if _, err := removeOnExit(dir); err != nil {
 			fmt.Println(err)
 			os.Exit(1)
 		}
@@ -79,7 +79,7 @@ func TestSweepAfterKill(t *testing.T) {
 
 func TestSweepNow(t *testing.T) {
 	dir := full(t)
-	swept, err := sweepLater(dir)
+	swept, err := removeOnExit(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

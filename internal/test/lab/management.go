@@ -25,7 +25,7 @@ func StartWithoutFleet(ctx context.Context, o Options, binaries labkube.Binaries
 		if l.Dir, err = os.MkdirTemp("", "ichor-lab-"); err != nil {
 			return nil, fmt.Errorf("cannot create a directory: %w", err)
 		}
-		swept, err := sweepLater(l.Dir)
+		swept, err := removeOnExit(l.Dir)
 		if err != nil {
 			return nil, errors.Join(err, os.RemoveAll(l.Dir))
 		}

@@ -47,7 +47,7 @@ func (d *Demo) loseManagementCluster(ctx context.Context) (err error) {
 		return err
 	}
 	// Stop the etcd watch, which would treat the lost objects as removed machines.
-	if err := errors.Join(d.quorumHeld(ctx), d.lab.KillProvider()); err != nil {
+	if err := errors.Join(d.stopEtcdWatch(ctx), d.lab.KillProvider()); err != nil {
 		return err
 	}
 	if err := d.kube.DeleteAllOf(ctx, &admissionv1.ValidatingWebhookConfiguration{}); err != nil { // No provider serves the webhooks now.
@@ -137,7 +137,7 @@ func (d *Demo) checkResumesAfterRestore(ctx context.Context) error {
 			return fmt.Errorf("unexpected call %s to %s", c.Method, c.Machine)
 		}
 	}
-	all, err := d.declared(ctx) // An earlier chapter may have removed a worker.
+	all, err := d.listMachines(ctx) // An earlier chapter may have removed a worker.
 	if err != nil {
 		return err
 	}

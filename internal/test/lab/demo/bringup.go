@@ -48,9 +48,9 @@ func (d *Demo) checkNoCallsBeforeApproval(ctx context.Context) error {
 		return err
 	}
 	err := d.await(ctx, "every machine reports that it awaits approval", func(ctx context.Context) error {
-		all, err := d.declared(ctx)
+		all, err := d.listMachines(ctx)
 		for i := range all {
-			err = errors.Join(err, d.condition(ctx, all[i].GetName(), "Ready", string(reasons.AwaitingApproval)))
+			err = errors.Join(err, d.checkCondition(ctx, all[i].GetName(), "Ready", string(reasons.AwaitingApproval)))
 		}
 		return err
 	})
@@ -82,7 +82,7 @@ func (d *Demo) approveAndBootstrap(ctx context.Context) error {
 		return err
 	}
 	err = d.await(ctx, "three voters are healthy and the cluster is Ready", func(ctx context.Context) error {
-		return d.clusterHas(ctx, 3)
+		return d.checkVoters(ctx, 3)
 	})
 	if err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 )
 
 // deleteTwoControlPlanes deletes two of four control planes in one command. The webhook admits both deletes, because each is safe alone.
-func (d *Demo) twoAtOnce(ctx context.Context) error {
+func (d *Demo) deleteTwoControlPlanes(ctx context.Context) error {
 	names, err := d.controlPlanes(ctx)
 	if err != nil {
 		return err
@@ -20,7 +20,7 @@ func (d *Demo) twoAtOnce(ctx context.Context) error {
 	}
 	both := make([]*probe.Removal, 2)
 	for i := range both {
-		if both[i], err = d.beginRemoval(ctx, names[i]); err != nil {
+		if both[i], err = d.trackRemoval(ctx, names[i]); err != nil {
 			return err
 		}
 	}
@@ -43,7 +43,7 @@ func (d *Demo) twoAtOnce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := d.left(ctx, goes); err != nil {
+	if err := d.checkRemoved(ctx, goes); err != nil {
 		return err
 	}
 	err = d.await(ctx, stays.Object.Name+" reports why its removal is blocked", func(ctx context.Context) error {
@@ -56,24 +56,24 @@ func (d *Demo) twoAtOnce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.stayed = stays
-	return d.untouched(ctx, stays)
+	d.blocked = stays
+	return d.checkUntouched(ctx, stays)
 }
 
 // unblockRemoval approves a replacement, as the blocked control plane suggests. Later chapters require three control planes that are not
 // being deleted.
-func (d *Demo) replacementApproved(ctx context.Context) error {
-	if err := d.declareControlPlane(ctx); err != nil {
+func (d *Demo) unblockRemoval(ctx context.Context) error {
+	if err := d.createControlPlane(ctx); err != nil {
 		return err
 	}
-	if err := d.ends(ctx, d.stayed); err != nil {
+	if err := d.awaitRemoval(ctx, d.blocked); err != nil {
 		return err
 	}
-	return d.serve(ctx, 3)
+	return d.awaitControlPlanes(ctx, 3)
 }
 
 // checkUntouched checks that the machine of a deleted TalosMachine is unchanged and received no mutating call.
-func (d *Demo) untouched(ctx context.Context, r *probe.Removal) error {
+func (d *Demo) checkUntouched(ctx context.Context, r *probe.Removal) error {
 	now, err := d.lab.Fleet.At(ctx, r.Before.Address)
 	if err != nil {
 		return err

@@ -24,7 +24,7 @@ const (
 )
 
 func (d *Demo) changeWithoutReboot(ctx context.Context) error {
-	before, err := d.seen(ctx, "worker-1")
+	before, err := d.simulatedMachine(ctx, "worker-1")
 	if err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (d *Demo) changeWithoutReboot(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	after, err := d.seen(ctx, "worker-1")
+	after, err := d.simulatedMachine(ctx, "worker-1")
 	if err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func (d *Demo) changeWithReboot(ctx context.Context) error {
 				return err
 			}
 		}
-		return d.clusterHas(ctx, len(names))
+		return d.checkVoters(ctx, len(names))
 	})
 	if err != nil {
 		return err
@@ -145,7 +145,7 @@ func (d *Demo) changeWithReboot(ctx context.Context) error {
 
 // checkRebooted checks that a machine runs the change and that its Node is schedulable and Ready again.
 func (d *Demo) checkRebooted(ctx context.Context, name string) error {
-	m, err := d.seen(ctx, name)
+	m, err := d.simulatedMachine(ctx, name)
 	if err != nil {
 		return err
 	}

@@ -92,13 +92,13 @@ func (c chapter) selectChecks(o Options) []probe.Check {
 
 // Chapters returns the names of all chapters in the order in which they run.
 func Chapters() []string {
-	return names((&Demo{}).story())
+	return names((&Demo{}).chapters())
 }
 
 // Needs returns the programs that the selected chapters require in addition to tools.Lab.
 func Needs(o Options) []tools.Tool {
 	var needs []tools.Tool
-	for _, c := range (&Demo{}).story() {
+	for _, c := range (&Demo{}).chapters() {
 		if len(c.selectChecks(o)) > 0 {
 			needs = append(needs, c.needs...)
 		}
@@ -118,7 +118,7 @@ func names(all []chapter) []string {
 // on earlier ones.
 func Run(ctx context.Context, l *lab.Lab, o Options) error {
 	d := &Demo{lab: l, out: o.Out, keep: o.Keep, secret: probe.Secrets{}}
-	all := d.story()
+	all := d.chapters()
 	if o.Keep {
 		all = all[:len(all)-1] // The last chapter tears down the cluster.
 	}

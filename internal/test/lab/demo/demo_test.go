@@ -64,7 +64,7 @@ func TestChoose(t *testing.T) {
 func TestShortPath(t *testing.T) {
 	short := Options{Short: true}
 	var got []string
-	for _, c := range (&Demo{}).story() {
+	for _, c := range (&Demo{}).chapters() {
 		if len(c.selectChecks(short)) > 0 {
 			got = append(got, c.name)
 		}

@@ -45,7 +45,7 @@ func (d *Demo) loseDisk(ctx context.Context) error {
 		return err
 	}
 	err = d.await(ctx, d.lost.Object.Name+" reports that its disk is lost", func(ctx context.Context) error {
-		return d.condition(ctx, d.lost.Object.Name, "Ready", string(reasons.DiskLost))
+		return d.checkCondition(ctx, d.lost.Object.Name, "Ready", string(reasons.DiskLost))
 	})
 	if err != nil {
 		return err
@@ -56,7 +56,7 @@ func (d *Demo) loseDisk(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-time.After(silence):
+	case <-time.After(observationPeriod):
 	}
 	return probe.Untouched(ctx, d.lab.Fleet, "", d.lost.From)
 }
@@ -93,7 +93,7 @@ spec:
 
 // reinstallMachine creates a Reinstall operation for the machine that lost its disk, and checks the result.
 func (d *Demo) reinstallMachine(ctx context.Context) error {
-	before, err := d.declared(ctx)
+	before, err := d.listMachines(ctx)
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (d *Demo) reinstallMachine(ctx context.Context) error {
 	if err := d.awaitControlPlanes(ctx, 3); err != nil {
 		return err
 	}
-	now, err := d.declared(ctx)
+	now, err := d.listMachines(ctx)
 	if err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func (d *Demo) confirmRejoin(ctx context.Context, name string) error {
 	if _, err := d.kubectl(ctx, "annotate", "talosmachine", name, v1alpha1.AnnotationRejoin+"="+value, "--overwrite"); err != nil {
 		return err
 	}
-	return d.await(ctx, name+" is Ready again", func(ctx context.Context) error { return d.condition(ctx, name, "Ready", "Available") })
+	return d.await(ctx, name+" is Ready again", func(ctx context.Context) error { return d.checkCondition(ctx, name, "Ready", "Available") })
 }
 
 // checkReinstalled checks that the stale etcd member was removed before the machine was configured, that no other mutating call was sent,

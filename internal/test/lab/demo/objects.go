@@ -37,7 +37,7 @@ func (d *Demo) machine(ctx context.Context, name string) (*v1alpha1.TalosMachine
 	return m, d.object(ctx, name, m)
 }
 
-func (d *Demo) declared(ctx context.Context) ([]v1alpha1.TalosMachine, error) {
+func (d *Demo) listMachines(ctx context.Context) ([]v1alpha1.TalosMachine, error) {
 	list := &v1alpha1.TalosMachineList{}
 	err := d.kube.List(ctx, list, client.InNamespace(namespace))
 	return list.Items, err
@@ -45,7 +45,7 @@ func (d *Demo) declared(ctx context.Context) ([]v1alpha1.TalosMachine, error) {
 
 // controlPlanes returns the names of the approved control planes that are not being deleted.
 func (d *Demo) controlPlanes(ctx context.Context) ([]string, error) {
-	all, err := d.declared(ctx)
+	all, err := d.listMachines(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (d *Demo) controlPlanes(ctx context.Context) ([]string, error) {
 }
 
 // checkCondition checks that a condition of a machine has the given reason.
-func (d *Demo) condition(ctx context.Context, machine, kind, reason string) error {
+func (d *Demo) checkCondition(ctx context.Context, machine, kind, reason string) error {
 	m, err := d.machine(ctx, machine)
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ func (d *Demo) condition(ctx context.Context, machine, kind, reason string) erro
 }
 
 // checkVoters checks that the cluster is Ready and has the given number of approved control planes, all of them healthy voters.
-func (d *Demo) clusterHas(ctx context.Context, controlPlanes int) error {
+func (d *Demo) checkVoters(ctx context.Context, controlPlanes int) error {
 	c, err := d.cluster(ctx)
 	if err != nil {
 		return err
@@ -85,7 +85,7 @@ func (d *Demo) clusterHas(ctx context.Context, controlPlanes int) error {
 	return errors.Join(probe.Voters(c, controlPlanes), probe.True(c, xpv2.TypeReady))
 }
 
-func (d *Demo) transitioning(ctx context.Context, want corev1.ConditionStatus) error {
+func (d *Demo) checkTransitioning(ctx context.Context, want corev1.ConditionStatus) error {
 	c, err := d.cluster(ctx)
 	if err != nil {
 		return err
@@ -97,7 +97,7 @@ func (d *Demo) transitioning(ctx context.Context, want corev1.ConditionStatus) e
 }
 
 // simulatedMachine returns the simulator's state for the machine that a TalosMachine refers to.
-func (d *Demo) seen(ctx context.Context, name string) (lab.Machine, error) {
+func (d *Demo) simulatedMachine(ctx context.Context, name string) (lab.Machine, error) {
 	m, err := d.machine(ctx, name)
 	if err != nil {
 		return lab.Machine{}, err
@@ -106,12 +106,12 @@ func (d *Demo) seen(ctx context.Context, name string) (lab.Machine, error) {
 }
 
 // findUnusedMachine returns a machine in maintenance mode that no TalosMachine refers to.
-func (d *Demo) blank(ctx context.Context) (lab.Machine, error) {
+func (d *Demo) findUnusedMachine(ctx context.Context) (lab.Machine, error) {
 	all, err := d.lab.Fleet.Machines(ctx)
 	if err != nil {
 		return lab.Machine{}, err
 	}
-	declared, err := d.declared(ctx)
+	declared, err := d.listMachines(ctx)
 	if err != nil {
 		return lab.Machine{}, err
 	}

@@ -126,7 +126,7 @@ func (d *Demo) createPausedReboot(ctx context.Context) error {
 
 // resumePausedReboot removes the fourth control plane, which the paused operation must not block, and checks that the reboot completes.
 func (d *Demo) resumePausedReboot(ctx context.Context) error {
-	before, err := d.seen(ctx, "worker-1")
+	before, err := d.simulatedMachine(ctx, "worker-1")
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (d *Demo) resumePausedReboot(ctx context.Context) error {
 	if err := d.awaitPhase(ctx, "reboot-worker", v1alpha1.OperationSucceeded); err != nil {
 		return err
 	}
-	after, err := d.seen(ctx, "worker-1")
+	after, err := d.simulatedMachine(ctx, "worker-1")
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 type podWatch struct {
 	probe.Watch
 
-	looks, fewest int
+	samples, fewest int
 }
 
 func watchPods(ctx context.Context, kube kubernetes.Interface, selector string) *podWatch {
@@ -24,29 +24,29 @@ func watchPods(ctx context.Context, kube kubernetes.Interface, selector string) 
 	w.Watch = probe.Again(ctx, probe.AskEvery, func(ctx context.Context) {
 		pods, err := kube.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: selector})
 		if err == nil { // Other checks cover API availability.
-			w.note(pods.Items)
+			w.record(pods.Items)
 		}
 	})
 	return w
 }
 
 // record counts the ready pods. Like a PodDisruptionBudget, it excludes terminating pods.
-func (w *podWatch) note(pods []corev1.Pod) {
+func (w *podWatch) record(pods []corev1.Pod) {
 	serve := 0
 	for i := range pods {
 		if pods[i].DeletionTimestamp == nil && probe.Serves(&pods[i]) {
 			serve++
 		}
 	}
-	if w.looks == 0 || serve < w.fewest {
+	if w.samples == 0 || serve < w.fewest {
 		w.fewest = serve
 	}
-	w.looks++
+	w.samples++
 }
 
 // verdict returns an error if fewer than want pods were ready in any sample. Stop the watch first.
 func (w *podWatch) verdict(want int) error {
-	if w.looks == 0 {
+	if w.samples == 0 {
 		return errors.New("the pods were never sampled")
 	}
 	if w.fewest < want {

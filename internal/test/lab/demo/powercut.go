@@ -14,7 +14,7 @@ import (
 
 // survivesPowerCut cuts the power of every machine after a rollout, and checks that each one boots with the change.
 func (d *Demo) survivesPowerCut(ctx context.Context) error {
-	if err := d.quorumHeld(ctx); err != nil { // The power cut interrupts etcd, so the watch ends before it.
+	if err := d.stopEtcdWatch(ctx); err != nil { // The power cut interrupts etcd, so the watch ends before it.
 		return err
 	}
 	from, err := d.lab.Fleet.LastCall(ctx)
@@ -41,13 +41,13 @@ func (d *Demo) survivesPowerCut(ctx context.Context) error {
 
 // powerCycle turns all machines of the cluster off and then on. It returns their state before the power cut.
 func (d *Demo) powerCycle(ctx context.Context) ([]lab.Machine, error) {
-	declared, err := d.declared(ctx)
+	declared, err := d.listMachines(ctx)
 	if err != nil {
 		return nil, err
 	}
 	machines := make([]lab.Machine, len(declared))
 	for i := range declared {
-		if machines[i], err = d.seen(ctx, declared[i].GetName()); err != nil {
+		if machines[i], err = d.simulatedMachine(ctx, declared[i].GetName()); err != nil {
 			return nil, err
 		}
 	}

@@ -70,7 +70,7 @@ func (d *Demo) watchReboots(ctx context.Context, names []string, by types.UID) (
 		if err != nil {
 			return nil, err
 		}
-		seen, err := d.seen(ctx, name)
+		seen, err := d.simulatedMachine(ctx, name)
 		if err != nil {
 			return nil, err
 		}

@@ -64,7 +64,7 @@ func (d *Demo) takeSnapshot(ctx context.Context) error {
 
 // loseQuorum destroys two of the three control planes, including their disks.
 func (d *Demo) loseQuorum(ctx context.Context) error {
-	if err := d.quorumHeld(ctx); err != nil { // The next steps break quorum on purpose.
+	if err := d.stopEtcdWatch(ctx); err != nil { // The next steps break quorum on purpose.
 		return err
 	}
 	kube, err := d.workload(ctx)
@@ -81,7 +81,7 @@ func (d *Demo) loseQuorum(ctx context.Context) error {
 	}
 	d.gone = names[1:]
 	for _, name := range d.gone {
-		m, err := d.seen(ctx, name)
+		m, err := d.simulatedMachine(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -136,7 +136,7 @@ func (d *Demo) restoreEtcd(ctx context.Context) error {
 // rejoinLostMachines boots the two lost control planes with empty disks, and follows the next step in their conditions.
 func (d *Demo) rejoinLostMachines(ctx context.Context) error {
 	for _, name := range d.gone {
-		m, err := d.seen(ctx, name)
+		m, err := d.simulatedMachine(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -144,7 +144,7 @@ func (d *Demo) rejoinLostMachines(ctx context.Context) error {
 			return err
 		}
 		err = d.await(ctx, name+" reports that its disk is lost", func(ctx context.Context) error {
-			return d.condition(ctx, name, "Ready", string(reasons.DiskLost))
+			return d.checkCondition(ctx, name, "Ready", string(reasons.DiskLost))
 		})
 		if err != nil {
 			return err

@@ -53,10 +53,10 @@ func (d *Demo) awaitControlPlanes(ctx context.Context, controlPlanes int) error 
 	}
 	what := fmt.Sprintf("%d voters are healthy and Transitioning is %s", controlPlanes, transitioning)
 	return d.await(ctx, what, func(ctx context.Context) error {
-		if err := d.clusterHas(ctx, controlPlanes); err != nil {
+		if err := d.checkVoters(ctx, controlPlanes); err != nil {
 			return err
 		}
-		return d.transitioning(ctx, transitioning)
+		return d.checkTransitioning(ctx, transitioning)
 	})
 }
 
@@ -74,7 +74,7 @@ spec:
 
 // createMachine creates an approved TalosMachine for an unused machine.
 func (d *Demo) createMachine(ctx context.Context, name string, role v1alpha1.MachineRole) error {
-	free, err := d.blank(ctx)
+	free, err := d.findUnusedMachine(ctx)
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func (d *Demo) addLastWorker(ctx context.Context) (known *v1alpha1.TalosMachine,
 		return nil, err
 	}
 	err = d.await(ctx, lastWorker+" is Ready and has a Node name", func(ctx context.Context) (err error) {
-		if err := d.condition(ctx, lastWorker, "Ready", "Available"); err != nil {
+		if err := d.checkCondition(ctx, lastWorker, "Ready", "Available"); err != nil {
 			return err
 		}
 		if known, err = d.machine(ctx, lastWorker); err == nil && known.Status.AtProvider.NodeName == "" {

@@ -93,7 +93,7 @@ func (d *Demo) revertBreakingChange(ctx context.Context) error {
 
 // checkAllHealthy checks that all machines from the examples are healthy.
 func (d *Demo) checkAllHealthy(ctx context.Context) error {
-	return errors.Join(d.clusterHas(ctx, 3), d.checkNodes(ctx, declaredMachines))
+	return errors.Join(d.checkVoters(ctx, 3), d.checkNodes(ctx, declaredMachines))
 }
 
 func (d *Demo) setPatches(ctx context.Context, patches []v1alpha1.ClusterConfigPatch) error {

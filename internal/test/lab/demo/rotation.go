@@ -26,7 +26,7 @@ type caller func(ctx context.Context, credentials map[string][]byte) error
 
 // rotateTalosCA rotates the Talos API CA while a client polls every machine with the published talosconfig.
 func (d *Demo) rotateTalosCA(ctx context.Context) error {
-	all, err := d.declared(ctx)
+	all, err := d.listMachines(ctx)
 	if err != nil {
 		return err
 	}

@@ -9,13 +9,13 @@ import (
 )
 
 // stopEtcdWatch stops the etcd watch and returns its violations. Call it before a step that breaks quorum on purpose.
-func (d *Demo) quorumHeld(context.Context) error {
+func (d *Demo) stopEtcdWatch(context.Context) error {
 	w := d.etcd
 	d.etcd = nil
 	if err := w.Stop(); err != nil {
 		return err
 	}
-	d.sayf("        sampled etcd %d times\n", w.Looks())
+	d.printf("        sampled etcd %d times\n", w.Looks())
 	if broken := w.Broken(); len(broken) > 0 {
 		return errors.New(strings.Join(broken, "; "))
 	}
@@ -23,7 +23,7 @@ func (d *Demo) quorumHeld(context.Context) error {
 }
 
 func (d *Demo) teardown(ctx context.Context) error {
-	if err := d.allow(ctx, "taloscluster", clusterName); err != nil {
+	if err := d.allowDelete(ctx, "taloscluster", clusterName); err != nil {
 		return err
 	}
 	if _, err := d.kubectl(ctx, "delete", "taloscluster", clusterName, "--wait=false"); err != nil {

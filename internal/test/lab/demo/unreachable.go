@@ -15,26 +15,26 @@ import (
 
 const (
 	// faultBlackhole makes a machine accept connections but never respond.
-	faultSilent = "api-blackhole"
+	faultBlackhole = "api-blackhole"
 	// observationPeriod is how long the demo checks that nothing changes. It covers several poll intervals.
-	silence = 10 * time.Second
+	observationPeriod = 10 * time.Second
 )
 
 // deleteUnreachableMachine makes a machine unreachable, and checks its status before and after the TalosMachine is deleted.
-func (d *Demo) silent(ctx context.Context) error {
-	known, err := d.lastJoins(ctx)
+func (d *Demo) deleteUnreachableMachine(ctx context.Context) error {
+	known, err := d.addLastWorker(ctx)
 	if err != nil {
 		return err
 	}
-	if d.quiet, err = d.beginRemoval(ctx, lastWorker); err != nil {
+	if d.unreachable, err = d.trackRemoval(ctx, lastWorker); err != nil {
 		return err
 	}
-	d.sayf("        %s becomes unreachable\n", lastWorker)
-	if err := d.lab.Fleet.SetFault(ctx, d.quiet.Before.Name, faultSilent, true); err != nil {
+	d.printf("        %s becomes unreachable\n", lastWorker)
+	if err := d.lab.Fleet.SetFault(ctx, d.unreachable.Before.Name, faultBlackhole, true); err != nil {
 		return err
 	}
 	err = d.await(ctx, "Observe fails and reports the cause", func(ctx context.Context) error {
-		return d.notObserved(ctx, known)
+		return d.checkUnreachable(ctx, known)
 	})
 	if err != nil {
 		return err
@@ -43,17 +43,17 @@ func (d *Demo) silent(ctx context.Context) error {
 		return err
 	}
 	err = d.await(ctx, "the removal reports that the machine is unreachable", func(ctx context.Context) error {
-		_ = d.quiet.Gone(ctx, d.kube, d.out) // Print the progress of the removal.
-		return d.condition(ctx, lastWorker, string(v1alpha1.TypeRemoval), string(reasons.MachineUnreachable))
+		_ = d.unreachable.Gone(ctx, d.kube, d.out) // Print the progress of the removal.
+		return d.checkCondition(ctx, lastWorker, string(v1alpha1.TypeRemoval), string(reasons.MachineUnreachable))
 	})
 	if err != nil {
 		return err
 	}
-	return d.stays(ctx, known)
+	return d.checkRemovalWaits(ctx, known)
 }
 
 // checkUnreachable checks that a TalosMachine reports that its machine is unreachable, and keeps its last observed identity.
-func (d *Demo) notObserved(ctx context.Context, known *v1alpha1.TalosMachine) error {
+func (d *Demo) checkUnreachable(ctx context.Context, known *v1alpha1.TalosMachine) error {
 	m, err := d.machine(ctx, known.GetName())
 	if err != nil {
 		return err
@@ -64,11 +64,11 @@ func (d *Demo) notObserved(ctx context.Context, known *v1alpha1.TalosMachine) er
 	if c := m.GetCondition("Synced"); c.Status != corev1.ConditionFalse {
 		return fmt.Errorf("condition Synced is %s (%s)", c.Status, c.Reason)
 	}
-	return remembers(m, known)
+	return checkIdentityKept(m, known)
 }
 
 // checkIdentityKept checks that a TalosMachine still has its finalizer and all fields that identify its machine.
-func remembers(m, known *v1alpha1.TalosMachine) error {
+func checkIdentityKept(m, known *v1alpha1.TalosMachine) error {
 	is, was := m.Status.AtProvider, known.Status.AtProvider
 	if meta.GetExternalName(m) != meta.GetExternalName(known) || is.UUID != was.UUID || is.BootID != was.BootID ||
 		is.NodeName != was.NodeName {
@@ -83,33 +83,33 @@ func remembers(m, known *v1alpha1.TalosMachine) error {
 
 // checkRemovalWaits checks that the TalosMachine of an unreachable machine remains for observationPeriod, and that the machine receives
 // no mutating call.
-func (d *Demo) stays(ctx context.Context, known *v1alpha1.TalosMachine) error {
-	until := time.NewTimer(silence)
+func (d *Demo) checkRemovalWaits(ctx context.Context, known *v1alpha1.TalosMachine) error {
+	until := time.NewTimer(observationPeriod)
 	defer until.Stop()
-	ticker := time.NewTicker(lookInterval)
+	ticker := time.NewTicker(sampleInterval)
 	defer ticker.Stop()
 	for {
 		m, err := d.machine(ctx, known.GetName())
 		if err != nil {
 			return fmt.Errorf("%s is gone although its machine is unreachable: %w", known.GetName(), err)
 		}
-		if err := remembers(m, known); err != nil {
+		if err := checkIdentityKept(m, known); err != nil {
 			return err
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-until.C:
-			return d.untouched(ctx, d.quiet)
+			return d.checkUntouched(ctx, d.unreachable)
 		case <-ticker.C:
 		}
 	}
 }
 
-func (d *Demo) answersAgain(ctx context.Context) error {
-	d.sayf("        %s is reachable again\n", lastWorker)
-	if err := d.lab.Fleet.SetFault(ctx, d.quiet.Before.Name, faultSilent, false); err != nil {
+func (d *Demo) reconnectMachine(ctx context.Context) error {
+	d.printf("        %s is reachable again\n", lastWorker)
+	if err := d.lab.Fleet.SetFault(ctx, d.unreachable.Before.Name, faultBlackhole, false); err != nil {
 		return err
 	}
-	return d.ends(ctx, d.quiet)
+	return d.awaitRemoval(ctx, d.unreachable)
 }

@@ -80,7 +80,7 @@ func (d *Demo) deployShop(ctx context.Context) error {
 // newer Talos version for later chapters.
 func (d *Demo) removeShop(ctx context.Context) error {
 	d.shop.Stop()
-	d.printf("        of %d pods, at least %d were ready in each of %d samples\n", shopPods, d.shop.fewest, d.shop.looks)
+	d.printf("        of %d pods, at least %d were ready in each of %d samples\n", shopPods, d.shop.fewest, d.shop.samples)
 	if err := d.shop.verdict(shopMinAvailable); err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func (d *Demo) upgradeTalos(ctx context.Context) error {
 	if err := d.setRollbackFault(ctx, true); err != nil {
 		return err
 	}
-	all, err := d.declared(ctx)
+	all, err := d.listMachines(ctx)
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (d *Demo) upgradeTalos(ctx context.Context) error {
 			if err := d.checkTalosVersions(ctx, map[string]bool{lastWorker: true}); err != nil {
 				return err
 			}
-			return errors.Join(release(), d.condition(ctx, lastWorker, string(v1alpha1.TypeConfigApplied), reasons.RolledBack))
+			return errors.Join(release(), d.checkCondition(ctx, lastWorker, string(v1alpha1.TypeConfigApplied), reasons.RolledBack))
 		})
 	if err != nil {
 		return err
@@ -156,7 +156,7 @@ func (d *Demo) retryUpgrade(ctx context.Context) error {
 
 // setRollbackFault enables or disables faultRollsBack on lastWorker.
 func (d *Demo) setRollbackFault(ctx context.Context, on bool) error {
-	m, err := d.seen(ctx, lastWorker)
+	m, err := d.simulatedMachine(ctx, lastWorker)
 	if err != nil {
 		return err
 	}
@@ -165,10 +165,10 @@ func (d *Demo) setRollbackFault(ctx context.Context, on bool) error {
 
 // checkTalosVersions checks that exactly the machines that are not listed in old run the next Talos version.
 func (d *Demo) checkTalosVersions(ctx context.Context, old map[string]bool) error {
-	all, err := d.declared(ctx)
+	all, err := d.listMachines(ctx)
 	for i := range all {
 		name := all[i].GetName()
-		m, unseen := d.seen(ctx, name)
+		m, unseen := d.simulatedMachine(ctx, name)
 		if unseen == nil && (m.TalosVersion == nextTalos) == old[name] {
 			unseen = fmt.Errorf("%s runs Talos %s", name, m.TalosVersion)
 		}
