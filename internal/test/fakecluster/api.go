@@ -40,7 +40,7 @@ func (a API) reach(op string) error {
 	case a.maintenance && m.Active != nil:
 		return a.fail(op, talos.CertificateRequired, "certificate required")
 	case a.pin != "" && a.pin != m.Fingerprint:
-		return a.fail(op, talos.FingerprintMismatch, "the maintenance certificate is not the pinned one")
+		return a.fail(op, talos.FingerprintMismatch, "the maintenance certificate does not match the pinned fingerprint")
 	case !a.maintenance && !m.hasClusterPKI():
 		return a.fail(op, talos.WrongCluster, "signed by unknown authority")
 	case m.denies(op):
@@ -359,7 +359,7 @@ func (a API) InstallTalos(ctx context.Context, image string) error {
 
 func (a API) install(image string) error {
 	if a.m.Rejects != "" {
-		return a.fail("install another version of Talos", talos.Rejected, a.m.Rejects)
+		return a.fail("install a new Talos version", talos.Rejected, a.m.Rejects)
 	}
 	a.m.Next, a.m.Image = image[strings.LastIndex(image, ":")+1:], image
 	return nil
