@@ -283,8 +283,8 @@ func (c *Crossplane) initialize(ctx context.Context, binary string, env []string
 	return last
 }
 
-// freePorts finds ports for core, which listens at every address of this machine and cannot be told otherwise. So nobody may
-// hold them any more when it starts; what reserves ports afterwards finds them taken.
+// freePorts finds unused ports for core, which always listens on all addresses. The ports are released, so that core can bind them.
+// Later reservations find them in use.
 func freePorts(n int) (numbers []uint16, err error) {
 	for range n {
 		port, err := labkube.ReservePort()

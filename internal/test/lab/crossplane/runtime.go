@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// syncInterval is how often revisions are looked at: nobody waits for a package much longer than for its start.
+	// syncInterval is how often the runtime lists revisions. It is short compared with the startup time of a package.
 	syncInterval = 500 * time.Millisecond
 
 	// syncLimit bounds one look, which may pull and unpack packages.
@@ -102,8 +102,8 @@ func (r *packageRuntime) with(repository string, f func(*workload) error) error 
 	return fmt.Errorf("package %q: %w", repository, ErrNotRunning)
 }
 
-// sync brings what runs in line with the revisions. What is new is started before what is old is stopped, as in an upgrade by
-// a Deployment.
+// sync starts and stops processes to match the active revisions. It starts new processes before it stops old ones, like a
+// Deployment rollout.
 func (r *packageRuntime) sync(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, syncLimit)
 	defer cancel()

@@ -143,7 +143,7 @@ func (r *packageRuntime) configure(ctx context.Context, rev pkgv1.PackageRevisio
 	return nil
 }
 
-// certify issues a revision's certificates from Crossplane's own authority: as Secrets for core, as files for the program.
+// certify issues a revision's certificates from Crossplane's own CA: as Secrets for core, as files for the program.
 func (r *packageRuntime) certify(ctx context.Context, w *workload, dir string) error {
 	root := &corev1.Secret{}
 	if err := r.kube.Get(ctx, client.ObjectKey{Namespace: Namespace, Name: caSecret}, root); err != nil {

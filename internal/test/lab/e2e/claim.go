@@ -15,7 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// What the example of a claim names.
+// Names and addresses from the examples.
 const (
 	claimName   = "three"
 	claimSecret = "three-connection"
@@ -25,7 +25,7 @@ const (
 	spare, another, freed = "127.10.0.16", "127.10.0.17", "127.10.0.12"
 )
 
-// claimed writes the claim, and waits until it says that it is Ready and the world agrees.
+// claimed applies the claim and waits until it is Ready and the machines confirm that.
 func (e *E2E) claimed(ctx context.Context) (err error) {
 	if e.claim, err = e.example("three-control-planes-claim.yaml"); err != nil {
 		return err
@@ -55,7 +55,7 @@ func (e *E2E) claimed(ctx context.Context) (err error) {
 	return nil
 }
 
-// serves wants the claim to be Ready, and the Kubernetes API to answer whoever has its Secret. Machines may be missing.
+// serves requires the claim to be Ready and the kubeconfig in its Secret to work. Some machines may still be missing.
 func (e *E2E) serves(ctx context.Context) error {
 	c, err := e.topology(ctx, topology.KindClaim, claimName)
 	if err != nil {
@@ -72,7 +72,7 @@ func (e *E2E) serves(ctx context.Context) error {
 	return err
 }
 
-// claimReady wants the claim to be Ready, and each of its machines to be that and to run what is declared.
+// claimReady requires the claim to be Ready, and all its machines to be ready and up to date.
 func (e *E2E) claimReady(ctx context.Context) error {
 	c, err := e.topology(ctx, topology.KindClaim, claimName)
 	if err != nil {
@@ -86,8 +86,7 @@ func (e *E2E) claimReady(ctx context.Context) error {
 	return nil
 }
 
-// voters wants the cluster of the claim to have so many control planes, each a healthy voter of etcd, and the machines to
-// agree.
+// voters requires this number of healthy etcd voters, both in the cluster status and on the machines.
 func (e *E2E) voters(ctx context.Context, want int) error {
 	c := &v1alpha1.TalosCluster{}
 	if err := e.object(ctx, claimName, c); err != nil {

@@ -33,7 +33,7 @@ const (
 	Times    Part = "times"
 )
 
-// Machines is how many blank machines a part needs: those of the examples and one to spare, or of the largest claim.
+// Machines returns the number of unconfigured machines that a part needs: the examples plus spares, or the largest claim.
 func Machines(part Part) int {
 	if part == MainRoad {
 		return 6
@@ -65,9 +65,8 @@ type Options struct {
 	Out io.Writer
 }
 
-// Run tells the story on a lab that was started bare, and returns an error unless every check held. What follows a check that
-// does not hold is not shown, since it builds on it. The logs of a story that failed are kept, without the secrets of its clusters as
-// far as they can be known.
+// Run runs the scenario on a lab that was started bare. It stops at the first failed check, because later checks depend on it.
+// After a failure it keeps the logs, with all known cluster secrets redacted.
 func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 	kube, err := probe.Client(l.Config())
 	if err != nil {

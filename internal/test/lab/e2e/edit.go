@@ -15,7 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// vanishes takes a control plane off its list, as a merge that went wrong does, and puts it back.
+// vanishes removes a control plane node from its list, as a bad merge would, and then restores it.
 func (e *E2E) vanishes(ctx context.Context) error {
 	from, err := e.lab.Fleet.LastCall(ctx)
 	if err != nil {

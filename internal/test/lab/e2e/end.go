@@ -51,7 +51,7 @@ func (e *E2E) deleteRefused(ctx context.Context) error {
 	return errors.Join(e.claimReady(ctx), e.voters(ctx, 3), probe.Untouched(ctx, e.lab.Fleet, "", from))
 }
 
-// deleteAllowed takes the claim's cluster down. What was allowed is not counted as refused, or each teardown would alert somebody.
+// deleteAllowed tears down the claim's cluster. An allowed teardown must not count as a refusal, because refusals trigger an alert.
 func (e *E2E) deleteAllowed(ctx context.Context) error {
 	before, err := e.refusals(ctx)
 	if err != nil {
@@ -117,7 +117,7 @@ func (e *E2E) allowAndDelete(ctx context.Context, kind, name string) error {
 	return err
 }
 
-// createdAgain deletes the topology and creates it again at once, as GitOps does. The teardown of the earlier one goes on.
+// createdAgain deletes the topology and re-creates it immediately, as GitOps tools do. The earlier teardown continues.
 func (e *E2E) createdAgain(ctx context.Context) error {
 	d, err := e.single()
 	if err != nil {
@@ -175,7 +175,7 @@ func (e *E2E) nothingRemains(ctx context.Context) error {
 	return probe.NothingRemains(ctx, e.kube, namespace)
 }
 
-// single is the smallest cluster, without a claim, and a worker that nobody approves.
+// single returns the smallest topology, with an additional unapproved worker.
 func (e *E2E) single() (*document, error) {
 	d, err := e.example("single-node.yaml")
 	if err != nil {
@@ -187,7 +187,7 @@ func (e *E2E) single() (*document, error) {
 	return d, nil
 }
 
-// unapproved is a machine that nobody approves.
+// unapproved is the name of the worker that is never approved.
 const unapproved = "worker-1"
 
 func (e *E2E) topologyReady(ctx context.Context) error {

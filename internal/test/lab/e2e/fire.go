@@ -20,8 +20,8 @@ const (
 	shortPause, longPause = 5 * time.Second, 20 * time.Second
 )
 
-// replacesUnderFire replaces cp-3 by cp-5, and does to core and packages meanwhile what happens to them. Whoever comes next has
-// to go on from what the world says.
+// replacesUnderFire replaces cp-3 with cp-5 while Crossplane and the packages are killed at random. Each new process must resume from
+// the observed state.
 func (e *E2E) replacesUnderFire(ctx context.Context) error {
 	const old = "cp-3"
 	r, err := e.begin(ctx, old)
@@ -48,7 +48,7 @@ func (e *E2E) replacesUnderFire(ctx context.Context) error {
 	return e.upgraded(ctx)
 }
 
-// goesOn waits for the removal, with a kill right after the step that cannot be taken back, and an upgrade from there on.
+// goesOn waits for the removal. It kills the provider right after the irreversible step, and then upgrades the provider.
 func (e *E2E) goesOn(ctx context.Context, r *probe.Removal) error {
 	if err := e.await(
 		ctx,
@@ -60,15 +60,15 @@ func (e *E2E) goesOn(ctx context.Context, r *probe.Removal) error {
 	if err := e.kill(providerPackage); err != nil {
 		return err
 	}
-	// Whoever answers for the API of packages may just have been killed.
+	// Crossplane may have just been killed, so retry the update.
 	if err := e.await(ctx, "the upgrade is accepted", e.upgrade); err != nil {
 		return err
 	}
 	return e.ends(ctx, r)
 }
 
-// openFire kills core and what runs for packages, each as often as the others, in an order and after pauses that
-// nobody knows. The function that it returns ends that, and returns when it has ended.
+// openFire kills core and the packages equally often, in random order and after random pauses. The returned function stops the
+// killing and waits for it to end.
 func (e *E2E) openFire(ctx context.Context) (cease func() error) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan error, 1)
@@ -102,7 +102,7 @@ func (e *E2E) openFire(ctx context.Context) (cease func() error) {
 // core is not a package.
 const core = "core"
 
-// kill core, or what runs for a package, as kill -9 does. What does not run just now needs no kill.
+// kill sends SIGKILL to core or to the process of a package. It ignores a package that is not running.
 func (e *E2E) kill(what string) error {
 	e.sayf("        killing %s\n", what)
 	if what == core {

@@ -20,7 +20,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// What the example of Flux names: a repository, and the Kustomization of what is below clusters/.
+// Names from the Flux example: the repository, and the Kustomization for clusters/.
 const (
 	fleet         = "fleet"
 	kustomization = "clusters"
@@ -140,7 +140,7 @@ func (e *E2E) commits(ctx context.Context, files map[string]string, status corev
 	})
 }
 
-// released deletes the Kustomization, which leaves the claim to whoever applies it next.
+// released deletes the Kustomization, which orphans the claim.
 func (e *E2E) released(ctx context.Context) error {
 	if _, err := e.kubectl(ctx, "delete", "kustomizations", "-n", flux.Namespace, kustomization, "--wait=false"); err != nil {
 		return err

@@ -22,7 +22,7 @@ func (e *E2E) goesOutOneByOne(ctx context.Context) error {
 	return r.OneByOne(ctx, e.out)
 }
 
-// stopsAtTheFirst declares for all machines an address at which nobody reaches them, and takes that back.
+// stopsAtTheFirst applies a patch that would make every machine unreachable, and then reverts it.
 func (e *E2E) stopsAtTheFirst(ctx context.Context) error {
 	r, err := e.goesOut(ctx, append(probe.Harmless(), probe.CutOff()...), tried, func(ctx context.Context) error {
 		c, err := e.topology(ctx, topology.KindClaim, claimName)

@@ -53,7 +53,7 @@ func (e *E2E) metrics(ctx context.Context, name string) (string, error) {
 	return scrape(ctx, name, pod.String()+metricsPort)
 }
 
-// scrape what somebody tells Prometheus at an address.
+// scrape returns the Prometheus metrics at an address.
 func scrape(ctx context.Context, who, address string) (string, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/metrics", nil)
 	if err != nil {

@@ -105,7 +105,7 @@ func (e *E2E) timesOf(ctx context.Context, n int) (t times, err error) {
 	})
 }
 
-// many is how many machines the largest topology declares. Nobody approves them, and none is there: what is measured is Crossplane.
+// many is the number of machines in the largest topology. They are unapproved and do not exist, so the test measures only Crossplane.
 const many = 200
 
 // composed declares a large topology, and prints how long Crossplane takes to make its objects, and to take them away.

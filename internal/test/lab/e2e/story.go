@@ -14,7 +14,7 @@ type step struct {
 	main, measures bool
 }
 
-// story begins with blank machines and an empty registry, and ends with blank machines.
+// story returns all steps. It starts with an empty registry, and starts and ends with all machines in maintenance mode.
 func (e *E2E) story() []step {
 	check := func(says string, hold func(context.Context) error) step {
 		return step{Check: probe.Check{Says: says, Hold: hold}}

@@ -28,8 +28,8 @@ spec:
     install: {disk: /dev/sda}}
 `
 
-// tenantGetsNothing has somebody try, in every way that is open to who may create and edit, to have keys sent to an address of his
-// own. What he may do is done: the topology stands in the end, and waits for an approval.
+// tenantGetsNothing checks that a user with create and update permissions cannot make the provider send keys to an address of the
+// user's choice. It leaves a topology that awaits approval.
 func (e *E2E) tenantGetsNothing(ctx context.Context) error {
 	from, err := e.lab.Fleet.LastCall(ctx)
 	if err != nil {

@@ -19,7 +19,7 @@ const (
 	farKubernetes  = "v1.37.0"
 )
 
-// followsCommits has commits change the versions of the claim, and gives the claim back in the end.
+// followsCommits changes the versions of the claim through commits, and finally removes the claim from Flux.
 func (e *E2E) followsCommits(ctx context.Context) error {
 	is := e.claim.Spec.Versions.Kubernetes
 	if err := e.goesTo(ctx, v1alpha1.ClusterVersions{Talos: nextTalos, Kubernetes: is}); err != nil {
@@ -64,7 +64,7 @@ func (e *E2E) checkVersions(ctx context.Context, want v1alpha1.ClusterVersions) 
 	return nil
 }
 
-// skipRefused commits a Kubernetes that is two minor versions newer, and takes that back.
+// skipRefused commits a Kubernetes version that is two minor versions newer, and checks that no machine changes.
 func (e *E2E) skipRefused(ctx context.Context) error {
 	from, err := e.lab.Fleet.LastCall(ctx)
 	if err != nil {
