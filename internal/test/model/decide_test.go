@@ -113,34 +113,30 @@ const (
 	wayRejoin
 )
 
-// phrases are how texts name a way out. A person who reads one knows what to do, and so does the model: it does nothing
-// that it was not told.
+// phrases identify the next steps that a product message suggests. The modeled user performs only these steps.
 var phrases = []struct {
 	way  ways
 	text string
 }{
-	{
-		wayWait,
-		"goes on by itself",
-	},
+	{wayWait, "Resumes automatically"},
 	{wayWait, "Wait until"},
 	{wayWait, "waiting until"},
 	{wayWait, "Waiting until"},
-	{wayWait, "This goes on when"},
 	{
 		wayRepair,
 		"epair",
 	},
-	{wayRepair, "see its console"},
+	{wayRepair, "check its console"},
+	{wayRepair, "check the machine's console"},
 	{wayRepair, "Bring"},
 	{wayRepair, "bring it back"},
-	{wayRepair, "see the etcd"},
-	{wayRepair, "see its etcd"},
+	{wayRepair, "check etcd on"},
+	{wayRepair, "check its etcd"},
 	{wayApprove, "pprove"},
 	{wayCount, "controlPlane.count"},
 	{wayPolicy, "unreachable.policy"},
 	{wayAccept, "accept-unwiped-disk"},
-	{wayOrphan, "take Delete out"},
+	{wayOrphan, "remove Delete from"},
 	{wayAllow, "allow-delete"},
 	{wayTeardown, "delete its TalosCluster"},
 	{
@@ -148,11 +144,12 @@ var phrases = []struct {
 		"talosctl etcd remove-member",
 	},
 	{wayRestore, "restore etcd from a snapshot"},
+	{wayRestore, "restore it from a snapshot"},
 	{wayUncordon, "uncordon Node"},
 	{wayRemoveMachine, "remove its machine"},
-	{wayDeclare, "has no TalosMachine, declare it"},
+	{wayDeclare, "has no TalosMachine, create one"},
 	{wayDisarm, "disarm the alarm"},
-	{wayWipe, "wipe or replace its disk by hand"},
+	{wayWipe, "wipe or replace its disk manually"},
 	{wayAddress, "correct spec.forProvider.address"},
 	{wayRejoin, "ichor.maesh.dev/rejoin"},
 }

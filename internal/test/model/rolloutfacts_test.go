@@ -65,7 +65,7 @@ func (d rollouts) decide(w *rolling, i uint8, seen glimpse, booted bool) answer 
 	case decision.Done:
 		a = answer{kind: done}
 	}
-	a.correct = strings.Contains(a.text, "orrect the declaration") || strings.Contains(a.text, "eclare a newer version")
+	a.correct = strings.Contains(a.text, "orrect the spec") || strings.Contains(a.text, "pecify a newer version")
 	a.retry = strings.Contains(a.text, "ichor.maesh.dev/retry")
 	return a
 }
