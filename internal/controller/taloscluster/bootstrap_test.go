@@ -103,7 +103,7 @@ func TestBootstrapNotSent(t *testing.T) {
 			reason:   "A machine that is not the one that was chosen is sent nothing.",
 			clusters: []func(*v1alpha1.TalosCluster){recorded(first)},
 			change:   func(_ *testing.T, w *world) { w.imposter = "11111111-0000-4000-8000-000000000001" },
-			ready:    reasons.Bootstrapping, message: "Bootstrap is due: Bootstrapping etcd on cp-1",
+			ready:    reasons.Bootstrapping, message: "Bootstrap is pending: Bootstrapping etcd on cp-1",
 		},
 		"WrittenDownForAnother": {
 			reason:   "If it is written down for a machine that is not there, it is sent to nobody.",
@@ -185,7 +185,7 @@ func TestBootstrapOncePerBoot(t *testing.T) {
 	}
 	passes(0, 1)
 	ready := w.cluster(context.Background()).GetCondition(xpv2.TypeReady)
-	if ready.Reason != reasons.Bootstrapping || !strings.Contains(ready.Message, "cp-1 has answered Bootstrap") {
+	if ready.Reason != reasons.Bootstrapping || !strings.Contains(ready.Message, "cp-1 acknowledged Bootstrap") {
 		t.Errorf("Ready: %s %q", ready.Reason, ready.Message)
 	}
 	w.Machines[0].Boots++

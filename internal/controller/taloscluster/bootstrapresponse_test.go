@@ -143,7 +143,7 @@ func (b birth) run(t *testing.T, restarted bool) {
 	passes(8, b.sends, "boot-0-of-cp-1")
 	if told := strings.Contains(
 		unsynced,
-		"cannot write down in which boot Bootstrap was answered",
+		"cannot record the boot ID after the Bootstrap call",
 	); told != b.told ||
 		(unsynced != "") != b.told {
 		t.Errorf("\n%s\nSynced: %q", b.reason, unsynced)

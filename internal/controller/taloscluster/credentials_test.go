@@ -61,28 +61,28 @@ func TestCredentialsNeedRenewal(t *testing.T) {
 			data:   ours,
 			wanted: w,
 			after:  45 * day,
-			want:   "half of their life is over",
+			want:   "half of their lifetime has elapsed",
 		},
 		"OneOlder": {
 			reason: "The one that expires first decides: the kubeconfig.",
 			data:   with(keyKubeconfig, older[keyKubeconfig]),
 			wanted: w,
 			after:  15 * day,
-			want:   "half of their life is over",
+			want:   "half of their lifetime has elapsed",
 		},
 		"OtherOlder": {
 			reason: "The one that expires first decides: the talosconfig.",
 			data:   with(keyTalosconfig, older[keyTalosconfig]),
 			wanted: w,
 			after:  15 * day,
-			want:   "half of their life is over",
+			want:   "half of their lifetime has elapsed",
 		},
 		"Expired": {
 			reason: "A provider that was down for long renews them at once.",
 			data:   ours,
 			wanted: w,
 			after:  400 * day,
-			want:   "half of their life is over",
+			want:   "half of their lifetime has elapsed",
 		},
 		"Nothing": {reason: "Nothing published is due.", wanted: w, want: "kubeconfig is missing"},
 		"NoTalosconfig": {reason: "Each of the two must be there.", data: with(keyTalosconfig, nil), wanted: w, want: "talosconfig is " +
@@ -91,7 +91,7 @@ func TestCredentialsNeedRenewal(t *testing.T) {
 			reason: "What cannot be read is replaced.",
 			data:   with(keyKubeconfig, []byte("{")),
 			wanted: w,
-			want:   "kubeconfig cannot be read",
+			want:   "kubeconfig cannot be parsed",
 		},
 		"EmptyKubeconfig": {
 			reason: "A kubeconfig that leads nowhere is replaced.",
@@ -105,32 +105,32 @@ func TestCredentialsNeedRenewal(t *testing.T) {
 			wanted: w,
 			want:   "talosconfig has no current context",
 		},
-		"OtherEndpoint": {reason: "When the endpoint changes, so do they.", data: ours, wanted: elsewhere, want: "kubeconfig leads to " +
-			"another endpoint"},
+		"OtherEndpoint": {reason: "When the endpoint changes, so do they.", data: ours, wanted: elsewhere, want: "kubeconfig points to " +
+			"a different endpoint"},
 		"OtherMachines": {
 			reason: "When control planes come or go, the talosconfig changes.",
 			data:   ours,
 			wanted: grown,
-			want:   "talosconfig leads to other control planes",
+			want:   "talosconfig points to different control planes",
 		},
-		"OtherPKI": {reason: "Credentials of another PKI are replaced.", data: others, wanted: w, want: "kubeconfig trusts another CA"},
+		"OtherPKI": {reason: "Credentials of another PKI are replaced.", data: others, wanted: w, want: "kubeconfig trusts a different CA"},
 		"OtherTalosPKI": {
 			reason: "A talosconfig of another PKI is replaced.",
 			data:   with(keyTalosconfig, others[keyTalosconfig]),
 			wanted: w,
-			want:   "talosconfig trusts another CA",
+			want:   "talosconfig trusts a different CA",
 		},
 		"OtherCA": {
 			reason: "The CA that is published is that of the PKI.",
 			data:   with(keyClusterCA, []byte("x")),
 			wanted: w,
-			want:   "clusterCA is another one",
+			want:   "clusterCA has changed",
 		},
 		"OtherEndpointKey": {
 			reason: "The endpoint that is published is the declared one.",
 			data:   with(keyEndpoint, []byte("x")),
 			wanted: w,
-			want:   "endpoint is another one",
+			want:   "the endpoint has changed",
 		},
 	}
 	for name, tc := range cases {

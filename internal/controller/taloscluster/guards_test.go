@@ -128,8 +128,8 @@ func TestBootstrapResponses(t *testing.T) {
 	}{
 		"AlreadyBegun": {change: func(w *world, _ *external) { w.Machines[0].BeginEtcd() }},
 		"Denied":       {change: func(w *world, e *external) { e.access = denying{clients{w: w}} }, want: "not authorized"},
-		"NoAccess":     {change: func(_ *world, e *external) { e.access = nil }, want: "cannot open the cluster"},
-		"LockFails":    {change: func(w *world, _ *external) { w.Kill() }, want: "cannot take the lock of the cluster"},
+		"NoAccess":     {change: func(_ *world, e *external) { e.access = nil }, want: "cannot connect to the cluster"},
+		"LockFails":    {change: func(w *world, _ *external) { w.Kill() }, want: "cannot acquire the cluster lock"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := startedWorld(t, annotated(v1alpha1.AnnotationBootstrapped, chosen))

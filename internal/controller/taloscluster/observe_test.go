@@ -68,7 +68,7 @@ func TestObserve(t *testing.T) {
 		"PKIGone": {
 			reason:  "A PKI that is gone is an error, and no reason to create one.",
 			cluster: newCluster(named),
-			err:     "is gone",
+			err:     `-talos-pki" does not exist`,
 		},
 		"UpToDate": {
 			reason:  "A cluster that is as declared needs nothing.",

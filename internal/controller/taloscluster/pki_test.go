@@ -104,28 +104,28 @@ func TestCreatePKI(t *testing.T) {
 		"NamedBefore": {
 			reason:  "A cluster that has an external name had a PKI: another one is never made.",
 			cluster: newCluster(annotated(meta.AnnotationKeyExternalName, oursID)),
-			wantErr: "is gone",
+			wantErr: `-talos-pki" does not exist`,
 		},
 		"BootstrappedBefore": {
 			reason:  "A cluster that was bootstrapped had a PKI: another one is never made.",
 			cluster: newCluster(annotated(v1alpha1.AnnotationBootstrapped, "uuid")),
-			wantErr: "is gone",
+			wantErr: `-talos-pki" does not exist`,
 		},
 		"CreatedBefore": {
 			reason:  "A cluster that was created had a PKI: another one is never made.",
 			cluster: newCluster(annotated(meta.AnnotationKeyExternalCreateSucceeded, "2026-01-02T03:04:05Z")),
-			wantErr: "is gone",
+			wantErr: `-talos-pki" does not exist`,
 		},
 		"SeenBefore": {
 			reason:  "A cluster whose ID was seen had a PKI: another one is never made.",
 			cluster: newCluster(func(c *v1alpha1.TalosCluster) { c.Status.AtProvider.ClusterID = oursID }),
-			wantErr: "is gone",
+			wantErr: `-talos-pki" does not exist`,
 		},
 		"ImportedBefore": {
 			reason:  "A PKI that was imported once and is gone is not imported again: it may have changed since.",
 			cluster: newCluster(importing("import"), annotated(meta.AnnotationKeyExternalName, otherID)),
 			objs:    []client.Object{secret("import", "secrets.yaml", other)},
-			wantErr: "is gone",
+			wantErr: `-talos-pki" does not exist`,
 		},
 	}
 	for name, tc := range cases {

@@ -106,15 +106,15 @@ func TestFailedRollout(t *testing.T) {
 			f.Machines[i].Config = facts.Config{Compared: 1, Pending: true, Reverted: true, Description: with}
 		}
 	}
-	const told = "1 of 3 machines run what is declared. cp-2 did not work with Talos v1.14.1 (no space is left), and no other machine is " +
-		"given it. See the condition ConfigApplied of that TalosMachine"
+	const told = "1 of 3 machines are up to date. cp-2 was unhealthy with Talos v1.14.1 (no space is left), so the change is not " +
+		"applied to other machines. See the ConfigApplied condition of that TalosMachine"
 	run := func(f *facts.Cluster) { f.Machines[0].Config.Compared = 1 }
 	first := breaks(1, "Talos v1.14.1 (no space is left)")
 	for name, tc := range map[string]struct {
 		facts facts.Cluster
 		want  string
 	}{
-		"Two": {controlPlanes(3, run, first, breaks(2, "Talos v1.14.1")), told + ". These went back, too: cp-3"},
+		"Two": {controlPlanes(3, run, first, breaks(2, "Talos v1.14.1")), told + ". These machines were also reverted: cp-3"},
 		"One": {controlPlanes(3, run, first), told},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -127,7 +127,7 @@ func TestFailedRollout(t *testing.T) {
 
 // TestBlockedRollout: what keeps the first machine from its turn is told where people look for the rollout.
 func TestBlockedRollout(t *testing.T) {
-	const why = "The way to the versions that TalosCluster prod declares is not begun: tuppr upgrades the machines, too"
+	const why = "The upgrade of TalosCluster prod is blocked by a preflight check: tuppr also upgrades the machines"
 	f := controlPlanes(3, func(f *facts.Cluster) {
 		for i := range f.Machines {
 			f.Machines[i].Config = facts.Config{Compared: 1, Pending: true}
@@ -150,7 +150,7 @@ func TestRolloutOfOlderVersions(t *testing.T) {
 		f.Machines[1].Config.APIServer = "v1.35.6"
 	})
 	got := rolloutOf(f, c, nil).condition()
-	if want := "Write talos: " + testTalos + " and kubernetes: v1.35.6 under versions"; got.Reason != reasons.VersionDiffers ||
+	if want := "Set talos: " + testTalos + " and kubernetes: v1.35.6 under versions"; got.Reason != reasons.VersionDiffers ||
 		!strings.Contains(got.Message, want) {
 		t.Errorf("%s: %s", got.Reason, got.Message)
 	}

@@ -104,7 +104,7 @@ func TestConditions(t *testing.T) {
 			facts:  controlPlanes(3, silent(2)),
 			want: want{
 				Ready: xpv2.ReasonAvailable, EtcdHealthy: reasons.EtcdDegraded, Transitioning: reasons.StableControlPlaneCount,
-				Message: "2 of 3 voters are healthy; cp-3 does not answer", Voters: 3, Healthy: 2, Leader: "cp-1",
+				Message: "2 of 3 voters are healthy; cp-3 does not respond", Voters: 3, Healthy: 2, Leader: "cp-1",
 			},
 		},
 		"TwoSilent": {
@@ -112,7 +112,7 @@ func TestConditions(t *testing.T) {
 			facts:  controlPlanes(3, silent(1), silent(2)),
 			want: want{
 				Ready: reasons.AwaitingMembers, EtcdHealthy: reasons.EtcdDegraded, Transitioning: reasons.StableControlPlaneCount,
-				Message: "1 of 3 voters are healthy; cp-2 does not answer, cp-3 does not answer", Voters: 3, Healthy: 1, Leader: "cp-1",
+				Message: "1 of 3 voters are healthy; cp-2 does not respond, cp-3 does not respond", Voters: 3, Healthy: 1, Leader: "cp-1",
 			},
 		},
 		"QuorumLost": {
@@ -120,8 +120,8 @@ func TestConditions(t *testing.T) {
 			facts:  controlPlanes(3, silent(1), silent(2), leaderless),
 			want: want{
 				Ready: reasons.QuorumLost, EtcdHealthy: reasons.QuorumLost, Transitioning: reasons.StableControlPlaneCount,
-				Message: "Etcd has no leader: 0 of 3 voters are healthy, 2 are needed. Bring control planes back. If too many are gone for good, " +
-					"create a TalosOperation of kind EtcdRestore", Voters: 3, Healthy: 0,
+				Message: "etcd has no leader: 0 of 3 voters are healthy, and 2 are required. Bring the failed control planes back online. " +
+					"If too many are permanently lost, create a TalosOperation of kind EtcdRestore", Voters: 3, Healthy: 0,
 			},
 		},
 		"AllSilent": {
@@ -166,8 +166,8 @@ func TestConditions(t *testing.T) {
 			}),
 			want: want{
 				Ready: xpv2.ReasonAvailable, EtcdHealthy: reasons.EtcdDegraded, Transitioning: reasons.StableControlPlaneCount,
-				Message: "2 of 2 voters are healthy; member a3 was added for cp-3 as a learner and is not started yet. No other can join meanwhile. " +
-					"If it stays so for more than ten minutes, remove it with: talosctl -n 192.0.2.11 etcd remove-member a3",
+				Message: "2 of 2 voters are healthy; member a3 was added for cp-3 as a learner and has not started yet, which blocks other members " +
+					"from joining. If this lasts longer than ten minutes, remove it with: talosctl -n 192.0.2.11 etcd remove-member a3",
 				Voters: 2, Healthy: 2, Leader: "cp-1",
 			},
 		},
@@ -184,7 +184,7 @@ func TestConditions(t *testing.T) {
 			facts:  controlPlanes(3, func(f *facts.Cluster) { f.Etcd.Alarms = facts.Unknown[[]facts.Alarm]("timed out") }),
 			want: want{
 				Ready: xpv2.ReasonAvailable, EtcdHealthy: reasons.EtcdDegraded, Transitioning: reasons.StableControlPlaneCount,
-				Message: "3 of 3 voters are healthy; its alarms are not known: timed out", Voters: 3, Healthy: 3, Leader: "cp-1",
+				Message: "3 of 3 voters are healthy; cannot read the etcd alarms: timed out", Voters: 3, Healthy: 3, Leader: "cp-1",
 			},
 		},
 		"Unmapped": {
@@ -192,7 +192,7 @@ func TestConditions(t *testing.T) {
 			facts:  controlPlanes(3, func(f *facts.Cluster) { f.Machines, f.Etcd.Views = f.Machines[:2], f.Etcd.Views[:2] }),
 			want: want{
 				Ready: xpv2.ReasonAvailable, EtcdHealthy: reasons.EtcdDegraded, Transitioning: reasons.EvenControlPlaneCount,
-				Message: "2 of 3 voters are healthy; member a3, which no TalosMachine runs, does not answer", Voters: 3, Healthy: 2, Leader: "cp-1",
+				Message: "2 of 3 voters are healthy; member a3, which belongs to no TalosMachine, does not respond", Voters: 3, Healthy: 2, Leader: "cp-1",
 			},
 		},
 		"APIDown": {
@@ -211,21 +211,21 @@ func TestConditions(t *testing.T) {
 			reason: "After Bootstrap was sent, etcd is not said to be none.",
 			facts: controlPlanes(1, func(f *facts.Cluster) {
 				f.Etcd.Views = nil
-				f.Machines[0].Live = facts.Of(facts.Live{Mode: facts.Configured, Member: facts.Unknown[facts.MemberID]("no answer within 10s")})
+				f.Machines[0].Live = facts.Of(facts.Live{Mode: facts.Configured, Member: facts.Unknown[facts.MemberID]("no response within 10s")})
 			}),
 			want: want{
 				Ready: reasons.EtcdUnknown, EtcdHealthy: reasons.EtcdUnknown, Transitioning: reasons.StableControlPlaneCount,
-				Message: "No control plane returns the etcd member list: cp-1: no answer within 10s", Voters: -1, Healthy: -1,
+				Message: "No control plane returns the etcd member list: cp-1: no response within 10s", Voters: -1, Healthy: -1,
 			},
 		},
 		"SlowMemberList": {
 			reason: "If a member responds and its member list times out, the message gives that cause.",
 			facts: controlPlanes(1, func(f *facts.Cluster) {
-				f.Etcd.Views[0].Members = facts.Unknown[[]facts.Member]("no answer within 10s")
+				f.Etcd.Views[0].Members = facts.Unknown[[]facts.Member]("no response within 10s")
 			}),
 			want: want{
 				Ready: reasons.EtcdUnknown, EtcdHealthy: reasons.EtcdUnknown, Transitioning: reasons.StableControlPlaneCount,
-				Message: "No control plane returns the etcd member list: cp-1: no answer within 10s", Voters: -1, Healthy: -1,
+				Message: "No control plane returns the etcd member list: cp-1: no response within 10s", Voters: -1, Healthy: -1,
 			},
 		},
 		"NothingApproved": {
@@ -233,7 +233,7 @@ func TestConditions(t *testing.T) {
 			facts:  controlPlanes(0, func(f *facts.Cluster) { f.Bootstrapped = "" }),
 			want: want{
 				Ready: reasons.EtcdUnknown, EtcdHealthy: reasons.EtcdNotBootstrapped, Transitioning: reasons.StableControlPlaneCount,
-				Message: "Etcd is not bootstrapped yet", Voters: -1, Healthy: -1,
+				Message: "etcd is not bootstrapped yet", Voters: -1, Healthy: -1,
 			},
 		},
 	}

@@ -96,7 +96,7 @@ func TestTeardown(t *testing.T) {
 			},
 			want: want{
 				Exists: true, PKI: true, Status: corev1.ConditionTrue, Reason: reasons.AwaitingMachines, Step: stepMachines,
-				Message: "workers w-1 (first); control planes cp-1 (one by one)",
+				Message: "workers w-1 (first); control planes cp-1 (one at a time)",
 			},
 		},
 		"LastMachine": {
@@ -106,7 +106,7 @@ func TestTeardown(t *testing.T) {
 			machines: []facts.Machine{machineFacts("cp-1", facts.ControlPlane, true, false)},
 			want: want{
 				Exists: true, PKI: true, Status: corev1.ConditionTrue, Reason: reasons.AwaitingMachines, Step: stepMachines,
-				Message: "control planes cp-1 (one by one)",
+				Message: "control planes cp-1 (one at a time)",
 			},
 		},
 		"HalfRemoved": {
@@ -116,7 +116,7 @@ func TestTeardown(t *testing.T) {
 			machines: []facts.Machine{halfRemoved(machineFacts("cp-1", facts.ControlPlane, true, false))},
 			want: want{
 				Exists: true, PKI: true, Status: corev1.ConditionTrue, Reason: reasons.AwaitingMachines, Step: stepMachines,
-				Message: "control planes cp-1 (one by one)",
+				Message: "control planes cp-1 (one at a time)",
 			},
 		},
 		"AllTakenDown": {
