@@ -244,7 +244,7 @@ func TestABrokenChangeReachesOneMachine(t *testing.T) {
 			}
 			b.wantReason(broken, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.Reverted)
 			for _, name := range all {
-				want := broken + " did not work with what is declared (generation 8 of the TalosCluster, 3 of the TalosMachine)"
+				want := broken + " was unhealthy with the desired configuration (TalosCluster generation 8, TalosMachine generation 3)"
 				if c := b.condition(name, v1alpha1.TypeConfigApplied); !strings.HasPrefix(c.Message, want) {
 					t.Errorf("%s does not say which revision failed: %s", name, c.Message)
 				}

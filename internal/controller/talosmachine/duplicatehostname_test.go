@@ -42,7 +42,7 @@ func TestMachinesSharingOneNode(t *testing.T) {
 			).GetCondition(
 				xpv2.TypeReady,
 			); c.Status != corev1.ConditionFalse ||
-				!strings.Contains(c.Message, "also that of "+other) {
+				!strings.Contains(c.Message, "also used by "+other) {
 				t.Errorf("%s is ready %s: %q", name, c.Status, c.Message)
 			}
 			if got := b.get(name).Status.AtProvider.NodeName; got != "cp-2" {
@@ -81,7 +81,7 @@ func TestDuplicateHostnameBlocksChanges(t *testing.T) {
 		b.change("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Hostname = other })
 		b.pass("w-1")
 		c, ready := b.condition("w-1", xpv2.TypeReady), other == "w-1"
-		if (c.Status == corev1.ConditionTrue) != ready || strings.Contains(c.Message, `Hostname "cp-1" is also that of cp-1`) == ready {
+		if (c.Status == corev1.ConditionTrue) != ready || strings.Contains(c.Message, `Hostname "cp-1" is also used by cp-1`) == ready {
 			t.Errorf("with hostname %s, Ready is %s: %q", other, c.Status, c.Message)
 		}
 		if sent := b.sent(); len(sent) > 0 {

@@ -83,7 +83,7 @@ func TestDuplicateUUID(t *testing.T) {
 			}
 			for name, other := range blocked {
 				b.wantReason(name, v1alpha1.TypeReachable, corev1.ConditionFalse, reasons.DuplicateUUID)
-				if c := b.condition(name, v1alpha1.TypeReachable); !strings.Contains(c.Message, "as "+other+".") {
+				if c := b.condition(name, v1alpha1.TypeReachable); !strings.Contains(c.Message, "as "+other+",") {
 					t.Errorf("%s: %q does not name %s", name, c.Message, other)
 				}
 			}

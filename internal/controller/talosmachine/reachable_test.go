@@ -21,9 +21,9 @@ func TestStaleStateIsNotReportedAsCurrent(t *testing.T) {
 	b.showsNow("cp-3", "running", v1alpha1.ConfigInSync)
 	b.Machine("cp-3").Unreachable = true
 	b.pass("cp-3")
-	b.showsLastKnown("cp-3", reasons.LastKnown, "InSync: The machine runs the declared configuration")
+	b.showsLastKnown("cp-3", reasons.LastKnown, "InSync: The machine runs the desired configuration")
 	b.pass("cp-3") // What was last known is not what was last told.
-	b.showsLastKnown("cp-3", reasons.LastKnown, "InSync: The machine runs the declared configuration")
+	b.showsLastKnown("cp-3", reasons.LastKnown, "InSync: The machine runs the desired configuration")
 	if at := b.get("cp-3").Status.AtProvider; at.NodeName != "cp-3" || at.UUID == "" {
 		t.Errorf("it is forgotten which machine it is: %+v", at)
 	}

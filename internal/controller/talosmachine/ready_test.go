@@ -118,7 +118,7 @@ func TestReadyConditionWithStaleEtcdData(t *testing.T) {
 func TestReadyConditionWithFailedEtcd(t *testing.T) {
 	const (
 		waited = `. Its etcd service has failed (no space), because the cluster was not bootstrapped in time. Reboot the machine when the cluster is ready for Bootstrap`
-		failed = `. Talos does not start it again before a reboot. See talosctl service etcd and talosctl dmesg, correct the cause, and reboot the machine`
+		failed = `, and Talos restarts it only after a reboot. See talosctl service etcd and talosctl dmesg, correct the cause, and reboot the machine`
 	)
 	cases := map[string]struct {
 		reason string
@@ -140,17 +140,17 @@ func TestReadyConditionWithFailedEtcd(t *testing.T) {
 		"SaysNothing": {
 			reason: "That it says nothing is said.", begun: "uuid-cp-1",
 			live: facts.Live{Stage: "booting", EtcdService: facts.Of("Failed")},
-			want: `The machine is in stage "booting". Its etcd service has failed (it does not say why)` + failed,
+			want: `The machine is in stage "booting". Its etcd service has failed (no cause reported)` + failed,
 		},
 		"NotReady": {
 			reason: "It failed after the boot.", begun: "uuid-cp-1",
 			live: facts.Live{Stage: "running", EtcdService: facts.Of("Failed"), EtcdLastEvent: "no space"},
-			want: `Talos says that the machine is not ready: services: etcd not running. Its etcd service has failed (no space)` + failed,
+			want: `Talos reports that the machine is not ready: services: etcd not running. Its etcd service has failed (no space)` + failed,
 		},
 		"Waits": {
 			reason: "What Talos lacks is the etcd that nobody has begun.",
 			live:   facts.Live{Stage: "running", EtcdService: facts.Of("Preparing")},
-			want:   `The machine waits for the cluster to be bootstrapped`,
+			want:   `The machine is waiting for the cluster to be bootstrapped`,
 		},
 		"Worker": {
 			reason: "A worker has no etcd that could fail.", begun: "uuid-cp-1", role: facts.Worker,
@@ -176,7 +176,7 @@ func TestReadyConditionWithFailedEtcd(t *testing.T) {
 func TestEtcdServiceStateComesFromCache(t *testing.T) {
 	before := facts.Live{Stage: "booting", EtcdService: facts.Of("Failed"), EtcdLastEvent: "no space"}
 	f := facts.Cluster{Machines: []facts.Machine{{ID: "uid-cp-4", Live: facts.Of(before)}}}
-	now := facts.Live{Stage: "running", EtcdService: facts.Unknown[string]("it was not asked")}
+	now := facts.Live{Stage: "running", EtcdService: facts.Unknown[string]("the machine was not queried")}
 	mg := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{UID: "uid-cp-4"}}
 	m, _ := (&external{parts: parts{cache: &survey.Cache{}}}).withLiveState(f, mg, now).Machine("uid-cp-4")
 	got, _ := m.Live.Get()

@@ -132,7 +132,7 @@ func TestRebootReportsUnreadableFacts(t *testing.T) {
 			want: "The boot ID of cp-2 cannot be read (cannot BootID at \"192.0.2.2\": " +
 				"not authorized)"},
 		"Config": {change: func(x *fakecluster.Machine) { x.Secretive = true },
-			want: "compared to the declared one (cannot Config at \"192.0.2.2\": not " +
+			want: "compared with the desired configuration (cannot Config at \"192.0.2.2\": not " +
 				"authorized)"},
 	} {
 		t.Run(name, func(t *testing.T) {

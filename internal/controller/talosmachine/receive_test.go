@@ -100,7 +100,7 @@ func TestUnreadablePolicyRefuses(t *testing.T) {
 	if sent := b.sent(); len(sent) > 0 {
 		t.Errorf("it was sent: %q", sent)
 	}
-	if c := b.condition("w-1", xpv2.TypeSynced); !strings.Contains(c.Message, "cannot read which machines the site allows") {
+	if c := b.condition("w-1", xpv2.TypeSynced); !strings.Contains(c.Message, "cannot read the machine policies") {
 		t.Errorf("Synced does not say why: %+v", c)
 	}
 }

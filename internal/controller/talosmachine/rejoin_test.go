@@ -241,7 +241,7 @@ func TestOnlyControlPlaneLosesItsDisk(t *testing.T) {
 		b.pass("cp-1")
 	}
 	text := b.condition("cp-1", xpv2.TypeReady).Message
-	if sent := b.sent(); len(sent) > 0 || !strings.Contains(text, "the data of etcd is lost") ||
+	if sent := b.sent(); len(sent) > 0 || !strings.Contains(text, "the etcd data is lost") ||
 		!strings.Contains(text, "talosctl bootstrap --recover-from") {
 		t.Errorf("sent %q; %s", sent, text)
 	}

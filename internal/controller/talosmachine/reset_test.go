@@ -12,7 +12,7 @@ import (
 // TestResetThatDoesNotStart has Talos answer OK to every reset and refuse it: a person is told so and what to do, and the
 // machine is not asked again each second.
 func TestResetThatDoesNotStart(t *testing.T) {
-	const told = "did not begin"
+	const told = "did not start"
 	b := newBench(t, 3, four, nil)
 	b.Machine("cp-1").Fault = func(op string) (bool, error) { return op != "Reset", nil }
 	b.remove("cp-1")
@@ -53,8 +53,8 @@ func TestResetThatEndsInAReboot(t *testing.T) {
 	if c := b.condition(
 		"cp-1",
 		v1alpha1.TypeRemoval,
-	); !strings.Contains(c.Message, "again: it has rebooted") ||
-		strings.Contains(c.Message, "did not begin") {
+	); !strings.Contains(c.Message, "again: it still has its configuration after a reboot") ||
+		strings.Contains(c.Message, "did not start") {
 		t.Errorf("it has rebooted, and it says %q", c.Message)
 	}
 	b.passUntil("cp-1", func() bool { return b.removalReason("cp-1") == reasons.KeptOut })
@@ -64,7 +64,7 @@ func TestResetThatEndsInAReboot(t *testing.T) {
 	if n := count(b.sent(), "Reset"); n != 2 {
 		t.Errorf("it was reset %d times, want 2", n)
 	}
-	if c := b.condition("cp-1", v1alpha1.TypeRemoval); !strings.Contains(c.Message, "wipe or replace its disk by hand") {
+	if c := b.condition("cp-1", v1alpha1.TypeRemoval); !strings.Contains(c.Message, "wipe or replace its disk manually") {
 		t.Errorf("it is not said what to do: %q", c.Message)
 	}
 	if l := b.lockHolder(); l != nil {

@@ -62,7 +62,7 @@ func TestBackoffAfterLockTakeover(t *testing.T) {
 			if sent := b.sent(); len(sent) > 0 {
 				t.Errorf("sent without the lock: %q", sent)
 			}
-			if c := b.condition(tc.name, tc.kind); !strings.Contains(c.Message, "another process goes on with this work") {
+			if c := b.condition(tc.name, tc.kind); !strings.Contains(c.Message, "another process has taken over this work") {
 				t.Errorf("%s says %q", tc.kind, c.Message)
 			}
 		})

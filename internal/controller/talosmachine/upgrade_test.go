@@ -209,7 +209,7 @@ func TestTalosUpgradesOneMinorAtATime(t *testing.T) {
 	b.declareVersions("v1.14.1", "v1.35.4")
 	b.pass("cp-1")
 	b.wantReason("cp-1", v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.ConfigRejected)
-	if c := b.condition("cp-1", v1alpha1.TypeConfigApplied); !strings.Contains(c.Message, "Declare a 1.13 version next") || len(b.sent()) > 0 {
+	if c := b.condition("cp-1", v1alpha1.TypeConfigApplied); !strings.Contains(c.Message, "Set a 1.13 version next") || len(b.sent()) > 0 {
 		t.Errorf("sent %q, and the condition says %q", b.sent(), c.Message)
 	}
 }
@@ -298,7 +298,7 @@ func TestCorrectionOfARefusedUpgrade(t *testing.T) {
 	for _, x := range b.Machines {
 		x.Fault = func(op string) (bool, error) {
 			if op == "InstallTalos" && !strings.Contains(string(x.Active), "swappiness") {
-				return false, &talos.Error{Op: op, Class: talos.Rejected, Err: errors.New("the installer ended with exit code 2")}
+				return false, &talos.Error{Op: op, Class: talos.Rejected, Err: errors.New("the installer exited with code 2")}
 			}
 			return true, nil
 		}
@@ -331,7 +331,7 @@ func TestRetryOfARefusedUpgrade(t *testing.T) {
 	x, refuses := b.Machine("cp-1"), true
 	x.Fault = func(op string) (bool, error) {
 		if op == "InstallTalos" && refuses {
-			return false, &talos.Error{Op: op, Class: talos.Rejected, Err: errors.New("the installer ended with exit code 4")}
+			return false, &talos.Error{Op: op, Class: talos.Rejected, Err: errors.New("the installer exited with code 4")}
 		}
 		return true, nil
 	}
@@ -381,7 +381,7 @@ func TestExperimentalEtcdArgsBlockUpgrade(t *testing.T) {
 	if sent := b.sent(); count(sent, "Install")+count(sent, "Reboot") > 0 {
 		t.Errorf("sent: %q", sent)
 	}
-	if is := b.condition("cp-1", xpv2.TypeSynced); !strings.Contains(is.Message, "take it out of cluster.etcd.extraArgs") {
+	if is := b.condition("cp-1", xpv2.TypeSynced); !strings.Contains(is.Message, "remove the listed flags from cluster.etcd.extraArgs") {
 		t.Errorf("it says %q", is.Message)
 	}
 }
@@ -466,7 +466,7 @@ func TestUnknownImage(t *testing.T) {
 				t.Errorf("sent: %q", sent)
 			}
 			told := b.condition("w-1", v1alpha1.TypeConfigApplied).Message + b.condition("w-1", xpv2.TypeSynced).Message
-			if !strings.Contains(told, "image it runs") {
+			if !strings.Contains(told, "its Talos image is unknown") {
 				t.Errorf("told: %s", told)
 			}
 			x.Imageless = false

@@ -34,13 +34,13 @@ func TestVersionDrift(t *testing.T) {
 		"Same": {reason: "nothing differs", talos: "v1.13.9", kubernetes: "v1.35.4"},
 		"OlderTalosDeclared": {
 			reason: "somebody has upgraded Talos by hand", talos: "v1.13.8", kubernetes: "v1.35.4",
-			want: "The machine runs Talos v1.13.9, which is newer than the declared v1.13.8. It is not turned back. Write talos: v1.13.9 under " +
-				"versions of TalosCluster prod, or of the topology that it is made from",
+			want: "The machine runs Talos v1.13.9, which is newer than the desired version v1.13.8. The provider does not downgrade it. " +
+				"Set talos: v1.13.9 under versions in TalosCluster prod, or in the topology that composes it",
 		},
 		"NewerKubernetesRuns": {
 			reason: "somebody has upgraded Kubernetes by hand", talos: "v1.13.9", kubernetes: "v1.35.4", byHand: "v1.36.1",
-			want: "The machine runs Kubernetes v1.36.1, which is newer than the declared v1.35.4. It is not turned back. Write kubernetes: " +
-				"v1.36.1 under versions of TalosCluster prod, or of the topology that it is made from",
+			want: "The machine runs Kubernetes v1.36.1, which is newer than the desired version v1.35.4. The provider does not downgrade it. " +
+				"Set kubernetes: v1.36.1 under versions in TalosCluster prod, or in the topology that composes it",
 		},
 	}
 	for name, tc := range cases {
@@ -82,7 +82,7 @@ func TestKubernetesUpgradesOneMinorAtATime(t *testing.T) {
 	x.Persistent = x.Active
 	b.pass("cp-1")
 	b.wantReason("cp-1", v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.ConfigRejected)
-	if c := b.condition("cp-1", v1alpha1.TypeConfigApplied); !strings.Contains(c.Message, "Declare a 1.34 version next") || len(b.sent()) > 0 {
+	if c := b.condition("cp-1", v1alpha1.TypeConfigApplied); !strings.Contains(c.Message, "Set a 1.34 version next") || len(b.sent()) > 0 {
 		t.Errorf("sent %q, and the condition says %q", b.sent(), c.Message)
 	}
 }
