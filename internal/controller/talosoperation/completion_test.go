@@ -50,7 +50,7 @@ func TestFailedMachineStopsOperation(t *testing.T) {
 	if c := failed.Status.GetCondition(v1alpha1.TypeSucceeded); c.Status != corev1.ConditionFalse || c.Reason != reasons.OperationFailed ||
 		!strings.Contains(
 			c.Message,
-			"cp-2 was rolled back, and runs Talos v1.13.10 again",
+			"cp-2 still runs Talos v1.13.10 after the rollback",
 		) || !strings.Contains(c.Message, v1alpha1.AnnotationRetry) {
 		t.Errorf("it says %+v", c)
 	}
@@ -101,7 +101,7 @@ func TestDeadline(t *testing.T) {
 			op := w.until("it has failed", w.is(v1alpha1.OperationFailed))
 			w.rests()
 			w.wantBoots(tc.wantBoots)
-			if !strings.Contains(op.Status.Message, "not finished after 3600 seconds") {
+			if !strings.Contains(op.Status.Message, "did not finish within 3600 seconds") {
 				t.Errorf("it says %q", op.Status.Message)
 			}
 		})

@@ -34,7 +34,7 @@ func TestRestoreFromTalosctlSnapshot(t *testing.T) {
 				w.wantRecoveredFrom("taken with talosctl")
 				return
 			}
-			w.until("it reports the damage", func(op *v1alpha1.TalosOperation) bool { return strings.Contains(op.Status.Message, "is damaged") })
+			w.until("it reports the damage", func(op *v1alpha1.TalosOperation) bool { return strings.Contains(op.Status.Message, "is corrupt") })
 			if sent := w.sent(); len(sent) > 0 {
 				t.Errorf("sent: %q", sent)
 			}

@@ -63,7 +63,7 @@ func TestTruncatedSnapshotIsRetaken(t *testing.T) {
 	w := newWorld(t, 3, snapshots(0))
 	w.Machine("cp-2").CutsOff = true
 	op := w.until("it says why", w.is(v1alpha1.OperationPaused))
-	if all, err := w.kept.List(t.Context()); err != nil || len(all) != 0 || !strings.Contains(op.Status.Message, "not whole") {
+	if all, err := w.kept.List(t.Context()); err != nil || len(all) != 0 || !strings.Contains(op.Status.Message, "is truncated") {
 		t.Errorf("%d snapshots were kept, %v; it says %s", len(all), err, op.Status.Message)
 	}
 	w.Machine("cp-2").CutsOff = false
