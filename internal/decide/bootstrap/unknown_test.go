@@ -20,10 +20,10 @@ func TestUnknown(t *testing.T) {
 
 var unknownExceptions = []fixture.Exception[struct{}]{
 	{
-		Reason: "The declared count is unknown only if the TalosCluster does not exist, so there is nothing to bootstrap and no status " +
+		Reason: "The desired count is unknown only if the TalosCluster does not exist, so there is nothing to bootstrap and no status " +
 			"to report.",
 		Decisions: []string{"Next"},
-		Facts:     []string{"Cluster.Declared"},
+		Facts:     []string{"Cluster.DesiredCount"},
 		To:        []string{"done"},
 	},
 }
