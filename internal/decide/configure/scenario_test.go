@@ -62,7 +62,7 @@ var configs = map[string]Config{
 	"tried":   {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(false), Last: Last{Change: "c1"}, Underway: true, Trying: true},
 	"went-back": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
-		Change: "c1", Last: Last{Change: "c1", With: "what is declared (generation 7)"}, Underway: true,
+		Change: "c1", Last: Last{Change: "c1", With: "the desired configuration (generation 7)"}, Underway: true,
 	},
 	"never-came": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
@@ -70,7 +70,7 @@ var configs = map[string]Config{
 	},
 	"reverted": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
-		Change: "c1", Last: Last{Change: "c1", Reverted: true, With: "what is declared (generation 7)"},
+		Change: "c1", Last: Last{Change: "c1", Reverted: true, With: "the desired configuration (generation 7)"},
 	},
 	"corrected": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
@@ -136,7 +136,7 @@ var configs = map[string]Config{
 	"fell-back":           upgrade(Upgrade{FellBack: true}, Config{Last: lastUpgrade, Underway: true}),
 	"rolled-back":         upgrade(Upgrade{}, Config{Last: Last{Change: "image", Talos: talos, Reverted: true}}),
 	"refused": upgrade(
-		Upgrade{}, Config{Last: Last{Change: "image", Talos: talos, Reverted: true, Why: "the installer ended with exit code 4: no"}},
+		Upgrade{}, Config{Last: Last{Change: "image", Talos: talos, Reverted: true, Why: "the installer exited with code 4: no"}},
 	),
 	"upgraded": {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Last: lastUpgrade, Underway: true},
 	"upgraded-and-drifted": {
@@ -153,7 +153,7 @@ var configs = map[string]Config{
 	"not-drained":       kubelet(Last{Change: "c1", Started: true, Postponed: true}, false),
 	"unknown":           {BootID: boot, Active: facts.Unknown[bool]("cannot read the machine configuration: not authorized")},
 	"unread": {
-		BootID:      facts.Unknown[string]("no answer within 10s"),
+		BootID:      facts.Unknown[string]("no response within 10s"),
 		Active:      facts.Of(false),
 		Persistent:  facts.Of(true),
 		NeedsReboot: facts.Of(true),
@@ -185,13 +185,13 @@ func TestScenarios(t *testing.T) {
 	})
 }
 
-// agrees wants Turn to say nothing, or what Next says, though the machine itself was not asked.
+// agrees checks that CheckOrder, which does not query the machine, returns no wait or the same wait as Next.
 func agrees(t *testing.T, f facts.Cluster, target facts.MachineID, c Config, next step.Decision) {
 	t.Helper()
 	f.Machines = slices.Clone(f.Machines)
 	for i := range f.Machines {
 		if m := &f.Machines[i]; m.ID == target && m.Role == facts.Worker {
-			m.Live = facts.Unknown[facts.Live]("not asked")
+			m.Live = facts.NotQueried[facts.Live]()
 		}
 	}
 	early, ok := CheckOrder(f, target, c).(step.Wait)

@@ -17,9 +17,9 @@ func TestUnknown(t *testing.T) {
 	fixture.UnknownProperty[Config]{
 		Args: func(_ *testing.T, d *datadriven.TestData, _ facts.Cluster) []Config { return []Config{configs[d.Cmd]} },
 		Decisions: map[string]func(input) fixture.Result{
-			"Next":    func(in input) fixture.Result { return fixture.Decided(Next(in.Cluster, in.Target, in.Args)) },
-			"Turn":    func(in input) fixture.Result { return fixture.Decided(CheckOrder(in.Cluster, in.Target, in.Args)) },
-			"Verdict": func(in input) fixture.Result { return fixture.AllowedIf(Verdict(in.Args) == InSync) },
+			"Next":       func(in input) fixture.Result { return fixture.Decided(Next(in.Cluster, in.Target, in.Args)) },
+			"CheckOrder": func(in input) fixture.Result { return fixture.Decided(CheckOrder(in.Cluster, in.Target, in.Args)) },
+			"Verdict":    func(in input) fixture.Result { return fixture.AllowedIf(Verdict(in.Args) == InSync) },
 		},
 		Exceptions: unknownExceptions,
 	}.Check(t)
@@ -27,8 +27,8 @@ func TestUnknown(t *testing.T) {
 
 var unknownExceptions = []fixture.Exception[Config]{
 	{
-		Reason:    "Turn is only a precheck. If it has no objection, Next decides.",
-		Decisions: []string{"Turn"},
+		Reason:    "CheckOrder is only a precheck. If it has no objection, Next decides.",
+		Decisions: []string{"CheckOrder"},
 		Facts:     []string{"Config.Active", "Config.Persistent", "Config.NeedsReboot", "Machine.Live"},
 		From:      []string{"wait"},
 		To:        []string{"allow"},
