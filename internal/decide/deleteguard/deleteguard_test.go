@@ -41,8 +41,9 @@ func TestCheckControlPlaneQuorum(t *testing.T) {
 		{current: -1, want: reasons.LastControlPlane},
 		{current: 0, want: reasons.LastControlPlane},
 		{current: 1, want: reasons.LastControlPlane, numbers: []string{"1 is approved"}},
-		{current: 2, want: reasons.QuorumWouldBreak, numbers: []string{"2 control planes are approved", "1 would be left", "A quorum of 2 " +
-			"needs 2"}},
+		{current: 2, want: reasons.QuorumWouldBreak, numbers: []string{
+			"2 control planes are approved", "1 would remain", "quorum for 2 members is 2",
+		}},
 		{current: 3}, {current: 4}, {current: 5}, {current: 6}, {current: 7},
 	}
 	for _, tc := range cases {
