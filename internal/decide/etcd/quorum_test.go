@@ -31,8 +31,8 @@ func TestMajoritiesOverlap(t *testing.T) {
 
 func TestEvenCountAdvice(t *testing.T) {
 	for approved := 2; approved < 8; approved += 2 {
-		want := fmt.Sprintf("Remove a control plane (to go back down) or approve another one (to go up). "+
-			"To remove one, spec.forProvider.controlPlane.count of the TalosCluster must be less than %d", approved)
+		want := fmt.Sprintf("Remove a control plane to scale down, or approve another one to scale up. "+
+			"Scaling down requires spec.forProvider.controlPlane.count of the TalosCluster to be less than %d", approved)
 		if got := EvenCountAdvice(approved); got != want {
 			t.Errorf("%d approved: %q, want %q", approved, got, want)
 		}

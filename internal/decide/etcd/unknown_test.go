@@ -14,19 +14,19 @@ type input = fixture.Input[struct{}]
 func TestUnknown(t *testing.T) {
 	fixture.UnknownProperty[struct{}]{
 		Decisions: map[string]func(input) fixture.Result{
-			"HealthOf is Well": func(in input) fixture.Result {
+			"HealthOf is AllHealthy": func(in input) fixture.Result {
 				return fixture.AllowedIf(etcd.HealthOf(in.Cluster).Verdict == etcd.AllHealthy)
 			},
-			"HealthOf serves": func(in input) fixture.Result {
+			"HealthOf IsAvailable": func(in input) fixture.Result {
 				return fixture.AllowedIf(etcd.HealthOf(in.Cluster).IsAvailable())
 			},
 			"Find is Absent": func(in input) fixture.Result {
 				return fixture.AllowedIf(etcd.Find(in.Cluster, in.Machine()).State == etcd.Absent)
 			},
-			"NeverBegun":      func(in input) fixture.Result { return fixture.AllowedIf(etcd.NeverBootstrapped(in.Cluster)) },
-			"Begun":           func(in input) fixture.Result { return fixture.AllowedIf(etcd.HasStarted(in.Cluster)) },
-			"AwaitsBootstrap": func(in input) fixture.Result { return fixture.AllowedIf(etcd.AwaitsBootstrap(in.Cluster)) },
-			"Fails":           func(in input) fixture.Result { return fixture.AllowedIf(etcd.IsUnhealthy(in.Cluster, in.Machine())) },
+			"NeverBootstrapped": func(in input) fixture.Result { return fixture.AllowedIf(etcd.NeverBootstrapped(in.Cluster)) },
+			"HasStarted":        func(in input) fixture.Result { return fixture.AllowedIf(etcd.HasStarted(in.Cluster)) },
+			"AwaitsBootstrap":   func(in input) fixture.Result { return fixture.AllowedIf(etcd.AwaitsBootstrap(in.Cluster)) },
+			"IsUnhealthy":       func(in input) fixture.Result { return fixture.AllowedIf(etcd.IsUnhealthy(in.Cluster, in.Machine())) },
 		},
 		Exceptions: unknownExceptions,
 	}.Check(t)
@@ -36,7 +36,7 @@ var unknownExceptions = []fixture.Exception[struct{}]{
 	{
 		Reason: "etcd must stay operable while a minority is down. A member that is not known to be healthy cannot contradict the " +
 			"healthy voters.",
-		Decisions: []string{"Find is Absent", "HealthOf is Well"},
+		Decisions: []string{"Find is Absent", "HealthOf is AllHealthy"},
 		Facts:     []string{fixture.EtcdStatus},
 		From:      []string{"refuse"},
 		To:        []string{"allow"},
@@ -45,7 +45,7 @@ var unknownExceptions = []fixture.Exception[struct{}]{
 	{
 		Reason: "A healthy voter has a leader and returns a linearizable member list, so one list is enough for a status. Guards " +
 			"require every list.",
-		Decisions: []string{"HealthOf is Well"},
+		Decisions: []string{"HealthOf is AllHealthy"},
 		Facts:     []string{"View.Members"},
 		From:      []string{"refuse"},
 		To:        []string{"allow"},
@@ -54,7 +54,7 @@ var unknownExceptions = []fixture.Exception[struct{}]{
 	{
 		Reason: "Without a healthy voter that returns its list, the recorded members are used. A member that still follows a leader " +
 			"shows that etcd may serve, which only prevents a restore.",
-		Decisions: []string{"HealthOf serves"},
+		Decisions: []string{"HealthOf IsAvailable"},
 		Facts:     []string{fixture.EtcdStatus},
 		From:      []string{"refuse"},
 		To:        []string{"allow"},
