@@ -15,7 +15,7 @@ func TestKnown(t *testing.T) {
 		why    string
 		isTrue bool
 	}{
-		"Zero":    {reason: "The zero value is unknown, and says that nobody looked.", k: zero, why: "never looked at"},
+		"Zero":    {reason: "The zero value is unknown, and reports that it was not observed.", k: zero, why: "not observed yet"},
 		"Unknown": {reason: "Unknown is not false.", k: Unknown[bool]("connection refused"), why: "connection refused"},
 		"False":   {reason: "Known to be false is known.", k: Of(false), known: true},
 		"True":    {reason: "Known to be true is true.", k: Of(true), value: true, known: true, isTrue: true},
