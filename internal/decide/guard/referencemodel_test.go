@@ -187,7 +187,8 @@ func TestUncertainFactsNeverAllowMore(t *testing.T) {
 // mustRefuse are the doubts that leave nothing to be let through, of whatever kind the rest is.
 var mustRefuse = map[string]bool{"unknown alarms": true, "an alarm": true, "a member of no machine": true, "no view": true}
 
-// victimInDoubt is a doubt about the victim itself. It counts as one that does not serve then, as TestTwin holds.
+// victimInDoubt is a doubt about the victim itself. The victim then counts as not serving, as
+// TestQuorumGuardsMatchReferenceModel checks.
 const victimInDoubt = "unknown health of the victim"
 
 // spoil changes one fact.
