@@ -39,13 +39,13 @@ func TestCheck(t *testing.T) {
 			reason:   "Any other address is refused, with the ranges.",
 			policies: []Policy{ranges},
 			machine:  Machine{Address: "198.51.100.66", IP: netip.MustParseAddr("198.51.100.66"), Port: 50000},
-			says:     []string{`"198.51.100.66"`, "192.0.2.0/24, 2001:db8::/64", "Set an address in one of them", `ClusterProviderConfig "default"`},
+			says:     []string{`"198.51.100.66"`, "192.0.2.0/24, 2001:db8::/64", "Set an allowed address", `ClusterProviderConfig "default"`},
 		},
 		"Zone": {
 			reason:   "An address with a zone is on another link.",
 			policies: []Policy{ranges},
 			machine:  Machine{Address: "2001:db8::11%eth0", IP: netip.MustParseAddr("2001:db8::11%eth0"), Port: 50000},
-			says:     []string{"in none of the allowed ranges"},
+			says:     []string{"outside the allowed ranges"},
 		},
 		"HostName": {
 			reason:   "Who owns a name says where it leads.",
@@ -58,7 +58,7 @@ func TestCheck(t *testing.T) {
 			reason:   "A range that cannot be read allows nothing.",
 			policies: []Policy{{Addresses: []string{"192.0.2.0"}}},
 			machine:  Machine{Address: "192.0.2.11", IP: netip.MustParseAddr("192.0.2.11"), Port: 50000},
-			says:     []string{"in none of the allowed ranges"},
+			says:     []string{"outside the allowed ranges"},
 		},
 		"OtherPort": {
 			reason:   "Without ports only that of the Talos API is allowed.",
@@ -81,7 +81,7 @@ func TestCheck(t *testing.T) {
 			reason:   "A pin may be demanded.",
 			policies: []Policy{{UUID: true}},
 			machine:  Machine{Address: "192.0.2.11", IP: netip.MustParseAddr("192.0.2.11"), Port: 50000, Fingerprint: "x"},
-			says:     []string{"spec.forProvider.uuid is not set"},
+			says:     []string{"spec.forProvider.uuid is required"},
 		},
 		"UUID": {
 			reason:   "Then it is enough.",
@@ -92,13 +92,13 @@ func TestCheck(t *testing.T) {
 			reason:   "So may the other.",
 			policies: []Policy{{Fingerprint: true}},
 			machine:  Machine{Address: "192.0.2.11", IP: netip.MustParseAddr("192.0.2.11"), Port: 50000, UUID: "x"},
-			says:     []string{"maintenanceFingerprint is not set"},
+			says:     []string{"maintenanceFingerprint is required"},
 		},
 		"Second": {
 			reason:   "Every policy holds.",
 			policies: []Policy{ranges, {Name: "strict", UUID: true}},
 			machine:  Machine{Address: "192.0.2.11", IP: netip.MustParseAddr("192.0.2.11"), Port: 50000},
-			says:     []string{"uuid is not set", `ClusterProviderConfig "strict"`},
+			says:     []string{"uuid is required", `ClusterProviderConfig "strict"`},
 		},
 	}
 	for name, tc := range cases {
