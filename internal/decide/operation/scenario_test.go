@@ -152,14 +152,15 @@ func TestSteps(t *testing.T) {
 		f.Machines[i].Previous.Talos = "v1.13.9"
 	}
 	for down, want := range map[step.Step]string{
-		step.Reboot:     "reboot, verify that it works, uncordon",
-		step.Defragment: "keeps its quorum, defragment, verify that nothing is left to give back",
+		step.Reboot:     "reboot, verify that the machine is healthy, uncordon",
+		step.Defragment: "keeps quorum, defragment, verify that the unused space is reclaimed",
 		step.Reset:      "drain, wipe STATE, EPHEMERAL and the volumes in reset.wipe, verify maintenance mode",
-		step.Rollback: "boot Talos v1.13.9 on cp-2, which was given another configuration since it ran that, " +
-			"boot Talos v1.13.9 on cp-3, verify that it runs that and works, uncordon",
-		step.Snapshot: "verify that all of it is there",
-		step.Shutdown: "shut down, verify that it is off",
-		step.Install:  "configure cp-2 (this overwrites disk /dev/sdb unless Talos is still installed, as after a reset), verify that it works",
+		step.Rollback: "boot Talos v1.13.9 on cp-2, whose configuration has changed since it ran that version, " +
+			"boot Talos v1.13.9 on cp-3, verify the Talos version and machine health, uncordon",
+		step.Snapshot: "verify that the snapshot is complete",
+		step.Shutdown: "shut down, verify that the machine is powered off",
+		step.Install: "configure cp-2 (this overwrites disk /dev/sdb unless Talos is still installed, as after a reset), " +
+			"verify that the machine is healthy",
 	} {
 		o := Operation{Down: down, Targets: []facts.MachineID{"1", "2"}, Turns: map[facts.MachineID]MachineProgress{"1": {Done: true}}}
 		if down == step.Rollback {

@@ -24,7 +24,7 @@ func TestUnknown(t *testing.T) {
 			return []Operation{o, stopped}
 		},
 		Decisions: map[string]func(input) fixture.Result{
-			"Take": func(in input) fixture.Result {
+			"NextStep": func(in input) fixture.Result {
 				result := fixture.Decided(NextStep(in.Cluster, in.Target, in.Args))
 				switch {
 				case result != "done":
@@ -36,7 +36,7 @@ func TestUnknown(t *testing.T) {
 				}
 				return "done succeeded"
 			},
-			"Judge": func(in input) fixture.Result {
+			"Validate": func(in input) fixture.Result {
 				return fixture.Decided(step.Refuse{Refusal: Validate(in.Cluster, in.Args, nil)})
 			},
 			"CheckObjects": func(in input) fixture.Result {
@@ -49,7 +49,7 @@ func TestUnknown(t *testing.T) {
 				state, _ := Reinstall(in.Cluster, in.Machine(), true, true)
 				return fixture.AllowedIf(state == Rejoined)
 			},
-			"Source": func(in input) fixture.Result {
+			"SnapshotSource": func(in input) fixture.Result {
 				_, refusal := SnapshotSource(in.Cluster)
 				return fixture.Decided(step.Refuse{Refusal: refusal})
 			},
@@ -62,7 +62,7 @@ var unknownExceptions = []fixture.Exception[Operation]{
 	{
 		Reason: "etcd must stay operable while a minority is down. A member that is not known to be healthy cannot contradict the " +
 			"healthy voters.",
-		Decisions: []string{"Judge", "Take"},
+		Decisions: []string{"Validate", "NextStep"},
 		Facts:     []string{fixture.EtcdStatus},
 		From:      []string{"refuse UnknownMembers"},
 		To:        []string{"allow", "act"},
@@ -71,7 +71,7 @@ var unknownExceptions = []fixture.Exception[Operation]{
 	{
 		Reason: "A machine that is shut down cannot respond. It counts as off when it is unreachable and its Node is NotReady, or when " +
 			"it is the only control plane.",
-		Decisions: []string{"Take"},
+		Decisions: []string{"NextStep"},
 		Facts:     []string{"target Machine.Live"},
 		To:        []string{"done succeeded"},
 		When: func(in input, _ facts.Machine) bool {
@@ -80,7 +80,7 @@ var unknownExceptions = []fixture.Exception[Operation]{
 	},
 	{
 		Reason:    "A paused or cancelled operation releases a machine that it has not taken down. The machine is not reported as done.",
-		Decisions: []string{"Take"},
+		Decisions: []string{"NextStep"},
 		Facts:     []string{"target Machine.Live", "target Live.BootID"},
 		To:        []string{"done skipped"},
 		When: func(in input, _ facts.Machine) bool {
@@ -89,7 +89,7 @@ var unknownExceptions = []fixture.Exception[Operation]{
 	},
 	{
 		Reason:    "An operation that is ending stops waiting for a machine that is not known to be healthy, and reports a failure.",
-		Decisions: []string{"Take"},
+		Decisions: []string{"NextStep"},
 		Facts:     []string{"target Live.BootID", "target Machine.Node", fixture.EtcdStatus},
 		To:        []string{"done failed"},
 		When: func(in input, _ facts.Machine) bool {
@@ -99,7 +99,7 @@ var unknownExceptions = []fixture.Exception[Operation]{
 	{
 		Reason: "The operation does not apply to a cluster that is being torn down, or to the etcd of a worker, so it has no result to " +
 			"verify.",
-		Decisions: []string{"Take"},
+		Decisions: []string{"NextStep"},
 		Facts:     []string{"target Machine.Live", "target Live.BootID"},
 		From:      []string{"done failed"},
 		To:        []string{"done succeeded"},
@@ -110,7 +110,7 @@ var unknownExceptions = []fixture.Exception[Operation]{
 	{
 		Reason: "If the machine's own Node is unknown too, the Kubernetes API is down. The operation may start, and then waits before " +
 			"the cordon.",
-		Decisions: []string{"Judge", "Take"},
+		Decisions: []string{"Validate", "NextStep"},
 		Facts:     []string{"Machine.Node"},
 		From:      []string{"refuse OtherMachineCordoned"},
 		To:        []string{"allow", "act Note"},
@@ -123,8 +123,8 @@ var unknownExceptions = []fixture.Exception[Operation]{
 		},
 	},
 	{
-		Reason:    "An unreachable machine has no identity to check. Take waits until the machine responds.",
-		Decisions: []string{"Judge"},
+		Reason:    "An unreachable machine has no identity to check. NextStep waits until the machine responds.",
+		Decisions: []string{"Validate"},
 		Facts:     []string{"Machine.Live"},
 		From:      []string{"refuse IdentityMismatch"},
 		To:        []string{"allow"},
