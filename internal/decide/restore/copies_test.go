@@ -118,7 +118,11 @@ func TestCanSelect(t *testing.T) {
 }
 
 func TestLag(t *testing.T) {
-	for revision, want := range map[int64]string{-1: "it does not answer", 6: "it is at revision 6, and the snapshot at 7", 7: ""} {
+	for revision, want := range map[int64]string{
+		-1: "the API is unreachable",
+		6:  "the API is at revision 6, and the snapshot is at revision 7",
+		7:  "",
+	} {
 		if got := Lag(revision, 7); got != want {
 			t.Errorf("Lag(%d, 7) = %q, want %q", revision, got, want)
 		}

@@ -109,7 +109,7 @@ func read(d *datadriven.TestData) Restore {
 		case "named":
 			r.Named = "nightly"
 		case "behind":
-			r.Behind = "it is at revision 7, and the snapshot at 9"
+			r.Behind = "the API is at revision 7, and the snapshot is at revision 9"
 		}
 		for _, v := range a.Vals {
 			name, boot, _ := strings.Cut(v, ":")

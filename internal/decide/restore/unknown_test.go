@@ -20,7 +20,7 @@ func TestUnknown(t *testing.T) {
 		Args: func(_ *testing.T, d *datadriven.TestData, _ facts.Cluster) []Restore { return []Restore{read(d)} },
 		Decisions: map[string]func(input) fixture.Result{
 			"Next": func(in input) fixture.Result { return fixture.Decided(Next(in.Cluster, in.Args)) },
-			"Judge": func(in input) fixture.Result {
+			"Validate": func(in input) fixture.Result {
 				return fixture.Decided(step.Refuse{Refusal: Validate(in.Cluster, in.Args)})
 			},
 		},
@@ -31,7 +31,7 @@ func TestUnknown(t *testing.T) {
 var unknownExceptions = []fixture.Exception[Restore]{
 	{
 		Reason:    "The user has listed the machine in spec.restore.lost, which applies only while it is unreachable.",
-		Decisions: []string{"Next", "Judge"},
+		Decisions: []string{"Next", "Validate"},
 		Facts:     []string{"Machine.Live"},
 		To:        []string{"act", "allow"},
 		When: func(in input, owner facts.Machine) bool {
@@ -41,7 +41,7 @@ var unknownExceptions = []fixture.Exception[Restore]{
 	{
 		Reason: "An etcd member without quorum may not respond, so a restore must be able to start when no member is known to be " +
 			"healthy. It waits two minutes first if etcd may recover.",
-		Decisions: []string{"Judge"},
+		Decisions: []string{"Validate"},
 		Facts:     []string{fixture.EtcdStatus},
 		From:      []string{"refuse EtcdServes"},
 		To:        []string{"allow"},
