@@ -20,10 +20,10 @@ func TestKubeletBlocker(t *testing.T) {
 		want   string
 	}{
 		{"all run it", with(facts.Config{APIServer: "v1.36.1"}), ""},
-		{"its turn is still to come", with(facts.Config{APIServer: "v1.35.4"}), "cp-2 runs v1.35.4. See"},
-		{"it is paused", with(facts.Config{APIServer: "v1.35.4", Frozen: true}), "cp-2 is left as it is"},
-		{"it is dead", with(facts.Config{APIServer: "v1.35.4", Unreachable: true}), "cp-2 does not answer"},
-		{"its image has no tag", with(facts.Config{}), "by digest, name it by tag"},
+		{"its turn is still to come", with(facts.Config{APIServer: "v1.35.4"}), "cp-2 runs v1.35.4. Check"},
+		{"it is paused", with(facts.Config{APIServer: "v1.35.4", Frozen: true}), "cp-2 is paused"},
+		{"it is dead", with(facts.Config{APIServer: "v1.35.4", Unreachable: true}), "cp-2 is unreachable"},
+		{"its image has no tag", with(facts.Config{}), "by digest, specify it by tag"},
 		{"it is kept out of the cluster", kept, ""},
 		{"it has no API server yet", facts.Machine{Name: "cp-2", Role: facts.ControlPlane, Approved: true, Untouched: true}, ""},
 		{"a worker has none", facts.Machine{Name: "w-1", Role: facts.Worker, Approved: true}, ""},

@@ -29,12 +29,16 @@ func TestProgress(t *testing.T) {
 		"Changing":               {cluster: "\nholder given", want: Progress{Total: 1, Changing: []string{"holder"}, Active: true}},
 		"Failed": {
 			cluster: "\ncp-1 reverted",
-			want:    Progress{Total: 1, Failed: []string{"cp-1"}, Failure: "cp-1 did not work with what is declared (generation 7)"},
+			want:    Progress{Total: 1, Failed: []string{"cp-1"}, Failure: "cp-1 was unhealthy with the desired configuration (generation 7)"},
 		},
-		"OldKubelet": {cluster: "\ncp-1 frozen\nw-1 worker", change: oldKubelets, want: Progress{Total: 1, Active: true, Waits: "Kubelets get"}},
-		"Paused":     {cluster: " paused=audit", want: Progress{Waits: "Paused: audit"}},
-		"Closed":     {cluster: " closed", want: Progress{Waits: "Outside of the windows"}},
-		"Unmet":      {cluster: " unmet=x", want: Progress{Waits: "A check does not hold"}},
+		"OldKubelet": {
+			cluster: "\ncp-1 frozen\nw-1 worker",
+			change:  oldKubelets,
+			want:    Progress{Total: 1, Active: true, Waits: "Kubelets are upgraded"},
+		},
+		"Paused": {cluster: " paused=audit", want: Progress{Waits: "Paused: audit"}},
+		"Closed": {cluster: " closed", want: Progress{Waits: "Outside the rollout windows"}},
+		"Unmet":  {cluster: " unmet=x", want: Progress{Waits: "A rollout check is failing"}},
 	} {
 		f, err := fixture.Parse("prod" + tc.cluster)
 		if err != nil {

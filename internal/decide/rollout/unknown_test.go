@@ -17,7 +17,7 @@ func TestUnknown(t *testing.T) {
 	fixture.UnknownProperty[string]{
 		Args: func(_ *testing.T, d *datadriven.TestData, _ facts.Cluster) []string { return []string{d.Cmd} },
 		Decisions: map[string]func(input) fixture.Result{
-			"Turn": func(in input) fixture.Result {
+			"CheckOrder": func(in input) fixture.Result {
 				return fixture.Decided(CheckOrder(step.NewTarget(in.Cluster, in.Machine()), in.Args))
 			},
 		},
@@ -28,7 +28,7 @@ func TestUnknown(t *testing.T) {
 var unknownExceptions = []fixture.Exception[string]{
 	{
 		Reason:    "An unreachable machine does not block the rollout unless it has received the change. The guards still check etcd.",
-		Decisions: []string{"Turn"},
+		Decisions: []string{"CheckOrder"},
 		Facts:     []string{"other Machine.Live", "other Machine.Node"},
 		From:      []string{"wait WaitingForTurn"},
 		To:        []string{"allow"},
@@ -38,7 +38,7 @@ var unknownExceptions = []fixture.Exception[string]{
 	},
 	{
 		Reason:    "The etcd leader goes last only to avoid extra elections. If no healthy member names a leader, the order is by name.",
-		Decisions: []string{"Turn"},
+		Decisions: []string{"CheckOrder"},
 		Facts:     []string{fixture.EtcdStatus},
 		From:      []string{"wait WaitingForTurn"},
 		To:        []string{"allow"},
