@@ -29,7 +29,7 @@ func TestScenarios(t *testing.T) {
 			r.Ended, r.Stopped = r.Ended || a.Key == "ended", r.Stopped || a.Key == "stopped"
 			r.UserCredentials = r.UserCredentials || a.Key == "given"
 			if a.Key == "unpublished" {
-				r.Unpublished = "it has those of the earlier one"
+				r.Unpublished = "it still has the credentials of the previous phase"
 			}
 			for _, v := range a.Vals {
 				switch a.Key {

@@ -31,7 +31,7 @@ func TestUnknown(t *testing.T) {
 		},
 		Decisions: map[string]func(input) fixture.Result{
 			"Next": func(in input) fixture.Result { return fixture.Decided(Next(in.Cluster, in.Args)) },
-			"Judge": func(in input) fixture.Result {
+			"Validate": func(in input) fixture.Result {
 				return fixture.Decided(step.Refuse{Refusal: Validate(in.Cluster, in.Args, nil)})
 			},
 		},
