@@ -50,7 +50,7 @@ func TestPlan(t *testing.T) {
 		}, ""},
 		"Schematic":        {func(in *planInput) { in.talos.Desired, in.talos.DesiredSchematic = current, "other" }, current},
 		"Legacy":           {func(in *planInput) { in.talos.Running, in.talos.Desired = facts.Of(older), current }, current + " with-reboot"},
-		"WrongTag":         {func(in *planInput) { in.talos.ImageVersion = current }, "error: Give it the tag " + newer},
+		"WrongTag":         {func(in *planInput) { in.talos.ImageVersion = current }, "error: Set the image tag to " + newer},
 		"WrongPlatform":    {func(in *planInput) { in.talos.ImageErr = errors.New("not for aws") }, "error: not for aws"},
 		"ExperimentalArgs": {func(in *planInput) { in.talos.ExperimentalEtcdArgs = []string{"b", "a", "b"} }, "error: start with a, b."},
 		"TwoMinors":        {func(in *planInput) { in.talos.Running = facts.Of(older) }, "error: one minor version at a time"},

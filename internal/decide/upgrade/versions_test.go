@@ -54,11 +54,11 @@ func TestVersionRules(t *testing.T) {
 		"LastVersionOfMembers":   {fmt.Sprint(Observed(unreachable)), "[" + older + "] []"},
 		"ClusterIsAhead":         {ClusterNotice(mixed, Versions{older, oldKube}), "talos: " + current + " and kubernetes: " + newKube},
 		"ExcludedMachineIsAhead": {ClusterNotice(frozen, Versions{current, oldKube}), ""},
-		"TalosIsAhead":           {running(newer).Notice("pki"), "Write talos: " + newer},
-		"TalosIsUnsupported":     {running("v1.99.0").Notice("pki"), "It is not turned back. Update the provider"},
+		"TalosIsAhead":           {running(newer).Notice("pki"), "Set talos: " + newer},
+		"TalosIsUnsupported":     {running("v1.99.0").Notice("pki"), "The provider does not downgrade it. Update the provider"},
 		"TalosIsDeferred":        {running(older).Notice("pki"), "ichor.maesh.dev/deferred-upgrade from Secret pki"},
 		"TalosIsCurrent":         {running(current).Notice("pki"), ""},
-		"KubernetesIsAhead":      {KubernetesNotice("prod", oldKube, []string{oldKube, newKube}), "Write kubernetes: " + newKube},
+		"KubernetesIsAhead":      {KubernetesNotice("prod", oldKube, []string{oldKube, newKube}), "Set kubernetes: " + newKube},
 		"KubernetesIsNotAhead":   {KubernetesNotice("prod", newKube, []string{oldKube}), ""},
 		"ImagesArePulledOnce": {fmt.Sprint(NeedsImages(configure.Config{}, facts.Node{}, oldKube, "", newKube),
 			NeedsImages(configure.Config{}, facts.Node{}, oldKube, newKube, newKube)), "true false"},
@@ -101,7 +101,7 @@ func TestPreflight(t *testing.T) {
 		"TalosOnly":     {func(in *input) { unknownManager(in); in.desired = Versions{newer, oldKube} }, "cannot tell", false},
 		"OtherManager":  {func(in *input) { in.found.OtherManager = facts.Of("Omni") }, "Omni", false},
 		"DowntimeIsOK":  {func(in *input) { unknownManager(in); in.facts.Rollout.AcceptDowntime = true }, "", true},
-		"MissingImages": {func(in *input) { in.facts.Machines[1].Config.Images = "" }, "w-1 has not fetched", false},
+		"MissingImages": {func(in *input) { in.facts.Machines[1].Config.Images = "" }, "w-1 has not pulled", false},
 		"WorkerIsDown": {func(in *input) {
 			in.facts.Machines[1].Config.Images, in.facts.Machines[1].Node = "", facts.Of(facts.Node{})
 		}, "", true},
