@@ -129,7 +129,7 @@ func TestDrain(t *testing.T) {
 			objects: []runtime.Object{pod("a"), pod("b"), budget("roomy", "a", 3), budget("tight", "b", 0), budget("other", "c", 0)},
 			refuse:  map[string]error{"b": tooMany},
 			evicted: []string{"a", "b"},
-			want:    `the drain of Node "node-1" is blocked: pod apps/b is protected by PodDisruptionBudget "tight", which allows 0 disruptions now (1 healthy, 1 needed): run more such pods on other Nodes, or change the budget`,
+			want:    `the drain of Node "node-1" is blocked: pod apps/b is protected by PodDisruptionBudget "tight", which allows 0 disruptions now (1 healthy, 1 needed): run more replicas on other Nodes, or change the budget`,
 		},
 		"UnhealthyUnderBudget": {
 			reason:  "A budget also protects what does not work, unless it says otherwise. That would last for ever.",
@@ -137,13 +137,13 @@ func TestDrain(t *testing.T) {
 			refuse:  map[string]error{"a": tooMany},
 			evicted: []string{"a"},
 			want: `the drain of Node "node-1" is blocked: pod apps/a is protected by PodDisruptionBudget "tight", which allows 0 disruptions now ` +
-				`(1 healthy, 1 needed): run more such pods on other Nodes, or change the budget. That pod is not Ready: if the budget is only for ` +
-				`pods that work, set its spec.unhealthyPodEvictionPolicy to AlwaysAllow`,
+				`(1 healthy, 1 needed): run more replicas on other Nodes, or change the budget. The pod is not Ready: if the budget should only ` +
+				`protect healthy pods, set its spec.unhealthyPodEvictionPolicy to AlwaysAllow`,
 		},
 		"Unmanaged": {
 			reason:  "A pod that nobody would create again blocks the drain before anything is evicted.",
 			objects: []runtime.Object{pod("a"), pod("b", unmanaged)},
-			want:    `the drain of Node "node-1" is blocked: Pods that declare no controller (spec.forProvider.drain.force evicts them): apps/b`,
+			want:    `the drain of Node "node-1" is blocked: Pods without a controller (spec.forProvider.drain.force evicts them): apps/b`,
 		},
 		"Forced": {
 			reason:  "It goes if a person chose that.",
@@ -175,7 +175,7 @@ func TestDrain(t *testing.T) {
 		"LateAndUnmanaged": {
 			reason:  "A toleration does not allow the loss of a pod without a controller.",
 			objects: []runtime.Object{pod("b", lateAndTolerant, unmanaged)},
-			want:    `the drain of Node "node-1" is blocked: Pods that declare no controller (spec.forProvider.drain.force evicts them): apps/b`,
+			want:    `the drain of Node "node-1" is blocked: Pods without a controller (spec.forProvider.drain.force evicts them): apps/b`,
 		},
 		"Failure": {
 			reason:  "What is no block is a failure.",

@@ -23,7 +23,7 @@ func TestFetchImages(t *testing.T) {
 	if done, err := fetch(); done || err != nil {
 		t.Fatalf("begun: %t, %v", done, err)
 	}
-	if done, err := fetch(); done || err == nil || !strings.Contains(err.Error(), "See that the registry has the image") {
+	if done, err := fetch(); done || err == nil || !strings.Contains(err.Error(), "Check that the registry has the image") {
 		t.Fatalf("the registry has no such image: %t, %v", done, err)
 	}
 	m.missing, l.calls = nil, nil

@@ -287,7 +287,8 @@ func (r *realAPI) refusals(t *testing.T) {
 			before:   strings.NewReplacer("coredns", "applied", ".:53", "of argo").Replace(corefile),
 			manifest: strings.ReplaceAll(corefile, "coredns", "applied"),
 			want: []string{
-				"ConfigMap kube-system/applied", `"argocd-controller" keeps applying its field .data.Corefile`, "out of the configuration",
+				"ConfigMap kube-system/applied", `"argocd-controller" also applies the field .data.Corefile`,
+				"remove it from the other manager, or from the control plane configuration",
 			},
 		},
 		"Inventory": {
@@ -295,7 +296,7 @@ func (r *realAPI) refusals(t *testing.T) {
 			before: `{apiVersion: v1, kind: ConfigMap, metadata: {name: taken, namespace: kube-system,
 				annotations: {config.k8s.io/owning-inventory: theirs}}}`,
 			manifest: strings.ReplaceAll(corefile, "coredns", "taken"),
-			want:     []string{"ConfigMap kube-system/taken", `belongs to the inventory "theirs"`},
+			want:     []string{"ConfigMap kube-system/taken", `is owned by the inventory "theirs"`},
 		},
 		"Immutable": {
 			reason:   "What cannot be changed can be made anew.",
@@ -303,12 +304,14 @@ func (r *realAPI) refusals(t *testing.T) {
 			want:     []string{"Deployment kube-system/coredns", "immutable", "kubectl delete deployment coredns -n kube-system"},
 		},
 		"NoKind": {
-			reason: "A kind may be defined later.", manifest: nowhere, want: []string{"Thing thing", "no such kind", "must be there first"},
+			reason:   "A kind may be defined later.",
+			manifest: nowhere,
+			want:     []string{"Thing thing", "does not serve this kind", "must exist first"},
 		},
 		"Secret": {
 			reason:   "What is in a Secret is not quoted.",
 			manifest: strings.Replace(joining, "stringData: {token: hunter2}", "data: {token: hunter2}", 1),
-			want:     []string{"Secret kube-system/bootstrap-token", "the API server answers"},
+			want:     []string{"Secret kube-system/bootstrap-token", "the API server returned"},
 		},
 	}
 	for name, tc := range cases {

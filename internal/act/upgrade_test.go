@@ -43,7 +43,7 @@ func TestInstallTalos(t *testing.T) {
 		},
 		"NoImage": {
 			reason: "The registry may have it later.", before: before, missing: &talos.Error{Class: talos.Rejected, Err: errBoom},
-			want: before, sent: []string{"pull " + image, "pull " + image}, fails: "cannot get the image " + image,
+			want: before, sent: []string{"pull " + image, "pull " + image}, fails: "cannot pull image " + image,
 		},
 		"Refused": {
 			reason: "The installer would refuse it again.", before: before, err: &talos.Error{Class: talos.Rejected, Err: errBoom},
