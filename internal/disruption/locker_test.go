@@ -161,7 +161,7 @@ func TestRelease(t *testing.T) {
 	if err := g.ReleaseIfReversible(ctx, cluster, mine); !errors.As(err, &ie) {
 		t.Errorf("a disruption past the point of no return let go of its lock: %v", err)
 	}
-	want := `the removal of TalosMachine "cp-1" is past the point of no return: it can only go on to its end`
+	want := `the removal of TalosMachine "cp-1" is past the point of no return and must run to completion`
 	if diff := cmp.Diff(want, ie.Error()); diff != "" {
 		t.Errorf("-want, +got:\n%s", diff)
 	}
