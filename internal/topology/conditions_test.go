@@ -29,7 +29,7 @@ func TestClusterReadyReportsCause(t *testing.T) {
 			reason:  "Without a ProviderConfig no pass comes as far as Ready; whoever wrote the claim sees only the claim.",
 			c:       Cluster{Synced: Condition{Status: corev1.ConditionFalse, Message: "connect failed: no ProviderConfig"}},
 			status:  fnv1.Status_STATUS_CONDITION_FALSE,
-			message: "The TalosCluster cannot go on: connect failed: no ProviderConfig",
+			message: "The TalosCluster cannot be reconciled: connect failed: no ProviderConfig",
 		},
 		"NotReady": {
 			reason: "What it says of itself comes before what went wrong in one pass.",

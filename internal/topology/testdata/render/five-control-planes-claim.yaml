@@ -61,12 +61,12 @@ status:
     status: Unknown
     type: ClusterReady
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: 'Not ready, 5 of 5: cp-1, cp-2, cp-3, and 2 more'
+    message: '5 of 5 machines are not ready: cp-1, cp-2, cp-3, and 2 more'
     reason: NotReady
     status: "False"
     type: MachinesReady
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: 'Not up to date, 5 of 5: cp-1, cp-2, cp-3, and 2 more'
+    message: '5 of 5 machines are not up to date: cp-1, cp-2, cp-3, and 2 more'
     reason: Behind
     status: "False"
     type: MachinesUpToDate
@@ -75,12 +75,12 @@ status:
     status: "True"
     type: MachinesListed
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: No removal is asked for
+    message: No removal is requested
     reason: NothingToRemove
     status: "False"
     type: Removal
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: Its Usage is not in place yet
+    message: The Usage that protects the topology is not ready yet
     reason: Protecting
     status: "False"
     type: DeletionProtected
@@ -129,8 +129,8 @@ spec:
     kind: TalosTopologyClaim
     resourceRef:
       name: five
-  reason: 'It is a running Talos cluster. To take the whole cluster down and wipe
-    its machines, annotate the TalosTopologyClaim five with ichor.maesh.dev/allow-delete:
+  reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
+    machines, annotate the TalosTopologyClaim five with ichor.maesh.dev/allow-delete:
     "true" and delete it again'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
@@ -188,8 +188,8 @@ spec:
     kind: XTalosTopology
     resourceRef:
       name: five-x7k2p
-  reason: 'It is a running Talos cluster. To take the whole cluster down and wipe
-    its machines, annotate the TalosTopologyClaim five with ichor.maesh.dev/allow-delete:
+  reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
+    machines, annotate the TalosTopologyClaim five with ichor.maesh.dev/allow-delete:
     "true" and delete it again'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1

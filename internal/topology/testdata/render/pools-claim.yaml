@@ -73,12 +73,12 @@ status:
     status: Unknown
     type: ClusterReady
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: 'Not ready, 8 of 8: cp-1, cp-2, cp-3, and 5 more'
+    message: '8 of 8 machines are not ready: cp-1, cp-2, cp-3, and 5 more'
     reason: NotReady
     status: "False"
     type: MachinesReady
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: 'Not up to date, 7 of 7: cp-1, cp-2, cp-3, and 4 more'
+    message: '7 of 7 machines are not up to date: cp-1, cp-2, cp-3, and 4 more'
     reason: Behind
     status: "False"
     type: MachinesUpToDate
@@ -87,12 +87,12 @@ status:
     status: "True"
     type: MachinesListed
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: No removal is asked for
+    message: No removal is requested
     reason: NothingToRemove
     status: "False"
     type: Removal
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: Its Usage is not in place yet
+    message: The Usage that protects the topology is not ready yet
     reason: Protecting
     status: "False"
     type: DeletionProtected
@@ -141,8 +141,8 @@ spec:
     kind: TalosTopologyClaim
     resourceRef:
       name: pools
-  reason: 'It is a running Talos cluster. To take the whole cluster down and wipe
-    its machines, annotate the TalosTopologyClaim pools with ichor.maesh.dev/allow-delete:
+  reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
+    machines, annotate the TalosTopologyClaim pools with ichor.maesh.dev/allow-delete:
     "true" and delete it again'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
@@ -210,8 +210,8 @@ spec:
     kind: XTalosTopology
     resourceRef:
       name: pools-x7k2p
-  reason: 'It is a running Talos cluster. To take the whole cluster down and wipe
-    its machines, annotate the TalosTopologyClaim pools with ichor.maesh.dev/allow-delete:
+  reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
+    machines, annotate the TalosTopologyClaim pools with ichor.maesh.dev/allow-delete:
     "true" and delete it again'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1

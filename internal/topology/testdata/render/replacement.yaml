@@ -42,12 +42,12 @@ status:
     status: Unknown
     type: ClusterReady
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: 'Not ready, 4 of 4: cp-1, cp-3, cp-4, and 1 more'
+    message: '4 of 4 machines are not ready: cp-1, cp-3, cp-4, and 1 more'
     reason: NotReady
     status: "False"
     type: MachinesReady
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: 'Not up to date, 4 of 4: cp-1, cp-3, cp-4, and 1 more'
+    message: '4 of 4 machines are not up to date: cp-1, cp-3, cp-4, and 1 more'
     reason: Behind
     status: "False"
     type: MachinesUpToDate
@@ -56,12 +56,13 @@ status:
     status: "True"
     type: MachinesListed
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: 'Gone, or never there: cp-2. Take them out of spec.removals'
+    message: 'These machines were already removed or never existed: cp-2. Remove them
+      from spec.removals'
     reason: NothingToRemove
     status: "False"
     type: Removal
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: Its Usage is not in place yet
+    message: The Usage that protects the topology is not ready yet
     reason: Protecting
     status: "False"
     type: DeletionProtected
@@ -136,8 +137,8 @@ spec:
     kind: TalosTopology
     resourceRef:
       name: three
-  reason: 'It is a running Talos cluster. To take the whole cluster down and wipe
-    its machines, annotate the TalosTopology three with ichor.maesh.dev/allow-delete:
+  reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
+    machines, annotate the TalosTopology three with ichor.maesh.dev/allow-delete:
     "true" and delete it again'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1

@@ -33,12 +33,12 @@ status:
     status: Unknown
     type: ClusterReady
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: 'Not ready, 1 of 1: cp-1'
+    message: '1 of 1 machines are not ready: cp-1'
     reason: NotReady
     status: "False"
     type: MachinesReady
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: 'Not up to date, 1 of 1: cp-1'
+    message: '1 of 1 machines are not up to date: cp-1'
     reason: Behind
     status: "False"
     type: MachinesUpToDate
@@ -47,12 +47,12 @@ status:
     status: "True"
     type: MachinesListed
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: No removal is asked for
+    message: No removal is requested
     reason: NothingToRemove
     status: "False"
     type: Removal
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: Its Usage is not in place yet
+    message: The Usage that protects the topology is not ready yet
     reason: Protecting
     status: "False"
     type: DeletionProtected
@@ -132,8 +132,8 @@ spec:
     kind: TalosTopology
     resourceRef:
       name: single
-  reason: 'It is a running Talos cluster. To take the whole cluster down and wipe
-    its machines, annotate the TalosTopology single with ichor.maesh.dev/allow-delete:
+  reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
+    machines, annotate the TalosTopology single with ichor.maesh.dev/allow-delete:
     "true" and delete it again'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1

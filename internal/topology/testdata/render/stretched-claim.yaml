@@ -65,12 +65,12 @@ status:
     status: Unknown
     type: ClusterReady
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: 'Not ready, 6 of 6: cp-a, cp-b, cp-c, and 3 more'
+    message: '6 of 6 machines are not ready: cp-a, cp-b, cp-c, and 3 more'
     reason: NotReady
     status: "False"
     type: MachinesReady
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: 'Not up to date, 6 of 6: cp-a, cp-b, cp-c, and 3 more'
+    message: '6 of 6 machines are not up to date: cp-a, cp-b, cp-c, and 3 more'
     reason: Behind
     status: "False"
     type: MachinesUpToDate
@@ -79,12 +79,12 @@ status:
     status: "True"
     type: MachinesListed
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: No removal is asked for
+    message: No removal is requested
     reason: NothingToRemove
     status: "False"
     type: Removal
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: Its Usage is not in place yet
+    message: The Usage that protects the topology is not ready yet
     reason: Protecting
     status: "False"
     type: DeletionProtected
@@ -133,8 +133,8 @@ spec:
     kind: TalosTopologyClaim
     resourceRef:
       name: stretched
-  reason: 'It is a running Talos cluster. To take the whole cluster down and wipe
-    its machines, annotate the TalosTopologyClaim stretched with ichor.maesh.dev/allow-delete:
+  reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
+    machines, annotate the TalosTopologyClaim stretched with ichor.maesh.dev/allow-delete:
     "true" and delete it again'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
@@ -192,8 +192,8 @@ spec:
     kind: XTalosTopology
     resourceRef:
       name: stretched-x7k2p
-  reason: 'It is a running Talos cluster. To take the whole cluster down and wipe
-    its machines, annotate the TalosTopologyClaim stretched with ichor.maesh.dev/allow-delete:
+  reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
+    machines, annotate the TalosTopologyClaim stretched with ichor.maesh.dev/allow-delete:
     "true" and delete it again'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1

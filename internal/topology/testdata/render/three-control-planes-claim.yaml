@@ -57,12 +57,12 @@ status:
     status: Unknown
     type: ClusterReady
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: 'Not ready, 4 of 4: cp-1, cp-2, cp-3, and 1 more'
+    message: '4 of 4 machines are not ready: cp-1, cp-2, cp-3, and 1 more'
     reason: NotReady
     status: "False"
     type: MachinesReady
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: 'Not up to date, 4 of 4: cp-1, cp-2, cp-3, and 1 more'
+    message: '4 of 4 machines are not up to date: cp-1, cp-2, cp-3, and 1 more'
     reason: Behind
     status: "False"
     type: MachinesUpToDate
@@ -71,12 +71,12 @@ status:
     status: "True"
     type: MachinesListed
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: No removal is asked for
+    message: No removal is requested
     reason: NothingToRemove
     status: "False"
     type: Removal
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: Its Usage is not in place yet
+    message: The Usage that protects the topology is not ready yet
     reason: Protecting
     status: "False"
     type: DeletionProtected
@@ -125,8 +125,8 @@ spec:
     kind: TalosTopologyClaim
     resourceRef:
       name: three
-  reason: 'It is a running Talos cluster. To take the whole cluster down and wipe
-    its machines, annotate the TalosTopologyClaim three with ichor.maesh.dev/allow-delete:
+  reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
+    machines, annotate the TalosTopologyClaim three with ichor.maesh.dev/allow-delete:
     "true" and delete it again'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
@@ -182,8 +182,8 @@ spec:
     kind: XTalosTopology
     resourceRef:
       name: three-x7k2p
-  reason: 'It is a running Talos cluster. To take the whole cluster down and wipe
-    its machines, annotate the TalosTopologyClaim three with ichor.maesh.dev/allow-delete:
+  reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
+    machines, annotate the TalosTopologyClaim three with ichor.maesh.dev/allow-delete:
     "true" and delete it again'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1

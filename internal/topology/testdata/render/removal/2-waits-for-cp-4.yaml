@@ -44,12 +44,12 @@ status:
     status: "True"
     type: ClusterReady
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: 'Not ready, 1 of 5: cp-4'
+    message: '1 of 5 machines are not ready: cp-4'
     reason: NotReady
     status: "False"
     type: MachinesReady
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: 'Not up to date, 1 of 5: cp-4'
+    message: '1 of 5 machines are not up to date: cp-4'
     reason: Behind
     status: "False"
     type: MachinesUpToDate
@@ -58,13 +58,13 @@ status:
     status: "True"
     type: MachinesListed
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: 'Waiting to remove cp-2: new machines join first, and these have not
-      joined: cp-4'
+    message: 'Waiting to remove cp-2: new machines must join first, and these have
+      not joined yet: cp-4'
     reason: AwaitingAdditions
     status: "False"
     type: Removal
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: 'To take the whole cluster down, annotate it with ichor.maesh.dev/allow-delete:
+    message: 'To tear down the cluster, annotate this resource with ichor.maesh.dev/allow-delete:
       "true" and delete it'
     reason: Protected
     status: "True"
@@ -140,8 +140,8 @@ spec:
     kind: TalosTopology
     resourceRef:
       name: three
-  reason: 'It is a running Talos cluster. To take the whole cluster down and wipe
-    its machines, annotate the TalosTopology three with ichor.maesh.dev/allow-delete:
+  reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
+    machines, annotate the TalosTopology three with ichor.maesh.dev/allow-delete:
     "true" and delete it again'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1

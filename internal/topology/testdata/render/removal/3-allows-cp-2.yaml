@@ -61,7 +61,7 @@ status:
     status: "True"
     type: Removal
   - lastTransitionTime: "2024-01-01T00:00:00Z"
-    message: 'To take the whole cluster down, annotate it with ichor.maesh.dev/allow-delete:
+    message: 'To tear down the cluster, annotate this resource with ichor.maesh.dev/allow-delete:
       "true" and delete it'
     reason: Protected
     status: "True"
@@ -138,8 +138,8 @@ spec:
     kind: TalosTopology
     resourceRef:
       name: three
-  reason: 'It is a running Talos cluster. To take the whole cluster down and wipe
-    its machines, annotate the TalosTopology three with ichor.maesh.dev/allow-delete:
+  reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
+    machines, annotate the TalosTopology three with ichor.maesh.dev/allow-delete:
     "true" and delete it again'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
