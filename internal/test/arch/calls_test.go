@@ -61,19 +61,19 @@ var writes = []row{
 var steps = []row{
 	{"internal/act.Bootstrapper.Bootstrap", []string{"internal/act.Actor.bootstrap"}},
 	{"internal/act.Configurer.ApplyConfig", []string{"internal/act.applyConfig"}},
-	{"internal/act.Trier.TryConfig", []string{"internal/act.Actor.tryConfig"}},
+	{"internal/act.TryConfigurer.TryConfig", []string{"internal/act.Actor.tryConfig"}},
 	{"internal/act.Leader.ForfeitLeadership", []string{"internal/act.Actor.moveLeadership"}},
 	{"internal/act.Leaver.LeaveEtcd", []string{"internal/act.Actor.leaveEtcd"}},
 	{"internal/act.MemberRemover.RemoveMember", []string{"internal/act.Actor.removeThrough"}},
 	{"internal/act.Rebooter.Reboot", []string{"internal/act.Actor.reboot"}},
 	{"internal/act.Defragmenter.Defragment", []string{"internal/act.Actor.defragment"}},
-	{"internal/act.Switch.Rollback", []string{"internal/act.Actor.rollback"}},
-	{"internal/act.Switch.Shutdown", []string{"internal/act.Actor.shutdown"}},
+	{"internal/act.PowerController.Rollback", []string{"internal/act.Actor.rollback"}},
+	{"internal/act.PowerController.Shutdown", []string{"internal/act.Actor.shutdown"}},
 	{"internal/act.Recoverer.Recover", []string{"internal/act.Actor.recoverEtcd"}},
 	{"internal/act.Recoverer.SendSnapshot", []string{"internal/act.Actor.recoverEtcd"}},
 	{"internal/act.Resetter.Reset", []string{"internal/act.Actor.reset"}},
-	{"internal/act.Upgrader.InstallTalos", []string{"internal/act.Actor.prepare"}},
-	{"internal/act.Actor.prepare", []string{"internal/act.Actor.nextCall"}},
+	{"internal/act.Upgrader.InstallTalos", []string{"internal/act.Actor.startInstallCall"}},
+	{"internal/act.Actor.startInstallCall", []string{"internal/act.Actor.advanceInstall"}},
 	{"internal/act.Upgrader.UpgradeTalos", []string{"internal/act.Actor.upgradeTalos"}},
 
 	// A configuration disturbs nothing on a blank machine: the first one needs no lock.
@@ -82,17 +82,17 @@ var steps = []row{
 		[]string{"internal/act.Actor.FirstConfig", "internal/act.Actor.confirmConfig", "internal/act.Actor.stageConfig"},
 	},
 	{"internal/act.Actor.tryConfig", []string{"internal/act.Actor.sendChange"}},
-	{"internal/act.Actor.confirmConfig", []string{"internal/act.Actor.change", "internal/act.Actor.confirm"}},
+	{"internal/act.Actor.confirmConfig", []string{"internal/act.Actor.changeConfig", "internal/act.Actor.confirm"}},
 	{"internal/act.Actor.stageConfig", []string{"internal/act.Actor.sendChange", "internal/act.Actor.exposeDiskConfig"}},
-	{"internal/act.Actor.sendChange", []string{"internal/act.Actor.change"}},
+	{"internal/act.Actor.sendChange", []string{"internal/act.Actor.changeConfig"}},
 	{"internal/act.Actor.exposeDiskConfig", []string{"internal/act.Actor.sendChange"}},
-	{"internal/act.Actor.change", []string{"internal/act.Actor.Do"}},
+	{"internal/act.Actor.changeConfig", []string{"internal/act.Actor.Do"}},
 
 	// What is deleted or evicted from Kubernetes. A connection Secret is Crossplane's to delete.
 	{kube + "core/v1.NodeInterface.Delete", []string{"internal/act.Actor.deleteNode"}},
 	{"k8s.io/kubectl/pkg/drain.Helper.EvictPod", []string{"internal/act.evict"}},
 	{"sigs.k8s.io/controller-runtime/pkg/client.Writer.Delete", []string{
-		"internal/kube/clusterlock.Locks.delete", "internal/controller/taloscluster.keeper.remove",
+		"internal/kube/clusterlock.Locks.delete", "internal/controller/taloscluster.pkiStore.remove",
 		"internal/ichorctl.Call.allowAndDelete", // The user has confirmed the machine name.
 	}},
 }
@@ -109,35 +109,35 @@ var proofs = []row{
 	},
 	{"internal/decide/step.grant", []string{"internal/decide/step.Target.Act"}},
 	{"internal/decide/step.Target.Act", []string{
-		"internal/decide/bootstrap.choose",
-		"internal/decide/configure.change.begin",
+		"internal/decide/bootstrap.selectTarget",
 		"internal/decide/configure.change.confirm",
-		"internal/decide/configure.change.fellBack",
 		"internal/decide/configure.change.postpone",
-		"internal/decide/configure.change.reverted",
-		"internal/decide/configure.change.save",
+		"internal/decide/configure.change.recordFallback",
+		"internal/decide/configure.change.recordRevert",
+		"internal/decide/configure.change.revertStaleTry",
 		"internal/decide/configure.change.stage",
-		"internal/decide/configure.change.takeBack",
+		"internal/decide/configure.change.startDrainTimer",
+		"internal/decide/configure.change.takeSnapshot",
 		"internal/decide/configure.change.try",
 		"internal/decide/configure.change.updateNode",
-		"internal/decide/upgrade.SyncManifests",
-		"internal/decide/operation.turn.defragmented",
-		"internal/decide/operation.turn.note",
+		"internal/decide/operation.machineRun.defragment",
+		"internal/decide/operation.machineRun.recordBoot",
 		"internal/decide/reboot.Reboot.Uncordon",
 		"internal/decide/reboot.Reboot.reboot",
-		"internal/decide/rejoin.loss.install",
-		"internal/decide/rejoin.loss.joinAgain",
+		"internal/decide/rejoin.candidate.install",
+		"internal/decide/rejoin.candidate.rejoinControlPlane",
+		"internal/decide/removal.removal.actIrreversibly",
 		"internal/decide/removal.removal.deleteNode",
-		"internal/decide/removal.removal.end",
-		"internal/decide/removal.removal.irreversibly",
-		"internal/decide/removal.removal.leaveFirst",
+		"internal/decide/removal.removal.finalize",
+		"internal/decide/removal.removal.leaveBeforeReset",
 		"internal/decide/removal.removal.record",
-		"internal/decide/restore.Restore.recover",
+		"internal/decide/restore.Restore.recoverEtcd",
 		"internal/decide/restore.Restore.wipe",
 		"internal/decide/rotation.Next",
 		"internal/decide/step.Target.Cordon",
 		"internal/decide/step.Target.Drain",
-		"internal/decide/step.Target.Leadership",
+		"internal/decide/step.Target.MoveLeadership",
+		"internal/decide/upgrade.SyncManifests",
 	}},
 	{"internal/decide/step.Permit.Check", []string{"internal/act.Actor.checkPermit"}},
 }
@@ -145,25 +145,25 @@ var proofs = []row{
 // outside are the calls that change a machine, or give one back, and are not made by the Runner of internal/disruption. Whatever disturbs a
 // machine that runs belongs there.
 var outside = []row{
-	{"internal/act.Actor.Do", []string{"internal/disruption.Runner.do"}},
+	{"internal/act.Actor.Do", []string{"internal/disruption.Runner.executeStep"}},
 	// Three calls need no lock because they disrupt nothing: the first configuration, image pulls and etcd snapshots.
 	{"internal/act.Actor.FirstConfig", []string{"internal/controller/talosmachine.external.install", "internal/act.Actor.reinstall"}},
 	{"internal/act.Actor.FetchImages", []string{"internal/controller/talosmachine.external.pullImages"}},
 	{
 		"internal/act.Machine.Snapshot",
-		[]string{"internal/controller/talosoperation.pass.take", "internal/controller/talosoperation.fetchDatabase"},
+		[]string{"internal/controller/talosoperation.reconcileState.startSnapshot", "internal/controller/talosoperation.fetchDatabase"},
 	},
 	// This removal sends nothing to the machine.
-	{"internal/act.Actor.CompleteUntouched", []string{"internal/controller/talosmachine.removing.FinishWithoutLock"}},
+	{"internal/act.Actor.CompleteUntouched", []string{"internal/controller/talosmachine.removalWorkflow.FinishWithoutLock"}},
 	// An uncordoned Node disturbs nobody, and what gives it back may have no decision to show.
-	{"internal/act.Uncordon", []string{"internal/act.Actor.onNode", "internal/disruption.Runner.Undo"}},
+	{"internal/act.Uncordon", []string{"internal/act.Actor.doNodeStep", "internal/disruption.Runner.Undo"}},
 }
 
 // counts are who may ask whether a machine counts as a control plane, and count those that do.
 var counts = []row{
 	{"apis/v1alpha1.TalosMachine.IsApprovedControlPlane", []string{
-		"internal/survey.CountApprovedControlPlanes", "internal/controller/talosmachine.removing.Exempt",
-		"internal/ichorctl/view.chain.other", // It shows which one makes the number even, and counts none.
+		"internal/survey.CountApprovedControlPlanes", "internal/controller/talosmachine.removalWorkflow.Exempt",
+		"internal/ichorctl/view.chain.findControlPlane", // It shows which one makes the number even, and counts none.
 	}},
 	{"internal/survey.CountApprovedControlPlanes", []string{
 		"internal/disruption.Locker.AcquireDisruptiveLock", "internal/survey.Cache.ApprovedControlPlanes",

@@ -7,13 +7,13 @@ import (
 
 // provers are what demands the lock and the permit. A step uses one of them before its call.
 var provers = map[string]bool{
-	"internal/act.Actor.permitted":      true,
-	"internal/act.Actor.irreversible":   true,
-	"internal/act.Actor.mayReboot":      true,
-	"internal/decide/step.Permit.Check": true,
+	"internal/act.Actor.checkPermitAndLock":  true,
+	"internal/act.Actor.prepareIrreversible": true,
+	"internal/act.Actor.checkBeforeReboot":   true,
+	"internal/decide/step.Permit.Check":      true,
 	// Their callers demand the rest, where it is needed at all.
-	"internal/act.prove internal/act.applyConfig":   true,
-	"internal/act.prove internal/act.Actor.prepare": true,
+	"internal/act.verifyIdentity internal/act.applyConfig":            true,
+	"internal/act.verifyIdentity internal/act.Actor.startInstallCall": true,
 }
 
 // unprovenSteps finds functions of act that disturb or destroy without having demanded a proof before, in the order in

@@ -16,7 +16,7 @@ const clientPackage = "sigs.k8s.io/controller-runtime/pkg/client"
 var cached = map[string]string{
 	"internal/survey.Cache.UseReader":            "overviews are for status only, and each looks at every TalosMachine there is",
 	"internal/survey.Index":                      "it finds twins for status, and for a first judgement at admission",
-	"internal/webhook.atFirst":                   "what it refuses is judged again, and controllers look before they send anything",
+	"internal/webhook.newCacheOnlyValidator":     "what it refuses is judged again, and controllers look before they send anything",
 	"internal/survey.FromStatus":                 "people are told in advance what they would be told, and nothing is done",
 	"internal/ichorctl/view.Read":                "the result is only displayed, never used in a decision",
 	"internal/controller/talosmachine/watch.New": "it tells which machines an event wakes, and each looks for itself",
