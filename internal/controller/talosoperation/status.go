@@ -222,6 +222,8 @@ func (p *reconcileState) markFinished() {
 		status, reason, message = corev1.ConditionFalse, reasons.OperationFailed, fmt.Sprintf(
 			"%s. To retry, set the annotation %s of this operation to a new value, such as the date",
 			p.record.Why, v1alpha1.AnnotationRetry)
+	case p.op.Spec.Kind == v1alpha1.OperationRenewCredentials:
+		message = "Renewed the kubeconfig and talosconfig in the connection Secret of TalosCluster " + p.op.Spec.ClusterRef.Name
 	case p.record.Notice != "":
 		message += ". " + p.record.Notice
 	case p.record.Replaces != "":
