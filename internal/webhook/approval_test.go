@@ -66,7 +66,7 @@ func TestApprovalRequiresPermission(t *testing.T) {
 	refused := []string{"MayNotApprove", "the verb approve on talosmachines.ichor.maesh.dev", ns, `"tenant"`}
 
 	approved := newMachine(ns, "approved")
-	expectRefusal(t, cannot.Create(t.Context(), approved.DeepCopy()), append(refused, "Leave approved out")...)
+	expectRefusal(t, cannot.Create(t.Context(), approved.DeepCopy()), append(refused, "Omit approved")...)
 	create(t, approved)
 	waiting := newMachine(ns, "waiting", unapproved)
 	expectAdmitted(t, cannot.Create(t.Context(), waiting))
@@ -182,7 +182,7 @@ func TestApprovalInTopologies(t *testing.T) {
 			expectRefusal(
 				t,
 				cannot.Create(t.Context(), newTopology(t, kind, ns, "mine", listed("cp-1", "192.0.2.11", true))),
-				append(refused, "Leave approved out")...)
+				append(refused, "Omit approved")...)
 			o := newTopology(t, kind, ns, "mine", listed("cp-1", "192.0.2.11", false))
 			expectAdmitted(t, cannot.Create(t.Context(), o))
 			machines := func(m ...map[string]any) client.Patch {
@@ -197,7 +197,7 @@ func TestApprovalInTopologies(t *testing.T) {
 			expectRefusal(
 				t,
 				cannot.Patch(t.Context(), o.DeepCopy(), machines(listed("cp-1", "192.0.2.66", true))),
-				append(refused, "The machine is approved with its old values")...)
+				append(refused, "The existing approval only covers the old values")...)
 			expectRefusal(
 				t,
 				cannot.Patch(t.Context(), o.DeepCopy(), machines(listed("cp-1", "192.0.2.11", true), listed("cp-2", "192.0.2.66", true))),
@@ -266,15 +266,15 @@ func TestComposedApprovals(t *testing.T) {
 		expectAdmitted(t, apply(t, core, manager, ours("b", "192.0.2.24", false)))
 		expectAdmitted(t, api.Patch(t.Context(), ours("b", "", false), merge(`{"spec":{"forProvider":{"approved":true}}}`)))
 		expectAdmitted(t, apply(t, core, manager, ours("b", "192.0.2.24", false)))
-		expectRefusal(t, apply(t, core, manager, ours("b", "192.0.2.66", false)), "ApprovalNotDeclared", "192.0.2.66", "Set approved: true "+
-			"for it in the topology")
+		expectRefusal(t, apply(t, core, manager, ours("b", "192.0.2.66", false)), "ApprovalNotDeclared", "192.0.2.66", "Set approved: true " +
+			"for the machine in the topology")
 	})
 	t.Run("OtherComposition", func(t *testing.T) {
 		expectRefusal(
 			t,
 			apply(t, core, manager, theirs("c", "192.0.2.25", true)),
 			"ApprovalComposed",
-			"Leave approved out of the Composition",
+			"Omit approved from the Composition",
 			`TalosMachine "c"`,
 		)
 		expectAdmitted(t, apply(t, core, manager, theirs("c", "192.0.2.25", false)))

@@ -122,5 +122,5 @@ func TestTenantScales(t *testing.T) {
 	known(t, newMachine(ns, "scaled-a-m-2"))
 	expectRefusal(t, cannot.Patch(t.Context(), taken.DeepCopy(), merge(`{"spec":{"forProvider":{"address":"192.0.2.66"}}}`)), "MayNotApprove")
 	second := composedMachine(ns, "other-a-m-2", "192.0.2.71", true, topology.SchemeGroupVersion.String(), topology.KindTopology)
-	expectRefusal(t, apply(t, core, manager, second), "is already that of TalosMachine "+ns+"/scaled-a-m-2")
+	expectRefusal(t, apply(t, core, manager, second), "is already used by TalosMachine "+ns+"/scaled-a-m-2")
 }

@@ -116,9 +116,9 @@ func TestUpdatesOfUnapprovedMachines(t *testing.T) {
 		update change
 		want   string
 	}{
-		"DuplicateWhileDeleting":  {[]change{deleting}, duplicate, "is already that of TalosMachine victim/cp-1"},
+		"DuplicateWhileDeleting":  {[]change{deleting}, duplicate, "is already used by TalosMachine victim/cp-1"},
 		"ForbiddenWhileDeleting":  {[]change{deleting}, moveTo("192.0.2.1"), "MachineNotAllowed"},
-		"ApprovalOfADuplicate":    {[]change{duplicate}, approve, "is already that of TalosMachine victim/cp-1"},
+		"ApprovalOfADuplicate":    {[]change{duplicate}, approve, "is already used by TalosMachine victim/cp-1"},
 		"FinalizerOfADuplicate":   {[]change{deleting, duplicate}, func(m *v1alpha1.TalosMachine) { m.SetFinalizers(nil) }, "<nil>"},
 		"CorrectionDuringRemoval": {[]change{approve, deleting}, moveTo("192.0.2.1"), "<nil>"},
 	} {

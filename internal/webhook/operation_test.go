@@ -30,12 +30,12 @@ func TestOperations(t *testing.T) {
 		t,
 		api.Create(t.Context(), newOperation(ns, "weekly", "cp-9")),
 		reasons.NoTargets,
-		"no machine cp-9",
-		"Create another operation",
+		"no machine named cp-9",
+		"Create a new operation",
 	)
 	both := newOperation(ns, "both", "cp-1")
 	both.Spec.Targets.Role = v1alpha1.RoleWorker
-	expectRefusal(t, api.Create(t.Context(), both), "set one of machines, role and selector")
+	expectRefusal(t, api.Create(t.Context(), both), "set exactly one of machines, role and selector")
 
 	weekly := newOperation(ns, "weekly", "cp-1", "cp-2")
 	expectAdmitted(t, api.Create(t.Context(), weekly))
@@ -50,7 +50,7 @@ func TestOperations(t *testing.T) {
 	weekly.Spec.Cancel = true
 	expectAdmitted(t, api.Update(t.Context(), weekly))
 	weekly.Spec.Cancel = false
-	expectRefusal(t, api.Update(t.Context(), weekly), "cancel cannot be taken back")
+	expectRefusal(t, api.Update(t.Context(), weekly), "cancel cannot be unset")
 }
 
 // TestDeferredOperationDoesNotBlockControlPlaneRemoval: a fourth control plane was approved, and an operation waits because of that. It holds nothing,

@@ -55,7 +55,7 @@ func TestDuplicates(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			says := tc.refusal
 			if says != nil {
-				says = append(says, ns+"/first", "Correct the wrong one")
+				says = append(says, ns+"/first", "Correct the wrong value")
 			}
 			m := newMachine(tc.namespace, "create-"+strings.ToLower(name), same(tc.change))
 			expectRules(t, api.Create(t.Context(), m), says)
@@ -142,12 +142,12 @@ func TestImmutable(t *testing.T) {
 		"RoleChanges": {
 			object:  newMachine(ns, "role"),
 			change:  func(o client.Object) { machine(o).Role = v1alpha1.RoleWorker },
-			refusal: []string{"spec.forProvider.role", `"worker"`, "is immutable", "declare the machine again"},
+			refusal: []string{"spec.forProvider.role", `"worker"`, "is immutable", "delete this TalosMachine and create a new one"},
 		},
 		"ApprovedTakenBack": {
 			object:  newMachine(ns, "taken-back"),
 			change:  func(o client.Object) { machine(o).Approved = false },
-			refusal: []string{"spec.forProvider.approved cannot go back to false", "delete the TalosMachine"},
+			refusal: []string{"spec.forProvider.approved cannot be changed back to false", "delete the TalosMachine"},
 		},
 		"ApprovedGiven": {
 			object: newMachine(ns, "given", unapproved),
@@ -156,7 +156,7 @@ func TestImmutable(t *testing.T) {
 		"ClusterRefChanges": {
 			object:  newMachine(ns, "moved"),
 			change:  func(o client.Object) { machine(o).ClusterRef.Name = "staging" },
-			refusal: []string{"spec.forProvider.clusterRef is immutable", "staging", "declare the machine again"},
+			refusal: []string{"spec.forProvider.clusterRef is immutable", "staging", "delete this TalosMachine and create a new one"},
 		},
 		"ClusterRefResolves": {
 			object: newMachine(ns, "resolves", unresolved),

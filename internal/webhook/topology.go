@@ -198,10 +198,11 @@ func checkMachineFields(p v1alpha1.TalosMachineParameters) error {
 	}
 	switch {
 	case p.UUID != "" && (!uuid.MatchString(p.UUID) || noUUID.MatchString(p.UUID)):
-		return bad("uuid", p.UUID, "it must be the SMBIOS UUID of one machine, such as 4c4c4544-0044-4a10-8030-b9c04f303733")
+		return bad("uuid", p.UUID, "it must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that "+
+			"the manufacturer did not set a UUID")
 	case p.MaintenanceFingerprint != "" && !fingerprint.MatchString(p.MaintenanceFingerprint):
-		return bad("maintenanceFingerprint", p.MaintenanceFingerprint, "it must be the fingerprint shown on the machine's console: a "+
-			"base64-encoded SHA-256 hash of 44 characters")
+		return bad("maintenanceFingerprint", p.MaintenanceFingerprint, "it must be the fingerprint that Talos prints on the machine's "+
+			"console: a base64-encoded SHA-256 digest of 44 characters")
 	case p.Drain.Timeout != nil && p.Drain.Timeout.Duration <= 0:
 		return bad("drain.timeout", p.Drain.Timeout.Duration.String(), "it must be a positive duration, such as 10m or 1h30m")
 	case !slices.Contains([]v1alpha1.DrainTimeoutPolicy{"", v1alpha1.DrainWait, v1alpha1.DrainProceed}, p.Drain.AfterTimeout):
@@ -211,8 +212,8 @@ func checkMachineFields(p v1alpha1.TalosMachineParameters) error {
 	}
 	for i, label := range p.Reset.Wipe {
 		if !volume.MatchString(label) {
-			return bad(fmt.Sprintf("reset.wipe[%d]", i), label, "it must be the label of a Talos system volume, such as META, or of a user "+
-				"volume, such as u-data")
+			return bad(fmt.Sprintf("reset.wipe[%d]", i), label, "it must be the label of a Talos volume (META, STATE, EPHEMERAL, IMAGECACHE, "+
+				"ETCD, CRI, KUBELET or LOG) or of your own volume, such as u-data")
 		}
 	}
 	return nil

@@ -11,8 +11,8 @@ import (
 
 // TestKubernetesUpgradePath has a cluster whose status tells what runs, changed directly and by its topology.
 func TestKubernetesUpgradePath(t *testing.T) {
-	const behind = "Kubernetes v1.33.4 runs, and can only be upgraded by one minor version at a time. Declare a 1.34 version next, " +
-		"and go on when all machines run it"
+	const behind = "Kubernetes v1.33.4 is running and can only be upgraded by one minor version at a time. Set a 1.34 version next, " +
+		"and continue when all machines run it"
 	cases := map[string]struct {
 		reason       string
 		declared, to string
@@ -51,7 +51,7 @@ func TestKubernetesUpgradePath(t *testing.T) {
 			to:           "v1.33.4",
 			runs:         []string{"v1.34.1"},
 			bootstrapped: true,
-			refusal:      "Kubernetes v1.34.1 runs already and cannot be downgraded. Declare v1.34.1 or a newer version",
+			refusal:      "Kubernetes v1.34.1 is already running and cannot be downgraded. Set the version to v1.34.1 or newer",
 		},
 		"BackInTime": {
 			reason:       "nothing has gone there yet",
@@ -66,7 +66,7 @@ func TestKubernetesUpgradePath(t *testing.T) {
 			to:           "v1.33.5",
 			runs:         []string{"v1.34.1"},
 			bootstrapped: true,
-			refusal:      "Kubernetes v1.34.1 runs already and cannot be downgraded. Declare v1.34.1 or a newer version",
+			refusal:      "Kubernetes v1.34.1 is already running and cannot be downgraded. Set the version to v1.34.1 or newer",
 		},
 	}
 	for name, tc := range cases {
@@ -124,16 +124,17 @@ func TestTalosUpgradePath(t *testing.T) {
 		"TwoMinors": {
 			reason: "a minor left out", declared: of{Talos: "v1.12.4", Kubernetes: "v1.35.4"}, to: of{Talos: "v1.14.0", Kubernetes: "v1.35.4"},
 			runs: seen("v1.12.4", "v1.35.4"), field: "talos",
-			refusal: "Talos v1.12.4 runs, and can only be upgraded by one minor version at a time. Declare a 1.13 version next, such as v1.13.9",
+			refusal: "Talos v1.12.4 is running and can only be upgraded by one minor version at a time. Set a 1.13 version next, such as " +
+				"v1.13.9",
 		},
 		"TwoMinorsUnknown": {
 			reason: "no machine has told yet, and there is a cluster", declared: of{Talos: "v1.12.4", Kubernetes: "v1.35.4"},
-			to: of{Talos: "v1.14.0", Kubernetes: "v1.35.4"}, field: "talos", refusal: "Declare a 1.13 version next",
+			to: of{Talos: "v1.14.0", Kubernetes: "v1.35.4"}, field: "talos", refusal: "Set a 1.13 version next",
 		},
 		"Back": {
 			reason: "an older patch", declared: of{Talos: "v1.13.9", Kubernetes: "v1.35.4"}, to: of{Talos: "v1.13.8", Kubernetes: "v1.35.4"},
 			runs: seen("v1.13.9", "v1.35.4"), field: "talos",
-			refusal: "Talos v1.13.9 runs already, and a declaration turns no machine back. Declare v1.13.9 or a newer version",
+			refusal: "Talos v1.13.9 is already running, and changing the spec does not downgrade machines. Set the version to v1.13.9 or newer",
 		},
 		"BackInTime": {
 			reason: "no machine has gone there yet", declared: of{Talos: "v1.14.1", Kubernetes: "v1.35.4"},
@@ -143,17 +144,17 @@ func TestTalosUpgradePath(t *testing.T) {
 			reason:   "the installer of the new Talos would refuse what runs, though both are declared at once",
 			declared: of{Talos: "v1.13.9", Kubernetes: "v1.31.7"}, to: of{Talos: "v1.14.1", Kubernetes: "v1.32.4"},
 			runs: seen("v1.13.9", "v1.31.7"), field: "talos",
-			refusal: "Declare a Kubernetes 1.32 version with the Talos that runs first",
+			refusal: "Set a Kubernetes 1.32 version with the current Talos version first",
 		},
 		"KubernetesTooNew": {
 			reason: "machines that still run the old Talos would refuse it", declared: of{Talos: "v1.13.9", Kubernetes: "v1.35.4"},
 			to: of{Talos: "v1.13.9", Kubernetes: "v1.36.2"}, runs: seen("v1.12.11", "v1.35.4"), field: "kubernetes",
-			refusal: "Talos v1.12.11 still runs, and runs Kubernetes 1.30 to 1.35. Declare a 1.35 version for now",
+			refusal: "Talos v1.12.11 is still running and supports Kubernetes 1.30 to 1.35. Set a 1.35 version for now",
 		},
 		"KubernetesUnknown": {
 			reason: "it would be admitted and never begin", declared: of{Talos: "v1.14.1", Kubernetes: "v1.36.2"},
 			to: of{Talos: "v1.14.1", Kubernetes: "v1.37.0"}, runs: seen("v1.14.1", "v1.36.2"), field: "kubernetes",
-			refusal: "does not know what changes from Kubernetes 1.36 to 1.37. Upgrade the provider first",
+			refusal: "does not support upgrades from Kubernetes 1.36 to 1.37. Upgrade the provider first",
 		},
 	}
 	for name, tc := range cases {

@@ -79,7 +79,7 @@ func TestDeleteOfMachine(t *testing.T) {
 		refusal  []string // none: admitted
 	}{
 		"NobodyAllowed": {declared: 3, others: 3, refusal: []string{
-			`NotAllowed: The deletion of TalosMachine "target" is not allowed`,
+			`NotAllowed: Deletion of TalosMachine "target" is not allowed`,
 			`annotate it with ichor.maesh.dev/allow-delete: "true"`,
 			"spec.managementPolicies",
 		}},
@@ -87,13 +87,13 @@ func TestDeleteOfMachine(t *testing.T) {
 			m.SetAnnotations(map[string]string{v1alpha1.AnnotationAllowDelete: "yes"})
 		}}, refusal: []string{"NotAllowed: "}},
 		"ThreeOfThree": {declared: 3, others: 2, target: changes{allowed}, refusal: []string{
-			"BelowDeclaredCount: 3 control planes are approved. 2 would be left, and 3 are declared",
+			"BelowDeclaredCount: 3 control planes are approved and 2 would remain, but the desired count is 3",
 			"Approve a replacement first", "spec.forProvider.controlPlane.count",
 		}},
 		"FourOfThree":          {declared: 3, others: 3, target: changes{allowed}},
 		"FourOfThreeFinalizer": {declared: 3, others: 3, target: changes{allowed, kept}},
-		"Last": {declared: 1, target: changes{allowed}, refusal: []string{"LastControlPlane: ", "1 is approved, and none " +
-			"would be left", "delete its TalosCluster"}},
+		"Last": {declared: 1, target: changes{allowed}, refusal: []string{"LastControlPlane: ", "1 is approved, and none would " +
+			"remain", "delete its TalosCluster"}},
 		"Unapproved":            {declared: 3, others: 3, target: changes{unapproved, allowed}},
 		"UnapprovedLast":        {declared: 1, target: changes{unapproved, allowed}},
 		"UnapprovedNotAllowed":  {declared: 3, others: 3, target: changes{unapproved}, refusal: []string{"NotAllowed: "}},
@@ -108,11 +108,12 @@ func TestDeleteOfMachine(t *testing.T) {
 			declared: 3,
 			others:   1,
 			target:   changes{allowed},
-			refusal:  []string{"QuorumWouldBreak: ", "A quorum of 2 needs 2", "set spec.forProvider.controlPlane.count of the TalosCluster to 1"},
+			refusal:  []string{"QuorumWouldBreak: ", "quorum for 2 members is 2", "set spec.forProvider.controlPlane.count of the TalosCluster " +
+				"to 1"},
 		},
 		"NoClusterUntouched": {others: 4},
 		"NoCluster": {others: 4, target: changes{allowed, configured}, refusal: []string{
-			"UnknownCount: ", `there is no TalosCluster "prod"`, "spec.managementPolicies",
+			"UnknownCount: ", `TalosCluster "prod" does not exist`, "spec.managementPolicies",
 		}},
 		"Unresolved":           {declared: 3, others: 2, target: changes{unresolved, allowed}},
 		"UnresolvedNotAllowed": {declared: 3, others: 2, target: changes{unresolved}, refusal: []string{"NotAllowed: "}},
@@ -166,9 +167,9 @@ func TestSequentialDeletes(t *testing.T) {
 	}
 	declare(3)
 	for _, m := range []*v1alpha1.TalosMachine{b, c} {
-		expectRefusal(t, api.Delete(t.Context(), m), "QuorumWouldBreak: 2 control planes are approved, and 1 would be left. A quorum of 2 "+
-			"needs 2",
-			"set spec.forProvider.controlPlane.count of the TalosCluster to 1 and remove this one then")
+		expectRefusal(t, api.Delete(t.Context(), m), "QuorumWouldBreak: 2 control planes are approved and 1 would remain, but quorum for 2 " +
+			"members is 2",
+			"set spec.forProvider.controlPlane.count of the TalosCluster to 1 and then remove this one")
 		expectUntouched(t, m)
 	}
 	declare(1) // As the refusal says.
@@ -245,7 +246,7 @@ func TestDeleteOfCluster(t *testing.T) {
 		refusal []string
 	}{
 		"NobodyAllowed": {change: func(*v1alpha1.TalosCluster) {}, refusal: []string{
-			`NotAllowed: The deletion of TalosCluster "prod" is not allowed`, `ichor.maesh.dev/allow-delete: "true"`, "spec.managementPolicies",
+			`NotAllowed: Deletion of TalosCluster "prod" is not allowed`, `ichor.maesh.dev/allow-delete: "true"`, "spec.managementPolicies",
 		}},
 		"Allowed": {change: func(c *v1alpha1.TalosCluster) { allow(c) }},
 		"AllowedOtherThanTrue": {change: func(c *v1alpha1.TalosCluster) {
