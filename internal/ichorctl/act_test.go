@@ -188,13 +188,14 @@ func TestWait(t *testing.T) {
 		says   string
 	}{
 		"ready":             {object: m, until: "ready", happens: became(2), says: "machine/it ready"},
-		"ready as it was":   {object: m, until: "ready", happens: became(1), code: exitError, says: "is not ready after"},
-		"gone":              {object: m, until: "removed", says: "it is gone"},
-		"gone, not ready":   {object: m, until: "ready", code: exitError, says: "it will never be ready"},
+		"ready as it was":   {object: m, until: "ready", happens: became(1), code: exitError, says: "not ready after"},
+		"gone":              {object: m, until: "removed", says: "machine/it removed"},
+		"gone, not ready":   {object: m, until: "ready", code: exitError, says: "was deleted before reaching the state ready"},
 		"succeeded":         {object: op, until: "succeeded", happens: ended(v1alpha1.OperationSucceeded, corev1.ConditionTrue), says: "succeeded"},
 		"failed":            {object: op, until: "succeeded", happens: ended(v1alpha1.OperationFailed, corev1.ConditionFalse), code: exitError, says: "w-1 does not work"},
 		"takes too long":    {object: m, until: "ready", happens: func(client.Object) {}, code: exitError, says: "explain machine/it"},
-		"somebody left":     {object: m, until: "removed", happens: func(client.Object) {}, leaves: true, code: exitDetached, says: "Nothing was cancelled"},
+		"somebody left":     {object: m, until: "removed", happens: func(client.Object) {}, leaves: true, code: exitDetached, says: "Nothing " +
+			"was canceled"},
 		"no goal of a kind": {object: op, until: "ready", code: exitError, says: "must be removed or succeeded"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -246,7 +247,7 @@ func TestCompletion(t *testing.T) {
 	}
 	for command, want := range map[string]string{
 		"explain": "machine/it", "wait": "operation/it", "retry": "operation/it", "approve": "it", "remove": "it", "pause": "it", "resume": "it",
-		"operation run": "EtcdSnapshot\tkeep a snapshot of etcd", "operation cancel": "it",
+		"operation run": "EtcdSnapshot\ttake and store an etcd snapshot", "operation cancel": "it",
 	} {
 		c := &Call{kube: kube}
 		root := c.newRootCommand()

@@ -83,7 +83,8 @@ func (c *Call) importCluster(ctx context.Context, name string, f *importOptions)
 			pluralize(d.Cluster.Spec.ForProvider.ControlPlane.Count, "control plane node"))
 	}
 	if f.withoutSecrets {
-		fmt.Fprintf(c.Err, "Secret %q was omitted, but the provider needs it to observe the cluster. Generate it and store it securely.\n",
+		fmt.Fprintf(c.Err, "Secret %q was omitted, but the provider needs it to observe the cluster. To write it, rerun the command and omit "+
+			"--without-secrets. Store the Secret securely.\n",
 			d.Secret.GetName())
 	} else {
 		fmt.Fprintf(c.Err, "Secret %q contains all cluster secrets. Read access to it grants full control of the cluster.\n", d.Secret.GetName())

@@ -95,7 +95,7 @@ func TestMachines(t *testing.T) {
 func importsFiles(t *testing.T, kube client.WithWatch, bundle *machineconfig.Bundle) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "prod")
-	if out := run(t, kube, "", "import", "--output", dir); !strings.Contains(out, "holds all keys of the cluster") {
+	if out := run(t, kube, "", "import", "--output", dir); !strings.Contains(out, "contains all cluster secrets") {
 		t.Errorf("it does not warn of the keys:\n%s", out)
 	}
 	keys, err := bundle.Marshal()
@@ -168,7 +168,8 @@ func TestSupport(t *testing.T) {
 	server := refuses(t)
 	file := filepath.Join(t.TempDir(), "support.tar.gz")
 	out := run(t, kit.FakeManagement(t, interceptor.Funcs{}), "", "support", "--server", server, "--file", file)
-	for _, want := range []string{"not in it: talosclusters in namespace metal: you may not read them", "not in it: pods: you may not read them", "wrote " + file} {
+	for _, want := range []string{"not collected: talosclusters in namespace metal: permission denied", "not collected: pods: permission " +
+		"denied", "wrote " + file} {
 		if !strings.Contains(out, want) {
 			t.Errorf("it does not say %q:\n%s", want, out)
 		}

@@ -57,7 +57,7 @@ clusters: [{name: c, cluster: {server: %q}}], users: [{name: u, user: {exec: {co
 	m.Status.AtProvider.NodeName = "w-1"
 
 	want := &DrainPreview{Blockers: []string{
-		"w-1: Pods that declare no controller (spec.forProvider.drain.force evicts them): apps/db",
+		"w-1: Pods without a controller (spec.forProvider.drain.force evicts them): apps/db",
 		`w-1: pod apps/db is protected by PodDisruptionBudget "single", which allows 0 disruptions now (0 healthy, 0 needed): an operator ` +
 			"manages it, so do not edit the budget. Resumes automatically when the operator has another healthy replica",
 	}}

@@ -48,7 +48,7 @@ func TestUIServesAtPrintedAddress(t *testing.T) {
 	go func() { code <- c.Run(ctx, []string{"ui", "--namespace=metal"}) }()
 	lines := bufio.NewReader(said)
 	line, err := lines.ReadString('\n')
-	_, address, found := strings.Cut(strings.TrimSpace(line), "Clusters are at ")
+	_, address, found := strings.Cut(strings.TrimSpace(line), "Serving the UI at ")
 	if err != nil || !found {
 		t.Fatalf("it says %q (%v)", line, err)
 	}
@@ -71,7 +71,7 @@ func TestUIServesAtPrintedAddress(t *testing.T) {
 			t.Fatalf("%v after %s", err, text)
 		}
 	}
-	for _, want := range []string{`"name":"prod"`, `"missing":["You may not list events in namespace \"metal\""]`} {
+	for _, want := range []string{`"name":"prod"`, `"missing":["You do not have permission to list events in namespace \"metal\""]`} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the page is not told %s:\n%s", want, text)
 		}
@@ -84,7 +84,7 @@ func TestUIServesAtPrintedAddress(t *testing.T) {
 
 func TestUIRefusesPublicListenAddress(t *testing.T) {
 	got := run(t, noEvents(t), "", "ui", "--listen=0.0.0.0:0")
-	if !strings.Contains(got, "have a proxy with a login in front") || !strings.HasSuffix(got, "(exit code 1)\n") {
+	if !strings.Contains(got, "use an authenticating proxy") || !strings.HasSuffix(got, "(exit code 1)\n") {
 		t.Errorf("it says:\n%s", got)
 	}
 }

@@ -145,9 +145,9 @@ func TestGenerateForProviderCreatedCluster(t *testing.T) {
 // TestGenerateRefuses wants to be told why a cluster cannot be declared.
 func TestGenerateRefuses(t *testing.T) {
 	for _, tc := range []struct{ name, role, talos, want string }{
-		{"", machineconfig.RoleWorker, "v1.13.9", "no control plane could be read"},
-		{"Prod", machineconfig.RoleControlPlane, "v1.13.9", `cannot name the cluster "Prod"`},
-		{"", machineconfig.RoleControlPlane, "v1.9.5", "does not work with Talos 1.9"},
+		{"", machineconfig.RoleWorker, "v1.13.9", "cannot read any control plane node"},
+		{"Prod", machineconfig.RoleControlPlane, "v1.13.9", `invalid cluster name "Prod"`},
+		{"", machineconfig.RoleControlPlane, "v1.9.5", "does not support Talos 1.9"},
 	} {
 		found, errs := Read(t.Context(), func(string) API {
 			return box{talos: tc.talos, config: made(t, keys(t, "v1.13.9"), "m-1", tc.role)}

@@ -46,10 +46,10 @@ func TestDiscover(t *testing.T) {
 		t.Errorf("found %v", found)
 	}
 	want := []string{
-		"b: the same machine as at a, or its maker gave two machines the same UUID. It is left out",
-		`c: it is in stage "booting". Wait until it is in maintenance mode`,
-		"d: it has no disk of 10 GiB or more that Talos could be installed on",
-		"e: it runs already, as a machine of some cluster. Import that cluster, or reset the machine: talosctl reset",
+		"b: the UUID is the same as at a. Either both addresses belong to one machine, or the vendor assigned a duplicate UUID",
+		`c: the machine is in stage "booting". Wait until it is in maintenance mode`,
+		"d: the machine has no suitable install disk of at least 10 GiB",
+		"e: the machine already belongs to a cluster. Import that cluster, or reset the machine: talosctl reset",
 		`f: cannot read the machine status at "f": it is broken`,
 	}
 	if diff := cmp.Diff(want, others); diff != "" {
@@ -109,12 +109,12 @@ func TestTopology(t *testing.T) {
 	}{
 		"One":           {Options{Name: "prod"}, 2, ""},
 		"Five":          {Options{Name: "prod", Endpoint: endpoint, ControlPlanes: 5, Talos: "v1.13.9"}, 7, ""},
-		"NoEndpoint":    {Options{Name: "prod"}, 3, "Name it: --endpoint https://192.0.2.10:6443"},
-		"Even":          {Options{Name: "prod", ControlPlanes: 2}, 3, "1, 3 or 5 control planes, and not 2"},
+		"NoEndpoint":    {Options{Name: "prod"}, 3, "Specify it with --endpoint, for example: --endpoint https://192.0.2.10:6443"},
+		"Even":          {Options{Name: "prod", ControlPlanes: 2}, 3, "must be 1, 3 or 5, not 2"},
 		"BadName":       {Options{Name: "Prod"}, 1, `the name "Prod" must be`},
 		"BadEndpoint":   {Options{Name: "prod", Endpoint: "192.0.2.10"}, 1, "it must be an https URL"},
-		"BadKubernetes": {Options{Name: "prod", Talos: "v1.13.9", Kubernetes: "v1.20.0"}, 1, "Talos 1.13 runs Kubernetes 1.31 to 1.36"},
-		"BadTalos":      {Options{Name: "prod", Talos: "v1.1.0"}, 1, "does not work with Talos 1.1"},
+		"BadKubernetes": {Options{Name: "prod", Talos: "v1.13.9", Kubernetes: "v1.20.0"}, 1, "Talos 1.13 supports Kubernetes 1.31 to 1.36"},
+		"BadTalos":      {Options{Name: "prod", Talos: "v1.1.0"}, 1, "does not support Talos 1.1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			found := machines(tc.machines)

@@ -248,7 +248,7 @@ func TestCollect(t *testing.T) {
 		t.Errorf("files: -want, +got:\n%s", diff)
 	}
 	if diff := cmp.Diff(
-		"events in namespace metal: you may not read them\nlogs: no pod of the provider was found\n", files["missing.txt"],
+		"events in namespace metal: permission denied\nlogs: no provider pod was found\n", files["missing.txt"],
 	); diff != "" {
 		t.Errorf("missing: -want, +got:\n%s", diff)
 	}

@@ -36,8 +36,8 @@ func showsWhatTheCommandLineShows(t *testing.T, b *browser) {
 
 	text := b.eval("document.querySelector('main').innerText")
 	for _, want := range []string{
-		"needs a person", "machine cp-3 DrainBlocked 10m", "protected by PodDisruptionBudget shop/web", "machine w-3 Unreachable",
-		"removal of cp-3", "5 of 7", "leader of etcd", "3 of 4 workers ready",
+		"needs attention", "machine cp-3 DrainBlocked 10m", "protected by PodDisruptionBudget shop/web", "machine w-3 Unreachable",
+		"removal of cp-3", "5 of 7", "etcd leader", "3 of 4 workers ready",
 	} {
 		if !strings.Contains(strings.ToLower(text), strings.ToLower(want)) {
 			t.Errorf("the page does not say %q:\n%s", want, text)
@@ -49,7 +49,7 @@ func showsWhatTheCommandLineShows(t *testing.T, b *browser) {
 
 	s.change(func(s *stored) { s.fleet = story(t, "rest") })
 	b.await("document.querySelector('.state').textContent.includes('healthy') && document.querySelector('.problems-part').hidden")
-	b.await("document.querySelector('#news').textContent.includes('2 problems solved')")
+	b.await("document.querySelector('#news').textContent.includes('2 problems resolved')")
 
 	s.change(func(s *stored) { s.err = fmt.Errorf("the API server is gone") })
 	b.await("!document.querySelector('#trouble').hidden && document.querySelector('#trouble').textContent.includes('the API server is gone')")
@@ -153,7 +153,7 @@ func fitsAnyWidth(t *testing.T, b *browser) {
 		if state == view.Down {
 			c.Etcd.Healthy = 1
 			c.Problems = []view.Problem{
-				{Object: "TalosCluster/" + c.Name, Reason: "QuorumLost", Message: "Etcd has no leader", Since: ago(time.Minute)},
+				{Object: "TalosCluster/" + c.Name, Reason: "QuorumLost", Message: "etcd has no leader", Since: ago(time.Minute)},
 			}
 		}
 		fleet.Clusters = append(fleet.Clusters, c)

@@ -138,7 +138,7 @@ func busy() view.Cluster {
 		c.ControlPlanes = append(c.ControlPlanes, view.Machine{
 			Name: name, Role: "controlplane", Approved: true, Ready: true, Stage: "running", Talos: "v1.14.1", Etcd: "voter", Removable: &view.Plan{
 				Verdict: v1alpha1.PlanBlocked, Reason: "BelowDeclaredCount",
-				Message: "3 control planes are declared, and 2 would be left. Approve another control plane first, and then remove this one",
+				Message: "3 control planes are approved and 2 would remain, but the desired count is 3. Approve a replacement first",
 			},
 		})
 	}

@@ -74,17 +74,17 @@ func TestExplain(t *testing.T) {
 		"at rest": {
 			reason: "What works waits for nothing, and nobody looks further.",
 			of:     "TalosMachine/cp-1", objects: Objects{Machines: []v1alpha1.TalosMachine{works}},
-			want: "TalosMachine/cp-1  It waits for nothing",
+			want: "TalosMachine/cp-1  No work is pending",
 		},
 		"just deleted": {
 			reason: "A machine whose removal has not begun yet is not at rest.",
 			of:     "TalosMachine/cp-1", objects: Objects{Machines: []v1alpha1.TalosMachine{goes}},
-			want: "TalosMachine/cp-1 Deleting Its removal was asked for",
+			want: "TalosMachine/cp-1 Deleting Removal was requested",
 		},
 		"not approved": {
 			reason: "A person is what an unapproved machine waits for, whatever else it says.",
 			of:     "TalosMachine/w-1", objects: Objects{Machines: []v1alpha1.TalosMachine{blank}},
-			want: "TalosMachine/w-1 AwaitingApproval Nothing is sent",
+			want: "TalosMachine/w-1 AwaitingApproval The machine is not configured",
 		},
 		"the lock, a removal, two pods": {
 			reason: "The whole chain down to the budget is what somebody can act on.",
@@ -100,7 +100,7 @@ func TestExplain(t *testing.T) {
 			want: `TalosOperation/reboot LockHeld The lock is held
 .TalosMachine/cp-3 DrainBlocked The drain of Node "cp-3" is blocked
 ..Pod/shop/web-0
-...PodDisruptionBudget/shop/web  It protects that pod
+...PodDisruptionBudget/shop/web  This budget protects the pod
 ..  pod a/b is in a namespace`,
 		},
 		"a cycle": {
@@ -114,7 +114,7 @@ func TestExplain(t *testing.T) {
 			},
 			want: `TalosMachine/cp-1 WaitingForLock The lock is held
 .TalosMachine/cp-2 WaitingForLock The lock is held
-..TalosMachine/cp-2  This is above already`,
+..TalosMachine/cp-2  This object is already listed above`,
 		},
 		"a holder that is gone": {
 			reason: "The lock may be held for what is deleted, or for what this person may not see.",
@@ -124,7 +124,7 @@ func TestExplain(t *testing.T) {
 				Machines: []v1alpha1.TalosMachine{waits("cp-1", reasons.WaitingForLock, "The lock is held")},
 			},
 			want: `TalosMachine/cp-1 WaitingForLock The lock is held
-.TalosOperation/old  There is no such object any more`,
+.TalosOperation/old  The object no longer exists`,
 		},
 		"a stranger": {
 			reason: "Others may take the Lease, too.",
@@ -134,7 +134,7 @@ func TestExplain(t *testing.T) {
 				Machines: []v1alpha1.TalosMachine{waits("cp-1", reasons.WaitingForLock, "The lock is held")},
 			},
 			want: `TalosMachine/cp-1 WaitingForLock The lock is held
-.Job/backup  This is no object of the provider`,
+.Job/backup  The provider does not manage this object`,
 		},
 		"its cluster is not to be seen": {
 			reason: "Whoever may only see machines is told what the machine says.",
@@ -158,7 +158,7 @@ func TestExplain(t *testing.T) {
 				Machines: []v1alpha1.TalosMachine{waits("cp-1", reasons.RolloutPaused, "Paused")},
 			},
 			want: `TalosMachine/cp-1 RolloutPaused Paused
-.TalosCluster/prod RolloutPaused No machine of it may be disturbed: no changes before Monday`,
+.TalosCluster/prod RolloutPaused Disruptions are paused: no changes before Monday`,
 		},
 		"an even number": {
 			reason: "The control plane that comes or goes is what makes the number even.",
