@@ -54,6 +54,13 @@ func TestMain(m *testing.M) {
 // TestAdvice does what the product tells people to do, and nothing besides. What is told and in no story is an error.
 func TestAdvice(t *testing.T) {
 	product := texts(t)
+	actions := 0
+	for _, x := range product {
+		actions += len(x.ways)
+	}
+	if actions < minActions {
+		t.Errorf("detected %d actions, want at least %d; if an action was reworded, add its verb to commands", actions, minActions)
+	}
 	total, told := 0, atomic.Int64{}
 	t.Cleanup(func() { // After the stories, which run side by side.
 		if told.Load() < int64(total) {
@@ -62,7 +69,7 @@ func TestAdvice(t *testing.T) {
 		for _, x := range product {
 			for _, way := range x.ways {
 				if !way.followed.Load() {
-					t.Errorf("%s: no story follows %q", x.at, way.words)
+					t.Errorf("%s: no scenario follows %q", x.at, way.words)
 				}
 			}
 		}
@@ -87,7 +94,7 @@ func (s story) run(t *testing.T, f follow, product []*text) {
 	told := s.told(w)
 	for turn := 0; !strings.Contains(told, f.words); turn++ {
 		if turn == patience {
-			t.Fatalf("nobody is told %q, but: %s", f.words, told)
+			t.Fatalf("the message does not contain %q: %s", f.words, told)
 		}
 		w.turn()
 		told = s.told(w)

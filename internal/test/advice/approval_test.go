@@ -41,7 +41,7 @@ var approvalStories = []story{
 		name:  "MayNotApprove",
 		begin: func(w *world) { w.grown(1, "cp-1"); w.tenant = true; w.add("w-1") },
 		told:  refusal, ends: ready("w-1"),
-		ways: []follow{{words: "Leave approved out, and ask somebody with that right to set it", do: func(w *world, _ string) {
+		ways: []follow{{words: "Omit approved, and have a user with that permission set it", do: func(w *world, _ string) {
 			w.declare(w.box("w-1"), unapproved)
 			w.tenant = false
 			w.approve("w-1")
@@ -58,14 +58,14 @@ var approvalStories = []story{
 		},
 		told: refusal, ends: ready("w-1"),
 		ways: []follow{
-			{words: "Leave its address, uuid, maintenanceFingerprint and role as they are", do: func(w *world, _ string) {
+			{words: "Keep its address, uuid, maintenanceFingerprint and role unchanged", do: func(w *world, _ string) {
 				w.box("w-1").Address = w.machine("w-1").Spec.ForProvider.Address
 				w.relabel("w-1", "a")
 				if w.refused != "" {
 					w.t.Error(w.refused)
 				}
 			}},
-			{words: "ask somebody with that right to change them", do: func(w *world, _ string) { w.tenant = false; w.correctAddress("w-1") }},
+			{words: "have a user with that permission change them", do: func(w *world, _ string) { w.tenant = false; w.correctAddress("w-1") }},
 		},
 	},
 	{
@@ -76,7 +76,7 @@ var approvalStories = []story{
 			w.add("w-1")
 		},
 		told: refusal, ends: ready("w-1"),
-		ways: []follow{{words: "Leave approved out of the Composition", do: func(w *world, _ string) {
+		ways: []follow{{words: "Omit approved from the Composition. Then have a user with permission to approve machines set it", do: func(w *world, _ string) {
 			w.declare(w.box("w-1"), unapproved)
 			w.manager = ""
 			w.approve("w-1")
@@ -91,7 +91,7 @@ var approvalStories = []story{
 		}),
 		told: saysOf(topologyv1.TypeValid), ends: ready(cluster + "-w-2"),
 		ways: []follow{
-			{words: "Set approved: true for it, which needs the right to approve machines", do: func(w *world, _ string) { w.approveListed() }},
+			{words: "Set approved: true for it, which requires permission to approve machines", do: func(w *world, _ string) { w.approveListed() }},
 			{words: `set address back to "` + wrongAddress + `"`, do: func(w *world, _ string) { w.takeBack() }},
 		},
 	},
@@ -104,7 +104,7 @@ var approvalStories = []story{
 		}),
 		told: refusal, ends: ready(cluster + "-w-2"),
 		ways: []follow{
-			{words: "Set approved: true for it in the topology, which needs the right to approve machines",
+			{words: "Set approved: true for the machine in the topology, which requires permission to approve machines",
 				do: func(w *world, _ string) { w.approveListed() }},
 			{words: "undo the change", do: func(w *world, _ string) { w.takeBack() }},
 		},

@@ -82,7 +82,7 @@ var pkiStories = []story{
 			w.letGo("w-1")
 		},
 		told: ofCluster(xpv2.TypeSynced), ends: clusterGone,
-		ways: []follow{{words: "which is left as it is; restore it from a backup", do: func(w *world, _ string) { w.restoreSecret() }}},
+		ways: []follow{{words: "the Secret was not modified; restore it from a backup", do: func(w *world, _ string) { w.restoreSecret() }}},
 	},
 	{
 		name: "PKIOfAnotherInTeardown",
@@ -95,7 +95,7 @@ var pkiStories = []story{
 			w.letGo("w-1")
 		},
 		told: ofCluster(xpv2.TypeSynced), ends: clusterGone,
-		ways: []follow{{words: "Restore the right one from a backup", do: func(w *world, _ string) { w.restoreSecret() }}},
+		ways: []follow{{words: "Restore the correct Secret from a backup", do: func(w *world, _ string) { w.restoreSecret() }}},
 	},
 	{
 		name:  "PKICorrupt",
@@ -107,19 +107,19 @@ var pkiStories = []story{
 		name:  "PKIOfAnother",
 		begin: damaged(func(w *world, s *corev1.Secret) { s.Data[connect.PKISecretKey] = w.otherPKI() }),
 		told:  ofCluster(xpv2.TypeSynced), ends: well,
-		ways: []follow{{words: "restore its own PKI from a backup", do: func(w *world, _ string) { w.restoreSecret() }}},
+		ways: []follow{{words: "restore the correct PKI Secret from a backup", do: func(w *world, _ string) { w.restoreSecret() }}},
 	},
 	{
 		name:  "PKIUnlabelled",
 		begin: damaged(func(_ *world, s *corev1.Secret) { s.Labels = nil }),
 		told:  ofCluster(xpv2.TypeSynced), ends: well,
 		ways: []follow{
-			{words: "If it is that PKI, set the label", do: func(w *world, _ string) {
+			{words: "If it is the PKI of this cluster, set the label", do: func(w *world, _ string) {
 				s := w.pki()
 				s.Labels = map[string]string{v1alpha1.LabelCluster: cluster}
 				w.must(w.Update(w.t.Context(), s))
 			}},
-			{words: "If not, rename the TalosCluster", do: func(w *world, _ string) {
+			{words: "Otherwise, rename the TalosCluster", do: func(w *world, _ string) {
 				c := w.cluster()
 				w.takeDown()
 				w.create(&v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "prod-2"}, Spec: c.Spec})
@@ -139,8 +139,8 @@ var pkiStories = []story{
 		},
 		told: ofCluster(xpv2.TypeSynced), ends: well,
 		ways: []follow{
-			{words: "To resume that cluster, set annotation", do: func(w *world, told string) { w.annotateAsTold(w.cluster(), told) }},
-			{words: "To begin a new one, delete the Secret and its finalizer",
+			{words: "To resume managing that cluster, set annotation", do: func(w *world, told string) { w.annotateAsTold(w.cluster(), told) }},
+			{words: "To start a new cluster, delete the Secret and its finalizer",
 				do: func(w *world, _ string) { w.lost(w.pki()) }, ends: synced},
 		},
 	},
@@ -243,7 +243,7 @@ var importStories = []story{
 		name:  "SourceChanged",
 		begin: imported(func(_ *v1alpha1.TalosCluster, s *corev1.Secret) { s.Data[connect.PKISecretKey] = []byte("another") }),
 		told:  ofCluster(xpv2.TypeSynced), ends: synced,
-		ways: []follow{{words: "Put the old bundle back", do: func(w *world, _ string) {
+		ways: []follow{{words: "Restore the original bundle", do: func(w *world, _ string) {
 			s := &corev1.Secret{}
 			w.get(s, "import")
 			s.Data = w.backup.(*corev1.Secret).Data
@@ -305,8 +305,8 @@ var teardownStories = []story{
 		begin: going,
 		told:  ofCluster(v1alpha1.TypeRemoval), ends: clusterGone,
 		ways: []follow{
-			{words: "Waiting until these are taken down", do: func(w *world, _ string) { w.letGo("w-1") }},
-			{words: "To leave a machine as it is, take Delete out of its spec.managementPolicies and delete it",
+			{words: "Waiting until these machines are torn down", do: func(w *world, _ string) { w.letGo("w-1") }},
+			{words: "To orphan a machine, remove Delete from its spec.managementPolicies and delete it",
 				do: func(w *world, _ string) { w.orphan("w-1") }},
 		},
 	},
@@ -314,7 +314,7 @@ var teardownStories = []story{
 		name:  "WorkersFirst",
 		begin: going,
 		told:  removalOf("cp-1"), ends: clusterGone,
-		ways: []follow{{words: "The workers go first: w-1", do: func(w *world, _ string) { w.letGo("w-1") }}},
+		ways: []follow{{words: "Waiting until the workers are removed: w-1", do: func(w *world, _ string) { w.letGo("w-1") }}},
 	},
 	{
 		name: "TeardownWithoutPKI",
@@ -326,7 +326,7 @@ var teardownStories = []story{
 		told: ofCluster(v1alpha1.TypeRemoval), ends: clusterGone,
 		ways: []follow{
 			{words: "Restore the PKI Secret from a backup", do: func(w *world, _ string) { w.restored(w.backup); w.letGo("w-1") }},
-			{words: "to leave these machines as they are, take Delete out of spec.managementPolicies of TalosCluster prod",
+			{words: "to orphan these machines, remove Delete from spec.managementPolicies of TalosCluster prod",
 				do: func(w *world, _ string) {
 					w.editCluster(func(c *v1alpha1.TalosCluster) { leaveAlone(c) })
 				}},
@@ -344,9 +344,9 @@ var teardownStories = []story{
 		},
 		told: removalOf("cp-1"), ends: clusterGone,
 		ways: []follow{
-			{words: "This goes on by itself when no other control plane is a member of etcd",
+			{words: "Resumes automatically when no other control plane is an etcd member",
 				do: func(w *world, _ string) { w.letGo("cp-2") }},
-			{words: "If one stays a learner, remove its member: talosctl etcd remove-member",
+			{words: "If a machine remains a learner, remove its member: talosctl etcd remove-member",
 				do: func(w *world, _ string) {
 					w.etcdRemoveMember(w.memberOf("cp-2"))
 					w.letGo("cp-2")
@@ -357,7 +357,7 @@ var teardownStories = []story{
 		name:  "NamespaceGoes",
 		begin: worker(func(w *world) { w.terminating = true }),
 		told:  removalOf("w-1"), ends: gone("w-1"),
-		ways: []follow{{words: "Save the Secret with the PKI of the cluster first. Then take Delete out of spec.managementPolicies",
+		ways: []follow{{words: "Save the Secret with the cluster PKI first. Then remove Delete from spec.managementPolicies",
 			do: func(w *world, _ string) {
 				w.orphan("w-1")
 			}}},
@@ -389,7 +389,7 @@ var etcdStories = []story{{
 	told: ofCluster(v1alpha1.TypeEtcdHealthy), ends: func(w *world) bool {
 		return w.cluster().GetCondition(v1alpha1.TypeEtcdHealthy).Status == corev1.ConditionTrue
 	},
-	ways: []follow{{words: "If it stays so for more than ten minutes, remove it with: talosctl -n", do: func(w *world, told string) {
+	ways: []follow{{words: "If this lasts longer than ten minutes, remove it with: talosctl -n", do: func(w *world, told string) {
 		w.etcdRemoveMember(toldMember.FindStringSubmatch(told)[1])
 	}}},
 }}

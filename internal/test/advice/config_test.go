@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -96,7 +97,7 @@ func breaking(name string, how func(b *box), machines ...string) func(w *world) 
 	}
 }
 
-// wentBackOf is a machine that has its earlier configuration again, and says so.
+// wentBackOf is a machine that reverted to its previous configuration, and says so.
 func wentBackOf(name string) func(w *world) bool {
 	return func(w *world) bool { return strings.Contains(configOf(name)(w), "has its earlier configuration again") }
 }
@@ -121,14 +122,14 @@ var configStories = []story{
 		name:  "BootedMeanwhile",
 		begin: patching("w-1", func(w *world) { once(w.box("w-1"), "Config", func(b *box) { b.Boots++ }) }, "cp-1", "w-1"),
 		told:  configOf("w-1"), ends: applied("w-1"),
-		ways: []follow{{words: "It is read again, and this goes on by itself"}},
+		ways: []follow{{words: "Resumes automatically when the configuration has been read again"}},
 	},
 	{
 		name:  "BootUnread",
 		begin: patching("w-1", func(w *world) { w.box("w-1").Denies = "BootID" }, "cp-1", "w-1"),
 		told:  configOf("w-1"), ends: applied("w-1"),
-		ways: []follow{{words: "Resumes automatically when it can be read. For that w-1 must answer, and the provider needs the Talos role " +
-			"os:admin",
+		ways: []follow{{words: "Resumes automatically when the boot ID can be read. This requires that w-1 is reachable and that the " +
+			"provider has the Talos role os:admin",
 			do: func(w *world, _ string) {
 				w.box("w-1").Denies = ""
 			}}},
@@ -143,25 +144,25 @@ var configStories = []story{
 		},
 		told: configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
-			{words: "Waiting until it is back",
+			{words: "Waiting until it is reachable",
 				do: func(w *world, _ string) { w.box("w-1").Down, w.box("w-1").StuckIn = "", "" }},
-			{words: "see its console", do: func(w *world, _ string) { w.reboot("w-1") }},
+			{words: "check its console", do: func(w *world, _ string) { w.reboot("w-1") }},
 		},
 	},
 	{
 		name:  "CutOff",
 		begin: changed(silence),
 		told:  configOf("w-1"), ends: wentBack,
-		ways: []follow{{words: "this goes on by itself"}},
+		ways: []follow{{words: "Resumes automatically when Talos reverts the configuration"}},
 	},
 	{
 		name:  "CutOffForGood",
 		begin: changed(func(b *box) { b.StaysBroken = true; silence(b) }),
 		told:  configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
-			{words: "See its console and power-cycle it", do: func(w *world, _ string) { w.reboot("w-1") }, ends: wentBack},
-			{words: "correct the declaration. Then reset the machine from another boot medium, and set the annotation " +
-				"ichor.maesh.dev/rejoin that Ready shows",
+			{words: "Check its console and power-cycle it", do: func(w *world, _ string) { w.reboot("w-1") }, ends: wentBack},
+			{words: "correct the spec. Then reset the machine from another boot medium, and set the annotation ichor.maesh.dev/rejoin to " +
+				"the value in the Ready condition",
 				do: func(w *world, _ string) {
 					w.relabel("w-1", "b")
 					w.wipe("w-1")
@@ -209,9 +210,10 @@ var configStories = []story{
 		begin: changed(func(b *box) { b.Stage, b.StuckIn = booting, booting }),
 		told:  configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
-			{words: "Correct the declaration: status.atProvider.config.diff shows the change, and the events of this TalosMachine what did not work",
+			{words: "Correct the spec. The change is in status.atProvider.config.diff, and the events of this TalosMachine describe the " +
+				"failure",
 				do: func(w *world, _ string) { w.relabel("w-1", "b") }},
-			{words: "give the annotation ichor.maesh.dev/retry a new value, such as the date",
+			{words: "set the annotation ichor.maesh.dev/retry to a new value, such as the current date",
 				do: func(w *world, _ string) { w.annotate("w-1", v1alpha1.AnnotationRetry, "2026-03-01") }},
 		},
 	},
@@ -219,7 +221,7 @@ var configStories = []story{
 		name:  "Turn",
 		begin: func(w *world) { w.grown(1, "cp-1", "w-1", "w-2"); w.patchAll("1") },
 		told:  configOf("w-2"), ends: applied("w-2"),
-		ways: []follow{{words: "This goes on by itself when it works with what is declared"}},
+		ways: []follow{{words: "Resumes automatically when that machine is healthy with the desired configuration"}},
 	},
 	{
 		name: "Together",
@@ -231,26 +233,26 @@ var configStories = []story{
 			w.patchAll("1")
 		},
 		told: configOf("w-4"), ends: applied("w-4"),
-		ways: []follow{{words: "This goes on by itself when one of them is done"}},
+		ways: []follow{{words: "Resumes automatically when one of them finishes"}},
 	},
 	{
 		name:  "StoppedByAnother",
 		begin: breaking("w-1", func(b *box) { b.Stage, b.StuckIn = booting, booting }, "cp-1", "w-1", "w-2"),
 		told:  configOf("w-2"), ends: applied("w-2"),
-		ways: []follow{{words: "See the condition ConfigApplied of TalosMachine w-1, and correct the declaration",
+		ways: []follow{{words: "Check the ConfigApplied condition of TalosMachine w-1, and correct the spec",
 			do: func(w *world, _ string) { w.patchAll("2") }}},
 	},
 	{
 		name:  "StoppedAsTheClusterSays",
 		begin: breaking("w-1", func(b *box) { b.Stage, b.StuckIn = booting, booting }, "cp-1", "w-1", "w-2"),
 		told:  ofCluster(v1alpha1.TypeRolledOut), ends: applied("w-2"),
-		ways: []follow{{words: "See the condition ConfigApplied of that TalosMachine", do: func(w *world, _ string) { w.patchAll("2") }}},
+		ways: []follow{{words: "See the ConfigApplied condition of that TalosMachine", do: func(w *world, _ string) { w.patchAll("2") }}},
 	},
 	{
 		name:  "AnotherIsSilent",
 		begin: breaking("cp-2", func(b *box) { b.StaysBroken = true; silence(b) }, three...),
 		told:  configOf("cp-3"), ends: wentBackOf("cp-2"),
-		ways: []follow{{words: "See the condition ConfigApplied of TalosMachine cp-2, and bring the machine back",
+		ways: []follow{{words: "Check the ConfigApplied condition of TalosMachine cp-2, and bring the machine back online",
 			do: func(w *world, _ string) { w.reboot("cp-2") }}},
 	},
 	{
@@ -259,7 +261,7 @@ var configStories = []story{
 			w.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.Rollout.Paused = "no changes during the fair" })
 		}, "cp-1", "w-1"),
 		told: configOf("w-1"), ends: applied("w-1"),
-		ways: []follow{{words: "before spec.forProvider.rollout.paused is removed", do: func(w *world, _ string) {
+		ways: []follow{{words: "Resumes automatically when spec.forProvider.rollout.paused is removed", do: func(w *world, _ string) {
 			w.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.Rollout.Paused = "" })
 		}}},
 	},
@@ -274,7 +276,7 @@ var configStories = []story{
 			})
 		}, "cp-1", "w-1"),
 		told: configOf("w-1"), ends: applied("w-1"),
-		ways: []follow{{words: "This goes on by itself then"}},
+		ways: []follow{{words: "Resumes automatically when a window opens"}},
 	},
 	{
 		name: "CheckUnmet",
@@ -286,8 +288,8 @@ var configStories = []story{
 			})
 		}, "cp-1", "w-1"),
 		told: configOf("w-1"), ends: applied("w-1"),
-		ways: []follow{{words: "before spec.forProvider.rollout.checks of TalosCluster prod hold: there is no ConfigMap storage/health. " +
-			"This goes on by itself then", do: func(w *world, _ string) {
+		ways: []follow{{words: "when spec.forProvider.rollout.checks of TalosCluster prod pass: found no ConfigMap storage/health. " +
+			"Resumes automatically when the checks pass", do: func(w *world, _ string) {
 			w.must(w.objects.Tracker().Add(&unstructured.Unstructured{Object: map[string]any{
 				"apiVersion": "v1", "kind": "ConfigMap", "metadata": map[string]any{"namespace": "storage", "name": "health"},
 				"data": map[string]any{"replicas": "complete"},
@@ -303,15 +305,15 @@ var configStories = []story{
 		},
 		told: configOf("cp-3"), ends: applied("cp-3"),
 		ways: []follow{
-			{words: "Waiting until it does", do: func(w *world, _ string) { w.box("cp-3").Pods = nil }},
-			{words: "see the logs of its static pods", do: func(w *world, _ string) { w.box("cp-3").Pods = nil }},
+			{words: "Waiting until it is available", do: func(w *world, _ string) { w.box("cp-3").Pods = nil }},
+			{words: "check the logs of its static pods", do: func(w *world, _ string) { w.box("cp-3").Pods = nil }},
 		},
 	},
 	{
 		name:  "SilentMeanwhile",
 		begin: patching("w-1", func(w *world) { once(w.box("w-1"), "Volumes", silence) }, "cp-1", "w-1"),
 		told:  configOf("w-1"), ends: applied("w-1"),
-		ways: []follow{{words: "Bring it back", do: func(w *world, _ string) { w.box("w-1").Down = "" }}},
+		ways: []follow{{words: "Bring it back online", do: func(w *world, _ string) { w.box("w-1").Down = "" }}},
 	},
 	{
 		name:  "RebootsAlready",
@@ -320,7 +322,7 @@ var configStories = []story{
 		ways: []follow{
 			{words: `w-1 is in stage "rebooting". Waiting until it has booted`,
 				do: func(w *world, _ string) { w.box("w-1").StuckIn = "" }},
-			{words: "see its console and power-cycle it", do: func(w *world, _ string) { w.reboot("w-1") }},
+			{words: "check its console and power-cycle it", do: func(w *world, _ string) { w.reboot("w-1") }},
 		},
 	},
 	{
@@ -328,16 +330,16 @@ var configStories = []story{
 		begin: patching("w-1", func(w *world) { w.box("w-1").Stage = "upgrading" }, "cp-1", "w-1"),
 		told:  configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
-			{words: `w-1 is in stage "upgrading". Waiting until that is over`,
+			{words: `w-1 is in stage "upgrading". Waiting until that stage ends`,
 				do: func(w *world, _ string) { w.box("w-1").Stage = rebooting }},
-			{words: "see its console", do: func(w *world, _ string) { w.reboot("w-1") }},
+			{words: "check its console", do: func(w *world, _ string) { w.reboot("w-1") }},
 		},
 	},
 	{
 		name:  "ChangeParked",
 		begin: patching("w-1", nil, "cp-1", "cp-2", "cp-3", "cp-4", "w-1"),
 		told:  configOf("w-1"), ends: applied("w-1"),
-		ways: []follow{{words: "waits until the number is odd again, and goes on by itself then",
+		ways: []follow{{words: "Resumes automatically when the number is odd",
 			do: func(w *world, _ string) { w.add("cp-5") }}},
 	},
 	{
@@ -345,9 +347,9 @@ var configStories = []story{
 		begin: changed(func(b *box) { b.Stage, b.StuckIn = booting, booting }),
 		told:  configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
-			{words: "Waiting until it is", do: func(w *world, _ string) { w.box("w-1").StuckIn = "" }},
-			{words: "see its console", do: func(w *world, _ string) { w.reboot("w-1") }},
-			{words: "correct the declaration. This machine gets it first", do: func(w *world, _ string) {
+			{words: "Waiting until it is ready", do: func(w *world, _ string) { w.box("w-1").StuckIn = "" }},
+			{words: "check its console", do: func(w *world, _ string) { w.reboot("w-1") }},
+			{words: "correct the spec. This machine receives the correction first", do: func(w *world, _ string) {
 				w.relabel("w-1", "b")
 			}},
 		},
@@ -362,7 +364,7 @@ var configStories = []story{
 		told: configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
 			{words: "Waiting until Node w-1 is Ready", do: func(w *world, _ string) { w.nodeReady("w-1", corev1.ConditionTrue) }},
-			{words: "see its kubelet", do: func(w *world, _ string) { w.nodeReady("w-1", corev1.ConditionTrue) }},
+			{words: "check its kubelet", do: func(w *world, _ string) { w.nodeReady("w-1", corev1.ConditionTrue) }},
 		},
 	},
 	{
@@ -375,14 +377,14 @@ var configStories = []story{
 		told: configOf("cp-3"), ends: applied("cp-3"),
 		ways: []follow{
 			{words: "Waiting until cp-3 is a healthy etcd voter", do: func(w *world, _ string) { w.box("cp-3").Denies = "" }},
-			{words: "see its etcd", do: func(w *world, _ string) { w.box("cp-3").Denies = "" }},
+			{words: "check its etcd service", do: func(w *world, _ string) { w.box("cp-3").Denies = "" }},
 		},
 	},
 	{
 		name:  "Recent",
 		begin: changed(func(*box) {}),
 		told:  configOf("w-1"), ends: applied("w-1"),
-		ways: []follow{{words: "This goes on by itself"}},
+		ways: []follow{{words: "Resumes automatically when it has stayed healthy for a short time"}},
 	},
 	{
 		name: "StoppedByIt",
@@ -408,8 +410,8 @@ var configStories = []story{
 		},
 		told: configOf("cp-5"), ends: applied("cp-5"),
 		ways: []follow{
-			{words: "Wait until it votes", do: func(w *world, _ string) { w.box("cp-5").NeverPromoted = false }},
-			{words: "remove its machine and declare it again",
+			{words: "Wait until it is promoted to a voter", do: func(w *world, _ string) { w.box("cp-5").NeverPromoted = false }},
+			{words: "remove its machine and re-create the TalosMachine",
 				do: func(w *world, _ string) { w.box("cp-5").NeverPromoted = false; w.declareAnew("cp-5") }},
 		},
 	},
@@ -426,7 +428,7 @@ var configStories = []story{
 	},
 }
 
-var toldVersion = regexp.MustCompile(`Write talos: (v[0-9.]+) under versions`)
+var toldVersion = regexp.MustCompile(`Set talos: (v[0-9.]+) under versions`)
 
 // versionStories follow what is said of a machine that runs another version than the declared one.
 var versionStories = []story{
@@ -435,13 +437,13 @@ var versionStories = []story{
 		begin: upgrading(func(b *box) { b.FallsBack = true }),
 		told:  configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
-			{words: "See why on its console, or in what it wrote then: talosctl read /var/log/kernel.log. Correct that. Then, to try the same " +
-				"again, give the annotation ichor.maesh.dev/retry a new value, such as the date",
+			{words: "Check its console or the log of the failed boot: talosctl read /var/log/kernel.log. Correct the cause. Then, to " +
+				"retry the same change, set the annotation ichor.maesh.dev/retry to a new value, such as the current date",
 				do: func(w *world, _ string) {
 					w.box("w-1").FallsBack = false
 					w.annotate("w-1", v1alpha1.AnnotationRetry, "2026-03-01")
 				}},
-			{words: "Or declare a newer version", do: func(w *world, _ string) { w.box("w-1").FallsBack = false; w.talos("v1.13.11") }},
+			{words: "Or specify a newer version", do: func(w *world, _ string) { w.box("w-1").FallsBack = false; w.talos("v1.13.11") }},
 		},
 	},
 	{
@@ -451,7 +453,7 @@ var versionStories = []story{
 		},
 		told: configOf("cp-1"), ends: applied("cp-1"),
 		ways: []follow{
-			{words: "This goes on by itself when it is kept", do: func(w *world, _ string) { w.keepSnapshots(w.t.TempDir()) }},
+			{words: "Resumes automatically when the snapshot is stored", do: func(w *world, _ string) { w.keepSnapshots(w.t.TempDir()) }},
 			{words: "remove spec.snapshots from the ProviderConfig", do: func(w *world, _ string) { w.keepSnapshots("") }},
 		},
 	},
@@ -460,8 +462,8 @@ var versionStories = []story{
 		begin: upgrading(func(b *box) { b.PullFails = true }),
 		told:  configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
-			{words: "This goes on by itself when it can", do: func(w *world, _ string) { w.box("w-1").PullFails = false }},
-			{words: "See that the registry has the image, and that the machine reaches it",
+			{words: "Resumes automatically when the pull succeeds", do: func(w *world, _ string) { w.box("w-1").PullFails = false }},
+			{words: "Check that the registry has the image and is reachable from the machine",
 				do: func(w *world, _ string) { w.box("w-1").PullFails = false }},
 		},
 	},
@@ -474,8 +476,8 @@ var versionStories = []story{
 		},
 		told: configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
-			{words: "Waiting until it is back", do: func(w *world, _ string) { w.box("w-1").Down, w.box("w-1").StuckIn = "", "" }},
-			{words: "see its console, choose the earlier version in its boot menu, and keep that with talosctl rollback",
+			{words: "Waiting until it is reachable", do: func(w *world, _ string) { w.box("w-1").Down, w.box("w-1").StuckIn = "", "" }},
+			{words: "check its console, choose the previous version in its boot menu, and keep that version with talosctl rollback",
 				ends: rolledBackOf("w-1"),
 				do:   func(w *world, _ string) { w.box("w-1").Next = ""; w.reboot("w-1") }},
 		},
@@ -484,7 +486,7 @@ var versionStories = []story{
 		name:  "SickAfterUpgrade",
 		begin: upgrading(func(b *box) { b.StuckIn = booting }),
 		told:  configOf("w-1"), ends: applied("w-1"),
-		ways: []follow{{words: "turn it back: talosctl rollback", ends: rolledBackOf("w-1"),
+		ways: []follow{{words: "roll it back: talosctl rollback", ends: rolledBackOf("w-1"),
 			do: func(w *world, _ string) { w.box("w-1").Next = talosVersion; w.reboot("w-1") }}},
 	},
 	{
@@ -494,7 +496,7 @@ var versionStories = []story{
 			w.kubernetes("v1.36.1")
 		},
 		told: configOf("w-1"), ends: applied("w-1"),
-		ways: []follow{{words: "See the condition ConfigApplied of that TalosMachine"}},
+		ways: []follow{{words: "Check the ConfigApplied condition of its TalosMachine"}},
 	},
 	{
 		name: "MissingKubernetesImages",
@@ -504,7 +506,7 @@ var versionStories = []story{
 			w.kubernetes("v1.36.1")
 		},
 		told: configOf("cp-1"), ends: applied("w-1"),
-		ways: []follow{{words: "yet. See the condition ConfigApplied of that TalosMachine",
+		ways: []follow{{words: "yet. Check the ConfigApplied condition of its TalosMachine",
 			do: func(w *world, _ string) { w.box("w-1").PullFails = false }}},
 	},
 	{
@@ -515,8 +517,19 @@ var versionStories = []story{
 			w.kubernetes("v1.36.1")
 		},
 		told: configOf("w-1"), ends: applied("w-1"),
-		ways: []follow{{words: "See the conditions of that TalosMachine. If a patch names the image of its API server by digest, name it by tag",
+		ways: []follow{{words: "Check the conditions of its TalosMachine. If a patch specifies the API server image by digest, specify " +
+			"it by tag instead",
 			do: func(w *world, _ string) { w.apiServer(":v1.36.1") }}},
+	},
+	{
+		name: "KubeletWaitsForObserveOnly",
+		begin: func(w *world) {
+			w.grown(1, "cp-1", "w-1")
+			w.setPolicies("cp-1", xpv2.ManagementActionObserve)
+			w.kubernetes("v1.36.1")
+		},
+		told: configOf("w-1"), ends: applied("w-1"),
+		ways: []follow{{words: "Allow updates to it", do: func(w *world, _ string) { w.setPolicies("cp-1", xpv2.ManagementActionAll) }}},
 	},
 	{
 		name: "KubeletWaitsForSilent",
@@ -527,7 +540,7 @@ var versionStories = []story{
 		},
 		told: configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
-			{words: "Bring it back", do: func(w *world, _ string) { w.box("cp-1").Down = "" }},
+			{words: "Bring it back online", do: func(w *world, _ string) { w.box("cp-1").Down = "" }},
 			{words: "or remove it", do: func(w *world, _ string) { w.replace("cp-1", "cp-4") }},
 		},
 	},
@@ -541,8 +554,9 @@ var versionStories = []story{
 		told: configOf("cp-1"),
 		ends: func(w *world) bool { return w.machine("cp-1").Status.AtProvider.Config.APIServer == "v1.36.1" },
 		ways: []follow{
-			{words: "This goes on by itself when that is settled", do: func(w *world, _ string) { w.box("w-1").Kubelet = talos.Kubelet{} }},
-			{words: "declare v1.35.4 again, take it out of machine.kubelet.extraArgs or extraConfig, and go on when all machines run that",
+			{words: "Resumes automatically when the check passes", do: func(w *world, _ string) { w.box("w-1").Kubelet = talos.Kubelet{} }},
+			{words: "set the version back to v1.35.4, remove the setting from machine.kubelet.extraArgs or extraConfig, and retry the " +
+				"upgrade when all machines run that configuration",
 				do: func(w *world, _ string) {
 					w.kubernetes(kubernetesVersion)
 					w.box("w-1").Kubelet = talos.Kubelet{}
@@ -555,7 +569,7 @@ var versionStories = []story{
 		name:  "Newer",
 		begin: func(w *world) { w.grown(1, "cp-1", "w-1"); w.box("w-1").Talos = "v1.13.10" },
 		told:  configOf("w-1"), ends: applied("w-1"),
-		ways: []follow{{words: "Write talos: v1.13.10 under versions of TalosCluster prod",
+		ways: []follow{{words: "Set talos: v1.13.10 under versions in TalosCluster prod",
 			do: func(w *world, told string) { w.talos(toldVersion.FindStringSubmatch(told)[1]) }}},
 	},
 }
@@ -573,7 +587,7 @@ func upgrading(how func(b *box)) func(w *world) {
 // rolledBackOf is a machine that runs its earlier Talos again, and says so.
 func rolledBackOf(name string) func(w *world) bool {
 	return func(w *world) bool {
-		return strings.Contains(configOf(name)(w), "went back to the version that it ran before")
+		return strings.Contains(configOf(name)(w), "fell back to its previous version")
 	}
 }
 

@@ -26,7 +26,7 @@ var admissionStories = []story{
 			{words: `annotate it with ichor.maesh.dev/allow-delete: "true" and delete it again`, do: func(w *world, told string) {
 				w.annotateAsTold(w.machine("w-1"), told)
 			}},
-			{words: "take Delete out of spec.managementPolicies", do: func(w *world, _ string) { w.orphan("w-1") }},
+			{words: "remove Delete from spec.managementPolicies", do: func(w *world, _ string) { w.orphan("w-1") }},
 		},
 	},
 	{
@@ -35,8 +35,8 @@ var admissionStories = []story{
 		told:  refusal, ends: gone("cp-1"),
 		ways: []follow{
 			{words: "delete its TalosCluster", do: func(w *world, _ string) { w.takeDown() }},
-			{words: "approve others until there is one more than spec.forProvider.controlPlane.count of the TalosCluster, " +
-				"and remove this one when they vote", do: func(w *world, _ string) { w.add("cp-2") }},
+			{words: "approve other control planes until there is one more than spec.forProvider.controlPlane.count of the TalosCluster, " +
+				"and remove this one after they become voters", do: func(w *world, _ string) { w.add("cp-2") }},
 		},
 	},
 	{
@@ -44,10 +44,10 @@ var admissionStories = []story{
 		begin: func(w *world) { w.grown(1, "cp-1", "cp-2"); w.count(3); w.remove("cp-2") },
 		told:  refusal, ends: gone("cp-2"),
 		ways: []follow{
-			{words: "set spec.forProvider.controlPlane.count of the TalosCluster to 1 and remove this one then",
+			{words: "set spec.forProvider.controlPlane.count of the TalosCluster to 1 and then remove this one",
 				do: func(w *world, _ string) { w.count(1) }},
-			{words: "approve others until there is one more than spec.forProvider.controlPlane.count of the TalosCluster, " +
-				"and remove this one when they vote", do: func(w *world, _ string) { w.add("cp-3", "cp-4") }},
+			{words: "approve other control planes until there is one more than spec.forProvider.controlPlane.count of the TalosCluster, " +
+				"and remove this one after they become voters", do: func(w *world, _ string) { w.add("cp-3", "cp-4") }},
 		},
 	},
 	{
@@ -55,7 +55,7 @@ var admissionStories = []story{
 		begin: func(w *world) { w.grown(3, three...); w.remove("cp-3") },
 		told:  refusal, ends: gone("cp-3"),
 		ways: []follow{
-			{words: "Approve a replacement first, and remove this one when the replacement has joined",
+			{words: "Approve a replacement first, and remove this machine after the replacement has joined",
 				do: func(w *world, _ string) { w.add("cp-4") }},
 			{words: "lower spec.forProvider.controlPlane.count of the TalosCluster", do: func(w *world, _ string) { w.count(1) }},
 		},
@@ -64,7 +64,7 @@ var admissionStories = []story{
 		name:  "FarBelowDeclaredCount",
 		begin: func(w *world) { w.grown(3, three...); w.count(5); w.remove("cp-3") },
 		told:  refusal, ends: gone("cp-3"),
-		ways: []follow{{words: "Approve 3 more first, and remove this one when they have joined",
+		ways: []follow{{words: "Approve 3 more control planes first, and remove this machine after they have joined",
 			do: func(w *world, _ string) { w.add("cp-4", "cp-5", "cp-6") }}},
 	},
 	{
@@ -78,7 +78,7 @@ var admissionStories = []story{
 		told: refusal, ends: gone("cp-4"),
 		ways: []follow{
 			{words: "Restore the TalosCluster", do: func(w *world, _ string) { w.restored(w.backup) }},
-			{words: "take Delete out of spec.managementPolicies", do: func(w *world, _ string) { w.orphan("cp-4") }},
+			{words: "remove Delete from spec.managementPolicies", do: func(w *world, _ string) { w.orphan("cp-4") }},
 		},
 	},
 }
@@ -110,9 +110,9 @@ var identityStories = []story{
 		},
 		told: removableOf("w-1"), ends: ready("w-1"),
 		ways: []follow{
-			{words: "Correct the address or the UUID of the wrong one",
+			{words: "Correct the address or UUID of the wrong TalosMachine",
 				do: func(w *world, _ string) { w.correctAddress("w-2") }, ends: ready("w-1", "w-2")},
-			{words: "take Delete out of its spec.managementPolicies and delete it", do: func(w *world, _ string) { w.orphan("w-2") }},
+			{words: "remove Delete from its spec.managementPolicies and delete it", do: func(w *world, _ string) { w.orphan("w-2") }},
 		},
 	},
 	{
@@ -145,7 +145,7 @@ var identityStories = []story{
 		name:  "NoUUID",
 		begin: func(w *world) { w.grown(1, "cp-1", "w-1"); w.box("w-1").UUID = ""; w.remove("w-1") },
 		told:  removalOf("w-1"), ends: gone("w-1"),
-		ways: []follow{{words: "See why the firmware of the machine gives no UUID", do: func(w *world, _ string) {
+		ways: []follow{{words: "Check why the machine's firmware does not report a UUID", do: func(w *world, _ string) {
 			w.box("w-1").UUID = w.machine("w-1").PinnedUUID()
 		}}},
 	},
@@ -159,7 +159,7 @@ var identityStories = []story{
 				w.box("w-1").Down = "it was scrapped"
 				w.annotateAsTold(w.machine("w-1"), told)
 			}},
-			{words: "If the deletion was a mistake, take Delete out of spec.managementPolicies",
+			{words: "If the deletion was a mistake, remove Delete from spec.managementPolicies",
 				do: func(w *world, _ string) { w.orphan("w-1") }},
 		},
 	},
@@ -179,8 +179,8 @@ var gateStories = []story{
 		},
 		told: removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{
-			{words: "Bring the control planes back that do not answer", do: func(w *world, _ string) { w.box("cp-4").Down = "" }},
-			{words: "If a machine is gone for good, remove its member: talosctl etcd remove-member", do: func(w *world, _ string) {
+			{words: "Bring the unreachable control planes back online", do: func(w *world, _ string) { w.box("cp-4").Down = "" }},
+			{words: "If a machine is permanently lost, remove its member: talosctl etcd remove-member", do: func(w *world, _ string) {
 				w.etcdRemoveMember(w.memberOf("cp-4"))
 			}},
 		},
@@ -194,7 +194,7 @@ var gateStories = []story{
 			}
 		},
 		told: removableOf("cp-4"), ends: removable("cp-4"),
-		ways: []follow{{words: "If etcd has lost its quorum for good, restore etcd from a snapshot", do: func(w *world, _ string) {
+		ways: []follow{{words: "If etcd has permanently lost quorum, restore it from a snapshot", do: func(w *world, _ string) {
 			w.restoreEtcd("cp-1")
 		}}},
 	},
@@ -208,7 +208,7 @@ var gateStories = []story{
 		told: removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{
 			{words: "Wait until the voters agree", do: func(w *world, _ string) { w.box("cp-2").StaleMembers = nil }},
-			{words: "If one of them stays behind, repair it", do: func(w *world, _ string) { w.reboot("cp-2"); w.box("cp-2").StaleMembers = nil }},
+			{words: "If a voter keeps lagging behind, repair it", do: func(w *world, _ string) { w.reboot("cp-2"); w.box("cp-2").StaleMembers = nil }},
 		},
 	},
 	{
@@ -220,9 +220,9 @@ var gateStories = []story{
 		},
 		told: removableOf("cp-1"), ends: removable("cp-1"),
 		ways: []follow{
-			{words: "Bring voters back until more than half of them are up",
+			{words: "Bring voters back online until a majority is running",
 				do: func(w *world, _ string) { w.box("cp-2").Down, w.box("cp-3").Down = "", "" }},
-			{words: "If they are gone for good, restore etcd from a snapshot",
+			{words: "If they are permanently lost, restore etcd from a snapshot",
 				do: func(w *world, _ string) { w.restoreEtcd("cp-1") }, ends: ready("cp-1")},
 		},
 	},
@@ -230,7 +230,7 @@ var gateStories = []story{
 		name:  "NoList",
 		begin: func(w *world) { w.grown(3, four...); w.box("cp-2").Denies = "EtcdMembers" },
 		told:  removableOf("cp-4"), ends: removable("cp-4"),
-		ways: []follow{{words: "Repair that control plane first. This goes on by itself then",
+		ways: []follow{{words: "Repair that control plane first. Resumes automatically when it returns the list",
 			do: func(w *world, _ string) { w.box("cp-2").Denies = "" }}},
 	},
 	{
@@ -239,7 +239,7 @@ var gateStories = []story{
 		told:  removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{
 			{words: "Wait until the voters agree", do: func(w *world, _ string) { w.box("cp-2").StaleMembers = nil }},
-			{words: "If one of them stays behind, repair it", do: func(w *world, _ string) { w.reboot("cp-2"); w.box("cp-2").StaleMembers = nil }},
+			{words: "If a voter keeps lagging behind, repair it", do: func(w *world, _ string) { w.reboot("cp-2"); w.box("cp-2").StaleMembers = nil }},
 		},
 	},
 	{
@@ -251,7 +251,7 @@ var gateStories = []story{
 			}
 		},
 		told: removableOf("cp-4"), ends: removable("cp-4"),
-		ways: []follow{{words: "Repair the control planes that do not answer. This goes on by itself then",
+		ways: []follow{{words: "Repair the unreachable control planes. Resumes automatically when the alarms can be read",
 			do: func(w *world, _ string) {
 				for _, name := range four {
 					w.box(name).Denies = ""
@@ -267,7 +267,7 @@ var gateStories = []story{
 		told: removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{
 			{words: "For NOSPACE, compact and defragment etcd, then disarm the alarm", do: func(w *world, _ string) { w.Alarms = nil }},
-			{words: "For CORRUPT, restore the data of that member from the others", do: func(w *world, _ string) { w.rejoin("cp-2") }},
+			{words: "For CORRUPT, restore the data of that member from the other members", do: func(w *world, _ string) { w.rejoin("cp-2") }},
 		},
 	},
 	{
@@ -275,7 +275,7 @@ var gateStories = []story{
 		begin: func(w *world) { w.grown(3, four...); w.add("cp-5"); w.box("cp-5").NeverPromoted = true },
 		told:  removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{
-			{words: "Wait until it votes", do: func(w *world, _ string) { w.box("cp-5").NeverPromoted = false }},
+			{words: "Wait until it is promoted to a voter", do: func(w *world, _ string) { w.box("cp-5").NeverPromoted = false }},
 			{words: "remove its machine first", do: func(w *world, _ string) { w.remove("cp-5") }},
 			{words: "remove only its member: talosctl etcd remove-member",
 				do: func(w *world, _ string) { w.etcdRemoveMember(w.memberOf("cp-5")) }},
@@ -290,7 +290,7 @@ var gateStories = []story{
 			clone.Stage, clone.Active, clone.Persistent, clone.Member = running, original.Active, original.Persistent, original.Member
 		},
 		told: removableOf("cp-4"), ends: removable("cp-4"),
-		ways: []follow{{words: "Reset the clone and declare it again", do: func(w *world, _ string) {
+		ways: []follow{{words: "Reset the clone and re-create its TalosMachine", do: func(w *world, _ string) {
 			w.wipe("cp-5")
 			w.declareAnew("cp-5")
 		}}},
@@ -306,12 +306,13 @@ var gateStories = []story{
 		},
 		told: removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{
-			{words: "If its machine is just joining, wait. If it does not answer, bring it back. If it has no TalosMachine, declare it",
+			{words: "If its machine is still joining, wait. If the machine is unreachable, bring it back online. If it has no " +
+				"TalosMachine, create one",
 				do: func(w *world, _ string) {
 					w.box("cp-5").Down = ""
 					w.declare(w.box("cp-5"))
 				}},
-			{words: "If it is gone for good, remove the member: talosctl etcd remove-member", do: func(w *world, told string) {
+			{words: "If it is permanently lost, remove the member: talosctl etcd remove-member", do: func(w *world, told string) {
 				w.etcdRemoveMember(toldMember.FindStringSubmatch(told)[1])
 			}},
 		},
@@ -322,7 +323,7 @@ var gateStories = []story{
 		told:  removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{
 			{words: "Repair cp-5 first", do: func(w *world, _ string) { w.box("cp-5").Down = "" }},
-			{words: "If a machine is gone for good, delete its TalosMachine first", do: func(w *world, _ string) {
+			{words: "If a machine is permanently lost, delete its TalosMachine first", do: func(w *world, _ string) {
 				w.remove("cp-5")
 				w.editMachine("cp-5", func(m *v1alpha1.TalosMachine) {
 					m.Spec.ForProvider.Unreachable.Policy = v1alpha1.UnreachableRemoveMember
@@ -342,7 +343,7 @@ var gateStories = []story{
 		told: removableOf("cp-1"), ends: removable("cp-1"),
 		ways: []follow{
 			{words: "Wait until another control plane is a voter", do: func(w *world, _ string) { w.box("cp-2").Down, w.box("cp-3").Down = "", "" }},
-			{words: "see the conditions of its TalosMachine", do: func(w *world, _ string) {
+			{words: "check the conditions of its TalosMachine", do: func(w *world, _ string) {
 				if !strings.Contains(reachableOf("cp-2")(w), w.box("cp-2").Down) {
 					w.t.Errorf("they do not say why: %s", w.state())
 				}
@@ -364,7 +365,7 @@ var gateStories = []story{
 		told: removableOf("cp-1"), ends: removable("cp-1"),
 		ways: []follow{
 			{words: "Approve another control plane and wait until it is a voter", do: func(w *world, _ string) { w.add("cp-3") }},
-			{words: "To take the whole cluster down, delete its TalosCluster", do: func(w *world, _ string) {
+			{words: "To tear down the whole cluster, delete its TalosCluster", do: func(w *world, _ string) {
 				w.letGo("cp-2")
 				w.takeDown()
 			}, ends: clusterGone},
@@ -375,8 +376,8 @@ var gateStories = []story{
 		begin: func(w *world) { w.grown(3, three...); w.add("cp-4"); w.box("cp-4").Down = "it is on its way" },
 		told:  removableOf("cp-1"), ends: removable("cp-1"),
 		ways: []follow{
-			{words: "Wait until the replacement is a voter of etcd", do: func(w *world, _ string) { w.box("cp-4").Down = "" }},
-			{words: "Wait until the replacement is a voter of etcd, or lower spec.forProvider.controlPlane.count of the TalosCluster",
+			{words: "Wait until the replacement is an etcd voter", do: func(w *world, _ string) { w.box("cp-4").Down = "" }},
+			{words: "Wait until the replacement is an etcd voter, or lower spec.forProvider.controlPlane.count of the TalosCluster",
 				do: func(w *world, _ string) {
 					w.count(1)
 				}},
@@ -400,9 +401,9 @@ var cordonStories = []story{
 		begin: draining,
 		told:  removableOf("cp-5"), ends: removable("cp-5"),
 		ways: []follow{
-			{words: "This goes on by itself when that is finished or undone",
+			{words: "Resumes automatically when that disruption finishes or is reverted",
 				do: func(w *world, _ string) { w.deletePod("stuck") }},
-			{words: "If you have called it off, uncordon Node cp-4", do: func(w *world, _ string) {
+			{words: "If you have canceled the disruption, uncordon Node cp-4", do: func(w *world, _ string) {
 				w.editMachine("cp-4", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.ConfigPatches = nil }) // Nothing is to become of it.
 				w.uncordon("cp-4")
 			}},
@@ -412,7 +413,7 @@ var cordonStories = []story{
 		name:  "OtherNodeUnknown",
 		begin: func(w *world) { w.grown(3, five...); w.RegisterNode("earlier", w.box("cp-4").UUID) },
 		told:  removableOf("cp-5"), ends: removable("cp-5"),
-		ways: []follow{{words: "see which Node is left over (cp-4, earlier)", do: func(w *world, _ string) { w.deleteNode("earlier") }}},
+		ways: []follow{{words: "check which Node is stale (cp-4, earlier)", do: func(w *world, _ string) { w.deleteNode("earlier") }}},
 	},
 	{
 		name: "OtherHasLeft",
@@ -423,7 +424,7 @@ var cordonStories = []story{
 			w.await("cp-4 was reset", func(w *world) bool { return w.box("cp-4").Boots > 0 })
 		},
 		told: removableOf("cp-5"), ends: gone("cp-4"),
-		ways: []follow{{words: "This goes on by itself then. Leave its Node cordoned",
+		ways: []follow{{words: "Resumes automatically when that removal finishes. Keep its Node cordoned",
 			do: func(w *world, _ string) {
 				w.wipe("cp-4")
 			}}},
@@ -441,7 +442,7 @@ var cordonStories = []story{
 			w.remove("cp-5")
 		},
 		told: removalOf("cp-5"), ends: gone("cp-5"),
-		ways: []follow{{words: "if cp-4 waits for the lock, and cp-5 has the lock, uncordon Node cp-4",
+		ways: []follow{{words: "if cp-4 is waiting for the cluster lock and cp-5 holds it, uncordon Node cp-4",
 			do: func(w *world, _ string) {
 				w.uncordon("cp-4")
 			}}},

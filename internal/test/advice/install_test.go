@@ -281,14 +281,14 @@ var installStories = []story{
 		name:  "Installs",
 		begin: young(1, func(w *world) { w.holdInInstaller("cp-1") }, "cp-1"),
 		told:  ofCluster(xpv2.TypeReady), ends: ready("cp-1"),
-		ways: []follow{{words: "Waiting until etcd is up: cp-1 is installing Talos", do: func(w *world, _ string) { w.finishInstall("cp-1") }}},
+		ways: []follow{{words: "Waiting until etcd is running: cp-1 is installing Talos", do: func(w *world, _ string) { w.finishInstall("cp-1") }}},
 	},
 	{
 		name:  "InstallOverdue",
 		begin: young(1, func(w *world) { w.holdInInstaller("cp-1"); w.clock.Step(15 * time.Minute) }, "cp-1"),
 		told:  ofCluster(xpv2.TypeReady), ends: ready("cp-1"),
 		ways: []follow{{
-			words: "See its console for installer errors, and correct the cause",
+			words: "Check its console for installer errors, and correct the cause",
 			do:    func(w *world, _ string) { w.finishInstall("cp-1") },
 		}},
 	},
@@ -304,7 +304,7 @@ var installStories = []story{
 		}, "cp-1"),
 		told: readyOf("cp-1"), ends: ready("cp-1"),
 		ways: []follow{{
-			words: "restarted 4 times without finishing its install. See its console for installer errors",
+			words: "restarted 4 times without finishing its install. Check its console for installer errors",
 			do:    func(w *world, _ string) { w.finishInstall("cp-1") },
 		}},
 	},
@@ -316,7 +316,7 @@ var installStories = []story{
 		}, "cp-1"),
 		told: readyOf("cp-1"), ends: ready("cp-1"),
 		ways: []follow{{
-			words: "See its console for boot or network errors, correct the cause, and power-cycle it",
+			words: "Check its console for boot or network errors, correct the cause, and power-cycle it",
 			do:    func(w *world, _ string) { w.finishInstall("cp-1") },
 		}},
 	},
@@ -329,7 +329,7 @@ var installStories = []story{
 		},
 		told: readyOf("cp-2"), ends: ready("cp-2"),
 		ways: []follow{{
-			words: "See talosctl services and talosctl dmesg for that machine, and correct the cause",
+			words: "Check talosctl services and talosctl dmesg for that machine, and correct the cause",
 			do:    func(w *world, _ string) { w.box("cp-2").StuckIn = "" },
 		}},
 	},

@@ -57,8 +57,8 @@ var inventoryStories = []story{
 	{
 		name: "NoInventory", begin: composing(1, taking, "cp-1"), told: saysOf(topologyv1.TypeMachinesListed), ends: hasEnough,
 		ways: []follow{
-			{words: "Create it in the namespace of the cluster", do: func(w *world, _ string) { w.stock("rack", "m-1", true) }},
-			{words: "correct from of the pool", do: func(w *world, _ string) {
+			{words: "Create the inventory in the namespace of the cluster", do: func(w *world, _ string) { w.stock("rack", "m-1", true) }},
+			{words: "correct the pool's from field", do: func(w *world, _ string) {
 				w.stock("shelf", "m-1", true)
 				w.topology.Spec.Pools[1].From.Inventory = "shelf"
 			}},
@@ -72,7 +72,7 @@ var inventoryStories = []story{
 		},
 		told: saysOf(topologyv1.TypeMachinesListed), ends: hasEnough,
 		ways: []follow{
-			{words: "Add machines there", do: func(w *world, _ string) { w.stock("rack", "m-2", true) }},
+			{words: "Add machines to the inventory", do: func(w *world, _ string) { w.stock("rack", "m-2", true) }},
 			{words: "approve them", do: func(w *world, _ string) { w.inventory.Spec.Machines[0].Approved = true }},
 			{words: "lower replicas", do: func(w *world, _ string) { w.topology.Spec.Pools[1].Replicas = ptr.To(0) }},
 		},
@@ -83,7 +83,7 @@ var inventoryStories = []story{
 			s.Pools = append(s.Pools, topologyv1.Pool{Name: "more", From: &topologyv1.Source{}})
 		}, "cp-1"),
 		told: saysOf(topologyv1.TypeValid), ends: valid,
-		ways: []follow{{words: "set from.inventory, replicas and install of it", do: func(w *world, _ string) {
+		ways: []follow{{words: "set its from.inventory, replicas and install", do: func(w *world, _ string) {
 			w.topology.Spec.Pools = w.topology.Spec.Pools[:1]
 			taking(&w.topology.Spec)
 		}}},

@@ -43,7 +43,7 @@ var machineStories = []story{
 		name:  "Unapproved",
 		begin: declared(func(_ *world, _ *box, m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Approved = false }),
 		told:  readyOf("w-2"), ends: ready("w-2"),
-		ways: []follow{{words: "Nothing is sent to the machine before spec.forProvider.approved is true", do: func(w *world, _ string) {
+		ways: []follow{{words: "The machine is not configured before spec.forProvider.approved is true", do: func(w *world, _ string) {
 			w.editMachine("w-2", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Approved = true })
 		}}},
 	},
@@ -57,11 +57,11 @@ var machineStories = []story{
 		},
 		told: readyOf("w-2"), ends: ready("w-2"),
 		ways: []follow{
-			{words: "Correct the declaration", do: func(w *world, _ string) { w.hostname("w-2", "w-1") }},
+			{words: "Correct the spec", do: func(w *world, _ string) { w.hostname("w-2", "w-1") }},
 			{words: "pin the machine with spec.forProvider.uuid", do: func(w *world, _ string) {
 				w.editMachine("w-2", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.UUID = w.box("w-1").UUID })
 			}},
-			{words: "reset it. If Ready asks for the annotation ichor.maesh.dev/rejoin then, set that", do: func(w *world, _ string) {
+			{words: "reset it. If the Ready condition then requires the annotation ichor.maesh.dev/rejoin, set it", do: func(w *world, _ string) {
 				w.wipe("w-1")
 				w.rejoinAsAsked("w-2")
 			}},
@@ -126,13 +126,13 @@ var machineStories = []story{
 		name:  "ClockSkew",
 		begin: declared(func(_ *world, b *box, _ *v1alpha1.TalosMachine) { b.HandshakeError = talos.ClockSkew }),
 		told:  reachableOf("w-2"), ends: ready("w-2"),
-		ways: []follow{{words: "Set the one that is wrong", do: func(w *world, _ string) { w.box("w-2").HandshakeError = 0 }}},
+		ways: []follow{{words: "Set the incorrect clock to the current time", do: func(w *world, _ string) { w.box("w-2").HandshakeError = 0 }}},
 	},
 	{
 		name:  "LastKnown",
 		begin: func(w *world) { w.grown(1, "cp-1", "w-1"); w.box("w-1").Down = "no route to host" },
-		told:  configOf("w-1"), ends: func(w *world) bool { return configOf("w-1")(w) == "The machine runs the declared configuration" },
-		ways: []follow{{words: "see Reachable", do: func(w *world, _ string) {
+		told:  configOf("w-1"), ends: func(w *world) bool { return configOf("w-1")(w) == "The machine runs the desired configuration" },
+		ways: []follow{{words: "see the Reachable condition", do: func(w *world, _ string) {
 			if reachableOf("w-1")(w) == "" {
 				w.t.Error("there is nothing to see")
 			}
@@ -145,7 +145,7 @@ var machineStories = []story{
 		told:  reachableOf("w-1"), ends: ready("w-1"),
 		ways: []follow{
 			{words: "Correct spec.forProvider.address", do: func(w *world, _ string) { w.correctAddress("w-1") }},
-			{words: "delete this TalosMachine and declare the other machine anew", do: func(w *world, _ string) {
+			{words: "delete this TalosMachine and create a new one for the other machine", do: func(w *world, _ string) {
 				w.box("w-1").Down = "it was scrapped"
 				w.remove("w-1")
 				w.await("w-1 says why it does not go", func(w *world) bool { return toldAnnotation.MatchString(removalOf("w-1")(w)) })
@@ -160,8 +160,8 @@ var machineStories = []story{
 		begin: identityStories[0].begin,
 		told:  reachableOf("w-1"), ends: ready("w-1"),
 		ways: []follow{
-			{words: "Correct the wrong one", do: func(w *world, _ string) { w.correctAddress("w-2") }},
-			{words: "take Delete out of its spec.managementPolicies and delete it",
+			{words: "Correct the TalosMachine that is wrong", do: func(w *world, _ string) { w.correctAddress("w-2") }},
+			{words: "remove Delete from its spec.managementPolicies and delete it",
 				do: func(w *world, _ string) { w.orphan("w-2") }},
 		},
 	},
@@ -170,8 +170,8 @@ var machineStories = []story{
 		begin: declared(func(_ *world, _ *box, m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Hostname = "w-1" }),
 		told:  readyOf("w-2"), ends: ready("w-2"),
 		ways: []follow{
-			{words: "Set another spec.forProvider.hostname", do: func(w *world, _ string) { w.hostname("w-2", "w-3") }},
-			{words: "remove one of them first", do: func(w *world, _ string) { w.remove("w-1") }},
+			{words: "Set a different spec.forProvider.hostname", do: func(w *world, _ string) { w.hostname("w-2", "w-3") }},
+			{words: "remove one of the machines first", do: func(w *world, _ string) { w.remove("w-1") }},
 		},
 	},
 	{
@@ -206,14 +206,15 @@ var machineStories = []story{
 		told:  readyOf("cp-4"), ends: ready("cp-4"),
 		ways: []follow{
 			{
-				words: `Delete this TalosMachine with the annotation ichor.maesh.dev/allow-delete: "true", which resets the machine, and declare it again`,
+				words: `Delete this TalosMachine with the annotation ichor.maesh.dev/allow-delete: "true", which resets the machine, and ` +
+					"create it again",
 				do: func(w *world, told string) {
 					w.annotateAsTold(w.machine("cp-4"), told)
 					w.declareAnew("cp-4")
 				},
 			},
-			{words: "reset it by hand (talosctl reset --graceful=false --reboot --system-labels-to-wipe=STATE,EPHEMERAL), " +
-				"and set the annotation ichor.maesh.dev/rejoin that Ready shows then", do: func(w *world, _ string) {
+			{words: "reset the machine manually (talosctl reset --graceful=false --reboot --system-labels-to-wipe=STATE,EPHEMERAL), and " +
+				"set the annotation ichor.maesh.dev/rejoin to the value that the Ready condition then shows", do: func(w *world, _ string) {
 				w.wipe("cp-4")
 				w.rejoinAsAsked("cp-4")
 			}},
@@ -227,7 +228,7 @@ var machineStories = []story{
 		},
 		told: refusal, ends: ready("w-2"),
 		ways: []follow{
-			{words: "Correct the wrong one", do: func(w *world, _ string) {
+			{words: "Correct the wrong value", do: func(w *world, _ string) {
 				b := w.AddUnconfigured("w-2")
 				w.declare(b)
 			}},
@@ -259,7 +260,7 @@ var bootstrapStories = slices.Concat(installStories, []story{
 		name:  "TooFew",
 		begin: young(3, func(*world) {}, "cp-1"),
 		told:  ofCluster(xpv2.TypeReady), ends: ready(three...),
-		ways: []follow{{words: "Approve the others. Etcd is bootstrapped then",
+		ways: []follow{{words: "Approve the remaining control planes so that etcd can be bootstrapped",
 			do: func(w *world, _ string) { w.add("cp-2", "cp-3") }}},
 	},
 	{
@@ -267,8 +268,8 @@ var bootstrapStories = slices.Concat(installStories, []story{
 		begin: young(3, func(w *world) { w.box("cp-3").Down = "no route to host" }, three...),
 		told:  ofCluster(xpv2.TypeReady), ends: ready("cp-1"),
 		ways: []follow{
-			{words: "Bring it back", do: func(w *world, _ string) { w.box("cp-3").Down = "" }},
-			{words: "If it was never configured, take Delete out of spec.managementPolicies of its TalosMachine and delete it",
+			{words: "Bring it back online", do: func(w *world, _ string) { w.box("cp-3").Down = "" }},
+			{words: "If it was never configured, remove Delete from spec.managementPolicies of its TalosMachine and delete it",
 				do: func(w *world, _ string) {
 					w.orphan("cp-3")
 					w.add("cp-4")
@@ -279,7 +280,7 @@ var bootstrapStories = slices.Concat(installStories, []story{
 		name:  "NotConfigured",
 		begin: young(1, func(w *world) { w.box("cp-1").Denies = "ApplyConfig" }, "cp-1"),
 		told:  ofCluster(xpv2.TypeReady), ends: ready("cp-1"),
-		ways: []follow{{words: "Waiting until one of these has its configuration and is ready for Bootstrap",
+		ways: []follow{{words: "Waiting until one of these machines is configured and ready for Bootstrap",
 			do: func(w *world, _ string) { w.box("cp-1").Denies = "" }}},
 	},
 	{
@@ -292,7 +293,7 @@ var bootstrapStories = slices.Concat(installStories, []story{
 		name:  "BeginFails",
 		begin: young(1, func(w *world) { w.box("cp-1").EtcdStartState = "Failed" }, "cp-1"),
 		told:  ofCluster(xpv2.TypeReady), ends: ready("cp-1"),
-		ways: []follow{{words: "See talosctl service etcd and talosctl dmesg, correct the cause, and reboot the machine",
+		ways: []follow{{words: "Check talosctl service etcd and talosctl dmesg, correct the cause, and reboot the machine",
 			do: func(w *world, _ string) {
 				w.reboot("cp-1")
 			}}},
@@ -301,7 +302,7 @@ var bootstrapStories = slices.Concat(installStories, []story{
 		name:  "Prepares",
 		begin: young(1, func(w *world) { w.box("cp-1").EtcdStartState = "Preparing" }, "cp-1"),
 		told:  ofCluster(xpv2.TypeReady), ends: ready("cp-1"),
-		ways: []follow{{words: "see talosctl service etcd and talosctl dmesg, and reboot the machine",
+		ways: []follow{{words: "check talosctl service etcd and talosctl dmesg, and reboot the machine",
 			do: func(w *world, _ string) { w.reboot("cp-1") }}},
 	},
 	{
@@ -312,7 +313,7 @@ var bootstrapStories = slices.Concat(installStories, []story{
 			w.add("cp-3")
 		}, "cp-1", "cp-2"),
 		told: ofCluster(xpv2.TypeReady), ends: ready(three...),
-		ways: []follow{{words: "If it stays like that, reboot the machine", do: func(w *world, _ string) { w.reboot("cp-2") }}},
+		ways: []follow{{words: "If the problem persists, reboot the machine", do: func(w *world, _ string) { w.reboot("cp-2") }}},
 	},
 	{
 		name: "BegunElsewhere",
@@ -321,7 +322,7 @@ var bootstrapStories = slices.Concat(installStories, []story{
 		}, "cp-1", "cp-2"),
 		told: ofCluster(xpv2.TypeReady), ends: ready(three...),
 		ways: []follow{
-			{words: "remove the annotation ichor.maesh.dev/bootstrapped-by from the TalosCluster. Etcd is bootstrapped again then",
+			{words: "remove the annotation ichor.maesh.dev/bootstrapped-by from the TalosCluster. The provider then bootstraps etcd again",
 				do: func(w *world, _ string) {
 					w.editCluster(func(c *v1alpha1.TalosCluster) { meta.RemoveAnnotations(c, v1alpha1.AnnotationBootstrapped) })
 					w.declare(w.box("cp-3")) // Three are declared, and one is missing: the next text says so.
@@ -337,7 +338,7 @@ var bootstrapStories = slices.Concat(installStories, []story{
 			w.box("cp-1").Down = "no route to host"
 		},
 		told: ofCluster(xpv2.TypeReady), ends: ready(three...),
-		ways: []follow{{words: "Declare that machine again", do: func(w *world, _ string) {
+		ways: []follow{{words: "Re-create the TalosMachine for that machine", do: func(w *world, _ string) {
 			w.box("cp-1").Down, w.box("cp-2").StuckIn, w.box("cp-3").StuckIn = "", "", ""
 			w.declare(w.box("cp-1"))
 		}}},
@@ -351,7 +352,7 @@ var bootstrapStories = slices.Concat(installStories, []story{
 		}, "cp-1"),
 		told: ofCluster(xpv2.TypeReady), ends: ready("cp-1"),
 		ways: []follow{
-			{words: "This goes on when its etcd is up or its boot ID can be read",
+			{words: "Resumes automatically when etcd is running or the boot ID can be read",
 				do: func(w *world, _ string) { w.reboot("cp-1"); w.box("cp-1").Denies = "" }},
 		},
 	},
@@ -364,8 +365,8 @@ var evenStories = []story{
 		begin: func(w *world) { w.grown(3, four...) },
 		told:  ofCluster(v1alpha1.TypeTransitioning), ends: odd,
 		ways: []follow{
-			{words: "Remove a control plane (to go back down)", do: func(w *world, _ string) { w.remove("cp-4") }},
-			{words: "approve another one (to go up)", do: func(w *world, _ string) { w.add("cp-5") }},
+			{words: "Remove a control plane to scale down", do: func(w *world, _ string) { w.remove("cp-4") }},
+			{words: "approve another one to scale up", do: func(w *world, _ string) { w.add("cp-5") }},
 		},
 	},
 	{
@@ -373,8 +374,8 @@ var evenStories = []story{
 		begin: func(w *world) { w.grown(1, "cp-1", "cp-2") },
 		told:  ofCluster(v1alpha1.TypeTransitioning), ends: odd,
 		ways: []follow{
-			{words: "Remove a control plane (to go back down)", do: func(w *world, _ string) { w.remove("cp-2") }},
-			{words: "approve another one (to go up)", do: func(w *world, _ string) { w.add("cp-3") }},
+			{words: "Remove a control plane to scale down", do: func(w *world, _ string) { w.remove("cp-2") }},
+			{words: "approve another one to scale up", do: func(w *world, _ string) { w.add("cp-3") }},
 		},
 	},
 	{
@@ -384,7 +385,7 @@ var evenStories = []story{
 			w.remove("w-1")
 		},
 		told: removalOf("w-1"), ends: gone("w-1"),
-		ways: []follow{{words: "This waits until the number is odd again, and goes on by itself then",
+		ways: []follow{{words: "Resumes automatically when the number is odd",
 			do: func(w *world, _ string) { w.add("cp-5") }}},
 	},
 }

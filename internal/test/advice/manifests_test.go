@@ -113,28 +113,28 @@ var manifestStories = []story{
 		}})),
 		told: ofCluster(xpv2.TypeSynced), ends: carriedNow,
 		ways: []follow{
-			{words: "take it out there", do: func(w *world, _ string) { w.deleteConfigMap("coredns") }},
-			{words: "or out of the configuration of the control planes", do: func(w *world, _ string) { w.Manifests = nil }},
+			{words: "choose one owner: remove it from the other manager", do: func(w *world, _ string) { w.deleteConfigMap("coredns") }},
+			{words: "or from the control plane configuration", do: func(w *world, _ string) { w.Manifests = nil }},
 		},
 	},
 	{
 		name:  "ImmutableManifest",
 		begin: carrying(corefile(nil), corefile(map[string]any{"immutable": true})),
 		told:  ofCluster(xpv2.TypeSynced), ends: carriedNow,
-		ways: []follow{{words: "delete it, and it is made anew: kubectl delete configmap coredns -n kube-system",
+		ways: []follow{{words: "delete it so that the provider re-creates it: kubectl delete configmap coredns -n kube-system",
 			do: func(w *world, _ string) { w.deleteConfigMap("coredns") }}},
 	},
 	{
 		name:  "WebhookRefusesManifest",
 		begin: carrying(corefile(nil), corefile(map[string]any{"metadata": map[string]any{"name": "webhook", "namespace": "kube-system"}})),
 		told:  ofCluster(xpv2.TypeSynced), ends: carriedNow,
-		ways: []follow{{words: "have the webhook that refuses let it pass", do: func(w *world, _ string) { w.deleteConfigMap("webhook") }}},
+		ways: []follow{{words: "configure the rejecting webhook to allow it", do: func(w *world, _ string) { w.deleteConfigMap("webhook") }}},
 	},
 	{
 		name:  "ManifestOfNoKind",
 		begin: carrying(map[string]any{"apiVersion": "example.org/v1", "kind": "Thing", "metadata": map[string]any{"name": "a"}}, nil),
 		told:  ofCluster(xpv2.TypeSynced), ends: carriedNow,
-		ways: []follow{{words: "what defines it must be there first", do: func(w *world, _ string) {
+		ways: []follow{{words: "its CustomResourceDefinition must exist first", do: func(w *world, _ string) {
 			w.Kube.Resources = append(w.Kube.Resources, &metav1.APIResourceList{
 				GroupVersion: "example.org/v1", APIResources: []metav1.APIResource{{Name: "things", Kind: "Thing"}},
 			})
@@ -151,13 +151,13 @@ var manifestStories = []story{
 			}, nil)(w)
 		},
 		told: ofCluster(v1alpha1.TypeRolledOut), ends: carriedNow,
-		ways: []follow{{words: "This goes on by itself", do: podsRun}, {words: "see kubectl describe for those pods", do: podsRun}},
+		ways: []follow{{words: "Resumes automatically when those pods are ready", do: podsRun}, {words: "see kubectl describe for those pods", do: podsRun}},
 	},
 	{
 		name:  "InvalidManifest",
 		begin: carrying(corefile(map[string]any{"data": map[string]any{"a/b": ""}}), nil),
 		told:  ofCluster(xpv2.TypeSynced), ends: carriedNow,
-		ways: []follow{{words: "correct it where the configuration of the control planes names it", do: func(w *world, _ string) {
+		ways: []follow{{words: "correct it in the control plane configuration", do: func(w *world, _ string) {
 			w.Manifests[0].Objects[0] = corefile(nil)
 		}}},
 	},

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// speakers are the packages whose texts people read in conditions and in refusals.
+// speakers lists the packages whose messages appear in conditions and refusals.
 var speakers = []string{
 	"act",
 	"kube/clusterlock",
@@ -42,29 +42,33 @@ var speakers = []string{
 	"webhook",
 }
 
-// A text is what one statement of the product may tell people, as far as it is written down there.
+// minActions is the minimum number of actions that must be detected. An action that is reworded with an unlisted verb no longer needs a
+// scenario, so only this count reveals the change. Raise it when you add actions. Lower it only when you remove actions from the product.
+const minActions = 477
+
+// A text holds the constant parts of the messages in one product statement.
 type text struct {
 	at string // file and line
-	// parts are its sentences, or what of them is constant: each is somewhere in what people read.
+	// parts match the string constants of the statement. Each part appears in the composed message.
 	parts []*regexp.Regexp
 	ways  []*way
 }
 
-// A way is one thing in a text that a person can do, or wait for.
+// A way is one action that a message suggests, or one event that the user can wait for.
 type way struct {
 	words    string // as in the source
 	match    *regexp.Regexp
 	followed atomic.Bool
 }
 
-// texts finds all texts of the product that have a way out.
+// texts returns all product messages that suggest an action.
 func texts(t *testing.T) []*text {
 	t.Helper()
 	var found []*text
 	for _, pkg := range speakers {
 		files, err := filepath.Glob(filepath.Join("..", "..", filepath.FromSlash(pkg), "*.go"))
 		if err != nil || len(files) == 0 {
-			t.Fatalf("there is nothing in %s: %v", pkg, err)
+			t.Fatalf("cannot find Go files in %s: %v", pkg, err)
 		}
 		for _, file := range files {
 			if strings.HasSuffix(file, "_test.go") {
@@ -85,11 +89,14 @@ func texts(t *testing.T) []*text {
 	return found
 }
 
-// statements are the smallest parts of a file that say one thing each.
+// statements returns the nodes of a file that can each hold one message. It skips Steps functions, because plan steps describe the
+// provider's own work and are not advice.
 func statements(file *ast.File) []ast.Node {
 	var found []ast.Node
 	ast.Inspect(file, func(n ast.Node) bool {
-		switch n.(type) {
+		switch n := n.(type) {
+		case *ast.FuncDecl:
+			return n.Name.Name != "Steps"
 		case *ast.ReturnStmt, *ast.AssignStmt, *ast.ExprStmt, *ast.ValueSpec, *ast.KeyValueExpr:
 			found = append(found, n)
 		}
@@ -98,8 +105,8 @@ func statements(file *ast.File) []ast.Node {
 	return found
 }
 
-// isRefusal reports whether a statement makes a refusal or a wait, by the names that all of decide has for that, and has its way out
-// itself: that of a refusal may be made elsewhere.
+// isRefusal reports whether a statement calls wait, or calls refuse with a literal next step. All decide packages use these function names.
+// A next step that is not a literal is detected where it is defined.
 func isRefusal(n ast.Node) bool {
 	makes := false
 	ast.Inspect(n, func(c ast.Node) bool {
@@ -124,7 +131,7 @@ func isRefusal(n ast.Node) bool {
 	return makes
 }
 
-// own are the constant texts in a statement that are in no smaller one. A concatenation is one text, with %s for what varies.
+// own returns the string constants of a statement, excluding nested statements. A concatenation is one string, with %s for each variable.
 func own(n ast.Node) []string {
 	var found []string
 	ast.Inspect(n, func(c ast.Node) bool {
@@ -136,7 +143,7 @@ func own(n ast.Node) []string {
 			return false
 		case *ast.CallExpr:
 			if f, ok := c.Fun.(*ast.SelectorExpr); ok && f.Sel.Name == "ReplaceAll" && len(c.Args) == 3 {
-				c.Args = c.Args[2:] // What is replaced is not told.
+				c.Args = c.Args[2:] // The replaced text does not appear in the message.
 			}
 		case *ast.BinaryExpr:
 			if s, constant := fold(c); constant {
@@ -153,7 +160,7 @@ func own(n ast.Node) []string {
 	return found
 }
 
-// fold a concatenation; constant is false if nothing in it is.
+// fold joins a concatenation into one format string. constant is false if the expression contains no string literal.
 func fold(e ast.Expr) (s string, constant bool) {
 	switch e := e.(type) {
 	case *ast.BasicLit:
@@ -171,7 +178,7 @@ func fold(e ast.Expr) (s string, constant bool) {
 	return "%s", false
 }
 
-// read what a statement says; nil if there is no way in it.
+// read returns the text of a statement, or nil if the statement suggests no action.
 func read(t *testing.T, n ast.Node, at string) *text {
 	t.Helper()
 	x := &text{at: at}
@@ -186,77 +193,86 @@ func read(t *testing.T, n ast.Node, at string) *text {
 		return x
 	}
 	if len(x.parts) > 0 && isRefusal(n) && strings.HasPrefix(at, "decide/") {
-		t.Errorf("%s: a refusal or a wait without a way out. If it has one, its verb is missing in commands", at)
+		t.Errorf("%s: refusal or wait has no next step; if it has one, add its verb to commands", at)
 	}
 	return nil
 }
 
 var verb = regexp.MustCompile(`%(\[\d+\])?[svdqxw]`)
 
-// pattern of what a format becomes.
+// pattern returns a regular expression that matches any output of a format string.
 func pattern(format string) *regexp.Regexp {
 	quoted := regexp.QuoteMeta(strings.TrimSpace(verb.ReplaceAllString(format, "\x00")))
 	return regexp.MustCompile("(?s)(?i:" + strings.ReplaceAll(quoted, "\x00", ".*?") + ")")
 }
 
-// commands are the verbs with which the product tells people what to do.
+// commands lists the imperative verbs that start a suggested action. A verb that is also a common noun includes the next word.
 var commands = []string{
 	"accept",
 	"add",
+	"allow",
 	"annotate",
 	"approve",
 	"boot it",
 	"bring",
+	"cancel",
 	"change",
+	"check",
+	"choose",
 	"compact",
+	"configure",
 	"correct",
 	"create",
-	"declare",
 	"defragment",
 	"delete",
 	"disarm",
-	"do it",
 	"finish",
 	"give",
-	"have more",
+	"have a user",
 	"import",
-	"leave approved",
-	"leave its",
+	"keep its",
+	"keep that",
 	"list",
-	"look",
 	"lower",
-	"name it",
-	"name %q",
+	"omit",
 	"pin",
 	"power-cycle",
 	"put",
-	"reboot",
+	"re-create",
+	"reboot the",
+	"reinstall",
+	"rejoin",
 	"remove",
 	"rename",
 	"repair",
+	"replace",
 	"reset",
 	"restore",
+	"retry",
+	"roll it back",
 	"run",
 	"save",
 	"see",
 	"set",
 	"shut it",
+	"specify",
 	"take",
 	"try again",
 	"uncordon",
+	"undo",
+	"use",
 	"wait",
 	"wipe it",
-	"write",
 }
 
-// begins matches where a way begins: at a command, or at what is waited for or done without a command.
+// begins matches the start of an action. Group 1 is a command at the start of a clause. Group 2 is a phrase that describes a wait, or that
+// suggests an action without an imperative.
 var begins = regexp.MustCompile(
-	`(?i)(?:^|[.;:,(] ?|\bor |\band |\bthen )(?:(?:or|and|then|else) )*((?:` + strings.Join(commands, "|") + `)\b)` +
-		`|(waiting until|resumes automatically|go(?:es)? on (?:by itself|then|when)|go first|can be taken|before spec|takes its annotation|` +
-		`evicts them|(?:removed|goes) with (?:talosctl|kubectl)|goes before this one|is reset when)`,
+	`(?i)(?:^|[.;:,] |\(|\bor |\band |\bthen )(?:(?:or|and|then|else) )*((?:` + strings.Join(commands, "|") + `)\b)` +
+		`|(waiting until|resumes automatically|can be taken|before spec|evicts them|is reset when)`,
 )
 
-// waysIn finds the ways in a text. Each is what stands from where it begins to where the next one does, or the sentence ends.
+// waysIn returns the actions in a string. Each action extends to the next action or to the end of its sentence.
 func waysIn(s string) []*way {
 	var found []*way
 	all := begins.FindAllStringSubmatchIndex(s, -1)

@@ -97,7 +97,7 @@ var operationStories = []story{
 			w.operate("weekly", v1alpha1.OperationReboot, func(s *v1alpha1.TalosOperationSpec) { s.Paused = true })
 		},
 		told: saidBy("weekly"), ends: succeeded("weekly"),
-		ways: []follow{{words: "No machine is taken down before spec.paused is false", do: func(w *world, _ string) {
+		ways: []follow{{words: "No machine is disrupted before spec.paused is false", do: func(w *world, _ string) {
 			w.editOperation("weekly", func(s *v1alpha1.TalosOperationSpec) { s.Paused = false })
 		}}},
 	},
@@ -108,7 +108,7 @@ var operationStories = []story{
 			w.operate("weekly", v1alpha1.OperationReboot, func(s *v1alpha1.TalosOperationSpec) { s.Targets.Machines = []string{"w-9"} })
 		},
 		told: refusal, ends: succeeded("weekly"),
-		ways: []follow{{words: "Create another operation with the names of TalosMachines of this cluster",
+		ways: []follow{{words: "Create a new operation that names existing TalosMachines of this cluster",
 			do: func(w *world, _ string) { w.reboots("weekly") }}},
 	},
 	{
@@ -120,7 +120,7 @@ var operationStories = []story{
 			})
 		},
 		told: refusal, ends: succeeded("weekly"),
-		ways: []follow{{words: "Create another operation for machines that there are",
+		ways: []follow{{words: "Create a new operation that selects existing machines",
 			do: func(w *world, _ string) { w.reboots("weekly") }}},
 	},
 	{
@@ -131,8 +131,8 @@ var operationStories = []story{
 		},
 		told: saidBy("weekly"), ends: succeeded("weekly"),
 		ways: []follow{
-			{words: "Remove a control plane (to go back down)", do: func(w *world, _ string) { w.remove("cp-4") }},
-			{words: "This goes on by itself then", do: func(w *world, _ string) { w.add("cp-5") }},
+			{words: "Remove a control plane to scale down", do: func(w *world, _ string) { w.remove("cp-4") }},
+			{words: "Resumes automatically when the number is odd", do: func(w *world, _ string) { w.add("cp-5") }},
 		},
 	},
 	{
@@ -144,7 +144,7 @@ var operationStories = []story{
 		},
 		told: refusal, ends: succeeded("other"),
 		ways: []follow{
-			{words: "Wait until it is", do: func(w *world, _ string) {
+			{words: "Wait until it finishes", do: func(w *world, _ string) {
 				w.editOperation("weekly", func(s *v1alpha1.TalosOperationSpec) { s.Paused = false })
 				w.await("weekly is over", succeeded("weekly"))
 				w.reboots("other")
@@ -166,12 +166,12 @@ var operationStories = []story{
 		},
 		told: refusal, ends: succeeded("other"),
 		ways: []follow{
-			{words: "Remove or approve a control plane to end the replacement", do: func(w *world, _ string) {
+			{words: "Remove or approve a control plane to complete the replacement", do: func(w *world, _ string) {
 				w.remove("cp-4")
 				w.await("weekly is over", succeeded("weekly"))
 				w.reboots("other")
 			}},
-			{words: "approve a control plane to end the replacement", do: func(w *world, _ string) {
+			{words: "approve a control plane to complete the replacement", do: func(w *world, _ string) {
 				w.add("cp-5")
 				w.await("weekly is over", succeeded("weekly"))
 				w.reboots("other")
@@ -186,7 +186,7 @@ var operationStories = []story{
 			w.reboots("weekly")
 		},
 		told: saidBy("weekly"), ends: succeeded("weekly"),
-		ways: []follow{{words: "Bring it back", do: func(w *world, _ string) { w.box("w-1").Down = "" }}},
+		ways: []follow{{words: "Bring it back online", do: func(w *world, _ string) { w.box("w-1").Down = "" }}},
 	},
 	{
 		name: "OperationWithoutBootID",
@@ -196,7 +196,7 @@ var operationStories = []story{
 			w.reboots("weekly")
 		},
 		told: saidBy("weekly"), ends: succeeded("weekly"),
-		ways: []follow{{words: "Resumes automatically when it can be read", do: func(w *world, _ string) { w.box("w-1").Denies = "" }}},
+		ways: []follow{{words: "Resumes automatically when the boot ID can be read", do: func(w *world, _ string) { w.box("w-1").Denies = "" }}},
 	},
 	{
 		name: "ResetOfControlPlane",
@@ -205,7 +205,8 @@ var operationStories = []story{
 			w.operate("weekly", v1alpha1.OperationReset, func(s *v1alpha1.TalosOperationSpec) { s.Targets.Machines = []string{"cp-2"} })
 		},
 		told: refusal, ends: func(w *world) bool { return w.machine("cp-2") == nil },
-		ways: []follow{{words: "Remove the machine instead: approve another one first, and delete its TalosMachine when that one votes",
+		ways: []follow{{words: "Remove the machine instead: approve a replacement first, and delete the old TalosMachine when the " +
+			"replacement is an etcd voter",
 			do: func(w *world, _ string) {
 				w.add("cp-4")
 				w.await("it votes", ready("cp-4"))
@@ -221,8 +222,8 @@ var operationStories = []story{
 		},
 		told: saidBy("weekly"), ends: succeeded("weekly"),
 		ways: []follow{{
-			words: "See its console, and talosctl dmesg. To have it tried again, set the annotation ichor.maesh.dev/retry of this operation to " +
-				"a new value, such as the date",
+			words: "Check its console and talosctl dmesg. To retry, set the annotation ichor.maesh.dev/retry of this operation to a new " +
+				"value, such as the date",
 			do: tryAgain("weekly", func(b *box) { b.SurvivesReset = false }),
 		}},
 	},
@@ -236,8 +237,8 @@ var operationStories = []story{
 		},
 		told: saidBy("weekly"), ends: succeeded("weekly"),
 		ways: []follow{{
-			words: "See the boot order of the machines. To have it tried again, set the annotation ichor.maesh.dev/retry of this operation to " +
-				"a new value, such as the date",
+			words: "Check the boot order of the machines. To retry, set the annotation ichor.maesh.dev/retry of this operation to a new " +
+				"value, such as the date",
 			do: tryAgain("weekly", func(b *box) { b.Stage, b.Active = booting, b.Persistent }),
 		}},
 	},
@@ -250,7 +251,7 @@ var operationStories = []story{
 			w.restart()
 		},
 		told: saidBy("weekly"), ends: succeeded("weekly"),
-		ways: []follow{{words: "This goes on by itself when it runs again"}},
+		ways: []follow{{words: "Resumes automatically when the provider is running again"}},
 	},
 	{
 		name: "ReinstallOfWhatRuns",
@@ -259,7 +260,7 @@ var operationStories = []story{
 			w.operate("weekly", v1alpha1.OperationReinstall, nil)
 		},
 		told: saidBy("weekly"), ends: succeeded("again"),
-		ways: []follow{{words: "call this operation off and create another one of kind Reset first", do: func(w *world, _ string) {
+		ways: []follow{{words: "cancel this operation and create a Reset operation", do: func(w *world, _ string) {
 			w.editOperation("weekly", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
 			w.turn()
 			w.operate("reset", v1alpha1.OperationReset, nil)
@@ -301,7 +302,7 @@ var operationStories = []story{
 		told: saidBy("nightly"),
 		ends: succeeded("nightly"),
 		ways: []follow{
-			{words: "Bring a control plane back. This goes on by itself then", do: func(w *world, _ string) { w.box("cp-1").Down = "" }},
+			{words: "Bring a control plane back online. Resumes automatically when an etcd member is reachable", do: func(w *world, _ string) { w.box("cp-1").Down = "" }},
 		},
 	},
 	{
@@ -315,7 +316,7 @@ var operationStories = []story{
 		told: saidBy("weekly"), ends: succeeded("weekly"),
 		ways: []follow{
 			{words: "Waiting until it does", do: func(w *world, _ string) { w.box("cp-1").Denies = "" }},
-			{words: "see its etcd service", do: func(w *world, _ string) { w.box("cp-1").Denies = "" }},
+			{words: "check its etcd service", do: func(w *world, _ string) { w.box("cp-1").Denies = "" }},
 		},
 	},
 	{
@@ -324,8 +325,8 @@ var operationStories = []story{
 		told:  saidBy("back"), ends: func(w *world) bool { return succeeded("back")(w) && w.box("w-1").Talos == talosVersion },
 		ways: []follow{
 			{
-				words: "Set spec.forProvider.rollout.paused of TalosCluster prod to the reason. When all machines run the earlier version, declare it, " +
-					"and remove paused",
+				words: "Set spec.forProvider.rollout.paused of TalosCluster prod to a reason. When all machines run the previous version, " +
+					"specify that version in the spec, and remove the paused field",
 				do: func(w *world, _ string) {
 					w.pause("it is slow")
 					w.await("w-1 is back", succeeded("back"))
@@ -342,8 +343,8 @@ var operationStories = []story{
 		begin: rollingBack("cp-1", func(w *world) { w.box("cp-1").Database.Version = "3.7.0"; w.pause("it is slow") }),
 		told:  saidBy("back"), ends: succeeded("back"),
 		ways: []follow{{
-			words: "Take a snapshot of etcd, and downgrade it: talosctl etcd downgrade enable 3.6. This goes on by itself when talosctl etcd " +
-				"status shows that storage version for all members",
+			words: "Take an etcd snapshot, and downgrade etcd: talosctl etcd downgrade enable 3.6. Resumes automatically when talosctl " +
+				"etcd status shows that storage version for all members",
 			do: func(w *world, _ string) { w.box("cp-1").Database.Version = "3.6.0" },
 		}},
 	},
@@ -359,7 +360,7 @@ var operationStories = []story{
 			})
 		}),
 		told: saidBy("back"), ends: func(w *world) bool { return w.operation("back").Status.Phase == v1alpha1.OperationCancelled },
-		ways: []follow{{words: "Set spec.cancel of this operation to true, and declare a newer Talos instead", do: func(w *world, _ string) {
+		ways: []follow{{words: "Set spec.cancel of this operation to true, and specify a newer Talos version instead", do: func(w *world, _ string) {
 			w.editOperation("back", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
 			w.talos("v1.14.2")
 		}}},
@@ -369,7 +370,7 @@ var operationStories = []story{
 		begin: rollingBack("w-1", func(w *world) { w.box("w-1").FallsBack = true; w.pause("it is slow") }),
 		told:  saidBy("back"), ends: succeeded("back"),
 		ways: []follow{
-			{words: "See its console, and talosctl dmesg", do: tryAgain("back", func(b *box) { b.FallsBack = false })},
+			{words: "Check its console and talosctl dmesg", do: tryAgain("back", func(b *box) { b.FallsBack = false })},
 			{words: "set the annotation ichor.maesh.dev/retry of this operation to a new value, such as the date",
 				do: tryAgain("back", func(b *box) { b.FallsBack = false })},
 		},
@@ -383,8 +384,8 @@ var operationStories = []story{
 		}),
 		told: saidBy("back"), ends: succeeded("back"),
 		ways: []follow{
-			{words: "Waiting until it does", do: func(w *world, _ string) { w.box("w-1").Denies = "" }},
-			{words: "Waiting until it does. If it does not, see its console", do: func(w *world, _ string) { w.box("w-1").Denies = "" }},
+			{words: "Waiting until it can be read", do: func(w *world, _ string) { w.box("w-1").Denies = "" }},
+			{words: "Waiting until it can be read. If this persists, check the machine's console", do: func(w *world, _ string) { w.box("w-1").Denies = "" }},
 		},
 	},
 	{
@@ -396,7 +397,7 @@ var operationStories = []story{
 		},
 		told: saidBy("back"), ends: func(w *world) bool { return w.box("w-1").Talos == "v1.13.8" },
 		ways: []follow{{
-			words: "If it was upgraded by hand, take it back by hand: talosctl rollback",
+			words: "If it was upgraded manually, roll it back manually: talosctl rollback",
 			do:    func(w *world, _ string) { w.box("w-1").Next = "v1.13.8"; w.reboot("w-1") },
 		}},
 	},
@@ -408,8 +409,8 @@ var operationStories = []story{
 		},
 		told: saidBy("weekly"), ends: succeeded("weekly"),
 		ways: []follow{
-			{words: "Waiting until its Node is not Ready either", do: func(w *world, _ string) { w.nodeReady("w-1", corev1.ConditionFalse) }},
-			{words: "see its console", do: func(w *world, _ string) { w.nodeReady("w-1", corev1.ConditionFalse) }},
+			{words: "Waiting until its Node is NotReady", do: func(w *world, _ string) { w.nodeReady("w-1", corev1.ConditionFalse) }},
+			{words: "check the machine's console", do: func(w *world, _ string) { w.nodeReady("w-1", corev1.ConditionFalse) }},
 		},
 	},
 }

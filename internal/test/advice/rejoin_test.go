@@ -49,7 +49,7 @@ var rejoinStories = []story{
 		begin: func(w *world) { w.grown(3, three...); w.wipe("cp-3") },
 		told:  readyOf("cp-3"), ends: ready("cp-3"),
 		ways: []follow{
-			{words: "approve that one first, and delete this one then", do: func(w *world, _ string) {
+			{words: "approve the replacement first, and then delete this TalosMachine", do: func(w *world, _ string) {
 				w.add("cp-4")
 				w.remove("cp-3")
 			}, ends: func(w *world) bool { return gone("cp-3")(w) && ready("cp-4")(w) }},
@@ -61,15 +61,16 @@ var rejoinStories = []story{
 		begin: func(w *world) { w.grown(1, "cp-1"); w.wipe("cp-1") },
 		told:  readyOf("cp-1"), ends: ready("cp-1"),
 		ways: []follow{
-			{words: "delete the TalosCluster and declare it again", do: func(w *world, _ string) {
+			{words: "delete the TalosCluster and re-create it", do: func(w *world, _ string) {
 				w.takeDown()
 				w.await("the cluster is gone", clusterGone)
 				w.lost(w.machine("cp-1")) // It goes with that, by the garbage collector.
 				w.declareCluster(1)
 				w.declare(w.box("cp-1"))
 			}},
-			{words: "install the machine again on disk /dev/sda: annotate this TalosMachine with ichor.maesh.dev/rejoin: " +
-				`"00000000-0000-4000-8000-000000000001". When its etcd service is in state Preparing, run talosctl bootstrap --recover-from=<snapshot>`,
+			{words: "reinstall the machine on disk /dev/sda: annotate this TalosMachine with ichor.maesh.dev/rejoin: " +
+				`"00000000-0000-4000-8000-000000000001". When its etcd service is in state Preparing, run talosctl bootstrap ` +
+				"--recover-from=<snapshot>",
 				do: func(w *world, told string) {
 					w.rejoinAsTold("cp-1", told)
 					w.await("its etcd service prepares", func(w *world) bool { return w.box("cp-1").Stage == booting })
@@ -81,7 +82,7 @@ var rejoinStories = []story{
 		name:  "AwaitsRestore",
 		begin: func(w *world) { w.grown(1, "cp-1"); w.wipe("cp-1"); w.rejoinAsAsked("cp-1") },
 		told:  readyOf("cp-1"), ends: ready("cp-1"),
-		ways: []follow{{words: "restore it from one of your own, on one control plane: talosctl bootstrap --recover-from=<snapshot>",
+		ways: []follow{{words: "restore etcd from your own snapshot on one control plane: talosctl bootstrap --recover-from=<snapshot>",
 			do: func(w *world, _ string) { w.restoreEtcd("cp-1") }}},
 	},
 	{
@@ -99,7 +100,7 @@ var rejoinStories = []story{
 		told: ofCluster(v1alpha1.TypeEtcdHealthy),
 		ways: []follow{
 			{
-				words: "Bring control planes back",
+				words: "Bring the failed control planes back online",
 				ends:  ready(three...),
 				do:    func(w *world, _ string) { w.box("cp-2").Down, w.box("cp-3").Down = "", "" },
 			},
@@ -116,7 +117,8 @@ var rejoinStories = []story{
 			w.add("w-1")
 		},
 		told: readyOf("w-1"), ends: ready("w-1"),
-		ways: []follow{{words: "Bring the Kubernetes API of the cluster back. This goes on by itself then",
+		ways: []follow{{words: "Bring the Kubernetes API of the workload cluster back online. Resumes automatically when the API is " +
+			"reachable",
 			do: func(w *world, _ string) { w.KubeErr = nil }}},
 	},
 }

@@ -80,7 +80,8 @@ var nodeStories = []story{
 		name:  "KubernetesDown",
 		begin: worker(func(w *world) { w.KubeErr = errRefused }),
 		told:  removalOf("w-1"), ends: gone("w-1"),
-		ways: []follow{{words: "Bring the Kubernetes API of the cluster back. This goes on by itself then", do: func(w *world, _ string) {
+		ways: []follow{{words: "Bring the Kubernetes API of the workload cluster back online. Resumes automatically when the API is " +
+			"reachable", do: func(w *world, _ string) {
 			w.KubeErr = nil
 		}}},
 	},
@@ -93,7 +94,8 @@ var nodeStories = []story{
 			w.remove("w-1")
 		},
 		told: removalOf("w-1"), ends: gone("w-1"),
-		ways: []follow{{words: "This goes on by itself when only one machine uses it. Give w-2 another spec.forProvider.hostname",
+		ways: []follow{{words: "Resumes automatically when only one machine uses the Node. Give w-2 a different " +
+			"spec.forProvider.hostname",
 			do: func(w *world, _ string) {
 				w.hostname("w-2", "w-3")
 			}}},
@@ -102,7 +104,8 @@ var nodeStories = []story{
 		name:  "LeftoverNode",
 		begin: worker(func(w *world) { w.RegisterNode("earlier", w.box("w-1").UUID) }),
 		told:  removalOf("w-1"), ends: gone("w-1"),
-		ways: []follow{{words: "see which Node is left over (earlier, w-1). This goes on by itself when you delete it: kubectl delete node",
+		ways: []follow{{words: "check which Node is stale (earlier, w-1). Resumes automatically when you delete the stale Node: " +
+			"kubectl delete node",
 			do: func(w *world, _ string) {
 				w.deleteNode("earlier")
 			}}},
@@ -113,7 +116,7 @@ var nodeStories = []story{
 		told:  removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
 			{words: "Waiting until the volumes of Node w-1 are detached", do: func(w *world, _ string) { w.detach("data-1") }},
-			{words: "see which pod uses it", do: func(w *world, _ string) { w.detach("data-1") }},
+			{words: "check which pod uses it", do: func(w *world, _ string) { w.detach("data-1") }},
 			{words: "delete its VolumeAttachment", do: func(w *world, _ string) { w.detach("data-1") }},
 		},
 	},
@@ -129,7 +132,7 @@ var removalStories = []story{
 		name:  "Held",
 		begin: worker(func(w *world) { w.annotate("w-1", holding, "moving replicas") }),
 		told:  removalOf("w-1"), ends: gone("w-1"),
-		ways: []follow{{words: "This goes on when the annotation hold.ichor.maesh.dev/<who> is removed", do: func(w *world, _ string) {
+		ways: []follow{{words: "Resumes automatically when the annotation hold.ichor.maesh.dev/<who> is removed", do: func(w *world, _ string) {
 			w.letGo("w-1")
 		}}},
 	},
@@ -138,8 +141,8 @@ var removalStories = []story{
 		begin: func(w *world) { w.grown(3, four...); w.lag("cp-2", w.MemberList()); w.remove("cp-4") },
 		told:  removalOf("cp-4"), ends: gone("cp-4"),
 		ways: []follow{
-			{words: "Waiting until it is not listed any more by cp-2", do: func(w *world, _ string) { w.box("cp-2").StaleMembers = nil }},
-			{words: "see the etcd of cp-2", do: func(w *world, _ string) { w.reboot("cp-2"); w.box("cp-2").StaleMembers = nil }},
+			{words: "Waiting until it is no longer listed by cp-2", do: func(w *world, _ string) { w.box("cp-2").StaleMembers = nil }},
+			{words: "check etcd on cp-2", do: func(w *world, _ string) { w.reboot("cp-2"); w.box("cp-2").StaleMembers = nil }},
 		},
 	},
 	{
@@ -147,9 +150,9 @@ var removalStories = []story{
 		begin: worker(func(w *world) { w.box("w-1").SurvivesReset = true }),
 		told:  removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
-			{words: "see its console: its disk may fail", do: func(w *world, _ string) { w.box("w-1").SurvivesReset = false }},
-			{words: "Wipe it by hand", do: func(w *world, _ string) { w.wipe("w-1") }},
-			{words: "shut it down. If its disk is gone or must not be wiped, set the annotation",
+			{words: "check its console: its disk may be failing", do: func(w *world, _ string) { w.box("w-1").SurvivesReset = false }},
+			{words: "Wipe it manually", do: func(w *world, _ string) { w.wipe("w-1") }},
+			{words: "shut it down. If its disk is lost or must not be wiped, set the annotation",
 				do: func(w *world, told string) {
 					w.box("w-1").Down = "it was shut down"
 					w.accept(told)
@@ -161,9 +164,9 @@ var removalStories = []story{
 		begin: worker(func(w *world) { w.box("w-1").Stage = "upgrading" }),
 		told:  removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
-			{words: `w-1 is in stage "upgrading". Waiting until that is over`,
+			{words: `w-1 is in stage "upgrading". Waiting until that stage ends`,
 				do: func(w *world, _ string) { w.box("w-1").Stage = rebooting }},
-			{words: "see its console", do: func(w *world, _ string) { w.reboot("w-1") }},
+			{words: "check its console", do: func(w *world, _ string) { w.reboot("w-1") }},
 		},
 	},
 	{
@@ -180,9 +183,9 @@ var removalStories = []story{
 		begin: func(w *world) { worker(nil)(w); w.dies("w-1", resetting) },
 		told:  removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
-			{words: "Waiting until it answers in maintenance mode", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
-			{words: "see its console", do: func(w *world, _ string) { w.wipe("w-1") }},
-			{words: "If it has another address now, correct spec.forProvider.address", do: func(w *world, _ string) {
+			{words: "Waiting until it responds in maintenance mode", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
+			{words: "check its console", do: func(w *world, _ string) { w.wipe("w-1") }},
+			{words: "If its address has changed, correct spec.forProvider.address", do: func(w *world, _ string) {
 				w.box("w-1").Down, w.box("w-1").Address = "", "192.0.2.99"
 				w.correctAddress("w-1")
 			}},
@@ -198,9 +201,10 @@ var removalStories = []story{
 		},
 		told: removalOf("cp-4"), ends: gone("cp-4"),
 		ways: []follow{
-			{words: "Remove the configuration from its platform, and wipe or replace its disk by hand. " +
-				"This goes on by itself when it answers in maintenance mode", do: func(w *world, _ string) { w.wipe("cp-4") }},
-			{words: "when it answers in maintenance mode. Or shut it down. If its disk is gone or must not be wiped, set the annotation",
+			{words: "Remove the configuration from its platform, and wipe or replace its disk manually. Resumes automatically when the " +
+				"machine is in maintenance mode", do: func(w *world, _ string) { w.wipe("cp-4") }},
+			{words: "when the machine is in maintenance mode. Alternatively, shut it down. If its disk is lost or must not be wiped, set " +
+				"the annotation",
 				do: func(w *world, told string) {
 					w.box("cp-4").Down = "it was shut down"
 					w.annotateAsTold(w.machine("cp-4"), told)
@@ -220,17 +224,17 @@ var removalStories = []story{
 		},
 		told: removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
-			{words: "Pin it with spec.forProvider.uuid, and bring it back", do: func(w *world, _ string) {
+			{words: "Pin it with spec.forProvider.uuid, and bring it back online", do: func(w *world, _ string) {
 				w.pin("w-1")
 				w.box("w-1").Down = ""
 			}},
-			{words: "Pin it with spec.forProvider.uuid, and bring it back. If it has moved, correct spec.forProvider.address",
+			{words: "Pin it with spec.forProvider.uuid, and bring it back online. If it has moved, correct spec.forProvider.address",
 				do: func(w *world, _ string) {
 					w.pin("w-1")
 					w.box("w-1").Down, w.box("w-1").Address = "", "192.0.2.99"
 					w.correctAddress("w-1")
 				}},
-			{words: "take Delete out of spec.managementPolicies", do: func(w *world, _ string) { w.orphan("w-1") }},
+			{words: "remove Delete from spec.managementPolicies", do: func(w *world, _ string) { w.orphan("w-1") }},
 		},
 	},
 	{
@@ -249,8 +253,8 @@ var removalStories = []story{
 		},
 		told: removalOf("cp-4"), ends: gone("cp-4"),
 		ways: []follow{
-			{words: "Waiting until it answers in maintenance mode", do: func(w *world, _ string) { w.box("cp-4").Down = "" }},
-			{words: "If it has another address now, correct spec.forProvider.address", do: func(w *world, _ string) {
+			{words: "Waiting until it responds in maintenance mode", do: func(w *world, _ string) { w.box("cp-4").Down = "" }},
+			{words: "If its address has changed, correct spec.forProvider.address", do: func(w *world, _ string) {
 				w.wipe("cp-4")
 				w.box("cp-4").Address = "192.0.2.99"
 				w.correctAddress("cp-4")
@@ -271,17 +275,17 @@ var removalStories = []story{
 		begin: worker(func(w *world) { w.box("w-1").Down = "no route to host" }),
 		told:  removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
-			{words: "Bring it back", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
+			{words: "Bring it back online", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
 			{words: "If it has moved, correct spec.forProvider.address", do: func(w *world, _ string) {
 				w.box("w-1").Down, w.box("w-1").Address = "", "192.0.2.99"
 				w.correctAddress("w-1")
 			}},
-			{words: "To take it out of etcd and Kubernetes now, set spec.forProvider.unreachable.policy to RemoveMember",
+			{words: "To remove it from etcd and Kubernetes now, set spec.forProvider.unreachable.policy to RemoveMember",
 				do: func(w *world, _ string) {
 					w.giveUp("w-1")
 				}, ends: func(w *world) bool { return w.Node("w-1") == nil }},
 			{words: "set the annotation", do: func(w *world, told string) { w.accept(told) }},
-			{words: "take Delete out of spec.managementPolicies", do: func(w *world, _ string) { w.orphan("w-1") }},
+			{words: "remove Delete from spec.managementPolicies", do: func(w *world, _ string) { w.orphan("w-1") }},
 		},
 	},
 	{
@@ -289,7 +293,7 @@ var removalStories = []story{
 		begin: worker(func(w *world) { w.box("w-1").Down = "no route to host"; w.giveUp("w-1") }),
 		told:  removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
-			{words: "It is reset when it comes back", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
+			{words: "It is reset when it becomes reachable", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
 			{words: "set the annotation", do: func(w *world, told string) { w.accept(told) }},
 		},
 	},
@@ -337,7 +341,7 @@ var drainStories = []story{
 		}),
 		told: removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
-			{words: "run more such pods on other Nodes", do: func(w *world, _ string) { w.budget = 0 }},
+			{words: "run more replicas on other Nodes", do: func(w *world, _ string) { w.budget = 0 }},
 			{words: "change the budget", do: func(w *world, _ string) { w.budget = 0 }},
 			{words: "set its spec.unhealthyPodEvictionPolicy to AlwaysAllow", do: func(w *world, _ string) { w.budget = 0 }},
 		},
@@ -372,8 +376,8 @@ var drainStories = []story{
 		},
 		told: removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
-			{words: "See why these pods do not end", do: func(w *world, _ string) { w.lingers = false }},
-			{words: "If the containers of a pod are gone for good, delete it: kubectl delete pod --force",
+			{words: "See why these pods are not terminating", do: func(w *world, _ string) { w.lingers = false }},
+			{words: "If the containers of a pod are permanently gone, delete the pod: kubectl delete pod --force",
 				do: func(w *world, _ string) { w.deletePod("stuck") }},
 		},
 	},
@@ -415,14 +419,14 @@ var lockStories = []story{
 			w.remove("w-2")
 		},
 		told: removalOf("w-2"), ends: gone("w-2"),
-		ways: []follow{{words: "This goes on by itself when that is over", do: func(w *world, _ string) { w.deletePod("bare") }}},
+		ways: []follow{{words: "Resumes automatically when the lock is released", do: func(w *world, _ string) { w.deletePod("bare") }}},
 	},
 	{
 		name:  "Foreign",
 		begin: func(w *world) { worker(nil)(w); w.lock("Job", "repair", false) },
 		told:  removalOf("w-1"), ends: gone("w-1"),
-		ways: []follow{{words: "If nobody works on the cluster, delete Lease \"" + clusterlock.LeaseName(cluster) + "\". This goes on by " +
-			"itself then",
+		ways: []follow{{words: "If no work is in progress on the cluster, delete Lease \"" + clusterlock.LeaseName(cluster) + "\". " +
+			"Resumes automatically when the Lease is deleted",
 			do: func(w *world, _ string) {
 				w.must(w.Delete(w.t.Context(), w.lease()))
 			}}},
@@ -431,7 +435,7 @@ var lockStories = []story{
 		name:  "HolderGone",
 		begin: func(w *world) { worker(nil)(w); w.lock(v1alpha1.TalosMachineKind, "w-0", true) },
 		told:  removalOf("w-1"), ends: gone("w-1"),
-		ways: []follow{{words: "If that object is gone, the lock can be taken five minutes after it was last renewed"}},
+		ways: []follow{{words: "If its object no longer exists, the lock can be taken five minutes after its last renewal"}},
 	},
 	{
 		name: "Lost",
@@ -441,7 +445,7 @@ var lockStories = []story{
 			once(w.box("w-1"), "System", func(*box) { w.must(w.Delete(w.t.Context(), w.lease())) })
 		},
 		told: removalOf("w-1"), ends: gone("w-1"),
-		ways: []follow{{words: "This goes on by itself when the lock is free"}},
+		ways: []follow{{words: "Resumes automatically when the cluster lock is available"}},
 	},
 }
 
@@ -459,7 +463,7 @@ var lateStories = []story{
 	{
 		name: "Resumed", begin: resumed, told: readyOf("w-1"),
 		ends: func(w *world) bool { return w.box("w-1").Stage == maintenance && w.Node("w-1") == nil },
-		ways: []follow{{words: "see Removal for how it goes on", do: func(w *world, _ string) {
+		ways: []follow{{words: "see the Removal condition for its progress", do: func(w *world, _ string) {
 			w.await("Removal says what it waits for", func(w *world) bool { return strings.Contains(removalOf("w-1")(w), "bare") })
 			w.deletePod("bare")
 		}}},
@@ -468,7 +472,7 @@ var lateStories = []story{
 		name:  "ObjectStays",
 		begin: func(w *world) { resumed(w); w.deletePod("bare") },
 		told:  readyOf("w-1"), ends: gone("w-1"),
-		ways: []follow{{words: "If this object stays, delete it",
+		ways: []follow{{words: "If this object remains, delete it",
 			do: func(w *world, _ string) { w.kubectlDelete(w.machine("w-1")) }}},
 	},
 	{
@@ -481,7 +485,7 @@ var lateStories = []story{
 		},
 		told: syncedOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
-			{words: "Put Delete back into spec.managementPolicies, and it finishes", do: func(w *world, _ string) {
+			{words: "Add Delete to spec.managementPolicies again to complete the removal", do: func(w *world, _ string) {
 				w.editMachine("w-1", func(m *v1alpha1.TalosMachine) {
 					m.SetManagementPolicies(xpv2.ManagementPolicies{xpv2.ManagementActionAll})
 				})
@@ -499,8 +503,8 @@ var lateStories = []story{
 		},
 		told: syncedOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
-			{words: "bring the Kubernetes API of its cluster back", do: func(w *world, _ string) { w.KubeErr = nil }},
-			{words: "to leave it as it is, set the annotation", do: func(w *world, told string) { w.accept(told) }},
+			{words: "restore access to the Kubernetes API of its cluster", do: func(w *world, _ string) { w.KubeErr = nil }},
+			{words: "to leave the machine in its current state, set the annotation", do: func(w *world, told string) { w.accept(told) }},
 		},
 	},
 }

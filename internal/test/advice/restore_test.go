@@ -80,7 +80,7 @@ var restoreStories = []story{
 			w.restore("restore", func(r *v1alpha1.RestoreParameters) { r.ClusterID = "another" })
 		},
 		told: saidBy("restore"), ends: succeeded("again"),
-		ways: []follow{{words: "create another operation with it", do: with(nil)}},
+		ways: []follow{{words: "create a new operation with that ID", do: with(nil)}},
 	},
 	{
 		name:  "RestoreOfWhatWorks",
@@ -88,14 +88,14 @@ var restoreStories = []story{
 		told:  saidBy("restore"),
 		ways: []follow{
 			{
-				words: "create another operation that names the snapshot in spec.restore.snapshot",
+				words: "create a new operation that names the snapshot in spec.restore.snapshot",
 				ends:  succeeded("again"),
 				do: func(w *world, _ string) {
 					name := w.operation("nightly").Status.Snapshot.Name
 					w.restore("again", func(r *v1alpha1.RestoreParameters) { r.Snapshot = name })
 				},
 			},
-			{words: "Repair or replace what does not work", ends: ready("cp-1")},
+			{words: "Repair or replace the unhealthy machines", ends: ready("cp-1")},
 		},
 	},
 	{
@@ -106,7 +106,8 @@ var restoreStories = []story{
 			w.restore("restore", func(r *v1alpha1.RestoreParameters) { r.Lost = []string{"cp-1"} })
 		},
 		told: saidBy("restore"), ends: succeeded("again"),
-		ways: []follow{{words: "Then create another operation without it in spec.restore.lost", do: func(w *world, _ string) {
+		ways: []follow{{words: "Rejoin one control plane as described in the conditions of its TalosMachine, with a new disk if " +
+			"necessary. Then create a new operation that does not list it in spec.restore.lost", do: func(w *world, _ string) {
 			w.box("cp-1").Down = ""
 			w.wipe("cp-1")
 			w.rejoinAsAsked("cp-1")
@@ -122,7 +123,7 @@ var restoreStories = []story{
 			w.restore("restore", func(r *v1alpha1.RestoreParameters) { r.Lost = []string{"cp-1"} })
 		},
 		told: saidBy("restore"), ends: succeeded("again"),
-		ways: []follow{{words: "Create another operation without it", do: with(nil)}},
+		ways: []follow{{words: "Create a new operation that does not list it", do: with(nil)}},
 	},
 	{
 		name: "SilentMachineInRestore",
@@ -134,7 +135,7 @@ var restoreStories = []story{
 		told: saidBy("restore"),
 		ways: []follow{
 			{
-				words: "Bring it back",
+				words: "Bring it back online",
 				ends:  ready("cp-1", "cp-2", "cp-3"),
 				do:    func(w *world, _ string) { w.box("cp-2").Down, w.box("cp-3").Down = "", "" },
 			},
@@ -148,8 +149,8 @@ var restoreStories = []story{
 		begin: broken(func(_ *world, b *box) { once(b, "Reset", func(*box) { b.Down = "no route to host" }) }),
 		told:  saidBy("restore"), ends: succeeded("restore"),
 		ways: []follow{
-			{words: "Waiting until it is back", do: on(func(b *box) { b.Down = "" })},
-			{words: "see its console", do: on(func(b *box) { b.Down = "" })},
+			{words: "Waiting until it is reachable", do: on(func(b *box) { b.Down = "" })},
+			{words: "check its console", do: on(func(b *box) { b.Down = "" })},
 		},
 	},
 	{
@@ -164,7 +165,7 @@ var restoreStories = []story{
 		told:  saidBy("restore"), ends: succeeded("restore"),
 		ways: []follow{
 			{words: "add its name to spec.restore.lost of this operation", do: loses("cp-2")},
-			{words: "see its etcd service", do: func(w *world, _ string) { w.box("cp-2").Down = "" }},
+			{words: "check its etcd service", do: func(w *world, _ string) { w.box("cp-2").Down = "" }},
 		},
 	},
 	{
@@ -195,9 +196,9 @@ var restoreStories = []story{
 		},
 		told: saidBy("restore"),
 		ways: []follow{
-			{words: "Bring control planes back", ends: ready("cp-1", "cp-2"), do: func(w *world, _ string) { w.box("cp-1").Down = "" }},
+			{words: "Bring the control planes back online", ends: ready("cp-1", "cp-2"), do: func(w *world, _ string) { w.box("cp-1").Down = "" }},
 			{
-				words: "set spec.cancel of this operation to true, and create another one", ends: succeeded("again"),
+				words: "set spec.cancel of this operation to true, and create a new operation", ends: succeeded("again"),
 				do: func(w *world, _ string) {
 					w.editOperation("restore", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
 					w.restore("again", func(r *v1alpha1.RestoreParameters) { r.Lost = []string{"cp-1", "cp-3"} })
@@ -214,9 +215,9 @@ var restoreStories = []story{
 		},
 		told: saidBy("restore"),
 		ways: []follow{
-			{words: "Waiting until it does", ends: ready("cp-1", "cp-2"), do: func(w *world, _ string) { w.box("cp-2").Down = "" }},
+			{words: "Waiting until it is serving", ends: ready("cp-1", "cp-2"), do: func(w *world, _ string) { w.box("cp-2").Down = "" }},
 			{
-				words: "set spec.cancel of this operation to true, and create another one", ends: succeeded("again"),
+				words: "set spec.cancel of this operation to true, and create a new operation", ends: succeeded("again"),
 				do: func(w *world, _ string) {
 					w.editOperation("restore", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
 					w.restore("again", func(r *v1alpha1.RestoreParameters) { r.Lost = []string{"cp-2", "cp-3"} })
@@ -294,8 +295,8 @@ var restoreStories = []story{
 		name: "HangsInItsWipe", begin: broken(func(_ *world, b *box) { b.StuckIn = wiping }),
 		told: saidBy("restore"), ends: succeeded("restore"),
 		ways: []follow{
-			{words: "Waiting until that is over", do: on(func(b *box) { b.StuckIn = "" })},
-			{words: "see its console", do: on(func(b *box) { b.StuckIn = "" })},
+			{words: "Waiting until that stage is complete", do: on(func(b *box) { b.StuckIn = "" })},
+			{words: "check its console", do: on(func(b *box) { b.StuckIn = "" })},
 		},
 	},
 	{
@@ -307,8 +308,8 @@ var restoreStories = []story{
 		name: "WipedAndNotPreparing", begin: broken(func(_ *world, b *box) { b.EtcdStartState = "Waiting" }),
 		told: saidBy("restore"), ends: succeeded("restore"),
 		ways: []follow{
-			{words: "Waiting until it prepares", do: on(func(b *box) { b.Etcd = talos.Service{} })},
-			{words: "see that service", do: on(func(b *box) { b.Etcd = talos.Service{} })},
+			{words: "Waiting until the state is Preparing", do: on(func(b *box) { b.Etcd = talos.Service{} })},
+			{words: "check its etcd service", do: on(func(b *box) { b.Etcd = talos.Service{} })},
 		},
 	},
 	{
@@ -316,10 +317,10 @@ var restoreStories = []story{
 		told: saidBy("restore"), ends: succeeded("restore"),
 		ways: []follow{
 			{
-				words: "Waiting until its etcd runs, to wipe it once more, or is known to have none",
+				words: "Waiting until the data is confirmed to be gone, or until etcd runs so that the wipe can be repeated",
 				do:    on(func(b *box) { b.Database.Leftover = false }),
 			},
-			{words: "see its etcd service", do: on(func(b *box) { b.Database.Leftover = false })},
+			{words: "check its etcd service", do: on(func(b *box) { b.Database.Leftover = false })},
 		},
 	},
 	{
@@ -330,7 +331,7 @@ var restoreStories = []story{
 			w.restore("restore", nil)
 		},
 		told: saidBy("restore"), ends: succeeded("restore"),
-		ways: []follow{{words: "Waiting until it does, for two minutes"}},
+		ways: []follow{{words: "Waiting until it recovers, for up to two minutes"}},
 	},
 	{
 		name: "BlankInRestore",
@@ -341,13 +342,13 @@ var restoreStories = []story{
 		}),
 		told: saidBy("restore"), ends: succeeded("restore"),
 		ways: []follow{{
-			words: "See what their TalosMachines say, and have one join again", do: func(w *world, _ string) { w.rejoinAsAsked("cp-1") },
+			words: "Check the conditions of the control plane TalosMachines, and rejoin one of them", do: func(w *world, _ string) { w.rejoinAsAsked("cp-1") },
 		}},
 	},
 	{
 		name: "SnapshotOfNoUse", begin: broken(func(_ *world, b *box) { b.Rejects = "error verifying snapshot" }),
 		told: saidBy("restore"), ends: succeeded("again"),
-		ways: []follow{{words: "set spec.cancel of this operation to true, and create another one", do: func(w *world, _ string) {
+		ways: []follow{{words: "set spec.cancel of this operation to true, and create a new operation", do: func(w *world, _ string) {
 			w.box("cp-1").Rejects = ""
 			w.editOperation("restore", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
 			w.restore("again", nil)
@@ -362,12 +363,12 @@ var restoreStories = []story{
 		},
 		told: saidBy("restore"), ends: succeeded("weekly"),
 		ways: []follow{{
-			words: "Reboot the workers if their pods behave as if nothing had happened", do: func(w *world, _ string) { w.reboots("weekly") },
+			words: "Reboot the workers if their pods do not reflect the restored state", do: func(w *world, _ string) { w.reboots("weekly") },
 		}},
 	},
 	{
 		name: "Unpacks", begin: broken(func(_ *world, b *box) { b.StuckIn = booting }), told: saidBy("restore"), ends: succeeded("restore"),
-		ways: []follow{{words: "Waiting until its etcd serves", do: on(func(b *box) { b.StuckIn = "" })}},
+		ways: []follow{{words: "Waiting until etcd is serving", do: on(func(b *box) { b.StuckIn = "" })}},
 	},
 	{
 		name: "OthersJoin",
@@ -377,12 +378,12 @@ var restoreStories = []story{
 			w.restore("restore", func(r *v1alpha1.RestoreParameters) { r.Snapshot = name })
 		},
 		told: saidBy("restore"), ends: succeeded("restore"),
-		ways: []follow{{words: "Waiting until cp-2 has joined it and votes"}, {words: "see its etcd service"}},
+		ways: []follow{{words: "Waiting until cp-2 has joined as a voter"}, {words: "check its etcd service"}},
 	},
 	{
 		name:  "RestoredWithoutAPI",
 		begin: broken(func(w *world, b *box) { once(b, "Recover", func(*box) { w.KubeErr = errRefused }) }),
 		told:  saidBy("restore"), ends: succeeded("restore"),
-		ways: []follow{{words: "see the logs of the API servers", do: func(w *world, _ string) { w.KubeErr = nil }}},
+		ways: []follow{{words: "check the API server logs", do: func(w *world, _ string) { w.KubeErr = nil }}},
 	},
 }

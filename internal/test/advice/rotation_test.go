@@ -109,7 +109,7 @@ var rotationStories = []story{
 		name: "RotationOfSilentMachine", begin: rotating(func(w *world) { w.box("w-1").Down = "no route to host" }),
 		told: saidBy("authority"), ends: succeeded("authority"),
 		ways: []follow{
-			{words: "Bring it back, or remove it", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
+			{words: "Bring it back online, or remove it", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
 			{words: "or remove it", do: func(w *world, _ string) {
 				w.box("w-1").Down = ""
 				w.remove("w-1")
@@ -126,7 +126,7 @@ var rotationStories = []story{
 	{
 		name: "RotationOfPausedMachine", begin: rotating(func(w *world) { w.annotate("w-1", meta.AnnotationKeyReconciliationPaused, "true") }),
 		told: saidBy("authority"), ends: succeeded("authority"),
-		ways: []follow{{words: "take the annotation crossplane.io/paused off", do: func(w *world, _ string) {
+		ways: []follow{{words: "remove the annotation crossplane.io/paused", do: func(w *world, _ string) {
 			w.editMachine("w-1", func(m *v1alpha1.TalosMachine) { meta.RemoveAnnotations(m, meta.AnnotationKeyReconciliationPaused) })
 		}}},
 	},
@@ -138,8 +138,8 @@ var rotationStories = []story{
 		}),
 		told: saidBy("authority"), ends: succeeded("authority"),
 		ways: []follow{
-			{words: "See the condition ConfigApplied of its TalosMachine", do: func(w *world, _ string) { w.pause("") }},
-			{words: "This goes on by itself when it does", do: func(w *world, _ string) { w.pause("") }},
+			{words: "Check the ConfigApplied condition of its TalosMachine", do: func(w *world, _ string) { w.pause("") }},
+			{words: "Resumes automatically when the machine is up to date", do: func(w *world, _ string) { w.pause("") }},
 		},
 	},
 	{
@@ -149,7 +149,7 @@ var rotationStories = []story{
 			w.rotates("authority", "Etcd")
 		},
 		told: saidBy("authority"), ends: func(w *world) bool { return w.operation("authority").Status.Phase == v1alpha1.OperationRejected },
-		ways: []follow{{words: "Create another cluster if it must have another one"}},
+		ways: []follow{{words: "Create a new cluster if you need a different etcd CA"}},
 	},
 	{
 		name: "RotationWithGivenCredentials",
@@ -172,7 +172,7 @@ var rotationStories = []story{
 	},
 	{
 		name: "HalfRotation", begin: half, told: saidBy("authority"), ends: succeeded("again"),
-		ways: []follow{{words: "Set spec.cancel of this operation to true, and create another one whose authority is Talos",
+		ways: []follow{{words: "Set spec.cancel of this operation to true, and create a new operation to rotate the Talos CA",
 			do: func(w *world, _ string) {
 				w.editOperation("authority", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
 				w.await("it is called off", func(w *world) bool { return w.operation("authority").Status.FinishedAt != nil })
@@ -188,8 +188,8 @@ var rotationStories = []story{
 		},
 		told: saidBy("authority"), ends: succeeded("authority"),
 		ways: []follow{
-			{words: "waiting until w-1 runs this phase and has it on its disk", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
-			{words: "If it does not, see the condition ConfigApplied of its TalosMachine", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
+			{words: "waiting until w-1 runs this phase and has it on disk", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
+			{words: "If this persists, check the ConfigApplied condition of its TalosMachine", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
 		},
 	},
 	{
@@ -210,7 +210,7 @@ var rotationStories = []story{
 	{
 		name: "HeldWorkerInPhaseDrop", begin: holdWorkerInDrop,
 		told: condition("cp-1", v1alpha1.TypeConfigApplied), ends: succeeded("authority"),
-		ways: []follow{{words: "See the conditions of TalosMachine w-1", do: func(w *world, _ string) {
+		ways: []follow{{words: "Check the conditions of TalosMachine w-1", do: func(w *world, _ string) {
 			w.await("w-1 names its hold", func(w *world) bool {
 				return strings.Contains(condition("w-1", v1alpha1.TypeConfigApplied)(w), "w-1 is on hold")
 			})
@@ -230,8 +230,8 @@ var rotationStories = []story{
 		},
 		told: saidBy("authority"), ends: succeeded("authority"),
 		ways: []follow{
-			{words: "waiting until the connection Secret has the credentials of it", do: resumeCluster},
-			{words: "If it does not get them, see the conditions of TalosCluster prod", do: resumeCluster},
+			{words: "waiting until the connection Secret has the credentials for this phase", do: resumeCluster},
+			{words: "If the Secret is not updated, check the conditions of TalosCluster prod", do: resumeCluster},
 		},
 	},
 }

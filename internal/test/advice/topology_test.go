@@ -253,7 +253,7 @@ var topologyStories = []story{
 		begin: composing(1, unlist, "cp-1"),
 		told:  saysOf(topologyv1.TypeMachinesListed), ends: func(w *world) bool { return saysOf(topologyv1.TypeMachinesListed)(w) == "" },
 		ways: []follow{
-			{words: "To remove a machine, name it in spec.removals",
+			{words: "To remove a machine, add its name to spec.removals",
 				do: func(w *world, _ string) { w.removals("w-1") }, ends: gone(cluster + "-w-1")},
 			{words: "To keep it, list it again", do: func(w *world, _ string) {
 				w.topology.Spec.Pools[0].Machines = []topologyv1.Machine{{Name: "w-1", Address: w.box("w-1").Address, Approved: true}}
@@ -264,8 +264,8 @@ var topologyStories = []story{
 		name:  "Removed",
 		begin: composing(1, func(s *topologyv1.TalosTopologySpec) { s.Removals = []string{"w-9"} }, "cp-1"),
 		told:  saysOf(topologyv1.TypeRemoval),
-		ends:  func(w *world) bool { return saysOf(topologyv1.TypeRemoval)(w) == "No removal is asked for" },
-		ways:  []follow{{words: "Take them out of spec.removals", do: func(w *world, _ string) { w.removals() }}},
+		ends:  func(w *world) bool { return saysOf(topologyv1.TypeRemoval)(w) == "No removal is requested" },
+		ways:  []follow{{words: "Remove them from spec.removals", do: func(w *world, _ string) { w.removals() }}},
 	},
 	{
 		name:  "BelowCount",
@@ -287,7 +287,7 @@ var topologyStories = []story{
 			w.removals("w-1")
 		},
 		told: saysOf(topologyv1.TypeRemoval), ends: gone(cluster + "-w-1"),
-		ways: []follow{{words: "Finish the change of control planes first", do: func(w *world, _ string) { w.removals("w-1", "cp-4") }}},
+		ways: []follow{{words: "Finish the control plane change first", do: func(w *world, _ string) { w.removals("w-1", "cp-4") }}},
 	},
 	{
 		name: "NoDisk",
@@ -295,7 +295,7 @@ var topologyStories = []story{
 			s.Pools = append(s.Pools, topologyv1.Pool{Name: "more", Machines: []topologyv1.Machine{{Name: "w-2", Address: "192.0.2.77"}}})
 		}, "cp-1"),
 		told: saysOf(topologyv1.TypeValid), ends: valid,
-		ways: []follow{{words: "set install.disk or install.diskSelector of it, or of all of them", do: func(w *world, _ string) {
+		ways: []follow{{words: "set install.disk or install.diskSelector on the machine, or on its pool or spec.controlPlanes", do: func(w *world, _ string) {
 			w.topology.Spec.Pools[1].Settings = settings()
 		}}},
 	},
@@ -306,7 +306,7 @@ var topologyStories = []story{
 			s.Pools[0].Machines = nil
 		}, "cp-1"),
 		told: saysOf(topologyv1.TypeValid), ends: gone(cluster + "-w-1"),
-		ways: []follow{{words: `take it off the list and name "w-1" in spec.removals; when it is gone, list it under another name`,
+		ways: []follow{{words: `remove it from the list and add "w-1" to spec.removals; after it is deleted, list it under a new name`,
 			do: func(w *world, _ string) {
 				list := w.topology.Spec.ControlPlanes.Machines
 				w.topology.Spec.ControlPlanes.Machines = list[:1]
@@ -320,7 +320,7 @@ var topologyStories = []story{
 		name:  "Protected",
 		begin: composing(1, func(*topologyv1.TalosTopologySpec) {}, "cp-1"),
 		told:  saysOf(topologyv1.TypeDeletionProtected), ends: func(w *world) bool { return len(w.usages) == 0 },
-		ways: []follow{{words: `annotate it with ichor.maesh.dev/allow-delete: "true" and delete it`, do: func(w *world, told string) {
+		ways: []follow{{words: `annotate this resource with ichor.maesh.dev/allow-delete: "true" and delete it`, do: func(w *world, told string) {
 			w.allowTopology(told)
 		}}},
 	},
@@ -343,7 +343,7 @@ var topologyStories = []story{
 			w.allowTopology(v1alpha1.AnnotationAllowDelete + `: "true"`)
 		},
 		told: saysOf(topologyv1.TypeDeletionProtected), ends: func(w *world) bool { return len(w.usages) == 1 },
-		ways: []follow{{words: "Take the annotation ichor.maesh.dev/allow-delete off to protect it again", do: func(w *world, _ string) {
+		ways: []follow{{words: "Remove the annotation ichor.maesh.dev/allow-delete to protect it again", do: func(w *world, _ string) {
 			w.topology.SetAnnotations(nil)
 		}}},
 	},

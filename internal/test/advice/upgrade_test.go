@@ -23,17 +23,17 @@ var upgradeStories = []story{
 		begin: upgrading(func(b *box) { b.Rejects = "the installer ended with exit code 2: machine configuration is invalid" }),
 		told:  configOf("w-1"), ends: runsTalos("w-1"),
 		ways: []follow{
-			{words: "If its configuration is the cause, correct the declaration, and this goes on by itself", do: func(w *world, _ string) {
+			{words: "If the configuration is the cause, correct the spec. Resumes automatically when the spec is corrected", do: func(w *world, _ string) {
 				once(w.box("w-1"), "TryConfig", func(b *box) { b.Rejects = "" })
 				w.patchAll("1")
 			}},
-			{words: "If not, see talosctl dmesg for what else the installer said, and correct that. Then, to try the same again, give the " +
-				"annotation ichor.maesh.dev/retry a new value, such as the date",
+			{words: "Otherwise, check talosctl dmesg for the full installer output, and correct the cause. Then, to retry the same " +
+				"change, set the annotation ichor.maesh.dev/retry to a new value, such as the current date",
 				do: func(w *world, _ string) {
 					w.box("w-1").Rejects = ""
 					w.annotate("w-1", v1alpha1.AnnotationRetry, "2026-03-01")
 				}},
-			{words: "Or declare another version", do: func(w *world, _ string) { w.box("w-1").Rejects = ""; w.talos("v1.13.11") }},
+			{words: "Or specify a different version", do: func(w *world, _ string) { w.box("w-1").Rejects = ""; w.talos("v1.13.11") }},
 		},
 	},
 	{
@@ -44,7 +44,7 @@ var upgradeStories = []story{
 			w.talos("v1.13.10")
 		},
 		told: configOf("w-1"), ends: runsTalos("w-1"),
-		ways: []follow{{words: "Give it the tag v1.13.10", do: func(w *world, _ string) { w.installer("v1.13.10") }}},
+		ways: []follow{{words: "Set the image tag to v1.13.10", do: func(w *world, _ string) { w.installer("v1.13.10") }}},
 	},
 	{
 		name: "ExperimentsOfEtcd",
@@ -56,7 +56,8 @@ var upgradeStories = []story{
 		},
 		told: condition("cp-1", xpv2.TypeSynced), ends: runsTalos("cp-1"),
 		ways: []follow{{
-			words: "Declare v1.13.9 again, take it out of cluster.etcd.extraArgs, and go on when all control planes run that",
+			words: "Set the version back to v1.13.9, remove the listed flags from cluster.etcd.extraArgs, and retry the upgrade when all " +
+				"control planes run that configuration",
 			do: func(w *world, _ string) {
 				w.talos("v1.13.9")
 				w.patchEtcd("election-timeout")
@@ -72,7 +73,7 @@ var upgradeStories = []story{
 			w.box("cp-1").Talos, w.box("w-1").Talos = "v1.13.10", "v1.13.10"
 		},
 		told: ofCluster(v1alpha1.TypeRolledOut), ends: func(w *world) bool { return applied("cp-1")(w) && applied("w-1")(w) },
-		ways: []follow{{words: "Write talos: v1.13.10 under versions", do: func(w *world, _ string) { w.talos("v1.13.10") }}},
+		ways: []follow{{words: "Set talos: v1.13.10 under versions", do: func(w *world, _ string) { w.talos("v1.13.10") }}},
 	},
 	{
 		name: "ControlPlaneNotBackFromUpgrade",
@@ -85,7 +86,7 @@ var upgradeStories = []story{
 		},
 		told: configOf("cp-2"),
 		ways: []follow{
-			{words: "choose the earlier version in its boot menu, and keep that with talosctl rollback", ends: rolledBackOf("cp-2"),
+			{words: "choose the previous version in its boot menu, and keep that version with talosctl rollback", ends: rolledBackOf("cp-2"),
 				do: func(w *world, _ string) { w.box("cp-2").Next = ""; w.reboot("cp-2") }},
 			{words: "replace it instead", ends: gone("cp-2"), do: func(w *world, _ string) { w.replace("cp-2", "cp-4") }},
 		},
