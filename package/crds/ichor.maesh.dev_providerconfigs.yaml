@@ -56,16 +56,17 @@ spec:
           metadata:
             type: object
           spec:
-            description: A ProviderConfigSpec holds what a site decides once for all
-              of its clusters.
+            description: A ProviderConfigSpec defines settings that are shared by
+              all clusters that use the provider config.
             properties:
               credentials:
-                description: Credentials for the Talos API of clusters.
+                description: Credentials specifies how the provider authenticates
+                  to the Talos API. Required.
                 properties:
                   secretRef:
                     description: |-
-                      SecretRef selects the key of a Secret whose value is a talosconfig. The Secret of a ProviderConfig must be in the
-                      namespace of that ProviderConfig.
+                      SecretRef selects the Secret key that contains a talosconfig. For a ProviderConfig, the Secret must be in the same namespace. Required
+                      if source is Secret, and not allowed otherwise.
                     properties:
                       key:
                         description: The key to select.
@@ -83,8 +84,8 @@ spec:
                     type: object
                   source:
                     description: |-
-                      Source of the credentials: None (short-lived client certificates made from the cluster's own PKI) or Secret (a
-                      talosconfig, for clusters that someone else created).
+                      Source is None or Secret. With None, the provider issues short-lived client certificates from the PKI of each cluster. With Secret, it
+                      uses the talosconfig in secretRef, which is intended for clusters that were created by another tool. Required.
                     type: string
                     x-kubernetes-validations:
                     - message: must be None or Secret
@@ -94,16 +95,17 @@ spec:
                 type: object
                 x-kubernetes-validations:
                 - message: spec.credentials.secretRef must be set if spec.credentials.source
-                    is Secret, and only then
+                    is Secret, and is not allowed otherwise
                   rule: (self.source == 'Secret') == has(self.secretRef)
               drain:
-                description: Drain holds defaults for machines that declare none.
+                description: Drain specifies the default drain settings. A TalosMachine
+                  can override them in spec.forProvider.drain.
                 properties:
                   afterTimeout:
                     description: |-
-                      AfterTimeout is what happens when the drain for a reboot, an upgrade or a rollback exceeds the timeout. Wait keeps draining. Proceed
-                      restarts the machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns
-                      always wait. Default: Wait.
+                      AfterTimeout is the action when the drain for a reboot, an upgrade or a rollback times out. Wait keeps draining. Proceed restarts the
+                      machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns always
+                      wait. Default: Wait.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
@@ -111,12 +113,12 @@ spec:
                       rule: self in ['Wait', 'Proceed']
                   deleteEmptyDirData:
                     description: |-
-                      DeleteEmptyDirData evicts pods with emptyDir volumes, whose data is lost. Without it such pods block the drain.
+                      DeleteEmptyDirData evicts pods with emptyDir volumes, which deletes the data in those volumes. If false, such pods block the drain.
                       Default: false.
                     type: boolean
                   force:
-                    description: 'Force evicts pods that no controller will create
-                      again. Without it such pods block the drain. Default: false.'
+                    description: 'Force evicts pods that are not managed by a controller.
+                      If false, such pods block the drain. Default: false.'
                     type: boolean
                   keepEmptyDirData:
                     description: |-
@@ -125,12 +127,12 @@ spec:
                     type: boolean
                   skip:
                     description: |-
-                      Skip selects pods that are not evicted. They stop when the machine restarts or is reset. The value of a machine replaces the value of
+                      Skip selects pods that are not evicted. They stop when the machine restarts or is reset. A value on a machine replaces the value in
                       the provider config. Default: none.
                     properties:
                       pods:
-                        description: Pods lists selectors. A pod is skipped if any
-                          selector matches it.
+                        description: Pods lists pod selectors. A pod is skipped if
+                          any selector matches it.
                         items:
                           description: A PodSelector matches the pods that meet all
                             of its fields. A selector without fields matches no pod.
@@ -143,7 +145,8 @@ spec:
                               maxProperties: 16
                               type: object
                             namespace:
-                              description: 'Namespace of the pods. Default: any namespace.'
+                              description: 'Namespace is the namespace of the pods.
+                                Default: any namespace.'
                               maxLength: 63
                               type: string
                           type: object
@@ -157,13 +160,13 @@ spec:
                       rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
                     type: string
                     x-kubernetes-validations:
-                    - message: must be a positive time, such as 10m or 1h30m
+                    - message: must be a positive duration, such as 10m or 1h30m
                       rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$')
                         && duration(self) > duration('0s')
                 type: object
               imageFactory:
                 description: |-
-                  ImageFactory is the image factory for installers that are specified by schematic: a host with an optional port and path, and
+                  ImageFactory is the Image Factory for installers that are specified by schematic. Use a host with an optional port and path, and
                   without a scheme. Default: factory.talos.dev.
                 maxLength: 512
                 type: string
@@ -172,26 +175,27 @@ spec:
                     https://, such as factory.talos.dev or registry.example.org:5000/factory
                   rule: self.matches('^(([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|[[][0-9A-Fa-f:.]+[]])(:[0-9]+)?(/[0-9A-Za-z._-]+)*)?$')
               snapshots:
-                description: 'Snapshots says where snapshots of etcd are kept. Default:
-                  nowhere, so that none can be taken.'
+                description: |-
+                  Snapshots specifies where etcd snapshots are stored. Set exactly one of s3 and directory. A snapshot contains all Kubernetes API
+                  objects of a cluster, including Secrets. If unset, no snapshots can be taken.
                 properties:
                   directory:
                     description: |-
-                      Directory keeps them in a directory of the provider's own pod, such as where a volume is mounted by its DeploymentRuntimeConfig. Only a
-                      ClusterProviderConfig can have one.
+                      Directory stores snapshots at an absolute path in the provider pod, such as a volume mounted by its DeploymentRuntimeConfig. Allowed
+                      only in a ClusterProviderConfig. Mutually exclusive with s3.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
                     - message: must be an absolute path, such as /snapshots
                       rule: self.matches('^/[^/].*$')
                   encryption:
-                    description: 'Encryption with age, before they leave the provider.
-                      Default: none beside that of the store.'
+                    description: 'Encryption encrypts snapshots with age before they
+                      are stored. Default: no client-side encryption.'
                     properties:
                       identitySecretRef:
                         description: |-
-                          IdentitySecretRef selects a key of a Secret that has the secret key, as age-keygen writes it. It is only needed to restore, so it can be
-                          added then.
+                          IdentitySecretRef selects the Secret key that contains an age private key, in the format of age-keygen. It is only needed for a
+                          restore, so you can add it at that time.
                         properties:
                           key:
                             description: The key to select.
@@ -208,14 +212,14 @@ spec:
                         - namespace
                         type: object
                       recipients:
-                        description: Recipients are public keys of age, such as age1….
-                          Whoever has the secret key of one of them can read a snapshot.
+                        description: Recipients lists age public keys, which start
+                          with age1. The private key of any recipient can decrypt
+                          a snapshot. Required.
                         items:
                           maxLength: 128
                           type: string
                           x-kubernetes-validations:
-                          - message: must be a public key of age, as age-keygen shows
-                              it
+                          - message: must be an age public key, as printed by age-keygen
                             rule: self.matches('^age1[02-9ac-hj-np-z]{58}$')
                         maxItems: 16
                         minItems: 1
@@ -225,17 +229,19 @@ spec:
                     - recipients
                     type: object
                   s3:
-                    description: S3 keeps them in a bucket.
+                    description: S3 stores snapshots in an S3-compatible bucket. Mutually
+                      exclusive with directory.
                     properties:
                       bucket:
-                        description: Bucket that exists already.
+                        description: Bucket is the name of an existing bucket. Required.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
                         - message: must be the name of a bucket, such as etcd-snapshots
                           rule: self.matches('^[0-9a-z][-0-9a-z.]{1,61}[0-9a-z]$')
                       endpoint:
-                        description: Endpoint is the URL of the service, such as https://s3.eu-central-1.amazonaws.com.
+                        description: Endpoint is the URL of the S3 service, without
+                          a path, such as https://s3.eu-central-1.amazonaws.com. Required.
                         maxLength: 512
                         type: string
                         x-kubernetes-validations:
@@ -254,9 +260,9 @@ spec:
                         maxLength: 512
                         type: string
                       region:
-                        description: 'Region is the region of the bucket. Default:
-                          the region in an AWS endpoint, else the region that the
-                          service reports, else us-east-1.'
+                        description: |-
+                          Region is the region of the bucket. Default: the region in an AWS endpoint, otherwise the region that the service reports, otherwise
+                          us-east-1.
                         maxLength: 64
                         type: string
                       secretRef:
@@ -284,26 +290,26 @@ spec:
                       rule: has(self.secretRef) != (has(self.podIdentity) && self.podIdentity)
                 type: object
                 x-kubernetes-validations:
-                - message: set one of s3 and directory
+                - message: set exactly one of s3 and directory
                   rule: has(self.s3) != has(self.directory)
               timeouts:
-                description: Timeouts of calls to machines.
+                description: Timeouts configures the timeouts of Talos API calls.
                 properties:
                   dial:
-                    description: 'Dial is the deadline for a connection. Default:
-                      5s.'
+                    description: 'Dial is the timeout for establishing a connection.
+                      Default: 5s.'
                     type: string
                     x-kubernetes-validations:
-                    - message: must be a positive time, such as 10m or 1h30m
+                    - message: must be a positive duration, such as 10m or 1h30m
                       rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$')
                         && duration(self) > duration('0s')
                   request:
                     description: |-
-                      Request is the deadline of one call that reads or changes something quickly. Default: 10s. All reads from one machine in a
-                      reconcile share at most 45s, so a longer value has no further effect on reads. Slow calls, such as Bootstrap, have longer deadlines.
+                      Request is the timeout of a single short call. All reads from one machine in a reconcile share at most 45s, so a longer value has no
+                      further effect on reads. Slow calls, such as Bootstrap, have longer timeouts. Default: 10s.
                     type: string
                     x-kubernetes-validations:
-                    - message: must be a positive time, such as 10m or 1h30m
+                    - message: must be a positive duration, such as 10m or 1h30m
                       rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$')
                         && duration(self) > duration('0s')
                 type: object
@@ -311,15 +317,16 @@ spec:
             - credentials
             type: object
             x-kubernetes-validations:
-            - message: 'only a ClusterProviderConfig can keep snapshots in a directory
-                of the provider: set spec.snapshots.s3'
+            - message: 'only a ClusterProviderConfig can store snapshots in a directory
+                of the provider pod: set spec.snapshots.s3'
               rule: '!has(self.snapshots) || !has(self.snapshots.directory)'
             - message: 'only a ClusterProviderConfig can use the identity of the provider''s
                 pod: set spec.snapshots.s3.secretRef'
               rule: '!has(self.snapshots) || !has(self.snapshots.s3) || !has(self.snapshots.s3.podIdentity)
                 || !self.snapshots.s3.podIdentity'
           status:
-            description: A ProviderConfigStatus is the status of a ProviderConfig.
+            description: A ProviderConfigStatus represents the observed state of a
+              provider config.
             properties:
               conditions:
                 description: Conditions of the resource.

@@ -34,8 +34,8 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: A ProviderConfigUsage says that a managed resource uses a ProviderConfig
-          or a ClusterProviderConfig.
+        description: A ProviderConfigUsage records that a managed resource uses a
+          ProviderConfig or a ClusterProviderConfig.
         properties:
           apiVersion:
             description: |-

@@ -67,8 +67,9 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: 'A TalosCluster is a Kubernetes cluster on Talos Linux machines:
-          its PKI, its bootstrap and its credentials.'
+        description: |-
+          A TalosCluster is a Kubernetes cluster on Talos Linux machines. The provider manages its PKI, bootstraps etcd and publishes its
+          credentials. Each machine is a separate TalosMachine.
         properties:
           apiVersion:
             description: |-
@@ -88,15 +89,14 @@ spec:
           metadata:
             type: object
           spec:
-            description: A TalosClusterSpec declares a Talos cluster.
+            description: A TalosClusterSpec defines the desired state of a TalosCluster.
             properties:
               forProvider:
-                description: TalosClusterParameters are what a user declares of a
-                  Talos cluster.
+                description: ForProvider is the desired state of the cluster. Required.
                 properties:
                   certSANs:
-                    description: CertSANs are further names and addresses that the
-                      Kubernetes API and Talos API certificates are valid for.
+                    description: CertSANs lists additional DNS names and IP addresses
+                      for the Kubernetes API and Talos API certificates.
                     items:
                       maxLength: 512
                       type: string
@@ -109,28 +109,31 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   configPatches:
-                    description: ConfigPatches change the generated machine configuration,
-                      in order.
+                    description: ConfigPatches are applied to the generated machine
+                      configuration in order, before the patches of each TalosMachine.
                     items:
-                      description: A ClusterConfigPatch changes the configuration
-                        of the machines in its scope.
+                      description: |-
+                        A ClusterConfigPatch is a strategic merge patch or a JSON 6902 patch for the configuration of the machines in its scope. Set exactly
+                        one of inline and secretKeyRef.
                       properties:
                         inline:
-                          description: 'Inline is the patch itself: at most 256 KiB.
-                            Keys and tokens do not belong here: use secretKeyRef.'
+                          description: Inline is the text of the patch, at most 256
+                            KiB. Use secretKeyRef for a patch that contains keys or
+                            tokens.
                           type: string
                         scope:
                           default: All
-                          description: 'Scope of the patch: All (default), ControlPlane
-                            or Worker.'
+                          description: 'Scope selects the machines that the patch
+                            applies to: All, ControlPlane or Worker. Default: All.'
                           maxLength: 253
                           type: string
                           x-kubernetes-validations:
                           - message: must be All, ControlPlane or Worker
                             rule: self in ['All', 'ControlPlane', 'Worker']
                         secretKeyRef:
-                          description: SecretKeyRef selects a key of a Secret in the
-                            same namespace whose value is the patch.
+                          description: |-
+                            SecretKeyRef reads the patch from a Secret in the same namespace. Set name to the name of the Secret, and key to the data key that
+                            contains the patch. Both are required.
                           properties:
                             key:
                               type: string
@@ -151,13 +154,13 @@ spec:
                     maxItems: 64
                     type: array
                   controlPlane:
-                    description: ControlPlane says how many control planes the cluster
-                      has.
+                    description: ControlPlane specifies the size of the control plane.
+                      Required.
                     properties:
                       count:
                         description: |-
-                          Count of control planes: 1, 3 or 5. Even counts have no more tolerance than the odd count below them. A removal
-                          that would leave fewer approved control planes than this is refused, so a replacement is added first.
+                          Count is the number of control plane nodes: 1, 3 or 5. An even count would not add fault tolerance. The provider refuses a removal
+                          that would leave fewer approved control plane nodes, so add a replacement first. Required.
                         type: integer
                         x-kubernetes-validations:
                         - message: must be 1, 3 or 5
@@ -165,9 +168,9 @@ spec:
                     type: object
                   endpoint:
                     description: |-
-                      Endpoint is the https URL of the Kubernetes API of the cluster, as nodes and users reach it: a virtual IP, a load
-                      balancer or, for a single control plane, the machine itself. For example https://192.0.2.10:6443. It can be changed once the
-                      new one leads to the control planes, too. Tokens and clients of the earlier one stay valid.
+                      Endpoint is the HTTPS URL, with a port, at which nodes and users reach the Kubernetes API, such as https://192.0.2.10:6443. Use a
+                      virtual IP, a load balancer or the address of the only control plane node. Before you change it, make sure that the new endpoint
+                      routes to the control plane. Tokens and clients that use an earlier endpoint stay valid. Required.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
@@ -178,12 +181,13 @@ spec:
                         || !self.matches('^https://([^/]*[.])?[0-9]+:'))
                   installer:
                     description: |-
-                      Installer names the image that installs Talos. Without it, the official installer of versions.talos is used: from Talos 1.14 on that is
-                      the one of factory.talos.dev without extensions, before that ghcr.io/siderolabs/installer.
+                      Installer selects the Talos installer image. Set exactly one of image and schematic. Default: the official installer for
+                      versions.talos, which is the factory.talos.dev image without extensions for Talos 1.14 and later, and ghcr.io/siderolabs/installer for
+                      earlier versions.
                     properties:
                       factory:
                         description: |-
-                          Factory is the host of the image factory, with an optional port and path. Default: imageFactory of the provider config, or
+                          Factory is the host of the Image Factory, with an optional port and path. Default: imageFactory of the provider config, or
                           factory.talos.dev.
                         maxLength: 512
                         type: string
@@ -193,8 +197,9 @@ spec:
                           rule: self.matches('^(([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|[[][0-9A-Fa-f:.]+[]])(:[0-9]+)?(/[0-9A-Za-z._-]+)*)?$')
                       image:
                         description: |-
-                          Image is the whole reference of the installer image, with its tag. Machines that run get another one of the same version only if its
-                          name has the schematic that it was made from: others do not tell what is in them, and are installed with the next version.
+                          Image is the full reference of the installer image, with a tag or digest. If you change it without changing the Talos version, running
+                          machines are upgraded only if the reference contains a schematic ID. The provider cannot compare other images, so they take effect
+                          with the next Talos version. Mutually exclusive with schematic.
                         maxLength: 512
                         type: string
                         x-kubernetes-validations:
@@ -202,13 +207,14 @@ spec:
                             as registry.example.org/talos/installer:v1.14.1
                           rule: self.matches('^[0-9A-Za-z][0-9A-Za-z._:/-]*(:[0-9A-Za-z_][0-9A-Za-z_.-]*|@sha256:[0-9a-f]{64})$')
                       schematic:
-                        description: 'Schematic is the ID of an image factory schematic:
-                          64 hexadecimal digits.'
+                        description: Schematic is the ID of an Image Factory schematic,
+                          as 64 lowercase hexadecimal digits. Mutually exclusive with
+                          image.
                         maxLength: 512
                         type: string
                         x-kubernetes-validations:
-                        - message: 'must be the ID of a schematic: 64 hexadecimal
-                            digits in lower case, as the image factory shows it'
+                        - message: 'must be an Image Factory schematic ID: 64 lowercase
+                            hexadecimal digits'
                           rule: self.matches('^[0-9a-f]{64}$')
                     type: object
                     x-kubernetes-validations:
@@ -218,27 +224,31 @@ spec:
                         ''. Set exactly one of them'''
                       rule: has(self.image) != has(self.schematic)
                   network:
-                    description: 'Network of the cluster. Immutable once set: Kubernetes
-                      cannot change it in place.'
+                    description: |-
+                      Network configures the pod and Service networks, the DNS domain and the CNI. Immutable once set, because Kubernetes cannot change
+                      these settings in place.
                     properties:
                       cni:
-                        description: 'CNI that Talos deploys: flannel (default) or
-                          none (bring your own).'
+                        description: 'CNI is the network plugin that Talos deploys:
+                          flannel, or none if you install your own. Default: flannel.'
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
-                        - message: must be flannel, or none if you bring your own
+                        - message: must be flannel, or none if you install your own
+                            CNI
                           rule: self in ['flannel', 'none']
                       dnsDomain:
-                        description: 'DNSDomain of the cluster. Default: cluster.local.'
+                        description: 'DNSDomain is the DNS domain of the cluster.
+                          Default: cluster.local.'
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
-                        - message: must be a domain name in lower case, such as cluster.local
+                        - message: must be a lowercase domain name, such as cluster.local
                           rule: self.matches('^[0-9a-z]([-0-9a-z]*[0-9a-z])?([.][0-9a-z]([-0-9a-z]*[0-9a-z])?)*$')
                       podCIDRs:
-                        description: 'PodCIDRs are the address ranges of pods. Default:
-                          10.244.0.0/16.'
+                        description: 'PodCIDRs lists the pod address ranges: at most
+                          one IPv4 and one IPv6 CIDR. They must not overlap serviceCIDRs.
+                          Default: 10.244.0.0/16.'
                         items:
                           maxLength: 64
                           type: string
@@ -257,8 +267,8 @@ spec:
                             == 4).size() <= 1 && self.filter(c, isCIDR(c) && cidr(c).ip().family()
                             == 6).size() <= 1
                       serviceCIDRs:
-                        description: 'ServiceCIDRs are the address ranges of Services.
-                          Default: 10.96.0.0/12.'
+                        description: 'ServiceCIDRs lists the Service address ranges:
+                          at most one IPv4 and one IPv6 CIDR. Default: 10.96.0.0/12.'
                         items:
                           maxLength: 64
                           type: string
@@ -292,35 +302,36 @@ spec:
                         || cidr(s).containsCIDR(p))))))'
                   restoreFrom:
                     description: |-
-                      RestoreFrom has the cluster begin with a snapshot of the etcd that it had, such as after all of its control planes were lost. It has to
-                      have the namespace, the name and the PKI (secretsRef) that it had then. Without it etcd begins empty.
+                      RestoreFrom bootstraps the cluster from an etcd snapshot, for example after all control plane nodes were lost. The TalosCluster must
+                      have the namespace, the name and the PKI (secretsRef) of the original cluster. Default: etcd starts empty.
                     properties:
                       snapshot:
-                        description: 'Snapshot by its name in the store. Default:
-                          the youngest.'
+                        description: 'Snapshot is the name of the snapshot in the
+                          store. Default: the latest snapshot.'
                         maxLength: 253
                         type: string
                     type: object
                   rollout:
-                    description: Rollout says when and how fast a change of this declaration
-                      reaches the machines.
+                    description: |-
+                      Rollout controls when and how fast spec changes are applied to the machines. The provider updates the control plane nodes one at a
+                      time, then one worker, then the remaining workers. The rollout stops at the first machine that fails its health checks.
                     properties:
                       acceptDowntime:
                         description: |-
-                          AcceptDowntime lets the only control plane of a cluster reboot for a change, or get another minor version of Kubernetes. Its
-                          Kubernetes API is down meanwhile.
-                          Default: false.
+                          AcceptDowntime allows the provider to reboot the only control plane node of a cluster for a change, or to upgrade it to a new
+                          Kubernetes minor version. The Kubernetes API is unavailable during that time. Default: false.
                         type: boolean
                       checks:
-                        description: 'Checks must hold in the cluster before a change
-                          begins on a machine, such as that a storage system is healthy.
-                          Default: none.'
+                        description: |-
+                          Checks lists conditions that must be true in the workload cluster before a change starts on a machine, for example that a storage
+                          system is healthy. Default: none.
                         items:
-                          description: A RolloutCheck is a condition on objects of
-                            the cluster that the machines form.
+                          description: A RolloutCheck is a CEL condition on objects
+                            in the workload cluster.
                           properties:
                             apiVersion:
-                              description: APIVersion of the objects, such as ceph.rook.io/v1.
+                              description: APIVersion is the API version of the objects
+                                to check, such as ceph.rook.io/v1. Required.
                               maxLength: 253
                               type: string
                               x-kubernetes-validations:
@@ -329,16 +340,17 @@ spec:
                                 rule: self.matches('^([0-9a-z]([-0-9a-z.]*[0-9a-z])?/)?[a-z]([-0-9a-z]*[0-9a-z])?$')
                             expression:
                               description: |-
-                                Expression in CEL that must be true of each of the objects, and of one at least. The variable object is the object, as in
-                                object.status.ceph.health == 'HEALTH_OK'.
+                                Expression is a CEL expression over the variable object, such as object.status.ceph.health == 'HEALTH_OK'. The check passes if at
+                                least one object exists and the expression is true for every object. Required.
                               maxLength: 4096
                               type: string
                               x-kubernetes-validations:
-                              - message: must be a condition in CEL, such as object.status.ceph.health
+                              - message: must be a CEL expression, such as object.status.ceph.health
                                   == 'HEALTH_OK'
                                 rule: self.matches('[^[:space:]]')
                             kind:
-                              description: Kind of the objects, such as CephCluster.
+                              description: Kind is the kind of the objects to check,
+                                such as CephCluster. Required.
                               maxLength: 253
                               type: string
                               x-kubernetes-validations:
@@ -346,15 +358,16 @@ spec:
                                   CephCluster
                                 rule: self.matches('^[A-Za-z]([-0-9A-Za-z]*[0-9A-Za-z])?$')
                             name:
-                              description: 'Name of one object. Default: all of the
-                                kind.'
+                              description: 'Name limits the check to the object with
+                                this name. Default: all objects of the kind.'
                               maxLength: 253
                               type: string
                               x-kubernetes-validations:
                               - message: must be the name of an object
                                 rule: self.matches('^[^/%[:space:]]*$')
                             namespace:
-                              description: 'Namespace of the objects. Default: all.'
+                              description: 'Namespace limits the check to one namespace.
+                                Default: all namespaces.'
                               maxLength: 253
                               type: string
                               x-kubernetes-validations:
@@ -374,8 +387,8 @@ spec:
                         - type: integer
                         - type: string
                         description: |-
-                          MaxUnavailable is how many workers may be changed at the same time, as a number or as a percentage of all workers. It is rounded
-                          down, to 1 at least. Control planes are always changed one at a time. Default: 1.
+                          MaxUnavailable is the maximum number of workers that are updated at the same time: 1 to 1000, or a percentage of all workers, such as
+                          10%. A percentage is rounded down, to a minimum of 1. Control plane nodes are always updated one at a time. Default: 1.
                         x-kubernetes-int-or-string: true
                         x-kubernetes-validations:
                         - message: must be a number from 1 to 1000, or a percentage
@@ -383,35 +396,37 @@ spec:
                           rule: 'type(self) == int ? self >= 1 && self <= 1000 : self.matches(''^([1-9][0-9]?|100)%$'')'
                       paused:
                         description: |-
-                          Paused says why no machine may be disturbed now, such as "no changes before Monday". While it is set no change, reboot or removal
-                          begins; what has begun is finished. Default: not paused.
+                          Paused pauses all disruptions. Set it to a one-line reason, such as "no changes before Monday". While it is set, no change, reboot or
+                          removal starts. Work that is in progress is completed. Default: not paused.
                         maxLength: 512
                         type: string
                         x-kubernetes-validations:
-                        - message: must be text of one line that says why, such as
-                            no changes before Monday
+                        - message: must be a single line that gives the reason, such
+                            as no changes before Monday
                           rule: self.matches('^[^[:cntrl:]]*$')
                       windows:
-                        description: 'Windows are the times in which a change may
-                          begin on a machine. What has begun is finished after them.
-                          Default: always.'
+                        description: |-
+                          Windows lists the maintenance windows in which a change may start on a machine. A change that is in progress when a window closes is
+                          completed. Default: changes may start at any time.
                         items:
-                          description: A RolloutWindow is a time that comes again
-                            and again.
+                          description: A RolloutWindow is a recurring maintenance
+                            window.
                           properties:
                             duration:
-                              description: Duration of the window, such as 4h.
+                              description: Duration is how long the window stays open,
+                                from 1m to 168h, such as 4h. Required.
                               maxLength: 64
                               type: string
                               x-kubernetes-validations:
-                              - message: must be a time from 1m to 168h, such as 4h
+                              - message: must be a duration from 1m to 168h, such
+                                  as 4h
                                 rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$')
                                   && duration(self) >= duration('1m') && duration(self)
                                   <= duration('168h')
                             start:
                               description: |-
-                                Start of the window as a cron expression: minute, hour, day of the month, month, day of the week. For example "0 22 * * 5": Fridays
-                                at 22:00.
+                                Start is when the window opens, as a cron expression: minute, hour, day of month, month, day of week. For example, "0 22 * * 5" is
+                                every Friday at 22:00. Required.
                               maxLength: 128
                               type: string
                               x-kubernetes-validations:
@@ -419,8 +434,8 @@ spec:
                                   such as 0 22 * * 5 for Fridays at 22:00
                                 rule: self.matches('^([-0-9A-Za-z*/,?]+ +){4}[-0-9A-Za-z*/,?]+$')
                             timeZone:
-                              description: 'TimeZone of start, such as Europe/Vienna.
-                                Default: UTC.'
+                              description: 'TimeZone is the IANA time zone of start,
+                                such as Europe/Vienna. Default: UTC.'
                               maxLength: 64
                               type: string
                               x-kubernetes-validations:
@@ -439,16 +454,16 @@ spec:
                     type: object
                   secretsRef:
                     description: |-
-                      SecretsRef names a Secret in the same namespace with an existing Talos secrets bundle, to import the PKI of a
-                      cluster that exists already. Immutable. Without it a new PKI is created, once.
+                      SecretsRef references a Talos secrets bundle (`talosctl gen secrets`) in a Secret in the same namespace. Use it to import the PKI of
+                      an existing cluster. Immutable. Default: the provider generates a new PKI once.
                     properties:
                       key:
                         default: secrets.yaml
-                        description: 'Key of the Secret whose value is the bundle
-                          in YAML. Default: secrets.yaml.'
+                        description: 'Key is the key in the Secret that contains the
+                          bundle, in YAML. Default: secrets.yaml.'
                         type: string
                       name:
-                        description: Name of the Secret.
+                        description: Name is the name of the Secret. Required.
                         maxLength: 512
                         type: string
                         x-kubernetes-validations:
@@ -456,12 +471,13 @@ spec:
                           rule: self.size() <= 253 && self.matches('^[0-9a-z]([-0-9a-z.]*[0-9a-z])?$')
                       talosVersion:
                         description: |-
-                          TalosVersion that the cluster was created with, such as v1.9.0, whatever it runs today. The configuration of its machines is
-                          generated as for that version, so that nothing changes on them but what you declare. Default: found out from what they run.
+                          TalosVersion is the Talos version that the cluster was originally created with, such as v1.9.0. The provider generates machine
+                          configurations for that version, so newer defaults do not change the imported machines. Default: detected from the running
+                          configuration.
                         maxLength: 128
                         type: string
                         x-kubernetes-validations:
-                        - message: must be the version of Talos that the cluster was
+                        - message: must be the Talos version that the cluster was
                             created with, such as v1.9.0
                           rule: self.matches('^v1[.][0-9]+([.][0-9]+(-[0-9A-Za-z.-]+)?)?$')
                     type: object
@@ -470,23 +486,23 @@ spec:
                         namespace'
                       rule: has(self.name)
                   snapshots:
-                    description: 'Snapshots has snapshots of etcd taken again and
-                      again. They are kept where the ProviderConfig says. Default:
-                      none is taken unasked.'
+                    description: 'Snapshots schedules etcd snapshots. The provider
+                      config specifies where they are stored. Default: no scheduled
+                      snapshots.'
                     properties:
                       keep:
                         default: 28
-                        description: 'Keep is how many of these snapshots are kept.
-                          Older ones are deleted once a new one is there. Default:
-                          28.'
+                        description: 'Keep is the number of scheduled snapshots to
+                          retain, from 1 to 1000. Older ones are deleted after a new
+                          one is stored. Default: 28.'
                         type: integer
                         x-kubernetes-validations:
                         - message: must be a number from 1 to 1000
                           rule: self >= 1 && self <= 1000
                       schedule:
-                        description: 'Schedule as a cron expression: minute, hour,
-                          day of the month, month, day of the week. For example "0
-                          */6 * * *": every six hours.'
+                        description: |-
+                          Schedule is a cron expression: minute, hour, day of month, month, day of week. For example, "0 */6 * * *" is every six hours.
+                          Required.
                         maxLength: 128
                         type: string
                         x-kubernetes-validations:
@@ -494,8 +510,8 @@ spec:
                             as 0 */6 * * * for every six hours
                           rule: self.matches('^([-0-9A-Za-z*/,?]+ +){4}[-0-9A-Za-z*/,?]+$')
                       timeZone:
-                        description: 'TimeZone of schedule, such as Europe/Vienna.
-                          Default: UTC.'
+                        description: 'TimeZone is the IANA time zone of schedule,
+                          such as Europe/Vienna. Default: UTC.'
                         maxLength: 64
                         type: string
                         x-kubernetes-validations:
@@ -506,22 +522,26 @@ spec:
                     - message: schedule must be set, such as 0 */6 * * *
                       rule: has(self.schedule)
                   versions:
-                    description: Versions of Talos and Kubernetes that the machines
-                      should run.
+                    description: Versions specifies the desired Talos and Kubernetes
+                      versions. Raising a version starts a rolling upgrade. Required.
                     properties:
                       kubernetes:
-                        description: Kubernetes version, such as v1.35.4.
+                        description: |-
+                          Kubernetes is the desired Kubernetes version, such as v1.35.4. Upgrade by one minor version at a time. The minor version cannot be
+                          downgraded. Required.
                         maxLength: 128
                         type: string
                         x-kubernetes-validations:
-                        - message: must be a version of Kubernetes, such as v1.35.4
+                        - message: must be a Kubernetes version, such as v1.35.4
                           rule: self.matches('^v1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')
                       talos:
-                        description: Talos version, such as v1.13.9.
+                        description: |-
+                          Talos is the desired Talos version, such as v1.13.9. Upgrade by one minor version at a time. To downgrade, use a TalosOperation of
+                          kind Rollback. Required.
                         maxLength: 128
                         type: string
                         x-kubernetes-validations:
-                        - message: must be a version of Talos, such as v1.13.9
+                        - message: must be a Talos version, such as v1.13.9
                           rule: self.matches('^v1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')
                     type: object
                     x-kubernetes-validations:
@@ -553,8 +573,8 @@ spec:
                 - message: versions.talos and versions.kubernetes must be set, such
                     as v1.13.9 and v1.35.4
                   rule: has(self.versions)
-                - message: 'restoreFrom needs secretsRef: with a new PKI nobody could
-                    read what is in a snapshot'
+                - message: 'restoreFrom requires secretsRef: a snapshot can only be
+                    used with the PKI of its cluster'
                   rule: '!has(self.restoreFrom) || has(self.secretsRef)'
               managementPolicies:
                 default:
@@ -613,33 +633,34 @@ spec:
                 type: object
             type: object
           status:
-            description: A TalosClusterStatus is what is observed of a Talos cluster.
+            description: A TalosClusterStatus represents the observed state of a TalosCluster.
             properties:
               atProvider:
-                description: AtProvider is what was observed.
+                description: AtProvider is the observed state of the cluster.
                 properties:
                   beganWith:
                     description: |-
-                      BeganWith is the version of Talos that the cluster began with. The configurations of its machines keep the form of that version, and so
-                      must patches. Absent if the declared version has the same form.
+                      BeganWith is the Talos version that the cluster was created with. Machine configurations keep the format of that version, and patches
+                      must match it. It is unset if the desired Talos version uses the same format.
                     type: string
                   bootstrappedBy:
                     description: BootstrappedBy is the SMBIOS UUID of the machine
-                      that Bootstrap was sent to.
+                      on which etcd was bootstrapped.
                     type: string
                   clusterID:
-                    description: ClusterID is the ID of the cluster from its secrets
-                      bundle. It is no secret.
+                    description: ClusterID is the cluster ID from the secrets bundle.
+                      It is not confidential.
                     type: string
                   controlPlanes:
-                    description: ControlPlanes counts control planes. Absent until
-                      the cluster was looked at.
+                    description: ControlPlanes counts the control plane nodes and
+                      etcd voters. It is unset until the cluster is first observed.
                     properties:
                       approved:
-                        description: Approved TalosMachines of role controlplane.
+                        description: Approved is the number of approved TalosMachines
+                          with the role controlplane.
                         type: integer
                       declared:
-                        description: Declared in spec.forProvider.controlPlane.count.
+                        description: Declared is the value of spec.forProvider.controlPlane.count.
                         type: integer
                       healthyVoters:
                         anyOf:
@@ -663,25 +684,25 @@ spec:
                     - voters
                     type: object
                   credentialsExpireAt:
-                    description: |-
-                      CredentialsExpireAt is when the published kubeconfig and talosconfig expire. They are renewed at half of their
-                      life.
+                    description: CredentialsExpireAt is when the published kubeconfig
+                      and talosconfig expire. The provider renews them after half
+                      of their lifetime.
                     format: date-time
                     type: string
                   disruption:
-                    description: Disruption is the disruptive work that holds the
-                      lock of this cluster now, if any.
+                    description: Disruption describes the current holder of the cluster
+                      lock. It is unset while the lock is free.
                     properties:
                       for:
-                        description: For is what is being done.
+                        description: For is the purpose for which the lock is held.
                         type: string
                       holder:
-                        description: Holder is the object for which the work is done,
-                          as kind/name.
+                        description: Holder is the object that holds the lock, as
+                          kind/name.
                         type: string
                       since:
-                        description: Since is when the lock was taken. Absent if the
-                          lock does not tell.
+                        description: Since is when the lock was acquired. It is unset
+                          if the Lease does not record the time.
                         format: date-time
                         type: string
                     required:
@@ -689,51 +710,56 @@ spec:
                     - holder
                     type: object
                   etcd:
-                    description: Etcd is what the control planes say of etcd.
+                    description: Etcd is the state of etcd, as reported by the control
+                      plane nodes.
                     properties:
                       leader:
-                        description: Leader is the name of the machine that leads,
-                          or its member ID in hexadecimal if the machine is not known.
+                        description: Leader is the name of the TalosMachine that runs
+                          the etcd leader. If that machine is unknown, it is the member
+                          ID in hexadecimal.
                         type: string
                       members:
-                        description: Members of etcd, in the order of their IDs.
+                        description: Members lists the etcd members, sorted by ID.
                         items:
-                          description: EtcdMemberObservation is what is observed of
-                            one etcd member.
+                          description: EtcdMemberObservation is the observed state
+                            of an etcd member.
                           properties:
                             alarms:
-                              description: Alarms that are raised for the member.
+                              description: Alarms lists the active etcd alarms of
+                                the member.
                               items:
                                 type: string
                               type: array
                             databaseMiB:
                               description: |-
-                                DatabaseMiB is how large its database is, rounded up to about an eighth, so that it does not change all the time. Absent while the
-                                member does not say.
+                                DatabaseMiB is the size of the member's database in MiB. It is rounded up in steps of about one eighth to limit status updates. It is
+                                unset if the member does not report it.
                               format: int64
                               type: integer
                             healthy:
-                              description: Healthy is yes, no or unknown.
+                              description: 'Healthy reports whether the member is
+                                healthy: yes, no or unknown.'
                               enum:
                               - "yes"
                               - "no"
                               - unknown
                               type: string
                             id:
-                              description: ID of the member in hexadecimal.
+                              description: ID is the member ID, in hexadecimal.
                               type: string
                             learner:
-                              description: Learner is true while the member has no
-                                vote.
+                              description: Learner is true if the member is a non-voting
+                                learner.
                               type: boolean
                             machine:
                               description: Machine is the name of the TalosMachine
-                                that runs the member; empty if none is known.
+                                that runs the member. It is empty if that machine
+                                is unknown.
                               type: string
                             storageVersion:
                               description: |-
-                                StorageVersion is the oldest etcd that can read its database, such as 3.6.0: it says whether the machine can go back to an earlier
-                                Talos. Absent while the member does not say.
+                                StorageVersion is the oldest etcd version that can read the member's database, such as 3.6.0. It determines whether Talos can be
+                                rolled back. It is unset if the member does not report it.
                               type: string
                           required:
                           - healthy
@@ -744,84 +770,90 @@ spec:
                         - id
                         x-kubernetes-list-type: map
                       term:
-                        description: Term in which it was elected. Each election begins
-                          another one, so it only changes when the leader may have.
+                        description: Term is the Raft term in which the leader was
+                          elected. It increases with each election.
                         format: int64
                         type: integer
                     type: object
                   removal:
-                    description: Removal is the state of the teardown of a cluster
-                      that is being deleted.
+                    description: Removal is the progress of the teardown. It is set
+                      only while the TalosCluster is being deleted.
                     properties:
                       irreversible:
-                        description: 'Irreversible is true once the machine has left
-                          etcd or was reset: from there is only forward.'
+                        description: Irreversible is true once the machine has left
+                          etcd or was reset. The removal can no longer be undone.
                         type: boolean
                       memberID:
-                        description: MemberID of the machine's etcd member, in hexadecimal,
-                          as it was before the removal.
+                        description: MemberID is the ID that the machine's etcd member
+                          had before the removal, in hexadecimal.
                         type: string
                       message:
-                        description: Message says what is done, or what is waited
-                          for and what a person can do.
+                        description: Message describes the current step. If the step
+                          is blocked, it gives the cause and the next step.
                         type: string
                       since:
-                        description: Since when it is at that step.
+                        description: Since is when the current step started.
                         format: date-time
                         type: string
                       step:
-                        description: Step that the removal is at.
+                        description: Step is the current step.
                         type: string
                     required:
                     - since
                     - step
                     type: object
                   rollout:
-                    description: Rollout is how far this declaration has reached the
-                      machines. Absent until the cluster was looked at.
+                    description: Rollout is the progress of applying the spec to the
+                      machines. It is unset until the cluster is first observed.
                     properties:
                       changing:
-                        description: Changing are the machines that are being changed
-                          now, in order.
+                        description: Changing lists the machines that are being updated,
+                          in sorted order.
                         items:
                           type: string
                         type: array
                         x-kubernetes-list-type: set
                       failed:
-                        description: Failed are the machines that did not work with
-                          what is declared and have their earlier configuration again,
-                          in order.
+                        description: Failed lists the machines that failed their health
+                          checks after the change and run their previous configuration,
+                          in sorted order.
                         items:
                           type: string
                         type: array
                         x-kubernetes-list-type: set
                       kubernetes:
+                        description: Kubernetes is the desired Kubernetes version,
+                          preceded by any other versions that machines still run,
+                          such as v1.34.2 -> v1.35.4.
                         type: string
                       machines:
-                        description: Machines that are to run what is declared.
+                        description: Machines is the number of machines that the rollout
+                          applies to.
                         type: integer
                       progress:
-                        description: 'Progress is both, for people: 3/6.'
+                        description: Progress is updated/machines, such as 3/6.
                         type: string
                       since:
-                        description: Since is when the first of the machines that
-                          are not updated was seen not to be.
+                        description: Since is when the provider first observed that
+                          a machine was out of date. It is unset while all machines
+                          are up to date.
                         format: date-time
                         type: string
                       talos:
-                        description: 'Talos and Kubernetes are the declared versions,
-                          each after those that machines still run instead: v1.13.9
-                          -> v1.14.1.'
+                        description: Talos is the desired Talos version, preceded
+                          by any other versions that machines still run, such as v1.13.9
+                          -> v1.14.1.
                         type: string
                       took:
-                        description: Took is how long each of the three machines that
-                          were changed last had its turn, the last one first.
+                        description: Took lists the update durations of the three
+                          most recently updated machines, latest first.
                         items:
                           type: string
                         type: array
                         x-kubernetes-list-type: atomic
                       updated:
-                        description: Updated is how many of them do.
+                        description: Updated is the number of machines that run the
+                          desired configuration and versions.
                         type: integer
                     required:
                     - machines
@@ -829,28 +861,31 @@ spec:
                     - updated
                     type: object
                   snapshot:
-                    description: Snapshot is the last one of etcd that was kept.
+                    description: Snapshot describes the latest stored etcd snapshot.
                     properties:
                       machine:
-                        description: Machine whose member of etcd gave it.
+                        description: Machine is the name of the TalosMachine that
+                          the snapshot was taken from.
                         type: string
                       name:
-                        description: Name of the snapshot in the store.
+                        description: Name is the name of the snapshot in the store.
                         type: string
                       revision:
-                        description: Revision that etcd was at, at least. Absent if
-                          the Kubernetes API could not tell.
+                        description: |-
+                          Revision is a lower bound for the etcd revision of the snapshot. It is unset if the revision could not be read from the Kubernetes
+                          API.
                         format: int64
                         type: integer
                       sha256:
-                        description: SHA256 of its database.
+                        description: SHA256 is the SHA-256 checksum of the etcd database
+                          in the snapshot.
                         type: string
                       size:
-                        description: Size in bytes.
+                        description: Size is the size of the snapshot in bytes.
                         format: int64
                         type: integer
                       takenAt:
-                        description: TakenAt is when it was begun.
+                        description: TakenAt is when the snapshot was started.
                         format: date-time
                         type: string
                     required:
@@ -860,17 +895,17 @@ spec:
                     - takenAt
                     type: object
                   versions:
-                    description: Versions that the machines were seen to run, each
-                      once, in order.
+                    description: Versions lists the distinct versions that the machines
+                      run, in sorted order.
                     properties:
                       kubernetes:
-                        description: Kubernetes versions of kubelets.
+                        description: Kubernetes lists the kubelet versions.
                         items:
                           type: string
                         type: array
                         x-kubernetes-list-type: set
                       talos:
-                        description: Talos versions.
+                        description: Talos lists the Talos versions.
                         items:
                           type: string
                         type: array
@@ -941,10 +976,10 @@ spec:
         type: object
         x-kubernetes-validations:
         - message: 'metadata.name of a TalosCluster must be at most 50 characters:
-            names of Secrets and Leases are made from it'
+            Secret and Lease names are derived from it'
           rule: size(self.metadata.name) <= 50
         - message: 'spec.forProvider must be set: the endpoint, the versions and the
-            number of control planes of the cluster'
+            control plane count of the cluster'
           rule: has(self.spec) && has(self.spec.forProvider)
     served: true
     storage: true

@@ -33,8 +33,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          A TalosInventory lists machines that wait in maintenance mode. A pool of a topology takes as many of them as it is to run, so that
-          whoever may not approve machines can scale with those that were approved here.
+          A TalosInventory lists spare machines in maintenance mode. Worker pools of a topology take machines from it to reach their replica
+          count. This lets users who cannot approve machines scale a pool with machines that were approved in advance.
         properties:
           apiVersion:
             description: |-
@@ -54,67 +54,71 @@ spec:
           metadata:
             type: object
           spec:
-            description: A TalosInventorySpec lists machines.
+            description: A TalosInventorySpec defines the desired state of a TalosInventory.
             properties:
               machines:
-                description: Machines that clusters may take, in this order.
+                description: Machines lists the machines that pools can use. They
+                  are allocated in list order.
                 items:
-                  description: An InventoryMachine is one machine that clusters may
-                    take.
+                  description: An InventoryMachine is a machine that a worker pool
+                    can use.
                   properties:
                     address:
-                      description: 'Address of the machine''s Talos API: an IP address
-                        or a host name, with a port if it is not 50000.'
+                      description: Address is the IP address or hostname of the machine's
+                        Talos API, with an optional port. The default port is 50000.
+                        Required.
                       maxLength: 512
                       type: string
                       x-kubernetes-validations:
-                      - message: must be an IP address or a host name, with a port
-                          if it is not 50000, such as 192.0.2.11 or [2001:db8::11]:50001
+                      - message: must be an IP address or a hostname, with an optional
+                          port (default 50000), such as 192.0.2.11 or [2001:db8::11]:50001
                         rule: isIP(self) || self.matches('^[[][0-9A-Fa-f:.]+[]](:[0-9]+)?$')
                           || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z.])?(:[0-9]+)?$')
                           && (!self.matches('^[0-9.]+(:[0-9]+)?$') || isIP(self.split(':')[0])))
                     approved:
                       description: |-
-                        Approved says that the machine may be given the keys of any cluster of this namespace that takes it. Who sets it needs the verb
-                        approve on talosmachines in the namespace, and so does who changes address, uuid or maintenanceFingerprint while it is set.
-                        Default: false; nobody takes the machine then.
+                        Approved allows any cluster in this namespace to use the machine and send it cluster secrets. Setting it requires the RBAC verb
+                        approve on talosmachines in the namespace. So does changing the address, uuid or maintenanceFingerprint of an approved machine.
+                        Default: false.
                       type: boolean
                     labels:
                       additionalProperties:
                         type: string
-                      description: Labels by which a pool selects machines. They are
-                        no labels of the Node.
+                      description: Labels are matched by the selector of a pool. They
+                        are not added to the Node.
                       maxProperties: 32
                       type: object
                     maintenanceFingerprint:
-                      description: MaintenanceFingerprint pins the certificate that
-                        the machine shows in maintenance mode. It changes with every
-                        boot.
+                      description: |-
+                        MaintenanceFingerprint pins the SPKI fingerprint of the certificate that the machine serves in maintenance mode. The certificate
+                        changes with every boot.
                       maxLength: 253
                       type: string
                       x-kubernetes-validations:
                       - message: 'must be the fingerprint that Talos prints on the
-                          machine''s console: the base64 of a SHA-256, 44 characters'
+                          machine''s console: a base64-encoded SHA-256 digest of 44
+                          characters'
                         rule: self.matches('^[0-9A-Za-z+/]{43}=$')
                     name:
-                      description: Name of the machine within the inventory. The TalosMachine
-                        that is made of it is named after the topology, the pool and
-                        this.
+                      description: Name identifies the machine within the inventory.
+                        Its TalosMachine is named after the topology, the pool and
+                        this name. Required.
                       maxLength: 40
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                     uuid:
-                      description: UUID pins the machine by its SMBIOS UUID.
+                      description: UUID pins the machine to its SMBIOS UUID.
                       maxLength: 253
                       type: string
                       x-kubernetes-validations:
-                      - message: must be the SMBIOS UUID of one machine, such as 4c4c4544-0044-4a10-8030-b9c04f303733.
-                          All zeros or all Fs means that its maker set no UUID
+                      - message: must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733.
+                          All zeros or all Fs means that the manufacturer did not
+                          set a UUID
                         rule: self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$')
                           && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')
                     zone:
-                      description: Zone that the machine is in. It becomes the label
-                        topology.kubernetes.io/zone of its Node.
+                      description: Zone sets the topology.kubernetes.io/zone label
+                        of the machine's Node.
                       maxLength: 63
                       pattern: ^[A-Za-z0-9]([-._A-Za-z0-9]*[A-Za-z0-9])?$
                       type: string
@@ -122,7 +126,7 @@ spec:
                   - name
                   type: object
                   x-kubernetes-validations:
-                  - message: 'address must be set: an IP address or a host name, such
+                  - message: 'address must be set: an IP address or a hostname, such
                       as 192.0.2.11'
                     rule: has(self.address)
                 maxItems: 512
@@ -132,7 +136,8 @@ spec:
                 x-kubernetes-list-type: map
             type: object
           status:
-            description: A TalosInventoryStatus is what is observed of an inventory.
+            description: A TalosInventoryStatus represents the observed state of a
+              TalosInventory.
             properties:
               conditions:
                 description: Conditions of the resource.
@@ -181,38 +186,40 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               free:
-                description: Free is how many machines can be taken now.
+                description: Free is the number of available machines.
                 type: integer
               machines:
-                description: Machines of the inventory, in its order.
+                description: Machines lists the state of each machine, in the order
+                  of spec.machines.
                 items:
-                  description: An InventoryMachineStatus is what is observed of one
-                    machine.
+                  description: An InventoryMachineStatus is the observed state of
+                    an inventory machine.
                   properties:
                     address:
-                      description: Address that it was looked for at.
+                      description: Address is the address that the provider probed.
                       type: string
                     disks:
-                      description: Disks that Talos could be installed on, at most
-                        16.
+                      description: Disks lists up to 16 disks on which Talos can be
+                        installed.
                       items:
-                        description: An InventoryDisk is a disk that a machine says
-                          it has.
+                        description: An InventoryDisk is a disk that a machine reports.
                         properties:
                           device:
-                            description: Device, such as /dev/sda.
+                            description: Device is the device path, such as /dev/sda.
                             type: string
                           model:
-                            description: Model of the disk.
+                            description: Model is the disk model.
                             type: string
                           rotational:
-                            description: Rotational is true of a disk that turns.
+                            description: Rotational is true for a spinning disk.
                             type: boolean
                           size:
-                            description: Size in the words of Talos, such as 480 GB.
+                            description: Size is the disk size as formatted by Talos,
+                              such as 480 GB.
                             type: string
                           transport:
-                            description: Transport, such as nvme or sata.
+                            description: Transport is the disk interface, such as
+                              nvme or sata.
                             type: string
                         required:
                         - device
@@ -220,14 +227,22 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     message:
-                      description: Message says why it cannot be taken, and what to
-                        do.
+                      description: Message describes why the machine is unavailable,
+                        and the next step.
                       type: string
                     name:
-                      description: Name of the machine within the inventory.
+                      description: Name identifies the machine within the inventory.
                       type: string
                     state:
-                      description: State of the machine.
+                      description: |-
+                        State is the availability of the machine.
+
+                          - Free: approved, in maintenance mode and available.
+                          - NotApproved: in maintenance mode, but not approved.
+                          - Taken: in use by a TalosMachine.
+                          - Unreachable: does not respond.
+                          - NotBlank: not in maintenance mode.
+                          - Refused: has an unexpected identity, is listed twice, or is not allowed by the machine policy.
                       enum:
                       - Free
                       - NotApproved
@@ -237,15 +252,15 @@ spec:
                       - Refused
                       type: string
                     takenBy:
-                      description: TakenBy names the TalosMachine that is this machine,
+                      description: TakenBy is the TalosMachine that uses this machine,
                         as namespace/name.
                       type: string
                     talosVersion:
-                      description: TalosVersion that waits on it. Talos 1.12 does
-                        not tell it in maintenance mode.
+                      description: TalosVersion is the Talos version that the machine
+                        runs in maintenance mode. Talos 1.12 does not report it.
                       type: string
                     uuid:
-                      description: UUID is the machine's SMBIOS UUID.
+                      description: UUID is the SMBIOS UUID that the machine reports.
                       type: string
                   required:
                   - name
@@ -256,10 +271,10 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               summary:
-                description: 'Summary is how many are free, of all: free/total.'
+                description: Summary is the number of available machines, as free/total.
                 type: string
               taken:
-                description: Taken is how many are taken.
+                description: Taken is the number of machines in use.
                 type: integer
             type: object
         type: object

@@ -70,8 +70,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          A TalosMachine is one machine of a Talos cluster. Deleting it removes the machine from its cluster, safely, and leaves
-          it blank in maintenance mode.
+          A TalosMachine is a machine in a Talos cluster. Deleting it drains the machine, removes it from the cluster and resets it to
+          maintenance mode.
         properties:
           apiVersion:
             description: |-
@@ -91,34 +91,35 @@ spec:
           metadata:
             type: object
           spec:
-            description: A TalosMachineSpec declares a Talos machine.
+            description: A TalosMachineSpec defines the desired state of a TalosMachine.
             properties:
               forProvider:
-                description: TalosMachineParameters are what a user declares of a
-                  Talos machine.
+                description: ForProvider is the desired state of the machine. Required.
                 properties:
                   address:
-                    description: 'Address of the machine''s Talos API: an IP address
-                      or a host name, with a port if it is not 50000.'
+                    description: Address is the IP address or hostname of the machine's
+                      Talos API, with an optional port. The default port is 50000.
+                      Required.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
-                    - message: must be an IP address or a host name, with a port if
-                        it is not 50000, such as 192.0.2.11 or [2001:db8::11]:50001
+                    - message: must be an IP address or a hostname, with an optional
+                        port (default 50000), such as 192.0.2.11 or [2001:db8::11]:50001
                       rule: isIP(self) || self.matches('^[[][0-9A-Fa-f:.]+[]](:[0-9]+)?$')
                         || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z.])?(:[0-9]+)?$')
                         && (!self.matches('^[0-9.]+(:[0-9]+)?$') || isIP(self.split(':')[0])))
                   approved:
                     description: |-
-                      Approved says that the machine may be given its configuration. Nothing is sent to a machine before it is true.
-                      It cannot be taken back.
+                      Approved allows the provider to send the machine its configuration, which contains cluster secrets. Setting it requires the RBAC verb
+                      approve on talosmachines. It cannot be changed back to false. Default: false.
                     type: boolean
                   clusterRef:
-                    description: ClusterRef names the TalosCluster, in the same namespace,
-                      that the machine belongs to.
+                    description: |-
+                      ClusterRef references the TalosCluster that the machine belongs to, in the same namespace. Required unless clusterSelector is set.
+                      Immutable once set.
                     properties:
                       name:
-                        description: Name of the TalosCluster.
+                        description: Name is the name of the TalosCluster. Required.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
@@ -132,8 +133,8 @@ spec:
                       rule: has(self.name)
                   clusterSelector:
                     description: |-
-                      ClusterSelector selects the TalosCluster, in the same namespace, by its labels. The name that it finds is written
-                      to clusterRef.
+                      ClusterSelector selects the TalosCluster by label, in the same namespace. Exactly one cluster must match. The provider writes its name
+                      to clusterRef and ignores the selector afterwards. Required unless clusterRef is set.
                     properties:
                       matchControllerRef:
                         description: |-
@@ -173,20 +174,22 @@ spec:
                         type: object
                     type: object
                   configPatches:
-                    description: ConfigPatches change the configuration of this machine,
-                      after those of its cluster, in order.
+                    description: ConfigPatches are applied to the configuration of
+                      this machine in order, after the patches of the TalosCluster.
                     items:
                       description: |-
-                        A ConfigPatch changes a machine configuration: a strategic merge patch (YAML documents as talosctl takes them) or a
-                        JSON 6902 patch (a YAML or JSON list of operations), inline or from a Secret.
+                        A ConfigPatch modifies a machine configuration. It is a strategic merge patch (YAML documents, as for talosctl) or a JSON 6902 patch (a
+                        YAML or JSON list of operations). Set exactly one of inline and secretKeyRef.
                       properties:
                         inline:
-                          description: 'Inline is the patch itself: at most 256 KiB.
-                            Keys and tokens do not belong here: use secretKeyRef.'
+                          description: Inline is the text of the patch, at most 256
+                            KiB. Use secretKeyRef for a patch that contains keys or
+                            tokens.
                           type: string
                         secretKeyRef:
-                          description: SecretKeyRef selects a key of a Secret in the
-                            same namespace whose value is the patch.
+                          description: |-
+                            SecretKeyRef reads the patch from a Secret in the same namespace. Set name to the name of the Secret, and key to the data key that
+                            contains the patch. Both are required.
                           properties:
                             key:
                               type: string
@@ -207,14 +210,15 @@ spec:
                     maxItems: 64
                     type: array
                   drain:
-                    description: Drain says how the machine's Node is drained before
-                      a removal or a reboot.
+                    description: |-
+                      Drain configures how the machine's Node is drained before a removal or a reboot. PodDisruptionBudgets are always respected. Unset
+                      fields default to spec.drain of the provider config.
                     properties:
                       afterTimeout:
                         description: |-
-                          AfterTimeout is what happens when the drain for a reboot, an upgrade or a rollback exceeds the timeout. Wait keeps draining. Proceed
-                          restarts the machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns
-                          always wait. Default: Wait.
+                          AfterTimeout is the action when the drain for a reboot, an upgrade or a rollback times out. Wait keeps draining. Proceed restarts the
+                          machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns always
+                          wait. Default: Wait.
                         maxLength: 32
                         type: string
                         x-kubernetes-validations:
@@ -222,12 +226,13 @@ spec:
                           rule: self in ['Wait', 'Proceed']
                       deleteEmptyDirData:
                         description: |-
-                          DeleteEmptyDirData evicts pods with emptyDir volumes, whose data is lost. Without it such pods block the drain.
+                          DeleteEmptyDirData evicts pods with emptyDir volumes, which deletes the data in those volumes. If false, such pods block the drain.
                           Default: false.
                         type: boolean
                       force:
-                        description: 'Force evicts pods that no controller will create
-                          again. Without it such pods block the drain. Default: false.'
+                        description: 'Force evicts pods that are not managed by a
+                          controller. If false, such pods block the drain. Default:
+                          false.'
                         type: boolean
                       keepEmptyDirData:
                         description: |-
@@ -236,12 +241,12 @@ spec:
                         type: boolean
                       skip:
                         description: |-
-                          Skip selects pods that are not evicted. They stop when the machine restarts or is reset. The value of a machine replaces the value of
+                          Skip selects pods that are not evicted. They stop when the machine restarts or is reset. A value on a machine replaces the value in
                           the provider config. Default: none.
                         properties:
                           pods:
-                            description: Pods lists selectors. A pod is skipped if
-                              any selector matches it.
+                            description: Pods lists pod selectors. A pod is skipped
+                              if any selector matches it.
                             items:
                               description: A PodSelector matches the pods that meet
                                 all of its fields. A selector without fields matches
@@ -255,8 +260,8 @@ spec:
                                   maxProperties: 16
                                   type: object
                                 namespace:
-                                  description: 'Namespace of the pods. Default: any
-                                    namespace.'
+                                  description: 'Namespace is the namespace of the
+                                    pods. Default: any namespace.'
                                   maxLength: 63
                                   type: string
                               type: object
@@ -270,88 +275,96 @@ spec:
                           rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
                         type: string
                         x-kubernetes-validations:
-                        - message: must be a positive time, such as 10m or 1h30m
+                        - message: must be a positive duration, such as 10m or 1h30m
                           rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$')
                             && duration(self) > duration('0s')
                     type: object
                   hostname:
-                    description: 'Hostname of the machine. Default: the name of the
-                      TalosMachine.'
+                    description: 'Hostname is the hostname of the machine, as a single
+                      DNS label. Default: the name of the TalosMachine.'
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
-                    - message: 'must be one label of a host name: at most 63 lower-case
-                        letters, digits and hyphens, without dots'
+                    - message: 'must be a single DNS label: at most 63 lowercase letters,
+                        digits and hyphens, without dots'
                       rule: self.matches('^[0-9a-z]([-0-9a-z]{0,61}[0-9a-z])?$')
                   install:
                     description: |-
-                      Install selects the disk that the Talos installer overwrites. Required. It has no effect on a machine that already has Talos on
-                      a disk, which includes a machine after a reset or removal: Talos skips the installer there.
+                      Install selects the disk that the Talos installer overwrites. Set exactly one of disk and diskSelector. Talos skips the installer if
+                      it is already installed on a disk, which is also the case after a reset or removal. Required.
                     properties:
                       disk:
-                        description: Disk is the device path, such as /dev/sda.
+                        description: Disk is the device path of the install disk,
+                          such as /dev/sda. Mutually exclusive with diskSelector.
                         maxLength: 512
                         type: string
                         x-kubernetes-validations:
-                        - message: must be the path of a device, such as /dev/sda
+                        - message: must be a device path, such as /dev/sda
                           rule: self.matches('^/dev/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*(/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*)*$')
                       diskSelector:
-                        description: DiskSelector selects the disk by what is known
-                          of it.
+                        description: |-
+                          DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. Mutually
+                          exclusive with disk.
                         properties:
                           busPath:
-                            description: BusPath of the disk; `*` matches anything.
+                            description: BusPath matches the bus path of the disk.
+                              Use `*` as a wildcard.
                             maxLength: 512
                             type: string
                             x-kubernetes-validations:
-                            - message: must be text of one line, in which * matches
-                                anything
+                            - message: must be a single line of text, with * as a
+                                wildcard
                               rule: self.matches('^[^[:cntrl:]]+$')
                           model:
-                            description: Model of the disk; `*` matches anything.
+                            description: Model matches the disk model. Use `*` as
+                              a wildcard.
                             maxLength: 512
                             type: string
                             x-kubernetes-validations:
-                            - message: must be text of one line, in which * matches
-                                anything
+                            - message: must be a single line of text, with * as a
+                                wildcard
                               rule: self.matches('^[^[:cntrl:]]+$')
                           serial:
-                            description: Serial number; `*` matches anything.
+                            description: Serial matches the disk serial number. Use
+                              `*` as a wildcard.
                             maxLength: 512
                             type: string
                             x-kubernetes-validations:
-                            - message: must be text of one line, in which * matches
-                                anything
+                            - message: must be a single line of text, with * as a
+                                wildcard
                               rule: self.matches('^[^[:cntrl:]]+$')
                           size:
-                            description: Size condition, such as ">= 100GB".
+                            description: Size matches the disk size, with an optional
+                              comparison operator, such as ">= 100GB".
                             maxLength: 253
                             type: string
                             x-kubernetes-validations:
-                            - message: must be a size, or a condition on it, such
-                                as >= 100GB
+                            - message: must be a size with an optional comparison
+                                operator, such as >= 100GB
                               rule: self.matches('^(?i) *(<=|>=|<|>|==)? *([0-9][0-9,]*[.]?[0-9]*|[.][0-9]+)
                                 *([kmgtpe]i?)?b? *$')
                           type:
-                            description: 'Type of the disk: ssd, hdd, nvme or sd.'
+                            description: 'Type matches the disk type: ssd, hdd, nvme
+                              or sd.'
                             maxLength: 253
                             type: string
                             x-kubernetes-validations:
                             - message: must be ssd, hdd, nvme or sd
                               rule: self in ['ssd', 'hdd', 'nvme', 'sd']
                           wwid:
-                            description: WWID of the disk; `*` matches anything.
+                            description: WWID matches the disk WWID (worldwide identifier).
+                              Use `*` as a wildcard.
                             maxLength: 512
                             type: string
                             x-kubernetes-validations:
-                            - message: must be text of one line, in which * matches
-                                anything
+                            - message: must be a single line of text, with * as a
+                                wildcard
                               rule: self.matches('^[^[:cntrl:]]+$')
                         type: object
                         x-kubernetes-validations:
                         - message: 'must set at least one of size, model, serial,
-                            wwid, type and busPath: an empty one would select any
-                            disk'
+                            wwid, type and busPath: an empty selector would match
+                            any disk'
                           rule: has(self.size) || has(self.model) || has(self.serial)
                             || has(self.wwid) || has(self.type) || has(self.busPath)
                     type: object
@@ -364,30 +377,33 @@ spec:
                       rule: has(self.disk) != has(self.diskSelector)
                   maintenanceFingerprint:
                     description: |-
-                      MaintenanceFingerprint pins the certificate that the machine serves in maintenance mode. Use the SPKI fingerprint in the last
-                      "server certificate issued" line on the console. Talos replaces the certificate during each boot, usually just after it has
-                      printed an example talosctl command, so the fingerprint in that command is outdated.
+                      MaintenanceFingerprint pins the certificate that the machine serves in maintenance mode. Use the SPKI fingerprint in the last "server
+                      certificate issued" line on the console. Talos replaces the certificate during each boot, usually just after it prints an example
+                      talosctl command, so the fingerprint in that command is outdated. Default: the certificate is not verified.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
                     - message: 'must be the fingerprint that Talos prints on the machine''s
-                        console: the base64 of a SHA-256, 44 characters'
+                        console: a base64-encoded SHA-256 digest of 44 characters'
                       rule: self.matches('^[0-9A-Za-z+/]{43}=$')
                   node:
-                    description: Node is what the machine's Kubernetes Node carries.
+                    description: |-
+                      Node specifies the labels, annotations and taints of the machine's Kubernetes Node. The provider sets those that the machine is not
+                      permitted to set, such as the label node-role.kubernetes.io/worker.
                     properties:
                       annotations:
                         additionalProperties:
                           type: string
-                        description: Annotations of the Node.
+                        description: Annotations are added to the Node.
                         type: object
                       labels:
                         additionalProperties:
                           type: string
-                        description: Labels of the Node.
+                        description: Labels are added to the Node.
                         type: object
                       taints:
-                        description: Taints of the Node.
+                        description: Taints are added to the Node. The effect must
+                          be NoSchedule, PreferNoSchedule or NoExecute.
                         items:
                           description: |-
                             The node this Taint is attached to has the "effect" on
@@ -428,13 +444,13 @@ spec:
                         x-kubernetes-list-type: atomic
                     type: object
                   reset:
-                    description: Reset says what a removal wipes.
+                    description: Reset configures which volumes are wiped when the
+                      machine is removed.
                     properties:
                       wipe:
                         description: |-
-                          Wipe lists further volumes to wipe besides STATE and EPHEMERAL, by the labels that Talos gives them, such as META
-                          or u-data. STATE and EPHEMERAL are always wiped: a machine that keeps one of them keeps old etcd data or keys.
-                          User volumes that are not listed here keep their data, and Talos stays installed.
+                          Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
+                          because they contain keys and etcd data. User volumes that are not listed keep their data, and Talos stays installed.
                         items:
                           maxLength: 253
                           type: string
@@ -449,22 +465,26 @@ spec:
                         x-kubernetes-list-type: set
                     type: object
                   role:
-                    description: 'Role of the machine: controlplane or worker. Immutable.'
+                    description: 'Role is the role of the machine: controlplane or
+                      worker. Required. Immutable.'
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
                     - message: spec.forProvider.role is immutable. To change the role,
-                        delete this TalosMachine and declare the machine again
+                        delete this TalosMachine and create a new one
                       rule: self == oldSelf
                     - message: must be controlplane or worker
                       rule: self in ['controlplane', 'worker']
                   unreachable:
-                    description: Unreachable says what a removal does with a machine
-                      that does not answer.
+                    description: Unreachable configures how a removal handles a machine
+                      that is unreachable.
                     properties:
                       policy:
                         default: Wait
-                        description: 'Policy: Wait (default) or RemoveMember.'
+                        description: |-
+                          Policy is Wait or RemoveMember. Wait blocks the removal until the machine is reachable. RemoveMember removes its etcd member, if the
+                          quorum checks pass, and deletes its Node. The TalosMachine then remains until the machine is reset or you set the
+                          ichor.maesh.dev/accept-unwiped-disk annotation. Default: Wait.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
@@ -473,13 +493,14 @@ spec:
                     type: object
                   uuid:
                     description: |-
-                      UUID pins the machine by its SMBIOS UUID. Without it, the UUID that is seen when the machine gets its first
-                      configuration is pinned.
+                      UUID pins the machine to its SMBIOS UUID. The provider does not act on a machine that reports a different UUID. Default: the UUID that
+                      the machine reports when it receives its first configuration.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
-                    - message: must be the SMBIOS UUID of one machine, such as 4c4c4544-0044-4a10-8030-b9c04f303733.
-                        All zeros or all Fs means that its maker set no UUID
+                    - message: must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733.
+                        All zeros or all Fs means that the manufacturer did not set
+                        a UUID
                       rule: self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$')
                         && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')
                 type: object
@@ -488,22 +509,22 @@ spec:
                     must be set
                   rule: has(self.clusterRef) || has(self.clusterSelector)
                 - message: spec.forProvider.clusterRef is immutable. To move the machine
-                    to another cluster, delete this TalosMachine and declare the machine
-                    again
+                    to another cluster, delete this TalosMachine and create a new
+                    one
                   messageExpression: '''spec.forProvider.clusterRef is immutable and
                     cannot become '' + (has(self.clusterRef) ? self.clusterRef.name
                     : ''unset'') + ''. To move the machine to another cluster, delete
-                    this TalosMachine and declare the machine again'''
+                    this TalosMachine and create a new one'''
                   rule: '!has(oldSelf.clusterRef) || (has(self.clusterRef) && self.clusterRef.name
                     == oldSelf.clusterRef.name)'
-                - message: 'spec.forProvider.approved cannot go back to false: the
-                    machine has its configuration. To remove the machine, delete the
-                    TalosMachine'
+                - message: 'spec.forProvider.approved cannot be changed back to false:
+                    the machine may already have its configuration. To remove the
+                    machine, delete the TalosMachine'
                   rule: '!has(oldSelf.approved) || !oldSelf.approved || (has(self.approved)
                     && self.approved)'
                 - message: 'role must be set: controlplane or worker'
                   rule: has(self.role)
-                - message: 'address must be set: an IP address or a host name, such
+                - message: 'address must be set: an IP address or a hostname, such
                     as 192.0.2.11'
                   rule: has(self.address)
                 - message: 'install must be set: either install.disk, such as /dev/sda,
@@ -566,13 +587,14 @@ spec:
                 type: object
             type: object
           status:
-            description: A TalosMachineStatus is what is observed of a Talos machine.
+            description: A TalosMachineStatus represents the observed state of a TalosMachine.
             properties:
               atProvider:
-                description: AtProvider is what was observed.
+                description: AtProvider is the observed state of the machine.
                 properties:
                   addresses:
-                    description: Addresses of the machine's Kubernetes Node.
+                    description: Addresses lists the addresses of the machine's Kubernetes
+                      Node.
                     items:
                       type: string
                     type: array
@@ -582,8 +604,8 @@ spec:
                       of the machine's Node. It is set only while the drain is blocked.
                     properties:
                       blockers:
-                        description: Blockers are the first five causes, in the order
-                          of pod names.
+                        description: Blockers lists the first five causes, sorted
+                          by pod name.
                         items:
                           description: A DrainBlocker is one cause of a blocked drain.
                           properties:
@@ -597,8 +619,9 @@ spec:
                                 pods and the cause.
                               type: string
                             namespace:
-                              description: Namespace of the pod and its PodDisruptionBudget.
-                                It is set only if a budget is the cause.
+                              description: Namespace is the namespace of the pod and
+                                its PodDisruptionBudget. It is set only if a budget
+                                is the cause.
                               type: string
                             pod:
                               description: Pod is the name of the protected pod. It
@@ -613,60 +636,69 @@ spec:
                         description: Node is the name of the Node.
                         type: string
                       omitted:
-                        description: Omitted is the number of further causes.
+                        description: Omitted is the number of additional causes that
+                          are not listed.
                         type: integer
                     required:
                     - blockers
                     - node
                     type: object
                   bootID:
-                    description: BootID changes with every boot.
+                    description: BootID identifies the current boot. It changes with
+                      every reboot.
                     type: string
                   config:
-                    description: Config is what is observed of the machine's configuration.
+                    description: Config is the observed state of the machine configuration.
                     properties:
                       apiServer:
-                        description: APIServer is the version of the API server with
-                          which the machine was last seen to work. Empty for workers.
+                        description: APIServer is the kube-apiserver version with
+                          which the machine was last healthy. It is empty for workers.
                         type: string
                       changed:
-                        description: |-
-                          Changed is when the machine was last seen to work with another configuration or version, and Took how long that took since it had
-                          its turn.
+                        description: Changed is when the machine last became healthy
+                          after a configuration change or an upgrade.
                         format: date-time
                         type: string
                       clusterGeneration:
                         description: ClusterGeneration is the metadata.generation
-                          of the TalosCluster that the configuration was last compared
-                          to.
+                          of the TalosCluster at the last comparison.
                         format: int64
                         type: integer
                       contract:
                         description: |-
-                          Contract is the version of Talos that the configuration was generated for, as long as it is not written down which one the cluster
-                          began with.
+                          Contract is the Talos version that the running configuration was generated for. It is set only until the provider has recorded the
+                          Talos version that the cluster was created with.
                         type: string
                       diff:
-                        description: Diff from the running to the declared configuration,
-                          with every secret redacted.
+                        description: Diff is the difference between the running and
+                          the desired configuration. Secrets are redacted.
                         type: string
                       images:
-                        description: Images is the version of Kubernetes whose images
-                          the machine has fetched before the cluster is upgraded to
-                          it.
+                        description: Images is the Kubernetes version whose images
+                          the machine has pulled in preparation for an upgrade.
                         type: string
                       kubelets:
-                        description: Kubelets is the newest version of Kubernetes
-                          that kubelets of the cluster could run when the configuration
-                          was last compared.
+                        description: Kubelets is the newest Kubernetes version that
+                          the kubelets of the cluster were allowed to run at the last
+                          comparison.
                         type: string
                       rotation:
-                        description: Rotation is how far the rotation of an authority
-                          of the cluster was then; empty if there was none.
+                        description: Rotation is the state of the cluster's CA rotation
+                          at the last comparison. It is empty if no rotation was in
+                          progress.
                         type: string
                       state:
-                        description: 'State: InSync, Drifted, Trying, Reverted, Staged,
-                          NeedsReboot, VersionDiffers or Unknown.'
+                        description: |-
+                          State compares the machine to the desired configuration.
+
+                            - InSync: the machine runs the desired configuration.
+                            - Drifted: the configuration differs and can be updated without a reboot.
+                            - NeedsReboot: the configuration differs and the update requires a reboot.
+                            - Staged: the configuration on disk takes effect at the next reboot.
+                            - Trying: the desired configuration is applied and is being verified.
+                            - Reverted: the machine failed its health checks and runs its previous configuration.
+                            - VersionDiffers: the machine runs a different Talos version or a newer Kubernetes version.
+                            - Unknown: the configuration could not be read or compared.
                         enum:
                         - InSync
                         - Drifted
@@ -678,46 +710,50 @@ spec:
                         - Unknown
                         type: string
                       took:
+                        description: Took is how long that change or upgrade took,
+                          measured from when the machine acquired the cluster lock.
                         type: string
                     type: object
                   cordoned:
-                    description: Cordoned is true while the provider has cordoned
-                      the machine's Node, as far as that was last seen.
+                    description: Cordoned is true if the machine's Node was cordoned
+                      by the provider when it was last observed.
                     type: boolean
                   earlierTalosVersion:
-                    description: EarlierTalosVersion ran before the last upgrade,
-                      and is what the machine goes back to.
+                    description: EarlierTalosVersion is the Talos version that the
+                      machine ran before its last upgrade. A rollback boots this version.
                     type: string
                   etcd:
-                    description: Etcd is what is observed of the machine's etcd member.
-                      Control planes only.
+                    description: Etcd is the observed state of the machine's etcd
+                      member. It is set only for control plane nodes.
                     properties:
                       blocked:
-                        description: Blocked is true if the member cannot start, although
-                          the machine is running. The Ready condition has the cause
+                        description: Blocked is true if the member cannot start although
+                          the machine is running. The Ready condition gives the cause
                           and the next step.
                         type: boolean
                       healthy:
-                        description: Healthy is yes, no or unknown.
+                        description: 'Healthy reports whether the member is healthy:
+                          yes, no or unknown.'
                         enum:
                         - "yes"
                         - "no"
                         - unknown
                         type: string
                       memberID:
-                        description: MemberID in hexadecimal.
+                        description: MemberID is the etcd member ID, in hexadecimal.
                         type: string
                       since:
-                        description: Since is when the member was first seen in this
-                          state.
+                        description: Since is when the member was first observed in
+                          this state.
                         format: date-time
                         type: string
                       state:
-                        description: 'State in one word for people: voter, learner,
-                          unhealthy, absent, removed or unknown.'
+                        description: |-
+                          State summarizes the member: voter, learner, unhealthy, absent (not in the member list), removed (not in the member list, but etcd
+                          still tries to run) or unknown.
                         type: string
                       voter:
-                        description: Voter is true if the member has a vote.
+                        description: Voter is true if the member is a voting member.
                         type: boolean
                     required:
                     - healthy
@@ -729,12 +765,13 @@ spec:
                     properties:
                       phase:
                         description: |-
-                          Phase is the current phase: Starting (the machine has its configuration, and the installer was not observed), Installing,
+                          Phase is the current phase: Starting (the machine has its configuration, but the installer was not observed yet), Installing,
                           Rebooting, Booting, WaitingForBootstrap, WaitingForEtcd or Joining.
                         type: string
                       restarts:
-                        description: Restarts is how often the machine has returned
-                          to an earlier phase, for example because the installer failed.
+                        description: Restarts is the number of times that the machine
+                          returned to an earlier phase, for example because the installer
+                          failed.
                         type: integer
                       since:
                         description: |-
@@ -744,50 +781,51 @@ spec:
                         type: string
                     type: object
                   nodeName:
-                    description: 'NodeName is the name under which the machine''s
-                      kubelet runs: that of its Kubernetes Node.'
+                    description: NodeName is the name of the machine's Kubernetes
+                      Node.
                     type: string
                   removal:
-                    description: Removal is the state of the removal of a machine
-                      that is being deleted.
+                    description: Removal is the progress of the removal. It is set
+                      only while the TalosMachine is being deleted.
                     properties:
                       irreversible:
-                        description: 'Irreversible is true once the machine has left
-                          etcd or was reset: from there is only forward.'
+                        description: Irreversible is true once the machine has left
+                          etcd or was reset. The removal can no longer be undone.
                         type: boolean
                       memberID:
-                        description: MemberID of the machine's etcd member, in hexadecimal,
-                          as it was before the removal.
+                        description: MemberID is the ID that the machine's etcd member
+                          had before the removal, in hexadecimal.
                         type: string
                       message:
-                        description: Message says what is done, or what is waited
-                          for and what a person can do.
+                        description: Message describes the current step. If the step
+                          is blocked, it gives the cause and the next step.
                         type: string
                       since:
-                        description: Since when it is at that step.
+                        description: Since is when the current step started.
                         format: date-time
                         type: string
                       step:
-                        description: Step that the removal is at.
+                        description: Step is the current step.
                         type: string
                     required:
                     - since
                     - step
                     type: object
                   schematic:
-                    description: Schematic of the image factory that the running image
-                      was made from.
+                    description: Schematic is the ID of the Image Factory schematic
+                      of the running Talos image.
                     type: string
                   stage:
                     description: |-
-                      Stage of the machine as Talos names it: maintenance, installing, booting, running, rebooting, resetting, upgrading; and
-                      unknown while it does not answer.
+                      Stage is the machine stage that Talos reports: maintenance, installing, booting, running, rebooting, resetting or upgrading. It is
+                      unknown while the machine is unreachable.
                     type: string
                   talosVersion:
-                    description: TalosVersion that runs.
+                    description: TalosVersion is the Talos version that the machine
+                      runs.
                     type: string
                   uuid:
-                    description: UUID is the machine's SMBIOS UUID.
+                    description: UUID is the SMBIOS UUID that the machine reports.
                     type: string
                 type: object
               conditions:

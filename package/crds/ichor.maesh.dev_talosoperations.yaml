@@ -43,8 +43,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          A TalosOperation is what happens once to some machines of a cluster, such as a reboot. Each machine passes the same guards as in a
-          change of its configuration.
+          A TalosOperation is a one-time action on a cluster or some of its machines, such as a reboot or an etcd snapshot. The provider runs the
+          same safety checks for each machine as it does for a configuration change.
         properties:
           apiVersion:
             description: |-
@@ -64,23 +64,26 @@ spec:
           metadata:
             type: object
           spec:
-            description: A TalosOperationSpec says what is to happen once. Only paused
-              and cancel can be changed, and restore.lost can grow.
+            description: |-
+              A TalosOperationSpec defines a one-time operation. It is immutable, except that you can change paused, set cancel and add names to
+              restore.lost.
             properties:
               activeDeadlineSeconds:
                 description: |-
-                  ActiveDeadlineSeconds is how many seconds after its creation the operation may still begin with a machine. One that is not finished
-                  then gives back what it has not taken down yet, and ends as Failed. So what was parked for days does not reboot anybody by surprise.
-                  Default: there is no end.
+                  ActiveDeadlineSeconds is the number of seconds after creation during which the operation may start on a machine. After the deadline,
+                  an unfinished operation uncordons the machines that it has not disrupted yet and ends as Failed. Use it to prevent unexpected reboots
+                  by an operation that was blocked for days. Immutable. Default: no deadline.
                 format: int64
                 minimum: 1
                 type: integer
               authority:
                 description: |-
-                  Authority is the CA that RotateCA replaces: Talos or Kubernetes. Talos cannot replace the Etcd CA. Required for RotateCA only.
-                  Credentials copied before the rotation stop working in phase Swap, and copies from phase Accept stop working in phase Drop. To
-                  replace them without an outage, set paused in phase Accept and again in phase Swap, and copy the connection Secret each time.
-                  For Kubernetes, restart pods that read the CA only at startup after every machine has phase Accept.
+                  Authority is the CA to replace: Talos or Kubernetes. The provider rejects Etcd, because Talos cannot replace the etcd CA. Required for
+                  kind RotateCA, and not allowed for other kinds. Immutable.
+
+                  Credentials copied before the rotation stop working in phase Swap, and copies from phase Accept stop working in phase Drop. To replace
+                  them without an outage, set paused in phase Accept and again in phase Swap, and copy the connection Secret each time. For Kubernetes,
+                  wait until every machine has completed phase Accept, then restart pods that read the CA only at startup.
                 enum:
                 - Talos
                 - Kubernetes
@@ -88,15 +91,16 @@ spec:
                 type: string
               cancel:
                 description: |-
-                  Cancel ends the operation permanently. The provider waits up to five minutes for a machine that is restarting. If the machine has not
-                  recovered by then, the cluster lock is released and its Node stays cordoned until the machine is healthy. Default: false.
+                  Cancel ends the operation permanently and cannot be unset. The provider waits up to five minutes for a machine that is restarting. If
+                  the machine has not recovered by then, the cluster lock is released and its Node stays cordoned until the machine is healthy. Default:
+                  false.
                 type: boolean
               clusterRef:
-                description: ClusterRef names the TalosCluster whose machines it is
-                  for, in the namespace of the operation.
+                description: ClusterRef references the TalosCluster to operate on,
+                  in the same namespace. Required. Immutable.
                 properties:
                   name:
-                    description: Name of the TalosCluster.
+                    description: Name is the name of the TalosCluster. Required.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
@@ -108,7 +112,24 @@ spec:
                     namespace'
                   rule: has(self.name)
               kind:
-                description: Kind of the operation.
+                description: |-
+                  Kind is the action to perform. Required. Immutable.
+
+                  These kinds require targets:
+
+                    - Reboot: drains and reboots each machine, and waits until it is healthy.
+                    - Shutdown: drains and powers off each machine. The Node stays cordoned until the machine is powered on and healthy.
+                    - Rollback: drains each machine and boots its previous Talos version. Pause the cluster rollout first.
+                    - Reset: drains and wipes each worker, and leaves it in maintenance mode. Not allowed for control plane nodes.
+                    - Reinstall: installs and rejoins former members that are in maintenance mode, for example after a disk replacement.
+                    - EtcdDefragment: defragments each etcd member. The member does not serve requests during that time.
+
+                  These kinds apply to the whole cluster:
+
+                    - EtcdSnapshot: saves an etcd snapshot to the store of the provider config.
+                    - EtcdRestore: wipes the control plane nodes, except for their configuration, and restores etcd from a snapshot. Requires restore.
+                    - RenewCredentials: reissues the published kubeconfig and talosconfig. Earlier credentials stay valid until they expire.
+                    - RotateCA: replaces the Talos or Kubernetes CA in three phases: Accept, Swap and Drop. Requires the field `authority`.
                 enum:
                 - Reboot
                 - Shutdown
@@ -123,22 +144,24 @@ spec:
                 type: string
               paused:
                 description: |-
-                  Paused keeps other machines from having their turn, and undoes what was done to one that did not have it yet. A machine that goes down
-                  or up is finished first. Default: false.
+                  Paused stops the operation from starting on further machines. A machine that is already restarting or shutting down is completed
+                  first. For a machine that was only being prepared, the provider reverts its changes, such as the cordon. Default: false.
                 type: boolean
               restore:
-                description: Restore says what etcd is taken back to, for EtcdRestore.
+                description: Restore configures the etcd restore. Required for kind
+                  EtcdRestore, and not allowed for other kinds.
                 properties:
                   clusterID:
                     description: |-
-                      ClusterID of the cluster, as status.atProvider.clusterID shows it: your word that this is the cluster which loses what is younger than
-                      the snapshot.
+                      ClusterID must equal status.atProvider.clusterID of the TalosCluster. It confirms that this cluster may lose all data that is newer
+                      than the snapshot. Required. Immutable.
                     maxLength: 128
                     type: string
                   lost:
                     description: |-
-                      Lost are the names of control planes that are destroyed, or turned off for good. All others have to answer. Names can be added while
-                      the operation runs. If one of these came back with its data, it would go on with the old etcd: wipe it before.
+                      Lost lists the control plane TalosMachines that are destroyed or permanently powered off. All other control plane nodes must be
+                      reachable. You can add names while the operation runs, but not remove them. Wipe a lost machine before you power it on again, or it
+                      continues to run the old etcd cluster.
                     items:
                       maxLength: 253
                       type: string
@@ -147,13 +170,15 @@ spec:
                     x-kubernetes-list-type: set
                   snapshot:
                     description: |-
-                      Snapshot is the name of a snapshot in the store. The provider always copies the etcd data of the control planes to the store before it
-                      wipes them. Default: the copy with the highest revision, or the latest stored snapshot if that is more recent or no copy is usable.
+                      Snapshot is the name of the stored snapshot to restore. The provider always copies the etcd data of the control plane nodes to the
+                      store before it wipes them. Immutable. Default: the copy with the highest revision, or the latest stored snapshot if that is more
+                      recent or no copy is usable.
                     maxLength: 253
                     type: string
                 type: object
                 x-kubernetes-validations:
-                - message: 'only names can be added to lost: create another operation'
+                - message: 'restore cannot be changed, except to add names to lost:
+                    create another operation'
                   rule: self.clusterID == oldSelf.clusterID && has(self.snapshot)
                     == has(oldSelf.snapshot) && (!has(self.snapshot) || self.snapshot
                     == oldSelf.snapshot) && (!has(oldSelf.lost) || (has(self.lost)
@@ -162,7 +187,8 @@ spec:
                     of the TalosCluster'
                   rule: has(self.clusterID)
               rollback:
-                description: Rollback configures an operation of kind Rollback. Immutable.
+                description: Rollback configures the rollback. Allowed only for kind
+                  Rollback. Immutable.
                 properties:
                   talosVersion:
                     description: |-
@@ -176,12 +202,13 @@ spec:
                       rule: self.matches('^v[0-9]+[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')
                 type: object
               snapshot:
-                description: Snapshot says how long a snapshot is kept, for EtcdSnapshot.
+                description: Snapshot configures snapshot retention. Allowed only
+                  for kind EtcdSnapshot. Immutable.
                 properties:
                   keep:
                     description: |-
-                      Keep is how many snapshots of the cluster that have this field are kept. Older ones are deleted once this one is there. Default: this
-                      one stays until somebody deletes it.
+                      Keep is the number of snapshots to retain, from 1 to 1000. It counts only snapshots of this cluster that were taken with keep set.
+                      Older ones are deleted after this snapshot is stored. Default: this snapshot is retained until you delete it.
                     type: integer
                     x-kubernetes-validations:
                     - message: must be a number from 1 to 1000
@@ -189,12 +216,12 @@ spec:
                 type: object
               targets:
                 description: |-
-                  Targets are the machines that it is for. They have their turns one after the other: control planes first, the leader of etcd last
-                  among them. Once the first worker had its turn, as many others have theirs at the same time as rollout.maxUnavailable of the
-                  TalosCluster says. What is for the whole cluster, such as EtcdSnapshot, has none.
+                  Targets selects the machines. Set exactly one of machines, role and selector. Control plane nodes are processed first, one at a time,
+                  with the etcd leader last. One worker follows, then the other workers in parallel, up to rollout.maxUnavailable of the TalosCluster.
+                  Not allowed for EtcdSnapshot, EtcdRestore, RenewCredentials and RotateCA; required for all other kinds. Immutable.
                 properties:
                   machines:
-                    description: Machines by the names of their TalosMachines.
+                    description: Machines lists the names of the target TalosMachines.
                     items:
                       maxLength: 253
                       type: string
@@ -203,16 +230,17 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   role:
-                    description: Role takes all machines with it.
+                    description: 'Role selects all machines of the cluster with this
+                      role: controlplane or worker.'
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
                     - message: must be controlplane or worker
                       rule: self in ['controlplane', 'worker']
                   selector:
-                    description: |-
-                      Selector takes all machines of the cluster whose TalosMachines have these labels. Those that get them later are taken as well, as long
-                      as the operation is not finished.
+                    description: Selector selects the TalosMachines of the cluster
+                      by label. Machines that start to match before the operation
+                      finishes are included.
                     properties:
                       matchExpressions:
                         description: matchExpressions is a list of label selector
@@ -259,13 +287,13 @@ spec:
                     x-kubernetes-map-type: atomic
                 type: object
                 x-kubernetes-validations:
-                - message: set one of machines, role and selector
+                - message: set exactly one of machines, role and selector
                   rule: '(has(self.machines) ? 1 : 0) + (has(self.role) ? 1 : 0) +
                     (has(self.selector) ? 1 : 0) == 1'
               ttlSecondsAfterFinished:
                 description: |-
-                  TTLSecondsAfterFinished is after how many seconds a finished operation is deleted. Default: it stays. Leave it out where Git holds the
-                  operation: it would be created, and carried out, once more.
+                  TTLSecondsAfterFinished is the number of seconds after which a finished operation is deleted. Do not set it on an operation that is
+                  stored in Git, because the GitOps controller would re-create it and it would run again. Immutable. Default: the operation is kept.
                 format: int32
                 minimum: 0
                 type: integer
@@ -274,8 +302,8 @@ spec:
             - kind
             type: object
             x-kubernetes-validations:
-            - message: 'kind, clusterRef, targets, snapshot, restore and authority
-                cannot be changed: create another operation'
+            - message: 'spec.kind, spec.clusterRef, spec.targets, spec.snapshot, spec.restore
+                and spec.authority cannot be changed: create another operation'
               rule: self.kind == oldSelf.kind && self.clusterRef == oldSelf.clusterRef
                 && has(self.targets) == has(oldSelf.targets) && (!has(self.targets)
                 || self.targets == oldSelf.targets) && has(self.snapshot) == has(oldSelf.snapshot)
@@ -289,15 +317,15 @@ spec:
                 == oldSelf.ttlSecondsAfterFinished) && has(self.activeDeadlineSeconds)
                 == has(oldSelf.activeDeadlineSeconds) && (!has(self.activeDeadlineSeconds)
                 || self.activeDeadlineSeconds == oldSelf.activeDeadlineSeconds)
-            - message: 'cancel cannot be taken back: create another operation'
+            - message: 'cancel cannot be unset: create another operation'
               rule: '!has(oldSelf.cancel) || !oldSelf.cancel || (has(self.cancel)
                 && self.cancel)'
-            - message: targets must be set if the operation is for machines, and only
-                then
+            - message: targets is required for operations on machines, and not allowed
+                for operations on the whole cluster
               messageExpression: 'self.kind in [''EtcdSnapshot'', ''EtcdRestore'',
-                ''RenewCredentials'', ''RotateCA''] ? self.kind + '' is for the whole
-                cluster: leave targets out'' : self.kind + '' needs targets: the machines
-                that it is for'''
+                ''RenewCredentials'', ''RotateCA''] ? self.kind + '' applies to the
+                whole cluster: remove targets'' : self.kind + '' requires targets:
+                set machines, role or selector'''
               rule: has(self.targets) != (self.kind in ['EtcdSnapshot', 'EtcdRestore',
                 'RenewCredentials', 'RotateCA'])
             - message: snapshot can only be set for EtcdSnapshot
@@ -307,21 +335,23 @@ spec:
             - message: 'rollback cannot be changed: create another operation'
               rule: has(self.rollback) == has(oldSelf.rollback) && (!has(self.rollback)
                 || self.rollback == oldSelf.rollback)
-            - message: restore must be set for EtcdRestore, and only then
+            - message: restore must be set for EtcdRestore, and is not allowed for
+                other kinds
               rule: has(self.restore) == (self.kind == 'EtcdRestore')
-            - message: 'authority must be set for RotateCA, and only then: Talos or
-                Kubernetes'
+            - message: spec.authority must be set to Talos or Kubernetes for RotateCA,
+                and is not allowed for other kinds
               rule: has(self.authority) == (self.kind == 'RotateCA')
           status:
-            description: A TalosOperationStatus is what is observed of an operation.
+            description: A TalosOperationStatus represents the observed state of a
+              TalosOperation.
             properties:
               blockedDrain:
                 description: BlockedDrain lists the pods that block the drain of a
                   target's Node. It is set only while that drain is blocked.
                 properties:
                   blockers:
-                    description: Blockers are the first five causes, in the order
-                      of pod names.
+                    description: Blockers lists the first five causes, sorted by pod
+                      name.
                     items:
                       description: A DrainBlocker is one cause of a blocked drain.
                       properties:
@@ -335,8 +365,9 @@ spec:
                             the cause.
                           type: string
                         namespace:
-                          description: Namespace of the pod and its PodDisruptionBudget.
-                            It is set only if a budget is the cause.
+                          description: Namespace is the namespace of the pod and its
+                            PodDisruptionBudget. It is set only if a budget is the
+                            cause.
                           type: string
                         pod:
                           description: Pod is the name of the protected pod. It is
@@ -351,7 +382,8 @@ spec:
                     description: Node is the name of the Node.
                     type: string
                   omitted:
-                    description: Omitted is the number of further causes.
+                    description: Omitted is the number of additional causes that are
+                      not listed.
                     type: integer
                 required:
                 - blockers
@@ -404,66 +436,76 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               finishedAt:
-                description: FinishedAt is when it was over.
+                description: FinishedAt is when the operation reached a final phase.
                 format: date-time
                 type: string
               message:
-                description: Message says what happens now, or what is waited for.
+                description: Message describes the current step, or the reason why
+                  the operation is waiting.
                 type: string
               phase:
-                description: Phase of the operation.
+                description: |-
+                  Phase is Pending, Running, Paused, Succeeded, Cancelled, Failed or Rejected. The last four are final. To retry a failed operation, set
+                  the ichor.maesh.dev/retry annotation to a new value. A rejected operation can never start.
                 type: string
               plan:
-                description: Plan says whether it may go on now.
+                description: Plan reports whether the operation may proceed, and lists
+                  its steps.
                 properties:
                   message:
-                    description: Message says what was found, with the numbers.
+                    description: Message describes the result of the checks.
                     type: string
                   reason:
-                    description: Reason why it is blocked, in a word.
+                    description: Reason is the machine-readable reason why the operation
+                      is blocked.
                     type: string
                   steps:
-                    description: Steps that each machine takes, in their order.
+                    description: Steps lists the steps that the provider performs
+                      for each machine, in order.
                     items:
                       type: string
                     type: array
                     x-kubernetes-list-type: atomic
                   verdict:
-                    description: Verdict is Ready or Blocked.
+                    description: Verdict is Ready if the operation may proceed, and
+                      Blocked otherwise.
                     type: string
                   wayOut:
-                    description: WayOut says what a person can do about it.
+                    description: WayOut describes how to unblock the operation.
                     type: string
                 required:
                 - verdict
                 type: object
               progress:
-                description: 'Progress is how many machines had their turn, of all:
-                  done/total.'
+                description: Progress is the number of finished machines, as done/total.
                 type: string
               snapshot:
-                description: Snapshot that was kept, of EtcdSnapshot.
+                description: Snapshot describes the snapshot that an EtcdSnapshot
+                  operation stored.
                 properties:
                   machine:
-                    description: Machine whose member of etcd gave it.
+                    description: Machine is the name of the TalosMachine that the
+                      snapshot was taken from.
                     type: string
                   name:
-                    description: Name of the snapshot in the store.
+                    description: Name is the name of the snapshot in the store.
                     type: string
                   revision:
-                    description: Revision that etcd was at, at least. Absent if the
-                      Kubernetes API could not tell.
+                    description: |-
+                      Revision is a lower bound for the etcd revision of the snapshot. It is unset if the revision could not be read from the Kubernetes
+                      API.
                     format: int64
                     type: integer
                   sha256:
-                    description: SHA256 of its database.
+                    description: SHA256 is the SHA-256 checksum of the etcd database
+                      in the snapshot.
                     type: string
                   size:
-                    description: Size in bytes.
+                    description: Size is the size of the snapshot in bytes.
                     format: int64
                     type: integer
                   takenAt:
-                    description: TakenAt is when it was begun.
+                    description: TakenAt is when the snapshot was started.
                     format: date-time
                     type: string
                 required:
@@ -473,30 +515,32 @@ spec:
                 - takenAt
                 type: object
               turns:
-                description: Turns of machines that had theirs, or have it, in that
-                  order.
+                description: Turns lists the machines that are finished or in progress,
+                  in the order in which they were started.
                 items:
-                  description: An OperationTurn is how far one machine is.
+                  description: An OperationTurn is the progress of an operation on
+                    one machine.
                   properties:
                     began:
-                      description: Began is when its turn did.
+                      description: Began is when the operation started on this machine.
                       format: date-time
                       type: string
                     bootID:
-                      description: BootID is the boot that the machine was in when
-                        its turn began. Any other one is from after that.
+                      description: BootID is the boot ID of the machine when the operation
+                        started on it. A different boot ID shows that the machine
+                        has rebooted.
                       type: string
                     ended:
-                      description: Ended is when the machine was seen to work again,
-                        or to be off; empty before.
+                      description: Ended is when the machine was observed to be healthy
+                        again, or powered off. It is unset until then.
                       format: date-time
                       type: string
                     failed:
-                      description: Failed says why the machine did not end up as it
-                        was to; empty if it did.
+                      description: Failed describes why the machine did not reach
+                        the intended state. It is empty on success.
                       type: string
                     machine:
-                      description: Machine by the name of its TalosMachine.
+                      description: Machine is the name of the TalosMachine.
                       type: string
                     nodeBefore:
                       description: |-
@@ -504,7 +548,8 @@ spec:
                         Node is at least in that state again. If it is empty, the Node must be Ready.
                       type: string
                     talos:
-                      description: Talos that the machine ran then.
+                      description: Talos is the Talos version that the machine ran
+                        when the operation started on it.
                       type: string
                   required:
                   - began

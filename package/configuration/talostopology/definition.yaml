@@ -46,15 +46,16 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          A TalosTopology is a whole Kubernetes cluster on Talos machines: its endpoint, its versions, its control planes and its
-          pools of workers.
+          A TalosTopology describes a whole Kubernetes cluster on Talos machines: its endpoint, versions, control plane nodes and worker pools.
+          Crossplane composes a TalosCluster and its TalosMachines from it.
         properties:
           spec:
-            description: A TalosTopologySpec declares a cluster and its machines.
+            description: A TalosTopologySpec defines the desired state of a cluster
+              and its machines.
             properties:
               certSANs:
-                description: CertSANs are further names and addresses that the Kubernetes
-                  API and Talos API certificates are valid for.
+                description: CertSANs lists additional DNS names and IP addresses
+                  for the Kubernetes API and Talos API certificates.
                 items:
                   maxLength: 512
                   type: string
@@ -67,28 +68,30 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
               configPatches:
-                description: ConfigPatches change the generated configuration of the
-                  machines in their scope, in order.
+                description: ConfigPatches are applied in order to the generated configuration
+                  of the machines in their scope.
                 items:
-                  description: A ClusterConfigPatch changes the configuration of the
-                    machines in its scope.
+                  description: |-
+                    A ClusterConfigPatch is a strategic merge patch or a JSON 6902 patch for the configuration of the machines in its scope. Set exactly
+                    one of inline and secretKeyRef.
                   properties:
                     inline:
-                      description: 'Inline is the patch itself: at most 256 KiB. Keys
-                        and tokens do not belong here: use secretKeyRef.'
+                      description: Inline is the text of the patch, at most 256 KiB.
+                        Use secretKeyRef for a patch that contains keys or tokens.
                       type: string
                     scope:
                       default: All
-                      description: 'Scope of the patch: All (default), ControlPlane
-                        or Worker.'
+                      description: 'Scope selects the machines that the patch applies
+                        to: All, ControlPlane or Worker. Default: All.'
                       maxLength: 253
                       type: string
                       x-kubernetes-validations:
                       - message: must be All, ControlPlane or Worker
                         rule: self in ['All', 'ControlPlane', 'Worker']
                     secretKeyRef:
-                      description: SecretKeyRef selects a key of a Secret in the same
-                        namespace whose value is the patch.
+                      description: |-
+                        SecretKeyRef reads the patch from a Secret in the same namespace. Set name to the name of the Secret, and key to the data key that
+                        contains the patch. Both are required.
                       properties:
                         key:
                           type: string
@@ -109,23 +112,27 @@ spec:
                 maxItems: 64
                 type: array
               controlPlanes:
-                description: ControlPlanes of the cluster.
+                description: ControlPlanes specifies the control plane nodes and their
+                  common settings. Required.
                 properties:
                   configPatches:
-                    description: ConfigPatches change the machine configuration, after
-                      those of the cluster, in order.
+                    description: |-
+                      ConfigPatches are applied to the machine configuration in order: first those of the cluster, then those of the pool or controlPlanes,
+                      then those of the machine.
                     items:
                       description: |-
-                        A ConfigPatch changes a machine configuration: a strategic merge patch (YAML documents as talosctl takes them) or a
-                        JSON 6902 patch (a YAML or JSON list of operations), inline or from a Secret.
+                        A ConfigPatch modifies a machine configuration. It is a strategic merge patch (YAML documents, as for talosctl) or a JSON 6902 patch (a
+                        YAML or JSON list of operations). Set exactly one of inline and secretKeyRef.
                       properties:
                         inline:
-                          description: 'Inline is the patch itself: at most 256 KiB.
-                            Keys and tokens do not belong here: use secretKeyRef.'
+                          description: Inline is the text of the patch, at most 256
+                            KiB. Use secretKeyRef for a patch that contains keys or
+                            tokens.
                           type: string
                         secretKeyRef:
-                          description: SecretKeyRef selects a key of a Secret in the
-                            same namespace whose value is the patch.
+                          description: |-
+                            SecretKeyRef reads the patch from a Secret in the same namespace. Set name to the name of the Secret, and key to the data key that
+                            contains the patch. Both are required.
                           properties:
                             key:
                               type: string
@@ -147,21 +154,22 @@ spec:
                     type: array
                   count:
                     description: |-
-                      Count of control planes that the cluster has when nothing is being replaced: 1, 3 or 5. To replace one, list the new
-                      one beside it, and name the old one in removals: it goes when the new one has joined, and never before.
+                      Count is the number of control plane nodes outside of a replacement: 1, 3 or 5. To replace a node, add the new machine to machines and
+                      name the old one in spec.removals. The old machine is removed only after the new one has joined. Required.
                     type: integer
                     x-kubernetes-validations:
                     - message: must be 1, 3 or 5
                       rule: self in [1, 3, 5]
                   drain:
-                    description: Drain says how a Node is drained before a removal
-                      or a reboot.
+                    description: |-
+                      Drain configures how the Node is drained before a removal or a reboot. The value on a machine replaces that of its pool or
+                      controlPlanes.
                     properties:
                       afterTimeout:
                         description: |-
-                          AfterTimeout is what happens when the drain for a reboot, an upgrade or a rollback exceeds the timeout. Wait keeps draining. Proceed
-                          restarts the machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns
-                          always wait. Default: Wait.
+                          AfterTimeout is the action when the drain for a reboot, an upgrade or a rollback times out. Wait keeps draining. Proceed restarts the
+                          machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns always
+                          wait. Default: Wait.
                         maxLength: 32
                         type: string
                         x-kubernetes-validations:
@@ -169,12 +177,13 @@ spec:
                           rule: self in ['Wait', 'Proceed']
                       deleteEmptyDirData:
                         description: |-
-                          DeleteEmptyDirData evicts pods with emptyDir volumes, whose data is lost. Without it such pods block the drain.
+                          DeleteEmptyDirData evicts pods with emptyDir volumes, which deletes the data in those volumes. If false, such pods block the drain.
                           Default: false.
                         type: boolean
                       force:
-                        description: 'Force evicts pods that no controller will create
-                          again. Without it such pods block the drain. Default: false.'
+                        description: 'Force evicts pods that are not managed by a
+                          controller. If false, such pods block the drain. Default:
+                          false.'
                         type: boolean
                       keepEmptyDirData:
                         description: |-
@@ -183,12 +192,12 @@ spec:
                         type: boolean
                       skip:
                         description: |-
-                          Skip selects pods that are not evicted. They stop when the machine restarts or is reset. The value of a machine replaces the value of
+                          Skip selects pods that are not evicted. They stop when the machine restarts or is reset. A value on a machine replaces the value in
                           the provider config. Default: none.
                         properties:
                           pods:
-                            description: Pods lists selectors. A pod is skipped if
-                              any selector matches it.
+                            description: Pods lists pod selectors. A pod is skipped
+                              if any selector matches it.
                             items:
                               description: A PodSelector matches the pods that meet
                                 all of its fields. A selector without fields matches
@@ -202,8 +211,8 @@ spec:
                                   maxProperties: 16
                                   type: object
                                 namespace:
-                                  description: 'Namespace of the pods. Default: any
-                                    namespace.'
+                                  description: 'Namespace is the namespace of the
+                                    pods. Default: any namespace.'
                                   maxLength: 63
                                   type: string
                               type: object
@@ -217,77 +226,87 @@ spec:
                           rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
                         type: string
                         x-kubernetes-validations:
-                        - message: must be a positive time, such as 10m or 1h30m
+                        - message: must be a positive duration, such as 10m or 1h30m
                           rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$')
                             && duration(self) > duration('0s')
                     type: object
                   install:
-                    description: Install says where Talos is installed.
+                    description: |-
+                      Install selects the disk that the Talos installer overwrites. Required on each machine or on its pool or controlPlanes. The value on a
+                      machine takes precedence.
                     properties:
                       disk:
-                        description: Disk is the device path, such as /dev/sda.
+                        description: Disk is the device path of the install disk,
+                          such as /dev/sda. Mutually exclusive with diskSelector.
                         maxLength: 512
                         type: string
                         x-kubernetes-validations:
-                        - message: must be the path of a device, such as /dev/sda
+                        - message: must be a device path, such as /dev/sda
                           rule: self.matches('^/dev/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*(/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*)*$')
                       diskSelector:
-                        description: DiskSelector selects the disk by what is known
-                          of it.
+                        description: |-
+                          DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. Mutually
+                          exclusive with disk.
                         properties:
                           busPath:
-                            description: BusPath of the disk; `*` matches anything.
+                            description: BusPath matches the bus path of the disk.
+                              Use `*` as a wildcard.
                             maxLength: 512
                             type: string
                             x-kubernetes-validations:
-                            - message: must be text of one line, in which * matches
-                                anything
+                            - message: must be a single line of text, with * as a
+                                wildcard
                               rule: self.matches('^[^[:cntrl:]]+$')
                           model:
-                            description: Model of the disk; `*` matches anything.
+                            description: Model matches the disk model. Use `*` as
+                              a wildcard.
                             maxLength: 512
                             type: string
                             x-kubernetes-validations:
-                            - message: must be text of one line, in which * matches
-                                anything
+                            - message: must be a single line of text, with * as a
+                                wildcard
                               rule: self.matches('^[^[:cntrl:]]+$')
                           serial:
-                            description: Serial number; `*` matches anything.
+                            description: Serial matches the disk serial number. Use
+                              `*` as a wildcard.
                             maxLength: 512
                             type: string
                             x-kubernetes-validations:
-                            - message: must be text of one line, in which * matches
-                                anything
+                            - message: must be a single line of text, with * as a
+                                wildcard
                               rule: self.matches('^[^[:cntrl:]]+$')
                           size:
-                            description: Size condition, such as ">= 100GB".
+                            description: Size matches the disk size, with an optional
+                              comparison operator, such as ">= 100GB".
                             maxLength: 253
                             type: string
                             x-kubernetes-validations:
-                            - message: must be a size, or a condition on it, such
-                                as >= 100GB
+                            - message: must be a size with an optional comparison
+                                operator, such as >= 100GB
                               rule: self.matches('^(?i) *(<=|>=|<|>|==)? *([0-9][0-9,]*[.]?[0-9]*|[.][0-9]+)
                                 *([kmgtpe]i?)?b? *$')
                           type:
-                            description: 'Type of the disk: ssd, hdd, nvme or sd.'
+                            description: 'Type matches the disk type: ssd, hdd, nvme
+                              or sd.'
                             maxLength: 253
                             type: string
                             x-kubernetes-validations:
                             - message: must be ssd, hdd, nvme or sd
                               rule: self in ['ssd', 'hdd', 'nvme', 'sd']
                           wwid:
-                            description: WWID of the disk; `*` matches anything.
+                            description: WWID matches the disk WWID (worldwide identifier).
+                              Use `*` as a wildcard.
                             maxLength: 512
                             type: string
                             x-kubernetes-validations:
-                            - message: must be text of one line, in which * matches
-                                anything
+                            - message: must be a single line of text, with * as a
+                                wildcard
                               rule: self.matches('^[^[:cntrl:]]+$')
                         type: object
                         x-kubernetes-validations:
                         - message: 'must set at least one of size, model, serial,
-                            wwid, type and busPath: an empty one would select any
-                            disk'
+                            wwid, type and busPath: an empty selector would match
+                            any disk'
                           rule: has(self.size) || has(self.model) || has(self.serial)
                             || has(self.wwid) || has(self.type) || has(self.busPath)
                     type: object
@@ -299,42 +318,46 @@ spec:
                         is set'') + ''. Set exactly one of them, such as disk: /dev/sda'''
                       rule: has(self.disk) != has(self.diskSelector)
                   machines:
-                    description: Machines are the control planes.
+                    description: Machines lists the control plane nodes. Required.
                     items:
                       description: A Machine is one machine of the cluster.
                       properties:
                         address:
-                          description: 'Address of the machine''s Talos API: an IP
-                            address or a host name, with a port if it is not 50000.'
+                          description: Address is the IP address or hostname of the
+                            machine's Talos API, with an optional port. The default
+                            port is 50000. Required.
                           maxLength: 512
                           type: string
                           x-kubernetes-validations:
-                          - message: must be an IP address or a host name, with a
-                              port if it is not 50000, such as 192.0.2.11 or [2001:db8::11]:50001
+                          - message: must be an IP address or a hostname, with an
+                              optional port (default 50000), such as 192.0.2.11 or
+                              [2001:db8::11]:50001
                             rule: isIP(self) || self.matches('^[[][0-9A-Fa-f:.]+[]](:[0-9]+)?$')
                               || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z.])?(:[0-9]+)?$')
                               && (!self.matches('^[0-9.]+(:[0-9]+)?$') || isIP(self.split(':')[0])))
                         approved:
                           description: |-
-                            Approved says that the machine may be given its configuration. Nothing is sent to a machine before it is true. It
-                            cannot be taken back. Default: false.
+                            Approved allows the provider to send the machine its configuration, which contains cluster secrets. Setting it requires the RBAC verb
+                            approve on talosmachines. An approval cannot be revoked. Default: false.
                           type: boolean
                         configPatches:
-                          description: ConfigPatches change the machine configuration,
-                            after those of the cluster, in order.
+                          description: |-
+                            ConfigPatches are applied to the machine configuration in order: first those of the cluster, then those of the pool or controlPlanes,
+                            then those of the machine.
                           items:
                             description: |-
-                              A ConfigPatch changes a machine configuration: a strategic merge patch (YAML documents as talosctl takes them) or a
-                              JSON 6902 patch (a YAML or JSON list of operations), inline or from a Secret.
+                              A ConfigPatch modifies a machine configuration. It is a strategic merge patch (YAML documents, as for talosctl) or a JSON 6902 patch (a
+                              YAML or JSON list of operations). Set exactly one of inline and secretKeyRef.
                             properties:
                               inline:
-                                description: 'Inline is the patch itself: at most
-                                  256 KiB. Keys and tokens do not belong here: use
-                                  secretKeyRef.'
+                                description: Inline is the text of the patch, at most
+                                  256 KiB. Use secretKeyRef for a patch that contains
+                                  keys or tokens.
                                 type: string
                               secretKeyRef:
-                                description: SecretKeyRef selects a key of a Secret
-                                  in the same namespace whose value is the patch.
+                                description: |-
+                                  SecretKeyRef reads the patch from a Secret in the same namespace. Set name to the name of the Secret, and key to the data key that
+                                  contains the patch. Both are required.
                                 properties:
                                   key:
                                     type: string
@@ -356,24 +379,25 @@ spec:
                           maxItems: 64
                           type: array
                         drain:
-                          description: Drain says how a Node is drained before a removal
-                            or a reboot.
+                          description: |-
+                            Drain configures how the Node is drained before a removal or a reboot. The value on a machine replaces that of its pool or
+                            controlPlanes.
                           properties:
                             afterTimeout:
                               description: |-
-                                AfterTimeout is what happens when the drain for a reboot, an upgrade or a rollback exceeds the timeout. Wait keeps draining. Proceed
-                                restarts the machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns
-                                always wait. Default: Wait.
+                                AfterTimeout is the action when the drain for a reboot, an upgrade or a rollback times out. Wait keeps draining. Proceed restarts the
+                                machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns always
+                                wait. Default: Wait.
                               maxLength: 32
                               type: string
                             deleteEmptyDirData:
                               description: |-
-                                DeleteEmptyDirData evicts pods with emptyDir volumes, whose data is lost. Without it such pods block the drain.
+                                DeleteEmptyDirData evicts pods with emptyDir volumes, which deletes the data in those volumes. If false, such pods block the drain.
                                 Default: false.
                               type: boolean
                             force:
-                              description: 'Force evicts pods that no controller will
-                                create again. Without it such pods block the drain.
+                              description: 'Force evicts pods that are not managed
+                                by a controller. If false, such pods block the drain.
                                 Default: false.'
                               type: boolean
                             keepEmptyDirData:
@@ -383,12 +407,12 @@ spec:
                               type: boolean
                             skip:
                               description: |-
-                                Skip selects pods that are not evicted. They stop when the machine restarts or is reset. The value of a machine replaces the value of
+                                Skip selects pods that are not evicted. They stop when the machine restarts or is reset. A value on a machine replaces the value in
                                 the provider config. Default: none.
                               properties:
                                 pods:
-                                  description: Pods lists selectors. A pod is skipped
-                                    if any selector matches it.
+                                  description: Pods lists pod selectors. A pod is
+                                    skipped if any selector matches it.
                                   items:
                                     description: A PodSelector matches the pods that
                                       meet all of its fields. A selector without fields
@@ -402,8 +426,8 @@ spec:
                                         maxProperties: 16
                                         type: object
                                       namespace:
-                                        description: 'Namespace of the pods. Default:
-                                          any namespace.'
+                                        description: 'Namespace is the namespace of
+                                          the pods. Default: any namespace.'
                                         maxLength: 63
                                         type: string
                                     type: object
@@ -418,82 +442,91 @@ spec:
                               type: string
                           type: object
                         hostname:
-                          description: 'Hostname of the machine. Default: the name
-                            of its TalosMachine.'
+                          description: 'Hostname is the hostname of the machine, as
+                            a single DNS label. Default: the name of its TalosMachine.'
                           maxLength: 253
                           type: string
                           x-kubernetes-validations:
-                          - message: 'must be one label of a host name: at most 63
-                              lower-case letters, digits and hyphens, without dots'
+                          - message: 'must be a single DNS label: at most 63 lowercase
+                              letters, digits and hyphens, without dots'
                             rule: self.matches('^[0-9a-z]([-0-9a-z]{0,61}[0-9a-z])?$')
                         install:
-                          description: Install says where Talos is installed.
+                          description: |-
+                            Install selects the disk that the Talos installer overwrites. Required on each machine or on its pool or controlPlanes. The value on a
+                            machine takes precedence.
                           properties:
                             disk:
-                              description: Disk is the device path, such as /dev/sda.
+                              description: Disk is the device path of the install
+                                disk, such as /dev/sda. Mutually exclusive with diskSelector.
                               maxLength: 512
                               type: string
                               x-kubernetes-validations:
-                              - message: must be the path of a device, such as /dev/sda
+                              - message: must be a device path, such as /dev/sda
                                 rule: self.matches('^/dev/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*(/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*)*$')
                             diskSelector:
-                              description: DiskSelector selects the disk by what is
-                                known of it.
+                              description: |-
+                                DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. Mutually
+                                exclusive with disk.
                               properties:
                                 busPath:
-                                  description: BusPath of the disk; `*` matches anything.
+                                  description: BusPath matches the bus path of the
+                                    disk. Use `*` as a wildcard.
                                   maxLength: 512
                                   type: string
                                   x-kubernetes-validations:
-                                  - message: must be text of one line, in which *
-                                      matches anything
+                                  - message: must be a single line of text, with *
+                                      as a wildcard
                                     rule: self.matches('^[^[:cntrl:]]+$')
                                 model:
-                                  description: Model of the disk; `*` matches anything.
+                                  description: Model matches the disk model. Use `*`
+                                    as a wildcard.
                                   maxLength: 512
                                   type: string
                                   x-kubernetes-validations:
-                                  - message: must be text of one line, in which *
-                                      matches anything
+                                  - message: must be a single line of text, with *
+                                      as a wildcard
                                     rule: self.matches('^[^[:cntrl:]]+$')
                                 serial:
-                                  description: Serial number; `*` matches anything.
+                                  description: Serial matches the disk serial number.
+                                    Use `*` as a wildcard.
                                   maxLength: 512
                                   type: string
                                   x-kubernetes-validations:
-                                  - message: must be text of one line, in which *
-                                      matches anything
+                                  - message: must be a single line of text, with *
+                                      as a wildcard
                                     rule: self.matches('^[^[:cntrl:]]+$')
                                 size:
-                                  description: Size condition, such as ">= 100GB".
+                                  description: Size matches the disk size, with an
+                                    optional comparison operator, such as ">= 100GB".
                                   maxLength: 253
                                   type: string
                                   x-kubernetes-validations:
-                                  - message: must be a size, or a condition on it,
-                                      such as >= 100GB
+                                  - message: must be a size with an optional comparison
+                                      operator, such as >= 100GB
                                     rule: self.matches('^(?i) *(<=|>=|<|>|==)? *([0-9][0-9,]*[.]?[0-9]*|[.][0-9]+)
                                       *([kmgtpe]i?)?b? *$')
                                 type:
-                                  description: 'Type of the disk: ssd, hdd, nvme or
-                                    sd.'
+                                  description: 'Type matches the disk type: ssd, hdd,
+                                    nvme or sd.'
                                   maxLength: 253
                                   type: string
                                   x-kubernetes-validations:
                                   - message: must be ssd, hdd, nvme or sd
                                     rule: self in ['ssd', 'hdd', 'nvme', 'sd']
                                 wwid:
-                                  description: WWID of the disk; `*` matches anything.
+                                  description: WWID matches the disk WWID (worldwide
+                                    identifier). Use `*` as a wildcard.
                                   maxLength: 512
                                   type: string
                                   x-kubernetes-validations:
-                                  - message: must be text of one line, in which *
-                                      matches anything
+                                  - message: must be a single line of text, with *
+                                      as a wildcard
                                     rule: self.matches('^[^[:cntrl:]]+$')
                               type: object
                               x-kubernetes-validations:
                               - message: 'must set at least one of size, model, serial,
-                                  wwid, type and busPath: an empty one would select
-                                  any disk'
+                                  wwid, type and busPath: an empty selector would
+                                  match any disk'
                                 rule: has(self.size) || has(self.model) || has(self.serial)
                                   || has(self.wwid) || has(self.type) || has(self.busPath)
                           type: object
@@ -506,37 +539,41 @@ spec:
                               such as disk: /dev/sda'''
                             rule: has(self.disk) != has(self.diskSelector)
                         maintenanceFingerprint:
-                          description: MaintenanceFingerprint pins the certificate
-                            that the machine shows in maintenance mode.
+                          description: |-
+                            MaintenanceFingerprint pins the SPKI fingerprint of the certificate that the machine serves in maintenance mode. The certificate
+                            changes with every boot. Default: the certificate is not verified.
                           maxLength: 253
                           type: string
                           x-kubernetes-validations:
                           - message: 'must be the fingerprint that Talos prints on
-                              the machine''s console: the base64 of a SHA-256, 44
-                              characters'
+                              the machine''s console: a base64-encoded SHA-256 digest
+                              of 44 characters'
                             rule: self.matches('^[0-9A-Za-z+/]{43}=$')
                         name:
                           description: |-
-                            Name of the machine within the topology, such as cp-1: unique over control planes and all pools. Its TalosMachine is
-                            named after the topology and the machine, such as prod-cp-1.
+                            Name identifies the machine, such as cp-1. It must be unique across the control plane and all pools. The TalosMachine is named after
+                            the topology and the machine, such as prod-cp-1. Required.
                           maxLength: 40
                           pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                           type: string
                         node:
-                          description: Node is what the Kubernetes Nodes carry.
+                          description: |-
+                            Node specifies the labels, annotations and taints of the Kubernetes Node. Values on a machine are merged with those of its pool or
+                            controlPlanes.
                           properties:
                             annotations:
                               additionalProperties:
                                 type: string
-                              description: Annotations of the Node.
+                              description: Annotations are added to the Node.
                               type: object
                             labels:
                               additionalProperties:
                                 type: string
-                              description: Labels of the Node.
+                              description: Labels are added to the Node.
                               type: object
                             taints:
-                              description: Taints of the Node.
+                              description: Taints are added to the Node. The effect
+                                must be NoSchedule, PreferNoSchedule or NoExecute.
                               items:
                                 description: |-
                                   The node this Taint is attached to has the "effect" on
@@ -577,13 +614,14 @@ spec:
                               x-kubernetes-list-type: atomic
                           type: object
                         reset:
-                          description: Reset says what a removal wipes.
+                          description: Reset configures which volumes are wiped when
+                            a machine is removed. The value on a machine replaces
+                            that of its pool or controlPlanes.
                           properties:
                             wipe:
                               description: |-
-                                Wipe lists further volumes to wipe besides STATE and EPHEMERAL, by the labels that Talos gives them, such as META
-                                or u-data. STATE and EPHEMERAL are always wiped: a machine that keeps one of them keeps old etcd data or keys.
-                                User volumes that are not listed here keep their data, and Talos stays installed.
+                                Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
+                                because they contain keys and etcd data. User volumes that are not listed keep their data, and Talos stays installed.
                               items:
                                 maxLength: 253
                                 type: string
@@ -598,12 +636,16 @@ spec:
                               x-kubernetes-list-type: set
                           type: object
                         unreachable:
-                          description: Unreachable says what a removal does with a
-                            machine that does not answer.
+                          description: |-
+                            Unreachable configures how a removal handles an unreachable machine. The value on a machine replaces that of its pool or
+                            controlPlanes.
                           properties:
                             policy:
                               default: Wait
-                              description: 'Policy: Wait (default) or RemoveMember.'
+                              description: |-
+                                Policy is Wait or RemoveMember. Wait blocks the removal until the machine is reachable. RemoveMember removes its etcd member, if the
+                                quorum checks pass, and deletes its Node. The TalosMachine then remains until the machine is reset or you set the
+                                ichor.maesh.dev/accept-unwiped-disk annotation. Default: Wait.
                               maxLength: 253
                               type: string
                               x-kubernetes-validations:
@@ -611,18 +653,20 @@ spec:
                                 rule: self in ['Wait', 'RemoveMember']
                           type: object
                         uuid:
-                          description: UUID pins the machine by its SMBIOS UUID.
+                          description: 'UUID pins the machine to its SMBIOS UUID.
+                            Default: the UUID that the machine reports when it receives
+                            its first configuration.'
                           maxLength: 253
                           type: string
                           x-kubernetes-validations:
-                          - message: must be the SMBIOS UUID of one machine, such
-                              as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or
-                              all Fs means that its maker set no UUID
+                          - message: must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733.
+                              All zeros or all Fs means that the manufacturer did
+                              not set a UUID
                             rule: self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$')
                               && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')
                         zone:
-                          description: Zone that the machine is in. It becomes the
-                            label topology.kubernetes.io/zone of its Node.
+                          description: Zone sets the topology.kubernetes.io/zone label
+                            of the machine's Node.
                           maxLength: 63
                           pattern: ^[A-Za-z0-9]([-._A-Za-z0-9]*[A-Za-z0-9])?$
                           type: string
@@ -636,20 +680,23 @@ spec:
                     - name
                     x-kubernetes-list-type: map
                   node:
-                    description: Node is what the Kubernetes Nodes carry.
+                    description: |-
+                      Node specifies the labels, annotations and taints of the Kubernetes Node. Values on a machine are merged with those of its pool or
+                      controlPlanes.
                     properties:
                       annotations:
                         additionalProperties:
                           type: string
-                        description: Annotations of the Node.
+                        description: Annotations are added to the Node.
                         type: object
                       labels:
                         additionalProperties:
                           type: string
-                        description: Labels of the Node.
+                        description: Labels are added to the Node.
                         type: object
                       taints:
-                        description: Taints of the Node.
+                        description: Taints are added to the Node. The effect must
+                          be NoSchedule, PreferNoSchedule or NoExecute.
                         items:
                           description: |-
                             The node this Taint is attached to has the "effect" on
@@ -690,13 +737,14 @@ spec:
                         x-kubernetes-list-type: atomic
                     type: object
                   reset:
-                    description: Reset says what a removal wipes.
+                    description: Reset configures which volumes are wiped when a machine
+                      is removed. The value on a machine replaces that of its pool
+                      or controlPlanes.
                     properties:
                       wipe:
                         description: |-
-                          Wipe lists further volumes to wipe besides STATE and EPHEMERAL, by the labels that Talos gives them, such as META
-                          or u-data. STATE and EPHEMERAL are always wiped: a machine that keeps one of them keeps old etcd data or keys.
-                          User volumes that are not listed here keep their data, and Talos stays installed.
+                          Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
+                          because they contain keys and etcd data. User volumes that are not listed keep their data, and Talos stays installed.
                         items:
                           maxLength: 253
                           type: string
@@ -711,12 +759,16 @@ spec:
                         x-kubernetes-list-type: set
                     type: object
                   unreachable:
-                    description: Unreachable says what a removal does with a machine
-                      that does not answer.
+                    description: |-
+                      Unreachable configures how a removal handles an unreachable machine. The value on a machine replaces that of its pool or
+                      controlPlanes.
                     properties:
                       policy:
                         default: Wait
-                        description: 'Policy: Wait (default) or RemoveMember.'
+                        description: |-
+                          Policy is Wait or RemoveMember. Wait blocks the removal until the machine is reachable. RemoveMember removes its etcd member, if the
+                          quorum checks pass, and deletes its Node. The TalosMachine then remains until the machine is reset or you set the
+                          ichor.maesh.dev/accept-unwiped-disk annotation. Default: Wait.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
@@ -732,8 +784,8 @@ spec:
                   rule: has(self.install) || self.machines.all(m, has(m.install))
               endpoint:
                 description: |-
-                  Endpoint is the https URL of the Kubernetes API of the cluster, as nodes and users reach it: a virtual IP, a load
-                  balancer or, for a single control plane, the machine itself. For example https://192.0.2.10:6443.
+                  Endpoint is the HTTPS URL, with a port, at which nodes and users reach the Kubernetes API, such as https://192.0.2.10:6443. Use a
+                  virtual IP, a load balancer or the address of the only control plane node. Required.
                 maxLength: 512
                 type: string
                 x-kubernetes-validations:
@@ -743,12 +795,13 @@ spec:
                     && (self.matches('^https://((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9]):')
                     || !self.matches('^https://([^/]*[.])?[0-9]+:'))
               installer:
-                description: Installer names the image that installs Talos. Without
-                  it, the official installer of versions.talos is used.
+                description: |-
+                  Installer selects the Talos installer image. Set exactly one of image and schematic. Default: the official installer for
+                  versions.talos.
                 properties:
                   factory:
                     description: |-
-                      Factory is the host of the image factory, with an optional port and path. Default: imageFactory of the provider config, or
+                      Factory is the host of the Image Factory, with an optional port and path. Default: imageFactory of the provider config, or
                       factory.talos.dev.
                     maxLength: 512
                     type: string
@@ -758,8 +811,9 @@ spec:
                       rule: self.matches('^(([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|[[][0-9A-Fa-f:.]+[]])(:[0-9]+)?(/[0-9A-Za-z._-]+)*)?$')
                   image:
                     description: |-
-                      Image is the whole reference of the installer image, with its tag. Machines that run get another one of the same version only if its
-                      name has the schematic that it was made from: others do not tell what is in them, and are installed with the next version.
+                      Image is the full reference of the installer image, with a tag or digest. If you change it without changing the Talos version, running
+                      machines are upgraded only if the reference contains a schematic ID. The provider cannot compare other images, so they take effect
+                      with the next Talos version. Mutually exclusive with schematic.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
@@ -767,13 +821,14 @@ spec:
                         registry.example.org/talos/installer:v1.14.1
                       rule: self.matches('^[0-9A-Za-z][0-9A-Za-z._:/-]*(:[0-9A-Za-z_][0-9A-Za-z_.-]*|@sha256:[0-9a-f]{64})$')
                   schematic:
-                    description: 'Schematic is the ID of an image factory schematic:
-                      64 hexadecimal digits.'
+                    description: Schematic is the ID of an Image Factory schematic,
+                      as 64 lowercase hexadecimal digits. Mutually exclusive with
+                      image.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
-                    - message: 'must be the ID of a schematic: 64 hexadecimal digits
-                        in lower case, as the image factory shows it'
+                    - message: 'must be an Image Factory schematic ID: 64 lowercase
+                        hexadecimal digits'
                       rule: self.matches('^[0-9a-f]{64}$')
                 type: object
                 x-kubernetes-validations:
@@ -783,26 +838,29 @@ spec:
                     exactly one of them'''
                   rule: has(self.image) != has(self.schematic)
               network:
-                description: Network of the cluster. Immutable once set.
+                description: Network configures the pod and Service networks, the
+                  DNS domain and the CNI. Immutable once set.
                 properties:
                   cni:
-                    description: 'CNI that Talos deploys: flannel (default) or none
-                      (bring your own).'
+                    description: 'CNI is the network plugin that Talos deploys: flannel,
+                      or none if you install your own. Default: flannel.'
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
-                    - message: must be flannel, or none if you bring your own
+                    - message: must be flannel, or none if you install your own CNI
                       rule: self in ['flannel', 'none']
                   dnsDomain:
-                    description: 'DNSDomain of the cluster. Default: cluster.local.'
+                    description: 'DNSDomain is the DNS domain of the cluster. Default:
+                      cluster.local.'
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
-                    - message: must be a domain name in lower case, such as cluster.local
+                    - message: must be a lowercase domain name, such as cluster.local
                       rule: self.matches('^[0-9a-z]([-0-9a-z]*[0-9a-z])?([.][0-9a-z]([-0-9a-z]*[0-9a-z])?)*$')
                   podCIDRs:
-                    description: 'PodCIDRs are the address ranges of pods. Default:
-                      10.244.0.0/16.'
+                    description: 'PodCIDRs lists the pod address ranges: at most one
+                      IPv4 and one IPv6 CIDR. They must not overlap serviceCIDRs.
+                      Default: 10.244.0.0/16.'
                     items:
                       maxLength: 64
                       type: string
@@ -820,8 +878,8 @@ spec:
                         <= 1 && self.filter(c, isCIDR(c) && cidr(c).ip().family()
                         == 6).size() <= 1
                   serviceCIDRs:
-                    description: 'ServiceCIDRs are the address ranges of Services.
-                      Default: 10.96.0.0/12.'
+                    description: 'ServiceCIDRs lists the Service address ranges: at
+                      most one IPv4 and one IPv6 CIDR. Default: 10.96.0.0/12.'
                     items:
                       maxLength: 64
                       type: string
@@ -853,25 +911,28 @@ spec:
                     services.all(s, !isCIDR(p) || !isCIDR(s) || !(cidr(p).containsCIDR(s)
                     || cidr(s).containsCIDR(p))))))'
               pools:
-                description: 'Pools of workers. Default: none.'
+                description: 'Pools lists the worker pools. Default: none.'
                 items:
                   description: A Pool is a set of workers with common settings.
                   properties:
                     configPatches:
-                      description: ConfigPatches change the machine configuration,
-                        after those of the cluster, in order.
+                      description: |-
+                        ConfigPatches are applied to the machine configuration in order: first those of the cluster, then those of the pool or controlPlanes,
+                        then those of the machine.
                       items:
                         description: |-
-                          A ConfigPatch changes a machine configuration: a strategic merge patch (YAML documents as talosctl takes them) or a
-                          JSON 6902 patch (a YAML or JSON list of operations), inline or from a Secret.
+                          A ConfigPatch modifies a machine configuration. It is a strategic merge patch (YAML documents, as for talosctl) or a JSON 6902 patch (a
+                          YAML or JSON list of operations). Set exactly one of inline and secretKeyRef.
                         properties:
                           inline:
-                            description: 'Inline is the patch itself: at most 256
-                              KiB. Keys and tokens do not belong here: use secretKeyRef.'
+                            description: Inline is the text of the patch, at most
+                              256 KiB. Use secretKeyRef for a patch that contains
+                              keys or tokens.
                             type: string
                           secretKeyRef:
-                            description: SecretKeyRef selects a key of a Secret in
-                              the same namespace whose value is the patch.
+                            description: |-
+                              SecretKeyRef reads the patch from a Secret in the same namespace. Set name to the name of the Secret, and key to the data key that
+                              contains the patch. Both are required.
                             properties:
                               key:
                                 type: string
@@ -886,24 +947,25 @@ spec:
                       maxItems: 64
                       type: array
                     drain:
-                      description: Drain says how a Node is drained before a removal
-                        or a reboot.
+                      description: |-
+                        Drain configures how the Node is drained before a removal or a reboot. The value on a machine replaces that of its pool or
+                        controlPlanes.
                       properties:
                         afterTimeout:
                           description: |-
-                            AfterTimeout is what happens when the drain for a reboot, an upgrade or a rollback exceeds the timeout. Wait keeps draining. Proceed
-                            restarts the machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns
-                            always wait. Default: Wait.
+                            AfterTimeout is the action when the drain for a reboot, an upgrade or a rollback times out. Wait keeps draining. Proceed restarts the
+                            machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns always
+                            wait. Default: Wait.
                           maxLength: 32
                           type: string
                         deleteEmptyDirData:
                           description: |-
-                            DeleteEmptyDirData evicts pods with emptyDir volumes, whose data is lost. Without it such pods block the drain.
+                            DeleteEmptyDirData evicts pods with emptyDir volumes, which deletes the data in those volumes. If false, such pods block the drain.
                             Default: false.
                           type: boolean
                         force:
-                          description: 'Force evicts pods that no controller will
-                            create again. Without it such pods block the drain. Default:
+                          description: 'Force evicts pods that are not managed by
+                            a controller. If false, such pods block the drain. Default:
                             false.'
                           type: boolean
                         keepEmptyDirData:
@@ -913,11 +975,11 @@ spec:
                           type: boolean
                         skip:
                           description: |-
-                            Skip selects pods that are not evicted. They stop when the machine restarts or is reset. The value of a machine replaces the value of
+                            Skip selects pods that are not evicted. They stop when the machine restarts or is reset. A value on a machine replaces the value in
                             the provider config. Default: none.
                           properties:
                             pods:
-                              description: Pods lists selectors. A pod is skipped
+                              description: Pods lists pod selectors. A pod is skipped
                                 if any selector matches it.
                               items:
                                 description: A PodSelector matches the pods that meet
@@ -932,8 +994,8 @@ spec:
                                     maxProperties: 16
                                     type: object
                                   namespace:
-                                    description: 'Namespace of the pods. Default:
-                                      any namespace.'
+                                    description: 'Namespace is the namespace of the
+                                      pods. Default: any namespace.'
                                     maxLength: 63
                                     type: string
                                 type: object
@@ -949,98 +1011,110 @@ spec:
                       type: object
                     from:
                       description: |-
-                        From names machines that the pool takes besides those on its own list: as many as are missing to replicas, of those that are free
-                        and approved there. Whoever was taken stays until replicas is lowered, also when the inventory changes.
+                        From specifies a TalosInventory that supplies free, approved machines when the pool lists fewer machines than replicas. A machine
+                        stays in the pool until you reduce replicas, even if the inventory changes.
                       properties:
                         inventory:
                           description: Inventory is the name of a TalosInventory in
-                            the namespace of the cluster.
+                            the namespace of the cluster. Required.
                           maxLength: 253
                           pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                           type: string
                         selector:
-                          description: 'Selector says which of its machines are taken.
-                            Default: any.'
+                          description: 'Selector restricts which inventory machines
+                            the pool uses. Default: any machine.'
                           properties:
                             matchLabels:
                               additionalProperties:
                                 type: string
                               description: MatchLabels are the labels that a machine
-                                must have in the inventory, all of them.
+                                must have in the inventory. All labels must match.
                               maxProperties: 32
                               type: object
                           type: object
                       type: object
                     install:
-                      description: Install says where Talos is installed.
+                      description: |-
+                        Install selects the disk that the Talos installer overwrites. Required on each machine or on its pool or controlPlanes. The value on a
+                        machine takes precedence.
                       properties:
                         disk:
-                          description: Disk is the device path, such as /dev/sda.
+                          description: Disk is the device path of the install disk,
+                            such as /dev/sda. Mutually exclusive with diskSelector.
                           maxLength: 512
                           type: string
                         diskSelector:
-                          description: DiskSelector selects the disk by what is known
-                            of it.
+                          description: |-
+                            DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. Mutually
+                            exclusive with disk.
                           properties:
                             busPath:
-                              description: BusPath of the disk; `*` matches anything.
+                              description: BusPath matches the bus path of the disk.
+                                Use `*` as a wildcard.
                               maxLength: 512
                               type: string
                             model:
-                              description: Model of the disk; `*` matches anything.
+                              description: Model matches the disk model. Use `*` as
+                                a wildcard.
                               maxLength: 512
                               type: string
                             serial:
-                              description: Serial number; `*` matches anything.
+                              description: Serial matches the disk serial number.
+                                Use `*` as a wildcard.
                               maxLength: 512
                               type: string
                             size:
-                              description: Size condition, such as ">= 100GB".
+                              description: Size matches the disk size, with an optional
+                                comparison operator, such as ">= 100GB".
                               maxLength: 253
                               type: string
                             type:
-                              description: 'Type of the disk: ssd, hdd, nvme or sd.'
+                              description: 'Type matches the disk type: ssd, hdd,
+                                nvme or sd.'
                               maxLength: 253
                               type: string
                             wwid:
-                              description: WWID of the disk; `*` matches anything.
+                              description: WWID matches the disk WWID (worldwide identifier).
+                                Use `*` as a wildcard.
                               maxLength: 512
                               type: string
                           type: object
                       type: object
                     machines:
-                      description: Machines of the pool. They may be left out where
-                        from is set.
+                      description: Machines lists the machines of the pool. Required
+                        unless from is set.
                       items:
                         description: A Machine is one machine of the cluster.
                         properties:
                           address:
-                            description: 'Address of the machine''s Talos API: an
-                              IP address or a host name, with a port if it is not
-                              50000.'
+                            description: Address is the IP address or hostname of
+                              the machine's Talos API, with an optional port. The
+                              default port is 50000. Required.
                             maxLength: 512
                             type: string
                           approved:
                             description: |-
-                              Approved says that the machine may be given its configuration. Nothing is sent to a machine before it is true. It
-                              cannot be taken back. Default: false.
+                              Approved allows the provider to send the machine its configuration, which contains cluster secrets. Setting it requires the RBAC verb
+                              approve on talosmachines. An approval cannot be revoked. Default: false.
                             type: boolean
                           configPatches:
-                            description: ConfigPatches change the machine configuration,
-                              after those of the cluster, in order.
+                            description: |-
+                              ConfigPatches are applied to the machine configuration in order: first those of the cluster, then those of the pool or controlPlanes,
+                              then those of the machine.
                             items:
                               description: |-
-                                A ConfigPatch changes a machine configuration: a strategic merge patch (YAML documents as talosctl takes them) or a
-                                JSON 6902 patch (a YAML or JSON list of operations), inline or from a Secret.
+                                A ConfigPatch modifies a machine configuration. It is a strategic merge patch (YAML documents, as for talosctl) or a JSON 6902 patch (a
+                                YAML or JSON list of operations). Set exactly one of inline and secretKeyRef.
                               properties:
                                 inline:
-                                  description: 'Inline is the patch itself: at most
-                                    256 KiB. Keys and tokens do not belong here: use
-                                    secretKeyRef.'
+                                  description: Inline is the text of the patch, at
+                                    most 256 KiB. Use secretKeyRef for a patch that
+                                    contains keys or tokens.
                                   type: string
                                 secretKeyRef:
-                                  description: SecretKeyRef selects a key of a Secret
-                                    in the same namespace whose value is the patch.
+                                  description: |-
+                                    SecretKeyRef reads the patch from a Secret in the same namespace. Set name to the name of the Secret, and key to the data key that
+                                    contains the patch. Both are required.
                                   properties:
                                     key:
                                       type: string
@@ -1055,25 +1129,26 @@ spec:
                             maxItems: 64
                             type: array
                           drain:
-                            description: Drain says how a Node is drained before a
-                              removal or a reboot.
+                            description: |-
+                              Drain configures how the Node is drained before a removal or a reboot. The value on a machine replaces that of its pool or
+                              controlPlanes.
                             properties:
                               afterTimeout:
                                 description: |-
-                                  AfterTimeout is what happens when the drain for a reboot, an upgrade or a rollback exceeds the timeout. Wait keeps draining. Proceed
-                                  restarts the machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns
-                                  always wait. Default: Wait.
+                                  AfterTimeout is the action when the drain for a reboot, an upgrade or a rollback times out. Wait keeps draining. Proceed restarts the
+                                  machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns always
+                                  wait. Default: Wait.
                                 maxLength: 32
                                 type: string
                               deleteEmptyDirData:
                                 description: |-
-                                  DeleteEmptyDirData evicts pods with emptyDir volumes, whose data is lost. Without it such pods block the drain.
+                                  DeleteEmptyDirData evicts pods with emptyDir volumes, which deletes the data in those volumes. If false, such pods block the drain.
                                   Default: false.
                                 type: boolean
                               force:
-                                description: 'Force evicts pods that no controller
-                                  will create again. Without it such pods block the
-                                  drain. Default: false.'
+                                description: 'Force evicts pods that are not managed
+                                  by a controller. If false, such pods block the drain.
+                                  Default: false.'
                                 type: boolean
                               keepEmptyDirData:
                                 description: |-
@@ -1082,12 +1157,12 @@ spec:
                                 type: boolean
                               skip:
                                 description: |-
-                                  Skip selects pods that are not evicted. They stop when the machine restarts or is reset. The value of a machine replaces the value of
+                                  Skip selects pods that are not evicted. They stop when the machine restarts or is reset. A value on a machine replaces the value in
                                   the provider config. Default: none.
                                 properties:
                                   pods:
-                                    description: Pods lists selectors. A pod is skipped
-                                      if any selector matches it.
+                                    description: Pods lists pod selectors. A pod is
+                                      skipped if any selector matches it.
                                     items:
                                       description: A PodSelector matches the pods
                                         that meet all of its fields. A selector without
@@ -1101,8 +1176,8 @@ spec:
                                           maxProperties: 16
                                           type: object
                                         namespace:
-                                          description: 'Namespace of the pods. Default:
-                                            any namespace.'
+                                          description: 'Namespace is the namespace
+                                            of the pods. Default: any namespace.'
                                           maxLength: 63
                                           type: string
                                       type: object
@@ -1117,76 +1192,90 @@ spec:
                                 type: string
                             type: object
                           hostname:
-                            description: 'Hostname of the machine. Default: the name
-                              of its TalosMachine.'
+                            description: 'Hostname is the hostname of the machine,
+                              as a single DNS label. Default: the name of its TalosMachine.'
                             maxLength: 253
                             type: string
                           install:
-                            description: Install says where Talos is installed.
+                            description: |-
+                              Install selects the disk that the Talos installer overwrites. Required on each machine or on its pool or controlPlanes. The value on a
+                              machine takes precedence.
                             properties:
                               disk:
-                                description: Disk is the device path, such as /dev/sda.
+                                description: Disk is the device path of the install
+                                  disk, such as /dev/sda. Mutually exclusive with
+                                  diskSelector.
                                 maxLength: 512
                                 type: string
                               diskSelector:
-                                description: DiskSelector selects the disk by what
-                                  is known of it.
+                                description: |-
+                                  DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. Mutually
+                                  exclusive with disk.
                                 properties:
                                   busPath:
-                                    description: BusPath of the disk; `*` matches
-                                      anything.
+                                    description: BusPath matches the bus path of the
+                                      disk. Use `*` as a wildcard.
                                     maxLength: 512
                                     type: string
                                   model:
-                                    description: Model of the disk; `*` matches anything.
+                                    description: Model matches the disk model. Use
+                                      `*` as a wildcard.
                                     maxLength: 512
                                     type: string
                                   serial:
-                                    description: Serial number; `*` matches anything.
+                                    description: Serial matches the disk serial number.
+                                      Use `*` as a wildcard.
                                     maxLength: 512
                                     type: string
                                   size:
-                                    description: Size condition, such as ">= 100GB".
+                                    description: Size matches the disk size, with
+                                      an optional comparison operator, such as ">=
+                                      100GB".
                                     maxLength: 253
                                     type: string
                                   type:
-                                    description: 'Type of the disk: ssd, hdd, nvme
-                                      or sd.'
+                                    description: 'Type matches the disk type: ssd,
+                                      hdd, nvme or sd.'
                                     maxLength: 253
                                     type: string
                                   wwid:
-                                    description: WWID of the disk; `*` matches anything.
+                                    description: WWID matches the disk WWID (worldwide
+                                      identifier). Use `*` as a wildcard.
                                     maxLength: 512
                                     type: string
                                 type: object
                             type: object
                           maintenanceFingerprint:
-                            description: MaintenanceFingerprint pins the certificate
-                              that the machine shows in maintenance mode.
+                            description: |-
+                              MaintenanceFingerprint pins the SPKI fingerprint of the certificate that the machine serves in maintenance mode. The certificate
+                              changes with every boot. Default: the certificate is not verified.
                             maxLength: 253
                             type: string
                           name:
                             description: |-
-                              Name of the machine within the topology, such as cp-1: unique over control planes and all pools. Its TalosMachine is
-                              named after the topology and the machine, such as prod-cp-1.
+                              Name identifies the machine, such as cp-1. It must be unique across the control plane and all pools. The TalosMachine is named after
+                              the topology and the machine, such as prod-cp-1. Required.
                             maxLength: 40
                             pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                             type: string
                           node:
-                            description: Node is what the Kubernetes Nodes carry.
+                            description: |-
+                              Node specifies the labels, annotations and taints of the Kubernetes Node. Values on a machine are merged with those of its pool or
+                              controlPlanes.
                             properties:
                               annotations:
                                 additionalProperties:
                                   type: string
-                                description: Annotations of the Node.
+                                description: Annotations are added to the Node.
                                 type: object
                               labels:
                                 additionalProperties:
                                   type: string
-                                description: Labels of the Node.
+                                description: Labels are added to the Node.
                                 type: object
                               taints:
-                                description: Taints of the Node.
+                                description: Taints are added to the Node. The effect
+                                  must be NoSchedule, PreferNoSchedule or NoExecute.
                                 items:
                                   description: |-
                                     The node this Taint is attached to has the "effect" on
@@ -1220,13 +1309,14 @@ spec:
                                 x-kubernetes-list-type: atomic
                             type: object
                           reset:
-                            description: Reset says what a removal wipes.
+                            description: Reset configures which volumes are wiped
+                              when a machine is removed. The value on a machine replaces
+                              that of its pool or controlPlanes.
                             properties:
                               wipe:
                                 description: |-
-                                  Wipe lists further volumes to wipe besides STATE and EPHEMERAL, by the labels that Talos gives them, such as META
-                                  or u-data. STATE and EPHEMERAL are always wiped: a machine that keeps one of them keeps old etcd data or keys.
-                                  User volumes that are not listed here keep their data, and Talos stays installed.
+                                  Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
+                                  because they contain keys and etcd data. User volumes that are not listed keep their data, and Talos stays installed.
                                 items:
                                   maxLength: 253
                                   type: string
@@ -1235,22 +1325,28 @@ spec:
                                 x-kubernetes-list-type: set
                             type: object
                           unreachable:
-                            description: Unreachable says what a removal does with
-                              a machine that does not answer.
+                            description: |-
+                              Unreachable configures how a removal handles an unreachable machine. The value on a machine replaces that of its pool or
+                              controlPlanes.
                             properties:
                               policy:
                                 default: Wait
-                                description: 'Policy: Wait (default) or RemoveMember.'
+                                description: |-
+                                  Policy is Wait or RemoveMember. Wait blocks the removal until the machine is reachable. RemoveMember removes its etcd member, if the
+                                  quorum checks pass, and deletes its Node. The TalosMachine then remains until the machine is reset or you set the
+                                  ichor.maesh.dev/accept-unwiped-disk annotation. Default: Wait.
                                 maxLength: 253
                                 type: string
                             type: object
                           uuid:
-                            description: UUID pins the machine by its SMBIOS UUID.
+                            description: 'UUID pins the machine to its SMBIOS UUID.
+                              Default: the UUID that the machine reports when it receives
+                              its first configuration.'
                             maxLength: 253
                             type: string
                           zone:
-                            description: Zone that the machine is in. It becomes the
-                              label topology.kubernetes.io/zone of its Node.
+                            description: Zone sets the topology.kubernetes.io/zone
+                              label of the machine's Node.
                             maxLength: 63
                             pattern: ^[A-Za-z0-9]([-._A-Za-z0-9]*[A-Za-z0-9])?$
                             type: string
@@ -1263,26 +1359,29 @@ spec:
                       - name
                       x-kubernetes-list-type: map
                     name:
-                      description: Name of the pool. It becomes the label topology.ichor.maesh.dev/pool
-                        of its TalosMachines.
+                      description: Name is the name of the pool. It sets the topology.ichor.maesh.dev/pool
+                        label of the pool's TalosMachines. Required.
                       maxLength: 40
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                     node:
-                      description: Node is what the Kubernetes Nodes carry.
+                      description: |-
+                        Node specifies the labels, annotations and taints of the Kubernetes Node. Values on a machine are merged with those of its pool or
+                        controlPlanes.
                       properties:
                         annotations:
                           additionalProperties:
                             type: string
-                          description: Annotations of the Node.
+                          description: Annotations are added to the Node.
                           type: object
                         labels:
                           additionalProperties:
                             type: string
-                          description: Labels of the Node.
+                          description: Labels are added to the Node.
                           type: object
                         taints:
-                          description: Taints of the Node.
+                          description: Taints are added to the Node. The effect must
+                            be NoSchedule, PreferNoSchedule or NoExecute.
                           items:
                             description: |-
                               The node this Taint is attached to has the "effect" on
@@ -1317,20 +1416,21 @@ spec:
                       type: object
                     replicas:
                       description: |-
-                        Replicas is how many of the machines run. Default: all. Whoever runs goes on, and the next ones of the list join; the others
-                        wait in maintenance mode, and nothing is sent to them. A lower number removes machines as spec.removals does, the youngest
-                        first, one at a time: they are drained, and wiped.
+                        Replicas is the number of machines to run, from 0 to 512. Machines that are already in the cluster stay in it, and further machines
+                        join in list order. Unused machines remain in maintenance mode. If you reduce replicas, the provider drains and wipes the most
+                        recently added machines, one at a time, as for spec.removals. Required if from is set. Default: all listed machines.
                       maximum: 512
                       minimum: 0
                       type: integer
                     reset:
-                      description: Reset says what a removal wipes.
+                      description: Reset configures which volumes are wiped when a
+                        machine is removed. The value on a machine replaces that of
+                        its pool or controlPlanes.
                       properties:
                         wipe:
                           description: |-
-                            Wipe lists further volumes to wipe besides STATE and EPHEMERAL, by the labels that Talos gives them, such as META
-                            or u-data. STATE and EPHEMERAL are always wiped: a machine that keeps one of them keeps old etcd data or keys.
-                            User volumes that are not listed here keep their data, and Talos stays installed.
+                            Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
+                            because they contain keys and etcd data. User volumes that are not listed keep their data, and Talos stays installed.
                           items:
                             maxLength: 253
                             type: string
@@ -1339,12 +1439,16 @@ spec:
                           x-kubernetes-list-type: set
                       type: object
                     unreachable:
-                      description: Unreachable says what a removal does with a machine
-                        that does not answer.
+                      description: |-
+                        Unreachable configures how a removal handles an unreachable machine. The value on a machine replaces that of its pool or
+                        controlPlanes.
                       properties:
                         policy:
                           default: Wait
-                          description: 'Policy: Wait (default) or RemoveMember.'
+                          description: |-
+                            Policy is Wait or RemoveMember. Wait blocks the removal until the machine is reachable. RemoveMember removes its etcd member, if the
+                            quorum checks pass, and deletes its Node. The TalosMachine then remains until the machine is reset or you set the
+                            ichor.maesh.dev/accept-unwiped-disk annotation. Default: Wait.
                           maxLength: 253
                           type: string
                       type: object
@@ -1356,8 +1460,8 @@ spec:
                       machines'
                     rule: has(self.install) || (!has(self.from) && (!has(self.machines)
                       || self.machines.all(m, has(m.install))))
-                  - message: replicas of a pool cannot be more than the machines that
-                      it lists. List more machines, or lower replicas
+                  - message: replicas cannot exceed the number of machines in the
+                      pool. List more machines, or lower replicas
                     rule: 'has(self.from) || !has(self.replicas) || self.replicas
                       <= (has(self.machines) ? size(self.machines) : 0)'
                   - message: 'a pool needs machines: list them in machines, or set
@@ -1365,8 +1469,8 @@ spec:
                     rule: has(self.from) || has(self.machines)
                   - message: from.inventory of a pool must be the name of a TalosInventory
                     rule: '!has(self.from) || has(self.from.inventory)'
-                  - message: 'a pool with from needs replicas: the number of machines
-                      to take from the TalosInventory'
+                  - message: 'a pool that sets from must also set replicas: the number
+                      of machines to take from the TalosInventory'
                     rule: '!has(self.from) || has(self.replicas)'
                 maxItems: 64
                 type: array
@@ -1375,8 +1479,8 @@ spec:
                 x-kubernetes-list-type: map
               providerConfigRef:
                 description: |-
-                  ProviderConfigRef names the ProviderConfig, in the namespace of the cluster, or the ClusterProviderConfig that the
-                  cluster and its machines use. Default: the ClusterProviderConfig default.
+                  ProviderConfigRef references the provider config of the cluster and its machines: a ProviderConfig in the namespace of the cluster, or
+                  a ClusterProviderConfig. Default: the ClusterProviderConfig named default.
                 properties:
                   kind:
                     description: Kind of the referenced object.
@@ -1390,10 +1494,9 @@ spec:
                 type: object
               removals:
                 description: |-
-                  Removals names the machines that are to be removed from the cluster and left blank. A machine that merely vanishes
-                  from its list is kept: only a name in here removes it. Removals are let through one at a time, in this order, when
-                  the cluster is settled and what was added has joined. Whoever is named here is not created again, even if listed:
-                  take the name out once its machine is gone.
+                  Removals lists the machines to remove from the cluster and reset to maintenance mode. Deleting a machine from its list does not remove
+                  it; you must name it here. Machines are removed one at a time, in this order, after the cluster is stable and all added machines have
+                  joined. A machine that is named here is not created again, even if it is still listed. Delete the name after the machine is gone.
                 items:
                   maxLength: 63
                   pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
@@ -1403,35 +1506,36 @@ spec:
                 x-kubernetes-list-type: set
               restoreFrom:
                 description: |-
-                  RestoreFrom starts the cluster from an etcd snapshot, for example after all control planes were lost. The topology must have the
-                  namespace, the name and the PKI (secretsRef) of the original cluster. Default: etcd starts empty.
+                  RestoreFrom bootstraps the cluster from an etcd snapshot, for example after all control plane nodes were lost. The topology must have
+                  the namespace, the name and the PKI (secretsRef) of the original cluster. Default: etcd starts empty.
                 properties:
                   snapshot:
-                    description: 'Snapshot by its name in the store. Default: the
-                      youngest.'
+                    description: 'Snapshot is the name of the snapshot in the store.
+                      Default: the latest snapshot.'
                     maxLength: 253
                     type: string
                 type: object
               rollout:
-                description: Rollout says when and how fast a change of this declaration
-                  reaches the machines.
+                description: |-
+                  Rollout controls when and how fast spec changes are applied to the machines. The provider updates the control plane nodes one at a
+                  time, then one worker, then the remaining workers. The rollout stops at the first machine that fails its health checks.
                 properties:
                   acceptDowntime:
                     description: |-
-                      AcceptDowntime lets the only control plane of a cluster reboot for a change, or get another minor version of Kubernetes. Its
-                      Kubernetes API is down meanwhile.
-                      Default: false.
+                      AcceptDowntime allows the provider to reboot the only control plane node of a cluster for a change, or to upgrade it to a new
+                      Kubernetes minor version. The Kubernetes API is unavailable during that time. Default: false.
                     type: boolean
                   checks:
-                    description: 'Checks must hold in the cluster before a change
-                      begins on a machine, such as that a storage system is healthy.
-                      Default: none.'
+                    description: |-
+                      Checks lists conditions that must be true in the workload cluster before a change starts on a machine, for example that a storage
+                      system is healthy. Default: none.
                     items:
-                      description: A RolloutCheck is a condition on objects of the
-                        cluster that the machines form.
+                      description: A RolloutCheck is a CEL condition on objects in
+                        the workload cluster.
                       properties:
                         apiVersion:
-                          description: APIVersion of the objects, such as ceph.rook.io/v1.
+                          description: APIVersion is the API version of the objects
+                            to check, such as ceph.rook.io/v1. Required.
                           maxLength: 253
                           type: string
                           x-kubernetes-validations:
@@ -1440,30 +1544,33 @@ spec:
                             rule: self.matches('^([0-9a-z]([-0-9a-z.]*[0-9a-z])?/)?[a-z]([-0-9a-z]*[0-9a-z])?$')
                         expression:
                           description: |-
-                            Expression in CEL that must be true of each of the objects, and of one at least. The variable object is the object, as in
-                            object.status.ceph.health == 'HEALTH_OK'.
+                            Expression is a CEL expression over the variable object, such as object.status.ceph.health == 'HEALTH_OK'. The check passes if at
+                            least one object exists and the expression is true for every object. Required.
                           maxLength: 4096
                           type: string
                           x-kubernetes-validations:
-                          - message: must be a condition in CEL, such as object.status.ceph.health
+                          - message: must be a CEL expression, such as object.status.ceph.health
                               == 'HEALTH_OK'
                             rule: self.matches('[^[:space:]]')
                         kind:
-                          description: Kind of the objects, such as CephCluster.
+                          description: Kind is the kind of the objects to check, such
+                            as CephCluster. Required.
                           maxLength: 253
                           type: string
                           x-kubernetes-validations:
                           - message: must be the kind of the objects, such as CephCluster
                             rule: self.matches('^[A-Za-z]([-0-9A-Za-z]*[0-9A-Za-z])?$')
                         name:
-                          description: 'Name of one object. Default: all of the kind.'
+                          description: 'Name limits the check to the object with this
+                            name. Default: all objects of the kind.'
                           maxLength: 253
                           type: string
                           x-kubernetes-validations:
                           - message: must be the name of an object
                             rule: self.matches('^[^/%[:space:]]*$')
                         namespace:
-                          description: 'Namespace of the objects. Default: all.'
+                          description: 'Namespace limits the check to one namespace.
+                            Default: all namespaces.'
                           maxLength: 253
                           type: string
                           x-kubernetes-validations:
@@ -1483,8 +1590,8 @@ spec:
                     - type: integer
                     - type: string
                     description: |-
-                      MaxUnavailable is how many workers may be changed at the same time, as a number or as a percentage of all workers. It is rounded
-                      down, to 1 at least. Control planes are always changed one at a time. Default: 1.
+                      MaxUnavailable is the maximum number of workers that are updated at the same time: 1 to 1000, or a percentage of all workers, such as
+                      10%. A percentage is rounded down, to a minimum of 1. Control plane nodes are always updated one at a time. Default: 1.
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
                     - message: must be a number from 1 to 1000, or a percentage such
@@ -1492,35 +1599,35 @@ spec:
                       rule: 'type(self) == int ? self >= 1 && self <= 1000 : self.matches(''^([1-9][0-9]?|100)%$'')'
                   paused:
                     description: |-
-                      Paused says why no machine may be disturbed now, such as "no changes before Monday". While it is set no change, reboot or removal
-                      begins; what has begun is finished. Default: not paused.
+                      Paused pauses all disruptions. Set it to a one-line reason, such as "no changes before Monday". While it is set, no change, reboot or
+                      removal starts. Work that is in progress is completed. Default: not paused.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
-                    - message: must be text of one line that says why, such as no
-                        changes before Monday
+                    - message: must be a single line that gives the reason, such as
+                        no changes before Monday
                       rule: self.matches('^[^[:cntrl:]]*$')
                   windows:
-                    description: 'Windows are the times in which a change may begin
-                      on a machine. What has begun is finished after them. Default:
-                      always.'
+                    description: |-
+                      Windows lists the maintenance windows in which a change may start on a machine. A change that is in progress when a window closes is
+                      completed. Default: changes may start at any time.
                     items:
-                      description: A RolloutWindow is a time that comes again and
-                        again.
+                      description: A RolloutWindow is a recurring maintenance window.
                       properties:
                         duration:
-                          description: Duration of the window, such as 4h.
+                          description: Duration is how long the window stays open,
+                            from 1m to 168h, such as 4h. Required.
                           maxLength: 64
                           type: string
                           x-kubernetes-validations:
-                          - message: must be a time from 1m to 168h, such as 4h
+                          - message: must be a duration from 1m to 168h, such as 4h
                             rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$')
                               && duration(self) >= duration('1m') && duration(self)
                               <= duration('168h')
                         start:
                           description: |-
-                            Start of the window as a cron expression: minute, hour, day of the month, month, day of the week. For example "0 22 * * 5": Fridays
-                            at 22:00.
+                            Start is when the window opens, as a cron expression: minute, hour, day of month, month, day of week. For example, "0 22 * * 5" is
+                            every Friday at 22:00. Required.
                           maxLength: 128
                           type: string
                           x-kubernetes-validations:
@@ -1528,8 +1635,8 @@ spec:
                               as 0 22 * * 5 for Fridays at 22:00
                             rule: self.matches('^([-0-9A-Za-z*/,?]+ +){4}[-0-9A-Za-z*/,?]+$')
                         timeZone:
-                          description: 'TimeZone of start, such as Europe/Vienna.
-                            Default: UTC.'
+                          description: 'TimeZone is the IANA time zone of start, such
+                            as Europe/Vienna. Default: UTC.'
                           maxLength: 64
                           type: string
                           x-kubernetes-validations:
@@ -1546,16 +1653,16 @@ spec:
                 type: object
               secretsRef:
                 description: |-
-                  SecretsRef names a Secret in the namespace of the cluster with an existing Talos secrets bundle, to import the PKI
-                  of a cluster that exists already. Immutable. Without it a new PKI is created, once.
+                  SecretsRef references a Talos secrets bundle (`talosctl gen secrets`) in a Secret in the namespace of the cluster. Use it to import
+                  the PKI of an existing cluster. Immutable. Default: the provider generates a new PKI once.
                 properties:
                   key:
                     default: secrets.yaml
-                    description: 'Key of the Secret whose value is the bundle in YAML.
-                      Default: secrets.yaml.'
+                    description: 'Key is the key in the Secret that contains the bundle,
+                      in YAML. Default: secrets.yaml.'
                     type: string
                   name:
-                    description: Name of the Secret.
+                    description: Name is the name of the Secret. Required.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
@@ -1563,12 +1670,13 @@ spec:
                       rule: self.size() <= 253 && self.matches('^[0-9a-z]([-0-9a-z.]*[0-9a-z])?$')
                   talosVersion:
                     description: |-
-                      TalosVersion that the cluster was created with, such as v1.9.0, whatever it runs today. The configuration of its machines is
-                      generated as for that version, so that nothing changes on them but what you declare. Default: found out from what they run.
+                      TalosVersion is the Talos version that the cluster was originally created with, such as v1.9.0. The provider generates machine
+                      configurations for that version, so newer defaults do not change the imported machines. Default: detected from the running
+                      configuration.
                     maxLength: 128
                     type: string
                     x-kubernetes-validations:
-                    - message: must be the version of Talos that the cluster was created
+                    - message: must be the Talos version that the cluster was created
                         with, such as v1.9.0
                       rule: self.matches('^v1[.][0-9]+([.][0-9]+(-[0-9A-Za-z.-]+)?)?$')
                 type: object
@@ -1576,21 +1684,22 @@ spec:
                 - message: 'name must be set: the name of a Secret in the same namespace'
                   rule: has(self.name)
               snapshots:
-                description: 'Snapshots schedules etcd snapshots. The ProviderConfig
+                description: 'Snapshots schedules etcd snapshots. The provider config
                   specifies where they are stored. Default: no scheduled snapshots.'
                 properties:
                   keep:
                     default: 28
-                    description: 'Keep is how many of these snapshots are kept. Older
-                      ones are deleted once a new one is there. Default: 28.'
+                    description: 'Keep is the number of scheduled snapshots to retain,
+                      from 1 to 1000. Older ones are deleted after a new one is stored.
+                      Default: 28.'
                     type: integer
                     x-kubernetes-validations:
                     - message: must be a number from 1 to 1000
                       rule: self >= 1 && self <= 1000
                   schedule:
-                    description: 'Schedule as a cron expression: minute, hour, day
-                      of the month, month, day of the week. For example "0 */6 * *
-                      *": every six hours.'
+                    description: |-
+                      Schedule is a cron expression: minute, hour, day of month, month, day of week. For example, "0 */6 * * *" is every six hours.
+                      Required.
                     maxLength: 128
                     type: string
                     x-kubernetes-validations:
@@ -1598,8 +1707,8 @@ spec:
                         */6 * * * for every six hours
                       rule: self.matches('^([-0-9A-Za-z*/,?]+ +){4}[-0-9A-Za-z*/,?]+$')
                   timeZone:
-                    description: 'TimeZone of schedule, such as Europe/Vienna. Default:
-                      UTC.'
+                    description: 'TimeZone is the IANA time zone of schedule, such
+                      as Europe/Vienna. Default: UTC.'
                     maxLength: 64
                     type: string
                     x-kubernetes-validations:
@@ -1610,22 +1719,26 @@ spec:
                 - message: schedule must be set, such as 0 */6 * * *
                   rule: has(self.schedule)
               versions:
-                description: Versions of Talos and Kubernetes that the machines should
-                  run.
+                description: Versions specifies the desired Talos and Kubernetes versions.
+                  Raising a version starts a rolling upgrade. Required.
                 properties:
                   kubernetes:
-                    description: Kubernetes version, such as v1.35.4.
+                    description: |-
+                      Kubernetes is the desired Kubernetes version, such as v1.35.4. Upgrade by one minor version at a time. The minor version cannot be
+                      downgraded. Required.
                     maxLength: 128
                     type: string
                     x-kubernetes-validations:
-                    - message: must be a version of Kubernetes, such as v1.35.4
+                    - message: must be a Kubernetes version, such as v1.35.4
                       rule: self.matches('^v1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')
                   talos:
-                    description: Talos version, such as v1.13.9.
+                    description: |-
+                      Talos is the desired Talos version, such as v1.13.9. Upgrade by one minor version at a time. To downgrade, use a TalosOperation of
+                      kind Rollback. Required.
                     maxLength: 128
                     type: string
                     x-kubernetes-validations:
-                    - message: must be a version of Talos, such as v1.13.9
+                    - message: must be a Talos version, such as v1.13.9
                       rule: self.matches('^v1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')
                 type: object
                 x-kubernetes-validations:
@@ -1649,28 +1762,29 @@ spec:
               rule: has(self.versions)
             - message: 'controlPlanes must be set: a count and a list of machines'
               rule: has(self.controlPlanes)
-            - message: 'restoreFrom needs secretsRef: a snapshot can only be used
+            - message: 'restoreFrom requires secretsRef: a snapshot can only be used
                 with the PKI of its cluster'
               rule: '!has(self.restoreFrom) || has(self.secretsRef)'
           status:
-            description: A TalosTopologyStatus is what is observed of a topology.
+            description: A TalosTopologyStatus represents the observed state of a
+              topology.
             properties:
               cluster:
                 description: Cluster is the name of the TalosCluster, in the namespace
                   of the topology or of its claim.
                 type: string
               controlPlanes:
-                description: ControlPlanes counts the control planes that are composed.
+                description: ControlPlanes counts the composed control plane nodes.
                 properties:
                   composed:
-                    description: Composed is how many there are, with those that are
-                      kept.
+                    description: Composed is the number of TalosMachines, including
+                      unlisted machines that are kept.
                     type: integer
                   ready:
-                    description: Ready is how many of them are ready.
+                    description: Ready is the number of ready TalosMachines.
                     type: integer
                   summary:
-                    description: Summary is both, as ready/composed.
+                    description: Summary is ready/composed, such as 2/3.
                     type: string
                 required:
                 - composed
@@ -1678,49 +1792,50 @@ spec:
                 - summary
                 type: object
               kept:
-                description: Kept names the machines that are kept although they are
-                  not listed.
+                description: Kept lists the machines that are no longer listed in
+                  the spec, but are kept because they are not in spec.removals.
                 items:
                   type: string
                 type: array
                 x-kubernetes-list-type: set
               lookedAt:
                 description: |-
-                  LookedAt is when the topology was looked at last, to the minute, while Crossplane leaves out changes of its parts (Responsive=False).
-                  Crossplane begins to listen again with the next change after its break, and this is one.
+                  LookedAt is when the topology was last reconciled, to the minute. It is updated only while Crossplane's circuit breaker drops events
+                  of the composed resources (Responsive=False). Each update is an event that lets the circuit breaker close after its cooldown.
                 format: date-time
                 type: string
               removing:
-                description: Removing is the name of the machine whose removal is
-                  let through now.
+                description: Removing is the name of the machine that is being removed.
                 type: string
               upToDate:
-                description: UpToDate is how many machines run what is declared, of
-                  all that are approved.
+                description: UpToDate is the number of machines that run the desired
+                  configuration and versions, as updated/approved.
                 type: string
               versions:
-                description: Versions that the machines run, and those that are declared
-                  if they run others.
+                description: Versions shows the running versions, followed by the
+                  desired versions if they differ.
                 properties:
                   kubernetes:
-                    description: Kubernetes on the machines.
+                    description: Kubernetes is the Kubernetes version, such as v1.35.4,
+                      or v1.34.2 -> v1.35.4 during an upgrade.
                     type: string
                   talos:
-                    description: Talos on the machines.
+                    description: Talos is the Talos version, such as v1.14.1, or v1.13.9
+                      -> v1.14.1 during an upgrade.
                     type: string
                 type: object
               workers:
-                description: Workers counts the workers that are composed.
+                description: Workers counts the composed workers.
                 properties:
                   composed:
-                    description: Composed is how many there are, with those that are
-                      kept.
+                    description: Composed is the number of TalosMachines, including
+                      unlisted machines that are kept.
                     type: integer
                   ready:
-                    description: Ready is how many of them are ready.
+                    description: Ready is the number of ready TalosMachines.
                     type: integer
                   summary:
-                    description: Summary is both, as ready/composed.
+                    description: Summary is ready/composed, such as 2/3.
                     type: string
                 required:
                 - composed
@@ -1733,6 +1848,6 @@ spec:
         type: object
         x-kubernetes-validations:
         - message: 'metadata.name of a TalosTopology must be at most 50 characters:
-            the names of its cluster and machines are made from it'
+            the names of its cluster and machines are derived from it'
           rule: size(self.metadata.name) <= 50
     served: true
