@@ -31,7 +31,7 @@ func runE2E(ctx context.Context, part e2e.Part) (err error) {
 	}
 	defer func() { err = errors.Join(err, l.Stop()) }()
 	err = e2e.Run(ctx, l, e2e.Options{Part: part, Out: os.Stdout})
-	if ctx.Err() != nil {
+	if err != nil && ctx.Err() != nil {
 		return errors.New("interrupted")
 	}
 	return err

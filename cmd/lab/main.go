@@ -49,8 +49,9 @@ func run(args []string) error {
 		demo.Chapters()...)
 	end := app.Command("e2e", "Install the packages on real Crossplane and test the claim API. Run it from the root of the source "+
 		"tree.")
-	part := end.Flag("part", "Part to run: whole, short (install, claim, one replacement, teardown), or times (claim latency).").
-		Default(string(e2e.Whole)).Enum(string(e2e.Whole), string(e2e.MainRoad), string(e2e.Times))
+	part := end.Flag("part", "Part to run: whole, short (install, claim, one replacement, teardown), times (claim latency), or "+
+		"practice (install, then keep the lab running).").
+		Default(string(e2e.Whole)).Enum(string(e2e.Whole), string(e2e.Short), string(e2e.Times), string(e2e.Practice))
 	measure := app.Command("bench", "Measure the provider's resource usage and latency, and print tables. Run it from the root of "+
 		"the source tree.")
 	sizes := measure.Flag("sizes", "Comma-separated numbers of machines to measure.").Default("100,1000,5000,10000").String()
@@ -191,7 +192,7 @@ func runDemo(ctx context.Context, o lab.Options, options demo.Options) (err erro
 	if err := runDemoChapters(ctx, o, options); err != nil || !whole {
 		return err
 	}
-	return runE2E(ctx, e2e.MainRoad)
+	return runE2E(ctx, e2e.Short)
 }
 
 func runDemoChapters(ctx context.Context, o lab.Options, options demo.Options) (err error) {

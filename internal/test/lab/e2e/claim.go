@@ -30,6 +30,10 @@ func (e *E2E) claimed(ctx context.Context) (err error) {
 	if e.claim, err = e.example("three-control-planes-claim.yaml"); err != nil {
 		return err
 	}
+	earlier, err := e.lab.Fleet.Changes(ctx, "", 0)
+	if err != nil {
+		return err
+	}
 	begun := time.Now()
 	if err := e.write(ctx, e.claim); err != nil {
 		return err
@@ -49,7 +53,7 @@ func (e *E2E) claimed(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if n := probe.Count(sent, probe.CallBootstrap); n != 1 {
+	if n := probe.Count(sent, probe.CallBootstrap) - probe.Count(earlier, probe.CallBootstrap); n != 1 {
 		return fmt.Errorf("Bootstrap was called %d times", n)
 	}
 	return nil

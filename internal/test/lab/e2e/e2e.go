@@ -23,19 +23,21 @@ import (
 // patience is how long the story waits for what takes a machine a few boots.
 const patience = 5 * time.Minute
 
-// A Part of the story is what is told of it.
+// A Part selects the steps to run.
 type Part string
 
-// Parts of the story: all of it, what most users do, and how long they wait for claims of several sizes.
+// Whole runs every check. Short runs the most common tasks. Times measures claims of several sizes. Practice only installs the release,
+// and keeps the lab running for a user.
 const (
 	Whole    Part = "whole"
-	MainRoad Part = "short"
+	Short    Part = "short"
 	Times    Part = "times"
+	Practice Part = "practice"
 )
 
 // Machines returns the number of unconfigured machines that a part needs: the examples plus spares, or the largest claim.
 func Machines(part Part) int {
-	if part == MainRoad {
+	if part == Short || part == Practice {
 		return 6
 	}
 	return slices.Max(sizes)
@@ -86,6 +88,9 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 	e := &E2E{lab: l, crossplane: c, out: o.Out, kube: kube, secrets: probe.Secrets{}}
 	defer func() { err = errors.Join(err, e.stopFlux()) }()
 	err = probe.Tell(ctx, "e2e", e.checks(o.Part), o.Out)
+	if err == nil && o.Part == Practice {
+		err = e.waitForUser(ctx)
+	}
 	if err == nil || ctx.Err() != nil {
 		return err
 	}

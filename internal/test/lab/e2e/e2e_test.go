@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -50,6 +51,27 @@ func TestManualInstallsOnlyReleaseFiles(t *testing.T) {
 	}
 	_, err = parseInstallCommands("# Install\n\n## Renamed\n\nkubectl get pkg\n")
 	complains(t, err, "no kubectl commands")
+}
+
+func TestParseGuide(t *testing.T) {
+	page := "1. Run:\n\n   ```sh\n   cat <<EOF\n     a\n   EOF\n   ```\n\n   ```text\n   a\n   ```\n\n```console\n$ make\n```\n```sh\nls\n```\n"
+	steps, err := parseGuide(page)
+	if want := []guideStep{{"cat <<EOF\n  a\nEOF\n", "a\n"}, {"ls\n", ""}}; err != nil || !slices.Equal(steps, want) {
+		t.Errorf("parseGuide() = %q, %v; want %q", steps, err, want)
+	}
+	_, err = parseGuide("```bash\nls\n```\n")
+	complains(t, err, "0 sh blocks")
+}
+
+func TestMatchOutput(t *testing.T) {
+	const output = "NAME    STATUS     AGE\ncp-1    NotReady   5s\ncp-10   Ready      7s\n"
+	for expected, want := range map[string]string{
+		"NAME STATUS ...\ncp-10  Ready  7s\n": "",
+		"cp-1 Ready ...\n":                    "no such line",
+		"cp-10 Ready\n":                       "no such line",
+	} {
+		complains(t, matchOutput(output, expected), want)
+	}
 }
 
 // complains wants an error with these words, or none if there are no words.

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -33,7 +34,7 @@ func (e *E2E) run(ctx context.Context, dir, stdin, program string, args ...strin
 	e.sayf("      $ %s %s\n", name, strings.Join(args, " "))
 	cmd := newCommand(ctx, program, args...)
 	cmd.Dir, cmd.Stdin = dir, strings.NewReader(stdin)
-	cmd.Env = append(cmd.Environ(), "KUBECONFIG="+e.lab.Kubeconfig)
+	cmd.Env = append(cmd.Environ(), "KUBECONFIG="+e.lab.Kubeconfig, "PATH="+e.userPath()+string(filepath.ListSeparator)+os.Getenv("PATH"))
 	text, err := cmd.CombinedOutput()
 	for line := range strings.Lines(string(text)) {
 		e.sayf("        %s\n", strings.TrimRight(line, "\n"))

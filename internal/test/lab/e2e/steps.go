@@ -2,36 +2,33 @@ package e2e
 
 import (
 	"context"
+	"slices"
 
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// A step is one check of the story. Those on the main road, which most users take, can be told without the others, and so can those that
-// measure.
+// A step is one check and the parts that run it.
 type step struct {
 	probe.Check
 
-	main, measures bool
+	parts []Part
 }
 
-// story returns all steps. It starts with an empty registry, and starts and ends with all machines in maintenance mode.
-func (e *E2E) story() []step {
-	check := func(says string, hold func(context.Context) error) step {
-		return step{Check: probe.Check{Says: says, Hold: hold}}
+// steps returns all steps. They start with an empty registry, and start and end with all machines in maintenance mode.
+func (e *E2E) steps() []step {
+	in := func(parts ...Part) func(string, func(context.Context) error) step {
+		return func(description string, run func(context.Context) error) step {
+			return step{Check: probe.Check{Says: description, Hold: run}, parts: parts}
+		}
 	}
-	road := func(says string, hold func(context.Context) error) step {
-		return step{Check: probe.Check{Says: says, Hold: hold}, main: true}
-	}
-	measure := func(says string, hold func(context.Context) error) step {
-		return step{Check: probe.Check{Says: says, Hold: hold}, measures: true}
-	}
+	// Measurements need unused machines, because a machine from an earlier cluster may need an upgrade first.
+	always, short, check, measure := in(Whole, Short, Times, Practice), in(Whole, Short), in(Whole), in(Times)
 	return []step{
-		{Check: probe.Check{
-			Says: "the commands in the manual install a release, and all three packages are healthy", Hold: e.install,
-		}, main: true, measures: true},
-		road("a claim creates a cluster and becomes Ready", e.claimed),
-		road("the kubeconfig in the claim's Secret works, and every Node is Ready", e.nodesReady),
-		road("ichorctl from the release reports its version and the cluster status", e.checkReleasedCLI),
+		always("the commands in the manual install a release, and all three packages are healthy", e.install),
+		short("the commands of the getting started guide create a cluster and print the documented output", e.followGettingStarted),
+		short("a claim creates a cluster and becomes Ready", e.claimed),
+		short("the kubeconfig in the claim's Secret works, and every Node is Ready", e.nodesReady),
+		short("ichorctl from the release reports its version and the cluster status", e.checkReleasedCLI),
 		check("no managed resource of an idle cluster is written during five poll intervals", e.atRest),
 		check("no cluster secret appears in another object, a log or a metric", e.noSecrets),
 		check("a machine that is deleted from its list is kept unchanged, and the claim reports it", e.vanishes),
@@ -40,13 +37,13 @@ func (e *E2E) story() []step {
 		check("a change that disconnects the first machine is reverted despite a provider crash, and the claim reports it", e.stopsAtTheFirst),
 		check("lowering replicas drains and wipes the most recently added machines", e.poolShrinks),
 		check("replicas scales a pool that uses an inventory up and down", e.scales),
-		road("one edit replaces a control plane node: the new node joins, then the old node leaves etcd and is wiped", e.replaces),
+		short("one edit replaces a control plane node: the new node joins, then the old node leaves etcd and is wiped", e.replaces),
 		check("a replacement completes during a provider upgrade and random crashes of Crossplane and the packages", e.replacesUnderFire),
 		check("admission refuses invalid claims", e.mistakesRefused),
 		check("a Flux prune of the claim is refused, Flux reports the cause, and no machine changes", e.pruned),
 		check("commits upgrade Talos and Kubernetes; skipping a minor version is refused, and Flux reports the next version", e.followsCommits),
 		check("deleting the claim without the annotation is refused with the next step, and no machine changes", e.deleteRefused),
-		road("deleting the annotated claim tears down the cluster: all machines are in maintenance mode, and no objects remain", e.deleteAllowed),
+		short("deleting the annotated claim tears down the cluster: all machines are in maintenance mode, and no objects remain", e.deleteAllowed),
 		check("a tenant without the approve permission cannot approve through a claim, a topology or a TalosMachine", e.tenantGetsNothing),
 		check("an approved topology creates a cluster and its Secret, although one worker is not approved", e.topologyReady),
 		check("a topology that is deleted and re-created immediately waits for the teardown, then becomes Ready", e.createdAgain),
@@ -56,12 +53,11 @@ func (e *E2E) story() []step {
 	}
 }
 
-// checks are those of the whole story, or of a part of it.
+// checks returns the checks of a part.
 func (e *E2E) checks(part Part) []probe.Check {
 	var out []probe.Check
-	for _, s := range e.story() {
-		// Times are taken on machines that are new: those that others have left may have to be upgraded first.
-		if (part == Whole && (s.main || !s.measures)) || (part == MainRoad && s.main) || (part == Times && s.measures) {
+	for _, s := range e.steps() {
+		if slices.Contains(s.parts, part) {
 			out = append(out, s.Check)
 		}
 	}
