@@ -17,8 +17,8 @@ import (
 // TestChangeNamesItsRevision: people look for the revision that broke a machine. One that is not known is not made up.
 func TestChangeNamesItsRevision(t *testing.T) {
 	for want, r := range map[string]ChangeRecord{
-		"what is declared": {Change: "c1"},
-		"what is declared (generation 7 of the TalosCluster, 3 of the TalosMachine)": {Change: "c1", ClusterGeneration: 7, Generation: 3},
+		"the desired configuration": {Change: "c1"},
+		"the desired configuration (TalosCluster generation 7, TalosMachine generation 3)": {Change: "c1", ClusterGeneration: 7, Generation: 3},
 		"Talos v1.14.1":                    {Talos: "Talos v1.14.1", ClusterGeneration: 7, Generation: 3},
 		"Talos v1.14.1 (no space is left)": {Talos: "Talos v1.14.1", Why: "no space is left"},
 	} {

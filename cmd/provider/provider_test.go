@@ -102,7 +102,7 @@ func becomesReady(t *testing.T, front *front, ports []string) {
 	kit.Eventually(
 		t,
 		"the provider waits for its caches",
-		func() error { return answers("http://"+ports[1]+"/readyz/caches", "caches are not filled yet") },
+		func() error { return answers("http://"+ports[1]+"/readyz/caches", "caches have not synced yet") },
 	)
 	front.letThrough()
 	kit.Eventually(t, "the provider is ready", func() error { return answers("http://"+ports[1]+"/readyz", "ok") })
@@ -155,7 +155,8 @@ func TestRunWithoutACluster(t *testing.T) {
 	if err != nil {
 		t.Fatalf("parse(...): %v", err)
 	}
-	if err := run(context.Background(), f); err == nil || !strings.Contains(err.Error(), "cannot find the management cluster") {
+	if err := run(context.Background(), f); err == nil || !strings.Contains(err.Error(), "cannot load the kubeconfig of the management " +
+		"cluster") {
 		t.Errorf("run(...): %v, want an error that says what is missing", err)
 	}
 }

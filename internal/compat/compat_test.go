@@ -6,7 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-const works = "works with Talos 1.12 (with Kubernetes 1.30 to 1.35), 1.13 (with Kubernetes 1.31 to 1.36) and 1.14 (with Kubernetes " +
+const works = "supports Talos 1.12 (with Kubernetes 1.30 to 1.35), 1.13 (with Kubernetes 1.31 to 1.36) and 1.14 (with Kubernetes " +
 	"1.32 to 1.37)"
 
 func TestCheckTalos(t *testing.T) {
@@ -15,18 +15,18 @@ func TestCheckTalos(t *testing.T) {
 		"v1.13.9":          "",
 		"1.13.9":           "",
 		"v1.13.0-alpha.2":  "",
-		"v1.2.0":           "this version of the provider does not work with Talos 1.2. It " + works,
-		"v1.11.5":          "this version of the provider does not work with Talos 1.11. It " + works,
+		"v1.2.0":           "this provider version does not support Talos 1.2. It " + works,
+		"v1.11.5":          "this provider version does not support Talos 1.11. It " + works,
 		"v1.14.0":          "",
-		"v1.15.0":          "this version of the provider does not work with Talos 1.15. It " + works,
-		"v1.99.0":          "this version of the provider does not work with Talos 1.99. It " + works,
-		"v2.13.0":          "this version of the provider does not work with Talos 2.13. It " + works,
-		"v1.13":            "it is not a Talos version such as v1.14.1. This version of the provider " + works,
-		"v1.13.9 ":         "it is not a Talos version such as v1.14.1. This version of the provider " + works,
-		"v1.13.9\n":        "it is not a Talos version such as v1.14.1. This version of the provider " + works,
-		"v1.13.9+metadata": "it is not a Talos version such as v1.14.1. This version of the provider " + works,
-		"latest":           "it is not a Talos version such as v1.14.1. This version of the provider " + works,
-		"":                 "it is not a Talos version such as v1.14.1. This version of the provider " + works,
+		"v1.15.0":          "this provider version does not support Talos 1.15. It " + works,
+		"v1.99.0":          "this provider version does not support Talos 1.99. It " + works,
+		"v2.13.0":          "this provider version does not support Talos 2.13. It " + works,
+		"v1.13":            "it is not a Talos version such as v1.14.1. This provider version " + works,
+		"v1.13.9 ":         "it is not a Talos version such as v1.14.1. This provider version " + works,
+		"v1.13.9\n":        "it is not a Talos version such as v1.14.1. This provider version " + works,
+		"v1.13.9+metadata": "it is not a Talos version such as v1.14.1. This provider version " + works,
+		"latest":           "it is not a Talos version such as v1.14.1. This provider version " + works,
+		"":                 "it is not a Talos version such as v1.14.1. This provider version " + works,
 	} {
 		if diff := cmp.Diff(want, text(CheckTalos(version))); diff != "" {
 			t.Errorf("%q: -want +got:\n%s", version, diff)
@@ -38,16 +38,16 @@ func TestCheckKubernetes(t *testing.T) {
 	for _, tc := range []struct{ talos, kubernetes, want string }{
 		{"v1.13.9", "v1.31.0", ""},
 		{"v1.13.9", "v1.36.7", ""},
-		{"v1.13.9", "v1.30.9", "Talos 1.13 runs Kubernetes 1.31 to 1.36"},
-		{"v1.13.9", "v1.37.0", "Talos 1.13 runs Kubernetes 1.31 to 1.36"},
-		{"v1.13.9", "v2.35.0", "Talos 1.13 runs Kubernetes 1.31 to 1.36"},
+		{"v1.13.9", "v1.30.9", "Talos 1.13 supports Kubernetes 1.31 to 1.36"},
+		{"v1.13.9", "v1.37.0", "Talos 1.13 supports Kubernetes 1.31 to 1.36"},
+		{"v1.13.9", "v2.35.0", "Talos 1.13 supports Kubernetes 1.31 to 1.36"},
 		{"v1.12.0", "v1.30.9", ""},
 		{"v1.12.0", "v1.35.99", ""},
-		{"v1.12.0", "v1.36.0", "Talos 1.12 runs Kubernetes 1.30 to 1.35"},
+		{"v1.12.0", "v1.36.0", "Talos 1.12 supports Kubernetes 1.30 to 1.35"},
 		{"v1.13.9", "1.35", "it is not a Kubernetes version such as v1.35.4"},
 		{"v1.14.1", "v1.32.0", ""},
 		{"v1.14.1", "v1.37.3", ""},
-		{"v1.14.1", "v1.31.9", "Talos 1.14 runs Kubernetes 1.32 to 1.37"},
+		{"v1.14.1", "v1.31.9", "Talos 1.14 supports Kubernetes 1.32 to 1.37"},
 		{"v1.15.0", "v1.99.0", ""}, // The version of Talos is what is wrong.
 	} {
 		if diff := cmp.Diff(tc.want, text(CheckKubernetes(tc.talos, tc.kubernetes))); diff != "" {
@@ -69,16 +69,17 @@ func TestCheckStep(t *testing.T) {
 		{"nothing changes", []string{"v1.35.4"}, "v1.35.4", ""},
 		{"the next minor", []string{"v1.35.4"}, "v1.36.0", ""},
 		{"the next minor from half way", []string{"v1.35.4", "v1.36.0"}, "v1.36.0", ""},
-		{"a minor too far", []string{"v1.33.1"}, "v1.35.4", "Kubernetes v1.33.1 runs, and can only be upgraded by one minor version at " +
-			"a time. Declare a 1.34 version next, and go on when all machines run it"},
-		{"a minor too far for those that are behind", []string{"v1.34.0", "v1.33.1"}, "v1.35.4", "Kubernetes v1.33.1 runs, and can only be " +
-			"upgraded by one minor version at a time. Declare a 1.34 version next, and go on when all machines run it"},
-		{"another major", []string{"v1.35.4"}, "v2.35.4", "Kubernetes v1.35.4 runs, and can only be upgraded by one minor version at a time. " +
-			"Declare a 1.36 version next, and go on when all machines run it"},
-		{"back", []string{"v1.35.4", "v1.36.1"}, "v1.35.4", "Kubernetes v1.36.1 runs already and cannot be downgraded. Declare v1.36.1 or a " +
-			"newer version"},
+		{"a minor too far", []string{"v1.33.1"}, "v1.35.4", "Kubernetes v1.33.1 is running and can only be upgraded by one minor version at " +
+			"a time. Set a 1.34 version next, and continue when all machines run it"},
+		{"a minor too far for those that are behind", []string{"v1.34.0", "v1.33.1"}, "v1.35.4", "Kubernetes v1.33.1 is running and can only " +
+			"be upgraded by one minor version at a time. Set a 1.34 version next, and continue when all machines run it"},
+		{"another major", []string{"v1.35.4"}, "v2.35.4", "Kubernetes v1.35.4 is running and can only be upgraded by one minor version at a " +
+			"time. " +
+			"Set a 1.36 version next, and continue when all machines run it"},
+		{"back", []string{"v1.35.4", "v1.36.1"}, "v1.35.4", "Kubernetes v1.36.1 is already running and cannot be downgraded. Set the version " +
+			"to v1.36.1 or newer"},
 		{"back within a minor, which ends an upgrade", []string{"v1.35.4"}, "v1.35.3", ""},
-		{"a minor that nobody has looked at", []string{"v1.36.1"}, "v1.37.0", "this version of the provider does not know what changes from " +
+		{"a minor that nobody has looked at", []string{"v1.36.1"}, "v1.37.0", "this provider version does not support upgrades from " +
 			"Kubernetes 1.36 to 1.37. Upgrade the provider first"},
 	} {
 		if diff := cmp.Diff(tc.want, text(CheckStep(tc.runs, tc.declared))); diff != "" {

@@ -9,10 +9,10 @@ import (
 )
 
 func TestCheckTalosStep(t *testing.T) {
-	const back = " runs already, and a declaration turns no machine back. Declare "
+	const back = " is already running, and changing the spec does not downgrade machines. Set the version to "
 	rollBack := func(to string) string {
-		return " or a newer version. To go back nevertheless, pause the rollout, create a TalosOperation of kind Rollback with " +
-			"spec.rollback.talosVersion: " + to + ", and declare that version when all machines run it"
+		return " or newer. To roll back instead, pause the rollout, create a TalosOperation of kind Rollback with " +
+			"spec.rollback.talosVersion: " + to + ", and set that version in the spec when all machines run it"
 	}
 	for _, tc := range []struct {
 		reason   string
@@ -28,20 +28,23 @@ func TestCheckTalosStep(t *testing.T) {
 		{"the next minor", []string{"v1.13.9"}, "v1.14.1", ""},
 		{"the next minor from half way", []string{"v1.13.9", "v1.14.1"}, "v1.14.1", ""},
 		{"the next minor from a version that is only adopted", []string{"v1.11.6"}, "v1.12.11", ""},
-		{"a minor too far", []string{"v1.12.4"}, "v1.14.0", "Talos v1.12.4 runs, and can only be upgraded by one minor version at a time. " +
-			"Declare a 1.13 version next, such as v1.13.9, and go on when all machines run it"},
-		{"a minor too far for one that is behind", []string{"v1.12.4", "v1.13.9"}, "v1.14.0", "Talos v1.12.4 runs, and can only be upgraded by " +
-			"one minor version at a time. Declare a 1.13 version next, such as v1.13.9, and go on when all machines run it"},
-		{"from what does not work here", []string{"v1.10.4"}, "v1.12.0", "Talos v1.10.4 runs, and can only be upgraded by one minor version at a " +
-			"time. Upgrade all machines to Talos 1.11 by hand first, with talosctl upgrade: this version of the provider does not work with it"},
-		{"another major", []string{"v1.14.1"}, "v2.14.1", "Talos v1.14.1 runs, and can only be upgraded by one minor version at a time. Upgrade " +
-			"all machines to Talos 1.15 by hand first, with talosctl upgrade: this version of the provider does not work with it"},
+		{"a minor too far", []string{"v1.12.4"}, "v1.14.0", "Talos v1.12.4 is running and can only be upgraded by one minor version at a time. " +
+			"Set a 1.13 version next, such as v1.13.9, and continue when all machines run it"},
+		{"a minor too far for one that is behind", []string{"v1.12.4", "v1.13.9"}, "v1.14.0", "Talos v1.12.4 is running and can only be " +
+			"upgraded by " +
+			"one minor version at a time. Set a 1.13 version next, such as v1.13.9, and continue when all machines run it"},
+		{"from what does not work here", []string{"v1.10.4"}, "v1.12.0", "Talos v1.10.4 is running and can only be upgraded by one minor " +
+			"version at a " +
+			"time. Upgrade all machines to Talos 1.11 manually first, with talosctl upgrade: this provider version does not support that release"},
+		{"another major", []string{"v1.14.1"}, "v2.14.1", "Talos v1.14.1 is running and can only be upgraded by one minor version at a time. " +
+			"Upgrade " +
+			"all machines to Talos 1.15 manually first, with talosctl upgrade: this provider version does not support that release"},
 		{"back within a minor", []string{"v1.13.9"}, "v1.13.8", "Talos v1.13.9" + back + "v1.13.9" + rollBack("v1.13.8")},
 		{"back to the minor before", []string{"v1.12.4", "v1.13.9"}, "v1.12.4", "Talos v1.13.9" + back + "v1.13.9" + rollBack("v1.12.4")},
 		{"back to an older etcd", []string{"v1.14.1"}, "v1.13.9", "Talos v1.14.1" + back + "v1.14.1" + rollBack("v1.13.9") +
-			". Before the first control " +
-			"plane goes back, take a snapshot of etcd, and downgrade etcd: talosctl etcd downgrade enable 3.6. Wait until talosctl etcd status " +
-			"shows that storage version for all members, or etcd will not start there"},
+			". Before you roll back the first control plane node, take an etcd snapshot, and downgrade etcd: talosctl etcd downgrade enable 3.6. " +
+				"Wait until talosctl etcd status " +
+			"shows that storage version for all members, or etcd will not start after the rollback"},
 	} {
 		if diff := cmp.Diff(tc.want, text(CheckTalosStep(tc.runs, tc.declared))); diff != "" {
 			t.Errorf("%s: -want +got:\n%s", tc.reason, diff)
@@ -108,10 +111,12 @@ func TestCheckTalosUnder(t *testing.T) {
 		{"nothing runs", nil, "v1.14.1", ""},
 		{"a Talos that does not work is judged elsewhere", []string{"v1.31.0"}, "v1.99.0", ""},
 		{"the oldest that it runs", []string{"v1.32.0", "v1.33.1"}, "v1.14.1", ""},
-		{"one that is too old", []string{"v1.32.0", "v1.31.7"}, "v1.14.1", "Kubernetes v1.31.7 runs, and Talos 1.14 runs Kubernetes 1.32 to 1.37. " +
-			"Declare a Kubernetes 1.32 version with the Talos that runs first, and go on when all machines run it"},
-		{"one that is too new", []string{"v1.37.0"}, "v1.13.9", "Kubernetes v1.37.0 runs, and Talos 1.13 runs Kubernetes 1.31 to 1.36. Declare " +
-			"a newer Talos"},
+		{"one that is too old", []string{"v1.32.0", "v1.31.7"}, "v1.14.1", "Kubernetes v1.31.7 is running, but Talos 1.14 supports Kubernetes " +
+			"1.32 to 1.37. " +
+			"Set a Kubernetes 1.32 version with the current Talos version first, and continue when all machines run it"},
+		{"one that is too new", []string{"v1.37.0"}, "v1.13.9", "Kubernetes v1.37.0 is running, but Talos 1.13 supports Kubernetes 1.31 to " +
+			"1.36. " +
+			"Set a newer Talos version"},
 	} {
 		if diff := cmp.Diff(tc.want, text(CheckTalosUnder(tc.kubernetes, tc.talos))); diff != "" {
 			t.Errorf("%s: -want +got:\n%s", tc.reason, diff)
@@ -130,10 +135,12 @@ func TestCheckKubernetesOn(t *testing.T) {
 		{"what is no version is judged elsewhere", []string{"v1.13.9"}, "x", ""},
 		{"a Talos that is not known", []string{"v1.99.0"}, "v1.37.0", ""},
 		{"all run it", []string{"v1.14.1"}, "v1.37.0", ""},
-		{"one machine is behind", []string{"v1.14.1", "v1.13.9"}, "v1.37.0", "Talos v1.13.9 still runs, and runs Kubernetes 1.31 to 1.36. " +
-			"Declare a 1.36 version for now, and go on when all machines run a newer Talos"},
-		{"one that is too old", []string{"v1.14.1"}, "v1.31.7", "Talos v1.14.1 still runs, and runs Kubernetes 1.32 to 1.37. Declare a 1.32 " +
-			"version for now, and go on when all machines run a newer Talos"},
+		{"one machine is behind", []string{"v1.14.1", "v1.13.9"}, "v1.37.0", "Talos v1.13.9 is still running and supports Kubernetes 1.31 to " +
+			"1.36. " +
+			"Set a 1.36 version for now, and continue when all machines run a newer Talos version"},
+		{"one that is too old", []string{"v1.14.1"}, "v1.31.7", "Talos v1.14.1 is still running and supports Kubernetes 1.32 to 1.37. Set a " +
+			"1.32 " +
+			"version for now, and continue when all machines run a newer Talos version"},
 	} {
 		if diff := cmp.Diff(tc.want, text(CheckKubernetesOn(tc.talos, tc.kubernetes))); diff != "" {
 			t.Errorf("%s: -want +got:\n%s", tc.reason, diff)

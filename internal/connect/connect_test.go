@@ -450,7 +450,7 @@ func TestProviderConfigs(t *testing.T) {
 			problem: `cannot get Secret "x"`,
 		},
 		"OtherSource": {
-			reason: "No such source.", cluster: cluster(), problem: "None and Secret are possible",
+			reason: "No such source.", cluster: cluster(), problem: "supported sources are None and Secret",
 			objects: []client.Object{siteConfig(func(s *v1alpha1.ProviderConfigSpec) { s.Credentials.Source = "Filesystem" }), pki},
 		},
 		"Talosconfig": {
@@ -478,7 +478,7 @@ func TestProviderConfigs(t *testing.T) {
 		"NoSuchKey": {
 			reason:  "The Secret has other keys.",
 			cluster: cluster(),
-			problem: `nothing under key "talosconfig"`,
+			problem: `no data in key "talosconfig"`,
 			objects: []client.Object{
 				siteConfig(credentialsFrom("vault", "creds")),
 				&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "creds"}},

@@ -45,9 +45,9 @@ func TestSnapshots(t *testing.T) {
 			kind:    own,
 			store:   bucket(""),
 			data:    map[string][]byte{"accesskey": []byte("a")},
-			wantErr: `nothing under key "secretkey"`,
+			wantErr: `no data in key "secretkey"`,
 		},
-		"WrongIdentity": {kind: own, store: encrypted, data: keys, wantErr: "secret keys of age cannot be read"},
+		"WrongIdentity": {kind: own, store: encrypted, data: keys, wantErr: "cannot parse the age identity file"},
 		"Directory":     {kind: others, store: &v1alpha1.SnapshotStore{Directory: t.TempDir()}},
 		"NotForTenants": {kind: own, store: &v1alpha1.SnapshotStore{Directory: t.TempDir()}, wantErr: "only a ClusterProviderConfig"},
 	}

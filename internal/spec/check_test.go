@@ -26,13 +26,13 @@ func TestEvaluateCheck(t *testing.T) {
 		"OneOfTwo": {
 			healthy,
 			[]unstructured.Unstructured{ceph("a", "HEALTH_OK"), ceph("b", "HEALTH_WARN")},
-			"is not true of CephCluster rook-ceph/b",
+			"is not true for CephCluster rook-ceph/b",
 		},
-		"NoObject": {healthy, nil, "there is no CephCluster in namespace rook-ceph"},
-		"NoStatus": {healthy, []unstructured.Unstructured{{Object: map[string]any{}}}, "cannot be evaluated on CephCluster"},
+		"NoObject": {healthy, nil, "found no CephCluster in namespace rook-ceph"},
+		"NoStatus": {healthy, []unstructured.Unstructured{{Object: map[string]any{}}}, `cannot evaluate "` + healthy + `" on CephCluster`},
 		"Optional": {"object.?status.ready.orValue(true)", []unstructured.Unstructured{ceph("a", "")}, ""},
-		"NotABool": {"object.status", []unstructured.Unstructured{ceph("a", "")}, "is not true of"},
-		"Nonsense": {"object.", []unstructured.Unstructured{ceph("a", "")}, "cannot be used"},
+		"NotABool": {"object.status", []unstructured.Unstructured{ceph("a", "")}, "is not true for"},
+		"Nonsense": {"object.", []unstructured.Unstructured{ceph("a", "")}, "is invalid"},
 		"Expensive": {
 			"[1,2,3,4,5,6,7,8,9,10].all(a, [1,2,3,4,5,6,7,8,9,10].all(b, [1,2,3,4,5,6,7,8,9,10].all(c, [1,2,3,4,5,6,7,8,9,10].all(d, [1,2,3,4,5,6,7,8,9,10].all(e, [1,2,3,4,5,6,7,8,9,10].all(f, a+b+c+d+e+f > 0))))))",
 			[]unstructured.Unstructured{ceph("a", "")},
@@ -53,7 +53,7 @@ func TestCheckExpressions(t *testing.T) {
 	for expression, want := range map[string]string{
 		"object.spec.replicas == object.status.readyReplicas": "",
 		"object.status.": "rollout.checks[0].expression",
-		"1 + 1":          "it must be true or false, and is of type int",
+		"1 + 1":          "it must evaluate to a boolean, but its type is int",
 		"thing.ready":    "undeclared reference",
 	} {
 		err := CheckExpressions([]v1alpha1.RolloutCheck{{Expression: expression}})

@@ -15,7 +15,7 @@ func TestNextSnapshot(t *testing.T) {
 	for expression, want := range map[string]string{
 		"0 */6 * * *":   "2026-03-07T00:00:00Z",
 		"30 22 * * *":   "2026-03-07T22:30:00Z",
-		"0 0 30 2 *":    "no such time",
+		"0 0 30 2 *":    "never matches any time",
 		"every morning": "expected exactly 5 fields",
 	} {
 		got, err := NextSnapshot(v1alpha1.SnapshotSchedule{Schedule: expression}, last)

@@ -34,7 +34,7 @@ func TestNextWindow(t *testing.T) {
 			want:    now,
 			wantErr: "Atlantis",
 		},
-		"NoSuchDay":    {now: now, windows: []v1alpha1.RolloutWindow{window("0 0 30 2 *", "", 1)}, want: now, wantErr: "no such time"},
+		"NoSuchDay":    {now: now, windows: []v1alpha1.RolloutWindow{window("0 0 30 2 *", "", 1)}, want: now, wantErr: "never matches any time"},
 		"NoSuchMinute": {now: now, windows: []v1alpha1.RolloutWindow{friday, window("99 * * * *", "", 1)}, want: now, wantErr: "windows[1]"},
 	}
 	for name, tc := range cases {

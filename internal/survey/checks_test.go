@@ -32,12 +32,12 @@ func TestChecks(t *testing.T) {
 		want   string
 	}{
 		"Holds":    {check: func(c *v1alpha1.RolloutCheck) { c.Namespace = "good" }},
-		"OneOfAll": {want: "is not true of CephCluster bad/ceph"},
+		"OneOfAll": {want: "is not true for CephCluster bad/ceph"},
 		"ByName": {
 			check: func(c *v1alpha1.RolloutCheck) { c.Namespace, c.Name = "good", "other" },
 			want:  "there is no CephCluster good/other",
 		},
-		"NoSuchKind":    {check: func(c *v1alpha1.RolloutCheck) { c.Kind = "CephPool" }, want: "no such kind"},
+		"NoSuchKind":    {check: func(c *v1alpha1.RolloutCheck) { c.Kind = "CephPool" }, want: "does not serve this kind"},
 		"NoSuchVersion": {check: func(c *v1alpha1.RolloutCheck) { c.APIVersion = "ceph.rook.io/v2" }, want: "cannot be read"},
 		"NoKubernetes":  {access: func(a *fakeAccess) { a.kubeErr = errNoKubernetes }, want: errNoKubernetes.Error()},
 		"TooMany": {

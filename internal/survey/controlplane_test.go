@@ -22,9 +22,9 @@ func TestWhyNotServing(t *testing.T) {
 		"Nothing": {},
 		"OtherVersion": {
 			pod:  func(p *corev1.Pod) { p.Annotations["talos.dev/config-version"] = "6" },
-			want: "kube-apiserver runs with an earlier",
+			want: "kube-apiserver is still running with a previous",
 		},
-		"NotReady":   {pod: func(p *corev1.Pod) { p.Status.Conditions = nil }, want: "kube-apiserver does not get ready"},
+		"NotReady":   {pod: func(p *corev1.Pod) { p.Status.Conditions = nil }, want: "kube-apiserver is not ready"},
 		"NoPod":      {pod: func(p *corev1.Pod) { p.Name = "kube-apiserver-cp-2" }, want: "kube-apiserver does not run"},
 		"NotServing": {access: func(a *fakeAccess) { a.ready[at] = false }, want: "not ready at https://" + at + "/readyz"},
 		"Firewall":   {access: func(a *fakeAccess) { delete(a.ready, at) }}, // The endpoint may be all that the provider can reach.

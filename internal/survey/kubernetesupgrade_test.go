@@ -43,27 +43,31 @@ func TestKubernetesUpgrade(t *testing.T) {
 		"Flags": {
 			reason: "A program does not start with a flag that it does not know.", from: "v1.34.4", to: "v1.35.4", pods: apiServer(), asked: true,
 			worker: talos.Kubelet{Args: []string{"--pod-infra-container-image=pause"}},
-			want: []string{"kubelet of w-1, w-2 is started with the flag --pod-infra-container-image, which Kubernetes 1.35 does not know; " +
-				"declare v1.34.4 again, take it out of machine.kubelet.extraArgs, and go on when all machines run that"},
+			want: []string{"kubelet on w-1, w-2 uses the flag --pod-infra-container-image, which Kubernetes 1.35 no longer supports; set the " +
+				"Kubernetes version back to v1.34.4, remove the setting from machine.kubelet.extraArgs, and retry the upgrade when all machines run " +
+					"that configuration"},
 		},
 		"FeatureGates": {
 			reason: "Nor with a feature gate, which the kubelet has in two places.", from: "v1.35.4", to: "v1.36.1", asked: true,
 			pods:   apiServer("--feature-gates=HonorPVReclaimPolicy=true"),
 			worker: talos.Kubelet{Args: []string{"--feature-gates=CSIMigrationPortworx=false"}, FeatureGates: []string{"HonorPVReclaimPolicy"}},
 			want: []string{
-				"kube-apiserver of cp-1 is started with the feature gate HonorPVReclaimPolicy, which Kubernetes 1.36 does not know; declare " +
-					"v1.35.4 again, take it out of cluster.apiServer.extraArgs, and go on when all machines run that",
-				"kubelet of w-1, w-2 is started with the feature gate CSIMigrationPortworx, which Kubernetes 1.36 does not know; declare " +
-					"v1.35.4 again, take it out of machine.kubelet.extraArgs or extraConfig, and go on when all machines run that",
-				"kubelet of w-1, w-2 is started with the feature gate HonorPVReclaimPolicy, which Kubernetes 1.36 does not know; declare " +
-					"v1.35.4 again, take it out of machine.kubelet.extraArgs or extraConfig, and go on when all machines run that",
+				"kube-apiserver on cp-1 uses the feature gate HonorPVReclaimPolicy, which Kubernetes 1.36 no longer supports; set the Kubernetes " +
+					"version back to v1.35.4, remove the setting from cluster.apiServer.extraArgs, and retry the upgrade when all machines run that " +
+						"configuration",
+				"kubelet on w-1, w-2 uses the feature gate CSIMigrationPortworx, which Kubernetes 1.36 no longer supports; set the Kubernetes " +
+					"version back to v1.35.4, remove the setting from machine.kubelet.extraArgs or extraConfig, and retry the upgrade when all " +
+						"machines run that configuration",
+				"kubelet on w-1, w-2 uses the feature gate HonorPVReclaimPolicy, which Kubernetes 1.36 no longer supports; set the Kubernetes " +
+					"version back to v1.35.4, remove the setting from machine.kubelet.extraArgs or extraConfig, and retry the upgrade when all " +
+						"machines run that configuration",
 			},
 		},
 		"Objects": {
 			reason: "Objects that are served no more are lost.", from: "v1.31.4", to: "v1.32.1", pods: apiServer(), asked: true,
 			objects: []runtime.Object{object},
-			want: []string{"objects of resource.k8s.io/v1alpha3 podschedulingcontexts still exist (1), and Kubernetes 1.32 does not serve them; " +
-				"move what they are for to what took their place, and delete them: kubectl get podschedulingcontexts.v1alpha3.resource.k8s.io -A"},
+			want: []string{"objects of resource.k8s.io/v1alpha3 podschedulingcontexts still exist (1), but Kubernetes 1.32 no longer serves that " +
+				"API; migrate them to the replacement API, and delete them: kubectl get podschedulingcontexts.v1alpha3.resource.k8s.io -A"},
 		},
 	}
 	machines := []facts.Machine{
@@ -102,8 +106,8 @@ func TestUnknownUpgrade(t *testing.T) {
 	}{
 		"Silent": {&fakeMachine{pods: whole}, &fakeMachine{fail: map[string]error{"Kubelet": errBoom}}, nil, "what w-1 has"},
 		"NoPods": {&fakeMachine{fail: map[string]error{"StaticPods": errBoom}}, &fakeMachine{}, nil, "what cp-1 has"},
-		"Down":   {&fakeMachine{}, &fakeMachine{}, nil, "it runs no API server now"},
-		"Closed": {&fakeMachine{pods: whole}, &fakeMachine{}, errBoom, "cannot look for objects"},
+		"Down":   {&fakeMachine{}, &fakeMachine{}, nil, "it is not running an API server"},
+		"Closed": {&fakeMachine{pods: whole}, &fakeMachine{}, errBoom, "cannot check for objects"},
 	} {
 		a := &fakeAccess{configured: map[string]*fakeMachine{"192.0.2.1": tc.cp, "192.0.2.2": tc.worker}, kubeErr: tc.kube}
 		got, err := removedFeatures(t.Context(), a, []facts.Machine{
@@ -117,7 +121,7 @@ func TestUnknownUpgrade(t *testing.T) {
 
 // TestKubernetesUpgradePreflight: the way to another minor version is looked at from the control plane that would begin it, and only then.
 func TestKubernetesUpgradePreflight(t *testing.T) {
-	const known, removedGate = "does not know", "HonorPVReclaimPolicy"
+	const known, removedGate = "no longer supports", "HonorPVReclaimPolicy"
 	tuppr := &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "tuppr.home-operations.com/v1alpha1", "kind": "TalosUpgrade", "metadata": map[string]any{"name": "cluster"},
 	}}
@@ -141,10 +145,11 @@ func TestKubernetesUpgradePreflight(t *testing.T) {
 		"Worker":            {target: "w-1", declares: "v1.36.1", gate: removedGate},
 		"Silent":            {target: "cp-1", declares: "v1.36.1", silent: true, want: "cannot tell what w-1 has"},
 		"NobodysTurn":       {declares: "v1.36.1", gate: removedGate},
-		"NoImages":          {target: "cp-1", declares: "v1.36.1", images: "v1.35.6", want: "has not fetched the images of Kubernetes v1.36.1"},
+		"NoImages":          {target: "cp-1", declares: "v1.36.1", images: "v1.35.6", want: "has not pulled the images for Kubernetes v1.36.1"},
 		"Omni":              {target: "w-1", declares: "v1.36.1", omni: "omni.example.org", want: "Omni manages the machine"},
 		"ClusterAPI":        {target: "cp-1", declares: "v1.35.4", talos: "v1.14.1", clusterAPI: "x", want: "Cluster API manages Node w-1"},
-		"Tuppr":             {target: "w-1", declares: "v1.35.4", talos: "v1.14.1", others: []runtime.Object{tuppr}, want: "tuppr upgrades the machines, too"},
+		"Tuppr":             {target: "w-1", declares: "v1.35.4", talos: "v1.14.1", others: []runtime.Object{tuppr}, want: "tuppr also " +
+			"upgrades the machines"},
 		"Plan":              {target: "w-1", declares: "v1.35.4", talos: "v1.14.1", others: []runtime.Object{plan}, want: "system-upgrade-controller"},
 		"UnknownOwnNode":    {target: "cp-1", declares: "v1.36.1", gate: removedGate, unknownNode: "cp-1", want: known},
 		"UnknownWorkerNode": {target: "cp-1", declares: "v1.36.1", gate: removedGate, unknownNode: "w-1", want: known},

@@ -67,13 +67,13 @@ func TestNodes(t *testing.T) {
 			reason:  "Without a UUID no Node can be found, which is not the same as that there is none.",
 			machine: machineObject("cp-9", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.UUID = "" }),
 			nodes:   []kruntime.Object{node("k-1", "uuid-cp-1")},
-			why:     "UUID is not known",
+			why:     "UUID is unknown",
 		},
 		"NeitherUUID": {
 			reason:  "A machine that tells no UUID and a Node that tells none have nothing in common.",
 			machine: machineObject("cp-9", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.UUID = "" }),
 			nodes:   []kruntime.Object{node("k-1", "")},
-			why:     "UUID is not known",
+			why:     "UUID is unknown",
 		},
 		"Cordoned": {
 			reason:  "A cordon of somebody else.",
@@ -228,21 +228,21 @@ func TestNodesWithDuplicateHostname(t *testing.T) {
 			reason: "A Node of our name may become ours with the next heartbeat.",
 			names:  [2]string{"k-1", ""},
 			nodes:  map[string]string{"k-1": "uuid-of-another"},
-			why:    "has its name and the UUID of another machine",
+			why:    "has the name of this machine but the UUID of another machine",
 			left:   []string{"k-1"},
 		},
 		"Renamed": {
 			reason: "The Node of a kubelet that was renamed is not the one that its pods are on.",
 			names:  [2]string{"new", ""},
 			nodes:  map[string]string{"old": "uuid-cp-1"},
-			why:    "its kubelet runs under the name new by now",
+			why:    "the kubelet now uses the name new",
 			left:   []string{"old"},
 		},
 		"LeftOver": {
 			reason: "Nor can anybody say whether one is to be left.",
 			names:  [2]string{"new", ""},
 			nodes:  map[string]string{"old": "uuid-cp-1", "new": "uuid-cp-1"},
-			why:    "the Nodes new, old are all of this machine by its UUID",
+			why:    "multiple Nodes have the UUID of this machine: new, old",
 			left:   []string{"new", "old"},
 		},
 	}
@@ -425,7 +425,7 @@ func TestUnreadableVolumeClaims(t *testing.T) {
 		t.Fatal(err)
 	}
 	n, _ := f.Machines[0].Node.Get()
-	const doubt = ` (that of pod default/agent-1, which stays, is not known: cannot get PersistentVolumeClaim "agent-data": the Kubernetes API is down)`
+	const doubt = ` (the volume of pod default/agent-1, which is not evicted, is unknown: cannot get PersistentVolumeClaim "agent-data": the Kubernetes API is down)`
 	if diff := cmp.Diff([]string{"pv-1" + doubt, "pv-agent" + doubt, "va-0" + doubt}, n.Attached); diff != "" {
 		t.Errorf("attached: -want +got:\n%s", diff)
 	}

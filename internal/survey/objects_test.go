@@ -88,7 +88,7 @@ func TestFactsOfObjects(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const why = "the machine was not asked"
+	const why = "the machine was not queried"
 	want := facts.Cluster{
 		Name:          "home",
 		Source:        facts.Objects,
@@ -98,13 +98,13 @@ func TestFactsOfObjects(t *testing.T) {
 		Teardown:      true,
 		Bootstrapped:  "uuid-x",
 		BootstrapBoot: "boot-x",
-		Etcd:          facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("no member of etcd was asked")},
+		Etcd:          facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("no etcd member was queried")},
 		Machines: []facts.Machine{{
 			ID: "uid-cp-1", Name: "cp-1", Role: facts.ControlPlane, Address: "addr-cp-1",
 			Approved: true, Deleting: true, AllowDelete: true, UUID: "uuid-cp-1", ClaimedUUID: "uuid-cp-1",
 			Holds:             []facts.Hold{{Owner: "backup", Reason: "runs"}, {Owner: "rook", Reason: "osd.3 moves"}},
 			RemoveUnreachable: true, AcceptedUnwiped: "uuid-cp-1", LastMember: 0xff, NonVoting: true,
-			Hostname: "cp-1", Disk: "the disk that its configuration names", Joined: "uuid-cp-1",
+			Hostname: "cp-1", Disk: "the disk specified in its configuration", Joined: "uuid-cp-1",
 			Record: &facts.Record{UUID: "uuid-cp-1", BootID: "b", Member: 0xa1, Reset: true},
 			Live:   facts.NotQueried[facts.Live](), Node: facts.Unknown[facts.Node](why),
 		}},

@@ -40,11 +40,11 @@ func TestRolloutPolicy(t *testing.T) {
 		},
 		"Closed": {
 			declared: v1alpha1.Rollout{Windows: []v1alpha1.RolloutWindow{{Start: "0 22 * * 5", Duration: "1h"}}},
-			want:     facts.RolloutPolicy{MaxConcurrent: 1, WindowClosed: "The next one opens at 2026-03-06T22:00:00Z"},
+			want:     facts.RolloutPolicy{MaxConcurrent: 1, WindowClosed: "The next window opens at 2026-03-06T22:00:00Z"},
 		},
 		"NoWindow": {
 			declared: v1alpha1.Rollout{Windows: []v1alpha1.RolloutWindow{{Start: "0 0 30 2 *", Duration: "1h"}}},
-			want:     facts.RolloutPolicy{MaxConcurrent: 1, WindowClosed: `They cannot be read: cannot use rollout.windows[0] "0 0 30 2 *": there is no such time`},
+			want:     facts.RolloutPolicy{MaxConcurrent: 1, WindowClosed: `The rollout windows are invalid: cannot use rollout.windows[0] "0 0 30 2 *": the schedule never matches any time`},
 		},
 	}
 	for name, tc := range cases {

@@ -32,7 +32,7 @@ func (h held) List(_ context.Context, l client.ObjectList, _ ...client.ListOptio
 	return nil
 }
 
-// BenchmarkOverview puts together what is known of a cluster, from what was answered already. It may grow with the machines, and not with
+// BenchmarkCacheEntry puts together what is known of a cluster, from what was answered already. It may grow with the machines, and not with
 // their square: in the worst case all are new, and each has a Node of its name that is not known to be its own.
 func BenchmarkCacheEntry(b *testing.B) {
 	for name, change := range map[string]func(*v1alpha1.TalosMachine){

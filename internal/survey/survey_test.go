@@ -84,7 +84,7 @@ func TestReachableCluster(t *testing.T) {
 			ClaimedUUID: "uuid-" + name,
 			Nodename:    fmt.Sprintf("k-%d", i+1),
 			Hostname:    name,
-			Disk:        "the disk that its configuration names",
+			Disk:        "the disk specified in its configuration",
 			Live: facts.Of(facts.Live{
 				Mode:   facts.Configured,
 				UUID:   "uuid-" + name,

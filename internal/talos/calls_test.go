@@ -436,7 +436,7 @@ func TestParseTalosconfig(t *testing.T) {
 			data:    fmt.Sprintf(form, b64([]byte("CA")), b64([]byte("CRT")), "hunter2!"),
 			problem: `no valid "key"`,
 		},
-		"NotYAML":     {reason: "It is something else, and is not shown.", data: "hunter2: [", problem: "no valid YAML"},
+		"NotYAML":     {reason: "It is something else, and is not shown.", data: "hunter2: [", problem: "invalid YAML"},
 		"Empty":       {reason: "Nothing is there.", data: "", problem: "talosconfig"},
 		"NullContext": {reason: "A context without anything in it.", data: "context: home\ncontexts:\n  home:\n", problem: "home"},
 	}

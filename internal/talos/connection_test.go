@@ -141,7 +141,7 @@ func TestConnectionErrorClasses(t *testing.T) {
 				c.Key = []byte("no key")
 				return p.Machine(a, c)
 			},
-			class: BadCredentials, text: "do not load",
+			class: BadCredentials, text: "cannot load the client certificate and key",
 		},
 		"NothingListens": {
 			reason: "A machine that is down says nothing of itself.",
@@ -217,7 +217,7 @@ func TestSilentPeer(t *testing.T) {
 	if got := ClassOf(err); got != Unreachable {
 		t.Fatalf("class: got %v, want %v: %v", got, Unreachable, err)
 	}
-	if want := "no answer within 100ms"; !strings.Contains(err.Error(), want) {
+	if want := "no response within 100ms"; !strings.Contains(err.Error(), want) {
 		t.Errorf("error %q does not say %q", err, want)
 	}
 }
@@ -330,7 +330,7 @@ func TestUnusableAddress(t *testing.T) {
 	defer pool.Close()
 	for _, address := range []string{"192.0.2.999", "0.0.0.0", "https://192.0.2.11", "169.254.169.254"} {
 		_, err := pool.Maintenance(address, "").System(t.Context())
-		if ClassOf(err) != Rejected || !strings.Contains(err.Error(), "no address of a machine") ||
+		if ClassOf(err) != Rejected || !strings.Contains(err.Error(), "invalid machine address") ||
 			!strings.Contains(err.Error(), "Use an IP address") {
 			t.Errorf("%q: got %s: %v, want a refusal that says what is accepted", address, ClassOf(err), err)
 		}

@@ -38,7 +38,7 @@ func TestInstallTalos(t *testing.T) {
 			says: []*machineapi.LifecycleServiceInstallProgress{
 				says("Error: no space left on device\nUsage:\n  installer install [flags]\n"), says("\nno space left on device\n"), ends(1),
 			},
-			words: "the installer ended with exit code 1: no space left on device",
+			words: "the installer exited with code 1: no space left on device",
 		},
 		"InvalidConfig": {
 			reason: "From 1.14 on there is a code for each kind. What is wrong is a list, of which the last entry is told.",
@@ -47,7 +47,8 @@ func TestInstallTalos(t *testing.T) {
 				says("machine configuration is invalid: 1 error occurred:\n\t* v1alpha1.Config: 1 error occurred:\n" +
 					"\t* kubelet image is not valid: version of Kubernetes 1.31.1 is too old to be used with Talos 1.14.1\n\n\n\n"), ends(2),
 			},
-			words: "the installer ended with exit code 2 (invalid input): kubelet image is not valid: version of Kubernetes 1.31.1 is too old to be used with " +
+			words: "the installer exited with code 2 (invalid input): kubelet image is not valid: version of Kubernetes 1.31.1 is too old to be " +
+				"used with " +
 				"Talos 1.14.1",
 		},
 		"VersionPath": {
@@ -56,7 +57,8 @@ func TestInstallTalos(t *testing.T) {
 			says: []*machineapi.LifecycleServiceInstallProgress{
 				says("pre-flight checks failed: host version 1.11.6 is too old to upgrade to Talos 1.14.1\n"), ends(4),
 			},
-			words: "the installer ended with exit code 4 (environment): pre-flight checks failed: host version 1.11.6 is too old to upgrade to Talos 1.14.1",
+			words: "the installer exited with code 4 (environment): pre-flight checks failed: host version 1.11.6 is too old to upgrade to Talos " +
+				"1.14.1",
 		},
 		"NoCode": {
 			reason: "It may have written something.", says: []*machineapi.LifecycleServiceInstallProgress{says("running\n")}, want: Ambiguous,

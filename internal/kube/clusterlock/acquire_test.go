@@ -168,11 +168,11 @@ func TestExpiredIrreversibleLock(t *testing.T) {
 		edit   func(*coordinationv1.Lease)
 		want   string
 	}{
-		{"nobody knows whether the holder is gone", nil, nil, `the lock is held for the removal of Machine "a" since 2026-05-04T03:02:01Z; that is past the point of no return and must be finished first`},
-		{"the holder is there", []Option{gone(false, nil)}, nil, "must be finished first"},
-		{"nobody can tell", []Option{gone(false, errors.New("no answer"))}, nil, `cannot find out whether Machine "a", which holds lock "one-disruption", is gone: no answer`},
+		{"nobody knows whether the holder is gone", nil, nil, `the lock is held for the removal of Machine "a" since 2026-05-04T03:02:01Z; that is past the point of no return and must finish first`},
+		{"the holder is there", []Option{gone(false, nil)}, nil, "must finish first"},
+		{"nobody can tell", []Option{gone(false, errors.New("no answer"))}, nil, `cannot check whether Machine "a", which holds lock "one-disruption", still exists: no answer`},
 		{"nobody can tell, whatever it says", []Option{gone(true, errors.New("no answer"))}, nil, "no answer"},
-		{"a mark that makes no sense", []Option{gone(false, nil)}, func(l *coordinationv1.Lease) { l.Annotations[annotationIrreversible] = "maybe" }, "must be finished"},
+		{"a mark that makes no sense", []Option{gone(false, nil)}, func(l *coordinationv1.Lease) { l.Annotations[annotationIrreversible] = "maybe" }, "must finish"},
 		{"the holder is gone", []Option{gone(true, nil)}, nil, ""},
 	} {
 		t.Run(tc.reason, func(t *testing.T) {
@@ -186,8 +186,8 @@ func TestExpiredIrreversibleLock(t *testing.T) {
 			l := a.process(clk, tc.opts...)
 			_, err := l.Acquire(context.Background(), key, bob)
 			var he *HeldError
-			if !errors.As(err, &he) || !he.Irreversible || he.Expired || !strings.Contains(err.Error(), "; that is past the point of no "+
-				"return. If that object is gone, ") {
+			if !errors.As(err, &he) || !he.Irreversible || he.Expired || !strings.Contains(err.Error(), "; that work is past the point of no " +
+				"return. If its object no longer exists, ") {
 				t.Fatalf("before it has expired: %v", err)
 			}
 			clk.Step(leaseDuration)
@@ -316,7 +316,7 @@ func TestAnotherProcessResumesImmediately(t *testing.T) {
 		},
 	} {
 		var lost *LostError
-		if err := do(); !errors.As(err, &lost) || !strings.Contains(err.Error(), "another process goes on with this work") {
+		if err := do(); !errors.As(err, &lost) || !strings.Contains(err.Error(), "another process has taken over this work") {
 			t.Errorf("%s of the process before: %v", name, err)
 		}
 	}

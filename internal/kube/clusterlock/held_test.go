@@ -53,13 +53,13 @@ func TestCheck(t *testing.T) {
 			if err := a.Create(context.Background(), was); err != nil {
 				t.Fatal(err)
 			}
-		}, "another process goes on with this work", true},
+		}, "another process has taken over this work", true},
 		{"cleared by hand", func(t *testing.T, a *api, _ *testclock.FakeClock) {
 			a.edit(t, func(l *coordinationv1.Lease) { l.Spec.HolderIdentity = nil })
 		}, "its Lease was cleared", true},
 		{"changed by hand", func(t *testing.T, a *api, _ *testclock.FakeClock) {
 			a.edit(t, func(l *coordinationv1.Lease) { l.Labels = map[string]string{"x": "y"} })
-		}, "its Lease was changed by somebody else", true},
+		}, "its Lease was modified by another client", true},
 		{"the API server does not answer", func(_ *testing.T, a *api, _ *testclock.FakeClock) { a.fail("get") }, "cannot read Lease", false},
 	} {
 		t.Run(tc.reason, func(t *testing.T) {
@@ -257,10 +257,10 @@ func TestRelease(t *testing.T) {
 				return nil
 			})
 		}, "", &bob},
-		{"another process goes on with the work", func(t *testing.T, a *api, clk *testclock.FakeClock) { acquire(t, a.process(clk), alice) }, "another process goes on with this work", &alice},
+		{"another process goes on with the work", func(t *testing.T, a *api, clk *testclock.FakeClock) { acquire(t, a.process(clk), alice) }, "another process has taken over this work", &alice},
 		{"another process goes on with the work between the look and the delete", func(t *testing.T, a *api, clk *testclock.FakeClock) {
 			a.once("delete", func() error { acquire(t, a.process(clk), alice); return nil })
-		}, "another process goes on with this work", &alice},
+		}, "another process has taken over this work", &alice},
 		{"somebody changes it between the look and the delete", func(t *testing.T, a *api, clk *testclock.FakeClock) {
 			a.once("delete", func() error {
 				a.edit(t, func(l *coordinationv1.Lease) { l.Labels = map[string]string{"x": "y"} })

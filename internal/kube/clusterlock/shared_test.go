@@ -53,7 +53,7 @@ func TestSharedLock(t *testing.T) {
 	_, err = l.Acquire(ctx, key, carol)
 	refused(t, err, "the lock is held for "+both)
 	_, err = other.Join(ctx, key, dave, 3)
-	refused(t, err, "the lock is held for "+both+`; next in line: the upgrade of Machine "c"`+since)
+	refused(t, err, "the lock is held for "+both+`; queued: the upgrade of Machine "c"`+since)
 
 	for range 3 { // Each renews, ends and begins again; none puts out the other.
 		if err := errors.Join(first.Renew(ctx), second.MarkIrreversible(ctx), first.Check(ctx), second.Check(ctx)); err != nil {
@@ -78,7 +78,7 @@ func TestSharedLock(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = l.Join(ctx, key, alice, 2)
-	refused(t, err, `the lock is free; next in line: the upgrade of Machine "c"`)
+	refused(t, err, `the lock is free; queued: the upgrade of Machine "c"`)
 	if info, err := l.Peek(ctx, key); info != nil || err != nil {
 		t.Errorf("only one who waits: %v, %v", info, err)
 	}
@@ -195,7 +195,7 @@ func TestWaitersOutliveExpiredExclusiveHolder(t *testing.T) {
 		t.Fatal(err)
 	}
 	acquire(t, a.process(clk), bob)
-	for _, want := range []string{"the lock is held for the reboot", "the lock is free; next in line"} {
+	for _, want := range []string{"the lock is held for the reboot", "the lock is free; queued"} {
 		_, err := l.Join(ctx, key, dave, 2)
 		refused(t, err, want)
 		clk.Step(leaseDuration)
@@ -213,7 +213,7 @@ func TestSharedSlotExpires(t *testing.T) {
 		want         string
 	}{
 		{"nothing is half done", false, false, ""},
-		{"half done", true, false, `the removal of Machine "a" is past the point of no return and must be finished first`},
+		{"half done", true, false, `the removal of Machine "a" is past the point of no return and must finish first`},
 		{"half done on what is gone", true, true, ""},
 	} {
 		t.Run(tc.reason, func(t *testing.T) {
@@ -257,7 +257,8 @@ func TestUpgradeFromSharedToExclusive(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := l.Acquire(ctx, key, bob)
-	if he := (*HeldError)(nil); err == nil || errors.As(err, &he) || !strings.Contains(err.Error(), "it can only go on together with others") {
+	if he := (*HeldError)(nil); err == nil || errors.As(err, &he) || !strings.Contains(err.Error(), "under a shared lock and cannot switch " +
+		"to an exclusive lock") {
 		t.Errorf("half done: %v", err)
 	}
 	_, err = l.Acquire(ctx, key, alice)

@@ -75,15 +75,15 @@ func TestParse(t *testing.T) {
 
 func TestParseRefuses(t *testing.T) {
 	const (
-		noIPv4    = "it is not an IPv4 address"
-		noLabels  = "does not consist of labels"
-		noPort    = "its port is not a number from 1 to 65535"
+		noIPv4    = "it is not a valid IPv4 address"
+		noLabels  = "must consist of dot-separated labels"
+		noPort    = "the port must be a number from 1 to 65535"
 		linkLocal = "link-local address"
 	)
 	cases := map[string]string{
-		"":                              "it has no host",
-		".":                             "it has no host",
-		":50000":                        "it has no host",
+		"":                              "the host is missing",
+		".":                             "the host is missing",
+		":50000":                        "the host is missing",
 		"192.0.2.999":                   noIPv4,
 		"192.0.2":                       noIPv4,
 		"127.1":                         noIPv4,
@@ -94,13 +94,13 @@ func TestParseRefuses(t *testing.T) {
 		"192.0.2.11.":                   noIPv4,
 		"192.0.2.11.12":                 noIPv4,
 		"192.0.2.11/24":                 noLabels,
-		"192.0.2.11:":                   "its port is missing",
+		"192.0.2.11:":                   "the port is missing",
 		"192.0.2.11:0":                  noPort,
 		"192.0.2.11:65536":              noPort,
 		"192.0.2.11:-1":                 noPort,
 		"192.0.2.11:+1":                 noPort,
 		"192.0.2.11:https":              noPort,
-		"192.0.2.11:50000:1":            "it is not an IPv6 address",
+		"192.0.2.11:50000:1":            "it is not a valid IPv6 address",
 		"192.0.2.11:50000/path":         noPort,
 		"0.0.0.0":                       "unspecified",
 		"0.1.2.3":                       "unspecified",
@@ -116,16 +116,16 @@ func TestParseRefuses(t *testing.T) {
 		"::ffff:169.254.169.254":        linkLocal,
 		"fe80::1":                       linkLocal,
 		"fe80::1%eth0":                  linkLocal,
-		"2001:db8::11%eth0":             "it has a zone",
-		"2001:db8::11%":                 "it is not an IPv6 address",
-		"2001:db8:::11":                 "it is not an IPv6 address",
-		"[192.0.2.11]":                  "brackets are for",
-		"[2001:db8::11":                 "brackets are for",
-		"[2001:db8::11]50000":           "is not a port",
-		"[2001:db8::11]:":               "is not a port",
-		"[]":                            "brackets are for",
-		"2001:db8::11]":                 "it is not an IPv6 address",
-		"[cp-1.example]:50000":          "brackets are for",
+		"2001:db8::11%eth0":             "zones are valid only for link-local addresses",
+		"2001:db8::11%":                 "it is not a valid IPv6 address",
+		"2001:db8:::11":                 "it is not a valid IPv6 address",
+		"[192.0.2.11]":                  "brackets must enclose",
+		"[2001:db8::11":                 "brackets must enclose",
+		"[2001:db8::11]50000":           "only a port can follow",
+		"[2001:db8::11]:":               "only a port can follow",
+		"[]":                            "brackets must enclose",
+		"2001:db8::11]":                 "it is not a valid IPv6 address",
+		"[cp-1.example]:50000":          "brackets must enclose",
 		"https://192.0.2.11":            noPort,
 		"user@cp-1.example":             noLabels,
 		"cp_1.example":                  noLabels,
@@ -143,8 +143,8 @@ func TestParseRefuses(t *testing.T) {
 		"*.example":                     noLabels,
 		strings.Repeat("a", 64):         noLabels,
 		strings.Repeat("a.", 127) + "a": "longer than 253",
-		"[::1]\n:50000":                 "is not a port",
-		"::1\n":                         "it is not an IPv6 address",
+		"[::1]\n:50000":                 "only a port can follow",
+		"::1\n":                         "it is not a valid IPv6 address",
 	}
 	for text, want := range cases {
 		got, err := Parse(text)

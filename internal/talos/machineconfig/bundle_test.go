@@ -69,7 +69,7 @@ func TestParseBundleReportsMissingFields(t *testing.T) {
 		{"certs.k8saggregator is invalid", func(b *secrets.Bundle) { b.Certs.K8sAggregator.Crt = nil }},
 		{"certs.k8sserviceaccount is required", func(b *secrets.Bundle) { b.Certs.K8sServiceAccount = nil }},
 		{"certs.os is required", func(b *secrets.Bundle) { b.Certs.OS = nil }},
-		{"certs.k8s is invalid: its key does not belong to its certificate", func(b *secrets.Bundle) { b.Certs.K8s.Key = b.Certs.Etcd.Key }},
+		{"certs.k8s is invalid: the key does not match the certificate", func(b *secrets.Bundle) { b.Certs.K8s.Key = b.Certs.Etcd.Key }},
 		{"cluster.id is required; certs.os is required", func(b *secrets.Bundle) { b.Cluster.ID, b.Certs.OS = "", nil }},
 	} {
 		t.Run(tc.part, func(t *testing.T) {
@@ -108,7 +108,7 @@ func TestParseBundleErrorsContainNoSecrets(t *testing.T) {
 	for _, tc := range []struct{ reason, data, want string }{
 		{"empty", " \n", "is empty"},
 		{"not YAML", "cluster:\n\tid: " + sesame, "(line 2)"},
-		{"a text", sesame, "is not YAML as talosctl gen secrets writes it"},
+		{"a text", sesame, "is not valid YAML in the format of talosctl gen secrets"},
 		{"a text for a map", "cluster: {}\ntrustdinfo: " + sesame, "(line 2)"},
 		{"another file", "apiVersion: v1\nkind: Secret\ndata:\n  x: " + sesame, "cluster is required"},
 	} {

@@ -18,7 +18,7 @@ func inDocuments(change func(*Input)) func(*Input) {
 	}
 }
 
-// TestDocumentsMatchSpec is TestRenderSetsWhatIsDeclared for clusters that began with Talos 1.14.
+// TestDocumentsMatchSpec is TestRenderMatchesSpec for clusters that began with Talos 1.14.
 func TestDocumentsMatchSpec(t *testing.T) {
 	const role = `KubeNodeConfig.taints["node-role.kubernetes.io/control-plane"]`
 	for _, tc := range []struct {

@@ -64,10 +64,10 @@ func TestPatchLimits(t *testing.T) {
 			result{},
 		},
 		"NoOperations": {[]string{"[]"}, result{}},
-		"TooLarge":     {[]string{manifestPatch("a", 1<<20+1)}, result{0, "it has 1025 KiB, and a patch can have at most 1024 KiB", true}},
+		"TooLarge":     {[]string{manifestPatch("a", 1<<20+1)}, result{0, "its size of 1025 KiB exceeds the limit of 1024 KiB per patch", true}},
 		"LargeTogether": {
 			[]string{manifestPatch("a", 1<<20), manifestPatch("b", 1<<20), "{}"},
-			result{2, "with it, all patches of the machine together have more than 2048 KiB", false},
+			result{2, "it brings the total size of the machine's patches above the limit of 2048 KiB", false},
 		},
 		"DeepLists":   {[]string{extraConfig("a: " + nested(500, "x"))}, result{0, deep, true}},
 		"DeepMaps":    {[]string{extraConfig(strings.Repeat("a: {", 500) + "a: x" + strings.Repeat("}", 500))}, result{0, deep, true}},
@@ -115,9 +115,9 @@ func TestPatchLimits(t *testing.T) {
 		},
 		"CopiesByAlias": {
 			[]string{"- &c {op: copy, from: /machine/type, path: /a}\n" + strings.Repeat("- *c\n", 8)},
-			result{0, "it has more than 8 copy operations. Write the values instead", true},
+			result{0, "it has more than 8 copy operations. Specify the values directly instead", true},
 		},
-		"Unclosed": {[]string{strings.Repeat("[", 256<<10)}, result{0, "it is not YAML or JSON", true}},
+		"Unclosed": {[]string{strings.Repeat("[", 256<<10)}, result{0, "it is not valid YAML or JSON", true}},
 		"LongError": {
 			[]string{"machine: {certSANs: [" + strings.Repeat("[],", 1000) + "]}"},
 			result{0, "the error is longer than 16 KiB and is not shown", true},

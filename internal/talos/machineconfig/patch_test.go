@@ -53,22 +53,23 @@ func TestInvalidPatches(t *testing.T) {
 		want   string
 	}{
 		{"nothing", false, " \n", "it is empty"},
-		{"neither YAML nor JSON", false, "machine:\n\tenv: " + sesame, "it is not YAML or JSON (line 2)"},
+		{"neither YAML nor JSON", false, "machine:\n\tenv: " + sesame, "it is not valid YAML or JSON (line 2)"},
 		{"a bare text", false, sesame, ""},
-		{"an unknown field", false, "machine:\n  sesame: " + sesame + "\n", "Talos does not know machine.sesame"},
-		{"an unknown field that is empty", false, "machine:\n  sesame:\n", "Talos does not know machine.sesame"},
-		{"an unknown field with a value in parts", false, "machine:\n  sesame: x;" + sesame + "\n  simsalabim: {a: [" + sesame + "]}\n", "Talos does not know machine.sesame, machine.simsalabim.a"},
-		{"an unknown field set by JSON 6902", false, `[{"op":"add","path":"/machine/sesame","value":"` + sesame + `"}]`, "Talos does not know machine.sesame. A JSON 6902 patch can only change the document with machine and cluster. For other documents, use a strategic merge patch"},
+		{"an unknown field", false, "machine:\n  sesame: " + sesame + "\n", "Talos does not recognize machine.sesame"},
+		{"an unknown field that is empty", false, "machine:\n  sesame:\n", "Talos does not recognize machine.sesame"},
+		{"an unknown field with a value in parts", false, "machine:\n  sesame: x;" + sesame + "\n  simsalabim: {a: " +
+			"[" + sesame + "]}\n", "Talos does not recognize machine.sesame, machine.simsalabim.a"},
+		{"an unknown field set by JSON 6902", false, `[{"op":"add","path":"/machine/sesame","value":"` + sesame + `"}]`, "Talos does not recognize machine.sesame. A JSON 6902 patch can only change the v1alpha1 document, which has the machine and cluster sections. For other documents, use a strategic merge patch"},
 		{"a field of another document by JSON 6902", false, `[{"op":"replace","path":"/hostname","value":"` + sesame + `"}]`, "For other documents, use a strategic merge patch"},
 		{"an unknown document", false, "apiVersion: v1alpha1\nkind: SesameConfig\nvalue: " + sesame + "\n", "SesameConfig"},
 		{"a document of a newer Talos", false, "apiVersion: v1alpha1\nkind: SysctlConfig\nparams: {vm.x: " + sesame + "}\n", "Talos 1.13 does " +
-			"not know the document SysctlConfig. It can be used when all machines run Talos 1.14"},
+			"not support SysctlConfig documents. They can be used once all machines run Talos 1.14"},
 		{"a value of the wrong type", false, "machine:\n  certSANs:\n    a: " + sesame + "\n", ""},
 		{"a text where a number belongs", false, "cluster:\n  controlPlane:\n    localAPIServerPort: " + sesame + "\n", ""},
 		{"a test that fails", false, `[{"op":"test","path":"/machine/type","value":"` + sesame + `"}]`, "JSON 6902"},
 		{"a path that leads nowhere", false, `[{"op":"replace","path":"/machine/env/A","value":"` + sesame + `"}]`, "/machine/env/A"},
 		{"the main document removed", false, "$patch: delete\n", ""},
-		{"the machine removed", false, `[{"op":"remove","path":"/machine"}]`, "it removes machine or cluster"},
+		{"the machine removed", false, `[{"op":"remove","path":"/machine"}]`, "it removes the machine or cluster section"},
 		{"another role", false, "machine:\n  type: worker\n", "it must not change machine.type (set role instead)"},
 		{"another hostname", false, "apiVersion: v1alpha1\nkind: HostnameConfig\nhostname: other\n", "it must not change the hostname (set " +
 			"hostname instead)"},
@@ -78,18 +79,19 @@ func TestInvalidPatches(t *testing.T) {
 		{"another machine token", false, "machine:\n  token: " + sesame + "\n", "it must not change machine.token"},
 		{"no authority", false, `[{"op":"remove","path":"/machine/ca"}]`, "it must not change machine.ca"},
 		{"no authority of the cluster", false, `[{"op":"remove","path":"/cluster/ca"}]`, "it must not change cluster.ca"},
-		{"what Talos would refuse", false, "machine:\n  nodeLabels:\n    'not a label': " + sesame + "\n", "Talos refuses the configuration " +
-			"with this patch: "},
-		{"a value that Talos would refuse and show", false, "machine:\n  nodeTaints:\n    a: " + sesame + ":Sesame\n", "Talos refuses " +
-			"the configuration with this patch: "},
+		{"what Talos would refuse", false, "machine:\n  nodeLabels:\n    'not a label': " + sesame + "\n", "Talos rejects the patched " +
+			"configuration: "},
+		{"a value that Talos would refuse and show", false, "machine:\n  nodeTaints:\n    a: " + sesame + ":Sesame\n", "Talos rejects the " +
+			"patched configuration: "},
 		{"a value that Talos would refuse and show, of a document", false, "apiVersion: v1alpha1\nkind: KmsgLogConfig\nname: x\nurl: " +
-			"http://user:" + sesame + "@192.0.2.1\n", "Talos refuses the configuration with this patch: "},
+			"http://user:" + sesame + "@192.0.2.1\n", "Talos rejects the patched configuration: "},
 		{"a value that cannot be read", false, "apiVersion: v1alpha1\nkind: KmsgLogConfig\nname: x\nurl: http://user:%zz" + sesame + "@192.0.2.1\n", ""},
 		{"an address of the main document that cannot be read", false, "cluster:\n  controlPlane:\n    endpoint: https://%zz" + sesame + "\n", ""},
 		{"a name of a network plugin", false, "cluster:\n  network:\n    cni:\n      name: " + sesame + "\n", ""},
 		{"an argument that Talos refuses", false, "machine:\n  systemDiskEncryption:\n    state:\n      provider: " + sesame + "\n      keys: []\n", ""},
 		{"a range", false, "cluster:\n  etcd:\n    advertisedSubnets: [" + sesame + "]\n", ""},
-		{"a key of control planes for a worker", true, "machine:\n  files:\n  - path: /var/x\n    op: create\n    content: |\n      KEY\n", "it gives a secret of control planes to a worker, in machine.files[0].content"},
+		{"a key of control planes for a worker", true, "machine:\n  files:\n  - path: /var/x\n    op: create\n    content: |\n      " +
+			"KEY\n", "it exposes a control plane secret to a worker in machine.files[0].content"},
 	} {
 		t.Run(tc.reason, func(t *testing.T) {
 			bad := tc.bad

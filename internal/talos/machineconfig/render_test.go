@@ -187,7 +187,7 @@ func TestRenderRefuses(t *testing.T) {
 		{"a size that is none", func(in *Input) { in.InstallDisk, in.InstallDiskSelector = "", &DiskSelector{Size: "big"} }, "install.diskSelector.size", "big"},
 		{"a Talos version that is none", func(in *Input) { in.TalosVersion = "latest" }, "versions.talos", "latest"},
 		{"a Talos of another age", func(in *Input) { in.TalosVersion = "v2.0.0" }, "versions.talos", "v2.0.0"},
-		{"a running version that is none", func(in *Input) { in.ContractVersion = "x" }, "running version of Talos", "x"},
+		{"a running version that is none", func(in *Input) { in.ContractVersion = "x" }, "running Talos version", "x"},
 		{"a Kubernetes version that is none", func(in *Input) { in.KubernetesVersion = "1.35" }, "versions.kubernetes", "1.35"},
 		{"pods without a range", func(in *Input) { in.Network.PodCIDRs = []string{"10.0.0.0/8", "10.0.0.1"} }, "network.podCIDRs[1]", "10.0.0.1"},
 		{"services in half a range", func(in *Input) { in.Network.ServiceCIDRs = []string{"10.0.0.1/8"} }, "network.serviceCIDRs[0]", "10.0.0.1/8"},

@@ -32,8 +32,7 @@ var (
 	noReconcile = map[string]string{"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler": "only controllers reconcile"}
 )
 
-// layout is CONTRIBUTING's layout with its arrows. It lists what is imported, so that a new arrow is a line here that
-// somebody reads.
+// layout lists the allowed imports of each package in docs/development/architecture.md, so that a new dependency appears in review.
 var layout = map[string]layer{
 	"apis/v1alpha1": {imports: []string{"apis/reasons"}, never: both(noTalosAPI, noReconcile)},
 

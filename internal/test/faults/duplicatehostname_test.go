@@ -14,7 +14,7 @@ import (
 // twins are a worker and a control plane with one hostname. Their kubelets write to one Node in turns. What a person asks for
 // the one must never be done to the Node of the other.
 func twins(w *world) {
-	const shared = "is also that of"
+	const shared = "is also used by"
 	w.box("w-3")
 	w.fault("w-3", true, simulator.FaultDuplicateHostname)
 	w.declare("w-3", v1alpha1.RoleWorker)

@@ -43,7 +43,7 @@ func joining(w *world) {
 	w.fault("w-2", true, simulator.FaultClockFarBehind)
 	w.fault("w-2", false, simulator.FaultClockBehind)
 	w.powerCycle("w-2")
-	w.tells(simulator.FaultClockFarBehind, "w-2", v1alpha1.TypeReachable, reasons.ClockSkew, "clock of the machine")
+	w.tells(simulator.FaultClockFarBehind, "w-2", v1alpha1.TypeReachable, reasons.ClockSkew, "clocks of the machine")
 	w.fault("w-2", false, simulator.FaultClockFarBehind)
 	w.powerCycle("w-2")
 	w.ready("w-2")
@@ -57,7 +57,7 @@ func learner(w *world) {
 	w.fault("cp-4", true, simulator.FaultEtcdNoPromote)
 	w.declare("cp-4", v1alpha1.RoleControlPlane)
 	w.members(4)
-	w.tells(simulator.FaultEtcdNoPromote, "cp-2", v1alpha1.TypeRemovable, "LearnerPresent", "cp-4 is a learner")
+	w.tells(simulator.FaultEtcdNoPromote, "cp-2", v1alpha1.TypeRemovable, "LearnerPresent", "cp-4 is still an etcd learner")
 	before := w.now()
 	w.remove("cp-4")
 	w.removed("cp-4")
@@ -146,7 +146,7 @@ func leave(w *world) {
 			end: off("cp-4", simulator.FaultEtcdLeaveFails),
 		},
 		{
-			fault: simulator.FaultEtcdLeaveHangs, reason: reasons.LeaveEtcd, words: "is leaving", then: notReset,
+			fault: simulator.FaultEtcdLeaveHangs, reason: reasons.LeaveEtcd, words: "The machine is leaving", then: notReset,
 			begin: on("cp-4", simulator.FaultEtcdLeaveHangs),
 			end: func(w *world) {
 				w.fault("cp-4", true, simulator.FaultEtcdLeaveOKButError)
@@ -167,7 +167,7 @@ func leaveLate(w *world) {
 	before := w.now()
 	w.endure("cp-4", []stage{
 		{
-			fault: simulator.FaultEtcdLeaveLate, reason: reasons.LeaveEtcd, words: "is leaving",
+			fault: simulator.FaultEtcdLeaveLate, reason: reasons.LeaveEtcd, words: "The machine is leaving",
 			begin: func(w *world) {
 				w.fault("cp-4", true, simulator.FaultEtcdLeaveLate)
 				w.remove("cp-4")
@@ -182,7 +182,7 @@ func leaveLate(w *world) {
 			end:   off("cp-4", simulator.FaultAPIDown, simulator.FaultEtcdLeaveLate),
 		},
 		{
-			fault: "the Kubernetes API went with the machine", reason: reasons.NodeUnknown, words: "Kubernetes API of the cluster",
+			fault: "the Kubernetes API went with the machine", reason: reasons.NodeUnknown, words: "Kubernetes API of the workload cluster",
 			begin: on("cp-1", simulator.FaultKubernetesDown), end: off("cp-1", simulator.FaultKubernetesDown),
 		},
 	})

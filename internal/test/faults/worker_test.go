@@ -32,7 +32,7 @@ func worker(w *world) {
 	untouched := func(w *world) { w.nothingSent(before) }
 	w.endure("w-1", []stage{
 		{
-			fault: "the Kubernetes API is down before a drain", reason: reasons.NodeUnknown, words: "Kubernetes API of the cluster", then: untouched,
+			fault: "the Kubernetes API is down before a drain", reason: reasons.NodeUnknown, words: "Kubernetes API of the workload cluster", then: untouched,
 			begin: func(w *world) {
 				w.runPod("bare", func(p *corev1.Pod) { p.OwnerReferences = nil })
 				w.fault("cp-1", true, simulator.FaultKubernetesDown)
@@ -96,7 +96,7 @@ func worker(w *world) {
 			},
 		},
 		{
-			fault: simulator.FaultAPIBlackhole, reason: reasons.MachineUnreachable, words: "no answer", then: untouched,
+			fault: simulator.FaultAPIBlackhole, reason: reasons.MachineUnreachable, words: "no response", then: untouched,
 			begin: on("w-1", simulator.FaultAPIBlackhole), end: off("w-1", simulator.FaultAPIBlackhole),
 		},
 		{
@@ -112,11 +112,11 @@ func worker(w *world) {
 			begin: on("w-1", simulator.FaultOtherCluster), end: off("w-1", simulator.FaultOtherCluster),
 		},
 		{
-			fault: "the Kubernetes API is down after a drain", reason: reasons.NodeUnknown, words: "Kubernetes API of the cluster", then: untouched,
+			fault: "the Kubernetes API is down after a drain", reason: reasons.NodeUnknown, words: "Kubernetes API of the workload cluster", then: untouched,
 			begin: on("cp-1", simulator.FaultKubernetesDown), end: off("cp-1", simulator.FaultKubernetesDown),
 		},
 		{
-			fault: simulator.FaultDuplicateUUID, reason: "IdentityMismatch", words: "Another machine answers", then: untouched,
+			fault: simulator.FaultDuplicateUUID, reason: "IdentityMismatch", words: "address of w-1 has SMBIOS UUID", then: untouched,
 			begin: on("w-1", simulator.FaultDuplicateUUID), end: off("w-1", simulator.FaultDuplicateUUID),
 		},
 		{
@@ -125,14 +125,14 @@ func worker(w *world) {
 			end:   func(w *world) { w.moveTo("w-1", w.box("w-1").Address().String()) },
 		},
 		{
-			fault: "a Node of an earlier name", reason: reasons.NodeUnknown, words: "left over", then: untouched,
+			fault: "a Node of an earlier name", reason: reasons.NodeUnknown, words: "which Node is stale", then: untouched,
 			begin: func(w *world) { w.leftoverNode("w-1", "earlier") },
 			end: func(*world) {
 				must(w.t, k.CoreV1().Nodes().Delete(context.Background(), "earlier", metav1.DeleteOptions{}))
 			},
 		},
 		{
-			fault: simulator.FaultResetLocked, reason: reasons.Reset, words: "did not begin",
+			fault: simulator.FaultResetLocked, reason: reasons.Reset, words: "did not start",
 			begin: func(w *world) {
 				must(w.t, k.CoreV1().Nodes().Delete(context.Background(), node, metav1.DeleteOptions{})) // somebody was faster
 				w.fault("w-1", true, simulator.FaultResetLocked)
@@ -166,11 +166,11 @@ func worker(w *world) {
 			},
 		},
 		{
-			fault: "a reboot that cancels a reset", reason: reasons.Reset, words: "again: it has rebooted",
+			fault: "a reboot that cancels a reset", reason: reasons.Reset, words: "again: it still has its configuration",
 			begin: on("w-1", simulator.FaultResetLocked), end: off("w-1", simulator.FaultResetLocked), // or the next one would do
 		},
 		{
-			fault: simulator.FaultBootHangs, long: true, reason: reasons.WaitingForReset, words: "answers in maintenance mode",
+			fault: simulator.FaultBootHangs, long: true, reason: reasons.WaitingForReset, words: "responds in maintenance mode",
 			begin: on("w-1", simulator.FaultBootHangs, simulator.FaultKubeletSlowStop),
 			then:  func(w *world) { w.await("w-1 is dark", func() bool { return w.box("w-1").Stage() == "" }) },
 			end: func(w *world) {
@@ -179,7 +179,7 @@ func worker(w *world) {
 			},
 		},
 		{
-			fault: "the Kubernetes API is down after a reset", long: true, reason: reasons.NodeUnknown, words: "Kubernetes API of the cluster",
+			fault: "the Kubernetes API is down after a reset", long: true, reason: reasons.NodeUnknown, words: "Kubernetes API of the workload cluster",
 			begin: on("cp-1", simulator.FaultKubernetesDown), end: off("cp-1", simulator.FaultKubernetesDown),
 		},
 	})

@@ -46,20 +46,20 @@ func samples() map[string]sample {
 func machineSamples() map[string]sample {
 	kind := v1alpha1.TalosMachineKind
 	ready, synced := yes("Ready", "Available", ""), yes("Synced", "ReconcileSuccess", "")
-	inSync := yes("ConfigApplied", "InSync", "The machine runs the declared configuration")
+	inSync := yes("ConfigApplied", "InSync", "The machine runs the desired configuration")
 	lost := no("Reachable", "Unreachable", "cannot reach")
 	lastKnown := func(reason xpv2.ConditionReason) change {
-		return condition("ConfigApplied", "Unknown", reason, "Not known while the machine does not answer")
+		return condition("ConfigApplied", "Unknown", reason, "The machine is unreachable")
 	}
 	wasNode := func(u *unstructured.Unstructured) { set(u, "cp-1", "status", "atProvider", "nodeName") }
 	return map[string]sample{
-		"MachineNotSeen": {kind, object(kind), progressing, "The provider has not looked at it yet", inProgress},
+		"MachineNotSeen": {kind, object(kind), progressing, "The provider has not reconciled the resource yet", inProgress},
 		"MachineReady":   {kind, object(kind, ready, synced, inSync), healthy, "", current},
 		"MachineNotApproved": {
 			kind,
-			object(kind, no("Ready", "AwaitingApproval", "Nothing is sent"), synced),
+			object(kind, no("Ready", "AwaitingApproval", "The machine is not approved"), synced),
 			progressing,
-			"AwaitingApproval: Nothing is sent",
+			"AwaitingApproval: The machine is not approved",
 			inProgress,
 		},
 		"MachineInstalling": {
@@ -82,7 +82,7 @@ func machineSamples() map[string]sample {
 		},
 		"MachineRebooting": {
 			kind, object(kind, no("Ready", "Unavailable", "cannot reach"), synced, lost, lastKnown("Rebooting"), wasNode),
-			progressing, "Rebooting: Not known while the machine does not answer", inProgress,
+			progressing, "Rebooting: The machine is unreachable", inProgress,
 		},
 		"MachineRebootWaits": {
 			kind,
@@ -119,12 +119,12 @@ func machineSamples() map[string]sample {
 			"ReconcileError: boom",
 			inProgress,
 		},
-		"MachinePaused": {kind, object(kind, ready, no("Synced", "ReconcilePaused", ""), inSync), suspended, "Paused: nothing is " +
-			"looked at and nothing is changed", inProgress},
-		"MachineChanged": {kind, object(kind, ready, synced, inSync, changed), progressing, "The provider has not looked at the last " +
+		"MachinePaused": {kind, object(kind, ready, no("Synced", "ReconcilePaused", ""), inSync), suspended, "Paused: the resource " +
+			"is not reconciled", inProgress},
+		"MachineChanged": {kind, object(kind, ready, synced, inSync, changed), progressing, "The provider has not reconciled the latest " +
 			"change yet", inProgress},
-		"MachineDeleteAsked": {kind, object(kind, ready, synced, inSync, deleted), progressing, "Deleting: the provider has not told yet " +
-			"what becomes of it", inProgress},
+		"MachineDeleteAsked": {kind, object(kind, ready, synced, inSync, deleted), progressing, "Deleting: the provider has not reported " +
+			"the removal status yet", inProgress},
 		"MachineDraining": {
 			kind,
 			object(kind, ready, synced, inSync, deleted, yes("Removal", "Drain", "Node cp-1 is drained")),
@@ -218,9 +218,9 @@ func topologySamples() map[string]sample {
 		return object(kind, append(base[:len(base):len(base)], more...)...)
 	}
 	return map[string]sample{
-		"TopologyNotSeen": {kind, object(kind), progressing, "Crossplane has not looked at it yet", inProgress},
+		"TopologyNotSeen": {kind, object(kind), progressing, "Crossplane has not reconciled the resource yet", inProgress},
 		"TopologyReady":   {kind, with(), healthy, "", current},
-		"TopologyChanged": {kind, with(changed), progressing, "Crossplane has not looked at the last change yet", inProgress},
+		"TopologyChanged": {kind, with(changed), progressing, "Crossplane has not reconciled the latest change yet", inProgress},
 		"TopologyComesUp": {
 			kind,
 			with(no("Ready", "Creating", ""), no("ClusterReady", "Bootstrapping", "sent to cp-1")),
@@ -246,10 +246,10 @@ func topologySamples() map[string]sample {
 			kind,
 			with(no("Synced", "ReconcilePaused", "")),
 			suspended,
-			"Paused: nothing is looked at and nothing is changed",
+			"Paused: the resource is not reconciled",
 			inProgress,
 		},
-		"TopologyDeleted": {kind, with(deleted), progressing, "Deleting: the machines of the cluster tell what becomes of them", inProgress},
+		"TopologyDeleted": {kind, with(deleted), progressing, "Deleting: each TalosMachine reports its removal status", inProgress},
 	}
 }
 

@@ -51,7 +51,7 @@ func (w *world) ownPodOnTheVictim(s *transcript) {
 	before := w.pod(slow)
 
 	w.startProvider()
-	w.awaitMessage(m, ns, worker, v1alpha1.TypeRemoval, "pods left (1): "+apps+"/"+slow)
+	w.awaitMessage(m, ns, worker, v1alpha1.TypeRemoval, "remaining pods (1): "+apps+"/"+slow)
 	s.condition("TalosMachine worker-1, as the provider's next pod sees it", m, v1alpha1.TypeRemoval)
 	after := w.pod(slow)
 	if before.GetDeletionTimestamp() != nil && !before.GetDeletionTimestamp().Equal(after.GetDeletionTimestamp()) {

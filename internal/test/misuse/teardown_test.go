@@ -163,7 +163,7 @@ func (w *world) clusterDeletedAfterALeave(s *transcript) {
 	w.must(w.fleet.Machine("m3").SetFault(simulator.FaultResetLocked, true))
 	w.change(m, space, "third", func() { meta.AddAnnotations(m, allow) })
 	w.must(w.Delete(w.ctx, m))
-	w.awaitMessage(m, space, "third", v1alpha1.TypeRemoval, "did not begin")
+	w.awaitMessage(m, space, "third", v1alpha1.TypeRemoval, "did not start")
 	w.change(c, space, small, func() { meta.AddAnnotations(c, allow) })
 	w.must(w.Delete(w.ctx, c))
 	w.awaitReason(c, space, small, v1alpha1.TypeRemoval, reasons.AwaitingMachines)
@@ -172,7 +172,7 @@ func (w *world) clusterDeletedAfterALeave(s *transcript) {
 		w.awaitReason(m, space, name, v1alpha1.TypeRemoval, reasons.WaitingForLock)
 		s.condition("TalosMachine "+name, m, v1alpha1.TypeRemoval)
 	}
-	w.awaitMessage(m, space, "third", v1alpha1.TypeRemoval, "did not begin")
+	w.awaitMessage(m, space, "third", v1alpha1.TypeRemoval, "did not start")
 	s.condition("TalosMachine third, which has left etcd", m, v1alpha1.TypeRemoval)
 	w.keepsFinalizer(m)
 	if got := w.members("m1"); len(got) != 2 {

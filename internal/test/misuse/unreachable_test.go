@@ -158,7 +158,7 @@ var own = []struct {
 	{regexp.MustCompile(`\b[0-9a-f]{64}\b`), "<hash>"},
 	{regexp.MustCompile(`"bootID":"[^"]*"`), `"bootID":"<boot>"`},
 	// A power cut may interrupt the provider's last read of the configuration.
-	{regexp.MustCompile(`Last known: ConfigUnknown: .*`), "Last known: InSync: The machine runs the declared configuration"},
+	{regexp.MustCompile(`Last known: ConfigUnknown: .*`), "Last known: InSync: The machine runs the desired configuration"},
 }
 
 // describes notes what kubectl describe shows of a machine, but for Events: how many of those there are is a matter of time.

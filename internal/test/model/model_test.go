@@ -16,7 +16,7 @@ var (
 	out   = flag.String("model.out", "", "file to write the result to, as JSON; none if empty")
 )
 
-// rulesChecked are what every move is held against.
+// rulesChecked lists the invariants and rules that are checked after every move.
 var rulesChecked = []string{
 	"I1",
 	"I2",
@@ -37,6 +37,7 @@ var rulesChecked = []string{
 	"order",
 	"disk-loss",
 	"operation",
+	"upgrade",
 	"progress",
 }
 

@@ -21,7 +21,7 @@ type release struct {
 	commands []string
 	// writers are the files in testdata/writer that compile against the release.
 	writers []string
-	// apiBreaks are the incompatible Go API changes that a later release made and depends on. docs/upgrading.md has the upgrade steps.
+	// apiBreaks are the incompatible Go API changes that a later release made and depends on. docs/install.md has the upgrade steps.
 	apiBreaks []string
 }
 

@@ -120,7 +120,7 @@ func (d *Demo) createPausedReboot(ctx context.Context) error {
 	if c := op.Status.GetCondition(v1alpha1.TypePaused); c.Reason != reasons.ClusterTransitioning {
 		return fmt.Errorf("the operation is paused with reason %s: %s", c.Reason, c.Message)
 	}
-	return d.expectRefusal(ctx, []string{reasons.OperationUnfinished, "reboot-worker", "It resumes by itself then"},
+	return d.expectRefusal(ctx, []string{reasons.OperationUnfinished, "reboot-worker", "then resumes automatically"},
 		"create", "-f", example("reboot.yaml"), "--dry-run=server")
 }
 
