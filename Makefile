@@ -202,11 +202,11 @@ generate: ## Regenerate deep copy methods, CRDs, XRDs and the reference pages
 	@$(GEN) object:headerFile=hack/boilerplate.go.txt paths=./apis/...
 	@$(GEN) crd:crdVersions=v1 paths=./apis/v1alpha1/... output:crd:artifacts:config=package/crds
 	@$(GEN) crd:crdVersions=v1 paths=./apis/topology/... output:crd:stdout | $(GO) run ./hack/xrd package/configuration
-	@$(GO) run ./hack/reference
+	@$(RUN) ./hack/reference
 
 .PHONY: verify
 verify: generate ## Check the links in the manual, and that the generated files and go.mod are up to date
-	@$(GO) run ./hack/links
+	@$(RUN) ./hack/links
 	@$(GO) mod tidy
 	@git diff --exit-code -- $(GENERATED) || { echo "verify: generated files are out of date; commit the changes above"; exit 1; }
 	@new=$$(git ls-files --others --exclude-standard -- $(GENERATED)); \

@@ -302,7 +302,7 @@ require (
 	sigs.k8s.io/structured-merge-diff/v6 v6.3.2-0.20260122202528-d9cc6641c482 // indirect
 )
 
-// Versions that Talos's machinery names and module proxies do not all serve. CONTRIBUTING.md says when they can go.
+// Talos machinery requires these versions, but some module proxies do not serve them. See docs/development/architecture.md.
 replace (
 	github.com/cosi-project/runtime v1.16.3 => github.com/cosi-project/runtime v1.16.2
 	github.com/jsimonetti/rtnetlink/v2 v2.2.1-0.20260802200809-43bafec815b3 => github.com/jsimonetti/rtnetlink/v2 v2.3.0
