@@ -155,7 +155,7 @@ func TestRunWithoutACluster(t *testing.T) {
 	if err != nil {
 		t.Fatalf("parse(...): %v", err)
 	}
-	if err := run(context.Background(), f); err == nil || !strings.Contains(err.Error(), "cannot load the kubeconfig of the management " +
+	if err := run(context.Background(), f); err == nil || !strings.Contains(err.Error(), "cannot load the kubeconfig of the management "+
 		"cluster") {
 		t.Errorf("run(...): %v, want an error that says what is missing", err)
 	}

@@ -22,7 +22,12 @@ func (e *ownedError) Error() string {
 
 // explainApplyError wraps an apply error with the name of the object and the next step.
 func explainApplyError(o *unstructured.Unstructured, err error) error {
-	return fmt.Errorf("cannot apply %s from the Talos bootstrap manifests: %w%s", displayName(o), redactSecretError(o, err), remediation(o, err))
+	return fmt.Errorf(
+		"cannot apply %s from the Talos bootstrap manifests: %w%s",
+		displayName(o),
+		redactSecretError(o, err),
+		remediation(o, err),
+	)
 }
 
 func remediation(o *unstructured.Unstructured, err error) string {

@@ -170,7 +170,15 @@ func (a *Actor) doEtcdStep(ctx context.Context, j Job, t Target, d step.Act) err
 	case step.RemoveMember:
 		return a.removeMember(ctx, j.Lock, d, t, d.Member, j.peers())
 	case step.RemoveLostMember:
-		return a.removeLostMember(ctx, j.Lock, d, j.withObservedUUID(t), j.Clients.Maintenance(j.Object.Spec.ForProvider.Address, ""), d.Member, j.peers())
+		return a.removeLostMember(
+			ctx,
+			j.Lock,
+			d,
+			j.withObservedUUID(t),
+			j.Clients.Maintenance(j.Object.Spec.ForProvider.Address, ""),
+			d.Member,
+			j.peers(),
+		)
 	case step.Defragment:
 		return a.defragment(ctx, j.Lock, d, t, j.machine())
 	case step.Snapshot:

@@ -48,7 +48,11 @@ type manifestApplier struct {
 }
 
 func newManifestApplier(k kubernetes.Interface, objects dynamic.Interface) *manifestApplier {
-	return &manifestApplier{kube: k, objects: objects, mapper: restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(k.Discovery()))}
+	return &manifestApplier{
+		kube:    k,
+		objects: objects,
+		mapper:  restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(k.Discovery())),
+	}
 }
 
 // parseManifests returns the objects of all manifests in creation order, with dependencies first. If an object appears twice, the last

@@ -43,7 +43,7 @@ func TestCheckTalosStep(t *testing.T) {
 		{"back to the minor before", []string{"v1.12.4", "v1.13.9"}, "v1.12.4", "Talos v1.13.9" + back + "v1.13.9" + rollBack("v1.12.4")},
 		{"back to an older etcd", []string{"v1.14.1"}, "v1.13.9", "Talos v1.14.1" + back + "v1.14.1" + rollBack("v1.13.9") +
 			". Before you roll back the first control plane node, take an etcd snapshot, and downgrade etcd: talosctl etcd downgrade enable 3.6. " +
-				"Wait until talosctl etcd status " +
+			"Wait until talosctl etcd status " +
 			"shows that storage version for all members, or etcd will not start after the rollback"},
 	} {
 		if diff := cmp.Diff(tc.want, text(CheckTalosStep(tc.runs, tc.declared))); diff != "" {

@@ -48,7 +48,10 @@ func (c *Call) approveAll(ctx context.Context, names []string, yes bool) error {
 		return nil
 	}
 	if !yes {
-		if err := c.confirm(ctx, fmt.Sprintf("Approve %s? This installs Talos and sends the cluster secrets.", describeMachineCount(len(all)))); err != nil {
+		if err := c.confirm(
+			ctx,
+			fmt.Sprintf("Approve %s? This installs Talos and sends the cluster secrets.", describeMachineCount(len(all))),
+		); err != nil {
 			return err
 		}
 	}

@@ -96,7 +96,16 @@ func (c *Call) newRootCommand() *cobra.Command {
 	c.flags.AddFlags(root.PersistentFlags())
 	root.PersistentFlags().BoolVarP(&c.all, "all-namespaces", "A", false, "Use all namespaces")
 	root.AddCommand(c.newStatusCommand(), c.newDiffCommand(), c.newPlanCommand(), c.newUICommand())
-	root.AddCommand(c.newApproveCommand(), c.newRemoveCommand(), c.newOperationCommand(), c.newPauseCommand(), c.newResumeCommand(), c.newRetryCommand(), c.newExplainCommand(), c.newWaitCommand())
+	root.AddCommand(
+		c.newApproveCommand(),
+		c.newRemoveCommand(),
+		c.newOperationCommand(),
+		c.newPauseCommand(),
+		c.newResumeCommand(),
+		c.newRetryCommand(),
+		c.newExplainCommand(),
+		c.newWaitCommand(),
+	)
 	root.AddCommand(c.newImportCommand(), c.newInitCommand(), c.newSupportCommand())
 	root.AddCommand(c.newVersionCommand())
 	return root

@@ -71,8 +71,13 @@ func (p *printer) clusters(all []view.Cluster) {
 func shortName(object string) string { return strings.ToLower(strings.TrimPrefix(object, "Talos")) }
 
 func (p *printer) cluster(c view.Cluster) {
-	p.linef("%s  %s  Talos %s, Kubernetes %s", p.colorize(bold, c.Namespace+"/"+c.Name), p.colorize(stateColors[c.State], string(c.State)), c.Talos,
-		c.Kubernetes)
+	p.linef(
+		"%s  %s  Talos %s, Kubernetes %s",
+		p.colorize(bold, c.Namespace+"/"+c.Name),
+		p.colorize(stateColors[c.State], string(c.State)),
+		c.Talos,
+		c.Kubernetes,
+	)
 	for _, problem := range c.Problems {
 		p.linef("%s", "")
 		p.linef("  %s  %s", p.colorize(red, "! "+shortName(problem.Object)+": "+problem.Reason), p.colorize(faint, p.age(problem.Since)))

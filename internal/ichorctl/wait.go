@@ -84,7 +84,10 @@ func (c *Call) newWaitCommand() *cobra.Command {
 	cmd.Flags().StringVar(&until, "for", "", "State to wait for: ready, rolled-out, removed or succeeded (required)")
 	cmd.Flags().DurationVar(&timeout, "timeout", 0, "Maximum time to wait, such as 30m (default: no limit)")
 	_ = cmd.MarkFlagRequired("for")
-	_ = cmd.RegisterFlagCompletionFunc("for", cobra.FixedCompletions(goalNames(cluster, machine, operation), cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc(
+		"for",
+		cobra.FixedCompletions(goalNames(cluster, machine, operation), cobra.ShellCompDirectiveNoFileComp),
+	)
 	return cmd
 }
 

@@ -177,7 +177,12 @@ func (c *Cache) refresh(ctx context.Context, cluster types.NamespacedName, idleT
 
 // buildEntry reads the objects of a cluster and builds a new entry. It reuses the last responses if they are fresh and come from the same
 // machines.
-func (c *Cache) buildEntry(ctx context.Context, cluster types.NamespacedName, last *clusterResponses, idleTTL time.Duration) (cacheEntry, error) {
+func (c *Cache) buildEntry(
+	ctx context.Context,
+	cluster types.NamespacedName,
+	last *clusterResponses,
+	idleTTL time.Duration,
+) (cacheEntry, error) {
 	now := c.clock.Now()
 	o, err := c.surveyor.readObjectsWith(ctx, c.reader, cluster)
 	if err != nil {

@@ -89,7 +89,8 @@ func (v cacheEntry) gracePeriod() time.Duration {
 // canServeStale reports whether the entry is good enough for the status of a worker, even if it is not fresh.
 func (v cacheEntry) canServeStale(machine facts.MachineID, now time.Time) bool {
 	i, known := v.indexByID[machine]
-	return known && v.facts.Machines[i].Role == facts.Worker && len(v.facts.Machines) >= largeCluster && now.Sub(v.builtAt) <= maxWorkerStaleness
+	return known && v.facts.Machines[i].Role == facts.Worker && len(v.facts.Machines) >= largeCluster &&
+		now.Sub(v.builtAt) <= maxWorkerStaleness
 }
 
 // clusterResponses holds the responses of the machines and the Kubernetes API of a cluster. It is immutable.
@@ -227,7 +228,8 @@ func (o *entryStore) evictUnused(now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for cluster, slot := range o.slots {
-		if v := slot.latest(); v.responses != nil && now.Sub(v.responses.at) > evictAfter || !v.builtAt.IsZero() && now.Sub(v.builtAt) > evictAfter {
+		if v := slot.latest(); v.responses != nil && now.Sub(v.responses.at) > evictAfter ||
+			!v.builtAt.IsZero() && now.Sub(v.builtAt) > evictAfter {
 			delete(o.slots, cluster)
 		}
 	}

@@ -34,7 +34,12 @@ func firstFailedCheck(ctx context.Context, a Access, kube kubernetes.Interface, 
 }
 
 // listCheckedObjects reads the objects that a check selects.
-func listCheckedObjects(ctx context.Context, a Access, kube kubernetes.Interface, c v1alpha1.RolloutCheck) ([]unstructured.Unstructured, error) {
+func listCheckedObjects(
+	ctx context.Context,
+	a Access,
+	kube kubernetes.Interface,
+	c v1alpha1.RolloutCheck,
+) ([]unstructured.Unstructured, error) {
 	version, err := schema.ParseGroupVersion(c.APIVersion)
 	if err != nil {
 		return nil, err

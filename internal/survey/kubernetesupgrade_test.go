@@ -45,7 +45,7 @@ func TestKubernetesUpgrade(t *testing.T) {
 			worker: talos.Kubelet{Args: []string{"--pod-infra-container-image=pause"}},
 			want: []string{"kubelet on w-1, w-2 uses the flag --pod-infra-container-image, which Kubernetes 1.35 no longer supports; set the " +
 				"Kubernetes version back to v1.34.4, remove the setting from machine.kubelet.extraArgs, and retry the upgrade when all machines run " +
-					"that configuration"},
+				"that configuration"},
 		},
 		"FeatureGates": {
 			reason: "Nor with a feature gate, which the kubelet has in two places.", from: "v1.35.4", to: "v1.36.1", asked: true,
@@ -54,13 +54,13 @@ func TestKubernetesUpgrade(t *testing.T) {
 			want: []string{
 				"kube-apiserver on cp-1 uses the feature gate HonorPVReclaimPolicy, which Kubernetes 1.36 no longer supports; set the Kubernetes " +
 					"version back to v1.35.4, remove the setting from cluster.apiServer.extraArgs, and retry the upgrade when all machines run that " +
-						"configuration",
+					"configuration",
 				"kubelet on w-1, w-2 uses the feature gate CSIMigrationPortworx, which Kubernetes 1.36 no longer supports; set the Kubernetes " +
 					"version back to v1.35.4, remove the setting from machine.kubelet.extraArgs or extraConfig, and retry the upgrade when all " +
-						"machines run that configuration",
+					"machines run that configuration",
 				"kubelet on w-1, w-2 uses the feature gate HonorPVReclaimPolicy, which Kubernetes 1.36 no longer supports; set the Kubernetes " +
 					"version back to v1.35.4, remove the setting from machine.kubelet.extraArgs or extraConfig, and retry the upgrade when all " +
-						"machines run that configuration",
+					"machines run that configuration",
 			},
 		},
 		"Objects": {
@@ -139,16 +139,16 @@ func TestKubernetesUpgradePreflight(t *testing.T) {
 		images           string
 		want             string
 	}{
-		"Free":              {target: "cp-1", declares: "v1.36.1"},
-		"Gate":              {target: "cp-1", declares: "v1.36.1", gate: removedGate, want: known},
-		"Patch":             {target: "cp-1", declares: "v1.35.6", gate: removedGate},
-		"Worker":            {target: "w-1", declares: "v1.36.1", gate: removedGate},
-		"Silent":            {target: "cp-1", declares: "v1.36.1", silent: true, want: "cannot tell what w-1 has"},
-		"NobodysTurn":       {declares: "v1.36.1", gate: removedGate},
-		"NoImages":          {target: "cp-1", declares: "v1.36.1", images: "v1.35.6", want: "has not pulled the images for Kubernetes v1.36.1"},
-		"Omni":              {target: "w-1", declares: "v1.36.1", omni: "omni.example.org", want: "Omni manages the machine"},
-		"ClusterAPI":        {target: "cp-1", declares: "v1.35.4", talos: "v1.14.1", clusterAPI: "x", want: "Cluster API manages Node w-1"},
-		"Tuppr":             {target: "w-1", declares: "v1.35.4", talos: "v1.14.1", others: []runtime.Object{tuppr}, want: "tuppr also " +
+		"Free":        {target: "cp-1", declares: "v1.36.1"},
+		"Gate":        {target: "cp-1", declares: "v1.36.1", gate: removedGate, want: known},
+		"Patch":       {target: "cp-1", declares: "v1.35.6", gate: removedGate},
+		"Worker":      {target: "w-1", declares: "v1.36.1", gate: removedGate},
+		"Silent":      {target: "cp-1", declares: "v1.36.1", silent: true, want: "cannot tell what w-1 has"},
+		"NobodysTurn": {declares: "v1.36.1", gate: removedGate},
+		"NoImages":    {target: "cp-1", declares: "v1.36.1", images: "v1.35.6", want: "has not pulled the images for Kubernetes v1.36.1"},
+		"Omni":        {target: "w-1", declares: "v1.36.1", omni: "omni.example.org", want: "Omni manages the machine"},
+		"ClusterAPI":  {target: "cp-1", declares: "v1.35.4", talos: "v1.14.1", clusterAPI: "x", want: "Cluster API manages Node w-1"},
+		"Tuppr": {target: "w-1", declares: "v1.35.4", talos: "v1.14.1", others: []runtime.Object{tuppr}, want: "tuppr also " +
 			"upgrades the machines"},
 		"Plan":              {target: "w-1", declares: "v1.35.4", talos: "v1.14.1", others: []runtime.Object{plan}, want: "system-upgrade-controller"},
 		"UnknownOwnNode":    {target: "cp-1", declares: "v1.36.1", gate: removedGate, unknownNode: "cp-1", want: known},

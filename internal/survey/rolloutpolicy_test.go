@@ -36,7 +36,11 @@ func TestRolloutPolicy(t *testing.T) {
 		"KubernetesSwap": {rotation: "Kubernetes/Swap", want: facts.RolloutPolicy{MaxConcurrent: 1}},
 		"TalosDrop":      {rotation: "Talos/Drop", want: facts.RolloutPolicy{MaxConcurrent: 1}},
 		"Paused": {
-			declared: v1alpha1.Rollout{Paused: "fair", AcceptDowntime: true}, want: facts.RolloutPolicy{Paused: "fair", AcceptDowntime: true, MaxConcurrent: 1},
+			declared: v1alpha1.Rollout{
+				Paused:         "fair",
+				AcceptDowntime: true,
+			},
+			want: facts.RolloutPolicy{Paused: "fair", AcceptDowntime: true, MaxConcurrent: 1},
 		},
 		"Closed": {
 			declared: v1alpha1.Rollout{Windows: []v1alpha1.RolloutWindow{{Start: "0 22 * * 5", Duration: "1h"}}},
@@ -44,7 +48,10 @@ func TestRolloutPolicy(t *testing.T) {
 		},
 		"NoWindow": {
 			declared: v1alpha1.Rollout{Windows: []v1alpha1.RolloutWindow{{Start: "0 0 30 2 *", Duration: "1h"}}},
-			want:     facts.RolloutPolicy{MaxConcurrent: 1, WindowClosed: `The rollout windows are invalid: cannot use rollout.windows[0] "0 0 30 2 *": the schedule never matches any time`},
+			want: facts.RolloutPolicy{
+				MaxConcurrent: 1,
+				WindowClosed:  `The rollout windows are invalid: cannot use rollout.windows[0] "0 0 30 2 *": the schedule never matches any time`,
+			},
 		},
 	}
 	for name, tc := range cases {
@@ -65,7 +72,10 @@ func TestFailedChange(t *testing.T) {
 	if err := m.SetChangeRecord(v1alpha1.ChangeRecord{Change: "c1", Talos: "Talos v1.14.1", Outcome: v1alpha1.ChangeReverted}); err != nil {
 		t.Fatal(err)
 	}
-	if c, err := configOf(m); err != nil || c.Failed != "c1" || c.Description != "Talos v1.14.1" || c.Unverified || c.Kept != "" || !c.Upgraded {
+	if c, err := configOf(
+		m,
+	); err != nil || c.Failed != "c1" || c.Description != "Talos v1.14.1" || c.Unverified || c.Kept != "" ||
+		!c.Upgraded {
 		t.Errorf("configOf(...) = %+v, %v", c, err)
 	}
 	m.Annotations[v1alpha1.AnnotationRetry] = "today"

@@ -49,7 +49,12 @@ func attachedVolumes(ctx context.Context, kube kubernetes.Interface, node string
 // remainingVolumes returns the PersistentVolumes of the pods that a drain leaves on a Node. If the volume of such a pod cannot be
 // determined, any attached volume may belong to it. In that case caveat explains the problem, and is appended to the name of each awaited
 // volume.
-func remainingVolumes(ctx context.Context, kube kubernetes.Interface, node string, evictable []string) (volumes []string, caveat string, err error) {
+func remainingVolumes(
+	ctx context.Context,
+	kube kubernetes.Interface,
+	node string,
+	evictable []string,
+) (volumes []string, caveat string, err error) {
 	l, err := kube.CoreV1().Pods("").List(ctx, metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String()})
 	if err != nil {
 		return nil, "", fmt.Errorf("cannot list the pods on Node %q: %w", node, err)

@@ -80,7 +80,13 @@ func (Config) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, "talos.Conf
 func (c *Client) System(ctx context.Context) (System, error) {
 	var out System
 	err := c.read(ctx, "read the system information", func(ctx context.Context, n *conn) error {
-		r, err := getResource[*hardware.SystemInformation](ctx, n, hardware.NamespaceName, hardware.SystemInformationType, hardware.SystemInformationID)
+		r, err := getResource[*hardware.SystemInformation](
+			ctx,
+			n,
+			hardware.NamespaceName,
+			hardware.SystemInformationType,
+			hardware.SystemInformationID,
+		)
 		if err != nil {
 			return err
 		}
@@ -288,7 +294,13 @@ func (c *Client) Image(ctx context.Context) (Image, error) {
 				out.Schematic = e.TypedSpec().Metadata.Version
 			}
 		}
-		platform, err := getResource[*runtime.PlatformMetadata](ctx, n, runtime.NamespaceName, runtime.PlatformMetadataType, runtime.PlatformMetadataID)
+		platform, err := getResource[*runtime.PlatformMetadata](
+			ctx,
+			n,
+			runtime.NamespaceName,
+			runtime.PlatformMetadataType,
+			runtime.PlatformMetadataID,
+		)
 		if err != nil {
 			return err
 		}

@@ -44,7 +44,10 @@ func (c *Client) InstallTalos(ctx context.Context, image string) error {
 				return responseError(Ambiguous, "the installer returned no exit code")
 			}
 			if strings.Contains(status.Convert(err).Message(), "not found in containerd store") {
-				return responseError(NotReady, normalizeMessage(redactSecrets(status.Convert(err).Message()))) // The code is Internal, but the installer never started.
+				return responseError(
+					NotReady,
+					normalizeMessage(redactSecrets(status.Convert(err).Message())),
+				) // The code is Internal, but the installer never started.
 			}
 			if err != nil {
 				return err

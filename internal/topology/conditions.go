@@ -67,7 +67,12 @@ func machinesReady(p Plan) *fnv1.Condition {
 	waiting := slices.DeleteFunc(slices.Clone(p.Machines), Planned.Ready)
 	switch {
 	case len(p.Machines) == 0:
-		return newCondition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotObserved, "There are no machines yet")
+		return newCondition(
+			topology.TypeMachinesReady,
+			fnv1.Status_STATUS_CONDITION_FALSE,
+			topology.ReasonNotObserved,
+			"There are no machines yet",
+		)
 	case len(waiting) == 0:
 		return newCondition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllReady, "")
 	}

@@ -266,7 +266,7 @@ func TestComposedApprovals(t *testing.T) {
 		expectAdmitted(t, apply(t, core, manager, ours("b", "192.0.2.24", false)))
 		expectAdmitted(t, api.Patch(t.Context(), ours("b", "", false), merge(`{"spec":{"forProvider":{"approved":true}}}`)))
 		expectAdmitted(t, apply(t, core, manager, ours("b", "192.0.2.24", false)))
-		expectRefusal(t, apply(t, core, manager, ours("b", "192.0.2.66", false)), "ApprovalNotDeclared", "192.0.2.66", "Set approved: true " +
+		expectRefusal(t, apply(t, core, manager, ours("b", "192.0.2.66", false)), "ApprovalNotDeclared", "192.0.2.66", "Set approved: true "+
 			"for the machine in the topology")
 	})
 	t.Run("OtherComposition", func(t *testing.T) {

@@ -111,7 +111,11 @@ func (v *machineValidator) ValidateDelete(ctx context.Context, m *v1alpha1.Talos
 
 // readDeleteFacts reads the facts that are needed to validate a deletion. A worker does not affect quorum, so the other machines are not
 // read. Reading ten thousand machines would exceed the webhook timeout and block all deletions.
-func (v *machineValidator) readDeleteFacts(ctx context.Context, cluster types.NamespacedName, m *v1alpha1.TalosMachine) (facts.Cluster, error) {
+func (v *machineValidator) readDeleteFacts(
+	ctx context.Context,
+	cluster types.NamespacedName,
+	m *v1alpha1.TalosMachine,
+) (facts.Cluster, error) {
 	if m.Spec.ForProvider.Role == v1alpha1.RoleWorker {
 		return v.survey.MachineObject(ctx, m)
 	}

@@ -108,7 +108,7 @@ func TestDeleteOfMachine(t *testing.T) {
 			declared: 3,
 			others:   1,
 			target:   changes{allowed},
-			refusal:  []string{"QuorumWouldBreak: ", "quorum for 2 members is 2", "set spec.forProvider.controlPlane.count of the TalosCluster " +
+			refusal: []string{"QuorumWouldBreak: ", "quorum for 2 members is 2", "set spec.forProvider.controlPlane.count of the TalosCluster " +
 				"to 1"},
 		},
 		"NoClusterUntouched": {others: 4},
@@ -167,7 +167,7 @@ func TestSequentialDeletes(t *testing.T) {
 	}
 	declare(3)
 	for _, m := range []*v1alpha1.TalosMachine{b, c} {
-		expectRefusal(t, api.Delete(t.Context(), m), "QuorumWouldBreak: 2 control planes are approved and 1 would remain, but quorum for 2 " +
+		expectRefusal(t, api.Delete(t.Context(), m), "QuorumWouldBreak: 2 control planes are approved and 1 would remain, but quorum for 2 "+
 			"members is 2",
 			"set spec.forProvider.controlPlane.count of the TalosCluster to 1 and then remove this one")
 		expectUntouched(t, m)

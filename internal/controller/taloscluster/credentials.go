@@ -218,7 +218,11 @@ func desiredCredentialsOf(c *v1alpha1.TalosCluster, f facts.Cluster, p *pki) des
 }
 
 // getPublishedCredentials reads and inspects the connection Secret. It returns nil if the cluster does not specify one.
-func (e *external) getPublishedCredentials(ctx context.Context, c *v1alpha1.TalosCluster, w desiredCredentials) (*publishedCredentials, error) {
+func (e *external) getPublishedCredentials(
+	ctx context.Context,
+	c *v1alpha1.TalosCluster,
+	w desiredCredentials,
+) (*publishedCredentials, error) {
 	ref := c.GetWriteConnectionSecretToReference()
 	if ref == nil {
 		return nil, nil

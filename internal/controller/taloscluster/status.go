@@ -78,8 +78,16 @@ func holderName(h clusterlock.Holder) string { return h.Kind + "/" + h.Name }
 // transitioningCondition returns the Transitioning condition, which is true if the number n of approved control planes is even.
 func transitioningCondition(n int) xpv2.Condition {
 	if n > 0 && n%2 == 0 {
-		return conditions.New(v1alpha1.TypeTransitioning, corev1.ConditionTrue, reasons.EvenControlPlaneCount,
-			fmt.Sprintf("%d control planes are approved, which is an even number, so disruptive changes are blocked. %s", n, etcd.EvenCountAdvice(n)))
+		return conditions.New(
+			v1alpha1.TypeTransitioning,
+			corev1.ConditionTrue,
+			reasons.EvenControlPlaneCount,
+			fmt.Sprintf(
+				"%d control planes are approved, which is an even number, so disruptive changes are blocked. %s",
+				n,
+				etcd.EvenCountAdvice(n),
+			),
+		)
 	}
 	return conditions.New(v1alpha1.TypeTransitioning, corev1.ConditionFalse, reasons.StableControlPlaneCount,
 		fmt.Sprintf("Approved control planes: %d", n))

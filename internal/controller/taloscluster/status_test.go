@@ -191,8 +191,13 @@ func TestConditions(t *testing.T) {
 			reason: "A member that no machine runs is told by its ID.",
 			facts:  controlPlanes(3, func(f *facts.Cluster) { f.Machines, f.Etcd.Views = f.Machines[:2], f.Etcd.Views[:2] }),
 			want: want{
-				Ready: xpv2.ReasonAvailable, EtcdHealthy: reasons.EtcdDegraded, Transitioning: reasons.EvenControlPlaneCount,
-				Message: "2 of 3 voters are healthy; member a3, which belongs to no TalosMachine, does not respond", Voters: 3, Healthy: 2, Leader: "cp-1",
+				Ready:         xpv2.ReasonAvailable,
+				EtcdHealthy:   reasons.EtcdDegraded,
+				Transitioning: reasons.EvenControlPlaneCount,
+				Message:       "2 of 3 voters are healthy; member a3, which belongs to no TalosMachine, does not respond",
+				Voters:        3,
+				Healthy:       2,
+				Leader:        "cp-1",
 			},
 		},
 		"APIDown": {

@@ -106,7 +106,10 @@ func (r *reconciler) inventoriesForMachine(ctx context.Context, o client.Object)
 	var requests []reconcile.Request
 	for i := range l.Items {
 		inventory := &l.Items[i]
-		if slices.ContainsFunc(inventory.Spec.Machines, func(e v1alpha1.InventoryMachine) bool { return claims.ClaimedBy(e.Address, e.UUID) != "" }) ||
+		if slices.ContainsFunc(
+			inventory.Spec.Machines,
+			func(e v1alpha1.InventoryMachine) bool { return claims.ClaimedBy(e.Address, e.UUID) != "" },
+		) ||
 			slices.ContainsFunc(inventory.Status.Machines, func(s v1alpha1.InventoryMachineStatus) bool {
 				return s.TakenBy == m.GetNamespace()+"/"+m.GetName()
 			}) {

@@ -74,7 +74,13 @@ func markInstall(mg *v1alpha1.TalosMachine, r install.Report, detail string) {
 
 // markNotInstalled reports a configuration that the machine has received and has not booted with yet.
 func markNotInstalled(mg *v1alpha1.TalosMachine) {
-	setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.NotApplied, "The configuration takes effect when Talos has started")
+	setCondition(
+		mg,
+		v1alpha1.TypeConfigApplied,
+		corev1.ConditionFalse,
+		reasons.NotApplied,
+		"The configuration takes effect when Talos has started",
+	)
 }
 
 // isBeforeFirstBoot reports whether the machine has not yet booted from its disk with its first configuration.
@@ -95,7 +101,13 @@ func (e *external) reportUnreachable(mg *v1alpha1.TalosMachine, cached facts.Clu
 		mg.Status.AtProvider.Stage = v1alpha1.StageUnknown
 		markInstall(mg, report, "")
 		markNotInstalled(mg)
-		setCondition(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reasons.Booting, "The Talos API is not expected to respond in this install phase")
+		setCondition(
+			mg,
+			v1alpha1.TypeReachable,
+			corev1.ConditionFalse,
+			reasons.Booting,
+			"The Talos API is not expected to respond in this install phase",
+		)
 		return true
 	}
 	if report.Stalled {

@@ -153,7 +153,11 @@ func fetchDatabase(ctx context.Context, m act.Machine, source restore.Source) (*
 }
 
 // findSnapshot returns the snapshot that the operation names, or else the snapshot with the most recent data.
-func (p *reconcileState) findSnapshot(ctx context.Context, f facts.Cluster, keeper *snapshotstore.Repository) (snapshotstore.Snapshot, error) {
+func (p *reconcileState) findSnapshot(
+	ctx context.Context,
+	f facts.Cluster,
+	keeper *snapshotstore.Repository,
+) (snapshotstore.Snapshot, error) {
 	if name := p.op.Spec.Restore.Snapshot; name != "" {
 		return keeper.Get(ctx, name)
 	}

@@ -164,7 +164,12 @@ func (p *reconcileState) loadTargets(ctx context.Context, f facts.Cluster) (stal
 		p.machines[id] = m
 		p.request.Targets = append(p.request.Targets, id)
 		if t := p.record.Turn(m.GetName()); t != nil {
-			p.request.Turns[id] = operation.MachineProgress{BootID: t.BootID, Talos: t.Talos, NodeBefore: facts.Readiness(t.NodeBefore), Done: t.Ended != nil}
+			p.request.Turns[id] = operation.MachineProgress{
+				BootID:     t.BootID,
+				Talos:      t.Talos,
+				NodeBefore: facts.Readiness(t.NodeBefore),
+				Done:       t.Ended != nil,
+			}
 		}
 	}
 	if len(p.record.Turns) == 0 { // A machine that is missing after the start was removed in the meantime.

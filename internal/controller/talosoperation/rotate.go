@@ -64,7 +64,12 @@ func (p *reconcileState) rotate(ctx context.Context, cluster *v1alpha1.TalosClus
 }
 
 // observeRotation returns the progress of the rotation.
-func (p *reconcileState) observeRotation(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, c wiring.Clients) rotation.Rotation {
+func (p *reconcileState) observeRotation(
+	ctx context.Context,
+	cluster *v1alpha1.TalosCluster,
+	f facts.Cluster,
+	c wiring.Clients,
+) rotation.Rotation {
 	r := rotation.Rotation{Of: string(p.op.Spec.Authority), Stopped: p.isEnding(), UserCredentials: c.GivenCredentials()}
 	r.Missing, r.Progress = survey.ProbeRotation(ctx, f, c, func(address string) survey.RotationMachine { return c.Machine(address) })
 	switch is := c.Bundle().Rotation(); {
@@ -139,7 +144,12 @@ func (p *reconcileState) runRotation(
 
 // nextPhase writes the next phase to the PKI Secret, from which all configurations are rendered. The new CA is therefore stored before
 // any machine receives it. checked is the PKI that the machines were checked against; another process may have advanced the phase since.
-func (p *reconcileState) nextPhase(ctx context.Context, cluster *v1alpha1.TalosCluster, checked *machineconfig.Bundle, repeatAccept bool) error {
+func (p *reconcileState) nextPhase(
+	ctx context.Context,
+	cluster *v1alpha1.TalosCluster,
+	checked *machineconfig.Bundle,
+	repeatAccept bool,
+) error {
 	s := &corev1.Secret{}
 	nn := types.NamespacedName{Namespace: cluster.GetNamespace(), Name: connect.PKISecretName(cluster.GetName())}
 	if err := p.reader.Get(ctx, nn, s); err != nil {

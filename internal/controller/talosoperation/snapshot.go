@@ -129,7 +129,12 @@ func etcdRevision(ctx context.Context, c wiring.Clients) int64 {
 
 // finishSnapshot records the stored snapshot, prunes older ones and ends the operation. A pruning failure is only a warning, so that it
 // cannot block the next snapshot.
-func (p *reconcileState) finishSnapshot(ctx context.Context, cluster *v1alpha1.TalosCluster, keeper *snapshotstore.Repository, s snapshotstore.Snapshot) error {
+func (p *reconcileState) finishSnapshot(
+	ctx context.Context,
+	cluster *v1alpha1.TalosCluster,
+	keeper *snapshotstore.Repository,
+	s snapshotstore.Snapshot,
+) error {
 	o := v1alpha1.SnapshotObservation{
 		Name: s.Name, TakenAt: metav1.NewTime(s.TakenAt), Machine: s.Machine, Revision: s.Revision, Size: s.Size, SHA256: s.SHA256,
 	}

@@ -120,9 +120,30 @@ func (h change) next() step.Decision {
 	case Staged:
 		return step.First(h.checkBootable, h.checkWithdrawn, h.retryPostponed, h.postpone, h.takeSnapshot, h.Start)
 	case NeedsReboot:
-		return step.First(h.recordFallback, h.WaitUntilStable, h.verifyUpgrade, h.revertStaleTry, h.checkBootable, h.awaitOrder, h.checkGuards, h.takeSnapshot, h.stage)
+		return step.First(
+			h.recordFallback,
+			h.WaitUntilStable,
+			h.verifyUpgrade,
+			h.revertStaleTry,
+			h.checkBootable,
+			h.awaitOrder,
+			h.checkGuards,
+			h.takeSnapshot,
+			h.stage,
+		)
 	case Drifted:
-		return step.First(h.WaitUntilStable, h.verifyUpgrade, h.revertStaleTry, h.recordRevert, h.checkBootable, h.awaitOrder, h.checkGuards, h.takeSnapshot, h.drainForKubelet, h.try)
+		return step.First(
+			h.WaitUntilStable,
+			h.verifyUpgrade,
+			h.revertStaleTry,
+			h.recordRevert,
+			h.checkBootable,
+			h.awaitOrder,
+			h.checkGuards,
+			h.takeSnapshot,
+			h.drainForKubelet,
+			h.try,
+		)
 	case Reverted:
 		return h.refuseFailedChange()
 	case Trying:
@@ -267,7 +288,9 @@ func (h change) checkGuards() step.Decision {
 func (h change) takeSnapshot() step.Decision {
 	node, _ := h.Machine.Node.Get()
 	only := h.Cluster.ApprovedControlPlanes() == 1 && h.Cluster.Rollout.AcceptDowntime && h.verdict() != Drifted
-	if !h.c.HasSnapshotStore || h.Machine.Role != facts.ControlPlane || (!only && !h.c.isIrreversible()) || etcd.IsUnhealthy(h.Cluster, h.Machine) || node.OwnCordon ||
+	if !h.c.HasSnapshotStore || h.Machine.Role != facts.ControlPlane || (!only && !h.c.isIrreversible()) ||
+		etcd.IsUnhealthy(h.Cluster, h.Machine) ||
+		node.OwnCordon ||
 		h.Cluster.TakenAt.Sub(h.Cluster.LastSnapshot) < facts.MaxSnapshotAge {
 		return nil
 	}

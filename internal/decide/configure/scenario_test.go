@@ -120,8 +120,14 @@ var configs = map[string]Config{
 	},
 	"older":           upgrade(Upgrade{}, Config{}),
 	"older-at-reboot": upgrade(Upgrade{WithReboot: true}, Config{}),
-	"saves":           {BootID: boot, Active: facts.Of(false), Persistent: facts.Of(true), NeedsReboot: facts.Of(true), HasSnapshotStore: true},
-	"new-etcd":        upgrade(Upgrade{Irreversible: true}, Config{HasSnapshotStore: true}),
+	"saves": {
+		BootID:           boot,
+		Active:           facts.Of(false),
+		Persistent:       facts.Of(true),
+		NeedsReboot:      facts.Of(true),
+		HasSnapshotStore: true,
+	},
+	"new-etcd": upgrade(Upgrade{Irreversible: true}, Config{HasSnapshotStore: true}),
 	"new-api-server": {
 		BootID:           boot,
 		Active:           facts.Of(false),

@@ -15,7 +15,11 @@ import (
 // tell the health of etcd as stories have it.
 func tell(h etcd.Health) string {
 	verdicts := map[etcd.Verdict]string{
-		etcd.NotBootstrapped: "not begun", etcd.MembersUnknown: "untold", etcd.QuorumLost: "quorum lost", etcd.Degraded: "degraded", etcd.AllHealthy: "well",
+		etcd.NotBootstrapped: "not begun",
+		etcd.MembersUnknown:  "untold",
+		etcd.QuorumLost:      "quorum lost",
+		etcd.Degraded:        "degraded",
+		etcd.AllHealthy:      "well",
 	}
 	out := fmt.Sprintf("%s: %d of %d voters serve, leader %x of term %d\n", verdicts[h.Verdict], h.Serving, h.Voters, uint64(h.Leader), h.Term)
 	for _, c := range h.Members {

@@ -284,7 +284,10 @@ func Contested(f facts.Cluster, id facts.MemberID) bool { return len(machinesRun
 
 // machinesRunning returns the machines that report running a member.
 func machinesRunning(f facts.Cluster, id facts.MemberID) []facts.Machine {
-	return filterMachines(f, func(m *facts.Machine) bool { return (id == 0 || m.Live.IsKnown()) && Running(*m) == id }) // Skips unqueried machines.
+	return filterMachines(
+		f,
+		func(m *facts.Machine) bool { return (id == 0 || m.Live.IsKnown()) && Running(*m) == id },
+	) // Skips unqueried machines.
 }
 
 // filterMachines returns the machines that match the predicate and have not been removed.

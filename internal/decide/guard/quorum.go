@@ -41,9 +41,17 @@ var (
 		otherIsUnhealthy,
 		memberIsUnmapped,
 	}
-	defragmentChecks = []check{leaderIsMissing, listIsUnknown, votersDisagree, dataIsCorrupt, learnerIsPresent, quorumWouldBreak, otherIsUnhealthy}
-	leaveChecks      = append(slices.Clone(rebootChecks), replacementIsMissing)
-	teardownChecks   = []check{leaderIsMissing, listIsUnknown, votersDisagree, quorumWouldBreak}
+	defragmentChecks = []check{
+		leaderIsMissing,
+		listIsUnknown,
+		votersDisagree,
+		dataIsCorrupt,
+		learnerIsPresent,
+		quorumWouldBreak,
+		otherIsUnhealthy,
+	}
+	leaveChecks    = append(slices.Clone(rebootChecks), replacementIsMissing)
+	teardownChecks = []check{leaderIsMissing, listIsUnknown, votersDisagree, quorumWouldBreak}
 )
 
 // runChecks runs a chain of checks to decide whether the target's member may be removed or, if stays is true, stopped temporarily. It
@@ -145,8 +153,18 @@ func votersDisagree(g quorumState) *Refusal {
 	healthy := etcd.Healthy(g.views)
 	for _, v := range healthy[1:] {
 		if v.Leader != healthy[0].Leader || v.Term != healthy[0].Term {
-			return refuseDisagreement(g, healthy[0], v, "the leader and term",
-				fmt.Sprintf("%s in term %d", g.memberName(healthy[0].Leader), healthy[0].Term), fmt.Sprintf("%s in term %d", g.memberName(v.Leader), v.Term))
+			return refuseDisagreement(
+				g,
+				healthy[0],
+				v,
+				"the leader and term",
+				fmt.Sprintf(
+					"%s in term %d",
+					g.memberName(healthy[0].Leader),
+					healthy[0].Term,
+				),
+				fmt.Sprintf("%s in term %d", g.memberName(v.Leader), v.Term),
+			)
 		}
 	}
 	return nil

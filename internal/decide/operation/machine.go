@@ -163,7 +163,17 @@ func (h machineRun) next() step.Decision {
 		return h.Wait(reasons.MachineUnreachable, "The boot ID of %s cannot be read (%s), so the operation does not disrupt the "+
 			"machine. Resumes automatically when the boot ID can be read", h.Machine.Name, h.Live.BootID.Why())
 	case h.startBootID == "":
-		return step.First(h.undoIfStopped, h.awaitTalosVersion, h.skipRolledBack, h.WaitUntilStable, h.awaitUnpaused, h.awaitHolds, h.checkGuards, h.awaitChecks, h.recordBoot)
+		return step.First(
+			h.undoIfStopped,
+			h.awaitTalosVersion,
+			h.skipRolledBack,
+			h.WaitUntilStable,
+			h.awaitUnpaused,
+			h.awaitHolds,
+			h.checkGuards,
+			h.awaitChecks,
+			h.recordBoot,
+		)
 	case h.startBootID == boot:
 		return step.First(h.WaitUntilStable, h.undoIfStopped, h.checkGuards, h.awaitTalosVersion, h.Start)
 	}

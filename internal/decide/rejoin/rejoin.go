@@ -175,7 +175,10 @@ func (l candidate) rejoinControlPlane() step.Decision {
 		return refuse(refusal)
 	}
 	t := step.NewTarget(l.f, l.m)
-	if d := step.First(t.WaitIfPaused, func() step.Decision { return t.WaitIfHeld(l.m.Name, "Its old etcd member has not been removed") }); d != nil {
+	if d := step.First(
+		t.WaitIfPaused,
+		func() step.Decision { return t.WaitIfHeld(l.m.Name, "Its old etcd member has not been removed") },
+	); d != nil {
 		return t.SetLockAction(d, false, false)
 	}
 	a := t.Act(step.RemoveLostMember, "%s has lost its disk. Removing its old etcd member %x through another control plane",

@@ -135,7 +135,13 @@ func (w *world) runner(id facts.MemberID) *box {
 
 // facts are what a survey would find. Only what answers is known.
 func (w *world) facts() facts.Cluster {
-	f := facts.Cluster{Name: "prod", TakenAt: fixture.TakenAt, DesiredCount: facts.Of(w.declared), Teardown: w.teardown, Bootstrapped: "uuid-cp-1"}
+	f := facts.Cluster{
+		Name:         "prod",
+		TakenAt:      fixture.TakenAt,
+		DesiredCount: facts.Of(w.declared),
+		Teardown:     w.teardown,
+		Bootstrapped: "uuid-cp-1",
+	}
 	f.Etcd.Alarms = facts.Of[[]facts.Alarm](nil)
 	for _, b := range w.boxes {
 		m := facts.Machine{

@@ -182,7 +182,17 @@ func (r removal) isUntouched() bool {
 
 // start returns the next step of a removal that can still be canceled. The last of these steps is the point of no return.
 func (r removal) start() step.Decision {
-	return step.First(r.waitIfPaused, r.checkGuards, r.waitForChecks, r.record, r.drainNode, r.waitIfHeld, r.finishNonMember, r.waitIfBusy, r.leaveEtcd)
+	return step.First(
+		r.waitIfPaused,
+		r.checkGuards,
+		r.waitForChecks,
+		r.record,
+		r.drainNode,
+		r.waitIfHeld,
+		r.finishNonMember,
+		r.waitIfBusy,
+		r.leaveEtcd,
+	)
 }
 
 // finishNonMember finishes the removal of a machine that has no etcd member.

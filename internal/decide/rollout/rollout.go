@@ -26,7 +26,17 @@ import (
 // same change.
 func CheckOrder(t step.Target, change string) step.Decision {
 	r := &candidate{Target: t, change: change, leaders: findLeaders(t.Cluster), proven: MaxConcurrent(t.Cluster, t.Machine, change) > 0}
-	return step.First(t.WaitIfPaused, r.awaitHolds, r.awaitWindow, r.awaitChecks, r.awaitPreflight, r.checkRemovedFailures, r.checkFailures, r.awaitWorkers, r.awaitOrder)
+	return step.First(
+		t.WaitIfPaused,
+		r.awaitHolds,
+		r.awaitWindow,
+		r.awaitChecks,
+		r.awaitPreflight,
+		r.checkRemovedFailures,
+		r.checkFailures,
+		r.awaitWorkers,
+		r.awaitOrder,
+	)
 }
 
 // MaxConcurrent returns how many workers, including this machine, may be updated at the same time. It returns zero if the machine must be
@@ -163,7 +173,8 @@ func (r *candidate) awaitOrder() step.Decision {
 	for i := range r.Cluster.Machines {
 		o := &r.Cluster.Machines[i]
 		held := len(o.Holds) > 0 && !o.Config.Unverified // A hold can last indefinitely.
-		if (o.Role == facts.Worker && r.proven) || !r.needsChange(o) || held || !r.participates(o) || !r.isAvailable(o) || r.compare(o, &r.Machine) > 0 {
+		if (o.Role == facts.Worker && r.proven) || !r.needsChange(o) || held || !r.participates(o) || !r.isAvailable(o) ||
+			r.compare(o, &r.Machine) > 0 {
 			continue
 		}
 		ahead++

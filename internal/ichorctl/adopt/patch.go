@@ -127,7 +127,9 @@ func (d *Manifests) describeUpgrade(m MachineManifest) []string {
 	schematic := spec.Installer(d.Cluster, "").SchematicID()
 	switch {
 	case compat.Newer(to, m.observed.Talos):
-		return []string{fmt.Sprintf("Adoption would upgrade this machine from Talos %s to %s, which drains and reboots it.", m.observed.Talos, to)}
+		return []string{
+			fmt.Sprintf("Adoption would upgrade this machine from Talos %s to %s, which drains and reboots it.", m.observed.Talos, to),
+		}
 	case schematic != "" && schematic != m.observed.Schematic:
 		return []string{"This machine uses a different schematic than most machines. Adoption would install their image, which drains " +
 			"and reboots it."}

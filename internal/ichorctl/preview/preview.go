@@ -99,7 +99,12 @@ func machineNames(d ...ClusterObjects) []string {
 }
 
 // compareMachine compares two versions of one machine. The effect is empty if the machine would not change.
-func compareMachine(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, toC *v1alpha1.TalosCluster, toM *v1alpha1.TalosMachine) (Change, error) {
+func compareMachine(
+	c *v1alpha1.TalosCluster,
+	m *v1alpha1.TalosMachine,
+	toC *v1alpha1.TalosCluster,
+	toM *v1alpha1.TalosMachine,
+) (Change, error) {
 	have, unread, err := render(c, m)
 	if err != nil {
 		return Change{}, fmt.Errorf("cannot render the current configuration: %w", err)

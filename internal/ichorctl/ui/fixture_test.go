@@ -156,8 +156,11 @@ func busy() view.Cluster {
 	c.Problems = []view.Problem{{Object: "TalosMachine/web-017", Reason: "DrainBlocked", Message: blocked, Since: ago(11 * time.Minute)}}
 	c.Operations = []view.Operation{{
 		Name: "reboot-gpu", Kind: "Reboot", Phase: "Pending", Since: ago(5 * time.Minute), Plan: &view.Plan{
-			Verdict: v1alpha1.PlanBlocked, Reason: "WaitingForLock", Message: "The removal of TalosMachine web-017 has held the lock for 12 minutes.",
-			WayOut: "Resumes automatically when the lock is released.", Steps: []string{"Cordon", "Drain", "Reboot", "Uncordon"},
+			Verdict: v1alpha1.PlanBlocked,
+			Reason:  "WaitingForLock",
+			Message: "The removal of TalosMachine web-017 has held the lock for 12 minutes.",
+			WayOut:  "Resumes automatically when the lock is released.",
+			Steps:   []string{"Cordon", "Drain", "Reboot", "Uncordon"},
 		},
 	}}
 	for i, e := range []view.Event{

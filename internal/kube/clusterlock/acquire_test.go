@@ -186,7 +186,7 @@ func TestExpiredIrreversibleLock(t *testing.T) {
 			l := a.process(clk, tc.opts...)
 			_, err := l.Acquire(context.Background(), key, bob)
 			var he *HeldError
-			if !errors.As(err, &he) || !he.Irreversible || he.Expired || !strings.Contains(err.Error(), "; that work is past the point of no " +
+			if !errors.As(err, &he) || !he.Irreversible || he.Expired || !strings.Contains(err.Error(), "; that work is past the point of no "+
 				"return. If its object no longer exists, ") {
 				t.Fatalf("before it has expired: %v", err)
 			}

@@ -257,7 +257,7 @@ func TestUpgradeFromSharedToExclusive(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := l.Acquire(ctx, key, bob)
-	if he := (*HeldError)(nil); err == nil || errors.As(err, &he) || !strings.Contains(err.Error(), "under a shared lock and cannot switch " +
+	if he := (*HeldError)(nil); err == nil || errors.As(err, &he) || !strings.Contains(err.Error(), "under a shared lock and cannot switch "+
 		"to an exclusive lock") {
 		t.Errorf("half done: %v", err)
 	}

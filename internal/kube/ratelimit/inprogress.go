@@ -44,7 +44,8 @@ func isMachineInProgress(m *v1alpha1.TalosMachine) bool {
 	}
 	// A machine that has committed its change stays urgent until it releases the lock. The reason is also checked, because thousands of
 	// machines may be in the same state while they wait for new Node labels.
-	if m.Status.AtProvider.Config.State == v1alpha1.ConfigTrying && slices.Contains(updatingReasons, m.GetCondition(v1alpha1.TypeConfigApplied).Reason) {
+	if m.Status.AtProvider.Config.State == v1alpha1.ConfigTrying &&
+		slices.Contains(updatingReasons, m.GetCondition(v1alpha1.TypeConfigApplied).Reason) {
 		return true
 	}
 	return m.Spec.ForProvider.Approved && m.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue &&

@@ -37,7 +37,13 @@ type queue struct {
 	done chan struct{}
 }
 
-func newQueue(p *Limiter, name string, backoff workqueue.TypedRateLimiter[reconcile.Request], kube client.Client, kind client.Object) *queue {
+func newQueue(
+	p *Limiter,
+	name string,
+	backoff workqueue.TypedRateLimiter[reconcile.Request],
+	kube client.Client,
+	kind client.Object,
+) *queue {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.due[name] = map[reconcile.Request]time.Time{}

@@ -58,7 +58,11 @@ func (in *Input) checkCluster() error {
 	}
 	for i, name := range in.CertSANs {
 		if !isSAN(name) {
-			return newFieldError(fmt.Sprintf("certSANs[%d]", i), name, "it must be an IP address or a DNS name, such as api.example.org or *.example.org")
+			return newFieldError(
+				fmt.Sprintf("certSANs[%d]", i),
+				name,
+				"it must be an IP address or a DNS name, such as api.example.org or *.example.org",
+			)
 		}
 	}
 	return nil
@@ -190,8 +194,12 @@ func (in *Input) checkTaints() error {
 		case labels.ValidateQualifiedName(t.Key) != nil:
 			return newFieldError(field+".key", t.Key, "it must be a valid Kubernetes taint key, such as example.org/storage")
 		case labels.ValidateLabelValue(t.Value) != nil:
-			return newFieldError(field+".value", t.Value, "it must be at most 63 letters, digits, hyphens, dots and underscores, and must start and "+
-				"end with a letter or digit")
+			return newFieldError(
+				field+".value",
+				t.Value,
+				"it must be at most 63 letters, digits, hyphens, dots and underscores, and must start and "+
+					"end with a letter or digit",
+			)
 		case seen[id]:
 			return newFieldError(field+".key", t.Key, "it is listed twice. A control plane node can have one taint per key, and a worker can have "+
 				"one taint per key and effect")

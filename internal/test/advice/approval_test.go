@@ -75,12 +75,15 @@ var approvalStories = []story{
 			w.manager = byComposition
 			w.add("w-1")
 		},
-		told: refusal, ends: ready("w-1"),
-		ways: []follow{{words: "Omit approved from the Composition. Then have a user with permission to approve machines set it", do: func(w *world, _ string) {
-			w.declare(w.box("w-1"), unapproved)
-			w.manager = ""
-			w.approve("w-1")
-		}}},
+		told: refusal,
+		ends: ready("w-1"),
+		ways: []follow{
+			{words: "Omit approved from the Composition. Then have a user with permission to approve machines set it", do: func(w *world, _ string) {
+				w.declare(w.box("w-1"), unapproved)
+				w.manager = ""
+				w.approve("w-1")
+			}},
+		},
 	},
 	{
 		name: "ApprovedAtAnotherAddress",

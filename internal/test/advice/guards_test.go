@@ -208,7 +208,10 @@ var gateStories = []story{
 		told: removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{
 			{words: "Wait until the voters agree", do: func(w *world, _ string) { w.box("cp-2").StaleMembers = nil }},
-			{words: "If a voter keeps lagging behind, repair it", do: func(w *world, _ string) { w.reboot("cp-2"); w.box("cp-2").StaleMembers = nil }},
+			{
+				words: "If a voter keeps lagging behind, repair it",
+				do:    func(w *world, _ string) { w.reboot("cp-2"); w.box("cp-2").StaleMembers = nil },
+			},
 		},
 	},
 	{
@@ -239,7 +242,10 @@ var gateStories = []story{
 		told:  removableOf("cp-4"), ends: removable("cp-4"),
 		ways: []follow{
 			{words: "Wait until the voters agree", do: func(w *world, _ string) { w.box("cp-2").StaleMembers = nil }},
-			{words: "If a voter keeps lagging behind, repair it", do: func(w *world, _ string) { w.reboot("cp-2"); w.box("cp-2").StaleMembers = nil }},
+			{
+				words: "If a voter keeps lagging behind, repair it",
+				do:    func(w *world, _ string) { w.reboot("cp-2"); w.box("cp-2").StaleMembers = nil },
+			},
 		},
 	},
 	{

@@ -280,8 +280,11 @@ var installStories = []story{
 	{
 		name:  "Installs",
 		begin: young(1, func(w *world) { w.holdInInstaller("cp-1") }, "cp-1"),
-		told:  ofCluster(xpv2.TypeReady), ends: ready("cp-1"),
-		ways: []follow{{words: "Waiting until etcd is running: cp-1 is installing Talos", do: func(w *world, _ string) { w.finishInstall("cp-1") }}},
+		told:  ofCluster(xpv2.TypeReady),
+		ends:  ready("cp-1"),
+		ways: []follow{
+			{words: "Waiting until etcd is running: cp-1 is installing Talos", do: func(w *world, _ string) { w.finishInstall("cp-1") }},
+		},
 	},
 	{
 		name:  "InstallOverdue",

@@ -150,8 +150,12 @@ var manifestStories = []story{
 				"apiVersion": "apps/v1", "kind": "Deployment", "metadata": map[string]any{"name": "coredns", "namespace": "kube-system"},
 			}, nil)(w)
 		},
-		told: ofCluster(v1alpha1.TypeRolledOut), ends: carriedNow,
-		ways: []follow{{words: "Resumes automatically when those pods are ready", do: podsRun}, {words: "see kubectl describe for those pods", do: podsRun}},
+		told: ofCluster(v1alpha1.TypeRolledOut),
+		ends: carriedNow,
+		ways: []follow{
+			{words: "Resumes automatically when those pods are ready", do: podsRun},
+			{words: "see kubectl describe for those pods", do: podsRun},
+		},
 	},
 	{
 		name:  "InvalidManifest",

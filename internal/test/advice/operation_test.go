@@ -302,7 +302,10 @@ var operationStories = []story{
 		told: saidBy("nightly"),
 		ends: succeeded("nightly"),
 		ways: []follow{
-			{words: "Bring a control plane back online. Resumes automatically when an etcd member is reachable", do: func(w *world, _ string) { w.box("cp-1").Down = "" }},
+			{
+				words: "Bring a control plane back online. Resumes automatically when an etcd member is reachable",
+				do:    func(w *world, _ string) { w.box("cp-1").Down = "" },
+			},
 		},
 	},
 	{
@@ -359,11 +362,14 @@ var operationStories = []story{
 				return slices.Contains(w.cluster().Status.AtProvider.Versions.Kubernetes, "v1.37.0")
 			})
 		}),
-		told: saidBy("back"), ends: func(w *world) bool { return w.operation("back").Status.Phase == v1alpha1.OperationCancelled },
-		ways: []follow{{words: "Set spec.cancel of this operation to true, and specify a newer Talos version instead", do: func(w *world, _ string) {
-			w.editOperation("back", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
-			w.talos("v1.14.2")
-		}}},
+		told: saidBy("back"),
+		ends: func(w *world) bool { return w.operation("back").Status.Phase == v1alpha1.OperationCancelled },
+		ways: []follow{
+			{words: "Set spec.cancel of this operation to true, and specify a newer Talos version instead", do: func(w *world, _ string) {
+				w.editOperation("back", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
+				w.talos("v1.14.2")
+			}},
+		},
 	},
 	{
 		name:  "RollbackInVain",
@@ -385,7 +391,10 @@ var operationStories = []story{
 		told: saidBy("back"), ends: succeeded("back"),
 		ways: []follow{
 			{words: "Waiting until it can be read", do: func(w *world, _ string) { w.box("w-1").Denies = "" }},
-			{words: "Waiting until it can be read. If this persists, check the machine's console", do: func(w *world, _ string) { w.box("w-1").Denies = "" }},
+			{
+				words: "Waiting until it can be read. If this persists, check the machine's console",
+				do:    func(w *world, _ string) { w.box("w-1").Denies = "" },
+			},
 		},
 	},
 	{

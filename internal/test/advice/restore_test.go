@@ -341,9 +341,12 @@ var restoreStories = []story{
 			})
 		}),
 		told: saidBy("restore"), ends: succeeded("restore"),
-		ways: []follow{{
-			words: "Check the conditions of the control plane TalosMachines, and rejoin one of them", do: func(w *world, _ string) { w.rejoinAsAsked("cp-1") },
-		}},
+		ways: []follow{
+			{
+				words: "Check the conditions of the control plane TalosMachines, and rejoin one of them",
+				do:    func(w *world, _ string) { w.rejoinAsAsked("cp-1") },
+			},
+		},
 	},
 	{
 		name: "SnapshotOfNoUse", begin: broken(func(_ *world, b *box) { b.Rejects = "error verifying snapshot" }),

@@ -189,7 +189,10 @@ var rotationStories = []story{
 		told: saidBy("authority"), ends: succeeded("authority"),
 		ways: []follow{
 			{words: "waiting until w-1 runs this phase and has it on disk", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
-			{words: "If this persists, check the ConfigApplied condition of its TalosMachine", do: func(w *world, _ string) { w.box("w-1").Down = "" }},
+			{
+				words: "If this persists, check the ConfigApplied condition of its TalosMachine",
+				do:    func(w *world, _ string) { w.box("w-1").Down = "" },
+			},
 		},
 	},
 	{

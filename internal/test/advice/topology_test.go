@@ -294,10 +294,13 @@ var topologyStories = []story{
 		begin: composing(1, func(s *topologyv1.TalosTopologySpec) {
 			s.Pools = append(s.Pools, topologyv1.Pool{Name: "more", Machines: []topologyv1.Machine{{Name: "w-2", Address: "192.0.2.77"}}})
 		}, "cp-1"),
-		told: saysOf(topologyv1.TypeValid), ends: valid,
-		ways: []follow{{words: "set install.disk or install.diskSelector on the machine, or on its pool or spec.controlPlanes", do: func(w *world, _ string) {
-			w.topology.Spec.Pools[1].Settings = settings()
-		}}},
+		told: saysOf(topologyv1.TypeValid),
+		ends: valid,
+		ways: []follow{
+			{words: "set install.disk or install.diskSelector on the machine, or on its pool or spec.controlPlanes", do: func(w *world, _ string) {
+				w.topology.Spec.Pools[1].Settings = settings()
+			}},
+		},
 	},
 	{
 		name: "AnotherRole",

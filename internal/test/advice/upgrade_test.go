@@ -23,10 +23,13 @@ var upgradeStories = []story{
 		begin: upgrading(func(b *box) { b.Rejects = "the installer ended with exit code 2: machine configuration is invalid" }),
 		told:  configOf("w-1"), ends: runsTalos("w-1"),
 		ways: []follow{
-			{words: "If the configuration is the cause, correct the spec. Resumes automatically when the spec is corrected", do: func(w *world, _ string) {
-				once(w.box("w-1"), "TryConfig", func(b *box) { b.Rejects = "" })
-				w.patchAll("1")
-			}},
+			{
+				words: "If the configuration is the cause, correct the spec. Resumes automatically when the spec is corrected",
+				do: func(w *world, _ string) {
+					once(w.box("w-1"), "TryConfig", func(b *box) { b.Rejects = "" })
+					w.patchAll("1")
+				},
+			},
 			{words: "Otherwise, check talosctl dmesg for the full installer output, and correct the cause. Then, to retry the same " +
 				"change, set the annotation ichor.maesh.dev/retry to a new value, such as the current date",
 				do: func(w *world, _ string) {

@@ -195,7 +195,10 @@ func TestWordingFindsViolations(t *testing.T) {
 		"a.yaml":               {"mode: bl~ank\n# No~body reads it.\n", []string{"2 no~body"}},
 		"ui/a.js":              {"const bl~ank = 'is par~ked';\n", []string{"1 par~ked"}},
 		"cluster/monitoring/a": {"summary: A member of ~etcd is down\n", []string{"1 member of ~etcd"}},
-		"a/a.go":               {"package a\n// An~ew.\nvar s = \"it goes \" +\n\"~on\" + f(\"a tw~in\")", []string{"2 an~ew", "4 tw~in", "3 goes ~on"}},
+		"a/a.go": {
+			"package a\n// An~ew.\nvar s = \"it goes \" +\n\"~on\" + f(\"a tw~in\")",
+			[]string{"2 an~ew", "4 tw~in", "3 goes ~on"},
+		},
 		"a/a_test.go":          {"package a\n// An~ew.\nfunc TestBl~ankDisk() {}", []string{"2 an~ew (counted)", "3 bl~ank"}},
 		"internal/test/a/a.go": {"// Package a is bl~ank.\npackage a\nvar s = \"a tw~in\"", []string{"1 bl~ank", "3 tw~in (counted)"}},
 	}

@@ -32,7 +32,10 @@ func worker(w *world) {
 	untouched := func(w *world) { w.nothingSent(before) }
 	w.endure("w-1", []stage{
 		{
-			fault: "the Kubernetes API is down before a drain", reason: reasons.NodeUnknown, words: "Kubernetes API of the workload cluster", then: untouched,
+			fault:  "the Kubernetes API is down before a drain",
+			reason: reasons.NodeUnknown,
+			words:  "Kubernetes API of the workload cluster",
+			then:   untouched,
 			begin: func(w *world) {
 				w.runPod("bare", func(p *corev1.Pod) { p.OwnerReferences = nil })
 				w.fault("cp-1", true, simulator.FaultKubernetesDown)
@@ -112,8 +115,12 @@ func worker(w *world) {
 			begin: on("w-1", simulator.FaultOtherCluster), end: off("w-1", simulator.FaultOtherCluster),
 		},
 		{
-			fault: "the Kubernetes API is down after a drain", reason: reasons.NodeUnknown, words: "Kubernetes API of the workload cluster", then: untouched,
-			begin: on("cp-1", simulator.FaultKubernetesDown), end: off("cp-1", simulator.FaultKubernetesDown),
+			fault:  "the Kubernetes API is down after a drain",
+			reason: reasons.NodeUnknown,
+			words:  "Kubernetes API of the workload cluster",
+			then:   untouched,
+			begin:  on("cp-1", simulator.FaultKubernetesDown),
+			end:    off("cp-1", simulator.FaultKubernetesDown),
 		},
 		{
 			fault: simulator.FaultDuplicateUUID, reason: "IdentityMismatch", words: "address of w-1 has SMBIOS UUID", then: untouched,
@@ -179,8 +186,12 @@ func worker(w *world) {
 			},
 		},
 		{
-			fault: "the Kubernetes API is down after a reset", long: true, reason: reasons.NodeUnknown, words: "Kubernetes API of the workload cluster",
-			begin: on("cp-1", simulator.FaultKubernetesDown), end: off("cp-1", simulator.FaultKubernetesDown),
+			fault:  "the Kubernetes API is down after a reset",
+			long:   true,
+			reason: reasons.NodeUnknown,
+			words:  "Kubernetes API of the workload cluster",
+			begin:  on("cp-1", simulator.FaultKubernetesDown),
+			end:    off("cp-1", simulator.FaultKubernetesDown),
 		},
 	})
 	w.removed("w-1")

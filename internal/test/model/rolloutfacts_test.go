@@ -185,8 +185,16 @@ func (d rollouts) role(i uint8) facts.Role {
 // facts are what a survey finds.
 func (d rollouts) facts(w *rolling) facts.Cluster {
 	f := facts.Cluster{
-		Name: "prod", TakenAt: fixture.TakenAt, DesiredCount: facts.Of(int(d.cps)), Bootstrapped: uuids[0], Generation: int64(w.edition()),
-		Rollout: facts.RolloutPolicy{MaxConcurrent: togetherLimit, AcceptDowntime: true}, Etcd: facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("nobody told")},
+		Name:         "prod",
+		TakenAt:      fixture.TakenAt,
+		DesiredCount: facts.Of(int(d.cps)),
+		Bootstrapped: uuids[0],
+		Generation:   int64(w.edition()),
+		Rollout: facts.RolloutPolicy{
+			MaxConcurrent:  togetherLimit,
+			AcceptDowntime: true,
+		},
+		Etcd: facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("nobody told")},
 	}
 	members := make([]facts.Member, d.cps)
 	for i := range d.cps {

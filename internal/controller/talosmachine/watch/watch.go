@@ -66,7 +66,11 @@ func (s Sources) Start(mgr manager.Manager, c clock.WithTicker, poll time.Durati
 // AddTo adds the watches to a controller.
 func (s Sources) AddTo(b *builder.Builder, c Cache) *builder.Builder {
 	return b.
-		Watches(&v1alpha1.TalosCluster{}, s.finder.clusterHandler(), builder.WithPredicates(resource.DesiredStateChanged(), ratelimit.SkipInitialList())).
+		Watches(
+			&v1alpha1.TalosCluster{},
+			s.finder.clusterHandler(),
+			builder.WithPredicates(resource.DesiredStateChanged(), ratelimit.SkipInitialList()),
+		).
 		Watches(&v1alpha1.ProviderConfig{}, s.finder.configHandler(v1alpha1.ProviderConfigKind)).
 		Watches(&v1alpha1.ClusterProviderConfig{}, s.finder.configHandler(v1alpha1.ClusterProviderConfigKind)).
 		Watches(&v1alpha1.TalosMachine{}, s.finder.rolloutHandler(), builder.WithPredicates(rolloutProgressed())).

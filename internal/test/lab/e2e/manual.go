@@ -70,7 +70,9 @@ func matchOutput(output, expected string) error {
 	normalize := func(line string) string { return strings.Join(strings.Fields(line), " ") + " " }
 	for line := range strings.Lines(expected) {
 		want, isPrefix := strings.CutSuffix(normalize(line), "... ")
-		matches := func(got string) bool { return normalize(got) == want || isPrefix && strings.HasPrefix(normalize(got), want) }
+		matches := func(got string) bool {
+			return normalize(got) == want || isPrefix && strings.HasPrefix(normalize(got), want)
+		}
 		if !slices.ContainsFunc(strings.Split(output, "\n"), matches) {
 			return fmt.Errorf("the manual shows %q, but the output has no such line", strings.TrimSpace(line))
 		}

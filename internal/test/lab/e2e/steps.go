@@ -43,7 +43,10 @@ func (e *E2E) steps() []step {
 		check("a Flux prune of the claim is refused, Flux reports the cause, and no machine changes", e.pruned),
 		check("commits upgrade Talos and Kubernetes; skipping a minor version is refused, and Flux reports the next version", e.followsCommits),
 		check("deleting the claim without the annotation is refused with the next step, and no machine changes", e.deleteRefused),
-		short("deleting the annotated claim tears down the cluster: all machines are in maintenance mode, and no objects remain", e.deleteAllowed),
+		short(
+			"deleting the annotated claim tears down the cluster: all machines are in maintenance mode, and no objects remain",
+			e.deleteAllowed,
+		),
 		check("a tenant without the approve permission cannot approve through a claim, a topology or a TalosMachine", e.tenantGetsNothing),
 		check("an approved topology creates a cluster and its Secret, although one worker is not approved", e.topologyReady),
 		check("a topology that is deleted and re-created immediately waits for the teardown, then becomes Ready", e.createdAgain),
