@@ -7,10 +7,12 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"strings"
 )
 
 // flagLine matches one flag in the help output of kingpin. The groups are the flag, its description and its environment variable.
-var flagLine = regexp.MustCompile(`(?m)^ +((?:-\w, )?--\S+(?: \.\.\.)?) +(.*?)(?: \(\$(\w+)\))? *$`)
+// The description of a long flag starts on the next line.
+var flagLine = regexp.MustCompile(`(?m)^ +((?:-\w, )?--\S+(?: \.\.\.)?)\s+(.*?)(?: \(\$(\w+)\))? *$`)
 
 // writeProviderFlags documents the flags of the provider and the function, based on their help output.
 func writeProviderFlags(w io.Writer) error {
@@ -30,6 +32,9 @@ func writeProviderFlags(w io.Writer) error {
 		}
 		fmt.Fprintf(w, "\n## %s\n\n| Flag | Environment variable | Description |\n|---|---|---|\n", name)
 		for _, f := range flags {
+			if strings.HasSuffix(f[3], "_HELP") || strings.HasSuffix(f[3], "_VERSION") {
+				continue // These flags are not settings.
+			}
 			if f[3] != "" {
 				f[3] = "`" + f[3] + "`"
 			}
