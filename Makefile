@@ -96,7 +96,7 @@ test: tools ## Run all required tests; TEST_FLAGS=-count=1 ignores cached result
 # heartbeats. These tests mostly wait, and test-cpu uses the idle time at the lowest priority.
 .PHONY: test-with-deadlines test-suites test-race test-cpu
 test-with-deadlines:
-	@$(MAKE) --no-print-directory test-suites; status=$$?; $(MAKE) --no-print-directory test-race && exit $$status
+	@status=0; $(MAKE) --no-print-directory test-suites || status=$$?; $(MAKE) --no-print-directory test-race && exit $$status
 
 test-suites:
 	@$(TEST) -p $(TEST_PARALLEL) -skip $(SWEEPS) ./internal/test/misuse $(filter-out $(CONCURRENT) $(CPU_BOUND),$(PACKAGES))

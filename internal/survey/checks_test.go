@@ -35,10 +35,10 @@ func TestChecks(t *testing.T) {
 		"OneOfAll": {want: "is not true for CephCluster bad/ceph"},
 		"ByName": {
 			check: func(c *v1alpha1.RolloutCheck) { c.Namespace, c.Name = "good", "other" },
-			want:  "there is no CephCluster good/other",
+			want:  "found no CephCluster good/other",
 		},
 		"NoSuchKind":    {check: func(c *v1alpha1.RolloutCheck) { c.Kind = "CephPool" }, want: "does not serve this kind"},
-		"NoSuchVersion": {check: func(c *v1alpha1.RolloutCheck) { c.APIVersion = "ceph.rook.io/v2" }, want: "cannot be read"},
+		"NoSuchVersion": {check: func(c *v1alpha1.RolloutCheck) { c.APIVersion = "ceph.rook.io/v2" }, want: "cannot read"},
 		"NoKubernetes":  {access: func(a *fakeAccess) { a.kubeErr = errNoKubernetes }, want: errNoKubernetes.Error()},
 		"TooMany": {
 			access: func(a *fakeAccess) {

@@ -25,7 +25,7 @@ func TestWhyNotServing(t *testing.T) {
 			want: "kube-apiserver is still running with a previous",
 		},
 		"NotReady":   {pod: func(p *corev1.Pod) { p.Status.Conditions = nil }, want: "kube-apiserver is not ready"},
-		"NoPod":      {pod: func(p *corev1.Pod) { p.Name = "kube-apiserver-cp-2" }, want: "kube-apiserver does not run"},
+		"NoPod":      {pod: func(p *corev1.Pod) { p.Name = "kube-apiserver-cp-2" }, want: "kube-apiserver is not running"},
 		"NotServing": {access: func(a *fakeAccess) { a.ready[at] = false }, want: "not ready at https://" + at + "/readyz"},
 		"Firewall":   {access: func(a *fakeAccess) { delete(a.ready, at) }}, // The endpoint may be all that the provider can reach.
 		"Secretive": {

@@ -104,8 +104,8 @@ func TestUnknownUpgrade(t *testing.T) {
 		kube       error
 		want       string
 	}{
-		"Silent": {&fakeMachine{pods: whole}, &fakeMachine{fail: map[string]error{"Kubelet": errBoom}}, nil, "what w-1 has"},
-		"NoPods": {&fakeMachine{fail: map[string]error{"StaticPods": errBoom}}, &fakeMachine{}, nil, "what cp-1 has"},
+		"Silent": {&fakeMachine{pods: whole}, &fakeMachine{fail: map[string]error{"Kubelet": errBoom}}, nil, "cannot check w-1"},
+		"NoPods": {&fakeMachine{fail: map[string]error{"StaticPods": errBoom}}, &fakeMachine{}, nil, "cannot check cp-1"},
 		"Down":   {&fakeMachine{}, &fakeMachine{}, nil, "it is not running an API server"},
 		"Closed": {&fakeMachine{pods: whole}, &fakeMachine{}, errBoom, "cannot check for objects"},
 	} {
@@ -143,7 +143,7 @@ func TestKubernetesUpgradePreflight(t *testing.T) {
 		"Gate":        {target: "cp-1", declares: "v1.36.1", gate: removedGate, want: known},
 		"Patch":       {target: "cp-1", declares: "v1.35.6", gate: removedGate},
 		"Worker":      {target: "w-1", declares: "v1.36.1", gate: removedGate},
-		"Silent":      {target: "cp-1", declares: "v1.36.1", silent: true, want: "cannot tell what w-1 has"},
+		"Silent":      {target: "cp-1", declares: "v1.36.1", silent: true, want: "cannot check w-1"},
 		"NobodysTurn": {declares: "v1.36.1", gate: removedGate},
 		"NoImages":    {target: "cp-1", declares: "v1.36.1", images: "v1.35.6", want: "has not pulled the images for Kubernetes v1.36.1"},
 		"Omni":        {target: "w-1", declares: "v1.36.1", omni: "omni.example.org", want: "Omni manages the machine"},

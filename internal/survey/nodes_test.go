@@ -146,7 +146,7 @@ func TestNodesWithDuplicateHostname(t *testing.T) {
 	was := func(name string) func(*v1alpha1.TalosMachine) {
 		return func(m *v1alpha1.TalosMachine) { m.Status.AtProvider.NodeName = name }
 	}
-	const twins = `its hostname "k-1" is also that of cp-2`
+	const twins = `its hostname "k-1" is also used by cp-2`
 	cases := map[string]struct {
 		reason string
 		cp2    []func(*v1alpha1.TalosMachine)

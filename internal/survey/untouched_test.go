@@ -44,7 +44,7 @@ func TestUntouched(t *testing.T) {
 		"NameOfOther": {reason: "A Node of its hostname is that of another machine.", change: unpinned,
 			nodes: []kruntime.Object{node("w-1", "uuid-cp-1")}, want: true},
 		"Leftover": {reason: "A Node of its hostname is of nobody: it may be its own.", change: unpinned,
-			nodes: []kruntime.Object{node("w-1", "uuid-of-before")}, want: true, left: "Node w-1 has its hostname"},
+			nodes: []kruntime.Object{node("w-1", "uuid-of-before")}, want: true, left: "Node w-1 has the hostname"},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {

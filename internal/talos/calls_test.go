@@ -425,7 +425,7 @@ func TestParseTalosconfig(t *testing.T) {
 			data:   fmt.Sprintf(form, b64([]byte("CA")), b64([]byte("CRT")), b64([]byte("KEY"))),
 			want:   Credentials{CA: []byte("CA"), Cert: []byte("CRT"), Key: []byte("KEY")},
 		},
-		"NoContext": {reason: "The current context does not exist.", data: "context: away\ncontexts: {}\n", problem: `no context "away"`},
+		"NoContext": {reason: "The current context does not exist.", data: "context: away\ncontexts: {}\n", problem: `"away" does not exist`},
 		"NoKey": {
 			reason:  "A part is missing.",
 			data:    fmt.Sprintf(form, b64([]byte("CA")), b64([]byte("CRT")), `""`),

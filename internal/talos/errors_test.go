@@ -326,11 +326,11 @@ func TestNormalizeMessageDropsVolatileParts(t *testing.T) {
 		},
 		"Expired": {
 			text: "x509: certificate has expired or is not yet valid: current time 2026-11-30T09:47:58Z is after 2026-11-30T08:47:58Z",
-			want: "x509: certificate has expired or is not yet valid: it is after 2026-11-30T08:47:58Z",
+			want: "x509: certificate has expired or is not yet valid: current time is after 2026-11-30T08:47:58Z",
 		},
 		"NotYetValid": {
 			text: "x509: certificate has expired or is not yet valid: current time 2026-11-30T09:47:58+02:00 is before 2027-01-01T00:00:00Z",
-			want: "x509: certificate has expired or is not yet valid: it is before 2027-01-01T00:00:00Z",
+			want: "x509: certificate has expired or is not yet valid: current time is before 2027-01-01T00:00:00Z",
 		},
 	}
 	for name, tc := range cases {

@@ -349,7 +349,7 @@ func TestReleaseGivesUpAfterRaces(t *testing.T) {
 		})
 		return nil
 	})
-	if err := held.Release(ctx); err == nil || !strings.Contains(err.Error(), "at the same time") {
+	if err := held.Release(ctx); err == nil || !strings.Contains(err.Error(), "modified concurrently") {
 		t.Errorf("error = %v", err)
 	}
 }

@@ -46,7 +46,7 @@ func TestSharedLock(t *testing.T) {
 	both := `the removal of Machine "a"` + since + `, the reboot of Machine "b"` + since
 
 	_, err := l.Join(ctx, key, carol, 2)
-	refused(t, err, "the lock is held by 2 of at most 2, for "+both)
+	refused(t, err, "the lock has 2 of at most 2 holders: "+both)
 	if a.lease(t).Annotations[annotationWaiting] != "" {
 		t.Error("who wants it together leaves a mark")
 	}
@@ -304,7 +304,7 @@ func TestReadsLeaseFromOlderVersion(t *testing.T) {
 	l := a.process(clk)
 	for range 2 {
 		_, err := l.Join(ctx, key, bob, 2)
-		refused(t, err, `the lock is held for the removal of Machine "a" since 2026-05-04T03:02:01Z; that is past the point of no return`)
+		refused(t, err, `the lock is held for the removal of Machine "a" since 2026-05-04T03:02:01Z; that work is past the point of no return`)
 		clk.Step(leaseDuration)
 	}
 	clk.SetTime(fakeClock().Now())

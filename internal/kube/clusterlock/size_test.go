@@ -38,7 +38,7 @@ func TestLeaseStaysWithinTheAnnotationLimit(t *testing.T) {
 		s, _ = s.Enter(largestSlot(i), 1000)
 	}
 	_, err := s.Enter(largestSlot(400), 1000)
-	refused(t, err, "the lock is held by 250 of at most 250")
+	refused(t, err, "the lock has 250 of at most 250 holders")
 	if info := s.info(); info.Full(1000) == nil {
 		t.Error("Full() reports room in a full lock")
 	}

@@ -98,8 +98,7 @@ func TestParseBundleRequiresCAs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err = ParseBundle(data); err == nil || !strings.Contains(err.Error(), "certs.os is invalid: its certificate is not a CA "+
-		"certificate") {
+	if _, err = ParseBundle(data); err == nil || !strings.Contains(err.Error(), "certs.os is invalid: the certificate is not a CA") {
 		t.Errorf("error = %v", err)
 	}
 }

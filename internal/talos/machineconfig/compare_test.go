@@ -117,18 +117,12 @@ func future(config []byte, body string) []byte {
 func TestCompareErrorsContainNoSecrets(t *testing.T) {
 	plain := render(t, nil)
 	for _, bad := range []string{"machine:\n\ttoken: " + sesame, "- " + sesame, "version: v1alpha1\n---\nversion: " + sesame} {
-		if _, err := Compare(
-			plain,
-			[]byte(bad),
-		); err == nil || strings.Contains(err.Error(), sesame[:4]) ||
-			!strings.Contains(err.Error(), "that runs") {
+		_, err := Compare(plain, []byte(bad))
+		if err == nil || strings.Contains(err.Error(), sesame[:4]) || !strings.Contains(err.Error(), "running") {
 			t.Errorf("actual: %v", err)
 		}
-		if _, err := Compare(
-			[]byte(bad),
-			plain,
-		); err == nil || strings.Contains(err.Error(), sesame[:4]) ||
-			!strings.Contains(err.Error(), "declared") {
+		_, err = Compare([]byte(bad), plain)
+		if err == nil || strings.Contains(err.Error(), sesame[:4]) || !strings.Contains(err.Error(), "desired") {
 			t.Errorf("desired: %v", err)
 		}
 		if _, err := Identify([]byte(bad)); err == nil || strings.Contains(err.Error(), sesame[:4]) {

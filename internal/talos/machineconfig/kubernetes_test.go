@@ -50,7 +50,7 @@ func TestKubernetesUpgradesOneMinorAtATime(t *testing.T) {
 	running := render(t, func(in *Input) { in.KubernetesVersion = "v1.33.2" })
 	_, err := Render(testInput(t, func(in *Input) { in.Running = running }))
 	var fe *FieldError
-	if !errors.As(err, &fe) || fe.Field != "versions.kubernetes" || !strings.Contains(fe.Problem, "Declare a 1.34 version next") {
+	if !errors.As(err, &fe) || fe.Field != "versions.kubernetes" || !strings.Contains(fe.Problem, "Set a 1.34 version next") {
 		t.Errorf("error = %v", err)
 	}
 }
@@ -62,7 +62,7 @@ func TestKubernetesWaitsForTalos(t *testing.T) {
 		in.Running, in.ContractVersion, in.TalosVersion, in.KubernetesVersion = running, "v1.12.11", "v1.13.9", "v1.36.2"
 	}))
 	var fe *FieldError
-	if !errors.As(err, &fe) || fe.Field != "versions.kubernetes" || !strings.Contains(fe.Problem, "Talos v1.12.11 still runs") {
+	if !errors.As(err, &fe) || fe.Field != "versions.kubernetes" || !strings.Contains(fe.Problem, "Talos v1.12.11 is still running") {
 		t.Errorf("error = %v", err)
 	}
 }

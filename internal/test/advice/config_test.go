@@ -97,9 +97,9 @@ func breaking(name string, how func(b *box), machines ...string) func(w *world) 
 	}
 }
 
-// wentBackOf is a machine that reverted to its previous configuration, and says so.
+// wentBackOf checks that a machine reports a revert to its previous configuration.
 func wentBackOf(name string) func(w *world) bool {
-	return func(w *world) bool { return strings.Contains(configOf(name)(w), "has its earlier configuration again") }
+	return func(w *world) bool { return strings.Contains(configOf(name)(w), "reverted to its previous configuration") }
 }
 
 var wentBack = wentBackOf("w-1")
@@ -251,7 +251,7 @@ var configStories = []story{
 	{
 		name:  "AnotherIsSilent",
 		begin: breaking("cp-2", func(b *box) { b.StaysBroken = true; silence(b) }, three...),
-		told:  configOf("cp-3"), ends: wentBackOf("cp-2"),
+		told:  configOf("cp-3"), ends: applied("cp-3"),
 		ways: []follow{{words: "Check the ConfigApplied condition of TalosMachine cp-2, and bring the machine back online",
 			do: func(w *world, _ string) { w.reboot("cp-2") }}},
 	},
@@ -555,8 +555,8 @@ var versionStories = []story{
 		ends: func(w *world) bool { return w.machine("cp-1").Status.AtProvider.Config.APIServer == "v1.36.1" },
 		ways: []follow{
 			{words: "Resumes automatically when the check passes", do: func(w *world, _ string) { w.box("w-1").Kubelet = talos.Kubelet{} }},
-			{words: "set the version back to v1.35.4, remove the setting from machine.kubelet.extraArgs or extraConfig, and retry the " +
-				"upgrade when all machines run that configuration",
+			{words: "set the Kubernetes version back to v1.35.4, remove the setting from machine.kubelet.extraArgs or extraConfig, and " +
+				"retry the upgrade when all machines run that configuration",
 				do: func(w *world, _ string) {
 					w.kubernetes(kubernetesVersion)
 					w.box("w-1").Kubelet = talos.Kubelet{}

@@ -105,7 +105,7 @@ var machineStories = []story{
 			w.box("cp-1").Talos = "v1.12.11"
 		},
 		told: configOf("cp-1"), ends: ready("cp-1"),
-		ways: []follow{{words: "Talos 1.12 runs Kubernetes 1.30 to 1.35. Boot it from a Talos v1.13.9 medium", do: bootNewerMedium("cp-1")}},
+		ways: []follow{{words: "1.30 to 1.35. Boot it from a Talos v1.13.9 medium", do: bootNewerMedium("cp-1")}},
 	},
 	{
 		name: "MediumTooOldForDocument",
@@ -121,6 +121,14 @@ var machineStories = []story{
 		begin: declared(func(_ *world, b *box, _ *v1alpha1.TalosMachine) { b.Denies = "Version" }),
 		told:  syncedOf("w-2"), ends: ready("w-2"),
 		ways: []follow{{words: "its Talos version is unknown", do: func(w *world, _ string) { w.box("w-2").Denies = "" }}},
+	},
+	{
+		name:  "MediumImageUnknown",
+		begin: declared(func(_ *world, b *box, _ *v1alpha1.TalosMachine) { b.Imageless = true }),
+		told:  syncedOf("w-2"), ends: ready("w-2"),
+		ways: []follow{{
+			words: "Resumes automatically when the machine reports its image", do: func(w *world, _ string) { w.box("w-2").Imageless = false },
+		}},
 	},
 	{
 		name:  "ClockSkew",

@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -142,8 +143,11 @@ func own(n ast.Node) []string {
 		case *ast.ReturnStmt, *ast.AssignStmt, *ast.ExprStmt, *ast.ValueSpec, *ast.KeyValueExpr:
 			return false
 		case *ast.CallExpr:
-			if f, ok := c.Fun.(*ast.SelectorExpr); ok && f.Sel.Name == "ReplaceAll" && len(c.Args) == 3 {
+			switch f, ok := c.Fun.(*ast.SelectorExpr); {
+			case ok && f.Sel.Name == "ReplaceAll" && len(c.Args) == 3:
 				c.Args = c.Args[2:] // The replaced text does not appear in the message.
+			case ok && f.Sel.Name == "Join" && fmt.Sprint(f.X) == "strings":
+				c.Args = c.Args[:1] // The separator does not appear in a list of one element.
 			}
 		case *ast.BinaryExpr:
 			if s, constant := fold(c); constant {

@@ -166,7 +166,7 @@ var operationStories = []story{
 		},
 		told: refusal, ends: succeeded("other"),
 		ways: []follow{
-			{words: "Remove or approve a control plane to complete the replacement", do: func(w *world, _ string) {
+			{words: "resumes automatically. Remove or approve a control plane to complete the replacement", do: func(w *world, _ string) {
 				w.remove("cp-4")
 				w.await("weekly is over", succeeded("weekly"))
 				w.reboots("other")

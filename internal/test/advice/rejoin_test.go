@@ -53,7 +53,10 @@ var rejoinStories = []story{
 				w.add("cp-4")
 				w.remove("cp-3")
 			}, ends: func(w *world) bool { return gone("cp-3")(w) && ready("cp-4")(w) }},
-			{words: "annotate this TalosMachine with ichor.maesh.dev/rejoin", do: func(w *world, told string) { w.rejoinAsTold("cp-3", told) }},
+			{
+				words: "reinstall it on disk /dev/sda, annotate this TalosMachine with ichor.maesh.dev/rejoin",
+				do:    func(w *world, told string) { w.rejoinAsTold("cp-3", told) },
+			},
 		},
 	},
 	{

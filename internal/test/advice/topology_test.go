@@ -261,6 +261,21 @@ var topologyStories = []story{
 		},
 	},
 	{
+		name: "Recreated",
+		begin: func(w *world) {
+			composing(1, func(*topologyv1.TalosTopologySpec) {}, "cp-1")(w)
+			w.topology.UID, w.composed = "recreated", nil
+		},
+		told: saysOf(topologyv1.TypeClusterReady),
+		ends: func(w *world) bool { return w.cluster() != nil && metav1.IsControlledBy(w.cluster(), w.topology) },
+		ways: []follow{{words: "Resumes automatically when they are deleted", do: func(w *world, _ string) {
+			w.takeDown()
+			w.await("the earlier cluster is deleted", clusterGone)
+			w.lost(w.machine(cluster + "-cp-1")) // The garbage collector deletes the machines of the earlier topology.
+			w.lost(w.machine(cluster + "-w-1"))
+		}}},
+	},
+	{
 		name:  "Removed",
 		begin: composing(1, func(s *topologyv1.TalosTopologySpec) { s.Removals = []string{"w-9"} }, "cp-1"),
 		told:  saysOf(topologyv1.TypeRemoval),

@@ -137,9 +137,9 @@ func (w *world) hears(fault, who string, look func(context.Context) (xpv2.Condit
 		}
 		return fmt.Errorf("-want, +got:\n%s", gocmp.Diff(want, got))
 	})
-	w.t.Logf("%s: told after %s", fault, time.Since(began).Round(100*time.Millisecond))
+	w.t.Logf("%s: reported after %s", fault, time.Since(began).Round(100*time.Millisecond))
 	if err != nil {
-		w.t.Errorf("waited in vain until %s tells of %s: %v", who, fault, err)
+		w.t.Errorf("%s did not report %s: %v", who, fault, err)
 	}
 }
 
