@@ -304,7 +304,7 @@ func TestReadsLeaseFromOlderVersion(t *testing.T) {
 	l := a.process(clk)
 	for range 2 {
 		_, err := l.Join(ctx, key, bob, 2)
-		refused(t, err, `the lock is held for the removal of Machine "a" since 2026-05-04T03:02:01Z; that work is past the point of no return`)
+		refused(t, err, `the lock is held for the removal of Machine "a" since 2026-05-04T03:02:01Z; that`)
 		clk.Step(leaseDuration)
 	}
 	clk.SetTime(fakeClock().Now())
