@@ -104,16 +104,15 @@ func TestWording(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	counts := map[string]int{}
+	inTests := map[string][]string{}
 	for _, v := range dropExceptions(t, findViolations(readWordingRules(t), passages)) {
 		if v.testOnly {
-			counts[path.Dir(v.file)]++
-			t.Log(v)
+			inTests[path.Dir(v.file)] = append(inTests[path.Dir(v.file)], v.String())
 		} else {
 			t.Error(v)
 		}
 	}
-	checkBaseline(t, counts)
+	checkBaseline(t, inTests)
 
 	words, vague := map[string]int{}, map[string]int{}
 	for _, p := range passages {
@@ -153,7 +152,7 @@ func dropExceptions(t *testing.T, found []violation) []violation {
 }
 
 // checkBaseline compares the violations in test code with the recorded counts. A lower count must be recorded, so it cannot rise again.
-func checkBaseline(t *testing.T, counts map[string]int) {
+func checkBaseline(t *testing.T, violations map[string][]string) {
 	t.Helper()
 	recorded := map[string]int{}
 	for _, entry := range readEntries(t, baselineFile) {
@@ -162,17 +161,17 @@ func checkBaseline(t *testing.T, counts map[string]int) {
 		if err != nil {
 			t.Fatalf("%s: invalid entry %q: %v", baselineFile, entry, err)
 		}
-		recorded[dir], counts[dir] = n, counts[dir]
+		recorded[dir], violations[dir] = n, violations[dir]
 	}
 	lowered := baselineHeader
-	for _, dir := range slices.Sorted(maps.Keys(counts)) {
-		switch got, limit := counts[dir], recorded[dir]; {
+	for _, dir := range slices.Sorted(maps.Keys(violations)) {
+		switch got, limit := len(violations[dir]), recorded[dir]; {
 		case got > limit:
-			t.Errorf("test code in %s has %d violations; %s allows %d", dir, got, baselineFile, limit)
+			t.Errorf("test code in %s has %d violations; %s allows %d:\n%s", dir, got, baselineFile, limit, strings.Join(violations[dir], "\n"))
 		case got < limit && !*rewrite:
 			t.Errorf("test code in %s is down to %d violations; run this test with -rewrite to record that", dir, got)
 		}
-		if n := min(counts[dir], recorded[dir]); n > 0 {
+		if n := min(len(violations[dir]), recorded[dir]); n > 0 {
 			lowered += fmt.Sprintf("%s %d\n", dir, n)
 		}
 	}
