@@ -266,7 +266,7 @@ func TestSchemas(t *testing.T) {
 	}
 	claim := read(t, repository, "examples/topology/three-control-planes-claim.yaml")
 	for _, tc := range []struct{ from, to, want string }{
-		{"address:", "addres:", "addres in body is a forbidden property"},
+		{"address:", "location:", "location in body is a forbidden property"},
 		{"approved: true", "approved: 1", "must be of type boolean"},
 		{"/v1alpha1", "/v1", "apiVersion in body should be one of"},
 	} {

@@ -99,7 +99,9 @@ func breaking(name string, how func(b *box), machines ...string) func(w *world) 
 
 // wentBackOf checks that a machine reports a revert to its previous configuration.
 func wentBackOf(name string) func(w *world) bool {
-	return func(w *world) bool { return strings.Contains(configOf(name)(w), "reverted to its previous configuration") }
+	return func(w *world) bool {
+		return strings.Contains(configOf(name)(w), "reverted to its previous configuration")
+	}
 }
 
 var wentBack = wentBackOf("w-1")

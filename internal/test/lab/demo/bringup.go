@@ -92,7 +92,7 @@ func (d *Demo) approveAndBootstrap(ctx context.Context) error {
 		return err
 	}
 	if n := probe.Count(sent, probe.CallBootstrap); n != 1 {
-		return fmt.Errorf("Bootstrap was called %d times", n)
+		return fmt.Errorf("the machines received %d Bootstrap calls", n)
 	}
 	return d.watchEtcd(ctx, 0)
 }

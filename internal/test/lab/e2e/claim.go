@@ -54,7 +54,7 @@ func (e *E2E) claimed(ctx context.Context) (err error) {
 		return err
 	}
 	if n := probe.Count(sent, probe.CallBootstrap) - probe.Count(earlier, probe.CallBootstrap); n != 1 {
-		return fmt.Errorf("Bootstrap was called %d times", n)
+		return fmt.Errorf("the machines received %d Bootstrap calls, want 1", n)
 	}
 	return nil
 }
