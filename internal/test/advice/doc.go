@@ -17,7 +17,7 @@
 //		ways:  []follow{{words: "<the suggested action>", do: func(w *world, _ string) { w.letGo("w-1") }}},
 //	},
 //
-// Package fakecluster provides the machines, etcd and Kubernetes. User actions are in useractions_test.go, and there is one scenario file for
-// each component that reports messages. There is no API server: a scenario specifies whether the user may approve machines, and the test
-// calls the matching webhook. Package webhook tests that an API server calls the correct webhook.
+// Package fakecluster provides the machines, etcd and Kubernetes. User actions are in useractions_test.go, and there is one scenario file
+// for each component that reports messages. There is no API server: a scenario specifies whether the user may approve machines, and the
+// test calls the matching webhook. Package webhook tests that an API server calls the correct webhook.
 package advice

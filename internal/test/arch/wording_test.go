@@ -161,7 +161,9 @@ func checkBaseline(t *testing.T, violations map[string][]string) {
 		if err != nil {
 			t.Fatalf("%s: invalid entry %q: %v", baselineFile, entry, err)
 		}
-		recorded[dir], violations[dir] = n, violations[dir]
+		if recorded[dir] = n; violations[dir] == nil {
+			violations[dir] = []string{}
+		}
 	}
 	lowered := baselineHeader
 	for _, dir := range slices.Sorted(maps.Keys(violations)) {
