@@ -20,6 +20,7 @@ import (
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/version"
 )
@@ -157,7 +158,7 @@ func (c *Call) open() (client.WithWatch, error) {
 }
 
 // newRESTMapper returns a REST mapper for the kinds in a scheme. All kinds that this program reads are namespaced, except
-// ClusterProviderConfig.
+// ClusterProviderConfig and XTalosTopology.
 func newRESTMapper(scheme *runtime.Scheme) meta.RESTMapper {
 	mapper := meta.NewDefaultRESTMapper(scheme.PrioritizedVersionsAllGroups())
 	for gvk := range scheme.AllKnownTypes() {
@@ -167,6 +168,9 @@ func newRESTMapper(scheme *runtime.Scheme) meta.RESTMapper {
 		}
 		mapper.Add(gvk, scope)
 	}
+	mapper.Add(topology.SchemeGroupVersion.WithKind(topology.KindTopology), meta.RESTScopeNamespace)
+	mapper.Add(topology.SchemeGroupVersion.WithKind(topology.KindClaim), meta.RESTScopeNamespace)
+	mapper.Add(topology.SchemeGroupVersion.WithKind(topology.KindLegacyTopology), meta.RESTScopeRoot)
 	return mapper
 }
 

@@ -132,6 +132,8 @@ type waiter struct {
 	name   string
 	uid    types.UID
 	until  goal
+	// pending describes why the topology of the object is not rolled out, or is empty.
+	pending string
 	// lastMessage is the most recently printed message.
 	lastMessage string
 }
@@ -140,15 +142,20 @@ type waiter struct {
 // that the caller retries.
 func (f *waiter) getAndWatch(ctx context.Context) (bool, error) {
 	k, key := kindOf(f.object), client.ObjectKeyFromObject(f.object)
-	err := f.kube.Get(ctx, key, f.object)
-	if kerrors.IsNotFound(err) {
+	var err error
+	if f.until == rolledOut { // The topology is read first, so that the object is at least as recent.
+		if f.pending, err = pendingTopologyChange(ctx, f.kube, f.object); err != nil {
+			return false, f.handleReadError(ctx, err)
+		}
+	}
+	if err = f.kube.Get(ctx, key, f.object); kerrors.IsNotFound(err) {
 		return f.handleDeletion()
 	}
 	if err != nil {
 		return false, f.handleReadError(ctx, wrapForbidden(err, "get", k, key.Namespace))
 	}
-	if done, err := f.checkGoal(f.object); done || err != nil {
-		return done, err
+	if done, err := f.checkGoal(f.object); done || err != nil || f.pending != "" {
+		return done, err // A watch of the object would miss the progress of its topology.
 	}
 	events, err := f.kube.Watch(ctx, k.newList(), &client.ListOptions{
 		Namespace: key.Namespace, FieldSelector: fields.OneTermEqualSelector(metav1.ObjectNameField, key.Name),
@@ -221,6 +228,8 @@ func (f *waiter) checkGoal(o client.Object) (bool, error) {
 	current := cond.ObservedGeneration == 0 || cond.ObservedGeneration >= o.GetGeneration()
 	switch {
 	case f.until == removed:
+	case cond.Status == corev1.ConditionTrue && f.pending != "":
+		status = view.Link{Message: f.pending}
 	case cond.Status == corev1.ConditionTrue && current:
 		f.printProgress(string(f.until))
 		return true, nil

@@ -1,0 +1,86 @@
+package ichorctl
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	kerrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/kube/conditions"
+	"github.com/maesh/provider-ichor/internal/test/kit"
+)
+
+// TestWaitAfterTopologyEdit checks that a cluster that still reports the previous spec as rolled out does not end the wait.
+func TestWaitAfterTopologyEdit(t *testing.T) {
+	type state struct {
+		synced   int64 // The generation is 2.
+		upToDate string
+	}
+	for name, tc := range map[string]struct {
+		owner  string
+		states map[string]state
+		want   string
+	}{
+		"RolledOut":    {topology.KindTopology, map[string]state{topology.KindTopology: {2, "True"}}, "cluster/prod rolled-out"},
+		"NotApplied":   {topology.KindTopology, map[string]state{topology.KindTopology: {1, "True"}}, "has not applied the latest spec"},
+		"NotObserved":  {topology.KindTopology, map[string]state{topology.KindTopology: {2, "False"}}, "Behind: 1 of 2"},
+		"NoPermission": {topology.KindTopology, nil, "cluster/prod rolled-out"},
+		"ClaimAheadOfXR": {
+			topology.KindLegacyTopology, map[string]state{topology.KindClaim: {2, "True"}, topology.KindLegacyTopology: {1, "True"}},
+			"spec of XTalosTopology",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx := t.Context()
+			kube := kit.FakeManagement(t, interceptor.Funcs{
+				Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, _ ...client.GetOption) error {
+					u, ok := o.(*unstructured.Unstructured)
+					if !ok {
+						return c.Get(ctx, key, o)
+					}
+					s, ok := tc.states[u.GetKind()]
+					if !ok {
+						return kerrors.NewForbidden(schema.GroupResource{}, key.Name, nil)
+					}
+					u.SetGeneration(2)
+					u.Object["status"] = map[string]any{"conditions": []any{
+						map[string]any{"type": "Synced", "status": "True", "observedGeneration": s.synced},
+						map[string]any{"type": topology.TypeMachinesUpToDate, "status": s.upToDate, "reason": "Behind", "message": "1 of 2"},
+					}}
+					return nil
+				},
+			})
+			c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "prod", OwnerReferences: []metav1.OwnerReference{
+				{APIVersion: topology.SchemeGroupVersion.String(), Kind: tc.owner, Name: "prod", Controller: ptr.To(true)},
+			}}}
+			if err := kube.Create(ctx, c); err != nil {
+				t.Fatal(err)
+			}
+			c.SetConditions(conditions.New(v1alpha1.TypeRolledOut, "True", "AllUpdated", ""))
+			if err := kube.Status().Update(ctx, c); err != nil {
+				t.Fatal(err)
+			}
+			out := &strings.Builder{}
+			w := &waiter{
+				Call:   &Call{Out: out, Clock: kit.FakeClock(), kube: kube},
+				object: c,
+				name:   displayName(c),
+				uid:    c.GetUID(),
+				until:  rolledOut,
+			}
+			done, err := w.getAndWatch(ctx)
+			if err != nil || done != strings.HasSuffix(tc.want, "rolled-out") || !strings.Contains(out.String(), tc.want) {
+				t.Errorf("done = %t, error = %v, output = %q; want %q", done, err, out, tc.want)
+			}
+		})
+	}
+}
