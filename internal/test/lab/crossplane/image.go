@@ -76,7 +76,10 @@ func extract(archive io.Reader, dir string) error {
 func extractEntry(root *os.Root, header *tar.Header, content io.Reader) error {
 	file := path.Clean(strings.TrimPrefix(header.Name, "/"))
 	if header.Typeflag == tar.TypeDir {
-		return root.MkdirAll(file, 0o755)
+		if err := root.MkdirAll(file, 0o755); err != nil {
+			return err
+		}
+		return root.Chmod(file, header.FileInfo().Mode().Perm()|0o755) // The package user must be able to write to /tmp.
 	}
 	if header.Typeflag != tar.TypeReg {
 		return fmt.Errorf("%q is neither a directory nor a regular file", header.Name)
