@@ -27,6 +27,12 @@ type Rollout struct {
 	// +optional
 	AcceptDowntime bool `json:"acceptDowntime,omitempty"`
 
+	// SyncUserManifests also applies the inline and extra manifests of the machine configuration after each upgrade. This overwrites
+	// changes that Helm or another tool has made to those objects. Default: false, which applies only the manifests of Talos, such as
+	// CoreDNS, kube-proxy and Flannel.
+	// +optional
+	SyncUserManifests bool `json:"syncUserManifests,omitempty"`
+
 	// Windows lists the maintenance windows in which a change may start on a machine. A change that is in progress when a window closes is
 	// completed. Default: changes may start at any time.
 	// +optional

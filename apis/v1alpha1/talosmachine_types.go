@@ -71,16 +71,27 @@ type TalosMachineParameters struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9A-Za-z+/]{43}=$')",message="must be the fingerprint that Talos prints on the machine's console: a base64-encoded SHA-256 digest of 44 characters"
 	MaintenanceFingerprint string `json:"maintenanceFingerprint,omitempty"`
 
-	// Hostname is the hostname of the machine, as a single DNS label. Default: the name of the TalosMachine.
+	// Hostname is the hostname of the machine, with or without a domain. Its first label must be unique in the cluster.
+	// Default: the name of the TalosMachine.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-z]([-0-9a-z]{0,61}[0-9a-z])?$')",message="must be a single DNS label: at most 63 lowercase letters, digits and hyphens, without dots"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-z]([-0-9a-z]{0,61}[0-9a-z])?([.][0-9a-z]([-0-9a-z]{0,61}[0-9a-z])?)*$') && !isIP(self)",message="must be a DNS name of lowercase letters, digits and hyphens, with at most 63 characters per label"
 	Hostname string `json:"hostname,omitempty"`
+
+	// HostnameSource selects the source of the hostname. Spec writes it to the machine configuration. Platform leaves it to DHCP, the
+	// platform or Talos; hostname is then only the name that the provider expects. Default: Spec.
+	// +optional
+	HostnameSource HostnameSource `json:"hostnameSource,omitempty"`
 
 	// Install selects the disk that the Talos installer overwrites. Set exactly one of disk and diskSelector. Talos skips the installer if
 	// it is already installed on a disk, which is also the case after a reset or removal. Required.
 	// +optional
 	Install MachineInstall `json:"install"`
+
+	// Installer selects the Talos installer image of this machine, instead of the installer of the TalosCluster. A different schematic
+	// reinstalls Talos with a drain and a reboot. Default: the installer of the TalosCluster.
+	// +optional
+	Installer *Installer `json:"installer,omitempty"`
 
 	// Node specifies the labels, annotations and taints of the machine's Kubernetes Node. The provider sets those that the machine is not
 	// permitted to set, such as the label node-role.kubernetes.io/worker.
@@ -453,14 +464,6 @@ func (m *TalosMachine) ClusterName() string {
 		return ""
 	}
 	return m.Spec.ForProvider.ClusterRef.Name
-}
-
-// Hostname returns the hostname from the spec, or the object name if the spec has none.
-func (m *TalosMachine) Hostname() string {
-	if h := m.Spec.ForProvider.Hostname; h != "" {
-		return h
-	}
-	return m.GetName()
 }
 
 // IsApprovedControlPlane reports whether the machine is an approved control plane node of the named cluster. Only approved machines can

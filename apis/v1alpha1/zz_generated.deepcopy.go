@@ -1738,6 +1738,11 @@ func (in *TalosMachineParameters) DeepCopyInto(out *TalosMachineParameters) {
 		(*in).DeepCopyInto(*out)
 	}
 	in.Install.DeepCopyInto(&out.Install)
+	if in.Installer != nil {
+		in, out := &in.Installer, &out.Installer
+		*out = new(Installer)
+		**out = **in
+	}
 	in.Node.DeepCopyInto(&out.Node)
 	if in.ConfigPatches != nil {
 		in, out := &in.ConfigPatches, &out.ConfigPatches

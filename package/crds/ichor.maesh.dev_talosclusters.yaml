@@ -404,6 +404,12 @@ spec:
                         - message: must be a single line that gives the reason, such
                             as no changes before Monday
                           rule: self.matches('^[^[:cntrl:]]*$')
+                      syncUserManifests:
+                        description: |-
+                          SyncUserManifests also applies the inline and extra manifests of the machine configuration after each upgrade. This overwrites
+                          changes that Helm or another tool has made to those objects. Default: false, which applies only the manifests of Talos, such as
+                          CoreDNS, kube-proxy and Flannel.
+                        type: boolean
                       windows:
                         description: |-
                           Windows lists the maintenance windows in which a change may start on a machine. A change that is in progress when a window closes is

@@ -191,6 +191,11 @@ type Settings struct {
 	// +optional
 	Install *v1alpha1.MachineInstall `json:"install,omitempty"`
 
+	// Installer selects the Talos installer image. The value on a machine replaces that of its pool or controlPlanes, which replaces
+	// spec.installer.
+	// +optional
+	Installer *v1alpha1.Installer `json:"installer,omitempty"`
+
 	// Node specifies the labels, annotations and taints of the Kubernetes Node. Values on a machine are merged with those of its pool or
 	// controlPlanes.
 	// +optional
@@ -255,11 +260,17 @@ type Machine struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9A-Za-z+/]{43}=$')",message="must be the fingerprint that Talos prints on the machine's console: a base64-encoded SHA-256 digest of 44 characters"
 	MaintenanceFingerprint string `json:"maintenanceFingerprint,omitempty"`
 
-	// Hostname is the hostname of the machine, as a single DNS label. Default: the name of its TalosMachine.
+	// Hostname is the hostname of the machine, with or without a domain. Its first label must be unique in the cluster.
+	// Default: the name of its TalosMachine.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-z]([-0-9a-z]{0,61}[0-9a-z])?$')",message="must be a single DNS label: at most 63 lowercase letters, digits and hyphens, without dots"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-z]([-0-9a-z]{0,61}[0-9a-z])?([.][0-9a-z]([-0-9a-z]{0,61}[0-9a-z])?)*$') && !isIP(self)",message="must be a DNS name of lowercase letters, digits and hyphens, with at most 63 characters per label"
 	Hostname string `json:"hostname,omitempty"`
+
+	// HostnameSource selects the source of the hostname. Spec writes it to the machine configuration. Platform leaves it to DHCP, the
+	// platform or Talos; hostname is then only the name that the provider expects. Default: Spec.
+	// +optional
+	HostnameSource v1alpha1.HostnameSource `json:"hostnameSource,omitempty"`
 
 	Settings `json:",inline"`
 }

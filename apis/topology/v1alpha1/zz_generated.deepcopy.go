@@ -129,6 +129,11 @@ func (in *Settings) DeepCopyInto(out *Settings) {
 		*out = new(apisv1alpha1.MachineInstall)
 		(*in).DeepCopyInto(*out)
 	}
+	if in.Installer != nil {
+		in, out := &in.Installer, &out.Installer
+		*out = new(apisv1alpha1.Installer)
+		**out = **in
+	}
 	if in.Node != nil {
 		in, out := &in.Node, &out.Node
 		*out = new(apisv1alpha1.MachineNode)

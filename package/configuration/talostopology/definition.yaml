@@ -317,6 +317,49 @@ spec:
                         + '' and a diskSelector are set'' : ''neither disk nor diskSelector
                         is set'') + ''. Set exactly one of them, such as disk: /dev/sda'''
                       rule: has(self.disk) != has(self.diskSelector)
+                  installer:
+                    description: |-
+                      Installer selects the Talos installer image. The value on a machine replaces that of its pool or controlPlanes, which replaces
+                      spec.installer.
+                    properties:
+                      factory:
+                        description: |-
+                          Factory is the host of the Image Factory, with an optional port and path. Default: imageFactory of the provider config, or
+                          factory.talos.dev.
+                        maxLength: 512
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be a host with an optional port and path,
+                            and without https://, such as factory.talos.dev or registry.example.org:5000/factory
+                          rule: self.matches('^(([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|[[][0-9A-Fa-f:.]+[]])(:[0-9]+)?(/[0-9A-Za-z._-]+)*)?$')
+                      image:
+                        description: |-
+                          Image is the full reference of the installer image, with a tag or digest. If you change it without changing the Talos version, running
+                          machines are upgraded only if the reference contains a schematic ID. The provider cannot compare other images, so they take effect
+                          with the next Talos version. Mutually exclusive with schematic.
+                        maxLength: 512
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be a full image reference with a tag, such
+                            as registry.example.org/talos/installer:v1.14.1
+                          rule: self.matches('^[0-9A-Za-z][0-9A-Za-z._:/-]*(:[0-9A-Za-z_][0-9A-Za-z_.-]*|@sha256:[0-9a-f]{64})$')
+                      schematic:
+                        description: Schematic is the ID of an Image Factory schematic,
+                          as 64 lowercase hexadecimal digits. Mutually exclusive with
+                          image.
+                        maxLength: 512
+                        type: string
+                        x-kubernetes-validations:
+                        - message: 'must be an Image Factory schematic ID: 64 lowercase
+                            hexadecimal digits'
+                          rule: self.matches('^[0-9a-f]{64}$')
+                    type: object
+                    x-kubernetes-validations:
+                    - message: exactly one of image and schematic must be set
+                      messageExpression: '(has(self.image) ? ''image and schematic
+                        are both set'' : ''neither image nor schematic is set'') +
+                        ''. Set exactly one of them'''
+                      rule: has(self.image) != has(self.schematic)
                   machines:
                     description: Machines lists the control plane nodes. Required.
                     items:
@@ -442,14 +485,25 @@ spec:
                               type: string
                           type: object
                         hostname:
-                          description: 'Hostname is the hostname of the machine, as
-                            a single DNS label. Default: the name of its TalosMachine.'
+                          description: |-
+                            Hostname is the hostname of the machine, with or without a domain. Its first label must be unique in the cluster.
+                            Default: the name of its TalosMachine.
                           maxLength: 253
                           type: string
                           x-kubernetes-validations:
-                          - message: 'must be a single DNS label: at most 63 lowercase
-                              letters, digits and hyphens, without dots'
-                            rule: self.matches('^[0-9a-z]([-0-9a-z]{0,61}[0-9a-z])?$')
+                          - message: must be a DNS name of lowercase letters, digits
+                              and hyphens, with at most 63 characters per label
+                            rule: self.matches('^[0-9a-z]([-0-9a-z]{0,61}[0-9a-z])?([.][0-9a-z]([-0-9a-z]{0,61}[0-9a-z])?)*$')
+                              && !isIP(self)
+                        hostnameSource:
+                          description: |-
+                            HostnameSource selects the source of the hostname. Spec writes it to the machine configuration. Platform leaves it to DHCP, the
+                            platform or Talos; hostname is then only the name that the provider expects. Default: Spec.
+                          maxLength: 16
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be Spec or Platform
+                            rule: self in ['Spec', 'Platform']
                         install:
                           description: |-
                             Install selects the disk that the Talos installer overwrites. Required on each machine or on its pool or controlPlanes. The value on a
@@ -538,6 +592,50 @@ spec:
                               diskSelector is set'') + ''. Set exactly one of them,
                               such as disk: /dev/sda'''
                             rule: has(self.disk) != has(self.diskSelector)
+                        installer:
+                          description: |-
+                            Installer selects the Talos installer image. The value on a machine replaces that of its pool or controlPlanes, which replaces
+                            spec.installer.
+                          properties:
+                            factory:
+                              description: |-
+                                Factory is the host of the Image Factory, with an optional port and path. Default: imageFactory of the provider config, or
+                                factory.talos.dev.
+                              maxLength: 512
+                              type: string
+                              x-kubernetes-validations:
+                              - message: must be a host with an optional port and
+                                  path, and without https://, such as factory.talos.dev
+                                  or registry.example.org:5000/factory
+                                rule: self.matches('^(([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|[[][0-9A-Fa-f:.]+[]])(:[0-9]+)?(/[0-9A-Za-z._-]+)*)?$')
+                            image:
+                              description: |-
+                                Image is the full reference of the installer image, with a tag or digest. If you change it without changing the Talos version, running
+                                machines are upgraded only if the reference contains a schematic ID. The provider cannot compare other images, so they take effect
+                                with the next Talos version. Mutually exclusive with schematic.
+                              maxLength: 512
+                              type: string
+                              x-kubernetes-validations:
+                              - message: must be a full image reference with a tag,
+                                  such as registry.example.org/talos/installer:v1.14.1
+                                rule: self.matches('^[0-9A-Za-z][0-9A-Za-z._:/-]*(:[0-9A-Za-z_][0-9A-Za-z_.-]*|@sha256:[0-9a-f]{64})$')
+                            schematic:
+                              description: Schematic is the ID of an Image Factory
+                                schematic, as 64 lowercase hexadecimal digits. Mutually
+                                exclusive with image.
+                              maxLength: 512
+                              type: string
+                              x-kubernetes-validations:
+                              - message: 'must be an Image Factory schematic ID: 64
+                                  lowercase hexadecimal digits'
+                                rule: self.matches('^[0-9a-f]{64}$')
+                          type: object
+                          x-kubernetes-validations:
+                          - message: exactly one of image and schematic must be set
+                            messageExpression: '(has(self.image) ? ''image and schematic
+                              are both set'' : ''neither image nor schematic is set'')
+                              + ''. Set exactly one of them'''
+                            rule: has(self.image) != has(self.schematic)
                         maintenanceFingerprint:
                           description: |-
                             MaintenanceFingerprint pins the SPKI fingerprint of the certificate that the machine serves in maintenance mode. The certificate
@@ -1080,6 +1178,31 @@ spec:
                               type: string
                           type: object
                       type: object
+                    installer:
+                      description: |-
+                        Installer selects the Talos installer image. The value on a machine replaces that of its pool or controlPlanes, which replaces
+                        spec.installer.
+                      properties:
+                        factory:
+                          description: |-
+                            Factory is the host of the Image Factory, with an optional port and path. Default: imageFactory of the provider config, or
+                            factory.talos.dev.
+                          maxLength: 512
+                          type: string
+                        image:
+                          description: |-
+                            Image is the full reference of the installer image, with a tag or digest. If you change it without changing the Talos version, running
+                            machines are upgraded only if the reference contains a schematic ID. The provider cannot compare other images, so they take effect
+                            with the next Talos version. Mutually exclusive with schematic.
+                          maxLength: 512
+                          type: string
+                        schematic:
+                          description: Schematic is the ID of an Image Factory schematic,
+                            as 64 lowercase hexadecimal digits. Mutually exclusive
+                            with image.
+                          maxLength: 512
+                          type: string
+                      type: object
                     machines:
                       description: Machines lists the machines of the pool. Required
                         unless from is set.
@@ -1192,9 +1315,16 @@ spec:
                                 type: string
                             type: object
                           hostname:
-                            description: 'Hostname is the hostname of the machine,
-                              as a single DNS label. Default: the name of its TalosMachine.'
+                            description: |-
+                              Hostname is the hostname of the machine, with or without a domain. Its first label must be unique in the cluster.
+                              Default: the name of its TalosMachine.
                             maxLength: 253
+                            type: string
+                          hostnameSource:
+                            description: |-
+                              HostnameSource selects the source of the hostname. Spec writes it to the machine configuration. Platform leaves it to DHCP, the
+                              platform or Talos; hostname is then only the name that the provider expects. Default: Spec.
+                            maxLength: 16
                             type: string
                           install:
                             description: |-
@@ -1244,6 +1374,31 @@ spec:
                                     maxLength: 512
                                     type: string
                                 type: object
+                            type: object
+                          installer:
+                            description: |-
+                              Installer selects the Talos installer image. The value on a machine replaces that of its pool or controlPlanes, which replaces
+                              spec.installer.
+                            properties:
+                              factory:
+                                description: |-
+                                  Factory is the host of the Image Factory, with an optional port and path. Default: imageFactory of the provider config, or
+                                  factory.talos.dev.
+                                maxLength: 512
+                                type: string
+                              image:
+                                description: |-
+                                  Image is the full reference of the installer image, with a tag or digest. If you change it without changing the Talos version, running
+                                  machines are upgraded only if the reference contains a schematic ID. The provider cannot compare other images, so they take effect
+                                  with the next Talos version. Mutually exclusive with schematic.
+                                maxLength: 512
+                                type: string
+                              schematic:
+                                description: Schematic is the ID of an Image Factory
+                                  schematic, as 64 lowercase hexadecimal digits. Mutually
+                                  exclusive with image.
+                                maxLength: 512
+                                type: string
                             type: object
                           maintenanceFingerprint:
                             description: |-
@@ -1607,6 +1762,12 @@ spec:
                     - message: must be a single line that gives the reason, such as
                         no changes before Monday
                       rule: self.matches('^[^[:cntrl:]]*$')
+                  syncUserManifests:
+                    description: |-
+                      SyncUserManifests also applies the inline and extra manifests of the machine configuration after each upgrade. This overwrites
+                      changes that Helm or another tool has made to those objects. Default: false, which applies only the manifests of Talos, such as
+                      CoreDNS, kube-proxy and Flannel.
+                    type: boolean
                   windows:
                     description: |-
                       Windows lists the maintenance windows in which a change may start on a machine. A change that is in progress when a window closes is
