@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"strings"
 	"time"
 
 	"github.com/cosi-project/runtime/pkg/resource"
@@ -152,8 +153,22 @@ func clusterIDOf(cfg config.Config) string {
 	return ""
 }
 
-// hostname is the configured one, or one made from the node's identity, or, before there is an identity, from the address.
+// hostname returns the first label of the name. Talos treats the rest as the domain.
 func (s *system) hostname() string {
+	short, _, _ := strings.Cut(s.fqdn(), ".")
+	return short
+}
+
+// kubeletName returns the name under which the kubelet registers its Node.
+func (s *system) kubeletName() string {
+	if cfg := s.activeConfig(); cfg != nil && cfg.K8sNodeConfig() != nil && cfg.K8sNodeConfig().RegisterWithFQDN() {
+		return s.fqdn()
+	}
+	return s.hostname()
+}
+
+// fqdn returns the configured name. Without one, it derives a name from the node identity, or else from the address.
+func (s *system) fqdn() string {
 	if s.m.faults.has(FaultDuplicateHostname) {
 		if other := s.m.other(); other != nil && !other.faults.has(FaultDuplicateHostname) {
 			return other.Hostname()

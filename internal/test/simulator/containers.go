@@ -46,7 +46,7 @@ func (s *system) containers(namespace string, driver common.ContainerDriver) ([]
 }
 
 func (s *system) podContainers(p process) []listedContainer {
-	pod := "kube-system/" + p.name + "-" + s.hostname()
+	pod := "kube-system/" + p.name + "-" + s.kubeletName()
 	id := func(what string) string {
 		sum := sha256.Sum256([]byte(what + pod + p.since.String()))
 		return hex.EncodeToString(sum[:])

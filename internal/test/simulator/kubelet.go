@@ -112,7 +112,7 @@ func (k *kubelet) serve(ctx context.Context) {
 // due reports whether the kubelet has to be started, and with what. What Talos cannot make a specification of changes nothing:
 // the kubelet runs on as it was, and after a reboot there is none.
 func (k *kubelet) due() (k8s.KubeletSpecSpec, bool) {
-	cfg, nodename := k.s.activeConfig(), k.s.hostname()
+	cfg, nodename := k.s.activeConfig(), k.s.kubeletName()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	asked := k.asked
@@ -288,7 +288,7 @@ func (s *system) publishFirstKubeletSpec(cfg config.Provider) {
 	if started, _ := s.kubelet.state(); started.Image != "" || cfg == nil || !cfg.CompleteForBoot() {
 		return
 	}
-	if spec, err := s.kubeletSpec(cfg, s.hostname()); err == nil {
+	if spec, err := s.kubeletSpec(cfg, s.kubeletName()); err == nil {
 		s.publishKubeletSpec(spec)
 	}
 }
@@ -395,7 +395,7 @@ func (s *system) nodeName() string {
 	if !node {
 		return ""
 	}
-	return s.hostname()
+	return s.kubeletName()
 }
 
 // nodeCordoned reports whether nothing new is scheduled to a node.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
@@ -183,7 +184,12 @@ func (s *system) publishManifests(cfg config.Provider) {
 			items = append(items, k8s.SingleManifest{Object: tree})
 			carried.Objects = append(carried.Objects, (&kube.Unstructured{Object: tree}).DeepCopy())
 		}
-		modify(s, k8s.NewManifest(k8s.ControlPlaneNamespaceName, name), func(r *k8s.Manifest) { r.TypedSpec().Items = items })
+		owner := "k8s.ManifestController"
+		if strings.HasPrefix(name, "99-") {
+			owner = "k8s.ExtraManifestController"
+		}
+		modify(s, k8s.NewManifest(k8s.ControlPlaneNamespaceName, name), func(r *k8s.Manifest) { r.TypedSpec().Items = items },
+			state.WithUpdateOwner(owner))
 	}
 	removeOthers[*k8s.Manifest](s, slices.Collect(maps.Keys(all)))
 	s.mu.Lock()

@@ -56,6 +56,10 @@ func TestManifestsFollowTheConfiguration(t *testing.T) {
 	if diff := cmp.Diff(append(first, "05-flannel", "10-kube-proxy", "99-mine"), names()); diff != "" {
 		t.Errorf("with others: -want, +got:\n%s", diff)
 	}
+	mine, err := safe.StateGetByID[*k8s.Manifest](testContext(t), api.COSI, "99-mine")
+	if err != nil || mine.Metadata().Owner() != "k8s.ExtraManifestController" || proxy.Metadata().Owner() != "k8s.ManifestController" {
+		t.Errorf("wrong owners of %v and %v, error %v", mine, proxy, err)
+	}
 }
 
 func encoded(t *testing.T, value any) []byte {

@@ -87,7 +87,7 @@ func (s *system) announce() {
 		NodeID:          s.m.disks.nodeIdentity(),
 		Addresses:       addressList(s.m.spec.Address),
 		Hostname:        s.hostname(),
-		Nodename:        s.hostname(),
+		Nodename:        s.kubeletName(),
 		OperatingSystem: "Talos (" + s.version + ")",
 		MachineType:     cfg.Machine().Type(),
 	}

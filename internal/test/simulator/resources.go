@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/cosi-project/runtime/pkg/controller/generic"
 	"github.com/cosi-project/runtime/pkg/resource"
@@ -37,19 +38,19 @@ const (
 )
 
 // modify writes one resource.
-func modify[T resource.Resource](s *system, r T, change func(T)) {
+func modify[T resource.Resource](s *system, r T, change func(T), options ...state.UpdateOption) {
 	s.put(func(ctx context.Context) error {
 		return safe.StateModify(ctx, s.cosi, r, func(r T) error {
 			change(r)
 			return nil
-		})
+		}, options...)
 	})
 }
 
 // remove takes one resource away, if it is there.
-func remove(s *system, ptr resource.Pointer) {
+func remove(s *system, ptr resource.Pointer, options ...state.DestroyOption) {
 	s.put(func(ctx context.Context) error {
-		if err := s.cosi.Destroy(ctx, ptr); err != nil && !state.IsNotFoundError(err) {
+		if err := s.cosi.Destroy(ctx, ptr, options...); err != nil && !state.IsNotFoundError(err) {
 			return err
 		}
 		return nil
@@ -69,7 +70,7 @@ func removeOthers[T generic.ResourceWithRD](s *system, wanted []resource.ID) {
 	}
 	for r := range list.All() {
 		if !slices.Contains(wanted, r.Metadata().ID()) {
-			remove(s, r.Metadata())
+			remove(s, r.Metadata(), state.WithDestroyOwner(r.Metadata().Owner()))
 		}
 	}
 }
@@ -171,7 +172,7 @@ func (s *system) publishNetwork() {
 		r.TypedSpec().SerialNumber, r.TypedSpec().UUID = s.m.spec.Name, s.m.reportedUUID()
 	})
 	modify(s, network.NewHostnameStatus(network.NamespaceName, network.HostnameID), func(r *network.HostnameStatus) {
-		r.TypedSpec().Hostname = s.hostname()
+		r.TypedSpec().Hostname, r.TypedSpec().Domainname, _ = strings.Cut(s.fqdn(), ".")
 	})
 	modify(s, timeres.NewStatus(), func(r *timeres.Status) {
 		r.TypedSpec().Synced = !s.m.faults.has(FaultTimeUnsynced)
