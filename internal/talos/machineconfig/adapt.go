@@ -28,14 +28,12 @@ var unpatchable = []path{
 	{mainDocument, "cluster", "secretboxEncryptionSecret"},
 	{mainDocument, "cluster", "aescbcEncryptionSecret"},
 	{mainDocument, "cluster", "etcd", "ca"},
-	{mainDocument, "cluster", "controlPlane", "endpoint"},
-	{"HostnameConfig"},
+	{"HostnameConfig", "hostname"},
 	{"DiscoveryIdentityConfig"},
 	{"KubeAPIServerCAConfig"},
 	{"KubeAggregatorCAConfig"},
 	{"KubeServiceAccountConfig"},
 	{"KubeEtcdEncryptionConfig"},
-	{"KubeClusterConfig", "endpoint"},
 	{"UnattendedInstallConfig", "installer", "image"},
 }
 
@@ -61,15 +59,15 @@ func AdaptTo(in Input) (Adaptation, error) {
 	}
 	var all Adaptation
 	for i, p := range stages {
-		if all[i], err = patchableDocuments(p); err != nil {
+		if all[i], err = in.patchableDocuments(p); err != nil {
 			return Adaptation{}, err
 		}
 	}
-	return in.dropRejected(all), nil
+	return in.repair(in.dropRejected(all), rendered), nil
 }
 
 // patchableDocuments returns the documents of a patch, without the paths that a patch must not change.
-func patchableDocuments(p configpatcher.Patch) (map[string]any, error) {
+func (in *Input) patchableDocuments(p configpatcher.Patch) (map[string]any, error) {
 	merge, ok := p.(configpatcher.StrategicMergePatch)
 	if !ok {
 		return nil, errors.New("cannot express the running configuration as patches")
@@ -88,29 +86,43 @@ func patchableDocuments(p configpatcher.Patch) (map[string]any, error) {
 			tree[d.id] = d.body
 		}
 	}
-	for _, at := range unpatchable {
+	for _, at := range in.unpatchablePaths() {
 		prune(tree, at)
-	}
-	for _, c := range components {
-		prune(tree, append(path{mainDocument}, c.main...))
-		prune(tree, path{c.document, "image"})
-	}
-	for id, body := range tree { // Drop documents that have only their identity fields left after pruning.
-		if b, _ := body.(map[string]any); id != mainDocument && len(b) == len(identityFields(b)) {
-			delete(tree, id)
+		if b, _ := tree[at[0]].(map[string]any); at[0] != mainDocument && len(b) == len(identityFields(b)) {
+			delete(tree, at[0]) // Only the identity of the document is left. Any other document may consist of its identity alone.
 		}
 	}
 	return tree, nil
 }
 
+// unpatchablePaths returns the paths that no generated patch may have. An official Kubernetes image in a patch would pin its version.
+func (in *Input) unpatchablePaths() []path {
+	all := slices.Clone(unpatchable)
+	if in.Role == RoleControlPlane {
+		all = append(all, path{mainDocument, "cluster", "controlPlane", "endpoint"}, path{"KubeClusterConfig", "endpoint"})
+	}
+	images, _ := imagesOf(in.Running) // AdaptTo has already parsed this configuration.
+	for i, image := range images {
+		if image == "" || isOfficialImage(i, image) {
+			all = append(all, append(path{mainDocument}, components[i].main...), path{components[i].document, "image"})
+		}
+	}
+	return all
+}
+
+// renderWith renders the configuration with the patches of an adaptation.
+func (in *Input) renderWith(a Adaptation) ([]byte, error) {
+	try := *in
+	for _, p := range a.Patches() {
+		try.Patches = append(try.Patches, Patch{Name: "patch", Data: p.Data})
+	}
+	return Render(try)
+}
+
 // dropRejected removes the sections of an adaptation that Talos or the provider would reject in a patch.
 func (in *Input) dropRejected(a Adaptation) Adaptation {
 	fits := func(a Adaptation) bool {
-		try := *in
-		for _, p := range a.Patches() {
-			try.Patches = append(try.Patches, Patch{Name: "patch", Data: p.Data})
-		}
-		_, err := Render(try)
+		_, err := in.renderWith(a)
 		return err == nil
 	}
 	if fits(a) {

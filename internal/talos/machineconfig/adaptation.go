@@ -28,14 +28,15 @@ func (a Adaptation) Patches() []WrittenPatch {
 		open, secret := map[string]any{}, map[string]any{}
 		for id, body := range documents {
 			public, hidden := splitSecrets(body, path{id})
-			p, _ := public.(map[string]any)
-			h, _ := hidden.(map[string]any)
-			names := identityFields(p)
-			if len(h) > 0 {
-				secret[id] = mergeTrees(names, h)
-			}
-			if len(p) > len(names) || (len(h) == 0 && len(p) > 0) {
-				open[id] = p
+			switch {
+			case hidden == nil:
+				open[id] = body
+			case id != mainDocument: // Talos cannot merge every field of two documents with the same ID.
+				secret[id] = body
+			case public == nil:
+				secret[id] = hidden
+			default:
+				open[id], secret[id] = public, hidden
 			}
 		}
 		for _, p := range []WrittenPatch{{Data: encodeDocuments(open)}, {Data: encodeDocuments(secret), Secret: true}} {

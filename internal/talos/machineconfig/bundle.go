@@ -73,7 +73,7 @@ func ParseBundle(data []byte) (*Bundle, error) {
 	if err := yaml.Unmarshal(data, b); err != nil {
 		return nil, fmt.Errorf("the secrets bundle is not valid YAML in the format of talosctl gen secrets%s", lineSuffix(err))
 	}
-	if err := b.Validate(config.TalosVersionCurrent); err != nil {
+	if err := withOneEncryptionSecret(b).Validate(config.TalosVersionCurrent); err != nil {
 		return nil, fmt.Errorf("cannot use the secrets bundle: %s", oneLine(err))
 	}
 	for _, ca := range []struct {
@@ -85,6 +85,17 @@ func ParseBundle(data []byte) (*Bundle, error) {
 		}
 	}
 	return &Bundle{secrets: b}, nil
+}
+
+// withOneEncryptionSecret returns the bundle without its AES-CBC secret if it also has a secretbox secret. Talos rejects a bundle with
+// both, although a cluster that was migrated to secretbox needs both in its configuration to read its older Secrets.
+func withOneEncryptionSecret(b *secrets.Bundle) *secrets.Bundle {
+	if b.Secrets == nil || b.Secrets.SecretboxEncryptionSecret == "" {
+		return b
+	}
+	one, keys := *b, *b.Secrets
+	one.Secrets, keys.AESCBCEncryptionSecret = &keys, ""
+	return &one
 }
 
 // validateCA returns an error unless the pair is a CA certificate with a matching signing key.

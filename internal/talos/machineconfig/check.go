@@ -18,7 +18,6 @@ import (
 )
 
 var (
-	hostname = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
 	domain   = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`)
 	wildcard = regexp.MustCompile(`^\*\.`)
 	device   = regexp.MustCompile(`^/dev/[^\s/]+(/[^\s/]+)*$`)
@@ -90,14 +89,21 @@ func isHost(text string) bool {
 	return err == nil && (!strings.Contains(text, ":") || strings.Count(text, ":") > 1 && text[0] != '[')
 }
 
+// isHostname reports whether text is a hostname with an optional domain, and not an IP address.
+func isHostname(text string) bool {
+	_, err := netip.ParseAddr(text)
+	return err != nil && len(text) <= 253 && domain.MatchString(text) &&
+		!slices.ContainsFunc(strings.Split(text, "."), func(label string) bool { return len(label) > 63 })
+}
+
 func (in *Input) checkMachine() error {
 	s := in.InstallDiskSelector
 	switch {
 	case in.Role != RoleControlPlane && in.Role != RoleWorker:
 		return newFieldError("role", in.Role, "it must be controlplane or worker")
-	case len(in.Hostname) > 63 || !hostname.MatchString(in.Hostname):
-		return newFieldError("hostname", in.Hostname, "it must be a single DNS label of at most 63 lowercase letters, digits and hyphens. The "+
-			"default is the name of the TalosMachine")
+	case !isHostname(in.Hostname):
+		return newFieldError("hostname", in.Hostname, "it must be a DNS name of lowercase letters, digits and hyphens, with at most 63 "+
+			"characters per label. The default is the name of the TalosMachine")
 	case (in.InstallDisk == "") == (s == nil):
 		return newFieldError("install.disk", in.InstallDisk, "exactly one of install.disk and install.diskSelector must be set")
 	case s == nil && !device.MatchString(in.InstallDisk):

@@ -30,8 +30,14 @@ type Comparison struct {
 	// Diff is the redacted diff from the running to the desired configuration, with one line per value. It is empty if they are equal.
 	Diff string
 
-	// Restarts lists, in sorted order, the Kubernetes components on the machine that the change restarts.
+	// Fields lists the paths of the values in Diff.
+	Fields []string
+
+	// Restarts lists, in sorted order, the components on the machine that the change restarts.
 	Restarts []string
+	// Deferred describes the changed settings that do not take effect when they are applied. IsDeferred is true if there are no others.
+	Deferred   []string
+	IsDeferred bool
 
 	// differences is the number of values that differ.
 	differences int
@@ -56,22 +62,28 @@ func Compare(desired, actual []byte) (Comparison, error) {
 		return Comparison{}, fmt.Errorf("cannot read the running machine configuration: %w", err)
 	}
 	for _, at := range installers {
-		has, ok := mapAt(findDocument(have, at.document), at.main...)
-		wanted, too := mapAt(findDocument(want, at.document), at.main...)
-		if ok && too {
-			has["image"] = wanted["image"]
-		}
+		prune(findDocument(have, at.document), at.main.child("image"))
+		prune(findDocument(want, at.document), at.main.child("image"))
 	}
-	d := diff{known: known, secrets: secretsIn(documentTree(want), documentTree(have)), digest: sha256.New(), restarts: map[string]bool{}}
+	d := diff{known: known, secrets: secretsIn(documentTree(want), documentTree(have)), digest: sha256.New(), effects: newEffects(have, want)}
 	walkDifferences(documentTree(have), documentTree(want), nil, d.add)
 	return Comparison{
 		Equal:       d.count == 0,
-		NeedsReboot: needsReboot(have, want),
+		NeedsReboot: d.effects.reboot,
 		Diff:        d.String(),
-		Restarts:    slices.Sorted(maps.Keys(d.restarts)),
+		Fields:      d.fields,
+		Restarts:    slices.Sorted(maps.Keys(d.effects.restarts)),
+		Deferred:    slices.Sorted(maps.Keys(d.effects.deferred)),
+		IsDeferred:  d.count > 0 && !d.effects.actsNow,
 		differences: d.count,
 		digest:      d.digest.Sum(nil),
 	}, nil
+}
+
+// Explained returns the diff, followed by a comment line for each deferred setting.
+func (c Comparison) Explained() string {
+	const maxNotes = 10
+	return strings.Join(append([]string{c.Diff}, c.Deferred[:min(len(c.Deferred), maxNotes)]...), "\n# ")
 }
 
 // installers lists the paths at which a configuration specifies the installer image.
@@ -130,29 +142,32 @@ type diff struct {
 	bytes   int
 	count   int
 	digest  hash.Hash
-	// restarts is the set of Kubernetes components that the change restarts.
-	restarts map[string]bool
+	fields  []string
+	effects *effects
 }
 
 func (d *diff) add(at path, have, want any) {
 	d.count++
-	if part := restartedComponent(at); part != "" {
-		d.restarts[part] = true
-	}
+	d.effects.add(at)
 	fmt.Fprintf(d.digest, "%q %v %v\n", at, have, want) // fmt prints maps in key order, so the digest is deterministic.
 	line := d.line(at, have, want)
 	if len(d.lines) >= maxDiffLines || d.bytes+len(line) > maxDiffBytes {
 		return
 	}
-	d.lines = append(d.lines, line)
+	d.lines, d.fields = append(d.lines, line), append(d.fields, redactStrings(fieldName(at).String(), d.secrets))
 	d.bytes += len(line) + 1
 }
 
-func (d *diff) line(at path, have, want any) string {
-	name := at
+// fieldName returns a path as users write it, without the ID of the main document.
+func fieldName(at path) path {
 	if at[0] == mainDocument {
-		name = at[1:]
+		return at[1:]
 	}
+	return at
+}
+
+func (d *diff) line(at path, have, want any) string {
+	name := fieldName(at)
 	value := func(v any) string {
 		if !d.known {
 			return hidden

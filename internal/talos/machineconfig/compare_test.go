@@ -2,14 +2,12 @@ package machineconfig
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
-	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 )
 
 func compare(t *testing.T, desired, actual []byte) Comparison {
@@ -55,20 +53,20 @@ func TestCompare(t *testing.T) {
 		{"a reboot", patched(t, "machine:\n  udev:\n    rules: [a]\n"), plain, Comparison{NeedsReboot: Yes, Diff: `+ machine.udev.rules[0]: "a"`}},
 		{"what etcd starts with", patched(t, "cluster:\n  etcd:\n    extraArgs: {quota-backend-bytes: '1'}\n"), plain,
 			Comparison{NeedsReboot: Yes, Diff: `+ cluster.etcd.extraArgs.quota-backend-bytes: (hidden)`}},
-		{"what only a newer Talos knows", plain, append(plain, "---\napiVersion: v1alpha1\nkind: FutureConfig\nsecretless: x\n"...), Comparison{NeedsReboot: No, Diff: strings.Join([]string{
+		{"what only a newer Talos knows", plain, append(plain, "---\napiVersion: v1alpha1\nkind: FutureConfig\nsecretless: x\n"...), Comparison{NeedsReboot: Unknown, Diff: strings.Join([]string{
 			`- FutureConfig.apiVersion: (hidden)`, `- FutureConfig.kind: (hidden)`, `- FutureConfig.secretless: (hidden)`,
 		}, "\n")}},
 		{"a field that only a newer Talos knows", plain, []byte(strings.Replace(string(plain), "machine:\n", "machine:\n    future: x\n", 1)), Comparison{NeedsReboot: Unknown, Diff: `- machine.future: (hidden)`}},
 		{"nothing is the same as empty to a newer Talos, too", future(plain, "a: {b: [], 1: 2}"), future(plain, "a: {1: 2}\nc: {d: {}}"), Comparison{Equal: true, NeedsReboot: No}},
-		{"another kind of value", future(plain, "a: {b: 1}"), future(plain, "a: [1]"), Comparison{NeedsReboot: No, Diff: "- FutureConfig.a[0]: (hidden)\n+ FutureConfig.a.b: (hidden)"}},
-		{"no main document", plain, []byte("apiVersion: v1alpha1\nkind: HostnameConfig\nhostname: cp-1\n"), Comparison{NeedsReboot: Unknown}},
+		{"another kind of value", future(plain, "a: {b: 1}"), future(plain, "a: [1]"), Comparison{NeedsReboot: Unknown, Diff: "- FutureConfig.a[0]: (hidden)\n+ FutureConfig.a.b: (hidden)"}},
+		{"no main document", plain, []byte("apiVersion: v1alpha1\nkind: HostnameConfig\nhostname: cp-1\n"), Comparison{NeedsReboot: Yes}},
 	} {
 		t.Run(tc.reason, func(t *testing.T) {
 			got := compare(t, tc.desired, tc.actual)
 			if tc.want.Diff == "" && !tc.want.Equal {
-				got.Diff, got.Restarts = "", nil // Whole documents: their number of lines is not what this is about.
+				got.Diff, got.Restarts, got.Deferred = "", nil, nil // Whole documents: their number of lines is not what this is about.
 			}
-			if d := cmp.Diff(tc.want, got, cmpopts.IgnoreUnexported(Comparison{})); d != "" {
+			if d := cmp.Diff(tc.want, got, cmpopts.IgnoreUnexported(Comparison{}), cmpopts.IgnoreFields(got, "Fields")); d != "" {
 				t.Errorf("-want +got:\n%s", d)
 			}
 		})
@@ -144,39 +142,6 @@ func TestDiffIsBounded(t *testing.T) {
 	}
 }
 
-// keysOf returns the names of the fields of one of Talos's types.
-func keysOf[T any]() []string {
-	var keys []string
-	for f := range reflect.TypeFor[T]().Fields() {
-		if name, _, _ := strings.Cut(f.Tag.Get("yaml"), ","); name != "" {
-			keys = append(keys, name)
-		}
-	}
-	slices.Sort(keys)
-	return keys
-}
-
-// A machinery with a new field makes this red: look up whether Talos needs a reboot for it.
-func TestEverySectionIsListed(t *testing.T) {
-	for _, tc := range []struct {
-		name              string
-		keys              []string
-		immediate, reboot []string
-	}{
-		{"configuration", keysOf[v1alpha1.Config](), append(slices.Clone(immediateTop), "machine"), rebootTop},
-		{"machine", keysOf[v1alpha1.MachineConfig](), append(slices.Clone(immediateMachine), "features"), rebootMachine},
-		{"features", keysOf[v1alpha1.FeaturesConfig](), immediateFeatures, rebootFeatures},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			listed := slices.Concat(tc.immediate, tc.reboot)
-			slices.Sort(listed)
-			if d := cmp.Diff(tc.keys, listed); d != "" {
-				t.Errorf("-fields +listed:\n%s", d)
-			}
-		})
-	}
-}
-
 func TestNeedsReboot(t *testing.T) {
 	main := func(machine string) []byte { return []byte("version: v1alpha1\nmachine: {" + machine + "}\n") }
 	for _, tc := range []struct {
@@ -194,15 +159,7 @@ func TestNeedsReboot(t *testing.T) {
 		{"the whole of features", "features: {rbac: true}", "", Yes},
 	} {
 		t.Run(tc.reason, func(t *testing.T) {
-			have, err := parseDocuments(main(tc.have))
-			if err != nil {
-				t.Fatal(err)
-			}
-			want, err := parseDocuments(main(tc.want))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got := needsReboot(have, want); got != tc.answer {
+			if got := compare(t, main(tc.want), main(tc.have)).NeedsReboot; got != tc.answer {
 				t.Errorf("got %s, want %s", got, tc.answer)
 			}
 		})

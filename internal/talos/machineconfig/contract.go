@@ -24,9 +24,9 @@ func (in *Input) contract() (*config.VersionContract, error) {
 		}
 		c = olderContract(c, running)
 	}
-	if in.Bundle != nil && in.Bundle.secrets.Secrets.SecretboxEncryptionSecret == "" {
-		// This cluster encrypts Secrets in etcd with AES-CBC, as Talos did before 1.3. From 1.14 on, the generator renders that key for a
-		// different cipher, so the API servers could no longer read the Secrets.
+	if in.Bundle != nil && in.Bundle.secrets.Secrets.AESCBCEncryptionSecret != "" {
+		// This cluster has Secrets in etcd that are encrypted with AES-CBC, as Talos did before 1.3. From 1.14 on, the generator
+		// renders that key for a different cipher, so the API servers could no longer read the Secrets.
 		c = olderContract(c, config.TalosVersion1_13)
 	}
 	return c, nil

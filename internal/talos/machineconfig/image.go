@@ -34,6 +34,14 @@ func ExperimentalEtcdArgs(data []byte) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(args)), func(a string) bool { return !strings.HasPrefix(a, "experimental-") })
 }
 
+// InstallImage returns the installer image in a configuration, or an empty string if it has none.
+func InstallImage(data []byte) string {
+	all, _ := parseDocuments(data) // The caller has rendered this configuration.
+	var in Input
+	in.readInstallation(all, findDocument(all, mainDocument))
+	return in.InstallImage
+}
+
 // ImageVersion returns the version in an image tag, or an empty string if the image has no tag.
 func ImageVersion(image string) string { return versionOf(image) }
 
@@ -79,6 +87,15 @@ func (i Installer) Ref() string {
 		name = strings.TrimPrefix(name, constants.PlatformMetal+"-")
 	}
 	return cmp.Or(i.Factory, officialFactory) + "/" + name + "/" + i.Schematic + ":" + i.Version
+}
+
+// KeepSchematic returns the installer for a machine that has booted an image with the given schematic, so that the machine keeps its
+// extensions. An image without customizations needs no image factory.
+func (i Installer) KeepSchematic(booted string) Installer {
+	if i.Image == "" && i.Schematic == "" && booted != emptySchematic {
+		i.Schematic = booted
+	}
+	return i
 }
 
 // installerName returns the name that an image factory uses for the installer of a platform.

@@ -33,8 +33,10 @@ type Input struct {
 	ContractVersion string
 	// Role is controlplane or worker.
 	Role string
-	// Hostname is the hostname of the machine.
+	// Hostname is the hostname of the machine, with or without a domain.
 	Hostname string
+	// OmitsHostname leaves the hostname to DHCP, the platform or Talos. Hostname then only names the machine in errors.
+	OmitsHostname bool
 	// InstallDisk is the device path of the disk that Talos is installed on, such as /dev/sda.
 	InstallDisk string
 	// InstallDiskSelector selects the install disk by its properties, as an alternative to InstallDisk.

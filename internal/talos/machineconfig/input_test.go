@@ -42,6 +42,8 @@ func set(v reflect.Value) {
 		v.SetString("x")
 	case reflect.Uint8:
 		v.SetUint('x')
+	case reflect.Bool:
+		v.SetBool(true)
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		set(v.Elem())

@@ -13,21 +13,23 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/container"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"github.com/maesh/provider-ichor/internal/compat"
 )
 
 // components lists where a configuration specifies the image of each Kubernetes component: in the main document or in a separate
-// document.
+// document. repository is the default.
 var components = []struct {
-	main     path
-	document string
+	main       path
+	document   string
+	repository string
 }{
-	{path{"machine", "kubelet", "image"}, k8s.KubeletConfig},
-	{path{"cluster", "apiServer", "image"}, k8s.KubeAPIServerConfig},
-	{path{"cluster", "controllerManager", "image"}, k8s.KubeControllerManagerConfig},
-	{path{"cluster", "scheduler", "image"}, k8s.KubeSchedulerConfig},
-	{path{"cluster", "proxy", "image"}, k8s.KubeProxyConfig},
+	{path{"machine", "kubelet", "image"}, k8s.KubeletConfig, constants.KubeletImage},
+	{path{"cluster", "apiServer", "image"}, k8s.KubeAPIServerConfig, constants.KubernetesAPIServerImage},
+	{path{"cluster", "controllerManager", "image"}, k8s.KubeControllerManagerConfig, constants.KubernetesControllerManagerImage},
+	{path{"cluster", "scheduler", "image"}, k8s.KubeSchedulerConfig, constants.KubernetesSchedulerImage},
+	{path{"cluster", "proxy", "image"}, k8s.KubeProxyConfig, constants.KubeProxyImage},
 }
 
 // KubernetesVersions returns the distinct Kubernetes versions in a configuration. There is more than one during an upgrade. Errors never

@@ -82,3 +82,25 @@ cluster:
 		t.Error("what cannot be read has versions")
 	}
 }
+
+func TestPatchedImagesFollowTheVersion(t *testing.T) {
+	const mirror, official = "registry.example.org:5000/mirror/kubelet", "ghcr.io/siderolabs/kubelet"
+	digest := "@sha256:" + strings.Repeat("a", 64)
+	for name, tc := range map[string]struct{ patched, kubelets, want string }{
+		"Mirror":       {mirror + ":v1.35.4", "v1.35.5", mirror + ":v1.35.5"},
+		"Flavor":       {official + ":v1.35.4-fat", "v1.35.5", official + ":v1.35.5-fat"},
+		"Held":         {mirror + ":v1.35.5", "v1.35.4", mirror + ":v1.35.4"},
+		"OfficialPin":  {official + ":v1.35.4", "v1.35.5", official + ":v1.35.4"},
+		"DigestPin":    {mirror + ":v1.35.4" + digest, "v1.35.5", mirror + ":v1.35.4" + digest},
+		"CustomTag":    {mirror + ":v1.35.4-own", "v1.35.5", mirror + ":v1.35.4-own"},
+		"NewerVersion": {mirror + ":v1.35.6", "v1.35.5", mirror + ":v1.35.6"},
+	} {
+		images, err := imagesOf(render(t, func(in *Input) {
+			in.KubernetesVersion, in.KubeletVersion = "v1.35.5", tc.kubelets
+			in.Patches = patches("machine: {kubelet: {image: '" + tc.patched + "'}}")
+		}))
+		if err != nil || images[0] != tc.want {
+			t.Errorf("%s: images = %q, error = %v; want %q", name, images, err, tc.want)
+		}
+	}
+}

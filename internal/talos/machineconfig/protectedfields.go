@@ -41,17 +41,13 @@ func (in *Input) checkProtectedFields(c coreconfig.Provider) error {
 	s, is := in.Bundle.currentSecrets(), identityOf(all, findDocument(all, mainDocument))
 	fixed := []protectedField{
 		{name: "machine.type", instead: "role", changed: is.Role != in.Role},
-		{name: "the hostname", instead: "hostname", changed: is.Hostname != in.Hostname},
+		{name: "the hostname", instead: "hostname", changed: is.Hostname != in.staticHostname()},
 		{name: "machine.token", changed: main.MachineConfig.MachineToken != s.TrustdInfo.Token},
 		{name: "machine.ca", changed: main.MachineConfig.MachineCA == nil || !bytes.Equal(main.MachineConfig.MachineCA.Crt, s.Certs.OS.Crt)},
 		{name: "cluster.id", document: cluster.DiscoveryIdentityKind, changed: is.ClusterID != s.Cluster.ID},
 		{name: "cluster.secret", document: cluster.DiscoveryIdentityKind, changed: secretOf(c) != s.Cluster.Secret},
 		{name: "cluster.token", changed: main.ClusterConfig.BootstrapToken != s.Secrets.BootstrapToken},
 		{name: "cluster.ca", document: k8s.KubeAPIServerCAConfig, changed: !hasKubernetesCA(c, s.Certs.K8s.Crt)},
-		{
-			name: "cluster.controlPlane.endpoint", document: k8s.KubeClusterConfig, instead: "endpoint",
-			changed: endpointOf(c) != normalizeEndpoint(in.Endpoint),
-		},
 	}
 	if in.Role == RoleControlPlane {
 		fixed = append(fixed, in.controlPlaneProtectedFields(c)...)
@@ -62,6 +58,14 @@ func (in *Input) checkProtectedFields(c coreconfig.Provider) error {
 		}
 	}
 	return in.checkWorkerSecrets(all)
+}
+
+// staticHostname returns the hostname that the configuration must set, or an empty string if it must set none.
+func (in *Input) staticHostname() string {
+	if in.OmitsHostname {
+		return ""
+	}
+	return in.Hostname
 }
 
 // error returns an error that names the field according to the layout of the configuration.
@@ -76,11 +80,15 @@ func (f protectedField) error(all []document) error {
 	return fmt.Errorf("it must not change %s", name)
 }
 
-// controlPlaneProtectedFields returns the protected keys that only control plane nodes have.
+// controlPlaneProtectedFields returns the fields that are protected only on control plane nodes.
 func (in *Input) controlPlaneProtectedFields(c coreconfig.Provider) []protectedField {
 	s, main := in.Bundle.secrets, c.RawV1Alpha1().ClusterConfig
 	aggregator, account := c.K8sAggregatorCAConfig(), c.K8sServiceAccountConfig()
 	return []protectedField{
+		{ // A worker may use another endpoint, for example at another site.
+			name: "cluster.controlPlane.endpoint", document: k8s.KubeClusterConfig, instead: "endpoint",
+			changed: endpointOf(c) != normalizeEndpoint(in.Endpoint),
+		},
 		{name: "cluster.etcd.ca", changed: main.EtcdConfig == nil || !isSameKeyPair(main.EtcdConfig.RootCA, s.Certs.Etcd)},
 		{
 			name: "cluster.aggregatorCA", document: k8s.KubeAggregatorCAConfig,

@@ -46,7 +46,7 @@ func ReadBack(config []byte) (Input, error) {
 	}
 	main := findDocument(all, mainDocument)
 	is := identityOf(all, main)
-	in := Input{Role: is.Role, Hostname: is.Hostname, Endpoint: endpointOf(c), Running: config}
+	in := Input{Role: is.Role, Hostname: is.Hostname, OmitsHostname: is.Hostname == "", Endpoint: endpointOf(c), Running: config}
 	if in.Role != RoleWorker {
 		in.Role = RoleControlPlane // Very old clusters have one machine of type init.
 	}

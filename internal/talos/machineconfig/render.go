@@ -40,6 +40,9 @@ func Render(in Input) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if patched, err = in.retagPatchedImages(generated, patched); err != nil {
+		return nil, err
+	}
 	if patched, err = in.keepNewerImages(patched); err != nil {
 		return nil, err
 	}
@@ -101,7 +104,7 @@ func (in *Input) machineType() machine.Type {
 // complete sets the fields for which the generator has no option.
 func (in *Input) complete(c coreconfig.Provider) (coreconfig.Provider, error) {
 	var documents []config.Document
-	named := false
+	named := in.OmitsHostname
 	for _, d := range c.Clone().Documents() {
 		wanted := true
 		switch d := d.(type) {
@@ -112,7 +115,9 @@ func (in *Input) complete(c coreconfig.Provider) (coreconfig.Provider, error) {
 			}
 			documents = append(documents, more...)
 		case *network.HostnameConfigV1Alpha1:
-			d.ConfigAuto, d.ConfigHostname = nil, in.Hostname
+			if !in.OmitsHostname {
+				d.ConfigAuto, d.ConfigHostname = nil, in.Hostname
+			}
 			named = true
 		default:
 			wanted = in.completeDocument(d)
@@ -167,12 +172,10 @@ func (in *Input) completeMain(c *v1alpha1.Config) ([]config.Document, error) {
 	}
 	m.MachineNodeTaints = in.ownTaints()
 	in.keepEndpoints(c.ClusterConfig.APIServerConfig)
-	// The generator omits the encryption secret if a cluster that was created with an older Talos version has the older kind of secret.
-	if s := in.Bundle.secrets.Secrets; s.SecretboxEncryptionSecret == "" {
-		c.ClusterConfig.ClusterAESCBCEncryptionSecret = s.AESCBCEncryptionSecret
-	} else {
-		c.ClusterConfig.ClusterSecretboxEncryptionSecret = s.SecretboxEncryptionSecret
-	}
+	// The generator sets only one kind of encryption secret, but an older cluster can have the other kind or both.
+	s := in.Bundle.secrets.Secrets
+	c.ClusterConfig.ClusterAESCBCEncryptionSecret = s.AESCBCEncryptionSecret
+	c.ClusterConfig.ClusterSecretboxEncryptionSecret = s.SecretboxEncryptionSecret
 	return nil, nil
 }
 

@@ -178,7 +178,7 @@ func TestRenderRefuses(t *testing.T) {
 		{"an endpoint without TLS", func(in *Input) { in.Endpoint = "http://192.0.2.10:6443" }, "endpoint", "http://192.0.2.10:6443"},
 		{"an endpoint that is no URL", func(in *Input) { in.Endpoint = "https://%zz:1" }, "endpoint", "https://%zz:1"},
 		{"a role that does not exist", func(in *Input) { in.Role = "init" }, "role", "init"},
-		{"a hostname with dots", func(in *Input) { in.Hostname = "a.b" }, "hostname", "a.b"},
+		{"a hostname with an empty label", func(in *Input) { in.Hostname = "cp-1..example.org" }, "hostname", "cp-1..example.org"},
 		{"a hostname that is too long", func(in *Input) { in.Hostname = strings.Repeat("a", 64) }, "hostname", strings.Repeat("a", 64)},
 		{"no image", func(in *Input) { in.InstallImage = "" }, "installer.image", ""},
 		{"no disk", func(in *Input) { in.InstallDisk = "" }, "install.disk", ""},

@@ -155,12 +155,18 @@ func (p path) String() string {
 	return b.String()
 }
 
+func (p path) hasPrefix(prefix path) bool {
+	return len(p) >= len(prefix) && slices.Equal(p[:len(prefix)], prefix)
+}
+
 func (p path) child(step string) path { return append(slices.Clone(p), step) }
 
 // walkLeaves calls visit for every scalar in v, in sorted order.
 func walkLeaves(v any, at path, visit func(path, any)) {
 	switch v := v.(type) {
 	case nil:
+	case replacement:
+		walkLeaves(map[string]any(v), at, visit)
 	case map[string]any:
 		for _, k := range slices.Sorted(maps.Keys(v)) {
 			walkLeaves(v[k], at.child(k), visit)

@@ -1,0 +1,49 @@
+package machineconfig
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+
+	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/container"
+
+	"github.com/maesh/provider-ichor/internal/compat"
+)
+
+// releaseImage matches the repository, the Kubernetes release and the kubelet flavor of an image without a digest.
+var releaseImage = regexp.MustCompile(`^([^@]+):(v\d+\.\d+\.\d+)(-fat|-slim)?$`)
+
+// isOfficialImage reports whether an image is the one that Talos uses by default for a component, in any version.
+func isOfficialImage(component int, image string) bool {
+	return image == components[component].repository+":"+versionOf(image)
+}
+
+// retagPatchedImages gives the desired Kubernetes version to each image that a patch takes from another repository or in another flavor.
+// Such a patch selects a mirror. Any other patched image is a pin and stays unchanged: an official image, a digest, a custom tag, or a
+// version that is newer than the desired one.
+func (in *Input) retagPatchedImages(generated, patched coreconfig.Provider) (coreconfig.Provider, error) {
+	if len(in.Patches) == 0 {
+		return patched, nil
+	}
+	defaults, documents := imageFields(generated.Documents()), patched.Clone().Documents()
+	for i, image := range imageFields(documents) {
+		if image == nil || isOfficialImage(i, *image) {
+			continue
+		}
+		parts := releaseImage.FindStringSubmatch(*image)
+		if parts == nil || compat.Newer(parts[2], in.KubernetesVersion) {
+			continue
+		}
+		version := ""
+		if defaults[i] != nil {
+			version = versionOf(*defaults[i]) // The kubelet may still be held at an older version.
+		}
+		*image = parts[1] + ":" + cmp.Or(version, in.KubernetesVersion) + parts[3]
+	}
+	retagged, err := container.New(documents...)
+	if err != nil {
+		return nil, fmt.Errorf("cannot render the configuration of %q: %w", in.Hostname, err)
+	}
+	return retagged, nil
+}

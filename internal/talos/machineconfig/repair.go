@@ -1,0 +1,107 @@
+package machineconfig
+
+import (
+	"slices"
+	"strings"
+)
+
+// maxRepairs limits the number of differences that repair tries to remove, because each attempt renders the configuration.
+const maxRepairs = 64
+
+// A replacement is a map that must stay in one patch, because Talos replaces the value instead of merging it. An audit policy is an example.
+type replacement map[string]any
+
+// repair removes differences that remain after an adaptation. The Talos diff assumes that every map is merged. For each remaining
+// difference, repair sets the smallest enclosing map that helps to its complete running value.
+func (in *Input) repair(a Adaptation, unpatched []byte) Adaptation {
+	running := in.Running
+	if !normalize(&running, &unpatched) {
+		return a
+	}
+	want, _ := parseDocuments(running) // Both were just encoded.
+	base, _ := parseDocuments(unpatched)
+	left, valid := in.differencesWith(a, want)
+	for skipped, tries := 0, 0; valid && skipped < len(left) && tries < maxRepairs; tries++ {
+		skipped++
+		for _, next := range in.replacements(a, left[skipped-1], base, want) {
+			if fewer, ok := in.differencesWith(next, want); ok && len(fewer) < len(left) {
+				a, left, skipped = next, fewer, 0
+				break
+			}
+		}
+	}
+	return a
+}
+
+// differencesWith returns the patchable paths at which an adaptation does not produce the wanted documents, and whether it renders.
+func (in *Input) differencesWith(a Adaptation, want []document) ([]path, bool) {
+	rendered, err := in.renderWith(a)
+	if err != nil || !normalize(&rendered) {
+		return nil, false
+	}
+	have, _ := parseDocuments(rendered) // It was just encoded.
+	var all []path
+	fixed := in.unpatchablePaths()
+	walkDifferences(documentTree(have), documentTree(want), nil, func(at path, _, _ any) {
+		if !slices.ContainsFunc(fixed, at.hasPrefix) {
+			all = append(all, at)
+		}
+	})
+	return all, true
+}
+
+// replacements returns the adaptations that set a value around a path as a whole, from the innermost value outward. For each value, one
+// adaptation overwrites it, and another deletes it first.
+func (in *Input) replacements(a Adaptation, at path, base, want []document) []Adaptation {
+	if i := slices.IndexFunc(at, func(step string) bool { return strings.HasPrefix(step, "[") }); i >= 0 {
+		at = at[:i] // A patch cannot address a list item.
+	}
+	var all []Adaptation
+	fixed := in.unpatchablePaths()
+	for ; len(at) > 1 && !slices.ContainsFunc(fixed, func(p path) bool { return p.hasPrefix(at) }); at = at[:len(at)-1] {
+		value := valueAt(findDocument(want, at[0]), at[1:])
+		if m, ok := value.(map[string]any); ok {
+			value = replacement(m)
+		}
+		identity := identityFields(findDocument(want, at[0]))
+		set := withValue(a[1], at, value, identity)
+		all = append(all, Adaptation{withValue(a[0], at, nil, identity), set})
+		if valueAt(findDocument(base, at[0]), at[1:]) != nil {
+			all = append(all, Adaptation{withValue(a[0], at, map[string]any{"$patch": "delete"}, identity), set})
+		}
+	}
+	return all
+}
+
+// withValue returns a copy of documents with a value at a path. A nil value removes the path.
+func withValue(documents map[string]any, at path, value any, identity map[string]any) map[string]any {
+	out := cloneMaps(documents)
+	if prune(out, at); value == nil {
+		if b, _ := out[at[0]].(map[string]any); len(b) == len(identity) {
+			delete(out, at[0])
+		}
+		return out
+	}
+	for _, step := range slices.Backward(at[2:]) {
+		value = map[string]any{step: value}
+	}
+	return mergeTrees(out, map[string]any{at[0]: mergeTrees(identity, map[string]any{at[1]: value})})
+}
+
+// cloneMaps copies the nested maps of a tree. Other values are shared.
+func cloneMaps(tree map[string]any) map[string]any {
+	out := make(map[string]any, len(tree))
+	for key, v := range tree {
+		if m, ok := v.(map[string]any); ok {
+			v = cloneMaps(m)
+		}
+		out[key] = v
+	}
+	return out
+}
+
+// valueAt returns the value at a path of keys, or nil.
+func valueAt(body map[string]any, at path) any {
+	parent, _ := mapAt(body, at[:len(at)-1]...)
+	return parent[at[len(at)-1]]
+}
