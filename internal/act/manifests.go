@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/dynamic"
@@ -77,5 +78,18 @@ func (a *Actor) applyManifests(ctx context.Context, j Job, d step.Act, t Target)
 	if err != nil {
 		return err
 	}
-	return a.syncManifests(ctx, j.Lock, d, t, j.machine(), k, objects)
+	var source ManifestSource = withoutUserManifests{j.machine()}
+	if j.TalosCluster != nil && j.TalosCluster.Spec.ForProvider.Rollout.SyncUserManifests {
+		source = j.machine()
+	}
+	return a.syncManifests(ctx, j.Lock, d, t, source, k, objects)
+}
+
+// withoutUserManifests hides the manifests that users have added to the machine configuration. Such a manifest often only bootstraps a
+// component that Helm or a GitOps tool has upgraded since, and applying it again would downgrade the component.
+type withoutUserManifests struct{ ManifestSource }
+
+func (s withoutUserManifests) Manifests(ctx context.Context) ([]talos.Manifest, error) {
+	all, err := s.ManifestSource.Manifests(ctx)
+	return slices.DeleteFunc(slices.Clone(all), func(m talos.Manifest) bool { return m.FromUser }), err
 }

@@ -354,3 +354,11 @@ func TestManifestsWithoutSource(t *testing.T) {
 		t.Error("what is no object was taken for one")
 	}
 }
+
+func TestWithoutUserManifests(t *testing.T) {
+	m := &fakeMachine{ledger: &ledger{}, carries: []talos.Manifest{{Name: "10-kube-proxy"}, {Name: "99-cilium", FromUser: true}}}
+	got, err := withoutUserManifests{m}.Manifests(t.Context())
+	if err != nil || len(got) != 1 || got[0].Name != "10-kube-proxy" {
+		t.Errorf("Manifests() = %v, %v; want only 10-kube-proxy", got, err)
+	}
+}

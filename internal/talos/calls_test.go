@@ -10,6 +10,7 @@ import (
 	cosiv1alpha1 "github.com/cosi-project/runtime/api/v1alpha1"
 	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/cosi-project/runtime/pkg/resource/protobuf"
+	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/google/go-cmp/cmp"
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	configpb "github.com/siderolabs/talos/pkg/machinery/api/resource/config"
@@ -63,6 +64,10 @@ func running(t *testing.T) (*machine, *Client) {
 		carried := k8s.NewManifest(k8s.ControlPlaneNamespaceName, name)
 		carried.TypedSpec().Items = []k8s.SingleManifest{{Object: map[string]any{"kind": "ServiceAccount"}}}
 		m.create(t, carried)
+	}
+	inline := k8s.NewManifest(k8s.ControlPlaneNamespaceName, "99-cilium")
+	if err := m.resources.Create(t.Context(), inline, state.WithCreateOwner("k8s.ExtraManifestController")); err != nil {
+		t.Fatal(err)
 	}
 	m.create(t, rawMachineConfig(t, config.ActiveID, newerConfig))
 	m.create(t, rawMachineConfig(t, config.PersistentID, "staged"))
@@ -209,6 +214,7 @@ func TestReads(t *testing.T) {
 			[]Manifest{
 				{Name: "10-kube-proxy", Objects: []map[string]any{{"kind": "ServiceAccount"}}},
 				{Name: "11-core-dns", Objects: []map[string]any{{"kind": "ServiceAccount"}}},
+				{Name: "99-cilium", FromUser: true},
 			},
 		},
 		"SideroLink": {func(ctx context.Context) (any, error) { return c.SideroLink(ctx) }, "omni.example.org"},

@@ -11,11 +11,16 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 )
 
+// userManifestOwner is the Talos controller that creates the inline, extra and custom CNI manifests.
+const userManifestOwner = "k8s.ExtraManifestController"
+
 // A Manifest is a set of Kubernetes objects that a control plane node creates if they are missing, and never updates. Manifests include
 // the cluster add-ons and any extra manifests from the machine configuration.
 type Manifest struct {
 	// Name is the name by which Talos orders the manifests, such as 10-kube-proxy.
 	Name string
+	// FromUser is true for an inline or extra manifest of the machine configuration, and false for a manifest that Talos generates.
+	FromUser bool
 	// Objects holds the unstructured Kubernetes objects.
 	Objects []map[string]any
 }
@@ -38,7 +43,7 @@ func (c *Client) Manifests(ctx context.Context) ([]Manifest, error) {
 			if !ok {
 				return responseError(Other, "resource "+k8s.ManifestType+" has an unexpected format")
 			}
-			next := Manifest{Name: m.Metadata().ID()}
+			next := Manifest{Name: m.Metadata().ID(), FromUser: m.Metadata().Owner() == userManifestOwner}
 			for _, item := range m.TypedSpec().Items {
 				next.Objects = append(next.Objects, item.Object)
 			}
