@@ -26,8 +26,9 @@ func Input(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string) m
 		TalosVersion:      cluster.Versions.Talos,
 		Role:              string(machine.Role),
 		Hostname:          m.Hostname(),
+		OmitsHostname:     machine.HostnameSource == v1alpha1.HostnameFromPlatform,
 		InstallDisk:       machine.Install.Disk,
-		InstallImage:      Installer(c, factory).Ref(),
+		InstallImage:      Installer(c, m, factory).Ref(),
 		CertSANs:          certSANs(cluster.CertSANs, machine.Address),
 		NodeLabels:        selfAssignableLabels(m),
 		NodeAnnotations:   machine.Node.Annotations,
@@ -46,12 +47,18 @@ func Input(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string) m
 	return in
 }
 
-// Installer returns the installer for the desired Talos version. factory is the default image factory, which is used if the cluster
-// specifies none.
-func Installer(c *v1alpha1.TalosCluster, factory string) machineconfig.Installer {
+// Installer returns the installer of a machine for the desired Talos version. If m is nil or has no installer, that of the cluster applies.
+// factory is the default image factory.
+func Installer(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string) machineconfig.Installer {
 	i := machineconfig.Installer{Version: c.Spec.ForProvider.Versions.Talos, Factory: factory}
-	if d := c.Spec.ForProvider.Installer; d != nil {
-		i.Image, i.Schematic, i.Factory = d.Image, d.Schematic, cmp.Or(d.Factory, factory)
+	levels := []*v1alpha1.Installer{c.Spec.ForProvider.Installer}
+	if m != nil {
+		levels = append(levels, m.Spec.ForProvider.Installer)
+	}
+	for _, d := range levels {
+		if d != nil {
+			i.Image, i.Schematic, i.Factory = d.Image, d.Schematic, cmp.Or(d.Factory, i.Factory)
+		}
 	}
 	return i
 }
@@ -65,9 +72,10 @@ func ContractVersion(c *v1alpha1.TalosCluster) string {
 	return c.Status.AtProvider.BeganWith
 }
 
-// Build identifies the Talos build that a cluster specifies: the version, followed by the schematic if it is known.
-func Build(c *v1alpha1.TalosCluster) string {
-	return strings.TrimSpace(c.Spec.ForProvider.Versions.Talos + " " + Installer(c, "").SchematicID())
+// Build identifies the desired Talos build of a machine, or of the cluster if m is nil: the version, followed by the schematic if it is
+// known.
+func Build(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) string {
+	return strings.TrimSpace(c.Spec.ForProvider.Versions.Talos + " " + Installer(c, m, "").SchematicID())
 }
 
 // certSANs returns the SANs from the spec plus the host at which the provider reaches the machine. Talos includes its own IP addresses,

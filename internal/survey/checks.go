@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -18,9 +19,14 @@ import (
 // maxCheckedObjects limits the number of objects per rollout check, because they are read again before each machine is updated.
 const maxCheckedObjects = 500
 
-// firstFailedCheck describes the first rollout check that fails, or returns an empty string if all succeed. A check that cannot be
+// An ObjectSource provides the dynamic client of a workload cluster.
+type ObjectSource interface {
+	Objects() (dynamic.Interface, error)
+}
+
+// FirstFailedCheck describes the first rollout check that fails, or returns an empty string if all succeed. A check that cannot be
 // evaluated counts as failed.
-func firstFailedCheck(ctx context.Context, a Access, kube kubernetes.Interface, checks []v1alpha1.RolloutCheck) string {
+func FirstFailedCheck(ctx context.Context, a ObjectSource, kube kubernetes.Interface, checks []v1alpha1.RolloutCheck) string {
 	for _, c := range checks {
 		objects, err := listCheckedObjects(ctx, a, kube, c)
 		if err != nil {
@@ -36,7 +42,7 @@ func firstFailedCheck(ctx context.Context, a Access, kube kubernetes.Interface, 
 // listCheckedObjects reads the objects that a check selects.
 func listCheckedObjects(
 	ctx context.Context,
-	a Access,
+	a ObjectSource,
 	kube kubernetes.Interface,
 	c v1alpha1.RolloutCheck,
 ) ([]unstructured.Unstructured, error) {

@@ -53,13 +53,13 @@ func (o *objects) markHostnames() {
 	members := map[string][]string{}
 	for i, m := range o.machines {
 		if m.Approved && !m.Removed {
-			members[o.declared[i].Hostname()] = append(members[o.declared[i].Hostname()], m.Name)
+			members[o.declared[i].ShortHostname()] = append(members[o.declared[i].ShortHostname()], m.Name)
 		}
 	}
 	for i := range o.machines {
 		m := &o.machines[i]
 		m.SameHostname = nil
-		for _, other := range members[o.declared[i].Hostname()] {
+		for _, other := range members[o.declared[i].ShortHostname()] {
 			if other != m.Name {
 				m.SameHostname = append(m.SameHostname, other)
 			}

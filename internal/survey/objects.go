@@ -231,7 +231,7 @@ func SetSpecFacts(f *facts.Machine, m *v1alpha1.TalosMachine) {
 	p, notes := m.Spec.ForProvider, m.GetAnnotations()
 	f.ID, f.Name, f.Role = facts.MachineID(m.GetUID()), m.GetName(), roles[p.Role]
 	f.Address, f.UUID = address.Normalize(p.Address), m.PinnedUUID()
-	f.Hostname, f.Disk = m.Hostname(), describeInstallDisk(p.Install)
+	f.Hostname, f.Disk = m.ShortHostname(), describeInstallDisk(p.Install)
 	f.Approved = p.Approved
 	f.AllowDelete = notes[v1alpha1.AnnotationAllowDelete] == "true" && !isDeletionCanceled(m)
 	f.Holds, f.Restrictions = holdsOf(m), restrictionsOf(m)

@@ -35,6 +35,9 @@ func (o *objects) matchUntouched(r nodeReader, i int, uuids func() map[string]bo
 		return
 	}
 	name := o.declared[i].Hostname()
+	if r.byName(name) == nil { // The Node name has the domain only with registerWithFQDN.
+		name = o.declared[i].ShortHostname()
+	}
 	if n := r.byName(name); n != nil && !uuids()[strings.ToLower(n.Status.NodeInfo.SystemUUID)] {
 		m.LeftoverNodes = []string{name}
 		m.Node = facts.Unknown[facts.Node](fmt.Sprintf("Node %s has the hostname of this machine and belongs to no other machine, so it "+

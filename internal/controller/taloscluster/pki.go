@@ -248,7 +248,7 @@ func (p *pki) initialTalosVersion(c *v1alpha1.TalosCluster) string {
 // defersUpgrade reports whether a machine runs an older Talos version than the spec, and the Secret forbids its upgrade.
 func (p *pki) defersUpgrade(c *v1alpha1.TalosCluster) bool {
 	return upgrade.IsBehind(c.Spec.ForProvider.Versions.Talos, c.Status.AtProvider.Versions.Talos) &&
-		connect.DefersUpgrade(p.secret.GetAnnotations(), spec.Build(c))
+		connect.DefersUpgrade(p.secret.GetAnnotations(), spec.Build(c, nil))
 }
 
 // missingHistory returns the annotations that the Secret still lacks about the cluster's history: its initial Talos version and every
@@ -263,7 +263,7 @@ func (p *pki) missingHistory(c *v1alpha1.TalosCluster, f facts.Cluster) map[stri
 		}
 	}
 	if connect.IsFromFirstRelease(is) {
-		note[v1alpha1.AnnotationDeferredUpgrade] = spec.Build(c)
+		note[v1alpha1.AnnotationDeferredUpgrade] = spec.Build(c, nil)
 	}
 	switch had := is[v1alpha1.AnnotationEndpoints]; {
 	case had == "":

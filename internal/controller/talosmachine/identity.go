@@ -67,5 +67,5 @@ func checkUniqueHostname(mg *v1alpha1.TalosMachine, f facts.Cluster) error {
 	}
 	return unavailableError("", "Hostname %q is also used by %s. The machines would share one Node and one etcd member name, so neither "+
 		"receives a new configuration. Set a different spec.forProvider.hostname, or remove one of the machines first",
-		mg.Hostname(), strings.Join(m.SameHostname, ", "))
+		mg.ShortHostname(), strings.Join(m.SameHostname, ", "))
 }

@@ -274,6 +274,35 @@ func TestAnotherSchematic(t *testing.T) {
 	}
 }
 
+func TestFirstInstallKeepsTheBootSchematic(t *testing.T) {
+	b, x := newBlank(t)
+	x.Schematic = strings.Repeat("ab", 32)
+	b.passUntil("w-1", func() bool { return x.Persistent != nil })
+	if want := "factory.example.org/metal-installer/" + x.Schematic + ":"; !strings.Contains(string(x.Persistent), want) {
+		t.Errorf("the first configuration does not have the installer %s", want)
+	}
+}
+
+func TestInstallerOfAMachine(t *testing.T) {
+	running, own := strings.Repeat("ab", 32), strings.Repeat("cd", 32)
+	for schematic, want := range map[string]string{running: "", own: "factory.example.org/metal-installer/" + own + ":v1.13.9"} {
+		b := newConfigured(t, four[:3], nil)
+		b.Machine("cp-1").Schematic = running
+		c, m := b.cluster(), b.get("cp-1")
+		c.Spec.ForProvider.Installer = &v1alpha1.Installer{Schematic: strings.Repeat("ef", 32)}
+		m.Spec.ForProvider.Installer = &v1alpha1.Installer{Schematic: schematic}
+		b.must(b.mgmt.Update(t.Context(), c))
+		b.must(b.mgmt.Update(t.Context(), m))
+		b.forget()
+		for range maxPasses / 4 {
+			b.pass("cp-1")
+		}
+		if got := b.Machine("cp-1").Image; got != want {
+			t.Errorf("installed %q, want %q; sent: %q", got, want, b.sent())
+		}
+	}
+}
+
 // TestEditBetweenInstallationAndReboot checks that an installed version is booted first, unless the spec has an older version again.
 func TestEditBetweenInstallationAndReboot(t *testing.T) {
 	for declared, want := range map[string]string{"v1.13.11": newer, "v1.13.9": "v1.13.9"} {

@@ -128,8 +128,8 @@ type Machine struct {
 	// SameHostname lists the other approved machines of the cluster that have the same hostname in their spec, sorted by name.
 	SameHostname []string
 
-	// Hostname is the desired hostname, which is also the name of the etcd member. A joining machine removes any existing etcd member that
-	// has its hostname.
+	// Hostname is the desired hostname without its domain, which is also the etcd member name. A joining machine removes any existing
+	// etcd member that has its hostname.
 	Hostname string
 
 	// Disk describes the install disk for use in messages.

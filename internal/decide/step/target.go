@@ -124,9 +124,12 @@ func (t Target) WaitIfHeld(subject, effect string) Decision {
 	for _, h := range t.Machine.Holds {
 		holds = append(holds, fmt.Sprintf("%s (%s)", h.Owner, h.Reason))
 	}
-	return t.Wait(reasons.Held, "%s is on hold: %s. %s. Resumes automatically when the annotation hold.ichor.maesh.dev/<who> is "+
-		"removed",
-		subject, strings.Join(holds, ", "), effect)
+	owner := "<owner>"
+	if len(holds) == 1 {
+		owner = t.Machine.Holds[0].Owner
+	}
+	return t.Wait(reasons.Held, "%s is on hold: %s. %s. Resumes automatically when the annotation hold.ichor.maesh.dev/%s is removed",
+		subject, strings.Join(holds, ", "), effect, owner)
 }
 
 // IsLeader reports whether any voter reports the machine's etcd member as the leader.

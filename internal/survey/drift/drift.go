@@ -200,7 +200,7 @@ func (c *comparison) compareActive(ctx context.Context) error {
 	if active.Equal {
 		c.matched.Store(c.Machine.GetUID(), digest)
 	}
-	c.result.Desired, c.result.Diff = desired, facts.Of(active.Diff)
+	c.result.Desired, c.result.Diff = desired, facts.Of(active.Explained())
 	config := &c.result.Config
 	config.Active, config.Change = facts.Of(active.Equal), c.Access.Bundle().ChangeName(active)
 	config.NeedsReboot = facts.Unknown[bool]("it is unknown whether Talos can apply this change without a reboot")

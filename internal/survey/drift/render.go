@@ -105,6 +105,8 @@ func (s Subject) input(ctx context.Context, version string, running []byte) (mac
 	}
 	if running == nil {
 		cluster := s.Cluster.Status.AtProvider.Versions
+		booted, _ := s.Image.Get()
+		installer = installer.KeepSchematic(booted.Schematic)
 		installer.Version = upgrade.ForJoin(installer.Version, cluster.Talos)
 		in.KubernetesVersion = upgrade.ForJoin(in.KubernetesVersion, cluster.Kubernetes)
 		in.KubeletVersion = upgrade.KubeletForJoin(in.KubeletVersion, cluster.Kubernetes)
@@ -118,7 +120,7 @@ func (s Subject) input(ctx context.Context, version string, running []byte) (mac
 
 // installer returns the installer of the desired Talos version for the platform of the machine.
 func (s Subject) installer() machineconfig.Installer {
-	i := spec.Installer(s.Cluster, s.Access.ImageFactory())
+	i := spec.Installer(s.Cluster, s.Machine, s.Access.ImageFactory())
 	image, _ := s.Image.Get()
 	i.Platform, i.SecureBoot = image.Platform, image.SecureBoot
 	return i
@@ -132,7 +134,11 @@ func (s Subject) checkInstaller(i machineconfig.Installer) error {
 			s.Machine.GetName(), s.Image.Why())
 	}
 	if err := i.CheckPlatform(); err != nil {
-		return fmt.Errorf("cannot install Talos with spec.forProvider.installer.image of TalosCluster %q: %w", s.Cluster.GetName(), err)
+		owner := fmt.Sprintf("TalosCluster %q", s.Cluster.GetName())
+		if s.Machine.Spec.ForProvider.Installer != nil {
+			owner = fmt.Sprintf("TalosMachine %q", s.Machine.GetName())
+		}
+		return fmt.Errorf("cannot install Talos with spec.forProvider.installer.image of %s: %w", owner, err)
 	}
 	return nil
 }
@@ -178,6 +184,8 @@ func (s Subject) CheckIdentity() error {
 		return fmt.Errorf("it belongs to the cluster with ID %q", is.ClusterID)
 	case role != s.Machine.Spec.ForProvider.Role:
 		return fmt.Errorf("its role is %q", is.Role)
+	case is.Hostname == "":
+		return errors.New("its configuration has no hostname, so the machine must be pinned by its UUID")
 	case is.Hostname != s.Machine.Hostname():
 		return fmt.Errorf("its hostname is %q", is.Hostname)
 	}

@@ -19,7 +19,7 @@ import (
 func (s Subject) talosBuild() upgrade.Talos {
 	t := upgrade.Talos{
 		Cluster: s.Cluster.GetName(), Running: s.Live.TalosVersion, Desired: s.Cluster.Spec.ForProvider.Versions.Talos,
-		DesiredSchematic: s.installer().SchematicID(), Deferred: s.Access.DefersUpgrade(spec.Build(s.Cluster)),
+		DesiredSchematic: s.installer().SchematicID(), Deferred: s.Access.DefersUpgrade(spec.Build(s.Cluster, s.Machine)),
 	}
 	if image, known := s.Image.Get(); known {
 		t.Schematic = facts.Of(image.Schematic)
@@ -37,7 +37,7 @@ func (c *comparison) planUpgrade(ctx context.Context) (err error) {
 	t, last, config := c.talos, InstallationOf(c.record), c.result.Config
 	if t.IsDue() || config.Last.IsOpenUpgrade() {
 		i := c.installer()
-		if c.Cluster.Spec.ForProvider.Installer == nil {
+		if i.Image == "" && i.Schematic == "" {
 			i.Schematic, _ = t.Schematic.Get() // The machine keeps its extensions.
 		}
 		t.Image, t.ImageVersion, t.ImageErr = i.Ref(), machineconfig.ImageVersion(i.Ref()), i.CheckPlatform()

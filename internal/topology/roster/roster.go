@@ -3,6 +3,7 @@
 package roster
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -88,6 +89,8 @@ func parameters(pool topology.Settings, m topology.Machine, role v1alpha1.Machin
 		UUID:                   m.UUID,
 		MaintenanceFingerprint: m.MaintenanceFingerprint,
 		Hostname:               m.Hostname,
+		HostnameSource:         m.HostnameSource,
+		Installer:              cmp.Or(m.Installer, pool.Installer),
 		Install:                firstSet(m.Install, pool.Install),
 		Node:                   mergeNode(pool.Node, m.Node, m.Zone),
 		ConfigPatches:          slices.Concat(pool.ConfigPatches, m.ConfigPatches),
