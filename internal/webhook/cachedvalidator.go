@@ -9,6 +9,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/validation"
 )
 
 // cachedValidator validates writes against the cache first, which avoids List calls and has a constant cost. If that validation fails, it
@@ -27,7 +28,7 @@ type cachedValidator struct {
 }
 
 // newMachineWebhook returns a TalosMachine validator that uses the cache and falls back to the API server.
-func newMachineWebhook(cache *survey.Indexed, now client.Reader, s objectSurveyor, j *configValidator) *cachedValidator {
+func newMachineWebhook(cache *survey.Indexed, now client.Reader, s objectSurveyor, j *validation.Validator) *cachedValidator {
 	exact := func(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error) {
 		return survey.Duplicates(ctx, now, m)
 	}
@@ -39,7 +40,11 @@ func newMachineWebhook(cache *survey.Indexed, now client.Reader, s objectSurveyo
 }
 
 // newCacheOnlyValidator returns a validator that reads from the cache.
-func newCacheOnlyValidator(cached client.Reader, index *survey.Indexed, j *configValidator) admission.Validator[*v1alpha1.TalosMachine] {
+func newCacheOnlyValidator(
+	cached client.Reader,
+	index *survey.Indexed,
+	j *validation.Validator,
+) admission.Validator[*v1alpha1.TalosMachine] {
 	return &policyValidator{Validator: &machineValidator{configs: j, reader: cached, findDuplicates: index.CachedDuplicates}, reader: cached}
 }
 

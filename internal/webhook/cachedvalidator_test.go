@@ -12,6 +12,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/validation"
 )
 
 // TestCachedValidator: what the cache finds nothing wrong with costs the API server nothing. All else is judged by what the API server says, and
@@ -69,7 +70,7 @@ func TestWorkerDeleteListsNoMachines(t *testing.T) {
 		t.Helper()
 		m.SetManagementPolicies(xpv2.ManagementPolicies{xpv2.ManagementActionAll}) // The API server's default.
 		server := slow{fake.NewClientBuilder().WithScheme(api.Scheme()).WithObjects(newCluster("ns", "prod", 1), m).Build()}
-		v := newMachineWebhook(survey.Index(down{}, nowhere{}), server, survey.NewWith(server, nil, clock.RealClock{}), newConfigValidator())
+		v := newMachineWebhook(survey.Index(down{}, nowhere{}), server, survey.NewWith(server, nil, clock.RealClock{}), validation.New())
 		_, err := v.ValidateDelete(t.Context(), m)
 		return err
 	}
@@ -99,7 +100,7 @@ func newGlance(t *testing.T, cached, now []client.Object, isDown bool) *cachedVa
 	if isDown {
 		server = down{}
 	}
-	return newMachineWebhook(survey.Index(cache, cache), server, survey.NewWith(server, nil, clock.RealClock{}), newConfigValidator())
+	return newMachineWebhook(survey.Index(cache, cache), server, survey.NewWith(server, nil, clock.RealClock{}), validation.New())
 }
 
 // An indexer is a cache that is filled once it has its index.

@@ -12,6 +12,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/validation"
 )
 
 var errDown = errors.New("the API server is down")
@@ -38,7 +39,7 @@ func (down) MachineObject(context.Context, *v1alpha1.TalosMachine) (facts.Cluste
 
 // TestReadErrorDeniesRequest: what cannot be read is not admitted.
 func TestReadErrorDeniesRequest(t *testing.T) {
-	v := newMachineWebhook(survey.Index(down{}, nowhere{}), down{}, down{}, newConfigValidator())
+	v := newMachineWebhook(survey.Index(down{}, nowhere{}), down{}, down{}, validation.New())
 	before, m := newMachine("ns", "m", allowed), newMachine("ns", "m", allowed)
 	m.Spec.ManagementPolicies = xpv2.ManagementPolicies{xpv2.ManagementActionAll} // The API server's default.
 	asked := map[string]func() error{

@@ -15,7 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/operation"
 	"github.com/maesh/provider-ichor/internal/survey"
-	"github.com/maesh/provider-ichor/internal/talos/address"
+	"github.com/maesh/provider-ichor/internal/validation"
 )
 
 // An objectSurveyor reads the desired state of a cluster from the management cluster.
@@ -26,7 +26,7 @@ type objectSurveyor interface {
 }
 
 type machineValidator struct {
-	configs *configValidator
+	configs *validation.Validator
 	reader  client.Reader
 	survey  objectSurveyor
 	// findDuplicates returns the names of other TalosMachines that refer to the same machine.
@@ -123,7 +123,7 @@ func (v *machineValidator) readDeleteFacts(
 }
 
 func (v *machineValidator) validate(ctx context.Context, m *v1alpha1.TalosMachine) error {
-	if err := checkAddress(m.Spec.ForProvider.Address); err != nil {
+	if err := validation.CheckAddress(m.Spec.ForProvider.Address); err != nil {
 		return err
 	}
 	others, err := v.findDuplicates(ctx, m)
@@ -134,14 +134,6 @@ func (v *machineValidator) validate(ctx context.Context, m *v1alpha1.TalosMachin
 		return fmt.Errorf("spec.forProvider.address %q or spec.forProvider.uuid %q is already used by TalosMachine %s. Correct the "+
 			"wrong value, or remove the other TalosMachine first",
 			m.Spec.ForProvider.Address, m.Spec.ForProvider.UUID, strings.Join(others, ", "))
-	}
-	return nil
-}
-
-// checkAddress rejects a value that is not a valid address of a single machine.
-func checkAddress(text string) error {
-	if _, err := address.Parse(text); err != nil {
-		return fmt.Errorf("cannot use spec.forProvider.address %q: %w", text, err)
 	}
 	return nil
 }

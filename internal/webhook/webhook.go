@@ -15,12 +15,13 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/validation"
 )
 
 // Setup registers the validating webhooks with the webhook server of a manager. The reader must be uncached, because a stale cache can
 // overcount control planes and admit an unsafe deletion. Creates and updates may also use the manager's cache; see cachedValidator.
 func Setup(mgr ctrl.Manager, reader client.Reader) error {
-	s, j := survey.NewWith(reader, nil, clock.RealClock{}), newConfigValidator()
+	s, j := survey.NewWith(reader, nil, clock.RealClock{}), validation.New()
 	machines := newMachineWebhook(survey.Index(mgr.GetClient(), mgr.GetFieldIndexer()), reader, s, j)
 	err := ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosMachine{}).WithValidator(machines).Complete()
 	if err != nil {

@@ -1,13 +1,15 @@
-package webhook
+package validation
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
-	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
@@ -15,22 +17,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// maxConcurrentRenders limits the memory that admission uses for patches.
-const maxConcurrentRenders = 2
-
-// lastSingleDocumentVersion is the last Talos version that keeps almost the whole configuration in one document.
-const lastSingleDocumentVersion = "v1.13.0"
-
-// A configValidator renders configurations in the same way as the controllers, but with sample keys, and validates them with the Talos
-// machinery. It never reads a Secret, because its errors could reveal the content to users who may not read it.
-type configValidator struct {
-	slots chan struct{}
-	cache renderCache
-}
-
-func newConfigValidator() *configValidator {
-	return &configValidator{slots: make(chan struct{}, maxConcurrentRenders)}
-}
+// LastSingleDocumentVersion is the last Talos version that keeps almost the whole configuration in one document.
+const LastSingleDocumentVersion = "v1.13.0"
 
 // A renderResult is the result of validating a configuration.
 type renderResult struct {
@@ -41,7 +29,7 @@ type renderResult struct {
 }
 
 // render validates the configuration of a machine. If the configuration form of its cluster is unknown, either form is accepted.
-func (j *configValidator) render(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) renderResult {
+func (j *Validator) render(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) renderResult {
 	if isFormUnknown(c) {
 		return j.renderEitherForm(ctx, c, m)
 	}
@@ -56,19 +44,19 @@ func isFormUnknown(c *v1alpha1.TalosCluster) bool {
 	return spec.ContractVersion(c) == "" && (isImported || isRestored)
 }
 
-func (j *configValidator) renderEitherForm(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) renderResult {
+func (j *Validator) renderEitherForm(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) renderResult {
 	v := j.renderAs(ctx, c, m, "")
-	if v.err == nil || !compat.Newer(c.Spec.ForProvider.Versions.Talos, lastSingleDocumentVersion) {
+	if v.err == nil || !compat.Newer(c.Spec.ForProvider.Versions.Talos, LastSingleDocumentVersion) {
 		return v
 	}
-	if older := j.renderAs(ctx, c, m, lastSingleDocumentVersion); older.err == nil {
+	if older := j.renderAs(ctx, c, m, LastSingleDocumentVersion); older.err == nil {
 		return older
 	}
 	return v
 }
 
 // renderAs validates the configuration of a machine for a cluster that was created with the Talos version beganWith.
-func (j *configValidator) renderAs(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, beganWith string) renderResult {
+func (j *Validator) renderAs(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, beganWith string) renderResult {
 	select {
 	case j.slots <- struct{}{}:
 		defer func() { <-j.slots }()
@@ -90,7 +78,10 @@ func (j *configValidator) renderAs(ctx context.Context, c *v1alpha1.TalosCluster
 		}
 		in.Patches = append(in.Patches, machineconfig.Patch{Name: p.Name, Data: []byte(p.Inline)})
 	}
-	_, v.err = machineconfig.Render(in)
+	var config []byte
+	if config, v.err = machineconfig.Render(in); v.err == nil && cmp.Or(m.Spec.ForProvider.Installer, c.Spec.ForProvider.Installer) != nil {
+		v.err = checkInstallImage(in, config)
+	}
 	var pe *machineconfig.PatchError
 	if errors.As(v.err, &pe) && !pe.Malformed && len(v.skipped) > 0 {
 		v.err = nil // A skipped patch may make the configuration valid.
@@ -98,9 +89,21 @@ func (j *configValidator) renderAs(ctx context.Context, c *v1alpha1.TalosCluster
 	return v
 }
 
+// checkInstallImage rejects a patch that names an installer with another schematic than the spec. The provider would install that image,
+// and then immediately replace it with the schematic of the spec.
+func checkInstallImage(in machineconfig.Input, config []byte) error {
+	patched, desired := machineconfig.Installer{Image: machineconfig.InstallImage(config)}, machineconfig.Installer{Image: in.InstallImage}
+	if desired.SchematicID() == "" || patched.SchematicID() == desired.SchematicID() {
+		return nil
+	}
+	i := slices.IndexFunc(in.Patches, func(p machineconfig.Patch) bool { return bytes.Contains(p.Data, []byte(patched.Image)) })
+	return &machineconfig.PatchError{Name: in.Patches[max(i, 0)].Name, Malformed: true, Problem: "it sets an installer image that the " +
+		"provider would replace with the installer in the spec. Remove the image from the patch, and set installer on the machine or its pool"}
+}
+
 // validateMachine validates the configuration of a machine in cluster c. If c is nil, the configuration form is unknown and either form
 // is accepted. A successful result is reused for machines with an equivalent spec.
-func (j *configValidator) validateMachine(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) renderResult {
+func (j *Validator) validateMachine(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) renderResult {
 	if v, ok := j.cache.find(c, m); ok {
 		return v
 	}
@@ -111,7 +114,7 @@ func (j *configValidator) validateMachine(ctx context.Context, c *v1alpha1.Talos
 	return v
 }
 
-func (j *configValidator) validateUncached(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) renderResult {
+func (j *Validator) validateUncached(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) renderResult {
 	if c != nil {
 		return j.render(ctx, c, m)
 	}
@@ -125,7 +128,7 @@ func validateFields(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) error {
 }
 
 // validateCluster validates the settings that a TalosCluster applies to all machines, using a sample machine for each role.
-func (j *configValidator) validateCluster(ctx context.Context, c *v1alpha1.TalosCluster) renderResult {
+func (j *Validator) validateCluster(ctx context.Context, c *v1alpha1.TalosCluster) renderResult {
 	var all renderResult
 	if _, err := spec.NextWindow(c.Spec.ForProvider.Rollout.Windows, time.Unix(0, 0)); err != nil {
 		return renderResult{err: err}
@@ -152,7 +155,7 @@ func (j *configValidator) validateCluster(ctx context.Context, c *v1alpha1.Talos
 
 // validateRole validates the settings that a TalosCluster applies to one role. It tries both an install disk and a disk selector, because
 // a JSON 6902 patch may require either field.
-func (j *configValidator) validateRole(ctx context.Context, c *v1alpha1.TalosCluster, role v1alpha1.MachineRole) renderResult {
+func (j *Validator) validateRole(ctx context.Context, c *v1alpha1.TalosCluster, role v1alpha1.MachineRole) renderResult {
 	m := &v1alpha1.TalosMachine{}
 	m.SetName("machine")
 	m.Spec.ForProvider = v1alpha1.TalosMachineParameters{Role: role, Address: "192.0.2.1", Install: v1alpha1.MachineInstall{Disk: "/dev/sda"}}
@@ -178,8 +181,8 @@ func sampleCluster() *v1alpha1.TalosCluster {
 }
 
 // warnings returns a warning for each skipped patch of the cluster if shared is true, or else of the machine.
-func (v renderResult) warnings(shared bool) admission.Warnings {
-	var all admission.Warnings
+func (v renderResult) warnings(shared bool) []string {
+	var all []string
 	for _, p := range v.skipped {
 		if p.Shared == shared {
 			all = append(all, p.Name+" comes from a Secret and was not validated. If Talos rejects the patch, the ConfigApplied "+
@@ -208,6 +211,3 @@ func (v renderResult) newError(before func() renderResult) error {
 	}
 	return fmt.Errorf("invalid configuration: %w", v.err)
 }
-
-// emptyResult is the result for the old object of a create request.
-func emptyResult() renderResult { return renderResult{} }

@@ -1,4 +1,4 @@
-package webhook
+package validation
 
 import (
 	"slices"

@@ -1,0 +1,117 @@
+// Package validation checks the specs of clusters, machines and topologies beyond their schemas. The admission webhook and ichorctl diff
+// share it, so that a preview fails exactly where a write would. It must never read from an API.
+package validation
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/talos/address"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+)
+
+// maxConcurrentRenders limits the memory that validation uses for patches.
+const maxConcurrentRenders = 2
+
+// A Validator renders configurations in the same way as the controllers, but with sample keys, and validates them with the Talos
+// machinery. It never reads a Secret, because its errors could reveal the content to users who may not read it.
+type Validator struct {
+	slots chan struct{}
+	cache renderCache
+}
+
+// New returns a Validator that is safe for concurrent use.
+func New() *Validator {
+	return &Validator{slots: make(chan struct{}, maxConcurrentRenders)}
+}
+
+// Cluster rejects new configuration errors and unsupported upgrade paths from the running versions. before is nil for a new cluster.
+func (j *Validator) Cluster(ctx context.Context, before, c *v1alpha1.TalosCluster) (warnings []string, err error) {
+	if before != nil {
+		if equality.Semantic.DeepEqual(before.Spec.ForProvider, c.Spec.ForProvider) {
+			return nil, nil
+		}
+		if err := checkVersionChange(before, c.Spec.ForProvider.Versions, "spec.forProvider"); err != nil {
+			return nil, err
+		}
+	}
+	result := j.validateCluster(ctx, c)
+	return result.warnings(true), result.newError(func() renderResult {
+		if before == nil {
+			return renderResult{}
+		}
+		return j.validateCluster(ctx, before)
+	})
+}
+
+// Machine rejects a new configuration error of a machine in cluster c. c is nil if the cluster is unknown, and before is nil for a new
+// machine.
+func (j *Validator) Machine(
+	ctx context.Context,
+	c *v1alpha1.TalosCluster,
+	before, m *v1alpha1.TalosMachine,
+) (warnings []string, err error) {
+	var last []string
+	result := j.validateMachine(ctx, c, m)
+	if result.err != nil && c != nil {
+		if own := j.validateRole(ctx, c, m.Spec.ForProvider.Role); own.err != nil {
+			last = []string{fmt.Sprintf("the machine was validated without TalosCluster %q, because the cluster configuration is invalid: %s",
+				c.GetName(), own.err)}
+			c = nil
+			result = j.validateMachine(ctx, c, m)
+		}
+	}
+	return append(result.warnings(false), last...), result.newError(func() renderResult {
+		if before == nil {
+			return renderResult{}
+		}
+		return j.validateMachine(ctx, c, before)
+	})
+}
+
+// IsSpecUnchanged reports whether an update leaves the machine configuration unchanged. It ignores clusterRef, because the provider sets
+// that field when it resolves a selector, and that update must never be rejected.
+func IsSpecUnchanged(before, m *v1alpha1.TalosMachine) bool {
+	a, b := before.Spec.ForProvider, m.Spec.ForProvider
+	a.ClusterRef, b.ClusterRef = nil, nil
+	return equality.Semantic.DeepEqual(a, b)
+}
+
+// checkVersionChange rejects a version change that is unsupported from the versions in the cluster status. The controllers repeat this
+// check with the version that each machine runs.
+func checkVersionChange(c *v1alpha1.TalosCluster, to v1alpha1.ClusterVersions, at string) error {
+	from, running := c.Spec.ForProvider.Versions, c.Status.AtProvider.Versions
+	if c.Status.AtProvider.BootstrappedBy != "" { // The cluster exists, even if no machine has reported its versions yet.
+		if len(running.Talos) == 0 {
+			running.Talos = []string{from.Talos}
+		}
+		if len(running.Kubernetes) == 0 {
+			running.Kubernetes = []string{from.Kubernetes}
+		}
+	}
+	if to.Talos != from.Talos {
+		if err := cmp.Or(compat.CheckTalosStep(running.Talos, to.Talos), compat.CheckTalosUnder(running.Kubernetes, to.Talos)); err != nil {
+			return &machineconfig.FieldError{Field: at + ".versions.talos", Value: to.Talos, Problem: err.Error()}
+		}
+	}
+	if to.Kubernetes != from.Kubernetes {
+		err := cmp.Or(compat.CheckStep(running.Kubernetes, to.Kubernetes), compat.CheckKubernetesOn(running.Talos, to.Kubernetes))
+		if err != nil {
+			return &machineconfig.FieldError{Field: at + ".versions.kubernetes", Value: to.Kubernetes, Problem: err.Error()}
+		}
+	}
+	return nil
+}
+
+// CheckAddress rejects a value that is not a valid address of a single machine.
+func CheckAddress(text string) error {
+	if _, err := address.Parse(text); err != nil {
+		return fmt.Errorf("cannot use spec.forProvider.address %q: %w", text, err)
+	}
+	return nil
+}
