@@ -19,7 +19,7 @@ import (
 // importOptions holds the flags of the import command.
 type importOptions struct {
 	talosconfig, machines, dir string
-	withoutSecrets             bool
+	withoutSecrets, topology   bool
 }
 
 func (c *Call) newImportCommand() *cobra.Command {
@@ -32,7 +32,9 @@ func (c *Call) newImportCommand() *cobra.Command {
 			"For this command, --kubeconfig and --context select the cluster to import, not the management cluster. The cluster is not\n" +
 			"modified.\n\n" +
 			"Each generated TalosCluster and TalosMachine has managementPolicies: [Observe]. A comment above each TalosMachine lists\n" +
-			"the changes that the provider would make if you removed that policy.",
+			"the changes that the provider would make if you removed that policy. With --topology, the output is one TalosTopology\n" +
+			"with spec.rollout.paused instead.\n\n" +
+			"If the manifests cannot reproduce a setting of a machine, the command writes them, names the fields and exits with 1.",
 		Example: fmt.Sprintf("  %[1]s import prod --talosconfig talosconfig --kubeconfig prod.kubeconfig -n metal -o prod/\n"+
 			"  %[1]s import prod --machines 192.0.2.11-192.0.2.13 --without-secrets", c.Name),
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
@@ -48,6 +50,7 @@ func (c *Call) newImportCommand() *cobra.Command {
 	cmd.Flags().StringVar(&f.machines, "machines", "", "Machine addresses to use if the Node addresses are not reachable")
 	cmd.Flags().StringVarP(&f.dir, "output", "o", "", "Output directory (default: standard output)")
 	cmd.Flags().BoolVar(&f.withoutSecrets, "without-secrets", false, "Omit the Secret that contains the cluster secrets")
+	cmd.Flags().BoolVar(&f.topology, "topology", false, "Write one TalosTopology instead of a TalosCluster and TalosMachines")
 	return cmd
 }
 
@@ -74,7 +77,11 @@ func (c *Call) importCluster(ctx context.Context, name string, f *importOptions)
 	if err != nil {
 		return err
 	}
-	files, err := d.Files(!f.withoutSecrets)
+	encode := d.Files
+	if f.topology {
+		encode = d.TopologyFiles
+	}
+	files, err := encode(!f.withoutSecrets)
 	if err != nil {
 		return err
 	}
@@ -89,7 +96,7 @@ func (c *Call) importCluster(ctx context.Context, name string, f *importOptions)
 	} else {
 		fmt.Fprintf(c.Err, "Secret %q contains all cluster secrets. Read access to it grants full control of the cluster.\n", d.Secret.GetName())
 	}
-	return c.writeFiles(f.dir, files)
+	return cmp.Or(c.writeFiles(f.dir, files), d.CheckLossless())
 }
 
 // writeFiles writes the files to dir. If dir is empty, it writes them to standard output as one YAML stream.

@@ -87,9 +87,10 @@ func TestGenerate(t *testing.T) {
 			config: made(t, bundle, name, role, append(patches, fmt.Sprintf(network, at))...),
 		}
 	}
-	// One has a name that no patch can give, and an older Talos.
+	// One machine has a domain, its own schematic and an older Talos version.
 	odd := boxes["192.0.2.13"]
 	odd.talos, odd.config = "v1.13.8", []byte(strings.Replace(string(odd.config), "hostname: cp-3", "hostname: cp-3.example.org", 1))
+	odd.schematic = strings.Repeat("b", 64)
 	boxes["192.0.2.13"], boxes["192.0.2.99"] = odd, box{err: fmt.Errorf("no answer")}
 
 	found, errs := Read(t.Context(), func(at string) API { return boxes[at] },
@@ -107,6 +108,11 @@ func TestGenerate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	asTopology, err := d.TopologyFiles(false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	files = append(files, asTopology...)
 	var all strings.Builder
 	for _, f := range files {
 		fmt.Fprintf(&all, "--- %s\n%s", f.Name, f.Data)
@@ -161,22 +167,20 @@ func TestGenerateRefuses(t *testing.T) {
 	}
 }
 
-// TestSelectInstaller wants the image named that most machines run, and none where the official one is enough.
-func TestSelectInstaller(t *testing.T) {
-	const a, b = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba", "ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515"
+func TestInstallerOf(t *testing.T) {
+	id := strings.Repeat("a", 64)
 	for _, tc := range []struct {
-		image      string
-		schematics map[string]int
-		want       *v1alpha1.Installer
+		image, schematic string
+		want             *v1alpha1.Installer
 	}{
-		{"ghcr.io/siderolabs/installer:v1.13.0", map[string]int{"": 3}, nil},
-		{"", map[string]int{"": 3}, nil},
-		{"registry.example.org:5000/talos/installer:v1.13.0", map[string]int{"": 1}, &v1alpha1.Installer{Image: "registry.example.org:5000/talos/installer:v1.13.9"}},
-		{"factory.talos.dev/metal-installer/" + a + ":v1.13.0", map[string]int{a: 1, b: 2}, &v1alpha1.Installer{Schematic: b}},
-		{"factory.example.org/metal-installer/" + a + ":v1.13.0", map[string]int{a: 1, b: 1}, &v1alpha1.Installer{Schematic: a, Factory: "factory.example.org"}},
+		{"ghcr.io/siderolabs/installer:v1.13.0", "", nil},
+		{"", "", nil},
+		{"registry.example.org:5000/installer:v1.13.0", "", &v1alpha1.Installer{Image: "registry.example.org:5000/installer:v1.13.9"}},
+		{"ghcr.io/siderolabs/installer:v1.13.0", id, &v1alpha1.Installer{Schematic: id}},
+		{"factory.example.org/metal-installer/" + id + ":v1.13.0", id, &v1alpha1.Installer{Schematic: id, Factory: "factory.example.org"}},
 	} {
-		first := Machine{Schematic: map[bool]string{true: a}[tc.schematics[a] > 0], parsed: machineconfig.Input{InstallImage: tc.image}}
-		if diff := cmp.Diff(tc.want, selectInstaller(first, tc.schematics, "v1.13.9")); diff != "" {
+		m := Machine{Schematic: tc.schematic, parsed: machineconfig.Input{InstallImage: tc.image}}
+		if diff := cmp.Diff(tc.want, installerOf(m, "v1.13.9")); diff != "" {
 			t.Errorf("%s: -want, +got:\n%s", tc.image, diff)
 		}
 	}

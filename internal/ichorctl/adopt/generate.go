@@ -11,6 +11,7 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
@@ -41,6 +42,8 @@ type MachineManifest struct {
 
 	// Changes holds descriptions and redacted diff lines. It is empty if the machine would not change.
 	Changes []string
+	// Lost lists the configuration fields that the manifests do not reproduce.
+	Lost []string
 
 	observed Machine
 }
@@ -110,12 +113,10 @@ func buildCluster(namespace, name string, first Machine, found []Machine) *v1alp
 		PodCIDRs: parsed.Network.PodCIDRs, ServiceCIDRs: parsed.Network.ServiceCIDRs, DNSDomain: parsed.Network.DNSDomain,
 		CNI: parsed.Network.CNI,
 	}
-	schematics := map[string]int{}
 	for _, m := range found {
 		if compat.Newer(m.Talos, p.Versions.Talos) || p.Versions.Talos == "" {
 			p.Versions.Talos = m.Talos
 		}
-		schematics[m.Schematic]++
 		if !m.isControlPlane() {
 			continue
 		}
@@ -129,21 +130,17 @@ func buildCluster(namespace, name string, first Machine, found []Machine) *v1alp
 	}
 	// The API accepts only odd counts. An even count tolerates no more failures than the next lower odd count.
 	p.ControlPlane.Count = min(count-(count+1)%2, 5)
-	p.Installer = selectInstaller(first, schematics, p.Versions.Talos)
+	common := installerOf(first, p.Versions.Talos)
+	if !slices.ContainsFunc(found, func(m Machine) bool { return !ptr.Equal(common, installerOf(m, p.Versions.Talos)) }) {
+		p.Installer = common
+	}
 	p.CertSANs = commonCertSANs(found)
 	return c
 }
 
-// selectInstaller returns the installer for the image that most machines run, to avoid reinstalling them. It returns nil for the official
-// image without extensions.
-func selectInstaller(first Machine, schematics map[string]int, talos string) *v1alpha1.Installer {
-	schematic := first.Schematic
-	for other, n := range schematics {
-		if n > schematics[schematic] || (n == schematics[schematic] && other > schematic && schematic != first.Schematic) {
-			schematic = other
-		}
-	}
-	image := machineconfig.Installer{Image: first.parsed.InstallImage}
+// installerOf returns the installer that keeps the image of a machine. It returns nil for the official image without extensions.
+func installerOf(m Machine, talos string) *v1alpha1.Installer {
+	schematic, image := m.Schematic, machineconfig.Installer{Image: m.parsed.InstallImage}
 	host, rest, _ := strings.Cut(image.Image, "/")
 	switch {
 	case schematic != "":
@@ -184,9 +181,15 @@ func buildMachine(c *v1alpha1.TalosCluster, m Machine) *v1alpha1.TalosMachine {
 	p.ClusterRef = &v1alpha1.ClusterReference{Name: c.GetName()}
 	p.Role, p.Approved, p.Address, p.UUID = v1alpha1.MachineRole(m.parsed.Role), true, m.Address, m.UUID
 	p.Drain.DeleteEmptyDirData = true
-	hostname, _, _ := strings.Cut(cmp.Or(m.parsed.Hostname, m.Node), ".")
-	if len(o.GetName()) > maxMachineName {
-		o.SetName(sanitizeName(hostname))
+	if c.Spec.ForProvider.Installer == nil {
+		p.Installer = installerOf(m, c.Spec.ForProvider.Versions.Talos)
+	}
+	if m.parsed.OmitsHostname {
+		p.HostnameSource = v1alpha1.HostnameFromPlatform
+	}
+	hostname := cmp.Or(m.parsed.Hostname, m.Node)
+	if short, _, _ := strings.Cut(hostname, "."); short != "" && (hostname == m.Node || len(o.GetName()) > maxMachineName) {
+		o.SetName(sanitizeName(short))
 	}
 	if hostname != o.GetName() {
 		p.Hostname = hostname

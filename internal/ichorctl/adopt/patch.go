@@ -114,45 +114,56 @@ func (d *Manifests) buildPatches(of string, a machineconfig.Adaptation) []v1alph
 func (d *Manifests) computeChanges() (changed int) {
 	for i := range d.Machines {
 		m := &d.Machines[i]
-		if m.Changes = append(d.describeUpgrade(*m), d.describeConfigChanges(*m)...); len(m.Changes) > 0 {
+		var changes []string
+		changes, m.Lost = d.describeConfigChanges(*m)
+		if m.Changes = append(d.describeUpgrade(*m), changes...); len(m.Changes) > 0 {
 			changed++
 		}
 	}
 	return changed
 }
 
-// describeUpgrade describes the Talos version or image change that adoption would cause, if any.
+// describeUpgrade describes the Talos upgrade that adoption would cause, if any.
 func (d *Manifests) describeUpgrade(m MachineManifest) []string {
 	to := d.Cluster.Spec.ForProvider.Versions.Talos
-	schematic := spec.Installer(d.Cluster, "").SchematicID()
-	switch {
-	case compat.Newer(to, m.observed.Talos):
-		return []string{
-			fmt.Sprintf("Adoption would upgrade this machine from Talos %s to %s, which drains and reboots it.", m.observed.Talos, to),
-		}
-	case schematic != "" && schematic != m.observed.Schematic:
-		return []string{"This machine uses a different schematic than most machines. Adoption would install their image, which drains " +
-			"and reboots it."}
+	if !compat.Newer(to, m.observed.Talos) {
+		return nil
 	}
-	return nil
+	return []string{fmt.Sprintf("Adoption would upgrade this machine from Talos %s to %s, which drains and reboots it.", m.observed.Talos, to)}
 }
 
-// describeConfigChanges describes how adoption would change the active configuration of a machine.
-func (d *Manifests) describeConfigChanges(m MachineManifest) []string {
+// describeConfigChanges describes how adoption would change the active configuration of a machine, and lists the affected fields.
+func (d *Manifests) describeConfigChanges(m MachineManifest) (changes, fields []string) {
 	wanted, err := machineconfig.Render(d.renderInput(m))
 	if err != nil {
-		return []string{fmt.Sprintf("The provider could not update this machine, because its configuration cannot be rendered: %v.", err)}
+		return []string{fmt.Sprintf("The provider could not update this machine, because its configuration cannot be rendered: %v.", err)},
+			[]string{err.Error()}
 	}
 	c, err := machineconfig.Compare(wanted, m.observed.config)
 	switch {
 	case err != nil:
-		return []string{fmt.Sprintf("Cannot compare the active configuration of this machine: %v.", err)}
+		return []string{fmt.Sprintf("Cannot compare the active configuration of this machine: %v.", err)}, []string{err.Error()}
 	case c.Equal:
-		return nil
+		return nil, nil
 	}
 	reboot := map[machineconfig.Tristate]string{
 		machineconfig.Yes: "with a reboot", machineconfig.No: "without a reboot", machineconfig.Unknown: "possibly with a reboot",
 	}
 	heading := "Adoption would change the configuration of this machine, " + reboot[c.NeedsReboot] + ":"
-	return append([]string{heading}, strings.Split(c.Diff, "\n")...)
+	return append([]string{heading}, strings.Split(c.Diff, "\n")...), c.Fields
+}
+
+// CheckLossless returns an error that names each configuration field that adoption would change.
+func (d *Manifests) CheckLossless() error {
+	var lost []string
+	for _, m := range d.Machines {
+		if len(m.Lost) > 0 {
+			lost = append(lost, m.GetName()+": "+strings.Join(m.Lost, ", "))
+		}
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the manifests do not reproduce these settings, and adoption would change them:\n  %s\nChange the settings with "+
+		"talosctl and import again, or review the comments in the manifests and accept the changes", strings.Join(lost, "\n  "))
 }

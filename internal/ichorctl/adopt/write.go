@@ -17,14 +17,9 @@ type File struct {
 
 // Files returns the manifests as YAML files, in the order in which to apply them.
 func (d *Manifests) Files(withSecrets bool) ([]File, error) {
-	var files []File
-	if withSecrets {
-		secret, err := yamlfile.Write(d.Secret,
-			"This Secret contains all cluster secrets and grants full control of the cluster. Encrypt it before you commit it to Git.")
-		if err != nil {
-			return nil, err
-		}
-		files = append(files, File{Name: "secret.yaml", Data: secret, Secret: true})
+	files, err := d.secretFiles(withSecrets)
+	if err != nil {
+		return nil, err
 	}
 	cluster, err := yamlfile.Write(d.Cluster, d.summary()...)
 	if err != nil {
@@ -60,16 +55,30 @@ func (d *Manifests) summary() []string {
 	all := []string{"These objects only observe the cluster. To adopt it, remove managementPolicies from the TalosCluster and each " +
 		"TalosMachine."}
 	all = append(all, "In each TalosMachine, "+yamlfile.EmptyDirNotice)
-	for _, p := range d.Cluster.Spec.ForProvider.ConfigPatches {
-		if strings.Contains(p.Inline, "certSANs:\n") && strings.Contains(p.Inline, "$patch: delete") {
-			all = append(all, "Some patches delete certSANs so that certificates do not change. Remove those deletions before you set "+
-				"certSANs.")
-			break
-		}
-	}
+	all = append(all, d.certSANsNotice()...)
 	if changed == 0 {
 		return append(all, "Adoption would not change any machine.")
 	}
 	return append(all, fmt.Sprintf("Adoption would change %d of %d machines. See the comment above each TalosMachine.",
 		changed, len(d.Machines)))
+}
+
+// certSANsNotice returns a comment if a patch deletes certSANs.
+func (d *Manifests) certSANsNotice() []string {
+	for _, p := range d.Cluster.Spec.ForProvider.ConfigPatches {
+		if strings.Contains(p.Inline, "certSANs:\n") && strings.Contains(p.Inline, "$patch: delete") {
+			return []string{"Some patches delete certSANs so that certificates do not change. Remove those deletions before you set certSANs."}
+		}
+	}
+	return nil
+}
+
+// secretFiles returns the file with the Secret, if it is wanted.
+func (d *Manifests) secretFiles(wanted bool) ([]File, error) {
+	if !wanted {
+		return nil, nil
+	}
+	data, err := yamlfile.Write(d.Secret,
+		"This Secret contains all cluster secrets and grants full control of the cluster. Encrypt it before you commit it to Git.")
+	return []File{{Name: "secret.yaml", Data: data, Secret: true}}, err
 }
