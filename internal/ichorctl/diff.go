@@ -1,29 +1,31 @@
 package ichorctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"io/fs"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/ichorctl/preview"
 )
 
-// A Diff lists the changes that new manifests would make to the machines of one cluster.
-type Diff struct {
-	Cluster string           `json:"cluster"`
-	Changes []preview.Change `json:"changes"`
-}
+// errDiffers ends a diff that has printed differences and was run with --exit-code.
+var errDiffers = errors.New("the manifests differ")
 
 func (c *Call) newDiffCommand() *cobra.Command {
 	var files, against []string
-	output := ""
+	output, exitCode := "", false
 	cmd := &cobra.Command{
 		Use:   "diff -f FILE [cluster]",
 		Short: "Preview how manifests would change each machine",
@@ -31,129 +33,185 @@ func (c *Call) newDiffCommand() *cobra.Command {
 			"The files can contain TalosClusters, TalosMachines, topologies and claims. By default, they are compared with the objects\n" +
 			"in the management cluster. With --against, they are compared with other files and no cluster is needed, which is useful\n" +
 			"in pull request checks. The command does not read Secrets or print secret values.\n\n" +
-			"The exit code is 0 even if there are differences.",
-		Example: fmt.Sprintf("  %[1]s diff -f prod.yaml\n  git show main:prod.yaml | %[1]s diff -f prod.yaml --against -", c.Name),
-		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completeNames(clusters),
+			"The command rejects manifests that the schema or the admission webhook would reject. It does not check permissions, machine\n" +
+			"policies or the safety checks for a removal. Removed and added machines are listed first.\n\n" +
+			"Exit codes:\n" +
+			"  0    the manifests are valid\n" +
+			"  1    the manifests are invalid, or an error occurred\n" +
+			"  2    with --exit-code: the manifests are valid and change a cluster or machine",
+		Example: fmt.Sprintf("  %[1]s diff -f prod.yaml\n  git show main:prod.yaml | %[1]s diff -f prod.yaml --against -\n"+
+			"  %[1]s diff -f clusters/ --against ../main/clusters/ --exit-code", c.Name),
+		Args: cobra.MaximumNArgs(1), ValidArgsFunction: c.completeNames(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(files) == 0 {
 				return errors.New("specify the manifests with -f. To see changes that are applied but not yet rolled out, run: " +
 					c.Name + " status")
 			}
-			after, err := c.loadManifests(files)
+			all, err := c.computeDiffs(cmd.Context(), files, against, args)
 			if err != nil {
 				return err
 			}
-			all, err := c.computeDiffs(cmd.Context(), after, against, args)
-			if err != nil {
-				return err
+			err = c.print(output, all, func() string { return c.newPrinter().diffs(all) })
+			if err == nil && exitCode && slices.ContainsFunc(all, func(d preview.Diff) bool { return !d.IsEmpty() }) {
+				return errDiffers
 			}
-			return c.print(output, all, func() string { return c.newPrinter().diffs(all) })
+			return err
 		},
 	}
-	cmd.Flags().StringSliceVarP(&files, "filename", "f", nil, "YAML files to preview; use - for standard input")
+	cmd.Flags().StringSliceVarP(&files, "filename", "f", nil, "YAML or JSON files, or directories, to preview; use - for standard input")
 	cmd.Flags().StringSliceVar(&against, "against", nil,
-		"YAML files to compare with instead of the management cluster; use - for standard input")
+		"Files or directories to compare with instead of the management cluster; use - for standard input")
 	cmd.Flags().StringVarP(&output, "output", "o", "", "Output format: json or yaml")
+	cmd.Flags().BoolVar(&exitCode, "exit-code", false, "Exit with 2 if the manifests change anything")
 	return cmd
 }
 
-func (c *Call) loadManifests(files []string) (*preview.Files, error) {
-	var all []io.Reader
-	for _, name := range files {
-		if name == "-" {
-			all = append(all, c.In, strings.NewReader("\n---\n"))
+// loadManifests adds files to into. It reads the YAML and JSON files of a directory recursively, except hidden ones.
+func (c *Call) loadManifests(ctx context.Context, into *preview.Files, paths []string) error {
+	for _, root := range paths {
+		if root == "-" {
+			if err := into.Load(ctx, "standard input", c.input(ctx)); err != nil {
+				return err
+			}
 			continue
 		}
-		f, err := os.Open(name)
-		if err != nil {
-			return nil, fmt.Errorf("cannot open the input file: %w", err)
+		if info, err := os.Stat(root); err == nil && info.IsDir() {
+			root += string(filepath.Separator) // WalkDir follows a symbolic link only with a trailing separator.
 		}
-		defer func() { _ = f.Close() }()
-		all = append(all, f, strings.NewReader("\n---\n"))
+		err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+			switch {
+			case err != nil:
+				return fmt.Errorf("cannot read the manifests: %w", err)
+			case path != root && entry.IsDir() && strings.HasPrefix(entry.Name(), "."):
+				return fs.SkipDir
+			case entry.IsDir(), path != root && !isManifestName(entry.Name()):
+				return nil
+			}
+			f, err := os.Open(path)
+			if err != nil {
+				return fmt.Errorf("cannot read the manifests: %w", err)
+			}
+			defer func() { _ = f.Close() }() // The file is read-only.
+			return into.Load(ctx, path, f)
+		})
+		if err != nil {
+			return err
+		}
 	}
-	return preview.Load(io.MultiReader(all...))
+	return into.ResolveSelectors()
 }
 
-func (c *Call) computeDiffs(ctx context.Context, after *preview.Files, against, only []string) ([]Diff, error) {
-	is := func(name string) (preview.ClusterObjects, error) { return c.getClusterObjects(ctx, name) }
-	if len(against) > 0 {
-		before, err := c.loadManifests(against)
-		if err != nil {
-			return nil, err
-		}
-		is = func(name string) (preview.ClusterObjects, error) {
-			return before.Overlay(preview.ClusterObjects{}, name), nil
-		}
+func isManifestName(name string) bool {
+	return !strings.HasPrefix(name, ".") && slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(name)))
+}
+
+func (c *Call) computeDiffs(ctx context.Context, files, against, only []string) ([]preview.Diff, error) {
+	if slices.Contains(files, "-") && slices.Contains(against, "-") {
+		return nil, errors.New("only one of -f and --against can read standard input")
 	}
-	all := []Diff{}
-	for _, name := range after.Names() {
-		if len(only) > 0 && only[0] != name {
+	ns, _, err := c.flags.ToRawKubeConfigLoader().Namespace()
+	if err != nil && !clientcmd.IsEmptyConfig(err) {
+		return nil, fmt.Errorf("cannot determine the namespace: %w", err)
+	}
+	ns = cmp.Or(ns, metav1.NamespaceDefault)
+	after, previous := &preview.Files{Namespace: ns}, &preview.Files{Namespace: ns, Lenient: true}
+	if err := c.loadManifests(ctx, after, files); err != nil {
+		return nil, err
+	}
+	if err := c.loadManifests(ctx, previous, against); err != nil {
+		return nil, fmt.Errorf("--against: %w", err)
+	}
+	var all []preview.Diff
+	for _, key := range preview.Clusters(after, previous) {
+		if len(only) > 0 && only[0] != key.Name {
 			continue
 		}
-		before, err := is(name)
+		before := previous.Previous(key)
+		if len(against) == 0 {
+			if before, err = c.getClusterObjects(ctx, key); err != nil {
+				return nil, err
+			}
+		}
+		d, err := after.Compare(ctx, key, before)
 		if err != nil {
 			return nil, err
 		}
-		changes, err := preview.Compare(before, after.Overlay(before, name))
-		if err != nil {
-			return nil, fmt.Errorf("cluster %q: %w", name, err)
-		}
-		all = append(all, Diff{Cluster: name, Changes: changes})
+		all = append(all, d)
 	}
-	if len(all) == 0 {
+	switch {
+	case len(all) == 0 && len(only) > 0:
+		return nil, fmt.Errorf("the files contain no object of cluster %q", only[0])
+	case len(all) == 0:
 		return nil, errors.New("the files contain no TalosCluster, TalosMachine, topology or claim")
 	}
 	return all, nil
 }
 
 // getClusterObjects reads a TalosCluster and its TalosMachines from the management cluster. Objects that do not exist are omitted.
-func (c *Call) getClusterObjects(ctx context.Context, name string) (preview.ClusterObjects, error) {
-	kube, ns, err := c.openNamespace()
+func (c *Call) getClusterObjects(ctx context.Context, key client.ObjectKey) (preview.ClusterObjects, error) {
+	kube, err := c.open()
 	if err != nil {
 		return preview.ClusterObjects{}, err
 	}
 	d, is := preview.ClusterObjects{Machines: map[string]*v1alpha1.TalosMachine{}}, &v1alpha1.TalosCluster{}
-	if err := kube.Get(ctx, client.ObjectKey{Namespace: ns, Name: name}, is); client.IgnoreNotFound(err) != nil {
-		return d, fmt.Errorf("cannot get TalosCluster %q: %w", name, err)
+	if err := kube.Get(ctx, key, is); client.IgnoreNotFound(err) != nil {
+		return d, fmt.Errorf("cannot get TalosCluster %q: %w", key.Name, err)
 	} else if err == nil {
 		d.Cluster = is
 	}
 	l := &v1alpha1.TalosMachineList{}
-	if err := kube.List(ctx, l, client.InNamespace(ns)); err != nil {
-		return d, fmt.Errorf("cannot list the machines of cluster %q: %w", name, err)
+	if err := kube.List(ctx, l, client.InNamespace(key.Namespace)); err != nil {
+		return d, fmt.Errorf("cannot list the machines of cluster %q: %w", key.Name, err)
 	}
 	for i := range l.Items {
-		if l.Items[i].ClusterName() == name {
+		if l.Items[i].ClusterName() == key.Name {
 			d.Machines[l.Items[i].GetName()] = &l.Items[i]
 		}
 	}
 	return d, nil
 }
 
-func (p *printer) diffs(all []Diff) string {
+func (p *printer) diffs(all []preview.Diff) string {
 	for _, d := range all {
-		if len(d.Changes) == 0 {
-			p.linef("%s  no machine would change", p.colorize(bold, d.Cluster))
-			continue
+		name := d.Cluster
+		if slices.ContainsFunc(all, func(o preview.Diff) bool { return o.Namespace != d.Namespace }) {
+			name = d.Namespace + "/" + name
 		}
-		p.linef("%s", p.colorize(bold, d.Cluster))
+		switch {
+		case d.IsNew:
+			p.linef("%s  new cluster", p.colorize(bold, name))
+		case len(d.Changes) == 0:
+			p.linef("%s  no machine would change", p.colorize(bold, name))
+		default:
+			p.linef("%s", p.colorize(bold, name))
+		}
 		for _, change := range d.Changes {
-			effect, how := string(change.Effect), plain
-			switch change.Effect {
-			case preview.Reboots, preview.MayReboot, preview.Removes:
-				how = yellow
-			case preview.Restarts:
-				effect += " the " + strings.Join(change.Restarted, ", the ")
-			case preview.NoRestart, preview.Joins:
-			}
-			p.linef("  %s: %s", p.colorize(how, effect), strings.Join(change.Machines, ", "))
-			for line := range strings.Lines(change.Diff) {
-				p.linef("    %s", strings.TrimRight(line, "\n"))
-			}
-			for _, patch := range change.Unread {
-				p.wrap("    ", patch+" is stored in a Secret and was not compared")
-			}
+			p.change(change)
+		}
+		if len(d.Fields) > 0 {
+			p.wrap("  ", "cluster settings that change: "+strings.Join(d.Fields, ", "))
+		}
+		for _, note := range d.Notes {
+			p.wrap("  ", note)
 		}
 	}
 	return p.String()
+}
+
+var effectColors = map[preview.Effect]color{
+	preview.Wipes: red, preview.Refused: red, preview.Reboots: yellow, preview.MayReboot: yellow, preview.Removes: yellow,
+}
+
+func (p *printer) change(change preview.Change) {
+	effect := string(change.Effect)
+	if change.Effect == preview.Restarts {
+		effect += " the " + strings.Join(change.Restarted, ", the ")
+	}
+	p.linef("  %s: %s", p.colorize(effectColors[change.Effect], effect), strings.Join(change.Machines, ", "))
+	for line := range strings.Lines(change.Diff) {
+		p.linef("    %s", strings.TrimRight(line, "\n"))
+	}
+	for _, patch := range change.Unread {
+		p.wrap("    ", patch+" is stored in a Secret and was not compared")
+	}
 }

@@ -39,13 +39,13 @@ func FuzzDiffInput(f *testing.F) {
 		"---\n# comment\n---\napiVersion: ichor.maesh.dev/v1alpha1\nkind: TalosCluster\nmetadata: {name: prod}\n",
 	)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		files, err := preview.Load(bytes.NewReader(data))
-		if err != nil {
+		files := &preview.Files{Namespace: "metal", Lenient: true}
+		if files.Load(t.Context(), "input", bytes.NewReader(data)) != nil {
 			return
 		}
-		for _, name := range files.Names() {
-			if d := files.Overlay(preview.ClusterObjects{}, name); d.Cluster == nil && len(d.Machines) == 0 {
-				t.Errorf("%q names the cluster %q, but has no object of it", data, name)
+		for _, key := range preview.Clusters(files) {
+			if d := files.Previous(key); d.Cluster == nil && len(d.Machines) == 0 {
+				t.Errorf("%q names the cluster %q, but has no object of it", data, key)
 			}
 		}
 	})

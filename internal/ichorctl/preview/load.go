@@ -1,16 +1,21 @@
 package preview
 
 import (
-	"bufio"
-	"bytes"
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/yaml"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/json"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -18,170 +23,193 @@ import (
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
-const (
-	// readAhead is the number of bytes that the decoder inspects to distinguish YAML from JSON.
-	readAhead = 4096
-	// maxDocument is the request limit of the Kubernetes API server.
-	maxDocument = 3 << 20
-	// maxInput and maxDocuments leave ample room for the TalosMachines of the largest cluster.
-	maxInput     = 32 << 20
-	maxDocuments = 50_000
-)
-
-// Files holds the objects that were loaded from YAML documents. Kinds of other providers are ignored.
+// Files holds the objects that were loaded from manifests. Kinds of other providers are ignored.
 type Files struct {
-	Clusters []*v1alpha1.TalosCluster
-	Machines []*v1alpha1.TalosMachine
-	// Complete marks the clusters whose machines are all listed in the files. Any other machine of such a cluster was removed from the spec.
-	Complete map[string]bool
+	// Namespace is the namespace of objects that specify none.
+	Namespace string
+	// Lenient skips the schema validation. It is set for previous manifests, because the change may be the one that corrects them.
+	Lenient bool
 
-	// composed is the estimated size of the objects that all topologies compose.
-	composed int
+	clusters   map[types.NamespacedName]*v1alpha1.TalosCluster
+	topologies map[types.NamespacedName]*topology.TalosTopology
+	machines   []*v1alpha1.TalosMachine
+	// sources maps the kind, namespace and name of each object to its file.
+	sources map[string]string
+	// bytes, documents and composed count the input against its limits. composed is the size of the objects that all topologies compose.
+	bytes, documents, composed int
 }
 
-// Load reads YAML or JSON documents. It checks the sizes of all documents before it parses any of them.
-func Load(r io.Reader) (*Files, error) {
-	documents, err := splitDocuments(r)
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the YAML: %w", err)
+// Load adds the YAML or JSON documents of one file. Errors start with the file name.
+func (f *Files) Load(ctx context.Context, file string, r io.Reader) error {
+	if f.sources == nil {
+		f.clusters, f.topologies = map[types.NamespacedName]*v1alpha1.TalosCluster{}, map[types.NamespacedName]*topology.TalosTopology{}
+		f.sources = map[string]string{}
 	}
-	f := &Files{Complete: map[string]bool{}}
+	documents, err := f.splitDocuments(r)
+	if err != nil {
+		return fmt.Errorf("%s: %w", file, err)
+	}
 	for i, data := range documents {
-		if err := machineconfig.CheckAliases(data); err != nil {
-			return nil, fmt.Errorf("cannot read YAML document %d: %w", i+1, err)
-		}
-		if err := f.decode(data); err != nil {
-			return nil, err
-		}
-	}
-	return f, nil
-}
-
-// split returns the documents of the input, unless it exceeds a limit.
-func splitDocuments(r io.Reader) ([][]byte, error) {
-	data, err := io.ReadAll(io.LimitReader(r, maxInput+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(data) > maxInput {
-		return nil, fmt.Errorf("the input is larger than %d MiB", maxInput>>20)
-	}
-	var all [][]byte
-	for reader := yaml.NewYAMLReader(bufio.NewReader(bytes.NewReader(data))); ; {
-		document, err := reader.Read()
-		switch {
-		case errors.Is(err, io.EOF):
-			return all, nil
-		case err != nil:
-			return nil, err
-		case len(document) > maxDocument:
-			return nil, fmt.Errorf("document %d is larger than %d MiB", len(all)+1, maxDocument>>20)
-		case len(all) == maxDocuments:
-			return nil, fmt.Errorf("the input has more than %d documents", maxDocuments)
-		}
-		all = append(all, document)
-	}
-}
-
-// decode adds the objects of one document. A JSON document may hold several.
-func (f *Files) decode(document []byte) error {
-	for d := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(document), readAhead); ; {
-		u := &unstructured.Unstructured{}
-		err := d.Decode(&u.Object)
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
+		value, err := parseDocument(data)
 		if err != nil {
-			return fmt.Errorf("cannot read the YAML: %w", err)
+			return fmt.Errorf("%s: document %d: %w", file, i+1, err)
 		}
-		if err := f.add(u); err != nil {
-			return fmt.Errorf("cannot read %s %q: %w", u.GetKind(), u.GetName(), err)
+		if err := cmp.Or(ctx.Err(), f.addValue(ctx, file, value)); err != nil {
+			return fmt.Errorf("%s: %w", file, err)
 		}
-	}
-}
-
-func (f *Files) add(u *unstructured.Unstructured) error {
-	convert := runtime.DefaultUnstructuredConverter.FromUnstructured
-	switch u.GroupVersionKind().GroupKind().String() {
-	case v1alpha1.TalosClusterKind + "." + v1alpha1.Group:
-		c := &v1alpha1.TalosCluster{}
-		f.Clusters = append(f.Clusters, c)
-		return convert(u.Object, c)
-	case v1alpha1.TalosMachineKind + "." + v1alpha1.Group:
-		m := &v1alpha1.TalosMachine{}
-		f.Machines = append(f.Machines, m)
-		return convert(u.Object, m)
-	case topology.KindTopology + "." + topology.Group, topology.KindClaim + "." + topology.Group:
-		t := &topology.TalosTopology{}
-		if err := convert(u.Object, t); err != nil {
-			return err
-		}
-		size := roster.Size(t.GetName(), t.Spec)
-		if f.composed += size; size >= roster.MaxMeasured || f.composed > maxInput {
-			return fmt.Errorf("it composes more than %d MiB, or all topologies together compose more than %d MiB",
-				roster.MaxMeasured>>20, maxInput>>20)
-		}
-		f.compose(t)
 	}
 	return nil
 }
 
-// compose expands a topology into a cluster and its machines, as the composition function does.
-func (f *Files) compose(t *topology.TalosTopology) {
-	c := &v1alpha1.TalosCluster{}
-	c.SetNamespace(t.GetNamespace())
-	c.SetName(t.GetName())
-	c.Spec.ForProvider = roster.Cluster(t.Spec)
-	f.Clusters, f.Complete[t.GetName()] = append(f.Clusters, c), true
-	for _, declared := range roster.List(t.Spec) {
-		m := &v1alpha1.TalosMachine{}
-		m.SetNamespace(t.GetNamespace())
-		m.SetName(t.GetName() + "-" + declared.Name)
-		m.Spec.ForProvider = declared.Parameters
-		m.Spec.ForProvider.ClusterRef = &v1alpha1.ClusterReference{Name: t.GetName()}
-		f.Machines = append(f.Machines, m)
+// parseDocument parses one document. Like kubectl, it rejects duplicate keys, but only in documents that concern this provider.
+func parseDocument(data []byte) (value any, err error) {
+	if err := machineconfig.CheckAliases(data); err != nil {
+		return nil, err
 	}
-	for _, p := range t.Spec.Pools {
-		if p.From != nil { // The machines of this pool are allocated from an inventory later.
-			f.Complete[t.GetName()] = false
-		}
+	convert := yaml.YAMLToJSON
+	if isOwnGroup(string(data)) {
+		convert = yaml.YAMLToJSONStrict
 	}
+	if data, err = convert(data); err != nil {
+		return nil, errors.New(strings.Join(strings.Fields(err.Error()), " "))
+	}
+	return value, json.Unmarshal(data, &value)
 }
 
-// Overlay returns the objects of one cluster that would result from applying the files to the existing objects.
-func (f *Files) Overlay(is ClusterObjects, cluster string) ClusterObjects {
-	after := ClusterObjects{Cluster: is.Cluster, Machines: map[string]*v1alpha1.TalosMachine{}}
-	for _, c := range f.Clusters {
-		if c.GetName() != cluster {
+// isOwnGroup reports whether text names an API group of this provider, even with a typo.
+func isOwnGroup(text string) bool {
+	return strings.Contains(text, "ichor.") || strings.Contains(text, "maesh.")
+}
+
+// addValue adds an object, or each object of a list. It ignores other values, such as patch files next to the manifests.
+func (f *Files) addValue(ctx context.Context, file string, value any) error {
+	items, _ := value.([]any)
+	object, _ := value.(map[string]any)
+	u := &unstructured.Unstructured{Object: object}
+	if u.IsList() && strings.HasSuffix(u.GetKind(), "List") {
+		items, _ = object["items"].([]any)
+	} else if isOwnGroup(u.GetAPIVersion()) || (!strings.Contains(u.GetAPIVersion(), "/") && isDescribedKind(u.GetKind())) {
+		if err := f.addObject(ctx, file, u); err != nil {
+			return fmt.Errorf("%s %q: %w", cmp.Or(u.GetKind(), "object"), u.GetName(), err)
+		}
+	}
+	for _, item := range items {
+		if err := f.addValue(ctx, file, item); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isDescribedKind reports whether objects of a kind describe a cluster or its machines.
+func isDescribedKind(kind string) bool {
+	return slices.Contains([]string{v1alpha1.TalosClusterKind, v1alpha1.TalosMachineKind, topology.KindTopology, topology.KindClaim}, kind)
+}
+
+func (f *Files) addObject(ctx context.Context, file string, u *unstructured.Unstructured) error {
+	s, err := schemaOf(u.GroupVersionKind())
+	switch {
+	case u.GetKind() == topology.KindLegacyTopology:
+		return fmt.Errorf("it has no namespace to compose a cluster in. Use a %s or a %s", topology.KindClaim, topology.KindTopology)
+	case f.Lenient && err != nil:
+		return nil
+	case f.Lenient:
+		s.setDefaults(u.Object)
+	case err == nil:
+		err = s.admit(ctx, u.Object)
+	}
+	if err != nil || !isDescribedKind(u.GetKind()) {
+		return err
+	}
+	u.SetNamespace(cmp.Or(u.GetNamespace(), f.Namespace))
+	key := client.ObjectKeyFromObject(u)
+	id := sourceID(u.GetKind(), key)
+	if other := f.sources[id]; other != "" {
+		return fmt.Errorf("%s already defines it, or another object for the same cluster", other)
+	}
+	f.sources[id] = file
+	convert := runtime.DefaultUnstructuredConverter.FromUnstructured
+	switch u.GetKind() {
+	case v1alpha1.TalosClusterKind:
+		f.clusters[key] = &v1alpha1.TalosCluster{}
+		return convert(u.Object, f.clusters[key])
+	case v1alpha1.TalosMachineKind:
+		f.machines = append(f.machines, &v1alpha1.TalosMachine{})
+		return convert(u.Object, f.machines[len(f.machines)-1])
+	}
+	t := &topology.TalosTopology{}
+	if err := convert(u.Object, t); err != nil {
+		return err
+	}
+	size := roster.Size(t.GetName(), t.Spec)
+	if f.composed += size; size >= roster.MaxMeasured || f.composed > maxInput {
+		return fmt.Errorf("it composes more than %d MiB, or all topologies together compose more than %d MiB",
+			roster.MaxMeasured>>20, maxInput>>20)
+	}
+	f.topologies[key] = t
+	return nil
+}
+
+// sourceID identifies an object in sources. A topology has the ID of the TalosCluster that it composes.
+func sourceID(kind string, key types.NamespacedName) string {
+	if kind != v1alpha1.TalosMachineKind {
+		kind = v1alpha1.TalosClusterKind
+	}
+	return kind + "/" + key.String()
+}
+
+// ResolveSelectors sets the cluster of each machine that selects it by label. The cluster must be in the files.
+func (f *Files) ResolveSelectors() error {
+	for _, m := range f.machines {
+		selector := m.Spec.ForProvider.ClusterSelector
+		if m.ClusterName() != "" || selector == nil {
 			continue
 		}
-		after.Cluster = c.DeepCopy()
-		if is.Cluster != nil { // The observed state determines the format of the rendered configuration.
-			after.Cluster.Status, after.Cluster.Annotations = is.Cluster.Status, is.Cluster.Annotations
+		var names []string
+		for key, c := range f.clusters {
+			if key.Namespace == m.GetNamespace() && labels.SelectorFromSet(selector.MatchLabels).Matches(labels.Set(c.GetLabels())) {
+				names = append(names, key.Name)
+			}
 		}
-	}
-	if !f.Complete[cluster] {
-		for name, m := range is.Machines {
-			after.Machines[name] = m
+		if len(names) != 1 {
+			return f.errorIn(v1alpha1.TalosMachineKind, m, fmt.Errorf("spec.forProvider.clusterSelector matches %d TalosClusters in the "+
+				"files. Specify files with exactly one matching TalosCluster", len(names)))
 		}
+		m.Spec.ForProvider.ClusterRef = &v1alpha1.ClusterReference{Name: names[0]}
 	}
-	for _, m := range f.Machines {
-		if m.ClusterName() == cluster {
-			after.Machines[m.GetName()] = m
-		}
-	}
-	return after
+	return nil
 }
 
-// Names returns the sorted names of the clusters that the files refer to.
-func (f *Files) Names() []string {
-	var all []string
-	for _, c := range f.Clusters {
-		all = append(all, c.GetName())
+// errorIn adds the file, kind and name of an object to an error. It returns nil if err is nil.
+func (f *Files) errorIn(kind string, o client.Object, err error) error {
+	if err == nil {
+		return nil
 	}
-	for _, m := range f.Machines {
-		all = append(all, m.ClusterName())
+	err = fmt.Errorf("%s %q: %w", kind, o.GetName(), err)
+	if file := f.sources[sourceID(kind, client.ObjectKeyFromObject(o))]; file != "" {
+		err = fmt.Errorf("%s: %w", file, err)
 	}
-	slices.Sort(all)
-	return slices.DeleteFunc(slices.Compact(all), func(name string) bool { return name == "" })
+	return err
+}
+
+// Clusters returns the sorted namespaces and names of the clusters that any of the files refer to.
+func Clusters(files ...*Files) []types.NamespacedName {
+	var all []types.NamespacedName
+	for _, f := range files {
+		for key := range f.clusters {
+			all = append(all, key)
+		}
+		for key := range f.topologies {
+			all = append(all, key)
+		}
+		for _, m := range f.machines {
+			all = append(all, clusterOf(m))
+		}
+	}
+	slices.SortFunc(all, func(a, b types.NamespacedName) int { return cmp.Compare(a.String(), b.String()) })
+	return slices.DeleteFunc(slices.Compact(all), func(key types.NamespacedName) bool { return key.Name == "" })
+}
+
+func clusterOf(m *v1alpha1.TalosMachine) types.NamespacedName {
+	return types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}
 }

@@ -4,22 +4,21 @@ package preview
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/validation"
 )
-
-// ClusterObjects holds a TalosCluster and its TalosMachines by name.
-type ClusterObjects struct {
-	Cluster  *v1alpha1.TalosCluster
-	Machines map[string]*v1alpha1.TalosMachine
-}
 
 // An Effect describes how a change affects a machine.
 type Effect string
@@ -38,7 +37,37 @@ const (
 	Removes Effect = "is no longer listed, and stays in the cluster until you request its removal"
 	// Joins means that the machine is new.
 	Joins Effect = "is new"
+	// Wipes means that the manifests remove the machine from the cluster.
+	Wipes Effect = "is drained, removed from the cluster and wiped"
+	// Approves means that an existing TalosMachine is approved.
+	Approves Effect = "is approved, so Talos is installed and the machine joins the cluster"
+	// Deferred means that the machine stores the change, which takes effect later. Change.Diff explains when.
+	Deferred Effect = "no effect yet"
+	// Refused means that the provider does not apply the change, because the machine could not boot with it.
+	Refused Effect = "is refused if Talos is already installed"
+	// Settings means that only fields change that are not part of the machine configuration.
+	Settings Effect = "keeps its configuration"
 )
+
+// membershipEffects lists the effects that add or remove machines, in the order in which they precede all other changes.
+var membershipEffects = []Effect{Wipes, Removes, Joins, Approves}
+
+// A Diff lists the changes that new manifests would make to one cluster.
+type Diff struct {
+	Namespace string   `json:"namespace"`
+	Cluster   string   `json:"cluster"`
+	Changes   []Change `json:"changes"`
+	// IsNew and IsDeleted report that the manifests add or drop the cluster itself.
+	IsNew     bool `json:"new,omitempty"`
+	IsDeleted bool `json:"deleted,omitempty"`
+	// Fields lists the changed fields of the cluster that are not part of a machine configuration.
+	Fields []string `json:"fields,omitempty"`
+	// Notes lists assumptions and hints for the reader.
+	Notes []string `json:"notes,omitempty"`
+}
+
+// IsEmpty reports whether the manifests change nothing.
+func (d Diff) IsEmpty() bool { return len(d.Changes)+len(d.Fields) == 0 && !d.IsNew && !d.IsDeleted }
 
 // A Change describes an identical change to one or more machines.
 type Change struct {
@@ -52,34 +81,87 @@ type Change struct {
 	Unread []string `json:"unread,omitempty"`
 }
 
-// Compare returns the changes between two sets of objects. Machines with identical changes are grouped.
-func Compare(before, after ClusterObjects) ([]Change, error) {
-	if after.Cluster == nil {
-		return nil, errors.New("the TalosCluster was not found. Also specify the file that contains it")
+// Compare validates the files as a change to the existing objects of one cluster, and returns their effects.
+func (f *Files) Compare(ctx context.Context, key types.NamespacedName, before ClusterObjects) (Diff, error) {
+	d, after := Diff{Namespace: key.Namespace, Cluster: key.Name}, f.overlay(before, key)
+	if after.Cluster == nil && len(after.Machines) > 0 {
+		return d, fmt.Errorf("TalosCluster %q was not found in namespace %q. Also specify the file that contains it", key.Name, key.Namespace)
 	}
-	var all []Change
+	if before.mayHaveOlderForm() && after.Cluster != nil && (!before.canRender(ctx) || !after.canRender(ctx)) {
+		older := before
+		older.Cluster = before.Cluster.DeepCopy()
+		older.Cluster.Status.AtProvider.BeganWith = validation.LastSingleDocumentVersion
+		if next := f.overlay(older, key); older.canRender(ctx) && (!before.canRender(ctx) || next.canRender(ctx)) {
+			before, after = older, next
+			d.Notes = append(d.Notes, "The patches are valid only if the cluster was created with Talos 1.13 or earlier. To check that, run "+
+				"the command without --against.")
+		}
+	}
+	err := f.admit(ctx, before, after)
+	if err != nil {
+		return d, err
+	}
+	if d.IsNew, d.IsDeleted = before.Cluster == nil && after.Cluster != nil, before.Cluster != nil && after.Cluster == nil; d.IsDeleted {
+		d.Notes = append(
+			d.Notes,
+			"The cluster is no longer in the manifests. Its deletion requires the annotation "+v1alpha1.AnnotationAllowDelete+".",
+		)
+	}
+	d.Fields = changedClusterFields(before.Cluster, after.Cluster)
+	d.Changes, err = compareMachines(ctx, before, after)
+	return d, err
+}
+
+// compareMachines returns the changes of all machines. Machines with identical changes are grouped.
+func compareMachines(ctx context.Context, before, after ClusterObjects) ([]Change, error) {
+	all := []Change{}
 	for _, name := range machineNames(before, after) {
-		was, is := before.Machines[name], after.Machines[name]
-		c := Change{Effect: Joins}
-		switch {
-		case is == nil:
-			c.Effect = Removes
-		case was != nil && before.Cluster != nil:
-			var err error
-			if c, err = compareMachine(before.Cluster, was, after.Cluster, is); err != nil {
-				return nil, fmt.Errorf("machine %q: %w", name, err)
-			}
+		c, err := changeOf(name, before, after)
+		if err = cmp.Or(ctx.Err(), err); err != nil {
+			return nil, fmt.Errorf("machine %q: %w", name, err)
 		}
 		if c.Effect == "" {
 			continue
 		}
-		same := slices.IndexFunc(all, func(o Change) bool { return o.Effect == c.Effect && o.Diff == c.Diff })
+		same := slices.IndexFunc(all, func(o Change) bool {
+			return o.Effect == c.Effect && o.Diff == c.Diff && slices.Equal(o.Unread, c.Unread)
+		})
 		if same < 0 {
 			all, same = append(all, c), len(all)
 		}
 		all[same].Machines = append(all[same].Machines, name)
 	}
+	rank := func(c Change) uint { return uint(slices.Index(membershipEffects, c.Effect)) } //nolint:gosec // Other effects sort last.
+	slices.SortStableFunc(all, func(a, b Change) int { return cmp.Compare(rank(a), rank(b)) })
 	return all, nil
+}
+
+// changeOf returns the change of one machine. The effect is empty if the machine would not change.
+func changeOf(name string, before, after ClusterObjects) (Change, error) {
+	was, is := before.Machines[name], after.Machines[name]
+	switch {
+	case is == nil && after.wiped[name] && was.Spec.ForProvider.Approved:
+		return Change{Effect: Wipes}, nil
+	case is == nil:
+		return Change{Effect: Removes}, nil
+	case was == nil || before.Cluster == nil:
+		_, _, err := render(after.Cluster, is)
+		return Change{Effect: Joins}, ignoreUnread(err)
+	case !was.Spec.ForProvider.Approved && is.Spec.ForProvider.Approved:
+		return Change{Effect: Approves}, nil
+	}
+	c, err := compareMachine(before.Cluster, was, after.Cluster, is)
+	fields := changedMachineFields(was, is)
+	if c.Effect == "" && !equality.Semantic.DeepEqual(was.Spec.ForProvider.Node, is.Spec.ForProvider.Node) {
+		fields = append(fields, "node") // The provider sets some labels and taints on the Node directly.
+	}
+	if image := spec.Installer(after.Cluster, is, "").Ref(); c.Effect != Reboots && image != spec.Installer(before.Cluster, was, "").Ref() {
+		c.Effect, fields = cmp.Or(c.Effect, Deferred), append(fields, "installer: "+image+" is used for the next installation or upgrade")
+	}
+	if len(fields) > 0 {
+		c.Effect, c.Diff = cmp.Or(c.Effect, Settings), strings.TrimSpace(c.Diff+"\n~ "+strings.Join(fields, "\n~ "))
+	}
+	return c, err
 }
 
 // machineNames returns all machine names in rollout order, with control plane nodes first.
@@ -105,38 +187,83 @@ func compareMachine(
 	toC *v1alpha1.TalosCluster,
 	toM *v1alpha1.TalosMachine,
 ) (Change, error) {
-	have, unread, err := render(c, m)
-	if err != nil {
-		return Change{}, fmt.Errorf("cannot render the current configuration: %w", err)
+	if equality.Semantic.DeepEqual(c.Spec.ForProvider, toC.Spec.ForProvider) && validation.IsSpecUnchanged(m, toM) {
+		return Change{}, nil
 	}
 	want, more, err := render(toC, toM)
 	if err != nil {
-		return Change{}, err
+		return Change{Effect: MayReboot, Unread: more}, ignoreUnread(err)
+	}
+	have, unread, err := render(c, m)
+	if err != nil {
+		return Change{
+			Effect: MayReboot,
+			Diff:   "The previous configuration cannot be rendered, so it was not compared",
+			Unread: more,
+		}, nil //nolint:nilerr // The change corrects it.
 	}
 	is, err := machineconfig.Compare(want, have)
 	if err != nil {
 		return Change{}, err
 	}
-	change := Change{Diff: is.Diff, Restarted: is.Restarts, Unread: slices.Compact(slices.Sorted(slices.Values(append(unread, more...))))}
+	change := Change{
+		Diff:      is.Explained(),
+		Restarted: is.Restarts,
+		Unread:    slices.Compact(slices.Sorted(slices.Values(append(unread, more...)))),
+	}
 	if toM.Spec.ForProvider.Role == v1alpha1.RoleWorker { // A worker does not run the control plane components in its configuration.
-		change.Restarted = slices.DeleteFunc(change.Restarted, func(part string) bool { return part != "kubelet" })
+		change.Restarted = slices.DeleteFunc(change.Restarted, func(part string) bool {
+			return slices.Contains(machineconfig.ControlPlaneComponents, part)
+		})
 	}
-	other := spec.Build(c) != spec.Build(toC)
+	other := spec.Build(c, m) != spec.Build(toC, toM)
 	if other {
-		change.Diff = strings.TrimSpace(fmt.Sprintf("~ Talos: %s -> %s\n%s", spec.Build(c), spec.Build(toC), change.Diff))
+		change.Diff = strings.TrimSpace(fmt.Sprintf("~ Talos: %s -> %s\n%s", spec.Build(c, m), spec.Build(toC, toM), change.Diff))
 	}
-	switch {
-	case other, is.NeedsReboot == machineconfig.Yes:
+	switch refusal := refusedEncryption(have, want); {
+	case refusal != "":
+		change.Effect, change.Diff = Refused, change.Diff+"\n# "+refusal
+	case other:
 		change.Effect = Reboots
-	case is.Equal:
-	case is.NeedsReboot == machineconfig.Unknown:
+	case is.NeedsReboot != machineconfig.Yes && !slices.Equal(secretRefs(c, m), secretRefs(toC, toM)):
 		change.Effect = MayReboot
-	case len(change.Restarted) > 0:
-		change.Effect = Restarts
 	default:
-		change.Effect = NoRestart
+		change.Effect = effectOf(is, change.Restarted)
 	}
 	return change, nil
+}
+
+func effectOf(is machineconfig.Comparison, restarted []string) Effect {
+	switch {
+	case is.Equal:
+		return ""
+	case is.NeedsReboot == machineconfig.Yes:
+		return Reboots
+	case is.NeedsReboot != machineconfig.No:
+		return MayReboot
+	case len(restarted) > 0:
+		return Restarts
+	case is.IsDeferred:
+		return Deferred
+	}
+	return NoRestart
+}
+
+// refusedEncryption explains why an installed machine could not boot with the desired volume encryption, or returns an empty string.
+// It checks the volumes that every machine has.
+func refusedEncryption(have, want []byte) string {
+	before, _ := machineconfig.VolumeKeys(have) // Both configurations were just rendered.
+	after, _ := machineconfig.VolumeKeys(want)
+	for _, volume := range []string{"STATE", "EPHEMERAL"} {
+		from, to := before[volume], after[volume]
+		switch {
+		case (len(from) == 0) != (len(to) == 0):
+			return "Talos cannot encrypt or decrypt the existing volume " + volume + ". Remove the machine and add it again, which wipes it"
+		case len(from) > 0 && !slices.ContainsFunc(from, func(key string) bool { return slices.Contains(to, key) }):
+			return "No current key of volume " + volume + " would remain. Add the new key first, and remove the old key after the rollout"
+		}
+	}
+	return ""
 }
 
 // render renders the configuration of a machine without the patches that are stored in Secrets.
@@ -159,7 +286,28 @@ func render(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (config []byte, 
 	config, err = machineconfig.Render(in)
 	var pe *machineconfig.PatchError
 	if errors.As(err, &pe) && !pe.Malformed && len(unread) > 0 {
-		return nil, unread, fmt.Errorf("%w. The patch may depend on a patch in a Secret, and Secrets are not read", err)
+		return nil, unread, errUnread
 	}
 	return config, unread, err
+}
+
+// errUnread reports that a configuration is invalid without the patches that are stored in Secrets. It may be valid with them.
+var errUnread = errors.New("the configuration depends on a patch in a Secret")
+
+func ignoreUnread(err error) error {
+	if errors.Is(err, errUnread) {
+		return nil
+	}
+	return err
+}
+
+// secretRefs returns the Secret keys from which a machine reads patches, in order.
+func secretRefs(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) []string {
+	var all []string
+	for _, p := range spec.Patches(c, m) {
+		if ref := p.SecretKeyRef; ref != nil {
+			all = append(all, ref.Name+"/"+ref.Key)
+		}
+	}
+	return all
 }

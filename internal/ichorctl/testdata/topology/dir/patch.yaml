@@ -1,0 +1,1 @@
+- {op: add, path: /machine/sysctls, value: {}}
