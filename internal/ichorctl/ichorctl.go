@@ -17,6 +17,7 @@ import (
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -29,6 +30,7 @@ import (
 const (
 	exitOK      = 0
 	exitError   = 1
+	exitDiffers = 2
 	exitBlocked = 3
 	// exitDetached is the shell convention for Ctrl-C. It is nonzero, so that a command chained with && does not run.
 	exitDetached = 130
@@ -56,6 +58,7 @@ type Call struct {
 func Main(name string, args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	context.AfterFunc(ctx, stop) // A second Ctrl-C ends the process immediately.
 	return (&Call{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Clock: clock.RealClock{}, Name: name}).Run(ctx, args)
 }
 
@@ -72,7 +75,9 @@ func (c *Call) Run(ctx context.Context, args []string) int {
 		return exitOK
 	case errors.Is(err, errBlocked):
 		return exitBlocked
-	case errors.Is(err, errDetached):
+	case errors.Is(err, errDiffers):
+		return exitDiffers
+	case errors.Is(err, errDetached), errors.Is(err, context.Canceled) && ctx.Err() != nil:
 		return exitDetached
 	default:
 		fmt.Fprintf(c.Err, "error: %s\n", formatError(err))
@@ -89,6 +94,7 @@ func (c *Call) newRootCommand() *cobra.Command {
 			"Each action changes Kubernetes objects, so you can also make the same change through Git.\n\n" +
 			"Unless a command lists other exit codes, it exits with 0 on success and 1 on error.",
 		Example:       fmt.Sprintf("  %[1]s status\n  %[1]s explain cp-3\n  %[1]s plan upgrade prod --talos v1.14.1", c.Name),
+		Annotations:   map[string]string{cobra.CommandDisplayNameAnnotation: c.Name},
 		Version:       version.Version,
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -108,8 +114,25 @@ func (c *Call) newRootCommand() *cobra.Command {
 		c.newWaitCommand(),
 	)
 	root.AddCommand(c.newImportCommand(), c.newInitCommand(), c.newSupportCommand())
+	root.AddCommand(c.newCredentialCommand(kubeconfig), c.newCredentialCommand(talosconfig))
 	root.AddCommand(c.newVersionCommand())
+	addUsageToArgErrors(root)
 	return root
+}
+
+// addUsageToArgErrors makes each command show its usage after a wrong number of arguments.
+func addUsageToArgErrors(parent *cobra.Command) {
+	for _, cmd := range parent.Commands() {
+		if check := cmd.Args; check != nil {
+			cmd.Args = func(cmd *cobra.Command, args []string) error {
+				if check(cmd, args) == nil {
+					return nil
+				}
+				return fmt.Errorf("wrong number of arguments. Usage: %s", cmd.UseLine())
+			}
+		}
+		addUsageToArgErrors(cmd)
+	}
 }
 
 // requireSubcommand prints the help of a command group, or returns an error for an unknown subcommand.
@@ -123,8 +146,15 @@ func requireSubcommand(cmd *cobra.Command, args []string) error {
 // config returns the REST configuration of the management cluster.
 func (c *Call) config() (*rest.Config, error) {
 	cfg, err := c.flags.ToRESTConfig()
-	if err != nil {
+	raw, _ := c.flags.ToRawKubeConfigLoader().RawConfig() // ToRESTConfig has reported a read error.
+	switch name := *c.flags.ClusterName; {
+	case name != "" && raw.Clusters[name] == nil:
+		return nil, fmt.Errorf("the kubeconfig has no cluster %q. The flag --cluster selects a kubeconfig entry. Pass a Talos cluster as an "+
+			"argument, or with --of", name)
+	case err != nil:
 		return nil, fmt.Errorf("cannot load the kubeconfig: %w", err)
+	case len(raw.Clusters) == 0 && *c.flags.APIServer == "" && cfg.Host == clientcmd.ClusterDefaults.Server:
+		return nil, errors.New("no kubeconfig was found. Set KUBECONFIG or --kubeconfig to the kubeconfig of the management cluster")
 	}
 	cfg.QPS, cfg.Burst = 100, 200 // An interactive client needs little throttling.
 	cfg.UserAgent = "ichorctl/" + version.Version

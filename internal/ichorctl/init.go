@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -28,8 +29,9 @@ func (c *Call) newInitCommand() *cobra.Command {
 			"The command queries the machine at each address and does not modify it. The first machines become control plane nodes,\n" +
 			"and the others become workers. The install disk is the smallest SSD of at least 10 GiB, or else the smallest such hard disk.\n" +
 			"USB disks are ignored. In a terminal, the command prompts for missing values.",
-		Example: fmt.Sprintf("  %[1]s init prod --machines 192.0.2.11-192.0.2.15 --endpoint https://192.0.2.10:6443 > prod.yaml", c.Name),
-		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		Example: fmt.Sprintf("  %[1]s init prod --machines 192.0.2.11-192.0.2.15 --endpoint https://192.0.2.10:6443 > prod.yaml\n"+
+			"  %[1]s init prod --machines 192.0.2.0/24 --vip 192.0.2.10 --vip-link eth0 > prod.yaml", c.Name),
+		Args: cobra.MaximumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				opts.Name = args[0]
@@ -37,8 +39,11 @@ func (c *Call) newInitCommand() *cobra.Command {
 			return c.generateTopology(cmd.Context(), opts, machines)
 		},
 	}
-	cmd.Flags().StringVar(&machines, "machines", "", "Machine addresses, such as 192.0.2.11-192.0.2.13,192.0.2.21")
+	cmd.Flags().StringVar(&machines, "machines", "", "Machine addresses, ranges or CIDRs, such as 192.0.2.11-192.0.2.13,192.0.2.32/28")
 	cmd.Flags().StringVar(&opts.Endpoint, "endpoint", "", "Kubernetes API URL (default for a single control plane node: its address)")
+	cmd.Flags().StringVar(&opts.VIP, "vip", "", "Virtual IP that the control plane nodes share; it becomes the default endpoint")
+	cmd.Flags().StringVar(&opts.VIPLink, "vip-link", "", "Network interface for the virtual IP, such as eth0 (required with --vip)")
+	cmd.MarkFlagsRequiredTogether("vip", "vip-link")
 	cmd.Flags().IntVar(&opts.ControlPlanes, "control-planes", 0,
 		"Number of control plane nodes: 1, 3 or 5 (default 3, or 1 with fewer than three machines)")
 	cmd.Flags().StringVar(&opts.Talos, "talos", "", "Talos version (default: the newest supported version that the machines run)")
@@ -48,7 +53,7 @@ func (c *Call) newInitCommand() *cobra.Command {
 }
 
 func (c *Call) generateTopology(ctx context.Context, w scaffold.Options, machines string) error {
-	q := &prompter{in: bufio.NewReaderSize(c.In, maxInputLine), out: c.Err, disabled: !isInteractive(c.In)}
+	q := &prompter{in: bufio.NewReaderSize(c.input(ctx), maxInputLine), out: c.Err, disabled: !isInteractive(c.In)}
 	var err error
 	if w.Name, err = q.prompt(w.Name, "Cluster name", "", "as an argument, for example: init prod"); err != nil {
 		return err
@@ -66,9 +71,7 @@ func (c *Call) generateTopology(ctx context.Context, w scaffold.Options, machine
 	pool := talos.NewPool(talos.Options{})
 	defer pool.Close()
 	found, others := scaffold.Discover(ctx, func(a string) scaffold.API { return pool.Maintenance(a, "") }, addresses)
-	for _, o := range others {
-		fmt.Fprintf(c.Err, "skipped: %s\n", o)
-	}
+	c.reportSkipped(others)
 	if len(found) == 0 {
 		return errors.New("no usable machine in maintenance mode was found at these addresses")
 	}
@@ -82,12 +85,28 @@ func (c *Call) generateTopology(ctx context.Context, w scaffold.Options, machine
 	if err != nil {
 		return err
 	}
+	if name := scaffold.EndpointOwner(t); name != "" {
+		fmt.Fprintf(c.Err, "warning: the endpoint is the address of %s, so the Kubernetes API is unreachable while that machine is down. "+
+			"Use --vip or a load balancer\n", name)
+	}
 	data, err := scaffold.Write(t, found)
 	if err != nil {
 		return err
 	}
 	_, err = unfiltered(c.Out).Write(data)
 	return err
+}
+
+// reportSkipped prints why addresses were skipped. It summarizes the unused addresses of a large range in one line.
+func (c *Call) reportSkipped(others []string) {
+	const maxUnreachable = 5
+	isUnreachable := func(line string) bool { return strings.HasSuffix(line, scaffold.Unreachable) }
+	if rest := slices.DeleteFunc(slices.Clone(others), isUnreachable); len(others)-len(rest) > maxUnreachable {
+		others = append(rest, fmt.Sprintf("%d addresses at which no machine responds on port 50000", len(others)-len(rest)))
+	}
+	for _, o := range others {
+		fmt.Fprintf(c.Err, "skipped: %s\n", o)
+	}
 }
 
 // isInteractive reports whether prompts can be read from in. This is true for a terminal and for any reader that is not a file.
@@ -142,11 +161,11 @@ func (q *prompter) completeOptions(w scaffold.Options, machines int) (scaffold.O
 			return w, fmt.Errorf("cannot parse the number of control plane nodes: %q is not an integer", answer)
 		}
 	}
-	if w.ControlPlanes == 1 {
-		return w, nil // The endpoint defaults to the machine address.
+	if w.ControlPlanes == 1 || w.VIP != "" {
+		return w, nil // The endpoint defaults to the machine address or the virtual IP.
 	}
 	var err error
 	w.Endpoint, err = q.prompt(w.Endpoint, "Kubernetes API URL (virtual IP or load balancer), such as https://192.0.2.10:6443", "",
-		"with --endpoint")
+		"with --endpoint or --vip")
 	return w, err
 }

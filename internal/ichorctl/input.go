@@ -2,6 +2,7 @@ package ichorctl
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -39,3 +40,29 @@ func readLine(in *bufio.Reader) (string, error) {
 	}
 	return string(line), err
 }
+
+// input returns standard input as a reader that fails when ctx ends. A read from a terminal or a pipe cannot be canceled otherwise.
+func (c *Call) input(ctx context.Context) io.Reader {
+	return readerFunc(func(into []byte) (int, error) {
+		type result struct {
+			data []byte
+			err  error
+		}
+		done := make(chan result, 1)
+		go func() { // The goroutine has its own buffer, because it can outlive this call.
+			data := make([]byte, len(into))
+			n, err := c.In.Read(data)
+			done <- result{data[:n], err}
+		}()
+		select {
+		case r := <-done:
+			return copy(into, r.data), r.err
+		case <-ctx.Done():
+			return 0, ctx.Err()
+		}
+	})
+}
+
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(into []byte) (int, error) { return f(into) }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 )
@@ -20,6 +21,7 @@ func (c *Call) newOperationCommand() *cobra.Command {
 		Long: "Run and manage one-time operations, such as reboots, etcd snapshots and CA rotations.\n\n" +
 			"Each operation is a TalosOperation object.",
 		Example: fmt.Sprintf("  %[1]s operation run Reboot --role worker\n  %[1]s operation list", c.Name),
+		RunE:    requireSubcommand,
 	}
 	cmd.AddCommand(
 		c.newOperationRunCommand(),
@@ -103,7 +105,12 @@ func (c *Call) formatOperations(ctx context.Context) (string, error) {
 	for _, h := range []string{"OPERATION", "KIND", "CLUSTER", "PHASE", "DONE", "AGE", "REASON"} {
 		rows[0] = append(rows[0], cell{h, faint})
 	}
-	p := c.newPrinter()
+	p, paused := c.newPrinter(), map[client.ObjectKey]bool{}
+	if all := (&v1alpha1.TalosClusterList{}); kube.List(ctx, all, client.InNamespace(ns)) == nil { // The column is optional.
+		for i := range all.Items {
+			paused[client.ObjectKeyFromObject(&all.Items[i])] = all.Items[i].Spec.ForProvider.Rollout.Paused != ""
+		}
+	}
 	for _, o := range l.Items {
 		name := o.GetName()
 		if ns == "" {
@@ -113,6 +120,9 @@ func (c *Call) formatOperations(ctx context.Context) (string, error) {
 		waitsFor := view.Summarize(&o).Reason // The explain command shows the full message.
 		if waitsFor == phase {
 			waitsFor = ""
+		}
+		if waitsFor == "" && view.WaitsForPause(&o) && paused[client.ObjectKey{Namespace: o.GetNamespace(), Name: o.Spec.ClusterRef.Name}] {
+			waitsFor = reasons.RolloutPaused
 		}
 		age := ""
 		if created := o.GetCreationTimestamp(); !created.IsZero() {

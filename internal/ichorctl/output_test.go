@@ -91,7 +91,9 @@ func TestInputLimits(t *testing.T) {
 		},
 		"Topology": {
 			diff,
-			topology + "spec: {pools: [{name: a, from: {inventory: a}, replicas: 512, configPatches: [{inline: " +
+			topology + "spec: {endpoint: 'https://192.0.2.1:6443', versions: {talos: v1.13.9, kubernetes: v1.35.4}, controlPlanes: {count: 1, " +
+				"install: {disk: /dev/sda}, machines: [{name: a, address: 192.0.2.1}]}, " +
+				"pools: [{name: a, install: {disk: /dev/sda}, from: {inventory: a}, replicas: 512, configPatches: [{inline: " +
 				strings.Repeat("x", 30<<10) + "}]}]}",
 			"it composes more than 14 MiB",
 		},

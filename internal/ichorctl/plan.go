@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
@@ -34,6 +35,8 @@ type Plan struct {
 	Turns []Batch `json:"turns,omitempty"`
 	// Drain lists the pods that would block a drain now. It is nil if there are none.
 	Drain *DrainPreview `json:"drain,omitempty"`
+	// Unchecked describes a check that could not be evaluated, and that may therefore still block the action.
+	Unchecked string `json:"unchecked,omitempty"`
 }
 
 // A Batch is a group of machines that are processed concurrently.
@@ -76,6 +79,9 @@ func (c *Call) newPlanOperationCommand(kind v1alpha1.OperationKind) *cobra.Comma
 		Example: fmt.Sprintf("  %[1]s plan %[2]s cp-1 cp-2\n  %[1]s plan %[2]s prod --role=worker", c.Name, name),
 		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: c.completeNames(machines),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := checkRole(role); err != nil {
+				return err
+			}
 			if op.Spec.Targets.Role = v1alpha1.MachineRole(role); role != "" {
 				op.Spec.ClusterRef.Name = args[0]
 			} else {
@@ -120,7 +126,8 @@ func (c *Call) evaluateOperation(ctx context.Context, op *v1alpha1.TalosOperatio
 		}
 	}
 	if op.Spec.ClusterRef.Name == "" {
-		return Plan{}, fmt.Errorf("machine %s not found in namespace %q", strings.Join(op.Spec.Targets.Machines, ", "), ns)
+		return Plan{}, fmt.Errorf("machine %s not found in namespace %q. To select the machines of a cluster, add --role",
+			strings.Join(op.Spec.Targets.Machines, ", "), ns)
 	}
 	targets, missing, err := spec.Targets(op, l.Items)
 	if err != nil {
@@ -147,6 +154,7 @@ func (c *Call) evaluateOperation(ctx context.Context, op *v1alpha1.TalosOperatio
 	}
 	p := planFromRefusal(decide.Validate(f, request, others))
 	p.Steps, p.Turns = request.Steps(f), predictBatches(f, request, took)
+	c.addWaits(ctx, &p, cluster, f, request.Targets, op.Spec.Kind == v1alpha1.OperationRollback)
 	if request.Drains() {
 		p.Drain = c.previewDrains(ctx, cluster, targets...)
 	}
@@ -213,7 +221,7 @@ func (c *Call) newPlanRemoveCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			p := removalPlan(m)
+			p := c.planRemoval(cmd.Context(), m)
 			p.Drain = c.previewDrains(cmd.Context(), types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}, m)
 			return c.printPlan(output, p)
 		},
@@ -222,12 +230,21 @@ func (c *Call) newPlanRemoveCommand() *cobra.Command {
 	return cmd
 }
 
-// removalPlan returns the removal plan of a machine, based on its Removable condition.
-func removalPlan(m *v1alpha1.TalosMachine) Plan {
+// planRemoval returns the removal plan of a machine, based on its Removable condition, its holds and the rollout checks.
+func (c *Call) planRemoval(ctx context.Context, m *v1alpha1.TalosMachine) Plan {
 	p := Plan{Plan: view.Plan{Verdict: v1alpha1.PlanReady, Steps: removalSteps(m)}}
 	if why := removalBlocker(m); why != "" {
 		is := m.GetCondition(v1alpha1.TypeRemovable)
 		p.Verdict, p.Reason, p.Message = v1alpha1.PlanBlocked, string(is.Reason), strings.TrimPrefix(why, string(is.Reason)+": ")
+	}
+	if p.Verdict != v1alpha1.PlanReady || m.LeftAlone() || m.GetCondition(v1alpha1.TypeRemovable).Reason == reasons.NothingToUndo {
+		return p
+	}
+	cluster := types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}
+	if f, _, err := survey.FromStatus(ctx, c.kube, c.Clock, cluster); err != nil {
+		p.Unchecked = "Holds and rollout checks were not checked: " + formatError(err)
+	} else {
+		c.addWaits(ctx, &p, cluster, f, []facts.MachineID{facts.MachineID(m.GetUID())}, true) // Removable already reports a pause.
 	}
 	return p
 }
@@ -253,6 +270,7 @@ func (p *printer) plan(plan Plan) string {
 		p.wrap("  ", strings.Join(plan.Steps, " → "))
 	}
 	p.drainPreview(plan.Drain)
+	p.wrap("", plan.Unchecked)
 	return p.String()
 }
 

@@ -25,6 +25,8 @@ type printer struct {
 	// useColor is true on a terminal, unless NO_COLOR is set or TERM is dumb.
 	useColor bool
 	now      time.Time
+	// isWide lists every machine with its address and Node.
+	isWide bool
 }
 
 // defaultWidth applies if the output is not a terminal. minWidth is the smallest width at which a table is readable.
@@ -93,17 +95,20 @@ func displayWidth(text string) int {
 }
 
 // wrap writes word-wrapped text and indents each line.
-func (p *printer) wrap(indent, text string) {
+func (p *printer) wrap(indent, text string) { p.wrapAfter(indent, indent, text) }
+
+// wrapAfter is like wrap, but starts the first line with prefix.
+func (p *printer) wrapAfter(prefix, indent, text string) {
 	line := ""
 	for word := range strings.FieldsSeq(text) {
-		if line != "" && displayWidth(indent)+displayWidth(line)+1+displayWidth(word) > p.width {
-			p.linef("%s%s", indent, line)
-			line = ""
+		if line != "" && displayWidth(prefix)+displayWidth(line)+1+displayWidth(word) > p.width {
+			p.linef("%s%s", prefix, line)
+			line, prefix = "", indent
 		}
 		line = strings.TrimPrefix(line+" "+word, " ")
 	}
 	if line != "" {
-		p.linef("%s%s", indent, line)
+		p.linef("%s%s", prefix, line)
 	}
 }
 
@@ -113,7 +118,7 @@ type cell struct {
 	color color
 }
 
-// table writes rows with aligned columns. It omits trailing columns that exceed the width.
+// table writes rows with aligned columns. A cell that does not fit continues on the next lines, so that no value is lost.
 func (p *printer) table(indent string, rows [][]cell) {
 	var widths []int
 	for _, row := range rows {
@@ -125,16 +130,33 @@ func (p *printer) table(indent string, rows [][]cell) {
 		}
 	}
 	for _, row := range rows {
-		line, used := indent, displayWidth(indent)
+		line, margin := indent, indent+"    "
 		for i, c := range row {
-			if i > 0 && used+widths[i] > p.width {
+			if at := displayWidth(line); i > 0 && c.text != "" && at+displayWidth(c.text) > p.width {
+				if p.width-at >= minWidth/2 {
+					margin = strings.Repeat(" ", at)
+				} else {
+					p.linef("%s", line)
+					line = margin
+				}
+				p.wrapAfter(line, margin, p.colorize(c.color, joinCells(row[i:])))
+				line = ""
 				break
 			}
 			line += p.colorize(c.color, c.text) + strings.Repeat(" ", widths[i]-displayWidth(c.text)+2)
-			used += widths[i] + 2
 		}
-		p.linef("%s", line)
+		if line != "" {
+			p.linef("%s", line)
+		}
 	}
+}
+
+func joinCells(cells []cell) string {
+	var texts []string
+	for _, c := range cells {
+		texts = append(texts, c.text)
+	}
+	return strings.Join(texts, " ")
 }
 
 // age formats the time since t. It returns an empty string for nil.

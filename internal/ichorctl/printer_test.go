@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestNarrowTerminal: texts are wrapped and columns left out where the terminal is too narrow, and what counts most is in the first ones.
+// TestNarrowTerminal checks that text and table cells are wrapped, and that no value is lost.
 func TestNarrowTerminal(t *testing.T) {
 	p := &printer{width: 30}
 	p.wrap("  ", "Bring the control planes back that do not answer.")
@@ -16,10 +16,16 @@ func TestNarrowTerminal(t *testing.T) {
 		{{"├─ cp-1", plain}, {"running", green}, {"v1.13.9", plain}, {"leader", plain}},
 		{{"└─ control-plane-2", plain}, {"unknown", red}, {"v1.13.9", plain}, {"unhealthy", plain}},
 	})
+	p.table("  ", [][]cell{{{"etcd", faint}, {"healthy", plain}}, {{"paused", faint}, {"until the storage migration is done", plain}}})
 	want := `  Bring the control planes
   back that do not answer.
   ├─ cp-1             running
+      v1.13.9 leader
   └─ control-plane-2  unknown
+      v1.13.9 unhealthy
+  etcd    healthy
+  paused  until the storage
+          migration is done
 `
 	if diff := cmp.Diff(want, p.String()); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)

@@ -22,7 +22,7 @@ func (p *printer) fleet(f view.Fleet, detailed bool) string {
 	switch {
 	case len(f.Clusters) == 0 && len(f.Missing) == 0:
 		p.linef("No clusters found. Use --all-namespaces to list clusters in all namespaces")
-	case len(f.Clusters) == 1 || detailed:
+	case len(f.Clusters) == 1 || detailed || p.isWide:
 		for _, c := range f.Clusters {
 			p.cluster(c)
 		}
@@ -155,6 +155,9 @@ func (p *printer) machines(c view.Cluster) {
 	p.table("  ", rows)
 	for _, pool := range c.Pools {
 		same, others := groupWorkers(pool.Machines)
+		if p.isWide {
+			same, others = nil, pool.Machines
+		}
 		head := p.colorize(faint, pool.Name)
 		if len(same) > 0 {
 			head += fmt.Sprintf("  %s %s", pluralize(len(same), "worker"), machineSummary(same[0]))
@@ -220,5 +223,9 @@ func (p *printer) machine(m view.Machine, branch string, isLeader bool) []cell {
 	if activity != "" && m.Since != nil {
 		activity += " " + p.age(m.Since)
 	}
-	return []cell{{branch + " " + m.Name, plain}, {cmp.Or(state, "unknown"), how}, {m.Talos, plain}, {etcd, plain}, {activity, how}}
+	row := []cell{{branch + " " + m.Name, plain}, {cmp.Or(state, "unknown"), how}, {m.Talos, plain}, {etcd, plain}, {activity, how}}
+	if p.isWide {
+		row = slices.Insert(row, 1, cell{m.Address, plain}, cell{prefixIfSet("node/", m.Node), plain})
+	}
+	return row
 }

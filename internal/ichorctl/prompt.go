@@ -12,42 +12,32 @@ import (
 var errUnchanged = errors.New("no changes were made")
 
 // errNoInput ends a command whose prompt reached the end of the input.
-var errNoInput = fmt.Errorf("no input was received, so %w. See --help for the flag that skips the prompt", errUnchanged)
+var errNoInput = fmt.Errorf("no input was received, so %w", errUnchanged)
 
 // prompt prints a question and returns the line that the user enters. It returns errUnchanged after Ctrl-C.
 func (c *Call) prompt(ctx context.Context, question string) (string, error) {
 	fmt.Fprint(c.Out, question)
-	typed, tooLong := make(chan string, 1), make(chan error, 1)
-	go func() { // A read from a terminal cannot be canceled.
-		line, err := readLine(bufio.NewReaderSize(c.In, maxInputLine))
-		if errors.Is(err, errLineTooLong) {
-			tooLong <- err
-			return
-		}
-		typed <- line
-	}()
-	select {
-	case line := <-typed:
-		if _, terminal := terminalFD(c.Out); !terminal || !strings.HasSuffix(line, "\n") {
-			fmt.Fprintln(c.Out) // No line feed was echoed to the output.
-		}
-		if line == "" {
-			return "", errNoInput
-		}
-		return strings.TrimSpace(line), nil
-	case err := <-tooLong:
-		fmt.Fprintln(c.Out)
-		return "", fmt.Errorf("cannot read the input: %w", err)
-	case <-ctx.Done():
-		fmt.Fprintln(c.Out)
-		return "", errUnchanged
+	line, err := readLine(bufio.NewReaderSize(c.input(ctx), maxInputLine))
+	if _, terminal := terminalFD(c.Out); !terminal || !strings.HasSuffix(line, "\n") {
+		fmt.Fprintln(c.Out) // No line feed was echoed to the output.
 	}
+	switch {
+	case ctx.Err() != nil:
+		return "", errUnchanged
+	case errors.Is(err, errLineTooLong):
+		return "", fmt.Errorf("cannot read the input: %w", err)
+	case line == "":
+		return "", errNoInput
+	}
+	return strings.TrimSpace(line), nil
 }
 
 // confirm prompts for yes or no, and returns an error unless the user enters yes.
 func (c *Call) confirm(ctx context.Context, question string) error {
 	answer, err := c.prompt(ctx, question+" [y/N] ")
-	if err != nil {
+	if errors.Is(err, errNoInput) {
+		return fmt.Errorf("%w. To skip the prompt, add --yes", err)
+	} else if err != nil {
 		return err
 	}
 	if answer = strings.ToLower(answer); answer != "y" && answer != "yes" {
@@ -60,7 +50,9 @@ func (c *Call) confirm(ctx context.Context, question string) error {
 func (c *Call) confirmName(ctx context.Context, name, given, question string) error {
 	if given == "" {
 		var err error
-		if given, err = c.prompt(ctx, question); err != nil {
+		if given, err = c.prompt(ctx, question); errors.Is(err, errNoInput) {
+			return fmt.Errorf("%w. To skip the prompt, add --confirm=%s", err, name)
+		} else if err != nil {
 			return err
 		}
 	}

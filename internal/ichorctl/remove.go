@@ -74,6 +74,9 @@ func (c *Call) removeMachine(ctx context.Context, m *v1alpha1.TalosMachine, conf
 		return errBlocked
 	}
 	p.removal(m)
+	if plan := c.planRemoval(ctx, m); plan.Verdict == v1alpha1.PlanBlocked {
+		p.wrap("", p.colorize(yellow, "The removal will wait.")+" "+plan.Message)
+	}
 	fmt.Fprint(c.Out, p)
 	if err := c.confirmName(ctx, m.GetName(), confirm, "\nType the machine name to confirm the removal: "); err != nil {
 		return err
@@ -109,7 +112,7 @@ func removalBlocker(m *v1alpha1.TalosMachine) string {
 
 // removal writes the removal steps of a machine.
 func (p *printer) removal(m *v1alpha1.TalosMachine) {
-	p.linef("\nThe machine can be removed now. Steps:")
+	p.linef("\nThe safety checks allow the removal. Steps:")
 	for i, s := range removalSteps(m) {
 		p.linef("  %d. %s", i+1, s)
 	}

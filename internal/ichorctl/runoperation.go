@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/spec"
 )
 
 // operationKinds lists all operation kinds with their help text.
@@ -52,8 +53,8 @@ func (c *Call) newOperationRunCommand() *cobra.Command {
 		Use:   "run <kind>",
 		Short: "Start an operation",
 		Long: "Start an operation by creating a TalosOperation.\n\n" +
-			"Each machine goes through the same safety checks as in a configuration rollout. Reset and EtcdRestore destroy data and prompt\n" +
-			"for the cluster name.\n\n" +
+			"Each machine goes through the same safety checks as in a configuration rollout. The command prints the plan to standard\n" +
+			"error first. Reset and EtcdRestore destroy data and prompt for the cluster name.\n\n" +
 			help + "\n" +
 			waitExitCodes,
 		Example: fmt.Sprintf("  %[1]s operation run Reboot --machines w-1,w-2\n  %[1]s operation run Reboot --role worker --wait\n"+
@@ -112,6 +113,9 @@ func (c *Call) createOperation(ctx context.Context, a *runOptions) error {
 	if o.Spec, err = a.spec(k, of); err != nil {
 		return err
 	}
+	if err := c.previewOperation(ctx, o, of); err != nil {
+		return err
+	}
 	if lost := map[v1alpha1.OperationKind]string{
 		v1alpha1.OperationReset:   "This erases the system volumes of machines in cluster %s, and the user volumes that reset.wipe lists.",
 		v1alpha1.OperationRestore: "This restores etcd in cluster %s from a snapshot. All changes made after the snapshot are lost.",
@@ -129,6 +133,31 @@ func (c *Call) createOperation(ctx context.Context, a *runOptions) error {
 		return nil
 	}
 	return c.waitForGoal(ctx, o, succeeded, a.timeout)
+}
+
+// previewOperation prints the plan of an operation before it is created. It returns an error only if the operation could never run. The
+// caller may lack the permissions for a plan, and the provider checks the operation again.
+func (c *Call) previewOperation(ctx context.Context, o *v1alpha1.TalosOperation, of *v1alpha1.TalosCluster) error {
+	if k := o.Spec.Kind; (k == v1alpha1.OperationSnapshot || k == v1alpha1.OperationRestore) && of.GetProviderConfigReference() != nil {
+		if config, err := providerConfigOf(ctx, c.kube, of); err == nil && config.Snapshots == nil {
+			ref := of.GetProviderConfigReference()
+			return fmt.Errorf("%s has no snapshot store. Set spec.snapshots of %s %q first", displayName(of), ref.Kind, ref.Name)
+		}
+	}
+	if _, hasPlan := spec.Steps[o.Spec.Kind]; hasPlan {
+		if p, err := c.evaluateOperation(ctx, o.DeepCopy()); err == nil {
+			fmt.Fprint(c.Err, c.newPrinter().plan(p))
+		}
+	}
+	return nil
+}
+
+// checkRole returns an error for a value of --role that is not a role.
+func checkRole(role string) error {
+	if !slices.Contains([]v1alpha1.MachineRole{"", v1alpha1.RoleControlPlane, v1alpha1.RoleWorker}, v1alpha1.MachineRole(role)) {
+		return fmt.Errorf("invalid --role=%q: must be controlplane or worker", role)
+	}
+	return nil
 }
 
 // parseOperationKind parses an operation kind. Case is ignored, and the prefix Etcd is optional.
@@ -160,6 +189,11 @@ func (c *Call) resolveCluster(ctx context.Context, a *runOptions) (*v1alpha1.Tal
 	if name != "" {
 		return findAs[*v1alpha1.TalosCluster](ctx, c, name)
 	}
+	return c.onlyCluster(ctx, "with --of")
+}
+
+// onlyCluster returns the cluster of a namespace that has exactly one. how completes the hint for selecting one of several.
+func (c *Call) onlyCluster(ctx context.Context, how string) (*v1alpha1.TalosCluster, error) {
 	kube, ns, err := c.openSingleNamespace()
 	if err != nil {
 		return nil, err
@@ -171,12 +205,15 @@ func (c *Call) resolveCluster(ctx context.Context, a *runOptions) (*v1alpha1.Tal
 	if len(l.Items) == 1 {
 		return &l.Items[0], nil
 	}
+	if len(l.Items) == 0 {
+		return nil, fmt.Errorf("namespace %q has no clusters", ns)
+	}
 	names := []string{}
 	for i := range l.Items {
 		names = append(names, l.Items[i].GetName())
 	}
 	slices.Sort(names)
-	return nil, fmt.Errorf("namespace %q has %s. Select one with --of: %s", ns, pluralize(len(names), "cluster"), strings.Join(names, ", "))
+	return nil, fmt.Errorf("namespace %q has %s. Select one %s: %s", ns, pluralize(len(names), "cluster"), how, strings.Join(names, ", "))
 }
 
 // spec builds the operation spec from the flags. The API server rejects fields that do not apply to the kind.
@@ -184,6 +221,9 @@ func (a *runOptions) spec(k v1alpha1.OperationKind, of *v1alpha1.TalosCluster) (
 	s := v1alpha1.TalosOperationSpec{
 		Kind: k, ClusterRef: v1alpha1.ClusterReference{Name: of.GetName()}, Authority: v1alpha1.Authority(a.authority), Paused: a.paused,
 		Targets: v1alpha1.OperationTargets{Machines: a.machines, Role: v1alpha1.MachineRole(a.role)},
+	}
+	if err := checkRole(a.role); err != nil {
+		return s, err
 	}
 	if a.selector != "" {
 		selector, err := metav1.ParseToLabelSelector(a.selector)

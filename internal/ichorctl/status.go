@@ -26,17 +26,34 @@ func (c *Call) newStatusCommand() *cobra.Command {
 		Example: fmt.Sprintf("  %[1]s status\n  %[1]s status prod -w\n  %[1]s status prod -o json", c.Name),
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completeNames(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if watch {
-				return c.redraw(cmd.Context(), func(ctx context.Context) (string, error) { return c.formatStatus(ctx, args) })
+			isWide := output == "wide"
+			if isWide {
+				output = ""
+			}
+			format := func(f view.Fleet) string {
+				p := c.newPrinter()
+				p.isWide = isWide
+				return p.fleet(f, len(args) > 0)
+			}
+			switch {
+			case !slices.Contains([]string{"", "json", "yaml"}, output):
+				return fmt.Errorf("invalid --output=%q: must be wide, json or yaml", output)
+			case watch && output != "":
+				return fmt.Errorf("--watch cannot be combined with --output=%s", output)
+			case watch:
+				return c.redraw(cmd.Context(), func(ctx context.Context) (string, error) {
+					f, err := c.readFleet(ctx, args)
+					return format(f), err
+				})
 			}
 			f, err := c.readFleet(cmd.Context(), args)
 			if err != nil {
 				return err
 			}
-			return c.print(output, f, func() string { return c.newPrinter().fleet(f, len(args) > 0) })
+			return c.print(output, f, func() string { return format(f) })
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", "", "Output format: json or yaml")
+	cmd.Flags().StringVarP(&output, "output", "o", "", "Output format: wide, json or yaml; wide lists every machine with its address and Node")
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "Refresh the output in place until interrupted")
 	return cmd
 }
@@ -52,6 +69,9 @@ func (c *Call) readFleet(ctx context.Context, names []string) (view.Fleet, error
 		return view.Fleet{}, err
 	}
 	f := view.NewFleet(objects, c.Clock.Now())
+	if len(f.Clusters) == 0 && len(f.Missing) > 0 { // An empty list would suggest that there are no clusters.
+		return f, fmt.Errorf("cannot list the clusters. %s", f.Missing[0])
+	}
 	if len(names) == 0 {
 		return f, nil
 	}
@@ -67,14 +87,6 @@ func describeNamespace(ns string) string {
 		return "any namespace"
 	}
 	return fmt.Sprintf("namespace %q", ns)
-}
-
-func (c *Call) formatStatus(ctx context.Context, args []string) (string, error) {
-	f, err := c.readFleet(ctx, args)
-	if err != nil {
-		return "", err
-	}
-	return c.newPrinter().fleet(f, len(args) > 0), nil
 }
 
 // print writes a result as text, or as JSON or YAML if output selects that format.

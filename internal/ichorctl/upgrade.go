@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
+	"github.com/maesh/provider-ichor/internal/spec"
 )
 
 func (c *Call) newPlanUpgradeCommand() *cobra.Command {
@@ -40,7 +43,11 @@ func (c *Call) newPlanUpgradeCommand() *cobra.Command {
 
 // planUpgrade validates the target versions with a server-side dry run and predicts the rollout order.
 func (c *Call) planUpgrade(ctx context.Context, name string, to v1alpha1.ClusterVersions) (Plan, error) {
-	d, err := c.getClusterObjects(ctx, name)
+	_, ns, err := c.openSingleNamespace()
+	if err != nil {
+		return Plan{}, err
+	}
+	d, err := c.getClusterObjects(ctx, client.ObjectKey{Namespace: ns, Name: name})
 	if err != nil {
 		return Plan{}, err
 	}
@@ -60,7 +67,7 @@ func (c *Call) planUpgrade(ctx context.Context, name string, to v1alpha1.Cluster
 		return Plan{Plan: view.Plan{Verdict: v1alpha1.PlanBlocked, Reason: "NotSupported", Message: formatError(err)}}, nil
 	}
 	if err != nil {
-		return Plan{}, fmt.Errorf("cannot validate the versions with a dry run: %w", err)
+		return Plan{}, fmt.Errorf("cannot validate the versions with a dry run: %w", wrapForbidden(err, "patch", cluster, ns))
 	}
 	op := &v1alpha1.TalosOperation{}
 	op.Spec.Kind, op.Spec.ClusterRef.Name = v1alpha1.OperationReboot, name
@@ -68,22 +75,23 @@ func (c *Call) planUpgrade(ctx context.Context, name string, to v1alpha1.Cluster
 		op.Spec.Targets.Machines = append(op.Spec.Targets.Machines, m)
 	}
 	p, err := c.evaluateOperation(ctx, op)
-	if p.Steps = []string{
-		"run preflight checks",
-		"pull the images",
-		"install",
-		"drain",
-		"reboot",
-		"verify health",
-	}; to.Talos == "" {
-		p.Steps = []string{
-			"run preflight checks", "pull the images", "API servers, one control plane node at a time", "kubelets",
-			"CoreDNS and kube-proxy",
-		}
-	}
-	if why := d.Cluster.Spec.ForProvider.Rollout.Paused; why != "" && p.Verdict == v1alpha1.PlanReady {
-		p.Verdict, p.Reason, p.Message = v1alpha1.PlanBlocked, "RolloutPaused", "The cluster is paused: "+why
-		p.WayOut = fmt.Sprintf("Resume the cluster: %s resume %s", c.Name, name)
+	rollout := d.Cluster.Spec.ForProvider.Rollout
+	p.Steps = upgradeSteps(to.Talos != "", rollout.SyncUserManifests)
+	if opens, _ := spec.NextWindow(rollout.Windows, c.Clock.Now()); opens.After(c.Clock.Now()) && p.Verdict == v1alpha1.PlanReady {
+		p.Verdict, p.Reason = v1alpha1.PlanBlocked, reasons.OutsideWindow
+		p.Message = "Upgrades start only within rollout.windows. The next window opens at " + opens.UTC().Format(time.RFC3339)
+		p.WayOut = "You can change the version now. The upgrade then starts automatically in that window"
 	}
 	return p, err
+}
+
+func upgradeSteps(isTalos, syncsUserManifests bool) []string {
+	steps := []string{"run preflight checks", "pull the images", "API servers, one control plane node at a time", "kubelets"}
+	if isTalos {
+		steps = append(steps[:2], "install", "drain", "reboot", "verify health")
+	}
+	if steps = append(steps, "finally CoreDNS and kube-proxy"); syncsUserManifests {
+		steps = append(steps, "overwrite the objects of inline and extra manifests")
+	}
+	return steps
 }

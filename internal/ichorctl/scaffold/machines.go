@@ -20,6 +20,9 @@ const (
 	minDiskSize = 10 << 30
 
 	stageMaintenance = "maintenance"
+
+	// Unreachable is the reason for skipping an address that does not respond.
+	Unreachable = "the machine is unreachable. Boot it from Talos installation media, and allow traffic to port 50000"
 )
 
 // An API is the part of the Talos API that is used to query a machine in maintenance mode.
@@ -80,7 +83,7 @@ func probeMachine(ctx context.Context, api API, at string) (m Machine, why strin
 	case class == talos.CertificateRequired:
 		return m, "the machine already belongs to a cluster. Import that cluster, or reset the machine: talosctl reset"
 	case class == talos.Unreachable:
-		return m, "the machine is unreachable. Boot it from Talos installation media, and allow traffic to port 50000"
+		return m, Unreachable
 	case err != nil:
 		return m, err.Error()
 	case status.Stage != stageMaintenance:

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 	"unicode"
@@ -27,6 +29,8 @@ type Options struct {
 	Namespace, Name string
 	// Endpoint is the Kubernetes API URL. With one control plane node, it defaults to the address of that node.
 	Endpoint string
+	// VIP is a virtual IP that the control plane nodes announce on the network interface VIPLink. Both are optional.
+	VIP, VIPLink string
 	// ControlPlanes is the number of control plane nodes: 1, 3 or 5.
 	ControlPlanes     int
 	Talos, Kubernetes string
@@ -44,6 +48,10 @@ func DefaultControlPlanes(machines int) int {
 // provider would reject the topology.
 func Topology(w Options, found []Machine) (*topology.TalosTopology, error) {
 	count := cmp.Or(w.ControlPlanes, DefaultControlPlanes(len(found)))
+	patches, err := w.addVIP(found)
+	if err != nil {
+		return nil, err
+	}
 	switch {
 	case !slices.Contains([]int{1, 3, 5}, count):
 		return nil, fmt.Errorf("the number of control plane nodes must be 1, 3 or 5, not %d", count)
@@ -62,10 +70,43 @@ func Topology(w Options, found []Machine) (*topology.TalosTopology, error) {
 	t.Spec.Versions.Kubernetes = cmp.Or(w.Kubernetes, compat.NewestKubernetes(oldestTalos(t.Spec.Versions.Talos, found)))
 	settings := topology.Settings{Drain: &v1alpha1.MachineDrain{DeleteEmptyDirData: true}}
 	t.Spec.ControlPlanes = topology.ControlPlanes{Count: count, Settings: settings, Machines: buildMachines("cp", found[:count])}
+	t.Spec.ControlPlanes.ConfigPatches = patches
 	if workers := found[count:]; len(workers) > 0 {
 		t.Spec.Pools = []topology.Pool{{Name: "default", Settings: settings, Machines: buildMachines("worker", workers)}}
 	}
 	return t, validateTopology(t)
+}
+
+// addVIP makes the virtual IP the default endpoint, and returns the patches with which the control plane nodes announce it.
+func (w *Options) addVIP(found []Machine) ([]v1alpha1.ConfigPatch, error) {
+	if w.VIP == "" {
+		return nil, nil
+	}
+	ip, err := netip.ParseAddr(w.VIP)
+	if err != nil {
+		return nil, fmt.Errorf("invalid --vip=%q: must be an IP address, such as 192.0.2.10", w.VIP)
+	}
+	if slices.ContainsFunc(found, func(m Machine) bool { return address.Host(m.Address) == ip.String() }) {
+		return nil, fmt.Errorf("invalid --vip=%q: a machine has this address. Use an unused address outside the DHCP range", w.VIP)
+	}
+	w.Endpoint = cmp.Or(w.Endpoint, "https://"+net.JoinHostPort(ip.String(), "6443"))
+	return []v1alpha1.ConfigPatch{
+		{Inline: fmt.Sprintf("apiVersion: v1alpha1\nkind: Layer2VIPConfig\nname: %q\nlink: %q\n", ip, w.VIPLink)},
+	}, nil
+}
+
+// EndpointOwner returns the name of the control plane node whose address is the endpoint, if there are several control plane nodes.
+func EndpointOwner(t *topology.TalosTopology) string {
+	endpoint, err := url.Parse(t.Spec.Endpoint)
+	if err != nil || t.Spec.ControlPlanes.Count == 1 {
+		return ""
+	}
+	for _, m := range t.Spec.ControlPlanes.Machines {
+		if address.Host(m.Address) == endpoint.Hostname() {
+			return m.Name
+		}
+	}
+	return ""
 }
 
 // defaultTalosVersion returns the newest supported Talos version that the machines run. If there is none, it returns the newest supported

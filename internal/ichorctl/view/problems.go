@@ -44,7 +44,10 @@ func problemsOf(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, ope
 		if !m.Spec.ForProvider.Approved && m.GetDeletionTimestamp() == nil {
 			continue // The provider does not act on an unapproved machine, so it cannot be blocked.
 		}
-		add(v1alpha1.TalosMachineKind, m.GetName(), activeCondition(m), m.GetCondition(xpv2.TypeSynced))
+		active := activeCondition(m)
+		if add(v1alpha1.TalosMachineKind, m.GetName(), active); active.Reason != reasons.Unreachable { // Its reconcile error has the same cause.
+			add(v1alpha1.TalosMachineKind, m.GetName(), m.GetCondition(xpv2.TypeSynced))
+		}
 	}
 	for _, o := range operations {
 		paused := o.Status.GetCondition(v1alpha1.TypePaused)

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
@@ -105,6 +106,7 @@ func NewFleet(o Objects, now time.Time) Fleet {
 		c := &o.Clusters[i]
 		k := key{c.GetNamespace(), c.GetName()}
 		v := clusterOf(c, machines[k], operations[k])
+		v.markPausedOperations(operations[k])
 		v.Events = eventsOf(events[c.GetNamespace()], objectNames(c, machines[k], operations[k]))
 		f.Clusters = append(f.Clusters, v)
 	}
@@ -112,4 +114,15 @@ func NewFleet(o Objects, now time.Time) Fleet {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 	})
 	return f
+}
+
+// markPausedOperations blocks the plans of the operations that wait for the pause of the cluster.
+func (c *Cluster) markPausedOperations(all []*v1alpha1.TalosOperation) {
+	for _, o := range c.Operations {
+		waits := slices.ContainsFunc(all, func(op *v1alpha1.TalosOperation) bool { return op.GetName() == o.Name && WaitsForPause(op) })
+		if waits && c.Paused != "" && o.Plan != nil && o.Plan.Verdict == v1alpha1.PlanReady {
+			o.Plan.Verdict, o.Plan.Reason, o.Plan.Message = v1alpha1.PlanBlocked, reasons.RolloutPaused, "The cluster is paused: "+c.Paused
+			o.Plan.WayOut = "Resume the cluster: ichorctl resume " + c.Name
+		}
+	}
 }

@@ -123,3 +123,13 @@ func pausedLink(c *v1alpha1.TalosCluster) Link {
 		"Disruptions are paused: %s. Resumes automatically when spec.forProvider.rollout.paused is removed", c.Spec.ForProvider.Rollout.Paused,
 	)}
 }
+
+// WaitsForPause reports whether an operation starts no further machine while its cluster has rollout.paused.
+func WaitsForPause(o *v1alpha1.TalosOperation) bool {
+	switch o.Spec.Kind { //nolint:exhaustive // The other kinds ignore the pause.
+	case v1alpha1.OperationReboot, v1alpha1.OperationShutdown, v1alpha1.OperationReset, v1alpha1.OperationReinstall,
+		v1alpha1.OperationDefragment, v1alpha1.OperationRotateCA:
+		return o.Status.FinishedAt == nil
+	}
+	return false
+}

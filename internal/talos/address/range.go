@@ -10,14 +10,15 @@ import (
 // maxAddresses limits the number of addresses in a list, so that a mistyped range does not expand to a large part of a network.
 const maxAddresses = 1024
 
-// Range expands a comma-separated list of addresses and ranges. A range is written as 192.0.2.1-192.0.2.5 or 192.0.2.1-5.
+// Range expands a comma-separated list of addresses and ranges. A range is written as 192.0.2.1-192.0.2.5, 192.0.2.1-5
+// or 192.0.2.0/28.
 func Range(list string) ([]string, error) {
 	var all []string
 	for part := range strings.SplitSeq(list, ",") {
 		if part = strings.TrimSpace(part); part == "" {
 			continue
 		}
-		from, to, isRange := strings.Cut(part, "-")
+		from, to, isRange := strings.Cut(cidrAsRange(part), "-")
 		first, err := netip.ParseAddr(from)
 		if !isRange || err != nil { // A hostname can contain hyphens.
 			if _, err := Parse(part); err != nil {
@@ -43,4 +44,22 @@ func Range(list string) ([]string, error) {
 		return nil, errors.New("no addresses specified: list the machines that are in maintenance mode, such as 192.0.2.1-192.0.2.5")
 	}
 	return all, nil
+}
+
+// cidrAsRange converts a CIDR to the range of its host addresses. It returns any other text unchanged.
+func cidrAsRange(text string) string {
+	p, err := netip.ParsePrefix(text)
+	if err != nil {
+		return text
+	}
+	first := p.Masked().Addr()
+	bytes := first.AsSlice()
+	for bit := p.Bits(); bit < first.BitLen(); bit++ {
+		bytes[bit/8] |= 0x80 >> (bit % 8)
+	}
+	last, _ := netip.AddrFromSlice(bytes)
+	if first.Is4() && p.Bits() < 31 { // Skip the network and broadcast addresses.
+		first, last = first.Next(), last.Prev()
+	}
+	return first.String() + "-" + last.String()
 }

@@ -132,7 +132,7 @@ var removalStories = []story{
 		name:  "Held",
 		begin: worker(func(w *world) { w.annotate("w-1", holding, "moving replicas") }),
 		told:  removalOf("w-1"), ends: gone("w-1"),
-		ways: []follow{{words: "Resumes automatically when the annotation hold.ichor.maesh.dev/<who> is removed", do: func(w *world, _ string) {
+		ways: []follow{{words: "Resumes automatically when the annotation hold.ichor.maesh.dev/", do: func(w *world, _ string) {
 			w.letGo("w-1")
 		}}},
 	},

@@ -159,23 +159,19 @@ var layout = map[string]layer{
 	"internal/kube/consistent": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/metrics":         {never: both(noTalosAPI, noReconcile)},
 	"internal/version":         {},
+	"internal/validation": {
+		imports: []string{
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/spec", "internal/talos/address",
+			"internal/talos/machineconfig", "internal/topology/roster",
+		},
+		never: both(noTalosAPI, noGRPC),
+	},
+	"package": {},
 	"internal/webhook": {
 		imports: []string{
-			"apis/reasons",
-			"apis/topology/v1alpha1",
-			"apis/v1alpha1",
-			"internal/talos/address",
-			"internal/decide/approval",
-			"internal/decide/deleteguard",
-			"internal/decide/facts",
-			"internal/decide/guard",
-			"internal/decide/operation",
-			"internal/decide/machinepolicy",
-			"internal/spec",
-			"internal/talos/machineconfig",
-			"internal/survey",
-			"internal/topology/roster",
-			"internal/compat",
+			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/approval", "internal/decide/deleteguard",
+			"internal/decide/facts", "internal/decide/guard", "internal/decide/operation", "internal/decide/machinepolicy", "internal/spec",
+			"internal/survey", "internal/validation",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -404,7 +400,7 @@ var layout = map[string]layer{
 	"internal/ichorctl": {
 		imports: []string{
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/facts", "internal/decide/guard",
-			"internal/decide/operation", "internal/eviction", "internal/ichorctl/adopt", "internal/ichorctl/preview",
+			"internal/decide/operation", "internal/decide/step", "internal/eviction", "internal/ichorctl/adopt", "internal/ichorctl/preview",
 			"internal/ichorctl/scaffold", "internal/ichorctl/support", "internal/ichorctl/ui", "internal/ichorctl/view",
 			"internal/kube/optimistic", "internal/spec", "internal/survey", "internal/talos", "internal/talos/address",
 			"internal/topology/roster", "internal/version",
@@ -417,6 +413,7 @@ var layout = map[string]layer{
 	},
 	"internal/ichorctl/adopt": {
 		imports: []string{
+			"apis/topology/v1alpha1",
 			"apis/v1alpha1",
 			"internal/talos/address",
 			"internal/spec",
@@ -448,7 +445,7 @@ var layout = map[string]layer{
 	"internal/ichorctl/preview": {
 		imports: []string{
 			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/spec", "internal/talos/machineconfig", "internal/topology/roster",
-			"internal/compat",
+			"internal/compat", "internal/talos/address", "internal/validation", "package",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},

@@ -85,6 +85,7 @@ function open(name) {
   machine = name;
   showMachine();
   $("machine").showModal();
+  $("machine").scrollTop = 0; // The focus moves to the Close button at the end.
 }
 
 function showMachine() {

@@ -1,5 +1,5 @@
 // The machine details dialog. It is updated while it is open.
-import { el, since, short, words } from "./dom.js";
+import { el, since, words } from "./dom.js";
 import { verdict } from "./cluster.js";
 import { busyIn, lookOf, machineLooks, mark } from "./looks.js";
 
@@ -16,6 +16,6 @@ export function details(c, m) {
     m.removable && el("h3", {}, "Removal preview"), m.removable && verdict(m.removable, "The machine can be removed"),
     m.removable?.verdict === "Ready" && el("p", { class: "faint" }, m.removable.message),
     events.length > 0 && el("h3", {}, "Events"),
-    events.length > 0 && el("ul", { class: "plain" }, events.map((e) => el("li", {}, since(e.at, "", " ago"), ` ${short(e.reason)}: ${e.message}`))),
+    events.length > 0 && el("ul", { class: "plain" }, events.map((e) => el("li", {}, since(e.at, "", " ago"), ` ${words(e.reason)}: ${e.message}`))),
     el("form", { method: "dialog" }, el("button", { class: "close" }, "Close")));
 }
