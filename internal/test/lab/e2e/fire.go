@@ -28,6 +28,7 @@ func (e *E2E) replacesUnderFire(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.Interrupted = true
 	if err := e.publish(ctx, nextVersion, providerPackage); err != nil {
 		return err
 	}
@@ -43,6 +44,13 @@ func (e *E2E) replacesUnderFire(ctx context.Context) error {
 		return err
 	}
 	if err := e.forget(ctx); err != nil {
+		return err
+	}
+	if err := e.await(
+		ctx,
+		"etcd has three members, and all are healthy",
+		func(ctx context.Context) error { return e.voters(ctx, 3) },
+	); err != nil {
 		return err
 	}
 	return e.upgraded(ctx)
