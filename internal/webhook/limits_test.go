@@ -53,7 +53,7 @@ func TestTopologySize(t *testing.T) {
 	// withWorkers returns a topology whose workers inherit a patch of 8 KiB.
 	withWorkers := func(listed, taken int) []byte {
 		top := &topology.TalosTopology{ObjectMeta: metav1.ObjectMeta{Name: "prod"}}
-		top.Spec.Endpoint, top.Spec.Versions = sampleCluster().Spec.ForProvider.Endpoint, sampleCluster().Spec.ForProvider.Versions
+		top.Spec.Endpoint, top.Spec.Versions = "https://192.0.2.1:6443", v1alpha1.ClusterVersions{Talos: "v1.13.9", Kubernetes: "v1.35.4"}
 		pool := topology.Pool{Name: "a", Settings: topology.Settings{
 			Install:       &v1alpha1.MachineInstall{Disk: "/dev/sda"},
 			ConfigPatches: []v1alpha1.ConfigPatch{{Inline: "machine: {}\n#" + strings.Repeat("x", 8<<10)}},
