@@ -111,8 +111,8 @@ func (f *Files) addObject(ctx context.Context, file string, u *unstructured.Unst
 	switch {
 	case u.GetKind() == topology.KindLegacyTopology:
 		return fmt.Errorf("it has no namespace to compose a cluster in. Use a %s or a %s", topology.KindClaim, topology.KindTopology)
-	case f.Lenient && err != nil:
-		return nil
+	case f.Lenient && s == nil:
+		return nil //nolint:nilerr // The API server has never accepted this object.
 	case f.Lenient:
 		s.setDefaults(u.Object)
 	case err == nil:

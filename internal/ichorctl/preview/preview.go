@@ -196,11 +196,8 @@ func compareMachine(
 	}
 	have, unread, err := render(c, m)
 	if err != nil {
-		return Change{
-			Effect: MayReboot,
-			Diff:   "The previous configuration cannot be rendered, so it was not compared",
-			Unread: more,
-		}, nil //nolint:nilerr // The change corrects it.
+		const note = "# The previous configuration cannot be rendered, so it was not compared"
+		return Change{Effect: MayReboot, Diff: note, Unread: more}, nil //nolint:nilerr // The change corrects the error.
 	}
 	is, err := machineconfig.Compare(want, have)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 // maxRepairs limits the number of differences that repair tries to remove, because each attempt renders the configuration.
 const maxRepairs = 64
 
-// A replacement is a map that must stay in one patch, because Talos replaces the value instead of merging it. An audit policy is an example.
+// A replacement is a map that must stay in one patch, because Talos replaces the value instead of merging it, as for an audit policy.
 type replacement map[string]any
 
 // repair removes differences that remain after an adaptation. The Talos diff assumes that every map is merged. For each remaining
