@@ -112,7 +112,7 @@ func (f *Files) addObject(ctx context.Context, file string, u *unstructured.Unst
 	case u.GetKind() == topology.KindLegacyTopology:
 		return fmt.Errorf("it has no namespace to compose a cluster in. Use a %s or a %s", topology.KindClaim, topology.KindTopology)
 	case f.Lenient && s == nil:
-		return nil //nolint:nilerr // The API server has never accepted this object.
+		return nil // The API server has never accepted this object.
 	case f.Lenient:
 		s.setDefaults(u.Object)
 	case err == nil:
