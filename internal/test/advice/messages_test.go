@@ -40,6 +40,7 @@ var speakers = []string{
 	"eviction",
 	"survey/drift",
 	"topology",
+	"validation",
 	"webhook",
 }
 
