@@ -178,6 +178,22 @@ var configStories = []story{
 		},
 	},
 	{
+		name: "InstallerInPatch",
+		begin: func(w *world) {
+			w.grown(1, "cp-1", "w-1")
+			w.editMachine("w-1", func(m *v1alpha1.TalosMachine) {
+				m.Spec.ForProvider.Installer = &v1alpha1.Installer{Schematic: strings.Repeat("a", 64)}
+				m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{{Inline: "machine: {install: {image: example.org/installer:v1.13.9}}"}}
+			})
+		},
+		told: refusal, ends: func(w *world) bool { return strings.Contains(w.box("w-1").Image, strings.Repeat("b", 64)) },
+		ways: []follow{{words: "Remove the image from the patch, and set installer on the machine or its pool", do: func(w *world, _ string) {
+			w.editMachine("w-1", func(m *v1alpha1.TalosMachine) {
+				m.Spec.ForProvider.Installer = &v1alpha1.Installer{Schematic: strings.Repeat("b", 64)}
+			})
+		}}},
+	},
+	{
 		name: "Unbootable",
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1")
