@@ -194,7 +194,7 @@ func TestWait(t *testing.T) {
 		"succeeded":       {object: op, until: "succeeded", happens: ended(v1alpha1.OperationSucceeded, corev1.ConditionTrue), says: "succeeded"},
 		"failed":          {object: op, until: "succeeded", happens: ended(v1alpha1.OperationFailed, corev1.ConditionFalse), code: exitError, says: "w-1 does not work"},
 		"takes too long":  {object: m, until: "ready", happens: func(client.Object) {}, code: exitError, says: "explain machine/it"},
-		"somebody left": {object: m, until: "removed", happens: func(client.Object) {}, leaves: true, code: exitDetached, says: "Nothing " +
+		"interrupted": {object: m, until: "removed", happens: func(client.Object) {}, leaves: true, code: exitDetached, says: "Nothing " +
 			"was canceled"},
 		"no goal of a kind": {object: op, until: "ready", code: exitError, says: "must be removed or succeeded"},
 	} {

@@ -139,15 +139,15 @@ func TestKubernetesUpgradePreflight(t *testing.T) {
 		images           string
 		want             string
 	}{
-		"Free":        {target: "cp-1", declares: "v1.36.1"},
-		"Gate":        {target: "cp-1", declares: "v1.36.1", gate: removedGate, want: known},
-		"Patch":       {target: "cp-1", declares: "v1.35.6", gate: removedGate},
-		"Worker":      {target: "w-1", declares: "v1.36.1", gate: removedGate},
-		"Silent":      {target: "cp-1", declares: "v1.36.1", silent: true, want: "cannot check w-1"},
-		"NobodysTurn": {declares: "v1.36.1", gate: removedGate},
-		"NoImages":    {target: "cp-1", declares: "v1.36.1", images: "v1.35.6", want: "has not pulled the images for Kubernetes v1.36.1"},
-		"Omni":        {target: "w-1", declares: "v1.36.1", omni: "omni.example.org", want: "Omni manages the machine"},
-		"ClusterAPI":  {target: "cp-1", declares: "v1.35.4", talos: "v1.14.1", clusterAPI: "x", want: "Cluster API manages Node w-1"},
+		"Free":       {target: "cp-1", declares: "v1.36.1"},
+		"Gate":       {target: "cp-1", declares: "v1.36.1", gate: removedGate, want: known},
+		"Patch":      {target: "cp-1", declares: "v1.35.6", gate: removedGate},
+		"Worker":     {target: "w-1", declares: "v1.36.1", gate: removedGate},
+		"Silent":     {target: "cp-1", declares: "v1.36.1", silent: true, want: "cannot check w-1"},
+		"NoTarget":   {declares: "v1.36.1", gate: removedGate},
+		"NoImages":   {target: "cp-1", declares: "v1.36.1", images: "v1.35.6", want: "has not pulled the images for Kubernetes v1.36.1"},
+		"Omni":       {target: "w-1", declares: "v1.36.1", omni: "omni.example.org", want: "Omni manages the machine"},
+		"ClusterAPI": {target: "cp-1", declares: "v1.35.4", talos: "v1.14.1", clusterAPI: "x", want: "Cluster API manages Node w-1"},
 		"Tuppr": {target: "w-1", declares: "v1.35.4", talos: "v1.14.1", others: []runtime.Object{tuppr}, want: "tuppr also " +
 			"upgrades the machines"},
 		"Plan":              {target: "w-1", declares: "v1.35.4", talos: "v1.14.1", others: []runtime.Object{plan}, want: "system-upgrade-controller"},

@@ -7,7 +7,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// BenchmarkCreateMachines creates machines one after the other, as people do who have many. What it takes must not grow with how many there are.
+// BenchmarkCreateMachines creates machines sequentially. The time per machine must not grow with the number of machines.
 func BenchmarkCreateMachines(b *testing.B) {
 	if err := api.Create(b.Context(), newCluster("default", "prod", 3)); err != nil {
 		b.Fatal(err)

@@ -168,9 +168,9 @@ func TestExpiredIrreversibleLock(t *testing.T) {
 		edit   func(*coordinationv1.Lease)
 		want   string
 	}{
-		{"nobody knows whether the holder is gone", nil, nil, `the lock is held for the removal of Machine "a" since 2026-05-04T03:02:01Z; that is past the point of no return and must finish first`},
+		{"the holder cannot be checked", nil, nil, `the lock is held for the removal of Machine "a" since 2026-05-04T03:02:01Z; that is past the point of no return and must finish first`},
 		{"the holder is there", []Option{gone(false, nil)}, nil, "must finish first"},
-		{"nobody can tell", []Option{gone(false, errors.New("no answer"))}, nil, `cannot check whether Machine "a", which holds lock "one-disruption", still exists: no answer`},
+		{"the holder check fails", []Option{gone(false, errors.New("no answer"))}, nil, `cannot check whether Machine "a", which holds lock "one-disruption", still exists: no answer`},
 		{"nobody can tell, whatever it says", []Option{gone(true, errors.New("no answer"))}, nil, "no answer"},
 		{"a mark that makes no sense", []Option{gone(false, nil)}, func(l *coordinationv1.Lease) { l.Annotations[annotationIrreversible] = "maybe" }, "must finish"},
 		{"the holder is gone", []Option{gone(true, nil)}, nil, ""},

@@ -257,8 +257,8 @@ func TestRelease(t *testing.T) {
 				return nil
 			})
 		}, "", &bob},
-		{"another process goes on with the work", func(t *testing.T, a *api, clk *testclock.FakeClock) { acquire(t, a.process(clk), alice) }, "another process has taken over this work", &alice},
-		{"another process goes on with the work between the look and the delete", func(t *testing.T, a *api, clk *testclock.FakeClock) {
+		{"another process continues the work", func(t *testing.T, a *api, clk *testclock.FakeClock) { acquire(t, a.process(clk), alice) }, "another process has taken over this work", &alice},
+		{"another process continues the work between the look and the delete", func(t *testing.T, a *api, clk *testclock.FakeClock) {
 			a.once("delete", func() error { acquire(t, a.process(clk), alice); return nil })
 		}, "another process has taken over this work", &alice},
 		{"somebody changes it between the look and the delete", func(t *testing.T, a *api, clk *testclock.FakeClock) {

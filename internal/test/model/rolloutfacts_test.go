@@ -194,7 +194,7 @@ func (d rollouts) facts(w *rolling) facts.Cluster {
 			MaxConcurrent:  togetherLimit,
 			AcceptDowntime: true,
 		},
-		Etcd: facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("nobody told")},
+		Etcd: facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("no member responded")},
 	}
 	members := make([]facts.Member, d.cps)
 	for i := range d.cps {
