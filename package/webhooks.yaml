@@ -80,7 +80,7 @@ webhooks:
       - name: approves-a-machine
         expression: &machine >-
           object.spec.forProvider.?approved.orValue(false) && (oldObject == null ||
-          ['approved', 'address', 'uuid', 'maintenanceFingerprint', 'role', 'clusterRef'].exists(f,
+          ['approved', 'address', 'maintenanceAddress', 'uuid', 'hardwareAddress', 'maintenanceFingerprint', 'role', 'clusterRef'].exists(f,
           object.spec.forProvider[?f] != oldObject.spec.forProvider[?f]))
       - name: without-the-right
         expression: >-

@@ -42,6 +42,14 @@ const (
 	// when a management cluster is restored from a backup.
 	AnnotationJoined = Group + "/joined"
 
+	// AnnotationHardwareAddress on a TalosMachine pins a MAC address if the SMBIOS UUID of the machine is not unique. The provider writes
+	// it. spec.forProvider.hardwareAddress takes precedence.
+	AnnotationHardwareAddress = Group + "/hardware-address"
+
+	// AnnotationSchematics on a TalosCluster lists the schematic IDs that the Image Factory has accepted, oldest first. The provider writes
+	// it, so that an outage of the factory API blocks only new schematics.
+	AnnotationSchematics = Group + "/schematics"
+
 	// AnnotationRejoin on a TalosMachine confirms that a former cluster member in maintenance mode may be reinstalled and rejoin the
 	// cluster. Set it to the value of AnnotationJoined on the same object. The value is single-use; applying it again has no effect.
 	AnnotationRejoin = Group + "/rejoin"

@@ -56,6 +56,8 @@ type ChangeRecord struct {
 	BootID string `json:"bootID,omitempty"`
 	// Again is true if the installation was also started in an earlier boot, with an unknown result.
 	Again bool `json:"again,omitempty"`
+	// Deferred describes the changed settings that take effect later, such as at the next upgrade.
+	Deferred string `json:"deferred,omitempty"`
 	// Why is the error message of the installer, if the installation failed.
 	Why string `json:"why,omitempty"`
 }

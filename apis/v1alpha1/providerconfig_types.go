@@ -72,6 +72,13 @@ type ClusterProviderConfigSpec struct {
 	// +optional
 	MachinePolicy *MachinePolicy `json:"machinePolicy,omitempty"`
 
+	// ImageFactoryURL is the URL of the HTTP API of imageFactory. The provider registers the schematics of installer.extensions, kernelArgs
+	// and overlay there. Default: imageFactory with the scheme https.
+	// +optional
+	// +kubebuilder:validation:MaxLength=512
+	// +kubebuilder:validation:XValidation:rule="isURL(self) && url(self).getScheme() in ['http', 'https'] && !self.contains('@')",message="must be an http or https URL without credentials, such as https://factory.example.org"
+	ImageFactoryURL string `json:"imageFactoryURL,omitempty"`
+
 	// SnapshotPolicy restricts the S3 endpoints of all namespaced ProviderConfigs. If several ClusterProviderConfigs have a policy, each
 	// policy must allow the endpoint. Default: any endpoint.
 	// +optional

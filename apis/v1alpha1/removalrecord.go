@@ -1,11 +1,9 @@
 package v1alpha1
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"strconv"
-	"strings"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 )
@@ -59,22 +57,6 @@ func (m *TalosMachine) SetRemovalRecord(r RemovalRecord) error {
 	}
 	meta.AddAnnotations(m, map[string]string{AnnotationRemovalRecord: string(text)})
 	return nil
-}
-
-// PinnedUUID returns the lowercase SMBIOS UUID that the machine must report before the provider acts on it. This is the UUID in the spec,
-// or else the external name. The provider sets the external name before it sends the first configuration, and a user sets it to import a
-// machine. The result is empty if neither is set.
-func (m *TalosMachine) PinnedUUID() string {
-	if m.Spec.ForProvider.UUID != "" {
-		return strings.ToLower(m.Spec.ForProvider.UUID)
-	}
-	return strings.ToLower(meta.GetExternalName(m))
-}
-
-// ClaimedUUID returns the pinned SMBIOS UUID, or else the last observed one, in lowercase. Two objects with the same UUID refer to the
-// same machine or to indistinguishable machines, and the provider must not act on either.
-func (m *TalosMachine) ClaimedUUID() string {
-	return cmp.Or(m.PinnedUUID(), strings.ToLower(m.Status.AtProvider.UUID))
 }
 
 // FormatMemberID formats an etcd member ID in hexadecimal, as etcdctl does. It returns an empty string for zero, which means no member.

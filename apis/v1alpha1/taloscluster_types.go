@@ -33,9 +33,8 @@ type TalosClusterParameters struct {
 	// +optional
 	Versions ClusterVersions `json:"versions"`
 
-	// Installer selects the Talos installer image. Set exactly one of image and schematic. Default: the official installer for
-	// versions.talos, which is the factory.talos.dev image without extensions for Talos 1.14 and later, and ghcr.io/siderolabs/installer for
-	// earlier versions.
+	// Installer selects the Talos installer image. Set image, or schematic, or any of extensions, kernelArgs and overlay. Default: each
+	// machine keeps the schematic that it booted with, or gets the official installer for versions.talos.
 	// +optional
 	Installer *Installer `json:"installer,omitempty"`
 
@@ -62,6 +61,12 @@ type TalosClusterParameters struct {
 	// +optional
 	RestoreFrom *SnapshotReference `json:"restoreFrom,omitempty"`
 
+	// Vars defines variables for the patches that set substitute. A name consists of letters, digits and underscores. A value is one line
+	// of at most 1024 characters, and is not confidential.
+	// +optional
+	// +kubebuilder:validation:MaxProperties=64
+	Vars map[string]string `json:"vars,omitempty"`
+
 	// ConfigPatches are applied to the generated machine configuration in order, before the patches of each TalosMachine.
 	// +optional
 	// +kubebuilder:validation:MaxItems=64
@@ -86,47 +91,22 @@ type ControlPlaneParameters struct {
 	Count int `json:"count"`
 }
 
-// ClusterVersions are the desired versions of a cluster.
+// ClusterVersions are the desired versions of a cluster. The prefix v is optional.
 // +kubebuilder:validation:XValidation:rule="has(self.talos) && has(self.kubernetes)",message="talos and kubernetes must be set, such as v1.13.9 and v1.35.4"
 type ClusterVersions struct {
 	// Talos is the desired Talos version, such as v1.13.9. Upgrade by one minor version at a time. To downgrade, use a TalosOperation of
 	// kind Rollback. Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=128
-	// +kubebuilder:validation:XValidation:rule="self.matches('^v1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')",message="must be a Talos version, such as v1.13.9"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^v?1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')",message="must be a Talos version, such as v1.13.9"
 	Talos string `json:"talos"`
 
 	// Kubernetes is the desired Kubernetes version, such as v1.35.4. Upgrade by one minor version at a time. The minor version cannot be
 	// downgraded. Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=128
-	// +kubebuilder:validation:XValidation:rule="self.matches('^v1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')",message="must be a Kubernetes version, such as v1.35.4"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^v?1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')",message="must be a Kubernetes version, such as v1.35.4"
 	Kubernetes string `json:"kubernetes"`
-}
-
-// Installer selects the Talos installer image, by image reference or by Image Factory schematic.
-// +kubebuilder:validation:XValidation:rule="has(self.image) != has(self.schematic)",messageExpression="(has(self.image) ? 'image and schematic are both set' : 'neither image nor schematic is set') + '. Set exactly one of them'",message="exactly one of image and schematic must be set"
-type Installer struct {
-	// Image is the full reference of the installer image, with a tag or digest. If you change it without changing the Talos version, running
-	// machines are upgraded only if the reference contains a schematic ID. The provider cannot compare other images, so they take effect
-	// with the next Talos version. Mutually exclusive with schematic.
-	// +optional
-	// +kubebuilder:validation:MaxLength=512
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9A-Za-z][0-9A-Za-z._:/-]*(:[0-9A-Za-z_][0-9A-Za-z_.-]*|@sha256:[0-9a-f]{64})$')",message="must be a full image reference with a tag, such as registry.example.org/talos/installer:v1.14.1"
-	Image string `json:"image,omitempty"`
-
-	// Schematic is the ID of an Image Factory schematic, as 64 lowercase hexadecimal digits. Mutually exclusive with image.
-	// +optional
-	// +kubebuilder:validation:MaxLength=512
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-f]{64}$')",message="must be an Image Factory schematic ID: 64 lowercase hexadecimal digits"
-	Schematic string `json:"schematic,omitempty"`
-
-	// Factory is the host of the Image Factory, with an optional port and path. Default: imageFactory of the provider config, or
-	// factory.talos.dev.
-	// +optional
-	// +kubebuilder:validation:MaxLength=512
-	// +kubebuilder:validation:XValidation:rule="self.matches('^(([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|[[][0-9A-Fa-f:.]+[]])(:[0-9]+)?(/[0-9A-Za-z._-]+)*)?$')",message="must be a host with an optional port and path, and without https://, such as factory.talos.dev or registry.example.org:5000/factory"
-	Factory string `json:"factory,omitempty"`
 }
 
 // ClusterNetwork is the network configuration of a cluster.
@@ -182,52 +162,8 @@ type SecretsBundleReference struct {
 	// configuration.
 	// +optional
 	// +kubebuilder:validation:MaxLength=128
-	// +kubebuilder:validation:XValidation:rule="self.matches('^v1[.][0-9]+([.][0-9]+(-[0-9A-Za-z.-]+)?)?$')",message="must be the Talos version that the cluster was created with, such as v1.9.0"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^v?1[.][0-9]+([.][0-9]+(-[0-9A-Za-z.-]+)?)?$')",message="must be the Talos version that the cluster was created with, such as v1.9.0"
 	TalosVersion string `json:"talosVersion,omitempty"`
-}
-
-// PatchScope selects the machines of a cluster that a patch applies to.
-// +kubebuilder:validation:MaxLength=253
-// +kubebuilder:validation:XValidation:rule="self in ['All', 'ControlPlane', 'Worker']",message="must be All, ControlPlane or Worker"
-type PatchScope string
-
-// Patch scopes.
-const (
-	// PatchScopeAll applies a patch to every machine.
-	PatchScopeAll PatchScope = "All"
-	// PatchScopeControlPlane applies a patch to control plane nodes only.
-	PatchScopeControlPlane PatchScope = "ControlPlane"
-	// PatchScopeWorker applies a patch to workers only.
-	PatchScopeWorker PatchScope = "Worker"
-)
-
-// A ClusterConfigPatch is a strategic merge patch or a JSON 6902 patch for the configuration of the machines in its scope. Set exactly
-// one of inline and secretKeyRef.
-type ClusterConfigPatch struct {
-	// Scope selects the machines that the patch applies to: All, ControlPlane or Worker. Default: All.
-	// +optional
-	// +kubebuilder:default=All
-	Scope PatchScope `json:"scope,omitempty"`
-
-	ConfigPatch `json:",inline"`
-}
-
-// Do not put validation rules on ConfigPatch.Inline. The API server includes the full value of a rejected field in its error, and a patch
-// may contain secrets.
-
-// A ConfigPatch modifies a machine configuration. It is a strategic merge patch (YAML documents, as for talosctl) or a JSON 6902 patch (a
-// YAML or JSON list of operations). Set exactly one of inline and secretKeyRef.
-// +kubebuilder:validation:XValidation:rule="has(self.inline) != has(self.secretKeyRef)",message="exactly one of inline and secretKeyRef must be set"
-// +kubebuilder:validation:XValidation:rule="!has(self.inline) || (self.inline.size() > 0 && self.inline.size() <= 262144)",message="inline must be a patch of 1 to 262144 characters"
-type ConfigPatch struct {
-	// Inline is the text of the patch, at most 256 KiB. Use secretKeyRef for a patch that contains keys or tokens.
-	// +optional
-	Inline string `json:"inline,omitempty"`
-
-	// SecretKeyRef reads the patch from a Secret in the same namespace. Set name to the name of the Secret, and key to the data key that
-	// contains the patch. Both are required.
-	// +optional
-	SecretKeyRef *xpv2.LocalSecretKeySelector `json:"secretKeyRef,omitempty"`
 }
 
 // TalosClusterObservation is the observed state of a Talos cluster.

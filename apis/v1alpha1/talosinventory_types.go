@@ -22,7 +22,7 @@ type InventoryMachine struct {
 	Address string `json:"address"`
 
 	// Approved allows any cluster in this namespace to use the machine and send it cluster secrets. Setting it requires the RBAC verb
-	// approve on talosmachines in the namespace. So does changing the address, uuid or maintenanceFingerprint of an approved machine.
+	// approve on talosmachines in the namespace. So does changing an address or a pin of an approved machine.
 	// Default: false.
 	// +optional
 	Approved bool `json:"approved,omitempty"`
@@ -30,8 +30,22 @@ type InventoryMachine struct {
 	// UUID pins the machine to its SMBIOS UUID.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$') && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')",message="must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that the manufacturer did not set a UUID"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$') && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')",message="must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that the manufacturer did not set a UUID; use hardwareAddress instead"
 	UUID string `json:"uuid,omitempty"`
+
+	// MaintenanceAddress is where the Talos API responds in maintenance mode, before the machine is configured and after it is reset. Set
+	// it if the machine boots with DHCP and a patch gives it a static address. Default: address.
+	// +optional
+	// +kubebuilder:validation:MaxLength=512
+	// +kubebuilder:validation:XValidation:rule="isIP(self) || self.matches('^[[][0-9A-Fa-f:.]+[]](:[0-9]+)?$') || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z.])?(:[0-9]+)?$') && (!self.matches('^[0-9.]+(:[0-9]+)?$') || isIP(self.split(':')[0])))",message="must be an IP address or a hostname, with an optional port (default 50000), such as 192.0.2.11 or [2001:db8::11]:50001"
+	MaintenanceAddress string `json:"maintenanceAddress,omitempty"`
+
+	// HardwareAddress pins the machine to the permanent MAC address of one of its network interfaces, in addition to its UUID. Default: the
+	// provider pins one automatically if the UUID is a placeholder or another machine reports the same UUID.
+	// +optional
+	// +kubebuilder:validation:MaxLength=64
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-fA-F]{2}(:[0-9a-fA-F]{2}){5}$')",message="must be a MAC address, such as 00:00:5e:00:53:01"
+	HardwareAddress string `json:"hardwareAddress,omitempty"`
 
 	// MaintenanceFingerprint pins the SPKI fingerprint of the certificate that the machine serves in maintenance mode. The certificate
 	// changes with every boot.
@@ -125,6 +139,10 @@ type InventoryMachineStatus struct {
 	// UUID is the SMBIOS UUID that the machine reports.
 	// +optional
 	UUID string `json:"uuid,omitempty"`
+	// HardwareAddresses lists the permanent MAC addresses that the machine reports.
+	// +optional
+	// +listType=atomic
+	HardwareAddresses []string `json:"hardwareAddresses,omitempty"`
 	// TalosVersion is the Talos version that the machine runs in maintenance mode. Talos 1.12 does not report it.
 	// +optional
 	TalosVersion string `json:"talosVersion,omitempty"`

@@ -60,8 +60,22 @@ type TalosMachineParameters struct {
 	// the machine reports when it receives its first configuration.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$') && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')",message="must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that the manufacturer did not set a UUID"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$') && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')",message="must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that the manufacturer did not set a UUID; use hardwareAddress instead"
 	UUID string `json:"uuid,omitempty"`
+
+	// MaintenanceAddress is where the Talos API responds in maintenance mode, before the machine is configured and after it is reset. Set
+	// it if the machine boots with DHCP and a patch gives it a static address. Default: address.
+	// +optional
+	// +kubebuilder:validation:MaxLength=512
+	// +kubebuilder:validation:XValidation:rule="isIP(self) || self.matches('^[[][0-9A-Fa-f:.]+[]](:[0-9]+)?$') || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z.])?(:[0-9]+)?$') && (!self.matches('^[0-9.]+(:[0-9]+)?$') || isIP(self.split(':')[0])))",message="must be an IP address or a hostname, with an optional port (default 50000), such as 192.0.2.11 or [2001:db8::11]:50001"
+	MaintenanceAddress string `json:"maintenanceAddress,omitempty"`
+
+	// HardwareAddress pins the machine to the permanent MAC address of one of its network interfaces, in addition to its UUID. Default: the
+	// provider pins one automatically if the UUID is a placeholder or another machine reports the same UUID.
+	// +optional
+	// +kubebuilder:validation:MaxLength=64
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-fA-F]{2}(:[0-9a-fA-F]{2}){5}$')",message="must be a MAC address, such as 00:00:5e:00:53:01"
+	HardwareAddress string `json:"hardwareAddress,omitempty"`
 
 	// MaintenanceFingerprint pins the certificate that the machine serves in maintenance mode. Use the SPKI fingerprint in the last "server
 	// certificate issued" line on the console. Talos replaces the certificate during each boot, usually just after it prints an example
@@ -97,6 +111,11 @@ type TalosMachineParameters struct {
 	// permitted to set, such as the label node-role.kubernetes.io/worker.
 	// +optional
 	Node MachineNode `json:"node,omitzero"`
+
+	// Vars defines variables for the patches that set substitute. A variable replaces the variable of the TalosCluster with the same name.
+	// +optional
+	// +kubebuilder:validation:MaxProperties=64
+	Vars map[string]string `json:"vars,omitempty"`
 
 	// ConfigPatches are applied to the configuration of this machine in order, after the patches of the TalosCluster.
 	// +optional
@@ -227,173 +246,6 @@ type MachineUnreachable struct {
 	// +optional
 	// +kubebuilder:default=Wait
 	Policy UnreachablePolicy `json:"policy,omitempty"`
-}
-
-// TalosMachineObservation is the observed state of a Talos machine.
-type TalosMachineObservation struct {
-	// Cordoned is true if the machine's Node was cordoned by the provider when it was last observed.
-	// +optional
-	Cordoned bool `json:"cordoned,omitempty"`
-	// UUID is the SMBIOS UUID that the machine reports.
-	// +optional
-	UUID string `json:"uuid,omitempty"`
-	// BootID identifies the current boot. It changes with every reboot.
-	// +optional
-	BootID string `json:"bootID,omitempty"`
-	// TalosVersion is the Talos version that the machine runs.
-	// +optional
-	TalosVersion string `json:"talosVersion,omitempty"`
-	// EarlierTalosVersion is the Talos version that the machine ran before its last upgrade. A rollback boots this version.
-	// +optional
-	EarlierTalosVersion string `json:"earlierTalosVersion,omitempty"`
-	// Schematic is the ID of the Image Factory schematic of the running Talos image.
-	// +optional
-	Schematic string `json:"schematic,omitempty"`
-	// Stage is the machine stage that Talos reports: maintenance, installing, booting, running, rebooting, resetting or upgrading. It is
-	// unknown while the machine is unreachable.
-	// +optional
-	Stage string `json:"stage,omitempty"`
-	// Install is the progress of the machine from its first configuration until it has joined the cluster. It is unset at other times.
-	// +optional
-	Install *MachineInstallObservation `json:"install,omitempty"`
-	// NodeName is the name of the machine's Kubernetes Node.
-	// +optional
-	NodeName string `json:"nodeName,omitempty"`
-	// Addresses lists the addresses of the machine's Kubernetes Node.
-	// +optional
-	// +listType=set
-	Addresses []string `json:"addresses,omitempty"`
-	// Etcd is the observed state of the machine's etcd member. It is set only for control plane nodes.
-	// +optional
-	Etcd *MachineEtcdObservation `json:"etcd,omitempty"`
-	// Config is the observed state of the machine configuration.
-	// +optional
-	Config MachineConfigObservation `json:"config,omitempty"`
-	// Removal is the progress of the removal. It is set only while the TalosMachine is being deleted.
-	// +optional
-	Removal *RemovalObservation `json:"removal,omitempty"`
-	// BlockedDrain lists the pods that block the drain of the machine's Node. It is set only while the drain is blocked.
-	// +optional
-	BlockedDrain *BlockedDrain `json:"blockedDrain,omitempty"`
-}
-
-// MachineEtcdObservation is the observed state of a machine's etcd member.
-type MachineEtcdObservation struct {
-	// MemberID is the etcd member ID, in hexadecimal.
-	// +optional
-	MemberID string `json:"memberID,omitempty"`
-	// Voter is true if the member is a voting member.
-	// +optional
-	Voter bool `json:"voter,omitempty"`
-	// Healthy reports whether the member is healthy: yes, no or unknown.
-	// +kubebuilder:validation:Enum=yes;no;unknown
-	Healthy string `json:"healthy"`
-	// State summarizes the member: voter, learner, unhealthy, absent (not in the member list), removed (not in the member list, but etcd
-	// still tries to run) or unknown.
-	// +optional
-	State string `json:"state,omitempty"`
-	// Blocked is true if the member cannot start although the machine is running. The Ready condition gives the cause and the next step.
-	// +optional
-	Blocked bool `json:"blocked,omitempty"`
-	// Since is when the member was first observed in this state.
-	// +optional
-	Since *metav1.Time `json:"since,omitempty"`
-}
-
-// Stages of a machine that is unconfigured or unreachable.
-const (
-	// StageMaintenance means that the machine is in maintenance mode.
-	StageMaintenance = "maintenance"
-	// StageUnknown means that the machine is unreachable, or that a different machine responds at its address.
-	StageUnknown = "unknown"
-)
-
-// States of a control plane node that is not an etcd voter.
-const (
-	// EtcdLearner means that the member has joined and is not a voter yet.
-	EtcdLearner = "learner"
-	// EtcdAbsent means that the machine is not in the etcd member list.
-	EtcdAbsent = "absent"
-	// EtcdRemoved means that the machine tries to run etcd although it is not in the member list.
-	EtcdRemoved = "removed"
-)
-
-// ConfigState describes how the configuration of a machine compares to the desired configuration.
-// +kubebuilder:validation:Enum=InSync;Drifted;Trying;Reverted;Staged;NeedsReboot;VersionDiffers;Unknown
-type ConfigState string
-
-// Configuration states. MachineConfigObservation.State describes each value.
-const (
-	ConfigInSync         ConfigState = "InSync"
-	ConfigDrifted        ConfigState = "Drifted"
-	ConfigTrying         ConfigState = "Trying"
-	ConfigReverted       ConfigState = "Reverted"
-	ConfigStaged         ConfigState = "Staged"
-	ConfigNeedsReboot    ConfigState = "NeedsReboot"
-	ConfigVersionDiffers ConfigState = "VersionDiffers"
-	ConfigUnknown        ConfigState = "Unknown"
-)
-
-// MachineConfigObservation is the observed state of a machine configuration.
-type MachineConfigObservation struct {
-	// State compares the machine to the desired configuration.
-	//
-	//   - InSync: the machine runs the desired configuration.
-	//   - Drifted: the configuration differs and can be updated without a reboot.
-	//   - NeedsReboot: the configuration differs and the update requires a reboot.
-	//   - Staged: the configuration on disk takes effect at the next reboot.
-	//   - Trying: the desired configuration is applied and is being verified.
-	//   - Reverted: the machine failed its health checks and runs its previous configuration.
-	//   - VersionDiffers: the machine runs a different Talos version or a newer Kubernetes version.
-	//   - Unknown: the configuration could not be read or compared.
-	// +optional
-	State ConfigState `json:"state,omitempty"`
-	// ClusterGeneration is the metadata.generation of the TalosCluster at the last comparison.
-	// +optional
-	ClusterGeneration int64 `json:"clusterGeneration,omitempty"`
-	// Kubelets is the newest Kubernetes version that the kubelets of the cluster were allowed to run at the last comparison.
-	// +optional
-	Kubelets string `json:"kubelets,omitempty"`
-	// Rotation is the state of the cluster's CA rotation at the last comparison. It is empty if no rotation was in progress.
-	// +optional
-	Rotation string `json:"rotation,omitempty"`
-	// APIServer is the kube-apiserver version with which the machine was last healthy. It is empty for workers.
-	// +optional
-	APIServer string `json:"apiServer,omitempty"`
-	// Images is the Kubernetes version whose images the machine has pulled in preparation for an upgrade.
-	// +optional
-	Images string `json:"images,omitempty"`
-	// Changed is when the machine last became healthy after a configuration change or an upgrade.
-	// +optional
-	Changed *metav1.Time `json:"changed,omitempty"`
-
-	// Took is how long that change or upgrade took, measured from when the machine acquired the cluster lock.
-	// +optional
-	Took *metav1.Duration `json:"took,omitempty"`
-	// Diff is the difference between the running and the desired configuration. Secrets are redacted.
-	// +optional
-	Diff string `json:"diff,omitempty"`
-	// Contract is the Talos version that the running configuration was generated for. It is set only until the provider has recorded the
-	// Talos version that the cluster was created with.
-	// +optional
-	Contract string `json:"contract,omitempty"`
-}
-
-// RemovalObservation is the progress of a machine removal or a cluster teardown.
-type RemovalObservation struct {
-	// Step is the current step.
-	Step string `json:"step"`
-	// Since is when the current step started.
-	Since metav1.Time `json:"since"`
-	// Irreversible is true once the machine has left etcd or was reset. The removal can no longer be undone.
-	// +optional
-	Irreversible bool `json:"irreversible,omitempty"`
-	// MemberID is the ID that the machine's etcd member had before the removal, in hexadecimal.
-	// +optional
-	MemberID string `json:"memberID,omitempty"`
-	// Message describes the current step. If the step is blocked, it gives the cause and the next step.
-	// +optional
-	Message string `json:"message,omitempty"`
 }
 
 // A TalosMachineSpec defines the desired state of a TalosMachine.

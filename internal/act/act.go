@@ -26,12 +26,14 @@ type Target struct {
 	ID facts.MachineID
 	// Name is the name of its TalosMachine, for messages.
 	Name string
-	// UUID is the SMBIOS UUID that the machine must report.
-	UUID string
+	// UUID is the SMBIOS UUID that the machine must report. HardwareAddress is the MAC address that it must have, or empty.
+	UUID, HardwareAddress string
 	// BootID is the boot ID of the machine when the step was decided, or empty if it is unknown.
 	BootID string
 	// Node is the name of its Kubernetes Node; empty if it has none.
 	Node string
+	// NodeMachineID is the machine ID that this Node must have. If it is empty, the Node must have the UUID.
+	NodeMachineID string
 	// CordonedAt is when that Node was cordoned, or zero.
 	CordonedAt time.Time
 }
@@ -49,9 +51,7 @@ type Lock interface {
 }
 
 // A SystemReader reads the identity of a machine.
-type SystemReader interface {
-	System(ctx context.Context) (talos.System, error)
-}
+type SystemReader = talos.IdentityReader
 
 // An IdentityError means that a machine other than the target responded at the target's address. No change was sent to that machine.
 type IdentityError struct {
@@ -149,14 +149,14 @@ func (a *Actor) prepareIrreversible(ctx context.Context, lock Lock, d step.Act, 
 	return nil
 }
 
-// verifyIdentity returns an error unless the machine reports the SMBIOS UUID of the target.
+// verifyIdentity returns an error unless the machine reports the SMBIOS UUID and the hardware address of the target.
 func verifyIdentity(ctx context.Context, t Target, m SystemReader) error {
-	s, err := m.System(ctx)
+	uuid, err := talos.Pin{UUID: t.UUID, HardwareAddress: t.HardwareAddress}.Identify(ctx, m)
 	if err != nil {
 		return fmt.Errorf("cannot read the identity of the machine: %w", err)
 	}
-	if t.UUID == "" || !strings.EqualFold(s.UUID, t.UUID) {
-		return &IdentityError{Name: t.Name, Want: t.UUID, Got: s.UUID}
+	if t.UUID == "" || !strings.EqualFold(uuid, t.UUID) {
+		return &IdentityError{Name: t.Name, Want: t.UUID, Got: uuid}
 	}
 	return nil
 }

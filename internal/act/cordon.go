@@ -55,14 +55,14 @@ func Uncordon(ctx context.Context, k kubernetes.Interface, f facts.Cluster, id f
 }
 
 // isCordonedFor reports whether the provider cordoned a Node for this machine. The cordon annotation does not name the machine if it
-// comes from an operation, or from an object that predates a restore. The Node is then identified by its UUID, or by its name if it
-// reports no UUID.
+// comes from an operation, or from an object that predates a restore. The Node is then identified by its UUID, or by the name that
+// the survey found if the UUID does not identify it.
 func isCordonedFor(f facts.Cluster, id facts.MachineID, n *corev1.Node) bool {
 	signature := n.GetAnnotations()[v1alpha1.AnnotationCordonedBy]
 	m, _ := f.Machine(id)
 	own, _ := m.Node.Get()
 	isOwn := own.Name == n.GetName()
-	if uuid := n.Status.NodeInfo.SystemUUID; uuid != "" {
+	if uuid := n.Status.NodeInfo.SystemUUID; uuid != "" && own.MachineID == "" && m.HardwareAddress == "" {
 		isOwn = strings.EqualFold(uuid, guard.Pinned(m))
 	}
 	return facts.CordonOwner(signature) == id || (f.OwnsCordon(id, signature) && isOwn)
@@ -100,11 +100,14 @@ func getNode(ctx context.Context, k kubernetes.Interface, t Target) (*corev1.Nod
 	return n, verifyNode(t, n)
 }
 
-// verifyNode returns an error if the Node reports a different system UUID than the target. A Node without a UUID is identified by the
-// name that the survey found.
+// verifyNode returns an error if the Node reports a different machine ID or system UUID than the target. A Node without a UUID is
+// identified by the name that the survey found.
 func verifyNode(t Target, n *corev1.Node) error {
-	if uuid := n.Status.NodeInfo.SystemUUID; uuid != "" && t.UUID != "" && !strings.EqualFold(uuid, t.UUID) {
-		return &IdentityError{Name: t.Name, Want: t.UUID, Got: uuid}
+	switch info := n.Status.NodeInfo; {
+	case t.NodeMachineID != "" && info.MachineID != t.NodeMachineID:
+		return fmt.Errorf("another kubelet has registered the Node: its machine ID is %q, not %q", info.MachineID, t.NodeMachineID)
+	case t.NodeMachineID == "" && info.SystemUUID != "" && t.UUID != "" && !strings.EqualFold(info.SystemUUID, t.UUID):
+		return &IdentityError{Name: t.Name, Want: t.UUID, Got: info.SystemUUID}
 	}
 	return nil
 }

@@ -86,12 +86,12 @@ type Inputs struct {
 }
 
 func (j Job) target() Target {
-	t := Target{By: j.By, ID: j.Target.ID, Name: j.Target.Name, UUID: guard.Pinned(j.Target)}
+	t := Target{By: j.By, ID: j.Target.ID, Name: j.Target.Name, UUID: guard.Pinned(j.Target), HardwareAddress: j.Target.HardwareAddress}
 	if live, ok := j.Target.Live.Get(); ok {
 		t.BootID, _ = live.BootID.Get()
 	}
 	if n, ok := j.Target.Node.Get(); ok && n.Exists {
-		t.Node, t.CordonedAt = n.Name, n.CordonedAt
+		t.Node, t.NodeMachineID, t.CordonedAt = n.Name, n.MachineID, n.CordonedAt
 	}
 	return t
 }
@@ -175,7 +175,7 @@ func (a *Actor) doEtcdStep(ctx context.Context, j Job, t Target, d step.Act) err
 			j.Lock,
 			d,
 			j.withObservedUUID(t),
-			j.Clients.Maintenance(j.Object.Spec.ForProvider.Address, ""),
+			j.Clients.Maintenance(j.Object.MaintenanceAddress(), ""),
 			d.Member,
 			j.peers(),
 		)

@@ -27,9 +27,9 @@ func (a *Actor) FirstConfig(ctx context.Context, mg *v1alpha1.TalosMachine, c Cl
 	if err := optimistic.Patch(ctx, a.kube, mg, pinned); err != nil {
 		return fmt.Errorf("cannot record the SMBIOS UUID of %q: %w", mg.GetName(), err)
 	}
-	m := c.Maintenance(mg.Spec.ForProvider.Address, mg.Spec.ForProvider.MaintenanceFingerprint)
+	m := c.Maintenance(mg.MaintenanceAddress(), mg.Spec.ForProvider.MaintenanceFingerprint)
 	// Auto is the only mode that the maintenance API of every supported Talos version accepts.
-	return applyConfig(ctx, Target{Name: mg.GetName(), UUID: in.UUID}, m, in.Config, talos.Auto)
+	return applyConfig(ctx, Target{Name: mg.GetName(), UUID: in.UUID, HardwareAddress: mg.PinnedHardwareAddress()}, m, in.Config, talos.Auto)
 }
 
 // reinstall runs FirstConfig under the lock, for a former member of the cluster.

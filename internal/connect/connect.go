@@ -187,7 +187,7 @@ func parsePKI(cluster *v1alpha1.TalosCluster, s *corev1.Secret) (*machineconfig.
 	}
 	contract, endpoints := s.GetAnnotations()[v1alpha1.AnnotationTalosContract], []string(nil)
 	if ref := cluster.Spec.ForProvider.SecretsRef; ref != nil && ref.TalosVersion != "" {
-		contract = ref.TalosVersion
+		contract = v1alpha1.NormalizeVersion(ref.TalosVersion)
 	}
 	if all := s.GetAnnotations()[v1alpha1.AnnotationEndpoints]; all != "" {
 		endpoints = strings.Split(all, ",")

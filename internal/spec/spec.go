@@ -4,8 +4,6 @@
 package spec
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -21,9 +19,9 @@ func Input(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string) m
 	in := machineconfig.Input{
 		ClusterName:       c.GetName(),
 		Endpoint:          cluster.Endpoint,
-		KubernetesVersion: cluster.Versions.Kubernetes,
+		KubernetesVersion: c.DesiredVersions().Kubernetes,
 		KubeletVersion:    c.GetAnnotations()[v1alpha1.AnnotationKubelets],
-		TalosVersion:      cluster.Versions.Talos,
+		TalosVersion:      c.DesiredVersions().Talos,
 		Role:              string(machine.Role),
 		Hostname:          m.Hostname(),
 		OmitsHostname:     machine.HostnameSource == v1alpha1.HostnameFromPlatform,
@@ -47,27 +45,11 @@ func Input(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string) m
 	return in
 }
 
-// Installer returns the installer of a machine for the desired Talos version. If m is nil or has no installer, that of the cluster applies.
-// factory is the default image factory.
-func Installer(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string) machineconfig.Installer {
-	i := machineconfig.Installer{Version: c.Spec.ForProvider.Versions.Talos, Factory: factory}
-	levels := []*v1alpha1.Installer{c.Spec.ForProvider.Installer}
-	if m != nil {
-		levels = append(levels, m.Spec.ForProvider.Installer)
-	}
-	for _, d := range levels {
-		if d != nil {
-			i.Image, i.Schematic, i.Factory = d.Image, d.Schematic, cmp.Or(d.Factory, i.Factory)
-		}
-	}
-	return i
-}
-
 // ContractVersion returns the Talos version whose configuration format a cluster uses. It returns an empty string if the cluster uses the
 // format of its current version, or if the format is not known yet.
 func ContractVersion(c *v1alpha1.TalosCluster) string {
 	if ref := c.Spec.ForProvider.SecretsRef; ref != nil && ref.TalosVersion != "" {
-		return ref.TalosVersion
+		return v1alpha1.NormalizeVersion(ref.TalosVersion)
 	}
 	return c.Status.AtProvider.BeganWith
 }
@@ -75,7 +57,7 @@ func ContractVersion(c *v1alpha1.TalosCluster) string {
 // Build identifies the desired Talos build of a machine, or of the cluster if m is nil: the version, followed by the schematic if it is
 // known.
 func Build(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) string {
-	return strings.TrimSpace(c.Spec.ForProvider.Versions.Talos + " " + Installer(c, m, "").SchematicID())
+	return strings.TrimSpace(c.DesiredVersions().Talos + " " + Installer(c, m, "").SchematicID())
 }
 
 // certSANs returns the SANs from the spec plus the host at which the provider reaches the machine. Talos includes its own IP addresses,
@@ -86,45 +68,4 @@ func certSANs(declared []string, at string) []string {
 		return declared
 	}
 	return append(slices.Clone(declared), host)
-}
-
-// A Patch is a configuration patch together with its field path, so that errors can point the user to the field to fix.
-type Patch struct {
-	v1alpha1.ConfigPatch
-
-	// Name is the path of the field that specifies the patch.
-	Name string
-	// Shared is true if the patch comes from the TalosCluster and also applies to other machines.
-	Shared bool
-}
-
-// Patches returns the patches of a machine in the order in which they apply: first the cluster's patches, then the machine's.
-func Patches(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) []Patch {
-	var all []Patch
-	for i, p := range c.Spec.ForProvider.ConfigPatches {
-		if appliesToRole(p.Scope, m.Spec.ForProvider.Role) {
-			all = append(all, Patch{
-				Name:        fmt.Sprintf("spec.forProvider.configPatches[%d] of TalosCluster %q", i, c.GetName()),
-				ConfigPatch: p.ConfigPatch,
-				Shared:      true,
-			})
-		}
-	}
-	for i, p := range m.Spec.ForProvider.ConfigPatches {
-		all = append(all, Patch{Name: fmt.Sprintf("spec.forProvider.configPatches[%d]", i), ConfigPatch: p})
-	}
-	return all
-}
-
-// appliesToRole reports whether a cluster patch with the given scope applies to machines of a role.
-func appliesToRole(s v1alpha1.PatchScope, r v1alpha1.MachineRole) bool {
-	switch s {
-	case v1alpha1.PatchScopeControlPlane:
-		return r == v1alpha1.RoleControlPlane
-	case v1alpha1.PatchScopeWorker:
-		return r == v1alpha1.RoleWorker
-	case v1alpha1.PatchScopeAll, "":
-		return true
-	}
-	return false
 }

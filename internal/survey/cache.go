@@ -36,6 +36,7 @@ type CacheReader interface {
 	RefreshNode(cluster types.NamespacedName, m *facts.Machine, object *v1alpha1.TalosMachine)
 	ApprovedControlPlanes(ctx context.Context, cluster types.NamespacedName) (int, error)
 	Duplicates(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error)
+	SharesUUID(ctx context.Context, m *v1alpha1.TalosMachine) (bool, error)
 	Invalidate(cluster types.NamespacedName)
 	Forget(machine types.UID)
 }

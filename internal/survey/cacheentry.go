@@ -114,7 +114,8 @@ func (a *clusterResponses) isFresh(now time.Time, idleTTL time.Duration) bool {
 // isFor reports whether the responses come from exactly these machines, with their current specs.
 func (a *clusterResponses) isFor(machines []facts.Machine) bool {
 	return slices.EqualFunc(a.queried, machines, func(a, b facts.Machine) bool {
-		return a.ID == b.ID && a.Address == b.Address && a.Role == b.Role && a.UUID == b.UUID &&
+		return a.ID == b.ID && a.Address == b.Address && a.Role == b.Role && a.UUID == b.UUID && a.HardwareAddress == b.HardwareAddress &&
+			a.MaintenanceAddress == b.MaintenanceAddress &&
 			a.Approved == b.Approved && a.Deleting == b.Deleting && a.Removed == b.Removed
 	})
 }

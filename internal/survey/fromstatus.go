@@ -42,17 +42,20 @@ func FromStatus(
 }
 
 func liveFromStatus(m *v1alpha1.TalosMachine, members map[string]facts.MemberID) facts.Known[facts.Live] {
-	at := m.Status.AtProvider
+	at, uuid := m.Status.AtProvider, m.Status.AtProvider.UUID
+	if claimed := m.ClaimedUUID(); uuid == v1alpha1.PlainUUID(claimed) {
+		uuid = claimed
+	}
 	switch at.Stage {
 	case "":
 		return facts.Unknown[facts.Live]("it has not been observed yet")
 	case v1alpha1.StageUnknown:
 		return facts.Unknown[facts.Live]("it was unreachable when it was last observed")
 	case v1alpha1.StageMaintenance:
-		return facts.Of(facts.Live{Mode: facts.Maintenance, UUID: at.UUID, BootID: facts.Of(at.BootID)})
+		return facts.Of(facts.Live{Mode: facts.Maintenance, UUID: uuid, BootID: facts.Of(at.BootID)})
 	}
 	live := facts.Live{
-		Mode: facts.Configured, UUID: at.UUID, BootID: facts.Of(at.BootID), Stage: at.Stage, Ready: true, TalosVersion: facts.Of(at.TalosVersion),
+		Mode: facts.Configured, UUID: uuid, BootID: facts.Of(at.BootID), Stage: at.Stage, Ready: true, TalosVersion: facts.Of(at.TalosVersion),
 		Nodename: facts.Of(at.NodeName), Member: facts.Unknown[facts.MemberID]("it does not run an etcd member"),
 	}
 	if id, runs := members[m.GetName()]; runs {

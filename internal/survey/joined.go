@@ -1,7 +1,6 @@
 package survey
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -16,7 +15,7 @@ func joinedUUID(m *v1alpha1.TalosMachine) string {
 	if noted := strings.ToLower(m.GetAnnotations()[v1alpha1.AnnotationJoined]); noted != "" || !seen {
 		return noted
 	}
-	return cmp.Or(m.PinnedUUID(), strings.ToLower(at.UUID))
+	return m.ClaimedUUID()
 }
 
 // describeInstallDisk describes the install disk of a machine for messages.

@@ -31,7 +31,7 @@ func (o *objects) preflight(ctx context.Context, a Access, f facts.Cluster, node
 	}
 	desired := o.cluster.Spec.ForProvider
 	schematic := ptr.Deref(cmp.Or(o.declared[i].Spec.ForProvider.Installer, desired.Installer), v1alpha1.Installer{}).Schematic
-	p, required := upgrade.PreflightFor(f, f.Machines[i], upgrade.Versions(desired.Versions),
+	p, required := upgrade.PreflightFor(f, f.Machines[i], upgrade.Versions(desired.Versions.Normalized()),
 		schematic != "" && schematic != o.declared[i].Status.AtProvider.Schematic, o.cluster.Status.AtProvider.Versions.Kubernetes)
 	if !required {
 		return ""

@@ -2,7 +2,6 @@ package survey
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"golang.org/x/sync/errgroup"
@@ -53,7 +52,9 @@ func queryMachine(ctx context.Context, a Access, m facts.Machine) machineRespons
 	defer cancel()
 
 	// Do not pin the fingerprint: it changes on every boot, so the value for the first configuration is invalid after a reset.
-	id, err := identify(ctx, a, m.Address, "")
+	id, err := identify(ctx, a, locator{
+		address: m.Address, maintenanceAddress: m.MaintenanceAddress, pin: talos.Pin{UUID: m.UUID, HardwareAddress: m.HardwareAddress},
+	})
 	if err != nil {
 		return machineResponse{live: facts.Unknown[facts.Live](err.Error())}
 	}
@@ -61,53 +62,6 @@ func queryMachine(ctx context.Context, a Access, m facts.Machine) machineRespons
 		return machineResponse{live: facts.Of(observeMaintenance(ctx, id))}
 	}
 	return observeConfigured(ctx, id, m.Role)
-}
-
-// An identity holds the mode and the UUID of a reachable machine, and a client for it.
-type identity struct {
-	mode facts.Mode
-	uuid string
-	// status is already populated for a machine in maintenance mode.
-	status   talos.Status
-	talosAPI Machine
-}
-
-// identify reads the UUID of the machine at an address, and determines whether it is configured for this cluster or in maintenance mode.
-//
-// The order of the calls matters. A TLS connection that verifies against the cluster CA proves that the machine is configured. The
-// maintenance client is used only if the machine presents a different CA; a machine in another cluster then requires a client
-// certificate. Any other result is an error.
-func identify(ctx context.Context, a Access, address, fingerprint string) (identity, error) {
-	talosAPI := a.Machine(address)
-	sys, err := talosAPI.System(ctx)
-	if err == nil {
-		return identity{mode: facts.Configured, uuid: sys.UUID, talosAPI: talosAPI}, nil
-	}
-	if talos.ClassOf(err) != talos.WrongCluster {
-		return identity{}, err
-	}
-
-	talosAPI = a.Maintenance(address, fingerprint)
-	st, merr := talosAPI.Status(ctx)
-	switch {
-	case talos.ClassOf(merr) == talos.CertificateRequired:
-		// The machine may have loaded its configuration between the two calls.
-		configured := a.Machine(address)
-		if sys, err := configured.System(ctx); err == nil {
-			return identity{mode: facts.Configured, uuid: sys.UUID, talosAPI: configured}, nil
-		}
-		return identity{}, &talos.Error{Op: "identify the machine", Address: address, Class: talos.WrongCluster,
-			Err: errors.New("it is configured with the PKI of another cluster")}
-	case merr != nil:
-		return identity{}, merr
-	case st.Stage != stageMaintenance:
-		return identity{}, &talos.Error{Op: "query the machine", Address: address, Class: talos.NotReady,
-			Err: fmt.Errorf("it is in stage %q and has not loaded a configuration yet", st.Stage)}
-	}
-	if sys, err = talosAPI.System(ctx); err != nil {
-		return identity{}, err
-	}
-	return identity{mode: facts.Maintenance, uuid: sys.UUID, status: st, talosAPI: talosAPI}, nil
 }
 
 // observeMaintenance reads the Talos version of a machine in maintenance mode, which serves few other calls.

@@ -20,7 +20,7 @@ func PolicyInputs(ctx context.Context, r client.Reader, m *v1alpha1.TalosMachine
 		return nil, machinepolicy.Machine{}, err
 	}
 	p := m.Spec.ForProvider
-	return policies, PolicyMachine(p.Address, p.UUID, p.MaintenanceFingerprint), nil
+	return policies, PolicyMachine(p.Address, p.MaintenanceAddress, p.UUID, p.MaintenanceFingerprint), nil
 }
 
 // Policies reads the machine policies of all ClusterProviderConfigs. The reader must be uncached, because a policy that is missing from
@@ -44,7 +44,12 @@ func Policies(ctx context.Context, r client.Reader) ([]machinepolicy.Policy, err
 }
 
 // PolicyMachine returns the attributes of a machine that machine policies are checked against.
-func PolicyMachine(at, uuid, fingerprint string) machinepolicy.Machine {
+func PolicyMachine(at, maintenanceAt, uuid, fingerprint string) machinepolicy.Machine {
 	a, _ := address.Parse(at) // An invalid address has no IP or port, so any policy that restricts either rejects it.
-	return machinepolicy.Machine{Address: at, IP: a.IP(), Port: a.Port(), UUID: uuid, Fingerprint: fingerprint}
+	m := machinepolicy.Machine{Address: at, IP: a.IP(), Port: a.Port(), UUID: uuid, Fingerprint: fingerprint}
+	if maintenanceAt != "" {
+		maintenance := PolicyMachine(maintenanceAt, "", uuid, fingerprint)
+		m.Maintenance = &maintenance
+	}
+	return m
 }

@@ -33,19 +33,6 @@ type nodeReader struct {
 	signs func(id facts.MachineID, signature string) bool
 }
 
-// byUUID indexes Nodes by the lowercase SMBIOS UUID that their kubelet reported. A Node whose kubelet never reported is not indexed.
-const byUUID = "uuid"
-
-// NodeIndexers returns the indexes that a survey needs to look up Nodes by more than their name.
-func NodeIndexers() cache.Indexers {
-	return cache.Indexers{byUUID: func(o any) ([]string, error) {
-		if n, ok := o.(*corev1.Node); ok && n.Status.NodeInfo.SystemUUID != "" {
-			return []string{strings.ToLower(n.Status.NodeInfo.SystemUUID)}, nil
-		}
-		return nil, nil
-	}}
-}
-
 func (r nodeReader) all() []*corev1.Node {
 	if r.index == nil {
 		return nil
@@ -60,14 +47,6 @@ func (r nodeReader) byName(name string) *corev1.Node {
 	o, _, _ := r.index.GetByKey(name) // GetByKey never returns an error.
 	n, _ := o.(*corev1.Node)
 	return n
-}
-
-func (r nodeReader) withUUID(uuid string) []*corev1.Node {
-	if r.index == nil {
-		return nil
-	}
-	found, _ := r.index.ByIndex(byUUID, uuid) // The index always exists.
-	return nodesIn(found)
 }
 
 func nodesIn(objects []any) []*corev1.Node {
@@ -148,52 +127,6 @@ func (o *objects) matchNodes(ctx context.Context, r nodeReader, target facts.Mac
 			m.Node = r.withWorkloads(ctx, node, eviction.OptionsOf(o.declared[i].Spec.ForProvider.Drain, r.drain))
 		}
 	}
-}
-
-// nodeOf finds the Node whose kubelet reported the machine's SMBIOS UUID. A hostname is not proof of identity, so a Node matches by name
-// only if it has no UUID (its kubelet never reported) and the name is recorded in the status. The name is recorded when the Node matched
-// by UUID, or when the machine reported that name. If the machine now reports a different name, the result is unknown, because the Node
-// may belong to another machine.
-func (r nodeReader) nodeOf(m *facts.Machine, object *v1alpha1.TalosMachine) facts.Known[facts.Node] {
-	live, _ := m.Live.Get()
-	recorded := object.Status.AtProvider.NodeName
-	own, hasName := live.Nodename.Get()
-	m.Nodename, m.SameNodename, m.LeftoverNodes = recorded, nil, nil
-	if hasName {
-		m.Nodename = own
-	}
-	if r.why != "" {
-		return facts.Unknown[facts.Node](r.why)
-	}
-	uuid := uuidOf(m, object)
-	found := r.withUUID(uuid)
-	if n := r.byName(recorded); n != nil && n.Status.NodeInfo.SystemUUID == "" {
-		found = append(found, n)
-	}
-	nameTaken := hasName && r.byName(own) != nil
-	switch {
-	case len(found) > 1:
-		for _, n := range found {
-			m.LeftoverNodes = append(m.LeftoverNodes, n.GetName())
-		}
-		slices.Sort(m.LeftoverNodes)
-		return facts.Unknown[facts.Node](fmt.Sprintf("multiple Nodes have the UUID of this machine: %s", strings.Join(m.LeftoverNodes, ", ")))
-	case len(found) == 1 && hasName && found[0].GetName() != own:
-		m.LeftoverNodes = []string{found[0].GetName()}
-		return facts.Unknown[facts.Node](
-			fmt.Sprintf("Node %s has the UUID of this machine, but the kubelet now uses the name %s", found[0].GetName(), own),
-		)
-	case len(found) == 1:
-		m.Nodename = found[0].GetName()
-		return facts.Of(r.nodeFacts(found[0], object))
-	case uuid == "":
-		return facts.Unknown[facts.Node]("the machine's UUID is unknown, so its Node cannot be found")
-	case nameTaken:
-		// This machine's kubelet has not updated the Node yet, or another kubelet has overwritten it.
-		m.LeftoverNodes = []string{own}
-		return facts.Unknown[facts.Node](fmt.Sprintf("Node %s has the name of this machine but the UUID of another machine", own))
-	}
-	return facts.Of(facts.Node{})
 }
 
 func (r nodeReader) nodeFacts(n *corev1.Node, object *v1alpha1.TalosMachine) facts.Node {

@@ -231,6 +231,7 @@ func SetSpecFacts(f *facts.Machine, m *v1alpha1.TalosMachine) {
 	p, notes := m.Spec.ForProvider, m.GetAnnotations()
 	f.ID, f.Name, f.Role = facts.MachineID(m.GetUID()), m.GetName(), roles[p.Role]
 	f.Address, f.UUID = address.Normalize(p.Address), m.PinnedUUID()
+	f.MaintenanceAddress, f.HardwareAddress = p.MaintenanceAddress, m.PinnedHardwareAddress()
 	f.Hostname, f.Disk = m.ShortHostname(), describeInstallDisk(p.Install)
 	f.Approved = p.Approved
 	f.AllowDelete = notes[v1alpha1.AnnotationAllowDelete] == "true" && !isDeletionCanceled(m)
@@ -302,7 +303,7 @@ func (o *objects) claimObservedUUIDs() {
 	for i := range o.machines {
 		if m := &o.machines[i]; m.UUID == "" && m.Live.IsKnown() {
 			live, _ := m.Live.Get()
-			claims[i].uuid = live.UUID
+			claims[i].uuid, claims[i].qualified = v1alpha1.PlainUUID(live.UUID), live.UUID
 		}
 	}
 	if !slices.Equal(claims, o.claims) {

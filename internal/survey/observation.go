@@ -2,11 +2,9 @@ package survey
 
 import (
 	"context"
-	"sync"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"golang.org/x/sync/errgroup"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -28,14 +26,20 @@ type Observation struct {
 	Etcd facts.Known[talos.EtcdStatus]
 	// Image is the Talos image that the machine runs.
 	Image facts.Known[talos.Image]
+	// HardwareAddresses are the permanent MAC addresses of the machine.
+	HardwareAddresses facts.Known[[]string]
 }
 
-// Observe reads the identity and the state of one machine. It makes at most six calls, plus one after each boot and two while the machine
-// is booting. An unreachable machine results in a classified error from package talos, and is never reported as nonexistent.
+// Observe reads the identity and the state of one machine. It makes at most six calls, plus two after each boot, two while the machine
+// is booting, and one for a pinned hardware address. An unreachable machine results in a classified error from package talos, and is never
+// reported as nonexistent.
 func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Access) (Observation, error) {
 	ctx, cancel := context.WithTimeout(ctx, budgetOf(a.Machine(m.Spec.ForProvider.Address)))
 	defer cancel()
-	id, err := identify(ctx, a, m.Spec.ForProvider.Address, pinnedFingerprint(m))
+	id, err := identify(ctx, a, locator{
+		address: m.Spec.ForProvider.Address, maintenanceAddress: m.Spec.ForProvider.MaintenanceAddress, fingerprint: pinnedFingerprint(m),
+		pin: talos.Pin{UUID: m.PinnedUUID(), HardwareAddress: m.PinnedHardwareAddress()},
+	})
 	if err != nil {
 		return Observation{}, err
 	}
@@ -45,7 +49,7 @@ func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Acce
 			Live: observeMaintenance(ctx, id), Unmet: id.status.Unmet,
 			Config: facts.Unknown[talos.Config](why),
 			Etcd:   facts.Unknown[talos.EtcdStatus](why),
-			Image:  known(id.talosAPI.Image(ctx)),
+			Image:  known(id.talosAPI.Image(ctx)), HardwareAddresses: known(id.talosAPI.HardwareAddresses(ctx)),
 		}, nil
 	}
 
@@ -80,7 +84,8 @@ func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Acce
 	}
 	o.Live.Stage, o.Live.Ready, o.Unmet = status.Stage, status.Ready, status.Unmet
 	o.Live.Member, o.Live.AwaitsNode, o.Live.InstallError = memberOf(o.Etcd), status.AwaitsNode(), status.InstallError
-	o.Image = s.images.get(ctx, m.GetUID(), o.Live, id.talosAPI)
+	o.Image = s.images.get(m.GetUID(), o.Live, func() (talos.Image, error) { return id.talosAPI.Image(ctx) })
+	o.HardwareAddresses = s.hardwareAddresses.get(m.GetUID(), o.Live, func() ([]string, error) { return id.talosAPI.HardwareAddresses(ctx) })
 	return o, nil
 }
 
@@ -103,48 +108,4 @@ func pinnedFingerprint(m *v1alpha1.TalosMachine) string {
 		return ""
 	}
 	return m.Spec.ForProvider.MaintenanceFingerprint
-}
-
-// An imageCache caches the Talos image of each machine, which changes only on reboot. The zero value is ready for use.
-type imageCache struct {
-	mu        sync.Mutex
-	byMachine map[types.UID]bootedImage
-}
-
-type bootedImage struct {
-	bootID string
-	image  talos.Image
-}
-
-// get returns the image of a machine. It uses the cached value if the machine has not rebooted.
-func (s *imageCache) get(ctx context.Context, machine types.UID, l facts.Live, talosAPI Machine) facts.Known[talos.Image] {
-	boot, ok := l.BootID.Get()
-	if !ok {
-		return facts.Unknown[talos.Image]("the machine's boot ID is unknown")
-	}
-	s.mu.Lock()
-	last, ok := s.byMachine[machine]
-	s.mu.Unlock()
-	if ok && last.bootID == boot {
-		return facts.Of(last.image)
-	}
-	image, err := talosAPI.Image(ctx)
-	if err != nil {
-		return facts.Unknown[talos.Image](err.Error())
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.byMachine == nil {
-		s.byMachine = map[types.UID]bootedImage{}
-	}
-	s.byMachine[machine] = bootedImage{bootID: boot, image: image}
-	return facts.Of(image)
-}
-
-// Forget drops the cached data of a deleted TalosMachine.
-func (c *Cache) Forget(machine types.UID) {
-	s := c.surveyor
-	s.images.mu.Lock()
-	defer s.images.mu.Unlock()
-	delete(s.images.byMachine, machine)
 }

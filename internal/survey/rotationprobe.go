@@ -25,7 +25,7 @@ type RotationClients interface {
 
 // A RotationMachine is the part of the Talos API that ProbeRotation reads.
 type RotationMachine interface {
-	System(ctx context.Context) (talos.System, error)
+	talos.IdentityReader
 	Config(ctx context.Context) (talos.Config, error)
 }
 
@@ -58,12 +58,12 @@ func ProbeRotation(
 func probeMachine(
 	ctx context.Context, c RotationClients, api RotationMachine, b *machineconfig.Bundle, m facts.Machine,
 ) (rotation.Progress, error) {
-	system, err := api.System(ctx)
+	uuid, err := talos.Pin{UUID: m.UUID, HardwareAddress: m.HardwareAddress}.Identify(ctx, api)
 	if err != nil || b.Rotation() == nil {
 		return rotation.Progress{}, err
 	}
-	if m.UUID != "" && system.UUID != m.UUID {
-		return rotation.Progress{}, fmt.Errorf("the machine at its address has UUID %s, expected %s", system.UUID, m.UUID)
+	if m.UUID != "" && uuid != m.UUID {
+		return rotation.Progress{}, fmt.Errorf("the machine at its address has UUID %s, expected %s", uuid, m.UUID)
 	}
 	config, err := api.Config(ctx)
 	if err != nil {

@@ -16,7 +16,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -34,7 +33,7 @@ import (
 
 // A Machine is the read-only part of the Talos API. *talos.Client implements it.
 type Machine interface {
-	System(ctx context.Context) (talos.System, error)
+	talos.IdentityReader
 	Status(ctx context.Context) (talos.Status, error)
 	Version(ctx context.Context) (string, error)
 	BootID(ctx context.Context) (string, error)
@@ -115,8 +114,9 @@ type Surveyor struct {
 	clock  clock.PassiveClock
 	cache  *Cache
 
-	images    imageCache
-	nodeLists nodeLists
+	images            bootCache[talos.Image]
+	hardwareAddresses bootCache[[]string]
+	nodeLists         nodeLists
 	// reads shares one read of a cluster's objects among concurrent callers.
 	reads consistent.Reads[types.NamespacedName, *objects]
 	// namespace, if set, restricts the search for duplicate TalosMachines.
@@ -225,7 +225,7 @@ func (o *objects) possibleNameConflicts(r nodeReader, asked []facts.Machine, tar
 	var found []facts.Machine
 	for i, m := range o.machines {
 		n, uuid := r.byName(o.declared[i].Status.AtProvider.NodeName), o.declared[i].ClaimedUUID()
-		itself := n != nil && uuid != "" && strings.EqualFold(n.Status.NodeInfo.SystemUUID, uuid) && IsReady(n)
+		itself := n != nil && isKnownNode(n, uuid, o.declared[i]) && IsReady(n)
 		if !known[m.ID] && !m.Removed && !itself {
 			found = append(found, m)
 		}

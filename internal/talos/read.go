@@ -17,7 +17,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
-	"github.com/siderolabs/talos/pkg/machinery/resources/hardware"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"github.com/siderolabs/talos/pkg/machinery/resources/siderolink"
@@ -26,12 +25,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 )
-
-// System holds the hardware identity that the machine's firmware reports.
-type System struct {
-	// UUID is the SMBIOS UUID in lower case. It is never empty.
-	UUID string
-}
 
 // Status holds the lifecycle stage and the readiness of a machine.
 type Status struct {
@@ -75,29 +68,6 @@ func (c Config) OnDisk() (config []byte, known bool) {
 
 // Format prints a placeholder for every format verb, because a configuration contains all keys of the cluster.
 func (Config) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, "talos.Config(redacted)") }
-
-// System reads the machine's hardware identity. It also works in maintenance mode.
-func (c *Client) System(ctx context.Context) (System, error) {
-	var out System
-	err := c.read(ctx, "read the system information", func(ctx context.Context, n *conn) error {
-		r, err := getResource[*hardware.SystemInformation](
-			ctx,
-			n,
-			hardware.NamespaceName,
-			hardware.SystemInformationType,
-			hardware.SystemInformationID,
-		)
-		if err != nil {
-			return err
-		}
-		out.UUID = strings.ToLower(r.TypedSpec().UUID)
-		if out.UUID == "" {
-			return responseError(NotFound, "the firmware reports no UUID, so the machine cannot be uniquely identified")
-		}
-		return nil
-	})
-	return out, err
-}
 
 // Status reads the stage and readiness of the machine. It also works in maintenance mode.
 func (c *Client) Status(ctx context.Context) (Status, error) {
@@ -273,6 +243,8 @@ const schematicExtension = "schematic"
 type Image struct {
 	// Schematic is the Image Factory schematic ID. It is empty if the image was not built by an image factory.
 	Schematic string
+	// Definition is the YAML text of that schematic, or empty if the image does not contain it.
+	Definition string
 	// Platform is the platform that the image was built for, such as metal.
 	Platform string
 	// SecureBoot is true if the machine booted the image with Secure Boot.
@@ -291,7 +263,7 @@ func (c *Client) Image(ctx context.Context) (Image, error) {
 		}
 		for _, r := range list.Items {
 			if e, ok := r.(*runtime.ExtensionStatus); ok && e.TypedSpec().Metadata.Name == schematicExtension {
-				out.Schematic = e.TypedSpec().Metadata.Version
+				out.Schematic, out.Definition = e.TypedSpec().Metadata.Version, e.TypedSpec().Metadata.ExtraInfo
 			}
 		}
 		platform, err := getResource[*runtime.PlatformMetadata](

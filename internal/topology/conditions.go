@@ -257,8 +257,8 @@ func Status(f Facts, p Plan) (*structpb.Struct, error) {
 	s := topology.TalosTopologyStatus{
 		Cluster: f.Owner.Base(), Kept: p.Kept,
 		Versions: topology.VersionsSummary{
-			Talos:      formatVersions(f.Cluster.Running.Talos, f.Spec.Versions.Talos),
-			Kubernetes: formatVersions(f.Cluster.Running.Kubernetes, f.Spec.Versions.Kubernetes),
+			Talos:      formatVersions(f.Cluster.Running.Talos, f.Spec.Versions.Normalized().Talos),
+			Kubernetes: formatVersions(f.Cluster.Running.Kubernetes, f.Spec.Versions.Normalized().Kubernetes),
 		},
 	}
 	if p.Removal.Step != Nothing {

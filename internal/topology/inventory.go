@@ -68,6 +68,7 @@ func (f *Facts) addInventoryMachines(p topology.Pool) {
 		case exists && m.Pool == p.Name && address.Normalize(m.forProvider("address")) == address.Normalize(e.Address):
 			l.Parameters.Approved, l.Parameters.Address = m.Approved, m.forProvider("address")
 			l.Parameters.UUID, l.Parameters.MaintenanceFingerprint = m.forProvider("uuid"), m.forProvider("maintenanceFingerprint")
+			l.Parameters.MaintenanceAddress, l.Parameters.HardwareAddress = m.forProvider("maintenanceAddress"), m.forProvider("hardwareAddress")
 		case exists || !isFree(inventory, e) || !matchesSelector(p.From, e) || f.usesAddress(e.Address) || f.checkMachineName(l.Name) != nil:
 			continue
 		}

@@ -104,6 +104,7 @@ func (m Machine) checkApprovedIdentity(l *roster.Machine) error {
 	p := l.Parameters
 	for _, field := range []struct{ name, listed string }{
 		{"address", p.Address}, {"uuid", p.UUID}, {"maintenanceFingerprint", p.MaintenanceFingerprint},
+		{"maintenanceAddress", p.MaintenanceAddress}, {"hardwareAddress", p.HardwareAddress},
 	} {
 		if was := m.forProvider(field.name); was != field.listed {
 			return fmt.Errorf("machine %q was approved with %s %q but is now listed with %q and without approved: true. Set approved: true "+

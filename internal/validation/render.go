@@ -24,8 +24,10 @@ const LastSingleDocumentVersion = "v1.13.0"
 type renderResult struct {
 	// err is the reason why the configuration is invalid.
 	err error
-	// skipped are the patches that come from Secrets and were not validated.
+	// skipped are the patches that were not available for validation.
 	skipped []spec.Patch
+	// warning is an error that applies only to machines without their own variables.
+	warning string
 }
 
 // render validates the configuration of a machine. If the configuration form of its cluster is unknown, either form is accepted.
@@ -46,7 +48,7 @@ func isFormUnknown(c *v1alpha1.TalosCluster) bool {
 
 func (j *Validator) renderEitherForm(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) renderResult {
 	v := j.renderAs(ctx, c, m, "")
-	if v.err == nil || !compat.Newer(c.Spec.ForProvider.Versions.Talos, LastSingleDocumentVersion) {
+	if v.err == nil || !compat.Newer(c.DesiredVersions().Talos, LastSingleDocumentVersion) {
 		return v
 	}
 	if older := j.renderAs(ctx, c, m, LastSingleDocumentVersion); older.err == nil {
@@ -67,16 +69,19 @@ func (j *Validator) renderAs(ctx context.Context, c *v1alpha1.TalosCluster, m *v
 	if err != nil {
 		return renderResult{err: err}
 	}
-	var v renderResult
+	v := renderResult{err: cmp.Or(spec.CheckVars(c.Spec.ForProvider.Vars), spec.CheckVars(m.Spec.ForProvider.Vars))}
+	if v.err != nil {
+		return v
+	}
 	in := spec.Input(c, m, "")
 	// Match the running machines: a cluster keeps its initial configuration form, and older Talos versions do not support newer forms.
 	in.Bundle, in.ContractVersion = bundle.WithHistory(beganWith), compat.Oldest(c.Status.AtProvider.Versions.Talos)
 	for _, p := range spec.Patches(c, m) {
-		if p.SecretKeyRef != nil {
+		if data, ok := j.configMaps.Text(ctx, m.GetNamespace(), p.ConfigPatch); ok {
+			in.Patches = append(in.Patches, p.Load(data))
+		} else {
 			v.skipped = append(v.skipped, p)
-			continue
 		}
-		in.Patches = append(in.Patches, machineconfig.Patch{Name: p.Name, Data: []byte(p.Inline)})
 	}
 	var config []byte
 	if config, v.err = machineconfig.Render(in); v.err == nil && cmp.Or(m.Spec.ForProvider.Installer, c.Spec.ForProvider.Installer) != nil {
@@ -87,6 +92,18 @@ func (j *Validator) renderAs(ctx context.Context, c *v1alpha1.TalosCluster, m *v
 		v.err = nil // A skipped patch may make the configuration valid.
 	}
 	return v
+}
+
+// Text returns the text of a patch, unless it is in a Secret or in a ConfigMap that is not available. The lookup may be nil.
+func (lookup ConfigMapLookup) Text(ctx context.Context, namespace string, p v1alpha1.ConfigPatch) ([]byte, bool) {
+	ref := p.ConfigMapKeyRef
+	if ref == nil || lookup == nil {
+		return []byte(p.Inline), ref == nil && p.SecretKeyRef == nil
+	}
+	if cm := lookup(ctx, namespace, ref.Name); cm != nil {
+		return spec.ConfigMapPatch(cm, ref.Key)
+	}
+	return nil, false
 }
 
 // checkInstallImage rejects a patch that names an installer with another schematic than the spec. The provider would install that image,
@@ -108,7 +125,8 @@ func (j *Validator) validateMachine(ctx context.Context, c *v1alpha1.TalosCluste
 		return v
 	}
 	v := j.validateUncached(ctx, c, m)
-	if v.err == nil {
+	usesConfigMap := func(p spec.Patch) bool { return p.ConfigMapKeyRef != nil } // Its content can change without the spec.
+	if v.err == nil && !slices.ContainsFunc(spec.Patches(cmp.Or(c, sampleCluster()), m), usesConfigMap) {
 		j.cache.add(c, m, v)
 	}
 	return v
@@ -118,7 +136,7 @@ func (j *Validator) validateUncached(ctx context.Context, c *v1alpha1.TalosClust
 	if c != nil {
 		return j.render(ctx, c, m)
 	}
-	return j.renderEitherForm(ctx, sampleCluster(), m)
+	return j.renderEitherForm(ctx, sampleCluster(), m).allowUndefinedVariable("the TalosCluster")
 }
 
 // validateFields validates the fields of a machine and its cluster, but not the patches. It is much cheaper than rendering.
@@ -146,6 +164,7 @@ func (j *Validator) validateCluster(ctx context.Context, c *v1alpha1.TalosCluste
 		if v.err != nil {
 			return v
 		}
+		all.warning = cmp.Or(all.warning, v.warning)
 		if len(v.skipped) > len(all.skipped) {
 			all.skipped = v.skipped
 		}
@@ -157,9 +176,10 @@ func (j *Validator) validateCluster(ctx context.Context, c *v1alpha1.TalosCluste
 // a JSON 6902 patch may require either field.
 func (j *Validator) validateRole(ctx context.Context, c *v1alpha1.TalosCluster, role v1alpha1.MachineRole) renderResult {
 	m := &v1alpha1.TalosMachine{}
+	m.SetNamespace(c.GetNamespace())
 	m.SetName("machine")
 	m.Spec.ForProvider = v1alpha1.TalosMachineParameters{Role: role, Address: "192.0.2.1", Install: v1alpha1.MachineInstall{Disk: "/dev/sda"}}
-	v := j.render(ctx, c, m)
+	v := j.render(ctx, c, m).allowUndefinedVariable("each machine")
 	var pe *machineconfig.PatchError
 	if !errors.As(v.err, &pe) || pe.Malformed {
 		return v
@@ -167,6 +187,14 @@ func (j *Validator) validateRole(ctx context.Context, c *v1alpha1.TalosCluster, 
 	m.Spec.ForProvider.Install = v1alpha1.MachineInstall{DiskSelector: &v1alpha1.DiskSelector{Size: ">= 1GB"}}
 	if other := j.render(ctx, c, m); other.err == nil {
 		return other
+	}
+	return v
+}
+
+// allowUndefinedVariable converts the error for an undefined variable to a warning, because another object can define the variable.
+func (v renderResult) allowUndefinedVariable(other string) renderResult {
+	if pe, ok := errors.AsType[*machineconfig.PatchError](v.err); ok && pe.Variable != "" {
+		v.err, v.warning = nil, fmt.Sprintf("%s was not validated, because it uses the variable %q, which %s must define", pe.Name, pe.Variable, other)
 	}
 	return v
 }
@@ -184,10 +212,17 @@ func sampleCluster() *v1alpha1.TalosCluster {
 func (v renderResult) warnings(shared bool) []string {
 	var all []string
 	for _, p := range v.skipped {
+		source := "a Secret"
+		if p.ConfigMapKeyRef != nil {
+			source = "a ConfigMap key that does not exist yet"
+		}
 		if p.Shared == shared {
-			all = append(all, p.Name+" comes from a Secret and was not validated. If Talos rejects the patch, the ConfigApplied "+
+			all = append(all, p.Name+" comes from "+source+" and was not validated. If Talos rejects the patch, the ConfigApplied "+
 				"condition reports the error")
 		}
+	}
+	if v.warning != "" {
+		all = append(all, v.warning)
 	}
 	return all
 }

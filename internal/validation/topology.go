@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
@@ -24,8 +26,8 @@ func (j *Validator) Topology(ctx context.Context, existing *v1alpha1.TalosCluste
 	if err := checkSize(before, now); err != nil {
 		return err
 	}
-	if existing != nil && before != nil && before.Spec.Versions != now.Spec.Versions {
-		if err := checkVersionChange(existing, now.Spec.Versions, "spec"); err != nil {
+	if existing != nil && before != nil && before.Spec.Versions.Normalized() != now.Spec.Versions.Normalized() {
+		if err := checkVersionChange(existing, now.Spec.Versions.Normalized(), "spec"); err != nil {
 			return err
 		}
 	}
@@ -46,7 +48,7 @@ func checkSize(before, now *topology.TalosTopology) error {
 		return nil
 	}
 	return fmt.Errorf("the topology composes at least %d KiB, and the limit is %d KiB. Each machine has its own copy of the inline "+
-		"patches of its pool. Put large patches into a Secret and use secretKeyRef", size>>10, roster.MaxSize>>10)
+		"patches of its pool. Put large patches into a ConfigMap or a Secret, and use configMapKeyRef or secretKeyRef", size>>10, roster.MaxSize>>10)
 }
 
 // checkResources returns an error for the first resource of a topology that would be invalid.
@@ -67,6 +69,7 @@ func (j *Validator) checkResources(ctx context.Context, existing *v1alpha1.Talos
 	if existing != nil {
 		c = existing.DeepCopy()
 	}
+	c.SetNamespace(t.GetNamespace())
 	c.SetName(t.GetName())
 	c.Spec.ForProvider = roster.Cluster(t.Spec)
 	if err := j.validateCluster(ctx, c).err; err != nil {
@@ -77,9 +80,10 @@ func (j *Validator) checkResources(ctx context.Context, existing *v1alpha1.Talos
 	var validated []*v1alpha1.TalosMachine
 	for _, m := range machines {
 		one := &v1alpha1.TalosMachine{}
+		one.SetNamespace(t.GetNamespace())
 		one.SetName(t.GetName() + "-" + m.Name)
 		one.Spec.ForProvider = m.Parameters
-		err := cmp.Or(checkMachineFields(m.Parameters), checkInstaller(m.Parameters.Installer), validateFields(c, one))
+		err := cmp.Or(checkIdentity(m.Parameters), checkSettings(m.Parameters), checkInstaller(m.Parameters.Installer), validateFields(c, one))
 		if err == nil && !slices.ContainsFunc(validated, func(o *v1alpha1.TalosMachine) bool { return hasSamePatchInputs(o, one) }) {
 			err = j.render(ctx, c, one).err
 			validated = append(validated, one)
@@ -95,48 +99,71 @@ func (j *Validator) checkResources(ctx context.Context, existing *v1alpha1.Talos
 // hasSamePatchInputs reports whether two machines have the same patches, role and install settings. If one renders, the other does too.
 func hasSamePatchInputs(a, b *v1alpha1.TalosMachine) bool {
 	x, y := a.Spec.ForProvider, b.Spec.ForProvider
-	return x.Role == y.Role && x.HostnameSource == y.HostnameSource && equality.Semantic.DeepEqual(x.Installer, y.Installer) &&
+	return x.Role == y.Role && hasSameVariables(a, b) && x.HostnameSource == y.HostnameSource && equality.Semantic.DeepEqual(x.Installer, y.Installer) &&
 		equality.Semantic.DeepEqual(x.Install, y.Install) &&
 		equality.Semantic.DeepEqual(x.ConfigPatches, y.ConfigPatches)
 }
 
+// hasSameVariables reports whether two machines define the same variables with equally valid values. Names and addresses may differ.
+func hasSameVariables(a, b *v1alpha1.TalosMachine) bool {
+	x, y := a.Spec.ForProvider, b.Spec.ForProvider
+	at, _ := address.Parse(x.Address) // An invalid address is rejected elsewhere.
+	other, _ := address.Parse(y.Address)
+	return maps.Equal(x.Vars, y.Vars) && at.IP().BitLen() == other.IP().BitLen() && (x.HardwareAddress == "") == (y.HardwareAddress == "") &&
+		x.Node.Labels[corev1.LabelTopologyZone] == y.Node.Labels[corev1.LabelTopologyZone]
+}
+
 var (
-	uuid        = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
-	noUUID      = regexp.MustCompile(`^([0-]+|[fF-]+)$`)
-	fingerprint = regexp.MustCompile(`^[0-9A-Za-z+/]{43}=$`)
-	schematic   = regexp.MustCompile(`^[0-9a-f]{64}$`)
-	volume      = regexp.MustCompile(`^(META|STATE|EPHEMERAL|IMAGECACHE|ETCD|CRI|KUBELET|LOG|[ursxe]-[0-9A-Za-z]([-0-9A-Za-z]*[0-9A-Za-z])?)$`)
+	uuid            = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
+	hardwareAddress = regexp.MustCompile(`^[0-9a-fA-F]{2}(:[0-9a-fA-F]{2}){5}$`)
+	noUUID          = regexp.MustCompile(`^([0-]+|[fF-]+)$`)
+	fingerprint     = regexp.MustCompile(`^[0-9A-Za-z+/]{43}=$`)
+	schematic       = regexp.MustCompile(`^[0-9a-f]{64}$`)
+	volume          = regexp.MustCompile(`^(META|STATE|EPHEMERAL|IMAGECACHE|ETCD|CRI|KUBELET|LOG|[ursxe]-[0-9A-Za-z]([-0-9A-Za-z]*[0-9A-Za-z])?)$`)
 )
 
-// checkMachineFields enforces the CEL rules of the TalosMachine CRD. A topology has too many machines for its schema to include these
-// rules.
-func checkMachineFields(p v1alpha1.TalosMachineParameters) error {
-	bad := func(field, value, problem string) error {
-		return &machineconfig.FieldError{Field: field, Value: value, Problem: problem}
-	}
+func fieldError(field, value, problem string) error {
+	return &machineconfig.FieldError{Field: field, Value: value, Problem: problem}
+}
+
+// checkIdentity enforces the CEL rules of the TalosMachine CRD for addresses and pins. A topology has too many machines for its schema to
+// include these rules.
+func checkIdentity(p v1alpha1.TalosMachineParameters) error {
 	if _, err := address.Parse(p.Address); err != nil {
-		return bad("address", p.Address, err.Error())
+		return fieldError("address", p.Address, err.Error())
+	}
+	if _, err := address.Parse(cmp.Or(p.MaintenanceAddress, p.Address)); err != nil {
+		return fieldError("maintenanceAddress", p.MaintenanceAddress, err.Error())
 	}
 	switch {
+	case p.HardwareAddress != "" && !hardwareAddress.MatchString(p.HardwareAddress):
+		return fieldError("hardwareAddress", p.HardwareAddress, "it must be a MAC address, such as 00:00:5e:00:53:01")
 	case p.UUID != "" && (!uuid.MatchString(p.UUID) || noUUID.MatchString(p.UUID)):
-		return bad("uuid", p.UUID, "it must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that "+
-			"the manufacturer did not set a UUID")
+		return fieldError("uuid", p.UUID, "it must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that "+
+			"the manufacturer did not set a UUID; use hardwareAddress instead")
 	case p.MaintenanceFingerprint != "" && !fingerprint.MatchString(p.MaintenanceFingerprint):
-		return bad("maintenanceFingerprint", p.MaintenanceFingerprint, "it must be the fingerprint that Talos prints on the machine's "+
+		return fieldError("maintenanceFingerprint", p.MaintenanceFingerprint, "it must be the fingerprint that Talos prints on the machine's "+
 			"console: a base64-encoded SHA-256 digest of 44 characters")
+	}
+	return nil
+}
+
+// checkSettings is like checkIdentity for the settings that a machine can inherit from its pool.
+func checkSettings(p v1alpha1.TalosMachineParameters) error {
+	switch {
 	case p.Drain.Timeout != nil && p.Drain.Timeout.Duration <= 0:
-		return bad("drain.timeout", p.Drain.Timeout.Duration.String(), "it must be a positive duration, such as 10m or 1h30m")
+		return fieldError("drain.timeout", p.Drain.Timeout.Duration.String(), "it must be a positive duration, such as 10m or 1h30m")
 	case !slices.Contains([]v1alpha1.DrainTimeoutPolicy{"", v1alpha1.DrainWait, v1alpha1.DrainProceed}, p.Drain.AfterTimeout):
-		return bad("drain.afterTimeout", string(p.Drain.AfterTimeout), "it must be Wait or Proceed")
+		return fieldError("drain.afterTimeout", string(p.Drain.AfterTimeout), "it must be Wait or Proceed")
 	case !slices.Contains([]v1alpha1.UnreachablePolicy{"", v1alpha1.UnreachableWait, v1alpha1.UnreachableRemoveMember}, p.Unreachable.Policy):
-		return bad("unreachable.policy", string(p.Unreachable.Policy), "it must be Wait or RemoveMember")
+		return fieldError("unreachable.policy", string(p.Unreachable.Policy), "it must be Wait or RemoveMember")
 	}
 	if !slices.Contains([]v1alpha1.HostnameSource{"", v1alpha1.HostnameFromSpec, v1alpha1.HostnameFromPlatform}, p.HostnameSource) {
-		return bad("hostnameSource", string(p.HostnameSource), "it must be Spec or Platform")
+		return fieldError("hostnameSource", string(p.HostnameSource), "it must be Spec or Platform")
 	}
 	for i, label := range p.Reset.Wipe {
 		if !volume.MatchString(label) {
-			return bad(fmt.Sprintf("reset.wipe[%d]", i), label, "it must be the label of a Talos volume (META, STATE, EPHEMERAL, IMAGECACHE, "+
+			return fieldError(fmt.Sprintf("reset.wipe[%d]", i), label, "it must be the label of a Talos volume (META, STATE, EPHEMERAL, IMAGECACHE, "+
 				"ETCD, CRI, KUBELET or LOG) or of your own volume, such as u-data")
 		}
 	}
@@ -147,8 +174,12 @@ func checkMachineFields(p v1alpha1.TalosMachineParameters) error {
 func checkInstaller(i *v1alpha1.Installer) error {
 	switch {
 	case i == nil:
-	case (i.Image == "") == (i.Schematic == ""):
-		return &machineconfig.FieldError{Field: "installer.image", Value: i.Image, Problem: "exactly one of image and schematic must be set"}
+	case i.IsCustomized() && i.Image == "" && i.Schematic == "" && i.Factory != "":
+		return fieldError("installer.factory", i.Factory, "it requires schematic. For extensions, kernelArgs and overlay, an administrator "+
+			"sets imageFactory in a ClusterProviderConfig")
+	case i.IsCustomized() && i.Image == "" && i.Schematic == "":
+	case i.IsCustomized() || (i.Image == "") == (i.Schematic == ""):
+		return fieldError("installer.image", i.Image, "set exactly one of these: image, schematic, or any of extensions, kernelArgs and overlay")
 	case i.Image == "" && !schematic.MatchString(i.Schematic):
 		return &machineconfig.FieldError{
 			Field: "installer.schematic", Value: i.Schematic, Problem: "it must be an Image Factory schematic ID: 64 lowercase hexadecimal digits",

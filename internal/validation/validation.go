@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -21,13 +22,17 @@ const maxConcurrentRenders = 2
 // A Validator renders configurations in the same way as the controllers, but with sample keys, and validates them with the Talos
 // machinery. It never reads a Secret, because its errors could reveal the content to users who may not read it.
 type Validator struct {
-	slots chan struct{}
-	cache renderCache
+	slots      chan struct{}
+	cache      renderCache
+	configMaps ConfigMapLookup
 }
 
-// New returns a Validator that is safe for concurrent use.
-func New() *Validator {
-	return &Validator{slots: make(chan struct{}, maxConcurrentRenders)}
+// A ConfigMapLookup returns a ConfigMap, or nil if it is not available.
+type ConfigMapLookup func(ctx context.Context, namespace, name string) *corev1.ConfigMap
+
+// New returns a Validator that is safe for concurrent use. If configMaps is nil, it skips the patches in ConfigMaps.
+func New(configMaps ConfigMapLookup) *Validator {
+	return &Validator{configMaps: configMaps, slots: make(chan struct{}, maxConcurrentRenders)}
 }
 
 // Cluster rejects new configuration errors and unsupported upgrade paths from the running versions. before is nil for a new cluster.
@@ -36,7 +41,7 @@ func (j *Validator) Cluster(ctx context.Context, before, c *v1alpha1.TalosCluste
 		if equality.Semantic.DeepEqual(before.Spec.ForProvider, c.Spec.ForProvider) {
 			return nil, nil
 		}
-		if err := checkVersionChange(before, c.Spec.ForProvider.Versions, "spec.forProvider"); err != nil {
+		if err := checkVersionChange(before, c.DesiredVersions(), "spec.forProvider"); err != nil {
 			return nil, err
 		}
 	}
@@ -85,7 +90,7 @@ func IsSpecUnchanged(before, m *v1alpha1.TalosMachine) bool {
 // checkVersionChange rejects a version change that is unsupported from the versions in the cluster status. The controllers repeat this
 // check with the version that each machine runs.
 func checkVersionChange(c *v1alpha1.TalosCluster, to v1alpha1.ClusterVersions, at string) error {
-	from, running := c.Spec.ForProvider.Versions, c.Status.AtProvider.Versions
+	from, running := c.DesiredVersions(), c.Status.AtProvider.Versions
 	if c.Status.AtProvider.BootstrappedBy != "" { // The cluster exists, even if no machine has reported its versions yet.
 		if len(running.Talos) == 0 {
 			running.Talos = []string{from.Talos}
@@ -108,10 +113,13 @@ func checkVersionChange(c *v1alpha1.TalosCluster, to v1alpha1.ClusterVersions, a
 	return nil
 }
 
-// CheckAddress rejects a value that is not a valid address of a single machine.
-func CheckAddress(text string) error {
-	if _, err := address.Parse(text); err != nil {
-		return fmt.Errorf("cannot use spec.forProvider.address %q: %w", text, err)
+// CheckAddresses rejects an address or a maintenance address that is not a valid address of a single machine.
+func CheckAddresses(p v1alpha1.TalosMachineParameters) error {
+	if _, err := address.Parse(p.Address); err != nil {
+		return fmt.Errorf("cannot use spec.forProvider.address %q: %w", p.Address, err)
+	}
+	if _, err := address.Parse(cmp.Or(p.MaintenanceAddress, p.Address)); err != nil {
+		return fmt.Errorf("cannot use spec.forProvider.maintenanceAddress %q: %w", p.MaintenanceAddress, err)
 	}
 	return nil
 }

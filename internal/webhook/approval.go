@@ -76,7 +76,7 @@ func (a approvalHandler) Handle(_ context.Context, req admission.Request) admiss
 	case approval.Unauthorized:
 		advice := "Omit approved, and have a user with that permission set it"
 		if slices.ContainsFunc(before.approvedMachines(), func(b approval.Machine) bool { return b.Name == m.Name }) {
-			advice = "The existing approval only covers the old values. Keep its address, uuid, maintenanceFingerprint and role unchanged, or " +
+			advice = "The existing approval only covers the old values. Keep its addresses, uuid, maintenanceFingerprint and role unchanged, or " +
 				"have a user with that permission change them"
 		}
 		return denied(reasons.MayNotApprove, "This request would approve %s, which gives the machine the keys of its cluster. Approval "+
@@ -126,11 +126,12 @@ func (d *document) approvedMachines() []approval.Machine {
 	var out []approval.Machine
 	if p := d.Spec.ForProvider; p != nil && p.Approved {
 		m := approval.Machine{
-			Name:        d.Metadata.Name,
-			Role:        string(p.Role),
-			Address:     p.Address,
-			UUID:        p.UUID,
-			Fingerprint: p.MaintenanceFingerprint,
+			Name:               d.Metadata.Name,
+			Role:               string(p.Role),
+			Address:            p.Address,
+			UUID:               p.UUID,
+			Fingerprint:        p.MaintenanceFingerprint,
+			MaintenanceAddress: p.MaintenanceAddress, HardwareAddress: p.HardwareAddress,
 		}
 		if p.ClusterRef != nil {
 			m.Cluster = p.ClusterRef.Name
@@ -139,7 +140,10 @@ func (d *document) approvedMachines() []approval.Machine {
 	}
 	for _, m := range d.Spec.Machines {
 		if m.Approved {
-			out = append(out, approval.Machine{Name: m.Name, Address: m.Address, UUID: m.UUID, Fingerprint: m.MaintenanceFingerprint})
+			out = append(out, approval.Machine{
+				Name: m.Name, Address: m.Address, UUID: m.UUID, Fingerprint: m.MaintenanceFingerprint,
+				MaintenanceAddress: m.MaintenanceAddress, HardwareAddress: m.HardwareAddress,
+			})
 		}
 	}
 	for _, l := range d.machineLists() {
@@ -148,6 +152,7 @@ func (d *document) approvedMachines() []approval.Machine {
 				out = append(out, approval.Machine{
 					Name: m.Name, Cluster: d.Spec.ClaimRef.Namespace + "/" + d.Spec.ClaimRef.Name, Role: string(l.role),
 					Address: m.Address, UUID: m.UUID, Fingerprint: m.MaintenanceFingerprint,
+					MaintenanceAddress: m.MaintenanceAddress, HardwareAddress: m.HardwareAddress,
 				})
 			}
 		}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 
+	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -43,4 +45,15 @@ func (v *machineValidator) getCluster(ctx context.Context, m *v1alpha1.TalosMach
 		return nil, "", fmt.Errorf("cannot get TalosCluster %q: %w", name, err)
 	}
 	return c, "", nil
+}
+
+// configMapsIn returns a lookup that reads ConfigMaps from the API server. After any error, the controller validates the patch instead.
+func configMapsIn(r client.Reader) validation.ConfigMapLookup {
+	return func(ctx context.Context, namespace, name string) *corev1.ConfigMap {
+		cm := &corev1.ConfigMap{}
+		if r.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, cm) != nil {
+			return nil
+		}
+		return cm
+	}
 }

@@ -88,7 +88,7 @@ func TestTopologySize(t *testing.T) {
 			if tc.before != nil {
 				r.Operation = admissionv1.Update
 			}
-			got := (&topologyValidator{configs: validation.New(), reader: readerOf(t)}).Handle(t.Context(), r)
+			got := (&topologyValidator{configs: validation.New(nil), reader: readerOf(t)}).Handle(t.Context(), r)
 			if got.Allowed != tc.admitted || (!got.Allowed && !strings.Contains(got.Result.Message, "the limit is 3584 KiB")) {
 				t.Errorf("admitted: %t, %q", got.Allowed, got.Result.Message)
 			}
@@ -101,7 +101,7 @@ func TestUpdatesOfUnapprovedMachines(t *testing.T) {
 	policy := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
 	policy.Spec.MachinePolicy = &v1alpha1.MachinePolicy{Addresses: []string{"10.0.0.0/8"}}
 	reader := readerOf(t, victim, policy)
-	v := newMachineWebhook(survey.Index(reader, nil), reader, nil, validation.New()).Validator
+	v := newMachineWebhook(survey.Index(reader, nil), reader, nil, validation.New(nil)).Validator
 	type change = func(*v1alpha1.TalosMachine)
 	moveTo := func(address string) change {
 		return func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Address = address }

@@ -10,6 +10,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/machinepolicy"
+	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
@@ -29,11 +30,9 @@ func (v *policyValidator) ValidateCreate(ctx context.Context, m *v1alpha1.TalosM
 	return v.Validator.ValidateCreate(ctx, m)
 }
 
-// ValidateUpdate rejects a change of the address, UUID or fingerprint that violates a machine policy.
+// ValidateUpdate rejects a change of an address or a pin that violates a machine policy.
 func (v *policyValidator) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
-	a, b := before.Spec.ForProvider, m.Spec.ForProvider
-	same := a.Address == b.Address && a.UUID == b.UUID && a.MaintenanceFingerprint == b.MaintenanceFingerprint
-	if !same && !isBeingRemoved(before) {
+	if spec.IdentityOf(before.Spec.ForProvider) != spec.IdentityOf(m.Spec.ForProvider) && !isBeingRemoved(before) {
 		if err := v.check(ctx, m); err != nil {
 			return nil, err
 		}

@@ -39,7 +39,7 @@ func (down) MachineObject(context.Context, *v1alpha1.TalosMachine) (facts.Cluste
 
 // TestReadErrorDeniesRequest: what cannot be read is not admitted.
 func TestReadErrorDeniesRequest(t *testing.T) {
-	v := newMachineWebhook(survey.Index(down{}, nowhere{}), down{}, down{}, validation.New())
+	v := newMachineWebhook(survey.Index(down{}, nowhere{}), down{}, down{}, validation.New(nil))
 	before, m := newMachine("ns", "m", allowed), newMachine("ns", "m", allowed)
 	m.Spec.ManagementPolicies = xpv2.ManagementPolicies{xpv2.ManagementActionAll} // The API server's default.
 	asked := map[string]func() error{

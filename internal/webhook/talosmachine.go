@@ -48,9 +48,10 @@ func (v *machineValidator) ValidateUpdate(ctx context.Context, before, m *v1alph
 	if isBeingRemoved(before) {
 		return nil, nil
 	}
-	if a.Address != b.Address || a.UUID != b.UUID || a.Approved != b.Approved {
+	if a.Address != b.Address || a.MaintenanceAddress != b.MaintenanceAddress || a.UUID != b.UUID || a.HardwareAddress != b.HardwareAddress ||
+		a.Approved != b.Approved {
 		corrected := m
-		if a.Address != b.Address {
+		if a.Address != b.Address || a.MaintenanceAddress != b.MaintenanceAddress {
 			// The UUID in the status was observed at the old address, which may belong to a different machine.
 			corrected = m.DeepCopy()
 			corrected.Status.AtProvider.UUID = ""
@@ -123,7 +124,7 @@ func (v *machineValidator) readDeleteFacts(
 }
 
 func (v *machineValidator) validate(ctx context.Context, m *v1alpha1.TalosMachine) error {
-	if err := validation.CheckAddress(m.Spec.ForProvider.Address); err != nil {
+	if err := validation.CheckAddresses(m.Spec.ForProvider); err != nil {
 		return err
 	}
 	others, err := v.findDuplicates(ctx, m)
@@ -132,7 +133,7 @@ func (v *machineValidator) validate(ctx context.Context, m *v1alpha1.TalosMachin
 	}
 	if len(others) > 0 {
 		return fmt.Errorf("spec.forProvider.address %q or spec.forProvider.uuid %q is already used by TalosMachine %s. Correct the "+
-			"wrong value, or remove the other TalosMachine first",
+			"wrong value, or remove the other TalosMachine first. If different machines have the same UUID, set spec.forProvider.hardwareAddress",
 			m.Spec.ForProvider.Address, m.Spec.ForProvider.UUID, strings.Join(others, ", "))
 	}
 	return nil

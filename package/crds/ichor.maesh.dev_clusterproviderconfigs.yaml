@@ -174,6 +174,17 @@ spec:
                 - message: must be a host with an optional port and path, and without
                     https://, such as factory.talos.dev or registry.example.org:5000/factory
                   rule: self.matches('^(([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|[[][0-9A-Fa-f:.]+[]])(:[0-9]+)?(/[0-9A-Za-z._-]+)*)?$')
+              imageFactoryURL:
+                description: |-
+                  ImageFactoryURL is the URL of the HTTP API of imageFactory. The provider registers the schematics of installer.extensions, kernelArgs
+                  and overlay there. Default: imageFactory with the scheme https.
+                maxLength: 512
+                type: string
+                x-kubernetes-validations:
+                - message: must be an http or https URL without credentials, such
+                    as https://factory.example.org
+                  rule: isURL(self) && url(self).getScheme() in ['http', 'https']
+                    && !self.contains('@')
               machinePolicy:
                 description: |-
                   MachinePolicy restricts which machines may be used. It applies to every TalosMachine, regardless of its providerConfigRef, because

@@ -114,8 +114,28 @@ spec:
                     items:
                       description: |-
                         A ClusterConfigPatch is a strategic merge patch or a JSON 6902 patch for the configuration of the machines in its scope. Set exactly
-                        one of inline and secretKeyRef.
+                        one of inline, configMapKeyRef and secretKeyRef.
                       properties:
+                        configMapKeyRef:
+                          description: |-
+                            ConfigMapKeyRef reads the patch from a ConfigMap in the same namespace. A change to the ConfigMap starts a rollout within one poll
+                            interval.
+                          properties:
+                            key:
+                              description: Key is the key in the data of the ConfigMap.
+                                Required.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            name:
+                              description: Name is the name of the ConfigMap. Required.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - key
+                          - name
+                          type: object
                         inline:
                           description: Inline is the text of the patch, at most 256
                             KiB. Use secretKeyRef for a patch that contains keys or
@@ -144,10 +164,17 @@ spec:
                           - key
                           - name
                           type: object
+                        substitute:
+                          description: |-
+                            Substitute replaces ${variable} in the values of the patch. The variables are those in vars, plus name, hostname, address,
+                            hardwareAddress, role and zone of the machine. An unknown variable is an error. Write $${ for a literal ${. Default: false.
+                          type: boolean
                       type: object
                       x-kubernetes-validations:
-                      - message: exactly one of inline and secretKeyRef must be set
-                        rule: has(self.inline) != has(self.secretKeyRef)
+                      - message: exactly one of inline, configMapKeyRef and secretKeyRef
+                          must be set
+                        rule: '(has(self.inline) ? 1 : 0) + (has(self.configMapKeyRef)
+                          ? 1 : 0) + (has(self.secretKeyRef) ? 1 : 0) == 1'
                       - message: inline must be a patch of 1 to 262144 characters
                         rule: '!has(self.inline) || (self.inline.size() > 0 && self.inline.size()
                           <= 262144)'
@@ -181,14 +208,24 @@ spec:
                         || !self.matches('^https://([^/]*[.])?[0-9]+:'))
                   installer:
                     description: |-
-                      Installer selects the Talos installer image. Set exactly one of image and schematic. Default: the official installer for
-                      versions.talos, which is the factory.talos.dev image without extensions for Talos 1.14 and later, and ghcr.io/siderolabs/installer for
-                      earlier versions.
+                      Installer selects the Talos installer image. Set image, or schematic, or any of extensions, kernelArgs and overlay. Default: each
+                      machine keeps the schematic that it booted with, or gets the official installer for versions.talos.
                     properties:
+                      extensions:
+                        description: |-
+                          Extensions lists official system extensions, such as siderolabs/iscsi-tools. The prefix siderolabs/ is optional. The extensions of
+                          the cluster, the pool and the machine add up. A change reinstalls Talos with a drain and a reboot.
+                        items:
+                          maxLength: 128
+                          pattern: ^([0-9a-z][0-9a-z._-]*/)?[0-9a-z][0-9a-z._-]*$
+                          type: string
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-type: set
                       factory:
                         description: |-
-                          Factory is the host of the Image Factory, with an optional port and path. Default: imageFactory of the provider config, or
-                          factory.talos.dev.
+                          Factory is the host of the Image Factory, with an optional port and path. It applies only to schematic. Default: imageFactory of the
+                          provider config, or factory.talos.dev.
                         maxLength: 512
                         type: string
                         x-kubernetes-validations:
@@ -199,13 +236,52 @@ spec:
                         description: |-
                           Image is the full reference of the installer image, with a tag or digest. If you change it without changing the Talos version, running
                           machines are upgraded only if the reference contains a schematic ID. The provider cannot compare other images, so they take effect
-                          with the next Talos version. Mutually exclusive with schematic.
+                          with the next Talos version. Mutually exclusive with the other fields.
                         maxLength: 512
                         type: string
                         x-kubernetes-validations:
                         - message: must be a full image reference with a tag, such
                             as registry.example.org/talos/installer:v1.14.1
                           rule: self.matches('^[0-9A-Za-z][0-9A-Za-z._:/-]*(:[0-9A-Za-z_][0-9A-Za-z_.-]*|@sha256:[0-9a-f]{64})$')
+                      kernelArgs:
+                        description: KernelArgs lists kernel arguments that are built
+                          into the image, in order. The list of the most specific
+                          level applies.
+                        items:
+                          maxLength: 512
+                          pattern: ^[!-~]+$
+                          type: string
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      overlay:
+                        description: Overlay adds the firmware and the boot loader
+                          of a single-board computer. The overlay of the most specific
+                          level applies.
+                        properties:
+                          image:
+                            description: Image is the image that contains the overlay,
+                              such as siderolabs/sbc-raspberrypi. Required.
+                            maxLength: 128
+                            pattern: ^[0-9a-z][0-9a-z._/-]*$
+                            type: string
+                          name:
+                            description: Name is the name of the overlay, such as
+                              rpi_generic. Required.
+                            maxLength: 128
+                            pattern: ^[0-9A-Za-z][0-9A-Za-z._-]*$
+                            type: string
+                          options:
+                            additionalProperties:
+                              type: string
+                            description: Options are passed to the overlay, such as
+                              configTxtAppend for a Raspberry Pi.
+                            maxProperties: 16
+                            type: object
+                        required:
+                        - image
+                        - name
+                        type: object
                       schematic:
                         description: Schematic is the ID of an Image Factory schematic,
                           as 64 lowercase hexadecimal digits. Mutually exclusive with
@@ -218,11 +294,14 @@ spec:
                           rule: self.matches('^[0-9a-f]{64}$')
                     type: object
                     x-kubernetes-validations:
-                    - message: exactly one of image and schematic must be set
-                      messageExpression: '(has(self.image) ? ''image and schematic
-                        are both set'' : ''neither image nor schematic is set'') +
-                        ''. Set exactly one of them'''
-                      rule: has(self.image) != has(self.schematic)
+                    - message: 'set exactly one of these: image, schematic, or any
+                        of extensions, kernelArgs and overlay'
+                      rule: '(has(self.image) ? 1 : 0) + (has(self.schematic) ? 1
+                        : 0) + (has(self.extensions) || has(self.kernelArgs) || has(self.overlay)
+                        ? 1 : 0) == 1'
+                    - message: factory requires schematic. For extensions, kernelArgs
+                        and overlay, an administrator sets imageFactory in a ClusterProviderConfig
+                      rule: '!has(self.factory) || has(self.image) || has(self.schematic)'
                   network:
                     description: |-
                       Network configures the pod and Service networks, the DNS domain and the CNI. Immutable once set, because Kubernetes cannot change
@@ -485,7 +564,7 @@ spec:
                         x-kubernetes-validations:
                         - message: must be the Talos version that the cluster was
                             created with, such as v1.9.0
-                          rule: self.matches('^v1[.][0-9]+([.][0-9]+(-[0-9A-Za-z.-]+)?)?$')
+                          rule: self.matches('^v?1[.][0-9]+([.][0-9]+(-[0-9A-Za-z.-]+)?)?$')
                     type: object
                     x-kubernetes-validations:
                     - message: 'name must be set: the name of a Secret in the same
@@ -527,6 +606,14 @@ spec:
                     x-kubernetes-validations:
                     - message: schedule must be set, such as 0 */6 * * *
                       rule: has(self.schedule)
+                  vars:
+                    additionalProperties:
+                      type: string
+                    description: |-
+                      Vars defines variables for the patches that set substitute. A name consists of letters, digits and underscores. A value is one line
+                      of at most 1024 characters, and is not confidential.
+                    maxProperties: 64
+                    type: object
                   versions:
                     description: Versions specifies the desired Talos and Kubernetes
                       versions. Raising a version starts a rolling upgrade. Required.
@@ -539,7 +626,7 @@ spec:
                         type: string
                         x-kubernetes-validations:
                         - message: must be a Kubernetes version, such as v1.35.4
-                          rule: self.matches('^v1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')
+                          rule: self.matches('^v?1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')
                       talos:
                         description: |-
                           Talos is the desired Talos version, such as v1.13.9. Upgrade by one minor version at a time. To downgrade, use a TalosOperation of
@@ -548,7 +635,7 @@ spec:
                         type: string
                         x-kubernetes-validations:
                         - message: must be a Talos version, such as v1.13.9
-                          rule: self.matches('^v1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')
+                          rule: self.matches('^v?1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')
                     type: object
                     x-kubernetes-validations:
                     - message: talos and kubernetes must be set, such as v1.13.9 and

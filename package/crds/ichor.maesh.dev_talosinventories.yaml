@@ -78,9 +78,18 @@ spec:
                     approved:
                       description: |-
                         Approved allows any cluster in this namespace to use the machine and send it cluster secrets. Setting it requires the RBAC verb
-                        approve on talosmachines in the namespace. So does changing the address, uuid or maintenanceFingerprint of an approved machine.
+                        approve on talosmachines in the namespace. So does changing an address or a pin of an approved machine.
                         Default: false.
                       type: boolean
+                    hardwareAddress:
+                      description: |-
+                        HardwareAddress pins the machine to the permanent MAC address of one of its network interfaces, in addition to its UUID. Default: the
+                        provider pins one automatically if the UUID is a placeholder or another machine reports the same UUID.
+                      maxLength: 64
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be a MAC address, such as 00:00:5e:00:53:01
+                        rule: self.matches('^[0-9a-fA-F]{2}(:[0-9a-fA-F]{2}){5}$')
                     labels:
                       additionalProperties:
                         type: string
@@ -88,6 +97,18 @@ spec:
                         are not added to the Node.
                       maxProperties: 32
                       type: object
+                    maintenanceAddress:
+                      description: |-
+                        MaintenanceAddress is where the Talos API responds in maintenance mode, before the machine is configured and after it is reset. Set
+                        it if the machine boots with DHCP and a patch gives it a static address. Default: address.
+                      maxLength: 512
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be an IP address or a hostname, with an optional
+                          port (default 50000), such as 192.0.2.11 or [2001:db8::11]:50001
+                        rule: isIP(self) || self.matches('^[[][0-9A-Fa-f:.]+[]](:[0-9]+)?$')
+                          || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z.])?(:[0-9]+)?$')
+                          && (!self.matches('^[0-9.]+(:[0-9]+)?$') || isIP(self.split(':')[0])))
                     maintenanceFingerprint:
                       description: |-
                         MaintenanceFingerprint pins the SPKI fingerprint of the certificate that the machine serves in maintenance mode. The certificate
@@ -113,7 +134,7 @@ spec:
                       x-kubernetes-validations:
                       - message: must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733.
                           All zeros or all Fs means that the manufacturer did not
-                          set a UUID
+                          set a UUID; use hardwareAddress instead
                         rule: self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$')
                           && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')
                     zone:
@@ -224,6 +245,13 @@ spec:
                         required:
                         - device
                         type: object
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    hardwareAddresses:
+                      description: HardwareAddresses lists the permanent MAC addresses
+                        that the machine reports.
+                      items:
+                        type: string
                       type: array
                       x-kubernetes-list-type: atomic
                     message:

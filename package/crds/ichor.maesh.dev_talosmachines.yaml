@@ -179,8 +179,28 @@ spec:
                     items:
                       description: |-
                         A ConfigPatch modifies a machine configuration. It is a strategic merge patch (YAML documents, as for talosctl) or a JSON 6902 patch (a
-                        YAML or JSON list of operations). Set exactly one of inline and secretKeyRef.
+                        YAML or JSON list of operations). Set exactly one of inline, configMapKeyRef and secretKeyRef.
                       properties:
+                        configMapKeyRef:
+                          description: |-
+                            ConfigMapKeyRef reads the patch from a ConfigMap in the same namespace. A change to the ConfigMap starts a rollout within one poll
+                            interval.
+                          properties:
+                            key:
+                              description: Key is the key in the data of the ConfigMap.
+                                Required.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            name:
+                              description: Name is the name of the ConfigMap. Required.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - key
+                          - name
+                          type: object
                         inline:
                           description: Inline is the text of the patch, at most 256
                             KiB. Use secretKeyRef for a patch that contains keys or
@@ -200,10 +220,17 @@ spec:
                           - key
                           - name
                           type: object
+                        substitute:
+                          description: |-
+                            Substitute replaces ${variable} in the values of the patch. The variables are those in vars, plus name, hostname, address,
+                            hardwareAddress, role and zone of the machine. An unknown variable is an error. Write $${ for a literal ${. Default: false.
+                          type: boolean
                       type: object
                       x-kubernetes-validations:
-                      - message: exactly one of inline and secretKeyRef must be set
-                        rule: has(self.inline) != has(self.secretKeyRef)
+                      - message: exactly one of inline, configMapKeyRef and secretKeyRef
+                          must be set
+                        rule: '(has(self.inline) ? 1 : 0) + (has(self.configMapKeyRef)
+                          ? 1 : 0) + (has(self.secretKeyRef) ? 1 : 0) == 1'
                       - message: inline must be a patch of 1 to 262144 characters
                         rule: '!has(self.inline) || (self.inline.size() > 0 && self.inline.size()
                           <= 262144)'
@@ -279,6 +306,15 @@ spec:
                           rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$')
                             && duration(self) > duration('0s')
                     type: object
+                  hardwareAddress:
+                    description: |-
+                      HardwareAddress pins the machine to the permanent MAC address of one of its network interfaces, in addition to its UUID. Default: the
+                      provider pins one automatically if the UUID is a placeholder or another machine reports the same UUID.
+                    maxLength: 64
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a MAC address, such as 00:00:5e:00:53:01
+                      rule: self.matches('^[0-9a-fA-F]{2}(:[0-9a-fA-F]{2}){5}$')
                   hostname:
                     description: |-
                       Hostname is the hostname of the machine, with or without a domain. Its first label must be unique in the cluster.
@@ -391,10 +427,21 @@ spec:
                       Installer selects the Talos installer image of this machine, instead of the installer of the TalosCluster. A different schematic
                       reinstalls Talos with a drain and a reboot. Default: the installer of the TalosCluster.
                     properties:
+                      extensions:
+                        description: |-
+                          Extensions lists official system extensions, such as siderolabs/iscsi-tools. The prefix siderolabs/ is optional. The extensions of
+                          the cluster, the pool and the machine add up. A change reinstalls Talos with a drain and a reboot.
+                        items:
+                          maxLength: 128
+                          pattern: ^([0-9a-z][0-9a-z._-]*/)?[0-9a-z][0-9a-z._-]*$
+                          type: string
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-type: set
                       factory:
                         description: |-
-                          Factory is the host of the Image Factory, with an optional port and path. Default: imageFactory of the provider config, or
-                          factory.talos.dev.
+                          Factory is the host of the Image Factory, with an optional port and path. It applies only to schematic. Default: imageFactory of the
+                          provider config, or factory.talos.dev.
                         maxLength: 512
                         type: string
                         x-kubernetes-validations:
@@ -405,13 +452,52 @@ spec:
                         description: |-
                           Image is the full reference of the installer image, with a tag or digest. If you change it without changing the Talos version, running
                           machines are upgraded only if the reference contains a schematic ID. The provider cannot compare other images, so they take effect
-                          with the next Talos version. Mutually exclusive with schematic.
+                          with the next Talos version. Mutually exclusive with the other fields.
                         maxLength: 512
                         type: string
                         x-kubernetes-validations:
                         - message: must be a full image reference with a tag, such
                             as registry.example.org/talos/installer:v1.14.1
                           rule: self.matches('^[0-9A-Za-z][0-9A-Za-z._:/-]*(:[0-9A-Za-z_][0-9A-Za-z_.-]*|@sha256:[0-9a-f]{64})$')
+                      kernelArgs:
+                        description: KernelArgs lists kernel arguments that are built
+                          into the image, in order. The list of the most specific
+                          level applies.
+                        items:
+                          maxLength: 512
+                          pattern: ^[!-~]+$
+                          type: string
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      overlay:
+                        description: Overlay adds the firmware and the boot loader
+                          of a single-board computer. The overlay of the most specific
+                          level applies.
+                        properties:
+                          image:
+                            description: Image is the image that contains the overlay,
+                              such as siderolabs/sbc-raspberrypi. Required.
+                            maxLength: 128
+                            pattern: ^[0-9a-z][0-9a-z._/-]*$
+                            type: string
+                          name:
+                            description: Name is the name of the overlay, such as
+                              rpi_generic. Required.
+                            maxLength: 128
+                            pattern: ^[0-9A-Za-z][0-9A-Za-z._-]*$
+                            type: string
+                          options:
+                            additionalProperties:
+                              type: string
+                            description: Options are passed to the overlay, such as
+                              configTxtAppend for a Raspberry Pi.
+                            maxProperties: 16
+                            type: object
+                        required:
+                        - image
+                        - name
+                        type: object
                       schematic:
                         description: Schematic is the ID of an Image Factory schematic,
                           as 64 lowercase hexadecimal digits. Mutually exclusive with
@@ -424,11 +510,26 @@ spec:
                           rule: self.matches('^[0-9a-f]{64}$')
                     type: object
                     x-kubernetes-validations:
-                    - message: exactly one of image and schematic must be set
-                      messageExpression: '(has(self.image) ? ''image and schematic
-                        are both set'' : ''neither image nor schematic is set'') +
-                        ''. Set exactly one of them'''
-                      rule: has(self.image) != has(self.schematic)
+                    - message: 'set exactly one of these: image, schematic, or any
+                        of extensions, kernelArgs and overlay'
+                      rule: '(has(self.image) ? 1 : 0) + (has(self.schematic) ? 1
+                        : 0) + (has(self.extensions) || has(self.kernelArgs) || has(self.overlay)
+                        ? 1 : 0) == 1'
+                    - message: factory requires schematic. For extensions, kernelArgs
+                        and overlay, an administrator sets imageFactory in a ClusterProviderConfig
+                      rule: '!has(self.factory) || has(self.image) || has(self.schematic)'
+                  maintenanceAddress:
+                    description: |-
+                      MaintenanceAddress is where the Talos API responds in maintenance mode, before the machine is configured and after it is reset. Set
+                      it if the machine boots with DHCP and a patch gives it a static address. Default: address.
+                    maxLength: 512
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be an IP address or a hostname, with an optional
+                        port (default 50000), such as 192.0.2.11 or [2001:db8::11]:50001
+                      rule: isIP(self) || self.matches('^[[][0-9A-Fa-f:.]+[]](:[0-9]+)?$')
+                        || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z.])?(:[0-9]+)?$')
+                        && (!self.matches('^[0-9.]+(:[0-9]+)?$') || isIP(self.split(':')[0])))
                   maintenanceFingerprint:
                     description: |-
                       MaintenanceFingerprint pins the certificate that the machine serves in maintenance mode. Use the SPKI fingerprint in the last "server
@@ -554,9 +655,17 @@ spec:
                     x-kubernetes-validations:
                     - message: must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733.
                         All zeros or all Fs means that the manufacturer did not set
-                        a UUID
+                        a UUID; use hardwareAddress instead
                       rule: self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$')
                         && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')
+                  vars:
+                    additionalProperties:
+                      type: string
+                    description: Vars defines variables for the patches that set substitute.
+                      A variable replaces the variable of the TalosCluster with the
+                      same name.
+                    maxProperties: 64
+                    type: object
                 type: object
                 x-kubernetes-validations:
                 - message: one of spec.forProvider.clusterRef and spec.forProvider.clusterSelector
@@ -812,6 +921,20 @@ spec:
                     required:
                     - healthy
                     type: object
+                  extensions:
+                    description: Extensions lists the official system extensions in
+                      that schematic.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  hardwareAddresses:
+                    description: HardwareAddresses lists the permanent MAC addresses
+                      of the machine's network interfaces, connected interfaces first.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
                   install:
                     description: Install is the progress of the machine from its first
                       configuration until it has joined the cluster. It is unset at
@@ -834,6 +957,10 @@ spec:
                         format: date-time
                         type: string
                     type: object
+                  nodeMachineID:
+                    description: NodeMachineID is the machine ID of that Node. It
+                      is set only if the SMBIOS UUID does not identify the Node.
+                    type: string
                   nodeName:
                     description: NodeName is the name of the machine's Kubernetes
                       Node.

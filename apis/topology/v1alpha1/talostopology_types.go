@@ -59,8 +59,8 @@ type TalosTopologySpec struct {
 	// +kubebuilder:validation:items:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
 	Removals []string `json:"removals,omitempty"`
 
-	// Installer selects the Talos installer image. Set exactly one of image and schematic. Default: the official installer for
-	// versions.talos.
+	// Installer selects the Talos installer image. Set image, or schematic, or any of extensions, kernelArgs and overlay. Default: each
+	// machine keeps the schematic that it booted with.
 	// +optional
 	Installer *v1alpha1.Installer `json:"installer,omitempty"`
 
@@ -89,6 +89,12 @@ type TalosTopologySpec struct {
 	// Snapshots schedules etcd snapshots. The provider config specifies where they are stored. Default: no scheduled snapshots.
 	// +optional
 	Snapshots *v1alpha1.SnapshotSchedule `json:"snapshots,omitempty"`
+
+	// Vars defines variables for the patches that set substitute. A name consists of letters, digits and underscores. A value is one line
+	// of at most 1024 characters, and is not confidential.
+	// +optional
+	// +kubebuilder:validation:MaxProperties=64
+	Vars map[string]string `json:"vars,omitempty"`
 
 	// ConfigPatches are applied in order to the generated configuration of the machines in their scope.
 	// +optional
@@ -184,7 +190,8 @@ type Selector struct {
 }
 
 // Settings are the machine settings of a pool, the control plane or a single machine. A field that is set on a machine replaces the field
-// of its pool, with two exceptions. Node labels, annotations and taints are merged, and configPatches are appended.
+// of its pool, with these exceptions. Variables, extensions, and Node labels, annotations and taints are merged, and configPatches are
+// appended.
 type Settings struct {
 	// Install selects the disk that the Talos installer overwrites. Required on each machine or on its pool or controlPlanes. The value on a
 	// machine takes precedence.
@@ -192,7 +199,7 @@ type Settings struct {
 	Install *v1alpha1.MachineInstall `json:"install,omitempty"`
 
 	// Installer selects the Talos installer image. The value on a machine replaces that of its pool or controlPlanes, which replaces
-	// spec.installer.
+	// spec.installer. Extensions from the three levels add up.
 	// +optional
 	Installer *v1alpha1.Installer `json:"installer,omitempty"`
 
@@ -200,6 +207,12 @@ type Settings struct {
 	// controlPlanes.
 	// +optional
 	Node *v1alpha1.MachineNode `json:"node,omitempty"`
+
+	// Vars defines variables for the patches that set substitute. A variable of a machine replaces that of its pool or controlPlanes,
+	// which replaces that of spec.vars.
+	// +optional
+	// +kubebuilder:validation:MaxProperties=64
+	Vars map[string]string `json:"vars,omitempty"`
 
 	// ConfigPatches are applied to the machine configuration in order: first those of the cluster, then those of the pool or controlPlanes,
 	// then those of the machine.
@@ -250,8 +263,22 @@ type Machine struct {
 	// UUID pins the machine to its SMBIOS UUID. Default: the UUID that the machine reports when it receives its first configuration.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$') && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')",message="must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that the manufacturer did not set a UUID"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$') && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')",message="must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that the manufacturer did not set a UUID; use hardwareAddress instead"
 	UUID string `json:"uuid,omitempty"`
+
+	// MaintenanceAddress is where the Talos API responds in maintenance mode, before the machine is configured and after it is reset. Set
+	// it if the machine boots with DHCP and a patch gives it a static address. Default: address.
+	// +optional
+	// +kubebuilder:validation:MaxLength=512
+	// +kubebuilder:validation:XValidation:rule="isIP(self) || self.matches('^[[][0-9A-Fa-f:.]+[]](:[0-9]+)?$') || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z.])?(:[0-9]+)?$') && (!self.matches('^[0-9.]+(:[0-9]+)?$') || isIP(self.split(':')[0])))",message="must be an IP address or a hostname, with an optional port (default 50000), such as 192.0.2.11 or [2001:db8::11]:50001"
+	MaintenanceAddress string `json:"maintenanceAddress,omitempty"`
+
+	// HardwareAddress pins the machine to the permanent MAC address of one of its network interfaces, in addition to its UUID. Default: the
+	// provider pins one automatically if the UUID is a placeholder or another machine reports the same UUID.
+	// +optional
+	// +kubebuilder:validation:MaxLength=64
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-fA-F]{2}(:[0-9a-fA-F]{2}){5}$')",message="must be a MAC address, such as 00:00:5e:00:53:01"
+	HardwareAddress string `json:"hardwareAddress,omitempty"`
 
 	// MaintenanceFingerprint pins the SPKI fingerprint of the certificate that the machine serves in maintenance mode. The certificate
 	// changes with every boot. Default: the certificate is not verified.

@@ -132,12 +132,19 @@ func (in *Settings) DeepCopyInto(out *Settings) {
 	if in.Installer != nil {
 		in, out := &in.Installer, &out.Installer
 		*out = new(apisv1alpha1.Installer)
-		**out = **in
+		(*in).DeepCopyInto(*out)
 	}
 	if in.Node != nil {
 		in, out := &in.Node, &out.Node
 		*out = new(apisv1alpha1.MachineNode)
 		(*in).DeepCopyInto(*out)
+	}
+	if in.Vars != nil {
+		in, out := &in.Vars, &out.Vars
+		*out = make(map[string]string, len(*in))
+		for key, val := range *in {
+			(*out)[key] = val
+		}
 	}
 	if in.ConfigPatches != nil {
 		in, out := &in.ConfigPatches, &out.ConfigPatches
@@ -240,7 +247,7 @@ func (in *TalosTopologySpec) DeepCopyInto(out *TalosTopologySpec) {
 	if in.Installer != nil {
 		in, out := &in.Installer, &out.Installer
 		*out = new(apisv1alpha1.Installer)
-		**out = **in
+		(*in).DeepCopyInto(*out)
 	}
 	if in.Network != nil {
 		in, out := &in.Network, &out.Network
@@ -266,6 +273,13 @@ func (in *TalosTopologySpec) DeepCopyInto(out *TalosTopologySpec) {
 		in, out := &in.Snapshots, &out.Snapshots
 		*out = new(apisv1alpha1.SnapshotSchedule)
 		**out = **in
+	}
+	if in.Vars != nil {
+		in, out := &in.Vars, &out.Vars
+		*out = make(map[string]string, len(*in))
+		for key, val := range *in {
+			(*out)[key] = val
+		}
 	}
 	if in.ConfigPatches != nil {
 		in, out := &in.ConfigPatches, &out.ConfigPatches

@@ -148,11 +148,11 @@ func (k *pkiStore) create(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, 
 // newBundleData returns the bundle for a new PKI Secret, either imported or generated, and records its origin in the annotations of s.
 func (k *pkiStore) newBundleData(ctx context.Context, c *v1alpha1.TalosCluster, s *corev1.Secret) ([]byte, error) {
 	if c.Spec.ForProvider.SecretsRef == nil {
-		b, err := machineconfig.NewBundle(c.Spec.ForProvider.Versions.Talos)
+		b, err := machineconfig.NewBundle(c.DesiredVersions().Talos)
 		if err != nil {
 			return nil, fmt.Errorf("cannot generate a PKI: %w", err)
 		}
-		s.Annotations[v1alpha1.AnnotationTalosContract] = c.Spec.ForProvider.Versions.Talos
+		s.Annotations[v1alpha1.AnnotationTalosContract] = c.DesiredVersions().Talos
 		data, err := b.Marshal()
 		if err != nil {
 			return data, fmt.Errorf("cannot encode the PKI: %w", err)
@@ -237,9 +237,9 @@ func (k *pkiStore) protect(ctx context.Context, p *pki) error {
 func (p *pki) initialTalosVersion(c *v1alpha1.TalosCluster) string {
 	initial := p.secret.GetAnnotations()[v1alpha1.AnnotationTalosContract]
 	if ref := c.Spec.ForProvider.SecretsRef; ref != nil && ref.TalosVersion != "" {
-		initial = ref.TalosVersion
+		initial = v1alpha1.NormalizeVersion(ref.TalosVersion)
 	}
-	if machineconfig.SameContract(initial, c.Spec.ForProvider.Versions.Talos) {
+	if machineconfig.SameContract(initial, c.DesiredVersions().Talos) {
 		return ""
 	}
 	return initial
@@ -247,7 +247,7 @@ func (p *pki) initialTalosVersion(c *v1alpha1.TalosCluster) string {
 
 // defersUpgrade reports whether a machine runs an older Talos version than the spec, and the Secret forbids its upgrade.
 func (p *pki) defersUpgrade(c *v1alpha1.TalosCluster) bool {
-	return upgrade.IsBehind(c.Spec.ForProvider.Versions.Talos, c.Status.AtProvider.Versions.Talos) &&
+	return upgrade.IsBehind(c.DesiredVersions().Talos, c.Status.AtProvider.Versions.Talos) &&
 		connect.DefersUpgrade(p.secret.GetAnnotations(), spec.Build(c, nil))
 }
 

@@ -39,7 +39,7 @@ type rolloutStatus struct {
 
 func rolloutOf(f facts.Cluster, c *v1alpha1.TalosCluster, lock *clusterlock.Info) rolloutStatus {
 	return rolloutStatus{
-		Progress: progressOf(f, c, lock), took: recentChanges(f), newer: upgrade.ClusterNotice(f, upgrade.Versions(c.Spec.ForProvider.Versions)),
+		Progress: progressOf(f, c, lock), took: recentChanges(f), newer: upgrade.ClusterNotice(f, upgrade.Versions(c.DesiredVersions())),
 		isNew: !slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Approved }),
 	}
 }
@@ -51,7 +51,7 @@ func progressOf(f facts.Cluster, c *v1alpha1.TalosCluster, lock *clusterlock.Inf
 			holders = append(holders, facts.MachineID(held.Holder.UID))
 		}
 	}
-	return rollout.ProgressOf(f, c.GetGeneration(), c.Spec.ForProvider.Versions.Kubernetes, holders...)
+	return rollout.ProgressOf(f, c.GetGeneration(), c.DesiredVersions().Kubernetes, holders...)
 }
 
 // recentChanges lists the three most recently changed machines, with the duration of each change.
@@ -84,7 +84,7 @@ func formatVersions(runs []string, desired string) string {
 
 // observation returns the rollout status. Since is when an outdated machine was first observed.
 func (r rolloutStatus) observation(c *v1alpha1.TalosCluster, now time.Time) *v1alpha1.RolloutObservation {
-	before, desired, runs := c.Status.AtProvider.Rollout, c.Spec.ForProvider.Versions, c.Status.AtProvider.Versions
+	before, desired, runs := c.Status.AtProvider.Rollout, c.DesiredVersions(), c.Status.AtProvider.Versions
 	o := &v1alpha1.RolloutObservation{
 		Machines: r.Total, Updated: r.Updated, Progress: fmt.Sprintf("%d/%d", r.Updated, r.Total), Changing: r.Changing, Failed: r.Failed,
 		Took: r.took, Talos: formatVersions(runs.Talos, desired.Talos), Kubernetes: formatVersions(runs.Kubernetes, desired.Kubernetes),

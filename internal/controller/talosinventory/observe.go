@@ -1,8 +1,10 @@
 package talosinventory
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
@@ -28,7 +30,7 @@ const (
 // talosAPI is the part of the Talos API that is used to query a machine in maintenance mode.
 type talosAPI interface {
 	Status(ctx context.Context) (talos.Status, error)
-	System(ctx context.Context) (talos.System, error)
+	talos.IdentityReader
 	Version(ctx context.Context) (string, error)
 	Disks(ctx context.Context) ([]talos.Disk, error)
 }
@@ -52,12 +54,13 @@ func (r *reconciler) observeMachines(
 	for i, m := range listed {
 		g.Go(func() error {
 			out[i] = v1alpha1.InventoryMachineStatus{Name: m.Name, Address: m.Address}
-			if by := claims.ClaimedBy(m.Address, m.UUID); by != "" {
+			subject := survey.PolicyMachine(m.Address, m.MaintenanceAddress, m.UUID, m.MaintenanceFingerprint)
+			if by := claimedBy(claims, m); by != "" {
 				out[i].State, out[i].TakenBy = v1alpha1.InventoryTaken, by
-			} else if v := machinepolicy.Check(policies, survey.PolicyMachine(m.Address, m.UUID, m.MaintenanceFingerprint)); v != nil {
+			} else if v := machinepolicy.Check(policies, subject); v != nil {
 				out[i].State, out[i].Message = v1alpha1.InventoryRefused, strings.ReplaceAll(v.Message, "spec.forProvider.", "")
 			} else {
-				probeMachine(ctx, r.open(m.Address, m.MaintenanceFingerprint), m, claims, &out[i])
+				probeMachine(ctx, r.open(cmp.Or(m.MaintenanceAddress, m.Address), m.MaintenanceFingerprint), m, claims, &out[i])
 			}
 			return nil
 		})
@@ -67,14 +70,28 @@ func (r *reconciler) observeMachines(
 	return out, ctx.Err()
 }
 
+// claimedBy returns the TalosMachine that claims the address or the pins of an entry, or an empty string.
+func claimedBy(claims survey.Claims, m v1alpha1.InventoryMachine) string {
+	return claims.ClaimedBy(m.Address, m.UUID, strings.Fields(strings.ToLower(m.HardwareAddress))...)
+}
+
+// readIdentity stores the identity of a machine in its status, and returns the machine's stage.
+func readIdentity(ctx context.Context, d talosAPI, s *v1alpha1.InventoryMachineStatus) (stage string, err error) {
+	status, err := d.Status(ctx)
+	if err != nil {
+		return "", err
+	}
+	system, err := d.System(ctx)
+	if s.UUID = system.UUID; err == nil {
+		s.HardwareAddresses, err = d.HardwareAddresses(ctx)
+	}
+	return status.Stage, err
+}
+
 // probeMachine queries a machine whose address no TalosMachine has claimed, and fills in its status.
 func probeMachine(ctx context.Context, d talosAPI, m v1alpha1.InventoryMachine, claims survey.Claims, s *v1alpha1.InventoryMachineStatus) {
-	status, err := d.Status(ctx)
-	var system talos.System
-	if err == nil {
-		system, err = d.System(ctx)
-	}
-	s.UUID = system.UUID
+	stage, err := readIdentity(ctx, d, s)
+	takenBy := claims.ClaimedBy("", s.UUID, s.HardwareAddresses...)
 	switch class := talos.ClassOf(err); {
 	case class == talos.CertificateRequired:
 		s.State, s.Message = v1alpha1.InventoryNotBlank, "The machine is already configured. Reset it, or remove it from the inventory"
@@ -84,23 +101,29 @@ func probeMachine(ctx context.Context, d talosAPI, m v1alpha1.InventoryMachine, 
 			"%v", err)
 	case err != nil:
 		s.State, s.Message = v1alpha1.InventoryUnreachable, err.Error()
-	case status.Stage != stageMaintenance:
-		s.State, s.Message = v1alpha1.InventoryNotBlank, fmt.Sprintf("The machine is in stage %q, not in maintenance mode", status.Stage)
-	case m.UUID != "" && !strings.EqualFold(m.UUID, system.UUID):
+	case stage != stageMaintenance:
+		s.State, s.Message = v1alpha1.InventoryNotBlank, fmt.Sprintf("The machine is in stage %q, not in maintenance mode", stage)
+	case m.UUID != "" && !strings.EqualFold(m.UUID, s.UUID):
 		s.State, s.Message = v1alpha1.InventoryRefused, fmt.Sprintf("The machine at this address has the UUID %s. Correct the address "+
-			"or uuid field", system.UUID)
-	case claims.ClaimedBy("", system.UUID) != "":
-		s.State, s.TakenBy = v1alpha1.InventoryTaken, claims.ClaimedBy("", system.UUID)
+			"or uuid field", s.UUID)
+	case m.HardwareAddress != "" && !slices.Contains(s.HardwareAddresses, strings.ToLower(m.HardwareAddress)):
+		s.State, s.Message = v1alpha1.InventoryRefused, "The machine at this address has other hardware addresses. Correct the address or "+
+			"hardwareAddress field"
+	case takenBy != "":
+		s.State, s.TakenBy = v1alpha1.InventoryTaken, takenBy
 	case !m.Approved:
 		s.State = v1alpha1.InventoryNotApproved
 		s.Message = "The machine is not available to pools until a user with permission to approve machines sets approved: true"
 	default:
 		s.State = v1alpha1.InventoryFree
 	}
-	if s.State != v1alpha1.InventoryFree && s.State != v1alpha1.InventoryNotApproved {
-		return
+	if s.State == v1alpha1.InventoryFree || s.State == v1alpha1.InventoryNotApproved {
+		readDetails(ctx, d, s)
 	}
-	// Both values are only displayed, so a failed read is ignored.
+}
+
+// readDetails adds the Talos version and the disks. Both are only displayed, so a failed read is ignored.
+func readDetails(ctx context.Context, d talosAPI, s *v1alpha1.InventoryMachineStatus) {
 	s.TalosVersion, _ = d.Version(ctx)
 	disks, _ := d.Disks(ctx)
 	for _, d := range disks[:min(len(disks), maxDisks)] {
@@ -118,7 +141,7 @@ func refuseDuplicates(machines []v1alpha1.InventoryMachineStatus) {
 		if m.State != v1alpha1.InventoryFree && m.State != v1alpha1.InventoryNotApproved {
 			continue
 		}
-		for _, key := range []string{address.Normalize(m.Address), m.UUID} {
+		for _, key := range []string{address.Normalize(m.Address), fmt.Sprint(m.UUID, m.HardwareAddresses)} {
 			if other := first[key]; other != "" && other != m.Name {
 				m.State, m.Message = v1alpha1.InventoryRefused, fmt.Sprintf("This entry is the same machine as %q: remove one of them from "+
 					"the inventory", other)

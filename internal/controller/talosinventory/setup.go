@@ -108,7 +108,7 @@ func (r *reconciler) inventoriesForMachine(ctx context.Context, o client.Object)
 		inventory := &l.Items[i]
 		if slices.ContainsFunc(
 			inventory.Spec.Machines,
-			func(e v1alpha1.InventoryMachine) bool { return claims.ClaimedBy(e.Address, e.UUID) != "" },
+			func(e v1alpha1.InventoryMachine) bool { return claimedBy(claims, e) != "" },
 		) ||
 			slices.ContainsFunc(inventory.Status.Machines, func(s v1alpha1.InventoryMachineStatus) bool {
 				return s.TakenBy == m.GetNamespace()+"/"+m.GetName()

@@ -71,7 +71,7 @@ func (e *external) markConfig(mg *v1alpha1.TalosMachine, unfinished bool) {
 	v, differs := outOfSyncStatuses[s]
 	switch {
 	case s == configure.InSync:
-		v = e.inSyncStatus()
+		v = e.inSyncStatus(mg)
 	case !differs:
 		v = configStatus{v1alpha1.ConfigUnknown, corev1.ConditionUnknown, reasons.ConfigUnknown,
 			"Cannot compare the running configuration with the spec: " + e.observed.drift.Config.Active.Why()}
@@ -104,14 +104,18 @@ func (e *external) unfinishedState() v1alpha1.ConfigState {
 }
 
 // inSyncStatus returns the status of a machine with the desired configuration. A machine that runs other versions is never in sync.
-func (e *external) inSyncStatus() configStatus {
+func (e *external) inSyncStatus(mg *v1alpha1.TalosMachine) configStatus {
 	if newer := e.observed.drift.VersionNotice; newer != "" {
 		return configStatus{v1alpha1.ConfigVersionDiffers, corev1.ConditionFalse, reasons.VersionDiffers, newer}
 	}
 	if e.observed.drift.KubeletNotice != "" {
 		return configStatus{v1alpha1.ConfigVersionDiffers, corev1.ConditionFalse, reasons.WaitingForTurn, e.observed.drift.KubeletNotice}
 	}
-	return configStatus{v1alpha1.ConfigInSync, corev1.ConditionTrue, reasons.InSync, "The machine runs the desired configuration"}
+	message := "The machine runs the desired configuration"
+	if last, err := mg.ChangeRecord(); err == nil && last.Outcome == v1alpha1.ChangeKept && last.Deferred != "" {
+		message = "The machine has the desired configuration, but its last change is not fully in effect: " + last.Deferred
+	}
+	return configStatus{v1alpha1.ConfigInSync, corev1.ConditionTrue, reasons.InSync, message}
 }
 
 // upgradeProgress describes a Talos upgrade before Update has run.

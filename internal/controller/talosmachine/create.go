@@ -60,6 +60,9 @@ func (e *external) firstConfig(ctx context.Context, mg *v1alpha1.TalosMachine) (
 	if err := e.checkMayReceive(ctx, mg); err != nil {
 		return act.Install{}, err
 	}
+	if err := e.registerSchematic(ctx, mg); err != nil {
+		return act.Install{}, err
+	}
 	config, err := e.subject(mg).FirstConfig(ctx)
 	if errors.As(err, new(drift.MediumError)) {
 		err = &conditionError{error: err, config: reasons.ConfigRejected}
@@ -95,7 +98,7 @@ func (e *external) checkMayConfigure(ctx context.Context, mg *v1alpha1.TalosMach
 	}
 	if uuid := strings.ToLower(e.observed.Live.UUID); now.ClaimedUUID() != uuid {
 		return fmt.Errorf("the SMBIOS UUID %q of the machine at %s must be recorded before the machine is configured; retrying",
-			uuid, mg.Spec.ForProvider.Address)
+			uuid, mg.MaintenanceAddress())
 	}
 	f, err := e.survey.Objects(ctx, clusterOf(mg))
 	if err != nil {

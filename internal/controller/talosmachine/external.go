@@ -23,6 +23,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/disruption"
+	"github.com/maesh/provider-ichor/internal/imagefactory"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/survey/drift"
@@ -41,6 +42,7 @@ type parts struct {
 	hints   *requeue.Hints
 	marker  *marker
 	watches watch.Sources
+	factory *imagefactory.Client
 	// idleMaxAge is the maximum age of the cached state of an idle cluster. It exceeds the poll interval, so that the poll of the
 	// TalosCluster refreshes the cache for all of its machines.
 	idleMaxAge time.Duration

@@ -1,7 +1,10 @@
 package talosmachine
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
@@ -9,6 +12,9 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/kube/optimistic"
+	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/talos"
 )
 
 // adopt pins a configured machine to a TalosMachine without an external name, such as one that was restored without its annotations. It
@@ -32,16 +38,47 @@ func (e *external) adopt(mg *v1alpha1.TalosMachine) (bool, error) {
 	return true, nil
 }
 
+// isFirstObservation reports whether the status lacks the observed identity. Other TalosMachines find duplicates through that status.
+func isFirstObservation(mg *v1alpha1.TalosMachine, o survey.Observation) bool {
+	return mg.ClaimedUUID() != strings.ToLower(o.Live.UUID) || (mg.PinnedHardwareAddress() != "" &&
+		meta.GetExternalName(mg) == "" && len(mg.Status.AtProvider.HardwareAddresses) == 0)
+}
+
+// pinHardwareAddress pins an observed hardware address if the UUID does not identify the machine. Until the first configuration, the pin
+// follows the machine at the address. It reports whether the pin has changed, which makes the current observation obsolete.
+func (e *external) pinHardwareAddress(ctx context.Context, mg *v1alpha1.TalosMachine) (bool, error) {
+	observed, pinned := mg.Status.AtProvider.HardwareAddresses, mg.PinnedHardwareAddress()
+	isFixed := pinned != "" && (meta.GetExternalName(mg) != "" || slices.Contains(observed, pinned))
+	if len(observed) == 0 || mg.Spec.ForProvider.HardwareAddress != "" || isFixed || !canLateInitialize(mg) {
+		return false, nil
+	}
+	if pinned == "" && !v1alpha1.IsPlaceholderUUID(mg.ClaimedUUID()) {
+		if shared, err := e.cache.SharesUUID(ctx, mg); !shared || err != nil {
+			return false, err
+		}
+	}
+	if err := optimistic.Annotate(ctx, e.kube, mg, map[string]string{v1alpha1.AnnotationHardwareAddress: observed[0]}); err != nil {
+		return false, fmt.Errorf("cannot pin the hardware address: %w", err)
+	}
+	e.requeueSoon(mg)
+	return true, nil
+}
+
 // checkUUID returns an error if the machine at the address is not the pinned one.
 func checkUUID(mg *v1alpha1.TalosMachine, uuid string) error {
-	pinned := mg.PinnedUUID()
-	if pinned == "" || strings.EqualFold(pinned, uuid) {
-		return nil
+	pinned, plain := mg.PinnedUUID(), v1alpha1.PlainUUID(uuid)
+	switch {
+	case pinned != "" && v1alpha1.PlainUUID(pinned) != plain:
+		return unavailableError(reasons.IdentityMismatch, "A different machine responds at %s: its SMBIOS UUID is %s instead of %s. The "+
+			"provider does not change it. Correct spec.forProvider.address, or delete this TalosMachine and create a new one for the other "+
+			"machine. If only the UUID has changed, for example after a firmware update, set spec.forProvider.uuid to the new value",
+			mg.Spec.ForProvider.Address, plain, v1alpha1.PlainUUID(pinned))
+	case strings.HasSuffix(uuid, talos.OtherHardware):
+		return unavailableError(reasons.IdentityMismatch, "A different machine responds at %s: it does not have the hardware address %s. "+
+			"The provider does not change it. Correct spec.forProvider.address. If the network card was replaced, set "+
+			"spec.forProvider.hardwareAddress to its new address", mg.Spec.ForProvider.Address, mg.PinnedHardwareAddress())
 	}
-	return unavailableError(reasons.IdentityMismatch, "A different machine responds at %s: its SMBIOS UUID is %s instead of %s. The "+
-		"provider does not change it. Correct spec.forProvider.address, or delete this TalosMachine and create a new one for the other "+
-		"machine",
-		mg.Spec.ForProvider.Address, strings.ToLower(uuid), pinned)
+	return nil
 }
 
 // checkNoDuplicate returns an error if other TalosMachines have the same UUID or address.
@@ -55,7 +92,7 @@ func checkNoDuplicate(mg *v1alpha1.TalosMachine, others []string) error {
 	}
 	return unavailableError(reasons.DuplicateUUID, "This machine has the same UUID or address as %s, so the provider does not change it. "+
 		"Correct the TalosMachine that is wrong. Or remove Delete from its spec.managementPolicies and delete it; this does not affect "+
-		"any machine", strings.Join(names, ", "))
+		"any machine. If different machines have the same UUID, set spec.forProvider.hardwareAddress on each of them", strings.Join(names, ", "))
 }
 
 // checkUniqueHostname returns an error if another machine of the cluster has the same hostname. When Talos joins etcd, it removes a member

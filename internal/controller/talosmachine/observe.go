@@ -1,9 +1,9 @@
 package talosmachine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
@@ -109,6 +109,9 @@ func (e *external) observeUnapproved(ctx context.Context, mg *v1alpha1.TalosMach
 		return nil
 	}
 	setLiveStatus(mg, o)
+	if pinned, err := e.pinHardwareAddress(ctx, mg); pinned || err != nil {
+		return err
+	}
 	others, err := e.duplicates(ctx, mg)
 	if duplicate := checkNoDuplicate(mg, others); duplicate != nil {
 		e.observed.phase, e.observed.detail = phaseUnapprovedDuplicate, duplicate.Error()
@@ -128,11 +131,15 @@ func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachin
 	o, err := e.clients.Look(ctx, mg)
 	e.recoverInstallRecord(mg, o)
 	if err != nil {
-		return e.observeUnreachable(ctx, mg, err)
+		_, pinErr := e.pinHardwareAddress(ctx, mg) // A replacement with the same UUID must not wait for a dead machine.
+		return cmp.Or(e.observeUnreachable(ctx, mg, err), pinErr)
 	}
-	first := mg.ClaimedUUID() != strings.ToLower(o.Live.UUID)
+	first := isFirstObservation(mg, o)
 	e.observed.Observation = o
 	setLiveStatus(mg, o)
+	if pinned, err := e.pinHardwareAddress(ctx, mg); pinned || err != nil {
+		return err
+	}
 	f, err := e.identify(ctx, mg, first)
 	switch {
 	case err != nil:
@@ -190,7 +197,12 @@ func (e *external) cachedFacts(ctx context.Context, mg *v1alpha1.TalosMachine, f
 	default:
 		f, err = e.cache.ForMachine(ctx, clusterOf(mg), idOf(mg), e.idleMaxAge)
 	}
-	if m, known := f.Machine(idOf(mg)); err == nil && (!known || m.UUID != mg.PinnedUUID() || f.Generation < e.cluster.GetGeneration()) {
+	m, known := f.Machine(idOf(mg))
+	if err == nil && known && m.HardwareAddress != mg.PinnedHardwareAddress() {
+		e.cache.Invalidate(clusterOf(mg))
+		return e.surveyCluster(ctx, mg) // The cached facts may hold the Node of another machine with the same UUID.
+	}
+	if err == nil && (!known || m.UUID != mg.PinnedUUID() || f.Generation < e.cluster.GetGeneration()) {
 		e.requeueAfterWait(mg) // The facts are older than the spec, and the next poll may be half an hour away.
 	}
 	return f, err

@@ -10,6 +10,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/machinepolicy"
+	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
@@ -23,7 +24,7 @@ func (e *external) checkMayReceive(ctx context.Context, mg *v1alpha1.TalosMachin
 	}
 	p, known := now.Spec.ForProvider, mg.Spec.ForProvider
 	if now.GetUID() != mg.GetUID() || !p.Approved || now.ClusterName() != mg.ClusterName() || p.Role != known.Role ||
-		p.Address != known.Address || p.UUID != known.UUID || p.MaintenanceFingerprint != known.MaintenanceFingerprint {
+		spec.IdentityOf(p) != spec.IdentityOf(known) {
 		return fmt.Errorf("TalosMachine %q was modified before its configuration was applied; retrying", mg.GetName())
 	}
 	policies, machine, err := survey.PolicyInputs(ctx, e.reader, now)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
@@ -24,14 +23,21 @@ func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) e
 	w.Change = act.Change{
 		Before: e.observed.drift.Previous, Runs: running.Active, TryFor: e.drift.TryFor,
 		Record: v1alpha1.ChangeRecord{
-			Change: c.ID(), Retry: mg.GetAnnotations()[v1alpha1.AnnotationRetry], Kubernetes: e.cluster.Spec.ForProvider.Versions.Kubernetes,
-			ClusterGeneration: e.cluster.GetGeneration(), Generation: mg.GetGeneration(),
+			Change: c.ID(), Retry: mg.GetAnnotations()[v1alpha1.AnnotationRetry], Kubernetes: e.cluster.DesiredVersions().Kubernetes,
+			ClusterGeneration: e.cluster.GetGeneration(), Generation: mg.GetGeneration(), Deferred: e.observed.drift.Deferred,
 		},
 	}
 	if configure.Verdict(c) != configure.InSync { // Otherwise it was read from disk, and a confirmation has nothing to apply.
 		w.Change.Config = e.observed.drift.Desired
 	}
+	if c.IsUpgrade() && !e.observed.locked && !c.Last.IsOpen() {
+		if err := e.registerSchematic(ctx, mg); err != nil {
+			markError(mg, err)
+			return err
+		}
+	}
 	if c.IsUpgrade() {
+		w.Change.Record.Deferred = ""
 		w.Change.Talos = act.Upgrade{Image: c.Upgrade.Image, WithReboot: c.Upgrade.WithReboot}
 		w.Change.Record = w.Change.Record.WithTalosVersion(c.Upgrade.Version)
 	}
@@ -40,9 +46,9 @@ func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) e
 
 // pullImages pulls the images of a Kubernetes upgrade in the background. No machine is upgraded before all machines have them.
 func (e *external) pullImages(ctx context.Context, mg *v1alpha1.TalosMachine) error {
-	version := e.cluster.Spec.ForProvider.Versions.Kubernetes
+	version := e.cluster.DesiredVersions().Kubernetes
 	images := act.Images{For: "Kubernetes " + version, Pods: e.observed.drift.Images.Pods, System: e.observed.drift.Images.System}
-	t := act.Target{ID: idOf(mg), Name: mg.GetName(), UUID: strings.ToLower(mg.PinnedUUID())}
+	t := act.Target{ID: idOf(mg), Name: mg.GetName(), UUID: mg.PinnedUUID(), HardwareAddress: mg.PinnedHardwareAddress()}
 	done, err := e.actor.FetchImages(ctx, t, e.clients.Machine(mg.Spec.ForProvider.Address), images)
 	markImagePull(mg, version, done, err)
 	if done {

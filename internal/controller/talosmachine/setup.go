@@ -11,6 +11,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/controller/talosmachine/watch"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
+	"github.com/maesh/provider-ichor/internal/imagefactory"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/kube/shard"
 	"github.com/maesh/provider-ichor/internal/survey/drift"
@@ -44,6 +45,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 			kube: hinted.GetClient(), reader: mgr.GetAPIReader(), survey: d.Survey, cache: cache, locks: d.Locks,
 			runner: engine.Runner, actor: engine.Actor, hints: hints, marker: &marker{record: record, clock: o.Clock}, watches: watches,
 			drift:      &drift.Detector{Clock: o.Clock, Settle: settleIntervals * hints.Interval(), TryFor: tryIntervals * hints.Interval()},
+			factory:    imagefactory.NewClient(o.Clock),
 			idleMaxAge: o.PollInterval + o.PollInterval/4,
 		},
 		usage:       resource.NewProviderConfigUsageTracker(mgr.GetClient(), &v1alpha1.ProviderConfigUsage{}),

@@ -15,8 +15,10 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/install"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
+	"github.com/maesh/provider-ichor/internal/imagefactory"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/survey/drift"
+	"github.com/maesh/provider-ichor/internal/talos"
 )
 
 // setLiveStatus copies the state that the machine reported into the status.
@@ -26,14 +28,22 @@ func setLiveStatus(mg *v1alpha1.TalosMachine, o survey.Observation) {
 	if r, err := mg.ChangeRecord(); err == nil && upgrade.ReplacedBootEntry(r.TalosVersion(), drift.InstallationOf(r), o.Live.TalosVersion) {
 		at.EarlierTalosVersion = ""
 	}
-	at.UUID = strings.ToLower(o.Live.UUID)
+	// After the first configuration, only the cluster's PKI proves that the addresses are not those of another machine with the same UUID.
+	isOwn := meta.GetExternalName(mg) == "" || (o.Live.Mode == facts.Configured && checkUUID(mg, o.Live.UUID) == nil)
+	if addresses, ok := o.HardwareAddresses.Get(); ok && isOwn {
+		at.HardwareAddresses = addresses
+	}
+	at.UUID = v1alpha1.PlainUUID(o.Live.UUID)
 	at.Stage = o.Live.Stage
 	at.BootID, _ = o.Live.BootID.Get()
+	if strings.HasSuffix(o.Live.UUID, talos.OtherHardware) {
+		at.BootID = "" // The boot ID would match the Node of the other machine.
+	}
 	if v, ok := o.Live.TalosVersion.Get(); ok {
 		at.TalosVersion = v
 	}
 	if v, ok := o.Image.Get(); ok {
-		at.Schematic = v.Schematic
+		at.Schematic, at.Extensions = v.Schematic, imagefactory.ExtensionsIn(v.Definition)
 	}
 	markReachable(mg, o.Live.Mode)
 }
@@ -42,7 +52,7 @@ func setLiveStatus(mg *v1alpha1.TalosMachine, o survey.Observation) {
 // none. Neither does a newly installed machine, whose previous version was that of its boot medium.
 func setEarlierVersion(at *v1alpha1.TalosMachineObservation, l facts.Live) {
 	runs, known := l.TalosVersion.Get()
-	another := known && at.TalosVersion != "" && at.TalosVersion != runs && strings.EqualFold(at.UUID, l.UUID)
+	another := known && at.TalosVersion != "" && at.TalosVersion != runs && at.UUID == v1alpha1.PlainUUID(l.UUID)
 	switch {
 	case l.Mode == facts.Maintenance:
 		at.EarlierTalosVersion = ""
@@ -65,7 +75,7 @@ func (e *external) setSurveyStatus(mg *v1alpha1.TalosMachine, f facts.Cluster) {
 	}
 	n, _ := m.Node.Get()
 	if n.Exists {
-		at.Addresses = n.Addresses
+		at.Addresses, at.NodeMachineID = n.Addresses, n.MachineID
 	}
 	// Prefer the name that the machine reports. If two machines share a name, the Node may belong to the other machine at any time. The
 	// cached survey does not query workers, and reads their Node names from this field.

@@ -10,8 +10,8 @@ type Machine struct {
 	Cluster string
 	// Role is the machine role: control plane or worker.
 	Role string
-	// Address, UUID and Fingerprint are the values in the spec.
-	Address, UUID, Fingerprint string
+	// The remaining fields are the values in the spec.
+	Address, MaintenanceAddress, UUID, HardwareAddress, Fingerprint string
 }
 
 // An Origin identifies the kind of writer.

@@ -103,8 +103,8 @@ type Machine struct {
 	Name string
 	Role Role
 
-	// Address is the Talos API address in the spec.
-	Address string
+	// Address is the Talos API address in the spec. MaintenanceAddress is the address in maintenance mode, or empty if it is the same.
+	Address, MaintenanceAddress string
 
 	// Approved, Deleting and AllowDelete are read from the TalosMachine. They report that the machine may be configured, that the object is
 	// being deleted, and that a user has allowed the deletion.
@@ -115,8 +115,10 @@ type Machine struct {
 	Removed bool
 
 	// UUID is the pinned SMBIOS UUID, either from the spec or observed when the machine was first configured. It is empty if the spec has no
-	// UUID and the machine was never configured.
+	// UUID and the machine was never configured. A UUID that is not unique is qualified with a hardware address.
 	UUID string
+	// HardwareAddress is the pinned MAC address, or empty. Live.UUID equals UUID only if the machine has it.
+	HardwareAddress string
 
 	// Untouched is true if the provider is certain that it never changed the machine for this object and never observed it configured. Such
 	// a machine needs no cleanup. Unless LeftoverNodes is set, it has no Node, even if the Kubernetes API is unreachable.
@@ -315,6 +317,8 @@ type Node struct {
 	Exists bool
 	Name   string
 	Ready  bool
+	// MachineID identifies the Node if its system UUID does not, and is empty otherwise.
+	MachineID string
 	// ReportsNotReady is true if the kubelet itself set the Ready condition to False, for example because no CNI is installed.
 	ReportsNotReady bool
 	// KubeletVersion is the running kubelet version, with the leading v.

@@ -33,6 +33,8 @@ type Machine struct {
 	Port uint16
 	// UUID and Fingerprint are the pinned values, or empty.
 	UUID, Fingerprint string
+	// Maintenance is the same machine at its maintenance address, or nil if it has none.
+	Maintenance *Machine
 }
 
 // A Violation describes why a policy does not allow a machine, with the next step.
@@ -44,25 +46,29 @@ func (v *Violation) Error() string { return v.Message }
 // Check returns the first violation of any policy, or nil if every policy allows the machine.
 func Check(policies []Policy, m Machine) *Violation {
 	for _, p := range policies {
-		if why := p.findViolation(m); why != "" {
+		why := p.findViolation("address", m)
+		if why == "" && m.Maintenance != nil {
+			why = p.findViolation("maintenanceAddress", *m.Maintenance)
+		}
+		if why != "" {
 			return &Violation{Message: fmt.Sprintf("%s. This rule is defined in spec.machinePolicy of ClusterProviderConfig %q", why, p.Name)}
 		}
 	}
 	return nil
 }
 
-func (p Policy) findViolation(m Machine) string {
+func (p Policy) findViolation(field string, m Machine) string {
 	ranges, ports := strings.Join(p.Addresses, ", "), p.allowedPorts()
 	switch {
 	case len(p.Addresses) > 0 && !m.IP.IsValid():
-		return fmt.Sprintf("spec.forProvider.address %q is not an IP address, but the machine policy only allows addresses in %s. Set "+
-			"the IP address of the machine", m.Address, ranges)
+		return fmt.Sprintf("spec.forProvider.%s %q is not an IP address, but the machine policy only allows addresses in %s. Set "+
+			"the IP address of the machine", field, m.Address, ranges)
 	case len(p.Addresses) > 0 && !slices.ContainsFunc(p.Addresses, func(r string) bool { return isInRange(r, m.IP) }):
-		return fmt.Sprintf("spec.forProvider.address %q is outside the allowed ranges: %s. Set an allowed address, or have an "+
-			"administrator add its range", m.Address, ranges)
+		return fmt.Sprintf("spec.forProvider.%s %q is outside the allowed ranges: %s. Set an allowed address, or have an "+
+			"administrator add its range", field, m.Address, ranges)
 	case !slices.Contains(ports, int32(m.Port)):
-		return fmt.Sprintf("spec.forProvider.address %q uses port %d. Allowed ports: %s. Set an allowed port, or have an administrator "+
-			"add this port", m.Address, m.Port, formatPorts(ports))
+		return fmt.Sprintf("spec.forProvider.%s %q uses port %d. Allowed ports: %s. Set an allowed port, or have an administrator "+
+			"add this port", field, m.Address, m.Port, formatPorts(ports))
 	case p.UUID && m.UUID == "":
 		return "spec.forProvider.uuid is required by the machine policy. Set it to the SMBIOS UUID shown on the machine's console"
 	case p.Fingerprint && m.Fingerprint == "":

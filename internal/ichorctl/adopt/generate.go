@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,7 +12,6 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
@@ -131,7 +131,7 @@ func buildCluster(namespace, name string, first Machine, found []Machine) *v1alp
 	// The API accepts only odd counts. An even count tolerates no more failures than the next lower odd count.
 	p.ControlPlane.Count = min(count-(count+1)%2, 5)
 	common := installerOf(first, p.Versions.Talos)
-	if !slices.ContainsFunc(found, func(m Machine) bool { return !ptr.Equal(common, installerOf(m, p.Versions.Talos)) }) {
+	if !slices.ContainsFunc(found, func(m Machine) bool { return !reflect.DeepEqual(common, installerOf(m, p.Versions.Talos)) }) {
 		p.Installer = common
 	}
 	p.CertSANs = commonCertSANs(found)

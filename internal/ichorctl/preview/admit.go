@@ -20,14 +20,14 @@ import (
 // admit returns the first error that the API server or the webhook would report for the change. It omits the checks that need a user
 // or other objects: approval permissions and machine policies.
 func (f *Files) admit(ctx context.Context, before, after ClusterObjects) error {
-	v := validation.New()
+	v := validation.New(nil)
 	if after.Cluster == nil {
 		return nil
 	}
 	if t := after.topology; t != nil {
 		previous := before.topology
 		if previous == nil && before.Cluster != nil { // The management cluster provides only the composed objects.
-			previous = &topology.TalosTopology{Spec: topology.TalosTopologySpec{Versions: before.Cluster.Spec.ForProvider.Versions}}
+			previous = &topology.TalosTopology{Spec: topology.TalosTopologySpec{Versions: before.Cluster.DesiredVersions()}}
 		}
 		if err := v.Topology(ctx, before.Cluster, previous, t); err != nil {
 			return f.errorIn(t.Kind, t, err)
@@ -67,7 +67,7 @@ func admitMachine(ctx context.Context, v *validation.Validator, c *v1alpha1.Talo
 		}
 	}
 	_, err := v.Machine(ctx, c, before, m)
-	return cmp.Or(validation.CheckAddress(m.Spec.ForProvider.Address), err)
+	return cmp.Or(validation.CheckAddresses(m.Spec.ForProvider), err)
 }
 
 // checkUnique returns an error if another machine has the address or UUID of m. It records both in owners.
@@ -90,13 +90,13 @@ func (d *ClusterObjects) mayHaveOlderForm() bool {
 	}
 	p := d.Cluster.Spec.ForProvider
 	return (p.SecretsRef == nil || p.SecretsRef.TalosVersion == "") &&
-		compat.Minor(p.Versions.Talos) != compat.Minor(validation.LastSingleDocumentVersion) &&
-		compat.Newer(p.Versions.Talos, validation.LastSingleDocumentVersion)
+		compat.Minor(d.Cluster.DesiredVersions().Talos) != compat.Minor(validation.LastSingleDocumentVersion) &&
+		compat.Newer(d.Cluster.DesiredVersions().Talos, validation.LastSingleDocumentVersion)
 }
 
 // canRender reports whether the configurations of all machines are valid.
 func (d *ClusterObjects) canRender(ctx context.Context) bool {
-	v := validation.New()
+	v := validation.New(nil)
 	_, err := v.Cluster(ctx, nil, d.Cluster)
 	for _, m := range d.Machines {
 		if err == nil {

@@ -33,7 +33,7 @@ type ClusterObjects struct {
 func (f *Files) Previous(key types.NamespacedName) ClusterObjects {
 	d := f.overlay(ClusterObjects{}, key)
 	if d.isFromFiles = true; d.Cluster != nil {
-		versions, at := d.Cluster.Spec.ForProvider.Versions, &d.Cluster.Status.AtProvider
+		versions, at := d.Cluster.DesiredVersions(), &d.Cluster.Status.AtProvider
 		at.Versions.Talos, at.Versions.Kubernetes, at.BeganWith = []string{versions.Talos}, []string{versions.Kubernetes}, versions.Talos
 	}
 	return d

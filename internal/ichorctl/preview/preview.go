@@ -274,11 +274,11 @@ func render(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (config []byte, 
 	in := spec.Input(c, m, "")
 	in.Bundle, in.ContractVersion = bundle.WithHistory(spec.ContractVersion(c)), compat.Oldest(c.Status.AtProvider.Versions.Talos)
 	for _, p := range spec.Patches(c, m) {
-		if p.SecretKeyRef != nil {
+		if p.SecretKeyRef != nil || p.ConfigMapKeyRef != nil {
 			unread = append(unread, p.Name)
 			continue
 		}
-		in.Patches = append(in.Patches, machineconfig.Patch{Name: p.Name, Data: []byte(p.Inline)})
+		in.Patches = append(in.Patches, p.Load([]byte(p.Inline)))
 	}
 	config, err = machineconfig.Render(in)
 	var pe *machineconfig.PatchError

@@ -18,7 +18,7 @@ func clusterOf(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, oper
 	at, desired := c.Status.AtProvider, c.Spec.ForProvider
 	v := Cluster{
 		Namespace: c.GetNamespace(), Name: c.GetName(), Endpoint: desired.Endpoint, Paused: desired.Rollout.Paused,
-		Talos: desired.Versions.Talos, Kubernetes: desired.Versions.Kubernetes, Deleting: c.GetDeletionTimestamp() != nil,
+		Talos: c.DesiredVersions().Talos, Kubernetes: c.DesiredVersions().Kubernetes, Deleting: c.GetDeletionTimestamp() != nil,
 		Etcd: etcdOf(c), Lock: lockOf(at.Disruption), Rollout: rolloutOf(c), Operations: operationsOf(operations),
 		ControlPlanes: []Machine{}, CredentialsExpireAt: utcTime(at.CredentialsExpireAt),
 	}

@@ -5,6 +5,7 @@ package drift
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -60,6 +61,8 @@ type Result struct {
 	Desired, Previous []byte
 	// Diff is the redacted difference, if the configurations were compared.
 	Diff facts.Known[string]
+	// Deferred describes the differences that take effect later than they are applied.
+	Deferred string
 	// Contract is the Talos version that the running configuration was generated for. It is empty if the cluster has recorded its contract.
 	Contract facts.Known[string]
 	// VersionNotice explains why a machine with the desired configuration runs other versions. KubeletNotice does so for an older kubelet.
@@ -201,6 +204,8 @@ func (c *comparison) compareActive(ctx context.Context) error {
 		c.matched.Store(c.Machine.GetUID(), digest)
 	}
 	c.result.Desired, c.result.Diff = desired, facts.Of(active.Explained())
+	const maxDeferred = 3
+	c.result.Deferred = strings.Join(active.Deferred[:min(len(active.Deferred), maxDeferred)], ". ")
 	config := &c.result.Config
 	config.Active, config.Change = facts.Of(active.Equal), c.Access.Bundle().ChangeName(active)
 	config.NeedsReboot = facts.Unknown[bool]("it is unknown whether Talos can apply this change without a reboot")

@@ -46,7 +46,7 @@ func (s Subject) FirstConfig(ctx context.Context) ([]byte, error) {
 	if !known {
 		return nil, fmt.Errorf("cannot configure %q: its Talos version is unknown: %s", s.Machine.GetName(), s.Live.TalosVersion.Why())
 	}
-	desired := upgrade.ForJoin(s.Cluster.Spec.ForProvider.Versions.Talos, s.Cluster.Status.AtProvider.Versions.Talos)
+	desired := upgrade.ForJoin(s.Cluster.DesiredVersions().Talos, s.Cluster.Status.AtProvider.Versions.Talos)
 	config, err := s.Render(ctx, medium)
 	if err == nil {
 		err = checkMedium(medium, config)
@@ -147,20 +147,40 @@ func (s Subject) checkInstaller(i machineconfig.Installer) error {
 func (s Subject) patches(ctx context.Context) ([]machineconfig.Patch, error) {
 	var all []machineconfig.Patch
 	for _, p := range spec.Patches(s.Cluster, s.Machine) {
-		data := []byte(p.Inline)
-		if ref := p.SecretKeyRef; ref != nil {
-			secret := &corev1.Secret{}
-			if err := s.Reader.Get(ctx, types.NamespacedName{Namespace: s.Machine.GetNamespace(), Name: ref.Name}, secret); err != nil {
-				return nil, fmt.Errorf("cannot read %s: cannot get Secret %q: %w", p.Name, ref.Name, err)
-			}
-			var ok bool
-			if data, ok = secret.Data[ref.Key]; !ok {
-				return nil, fmt.Errorf("cannot read %s: key %q does not exist in Secret %q", p.Name, ref.Key, ref.Name)
-			}
+		data, err := s.readPatch(ctx, p.ConfigPatch)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read %s: %w", p.Name, err)
 		}
-		all = append(all, machineconfig.Patch{Name: p.Name, Data: data})
+		all = append(all, p.Load(data))
 	}
 	return all, nil
+}
+
+func (s Subject) readPatch(ctx context.Context, p v1alpha1.ConfigPatch) ([]byte, error) {
+	key := func(name string) types.NamespacedName {
+		return types.NamespacedName{Namespace: s.Machine.GetNamespace(), Name: name}
+	}
+	if ref := p.SecretKeyRef; ref != nil {
+		secret := &corev1.Secret{}
+		if err := s.Reader.Get(ctx, key(ref.Name), secret); err != nil {
+			return nil, fmt.Errorf("cannot get Secret %q: %w", ref.Name, err)
+		}
+		if data, ok := secret.Data[ref.Key]; ok {
+			return data, nil
+		}
+		return nil, fmt.Errorf("key %q does not exist in Secret %q", ref.Key, ref.Name)
+	}
+	if ref := p.ConfigMapKeyRef; ref != nil {
+		cm := &corev1.ConfigMap{}
+		if err := s.Reader.Get(ctx, key(ref.Name), cm); err != nil {
+			return nil, fmt.Errorf("cannot get ConfigMap %q: %w", ref.Name, err)
+		}
+		if data, ok := spec.ConfigMapPatch(cm, ref.Key); ok {
+			return data, nil
+		}
+		return nil, fmt.Errorf("key %q does not exist in ConfigMap %q", ref.Key, ref.Name)
+	}
+	return []byte(p.Inline), nil
 }
 
 // CheckIdentity returns an error unless the running configuration has the cluster ID, the role and the hostname of the TalosMachine.

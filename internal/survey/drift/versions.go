@@ -18,11 +18,14 @@ import (
 // talosBuild returns the inexpensive fields of the Talos comparison.
 func (s Subject) talosBuild() upgrade.Talos {
 	t := upgrade.Talos{
-		Cluster: s.Cluster.GetName(), Running: s.Live.TalosVersion, Desired: s.Cluster.Spec.ForProvider.Versions.Talos,
+		Cluster: s.Cluster.GetName(), Running: s.Live.TalosVersion, Desired: s.Cluster.DesiredVersions().Talos,
 		DesiredSchematic: s.installer().SchematicID(), Deferred: s.Access.DefersUpgrade(spec.Build(s.Cluster, s.Machine)),
 	}
 	if image, known := s.Image.Get(); known {
 		t.Schematic = facts.Of(image.Schematic)
+		if machineconfig.IsPlain(image.Schematic) && machineconfig.IsPlain(t.DesiredSchematic) {
+			t.DesiredSchematic = "" // The official installer and the empty schematic are the same image.
+		}
 	}
 	return t
 }
@@ -69,7 +72,7 @@ func (c *comparison) installerEnded(ctx context.Context) (bool, error) {
 
 // compareKubernetes sets the version notices, and the images to pull.
 func (c *comparison) compareKubernetes(context.Context) error {
-	desired, kubelet := c.Cluster.Spec.ForProvider.Versions.Kubernetes, machineconfig.KubeletVersion(c.actual.Active)
+	desired, kubelet := c.Cluster.DesiredVersions().Kubernetes, machineconfig.KubeletVersion(c.actual.Active)
 	if configure.Verdict(c.result.Config) == configure.InSync {
 		running, _ := machineconfig.KubernetesVersions(c.actual.Active) // The comparison has already parsed this configuration.
 		c.result.VersionNotice = cmp.Or(c.talos.Notice(connect.PKISecretName(c.Cluster.GetName())),

@@ -98,6 +98,9 @@ func (i Installer) KeepSchematic(booted string) Installer {
 	return i
 }
 
+// IsPlain reports whether a schematic ID stands for an image without customizations.
+func IsPlain(schematic string) bool { return schematic == "" || schematic == emptySchematic }
+
 // installerName returns the name that an image factory uses for the installer of a platform.
 func installerName(platform string, secureBoot bool) string {
 	name := strings.ToLower(cmp.Or(platform, constants.PlatformMetal)) + "-installer"

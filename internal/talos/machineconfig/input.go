@@ -106,6 +106,8 @@ type Patch struct {
 	Name string
 	// Data is the patch in YAML or JSON.
 	Data []byte
+	// Vars are substituted into the values of the patch. If it is nil, the patch is used as it is.
+	Vars map[string]string
 }
 
 // A FieldError reports an invalid value in the spec.
@@ -130,6 +132,8 @@ type PatchError struct {
 	Problem string
 	// Malformed is true if the patch is invalid for every configuration. Otherwise the error may depend on other patches.
 	Malformed bool
+	// Variable is the undefined variable that the patch uses, if that is the error.
+	Variable string
 }
 
 func (e *PatchError) Error() string { return fmt.Sprintf("cannot use %s: %s", e.Name, e.Problem) }

@@ -90,6 +90,13 @@ func loadPatch(p Patch) (loadedPatch, error) {
 	if err != nil {
 		return malformed(err.Error())
 	}
+	if p.Vars != nil {
+		if p.Data, err = substitute(p); err != nil {
+			return loadedPatch{}, err
+		}
+		p.Vars = nil
+		return loadPatch(p)
+	}
 	if l.patch, err = configpatcher.LoadPatch(p.Data); err != nil {
 		return malformed(describePatchError(err, p.Data))
 	}

@@ -9,6 +9,7 @@ import (
 // A State is all that a faked machine tells of itself at one time.
 type State struct {
 	UUID, BootID, Nodename string
+	HardwareAddresses      []string
 	// Version of Talos, and the Image that it runs.
 	Version string
 	Image   talos.Image
@@ -50,6 +51,12 @@ type Answers struct {
 func (a Answers) System(context.Context) (talos.System, error) {
 	s, err := a.Ask("System")
 	return talos.System{UUID: s.UUID}, err
+}
+
+// HardwareAddresses returns the permanent MAC addresses.
+func (a Answers) HardwareAddresses(context.Context) ([]string, error) {
+	s, err := a.Ask("HardwareAddresses")
+	return s.HardwareAddresses, err
 }
 
 // Status is the stage of the machine, and whether it is ready.

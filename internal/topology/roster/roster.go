@@ -3,7 +3,6 @@
 package roster
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -51,6 +50,7 @@ func Cluster(s topology.TalosTopologySpec) v1alpha1.TalosClusterParameters {
 		CertSANs:      s.CertSANs,
 		SecretsRef:    s.SecretsRef,
 		RestoreFrom:   s.RestoreFrom,
+		Vars:          s.Vars,
 		ConfigPatches: s.ConfigPatches,
 		Rollout:       s.Rollout,
 		Snapshots:     s.Snapshots,
@@ -77,6 +77,7 @@ func List(s topology.TalosTopologySpec) []Machine {
 func FromInventory(p topology.Pool, m v1alpha1.InventoryMachine) Machine {
 	return Machine{Name: p.Name + "-" + m.Name, Role: v1alpha1.RoleWorker, Pool: p.Name, Parameters: parameters(p.Settings, topology.Machine{
 		Address: m.Address, Approved: m.Approved, UUID: m.UUID, MaintenanceFingerprint: m.MaintenanceFingerprint, Zone: m.Zone,
+		MaintenanceAddress: m.MaintenanceAddress, HardwareAddress: m.HardwareAddress,
 	}, v1alpha1.RoleWorker)}
 }
 
@@ -86,11 +87,14 @@ func parameters(pool topology.Settings, m topology.Machine, role v1alpha1.Machin
 		Role:                   role,
 		Approved:               m.Approved,
 		Address:                m.Address,
+		MaintenanceAddress:     m.MaintenanceAddress,
 		UUID:                   m.UUID,
+		HardwareAddress:        m.HardwareAddress,
 		MaintenanceFingerprint: m.MaintenanceFingerprint,
 		Hostname:               m.Hostname,
 		HostnameSource:         m.HostnameSource,
-		Installer:              cmp.Or(m.Installer, pool.Installer),
+		Installer:              pool.Installer.Merge(m.Installer),
+		Vars:                   mergeVars(pool.Vars, m.Vars),
 		Install:                firstSet(m.Install, pool.Install),
 		Node:                   mergeNode(pool.Node, m.Node, m.Zone),
 		ConfigPatches:          slices.Concat(pool.ConfigPatches, m.ConfigPatches),
@@ -109,6 +113,15 @@ func firstSet[T any](values ...*T) T {
 	}
 	var zero T
 	return zero
+}
+
+func mergeVars(pool, own map[string]string) map[string]string {
+	if len(pool) == 0 {
+		return own
+	}
+	all := maps.Clone(pool)
+	maps.Copy(all, own)
+	return all
 }
 
 // mergeNode merges the labels, annotations and taints of a machine into those of its pool.

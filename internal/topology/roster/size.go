@@ -36,7 +36,7 @@ func Size(name string, s topology.TalosTopologySpec) int {
 		}
 		p := parameters(pool.Settings, m, v1alpha1.RoleControlPlane)
 		one := objectOverhead + 3*len(name) + 2*len(m.Name) + len(pool.Name)
-		one += fieldOverhead * (len(p.Node.Labels) + len(p.Node.Annotations) + len(p.Node.Taints))
+		one += fieldOverhead * (len(p.Vars) + len(p.Node.Labels) + len(p.Node.Annotations) + len(p.Node.Taints))
 		for _, patch := range p.ConfigPatches {
 			one += patchSize(patch)
 		}
@@ -62,7 +62,7 @@ const uuidExample = "00000000-0000-0000-0000-000000000000"
 
 // patchSize counts the unescaped text of a patch, because protobuf does not escape it.
 func patchSize(p v1alpha1.ConfigPatch) int {
-	return 2*fieldOverhead + len(p.Inline) + jsonSize(p.SecretKeyRef)
+	return 2*fieldOverhead + len(p.Inline) + max(jsonSize(p.SecretKeyRef), jsonSize(p.ConfigMapKeyRef))
 }
 
 func jsonSize(v any) int {

@@ -85,8 +85,28 @@ spec:
                 items:
                   description: |-
                     A ClusterConfigPatch is a strategic merge patch or a JSON 6902 patch for the configuration of the machines in its scope. Set exactly
-                    one of inline and secretKeyRef.
+                    one of inline, configMapKeyRef and secretKeyRef.
                   properties:
+                    configMapKeyRef:
+                      description: |-
+                        ConfigMapKeyRef reads the patch from a ConfigMap in the same namespace. A change to the ConfigMap starts a rollout within one poll
+                        interval.
+                      properties:
+                        key:
+                          description: Key is the key in the data of the ConfigMap.
+                            Required.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        name:
+                          description: Name is the name of the ConfigMap. Required.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                      required:
+                      - key
+                      - name
+                      type: object
                     inline:
                       description: Inline is the text of the patch, at most 256 KiB.
                         Use secretKeyRef for a patch that contains keys or tokens.
@@ -114,10 +134,17 @@ spec:
                       - key
                       - name
                       type: object
+                    substitute:
+                      description: |-
+                        Substitute replaces ${variable} in the values of the patch. The variables are those in vars, plus name, hostname, address,
+                        hardwareAddress, role and zone of the machine. An unknown variable is an error. Write $${ for a literal ${. Default: false.
+                      type: boolean
                   type: object
                   x-kubernetes-validations:
-                  - message: exactly one of inline and secretKeyRef must be set
-                    rule: has(self.inline) != has(self.secretKeyRef)
+                  - message: exactly one of inline, configMapKeyRef and secretKeyRef
+                      must be set
+                    rule: '(has(self.inline) ? 1 : 0) + (has(self.configMapKeyRef)
+                      ? 1 : 0) + (has(self.secretKeyRef) ? 1 : 0) == 1'
                   - message: inline must be a patch of 1 to 262144 characters
                     rule: '!has(self.inline) || (self.inline.size() > 0 && self.inline.size()
                       <= 262144)'
@@ -134,8 +161,28 @@ spec:
                     items:
                       description: |-
                         A ConfigPatch modifies a machine configuration. It is a strategic merge patch (YAML documents, as for talosctl) or a JSON 6902 patch (a
-                        YAML or JSON list of operations). Set exactly one of inline and secretKeyRef.
+                        YAML or JSON list of operations). Set exactly one of inline, configMapKeyRef and secretKeyRef.
                       properties:
+                        configMapKeyRef:
+                          description: |-
+                            ConfigMapKeyRef reads the patch from a ConfigMap in the same namespace. A change to the ConfigMap starts a rollout within one poll
+                            interval.
+                          properties:
+                            key:
+                              description: Key is the key in the data of the ConfigMap.
+                                Required.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            name:
+                              description: Name is the name of the ConfigMap. Required.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - key
+                          - name
+                          type: object
                         inline:
                           description: Inline is the text of the patch, at most 256
                             KiB. Use secretKeyRef for a patch that contains keys or
@@ -155,10 +202,17 @@ spec:
                           - key
                           - name
                           type: object
+                        substitute:
+                          description: |-
+                            Substitute replaces ${variable} in the values of the patch. The variables are those in vars, plus name, hostname, address,
+                            hardwareAddress, role and zone of the machine. An unknown variable is an error. Write $${ for a literal ${. Default: false.
+                          type: boolean
                       type: object
                       x-kubernetes-validations:
-                      - message: exactly one of inline and secretKeyRef must be set
-                        rule: has(self.inline) != has(self.secretKeyRef)
+                      - message: exactly one of inline, configMapKeyRef and secretKeyRef
+                          must be set
+                        rule: '(has(self.inline) ? 1 : 0) + (has(self.configMapKeyRef)
+                          ? 1 : 0) + (has(self.secretKeyRef) ? 1 : 0) == 1'
                       - message: inline must be a patch of 1 to 262144 characters
                         rule: '!has(self.inline) || (self.inline.size() > 0 && self.inline.size()
                           <= 262144)'
@@ -332,12 +386,23 @@ spec:
                   installer:
                     description: |-
                       Installer selects the Talos installer image. The value on a machine replaces that of its pool or controlPlanes, which replaces
-                      spec.installer.
+                      spec.installer. Extensions from the three levels add up.
                     properties:
+                      extensions:
+                        description: |-
+                          Extensions lists official system extensions, such as siderolabs/iscsi-tools. The prefix siderolabs/ is optional. The extensions of
+                          the cluster, the pool and the machine add up. A change reinstalls Talos with a drain and a reboot.
+                        items:
+                          maxLength: 128
+                          pattern: ^([0-9a-z][0-9a-z._-]*/)?[0-9a-z][0-9a-z._-]*$
+                          type: string
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-type: set
                       factory:
                         description: |-
-                          Factory is the host of the Image Factory, with an optional port and path. Default: imageFactory of the provider config, or
-                          factory.talos.dev.
+                          Factory is the host of the Image Factory, with an optional port and path. It applies only to schematic. Default: imageFactory of the
+                          provider config, or factory.talos.dev.
                         maxLength: 512
                         type: string
                         x-kubernetes-validations:
@@ -348,13 +413,52 @@ spec:
                         description: |-
                           Image is the full reference of the installer image, with a tag or digest. If you change it without changing the Talos version, running
                           machines are upgraded only if the reference contains a schematic ID. The provider cannot compare other images, so they take effect
-                          with the next Talos version. Mutually exclusive with schematic.
+                          with the next Talos version. Mutually exclusive with the other fields.
                         maxLength: 512
                         type: string
                         x-kubernetes-validations:
                         - message: must be a full image reference with a tag, such
                             as registry.example.org/talos/installer:v1.14.1
                           rule: self.matches('^[0-9A-Za-z][0-9A-Za-z._:/-]*(:[0-9A-Za-z_][0-9A-Za-z_.-]*|@sha256:[0-9a-f]{64})$')
+                      kernelArgs:
+                        description: KernelArgs lists kernel arguments that are built
+                          into the image, in order. The list of the most specific
+                          level applies.
+                        items:
+                          maxLength: 512
+                          pattern: ^[!-~]+$
+                          type: string
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      overlay:
+                        description: Overlay adds the firmware and the boot loader
+                          of a single-board computer. The overlay of the most specific
+                          level applies.
+                        properties:
+                          image:
+                            description: Image is the image that contains the overlay,
+                              such as siderolabs/sbc-raspberrypi. Required.
+                            maxLength: 128
+                            pattern: ^[0-9a-z][0-9a-z._/-]*$
+                            type: string
+                          name:
+                            description: Name is the name of the overlay, such as
+                              rpi_generic. Required.
+                            maxLength: 128
+                            pattern: ^[0-9A-Za-z][0-9A-Za-z._-]*$
+                            type: string
+                          options:
+                            additionalProperties:
+                              type: string
+                            description: Options are passed to the overlay, such as
+                              configTxtAppend for a Raspberry Pi.
+                            maxProperties: 16
+                            type: object
+                        required:
+                        - image
+                        - name
+                        type: object
                       schematic:
                         description: Schematic is the ID of an Image Factory schematic,
                           as 64 lowercase hexadecimal digits. Mutually exclusive with
@@ -367,11 +471,14 @@ spec:
                           rule: self.matches('^[0-9a-f]{64}$')
                     type: object
                     x-kubernetes-validations:
-                    - message: exactly one of image and schematic must be set
-                      messageExpression: '(has(self.image) ? ''image and schematic
-                        are both set'' : ''neither image nor schematic is set'') +
-                        ''. Set exactly one of them'''
-                      rule: has(self.image) != has(self.schematic)
+                    - message: 'set exactly one of these: image, schematic, or any
+                        of extensions, kernelArgs and overlay'
+                      rule: '(has(self.image) ? 1 : 0) + (has(self.schematic) ? 1
+                        : 0) + (has(self.extensions) || has(self.kernelArgs) || has(self.overlay)
+                        ? 1 : 0) == 1'
+                    - message: factory requires schematic. For extensions, kernelArgs
+                        and overlay, an administrator sets imageFactory in a ClusterProviderConfig
+                      rule: '!has(self.factory) || has(self.image) || has(self.schematic)'
                   machines:
                     description: Machines lists the control plane nodes. Required.
                     items:
@@ -402,8 +509,29 @@ spec:
                           items:
                             description: |-
                               A ConfigPatch modifies a machine configuration. It is a strategic merge patch (YAML documents, as for talosctl) or a JSON 6902 patch (a
-                              YAML or JSON list of operations). Set exactly one of inline and secretKeyRef.
+                              YAML or JSON list of operations). Set exactly one of inline, configMapKeyRef and secretKeyRef.
                             properties:
+                              configMapKeyRef:
+                                description: |-
+                                  ConfigMapKeyRef reads the patch from a ConfigMap in the same namespace. A change to the ConfigMap starts a rollout within one poll
+                                  interval.
+                                properties:
+                                  key:
+                                    description: Key is the key in the data of the
+                                      ConfigMap. Required.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    description: Name is the name of the ConfigMap.
+                                      Required.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - key
+                                - name
+                                type: object
                               inline:
                                 description: Inline is the text of the patch, at most
                                   256 KiB. Use secretKeyRef for a patch that contains
@@ -423,11 +551,17 @@ spec:
                                 - key
                                 - name
                                 type: object
+                              substitute:
+                                description: |-
+                                  Substitute replaces ${variable} in the values of the patch. The variables are those in vars, plus name, hostname, address,
+                                  hardwareAddress, role and zone of the machine. An unknown variable is an error. Write $${ for a literal ${. Default: false.
+                                type: boolean
                             type: object
                             x-kubernetes-validations:
-                            - message: exactly one of inline and secretKeyRef must
-                                be set
-                              rule: has(self.inline) != has(self.secretKeyRef)
+                            - message: exactly one of inline, configMapKeyRef and
+                                secretKeyRef must be set
+                              rule: '(has(self.inline) ? 1 : 0) + (has(self.configMapKeyRef)
+                                ? 1 : 0) + (has(self.secretKeyRef) ? 1 : 0) == 1'
                             - message: inline must be a patch of 1 to 262144 characters
                               rule: '!has(self.inline) || (self.inline.size() > 0
                                 && self.inline.size() <= 262144)'
@@ -496,6 +630,15 @@ spec:
                                 rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
                               type: string
                           type: object
+                        hardwareAddress:
+                          description: |-
+                            HardwareAddress pins the machine to the permanent MAC address of one of its network interfaces, in addition to its UUID. Default: the
+                            provider pins one automatically if the UUID is a placeholder or another machine reports the same UUID.
+                          maxLength: 64
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be a MAC address, such as 00:00:5e:00:53:01
+                            rule: self.matches('^[0-9a-fA-F]{2}(:[0-9a-fA-F]{2}){5}$')
                         hostname:
                           description: |-
                             Hostname is the hostname of the machine, with or without a domain. Its first label must be unique in the cluster.
@@ -607,12 +750,23 @@ spec:
                         installer:
                           description: |-
                             Installer selects the Talos installer image. The value on a machine replaces that of its pool or controlPlanes, which replaces
-                            spec.installer.
+                            spec.installer. Extensions from the three levels add up.
                           properties:
+                            extensions:
+                              description: |-
+                                Extensions lists official system extensions, such as siderolabs/iscsi-tools. The prefix siderolabs/ is optional. The extensions of
+                                the cluster, the pool and the machine add up. A change reinstalls Talos with a drain and a reboot.
+                              items:
+                                maxLength: 128
+                                pattern: ^([0-9a-z][0-9a-z._-]*/)?[0-9a-z][0-9a-z._-]*$
+                                type: string
+                              maxItems: 64
+                              type: array
+                              x-kubernetes-list-type: set
                             factory:
                               description: |-
-                                Factory is the host of the Image Factory, with an optional port and path. Default: imageFactory of the provider config, or
-                                factory.talos.dev.
+                                Factory is the host of the Image Factory, with an optional port and path. It applies only to schematic. Default: imageFactory of the
+                                provider config, or factory.talos.dev.
                               maxLength: 512
                               type: string
                               x-kubernetes-validations:
@@ -624,13 +778,52 @@ spec:
                               description: |-
                                 Image is the full reference of the installer image, with a tag or digest. If you change it without changing the Talos version, running
                                 machines are upgraded only if the reference contains a schematic ID. The provider cannot compare other images, so they take effect
-                                with the next Talos version. Mutually exclusive with schematic.
+                                with the next Talos version. Mutually exclusive with the other fields.
                               maxLength: 512
                               type: string
                               x-kubernetes-validations:
                               - message: must be a full image reference with a tag,
                                   such as registry.example.org/talos/installer:v1.14.1
                                 rule: self.matches('^[0-9A-Za-z][0-9A-Za-z._:/-]*(:[0-9A-Za-z_][0-9A-Za-z_.-]*|@sha256:[0-9a-f]{64})$')
+                            kernelArgs:
+                              description: KernelArgs lists kernel arguments that
+                                are built into the image, in order. The list of the
+                                most specific level applies.
+                              items:
+                                maxLength: 512
+                                pattern: ^[!-~]+$
+                                type: string
+                              maxItems: 64
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            overlay:
+                              description: Overlay adds the firmware and the boot
+                                loader of a single-board computer. The overlay of
+                                the most specific level applies.
+                              properties:
+                                image:
+                                  description: Image is the image that contains the
+                                    overlay, such as siderolabs/sbc-raspberrypi. Required.
+                                  maxLength: 128
+                                  pattern: ^[0-9a-z][0-9a-z._/-]*$
+                                  type: string
+                                name:
+                                  description: Name is the name of the overlay, such
+                                    as rpi_generic. Required.
+                                  maxLength: 128
+                                  pattern: ^[0-9A-Za-z][0-9A-Za-z._-]*$
+                                  type: string
+                                options:
+                                  additionalProperties:
+                                    type: string
+                                  description: Options are passed to the overlay,
+                                    such as configTxtAppend for a Raspberry Pi.
+                                  maxProperties: 16
+                                  type: object
+                              required:
+                              - image
+                              - name
+                              type: object
                             schematic:
                               description: Schematic is the ID of an Image Factory
                                 schematic, as 64 lowercase hexadecimal digits. Mutually
@@ -643,11 +836,28 @@ spec:
                                 rule: self.matches('^[0-9a-f]{64}$')
                           type: object
                           x-kubernetes-validations:
-                          - message: exactly one of image and schematic must be set
-                            messageExpression: '(has(self.image) ? ''image and schematic
-                              are both set'' : ''neither image nor schematic is set'')
-                              + ''. Set exactly one of them'''
-                            rule: has(self.image) != has(self.schematic)
+                          - message: 'set exactly one of these: image, schematic,
+                              or any of extensions, kernelArgs and overlay'
+                            rule: '(has(self.image) ? 1 : 0) + (has(self.schematic)
+                              ? 1 : 0) + (has(self.extensions) || has(self.kernelArgs)
+                              || has(self.overlay) ? 1 : 0) == 1'
+                          - message: factory requires schematic. For extensions, kernelArgs
+                              and overlay, an administrator sets imageFactory in a
+                              ClusterProviderConfig
+                            rule: '!has(self.factory) || has(self.image) || has(self.schematic)'
+                        maintenanceAddress:
+                          description: |-
+                            MaintenanceAddress is where the Talos API responds in maintenance mode, before the machine is configured and after it is reset. Set
+                            it if the machine boots with DHCP and a patch gives it a static address. Default: address.
+                          maxLength: 512
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be an IP address or a hostname, with an
+                              optional port (default 50000), such as 192.0.2.11 or
+                              [2001:db8::11]:50001
+                            rule: isIP(self) || self.matches('^[[][0-9A-Fa-f:.]+[]](:[0-9]+)?$')
+                              || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z.])?(:[0-9]+)?$')
+                              && (!self.matches('^[0-9.]+(:[0-9]+)?$') || isIP(self.split(':')[0])))
                         maintenanceFingerprint:
                           description: |-
                             MaintenanceFingerprint pins the SPKI fingerprint of the certificate that the machine serves in maintenance mode. The certificate
@@ -771,9 +981,17 @@ spec:
                           x-kubernetes-validations:
                           - message: must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733.
                               All zeros or all Fs means that the manufacturer did
-                              not set a UUID
+                              not set a UUID; use hardwareAddress instead
                             rule: self.matches('^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$')
                               && !self.matches('^[0-]+$') && !self.matches('^[fF-]+$')
+                        vars:
+                          additionalProperties:
+                            type: string
+                          description: |-
+                            Vars defines variables for the patches that set substitute. A variable of a machine replaces that of its pool or controlPlanes,
+                            which replaces that of spec.vars.
+                          maxProperties: 64
+                          type: object
                         zone:
                           description: Zone sets the topology.kubernetes.io/zone label
                             of the machine's Node.
@@ -885,6 +1103,14 @@ spec:
                         - message: must be Wait or RemoveMember
                           rule: self in ['Wait', 'RemoveMember']
                     type: object
+                  vars:
+                    additionalProperties:
+                      type: string
+                    description: |-
+                      Vars defines variables for the patches that set substitute. A variable of a machine replaces that of its pool or controlPlanes,
+                      which replaces that of spec.vars.
+                    maxProperties: 64
+                    type: object
                 required:
                 - machines
                 type: object
@@ -906,13 +1132,24 @@ spec:
                     || !self.matches('^https://([^/]*[.])?[0-9]+:'))
               installer:
                 description: |-
-                  Installer selects the Talos installer image. Set exactly one of image and schematic. Default: the official installer for
-                  versions.talos.
+                  Installer selects the Talos installer image. Set image, or schematic, or any of extensions, kernelArgs and overlay. Default: each
+                  machine keeps the schematic that it booted with.
                 properties:
+                  extensions:
+                    description: |-
+                      Extensions lists official system extensions, such as siderolabs/iscsi-tools. The prefix siderolabs/ is optional. The extensions of
+                      the cluster, the pool and the machine add up. A change reinstalls Talos with a drain and a reboot.
+                    items:
+                      maxLength: 128
+                      pattern: ^([0-9a-z][0-9a-z._-]*/)?[0-9a-z][0-9a-z._-]*$
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
                   factory:
                     description: |-
-                      Factory is the host of the Image Factory, with an optional port and path. Default: imageFactory of the provider config, or
-                      factory.talos.dev.
+                      Factory is the host of the Image Factory, with an optional port and path. It applies only to schematic. Default: imageFactory of the
+                      provider config, or factory.talos.dev.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
@@ -923,13 +1160,52 @@ spec:
                     description: |-
                       Image is the full reference of the installer image, with a tag or digest. If you change it without changing the Talos version, running
                       machines are upgraded only if the reference contains a schematic ID. The provider cannot compare other images, so they take effect
-                      with the next Talos version. Mutually exclusive with schematic.
+                      with the next Talos version. Mutually exclusive with the other fields.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
                     - message: must be a full image reference with a tag, such as
                         registry.example.org/talos/installer:v1.14.1
                       rule: self.matches('^[0-9A-Za-z][0-9A-Za-z._:/-]*(:[0-9A-Za-z_][0-9A-Za-z_.-]*|@sha256:[0-9a-f]{64})$')
+                  kernelArgs:
+                    description: KernelArgs lists kernel arguments that are built
+                      into the image, in order. The list of the most specific level
+                      applies.
+                    items:
+                      maxLength: 512
+                      pattern: ^[!-~]+$
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  overlay:
+                    description: Overlay adds the firmware and the boot loader of
+                      a single-board computer. The overlay of the most specific level
+                      applies.
+                    properties:
+                      image:
+                        description: Image is the image that contains the overlay,
+                          such as siderolabs/sbc-raspberrypi. Required.
+                        maxLength: 128
+                        pattern: ^[0-9a-z][0-9a-z._/-]*$
+                        type: string
+                      name:
+                        description: Name is the name of the overlay, such as rpi_generic.
+                          Required.
+                        maxLength: 128
+                        pattern: ^[0-9A-Za-z][0-9A-Za-z._-]*$
+                        type: string
+                      options:
+                        additionalProperties:
+                          type: string
+                        description: Options are passed to the overlay, such as configTxtAppend
+                          for a Raspberry Pi.
+                        maxProperties: 16
+                        type: object
+                    required:
+                    - image
+                    - name
+                    type: object
                   schematic:
                     description: Schematic is the ID of an Image Factory schematic,
                       as 64 lowercase hexadecimal digits. Mutually exclusive with
@@ -942,11 +1218,14 @@ spec:
                       rule: self.matches('^[0-9a-f]{64}$')
                 type: object
                 x-kubernetes-validations:
-                - message: exactly one of image and schematic must be set
-                  messageExpression: '(has(self.image) ? ''image and schematic are
-                    both set'' : ''neither image nor schematic is set'') + ''. Set
-                    exactly one of them'''
-                  rule: has(self.image) != has(self.schematic)
+                - message: 'set exactly one of these: image, schematic, or any of
+                    extensions, kernelArgs and overlay'
+                  rule: '(has(self.image) ? 1 : 0) + (has(self.schematic) ? 1 : 0)
+                    + (has(self.extensions) || has(self.kernelArgs) || has(self.overlay)
+                    ? 1 : 0) == 1'
+                - message: factory requires schematic. For extensions, kernelArgs
+                    and overlay, an administrator sets imageFactory in a ClusterProviderConfig
+                  rule: '!has(self.factory) || has(self.image) || has(self.schematic)'
               network:
                 description: Network configures the pod and Service networks, the
                   DNS domain and the CNI. Immutable once set.
@@ -1032,8 +1311,28 @@ spec:
                       items:
                         description: |-
                           A ConfigPatch modifies a machine configuration. It is a strategic merge patch (YAML documents, as for talosctl) or a JSON 6902 patch (a
-                          YAML or JSON list of operations). Set exactly one of inline and secretKeyRef.
+                          YAML or JSON list of operations). Set exactly one of inline, configMapKeyRef and secretKeyRef.
                         properties:
+                          configMapKeyRef:
+                            description: |-
+                              ConfigMapKeyRef reads the patch from a ConfigMap in the same namespace. A change to the ConfigMap starts a rollout within one poll
+                              interval.
+                            properties:
+                              key:
+                                description: Key is the key in the data of the ConfigMap.
+                                  Required.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                              name:
+                                description: Name is the name of the ConfigMap. Required.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - key
+                            - name
+                            type: object
                           inline:
                             description: Inline is the text of the patch, at most
                               256 KiB. Use secretKeyRef for a patch that contains
@@ -1053,6 +1352,11 @@ spec:
                             - key
                             - name
                             type: object
+                          substitute:
+                            description: |-
+                              Substitute replaces ${variable} in the values of the patch. The variables are those in vars, plus name, hostname, address,
+                              hardwareAddress, role and zone of the machine. An unknown variable is an error. Write $${ for a literal ${. Default: false.
+                            type: boolean
                         type: object
                       maxItems: 64
                       type: array
@@ -1193,21 +1497,71 @@ spec:
                     installer:
                       description: |-
                         Installer selects the Talos installer image. The value on a machine replaces that of its pool or controlPlanes, which replaces
-                        spec.installer.
+                        spec.installer. Extensions from the three levels add up.
                       properties:
+                        extensions:
+                          description: |-
+                            Extensions lists official system extensions, such as siderolabs/iscsi-tools. The prefix siderolabs/ is optional. The extensions of
+                            the cluster, the pool and the machine add up. A change reinstalls Talos with a drain and a reboot.
+                          items:
+                            maxLength: 128
+                            pattern: ^([0-9a-z][0-9a-z._-]*/)?[0-9a-z][0-9a-z._-]*$
+                            type: string
+                          maxItems: 64
+                          type: array
+                          x-kubernetes-list-type: set
                         factory:
                           description: |-
-                            Factory is the host of the Image Factory, with an optional port and path. Default: imageFactory of the provider config, or
-                            factory.talos.dev.
+                            Factory is the host of the Image Factory, with an optional port and path. It applies only to schematic. Default: imageFactory of the
+                            provider config, or factory.talos.dev.
                           maxLength: 512
                           type: string
                         image:
                           description: |-
                             Image is the full reference of the installer image, with a tag or digest. If you change it without changing the Talos version, running
                             machines are upgraded only if the reference contains a schematic ID. The provider cannot compare other images, so they take effect
-                            with the next Talos version. Mutually exclusive with schematic.
+                            with the next Talos version. Mutually exclusive with the other fields.
                           maxLength: 512
                           type: string
+                        kernelArgs:
+                          description: KernelArgs lists kernel arguments that are
+                            built into the image, in order. The list of the most specific
+                            level applies.
+                          items:
+                            maxLength: 512
+                            pattern: ^[!-~]+$
+                            type: string
+                          maxItems: 64
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        overlay:
+                          description: Overlay adds the firmware and the boot loader
+                            of a single-board computer. The overlay of the most specific
+                            level applies.
+                          properties:
+                            image:
+                              description: Image is the image that contains the overlay,
+                                such as siderolabs/sbc-raspberrypi. Required.
+                              maxLength: 128
+                              pattern: ^[0-9a-z][0-9a-z._/-]*$
+                              type: string
+                            name:
+                              description: Name is the name of the overlay, such as
+                                rpi_generic. Required.
+                              maxLength: 128
+                              pattern: ^[0-9A-Za-z][0-9A-Za-z._-]*$
+                              type: string
+                            options:
+                              additionalProperties:
+                                type: string
+                              description: Options are passed to the overlay, such
+                                as configTxtAppend for a Raspberry Pi.
+                              maxProperties: 16
+                              type: object
+                          required:
+                          - image
+                          - name
+                          type: object
                         schematic:
                           description: Schematic is the ID of an Image Factory schematic,
                             as 64 lowercase hexadecimal digits. Mutually exclusive
@@ -1239,8 +1593,29 @@ spec:
                             items:
                               description: |-
                                 A ConfigPatch modifies a machine configuration. It is a strategic merge patch (YAML documents, as for talosctl) or a JSON 6902 patch (a
-                                YAML or JSON list of operations). Set exactly one of inline and secretKeyRef.
+                                YAML or JSON list of operations). Set exactly one of inline, configMapKeyRef and secretKeyRef.
                               properties:
+                                configMapKeyRef:
+                                  description: |-
+                                    ConfigMapKeyRef reads the patch from a ConfigMap in the same namespace. A change to the ConfigMap starts a rollout within one poll
+                                    interval.
+                                  properties:
+                                    key:
+                                      description: Key is the key in the data of the
+                                        ConfigMap. Required.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name is the name of the ConfigMap.
+                                        Required.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
                                 inline:
                                   description: Inline is the text of the patch, at
                                     most 256 KiB. Use secretKeyRef for a patch that
@@ -1260,6 +1635,11 @@ spec:
                                   - key
                                   - name
                                   type: object
+                                substitute:
+                                  description: |-
+                                    Substitute replaces ${variable} in the values of the patch. The variables are those in vars, plus name, hostname, address,
+                                    hardwareAddress, role and zone of the machine. An unknown variable is an error. Write $${ for a literal ${. Default: false.
+                                  type: boolean
                               type: object
                             maxItems: 64
                             type: array
@@ -1326,6 +1706,12 @@ spec:
                                   rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
                                 type: string
                             type: object
+                          hardwareAddress:
+                            description: |-
+                              HardwareAddress pins the machine to the permanent MAC address of one of its network interfaces, in addition to its UUID. Default: the
+                              provider pins one automatically if the UUID is a placeholder or another machine reports the same UUID.
+                            maxLength: 64
+                            type: string
                           hostname:
                             description: |-
                               Hostname is the hostname of the machine, with or without a domain. Its first label must be unique in the cluster.
@@ -1390,21 +1776,72 @@ spec:
                           installer:
                             description: |-
                               Installer selects the Talos installer image. The value on a machine replaces that of its pool or controlPlanes, which replaces
-                              spec.installer.
+                              spec.installer. Extensions from the three levels add up.
                             properties:
+                              extensions:
+                                description: |-
+                                  Extensions lists official system extensions, such as siderolabs/iscsi-tools. The prefix siderolabs/ is optional. The extensions of
+                                  the cluster, the pool and the machine add up. A change reinstalls Talos with a drain and a reboot.
+                                items:
+                                  maxLength: 128
+                                  pattern: ^([0-9a-z][0-9a-z._-]*/)?[0-9a-z][0-9a-z._-]*$
+                                  type: string
+                                maxItems: 64
+                                type: array
+                                x-kubernetes-list-type: set
                               factory:
                                 description: |-
-                                  Factory is the host of the Image Factory, with an optional port and path. Default: imageFactory of the provider config, or
-                                  factory.talos.dev.
+                                  Factory is the host of the Image Factory, with an optional port and path. It applies only to schematic. Default: imageFactory of the
+                                  provider config, or factory.talos.dev.
                                 maxLength: 512
                                 type: string
                               image:
                                 description: |-
                                   Image is the full reference of the installer image, with a tag or digest. If you change it without changing the Talos version, running
                                   machines are upgraded only if the reference contains a schematic ID. The provider cannot compare other images, so they take effect
-                                  with the next Talos version. Mutually exclusive with schematic.
+                                  with the next Talos version. Mutually exclusive with the other fields.
                                 maxLength: 512
                                 type: string
+                              kernelArgs:
+                                description: KernelArgs lists kernel arguments that
+                                  are built into the image, in order. The list of
+                                  the most specific level applies.
+                                items:
+                                  maxLength: 512
+                                  pattern: ^[!-~]+$
+                                  type: string
+                                maxItems: 64
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              overlay:
+                                description: Overlay adds the firmware and the boot
+                                  loader of a single-board computer. The overlay of
+                                  the most specific level applies.
+                                properties:
+                                  image:
+                                    description: Image is the image that contains
+                                      the overlay, such as siderolabs/sbc-raspberrypi.
+                                      Required.
+                                    maxLength: 128
+                                    pattern: ^[0-9a-z][0-9a-z._/-]*$
+                                    type: string
+                                  name:
+                                    description: Name is the name of the overlay,
+                                      such as rpi_generic. Required.
+                                    maxLength: 128
+                                    pattern: ^[0-9A-Za-z][0-9A-Za-z._-]*$
+                                    type: string
+                                  options:
+                                    additionalProperties:
+                                      type: string
+                                    description: Options are passed to the overlay,
+                                      such as configTxtAppend for a Raspberry Pi.
+                                    maxProperties: 16
+                                    type: object
+                                required:
+                                - image
+                                - name
+                                type: object
                               schematic:
                                 description: Schematic is the ID of an Image Factory
                                   schematic, as 64 lowercase hexadecimal digits. Mutually
@@ -1412,6 +1849,12 @@ spec:
                                 maxLength: 512
                                 type: string
                             type: object
+                          maintenanceAddress:
+                            description: |-
+                              MaintenanceAddress is where the Talos API responds in maintenance mode, before the machine is configured and after it is reset. Set
+                              it if the machine boots with DHCP and a patch gives it a static address. Default: address.
+                            maxLength: 512
+                            type: string
                           maintenanceFingerprint:
                             description: |-
                               MaintenanceFingerprint pins the SPKI fingerprint of the certificate that the machine serves in maintenance mode. The certificate
@@ -1511,6 +1954,14 @@ spec:
                               its first configuration.'
                             maxLength: 253
                             type: string
+                          vars:
+                            additionalProperties:
+                              type: string
+                            description: |-
+                              Vars defines variables for the patches that set substitute. A variable of a machine replaces that of its pool or controlPlanes,
+                              which replaces that of spec.vars.
+                            maxProperties: 64
+                            type: object
                           zone:
                             description: Zone sets the topology.kubernetes.io/zone
                               label of the machine's Node.
@@ -1618,6 +2069,14 @@ spec:
                             ichor.maesh.dev/accept-unwiped-disk annotation. Default: Wait.
                           maxLength: 253
                           type: string
+                      type: object
+                    vars:
+                      additionalProperties:
+                        type: string
+                      description: |-
+                        Vars defines variables for the patches that set substitute. A variable of a machine replaces that of its pool or controlPlanes,
+                        which replaces that of spec.vars.
+                      maxProperties: 64
                       type: object
                   required:
                   - name
@@ -1851,7 +2310,7 @@ spec:
                     x-kubernetes-validations:
                     - message: must be the Talos version that the cluster was created
                         with, such as v1.9.0
-                      rule: self.matches('^v1[.][0-9]+([.][0-9]+(-[0-9A-Za-z.-]+)?)?$')
+                      rule: self.matches('^v?1[.][0-9]+([.][0-9]+(-[0-9A-Za-z.-]+)?)?$')
                 type: object
                 x-kubernetes-validations:
                 - message: 'name must be set: the name of a Secret in the same namespace'
@@ -1891,6 +2350,14 @@ spec:
                 x-kubernetes-validations:
                 - message: schedule must be set, such as 0 */6 * * *
                   rule: has(self.schedule)
+              vars:
+                additionalProperties:
+                  type: string
+                description: |-
+                  Vars defines variables for the patches that set substitute. A name consists of letters, digits and underscores. A value is one line
+                  of at most 1024 characters, and is not confidential.
+                maxProperties: 64
+                type: object
               versions:
                 description: Versions specifies the desired Talos and Kubernetes versions.
                   Raising a version starts a rolling upgrade. Required.
@@ -1903,7 +2370,7 @@ spec:
                     type: string
                     x-kubernetes-validations:
                     - message: must be a Kubernetes version, such as v1.35.4
-                      rule: self.matches('^v1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')
+                      rule: self.matches('^v?1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')
                   talos:
                     description: |-
                       Talos is the desired Talos version, such as v1.13.9. Upgrade by one minor version at a time. To downgrade, use a TalosOperation of
@@ -1912,7 +2379,7 @@ spec:
                     type: string
                     x-kubernetes-validations:
                     - message: must be a Talos version, such as v1.13.9
-                      rule: self.matches('^v1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')
+                      rule: self.matches('^v?1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')
                 type: object
                 x-kubernetes-validations:
                 - message: talos and kubernetes must be set, such as v1.13.9 and v1.35.4

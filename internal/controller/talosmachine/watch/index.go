@@ -47,8 +47,8 @@ type trait string
 const (
 	// allMachines matches every machine of a cluster.
 	allMachines trait = ""
-	// secretPatch matches machines whose own spec references a patch in a Secret.
-	secretPatch trait = "patch in a Secret"
+	// externalPatch matches machines whose own spec references a patch in a Secret or ConfigMap.
+	externalPatch trait = "external patch"
 )
 
 func waitingFor(why xpv2.ConditionReason) trait { return trait("waits " + string(why)) }
@@ -70,8 +70,8 @@ func indexKeys(o client.Object) []string {
 	if uuid := m.PinnedUUID(); uuid != "" {
 		traits = append(traits, systemUUID(uuid))
 	}
-	if slices.ContainsFunc(m.Spec.ForProvider.ConfigPatches, inSecret) {
-		traits = append(traits, secretPatch)
+	if slices.ContainsFunc(m.Spec.ForProvider.ConfigPatches, isExternal) {
+		traits = append(traits, externalPatch)
 	}
 	removal, change := m.GetCondition(v1alpha1.TypeRemoval).Reason, m.GetCondition(v1alpha1.TypeConfigApplied).Reason
 	if removal == reasons.WaitingForLock || change == reasons.WaitingForLock {

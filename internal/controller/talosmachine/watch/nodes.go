@@ -153,7 +153,7 @@ func isRelevantChange(was, is any) bool {
 	// A manual change to labels or taints may cause drift from the spec.
 	return a.GetUID() != b.GetUID() || !maps.Equal(a.Labels, b.Labels) || !equality.Semantic.DeepEqual(a.Spec.Taints, b.Spec.Taints) ||
 		a.Spec.Unschedulable != b.Spec.Unschedulable || survey.IsReady(a) != survey.IsReady(b) ||
-		survey.ReportsNotReady(a) != survey.ReportsNotReady(b) ||
+		survey.ReportsNotReady(a) != survey.ReportsNotReady(b) || a.Status.NodeInfo.MachineID != b.Status.NodeInfo.MachineID ||
 		!slices.Equal(a.Status.VolumesAttached, b.Status.VolumesAttached) || !slices.Equal(a.Status.Addresses, b.Status.Addresses)
 }
 

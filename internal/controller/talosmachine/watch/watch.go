@@ -53,9 +53,9 @@ func New(cached client.Reader, indexer client.FieldIndexer, c clock.Clock) Sourc
 	return Sources{Machines: NewMachines(c), Nodes: newNodeWatches(f), finder: f}
 }
 
-// Start adds the background tasks to the manager. poll is how often the Secrets with patches are checked.
+// Start adds the background tasks to the manager. poll is how often the sources of patches are checked.
 func (s Sources) Start(mgr manager.Manager, c clock.WithTicker, poll time.Duration) error {
-	for _, r := range []manager.Runnable{s.Nodes, s.Machines, newPatchSecrets(s.finder, mgr.GetAPIReader(), s.Machines, c, poll)} {
+	for _, r := range []manager.Runnable{s.Nodes, s.Machines, newPatchSources(s.finder, mgr.GetAPIReader(), s.Machines, c, poll)} {
 		if err := mgr.Add(r); err != nil {
 			return fmt.Errorf("cannot add a runnable of the TalosMachine controller: %w", err)
 		}

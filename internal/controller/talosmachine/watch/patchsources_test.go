@@ -48,7 +48,7 @@ func TestPatchSecrets(t *testing.T) {
 		for _, o := range objects[3:] {
 			w.Ensure(o.(*v1alpha1.TalosMachine), talos.StateDigest(7), m.watch) //nolint:forcetypeassert // A test may panic.
 		}
-		s := newPatchSecrets(newFinder(kube, fakeIndexer{kube}), kube, w, clock.RealClock{}, time.Minute)
+		s := newPatchSources(newFinder(kube, fakeIndexer{kube}), kube, w, clock.RealClock{}, time.Minute)
 		var got []int
 		for _, change := range []func() error{
 			func() error { return nil },
@@ -72,7 +72,7 @@ func TestPatchSecrets(t *testing.T) {
 			if err := change(); err != nil {
 				t.Fatal(err)
 			}
-			s.checkSecrets(t.Context())
+			s.checkSources(t.Context())
 			got = append(got, wakes())
 		}
 		if want := []int{0, 0, 2, 1, 2, 0, 1}; !slices.Equal(got, want) {

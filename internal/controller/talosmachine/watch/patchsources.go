@@ -1,0 +1,122 @@
+package watch
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	kerrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/clock"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/spec"
+)
+
+// A patchSource is a Secret or a ConfigMap that contains a patch.
+type patchSource struct {
+	kind string
+	name types.NamespacedName
+}
+
+// patchSources enqueues machines when a source of their patches changes. These objects belong to users and are not cached. Instead, the
+// version of each source is read once per poll interval, regardless of how many machines use it.
+type patchSources struct {
+	finder   finder
+	reader   client.Reader // uncached
+	machines *Machines
+	clock    clock.WithTicker
+	poll     time.Duration
+
+	// versions holds the last observed version of each source. It is nil before the first poll.
+	versions map[patchSource]string
+}
+
+func newPatchSources(f finder, reader client.Reader, w *Machines, c clock.WithTicker, poll time.Duration) *patchSources {
+	return &patchSources{finder: f, reader: reader, machines: w, clock: c, poll: poll}
+}
+
+// Start implements manager.Runnable. It checks the sources at each poll interval until ctx is done.
+func (s *patchSources) Start(ctx context.Context) error {
+	tick := s.clock.NewTicker(s.poll)
+	defer tick.Stop()
+	for {
+		s.checkSources(ctx)
+		select {
+		case <-tick.C():
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// checkSources enqueues the machines whose sources have changed. A newly tracked source counts as changed, because it may have changed
+// since a reconcile read it. The first poll is an exception, because no reconcile has read a source yet.
+func (s *patchSources) checkSources(ctx context.Context) {
+	seen := map[patchSource]string{}
+	for source, machines := range s.machinesBySource(ctx) {
+		is, err := s.version(ctx, source)
+		if err != nil { // A reconcile that needs the source reports the error.
+			is = s.versions[source]
+		}
+		seen[source] = is
+		if s.versions == nil || s.versions[source] == is {
+			continue
+		}
+		for _, m := range machines {
+			s.machines.enqueue(ctx, m)
+		}
+	}
+	s.versions = seen
+}
+
+// version returns the resourceVersion of a source, or "none" if it does not exist.
+func (s *patchSources) version(ctx context.Context, source patchSource) (string, error) {
+	o := &metav1.PartialObjectMetadata{}
+	o.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind(source.kind))
+	err := s.reader.Get(ctx, source.name, o)
+	if kerrors.IsNotFound(err) {
+		return "none", nil
+	}
+	return o.GetResourceVersion(), err
+}
+
+// machinesBySource returns the watched machines that use each source. Unwatched machines detect changes in their own polls.
+func (s *patchSources) machinesBySource(ctx context.Context) map[patchSource][]*v1alpha1.TalosMachine {
+	clusters := &v1alpha1.TalosClusterList{}
+	if err := s.finder.cached.List(ctx, clusters, client.UnsafeDisableDeepCopy); err != nil {
+		return nil
+	}
+	users := map[patchSource][]*v1alpha1.TalosMachine{}
+	for i := range clusters.Items {
+		c, which := &clusters.Items[i], externalPatch
+		if slices.ContainsFunc(c.Spec.ForProvider.ConfigPatches, func(p v1alpha1.ClusterConfigPatch) bool { return isExternal(p.ConfigPatch) }) {
+			which = allMachines
+		}
+		machines := s.finder.find(ctx, client.ObjectKeyFromObject(c), which)
+		for k := range machines {
+			m := &machines[k]
+			for _, p := range spec.Patches(c, m) {
+				if isExternal(p.ConfigPatch) && s.machines.Has(m.GetUID()) {
+					source := sourceOf(m.GetNamespace(), p.ConfigPatch)
+					users[source] = append(users[source], m)
+				}
+			}
+		}
+	}
+	return users
+}
+
+func isExternal(p v1alpha1.ConfigPatch) bool {
+	return p.SecretKeyRef != nil || p.ConfigMapKeyRef != nil
+}
+
+func sourceOf(namespace string, p v1alpha1.ConfigPatch) patchSource {
+	if p.SecretKeyRef != nil {
+		return patchSource{kind: "Secret", name: types.NamespacedName{Namespace: namespace, Name: p.SecretKeyRef.Name}}
+	}
+	return patchSource{kind: "ConfigMap", name: types.NamespacedName{Namespace: namespace, Name: p.ConfigMapKeyRef.Name}}
+}

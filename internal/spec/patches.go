@@ -1,0 +1,113 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/talos/address"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+)
+
+// A Patch is a configuration patch together with its field path, so that errors can point the user to the field to fix.
+type Patch struct {
+	v1alpha1.ConfigPatch
+
+	// Name is the path of the field that specifies the patch.
+	Name string
+	// Shared is true if the patch comes from the TalosCluster and also applies to other machines.
+	Shared bool
+	// Vars holds the variables of the machine if the patch sets substitute, and is nil otherwise.
+	Vars map[string]string
+}
+
+// Load returns the patch for rendering, with the text from its source.
+func (p Patch) Load(data []byte) machineconfig.Patch {
+	return machineconfig.Patch{Name: p.Name, Data: data, Vars: p.Vars}
+}
+
+// Patches returns the patches of a machine in the order in which they apply: first the cluster's patches, then the machine's.
+func Patches(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) []Patch {
+	var all []Patch
+	for i, p := range c.Spec.ForProvider.ConfigPatches {
+		if appliesToRole(p.Scope, m.Spec.ForProvider.Role) {
+			all = append(all, Patch{
+				Name:        fmt.Sprintf("spec.forProvider.configPatches[%d] of TalosCluster %q", i, c.GetName()),
+				ConfigPatch: p.ConfigPatch,
+				Shared:      true,
+			})
+		}
+	}
+	for i, p := range m.Spec.ForProvider.ConfigPatches {
+		all = append(all, Patch{Name: fmt.Sprintf("spec.forProvider.configPatches[%d]", i), ConfigPatch: p})
+	}
+	for i := range all {
+		if all[i].Substitute {
+			all[i].Vars = variables(c, m)
+		}
+	}
+	return all
+}
+
+// builtInVariables returns the variables that describe a machine. The value is empty if the spec does not have it.
+func builtInVariables(m *v1alpha1.TalosMachine) map[string]string {
+	p := m.Spec.ForProvider
+	return map[string]string{
+		"name": m.GetName(), "hostname": cmp.Or(p.Hostname, m.GetName()), "address": address.Host(p.Address), "role": string(p.Role),
+		"hardwareAddress": strings.ToLower(p.HardwareAddress), "zone": p.Node.Labels[corev1.LabelTopologyZone],
+	}
+}
+
+// variables returns the variables of a machine. A built-in variable without a value is undefined, so that using it is an error.
+func variables(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) map[string]string {
+	all := map[string]string{}
+	maps.Copy(all, c.Spec.ForProvider.Vars)
+	maps.Copy(all, m.Spec.ForProvider.Vars)
+	for name, value := range builtInVariables(m) {
+		if all[name] = value; value == "" {
+			delete(all, name)
+		}
+	}
+	return all
+}
+
+// CheckVars returns a *machineconfig.FieldError for the first variable that is invalid or has the name of a built-in variable.
+func CheckVars(vars map[string]string) error {
+	builtIn := builtInVariables(&v1alpha1.TalosMachine{})
+	for _, name := range slices.Sorted(maps.Keys(vars)) {
+		if _, reserved := builtIn[name]; reserved {
+			return &machineconfig.FieldError{Field: "vars", Value: name, Problem: "it is the name of a built-in variable"}
+		}
+		if err := machineconfig.CheckVariable(name, vars[name]); err != nil {
+			return &machineconfig.FieldError{Field: "vars", Value: name, Problem: err.Error()}
+		}
+	}
+	return nil
+}
+
+// ConfigMapPatch returns the text of a key of a ConfigMap, and whether the key exists.
+func ConfigMapPatch(cm *corev1.ConfigMap, key string) ([]byte, bool) {
+	if text, ok := cm.Data[key]; ok {
+		return []byte(text), true
+	}
+	data, ok := cm.BinaryData[key]
+	return data, ok
+}
+
+// appliesToRole reports whether a cluster patch with the given scope applies to machines of a role.
+func appliesToRole(s v1alpha1.PatchScope, r v1alpha1.MachineRole) bool {
+	switch s {
+	case v1alpha1.PatchScopeControlPlane:
+		return r == v1alpha1.RoleControlPlane
+	case v1alpha1.PatchScopeWorker:
+		return r == v1alpha1.RoleWorker
+	case v1alpha1.PatchScopeAll, "":
+		return true
+	}
+	return false
+}

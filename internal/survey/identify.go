@@ -1,0 +1,93 @@
+package survey
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/talos"
+)
+
+// An identity holds the mode and the UUID of a reachable machine, and a client for it.
+type identity struct {
+	mode facts.Mode
+	uuid string
+	// status is already populated for a machine in maintenance mode.
+	status   talos.Status
+	talosAPI Machine
+}
+
+// A locator specifies where a machine responds, and the identity that it must have.
+type locator struct {
+	// maintenanceAddress and fingerprint may be empty.
+	address, maintenanceAddress, fingerprint string
+	pin                                      talos.Pin
+}
+
+// identify finds a machine at its address, or else at its maintenance address. A DHCP server can give the maintenance address to
+// another machine, so a response with another identity there only means that this machine is unreachable.
+func identify(ctx context.Context, a Access, l locator) (identity, error) {
+	id, err := identifyAt(ctx, a, l.address, l)
+	switch {
+	case l.maintenanceAddress == "", err != nil && talos.ClassOf(err) != talos.Unreachable:
+		return id, err
+	case err == nil && (id.mode == facts.Configured || l.pin.UUID != ""):
+		return id, nil
+	case err == nil:
+		return identifyAt(ctx, a, l.maintenanceAddress, l) // A new machine is the one that would receive the configuration.
+	}
+	switch id, other := identifyAt(ctx, a, l.maintenanceAddress, l); {
+	case talos.ClassOf(other) == talos.FingerprintMismatch:
+		return identity{}, other
+	case other != nil:
+		return identity{}, fmt.Errorf("%w. It is not at its maintenance address %q either: %s", err, l.maintenanceAddress, talos.CauseOf(other))
+	case l.pin.UUID != "" && !strings.EqualFold(id.uuid, l.pin.UUID):
+		return identity{}, fmt.Errorf("%w. A different machine, with UUID %s, has its maintenance address %q", err, id.uuid, l.maintenanceAddress)
+	case id.mode == facts.Configured:
+		return identity{}, fmt.Errorf("%w. The machine is configured, but still has its maintenance address. Set "+
+			"spec.forProvider.address to %[2]q until a patch has added the static address", err, l.maintenanceAddress)
+	default:
+		return id, nil
+	}
+}
+
+// identifyAt reads the UUID of the machine at an address, and determines whether it is configured for this cluster or in maintenance
+// mode.
+//
+// The order of the calls matters. A TLS connection that verifies against the cluster CA proves that the machine is configured. The
+// maintenance client is used only if the machine presents a different CA; a machine in another cluster then requires a client
+// certificate. Any other result is an error.
+func identifyAt(ctx context.Context, a Access, address string, l locator) (identity, error) {
+	talosAPI := a.Machine(address)
+	uuid, err := l.pin.Identify(ctx, talosAPI)
+	if err == nil {
+		return identity{mode: facts.Configured, uuid: uuid, talosAPI: talosAPI}, nil
+	}
+	if talos.ClassOf(err) != talos.WrongCluster {
+		return identity{}, err
+	}
+
+	talosAPI = a.Maintenance(address, l.fingerprint)
+	st, merr := talosAPI.Status(ctx)
+	switch {
+	case talos.ClassOf(merr) == talos.CertificateRequired:
+		// The machine may have loaded its configuration between the two calls.
+		configured := a.Machine(address)
+		if uuid, err := l.pin.Identify(ctx, configured); err == nil {
+			return identity{mode: facts.Configured, uuid: uuid, talosAPI: configured}, nil
+		}
+		return identity{}, &talos.Error{Op: "identify the machine", Address: address, Class: talos.WrongCluster,
+			Err: errors.New("it is configured with the PKI of another cluster")}
+	case merr != nil:
+		return identity{}, merr
+	case st.Stage != stageMaintenance:
+		return identity{}, &talos.Error{Op: "query the machine", Address: address, Class: talos.NotReady,
+			Err: fmt.Errorf("it is in stage %q and has not loaded a configuration yet", st.Stage)}
+	}
+	if uuid, err = l.pin.Identify(ctx, talosAPI); err != nil {
+		return identity{}, err
+	}
+	return identity{mode: facts.Maintenance, uuid: uuid, status: st, talosAPI: talosAPI}, nil
+}

@@ -1,0 +1,132 @@
+package machineconfig
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+	"unicode"
+
+	"go.yaml.in/yaml/v4"
+)
+
+const (
+	maxVariableValue = 1024
+	// maxSubstituted limits how much text the variables add to one patch.
+	maxSubstituted = 256 << 10
+)
+
+var (
+	variableName = regexp.MustCompile(`^[A-Za-z_][0-9A-Za-z_]{0,62}$`)
+	// reference matches an escaped reference, a reference, or the start of an incomplete one.
+	reference = regexp.MustCompile(`\$\$\{|\$\{(?:[A-Za-z_][0-9A-Za-z_]{0,62}\})?`)
+	// typedValue matches the values that become a number or a boolean if they replace a whole unquoted scalar.
+	typedValue = regexp.MustCompile(`^(true|false|0|-?[1-9][0-9]{0,17})$`)
+)
+
+// CheckVariable returns an error if a variable has an invalid name or value. A value is a single line, so that it cannot add fields to a
+// document that a patch embeds as text.
+func CheckVariable(name, value string) error {
+	isBreak := func(r rune) bool { return unicode.IsControl(r) || unicode.In(r, unicode.Zl, unicode.Zp) }
+	switch {
+	case !variableName.MatchString(name):
+		return errors.New("the name must be at most 63 letters, digits and underscores, and must not start with a digit")
+	case len(value) > maxVariableValue || strings.ContainsFunc(value, isBreak):
+		return fmt.Errorf("the value must be a single line of at most %d characters", maxVariableValue)
+	}
+	return nil
+}
+
+// A substitution replaces the variables in one patch. It works on parsed scalars, so a value can never change the structure of the patch.
+type substitution struct {
+	patch Patch
+	added int
+}
+
+// substitute returns the text of a patch with its variables replaced.
+func substitute(p Patch) ([]byte, error) {
+	s := substitution{patch: p}
+	var documents [][]byte
+	for decoder := yaml.NewDecoder(bytes.NewReader(p.Data)); ; {
+		var document yaml.Node
+		err := decoder.Decode(&document)
+		if errors.Is(err, io.EOF) {
+			return bytes.Join(documents, []byte("---\n")), nil
+		}
+		if err != nil {
+			return nil, s.fail("it is not valid YAML or JSON" + lineSuffix(err) + ". A variable between brackets or braces needs quotes")
+		}
+		if err := s.replaceIn(&document); err != nil {
+			return nil, err
+		}
+		text, err := yaml.Marshal(&document)
+		if err != nil {
+			return nil, s.fail("it cannot be encoded with its variables")
+		}
+		documents = append(documents, text)
+	}
+}
+
+func (s *substitution) fail(problem string) *PatchError {
+	return &PatchError{Name: s.patch.Name, Problem: problem, Malformed: true}
+}
+
+func (s *substitution) replaceIn(n *yaml.Node) error {
+	if n.Kind == yaml.ScalarNode && strings.Contains(n.Value, "${") {
+		return s.replaceScalar(n)
+	}
+	for i, child := range n.Content {
+		if n.Kind == yaml.MappingNode && i%2 == 0 && strings.Contains(child.Value, "${") {
+			return s.fail(fmt.Sprintf("line %d has a variable in a key, but only values are substituted", child.Line))
+		}
+		if err := s.replaceIn(child); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *substitution) replaceScalar(n *yaml.Node) error {
+	var failure *PatchError
+	isWhole := n.Style == 0 && reference.FindString(n.Value) == n.Value
+	n.Value = reference.ReplaceAllStringFunc(n.Value, func(match string) (value string) {
+		if failure == nil {
+			value, failure = s.resolve(match, n.Line)
+		}
+		return value
+	})
+	switch {
+	case failure != nil:
+		return failure
+	case isWhole && typedValue.MatchString(n.Value):
+		n.Tag = ""
+	default:
+		n.Tag, n.Style = "!!str", yaml.DoubleQuotedStyle
+	}
+	return nil
+}
+
+// resolve returns the text for one match of reference.
+func (s *substitution) resolve(match string, line int) (string, *PatchError) {
+	if match == "$${" {
+		return "${", nil
+	}
+	name, isComplete := strings.CutSuffix(strings.TrimPrefix(match, "${"), "}")
+	value, defined := s.patch.Vars[name]
+	s.added += len(value)
+	switch {
+	case !isComplete:
+		return "", s.fail(fmt.Sprintf("line %d has a ${ that does not start a variable. For a literal ${, write $${", line))
+	case !defined:
+		err := s.fail(fmt.Sprintf("line %d uses the undefined variable %q. Define it in vars", line, name))
+		err.Variable = name
+		return "", err
+	case CheckVariable(name, value) != nil:
+		return "", s.fail(fmt.Sprintf("variable %q is invalid: %s", name, CheckVariable(name, value)))
+	case s.added > maxSubstituted:
+		return "", s.fail(fmt.Sprintf("its variables add more than %d KiB", maxSubstituted>>10))
+	}
+	return value, nil
+}
