@@ -52,7 +52,8 @@ func (l *fakeLock) RenewWhile(ctx context.Context, fn func(context.Context) erro
 // fakeMachine records every call that would disturb a real one.
 type fakeMachine struct {
 	*ledger
-	uuid string
+	uuid     string
+	hardware []string
 	// boot is the boot that it is in; empty is the target's.
 	boot string
 	// runs is its configuration.
@@ -79,6 +80,8 @@ func (m *fakeMachine) System(context.Context) (talos.System, error) {
 	m.addf("prove")
 	return talos.System{UUID: m.uuid}, m.silent
 }
+
+func (m *fakeMachine) HardwareAddresses(context.Context) ([]string, error) { return m.hardware, nil }
 
 func (m *fakeMachine) ApplyConfig(_ context.Context, c []byte, mode talos.Mode) (talos.ApplyResult, error) {
 	m.addf("apply %s %d", c, mode)

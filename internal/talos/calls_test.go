@@ -391,10 +391,6 @@ func TestEmptyResponses(t *testing.T) {
 			t.Errorf("%s: class: got %v, want %v: %v", name, got, tc.want, tc.err)
 		}
 	}
-	m.create(t, hardware.NewSystemInformation(hardware.SystemInformationID))
-	if err := second(c.System(t.Context())); ClassOf(err) != NotFound {
-		t.Errorf("a machine without a UUID: class: got %v, want %v", ClassOf(err), NotFound)
-	}
 	m.create(t, k8s.NewNodename(k8s.NamespaceName, k8s.NodenameID))
 	if err := second(c.Nodename(t.Context())); ClassOf(err) != NotFound {
 		t.Errorf("a machine without a Node name: class: got %v, want %v", ClassOf(err), NotFound)
