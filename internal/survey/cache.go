@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/singleflight"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/clock"
@@ -107,7 +108,10 @@ func (c *Cache) RefreshNode(cluster types.NamespacedName, m *facts.Machine, obje
 		signer := facts.CordonOwner(signature)
 		return signer == id || (signer != "" && was.OwnCordon)
 	}
-	m.Node = nodeReader{index: index, signs: signs}.nodeOf(m, object)
+	isForeign := func(n *corev1.Node, _ *v1alpha1.TalosMachine) bool { // Only a survey can attribute a Node with another name.
+		return !slices.Contains([]string{was.Name, m.Nodename, object.Hostname(), object.ShortHostname()}, n.GetName())
+	}
+	m.Node = nodeReader{index: index, signs: signs, isForeign: isForeign}.nodeOf(m, object)
 }
 
 // WithTarget is like Cluster, at most ten seconds old, with a live read of the target. Callers use it to decide whether to request or

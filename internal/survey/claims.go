@@ -48,9 +48,11 @@ func (c claim) overlaps(d claim) bool {
 	return c.address == d.address || (c.uuid != "" && c.uuid == d.uuid && (local || c.hasConfirmedUUID()))
 }
 
-// sharesUUID reports whether c claims the UUID of d, and is not known to be the same hardware.
+// sharesUUID reports whether c claims the UUID of d, and is not known to be the same hardware. An unapproved claim from another
+// namespace does not count.
 func (c claim) sharesUUID(d claim) bool {
-	return c.uuid != "" && c.uuid == d.uuid && c.hasConfirmedUUID() && c.address != d.address &&
+	counts := c.object.Spec.ForProvider.Approved || c.object.GetNamespace() == d.object.GetNamespace()
+	return counts && c.uuid != "" && c.uuid == d.uuid && c.hasConfirmedUUID() && c.address != d.address &&
 		(len(c.hardwareAddresses()) == 0 || c.hasOtherHardware(d.hardwareAddresses()))
 }
 
@@ -129,4 +131,9 @@ func (c Claims) ClaimedBy(at, uuid string, hardwareAddresses ...string) string {
 		}
 	}
 	return ""
+}
+
+// IsSharedUUID reports whether a TalosMachine claims a UUID together with a pinned hardware address.
+func (c Claims) IsSharedUUID(uuid string) bool {
+	return slices.ContainsFunc(c["uuid "+strings.ToLower(uuid)], func(d claim) bool { return d.object.PinnedHardwareAddress() != "" })
 }

@@ -77,6 +77,10 @@ func (m *fakeMachine) System(context.Context) (talos.System, error) {
 	return say(m, "System", talos.System{UUID: m.uuid})
 }
 
+func (m *fakeMachine) HardwareAddresses(context.Context) ([]string, error) {
+	return nil, m.asked("HardwareAddresses")
+}
+
 func (m *fakeMachine) Status(context.Context) (talos.Status, error) {
 	s, err := say(m, "Status", m.stage)
 	return talos.Status{Stage: s, Ready: s == "running"}, err

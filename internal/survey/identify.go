@@ -35,9 +35,15 @@ func identify(ctx context.Context, a Access, l locator) (identity, error) {
 		return id, err
 	case err == nil && (id.mode == facts.Configured || l.pin.UUID != ""):
 		return id, nil
-	case err == nil:
-		return identifyAt(ctx, a, l.maintenanceAddress, l) // A new machine is the one that would receive the configuration.
+	case err == nil: // A new machine is the one that would receive the configuration.
+		err = &talos.Error{Op: "identify the machine", Address: l.address, Class: talos.Unreachable,
+			Err: errors.New("a machine in maintenance mode is expected at spec.forProvider.maintenanceAddress")}
 	}
+	return identifyAtMaintenanceAddress(ctx, a, l, err)
+}
+
+// identifyAtMaintenanceAddress accepts only the pinned machine in maintenance mode. err is the reason why it was not found at its address.
+func identifyAtMaintenanceAddress(ctx context.Context, a Access, l locator, err error) (identity, error) {
 	switch id, other := identifyAt(ctx, a, l.maintenanceAddress, l); {
 	case talos.ClassOf(other) == talos.FingerprintMismatch:
 		return identity{}, other

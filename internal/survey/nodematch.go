@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -91,9 +92,9 @@ func (r nodeReader) candidates(m *facts.Machine, uuid string, object *v1alpha1.T
 	at := object.Status.AtProvider
 	found := r.lookUp(byMachineID, at.NodeMachineID)
 	if object.PinnedHardwareAddress() == "" {
-		found = append(found, r.lookUp(byUUID, uuid)...)
+		found = append(found, slices.DeleteFunc(r.lookUp(byUUID, uuid), func(n *corev1.Node) bool { return r.isForeign(n, object) })...)
 	}
-	if n := r.byName(at.NodeName); n != nil && n.Status.NodeInfo.SystemUUID == "" {
+	if n := r.byName(at.NodeName); n != nil && !hasReported(n) {
 		found = append(found, n)
 	}
 	if n := r.byName(m.Nodename); n != nil && hasBooted(m, uuid, n.Status.NodeInfo.BootID, object) {
@@ -101,6 +102,27 @@ func (r nodeReader) candidates(m *facts.Machine, uuid string, object *v1alpha1.T
 	}
 	slices.SortFunc(found, func(a, b *corev1.Node) int { return strings.Compare(a.GetName(), b.GetName()) })
 	return slices.CompactFunc(found, func(a, b *corev1.Node) bool { return a.GetName() == b.GetName() })
+}
+
+// hasReported reports whether a kubelet has described its machine in the Node. The system UUID is empty if the kernel hides it.
+func hasReported(n *corev1.Node) bool {
+	info := n.Status.NodeInfo
+	return info.SystemUUID != "" || info.MachineID != "" || info.BootID != ""
+}
+
+// foreignNodes returns a function that reports whether another machine has recorded the machine ID of a Node. Such a Node can have the
+// UUID of this machine, because a UUID override in META does not change the UUID that the kubelet reports.
+func foreignNodes(machines []*v1alpha1.TalosMachine) func(*corev1.Node, *v1alpha1.TalosMachine) bool {
+	owners := map[string]types.UID{}
+	for _, m := range machines {
+		if id := m.Status.AtProvider.NodeMachineID; id != "" {
+			owners[id] = m.GetUID()
+		}
+	}
+	return func(n *corev1.Node, object *v1alpha1.TalosMachine) bool {
+		owner, recorded := owners[n.Status.NodeInfo.MachineID]
+		return recorded && owner != object.GetUID()
+	}
 }
 
 // hasBooted reports whether a boot ID is the current or a recorded boot of the machine with the given UUID.
@@ -112,9 +134,10 @@ func hasBooted(m *facts.Machine, uuid, bootID string, object *v1alpha1.TalosMach
 }
 
 // missingNode returns the result for a machine that matches no Node. A machine with a pinned hardware address depends on its status to
-// find its Node. If that status was lost, a Node with its hostname may be its own.
+// find its Node. If that status was lost, a Node with its hostname may be its own, unless the machine is a newcomer with the hostname of
+// another machine.
 func (r nodeReader) missingNode(m *facts.Machine, object *v1alpha1.TalosMachine) facts.Known[facts.Node] {
-	if object.PinnedHardwareAddress() == "" || object.Status.AtProvider.NodeMachineID != "" || m.Joined == "" {
+	if object.PinnedHardwareAddress() == "" || object.Status.AtProvider.NodeMachineID != "" || (m.Joined == "" && len(m.SameHostname) > 0) {
 		return facts.Of(facts.Node{})
 	}
 	for _, name := range []string{m.Nodename, object.Hostname(), object.ShortHostname()} {

@@ -31,6 +31,8 @@ type nodeReader struct {
 	drain v1alpha1.MachineDrain
 	// signs reports whether a cordon with this signature was set for the given machine.
 	signs func(id facts.MachineID, signature string) bool
+	// isForeign reports whether a Node with the UUID of a machine may belong to another machine.
+	isForeign func(n *corev1.Node, object *v1alpha1.TalosMachine) bool
 }
 
 func (r nodeReader) all() []*corev1.Node {
@@ -111,7 +113,7 @@ func stableErrorText(err error) string {
 func (o *objects) matchNodes(ctx context.Context, r nodeReader, target facts.MachineID) {
 	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 	defer cancel()
-	r.signs = facts.Cluster{Machines: o.machines}.OwnsCordon
+	r.signs, r.isForeign = facts.Cluster{Machines: o.machines}.OwnsCordon, foreignNodes(o.declared)
 	if o.failedCheck = r.failedCheck; r.why != "" {
 		o.markChecksUnknown(r.why)
 	}

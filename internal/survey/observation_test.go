@@ -30,9 +30,10 @@ func TestObserve(t *testing.T) {
 			TalosVersion: facts.Of("v1.13.9"), Nodename: facts.Unknown[string](whyNotObserved), EtcdService: facts.Unknown[string](whyNotObserved),
 			Member: facts.Of(facts.MemberID(1)),
 		},
-		Config: facts.Of(m.config),
-		Etcd:   facts.Of(*m.etcd),
-		Image:  facts.Of(m.image),
+		Config:            facts.Of(m.config),
+		Etcd:              facts.Of(*m.etcd),
+		Image:             facts.Of(m.image),
+		HardwareAddresses: facts.Of[[]string](nil),
 	}
 	if diff := cmp.Diff(want, got, sameFacts); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)

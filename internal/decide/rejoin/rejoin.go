@@ -125,8 +125,9 @@ func (l candidate) isBootstrapped() bool { return l.f.Bootstrapped != "" || etcd
 func (l candidate) wasMember() (bool, *guard.Refusal) {
 	node, known := l.m.Node.Get()
 	bootstrapped := l.etcd.State == etcd.Unknown && l.f.Bootstrapped != "" && strings.EqualFold(l.f.Bootstrapped, l.uuid())
+	mayHaveNode := l.m.HardwareAddress != "" && len(l.m.LeftoverNodes) > 0 // A shared UUID cannot rule out a Node with its hostname.
 	switch {
-	case l.hasJoinRecord(), node.Exists, bootstrapped, l.etcd.State == etcd.Listed, l.etcd.State == etcd.Vanishing:
+	case l.hasJoinRecord(), node.Exists, mayHaveNode, bootstrapped, l.etcd.State == etcd.Listed, l.etcd.State == etcd.Vanishing:
 		return true, nil
 	case l.etcd.State == etcd.Unknown:
 		return false, guard.Rejoin(l.f, l.m.ID)
