@@ -55,7 +55,7 @@ func (r *reconciler) observeMachines(
 		g.Go(func() error {
 			out[i] = v1alpha1.InventoryMachineStatus{Name: m.Name, Address: m.Address}
 			subject := survey.PolicyMachine(m.Address, m.MaintenanceAddress, m.UUID, m.MaintenanceFingerprint)
-			if by := claimedBy(claims, m); by != "" {
+			if by := claimedBy(claims, m); by != "" && !mayShareUUID(claims, m) {
 				out[i].State, out[i].TakenBy = v1alpha1.InventoryTaken, by
 			} else if v := machinepolicy.Check(policies, subject); v != nil {
 				out[i].State, out[i].Message = v1alpha1.InventoryRefused, strings.ReplaceAll(v.Message, "spec.forProvider.", "")
@@ -73,6 +73,12 @@ func (r *reconciler) observeMachines(
 // claimedBy returns the TalosMachine that claims the address or the pins of an entry, or an empty string.
 func claimedBy(claims survey.Claims, m v1alpha1.InventoryMachine) string {
 	return claims.ClaimedBy(m.Address, m.UUID, strings.Fields(strings.ToLower(m.HardwareAddress))...)
+}
+
+// mayShareUUID reports whether an entry matches a claim only by a UUID that is not unique. The hardware addresses of its machine then
+// determine whether the machine is taken.
+func mayShareUUID(claims survey.Claims, m v1alpha1.InventoryMachine) bool {
+	return m.HardwareAddress == "" && claims.ClaimedBy(m.Address, "") == "" && claims.IsSharedUUID(m.UUID)
 }
 
 // readIdentity stores the identity of a machine in its status, and returns the machine's stage.

@@ -26,6 +26,7 @@ const (
 // A blank machine waits in maintenance mode, unless it says something else.
 type blank struct {
 	uuid, stage string
+	hardware    []string
 	fails       talos.Class
 }
 
@@ -39,8 +40,10 @@ func (b blank) Status(context.Context) (talos.Status, error) {
 	return talos.Status{Stage: b.stage}, nil
 }
 
-func (b blank) System(context.Context) (talos.System, error) { return talos.System{UUID: b.uuid}, nil }
-func (blank) Version(context.Context) (string, error)        { return "v1.13.9", nil }
+func (b blank) System(context.Context) (talos.System, error)        { return talos.System{UUID: b.uuid}, nil }
+func (blank) Version(context.Context) (string, error)               { return "v1.13.9", nil }
+func (b blank) HardwareAddresses(context.Context) ([]string, error) { return b.hardware, nil }
+
 func (blank) Disks(context.Context) ([]talos.Disk, error) {
 	return make([]talos.Disk, maxDisks+1), nil
 }
@@ -93,6 +96,10 @@ func TestObserveMachines(t *testing.T) {
 	at := func(address string) v1alpha1.InventoryMachine {
 		return v1alpha1.InventoryMachine{Address: address, Approved: true}
 	}
+	first, second := []string{"00:00:5e:00:53:01"}, []string{"00:00:5e:00:53:02"}
+	pinned := declared("w", "192.0.2.9", one)
+	pinned.Spec.ForProvider.HardwareAddress = first[0]
+	shared := map[string]blank{"192.0.2.1": {uuid: one, hardware: first}, "192.0.2.2": {uuid: one, hardware: second}}
 	type says struct {
 		State v1alpha1.InventoryState
 		By    string
@@ -168,6 +175,38 @@ func TestObserveMachines(t *testing.T) {
 			reason: "Admission would refuse each topology that takes it, and nothing is asked where the site has no machines.",
 			listed: []v1alpha1.InventoryMachine{at("198.51.100.1")}, objects: []client.Object{site},
 			want: []says{{State: v1alpha1.InventoryRefused}},
+		},
+		"SharedUUID": {
+			reason: "Machines with one UUID and different hardware addresses are different machines.",
+			listed: []v1alpha1.InventoryMachine{at("192.0.2.1"), at("192.0.2.2")}, answers: shared,
+			want: []says{{State: v1alpha1.InventoryFree}, {State: v1alpha1.InventoryFree}},
+		},
+		"SharedUUIDTaken": {
+			reason: "A TalosMachine claims only the machine with its hardware address.",
+			listed: []v1alpha1.InventoryMachine{at("192.0.2.1"), at("192.0.2.2")}, answers: shared, objects: []client.Object{pinned},
+			want: []says{{v1alpha1.InventoryTaken, "other/w"}, {State: v1alpha1.InventoryFree}},
+		},
+		"SharedUUIDInTheEntries": {
+			reason: "An entry that pins only a shared UUID is queried, because the UUID does not identify its machine.",
+			listed: []v1alpha1.InventoryMachine{
+				{Address: "192.0.2.1", UUID: one, Approved: true}, {Address: "192.0.2.2", UUID: one, Approved: true},
+			},
+			answers: shared, objects: []client.Object{pinned},
+			want: []says{{v1alpha1.InventoryTaken, "other/w"}, {State: v1alpha1.InventoryFree}},
+		},
+		"OtherHardware": {
+			reason: "The machine lacks the pinned hardware address.",
+			listed: []v1alpha1.InventoryMachine{{Address: "192.0.2.2", HardwareAddress: first[0], Approved: true}}, answers: shared,
+			want: []says{{State: v1alpha1.InventoryRefused}},
+		},
+		"MaintenanceAddress": {
+			reason: "Only the maintenance address is queried, and the machine policy applies to it.",
+			listed: []v1alpha1.InventoryMachine{
+				{Address: "192.0.2.7", MaintenanceAddress: "192.0.2.1", Approved: true},
+				{Address: "192.0.2.8", MaintenanceAddress: "198.51.100.1", Approved: true},
+			},
+			answers: shared, objects: []client.Object{site},
+			want: []says{{State: v1alpha1.InventoryFree}, {State: v1alpha1.InventoryRefused}},
 		},
 		"Twice": {
 			reason: "Two pools would take one machine, and neither would have it.",
