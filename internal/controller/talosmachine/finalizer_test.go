@@ -149,9 +149,9 @@ func TestUntouchedMachineNeedsNoCluster(t *testing.T) {
 
 // leavingBench is a bench in which cp-4 leaves etcd, and the lock is lost meanwhile: nothing but the leave itself says that
 // there is no way back.
-func leavingBench(t *testing.T) *bench {
+func leavingBench(t *testing.T, hangs bool) *bench {
 	b := newBench(t, 3, four, nil)
-	b.Machine("cp-4").Leaving = make(chan struct{})
+	b.Machine("cp-4").Leaving, b.Machine("cp-4").LeaveHangs = make(chan struct{}), hangs
 	b.remove("cp-4")
 	b.passUntil("cp-4", func() bool { return b.leaves("cp-4") > 0 })
 	return b
@@ -159,17 +159,16 @@ func leavingBench(t *testing.T) *bench {
 
 // TestCancelWaitsForRunningEtcdLeave: the leave may take effect at any time.
 func TestCancelWaitsForRunningEtcdLeave(t *testing.T) {
-	b := leavingBench(t)
+	b := leavingBench(t, true) // A pending lock renewal would otherwise cancel the call at an arbitrary time.
+	defer close(b.Machine("cp-4").Leaving)
 	b.loseLock()
 	b.callOff("cp-4")
 	b.wantKept(b.letGo("cp-4"))
-	close(b.Machine("cp-4").Leaving)
-	b.quiet("cp-4", b.background)
 }
 
 // TestCancelUsesUncachedSurvey has a leave take effect after the last look of anybody.
 func TestCancelUsesUncachedSurvey(t *testing.T) {
-	b := leavingBench(t)
+	b := leavingBench(t, false)
 	_, err := b.survey.Cache().WithTarget(context.Background(), types.NamespacedName{Namespace: namespace, Name: clusterName}, "uid-cp-4")
 	b.must(err)
 	close(b.Machine("cp-4").Leaving)

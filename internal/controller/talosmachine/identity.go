@@ -40,8 +40,24 @@ func (e *external) adopt(mg *v1alpha1.TalosMachine) (bool, error) {
 
 // isFirstObservation reports whether the status lacks the observed identity. Other TalosMachines find duplicates through that status.
 func isFirstObservation(mg *v1alpha1.TalosMachine, o survey.Observation) bool {
-	return mg.ClaimedUUID() != strings.ToLower(o.Live.UUID) || (mg.PinnedHardwareAddress() != "" &&
-		meta.GetExternalName(mg) == "" && len(mg.Status.AtProvider.HardwareAddresses) == 0)
+	addresses, known := o.HardwareAddresses.Get()
+	isRecorded := known && slices.Equal(addresses, mg.Status.AtProvider.HardwareAddresses)
+	needsAddresses := mg.PinnedHardwareAddress() != "" && meta.GetExternalName(mg) == ""
+	return mg.ClaimedUUID() != strings.ToLower(o.Live.UUID) || (needsAddresses && !isRecorded)
+}
+
+// distrustsUUID reports whether a machine needs a pinned hardware address even if no other TalosMachine claims its UUID. A maintenance
+// address is a lease that any machine can get, and a machine there with the same UUID would be taken for proof of a reset.
+func distrustsUUID(mg *v1alpha1.TalosMachine, o survey.Observation) bool {
+	hasLease := mg.Spec.ForProvider.MaintenanceAddress != "" && meta.GetExternalName(mg) != ""
+	return hasLease || v1alpha1.IsPlaceholderUUID(mg.ClaimedUUID()) || isLookalike(mg, o)
+}
+
+// isLookalike reports whether a machine in maintenance mode has the pinned UUID, but none of the recorded hardware addresses.
+func isLookalike(mg *v1alpha1.TalosMachine, o survey.Observation) bool {
+	addresses, _ := o.HardwareAddresses.Get()
+	return o.Live.Mode == facts.Maintenance && o.Live.UUID == mg.PinnedUUID() && len(addresses) > 0 &&
+		!slices.ContainsFunc(addresses, func(a string) bool { return slices.Contains(mg.Status.AtProvider.HardwareAddresses, a) })
 }
 
 // pinHardwareAddress pins an observed hardware address if the UUID does not identify the machine. Until the first configuration, the pin
@@ -52,7 +68,7 @@ func (e *external) pinHardwareAddress(ctx context.Context, mg *v1alpha1.TalosMac
 	if len(observed) == 0 || mg.Spec.ForProvider.HardwareAddress != "" || isFixed || !canLateInitialize(mg) {
 		return false, nil
 	}
-	if pinned == "" && !v1alpha1.IsPlaceholderUUID(mg.ClaimedUUID()) {
+	if pinned == "" && !distrustsUUID(mg, e.observed.Observation) {
 		if shared, err := e.cache.SharesUUID(ctx, mg); !shared || err != nil {
 			return false, err
 		}

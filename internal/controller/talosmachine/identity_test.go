@@ -23,7 +23,9 @@ func (b *bench) blank(name, uuid string) {
 	x := b.Machine(name)
 	x.Active, x.Persistent, x.Stage, x.UUID = nil, nil, "maintenance", uuid
 	b.must(b.Kube.CoreV1().Nodes().Delete(context.Background(), name, metav1.DeleteOptions{}))
-	b.change(name, func(m *v1alpha1.TalosMachine) { meta.RemoveAnnotations(m, meta.AnnotationKeyExternalName) })
+	b.change(name, func(m *v1alpha1.TalosMachine) {
+		meta.RemoveAnnotations(m, meta.AnnotationKeyExternalName, v1alpha1.AnnotationJoined)
+	})
 }
 
 // configured are the machines that were sent a configuration.
@@ -59,8 +61,8 @@ func (p process) look(name string, times int) {
 	}
 }
 
-// TestDuplicateUUID has a blank machine show the UUID of one that runs. Neither is touched, from the first look on.
-// The running machine is blocked only if the other machine is approved.
+// TestDuplicateUUID gives a new machine the UUID of a member. Without hardware addresses they are indistinguishable, so the new machine
+// is blocked. The member is not.
 func TestDuplicateUUID(t *testing.T) {
 	for _, approved := range []bool{true, false} {
 		t.Run(fmt.Sprintf("Approved=%t", approved), func(t *testing.T) {
@@ -76,16 +78,10 @@ func TestDuplicateUUID(t *testing.T) {
 			if sent := b.sent(); len(sent) > 0 {
 				t.Errorf("sent: %q, want nothing", sent)
 			}
-			blocked := map[string]string{"w-1": "cp-1", "cp-1": "w-1"}
-			if !approved {
-				delete(blocked, "cp-1")
-				b.wantReason("cp-1", v1alpha1.TypeReachable, corev1.ConditionTrue, reasons.Answering)
-			}
-			for name, other := range blocked {
-				b.wantReason(name, v1alpha1.TypeReachable, corev1.ConditionFalse, reasons.DuplicateUUID)
-				if c := b.condition(name, v1alpha1.TypeReachable); !strings.Contains(c.Message, "as "+other+",") {
-					t.Errorf("%s: %q does not name %s", name, c.Message, other)
-				}
+			b.wantReason("cp-1", v1alpha1.TypeReachable, corev1.ConditionTrue, reasons.Answering)
+			b.wantMessage("w-1", v1alpha1.TypeReachable, reasons.DuplicateUUID, "as cp-1,")
+			if at := b.get("w-1").Status.AtProvider; at.NodeName != "" {
+				t.Errorf("the new machine has recorded the Node %s", at.NodeName)
 			}
 			// The wrong one was the address: the next look is at another machine.
 			b.Machine("w-1").UUID = "00000000-0000-4000-8000-00000000beef"

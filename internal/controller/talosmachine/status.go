@@ -24,6 +24,10 @@ import (
 // setLiveStatus copies the state that the machine reported into the status.
 func setLiveStatus(mg *v1alpha1.TalosMachine, o survey.Observation) {
 	at := &mg.Status.AtProvider
+	if strings.HasSuffix(o.Live.UUID, talos.OtherHardware) && meta.GetExternalName(mg) != "" && at.UUID == v1alpha1.PlainUUID(o.Live.UUID) {
+		markReachable(mg, o.Live.Mode) // The UUID in the status would attribute the other machine's boot ID and version to this machine.
+		return
+	}
 	setEarlierVersion(at, o.Live)
 	if r, err := mg.ChangeRecord(); err == nil && upgrade.ReplacedBootEntry(r.TalosVersion(), drift.InstallationOf(r), o.Live.TalosVersion) {
 		at.EarlierTalosVersion = ""
@@ -35,8 +39,7 @@ func setLiveStatus(mg *v1alpha1.TalosMachine, o survey.Observation) {
 	}
 	at.UUID = v1alpha1.PlainUUID(o.Live.UUID)
 	at.Stage = o.Live.Stage
-	at.BootID, _ = o.Live.BootID.Get()
-	if strings.HasSuffix(o.Live.UUID, talos.OtherHardware) {
+	if at.BootID, _ = o.Live.BootID.Get(); strings.HasSuffix(o.Live.UUID, talos.OtherHardware) {
 		at.BootID = "" // The boot ID would match the Node of the other machine.
 	}
 	if v, ok := o.Live.TalosVersion.Get(); ok {
@@ -74,12 +77,18 @@ func (e *external) setSurveyStatus(mg *v1alpha1.TalosMachine, f facts.Cluster) {
 		at.Stage = live.Stage
 	}
 	n, _ := m.Node.Get()
+	if len(m.SameMachine) > 0 && m.Joined == "" {
+		n = facts.Node{} // The Node belongs to the other machine, and would make this one look like a former member.
+	}
 	if n.Exists {
 		at.Addresses, at.NodeMachineID = n.Addresses, n.MachineID
 	}
 	// Prefer the name that the machine reports. If two machines share a name, the Node may belong to the other machine at any time. The
 	// cached survey does not query workers, and reads their Node names from this field.
 	reported, _ := live.Nodename.Get()
+	if m.UUID != "" && live.UUID != m.UUID {
+		reported = ""
+	}
 	at.NodeName = cmp.Or(reported, n.Name, at.NodeName)
 	if m.Role == facts.ControlPlane {
 		setEtcdStatus(mg, m, f, e.marker.clock.Now())

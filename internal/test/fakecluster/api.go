@@ -106,7 +106,7 @@ func (a API) read(op string) (s kit.State, err error) {
 			return a.fail(op, talos.Other, "etcd does not run")
 		}
 		s = kit.State{
-			UUID: m.UUID, BootID: fmt.Sprintf("boot-%d-of-%s", m.Boots, m.Name), Nodename: m.Hostname(), Version: m.Talos,
+			UUID: m.UUID, HardwareAddresses: m.HardwareAddresses, BootID: m.bootID(), Nodename: m.Hostname(), Version: m.Talos,
 			Image:  talos.Image{Schematic: m.Schematic, Platform: m.Platform},
 			Config: kit.Config(m.Active, m.Persistent, m.saved, m.tried), Volumes: m.Volumes, Pods: m.Pods, Kubelet: m.Kubelet,
 			Service: m.etcdService(), Data: m.Database.Leftover, Alarms: slices.Clone(m.cluster.Alarms), Manifests: m.cluster.Manifests,
@@ -211,7 +211,9 @@ func (a API) LeaveEtcd(ctx context.Context) error {
 	c.Lock()
 	m.Leaves++
 	c.Unlock()
-	if m.Leaving != nil {
+	if m.LeaveHangs {
+		<-m.Leaving
+	} else if m.Leaving != nil {
 		select {
 		case <-m.Leaving:
 		case <-ctx.Done():

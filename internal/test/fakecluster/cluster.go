@@ -247,7 +247,7 @@ func (c *Cluster) MaintenanceAPI(host, fingerprint string) API {
 func (c *Cluster) open(host string, maintenance bool, pin string) API {
 	a := API{maintenance: maintenance, pin: pin}
 	for _, m := range c.Machines {
-		if m.Address == host || address.Normalize(m.Address) == address.Normalize(host) {
+		if at := m.currentAddress(); at == host || address.Normalize(at) == address.Normalize(host) {
 			a.m = m
 		}
 	}
@@ -267,6 +267,7 @@ func (c *Cluster) Settle() {
 	}
 	for _, m := range c.Machines {
 		m.respondsToClients()
+		m.reportNode()
 	}
 	if c.isDetailed() {
 		c.elect()

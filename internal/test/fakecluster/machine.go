@@ -25,6 +25,10 @@ type Machine struct {
 	cluster *Cluster
 
 	Name, Address, UUID string
+	MaintenanceAddress  string // replaces Address in maintenance mode
+	// HardwareAddresses, if set, also make the kubelet keep the machine ID and the boot ID of its Node up to date.
+	HardwareAddresses   []string
+	FirmwareUUID        string // the UUID that the kubelet reports, if META overrides it
 	Nodename            string // overrides the configured hostname
 	ControlPlane        bool   // overrides the configured role
 	Fingerprint         string // of the maintenance mode certificate
@@ -81,10 +85,12 @@ type Machine struct {
 	CutsOff        bool           // truncates snapshots
 	LeaveFails     bool           // LeaveEtcd times out
 	Leaving        chan struct{}  // if set, LeaveEtcd blocks until the channel is closed
+	LeaveHangs     bool           // cancellation does not end a blocked LeaveEtcd
 	LeavesLate     bool           // a canceled LeaveEtcd still takes effect
 
 	before       *Machine // the state before a tried configuration; nil outside try mode
 	revertAt     time.Time
+	wipes        int
 	saved, tried bool   // whether a configuration was saved, or tried, since the last boot
 	identified   []byte // the configuration that identity was parsed from
 	identity     machineconfig.Identity
@@ -117,6 +123,7 @@ func (m *Machine) LoseDisk() {
 	c.Lock()
 	defer c.Unlock()
 	m.Active, m.Persistent, m.Stage, m.Boots = nil, nil, Maintenance, m.Boots+1
+	m.wipes++
 	was := m.Member
 	m.Member += 0x100 // The ID that it gets if it joins again.
 	if c.Leader == was {
@@ -183,6 +190,7 @@ func (m *Machine) finishReset() {
 		return
 	default:
 		m.Stage, m.Active, m.Persistent = Maintenance, nil, nil
+		m.wipes++
 	}
 	if m.cluster.isDetailed() {
 		m.Member, m.Etcd = 0, talos.Service{}
