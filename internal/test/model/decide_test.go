@@ -202,7 +202,7 @@ func (j *judge) ask(w *world, i uint8, k work) verdict {
 }
 
 func (j *judge) decide(w *world, i uint8, k work) verdict {
-	f, id := w.facts(), facts.MachineID(ids[i])
+	f, id := w.facts(j.rules.identities()), facts.MachineID(ids[i])
 	if j.rules.show != nil {
 		f = j.rules.show(f, id)
 	}

@@ -66,6 +66,8 @@
 // was observed up counts as up, and an unreachable voter does not count as queried. A reconcile becomes stale after any event that takes
 // longer than the lifetime of a permit: a boot, a join or a lock expiry.
 //
+// All machines have one SMBIOS UUID. The identity that a machine reports at an address comes from talos.Pin.Identify (identity_test.go).
+//
 // The main cluster model excludes:
 //
 //   - workers, which have no etcd member but the same steps;

@@ -13,14 +13,14 @@ import (
 
 // Names of what never changes, made once: facts are gathered millions of times.
 var (
-	ids, names, uuids, nodes [maxMachines]string
-	pods                     = []string{"default/web"}
+	ids, names, nodes [maxMachines]string
+	pods              = []string{"default/web"}
 )
 
 func init() {
 	for i := range maxMachines {
 		ids[i], names[i] = fmt.Sprintf("id-%d", i+1), fmt.Sprintf("cp-%d", i+1)
-		uuids[i], nodes[i] = fmt.Sprintf("uuid-%d", i+1), names[i]
+		nodes[i] = names[i]
 	}
 }
 
@@ -44,7 +44,7 @@ func named(id facts.MemberID) (owner, member uint8) {
 const firstBoot = "boot"
 
 // facts are what a survey finds: only what answers is known.
-func (w *world) facts() facts.Cluster {
+func (w *world) facts(id *identities) facts.Cluster {
 	f := facts.Cluster{
 		Name: "prod", TakenAt: fixture.TakenAt, DesiredCount: facts.Of(int(w.declared)), Teardown: w.teardown, Bootstrapped: uuids[0],
 		Machines: make([]facts.Machine, 0, maxMachines),
@@ -55,7 +55,7 @@ func (w *world) facts() facts.Cluster {
 		if !m.declared {
 			continue
 		}
-		f.Machines = append(f.Machines, w.object(i))
+		f.Machines = append(f.Machines, w.object(i, id))
 		if v, ok := w.view(i); ok {
 			f.Etcd.Views = append(f.Etcd.Views, v)
 			f.Etcd.Alarms = w.alarms()
@@ -75,7 +75,7 @@ func (w *world) alarms() facts.Known[[]facts.Alarm] {
 	return facts.Of[[]facts.Alarm](nil)
 }
 
-func (w *world) object(i uint8) facts.Machine {
+func (w *world) object(i uint8, id *identities) facts.Machine {
 	m := &w.machines[i]
 	o := facts.Machine{
 		ID:       facts.MachineID(ids[i]),
@@ -91,7 +91,7 @@ func (w *world) object(i uint8) facts.Machine {
 		RemoveUnreachable: m.policy,
 		LastMember:        memberID(i, m.seen),
 		Config:            facts.Config{Pending: m.config != inSync, Unverified: m.config == tried},
-		Live:              w.live(i),
+		Live:              w.live(i, id),
 		Node:              w.nodeOf(i),
 		Hostname:          names[i],
 		Disk:              "its disk",
@@ -119,7 +119,7 @@ func (w *world) object(i uint8) facts.Machine {
 }
 
 // live is what answers at the address of a machine.
-func (w *world) live(i uint8) facts.Known[facts.Live] {
+func (w *world) live(i uint8, id *identities) facts.Known[facts.Live] {
 	m := &w.machines[i]
 	switch k, twin := m.twin(); {
 	case m.completed:
@@ -127,22 +127,22 @@ func (w *world) live(i uint8) facts.Known[facts.Live] {
 	case twin:
 		t := w.machines[k]
 		t.at = itself
-		return liveOf(&t, uint8(k))
+		return liveOf(&t, uint8(k), id[i][k])
 	case m.at == stranger:
-		return facts.Of(facts.Live{Mode: facts.Maintenance, UUID: "uuid-stranger", Stage: "maintenance"})
+		return facts.Of(facts.Live{Mode: facts.Maintenance, UUID: id[i][strangerIndex], Stage: "maintenance"})
 	}
-	return liveOf(m, i)
+	return liveOf(m, i, id[i][i])
 }
 
-func liveOf(m *machine, i uint8) facts.Known[facts.Live] {
+func liveOf(m *machine, i uint8, uuid string) facts.Known[facts.Live] {
 	switch {
 	case !m.answers():
 		return facts.Unknown[facts.Live]("no answer")
 	case m.blank:
-		return facts.Of(facts.Live{Mode: facts.Maintenance, UUID: uuids[i], Stage: "maintenance"})
+		return facts.Of(facts.Live{Mode: facts.Maintenance, UUID: uuid, Stage: "maintenance"})
 	}
 	l := facts.Live{
-		Mode: facts.Configured, UUID: uuids[i], BootID: facts.Of(firstBoot), TalosVersion: facts.Of(newerTalos), Stage: "running", Ready: true,
+		Mode: facts.Configured, UUID: uuid, BootID: facts.Of(firstBoot), TalosVersion: facts.Of(newerTalos), Stage: "running", Ready: true,
 	}
 	if m.rebooted {
 		l.BootID = facts.Of("another boot")
@@ -228,7 +228,7 @@ func (m *machine) operation(i uint8) operation.Operation {
 	case bootedSince:
 		o.Turns[id] = operation.MachineProgress{BootID: "the boot before"}
 	case begunTurn:
-		live, _ := liveOf(m, i).Get()
+		live, _ := liveOf(m, i, uuids[i]).Get()
 		boot, _ := live.BootID.Get()
 		o.Turns[id] = operation.MachineProgress{BootID: cmp.Or(boot, "the boot before")}
 	}

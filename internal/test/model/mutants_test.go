@@ -218,6 +218,8 @@ func mutants() []mutant {
 		{"a removal that was called off is not", rules{show: ofMachines(nobodyAsks)}, moves, 0},
 		{"the point of no return is not marked", rules{broken: forgetsToMark}, shrinks, 0},
 		{"the machine proves nothing", rules{broken: forgetsToProve}, swaps, 0},
+		{"the hardware address is ignored", rules{broken: ignoresHardwareAddress}, swaps, 0},
+		{"the hardware address is ignored before a call", rules{broken: provesUUIDAlone}, swaps, 0},
 		{"old permits are good", rules{broken: trustsOldPermits}, fails, 0},
 		{"the leave is retried blind", rules{broken: retriesBlindly}, pair, 0},
 		{"the lock is the process's", rules{broken: locksForTheProcess}, shrinks, 0},

@@ -176,7 +176,7 @@ func (c *checker) lookBehind(w world, r uint8) {
 
 // see writes into the status which member the machine runs, if it is the machine itself that answers at its address.
 func (w *world) see(i uint8) {
-	live, _ := w.live(i).Get()
+	live, _ := w.live(i, reported).Get()
 	if id, ok := live.Member.Get(); ok && live.UUID == uuids[i] {
 		_, w.machines[i].seen = named(id)
 	}
@@ -295,6 +295,12 @@ func (s step) proves() bool {
 	return slices.Contains([]step{moveLeadership, moveForChange, leaveEtcd, reset, apply, confirm, stage, reboot}, s)
 }
 
+// isPermitted reports whether the permit is valid, and whether a machine with a lost disk proves that it is in maintenance mode.
+func (c *checker) isPermitted(m *machine, p pass) bool {
+	lost := p.step == removeLost || p.step == installLost
+	return (!p.stale || c.judge.rules.broken == trustsOldPermits) && (!lost || (m.answers() && m.blank))
+}
+
 // carryOut is what act does: permit, proof, mark, lock read again, and then the one call.
 func (c *checker) carryOut(w world, r uint8) {
 	p, broken := w.passes[r], c.judge.rules.broken
@@ -305,14 +311,12 @@ func (c *checker) carryOut(w world, r uint8) {
 	failed.passes[r] = pass{}
 
 	if !p.marked {
-		permitted := !p.stale || broken == trustsOldPermits
-		lost := p.step == removeLost || p.step == installLost
-		if lost && (!m.answers() || !m.blank) {
-			permitted = false // It proves that it is blank.
-		}
-		proved := !p.step.proves() || (m.answers() && !m.blank) || (broken == forgetsToProve && w.target(i) >= 0)
-		if !permitted || !proved {
+		if !c.isPermitted(m, p) || (p.step.proves() && !c.judge.rules.acceptsProof(i, w.target(i))) {
 			c.emit(failed, did.failing(), product, violation{})
+			return
+		}
+		if p.step.proves() && w.target(i) != int(i) {
+			c.emit(failed, did, product, violation{"guard", "a call reaches another machine"})
 			return
 		}
 		if p.step.irreversible() && broken != forgetsToMark {

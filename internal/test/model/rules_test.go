@@ -22,6 +22,10 @@ const (
 	forgetsToMark
 	// forgetsToProve does not have the machine at the address prove its UUID.
 	forgetsToProve
+	// ignoresHardwareAddress identifies a machine by its SMBIOS UUID alone.
+	ignoresHardwareAddress
+	// provesUUIDAlone ignores the hardware address only in the proof before a call.
+	provesUUIDAlone
 	// trustsOldPermits carries out what was decided however long ago.
 	trustsOldPermits
 	// retriesBlindly sends a call again without looking, since the answer to the first one may have been lost.
