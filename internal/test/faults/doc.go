@@ -23,7 +23,7 @@
 //	removed member keeps restarting              none: it is reset (part Dead)
 //	one hostname for two machines                duplicate-hostname; duplicate-hostname, of the other one; duplicate-hostname, in a removal
 //	one machine for two objects                  the address of another machine, duplicate-uuid
-//	one UUID for a running and a new machine     `duplicate-uuid, of a blank machine`; duplicate-uuid, of the one whose it is
+//	one UUID for a running and a new machine     `duplicate-uuid, of a blank machine`
 //	address changed                              an address that the machine has no more
 //	clock behind the client certificate          clock-far-behind; none below an hour (clock-behind)
 //	time never synchronizes                      time-unsynced
