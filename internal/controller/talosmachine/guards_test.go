@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
@@ -170,6 +171,8 @@ func TestNoUndoAfterIrreversibleLeaseIsDeleted(t *testing.T) {
 	b.loseLock()
 	twin := b.get("cp-4").DeepCopy()
 	twin.ObjectMeta = metav1.ObjectMeta{Namespace: "other", Name: "twin", UID: "twin"}
+	uuid := b.Machine("cp-4").UUID // Only another member blocks a member.
+	twin.Annotations = map[string]string{meta.AnnotationKeyExternalName: uuid, v1alpha1.AnnotationJoined: uuid}
 	b.must(b.mgmt.Create(context.Background(), twin))
 	for range 3 {
 		b.pass("cp-4")
