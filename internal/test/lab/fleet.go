@@ -20,6 +20,13 @@ type Machine struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
 	UUID    string `json:"uuid"`
+	// DHCPAddress is the address that DHCP assigns, and HardwareAddress is the MAC address.
+	DHCPAddress     string `json:"dhcpAddress"`
+	HardwareAddress string `json:"hardwareAddress"`
+	// Addresses lists the addresses that the interface currently has.
+	Addresses []string `json:"addresses"`
+	// Schematic is the schematic ID of the running image.
+	Schematic string `json:"schematic"`
 	// TalosVersion is the running Talos version.
 	TalosVersion string `json:"talosVersion"`
 	Stage        string `json:"stage"`
@@ -53,6 +60,44 @@ func (f *Fleet) Machines(ctx context.Context) ([]Machine, error) {
 	var out []Machine
 	err := f.call(ctx, http.MethodGet, "/machines", nil, &out)
 	return out, err
+}
+
+// A MachineSpec describes a machine to add. Only Name is required.
+type MachineSpec struct {
+	Name string
+	// Address is the address of the configured machine. Default: the next free address in the subnet.
+	Address string
+	// DHCPAddress is the address in maintenance mode. If it is set, the configuration must assign Address statically.
+	DHCPAddress string
+	// UUID is the SMBIOS UUID, which several machines may share. Default: a random UUID.
+	UUID string
+	// Schematic and TalosVersion describe the boot media.
+	Schematic, TalosVersion string
+}
+
+// Add adds a machine and powers it on. It does not wait for maintenance mode.
+func (f *Fleet) Add(ctx context.Context, spec MachineSpec) (Machine, error) {
+	var out Machine
+	err := f.call(ctx, http.MethodPost, "/machines", url.Values{
+		"name": {spec.Name}, "address": {spec.Address}, "dhcpAddress": {spec.DHCPAddress}, "uuid": {spec.UUID},
+		"schematic": {spec.Schematic}, "talosVersion": {spec.TalosVersion},
+	}, &out)
+	return out, err
+}
+
+// Destroy powers a machine off permanently and deletes its disks. Another machine can then use its name and addresses.
+func (f *Fleet) Destroy(ctx context.Context, machine string) error {
+	return f.call(ctx, http.MethodDelete, "/machines/"+machine, nil, nil)
+}
+
+// SetSchematic records the YAML definition of a schematic. A machine that later boots an image of that schematic reports the definition.
+func (f *Fleet) SetSchematic(ctx context.Context, id, definition string) error {
+	return f.call(ctx, http.MethodPost, "/schematics/"+id, url.Values{"definition": {definition}}, nil)
+}
+
+// InstallCNI simulates the installation of a CNI in every cluster. The Nodes of a cluster with `cni: none` are NotReady until then.
+func (f *Fleet) InstallCNI(ctx context.Context) error {
+	return f.call(ctx, http.MethodPost, "/cni", nil, nil)
 }
 
 // At returns the machine that has the given address.

@@ -30,7 +30,7 @@ type kubernetes interface {
 	SetAPIServers(servers []workload.APIServer)
 	Crashes(apiServer string) bool
 	SetNode(n workload.Node)
-	RemoveNode(uuid string)
+	RemoveNode(machine string)
 	Node(name string) (*corev1.Node, bool)
 	NodeReady(name string) (ready, known bool)
 	NodeAddresses() []string

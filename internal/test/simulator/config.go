@@ -184,7 +184,7 @@ func (s *system) fqdn() string {
 		id := s.m.disks.nodeIdentity()
 		return fmt.Sprintf("talos-%s-%s", id[:3], id[3:6])
 	}
-	return addressHostname(s.m.spec.Address)
+	return addressHostname(s.m.spec.DHCPAddress)
 }
 
 func addressHostname(addr netip.Addr) string {

@@ -65,13 +65,13 @@ type Fleet struct {
 
 	otherCluster *authority // of the fault of that name
 	cniInstalled atomic.Bool
+	schematics   sync.Map // maps a schematic ID to its YAML definition
 
 	mu       sync.Mutex
 	machines []*Machine
 	byName   map[string]*Machine
 	byIP     map[netip.Addr]*Machine
-	byUUID   map[string]*Machine
-	next     netip.Addr                  // no machine has one that is free and before it
+	next     netip.Addr                  // where the search for a free address starts
 	shared   *sharedPort                 // nil before the first machine that needs it
 	strays   map[*system][]netip.Prefix  // what configurations give to machines that is not their own address
 	planes   map[*system]struct{}        // that run as control planes
@@ -102,7 +102,7 @@ func NewFleet(opts Options) (*Fleet, error) {
 	}
 	f := &Fleet{
 		opts: opts, log: opts.Log, defs: defs, rpcs: newRPCLog(), registry: newRegistries(),
-		byName: map[string]*Machine{}, byIP: map[netip.Addr]*Machine{}, byUUID: map[string]*Machine{}, next: opts.Subnet.Masked().Addr(),
+		byName: map[string]*Machine{}, byIP: map[netip.Addr]*Machine{}, next: opts.Subnet.Masked().Addr(),
 		strays: map[*system][]netip.Prefix{}, planes: map[*system]struct{}{}, clusters: map[string]*workloadCluster{},
 	}
 	for range 11 {
@@ -128,9 +128,12 @@ type MachineSpec struct {
 	Name string
 	// Address is where its API, etcd and so on listen. Default: the next free one of the subnet, from .11 on.
 	Address netip.Addr
+	// DHCPAddress is the address that DHCP assigns. If it is set, the Talos API responds at Address only while the configuration has that
+	// static address. etcd and the Node always use Address. It cannot be combined with SharesPort. Default: DHCP assigns Address.
+	DHCPAddress netip.Addr
 	// SharesPort has its Talos API answer at a port that all such machines share, instead of 50000: see sharedPort.
 	SharesPort bool
-	// UUID is the SMBIOS UUID. Default: a random one.
+	// UUID is the SMBIOS UUID, which several machines may share. Default: a random one.
 	UUID string
 	// TalosVersion is what its boot media (and at first its disk) run, such as "v1.13.9". A v1.12 machine has that version's
 	// maintenance mode. Default DefaultTalosVersion.
@@ -167,7 +170,7 @@ func (f *Fleet) AddMachine(spec MachineSpec) (*Machine, error) {
 	}
 	m := newMachine(f, spec)
 	f.machines = append(f.machines, m)
-	f.byName[spec.Name], f.byIP[spec.Address], f.byUUID[spec.UUID] = m, m, m
+	f.byName[spec.Name], f.byIP[spec.Address], f.byIP[spec.DHCPAddress] = m, m, m
 	if !spec.PoweredOff {
 		m.PowerOn()
 	}
@@ -179,16 +182,8 @@ func (f *Fleet) complete(spec *MachineSpec) error {
 	if spec.Name == "" {
 		return errors.New("it needs a name")
 	}
-	if !spec.Address.IsValid() {
-		spec.Address = f.freeAddress()
-	}
-	if !spec.Address.Is4() || !spec.Address.IsLoopback() {
-		return fmt.Errorf("address %q is not within 127.0.0.0/8", spec.Address)
-	}
-	for _, m := range []*Machine{f.byName[spec.Name], f.byIP[spec.Address]} {
-		if m != nil {
-			return fmt.Errorf("%q at %q is there already", m.spec.Name, m.spec.Address)
-		}
+	if err := f.completeAddresses(spec); err != nil {
+		return err
 	}
 	if spec.UUID == "" {
 		spec.UUID = uuid.NewString()
@@ -212,6 +207,46 @@ func (f *Fleet) complete(spec *MachineSpec) error {
 	spec.Disks = slices.Clone(spec.Disks)
 	for i := range spec.Disks {
 		nameDisk(&spec.Disks[i], spec.Name)
+	}
+	return nil
+}
+
+// completeAddresses sets the default addresses, and checks that the name and the addresses are unused.
+func (f *Fleet) completeAddresses(spec *MachineSpec) error {
+	if !spec.Address.IsValid() {
+		spec.Address = f.freeAddress()
+	}
+	spec.DHCPAddress = cmp.Or(spec.DHCPAddress, spec.Address)
+	if spec.SharesPort && spec.DHCPAddress != spec.Address {
+		return errors.New("a machine that shares a port cannot have a separate DHCP address")
+	}
+	for _, address := range []netip.Addr{spec.Address, spec.DHCPAddress} {
+		if !address.Is4() || !address.IsLoopback() {
+			return fmt.Errorf("address %q is not within 127.0.0.0/8", address)
+		}
+	}
+	if m := cmp.Or(f.byName[spec.Name], f.byIP[spec.Address], f.byIP[spec.DHCPAddress]); m != nil {
+		return fmt.Errorf("%q at %q is there already", m.spec.Name, m.spec.Address)
+	}
+	return nil
+}
+
+// Destroy powers a machine off permanently and deletes its disks. Another machine can then use its name and addresses.
+func (f *Fleet) Destroy(m *Machine) error {
+	if m.destroyed.Swap(true) {
+		return nil
+	}
+	m.PowerOff()
+	err := os.RemoveAll(m.disks.dir)
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.machines = slices.DeleteFunc(f.machines, func(other *Machine) bool { return other == m })
+	delete(f.byName, m.spec.Name)
+	delete(f.byIP, m.spec.Address)
+	delete(f.byIP, m.spec.DHCPAddress)
+	if err != nil {
+		return fmt.Errorf("cannot delete the disks of %q: %w", m.spec.Name, err)
 	}
 	return nil
 }

@@ -55,6 +55,9 @@ func (g *gate) listen() (net.Listener, error) {
 	if g.m.spec.SharesPort {
 		return g.m.fleet.shared.listen(g.m.spec.Address)
 	}
+	if g.m.hasTwoAddresses() {
+		return listenAtBoth(g.m)
+	}
 	return net.Listen("tcp", g.m.api().String()) //nolint:noctx // a literal address takes no look-up that a context could cut short
 }
 
@@ -129,7 +132,7 @@ func (g *gate) refuse() {
 }
 
 func (g *gate) track(c net.Conn) net.Conn {
-	gc := &gateConn{Conn: c, gate: g, gone: make(chan struct{})}
+	gc := &gateConn{Conn: c, gate: g, local: localAddress(c), gone: make(chan struct{})}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.conns[gc] = struct{}{}
@@ -186,9 +189,10 @@ func (g *gate) Addr() net.Addr {
 // bytes were lost, it breaks when that passes.
 type gateConn struct {
 	net.Conn
-	gate *gate
-	gone chan struct{}
-	once sync.Once
+	gate  *gate
+	local netip.Addr
+	gone  chan struct{}
+	once  sync.Once
 }
 
 func (c *gateConn) Read(b []byte) (int, error) {
@@ -214,7 +218,7 @@ func (c *gateConn) swallowed() bool {
 	lost := false
 	for {
 		changed := c.gate.m.faults.wait()
-		if !c.gate.m.Silent() {
+		if !c.gate.m.Silent() && !c.gate.m.lacks(c.local) {
 			if lost {
 				_ = c.Close()
 			}

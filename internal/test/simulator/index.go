@@ -19,7 +19,7 @@ func (f *Fleet) follow(s *system) {
 
 // followAddresses notes which addresses a machine takes that may be those of others.
 func (f *Fleet) followAddresses(s *system, addresses []netip.Prefix) {
-	strays := slices.DeleteFunc(slices.Clone(addresses), func(p netip.Prefix) bool { return p.Addr() == s.m.spec.Address })
+	strays := slices.DeleteFunc(slices.Clone(addresses), func(p netip.Prefix) bool { return s.m.owns(p.Addr()) })
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s.ctx.Err() == nil && len(strays) > 0 {
@@ -49,13 +49,11 @@ func (f *Fleet) controlPlanes(clusterID string) []*system {
 }
 
 // nodeChanged has a machine look at its Node. In a fleet that is not light it does so by itself, and often.
-func (f *Fleet) nodeChanged(uuid string) {
+func (f *Fleet) nodeChanged(address string) {
 	if !f.opts.Light {
 		return
 	}
-	f.mu.Lock()
-	m := f.byUUID[uuid]
-	f.mu.Unlock()
+	m := f.byAddress(address)
 	if m == nil {
 		return
 	}

@@ -354,7 +354,7 @@ func (s *system) updateKubelet() {
 	}
 	spec, runs := s.kubelet.state()
 	if !runs {
-		kube.RemoveNode(s.m.spec.UUID)
+		kube.RemoveNode(s.m.id)
 		return
 	}
 	kube.SetNode(workload.Node{
@@ -368,7 +368,9 @@ func (s *system) updateKubelet() {
 		RegisterTaints: registerTaints(s.log, spec.Config),
 		KubeletVersion: imageVersion(spec.Image),
 		OSImage:        "Talos (" + s.version + ")",
-		UUID:           s.m.spec.UUID,
+		Machine:        s.m.id,
+		UUID:           s.m.nodeUUID(),
+		MachineID:      s.m.machineID(),
 		BootID:         s.bootID,
 		Leaving:        s.isLeaving(),
 		CutOff:         s.isCutOff() || !s.kubelet.authenticate(),

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 )
@@ -25,10 +26,12 @@ const (
 type Machine struct {
 	fleet  *Fleet
 	spec   MachineSpec
+	id     string // is unique, unlike the SMBIOS UUID, and is never reused, unlike the name
 	log    *slog.Logger
 	disks  *diskSet
 	faults *faultSet
 
+	destroyed atomic.Bool
 	ranEtcd37 atomic.Bool // once, and may have left data that an older one does not know
 
 	power sync.Mutex // serialises PowerOn and PowerOff
@@ -45,6 +48,7 @@ func newMachine(f *Fleet, spec MachineSpec) *Machine {
 	m := &Machine{
 		fleet:   f,
 		spec:    spec,
+		id:      uuid.NewString(),
 		log:     f.log.With("machine", spec.Name),
 		disks:   newDiskSet(filepath.Join(f.opts.Dir, spec.Name, "ephemeral"), spec.Disks),
 		changed: make(chan struct{}),
@@ -64,6 +68,9 @@ func (m *Machine) Name() string { return m.spec.Name }
 
 // Address is where the machine's services listen.
 func (m *Machine) Address() netip.Addr { return m.spec.Address }
+
+// DHCPAddress returns the address that DHCP assigns to the machine.
+func (m *Machine) DHCPAddress() netip.Addr { return m.spec.DHCPAddress }
 
 // Endpoint is where its Talos API answers, as people write it: the address, with the port if that is not the usual one.
 func (m *Machine) Endpoint() string {
@@ -123,6 +130,14 @@ func (m *Machine) TalosVersion() string {
 	return m.bootEntry().version
 }
 
+// Schematic returns the schematic ID of the running Talos image, or an empty string.
+func (m *Machine) Schematic() string {
+	if s := m.system(); s != nil {
+		return s.booted.schematic
+	}
+	return ""
+}
+
 // InstalledConfig is what lies on the STATE partition, byte for byte; nil if nothing does.
 func (m *Machine) InstalledConfig() []byte { return m.disks.readConfig() }
 
@@ -157,14 +172,14 @@ func (m *Machine) PoweredOn() bool {
 	return m.cut != nil
 }
 
-// PowerOn starts the machine; nothing happens if it is on.
+// PowerOn starts the machine; nothing happens if it is on or was destroyed.
 func (m *Machine) PowerOn() {
 	m.power.Lock()
 	defer m.power.Unlock()
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.cut != nil {
+	if m.cut != nil || m.destroyed.Load() {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())

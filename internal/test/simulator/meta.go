@@ -84,6 +84,7 @@ func (s *system) MetaWrite(_ context.Context, in *machine.MetaWriteRequest) (*ma
 		return nil, status.Error(codes.ResourceExhausted, "meta write failed")
 	}
 	s.publishMeta()
+	s.publishSystemInformation()
 	return &machine.MetaWriteResponse{Messages: []*machine.MetaWrite{{}}}, nil
 }
 
@@ -97,6 +98,7 @@ func (s *system) MetaDelete(_ context.Context, in *machine.MetaDeleteRequest) (*
 		return nil, status.Error(codes.NotFound, "meta key not found")
 	}
 	s.publishMeta()
+	s.publishSystemInformation()
 	return &machine.MetaDeleteResponse{Messages: []*machine.MetaDelete{{}}}, nil
 }
 

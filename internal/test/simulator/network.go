@@ -14,9 +14,9 @@ import (
 // ApplyConfiguration out that cuts its own machine off.
 const linkDelay = 100 * time.Millisecond
 
-// linkAddresses are the addresses of the machine's only link under a configuration. DHCP always gives the machine its own one.
+// linkAddresses are the addresses of the machine's only link under a configuration. DHCP always assigns the same address.
 func (s *system) linkAddresses(cfg config.Config) []netip.Prefix {
-	own := netip.PrefixFrom(s.m.spec.Address, 24)
+	own := netip.PrefixFrom(s.m.spec.DHCPAddress, 24)
 	if cfg == nil {
 		return []netip.Prefix{own}
 	}
@@ -79,7 +79,7 @@ func (s *system) isLink(device talosconfig.Device) bool {
 	if selector == nil {
 		return device.Interface() == linkName
 	}
-	mac := s.hardwareAddr().String()
+	mac := s.m.HardwareAddress().String()
 	for _, pair := range [][2]string{
 		{selector.HardwareAddress(), mac},
 		{selector.PermanentAddress(), mac},
@@ -118,10 +118,11 @@ func (s *system) followNetwork() {
 // has. Whoever has the new address as well loses the connections that are open.
 func (s *system) moveAddress() {
 	addresses := s.linkAddresses(s.activeConfig())
-	off := !has(addresses, s.m.spec.Address)
+	static, leased := has(addresses, s.m.spec.Address), has(addresses, s.m.spec.DHCPAddress)
+	off := !static && !leased
 	s.mu.Lock()
-	changed := s.cutOff != off
-	s.cutOff = off
+	changed := s.cutOff != off || (s.m.hasTwoAddresses() && (s.static != static || s.released == leased))
+	s.cutOff, s.static, s.released = off, static, !leased
 	s.mu.Unlock()
 	s.m.fleet.followAddresses(s, addresses)
 	for _, taken := range addresses {
@@ -144,6 +145,39 @@ func (s *system) moveAddress() {
 
 func has(addresses []netip.Prefix, address netip.Addr) bool {
 	return slices.ContainsFunc(addresses, func(p netip.Prefix) bool { return p.Addr() == address })
+}
+
+// hasTwoAddresses reports whether DHCP assigns a different address than the machine's static one.
+func (m *Machine) hasTwoAddresses() bool { return m.spec.DHCPAddress != m.spec.Address }
+
+// owns reports whether an address is the static or the DHCP address of the machine.
+func (m *Machine) owns(address netip.Addr) bool {
+	return address == m.spec.Address || address == m.spec.DHCPAddress
+}
+
+// lacks reports whether a machine with two addresses does not currently have the given one.
+func (m *Machine) lacks(address netip.Addr) bool {
+	if !m.hasTwoAddresses() {
+		return false
+	}
+	s := m.system()
+	if s == nil {
+		return true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if address == m.spec.DHCPAddress {
+		return s.released
+	}
+	return !s.static
+}
+
+// Addresses returns the addresses that the machine's interface has, or nil while Talos is not running.
+func (m *Machine) Addresses() []netip.Prefix {
+	if s := m.system(); s != nil {
+		return s.linkAddresses(s.activeConfig())
+	}
+	return nil
 }
 
 // isContested reports whether the configuration of another machine gives it the address of this one too.

@@ -100,7 +100,7 @@ func (s *system) isControlPlane() bool {
 }
 
 func (s *system) isSelf(target string) bool {
-	return target == s.m.spec.Address.String() || target == s.hostname()
+	return target == s.m.spec.Address.String() || target == s.m.spec.DHCPAddress.String() || target == s.hostname()
 }
 
 // backends are the connections to other machines that one boot keeps.
@@ -122,7 +122,7 @@ func (s *system) backend(target string) (*grpc.ClientConn, error) {
 		return nil, err
 	}
 	host := net.JoinHostPort(s.resolve(target), strconv.Itoa(constants.ApidPort))
-	if m := s.m.fleet.byAddress(s.resolve(target)); m != nil {
+	if m := s.m.fleet.byAddress(s.resolve(target)); m != nil && m.spec.SharesPort {
 		host = m.api().String()
 	}
 	creds := credentials.NewTLS(&tls.Config{

@@ -42,6 +42,16 @@ type Image struct {
 // SetImage says how registries serve an image from now on; ref is its reference with the tag. What a machine has pulled, it keeps.
 func (f *Fleet) SetImage(ref string, image Image) { f.registry.set(ref, image) }
 
+// SetSchematic records the YAML definition of a schematic. A machine that later boots an image of that schematic reports the definition.
+func (f *Fleet) SetSchematic(id, definition string) { f.schematics.Store(id, definition) }
+
+// schematicDefinition returns the YAML definition of a schematic, or an empty string if it is unknown.
+func (f *Fleet) schematicDefinition(id string) string {
+	stored, _ := f.schematics.Load(id)
+	definition, _ := stored.(string)
+	return definition
+}
+
 // registries are all that a fleet can reach.
 type registries struct {
 	mu      sync.Mutex

@@ -2,7 +2,6 @@ package simulator
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"net/netip"
 	"path/filepath"
@@ -106,6 +105,7 @@ func (s *system) publishHardware() {
 		modify(s, runtime.NewExtensionStatus(runtime.NamespaceName, "0"), func(r *runtime.ExtensionStatus) {
 			r.TypedSpec().Image = "0.sqsh"
 			r.TypedSpec().Metadata.Name, r.TypedSpec().Metadata.Version = "schematic", s.booted.schematic
+			r.TypedSpec().Metadata.ExtraInfo = s.m.fleet.schematicDefinition(s.booted.schematic)
 		})
 	}
 	modify(s, runtime.NewVersion(), func(r *runtime.Version) {
@@ -116,7 +116,7 @@ func (s *system) publishHardware() {
 
 // publishLink writes the one network interface.
 func (s *system) publishLink() {
-	mac := s.hardwareAddr()
+	mac := s.m.HardwareAddress()
 	modify(s, network.NewLinkStatus(network.NamespaceName, linkName), func(r *network.LinkStatus) {
 		spec := r.TypedSpec()
 		spec.Index, spec.LinkIndex, spec.Type, spec.MTU = 2, 2, nethelpers.LinkEther, 1500
@@ -156,21 +156,10 @@ func (s *system) publishAddresses() {
 	})
 }
 
-// hardwareAddr is made from the UUID: it stays the same over resets.
-func (s *system) hardwareAddr() nethelpers.HardwareAddr {
-	sum := sha256.Sum256([]byte(s.m.spec.UUID))
-	mac := append(nethelpers.HardwareAddr{}, sum[:6]...)
-	mac[0] = mac[0]&^1 | 2 // locally administered, unicast
-	return mac
-}
-
 // publishNetwork writes what depends on configuration and faults.
 func (s *system) publishNetwork() {
 	s.publishAddresses()
-	modify(s, hardware.NewSystemInformation(hardware.SystemInformationID), func(r *hardware.SystemInformation) {
-		r.TypedSpec().Manufacturer, r.TypedSpec().ProductName, r.TypedSpec().Version = "Simulated", "talossim", "1"
-		r.TypedSpec().SerialNumber, r.TypedSpec().UUID = s.m.spec.Name, s.m.reportedUUID()
-	})
+	s.publishSystemInformation()
 	modify(s, network.NewHostnameStatus(network.NamespaceName, network.HostnameID), func(r *network.HostnameStatus) {
 		r.TypedSpec().Hostname, r.TypedSpec().Domainname, _ = strings.Cut(s.fqdn(), ".")
 	})

@@ -38,6 +38,7 @@ func (s *system) root() rootFS {
 		"/proc/sys/kernel/hostname":      s.hostname(),
 		"/proc/bus/pci/devices":          linkPCIDevice,
 		"/etc/hostname":                  s.hostname(),
+		"/etc/machine-id":                s.m.machineID(),
 		"/etc/os-release":                fmt.Sprintf("NAME=\"Talos\"\nID=talos\nVERSION_ID=%s\nPRETTY_NAME=\"Talos (%[1]s)\"", s.version),
 		"/sys/class/dmi/id/product_uuid": s.m.reportedUUID(),
 	} {

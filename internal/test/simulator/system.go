@@ -107,6 +107,8 @@ type system struct {
 	pids       map[string]int32    // by name and start of the process
 	gone       bool                // a reset took the machine out of discovery
 	cutOff     bool                // the one that it is known by is not among them
+	static     bool                // the link has the static address
+	released   bool                // the link no longer has the DHCP address
 	carried    *workload.Manifests // for Kubernetes, if it is a control plane
 }
 
@@ -330,7 +332,7 @@ type issued struct {
 
 func (s *system) tlsConfig(mode apiMode) (*tls.Config, error) {
 	if mode == apiMaintenance {
-		return maintenanceTLS(s.m.spec.Address, func() bool { return s.m.faults.has(FaultFingerprintChange) })
+		return maintenanceTLS(s.m.spec.DHCPAddress, func() bool { return s.m.faults.has(FaultFingerprintChange) })
 	}
 	pool := func() *stdx509.CertPool {
 		if s.m.faults.has(FaultOtherCluster) {
@@ -372,7 +374,11 @@ func (s *system) certificate() (*tls.Certificate, error) {
 			return nil, errors.New("no control plane issues a certificate")
 		}
 	}
-	cert, err := serverCertificate(ca, s.m.spec.Address, hostname, cfg.Machine().Security().CertSANs(), s.now())
+	sans := cfg.Machine().Security().CertSANs()
+	if s.m.hasTwoAddresses() && has(s.linkAddresses(cfg), s.m.spec.DHCPAddress) {
+		sans = append([]string{s.m.spec.DHCPAddress.String()}, sans...)
+	}
+	cert, err := serverCertificate(ca, s.m.spec.Address, hostname, sans, s.now())
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"strconv"
 
 	"github.com/maesh/provider-ichor/internal/test/simulator"
@@ -17,6 +18,13 @@ type Machine struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
 	UUID    string `json:"uuid"`
+	// DHCPAddress is the address that DHCP assigns, and HardwareAddress is the MAC address.
+	DHCPAddress     string `json:"dhcpAddress"`
+	HardwareAddress string `json:"hardwareAddress"`
+	// Addresses lists the addresses that the interface currently has, without their prefix lengths.
+	Addresses []string `json:"addresses,omitempty"`
+	// Schematic is the schematic ID of the running image.
+	Schematic string `json:"schematic,omitempty"`
 	// TalosVersion is what runs, or would boot.
 	TalosVersion string `json:"talosVersion"`
 	// PoweredOn is false after a power-off.
@@ -40,12 +48,17 @@ type Machine struct {
 //	GET  /rpcs?since=N                            []simulator.RPC with a sequence number above N
 //	GET  /traffic                                 simulator.Traffic: connections and bytes of all machines
 //	GET  /faults                                  []simulator.Fault: every fault there is
+//	POST /machines?name=NAME                      add a machine and power it on; address, dhcpAddress, uuid, schematic and talosVersion
+//	                                              are optional
+//	DELETE /machines/{name}                       destroy a machine, and free its name and addresses
 //	POST /machines/{name}/faults/{fault}?on=BOOL  switch a fault
 //	POST /machines/{name}/power?on=BOOL           switch the power; off returns when the machine is dark
 //	POST /machines/{name}/copies?prefix=P&first=N&last=N
 //	                                              add machines that run already, configured like this one but for their hostnames: P and a
 //	                                              number; []Machine, once all of them run
 //	POST /images?ref=REF&image=JSON               have registries serve an image like this simulator.Image
+//	POST /schematics/{id}?definition=YAML         record the definition that the images of a schematic contain
+//	POST /cni                                     install a CNI in every cluster
 //
 // Errors are plain text with status 400 or 404.
 func Handler(f *simulator.Fleet) http.Handler {
@@ -83,6 +96,12 @@ func Handler(f *simulator.Fleet) http.Handler {
 		return nil
 	}))
 	mux.HandleFunc("POST /machines/{name}/copies", func(w http.ResponseWriter, r *http.Request) { copyMachine(f, w, r) })
+	mux.HandleFunc("POST /machines", func(w http.ResponseWriter, r *http.Request) { addMachine(f, w, r) })
+	mux.HandleFunc("DELETE /machines/{name}", func(w http.ResponseWriter, r *http.Request) { destroyMachine(f, w, r) })
+	mux.HandleFunc("POST /schematics/{id}", func(_ http.ResponseWriter, r *http.Request) {
+		f.SetSchematic(r.PathValue("id"), r.URL.Query().Get("definition"))
+	})
+	mux.HandleFunc("POST /cni", func(http.ResponseWriter, *http.Request) { f.InstallCNI() })
 	mux.HandleFunc("POST /images", func(w http.ResponseWriter, r *http.Request) {
 		ref, image := r.URL.Query().Get("ref"), simulator.Image{}
 		if err := json.Unmarshal([]byte(r.URL.Query().Get("image")), &image); err != nil {
@@ -93,6 +112,36 @@ func Handler(f *simulator.Fleet) http.Handler {
 		reply(w, image)
 	})
 	return mux
+}
+
+func addMachine(f *simulator.Fleet, w http.ResponseWriter, r *http.Request) {
+	query := r.URL.Query()
+	spec := simulator.MachineSpec{
+		Name: query.Get("name"), UUID: query.Get("uuid"), Schematic: query.Get("schematic"), TalosVersion: query.Get("talosVersion"),
+	}
+	for name, address := range map[string]*netip.Addr{"address": &spec.Address, "dhcpAddress": &spec.DHCPAddress} {
+		if err := address.UnmarshalText([]byte(query.Get(name))); err != nil { // An empty text selects the default.
+			http.Error(w, fmt.Sprintf("%s=%q is not an IP address", name, query.Get(name)), http.StatusBadRequest)
+			return
+		}
+	}
+	m, err := f.AddMachine(spec)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	reply(w, describe(m))
+}
+
+func destroyMachine(f *simulator.Fleet, w http.ResponseWriter, r *http.Request) {
+	m := f.Machine(r.PathValue("name"))
+	if m == nil {
+		http.Error(w, fmt.Sprintf("there is no machine %q", r.PathValue("name")), http.StatusNotFound)
+		return
+	}
+	if err := f.Destroy(m); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+	}
 }
 
 func copyMachine(f *simulator.Fleet, w http.ResponseWriter, r *http.Request) {
@@ -149,7 +198,12 @@ func onMachine(f *simulator.Fleet, change func(*simulator.Machine, *http.Request
 
 func describe(m *simulator.Machine) Machine {
 	etcd, healthy := m.EtcdState()
+	var addresses []string
+	for _, prefix := range m.Addresses() {
+		addresses = append(addresses, prefix.Addr().String())
+	}
 	return Machine{
+		DHCPAddress: m.DHCPAddress().String(), HardwareAddress: m.HardwareAddress().String(), Addresses: addresses, Schematic: m.Schematic(),
 		Name: m.Name(), Address: m.Endpoint(), UUID: m.UUID(), TalosVersion: m.TalosVersion(), PoweredOn: m.PoweredOn(),
 		Stage: m.Stage(), Ready: m.Ready(), BootID: m.BootID(), Hostname: m.Hostname(), Etcd: etcd, EtcdHealthy: healthy,
 		Faults: m.Faults(),

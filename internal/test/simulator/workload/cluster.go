@@ -56,8 +56,8 @@ type Options struct {
 	// that falls silent stays Ready.
 	Still bool
 
-	// OnNode is told the UUID of a machine whose Node is new or gone, or changed in whether it is Ready or schedulable. Nil tells nobody.
-	OnNode func(uuid string)
+	// OnNode gets the address of a machine whose Node is new or gone, or changed in whether it is Ready or schedulable. Nil tells nobody.
+	OnNode func(address string)
 
 	// Log gets what goes wrong. Nil discards it.
 	Log *slog.Logger
@@ -80,7 +80,7 @@ type Cluster struct {
 	wake    chan struct{} // has a token when an API server is up
 
 	mu        sync.Mutex
-	nodes     map[string]kubelet    // running ones, by the UUID of the machine: two machines may have one name
+	nodes     map[string]kubelet    // running ones, by the key of the machine: two machines may have one name
 	starts    int                   // of kubelets
 	servers   map[string]*apiServer // by name
 	frontends frontends
@@ -162,24 +162,24 @@ func keyPair(p *x509.PEMEncodedCertificateAndKey) labkube.KeyPair {
 func (c *Cluster) SetNode(n Node) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	k, running := c.nodes[n.UUID]
+	k, running := c.nodes[n.key()]
 	if !running || k.node.BootID != n.BootID || k.node.Name != n.Name {
 		c.starts++
 		k = kubelet{start: c.starts}
 	}
 	k.node, k.version, k.told = n, k.version+1, false
-	c.nodes[n.UUID] = k
+	c.nodes[n.key()] = k
 	if c.session != nil {
 		c.session.poke(n.Name)
 	}
 }
 
-// RemoveNode says that the kubelet of the machine with a UUID has stopped. Its Node object stays and becomes NotReady, its pods are no
-// longer looked after.
-func (c *Cluster) RemoveNode(uuid string) {
+// RemoveNode says that the kubelet of a machine (see Node.Machine) has stopped. Its Node object stays and becomes NotReady, and its
+// pods are no longer updated.
+func (c *Cluster) RemoveNode(machine string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.nodes, uuid)
+	delete(c.nodes, machine)
 }
 
 // NodeReady says whether the Node is Ready. It is not known while the API is down and when there is no such Node.
@@ -245,7 +245,7 @@ func (c *Cluster) kubelets() []kubelet {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.SortedFunc(maps.Values(c.nodes), func(a, b kubelet) int {
-		return cmp.Or(cmp.Compare(a.node.Name, b.node.Name), cmp.Compare(a.node.UUID, b.node.UUID))
+		return cmp.Or(cmp.Compare(a.node.Name, b.node.Name), cmp.Compare(a.node.key(), b.node.key()))
 	})
 }
 
@@ -263,7 +263,7 @@ func (c *Cluster) kubelet(node string) (kubelet, bool) {
 func (c *Cluster) isRunning(is kubelet) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	k, running := c.nodes[is.node.UUID]
+	k, running := c.nodes[is.node.key()]
 	return running && k.start == is.start
 }
 
@@ -271,9 +271,9 @@ func (c *Cluster) isRunning(is kubelet) bool {
 func (c *Cluster) markRegistered(is kubelet) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if k, running := c.nodes[is.node.UUID]; running && k.start == is.start {
+	if k, running := c.nodes[is.node.key()]; running && k.start == is.start {
 		k.registered = true
-		c.nodes[is.node.UUID] = k
+		c.nodes[is.node.key()] = k
 	}
 }
 
@@ -281,9 +281,9 @@ func (c *Cluster) markRegistered(is kubelet) {
 func (c *Cluster) markTold(is kubelet) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if k, running := c.nodes[is.node.UUID]; running && k.start == is.start && k.version == is.version {
+	if k, running := c.nodes[is.node.key()]; running && k.start == is.start && k.version == is.version {
 		k.told = true
-		c.nodes[is.node.UUID] = k
+		c.nodes[is.node.key()] = k
 	}
 }
 
@@ -291,9 +291,9 @@ func (c *Cluster) markTold(is kubelet) {
 func (c *Cluster) forgetTold() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for uuid, k := range c.nodes {
+	for machine, k := range c.nodes {
 		k.told = false
-		c.nodes[uuid] = k
+		c.nodes[machine] = k
 	}
 }
 

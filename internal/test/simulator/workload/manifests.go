@@ -27,7 +27,7 @@ type Manifests struct {
 // createMissing does Talos's part for the manifests of a control plane: once for each that it has, and once in each session. What is there
 // stays as it is. Unlike Talos it keeps no inventory, so it creates again what somebody deleted.
 func (s *session) createMissing(ctx context.Context, n Node) error {
-	if n.Manifests == nil || s.created[n.UUID] == n.Manifests {
+	if n.Manifests == nil || s.created[n.key()] == n.Manifests {
 		return nil
 	}
 	client, err := dynamic.NewForConfig(s.c.config)
@@ -42,7 +42,7 @@ func (s *session) createMissing(ctx context.Context, n Node) error {
 		}
 	}
 	if len(errs) == 0 {
-		s.created[n.UUID] = n.Manifests
+		s.created[n.key()] = n.Manifests
 	}
 	return errors.Join(errs...)
 }

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -51,7 +52,16 @@ type Node struct {
 
 	// UUID is the SMBIOS one. A new BootID is a new start: the pods on the node are started again.
 	UUID, BootID string
+
+	// MachineID is the content of /etc/machine-id.
+	MachineID string
+
+	// Machine identifies the simulated machine, because several machines may have one UUID. Default: UUID.
+	Machine string
 }
+
+// key returns the identifier of the Node's machine.
+func (n Node) key() string { return cmp.Or(n.Machine, n.UUID) }
 
 const (
 	controlPlaneRole = "node-role.kubernetes.io/control-plane"
@@ -197,7 +207,7 @@ func (n Node) shapeStatus(status *corev1.NodeStatus, now time.Time) {
 		{Type: corev1.NodeHostName, Address: n.Name},
 	}
 	status.NodeInfo = corev1.NodeSystemInfo{
-		MachineID:               n.UUID,
+		MachineID:               n.MachineID,
 		SystemUUID:              n.UUID,
 		BootID:                  n.BootID,
 		OSImage:                 n.OSImage,

@@ -49,7 +49,7 @@ type session struct {
 
 	asNode  map[string]kubernetes.Interface // clients with the rights of a node; the heartbeat's own
 	ending  map[podKey]time.Time            // when a pod was first seen terminating; the pod worker's own
-	created map[string]*Manifests           // whose objects are there, by the UUID of the machine; the heartbeat's own
+	created map[string]*Manifests           // whose objects are there, by the key of the machine; the heartbeat's own
 }
 
 // supervise runs one session after another, each as long as any API server is up, until the cluster is closed.
@@ -193,7 +193,7 @@ func (s *session) watchNodes(informer cache.SharedIndexInformer) error {
 			object = gone.Obj
 		}
 		if node, ok := object.(*corev1.Node); ok {
-			s.c.o.OnNode(node.Status.NodeInfo.SystemUUID)
+			s.c.o.OnNode(internalIP(node))
 		}
 	}
 	_, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: tell, DeleteFunc: tell, UpdateFunc: func(was, is any) {
@@ -206,12 +206,22 @@ func (s *session) watchNodes(informer cache.SharedIndexInformer) error {
 	return err
 }
 
+// internalIP returns the internal address of a Node, or an empty string.
+func internalIP(node *corev1.Node) string {
+	for _, a := range node.Status.Addresses {
+		if a.Type == corev1.NodeInternalIP {
+			return a.Address
+		}
+	}
+	return ""
+}
+
 // tellOfNodes tells machines that their Nodes can be asked for. What the informer told of before came too early.
 func (s *session) tellOfNodes() {
 	all, _ := s.nodes.List(labels.Everything()) // a cache always answers
 	for _, node := range all {
 		if s.c.o.OnNode != nil {
-			s.c.o.OnNode(node.Status.NodeInfo.SystemUUID)
+			s.c.o.OnNode(internalIP(node))
 		}
 	}
 }
