@@ -5,6 +5,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/tools"
 )
 
+// teardownChapter is the name of the chapter that deletes the demo cluster.
+const teardownChapter = "down"
+
 // chapters returns all chapters. The demo starts and ends with all machines in maintenance mode.
 func (d *Demo) chapters() []chapter {
 	return []chapter{
@@ -91,8 +94,9 @@ func (d *Demo) chapters() []chapter {
 			{Says: "etcd always had a quorum of healthy voters, as measured independently of the provider", Hold: d.stopEtcdWatch},
 			{Says: "key material is still only in its two Secrets", Hold: d.checkNoSecrets},
 		}},
-		{name: "down", base: true, checks: []probe.Check{
+		{name: teardownChapter, base: true, checks: []probe.Check{
 			{Says: "the cluster is deleted: every machine returns to maintenance mode, and no objects remain", Hold: d.teardown},
 		}},
+		d.miniPCsChapter(),
 	}
 }

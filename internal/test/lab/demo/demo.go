@@ -65,6 +65,8 @@ type Demo struct {
 	restoredWorker *probe.Removal
 	// shop watches the sample application during the upgrades.
 	shop *podWatch
+	// cleanups stop the servers that chapters have started.
+	cleanups []func()
 }
 
 // A chapter is a group of related checks. It depends only on the base chapters, so it can run alone.
@@ -120,7 +122,7 @@ func Run(ctx context.Context, l *lab.Lab, o Options) error {
 	d := &Demo{lab: l, out: o.Out, keep: o.Keep, secret: probe.Secrets{}}
 	all := d.chapters()
 	if o.Keep {
-		all = all[:len(all)-1] // The last chapter tears down the cluster.
+		all = slices.DeleteFunc(all, func(c chapter) bool { return c.name == teardownChapter })
 	}
 	checks, err := choose(all, o)
 	if err != nil {
@@ -132,6 +134,9 @@ func Run(ctx context.Context, l *lab.Lab, o Options) error {
 	}
 	if d.shop != nil {
 		d.shop.Stop()
+	}
+	for _, cleanup := range d.cleanups {
+		cleanup()
 	}
 	if d.store != nil {
 		err = errors.Join(err, d.store.Stop(), os.RemoveAll(d.buckets))
@@ -149,7 +154,7 @@ func Run(ctx context.Context, l *lab.Lab, o Options) error {
 // keepLogs saves the logs of a failed demo, with all known cluster secrets redacted.
 func (d *Demo) keepLogs(ctx context.Context) (string, error) {
 	if d.kube != nil {
-		if err := d.secret.LearnAll(ctx, d.kube, namespace); err != nil {
+		if err := errors.Join(d.secret.LearnAll(ctx, d.kube, namespace), d.secret.LearnAll(ctx, d.kube, miniName)); err != nil {
 			d.printf("        %v\n", err)
 		}
 	}

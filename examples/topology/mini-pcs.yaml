@@ -1,0 +1,54 @@
+# Three mini PCs as control plane nodes. Replace the addresses, the disk and the link with your own.
+#
+# The vendor gave all three the same SMBIOS UUID. This needs no setting: the provider also pins the MAC address of each machine.
+# Each machine boots with DHCP at its maintenanceAddress, and moves to its static address when it receives its configuration.
+apiVersion: topology.ichor.maesh.dev/v1alpha1
+kind: TalosTopology
+metadata:
+  name: mini-pcs
+  namespace: default
+spec:
+  endpoint: https://192.0.2.50:6443
+  versions:
+    talos: v1.13.9
+    kubernetes: v1.35.4
+  network:
+    cni: none # The Nodes are NotReady until you install a CNI, such as Cilium.
+  installer:
+    extensions: [iscsi-tools, util-linux-tools]
+  vars:
+    link: eth0 # List the links with: talosctl get links --insecure --nodes 192.0.2.151
+    gateway: 192.0.2.1
+    vip: 192.0.2.50
+  controlPlanes:
+    count: 3
+    install:
+      disk: /dev/sda
+    configPatches:
+      - substitute: true
+        inline: |
+          apiVersion: v1alpha1
+          kind: LinkConfig
+          name: ${link}
+          addresses:
+            - address: ${address}/24
+          routes:
+            - gateway: ${gateway}
+          ---
+          apiVersion: v1alpha1
+          kind: Layer2VIPConfig
+          name: ${vip}
+          link: ${link}
+    machines:
+      - name: pc-1
+        address: 192.0.2.51
+        maintenanceAddress: 192.0.2.151
+        approved: true
+      - name: pc-2
+        address: 192.0.2.52
+        maintenanceAddress: 192.0.2.152
+        approved: true
+      - name: pc-3
+        address: 192.0.2.53
+        maintenanceAddress: 192.0.2.153
+        approved: true
