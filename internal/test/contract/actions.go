@@ -38,6 +38,11 @@ func (s *Suite) await(conditions ...action) action {
 
 // call returns an action that makes one call and records its outcome. A failed call is an observation, and does not fail the action.
 func (s *Suite) call(name string, m *machine, f func(*talos.Client, context.Context) error) action {
+	return s.query(name, m, func(c *talos.Client, ctx context.Context) (string, error) { return "ok", f(c, ctx) })
+}
+
+// query is like call, but records the result of a successful call.
+func (s *Suite) query(name string, m *machine, f func(*talos.Client, context.Context) (string, error)) action {
 	return func(ctx context.Context) error {
 		// After a reboot, the pool may hold a dead connection. A read replaces it, and a write would not be repeated.
 		err := s.env.Await(ctx, func(ctx context.Context) error {
@@ -45,7 +50,7 @@ func (s *Suite) call(name string, m *machine, f func(*talos.Client, context.Cont
 			return err
 		})
 		if err == nil {
-			s.record(name, f(m.client(), ctx))
+			s.record(name, s.describe(f(m.client(), ctx)))
 		}
 		return errors.Join(err, ctx.Err())
 	}

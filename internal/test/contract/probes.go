@@ -79,7 +79,9 @@ var machineProbes = []probe{
 		name := m.suite.configs.name
 		return fmt.Sprintf("{Active:%s Persistent:%s Unmodified:%t}", name(c.Active), name(c.Persistent), c.Unmodified), err
 	}},
-	read("Image", (*talos.Client).Image, unchanged),
+	read("Image", (*talos.Client).Image, func(i talos.Image) any {
+		return fmt.Sprintf("{Schematic:%s Platform:%s SecureBoot:%t}", i.Schematic, i.Platform, i.SecureBoot)
+	}),
 	read("SideroLink", (*talos.Client).SideroLink, func(host string) any { return fmt.Sprintf("%q", host) }),
 	read("Disks", (*talos.Client).Disks, each(func(d talos.Disk) string {
 		return fmt.Sprintf("{%s %s %d %s serial:%t busPath:%t}", d.Device, d.Size, d.Bytes, d.Transport, d.Serial != "", d.BusPath != "")

@@ -16,6 +16,9 @@ const (
 	ResourcePrefix = "resource "
 )
 
+// coverageSection is the last section. It lists the RPCs of all steps, sorted by name.
+const coverageSection = "coverage"
+
 const header = "# Observations of real Talos " + TalosVersion + ". Do not edit; see docs/development/real-talos.md.\n"
 
 //go:embed testdata/real-talos.txt
@@ -94,6 +97,27 @@ func (r Recording) Differences(want Recording) []string {
 		}
 	}
 	return found
+}
+
+// CompleteWith extends the recording of the first steps with the observations of the remaining steps in full. It splits full after the
+// last observation that r also has, because a step records its first calls in the last section of the previous step.
+func (r Recording) CompleteWith(full Recording) Recording {
+	next := 0
+	for i, o := range full {
+		if _, ok := r.lookup(o.Key); ok && o.Section != coverageSection {
+			next = i + 1
+		}
+	}
+	var states, coverage Recording
+	for _, o := range slices.Concat(r, full[next:]) {
+		if o.Section == coverageSection {
+			coverage = append(coverage, o)
+		} else {
+			states = append(states, o)
+		}
+	}
+	slices.SortFunc(coverage, func(a, b Observation) int { return strings.Compare(a.Name, b.Name) })
+	return append(states, slices.Compact(coverage)...)
 }
 
 func (r Recording) lookup(key Key) (value string, ok bool) {

@@ -48,3 +48,13 @@ func TestDifferences(t *testing.T) {
 		t.Errorf("-want, +got:\n%s", diff)
 	}
 }
+
+func TestCompleteWith(t *testing.T) {
+	observe := func(section, name, value string) Observation { return Observation{Key{section, name}, value} }
+	rpc := func(name string) Observation { return observe(coverageSection, name, "called") }
+	removed, changed, added := observe("try", "Removed", "ok"), observe("try", "Version", "v2"), observe("try", "Added", "ok")
+	got := Recording{changed, added, rpc("b"), rpc("c")}.CompleteWith(Recording{removed, sample[0], sample[1], sample[2], rpc("a"), rpc("c")})
+	if diff := cmp.Diff(Recording{changed, added, sample[1], sample[2], rpc("a"), rpc("b"), rpc("c")}, got); diff != "" {
+		t.Errorf("-want, +got:\n%s", diff)
+	}
+}

@@ -41,6 +41,7 @@ func (s *Suite) install() action {
 	return sequence(
 		first.PowerOn, second.PowerOn, s.await(second.isInMaintenance),
 		s.observe("maintenance mode", first, first.isInMaintenance),
+		s.observeLinks(first),
 		s.apply("ApplyConfig, invalid", first, s.configs.invalid, talos.Auto),
 		s.call("Bootstrap", first, (*talos.Client).Bootstrap),
 		func(ctx context.Context) error {
@@ -57,6 +58,7 @@ func (s *Suite) install() action {
 		s.observe("worker", second, second.isReady),
 		s.call("Bootstrap", second, (*talos.Client).Bootstrap),
 		s.observe("boot from disk", first, first.isReady),
+		s.observeLinks(first),
 		s.call("Bootstrap", first, (*talos.Client).Bootstrap),
 		s.call("Defragment", first, (*talos.Client).Defragment),
 		s.call("ForfeitLeadership of the only member", first, (*talos.Client).ForfeitLeadership),
