@@ -21,8 +21,9 @@ import (
 type talosCommand struct {
 	*kingpin.CmdClause
 
-	scenarios []string
-	stateDir  string
+	scenarios     []string
+	stateDir      string
+	contractSteps uint8
 	// artifacts is set only in the second process. It holds talosimage.Artifacts as JSON.
 	artifacts string
 }
@@ -30,10 +31,12 @@ type talosCommand struct {
 func newTalosCommand(app *kingpin.Application) *talosCommand {
 	c := &talosCommand{CmdClause: app.Command("e2e-talos", "Test the provider against real Talos in QEMU. Run it as root, from the root of "+
 		"the source tree.")}
-	c.Flag("scenario", "Scenario to run: "+strings.Join(e2etalos.Scenarios(), ", ")+". May be repeated. All but contract "+
-		"imply install. Default: all.").EnumsVar(&c.scenarios, e2etalos.Scenarios()...)
+	c.Flag("scenario", "Scenario to run: "+strings.Join(e2etalos.Scenarios(), ", ")+". May be repeated. All but shared-hardware, "+
+		"import and contract imply install. Default: all.").EnumsVar(&c.scenarios, e2etalos.Scenarios()...)
 	c.Flag("state-dir", "Keep the disks and the management cluster in this directory. A later run resumes that cluster instead of "+
 		"installing one. Default: keep nothing.").StringVar(&c.stateDir)
+	c.Flag("contract-steps", "Run only this many steps of the contract scenario, and keep the stored observations of the other steps. "+
+		"Default: all steps.").Uint8Var(&c.contractSteps)
 	c.Flag("artifacts", "Build results, passed to the process in the network namespace.").Hidden().StringVar(&c.artifacts)
 	return c
 }
@@ -61,7 +64,10 @@ func (c *talosCommand) run(ctx context.Context, args []string) error {
 }
 
 func (c *talosCommand) runScenarios(ctx context.Context, bin string) (err error) {
-	o := e2etalos.Options{Root: ".", Bin: bin, Logs: filepath.Join(".cache", "e2e-talos-logs"), Scenarios: c.scenarios, Out: os.Stdout}
+	o := e2etalos.Options{
+		Root: ".", Bin: bin, Logs: filepath.Join(".cache", "e2e-talos-logs"), Out: os.Stdout,
+		Scenarios: c.scenarios, ContractSteps: int(c.contractSteps),
+	}
 	if err := json.Unmarshal([]byte(c.artifacts), &o.Artifacts); err != nil {
 		return fmt.Errorf("cannot parse --artifacts: %w", err)
 	}

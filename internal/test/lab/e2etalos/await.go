@@ -8,6 +8,7 @@ import (
 	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab"
@@ -99,7 +100,8 @@ func (s *suite) printProgress(ctx context.Context) {
 		s.printConditions(c.Name, c.Status.Conditions)
 	}
 	machines, operations := &v1alpha1.TalosMachineList{}, &v1alpha1.TalosOperationList{}
-	if s.kube.List(ctx, machines) != nil || s.kube.List(ctx, operations) != nil {
+	own := client.InNamespace(s.namespace)
+	if s.kube.List(ctx, machines, own) != nil || s.kube.List(ctx, operations, own) != nil {
 		return
 	}
 	for _, m := range machines.Items {

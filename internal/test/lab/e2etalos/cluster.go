@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,7 +24,6 @@ import (
 )
 
 const (
-	namespace        = "default"
 	clusterName      = "real"
 	connectionSecret = "real-connection"
 	controlPlaneName = "cp-1"
@@ -82,35 +82,40 @@ const slowEtcdPatch = `cluster:
       election-timeout: "5000"
 `
 
-func objectMeta(name string) metav1.ObjectMeta {
-	return metav1.ObjectMeta{Namespace: namespace, Name: name}
+func (s *suite) objectMeta(name string) metav1.ObjectMeta {
+	return metav1.ObjectMeta{Namespace: s.namespace, Name: name}
 }
 
-func objectKey(name string) client.ObjectKey {
-	return client.ObjectKey{Namespace: namespace, Name: name}
+func (s *suite) objectKey(name string) client.ObjectKey {
+	return client.ObjectKey{Namespace: s.namespace, Name: name}
 }
 
 // controlPlane returns the guest of the first control plane node.
-func (s *suite) controlPlane() *guest.Machine { return s.network.Machines[0] }
+func (s *suite) controlPlane() *guest.Machine { return s.guests[0] }
 
 // worker returns the guest of the worker.
-func (s *suite) worker() *guest.Machine { return s.network.Machines[1] }
-
-// machines returns the guests of the provider's cluster.
-func (s *suite) machines() []*guest.Machine { return s.network.Machines[:guests] }
+func (s *suite) worker() *guest.Machine { return s.guests[1] }
 
 func (s *suite) snapshotDir() string { return filepath.Join(s.lab.Dir, "snapshots") }
 
 // createCluster creates the provider configuration, the TalosCluster and both TalosMachines.
 func (s *suite) createCluster(ctx context.Context) error {
+	return s.create(ctx, s.newProviderConfig(), s.newCluster(),
+		s.newMachine(controlPlaneName, v1alpha1.RoleControlPlane, s.controlPlane()), s.newMachine(workerName, v1alpha1.RoleWorker, s.worker()))
+}
+
+func (s *suite) newProviderConfig() *v1alpha1.ClusterProviderConfig {
 	config := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
 	config.Spec.Credentials.Source = xpv2.CredentialsSourceNone
 	config.Spec.Timeouts = v1alpha1.Timeouts{
 		Request: &metav1.Duration{Duration: 40 * time.Second}, Dial: &metav1.Duration{Duration: 20 * time.Second},
 	}
 	config.Spec.Snapshots = &v1alpha1.SnapshotStore{Directory: s.snapshotDir()}
+	return config
+}
 
-	cluster := &v1alpha1.TalosCluster{ObjectMeta: objectMeta(clusterName)}
+func (s *suite) newCluster() *v1alpha1.TalosCluster {
+	cluster := &v1alpha1.TalosCluster{ObjectMeta: s.objectMeta(clusterName)}
 	cluster.Spec.WriteConnectionSecretToReference = &xpv2.LocalSecretReference{Name: connectionSecret}
 	cluster.Spec.ForProvider = v1alpha1.TalosClusterParameters{
 		Endpoint:     endpoint,
@@ -124,10 +129,12 @@ func (s *suite) createCluster(ctx context.Context) error {
 			{Scope: v1alpha1.PatchScopeControlPlane, ConfigPatch: v1alpha1.ConfigPatch{Inline: slowEtcdPatch}},
 		},
 	}
-	for _, object := range []client.Object{
-		config, cluster,
-		newMachine(controlPlaneName, v1alpha1.RoleControlPlane, s.controlPlane()), newMachine(workerName, v1alpha1.RoleWorker, s.worker()),
-	} {
+	return cluster
+}
+
+// create creates the objects that do not exist yet.
+func (s *suite) create(ctx context.Context, objects ...client.Object) error {
+	for _, object := range objects {
 		if err := client.IgnoreAlreadyExists(s.kube.Create(ctx, object)); err != nil {
 			return fmt.Errorf("cannot create %s: %w", object.GetName(), err)
 		}
@@ -135,8 +142,8 @@ func (s *suite) createCluster(ctx context.Context) error {
 	return nil
 }
 
-func newMachine(name string, role v1alpha1.MachineRole, g *guest.Machine) *v1alpha1.TalosMachine {
-	m := &v1alpha1.TalosMachine{ObjectMeta: objectMeta(name)}
+func (s *suite) newMachine(name string, role v1alpha1.MachineRole, g *guest.Machine) *v1alpha1.TalosMachine {
+	m := &v1alpha1.TalosMachine{ObjectMeta: s.objectMeta(name)}
 	m.Spec.ForProvider = v1alpha1.TalosMachineParameters{
 		ClusterRef: &v1alpha1.ClusterReference{Name: clusterName}, Role: role, Approved: true,
 		Address: g.Address.String(), UUID: g.UUID, Install: v1alpha1.MachineInstall{Disk: guest.Disk},
@@ -146,13 +153,16 @@ func newMachine(name string, role v1alpha1.MachineRole, g *guest.Machine) *v1alp
 
 func (s *suite) cluster(ctx context.Context) (*v1alpha1.TalosCluster, error) {
 	c := &v1alpha1.TalosCluster{}
-	return c, s.kube.Get(ctx, objectKey(clusterName), c)
+	return c, s.kube.Get(ctx, s.objectKey(clusterName), c)
 }
 
-// credential returns one key of the connection Secret.
+// credential returns one key of the connection Secret, or the file with that name if the provider did not create the cluster.
 func (s *suite) credential(ctx context.Context, key string) ([]byte, error) {
+	if s.files != "" {
+		return os.ReadFile(filepath.Join(s.files, key))
+	}
 	secret := &corev1.Secret{}
-	if err := s.kube.Get(ctx, objectKey(connectionSecret), secret); err != nil {
+	if err := s.kube.Get(ctx, s.objectKey(connectionSecret), secret); err != nil {
 		return nil, err
 	}
 	if len(secret.Data[key]) == 0 {
@@ -196,7 +206,7 @@ func (s *suite) settled(ctx context.Context) error {
 		return err
 	}
 	machines := &v1alpha1.TalosMachineList{}
-	if err := s.kube.List(ctx, machines); err != nil {
+	if err := s.kube.List(ctx, machines, client.InNamespace(s.namespace)); err != nil {
 		return err
 	}
 	errs := []error{probe.True(c, xpv2.TypeReady), probe.True(c, v1alpha1.TypeRolledOut)}

@@ -16,30 +16,36 @@ import (
 
 // talosContract runs the contract suite without the provider, and compares its observations with the stored recording.
 var talosContract = scenario{name: "contract", checks: func(s *suite) []probe.Check {
-	first, second := s.network.Machines[guests], s.network.Machines[guests+1]
+	first, second := s.network.Machines[contractGuests], s.network.Machines[contractGuests+1]
 	destroy := func(context.Context) error { return errors.Join(first.Destroy(), second.Destroy()) }
 	run, expected, err := s.newContractSuite(first, second)
 	if err != nil {
 		return []probe.Check{{Says: "the contract suite starts", Hold: func(context.Context) error { return err }}}
 	}
 	observed := filepath.Join(s.logs, filepath.Base(contract.RecordingPath))
-	save := func() error {
-		return errors.Join(os.MkdirAll(s.logs, 0o700), os.WriteFile(observed, []byte(run.Recording().String()), 0o600))
+	save := func(r contract.Recording) error {
+		return errors.Join(os.MkdirAll(s.logs, 0o700), os.WriteFile(observed, []byte(r.String()), 0o600))
+	}
+	selected, result := run.Steps(), run.Recording
+	if s.contractSteps > 0 && s.contractSteps < len(selected) {
+		selected = selected[:s.contractSteps]
+		result = func() contract.Recording { return run.Recording().CompleteWith(expected) }
 	}
 	var checks []probe.Check
-	for _, step := range run.Steps() {
+	for _, step := range selected {
 		checks = append(checks, probe.Check{Says: "the suite observes " + step.Description, Hold: func(ctx context.Context) error {
-			return errors.Join(step.Run(ctx), save())
+			return errors.Join(step.Run(ctx), save(run.Recording()))
 		}})
 	}
-	// The guests of earlier scenarios would compete for the CPU and for the Kubernetes endpoint.
-	stopCluster := func(context.Context) error { return errors.Join(s.controlPlane().PowerOff(), s.worker().PowerOff()) }
-	checks[0].Hold = steps(stopCluster, destroy, checks[0].Hold)
+	checks[0].Hold = steps(s.stopAllGuests, destroy, checks[0].Hold)
 	return append(checks, probe.Check{
 		Says: "the observations match the stored recording",
 		Hold: steps(destroy, func(context.Context) error {
 			run.Close()
-			if differences := run.Recording().Differences(expected); len(differences) > 0 {
+			if err := save(result()); err != nil {
+				return err
+			}
+			if differences := result().Differences(expected); len(differences) > 0 {
 				probe.Sayf(s.out, "%s\n", strings.Join(differences, "\n"))
 				return fmt.Errorf("%d observations differ; if Talos or the suite changed, copy %s to %s",
 					len(differences), observed, contract.RecordingPath)

@@ -5,6 +5,7 @@
 package e2etalos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,12 +23,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
 )
 
-const (
-	// guests is the number of machines that run at the same time. More than two busy guests do not fit on two cores.
-	guests = 2
-	// providerPoll is the provider's default poll interval.
-	providerPoll = time.Minute
-)
+// providerPoll is the provider's default poll interval.
+const providerPoll = time.Minute
 
 // Options configure Run.
 type Options struct {
@@ -40,7 +37,9 @@ type Options struct {
 	StateDir string
 	// Scenarios selects scenarios by name. If it is empty, all scenarios run.
 	Scenarios []string
-	Out       io.Writer
+	// ContractSteps limits the contract scenario to its first steps. If it is 0, all steps run.
+	ContractSteps int
+	Out           io.Writer
 }
 
 // A suite is the environment of the scenarios.
@@ -54,12 +53,23 @@ type suite struct {
 	// logs is the directory for results that outlast the run.
 	logs string
 	// reported is the last printed state of each condition.
-	reported map[string]string
+	reported      map[string]string
+	contractSteps int
+
+	// guests and namespace belong to the cluster under test. The first guest is its first control plane node.
+	guests    []*guest.Machine
+	namespace string
+	// files is the directory of the configurations and credentials of a cluster that the provider did not create. Otherwise it is empty.
+	files string
+	// standalone is the suite of the standalone scenario that started last, or nil.
+	standalone *suite
 }
 
 // Run starts the lab, runs the selected scenarios and stops the lab. The process must have been started by guest.RunIsolated.
 func Run(ctx context.Context, o Options) (err error) {
-	s := &suite{artifacts: o.Artifacts, out: o.Out, logs: o.Logs, reported: map[string]string{}}
+	s := &suite{
+		artifacts: o.Artifacts, out: o.Out, logs: o.Logs, reported: map[string]string{}, contractSteps: o.ContractSteps, namespace: "default",
+	}
 	private, err := guest.ClaimNamespace(ctx, o.Artifacts)
 	if err != nil {
 		return err
@@ -81,11 +91,11 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err := os.MkdirAll(s.snapshotDir(), 0o700); err != nil {
 		return err
 	}
-	// The contract scenario has its own guests, so it leaves the disks in a state directory unchanged.
-	if s.network, err = private.Start(ctx, s.lab.Dir, 2*guests); err != nil {
+	if s.network, err = private.Start(ctx, s.lab.Dir, guestSpecs); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.network.Stop()) }()
+	s.guests = s.network.Machines[installGuests:contractGuests]
 
 	first := install
 	if _, err := s.cluster(ctx); err == nil {
@@ -93,7 +103,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	err = s.run(ctx, selectScenarios(first, o.Scenarios))
 	if err != nil && ctx.Err() == nil {
-		s.saveMachineLogs(ctx)
+		cmp.Or(s.standalone, s).saveMachineLogs(ctx)
 		dir, keepErr := s.lab.KeepLogs(func(text string) string { return text })
 		return errors.Join(fmt.Errorf("%w; the logs are in %s", err, dir), keepErr)
 	}

@@ -51,7 +51,7 @@ func (s *suite) healthy() func(context.Context) error {
 func (s *suite) observedCurrentBoots(ctx context.Context) error {
 	for name, g := range map[string]*guest.Machine{controlPlaneName: s.controlPlane(), workerName: s.worker()} {
 		m := &v1alpha1.TalosMachine{}
-		if err := s.kube.Get(ctx, objectKey(name), m); err != nil {
+		if err := s.kube.Get(ctx, s.objectKey(name), m); err != nil {
 			return err
 		}
 		reported := revision{bootID: m.Status.AtProvider.BootID}
@@ -63,7 +63,7 @@ func (s *suite) observedCurrentBoots(ctx context.Context) error {
 }
 
 func (s *suite) powerOn(context.Context) error {
-	return errors.Join(s.controlPlane().PowerOn(), s.worker().PowerOn())
+	return forEach(s.guests, (*guest.Machine).PowerOn)
 }
 
 // afterPowerCut returns a step that power-cycles both machines and awaits conditions. The provider is stopped until they are

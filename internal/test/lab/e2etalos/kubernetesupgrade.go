@@ -50,7 +50,9 @@ func (s *suite) runsKubernetes(want string) condition {
 		if err != nil {
 			return err
 		}
-		errs := []error{expect("the API server version", server.GitVersion, want), expect("the number of Nodes", len(nodes.Items), guests)}
+		errs := []error{
+			expect("the API server version", server.GitVersion, want), expect("the number of Nodes", len(nodes.Items), len(s.guests)),
+		}
 		for _, node := range nodes.Items {
 			errs = append(errs, expect("the kubelet version of "+node.Name, node.Status.NodeInfo.KubeletVersion, want))
 		}

@@ -81,7 +81,7 @@ func hasNoLinkConfig(ctx context.Context, c *talosclient.Client) error {
 
 func (s *suite) reportsRevert(ctx context.Context) error {
 	m := &v1alpha1.TalosMachine{}
-	if err := s.kube.Get(ctx, objectKey(controlPlaneName), m); err != nil {
+	if err := s.kube.Get(ctx, s.objectKey(controlPlaneName), m); err != nil {
 		return err
 	}
 	return expect("the configuration state of "+m.Name, m.Status.AtProvider.Config.State, v1alpha1.ConfigReverted)

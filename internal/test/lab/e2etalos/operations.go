@@ -15,7 +15,7 @@ import (
 func (s *suite) operate(ctx context.Context, spec v1alpha1.TalosOperationSpec) (*v1alpha1.TalosOperation, error) {
 	spec.ClusterRef.Name = clusterName
 	op := &v1alpha1.TalosOperation{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, GenerateName: strings.ToLower(string(spec.Kind)) + "-"}, Spec: spec,
+		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, GenerateName: strings.ToLower(string(spec.Kind)) + "-"}, Spec: spec,
 	}
 	if err := s.kube.Create(ctx, op); err != nil {
 		return nil, fmt.Errorf("cannot create the %s operation: %w", spec.Kind, err)

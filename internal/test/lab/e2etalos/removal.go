@@ -22,16 +22,16 @@ var removal = scenario{name: "removal", checks: func(s *suite) []probe.Check {
 		{
 			Says: "the first control plane node leaves etcd and returns to maintenance mode",
 			Hold: steps(
-				s.remove(&v1alpha1.TalosMachine{ObjectMeta: objectMeta(controlPlaneName)}),
+				s.remove(&v1alpha1.TalosMachine{ObjectMeta: s.objectMeta(controlPlaneName)}),
 				s.eventually(bootLimit, inMaintenance(first), s.on(second, hasVoters(1)), s.hasNodes(secondControlPlaneName), s.settled),
 			),
 		},
 		{
 			Says: "after the teardown, both machines are in maintenance mode and no object remains",
 			Hold: steps(
-				s.remove(&v1alpha1.TalosCluster{ObjectMeta: objectMeta(clusterName)}),
+				s.remove(&v1alpha1.TalosCluster{ObjectMeta: s.objectMeta(clusterName)}),
 				s.eventually(bootLimit, inMaintenance(first), inMaintenance(second), func(ctx context.Context) error {
-					return probe.NothingRemains(ctx, s.kube, namespace)
+					return probe.NothingRemains(ctx, s.kube, s.namespace)
 				}),
 			),
 		},
@@ -40,7 +40,7 @@ var removal = scenario{name: "removal", checks: func(s *suite) []probe.Check {
 
 func (s *suite) removeWorker() func(context.Context) error {
 	return steps(
-		s.remove(&v1alpha1.TalosMachine{ObjectMeta: objectMeta(workerName)}),
+		s.remove(&v1alpha1.TalosMachine{ObjectMeta: s.objectMeta(workerName)}),
 		s.eventually(bootLimit, inMaintenance(s.worker()), s.hasNodes(controlPlaneName)),
 	)
 }
@@ -49,7 +49,7 @@ func (s *suite) removeWorker() func(context.Context) error {
 func (s *suite) addControlPlane() func(context.Context) error {
 	return steps(
 		func(ctx context.Context) error {
-			return s.kube.Create(ctx, newMachine(secondControlPlaneName, v1alpha1.RoleControlPlane, s.worker()))
+			return s.kube.Create(ctx, s.newMachine(secondControlPlaneName, v1alpha1.RoleControlPlane, s.worker()))
 		},
 		s.eventually(rolloutLimit, s.onAll(hasVoters(2), isReady), s.hasNodes(controlPlaneName, secondControlPlaneName), s.settled),
 	)

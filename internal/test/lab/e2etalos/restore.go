@@ -66,7 +66,7 @@ func (s *suite) createMarker(m *marker) func(context.Context) error {
 			return err
 		}
 		object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "marker-"}}
-		if object, err = c.CoreV1().ConfigMaps(namespace).Create(ctx, object, metav1.CreateOptions{}); err != nil {
+		if object, err = c.CoreV1().ConfigMaps(metav1.NamespaceDefault).Create(ctx, object, metav1.CreateOptions{}); err != nil {
 			return err
 		}
 		*m = marker(object.Name)
@@ -80,7 +80,7 @@ func (s *suite) markerExists(m *marker, want bool) condition {
 		if err != nil {
 			return err
 		}
-		_, err = c.CoreV1().ConfigMaps(namespace).Get(ctx, string(*m), metav1.GetOptions{})
+		_, err = c.CoreV1().ConfigMaps(metav1.NamespaceDefault).Get(ctx, string(*m), metav1.GetOptions{})
 		if err != nil && !kerrors.IsNotFound(err) {
 			return err
 		}

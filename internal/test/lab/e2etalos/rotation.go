@@ -44,8 +44,8 @@ func (s *suite) rejectsClient(ctx context.Context, credentials clientconfig.Cont
 		return err
 	}
 	credentials.CA = published.CA
-	for _, m := range s.machines() {
-		err := connect(ctx, m, talosclient.WithConfigContext(&credentials), isReady)
+	for _, m := range s.guests {
+		err := connect(ctx, m.Name, m.Address, talosclient.WithConfigContext(&credentials), isReady)
 		if err == nil {
 			return fmt.Errorf("%s accepts the old client certificate", m.Name)
 		}

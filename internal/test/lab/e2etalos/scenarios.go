@@ -27,20 +27,25 @@ var optional = []scenario{
 	removal,
 }
 
+// standalone lists the scenarios that have their own guests and do not need install.
+var standalone = []scenario{sharedHardware, importCluster, talosContract}
+
 // Scenarios returns the names of all scenarios.
 func Scenarios() []string {
-	names := []string{install.name}
-	for _, s := range optional {
+	var names []string
+	for _, s := range selectScenarios(install, nil) {
 		names = append(names, s.name)
 	}
-	return append(names, talosContract.name)
+	return names
 }
 
 // selectScenarios returns the named scenarios in their fixed order, or all of them if names is empty. It adds setup, which provides the
-// cluster, unless only the contract scenario is selected.
+// cluster, unless only standalone scenarios are selected.
 func selectScenarios(setup scenario, names []string) []scenario {
-	needsCluster := slices.ContainsFunc(names, func(name string) bool { return name != talosContract.name })
-	return slices.DeleteFunc(slices.Concat([]scenario{setup}, optional, []scenario{talosContract}), func(s scenario) bool {
+	needsCluster := slices.ContainsFunc(names, func(name string) bool {
+		return !slices.ContainsFunc(standalone, func(s scenario) bool { return s.name == name })
+	})
+	return slices.DeleteFunc(slices.Concat([]scenario{setup}, optional, standalone), func(s scenario) bool {
 		return len(names) > 0 && !slices.Contains(names, s.name) && (s.name != setup.name || !needsCluster)
 	})
 }

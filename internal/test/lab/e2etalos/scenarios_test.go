@@ -16,6 +16,7 @@ func TestSelectScenarios(t *testing.T) {
 		"DefaultIsAll":    {want: all},
 		"InstallOnly":     {names: []string{"install"}, want: []string{"install"}},
 		"ContractOnly":    {names: []string{"contract"}, want: []string{"contract"}},
+		"StandaloneOnly":  {names: []string{"import", "shared-hardware"}, want: []string{"shared-hardware", "import"}},
 		"One":             {names: []string{"live-change", "live-change"}, want: []string{"install", "live-change"}},
 		"OrderIsConstant": {names: reversed, want: all},
 	} {

@@ -41,9 +41,9 @@ var restoreSurvivor = scenario{name: "restore-survivor", checks: func(s *suite) 
 			Hold: steps(
 				func(context.Context) error { return lost.PowerOn() },
 				s.eventually(bootLimit, inMaintenance(lost)),
-				s.remove(&v1alpha1.TalosMachine{ObjectMeta: objectMeta(secondControlPlaneName)}),
+				s.remove(&v1alpha1.TalosMachine{ObjectMeta: s.objectMeta(secondControlPlaneName)}),
 				func(ctx context.Context) error {
-					return s.kube.Create(ctx, newMachine(workerName, v1alpha1.RoleWorker, lost))
+					return s.kube.Create(ctx, s.newMachine(workerName, v1alpha1.RoleWorker, lost))
 				},
 				s.eventually(rolloutLimit, s.on(lost, bootedFromDisk)),
 				s.healthy(),

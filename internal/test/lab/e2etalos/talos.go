@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -33,14 +34,14 @@ func (s *suite) on(m *guest.Machine, checks ...machineCheck) condition {
 		if err != nil {
 			return err
 		}
-		return connect(ctx, m, talosclient.WithConfigContext(credentials), checks...)
+		return connect(ctx, m.Name, m.Address, talosclient.WithConfigContext(credentials), checks...)
 	}
 }
 
 // onAll returns a condition that runs checks on every machine.
 func (s *suite) onAll(checks ...machineCheck) condition {
 	return func(ctx context.Context) error {
-		for _, m := range s.machines() {
+		for _, m := range s.guests {
 			if err := s.on(m, checks...)(ctx); err != nil {
 				return err
 			}
@@ -66,26 +67,31 @@ func (s *suite) talosContext(ctx context.Context) (*clientconfig.Context, error)
 	return current, nil
 }
 
-func connect(ctx context.Context, m *guest.Machine, credentials talosclient.OptionFunc, checks ...machineCheck) error {
-	c, err := talosclient.New(ctx, credentials, talosclient.WithEndpoints(m.Address.String()))
+func connect(ctx context.Context, name string, address netip.Addr, credentials talosclient.OptionFunc, checks ...machineCheck) error {
+	c, err := talosclient.New(ctx, credentials, talosclient.WithEndpoints(address.String()))
 	if err != nil {
-		return fmt.Errorf("%s: %w", m.Name, err)
+		return fmt.Errorf("%s: %w", name, err)
 	}
 	defer c.Close() //nolint:errcheck // All calls have returned.
 	for _, check := range checks {
 		if err := check(ctx, c); err != nil {
-			return fmt.Errorf("%s: %w", m.Name, err)
+			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	return nil
 }
 
-// inMaintenance is met when a machine reports maintenance mode to a client without credentials.
-func inMaintenance(m *guest.Machine) condition {
+// insecurely returns a condition that runs checks at the maintenance address of a machine, without credentials.
+func insecurely(m *guest.Machine, checks ...machineCheck) condition {
 	return func(ctx context.Context) error {
 		// In maintenance mode, Talos serves a self-signed certificate.
-		return connect(ctx, m, talosclient.WithTLSConfig(&tls.Config{InsecureSkipVerify: true}), inStage(runtime.MachineStageMaintenance))
+		return connect(ctx, m.Name, m.MaintenanceAddress, talosclient.WithTLSConfig(&tls.Config{InsecureSkipVerify: true}), checks...)
 	}
+}
+
+// inMaintenance is met when a machine reports maintenance mode to a client without credentials.
+func inMaintenance(m *guest.Machine) condition {
+	return insecurely(m, inStage(runtime.MachineStageMaintenance))
 }
 
 func inStage(want runtime.MachineStage) machineCheck {
@@ -208,7 +214,7 @@ func expect[T comparable](subject string, got, want T) error {
 func (s *suite) saveMachineLogs(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	for _, m := range s.machines() {
+	for _, m := range s.guests {
 		for _, service := range []string{"controller-runtime", "kubelet", "cri", "etcd"} {
 			_ = s.on(m, func(ctx context.Context, c *talosclient.Client) error {
 				stream, err := c.Logs(ctx, constants.SystemContainerdNamespace, common.ContainerDriver_CONTAINERD, service, false, -1)

@@ -104,7 +104,7 @@ func TestPodFilesStayInTheirDirectory(t *testing.T) {
 }
 
 func TestQEMUArguments(t *testing.T) {
-	m := newMachine(&Network{artifacts: &talosimage.Artifacts{}}, 1)
+	m := newMachine(&Network{artifacts: &talosimage.Artifacts{}}, 1, Spec{})
 	for name, tc := range map[string]struct {
 		installed, kvm bool
 		want           []string

@@ -2,6 +2,7 @@ package guest
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -25,17 +26,28 @@ const (
 // virtualizationFlag matches the CPU flag of Intel VT-x or AMD-V in /proc/cpuinfo.
 var virtualizationFlag = regexp.MustCompile(`(?m)^flags\s*:.* (vmx|svm)( |$)`)
 
+// A Spec describes how a machine differs from the default.
+type Spec struct {
+	// UUID is the SMBIOS UUID. Default: a unique UUID.
+	UUID string
+	// StaticAddress makes Address differ from MaintenanceAddress. The machine configuration must then set Address, and must install
+	// talosimage.DefaultDHCPInstaller.
+	StaticAddress bool
+}
+
 // A Machine is a QEMU guest with one CPU and one disk.
 type Machine struct {
 	// Name identifies the machine in file names and messages.
 	Name string
-	// Address is assigned by DHCP.
-	Address netip.Addr
+	// Address is the address of the configured machine. MaintenanceAddress is assigned by DHCP.
+	Address, MaintenanceAddress netip.Addr
+	// HardwareAddress is the MAC address of the only network interface.
+	HardwareAddress string
 	// UUID is the SMBIOS UUID.
 	UUID string
 
-	network        *Network
-	mac, tap, disk string
+	network            *Network
+	cmdline, tap, disk string
 
 	mu sync.Mutex
 	// qemu is nil while the machine is off.
@@ -44,15 +56,25 @@ type Machine struct {
 	restartErr error
 }
 
-func newMachine(n *Network, number int) *Machine {
-	address := Host.As4()
-	address[3] = byte(10 + number)
+func newMachine(n *Network, number int, spec Spec) *Machine {
 	name := fmt.Sprintf("guest-%d", number)
-	return &Machine{
-		Name: name, Address: netip.AddrFrom4(address), UUID: fmt.Sprintf("1c402000-0000-4000-8000-%012d", number),
-		network: n, mac: fmt.Sprintf("52:54:00:00:00:%02x", number), tap: fmt.Sprintf("tap%d", number),
-		disk: filepath.Join(n.dir, name+".disk"),
+	m := &Machine{
+		Name: name, Address: addressOf(10 + number), MaintenanceAddress: addressOf(10 + number),
+		HardwareAddress: fmt.Sprintf("52:54:00:00:00:%02x", number),
+		UUID:            cmp.Or(spec.UUID, fmt.Sprintf("1c402000-0000-4000-8000-%012d", number)),
+		network:         n, cmdline: n.artifacts.Cmdline, tap: fmt.Sprintf("tap%d", number), disk: filepath.Join(n.dir, name+".disk"),
 	}
+	if spec.StaticAddress {
+		m.Address, m.cmdline = addressOf(110+number), n.artifacts.DefaultDHCPCmdline
+	}
+	return m
+}
+
+// addressOf returns the address with the given last byte in the guests' network.
+func addressOf(last int) netip.Addr {
+	address := Host.As4()
+	address[3] = byte(last)
+	return netip.AddrFrom4(address)
 }
 
 // PowerOn boots the machine from its disk. If the disk has no boot loader, QEMU loads the kernel directly.
@@ -145,7 +167,7 @@ func (m *Machine) qemuArgs(installed, kvm bool) []string {
 		"-drive", "if=none,id=disk,format=raw,cache=unsafe,discard=unmap,file=" + m.disk,
 		"-device", "virtio-blk-pci,drive=disk,serial=" + m.Name,
 		"-netdev", "tap,id=net,script=no,downscript=no,ifname=" + m.tap,
-		"-device", "virtio-net-pci,netdev=net,romfile=,mac=" + m.mac,
+		"-device", "virtio-net-pci,netdev=net,romfile=,mac=" + m.HardwareAddress,
 		"-device", "virtio-rng-pci",
 	}
 	if kvm {
@@ -155,7 +177,7 @@ func (m *Machine) qemuArgs(installed, kvm bool) []string {
 		args = append(args, "-accel", "tcg,tb-size=1536", "-cpu", "Westmere")
 	}
 	if !installed {
-		args = append(args, "-no-reboot", "-kernel", a.Kernel, "-initrd", a.Initramfs, "-append", a.Cmdline+" "+DirectBootArgument)
+		args = append(args, "-no-reboot", "-kernel", a.Kernel, "-initrd", a.Initramfs, "-append", m.cmdline+" "+DirectBootArgument)
 	}
 	return args
 }

@@ -49,11 +49,11 @@ type Network struct {
 }
 
 // Start creates the network and its machines. dir holds disks and logs; existing disks are reused.
-func (ns *Namespace) Start(ctx context.Context, dir string, machines int) (*Network, error) {
+func (ns *Namespace) Start(ctx context.Context, dir string, machines []Spec) (*Network, error) {
 	artifacts := ns.artifacts
 	n := &Network{dir: dir, artifacts: artifacts, delegates: newDelegates(dir, artifacts.Kubernetes), registry: newRegistry(artifacts.Images)}
-	for i := range machines {
-		n.Machines = append(n.Machines, newMachine(n, i+1))
+	for i, spec := range machines {
+		n.Machines = append(n.Machines, newMachine(n, i+1, spec))
 	}
 	for _, step := range []func(context.Context) error{n.createLinks, n.startDnsmasq, n.serveNTP, n.serveRegistry, n.serveControlPlane} {
 		if err := step(ctx); err != nil {
@@ -113,7 +113,7 @@ func (n *Network) startDnsmasq(context.Context) (err error) {
 		"--dhcp-option=option:router", "--dhcp-option=option:ntp-server," + Host.String(),
 	}
 	for _, m := range n.Machines {
-		args = append(args, "--dhcp-host="+m.mac+","+m.Address.String())
+		args = append(args, "--dhcp-host="+m.HardwareAddress+","+m.MaintenanceAddress.String())
 	}
 	command := n.artifacts.Debian.Command("usr/sbin/dnsmasq", args...)
 	n.dnsmasq, err = labkube.StartProcess(labkube.Command{

@@ -20,6 +20,9 @@ const (
 // emptySchematic is the Image Factory ID of Talos without extensions. From Talos 1.14, it ends the repository of the default installer.
 const emptySchematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
 
+// DefaultDHCPInstaller is the last element of the repository of an installer that installs Artifacts.DefaultDHCPCmdline.
+const DefaultDHCPInstaller = "installer-default-dhcp"
+
 // An Image is a container image with one layer. The layer is not compressed, because an emulated CPU decompresses slowly.
 type Image struct {
 	// Layer is the path of the tar file.
@@ -66,11 +69,11 @@ func (b *builder) agentLayer(name string) *tree {
 }
 
 // installerLayer returns the content of a Talos installer image.
-func (b *builder) installerLayer(kernel, initramfs string, talos talosBuild) (*tree, error) {
+func (b *builder) installerLayer(kernel, initramfs, cmdline string, talos talosBuild) (*tree, error) {
 	sections := newTree()
 	sections.file(".linux", kernel)
 	sections.file(".initrd", initramfs)
-	sections.text(".cmdline", cmdline(b.host))
+	sections.text(".cmdline", cmdline)
 	uki, err := b.cachedArchive("efi", "a unified kernel image", sections, sections.writeSections)
 	if err != nil {
 		return nil, err

@@ -18,7 +18,13 @@ var kernelModules = []string{
 }
 
 // cmdline returns the kernel arguments of a guest.
-func cmdline(host netip.Addr) string {
+// With forceDHCP, eth0 uses DHCP regardless of the machine configuration.
+func cmdline(host netip.Addr, forceDHCP bool) string {
+	// Talos runs its default DHCP client only on links that the argument does not name, and an empty name selects eth0.
+	link := "lo:off"
+	if forceDHCP {
+		link = "eth0:dhcp"
+	}
 	return strings.Join([]string{
 		"talos.platform=metal console=ttyS0 net.ifnames=0 printk.devkmsg=on talos.dashboard.disabled=1 talos.auditd.disabled=1",
 		// Talos requires the first two arguments. The others override them and reduce the cost of emulation.
@@ -28,7 +34,7 @@ func cmdline(host netip.Addr) string {
 		// On a busy host, the timer checks of the kernel fail and select a clock that is slow to emulate.
 		"tsc=reliable no_timer_check",
 		// Without these DNS and NTP servers, Talos would query its public defaults until DHCP completes.
-		fmt.Sprintf("ip=:::::eth0:dhcp:%s::%[1]s", host),
+		fmt.Sprintf("ip=:::::%s:%s::%[2]s", link, host),
 	}, " ")
 }
 

@@ -1,0 +1,133 @@
+package e2etalos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/cosi-project/runtime/pkg/safe"
+	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
+	"github.com/siderolabs/talos/pkg/machinery/resources/network"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/lab/guest"
+	"github.com/maesh/provider-ichor/internal/test/lab/probe"
+	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
+)
+
+// staticAddressPatch replaces the DHCP address of each machine with the address in its TalosMachine.
+const staticAddressPatch = `apiVersion: v1alpha1
+kind: LinkConfig
+name: eth0
+up: true
+addresses:
+  - address: ${address}/24
+`
+
+// sharedHardware verifies a cluster of two machines that have the same SMBIOS UUID and change their addresses when they are configured.
+var sharedHardware = scenario{name: "shared-hardware", checks: func(s *suite) []probe.Check {
+	return s.withOwnCluster("shared-hardware", s.network.Machines[sharedHardwareGuests:importGuests], (*suite).sharedHardwareChecks)
+}}
+
+func (s *suite) sharedHardwareChecks() []probe.Check {
+	controlPlane, worker := s.controlPlane(), s.worker()
+	var before revision
+	var nodeUID types.UID
+	readNodeUID := func(ctx context.Context) error {
+		node, err := s.node(ctx, controlPlaneName)
+		if err == nil {
+			nodeUID = node.UID
+		}
+		return err
+	}
+	hasSameNode := func(ctx context.Context) error {
+		node, err := s.node(ctx, controlPlaneName)
+		if err != nil {
+			return err
+		}
+		return expect("the UID of the Node "+node.Name, node.UID, nodeUID)
+	}
+	return []probe.Check{
+		{
+			Says: "both machines are installed, and respond with the cluster's PKI at their static addresses only",
+			Hold: steps(s.createSharedHardwareCluster, s.eventually(bootLimit,
+				s.on(controlPlane, bootedFromDisk, lacksDHCPAddress(controlPlane)), s.on(worker, bootedFromDisk, lacksDHCPAddress(worker)))),
+		},
+		{Says: "both Nodes are Ready", Hold: steps(s.eventually(bootLimit, s.on(controlPlane, hasVoters(1))), s.healthy())},
+		{
+			Says: "the Nodes have the same system UUID, and each TalosMachine reports its own Node and pins its own hardware address",
+			Hold: s.eventually(2*providerPoll, s.reportsOwnNode(controlPlaneName, controlPlane), s.reportsOwnNode(workerName, worker)),
+		},
+		{
+			Says: "the deleted worker returns to maintenance mode at its DHCP address, and its Node is removed",
+			Hold: steps(s.eventually(queryTimeout, s.on(controlPlane, before.read), readNodeUID), s.removeWorker()),
+		},
+		{
+			Says: "the control plane node keeps its Node, its boot ID and its configuration",
+			Hold: s.eventually(queryTimeout, hasSameNode, s.on(controlPlane, before.isCurrent)),
+		},
+	}
+}
+
+// createSharedHardwareCluster specifies neither UUIDs nor hardware addresses, so the provider must detect the shared UUID.
+func (s *suite) createSharedHardwareCluster(ctx context.Context) error {
+	cluster := s.newCluster()
+	p := &cluster.Spec.ForProvider
+	p.Installer = &v1alpha1.Installer{Image: "registry.example.org/" + talosimage.DefaultDHCPInstaller + ":" + s.artifacts.Talos}
+	p.ConfigPatches = append(p.ConfigPatches, v1alpha1.ClusterConfigPatch{
+		ConfigPatch: v1alpha1.ConfigPatch{Inline: staticAddressPatch, Substitute: true},
+	})
+	machine := func(name string, role v1alpha1.MachineRole, g *guest.Machine) *v1alpha1.TalosMachine {
+		m := s.newMachine(name, role, g)
+		m.Spec.ForProvider.UUID, m.Spec.ForProvider.MaintenanceAddress = "", g.MaintenanceAddress.String()
+		return m
+	}
+	return s.create(ctx, cluster,
+		machine(controlPlaneName, v1alpha1.RoleControlPlane, s.controlPlane()), machine(workerName, v1alpha1.RoleWorker, s.worker()))
+}
+
+func lacksDHCPAddress(g *guest.Machine) machineCheck {
+	return func(ctx context.Context, c *talosclient.Client) error {
+		addresses, err := safe.StateListAll[*network.AddressStatus](ctx, c.COSI)
+		for address := range addresses.All() {
+			if address.TypedSpec().Address.Addr() == g.MaintenanceAddress {
+				return fmt.Errorf("the machine still has the address %s", g.MaintenanceAddress)
+			}
+		}
+		return err
+	}
+}
+
+// reportsOwnNode is met when a TalosMachine reports the Node of a guest. The boot ID proves that the Node belongs to that guest.
+func (s *suite) reportsOwnNode(name string, g *guest.Machine) condition {
+	return func(ctx context.Context) error {
+		m := &v1alpha1.TalosMachine{}
+		if err := s.kube.Get(ctx, s.objectKey(name), m); err != nil {
+			return err
+		}
+		node, err := s.node(ctx, name)
+		if err != nil {
+			return err
+		}
+		info, status := node.Status.NodeInfo, m.Status.AtProvider
+		boot := revision{bootID: info.BootID}
+		return errors.Join(
+			s.on(g, boot.isSameBoot)(ctx),
+			expect("the system UUID of the Node "+name, info.SystemUUID, sharedHardwareSpec.UUID),
+			expect("the Node name of "+name, status.NodeName, node.Name),
+			expect("the machine ID of "+name, status.NodeMachineID, info.MachineID),
+			expect("the pinned hardware address of "+name, m.PinnedHardwareAddress(), g.HardwareAddress),
+		)
+	}
+}
+
+func (s *suite) node(ctx context.Context, name string) (*corev1.Node, error) {
+	c, err := s.workload(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return c.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+}
