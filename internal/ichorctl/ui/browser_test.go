@@ -27,6 +27,7 @@ func TestBrowser(t *testing.T) {
 	t.Run("IsUsedByKeyboard", func(t *testing.T) { isUsedByKeyboard(t, b.tab(t)) })
 	t.Run("DrawsOnlyWhatChanged", func(t *testing.T) { drawsOnlyWhatChanged(t, b.tab(t)) })
 	t.Run("FitsAnyWidth", func(t *testing.T) { fitsAnyWidth(t, b.tab(t)) })
+	t.Run("KeepsLayoutWithManyProblems", func(t *testing.T) { keepsLayoutWithManyProblems(t, b.tab(t)) })
 }
 
 func showsWhatTheCommandLineShows(t *testing.T, b *browser) {
@@ -176,5 +177,53 @@ func fitsAnyWidth(t *testing.T, b *browser) {
 				}
 			}
 		}
+	}
+}
+
+// brokenWords is a script that lists the words of machine rows and cells that wrap in the middle or overflow their button.
+const brokenWords = `[...document.querySelectorAll('.row, .cell')].flatMap((button) => {
+	const broken = [], texts = document.createTreeWalker(button, NodeFilter.SHOW_TEXT), range = new Range();
+	while (texts.nextNode()) {
+		for (const word of texts.currentNode.data.matchAll(/[a-z]+/g)) {
+			range.setStart(texts.currentNode, word.index);
+			range.setEnd(texts.currentNode, word.index + word[0].length);
+			const boxes = range.getClientRects();
+			if (boxes.length > 1 || boxes[0]?.right > button.getBoundingClientRect().right) broken.push(word[0]);
+		}
+	}
+	return broken;
+}).join()`
+
+func keepsLayoutWithManyProblems(t *testing.T, b *browser) {
+	c := busy()
+	for _, m := range []*view.Machine{&c.ControlPlanes[2], &c.Pools[0].Machines[0]} {
+		m.Ready, m.Stuck, m.Doing, m.Since, m.Message = false, true, "Unreachable", ago(time.Hour), strings.Repeat("No response. ", 40)
+	}
+	for i := range 54 {
+		c.Events = append(c.Events, view.Event{
+			Object: "TalosMachine/cp-3", Reason: "CannotObserve", Message: fmt.Sprint(c.Problems[0].Message, i), Warning: true, At: *ago(time.Hour),
+		})
+	}
+	b.visit(open(t, &stored{fleet: view.Fleet{Clusters: []view.Cluster{c}}}) + "/?token=secret")
+	b.await("document.querySelectorAll('.events li').length === 60")
+	for _, width := range []int{320, 375, 660, 720, 820, 1180, 1280} {
+		b.size(width, 800, "light")
+		const blank = "document.documentElement.scrollHeight - document.body.offsetHeight"
+		if b.eval(blank+" <= 2") != "true" { // Both heights are rounded.
+			t.Errorf("width %d: the page has %s blank pixels below its content", width, b.eval(blank))
+		}
+		if got := b.eval(brokenWords); got != "" {
+			t.Errorf("width %d: these words do not fit: %s", width, got)
+		}
+		if *pictures != "" {
+			b.picture(filepath.Join(*pictures, fmt.Sprintf("problems-%d.png", width)))
+		}
+	}
+	b.size(375, 500, "light")
+	b.eval("document.querySelector('[data-machine=cp-3]').click()")
+	b.await("document.querySelector('#machine').open")
+	if got := b.eval("(({ scrollTop, scrollHeight, clientHeight }) => [scrollTop, scrollHeight > clientHeight].join())" +
+		"(document.querySelector('#machine'))"); got != "0,true" {
+		t.Errorf("scroll position and overflow of the dialog: got %s, want 0,true", got)
 	}
 }
