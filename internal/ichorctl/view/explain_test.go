@@ -158,7 +158,7 @@ func TestExplain(t *testing.T) {
 				Machines: []v1alpha1.TalosMachine{waits("cp-1", reasons.RolloutPaused, "Paused")},
 			},
 			want: `TalosMachine/cp-1 RolloutPaused Paused
-.TalosCluster/prod RolloutPaused Disruptions are paused: no changes before Monday`,
+.TalosCluster/prod RolloutPaused Disruptions are paused: no changes before Monday. To resume them, run: ichorctl resume prod`,
 		},
 		"an even number": {
 			reason: "The control plane that comes or goes is what makes the number even.",
@@ -198,5 +198,17 @@ func TestExplain(t *testing.T) {
 				t.Errorf("%s\n(-want +got):\n%s", tc.reason, diff)
 			}
 		})
+	}
+}
+
+func TestBlockedOperationNamesCancelCommand(t *testing.T) {
+	const message = "cp-1 has no previous version. Set spec.cancel of this operation to true"
+	const want = message + ". To set spec.cancel, run: ichorctl operation cancel undo"
+	o, c := operation("undo", condition(v1alpha1.TypePlanned, corev1.ConditionFalse, "NoPreviousVersion", message)), cluster("")
+	if got := Summarize(&o).Message; got != want {
+		t.Errorf("Summarize(...).Message = %q, want %q", got, want)
+	}
+	if got := problemsOf(&c, nil, []*v1alpha1.TalosOperation{&o}); len(got) != 1 || got[0].Message != want {
+		t.Errorf("problemsOf(...) = %v, want the message %q", got, want)
 	}
 }

@@ -50,14 +50,15 @@ func problemsOf(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, ope
 		}
 	}
 	for _, o := range operations {
-		paused := o.Status.GetCondition(v1alpha1.TypePaused)
+		paused, planned := o.Status.GetCondition(v1alpha1.TypePaused), o.Status.GetCondition(v1alpha1.TypePlanned)
+		paused.Message, planned.Message = withCancelCommand(paused.Message, o.GetName()), withCancelCommand(planned.Message, o.GetName())
 		switch {
 		case o.Status.FinishedAt != nil:
 		case paused.Reason == reasons.StepFailed:
 			paused.Status = corev1.ConditionFalse
 			add(v1alpha1.TalosOperationKind, o.GetName(), paused)
 		default:
-			add(v1alpha1.TalosOperationKind, o.GetName(), o.Status.GetCondition(v1alpha1.TypePlanned))
+			add(v1alpha1.TalosOperationKind, o.GetName(), planned)
 		}
 	}
 	return found

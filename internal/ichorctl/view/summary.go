@@ -26,7 +26,9 @@ func Summarize(o client.Object) Link {
 	case *v1alpha1.TalosMachine:
 		return summarizeMachine(o)
 	case *v1alpha1.TalosOperation:
-		return summarizeOperation(o)
+		l := summarizeOperation(o)
+		l.Message = withCancelCommand(l.Message, o.GetName())
+		return l
 	}
 	return Link{}
 }
@@ -120,8 +122,16 @@ func summarizeCluster(c *v1alpha1.TalosCluster) Link {
 
 func pausedLink(c *v1alpha1.TalosCluster) Link {
 	return Link{Object: v1alpha1.TalosClusterKind + "/" + c.GetName(), Reason: reasons.RolloutPaused, Message: fmt.Sprintf(
-		"Disruptions are paused: %s. Resumes automatically when spec.forProvider.rollout.paused is removed", c.Spec.ForProvider.Rollout.Paused,
+		"Disruptions are paused: %s. To resume them, run: ichorctl resume %s", c.Spec.ForProvider.Rollout.Paused, c.GetName(),
 	)}
+}
+
+// withCancelCommand adds the equivalent command to a message of the provider that suggests setting spec.cancel of an operation.
+func withCancelCommand(message, operation string) string {
+	if !strings.Contains(message, "spec.cancel of this operation") {
+		return message
+	}
+	return strings.TrimSuffix(message, ".") + ". To set spec.cancel, run: ichorctl operation cancel " + operation
 }
 
 // WaitsForPause reports whether an operation starts no further machine while its cluster has rollout.paused.
