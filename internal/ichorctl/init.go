@@ -28,7 +28,8 @@ func (c *Call) newInitCommand() *cobra.Command {
 		Long: "Generate a TalosTopology from machines in maintenance mode and print it to standard output.\n\n" +
 			"The command queries the machine at each address and does not modify it. The first machines become control plane nodes,\n" +
 			"and the others become workers. The install disk is the smallest SSD of at least 10 GiB, or else the smallest such hard disk.\n" +
-			"USB disks are ignored. In a terminal, the command prompts for missing values.",
+			"USB disks are ignored. In a terminal, the command prompts for missing values.\n\n" +
+			"The topology keeps the extensions of the boot image. Machines without a unique UUID are pinned by hardwareAddress.",
 		Example: fmt.Sprintf("  %[1]s init prod --machines 192.0.2.11-192.0.2.15 --endpoint https://192.0.2.10:6443 > prod.yaml\n"+
 			"  %[1]s init prod --machines 192.0.2.0/24 --vip 192.0.2.10 --vip-link eth0 > prod.yaml", c.Name),
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,

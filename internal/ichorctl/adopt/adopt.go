@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/maesh/provider-ichor/internal/ichorctl/pins"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
@@ -20,6 +21,7 @@ const maxConcurrency = 16
 // An API is the read-only part of the Talos API that this package uses.
 type API interface {
 	System(ctx context.Context) (talos.System, error)
+	HardwareAddresses(ctx context.Context) ([]string, error)
 	Version(ctx context.Context) (string, error)
 	Image(ctx context.Context) (talos.Image, error)
 	Nodename(ctx context.Context) (string, error)
@@ -29,11 +31,13 @@ type API interface {
 
 // A Machine holds the observed state of a running machine.
 type Machine struct {
+	pins.Hardware
+
 	Address string
-	// UUID is the SMBIOS UUID.
-	UUID string
 	// Talos is the running Talos version. Schematic is the Image Factory schematic of the running image.
 	Talos, Schematic string
+	// Definition is that schematic in YAML. It is empty if the machine does not report it.
+	Definition string
 	// Node is the Kubernetes Node name, and Disk is the system disk. Each is empty if the machine does not report it.
 	Node, Disk string
 
@@ -54,7 +58,17 @@ func Read(ctx context.Context, open func(address string) API, addresses []string
 		})
 	}
 	_ = g.Wait() // The errors are collected in errs.
-	found := slices.DeleteFunc(machines, func(m Machine) bool { return m.config == nil })
+	var found []Machine
+	for i, m := range machines {
+		same := slices.IndexFunc(found, func(o Machine) bool { return o.IsSameMachine(m.Hardware) && o.name() == m.name() })
+		switch {
+		case errs[i] != nil:
+		case same >= 0:
+			errs[i] = fmt.Errorf("%s is a second address of machine %s at %s", m.Address, m.name(), found[same].Address)
+		default:
+			found = append(found, m)
+		}
+	}
 	slices.SortStableFunc(found, func(a, b Machine) int {
 		return cmp.Or(cmp.Compare(a.parsed.Role, b.parsed.Role), cmp.Compare(a.name(), b.name())) // Control plane nodes sort first.
 	})
@@ -68,6 +82,9 @@ func readMachine(ctx context.Context, api API, address string) (Machine, error) 
 		return Machine{}, err
 	}
 	m.UUID = system.UUID
+	if m.HardwareAddresses, err = api.HardwareAddresses(ctx); err != nil {
+		return Machine{}, err
+	}
 	if m.Talos, err = api.Version(ctx); err != nil {
 		return Machine{}, err
 	}
@@ -75,7 +92,7 @@ func readMachine(ctx context.Context, api API, address string) (Machine, error) 
 	if err != nil {
 		return Machine{}, err
 	}
-	m.Schematic = image.Schematic
+	m.Schematic, m.Definition = image.Schematic, image.Definition
 	if m.Node, err = api.Nodename(ctx); err != nil && talos.ClassOf(err) != talos.NotFound {
 		return Machine{}, err
 	}

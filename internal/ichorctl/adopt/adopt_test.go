@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/imagefactory"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/test/kit"
@@ -20,7 +21,7 @@ import (
 
 // A box is a machine that answers with what it was given.
 type box struct {
-	uuid, talos, schematic, node, disk string
+	uuid, mac, talos, schematic, definition, node, disk string
 
 	config []byte
 	err    error
@@ -31,10 +32,11 @@ func (b box) System(context.Context) (talos.System, error) {
 }
 func (b box) Version(context.Context) (string, error) { return b.talos, nil }
 func (b box) Image(context.Context) (talos.Image, error) {
-	return talos.Image{Schematic: b.schematic}, nil
+	return talos.Image{Schematic: b.schematic, Definition: b.definition}, nil
 }
-func (b box) Nodename(context.Context) (string, error)   { return b.node, nil }
-func (b box) SystemDisk(context.Context) (string, error) { return b.disk, nil }
+func (b box) HardwareAddresses(context.Context) ([]string, error) { return strings.Fields(b.mac), nil }
+func (b box) Nodename(context.Context) (string, error)            { return b.node, nil }
+func (b box) SystemDisk(context.Context) (string, error)          { return b.disk, nil }
 func (b box) Config(context.Context) (talos.Config, error) {
 	return talos.Config{Active: b.config}, nil
 }
@@ -200,6 +202,52 @@ func noKeys(t *testing.T, d *Manifests) {
 	for _, f := range files {
 		if i := slices.IndexFunc(keys, func(k string) bool { return strings.Contains(string(f.Data), k) }); (i >= 0) != f.Secret {
 			t.Errorf("%s holds keys: %t", f.Name, i >= 0)
+		}
+	}
+}
+
+func TestGeneratePinsHardwareAndNamesExtensions(t *testing.T) {
+	const sharedUUID = "4c4c4544-0044-4a10-8030-b9c04f303711"
+	bundle, s := keys(t, "v1.13.9"), imagefactory.New([]string{"iscsi-tools"}, nil, imagefactory.Overlay{})
+	boxes := map[string]box{}
+	for i, b := range []box{
+		{uuid: sharedUUID, schematic: s.ID()},
+		{uuid: sharedUUID, schematic: s.ID()},
+		{uuid: "00000000-0000-0000-0000-000000000000", schematic: strings.Repeat("b", 64)},
+	} {
+		b.node, b.mac, b.talos, b.definition = fmt.Sprint("cp-", i+1), fmt.Sprint("00:00:5e:00:53:0", i+1), "v1.13.9", string(s.YAML())
+		b.config = made(t, bundle, b.node, machineconfig.RoleControlPlane)
+		boxes[fmt.Sprint("192.0.2.", i+1)] = b
+	}
+	boxes["192.0.2.4"] = boxes["192.0.2.1"]
+	found, errs := Read(t.Context(), func(at string) API { return boxes[at] }, []string{"192.0.2.1", "192.0.2.2", "192.0.2.3", "192.0.2.4"})
+	if len(errs) != 1 || errs[0].Error() != "192.0.2.4 is a second address of machine cp-1 at 192.0.2.1" {
+		t.Errorf("Read(...): got errors %v, want one for the second address", errs)
+	}
+	d, err := Generate("metal", "", found)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := d.CheckLossless(); err != nil {
+		t.Error(err)
+	}
+	for name, encode := range map[string]func(bool) ([]File, error){"Files": d.Files, "TopologyFiles": d.TopologyFiles} {
+		files, err := encode(false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var all strings.Builder
+		for _, f := range files {
+			kit.CheckSchemas(t, f.Data)
+			all.Write(f.Data)
+		}
+		for text, want := range map[string]int{
+			"hardwareAddress: ": 3, "00:00:5e:00:53:02": 1, "uuid: ": 2, "- siderolabs/iscsi-tools": 2, "schematic: ": 1,
+			"b has these extensions: siderolabs/iscsi-tools.": 1,
+		} {
+			if got := strings.Count(all.String(), text); got != want {
+				t.Errorf("%s: %q occurs %d times, want %d:\n%s", name, text, got, want, &all)
+			}
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/ichorctl/pins"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
@@ -80,9 +81,7 @@ func Generate(namespace, name string, found []Machine) (*Manifests, error) {
 	}
 	d.Secret.StringData = map[string]string{bundleKey: string(data)}
 	d.Cluster.Spec.ForProvider.SecretsRef = &v1alpha1.SecretsBundleReference{Name: d.Secret.GetName(), Key: bundleKey}
-	for _, m := range found {
-		d.Machines = append(d.Machines, MachineManifest{TalosMachine: buildMachine(d.Cluster, m), observed: m})
-	}
+	d.Machines = buildMachines(d.Cluster, found)
 	contract, err := machineconfig.FindContract(d.renderInput(d.Machines[i]))
 	if err != nil {
 		return nil, err
@@ -143,12 +142,10 @@ func installerOf(m Machine, talos string) *v1alpha1.Installer {
 	schematic, image := m.Schematic, machineconfig.Installer{Image: m.parsed.InstallImage}
 	host, rest, _ := strings.Cut(image.Image, "/")
 	switch {
+	case schematic != "" && image.SchematicID() != "" && host != "factory.talos.dev":
+		return &v1alpha1.Installer{Schematic: schematic, Factory: host} // Only a schematic ID can be combined with a factory.
 	case schematic != "":
-		i := &v1alpha1.Installer{Schematic: schematic}
-		if image.SchematicID() != "" && host != "factory.talos.dev" {
-			i.Factory = host
-		}
-		return i
+		return pins.Installer(schematic, m.Definition)
 	case rest == "" || strings.HasPrefix(image.Image, "ghcr.io/siderolabs/installer:") || image.SchematicID() != "":
 		return nil
 	}
@@ -171,6 +168,18 @@ func commonCertSANs(found []Machine) []string {
 	return common
 }
 
+func buildMachines(c *v1alpha1.TalosCluster, found []Machine) []MachineManifest {
+	hardware, all := make([]pins.Hardware, len(found)), make([]MachineManifest, len(found))
+	for i, m := range found {
+		hardware[i] = m.Hardware
+	}
+	for i, m := range found {
+		all[i] = MachineManifest{TalosMachine: buildMachine(c, m), observed: m}
+		all[i].Spec.ForProvider.UUID, all[i].Spec.ForProvider.HardwareAddress = pins.Identity(hardware, i)
+	}
+	return all
+}
+
 func buildMachine(c *v1alpha1.TalosCluster, m Machine) *v1alpha1.TalosMachine {
 	o := &v1alpha1.TalosMachine{
 		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosMachineKind},
@@ -179,7 +188,7 @@ func buildMachine(c *v1alpha1.TalosCluster, m Machine) *v1alpha1.TalosMachine {
 	o.SetManagementPolicies(xpv2.ManagementPolicies{xpv2.ManagementActionObserve})
 	p := &o.Spec.ForProvider
 	p.ClusterRef = &v1alpha1.ClusterReference{Name: c.GetName()}
-	p.Role, p.Approved, p.Address, p.UUID = v1alpha1.MachineRole(m.parsed.Role), true, m.Address, m.UUID
+	p.Role, p.Approved, p.Address = v1alpha1.MachineRole(m.parsed.Role), true, m.Address
 	p.Drain.DeleteEmptyDirData = true
 	if c.Spec.ForProvider.Installer == nil {
 		p.Installer = installerOf(m, c.Spec.ForProvider.Versions.Talos)

@@ -3,6 +3,7 @@ package adopt
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -40,7 +41,7 @@ func (d *Manifests) topology() (*topology.TalosTopology, error) {
 				name, t.GetName())
 		}
 		listed := topology.Machine{
-			Name: name, Address: f.Address, Approved: true, UUID: f.UUID, HostnameSource: f.HostnameSource,
+			Name: name, Address: f.Address, Approved: true, UUID: f.UUID, HardwareAddress: f.HardwareAddress, HostnameSource: f.HostnameSource,
 			Settings: topology.Settings{Install: &f.Install, Installer: f.Installer, ConfigPatches: f.ConfigPatches},
 		}
 		if hostname := cmp.Or(f.Hostname, m.GetName()); hostname != t.GetName()+"-"+name {
@@ -71,7 +72,7 @@ func (d *Manifests) TopologyFiles(withSecrets bool) ([]File, error) {
 			comment = append(append(comment, m.GetName()+":"), m.Changes...)
 		}
 	}
-	data, err := yamlfile.Write(t, append(comment, d.certSANsNotice()...)...)
+	data, err := yamlfile.Write(t, slices.Concat(comment, d.schematicNotices(), d.certSANsNotice())...)
 	if err != nil {
 		return nil, err
 	}

@@ -1,9 +1,12 @@
 package adopt
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/maesh/provider-ichor/internal/ichorctl/pins"
 	"github.com/maesh/provider-ichor/internal/ichorctl/yamlfile"
 )
 
@@ -55,12 +58,22 @@ func (d *Manifests) summary() []string {
 	all := []string{"These objects only observe the cluster. To adopt it, remove managementPolicies from the TalosCluster and each " +
 		"TalosMachine."}
 	all = append(all, "In each TalosMachine, "+yamlfile.EmptyDirNotice)
-	all = append(all, d.certSANsNotice()...)
+	all = slices.Concat(all, d.schematicNotices(), d.certSANsNotice())
 	if changed == 0 {
 		return append(all, "Adoption would not change any machine.")
 	}
 	return append(all, fmt.Sprintf("Adoption would change %d of %d machines. See the comment above each TalosMachine.",
 		changed, len(d.Machines)))
+}
+
+// schematicNotices returns one comment for each schematic that the manifests specify by ID.
+func (d *Manifests) schematicNotices() []string {
+	var all []string
+	for _, m := range d.Machines {
+		all = append(all, pins.Comment(cmp.Or(m.Spec.ForProvider.Installer, d.Cluster.Spec.ForProvider.Installer), m.observed.Definition)...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // certSANsNotice returns a comment if a patch deletes certSANs.

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/maesh/provider-ichor/internal/ichorctl/pins"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -29,13 +30,19 @@ const (
 type API interface {
 	Status(ctx context.Context) (talos.Status, error)
 	System(ctx context.Context) (talos.System, error)
+	HardwareAddresses(ctx context.Context) ([]string, error)
+	Image(ctx context.Context) (talos.Image, error)
 	Version(ctx context.Context) (string, error)
 	Disks(ctx context.Context) ([]talos.Disk, error)
 }
 
 // A Machine describes a machine in maintenance mode.
 type Machine struct {
-	Address, UUID string
+	pins.Hardware
+
+	Address string
+	// Image describes the boot medium. It is empty if it cannot be read.
+	Image talos.Image
 	// Talos is the Talos version of the boot medium, or empty if it cannot be read.
 	Talos string
 	Disks []talos.Disk
@@ -54,17 +61,15 @@ func Discover(ctx context.Context, open func(address string) API, addresses []st
 		})
 	}
 	_ = g.Wait() // The failures are collected in why.
-	seen := map[string]string{}
 	for i, m := range machines {
-		if why[i] == "" && seen[m.UUID] != "" {
-			why[i] = "the UUID is the same as at " + seen[m.UUID] + ". Either both addresses belong to one machine, or the vendor assigned " +
-				"a duplicate UUID"
+		if same := slices.IndexFunc(found, func(o Machine) bool { return o.IsSameMachine(m.Hardware) }); why[i] == "" && same >= 0 {
+			why[i] = "the UUID is the same as at " + found[same].Address + ", and the hardware addresses do not distinguish them. Both " +
+				"addresses probably belong to one machine"
 		}
 		if why[i] != "" {
 			others = append(others, addresses[i]+": "+why[i])
 			continue
 		}
-		seen[m.UUID] = m.Address
 		found = append(found, m)
 	}
 	return found, others
@@ -89,7 +94,13 @@ func probeMachine(ctx context.Context, api API, at string) (m Machine, why strin
 	case status.Stage != stageMaintenance:
 		return m, fmt.Sprintf("the machine is in stage %q. Wait until it is in maintenance mode", status.Stage)
 	}
-	m.Talos, _ = api.Version(ctx) // The version only selects defaults.
+	m.Talos, _ = api.Version(ctx)                 // The version only selects defaults.
+	if image, err := api.Image(ctx); err == nil { // Without an installer, the provider also keeps the schematic of the boot medium.
+		m.Image = image
+	}
+	if m.HardwareAddresses, err = api.HardwareAddresses(ctx); err != nil {
+		return m, err.Error()
+	}
 	if m.Disks, err = api.Disks(ctx); err != nil {
 		return m, err.Error()
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/ichorctl/pins"
+	"github.com/maesh/provider-ichor/internal/imagefactory"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
@@ -18,6 +20,8 @@ import (
 type box struct {
 	uuid, stage string
 	disks       []talos.Disk
+	macs        []string
+	image       talos.Image
 	err         error
 }
 
@@ -28,7 +32,9 @@ func (b box) System(context.Context) (talos.System, error) { return talos.System
 func (b box) Version(context.Context) (string, error) {
 	return "", errors.New("the version cannot be read")
 }
-func (b box) Disks(context.Context) ([]talos.Disk, error) { return b.disks, nil }
+func (b box) HardwareAddresses(context.Context) ([]string, error) { return b.macs, nil }
+func (b box) Image(context.Context) (talos.Image, error)          { return b.image, nil }
+func (b box) Disks(context.Context) ([]talos.Disk, error)         { return b.disks, nil }
 
 var disk = talos.Disk{Device: "/dev/sda", Bytes: 20 << 30}
 
@@ -46,7 +52,7 @@ func TestDiscover(t *testing.T) {
 		t.Errorf("found %v", found)
 	}
 	want := []string{
-		"b: the UUID is the same as at a. Either both addresses belong to one machine, or the vendor assigned a duplicate UUID",
+		"b: the UUID is the same as at a, and the hardware addresses do not distinguish them. Both addresses probably belong to one machine",
 		`c: the machine is in stage "booting". Wait until it is in maintenance mode`,
 		"d: the machine has no suitable install disk of at least 10 GiB",
 		"e: the machine already belongs to a cluster. Import that cluster, or reset the machine: talosctl reset",
@@ -93,7 +99,8 @@ func machines(n int) []Machine {
 	var all []Machine
 	for i := range n {
 		all = append(all, Machine{
-			Address: fmt.Sprintf("192.0.2.%d", 11+i), UUID: fmt.Sprintf("4c4c4544-0044-4a10-8030-b9c04f3037%d", 10+i), Disks: []talos.Disk{disk},
+			Address: fmt.Sprintf("192.0.2.%d", 11+i), Disks: []talos.Disk{disk},
+			Hardware: pins.Hardware{UUID: fmt.Sprintf("4c4c4544-0044-4a10-8030-b9c04f3037%d", 10+i)},
 		})
 	}
 	return all
@@ -142,10 +149,10 @@ func TestDefaultVersionsSuitAllMedia(t *testing.T) {
 	var found []Machine
 	for i, medium := range []string{"v1.14.1", "v1.12.11"} {
 		found = append(found, Machine{
-			Address: fmt.Sprintf("192.0.2.%d", i+1),
-			UUID:    fmt.Sprintf("00000000-0000-4000-8000-%012d", i+1),
-			Talos:   medium,
-			Disks:   []talos.Disk{disk},
+			Address:  fmt.Sprintf("192.0.2.%d", i+1),
+			Hardware: pins.Hardware{UUID: fmt.Sprintf("00000000-0000-4000-8000-%012d", i+1)},
+			Talos:    medium,
+			Disks:    []talos.Disk{disk},
 		})
 	}
 	got, err := Topology(Options{Name: "prod", Namespace: "metal"}, found)
@@ -154,5 +161,90 @@ func TestDefaultVersionsSuitAllMedia(t *testing.T) {
 	}
 	if v := got.Spec.Versions; v.Talos != "v1.14.1" || v.Kubernetes != "v1.35.0" {
 		t.Errorf("Topology(...): got Talos %s and Kubernetes %s, want v1.14.1 and v1.35.0", v.Talos, v.Kubernetes)
+	}
+}
+
+func TestHardwareAddressPins(t *testing.T) {
+	const (
+		unique, shared = "4c4c4544-0044-4a10-8030-b9c04f303701", "4c4c4544-0044-4a10-8030-b9c04f303702"
+		zeros, fs      = "00000000-0000-0000-0000-000000000000", "ffffffff-ffff-ffff-ffff-ffffffffffff"
+		vendorDefault  = "03000200-0400-0500-0006-000700080009"
+		mac            = "00:00:5e:00:53:0"
+	)
+	boxes, addresses := map[string]box{}, []string{}
+	for i, b := range []box{
+		{uuid: unique, macs: []string{mac + "1"}},
+		{uuid: shared, macs: []string{mac + "f", mac + "2"}},
+		{uuid: shared, macs: []string{mac + "f", mac + "3"}},
+		{uuid: shared, macs: []string{mac + "3", mac + "f"}},
+		{uuid: zeros, macs: []string{mac + "5"}},
+		{uuid: fs, macs: []string{mac + "6"}},
+		{uuid: vendorDefault, macs: []string{mac + "7"}},
+	} {
+		b.stage, b.disks = stageMaintenance, []talos.Disk{disk}
+		addresses = append(addresses, fmt.Sprint("192.0.2.", i+1))
+		boxes[addresses[i]] = b
+	}
+	found, others := Discover(t.Context(), func(a string) API { return boxes[a] }, addresses)
+	if len(others) != 1 || !strings.HasPrefix(others[0], "192.0.2.4: the UUID is the same as at 192.0.2.3") {
+		t.Errorf("skipped %q, want only the second address of 192.0.2.3", others)
+	}
+	got, err := Topology(Options{Name: "prod", ControlPlanes: 1}, found)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var identities [][2]string
+	for _, m := range append(got.Spec.ControlPlanes.Machines, got.Spec.Pools[0].Machines...) {
+		identities = append(identities, [2]string{m.UUID, m.HardwareAddress})
+	}
+	want := [][2]string{{unique, ""}, {shared, mac + "2"}, {shared, mac + "3"}, {"", mac + "5"}, {"", mac + "6"}, {vendorDefault, mac + "7"}}
+	if diff := cmp.Diff(want, identities); diff != "" {
+		t.Errorf("-want, +got:\n%s", diff)
+	}
+	data, err := Write(got, found)
+	if err != nil {
+		t.Fatal(err)
+	}
+	kit.CheckSchemas(t, data)
+}
+
+func TestBootImageIsKept(t *testing.T) {
+	s := imagefactory.New([]string{"iscsi-tools"}, nil, imagefactory.Overlay{})
+	named := talos.Image{Schematic: s.ID(), Definition: string(s.YAML())}
+	opaque := talos.Image{Schematic: strings.Repeat("b", 64), Definition: named.Definition}
+	plain := talos.Image{Schematic: imagefactory.Schematic{}.ID()}
+	byName, byID := &v1alpha1.Installer{Extensions: new(s.Extensions())}, &v1alpha1.Installer{Schematic: opaque.Schematic}
+	for name, tc := range map[string]struct {
+		images [2]talos.Image
+		// want lists the installers of the cluster and both machines.
+		want     [3]*v1alpha1.Installer
+		comments int
+	}{
+		"Names":     {[2]talos.Image{named, named}, [3]*v1alpha1.Installer{byName}, 0},
+		"ID":        {[2]talos.Image{opaque, opaque}, [3]*v1alpha1.Installer{byID}, 1},
+		"Different": {[2]talos.Image{named, opaque}, [3]*v1alpha1.Installer{nil, byName, byID}, 1},
+		"Plain":     {[2]talos.Image{plain, {}}, [3]*v1alpha1.Installer{}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			boxes := map[string]box{}
+			for i, m := range machines(2) {
+				boxes[m.Address] = box{uuid: m.UUID, stage: stageMaintenance, disks: m.Disks, image: tc.images[i]}
+			}
+			found, _ := Discover(t.Context(), func(a string) API { return boxes[a] }, []string{"192.0.2.11", "192.0.2.12"})
+			topology, err := Topology(Options{Name: "prod"}, found)
+			if err != nil {
+				t.Fatal(err)
+			}
+			p := topology.Spec
+			got := [3]*v1alpha1.Installer{p.Installer, p.ControlPlanes.Machines[0].Installer, p.Pools[0].Machines[0].Installer}
+			if diff := cmp.Diff(tc.want, got); diff != "" {
+				t.Errorf("-want, +got:\n%s", diff)
+			}
+			data, err := Write(topology, found)
+			if err != nil || strings.Count(string(data), "has these extensions: siderolabs/iscsi-tools.") != tc.comments {
+				t.Errorf("want %d comments with the extensions, got error %v and:\n%s", tc.comments, err, data)
+			}
+			kit.CheckSchemas(t, data)
+		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"reflect"
 	"slices"
 	"strings"
 	"unicode"
@@ -16,6 +17,7 @@ import (
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/ichorctl/pins"
 	"github.com/maesh/provider-ichor/internal/ichorctl/yamlfile"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -68,11 +70,15 @@ func Topology(w Options, found []Machine) (*topology.TalosTopology, error) {
 	t.Spec.Endpoint = cmp.Or(w.Endpoint, "https://"+net.JoinHostPort(address.Host(found[0].Address), "6443"))
 	t.Spec.Versions.Talos = cmp.Or(w.Talos, defaultTalosVersion(found))
 	t.Spec.Versions.Kubernetes = cmp.Or(w.Kubernetes, compat.NewestKubernetes(oldestTalos(t.Spec.Versions.Talos, found)))
+	if !slices.ContainsFunc(found, func(m Machine) bool { return !reflect.DeepEqual(m.installer(), found[0].installer()) }) {
+		t.Spec.Installer = found[0].installer()
+	}
+	machines := buildMachines(found, count, t.Spec.Installer == nil)
 	settings := topology.Settings{Drain: &v1alpha1.MachineDrain{DeleteEmptyDirData: true}}
-	t.Spec.ControlPlanes = topology.ControlPlanes{Count: count, Settings: settings, Machines: buildMachines("cp", found[:count])}
+	t.Spec.ControlPlanes = topology.ControlPlanes{Count: count, Settings: settings, Machines: machines[:count:count]}
 	t.Spec.ControlPlanes.ConfigPatches = patches
-	if workers := found[count:]; len(workers) > 0 {
-		t.Spec.Pools = []topology.Pool{{Name: "default", Settings: settings, Machines: buildMachines("worker", workers)}}
+	if workers := machines[count:]; len(workers) > 0 {
+		t.Spec.Pools = []topology.Pool{{Name: "default", Settings: settings, Machines: workers}}
 	}
 	return t, validateTopology(t)
 }
@@ -136,16 +142,32 @@ func oldestTalos(desired string, found []Machine) string {
 	return oldest
 }
 
-func buildMachines(name string, found []Machine) []topology.Machine {
-	all := make([]topology.Machine, 0, len(found))
+// buildMachines returns the entries of all machines, starting with the control plane nodes.
+func buildMachines(found []Machine, controlPlanes int, hasOwnInstaller bool) []topology.Machine {
+	hardware, all := make([]pins.Hardware, len(found)), make([]topology.Machine, len(found))
 	for i, m := range found {
-		install := m.install()
-		all = append(all, topology.Machine{
-			Name: fmt.Sprintf("%s-%d", name, i+1), Address: m.Address, UUID: m.UUID, Approved: true,
-			Settings: topology.Settings{Install: &install},
-		})
+		hardware[i] = m.Hardware
+	}
+	for i, m := range found {
+		name, install := fmt.Sprint("cp-", i+1), m.install()
+		if i >= controlPlanes {
+			name = fmt.Sprint("worker-", i+1-controlPlanes)
+		}
+		all[i] = topology.Machine{Name: name, Address: m.Address, Approved: true, Settings: topology.Settings{Install: &install}}
+		all[i].UUID, all[i].HardwareAddress = pins.Identity(hardware, i)
+		if hasOwnInstaller {
+			all[i].Installer = m.installer()
+		}
 	}
 	return all
+}
+
+// installer returns the installer that keeps the customizations of the boot medium, or nil if it has none.
+func (m Machine) installer() *v1alpha1.Installer {
+	if machineconfig.IsPlain(m.Image.Schematic) {
+		return nil
+	}
+	return pins.Installer(m.Image.Schematic, m.Image.Definition)
 }
 
 // install selects the disk by a stable identifier if possible, because device names can change when a disk is added.
@@ -217,6 +239,11 @@ func Write(t *topology.TalosTopology, found []Machine) ([]byte, error) {
 				mark = ">"
 			}
 			comment = append(comment, fmt.Sprintf("  %s %s  %s  %s  %s", mark, d.Device, d.Size, d.Transport, d.Model))
+		}
+	}
+	for _, m := range found {
+		if lines := pins.Comment(m.installer(), m.Image.Definition); len(lines) > 0 && !slices.Contains(comment, lines[0]) {
+			comment = append(comment, lines...)
 		}
 	}
 	return yamlfile.Write(t, append(comment, yamlfile.EmptyDirNotice)...)
