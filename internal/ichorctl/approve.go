@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -58,9 +59,8 @@ func (c *Call) approveAll(ctx context.Context, names []string, yes bool) error {
 	for _, m := range all {
 		shown := m.DeepCopy()
 		if err := c.patchWithRetry(ctx, m, func() error {
-			was, is := shown.Status.AtProvider.UUID, m.Status.AtProvider.UUID
-			replaced := was != "" && was != is // The provider may have observed the UUID for the first time.
-			if replaced || !equality.Semantic.DeepEqual(m.Spec.ForProvider, shown.Spec.ForProvider) {
+			if isOtherHardware(shown.Status.AtProvider, m.Status.AtProvider) ||
+				!equality.Semantic.DeepEqual(m.Spec.ForProvider, shown.Spec.ForProvider) {
 				return fmt.Errorf("%s changed after it was displayed; %w. Review it again", displayName(m), errUnchanged)
 			}
 			m.Spec.ForProvider.Approved = true
@@ -76,6 +76,12 @@ func (c *Call) approveAll(ctx context.Context, names []string, yes bool) error {
 	return nil
 }
 
+// isOtherHardware reports whether a different machine responds now. The provider may have observed a value for the first time.
+func isOtherHardware(was, is v1alpha1.TalosMachineObservation) bool {
+	isGone := func(a string) bool { return !slices.Contains(is.HardwareAddresses, a) }
+	return was.UUID != "" && was.UUID != is.UUID || slices.ContainsFunc(was.HardwareAddresses, isGone)
+}
+
 func describeMachineCount(n int) string {
 	if n == 1 {
 		return "this machine"
@@ -83,7 +89,7 @@ func describeMachineCount(n int) string {
 	return fmt.Sprintf("these %d machines", n)
 }
 
-// identity formats the address, UUID, disk and stage of a machine, so that the user can verify that it is the intended machine.
+// identity formats the addresses, UUID, disk, stage and extensions of a machine, so that the user can verify that it is the right one.
 func (p *printer) identity(m *v1alpha1.TalosMachine) string {
 	desired, observed := m.Spec.ForProvider, m.Status.AtProvider
 	uuid := cmp.Or(observed.UUID, "not observed yet")
@@ -91,12 +97,19 @@ func (p *printer) identity(m *v1alpha1.TalosMachine) string {
 		uuid = fmt.Sprintf("spec: %s, observed: %s", desired.UUID, uuid)
 	}
 	p.linef("%s  %s in cluster %s", p.colorize(bold, displayName(m)), desired.Role, cmp.Or(m.ClusterName(), "(unassigned)"))
-	p.table("  ", [][]cell{
+	hardware := strings.Join(observed.HardwareAddresses, ", ")
+	if pin := m.PinnedHardwareAddress(); pin != "" {
+		hardware = fmt.Sprintf("pinned: %s, observed: %s", pin, cmp.Or(hardware, "not observed yet"))
+	}
+	p.table("  ", slices.DeleteFunc([][]cell{
 		{{"address", faint}, {desired.Address, plain}},
+		{{"maintenance address", faint}, {desired.MaintenanceAddress, plain}},
 		{{"uuid", faint}, {uuid, plain}},
+		{{"hardware address", faint}, {hardware, plain}},
 		{{"disk", faint}, {describeInstallDisk(desired.Install), plain}},
 		{{"stage", faint}, {cmp.Or(observed.Stage, "unknown"), plain}},
-	})
+		{{"booted extensions", faint}, {strings.Join(observed.Extensions, ", "), plain}},
+	}, func(row []cell) bool { return row[1].text == "" }))
 	return p.String()
 }
 

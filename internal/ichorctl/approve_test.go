@@ -48,3 +48,21 @@ spec: {forProvider: {clusterRef: {name: prod}, role: controlplane, address: 192.
 		})
 	}
 }
+
+func TestIsOtherHardware(t *testing.T) {
+	observed := func(addresses ...string) v1alpha1.TalosMachineObservation {
+		return v1alpha1.TalosMachineObservation{UUID: "shared", HardwareAddresses: addresses}
+	}
+	for name, tc := range map[string]struct {
+		was, is v1alpha1.TalosMachineObservation
+		want    bool
+	}{
+		"FirstObservation": {observed(), observed("a"), false},
+		"Reordered":        {observed("a", "b"), observed("b", "a"), false},
+		"Replaced":         {observed("a"), observed("b"), true},
+	} {
+		if got := isOtherHardware(tc.was, tc.is); got != tc.want {
+			t.Errorf("%s: isOtherHardware(...) = %t, want %t", name, got, tc.want)
+		}
+	}
+}

@@ -86,6 +86,37 @@ func (p *printer) cluster(c view.Cluster) {
 	p.linef("%s", "")
 	p.table("  ", p.summaryRows(c))
 	p.machines(c)
+	if p.isWide {
+		p.machineDetails(c.Machines())
+	}
+}
+
+// machineDetails lists the values that only some machines have. Machines with the same extensions share a row.
+func (p *printer) machineDetails(all []view.Machine) {
+	var addresses, extensions [][]cell
+	for _, m := range all {
+		if m.MaintenanceAddress != "" || m.HardwareAddress != "" {
+			addresses = append(addresses, []cell{
+				{m.Name, plain}, {prefixIfSet("maintenance ", m.MaintenanceAddress), plain}, {prefixIfSet("hardware ", m.HardwareAddress), plain},
+			})
+		}
+		names := strings.Join(m.Extensions, ", ")
+		if i := slices.IndexFunc(extensions, func(row []cell) bool { return row[1].text == names }); i >= 0 {
+			extensions[i][0].text += ", " + m.Name
+		} else if names != "" {
+			extensions = append(extensions, []cell{{m.Name, plain}, {names, plain}})
+		}
+	}
+	if len(addresses) > 0 {
+		p.linef("\n  %s", p.colorize(faint, "other addresses"))
+		p.table("    ", addresses)
+	}
+	if len(extensions) > 0 {
+		p.linef("\n  %s", p.colorize(faint, "extensions"))
+	}
+	for _, row := range extensions {
+		p.wrap("    ", row[0].text+": "+row[1].text)
+	}
 }
 
 // summaryRows returns the table rows that describe the cluster as a whole.

@@ -53,7 +53,8 @@ func (c *Call) newStatusCommand() *cobra.Command {
 			return c.print(output, f, func() string { return format(f) })
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", "", "Output format: wide, json or yaml; wide lists every machine with its address and Node")
+	cmd.Flags().StringVarP(&output, "output", "o", "",
+		"Output format: wide, json or yaml; wide lists every machine with its addresses, Node and extensions")
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "Refresh the output in place until interrupted")
 	return cmd
 }

@@ -208,9 +208,9 @@ func keepsLayoutWithManyProblems(t *testing.T, b *browser) {
 	b.await("document.querySelectorAll('.events li').length === 60")
 	for _, width := range []int{320, 375, 660, 720, 820, 1180, 1280} {
 		b.size(width, 800, "light")
-		const blank = "document.documentElement.scrollHeight - document.body.offsetHeight"
-		if b.eval(blank+" <= 2") != "true" { // Both heights are rounded.
-			t.Errorf("width %d: the page has %s blank pixels below its content", width, b.eval(blank))
+		const excess = "document.documentElement.scrollHeight - document.body.offsetHeight"
+		if b.eval(excess+" <= 2") != "true" { // Both heights are rounded.
+			t.Errorf("width %d: the page has %s empty pixels below its content", width, b.eval(excess))
 		}
 		if got := b.eval(brokenWords); got != "" {
 			t.Errorf("width %d: these words do not fit: %s", width, got)

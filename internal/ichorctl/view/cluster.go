@@ -153,6 +153,8 @@ func machineOf(m *v1alpha1.TalosMachine) Machine {
 		Name: m.GetName(), Role: string(m.Spec.ForProvider.Role), Address: m.Spec.ForProvider.Address, Approved: m.Spec.ForProvider.Approved,
 		Ready: m.GetCondition(xpv2.TypeReady).Status == corev1.ConditionTrue, Stage: at.Stage, Talos: at.TalosVersion, Node: at.NodeName,
 		Config: string(at.Config.State), Removal: removalOf(m), Removable: removableOf(m),
+		MaintenanceAddress: m.Spec.ForProvider.MaintenanceAddress, HardwareAddress: m.PinnedHardwareAddress(),
+		HardwareAddresses: at.HardwareAddresses, Schematic: at.Schematic, Extensions: at.Extensions,
 	}
 	if at.Etcd != nil {
 		v.Etcd = at.Etcd.State

@@ -113,6 +113,14 @@ type Machine struct {
 	// Stage is the Talos machine stage, or unknown.
 	Stage string `json:"stage,omitempty"`
 	Talos string `json:"talos,omitempty"`
+	// MaintenanceAddress is the address in maintenance mode. It is empty unless the spec sets it.
+	MaintenanceAddress string `json:"maintenanceAddress,omitempty"`
+	// HardwareAddress is the pinned MAC address, if any. HardwareAddresses lists the MAC addresses that the machine reports.
+	HardwareAddress   string   `json:"hardwareAddress,omitempty"`
+	HardwareAddresses []string `json:"hardwareAddresses,omitempty"`
+	// Schematic is the Image Factory schematic ID of the running image. Extensions lists its official extensions.
+	Schematic  string   `json:"schematic,omitempty"`
+	Extensions []string `json:"extensions,omitempty"`
 	// Node is the name of the Kubernetes Node.
 	Node string `json:"node,omitempty"`
 	// Etcd is the state of the etcd member: voter, learner, unhealthy, absent, removed or unknown.
