@@ -6,12 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -33,6 +36,8 @@ func (c *Call) newDiffCommand() *cobra.Command {
 			"The files can contain TalosClusters, TalosMachines, topologies and claims. By default, they are compared with the objects\n" +
 			"in the management cluster. With --against, they are compared with other files and no cluster is needed, which is useful\n" +
 			"in pull request checks. The command does not read Secrets or print secret values.\n\n" +
+			"Patches in ConfigMaps are read from the files, and from the management cluster unless you use --against. A patch whose\n" +
+			"ConfigMap is not available is listed but not compared.\n\n" +
 			"The command rejects manifests that the schema or the admission webhook would reject. It does not check permissions, machine\n" +
 			"policies or the safety checks for a removal. Removed and added machines are listed first.\n\n" +
 			"Exit codes:\n" +
@@ -121,18 +126,32 @@ func (c *Call) computeDiffs(ctx context.Context, files, against, only []string) 
 	if err := c.loadManifests(ctx, previous, against); err != nil {
 		return nil, fmt.Errorf("--against: %w", err)
 	}
-	var all []preview.Diff
+	existing := map[client.ObjectKey]preview.ClusterObjects{}
 	for _, key := range preview.Clusters(after, previous) {
+		existing[key] = previous.Previous(key)
+	}
+	if len(against) == 0 {
+		if existing, err = c.readAffectedClusters(ctx, after, only); err != nil {
+			return nil, err
+		}
+	}
+	return compareClusters(ctx, after, existing, only)
+}
+
+// compareClusters returns the diff of each cluster in order, or of the cluster named in only.
+func compareClusters(
+	ctx context.Context,
+	after *preview.Files,
+	existing map[client.ObjectKey]preview.ClusterObjects,
+	only []string,
+) ([]preview.Diff, error) {
+	var all []preview.Diff
+	byName := func(a, b client.ObjectKey) int { return cmp.Compare(a.String(), b.String()) }
+	for _, key := range slices.SortedFunc(maps.Keys(existing), byName) {
 		if len(only) > 0 && only[0] != key.Name {
 			continue
 		}
-		before := previous.Previous(key)
-		if len(against) == 0 {
-			if before, err = c.getClusterObjects(ctx, key); err != nil {
-				return nil, err
-			}
-		}
-		d, err := after.Compare(ctx, key, before)
+		d, err := after.Compare(ctx, key, existing[key])
 		if err != nil {
 			return nil, err
 		}
@@ -142,7 +161,78 @@ func (c *Call) computeDiffs(ctx context.Context, files, against, only []string) 
 	case len(all) == 0 && len(only) > 0:
 		return nil, fmt.Errorf("the files contain no object of cluster %q", only[0])
 	case len(all) == 0:
-		return nil, errors.New("the files contain no TalosCluster, TalosMachine, topology or claim")
+		return nil, errors.New("the files contain no TalosCluster, TalosMachine, topology or claim, and no ConfigMap that one of them uses")
+	}
+	return all, nil
+}
+
+// readAffectedClusters reads the clusters that the files describe, and the clusters whose patches refer to a ConfigMap in the files.
+func (c *Call) readAffectedClusters(
+	ctx context.Context,
+	files *preview.Files,
+	only []string,
+) (map[client.ObjectKey]preview.ClusterObjects, error) {
+	described := preview.Clusters(files)
+	candidates, err := c.listClusterKeys(ctx, files.ConfigMapNamespaces())
+	if err != nil {
+		return nil, err
+	}
+	all := map[client.ObjectKey]preview.ClusterObjects{}
+	for _, key := range slices.Concat(described, candidates) {
+		if _, isRead := all[key]; isRead || len(only) > 0 && only[0] != key.Name {
+			continue
+		}
+		d, err := c.getClusterObjects(ctx, key)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(described, key) && !files.HasConfigMapFor(key.Namespace, d) {
+			continue
+		}
+		if d.ConfigMaps, err = c.getConfigMaps(ctx, key.Namespace, files.ConfigMapNames(key, d)); err != nil {
+			return nil, err
+		}
+		all[key] = d
+	}
+	return all, nil
+}
+
+// listClusterKeys lists the TalosClusters in the namespaces. It prints a warning for each namespace that the user may not read.
+func (c *Call) listClusterKeys(ctx context.Context, namespaces []string) ([]client.ObjectKey, error) {
+	var keys []client.ObjectKey
+	for _, ns := range namespaces {
+		kube, err := c.open()
+		if err != nil {
+			return nil, err
+		}
+		l := &v1alpha1.TalosClusterList{}
+		if err := kube.List(ctx, l, client.InNamespace(ns)); kerrors.IsForbidden(err) {
+			fmt.Fprintf(c.Err, "warning: you may not list the TalosClusters in namespace %q, so its ConfigMaps may affect more clusters\n", ns)
+		} else if err != nil {
+			return nil, fmt.Errorf("cannot list the TalosClusters in namespace %q: %w", ns, err)
+		}
+		for i := range l.Items {
+			keys = append(keys, client.ObjectKeyFromObject(&l.Items[i]))
+		}
+	}
+	return keys, nil
+}
+
+// getConfigMaps reads ConfigMaps from the management cluster. It omits those that do not exist or that the user may not read.
+func (c *Call) getConfigMaps(ctx context.Context, namespace string, names []string) (preview.ConfigMaps, error) {
+	kube, err := c.open()
+	if err != nil {
+		return nil, err
+	}
+	all := preview.ConfigMaps{}
+	for _, name := range names {
+		cm := &corev1.ConfigMap{}
+		switch err := kube.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, cm); {
+		case err == nil:
+			all[name] = cm
+		case !kerrors.IsNotFound(err) && !kerrors.IsForbidden(err):
+			return nil, fmt.Errorf("cannot get ConfigMap %q: %w", name, err)
+		}
 	}
 	return all, nil
 }
@@ -213,5 +303,8 @@ func (p *printer) change(change preview.Change) {
 	}
 	for _, patch := range change.Unread {
 		p.wrap("    ", patch+" is stored in a Secret and was not compared")
+	}
+	for _, patch := range change.Unavailable {
+		p.wrap("    ", patch+" is stored in a ConfigMap that is not available and was not compared")
 	}
 }

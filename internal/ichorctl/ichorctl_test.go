@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -38,6 +39,7 @@ func TestScenarios(t *testing.T) {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
 			refused := refusals{}
 			kube := kit.FakeManagement(t, refused.funcs())
+			kube.Scheme().AddKnownTypes(corev1.SchemeGroupVersion, &corev1.ConfigMap{}, &corev1.ConfigMapList{})
 			datadriven.RunTest(t, file, func(t *testing.T, d *datadriven.TestData) string {
 				switch d.Cmd {
 				case "objects":
@@ -115,6 +117,9 @@ func create(t *testing.T, kube client.WithWatch, documents string) {
 		with, _ := o.DeepCopyObject().(client.Object)
 		if err := kube.Create(context.Background(), o); err != nil {
 			t.Fatal(err)
+		}
+		if _, hasNoStatus := o.(*corev1.ConfigMap); hasNoStatus {
+			continue
 		}
 		deleted := with.GetDeletionTimestamp() != nil
 		with.SetResourceVersion(o.GetResourceVersion())

@@ -20,7 +20,7 @@ import (
 // admit returns the first error that the API server or the webhook would report for the change. It omits the checks that need a user
 // or other objects: approval permissions and machine policies.
 func (f *Files) admit(ctx context.Context, before, after ClusterObjects) error {
-	v := validation.New(nil)
+	v := validation.New(after.ConfigMaps.lookup)
 	if after.Cluster == nil {
 		return nil
 	}
@@ -41,7 +41,11 @@ func (f *Files) admit(ctx context.Context, before, after ClusterObjects) error {
 			return f.errorIn(gvk.Kind, after.Cluster, err)
 		}
 	}
-	owners := map[string]string{}
+	return f.admitMachines(ctx, v, before, after)
+}
+
+func (f *Files) admitMachines(ctx context.Context, v *validation.Validator, before, after ClusterObjects) error {
+	owners := map[string][]*v1alpha1.TalosMachine{}
 	for _, name := range slices.Sorted(maps.Keys(after.Machines)) {
 		m := after.Machines[name]
 		err := admitMachine(ctx, v, after.Cluster, before.Machines[name], m)
@@ -70,16 +74,39 @@ func admitMachine(ctx context.Context, v *validation.Validator, c *v1alpha1.Talo
 	return cmp.Or(validation.CheckAddresses(m.Spec.ForProvider), err)
 }
 
-// checkUnique returns an error if another machine has the address or UUID of m. It records both in owners.
-func checkUnique(owners map[string]string, m *v1alpha1.TalosMachine) error {
-	p := m.Spec.ForProvider
-	for _, id := range []struct{ field, value string }{{"address", address.Normalize(p.Address)}, {"uuid", strings.ToLower(p.UUID)}} {
-		if other := owners[id.field+id.value]; other != "" && id.value != "" {
-			return fmt.Errorf("spec.forProvider.%s %q is already used by TalosMachine %s", id.field, id.value, other)
+// checkUnique returns an error if another machine has the address or the identity of m. It records m in owners. Machines may share a UUID
+// if they pin different hardware addresses.
+func checkUnique(owners map[string][]*v1alpha1.TalosMachine, m *v1alpha1.TalosMachine) error {
+	p, pin := m.Spec.ForProvider, m.PinnedHardwareAddress()
+	for _, id := range []struct{ field, value string }{
+		{"address", address.Normalize(p.Address)}, {"uuid", strings.ToLower(p.UUID)}, {"hardwareAddress", strings.ToLower(p.HardwareAddress)},
+	} {
+		if id.value == "" {
+			continue
 		}
-		owners[id.field+id.value] = m.GetName()
+		for _, other := range owners[id.field+id.value] {
+			err := fmt.Errorf("spec.forProvider.%s %q is already used by TalosMachine %s", id.field, id.value, other.GetName())
+			switch otherPin := other.PinnedHardwareAddress(); {
+			case id.field != "uuid":
+				return err
+			case pin == "" || otherPin == "" || pin == otherPin:
+				return fmt.Errorf("%w. If the machines share a UUID, set a different hardwareAddress for each of them", err)
+			}
+		}
+		owners[id.field+id.value] = append(owners[id.field+id.value], m)
 	}
 	return nil
+}
+
+// admitConfigMaps validates the objects with changed ConfigMaps. The webhook does not see such a change, and admit skips unchanged specs.
+func (f *Files) admitConfigMaps(ctx context.Context, before, after ClusterObjects) error {
+	if after.Cluster == nil {
+		return nil
+	}
+	if err := f.checkConfigMaps(after.Cluster.GetNamespace(), after); err != nil || after.hasSameConfigMaps(before.ConfigMaps) {
+		return err
+	}
+	return after.validate(ctx)
 }
 
 // mayHaveOlderForm reports whether a cluster from previous manifests could have been created with an older Talos version whose
@@ -95,13 +122,18 @@ func (d *ClusterObjects) mayHaveOlderForm() bool {
 }
 
 // canRender reports whether the configurations of all machines are valid.
-func (d *ClusterObjects) canRender(ctx context.Context) bool {
-	v := validation.New(nil)
-	_, err := v.Cluster(ctx, nil, d.Cluster)
-	for _, m := range d.Machines {
-		if err == nil {
-			_, err = v.Machine(ctx, d.Cluster, nil, m)
+func (d *ClusterObjects) canRender(ctx context.Context) bool { return d.validate(ctx) == nil }
+
+// validate returns the first configuration error of the cluster or its machines.
+func (d *ClusterObjects) validate(ctx context.Context) error {
+	v := validation.New(d.ConfigMaps.lookup)
+	if _, err := v.Cluster(ctx, nil, d.Cluster); err != nil {
+		return fmt.Errorf("TalosCluster %q: %w", d.Cluster.GetName(), err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(d.Machines)) {
+		if _, err := v.Machine(ctx, d.Cluster, nil, d.Machines[name]); err != nil {
+			return fmt.Errorf("machine %q: %w", name, err)
 		}
 	}
-	return err == nil
+	return nil
 }

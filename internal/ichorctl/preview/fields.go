@@ -17,13 +17,13 @@ func changedClusterFields(before, after *v1alpha1.TalosCluster) []string {
 		return nil
 	}
 	return changedFields(v1alpha1.SchemeGroupVersion.WithKind(v1alpha1.TalosClusterKind), before, after,
-		"certSANs", "configPatches", "endpoint", "installer", "network", "versions")
+		"certSANs", "configPatches", "endpoint", "installer", "network", "vars", "versions")
 }
 
 // changedMachineFields returns the changed fields of a machine that are not part of its configuration.
 func changedMachineFields(before, after *v1alpha1.TalosMachine) []string {
 	return changedFields(v1alpha1.SchemeGroupVersion.WithKind(v1alpha1.TalosMachineKind), before, after,
-		"clusterRef", "clusterSelector", "configPatches", "hostname", "hostnameSource", "install", "installer", "node")
+		"clusterRef", "clusterSelector", "configPatches", "hostname", "hostnameSource", "install", "installer", "node", "vars")
 }
 
 // changedFields returns the sorted paths below spec.forProvider at which two objects differ after defaulting. It descends two levels.

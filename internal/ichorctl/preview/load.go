@@ -33,6 +33,9 @@ type Files struct {
 	clusters   map[types.NamespacedName]*v1alpha1.TalosCluster
 	topologies map[types.NamespacedName]*topology.TalosTopology
 	machines   []*v1alpha1.TalosMachine
+	// configMaps holds the ConfigMaps by namespace. configMapErrors holds the problems that apply if a patch refers to a ConfigMap.
+	configMaps      map[string]ConfigMaps
+	configMapErrors map[types.NamespacedName]error
 	// sources maps the kind, namespace and name of each object to its file.
 	sources map[string]string
 	// bytes, documents and composed count the input against its limits. composed is the size of the objects that all topologies compose.
@@ -43,7 +46,7 @@ type Files struct {
 func (f *Files) Load(ctx context.Context, file string, r io.Reader) error {
 	if f.sources == nil {
 		f.clusters, f.topologies = map[types.NamespacedName]*v1alpha1.TalosCluster{}, map[types.NamespacedName]*topology.TalosTopology{}
-		f.sources = map[string]string{}
+		f.sources, f.configMaps, f.configMapErrors = map[string]string{}, map[string]ConfigMaps{}, map[types.NamespacedName]error{}
 	}
 	documents, err := f.splitDocuments(r)
 	if err != nil {
@@ -86,9 +89,12 @@ func (f *Files) addValue(ctx context.Context, file string, value any) error {
 	items, _ := value.([]any)
 	object, _ := value.(map[string]any)
 	u := &unstructured.Unstructured{Object: object}
-	if u.IsList() && strings.HasSuffix(u.GetKind(), "List") {
+	switch {
+	case u.IsList() && strings.HasSuffix(u.GetKind(), "List"):
 		items, _ = object["items"].([]any)
-	} else if isOwnGroup(u.GetAPIVersion()) || (!strings.Contains(u.GetAPIVersion(), "/") && isDescribedKind(u.GetKind())) {
+	case u.GetAPIVersion() == "v1" && u.GetKind() == "ConfigMap":
+		f.addConfigMap(file, u)
+	case isOwnGroup(u.GetAPIVersion()) || (!strings.Contains(u.GetAPIVersion(), "/") && isDescribedKind(u.GetKind())):
 		if err := f.addObject(ctx, file, u); err != nil {
 			return fmt.Errorf("%s %q: %w", cmp.Or(u.GetKind(), "object"), u.GetName(), err)
 		}

@@ -20,6 +20,8 @@ import (
 type ClusterObjects struct {
 	Cluster  *v1alpha1.TalosCluster
 	Machines map[string]*v1alpha1.TalosMachine
+	// ConfigMaps holds the ConfigMaps from which patches can be read.
+	ConfigMaps ConfigMaps
 
 	// topology composes the objects. It is nil if they are written directly, or were read from the management cluster.
 	topology *topology.TalosTopology
@@ -66,6 +68,10 @@ func (f *Files) overlay(before ClusterObjects, key types.NamespacedName) Cluster
 		}
 	}
 	after.keepObserved(before, isComplete)
+	if after.ConfigMaps = (ConfigMaps{}); !isComplete {
+		maps.Copy(after.ConfigMaps, before.ConfigMaps)
+	}
+	maps.Copy(after.ConfigMaps, f.configMaps[key.Namespace])
 	return after
 }
 
@@ -149,14 +155,16 @@ func (d *ClusterObjects) inventoryMachines(p topology.Pool, before ClusterObject
 		if was := m.Spec.ForProvider; ok && m.GetLabels()[topology.LabelPool] == p.Name {
 			all = append(all, roster.FromInventory(p, v1alpha1.InventoryMachine{
 				Name: entry, Address: was.Address, Approved: was.Approved, UUID: was.UUID, MaintenanceFingerprint: was.MaintenanceFingerprint,
-				Zone: was.Node.Labels[corev1.LabelTopologyZone],
+				MaintenanceAddress: was.MaintenanceAddress, HardwareAddress: was.HardwareAddress, Zone: was.Node.Labels[corev1.LabelTopologyZone],
 			}))
 		}
 	}
 	for i, taken := 1, len(all); i <= *p.Replicas; i++ {
 		all = append(
 			all,
-			roster.FromInventory(p, v1alpha1.InventoryMachine{Name: fmt.Sprint("#", taken+i), Address: "192.0.2.1", Approved: true}),
+			roster.FromInventory(p, v1alpha1.InventoryMachine{ // The sample values define the built-in variables.
+				Name: fmt.Sprint("#", taken+i), Address: "192.0.2.1", HardwareAddress: "00:00:5e:00:53:01", Zone: "zone", Approved: true,
+			}),
 		)
 	}
 	return all

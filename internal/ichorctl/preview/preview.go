@@ -79,6 +79,8 @@ type Change struct {
 	Diff string `json:"diff,omitempty"`
 	// Unread lists the patches that are stored in Secrets and were not compared.
 	Unread []string `json:"unread,omitempty"`
+	// Unavailable lists the patches that were not compared because their ConfigMap key is not available.
+	Unavailable []string `json:"unavailable,omitempty"`
 }
 
 // Compare validates the files as a change to the existing objects of one cluster, and returns their effects.
@@ -97,7 +99,7 @@ func (f *Files) Compare(ctx context.Context, key types.NamespacedName, before Cl
 				"the command without --against.")
 		}
 	}
-	err := f.admit(ctx, before, after)
+	err := cmp.Or(f.admit(ctx, before, after), f.admitConfigMaps(ctx, before, after))
 	if err != nil {
 		return d, err
 	}
@@ -124,7 +126,7 @@ func compareMachines(ctx context.Context, before, after ClusterObjects) ([]Chang
 			continue
 		}
 		same := slices.IndexFunc(all, func(o Change) bool {
-			return o.Effect == c.Effect && o.Diff == c.Diff && slices.Equal(o.Unread, c.Unread)
+			return o.Effect == c.Effect && o.Diff == c.Diff && slices.Equal(o.Unread, c.Unread) && slices.Equal(o.Unavailable, c.Unavailable)
 		})
 		if same < 0 {
 			all, same = append(all, c), len(all)
@@ -145,17 +147,18 @@ func changeOf(name string, before, after ClusterObjects) (Change, error) {
 	case is == nil:
 		return Change{Effect: Removes}, nil
 	case was == nil || before.Cluster == nil:
-		_, _, err := render(after.Cluster, is)
-		return Change{Effect: Joins}, ignoreUnread(err)
+		_, err := render(after.source(name))
+		_, unavailable := describeUnread(after.source(name))
+		return Change{Effect: Joins, Unavailable: unavailable}, ignoreUnread(err)
 	case !was.Spec.ForProvider.Approved && is.Spec.ForProvider.Approved:
 		return Change{Effect: Approves}, nil
 	}
-	c, err := compareMachine(before.Cluster, was, after.Cluster, is)
+	c, err := compareMachine(before.source(name), after.source(name))
 	fields := changedMachineFields(was, is)
 	if c.Effect == "" && !equality.Semantic.DeepEqual(was.Spec.ForProvider.Node, is.Spec.ForProvider.Node) {
 		fields = append(fields, "node") // The provider sets some labels and taints on the Node directly.
 	}
-	if image := spec.Installer(after.Cluster, is, "").Ref(); c.Effect != Reboots && image != spec.Installer(before.Cluster, was, "").Ref() {
+	if image := nextImage(before.source(name), after.source(name)); c.Effect != Reboots && image != "" {
 		c.Effect, fields = cmp.Or(c.Effect, Deferred), append(fields, "installer: "+image+" is used for the next installation or upgrade")
 	}
 	if len(fields) > 0 {
@@ -181,50 +184,45 @@ func machineNames(d ...ClusterObjects) []string {
 }
 
 // compareMachine compares two versions of one machine. The effect is empty if the machine would not change.
-func compareMachine(
-	c *v1alpha1.TalosCluster,
-	m *v1alpha1.TalosMachine,
-	toC *v1alpha1.TalosCluster,
-	toM *v1alpha1.TalosMachine,
-) (Change, error) {
-	if equality.Semantic.DeepEqual(c.Spec.ForProvider, toC.Spec.ForProvider) && validation.IsSpecUnchanged(m, toM) {
+func compareMachine(from, to source) (Change, error) {
+	objects := ClusterObjects{Cluster: to.cluster, Machines: map[string]*v1alpha1.TalosMachine{"": to.machine}, ConfigMaps: to.configMaps}
+	if equality.Semantic.DeepEqual(from.cluster.Spec.ForProvider, to.cluster.Spec.ForProvider) &&
+		validation.IsSpecUnchanged(from.machine, to.machine) && objects.hasSameConfigMaps(from.configMaps) {
 		return Change{}, nil
 	}
-	want, more, err := render(toC, toM)
+	hasUnknownChange := !from.hasSameUnreadPatches(to)
+	from, to = from.withoutUnreadOf(to), to.withoutUnreadOf(from)
+	change := Change{Effect: MayReboot}
+	change.Unread, change.Unavailable = describeUnread(from, to)
+	want, err := render(to)
 	if err != nil {
-		return Change{Effect: MayReboot, Unread: more}, ignoreUnread(err)
+		return change, ignoreUnread(err)
 	}
-	have, unread, err := render(c, m)
+	have, err := render(from)
 	if err != nil {
-		const note = "# The previous configuration cannot be rendered, so it was not compared"
-		return Change{Effect: MayReboot, Diff: note, Unread: more}, nil //nolint:nilerr // The change corrects the error.
+		change.Diff = "# The previous configuration cannot be rendered, so it was not compared"
+		return change, nil //nolint:nilerr // The change corrects the error.
 	}
 	is, err := machineconfig.Compare(want, have)
 	if err != nil {
 		return Change{}, err
 	}
-	change := Change{
-		Diff:      is.Explained(),
-		Restarted: is.Restarts,
-		Unread:    slices.Compact(slices.Sorted(slices.Values(append(unread, more...)))),
-	}
-	if toM.Spec.ForProvider.Role == v1alpha1.RoleWorker { // A worker does not run the control plane components in its configuration.
+	upgrade := describeUpgrade(from, to)
+	change.Diff, change.Restarted = is.Explained(), is.Restarts
+	if to.machine.Spec.ForProvider.Role == v1alpha1.RoleWorker { // A worker does not run the control plane components in its configuration.
 		change.Restarted = slices.DeleteFunc(change.Restarted, func(part string) bool {
 			return slices.Contains(machineconfig.ControlPlaneComponents, part)
 		})
 	}
-	other := spec.Build(c, m) != spec.Build(toC, toM)
-	if other {
-		change.Diff = strings.TrimSpace(fmt.Sprintf("~ Talos: %s -> %s\n%s", spec.Build(c, m), spec.Build(toC, toM), change.Diff))
+	if len(upgrade) > 0 {
+		change.Diff = strings.TrimSpace(strings.Join(append(upgrade, change.Diff), "\n"))
 	}
 	switch refusal := refusedEncryption(have, want); {
 	case refusal != "":
 		change.Effect, change.Diff = Refused, change.Diff+"\n# "+refusal
-	case other:
+	case len(upgrade) > 0:
 		change.Effect = Reboots
-	case is.NeedsReboot != machineconfig.Yes && !slices.Equal(secretRefs(c, m), secretRefs(toC, toM)):
-		change.Effect = MayReboot
-	default:
+	case is.NeedsReboot == machineconfig.Yes || !hasUnknownChange:
 		change.Effect = effectOf(is, change.Restarted)
 	}
 	return change, nil
@@ -263,48 +261,35 @@ func refusedEncryption(have, want []byte) string {
 	return ""
 }
 
-// render renders the configuration of a machine without the patches that are stored in Secrets.
-func render(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (config []byte, unread []string, err error) {
+// render renders the configuration of a machine without the patches that cannot be read.
+func render(s source) ([]byte, error) {
 	bundle, err := machineconfig.Sample()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	c = c.DeepCopy()
+	c, m := s.cluster.DeepCopy(), s.machine
 	delete(c.Annotations, v1alpha1.AnnotationKubelets) // Kubelets are upgraded later. Show their final version.
 	in := spec.Input(c, m, "")
 	in.Bundle, in.ContractVersion = bundle.WithHistory(spec.ContractVersion(c)), compat.Oldest(c.Status.AtProvider.Versions.Talos)
 	for _, p := range spec.Patches(c, m) {
-		if p.SecretKeyRef != nil || p.ConfigMapKeyRef != nil {
-			unread = append(unread, p.Name)
-			continue
+		if text, ok := s.configMaps.text(p.ConfigPatch); ok {
+			in.Patches = append(in.Patches, p.Load(text))
 		}
-		in.Patches = append(in.Patches, p.Load([]byte(p.Inline)))
 	}
-	config, err = machineconfig.Render(in)
+	config, err := machineconfig.Render(in)
 	var pe *machineconfig.PatchError
-	if errors.As(err, &pe) && !pe.Malformed && len(unread) > 0 {
-		return nil, unread, errUnread
+	if errors.As(err, &pe) && !pe.Malformed && len(s.unreadPatches()) > 0 {
+		return nil, errUnread
 	}
-	return config, unread, err
+	return config, err
 }
 
-// errUnread reports that a configuration is invalid without the patches that are stored in Secrets. It may be valid with them.
-var errUnread = errors.New("the configuration depends on a patch in a Secret")
+// errUnread reports that a configuration is invalid without the patches that cannot be read. It may be valid with them.
+var errUnread = errors.New("the configuration depends on a patch that cannot be read")
 
 func ignoreUnread(err error) error {
 	if errors.Is(err, errUnread) {
 		return nil
 	}
 	return err
-}
-
-// secretRefs returns the Secret keys from which a machine reads patches, in order.
-func secretRefs(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) []string {
-	var all []string
-	for _, p := range spec.Patches(c, m) {
-		if ref := p.SecretKeyRef; ref != nil {
-			all = append(all, ref.Name+"/"+ref.Key)
-		}
-	}
-	return all
 }
