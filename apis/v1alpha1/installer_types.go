@@ -74,9 +74,10 @@ type InstallerOverlay struct {
 	Options map[string]string `json:"options,omitempty"`
 }
 
-// IsCustomized reports whether the installer is specified by its extensions, kernel arguments or overlay. The receiver may be nil.
+// IsCustomized reports whether the installer is specified by its extensions, kernel arguments or overlay. An empty list counts, so that
+// removing the last extension selects the plain image. The receiver may be nil.
 func (i *Installer) IsCustomized() bool {
-	return i != nil && (len(ptr.Deref(i.Extensions, nil)) > 0 || len(ptr.Deref(i.KernelArgs, nil)) > 0 || i.Overlay != nil)
+	return i != nil && (i.Extensions != nil || i.KernelArgs != nil || i.Overlay != nil)
 }
 
 // Merge returns the installer that results if a more specific level has its own installer. That installer replaces i, unless both are
