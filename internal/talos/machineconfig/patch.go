@@ -36,7 +36,7 @@ func (in *Input) applyPatches(c coreconfig.Provider) (coreconfig.Provider, error
 			err = cmp.Or(in.checkKindsSupported(c), in.checkProtectedFields(c))
 		}
 		if err != nil {
-			return nil, &PatchError{Name: p.Name, Problem: describePatchError(err, p.Data)}
+			return nil, &PatchError{Name: p.Name, Problem: describePatchError(err, loaded.text)}
 		}
 	}
 	if err := validate(c); err != nil {
@@ -63,7 +63,8 @@ func (in *Input) findInvalidPatch(c coreconfig.Provider, invalid error) error {
 	}
 	var contents []byte
 	for _, p := range in.Patches {
-		contents = append(append(contents, "\n---\n"...), p.Data...)
+		loaded, _ := loadPatch(p) // The caller has loaded every patch.
+		contents = append(append(contents, "\n---\n"...), loaded.text...)
 	}
 	why := describePatchError(invalid, contents)
 	return &PatchError{Name: in.Patches[culprit].Name, Problem: "Talos rejects the patched configuration: " + why}
@@ -72,6 +73,8 @@ func (in *Input) findInvalidPatch(c coreconfig.Provider, invalid error) error {
 // A loadedPatch is a parsed patch that is within the limits.
 type loadedPatch struct {
 	patch configpatcher.Patch
+	// text is the patch after substitution. Talos quotes these values in its errors, so redaction must use them.
+	text []byte
 	// operations is empty for a strategic merge patch.
 	operations []operation
 	size       meter
@@ -79,7 +82,7 @@ type loadedPatch struct {
 
 // loadPatch parses one patch. Its errors do not depend on the configuration.
 func loadPatch(p Patch) (loadedPatch, error) {
-	var l loadedPatch
+	l := loadedPatch{text: p.Data}
 	malformed := func(why string) (loadedPatch, error) {
 		return loadedPatch{}, &PatchError{Name: p.Name, Problem: why, Malformed: true}
 	}

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
 )
@@ -33,21 +34,35 @@ func CheckVariable(name, value string) error {
 	switch {
 	case !variableName.MatchString(name):
 		return errors.New("the name must be at most 63 letters, digits and underscores, and must not start with a digit")
-	case len(value) > maxVariableValue || strings.ContainsFunc(value, isBreak):
+	case utf8.RuneCountInString(value) > maxVariableValue || strings.ContainsFunc(value, isBreak):
 		return fmt.Errorf("the value must be a single line of at most %d characters", maxVariableValue)
 	}
 	return nil
+}
+
+// UndefinedVariable returns the first variable that a patch uses and that has no value, or an empty string.
+func UndefinedVariable(p Patch) string {
+	if p.Vars == nil || checkSizes([]Patch{p}) != nil {
+		return ""
+	}
+	_, err := loadPatch(p)
+	if pe, ok := errors.AsType[*PatchError](err); ok {
+		return pe.Variable
+	}
+	return ""
 }
 
 // A substitution replaces the variables in one patch. It works on parsed scalars, so a value can never change the structure of the patch.
 type substitution struct {
 	patch Patch
 	added int
+	// replaced holds the scalars that had a variable, because an alias can use such a scalar as a key.
+	replaced map[*yaml.Node]bool
 }
 
 // substitute returns the text of a patch with its variables replaced.
 func substitute(p Patch) ([]byte, error) {
-	s := substitution{patch: p}
+	s := substitution{patch: p, replaced: map[*yaml.Node]bool{}}
 	var documents [][]byte
 	for decoder := yaml.NewDecoder(bytes.NewReader(p.Data)); ; {
 		var document yaml.Node
@@ -74,11 +89,13 @@ func (s *substitution) fail(problem string) *PatchError {
 }
 
 func (s *substitution) replaceIn(n *yaml.Node) error {
+	normalizeStyle(n)
 	if n.Kind == yaml.ScalarNode && strings.Contains(n.Value, "${") {
+		s.replaced[n] = true
 		return s.replaceScalar(n)
 	}
 	for i, child := range n.Content {
-		if n.Kind == yaml.MappingNode && i%2 == 0 && strings.Contains(child.Value, "${") {
+		if n.Kind == yaml.MappingNode && i%2 == 0 && (strings.Contains(child.Value, "${") || s.replaced[child.Alias]) {
 			return s.fail(fmt.Sprintf("line %d has a variable in a key, but only values are substituted", child.Line))
 		}
 		if err := s.replaceIn(child); err != nil {
@@ -86,6 +103,16 @@ func (s *substitution) replaceIn(n *yaml.Node) error {
 		}
 	}
 	return nil
+}
+
+// normalizeStyle removes the styles that can change a value when it is encoded again. For example, a null between braces becomes an empty
+// string, and a folded scalar gains line breaks.
+func normalizeStyle(n *yaml.Node) {
+	n.HeadComment, n.LineComment, n.FootComment = "", "", ""
+	n.Style &^= yaml.FlowStyle
+	if block := yaml.LiteralStyle | yaml.FoldedStyle; n.Style&block != 0 {
+		n.Style = n.Style&^block | yaml.DoubleQuotedStyle
+	}
 }
 
 func (s *substitution) replaceScalar(n *yaml.Node) error {
