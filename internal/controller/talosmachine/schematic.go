@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -39,12 +40,22 @@ func (e *external) registerSchematic(ctx context.Context, mg *v1alpha1.TalosMach
 	case isOutage:
 		err = fmt.Errorf("%w. Resumes automatically when the factory responds", err)
 	case err == nil:
-		recorded = append(recorded[max(0, len(recorded)+1-maxRecordedSchematics):], entry)
-		err := optimistic.Annotate(ctx, e.kube, e.cluster, map[string]string{v1alpha1.AnnotationSchematics: strings.Join(recorded, " ")})
-		if err != nil && !kerrors.IsConflict(err) { // After a conflict, the next machine or upgrade records the schematic.
-			return fmt.Errorf("cannot record the schematic: %w", err)
-		}
-		return nil
+		return e.recordSchematic(ctx, entry)
 	}
 	return &conditionError{error: fmt.Errorf("cannot register the schematic of the installer: %w", err), config: reasons.ImageUnavailable}
+}
+
+// recordSchematic adds an entry to the registered schematics of the cluster. It reads the cluster again, because the cached copy is often
+// outdated while machines join. After a conflict, the next machine or upgrade records the schematic.
+func (e *external) recordSchematic(ctx context.Context, entry string) error {
+	c := &v1alpha1.TalosCluster{}
+	err := e.reader.Get(ctx, client.ObjectKeyFromObject(e.cluster), c)
+	if recorded := strings.Fields(c.GetAnnotations()[v1alpha1.AnnotationSchematics]); err == nil && !slices.Contains(recorded, entry) {
+		recorded = append(recorded[max(0, len(recorded)+1-maxRecordedSchematics):], entry)
+		err = optimistic.Annotate(ctx, e.kube, c, map[string]string{v1alpha1.AnnotationSchematics: strings.Join(recorded, " ")})
+	}
+	if err != nil && !kerrors.IsConflict(err) {
+		return fmt.Errorf("cannot record the schematic: %w", err)
+	}
+	return nil
 }

@@ -80,3 +80,42 @@ func TestPatchSecrets(t *testing.T) {
 		}
 	})
 }
+
+// TestPatchConfigMaps checks that the poll detects changes to a ConfigMap, and does not confuse it with a Secret of the same name.
+func TestPatchConfigMaps(t *testing.T) {
+	kube, name := kit.FakeIndexed(t), metav1.ObjectMeta{Namespace: namespace, Name: "patches"}
+	cluster, machine := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterName}}, workerAt("192.0.2.9")
+	machine.Spec.ForProvider.ClusterRef = &v1alpha1.ClusterReference{Name: clusterName}
+	machine.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{
+		{ConfigMapKeyRef: &v1alpha1.ConfigMapKeySelector{Name: name.Name, Key: "p"}},
+	}
+	for _, o := range []client.Object{cluster, machine} {
+		if err := kube.Create(t.Context(), o); err != nil {
+			t.Fatal(err)
+		}
+	}
+	watchOver(t, func(t *testing.T, w *Machines, m *watchedMachine, wakes func() int) {
+		w.Ensure(machine, talos.StateDigest(7), m.watch)
+		s, cm := newPatchSources(newFinder(kube, fakeIndexer{kube}), kube, w, clock.RealClock{}, time.Minute), &corev1.ConfigMap{ObjectMeta: name}
+		var got []int
+		for _, change := range []func() error{
+			func() error { return nil },
+			func() error { return kube.Create(t.Context(), cm) },
+			func() error { return kube.Create(t.Context(), &corev1.Secret{ObjectMeta: name}) },
+			func() error {
+				cm.Data = map[string]string{"p": "x"}
+				return kube.Update(t.Context(), cm)
+			},
+			func() error { return kube.Delete(t.Context(), cm) },
+		} {
+			if err := change(); err != nil {
+				t.Fatal(err)
+			}
+			s.checkSources(t.Context())
+			got = append(got, wakes())
+		}
+		if want := []int{0, 1, 0, 1, 1}; !slices.Equal(got, want) {
+			t.Errorf("the machine was enqueued %v times, want %v", got, want)
+		}
+	})
+}
