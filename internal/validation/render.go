@@ -26,16 +26,31 @@ type renderResult struct {
 	err error
 	// skipped are the patches that were not available for validation.
 	skipped []spec.Patch
-	// warning is an error that applies only to machines without their own variables.
-	warning string
+	// undefined has a warning for each patch that was not validated because another object must define one of its variables.
+	undefined []string
 }
 
-// render validates the configuration of a machine. If the configuration form of its cluster is unknown, either form is accepted.
-func (j *Validator) render(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) renderResult {
+// render validates the configuration of a machine. If the configuration form of its cluster is unknown, either form is accepted. If
+// definer is not empty, it names the object that can still define variables, and the patches that need them are skipped.
+func (j *Validator) render(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, definer string) renderResult {
 	if isFormUnknown(c) {
-		return j.renderEitherForm(ctx, c, m)
+		return j.renderEitherForm(ctx, c, m, definer)
 	}
-	return j.renderAs(ctx, c, m, spec.ContractVersion(c))
+	return j.renderAs(ctx, c, m, spec.ContractVersion(c), definer)
+}
+
+// renderSample is like render for a machine with a sample address. A patch can require either address family, as in ${address}/64.
+func (j *Validator) renderSample(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, definer string) renderResult {
+	v := j.render(ctx, c, m, definer)
+	if v.err == nil || !slices.ContainsFunc(spec.Patches(c, m), func(p spec.Patch) bool { return p.Substitute }) {
+		return v
+	}
+	m = m.DeepCopy()
+	m.Spec.ForProvider.Address = "2001:db8::1"
+	if other := j.render(ctx, c, m, definer); other.err == nil {
+		return other
+	}
+	return v
 }
 
 // isFormUnknown reports whether a cluster was imported or restored, and the provider has not yet observed its first Talos version.
@@ -46,19 +61,21 @@ func isFormUnknown(c *v1alpha1.TalosCluster) bool {
 	return spec.ContractVersion(c) == "" && (isImported || isRestored)
 }
 
-func (j *Validator) renderEitherForm(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) renderResult {
-	v := j.renderAs(ctx, c, m, "")
+func (j *Validator) renderEitherForm(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, definer string) renderResult {
+	v := j.renderAs(ctx, c, m, "", definer)
 	if v.err == nil || !compat.Newer(c.DesiredVersions().Talos, LastSingleDocumentVersion) {
 		return v
 	}
-	if older := j.renderAs(ctx, c, m, LastSingleDocumentVersion); older.err == nil {
+	if older := j.renderAs(ctx, c, m, LastSingleDocumentVersion, definer); older.err == nil {
 		return older
 	}
 	return v
 }
 
 // renderAs validates the configuration of a machine for a cluster that was created with the Talos version beganWith.
-func (j *Validator) renderAs(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, beganWith string) renderResult {
+func (j *Validator) renderAs(
+	ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, beganWith, definer string,
+) renderResult {
 	select {
 	case j.slots <- struct{}{}:
 		defer func() { <-j.slots }()
@@ -77,10 +94,15 @@ func (j *Validator) renderAs(ctx context.Context, c *v1alpha1.TalosCluster, m *v
 	// Match the running machines: a cluster keeps its initial configuration form, and older Talos versions do not support newer forms.
 	in.Bundle, in.ContractVersion = bundle.WithHistory(beganWith), compat.Oldest(c.Status.AtProvider.Versions.Talos)
 	for _, p := range spec.Patches(c, m) {
-		if data, ok := j.configMaps.Text(ctx, m.GetNamespace(), p.ConfigPatch); ok {
-			in.Patches = append(in.Patches, p.Load(data))
-		} else {
+		data, ok := j.configMaps.Text(ctx, m.GetNamespace(), p.ConfigPatch)
+		switch {
+		case !ok:
 			v.skipped = append(v.skipped, p)
+		case definer != "" && machineconfig.UndefinedVariable(p.Load(data)) != "":
+			v.undefined = append(v.undefined, fmt.Sprintf("%s was not validated, because it uses the variable %q, which %s must define",
+				p.Name, machineconfig.UndefinedVariable(p.Load(data)), definer))
+		default:
+			in.Patches = append(in.Patches, p.Load(data))
 		}
 	}
 	var config []byte
@@ -88,7 +110,7 @@ func (j *Validator) renderAs(ctx context.Context, c *v1alpha1.TalosCluster, m *v
 		v.err = checkInstallImage(in, config)
 	}
 	var pe *machineconfig.PatchError
-	if errors.As(v.err, &pe) && !pe.Malformed && len(v.skipped) > 0 {
+	if errors.As(v.err, &pe) && !pe.Malformed && len(v.skipped)+len(v.undefined) > 0 {
 		v.err = nil // A skipped patch may make the configuration valid.
 	}
 	return v
@@ -134,9 +156,9 @@ func (j *Validator) validateMachine(ctx context.Context, c *v1alpha1.TalosCluste
 
 func (j *Validator) validateUncached(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) renderResult {
 	if c != nil {
-		return j.render(ctx, c, m)
+		return j.render(ctx, c, m, "")
 	}
-	return j.renderEitherForm(ctx, sampleCluster(), m).allowUndefinedVariable("the TalosCluster")
+	return j.renderEitherForm(ctx, sampleCluster(), m, "the TalosCluster")
 }
 
 // validateFields validates the fields of a machine and its cluster, but not the patches. It is much cheaper than rendering.
@@ -164,7 +186,7 @@ func (j *Validator) validateCluster(ctx context.Context, c *v1alpha1.TalosCluste
 		if v.err != nil {
 			return v
 		}
-		all.warning = cmp.Or(all.warning, v.warning)
+		all.undefined = slices.Compact(slices.Sorted(slices.Values(append(all.undefined, v.undefined...))))
 		if len(v.skipped) > len(all.skipped) {
 			all.skipped = v.skipped
 		}
@@ -179,22 +201,14 @@ func (j *Validator) validateRole(ctx context.Context, c *v1alpha1.TalosCluster, 
 	m.SetNamespace(c.GetNamespace())
 	m.SetName("machine")
 	m.Spec.ForProvider = v1alpha1.TalosMachineParameters{Role: role, Address: "192.0.2.1", Install: v1alpha1.MachineInstall{Disk: "/dev/sda"}}
-	v := j.render(ctx, c, m).allowUndefinedVariable("each machine")
+	v := j.renderSample(ctx, c, m, "each machine")
 	var pe *machineconfig.PatchError
 	if !errors.As(v.err, &pe) || pe.Malformed {
 		return v
 	}
 	m.Spec.ForProvider.Install = v1alpha1.MachineInstall{DiskSelector: &v1alpha1.DiskSelector{Size: ">= 1GB"}}
-	if other := j.render(ctx, c, m); other.err == nil {
+	if other := j.renderSample(ctx, c, m, "each machine"); other.err == nil {
 		return other
-	}
-	return v
-}
-
-// allowUndefinedVariable converts the error for an undefined variable to a warning, because another object can define the variable.
-func (v renderResult) allowUndefinedVariable(other string) renderResult {
-	if pe, ok := errors.AsType[*machineconfig.PatchError](v.err); ok && pe.Variable != "" {
-		v.err, v.warning = nil, fmt.Sprintf("%s was not validated, because it uses the variable %q, which %s must define", pe.Name, pe.Variable, other)
 	}
 	return v
 }
@@ -221,10 +235,7 @@ func (v renderResult) warnings(shared bool) []string {
 				"condition reports the error")
 		}
 	}
-	if v.warning != "" {
-		all = append(all, v.warning)
-	}
-	return all
+	return append(all, v.undefined...)
 }
 
 // newError returns the validation error unless the old object had the same error. This allows unrelated changes to an object that was

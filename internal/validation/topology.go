@@ -48,7 +48,8 @@ func checkSize(before, now *topology.TalosTopology) error {
 		return nil
 	}
 	return fmt.Errorf("the topology composes at least %d KiB, and the limit is %d KiB. Each machine has its own copy of the inline "+
-		"patches of its pool. Put large patches into a ConfigMap or a Secret, and use configMapKeyRef or secretKeyRef", size>>10, roster.MaxSize>>10)
+		"patches of its pool. Put large patches into a ConfigMap or a Secret, and use configMapKeyRef or secretKeyRef",
+		size>>10, roster.MaxSize>>10)
 }
 
 // checkResources returns an error for the first resource of a topology that would be invalid.
@@ -60,9 +61,12 @@ func (j *Validator) checkResources(ctx context.Context, existing *v1alpha1.Talos
 	if err := roster.CheckDuplicates(machines); err != nil {
 		return err
 	}
+	listed := len(machines)
 	for _, p := range t.Spec.Pools {
 		if p.From != nil { // Inventory machines are selected later, so a sample machine is validated instead.
-			machines = append(machines, roster.FromInventory(p, v1alpha1.InventoryMachine{Name: "any", Address: "192.0.2.1"}))
+			machines = append(machines, roster.FromInventory(p, v1alpha1.InventoryMachine{
+				Name: "any", Address: "192.0.2.1", HardwareAddress: "00:00:5e:00:53:01", Zone: "any",
+			}))
 		}
 	}
 	c := &v1alpha1.TalosCluster{}
@@ -78,14 +82,18 @@ func (j *Validator) checkResources(ctx context.Context, existing *v1alpha1.Talos
 		})
 	}
 	var validated []*v1alpha1.TalosMachine
-	for _, m := range machines {
+	for i, m := range machines {
+		render := j.render
+		if i >= listed {
+			render = j.renderSample
+		}
 		one := &v1alpha1.TalosMachine{}
 		one.SetNamespace(t.GetNamespace())
 		one.SetName(t.GetName() + "-" + m.Name)
 		one.Spec.ForProvider = m.Parameters
 		err := cmp.Or(checkIdentity(m.Parameters), checkSettings(m.Parameters), checkInstaller(m.Parameters.Installer), validateFields(c, one))
 		if err == nil && !slices.ContainsFunc(validated, func(o *v1alpha1.TalosMachine) bool { return hasSamePatchInputs(o, one) }) {
-			err = j.render(ctx, c, one).err
+			err = render(ctx, c, one, "").err
 			validated = append(validated, one)
 		}
 		if err != nil {
@@ -99,8 +107,8 @@ func (j *Validator) checkResources(ctx context.Context, existing *v1alpha1.Talos
 // hasSamePatchInputs reports whether two machines have the same patches, role and install settings. If one renders, the other does too.
 func hasSamePatchInputs(a, b *v1alpha1.TalosMachine) bool {
 	x, y := a.Spec.ForProvider, b.Spec.ForProvider
-	return x.Role == y.Role && hasSameVariables(a, b) && x.HostnameSource == y.HostnameSource && equality.Semantic.DeepEqual(x.Installer, y.Installer) &&
-		equality.Semantic.DeepEqual(x.Install, y.Install) &&
+	return x.Role == y.Role && hasSameVariables(a, b) && x.HostnameSource == y.HostnameSource &&
+		equality.Semantic.DeepEqual(x.Installer, y.Installer) && equality.Semantic.DeepEqual(x.Install, y.Install) &&
 		equality.Semantic.DeepEqual(x.ConfigPatches, y.ConfigPatches)
 }
 
@@ -119,7 +127,9 @@ var (
 	noUUID          = regexp.MustCompile(`^([0-]+|[fF-]+)$`)
 	fingerprint     = regexp.MustCompile(`^[0-9A-Za-z+/]{43}=$`)
 	schematic       = regexp.MustCompile(`^[0-9a-f]{64}$`)
-	volume          = regexp.MustCompile(`^(META|STATE|EPHEMERAL|IMAGECACHE|ETCD|CRI|KUBELET|LOG|[ursxe]-[0-9A-Za-z]([-0-9A-Za-z]*[0-9A-Za-z])?)$`)
+	volume          = regexp.MustCompile(
+		`^(META|STATE|EPHEMERAL|IMAGECACHE|ETCD|CRI|KUBELET|LOG|[ursxe]-[0-9A-Za-z]([-0-9A-Za-z]*[0-9A-Za-z])?)$`,
+	)
 )
 
 func fieldError(field, value, problem string) error {
@@ -139,8 +149,12 @@ func checkIdentity(p v1alpha1.TalosMachineParameters) error {
 	case p.HardwareAddress != "" && !hardwareAddress.MatchString(p.HardwareAddress):
 		return fieldError("hardwareAddress", p.HardwareAddress, "it must be a MAC address, such as 00:00:5e:00:53:01")
 	case p.UUID != "" && (!uuid.MatchString(p.UUID) || noUUID.MatchString(p.UUID)):
-		return fieldError("uuid", p.UUID, "it must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that "+
-			"the manufacturer did not set a UUID; use hardwareAddress instead")
+		return fieldError(
+			"uuid",
+			p.UUID,
+			"it must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that "+
+				"the manufacturer did not set a UUID; use hardwareAddress instead",
+		)
 	case p.MaintenanceFingerprint != "" && !fingerprint.MatchString(p.MaintenanceFingerprint):
 		return fieldError("maintenanceFingerprint", p.MaintenanceFingerprint, "it must be the fingerprint that Talos prints on the machine's "+
 			"console: a base64-encoded SHA-256 digest of 44 characters")
@@ -163,8 +177,12 @@ func checkSettings(p v1alpha1.TalosMachineParameters) error {
 	}
 	for i, label := range p.Reset.Wipe {
 		if !volume.MatchString(label) {
-			return fieldError(fmt.Sprintf("reset.wipe[%d]", i), label, "it must be the label of a Talos volume (META, STATE, EPHEMERAL, IMAGECACHE, "+
-				"ETCD, CRI, KUBELET or LOG) or of your own volume, such as u-data")
+			return fieldError(
+				fmt.Sprintf("reset.wipe[%d]", i),
+				label,
+				"it must be the label of a Talos volume (META, STATE, EPHEMERAL, IMAGECACHE, "+
+					"ETCD, CRI, KUBELET or LOG) or of your own volume, such as u-data",
+			)
 		}
 	}
 	return nil

@@ -93,6 +93,9 @@ func TestApprovalRequiresPermission(t *testing.T) {
 			patch:   `{"spec":{"forProvider":{"maintenanceFingerprint":"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="}}}`,
 			refused: true,
 		},
+		{name: "MaintenanceAddress", of: approved, patch: `{"spec":{"forProvider":{"maintenanceAddress":"192.0.2.95"}}}`, refused: true},
+		{name: "HardwareAddress", of: approved, patch: `{"spec":{"forProvider":{"hardwareAddress":"00:00:5e:00:53:01"}}}`, refused: true},
+		{name: "MaintenanceAddressOfUnapproved", of: waiting, patch: `{"spec":{"forProvider":{"maintenanceAddress":"192.0.2.95"}}}`},
 		{name: "Label", of: approved, patch: `{"metadata":{"labels":{"a":"b"}}}`},
 		{name: "NodeLabel", of: approved, patch: `{"spec":{"forProvider":{"node":{"labels":{"a":"b"}}}}}`},
 	}
@@ -206,6 +209,12 @@ func TestApprovalInTopologies(t *testing.T) {
 				t,
 				cannot.Patch(t.Context(), o.DeepCopy(), machines(listed("cp-1", "192.0.2.11", true), listed("cp-2", "192.0.2.66", false))),
 			)
+			for field, value := range map[string]string{"maintenanceAddress": "192.0.2.95", "hardwareAddress": "00:00:5e:00:53:01"} {
+				m := listed("cp-1", "192.0.2.11", true)
+				m[field] = value
+				expectRefusal(t, cannot.Patch(t.Context(), o.DeepCopy(), machines(m)), refused...)
+				expectAdmitted(t, can.Patch(t.Context(), o.DeepCopy(), machines(m), client.DryRunAll))
+			}
 			expectAdmitted(t, cannot.Patch(t.Context(), o.DeepCopy(), merge(`{"spec":{"versions":{"kubernetes":"v1.35.5"}}}`)))
 			pool := `{"spec":{"pools":[{"name":"a","install":{"disk":"/dev/sda"},"machines":[{"name":"w-1","address":"192.0.2.12"%s}]}]}}`
 			expectAdmitted(t, cannot.Patch(t.Context(), o.DeepCopy(), merge(pool, "")))
