@@ -52,6 +52,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
+	"github.com/maesh/provider-ichor/internal/test/imagefactory"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/kit/product"
 	"github.com/maesh/provider-ichor/internal/webhook"
@@ -102,6 +103,7 @@ type world struct {
 
 	bundle  *machineconfig.Bundle
 	objects *dynamicfake.FakeDynamicClient // the other objects in the Kubernetes API of the cluster
+	factory *imagefactory.Server           // nil until allowFactory
 	budget  int                            // how many pods a PodDisruptionBudget protects
 	lingers bool                           // evicted pods do not terminate
 

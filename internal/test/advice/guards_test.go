@@ -108,7 +108,7 @@ var identityStories = []story{
 			w.declare(w.AddUnconfigured("w-2"), func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Address = w.box("w-1").Address })
 			w.unguarded = false
 		},
-		told: removableOf("w-1"), ends: ready("w-1"),
+		told: removableOf("w-2"), ends: ready("w-1"),
 		ways: []follow{
 			{words: "Correct the address or UUID of the wrong TalosMachine",
 				do: func(w *world, _ string) { w.correctAddress("w-2") }, ends: ready("w-1", "w-2")},

@@ -24,6 +24,12 @@ func (w *world) submitPool(patch v1alpha1.ConfigPatch) {
 	w.t.Helper()
 	pool := topologyv1.Pool{Name: "pool", Settings: settings(), From: &topologyv1.Source{Inventory: "rack"}, Replicas: ptr.To(500)}
 	pool.ConfigPatches = []v1alpha1.ConfigPatch{patch}
+	w.submitTopology(pool)
+}
+
+// submitTopology asks the webhook about a topology with one pool.
+func (w *world) submitTopology(pool topologyv1.Pool) {
+	w.t.Helper()
 	data, err := json.Marshal(topologyv1.TalosTopology{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: cluster},
 		Spec: topologyv1.TalosTopologySpec{
@@ -56,7 +62,9 @@ var limitStories = []story{
 			w.submitPool(v1alpha1.ConfigPatch{Inline: fmt.Sprintf("machine: {env: {A: %s}}", strings.Repeat("x", 8<<10))})
 		},
 		told: refusal, ends: func(w *world) bool { return w.refused == "" },
-		ways: []follow{{words: "Put large patches into a Secret and use secretKeyRef", do: func(w *world, _ string) {
+		ways: []follow{{words: "Put large patches into a ConfigMap or a Secret, and use configMapKeyRef", do: func(w *world, _ string) {
+			w.submitPool(v1alpha1.ConfigPatch{ConfigMapKeyRef: &v1alpha1.ConfigMapKeySelector{Name: "patches", Key: "pool"}})
+		}}, {words: "or secretKeyRef", do: func(w *world, _ string) {
 			w.submitPool(v1alpha1.ConfigPatch{SecretKeyRef: &xpv2.LocalSecretKeySelector{
 				LocalSecretReference: xpv2.LocalSecretReference{Name: "patches"}, Key: "pool",
 			}})

@@ -166,7 +166,7 @@ var machineStories = []story{
 	{
 		name:  "Twice",
 		begin: identityStories[0].begin,
-		told:  reachableOf("w-1"), ends: ready("w-1"),
+		told:  reachableOf("w-2"), ends: ready("w-1"),
 		ways: []follow{
 			{words: "Correct the TalosMachine that is wrong", do: func(w *world, _ string) { w.correctAddress("w-2") }},
 			{words: "remove Delete from its spec.managementPolicies and delete it",
