@@ -353,3 +353,18 @@ func TestLookalikeIsNotConfigured(t *testing.T) {
 	b.wantSent()
 	b.wantMessage("w-1", v1alpha1.TypeReachable, reasons.IdentityMismatch, x.HardwareAddresses[0])
 }
+
+// TestImportByHardwareAddress covers a machine whose hostname does not identify it, and whose zero UUID the spec cannot pin.
+func TestImportByHardwareAddress(t *testing.T) {
+	b := newShared(t, zeroUUID)
+	pin := b.Machine("w-1").HardwareAddresses[1]
+	b.change("w-1", func(m *v1alpha1.TalosMachine) {
+		m.Status, m.Annotations = v1alpha1.TalosMachineStatus{}, nil
+		m.Spec.ForProvider.HardwareAddress, m.Spec.ForProvider.HostnameSource = pin, v1alpha1.HostnameFromPlatform
+		m.Spec.ForProvider.Hostname = "unknown"
+	})
+	b.reconcileEach("w-1")
+	if got, want := b.get("w-1").PinnedUUID(), zeroUUID+"+"+pin; got != want {
+		t.Errorf("pinned UUID: got %q, want %q; Ready: %s", got, want, b.condition("w-1", xpv2.TypeReady).Message)
+	}
+}

@@ -23,7 +23,7 @@ func (e *external) adopt(mg *v1alpha1.TalosMachine) (bool, error) {
 	if meta.GetExternalName(mg) != "" {
 		return false, nil
 	}
-	if mg.PinnedUUID() == "" {
+	if mg.PinnedUUID() == "" && mg.Spec.ForProvider.HardwareAddress == "" { // The spec cannot pin a zero UUID.
 		if err := e.subject(mg).CheckIdentity(); err != nil {
 			return false, unavailableError(reasons.ForeignCluster,
 				"The machine at %s is already configured and does not match the spec: %s. The provider does not change it. Correct the spec, "+
