@@ -101,41 +101,48 @@ func (i *Indexed) listRelated(ctx context.Context, cluster types.NamespacedName)
 // Duplicates returns the names of the other TalosMachines, in any namespace, that claim the same machine as m. m does not need to exist
 // yet. Machines with one UUID and different hardware addresses are not duplicates.
 func Duplicates(ctx context.Context, r client.Reader, m *v1alpha1.TalosMachine) ([]string, error) {
-	l := &v1alpha1.TalosMachineList{}
-	if err := r.List(ctx, l, client.UnsafeDisableDeepCopy); err != nil {
-		return nil, fmt.Errorf("cannot list TalosMachines: %w", err)
-	}
-	return namesOfRelated(l.Items, m, claim.conflicts), nil
+	all, err := listAllMachines(ctx, r)
+	return namesOfRelated(all, m, claim.conflicts), err
 }
 
 // CachedDuplicates is like Duplicates, but reads from the cache in constant time. Callers must never act on the result, because it can
 // miss a recently created TalosMachine.
 func (i *Indexed) CachedDuplicates(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error) {
-	found, err := listClaimants(ctx, i, m)
+	found, err := i.listClaimants(ctx, m)
 	return namesOfRelated(found, m, claim.conflicts), err
 }
 
 // Duplicates returns the names of the cached TalosMachines that block m, for status.
 func (c *Cache) Duplicates(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error) {
-	found, err := listClaimants(ctx, c.reader, m)
+	found, err := c.listClaimants(ctx, m)
 	return namesOfRelated(found, m, claim.blocks), err
 }
 
 // SharesUUID reports whether a cached TalosMachine claims the SMBIOS UUID of m, possibly for other hardware.
 func (c *Cache) SharesUUID(ctx context.Context, m *v1alpha1.TalosMachine) (bool, error) {
-	found, err := listClaimants(ctx, c.reader, m)
+	found, err := c.listClaimants(ctx, m)
 	return len(namesOfRelated(found, m, claim.sharesUUID)) > 0, err
 }
 
+func (c *Cache) listClaimants(ctx context.Context, m *v1alpha1.TalosMachine) ([]v1alpha1.TalosMachine, error) {
+	if i, ok := c.reader.(*Indexed); ok {
+		return i.listClaimants(ctx, m)
+	}
+	return listAllMachines(ctx, c.reader)
+}
+
+func listAllMachines(ctx context.Context, r client.Reader) ([]v1alpha1.TalosMachine, error) {
+	l := &v1alpha1.TalosMachineList{}
+	if err := r.List(ctx, l, client.UnsafeDisableDeepCopy); err != nil {
+		return nil, fmt.Errorf("cannot list TalosMachines: %w", err)
+	}
+	return l.Items, nil
+}
+
 // listClaimants returns at least the TalosMachines that claim the address or the SMBIOS UUID of m.
-func listClaimants(ctx context.Context, r client.Reader, m *v1alpha1.TalosMachine) ([]v1alpha1.TalosMachine, error) {
-	i, ok := r.(*Indexed)
-	if !ok || !i.Ready(ctx) {
-		l := &v1alpha1.TalosMachineList{}
-		if err := r.List(ctx, l, client.UnsafeDisableDeepCopy); err != nil {
-			return nil, fmt.Errorf("cannot list TalosMachines: %w", err)
-		}
-		return l.Items, nil
+func (i *Indexed) listClaimants(ctx context.Context, m *v1alpha1.TalosMachine) ([]v1alpha1.TalosMachine, error) {
+	if !i.Ready(ctx) {
+		return listAllMachines(ctx, i.Reader)
 	}
 	var found []v1alpha1.TalosMachine
 	for _, key := range claimOf(m).keys() {

@@ -141,8 +141,10 @@ var layout = map[string]layer{
 	"internal/eviction": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/compat":   {never: both(noKubernetes, both(noTalosAPI, noGRPC))},
 	"internal/spec": {
-		imports: []string{"apis/v1alpha1", "internal/talos/address", "internal/decide/step", "internal/talos/machineconfig"},
-		never:   both(noTalosAPI, noReconcile),
+		imports: []string{
+			"apis/v1alpha1", "internal/decide/step", "internal/imagefactory", "internal/talos/address", "internal/talos/machineconfig",
+		},
+		never: both(noTalosAPI, noReconcile),
 	},
 	"internal/connect": {
 		imports: []string{
@@ -227,10 +229,10 @@ var layout = map[string]layer{
 			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/connect", "internal/controller/talosmachine/watch",
 			"internal/controller/wiring", "internal/decide/configure", "internal/decide/deleteguard", "internal/decide/etcd",
 			"internal/decide/facts", "internal/decide/guard", "internal/decide/install", "internal/decide/machinepolicy",
-			"internal/decide/rejoin", "internal/decide/removal", "internal/decide/rollout", "internal/decide/step", "internal/decide/upgrade",
-			"internal/disruption", "internal/eviction", "internal/kube/clusterlock", "internal/kube/conditions", "internal/kube/optimistic",
-			"internal/kube/requeue", "internal/kube/shard", "internal/metrics", "internal/survey", "internal/survey/drift", "internal/talos",
-			"internal/talos/machineconfig",
+			"internal/decide/rejoin", "internal/decide/removal", "internal/decide/rollout", "internal/decide/step",
+			"internal/decide/upgrade", "internal/disruption", "internal/eviction", "internal/imagefactory", "internal/kube/clusterlock",
+			"internal/kube/conditions", "internal/kube/optimistic", "internal/kube/requeue", "internal/kube/shard", "internal/metrics",
+			"internal/spec", "internal/survey", "internal/survey/drift", "internal/talos", "internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
 	},
@@ -285,14 +287,9 @@ var layout = map[string]layer{
 	// The demo reads configurations back from machines, and there is one client to them.
 	"internal/test/lab/demo": {
 		imports: []string{
-			"apis/reasons",
-			"apis/v1alpha1",
-			"internal/test/lab",
-			"internal/test/lab/probe",
-			"internal/test/lab/s3",
-			"internal/test/lab/soak",
-			"internal/test/lab/tools",
-			"internal/talos",
+			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/talos", "internal/test/imagefactory",
+			"internal/test/lab", "internal/test/lab/probe", "internal/test/lab/s3", "internal/test/lab/soak", "internal/test/lab/tools",
+			"internal/topology/roster",
 		},
 		never: noTalosAPI,
 	},
@@ -413,28 +410,15 @@ var layout = map[string]layer{
 	},
 	"internal/ichorctl/adopt": {
 		imports: []string{
-			"apis/topology/v1alpha1",
-			"apis/v1alpha1",
-			"internal/talos/address",
-			"internal/spec",
-			"internal/talos/machineconfig",
-			"internal/ichorctl/yamlfile",
-			"internal/talos",
-			"internal/compat",
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/ichorctl/pins", "internal/ichorctl/yamlfile",
+			"internal/spec", "internal/talos", "internal/talos/address", "internal/talos/machineconfig",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
 	"internal/ichorctl/scaffold": {
 		imports: []string{
-			"apis/topology/v1alpha1",
-			"apis/v1alpha1",
-			"internal/talos/address",
-			"internal/spec",
-			"internal/talos/machineconfig",
-			"internal/ichorctl/yamlfile",
-			"internal/talos",
-			"internal/topology/roster",
-			"internal/compat",
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/ichorctl/pins", "internal/ichorctl/yamlfile",
+			"internal/spec", "internal/talos", "internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -444,18 +428,24 @@ var layout = map[string]layer{
 	},
 	"internal/ichorctl/preview": {
 		imports: []string{
-			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/spec", "internal/talos/machineconfig", "internal/topology/roster",
-			"internal/compat", "internal/talos/address", "internal/validation", "package",
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/imagefactory", "internal/spec",
+			"internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster", "internal/validation", "package",
 		},
 		never: both(noTalosAPI, noReconcile),
+	},
+	"internal/ichorctl/pins": {
+		imports: []string{"apis/v1alpha1", "internal/imagefactory", "internal/spec", "internal/talos/machineconfig"},
+		never:   both(noTalosAPI, noReconcile),
 	},
 	"internal/ichorctl/ui":       {imports: []string{"internal/ichorctl/view"}, never: both(noTalosAPI, noReconcile)},
 	"internal/ichorctl/yamlfile": {never: both(noTalosAPI, noReconcile)},
 	"cmd/ichorctl":               {imports: []string{"internal/ichorctl"}, never: noTalosAPI},
 	"cmd/kubectl-ichor":          {imports: []string{"internal/ichorctl"}, never: noTalosAPI},
 
-	"internal/talos/address": {},
-	"internal/flags":         {never: both(noTalosAPI, noKubernetes)},
+	"internal/talos/address":     {},
+	"internal/imagefactory":      {never: both(noTalosAPI, noKubernetes)},
+	"internal/test/imagefactory": {never: both(noTalosAPI, noKubernetes)},
+	"internal/flags":             {never: both(noTalosAPI, noKubernetes)},
 
 	// Packages are made of files and of what the compiler makes of cmd/.
 	"internal/xpkg": {never: noTalosAPI},
