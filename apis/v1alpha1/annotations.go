@@ -46,7 +46,7 @@ const (
 	// it. spec.forProvider.hardwareAddress takes precedence.
 	AnnotationHardwareAddress = Group + "/hardware-address"
 
-	// AnnotationSchematics on a TalosCluster lists the schematic IDs that the Image Factory has accepted, oldest first. The provider writes
+	// AnnotationSchematics on a TalosCluster lists the registered schematics as <factory>/<ID>, oldest first. The provider writes
 	// it, so that an outage of the factory API blocks only new schematics.
 	AnnotationSchematics = Group + "/schematics"
 

@@ -71,7 +71,7 @@ type TalosMachineParameters struct {
 	MaintenanceAddress string `json:"maintenanceAddress,omitempty"`
 
 	// HardwareAddress pins the machine to the permanent MAC address of one of its network interfaces, in addition to its UUID. Default: the
-	// provider pins one automatically if the UUID is a placeholder or another machine reports the same UUID.
+	// provider pins one automatically if the UUID is a placeholder, another machine has the same UUID, or maintenanceAddress is set.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9a-fA-F]{2}(:[0-9a-fA-F]{2}){5}$')",message="must be a MAC address, such as 00:00:5e:00:53:01"

@@ -309,7 +309,7 @@ spec:
                   hardwareAddress:
                     description: |-
                       HardwareAddress pins the machine to the permanent MAC address of one of its network interfaces, in addition to its UUID. Default: the
-                      provider pins one automatically if the UUID is a placeholder or another machine reports the same UUID.
+                      provider pins one automatically if the UUID is a placeholder, another machine has the same UUID, or maintenanceAddress is set.
                     maxLength: 64
                     type: string
                     x-kubernetes-validations:
