@@ -77,6 +77,14 @@ type TalosClusterParameters struct {
 	// +optional
 	Rollout Rollout `json:"rollout,omitzero"`
 
+	// Credentials lists additional client credentials with limited rights. The provider publishes each entry in its own Secret and renews
+	// it like the connection Secret. Removing an entry deletes its Secret, but does not revoke copies. Default: none.
+	// +optional
+	// +listType=map
+	// +listMapKey=name
+	// +kubebuilder:validation:MaxItems=8
+	Credentials []LimitedCredentials `json:"credentials,omitempty"`
+
 	// Snapshots schedules etcd snapshots. The provider config specifies where they are stored. Default: no scheduled snapshots.
 	// +optional
 	Snapshots *SnapshotSchedule `json:"snapshots,omitempty"`
@@ -208,6 +216,11 @@ type TalosClusterObservation struct {
 	// CredentialsExpireAt is when the published kubeconfig and talosconfig expire. The provider renews them after half of their lifetime.
 	// +optional
 	CredentialsExpireAt *metav1.Time `json:"credentialsExpireAt,omitempty"`
+
+	// CredentialSecrets lists the Secrets with the limited credentials of spec.forProvider.credentials.
+	// +optional
+	// +listType=set
+	CredentialSecrets []string `json:"credentialSecrets,omitempty"`
 
 	// Removal is the progress of the teardown. It is set only while the TalosCluster is being deleted.
 	// +optional

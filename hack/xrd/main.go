@@ -98,7 +98,7 @@ func legacyXRD(s *extv1.JSONSchemaProps) (*xpv1.CompositeResourceDefinition, err
 			Names:                 names,
 			ClaimNames:            &claim,
 			Scope:                 ptr.To(xpv1.CompositeResourceScopeLegacyCluster),
-			ConnectionSecretKeys:  []string{"kubeconfig", "talosconfig", "endpoint", "clusterCA"},
+			ConnectionSecretKeys:  []string{"kubeconfig", "talosconfig", "endpoint", "clusterCA", "clientCert", "clientKey"},
 			DefaultCompositionRef: &xpv1.CompositionReference{Name: names.Plural + "." + v1alpha1.Group},
 			Versions: []xpv1.CompositeResourceDefinitionVersion{{
 				Name: v1alpha1.Version, Referenceable: true, Served: true,

@@ -177,7 +177,7 @@ func (b *bench) publishes() {
 	b.eventually("credentials are published", func() string {
 		s := &corev1.Secret{}
 		b.find(s, ns, "prod-connection")
-		for _, k := range []string{"kubeconfig", "talosconfig", "endpoint", "clusterCA"} {
+		for _, k := range []string{"kubeconfig", "talosconfig", "endpoint", "clusterCA", "clientCert", "clientKey"} {
 			if len(s.Data[k]) == 0 {
 				return "there is no " + k
 			}

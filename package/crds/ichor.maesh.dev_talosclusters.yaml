@@ -193,6 +193,62 @@ spec:
                         - message: must be 1, 3 or 5
                           rule: self in [1, 3, 5]
                     type: object
+                  credentials:
+                    description: |-
+                      Credentials lists additional client credentials with limited rights. The provider publishes each entry in its own Secret and renews
+                      it like the connection Secret. Removing an entry deletes its Secret, but does not revoke copies. Default: none.
+                    items:
+                      description: |-
+                        LimitedCredentials are client credentials with fewer rights than those in the connection Secret. Set kubernetesGroups, talosRoles or
+                        both.
+                      properties:
+                        kubernetesGroups:
+                          description: |-
+                            KubernetesGroups lists the groups of the user ichor:<name> in the kubeconfig. The groups have no rights until you bind roles to them
+                            in the workload cluster. Groups with the prefix system: are not allowed. Default: no kubeconfig.
+                          items:
+                            maxLength: 64
+                            type: string
+                            x-kubernetes-validations:
+                            - message: 'must be a group name without spaces and without
+                                the prefix system:'
+                              rule: self.matches('^[!-~]+$') && !self.startsWith('system:')
+                          maxItems: 16
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: set
+                        name:
+                          description: Name identifies the credentials. The provider
+                            publishes them in the Secret <cluster>-<name>-credentials.
+                            Required.
+                          maxLength: 40
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        talosRoles:
+                          description: 'TalosRoles lists the roles in the talosconfig:
+                            os:reader, os:operator or os:etcd:backup. Default: no
+                            talosconfig.'
+                          items:
+                            maxLength: 64
+                            type: string
+                            x-kubernetes-validations:
+                            - message: must be os:reader, os:operator or os:etcd:backup
+                              rule: self in ['os:reader', 'os:operator', 'os:etcd:backup']
+                          maxItems: 3
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: set
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: set kubernetesGroups, talosRoles or both
+                        rule: has(self.kubernetesGroups) || has(self.talosRoles)
+                    maxItems: 8
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
                   endpoint:
                     description: |-
                       Endpoint is the HTTPS URL, with a port, at which nodes and users reach the Kubernetes API, such as https://192.0.2.10:6443. Use a
@@ -776,6 +832,13 @@ spec:
                     - healthyVoters
                     - voters
                     type: object
+                  credentialSecrets:
+                    description: CredentialSecrets lists the Secrets with the limited
+                      credentials of spec.forProvider.credentials.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: set
                   credentialsExpireAt:
                     description: CredentialsExpireAt is when the published kubeconfig
                       and talosconfig expire. The provider renews them after half

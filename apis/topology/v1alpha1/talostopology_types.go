@@ -86,6 +86,14 @@ type TalosTopologySpec struct {
 	// +optional
 	RestoreFrom *v1alpha1.SnapshotReference `json:"restoreFrom,omitempty"`
 
+	// Credentials lists additional client credentials with limited rights. The provider publishes each entry in its own Secret and renews
+	// it like the connection Secret. Removing an entry deletes its Secret, but does not revoke copies. Default: none.
+	// +optional
+	// +listType=map
+	// +listMapKey=name
+	// +kubebuilder:validation:MaxItems=8
+	Credentials []v1alpha1.LimitedCredentials `json:"credentials,omitempty"`
+
 	// Snapshots schedules etcd snapshots. The provider config specifies where they are stored. Default: no scheduled snapshots.
 	// +optional
 	Snapshots *v1alpha1.SnapshotSchedule `json:"snapshots,omitempty"`

@@ -269,6 +269,13 @@ func (in *TalosTopologySpec) DeepCopyInto(out *TalosTopologySpec) {
 		*out = new(apisv1alpha1.SnapshotReference)
 		**out = **in
 	}
+	if in.Credentials != nil {
+		in, out := &in.Credentials, &out.Credentials
+		*out = make([]apisv1alpha1.LimitedCredentials, len(*in))
+		for i := range *in {
+			(*in)[i].DeepCopyInto(&(*out)[i])
+		}
+	}
 	if in.Snapshots != nil {
 		in, out := &in.Snapshots, &out.Snapshots
 		*out = new(apisv1alpha1.SnapshotSchedule)

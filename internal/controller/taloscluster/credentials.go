@@ -2,10 +2,12 @@ package taloscluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -21,6 +23,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // These are the keys of the connection Secret.
@@ -28,6 +31,8 @@ const (
 	keyKubeconfig  = xpv2.CredentialsSecretKubeconfigKey
 	keyEndpoint    = xpv2.CredentialsSecretEndpointKey
 	keyClusterCA   = xpv2.CredentialsSecretCAKey
+	keyClientCert  = xpv2.CredentialsSecretClientCertKey
+	keyClientKey   = xpv2.CredentialsSecretClientKeyKey
 	keyTalosconfig = "talosconfig"
 )
 
@@ -41,6 +46,16 @@ type desiredCredentials struct {
 	clusterCA []byte   // Kubernetes CA certificate, in PEM.
 	talosCA   []byte   // Talos CA certificate, in PEM.
 	endpoints []string // Sorted Talos API addresses of all approved control planes.
+	// limited holds the rights of limited credentials. It is nil for those of the administrator.
+	limited *v1alpha1.LimitedCredentials
+}
+
+func (w desiredCredentials) hasKubeconfig() bool {
+	return w.limited == nil || len(w.limited.KubernetesGroups) > 0
+}
+
+func (w desiredCredentials) hasTalosconfig() bool {
+	return w.limited == nil || len(w.limited.TalosRoles) > 0
 }
 
 // publishedCredentials describes the credentials in a connection Secret.
@@ -63,18 +78,18 @@ func talosEndpoints(f facts.Cluster) []string {
 
 // inspectCredentials compares the credentials in a connection Secret with the desired values.
 func inspectCredentials(s *corev1.Secret, w desiredCredentials) publishedCredentials {
-	kube, kubeProblem := inspectKubeconfig(s.Data[keyKubeconfig], w)
-	talos, talosProblem := inspectTalosconfig(s.Data[keyTalosconfig], w)
-	p := publishedCredentials{}
-	switch {
-	case kubeProblem != "":
-		p.problem = kubeProblem
-	case talosProblem != "":
-		p.problem = talosProblem
-	case string(s.Data[keyEndpoint]) != w.endpoint:
-		p.problem = "the endpoint has changed"
-	case !bytes.Equal(s.Data[keyClusterCA], w.clusterCA):
-		p.problem = "clusterCA has changed"
+	var kube, talos *x509.Certificate
+	var kubeProblem, talosProblem string
+	if w.hasKubeconfig() {
+		kube, kubeProblem = inspectKubeconfig(s.Data[keyKubeconfig], w)
+		kubeProblem = cmp.Or(kubeProblem, inspectKubernetesKeys(s.Data, w))
+	}
+	if w.hasTalosconfig() {
+		talos, talosProblem = inspectTalosconfig(s.Data[keyTalosconfig], w)
+	}
+	p := publishedCredentials{problem: cmp.Or(kubeProblem, talosProblem)}
+	if p.problem == "" && w.limited != nil && !hasRights(s, *w.limited, kube, talos) {
+		p.problem = "their rights have changed"
 	}
 	for _, cert := range []*x509.Certificate{kube, talos} {
 		if cert != nil && (p.notAfter.IsZero() || cert.NotAfter.Before(p.notAfter)) {
@@ -82,6 +97,22 @@ func inspectCredentials(s *corev1.Secret, w desiredCredentials) publishedCredent
 		}
 	}
 	return p
+}
+
+// inspectKubernetesKeys describes any problem with the keys that repeat the parts of a valid kubeconfig.
+func inspectKubernetesKeys(data map[string][]byte, w desiredCredentials) string {
+	switch {
+	case string(data[keyEndpoint]) != w.endpoint:
+		return "the endpoint has changed"
+	case !bytes.Equal(data[keyClusterCA], w.clusterCA):
+		return "clusterCA has changed"
+	}
+	for _, key := range []string{keyClientCert, keyClientKey} {
+		if len(data[key]) == 0 || !bytes.Contains(data[keyKubeconfig], base64.StdEncoding.AppendEncode(nil, data[key])) {
+			return key + " differs from the kubeconfig"
+		}
+	}
+	return ""
 }
 
 // needsRenewal reports whether the credentials must be reissued at the given time, and why.
@@ -238,19 +269,39 @@ func (e *external) getPublishedCredentials(
 
 // issueCredentials issues a new kubeconfig and talosconfig. Earlier credentials are not revoked and stay valid until they expire.
 func (e *external) issueCredentials(c *v1alpha1.TalosCluster, p *pki, w desiredCredentials) (managed.ConnectionDetails, error) {
-	now := e.clock.Now()
-	kubeconfig, err := p.bundle.Kubeconfig(c.GetName(), w.endpoint, credentialsTTL, now)
+	details := managed.ConnectionDetails{}
+	kubeconfig, talosconfig, err := issueConfigs(c.GetName(), p.bundle, w, e.clock.Now())
 	if err != nil {
-		return nil, fmt.Errorf("cannot issue a kubeconfig: %w", err)
+		return nil, err
 	}
-	talosconfig, err := p.bundle.Talosconfig(c.GetName(), w.endpoints, credentialsTTL, now)
+	if w.hasTalosconfig() {
+		details[keyTalosconfig] = talosconfig
+	}
+	if !w.hasKubeconfig() {
+		return details, nil
+	}
+	cfg, err := clientcmd.Load(kubeconfig)
 	if err != nil {
-		return nil, fmt.Errorf("cannot issue a talosconfig: %w", err)
+		return nil, errors.New("cannot read the issued kubeconfig")
 	}
-	return managed.ConnectionDetails{
-		keyKubeconfig:  kubeconfig,
-		keyTalosconfig: talosconfig,
-		keyEndpoint:    []byte(w.endpoint),
-		keyClusterCA:   w.clusterCA,
-	}, nil
+	_, user := currentContext(cfg)
+	details[keyKubeconfig], details[keyEndpoint], details[keyClusterCA] = kubeconfig, []byte(w.endpoint), w.clusterCA
+	details[keyClientCert], details[keyClientKey] = user.ClientCertificateData, user.ClientKeyData
+	return details, nil
+}
+
+func issueConfigs(name string, b *machineconfig.Bundle, w desiredCredentials, now time.Time) (kubeconfig, talosconfig []byte, err error) {
+	var kubeErr, talosErr error
+	if w.limited == nil {
+		kubeconfig, kubeErr = b.Kubeconfig(name, w.endpoint, credentialsTTL, now)
+		talosconfig, talosErr = b.Talosconfig(name, w.endpoints, credentialsTTL, now)
+	}
+	if w.limited != nil && w.hasKubeconfig() {
+		user := machineconfig.User{Name: userPrefix + w.limited.Name, Groups: w.limited.KubernetesGroups}
+		kubeconfig, kubeErr = b.KubeconfigFor(user, name, w.endpoint, credentialsTTL, now)
+	}
+	if w.limited != nil && w.hasTalosconfig() {
+		talosconfig, talosErr = b.TalosconfigFor(w.limited.TalosRoles, name, w.endpoints, credentialsTTL, now)
+	}
+	return kubeconfig, talosconfig, errors.Join(kubeErr, talosErr)
 }

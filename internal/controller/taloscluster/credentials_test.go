@@ -1,6 +1,7 @@
 package taloscluster
 
 import (
+	"maps"
 	"testing"
 	"time"
 
@@ -42,6 +43,8 @@ func TestCredentialsNeedRenewal(t *testing.T) {
 		d[key] = value
 		return d
 	}
+	olderKubeconfig := maps.Clone(older)
+	olderKubeconfig[keyTalosconfig] = ours[keyTalosconfig]
 	elsewhere := w
 	elsewhere.endpoint = "https://192.0.2.99:6443"
 	grown := w
@@ -65,7 +68,7 @@ func TestCredentialsNeedRenewal(t *testing.T) {
 		},
 		"OneOlder": {
 			reason: "The one that expires first decides: the kubeconfig.",
-			data:   with(keyKubeconfig, older[keyKubeconfig]),
+			data:   olderKubeconfig,
 			wanted: w,
 			after:  15 * day,
 			want:   "half of their lifetime has elapsed",
@@ -125,6 +128,18 @@ func TestCredentialsNeedRenewal(t *testing.T) {
 			data:   with(keyClusterCA, []byte("x")),
 			wanted: w,
 			want:   "clusterCA has changed",
+		},
+		"NoClientCert": {
+			reason: "A Secret from an earlier release gets the new keys.",
+			data:   with(keyClientCert, nil),
+			wanted: w,
+			want:   "clientCert differs from the kubeconfig",
+		},
+		"OtherClientKey": {
+			reason: "The key must belong to the certificate.",
+			data:   with(keyClientKey, older[keyClientKey]),
+			wanted: w,
+			want:   "clientKey differs from the kubeconfig",
 		},
 		"OtherEndpointKey": {
 			reason: "The endpoint that is published is the declared one.",

@@ -124,7 +124,11 @@ func (e *external) nextTask(
 	d step.Decision,
 	lock *clusterlock.Info,
 ) (task, error) {
-	credentials, err := e.credentialsTask(ctx, c, f, p)
+	limited, err := e.limitedCredentialsTask(ctx, c, f, p)
+	if err != nil {
+		return nil, err
+	}
+	credentials, err := e.credentialsTask(ctx, c, f, p, limited)
 	if err != nil {
 		return nil, err
 	}
@@ -155,11 +159,19 @@ func (e *external) nextTask(
 	if credentials != nil {
 		return credentials, nil
 	}
+	return e.backgroundTask(ctx, c, f, p, limited)
+}
+
+// backgroundTask returns the next task that no other task depends on. Those that can fail indefinitely come last.
+func (e *external) backgroundTask(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster, p *pki, limited task) (task, error) {
 	if t := e.manifestsTask(c, f); t != nil {
 		return t, nil
 	}
 	if t, err := e.snapshotTask(ctx, c, f); t != nil || err != nil {
 		return t, err
+	}
+	if limited != nil {
+		return limited, nil
 	}
 	return e.pkiErrorTask(ctx, c, p)
 }
@@ -185,7 +197,8 @@ func (e *external) kubeletVersionTask(version string) task {
 }
 
 // credentialsTask returns a task that renews the published credentials if necessary. It always reports their expiry in the status.
-func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster, p *pki) (task, error) {
+// The pending task for limited credentials runs first, because a CA rotation and a renewal request wait only for the connection Secret.
+func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster, p *pki, limited task) (task, error) {
 	w := desiredCredentialsOf(c, f, p)
 	pub, err := e.getPublishedCredentials(ctx, c, w)
 	if err != nil {
@@ -206,15 +219,18 @@ func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster
 		return nil, err
 	}
 	if !due && requested != nil {
-		if !pub.issuedAt().Before(*requested) {
+		why, due = "a renewal was requested", pub.issuedAt().Before(*requested)
+		if !due && limited == nil {
 			return e.clearRenewalRequest, nil
 		}
-		why, due = "a renewal was requested", true
 	}
 	if !due {
 		return nil, nil
 	}
-	return func(_ context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
+	return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
+		if limited != nil {
+			_, _ = limited(ctx, c) // A failure must not block the administrator's credentials. The next reconcile reports it.
+		}
 		details, err := e.issueCredentials(c, p, w)
 		if err != nil {
 			return managed.ExternalUpdate{}, err

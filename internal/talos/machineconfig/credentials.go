@@ -32,7 +32,12 @@ func (b *Bundle) TalosClient(roles []string, ttl time.Duration, now time.Time) (
 
 // Talosconfig returns a talosconfig with an admin certificate that expires ttl after now.
 func (b *Bundle) Talosconfig(name string, endpoints []string, ttl time.Duration, now time.Time) ([]byte, error) {
-	ca, crt, key, err := b.TalosClient(adminRoles, ttl, now)
+	return b.TalosconfigFor(adminRoles, name, endpoints, ttl, now)
+}
+
+// TalosconfigFor is like Talosconfig for a client with the given roles.
+func (b *Bundle) TalosconfigFor(roles []string, name string, endpoints []string, ttl time.Duration, now time.Time) ([]byte, error) {
+	ca, crt, key, err := b.TalosClient(roles, ttl, now)
 	if err != nil {
 		return nil, err
 	}
@@ -49,13 +54,24 @@ func (b *Bundle) Talosconfig(name string, endpoints []string, ttl time.Duration,
 
 // Kubeconfig returns a kubeconfig with an admin certificate that expires ttl after now.
 func (b *Bundle) Kubeconfig(name, endpoint string, ttl time.Duration, now time.Time) ([]byte, error) {
+	return b.KubeconfigFor(User{Name: "admin", Groups: []string{"system:masters"}}, name, endpoint, ttl, now)
+}
+
+// A User is the identity in a client certificate for the Kubernetes API.
+type User struct {
+	Name   string
+	Groups []string
+}
+
+// KubeconfigFor is like Kubeconfig for the given user.
+func (b *Bundle) KubeconfigFor(u User, name, endpoint string, ttl time.Duration, now time.Time) ([]byte, error) {
 	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(b.issuingCA(KubernetesCA))
 	if err != nil {
 		return nil, errors.New("cannot issue a client certificate for the Kubernetes API: the cluster CA is invalid")
 	}
 	pair, err := x509.NewKeyPair(ca,
-		x509.CommonName("admin"),
-		x509.Organization("system:masters"),
+		x509.CommonName(u.Name),
+		x509.Organization(u.Groups...),
 		x509.NotBefore(now.Add(-backdate)),
 		x509.NotAfter(now.Add(ttl)),
 		x509.KeyUsage(stdx509.KeyUsageDigitalSignature|stdx509.KeyUsageKeyEncipherment),
@@ -64,7 +80,7 @@ func (b *Bundle) Kubeconfig(name, endpoint string, ttl time.Duration, now time.T
 	if err != nil {
 		return nil, fmt.Errorf("cannot issue a client certificate for the Kubernetes API: %w", err)
 	}
-	user := "admin@" + name
+	user := u.Name + "@" + name
 	named := func(name, kind string, what map[string]any) []any {
 		return []any{map[string]any{"name": name, kind: what}}
 	}

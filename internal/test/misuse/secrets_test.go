@@ -52,7 +52,7 @@ func (w *world) learnSecrets(namespace, name string) {
 			w.t.Fatalf("there is no Secret %s", in)
 		}
 		for key, data := range s.Data {
-			if key != "endpoint" && key != "clusterCA" {
+			if key != "endpoint" && key != "clusterCA" && key != "clientCert" {
 				w.must(w.secrets.Learn(in+"/"+key, data))
 			}
 		}

@@ -53,6 +53,7 @@ func Cluster(s topology.TalosTopologySpec) v1alpha1.TalosClusterParameters {
 		Vars:          s.Vars,
 		ConfigPatches: s.ConfigPatches,
 		Rollout:       s.Rollout,
+		Credentials:   s.Credentials,
 		Snapshots:     s.Snapshots,
 	}
 }
