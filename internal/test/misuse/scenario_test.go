@@ -150,6 +150,24 @@ func (w *world) comesUp(*transcript) {
 		w.t.Errorf("Bootstrap was not sent exactly once:\n%s", got)
 	}
 	w.operates()
+	w.rejectsConfigMapPatch()
+}
+
+// rejectsConfigMapPatch checks that the provider's role lets the webhook read a patch from a ConfigMap.
+func (w *world) rejectsConfigMapPatch() {
+	w.t.Helper()
+	w.must(w.Create(w.ctx, &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "patches"}, Data: map[string]string{"typo": "machine: {sysctl: {a: b}}"},
+	}))
+	c := &v1alpha1.TalosCluster{}
+	w.find(c, ns, cluster)
+	patch := client.MergeFrom(c.DeepCopy())
+	c.Spec.ForProvider.ConfigPatches = []v1alpha1.ClusterConfigPatch{
+		{ConfigPatch: v1alpha1.ConfigPatch{ConfigMapKeyRef: &v1alpha1.ConfigMapKeySelector{Name: "patches", Key: "typo"}}},
+	}
+	if err := w.Patch(w.ctx, c, patch, client.DryRunAll); err == nil || !strings.Contains(err.Error(), "machine.sysctl") {
+		w.t.Errorf("the invalid patch in the ConfigMap was not rejected: %v", err)
+	}
 }
 
 // operates: somebody asks for an operation, which needs permissions of its own.

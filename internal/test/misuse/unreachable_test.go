@@ -156,6 +156,7 @@ var own = []struct {
 	},
 	{regexp.MustCompile(`\b[0-9a-f]{13,16}\b`), "<member>"},
 	{regexp.MustCompile(`\b[0-9a-f]{64}\b`), "<hash>"},
+	{regexp.MustCompile(`\b[0-9a-f]{2}(:[0-9a-f]{2}){5}\b`), "<mac>"},
 	{regexp.MustCompile(`"bootID":"[^"]*"`), `"bootID":"<boot>"`},
 	// A power cut may interrupt the provider's last read of the configuration.
 	{regexp.MustCompile(`Last known: ConfigUnknown: .*`), "Last known: InSync: The machine runs the desired configuration"},
