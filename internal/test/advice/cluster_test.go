@@ -227,6 +227,20 @@ var importStories = []story{
 		}}},
 	},
 	{
+		name: "CredentialsSecretExists",
+		begin: func(w *world) {
+			w.grown(1, "cp-1")
+			w.must(w.Create(w.t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: cluster + "-team-credentials"}}))
+			w.editCluster(func(c *v1alpha1.TalosCluster) {
+				c.Spec.ForProvider.Credentials = []v1alpha1.LimitedCredentials{{Name: "team", TalosRoles: []string{"os:reader"}}}
+			})
+		},
+		told: ofCluster(xpv2.TypeSynced), ends: synced,
+		ways: []follow{{words: "Use another name", do: func(w *world, _ string) {
+			w.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.Credentials[0].Name = "other" })
+		}}},
+	},
+	{
 		name: "SourceAppeared",
 		begin: func(w *world) {
 			w.grown(1, "cp-1")

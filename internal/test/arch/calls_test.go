@@ -93,7 +93,8 @@ var steps = []row{
 	{"k8s.io/kubectl/pkg/drain.Helper.EvictPod", []string{"internal/act.evict"}},
 	{"sigs.k8s.io/controller-runtime/pkg/client.Writer.Delete", []string{
 		"internal/kube/clusterlock.Locks.delete", "internal/controller/taloscluster.pkiStore.remove",
-		"internal/ichorctl.Call.allowAndDelete", // The user has confirmed the machine name.
+		"internal/ichorctl.Call.allowAndDelete",               // The user has confirmed the machine name.
+		"internal/controller/taloscluster.external.nextWrite", // It deletes only Secrets that the TalosCluster controls.
 	}},
 }
 
