@@ -119,6 +119,7 @@ func (a *api) stop() {
 	select {
 	case <-stopped:
 	case <-timer.C:
+		a.gate.dropConnections() // Stop waits for handshakes, which never end on a silent connection.
 		a.server.Stop()
 		<-stopped
 	}
