@@ -75,11 +75,12 @@ func (s *Service) joinOnce(ctx context.Context) (startup, error) {
 			return startup{}, fmt.Errorf("error removing self from the member list: %w", err)
 		}
 	}
+	isInterrupted := s.o.Faults(FaultJoinInterrupted) // A test may clear the fault as soon as the member is listed.
 	added, err := cli.MemberAddAsLearner(ctx, []string{peerURL(s.o.Address)})
 	if err != nil {
 		return startup{}, fmt.Errorf("error adding member: %w", err)
 	}
-	if s.o.Faults(FaultJoinInterrupted) {
+	if isInterrupted {
 		return startup{}, errors.New("interrupted between adding the member and starting etcd")
 	}
 	return startup{
