@@ -56,7 +56,7 @@ type Options struct {
 	// that falls silent stays Ready.
 	Still bool
 
-	// OnNode gets the address of a machine whose Node is new or gone, or changed in whether it is Ready or schedulable. Nil tells nobody.
+	// OnNode receives the address of a machine whose Node was added or deleted, or changed its readiness or cordon. It may be nil.
 	OnNode func(address string)
 
 	// Log gets what goes wrong. Nil discards it.
@@ -80,7 +80,7 @@ type Cluster struct {
 	wake    chan struct{} // has a token when an API server is up
 
 	mu        sync.Mutex
-	nodes     map[string]kubelet    // running ones, by the key of the machine: two machines may have one name
+	nodes     map[string]kubelet    // The running kubelets by machine key, because two machines can have the same name.
 	starts    int                   // of kubelets
 	servers   map[string]*apiServer // by name
 	frontends frontends
