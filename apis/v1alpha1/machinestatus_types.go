@@ -40,6 +40,11 @@ type TalosMachineObservation struct {
 	// NodeName is the name of the machine's Kubernetes Node.
 	// +optional
 	NodeName string `json:"nodeName,omitempty"`
+	// NodeNotReadySince is when the provider first observed that the Node of a cluster member was NotReady or missing. It is unset while
+	// the Node is Ready, and while its state is unknown.
+	// +optional
+	NodeNotReadySince *metav1.Time `json:"nodeNotReadySince,omitempty"`
+
 	// NodeMachineID is the machine ID of that Node. It is set only if the SMBIOS UUID does not identify the Node.
 	// +optional
 	NodeMachineID string `json:"nodeMachineID,omitempty"`

@@ -222,6 +222,12 @@ type MachineReset struct {
 	// +kubebuilder:validation:items:MaxLength=253
 	// +kubebuilder:validation:items:XValidation:rule="self in ['META', 'STATE', 'EPHEMERAL', 'IMAGECACHE', 'ETCD', 'CRI', 'KUBELET', 'LOG'] || self.matches('^[ursxe]-[0-9A-Za-z]([-0-9A-Za-z]*[0-9A-Za-z])?$')",message="must be the label of a Talos volume (META, STATE, EPHEMERAL, IMAGECACHE, ETCD, CRI, KUBELET or LOG) or of your own volume, such as u-data"
 	Wipe []string `json:"wipe,omitempty"`
+
+	// Disposable states that the machine and its disks are destroyed after the TalosMachine is deleted, as for a VM. A reachable machine is
+	// still reset, but the removal does not wait for maintenance mode, and an unreachable machine needs no accept-unwiped-disk annotation.
+	// A TalosMachineClass with destroysDisk sets it. Default: false.
+	// +optional
+	Disposable bool `json:"disposable,omitempty"`
 }
 
 // UnreachablePolicy specifies how a removal handles a machine that is unreachable.

@@ -117,7 +117,7 @@ var columns = []extv1.CustomResourceColumnDefinition{
 	{Name: "TALOS", Type: "string", JSONPath: ".status.versions.talos"},
 	{Name: "KUBERNETES", Type: "string", JSONPath: ".status.versions.kubernetes"},
 	{Name: "REMOVAL", Type: "string", JSONPath: ".status.conditions[?(@.type=='Removal')].reason"},
-	{Name: "ENDPOINT", Type: "string", JSONPath: ".spec.endpoint"},
+	{Name: "ENDPOINT", Type: "string", JSONPath: ".status.endpoint"},
 }
 
 func namesOf(kind, singular, plural string) extv1.CustomResourceDefinitionNames {

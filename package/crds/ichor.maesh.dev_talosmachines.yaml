@@ -602,6 +602,12 @@ spec:
                     description: Reset configures which volumes are wiped when the
                       machine is removed.
                     properties:
+                      disposable:
+                        description: |-
+                          Disposable states that the machine and its disks are destroyed after the TalosMachine is deleted, as for a VM. A reachable machine is
+                          still reset, but the removal does not wait for maintenance mode, and an unreachable machine needs no accept-unwiped-disk annotation.
+                          A TalosMachineClass with destroysDisk sets it. Default: false.
+                        type: boolean
                       wipe:
                         description: |-
                           Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
@@ -964,6 +970,12 @@ spec:
                   nodeName:
                     description: NodeName is the name of the machine's Kubernetes
                       Node.
+                    type: string
+                  nodeNotReadySince:
+                    description: |-
+                      NodeNotReadySince is when the provider first observed that the Node of a cluster member was NotReady or missing. It is unset while
+                      the Node is Ready, and while its state is unknown.
+                    format: date-time
                     type: string
                   removal:
                     description: Removal is the progress of the removal. It is set

@@ -14,6 +14,9 @@ const (
 	// TypeMachinesListed reports whether every composed TalosMachine is listed in the spec. The message names unlisted machines that are
 	// kept.
 	TypeMachinesListed = "MachinesListed"
+	// TypeVMsReady reports whether every VM from a TalosMachineClass exists, is running and matches its template. Only a topology that
+	// uses a class has this condition. status.vms has the state of each VM.
+	TypeVMsReady = "VMsReady"
 	// TypeRemoval reports which machine in spec.removals is being removed, or why no removal can start.
 	TypeRemoval = "Removal"
 	// TypeDeletionProtected reports whether the topology is protected from deletion. The message explains how to allow the deletion.
@@ -39,6 +42,8 @@ const (
 	// ReasonAwaitingTeardown means that resources of another topology with the same name still exist, usually because they are being torn
 	// down.
 	ReasonAwaitingTeardown = "AwaitingTeardown"
+	// ReasonAwaitingEndpoint means that the TalosCluster is not created yet, because its endpoint is not known.
+	ReasonAwaitingEndpoint = "AwaitingEndpoint"
 )
 
 // MachinesUpToDate reasons (topology). The condition can also have the reasons in the previous section.
@@ -63,6 +68,43 @@ const (
 	ReasonTooFew = "TooFewListed"
 	// ReasonKept means that a machine is no longer listed, but is kept because it is not in spec.removals.
 	ReasonKept = "KeptUnlisted"
+)
+
+// VMsReady reasons (topology). The state of a VM in status.vms uses the same values.
+const (
+	// ReasonRunning means that every VM is running and matches its template.
+	ReasonRunning = "Running"
+	// ReasonProvisioning means that a new VM is not ready yet or has no address yet.
+	ReasonProvisioning = "Provisioning"
+	// ReasonDeleting means that the machine of a VM is being removed, or that the VM is being deleted after that.
+	ReasonDeleting = "Deleting"
+	// ReasonReplacing means that the template has changed, and outdated VMs are replaced one at a time. The message gives the cause of a
+	// wait.
+	ReasonReplacing = "Replacing"
+	// ReasonClassNotFound means that the TalosMachineClass does not exist. Its VMs are left unchanged.
+	ReasonClassNotFound = "ClassNotFound"
+	// ReasonClassNotAllowed means that the class is not approved or does not list the namespace. Its VMs are left unchanged.
+	ReasonClassNotAllowed = "ClassNotAllowed"
+	// ReasonTemplateInvalid means that a parameter is not allowed, or that the template cannot be rendered. Its VMs are left unchanged.
+	ReasonTemplateInvalid = "TemplateInvalid"
+	// ReasonLimitReached means that another VM would exceed maxMachines of the class, or the size limit of a topology.
+	ReasonLimitReached = "LimitReached"
+	// ReasonVMFailed means that the provider of a VM reports an error, such as an exceeded quota. The VM is not replaced automatically.
+	ReasonVMFailed = "VMFailed"
+	// ReasonNoAddress means that a new VM was not ready with an address within addressTimeout. The VM is not replaced automatically.
+	ReasonNoAddress = "NoAddress"
+	// ReasonAddressLost means that a VM no longer reports an address. Its TalosMachine keeps the last one.
+	ReasonAddressLost = "AddressLost"
+	// ReasonAddressConflict means that a VM reports the address of another machine in the topology.
+	ReasonAddressConflict = "AddressConflict"
+	// ReasonIdentityChanged means that a VM reports a different UUID or MAC address, usually because its provider re-created it.
+	ReasonIdentityChanged = "IdentityChanged"
+	// ReasonVMDeleted means that a VM was deleted although its TalosMachine still exists. The VM is not created again.
+	ReasonVMDeleted = "VMDeleted"
+	// ReasonVMKept means that a VM has no TalosMachine but is kept, because it may still be a cluster member.
+	ReasonVMKept = "VMKept"
+	// ReasonRepairStopped means that a worker is dead but is not replaced, for example because too many workers are unhealthy.
+	ReasonRepairStopped = "RepairStopped"
 )
 
 // Removal reasons (topology). The condition is True while a removal is in progress.

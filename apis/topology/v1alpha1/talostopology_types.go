@@ -3,6 +3,7 @@ package v1alpha1
 import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
@@ -22,21 +23,23 @@ type TalosTopology struct {
 // A TalosTopologySpec defines the desired state of a cluster and its machines.
 // +kubebuilder:validation:XValidation:rule="has(self.secretsRef) == has(oldSelf.secretsRef) && (!has(self.secretsRef) || self.secretsRef == oldSelf.secretsRef)",message="spec.secretsRef is immutable: a cluster keeps the PKI that it was created with"
 // +kubebuilder:validation:XValidation:rule="!has(oldSelf.network) || (has(self.network) && self.network == oldSelf.network)",message="spec.network is immutable once set: Kubernetes cannot change its networks in place"
-// +kubebuilder:validation:XValidation:rule="has(self.endpoint)",message="endpoint must be set: the https URL of the Kubernetes API of the cluster, such as https://192.0.2.10:6443"
-// +kubebuilder:validation:XValidation:rule="has(self.versions)",message="versions.talos and versions.kubernetes must be set, such as v1.13.9 and v1.35.4"
-// +kubebuilder:validation:XValidation:rule="has(self.controlPlanes)",message="controlPlanes must be set: a count and a list of machines"
+// +kubebuilder:validation:XValidation:rule="has(self.endpoint) || (has(self.controlPlanes) && has(self.controlPlanes.from))",message="endpoint must be set: the https URL of the Kubernetes API of the cluster, such as https://192.0.2.10:6443"
+// +kubebuilder:validation:XValidation:rule="has(self.versions) || (has(self.controlPlanes) && has(self.controlPlanes.from))",message="versions.talos and versions.kubernetes must be set, such as v1.13.9 and v1.35.4"
+// +kubebuilder:validation:XValidation:rule="has(self.controlPlanes)",message="controlPlanes must be set: a count, and a list of machines or a class"
 // +kubebuilder:validation:XValidation:rule="!has(self.restoreFrom) || has(self.secretsRef)",message="restoreFrom requires secretsRef: a snapshot can only be used with the PKI of its cluster"
 type TalosTopologySpec struct {
 	// Endpoint is the HTTPS URL, with a port, at which nodes and users reach the Kubernetes API, such as https://192.0.2.10:6443. Use a
-	// virtual IP, a load balancer or the address of the only control plane node. Required.
+	// virtual IP, a load balancer or the address of the only control plane node. Required unless controlPlanes.from is set.
+	// Default: the endpoint of that class. If the class has none, the VMs are created and the cluster waits for this field.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
 	// +kubebuilder:validation:XValidation:rule="self.matches('^https://([0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z])?|[[][0-9A-Fa-f:.]+[]]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])/?$') && (self.matches('^https://((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9]):') || !self.matches('^https://([^/]*[.])?[0-9]+:'))",message="must be an https URL with only a host and a port, such as https://192.0.2.10:6443"
-	Endpoint string `json:"endpoint"`
+	Endpoint string `json:"endpoint,omitempty"`
 
-	// Versions specifies the desired Talos and Kubernetes versions. Raising a version starts a rolling upgrade. Required.
+	// Versions specifies the desired Talos and Kubernetes versions. Raising a version starts a rolling upgrade. Required unless
+	// the class of controlPlanes has versions.
 	// +optional
-	Versions v1alpha1.ClusterVersions `json:"versions"`
+	Versions v1alpha1.ClusterVersions `json:"versions,omitzero"`
 
 	// ControlPlanes specifies the control plane nodes and their common settings. Required.
 	// +optional
@@ -122,7 +125,8 @@ type TalosTopologySpec struct {
 
 // ControlPlanes are the machines that run etcd and the Kubernetes control plane.
 //
-// +kubebuilder:validation:XValidation:rule="has(self.install) || self.machines.all(m, has(m.install))",message="install must be set: in spec.controlPlanes, or for each of its machines"
+// +kubebuilder:validation:XValidation:rule="has(self.install) || !has(self.machines) || self.machines.all(m, has(m.install))",message="install must be set: in spec.controlPlanes, or for each of its machines"
+// +kubebuilder:validation:XValidation:rule="has(self.machines) || has(self.from)",message="controlPlanes needs machines: list them in machines, or set from.class to the name of a TalosMachineClass"
 type ControlPlanes struct {
 	// Count is the number of control plane nodes outside of a replacement: 1, 3 or 5. To replace a node, add the new machine to machines and
 	// name the old one in spec.removals. The old machine is removed only after the new one has joined. Required.
@@ -132,21 +136,29 @@ type ControlPlanes struct {
 
 	Settings `json:",inline"`
 
-	// Machines lists the control plane nodes. Required.
+	// From specifies a TalosMachineClass that creates VMs when fewer machines than count are listed. The machines are named cp-1, cp-2 and
+	// so on. If you reduce count, the most recently added machines are removed one at a time.
+	// +optional
+	From *ClassSource `json:"from,omitempty"`
+
+	// Machines lists the control plane nodes. Required unless from is set.
+	// +optional
 	// +listType=map
 	// +listMapKey=name
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
-	Machines []Machine `json:"machines"`
+	Machines []Machine `json:"machines,omitempty"`
 }
 
 // A Pool is a set of workers with common settings.
 //
-// +kubebuilder:validation:XValidation:rule="has(self.install) || (!has(self.from) && (!has(self.machines) || self.machines.all(m, has(m.install))))",message="install must be set: in the pool, or for each of its machines"
+// +kubebuilder:validation:XValidation:rule="has(self.install) || ((!has(self.from) || has(self.from.class)) && (!has(self.machines) || self.machines.all(m, has(m.install))))",message="install must be set: in the pool, or for each of its machines"
 // +kubebuilder:validation:XValidation:rule="has(self.from) || !has(self.replicas) || self.replicas <= (has(self.machines) ? size(self.machines) : 0)",message="replicas cannot exceed the number of machines in the pool. List more machines, or lower replicas"
-// +kubebuilder:validation:XValidation:rule="has(self.from) || has(self.machines)",message="a pool needs machines: list them in machines, or set from.inventory to the name of a TalosInventory"
-// +kubebuilder:validation:XValidation:rule="!has(self.from) || has(self.from.inventory)",message="from.inventory of a pool must be the name of a TalosInventory"
-// +kubebuilder:validation:XValidation:rule="!has(self.from) || has(self.replicas)",message="a pool that sets from must also set replicas: the number of machines to take from the TalosInventory"
+// +kubebuilder:validation:XValidation:rule="has(self.from) || has(self.machines)",message="a pool needs machines: list them in machines, or set from.inventory or from.class"
+// +kubebuilder:validation:XValidation:rule="!has(self.from) || has(self.from.inventory) != has(self.from.class)",message="from of a pool must set exactly one of inventory, the name of a TalosInventory, and class, the name of a TalosMachineClass"
+// +kubebuilder:validation:XValidation:rule="!has(self.from) || (has(self.from.class) ? !has(self.from.selector) : !has(self.from.parameters))",message="from.selector requires from.inventory, and from.parameters requires from.class"
+// +kubebuilder:validation:XValidation:rule="!has(self.repair) || (has(self.from) && has(self.from.class))",message="repair requires from.class, because it replaces a dead worker with a new VM"
+// +kubebuilder:validation:XValidation:rule="!has(self.from) || has(self.replicas)",message="a pool that sets from must also set replicas: the number of machines to run"
 type Pool struct {
 	// Name is the name of the pool. It sets the topology.ichor.maesh.dev/pool label of the pool's TalosMachines. Required.
 	// +kubebuilder:validation:MaxLength=40
@@ -163,10 +175,14 @@ type Pool struct {
 	// +kubebuilder:validation:Maximum=512
 	Replicas *int `json:"replicas,omitempty"`
 
-	// From specifies a TalosInventory that supplies free, approved machines when the pool lists fewer machines than replicas. A machine
-	// stays in the pool until you reduce replicas, even if the inventory changes.
+	// From supplies machines when the pool lists fewer machines than replicas. A TalosInventory supplies free, approved machines, which
+	// stay in the pool until you reduce replicas, even if the inventory changes. A TalosMachineClass creates VMs.
 	// +optional
 	From *Source `json:"from,omitempty"`
+
+	// Repair replaces dead workers automatically, one at a time. It requires from.class. Default: no repairs.
+	// +optional
+	Repair *Repair `json:"repair,omitempty"`
 
 	// Machines lists the machines of the pool. Required unless from is set.
 	// +optional
@@ -176,17 +192,29 @@ type Pool struct {
 	Machines []Machine `json:"machines,omitempty"`
 }
 
-// A Source specifies the inventory that supplies machines to a pool.
+// A Source specifies the inventory or the class that supplies machines to a pool.
 type Source struct {
-	// Inventory is the name of a TalosInventory in the namespace of the cluster. Required.
+	// Inventory is the name of a TalosInventory in the namespace of the cluster. Required unless class is set.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$`
-	Inventory string `json:"inventory"`
+	Inventory string `json:"inventory,omitempty"`
 
 	// Selector restricts which inventory machines the pool uses. Default: any machine.
 	// +optional
 	Selector *Selector `json:"selector,omitempty"`
+
+	// Class is the name of a TalosMachineClass. Its machines are named after the pool, such as workers-1. Required unless inventory is set.
+	// +optional
+	// +kubebuilder:validation:MaxLength=63
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$`
+	Class string `json:"class,omitempty"`
+
+	// Parameters sets the parameters that the class declares. A change replaces the affected VMs, one at a time. Default: the defaults of
+	// the class.
+	// +optional
+	// +kubebuilder:validation:MaxProperties=32
+	Parameters *map[string]intstr.IntOrString `json:"parameters,omitempty"`
 }
 
 // A Selector selects inventory machines by label.
@@ -340,6 +368,15 @@ type TalosTopologyStatus struct {
 	// Removing is the name of the machine that is being removed.
 	// +optional
 	Removing string `json:"removing,omitempty"`
+
+	// VMs lists the VMs that were created from a TalosMachineClass, sorted by machine name.
+	// +optional
+	// +listType=atomic
+	VMs []VMStatus `json:"vms,omitempty"`
+
+	// Endpoint is the Kubernetes API endpoint of the cluster, from spec.endpoint or from the class of controlPlanes.
+	// +optional
+	Endpoint string `json:"endpoint,omitempty"`
 
 	// LookedAt is when the topology was last reconciled, to the minute. It is updated only while Crossplane's circuit breaker drops events
 	// of the composed resources (Responsive=False). Each update is an event that lets the circuit breaker close after its cooldown.

@@ -38,7 +38,7 @@ spec:
     - jsonPath: .status.conditions[?(@.type=='Removal')].reason
       name: REMOVAL
       type: string
-    - jsonPath: .spec.endpoint
+    - jsonPath: .status.endpoint
       name: ENDPOINT
       type: string
     name: v1alpha1
@@ -284,6 +284,30 @@ spec:
                           rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$')
                             && duration(self) > duration('0s')
                     type: object
+                  from:
+                    description: |-
+                      From specifies a TalosMachineClass that creates VMs when fewer machines than count are listed. The machines are named cp-1, cp-2 and
+                      so on. If you reduce count, the most recently added machines are removed one at a time.
+                    properties:
+                      class:
+                        description: Class is the name of a TalosMachineClass. Required.
+                        maxLength: 63
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
+                      parameters:
+                        additionalProperties:
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          x-kubernetes-int-or-string: true
+                        description: |-
+                          Parameters sets the parameters that the class declares. A change replaces the affected VMs, one at a time. Default: the defaults of
+                          the class.
+                        maxProperties: 32
+                        type: object
+                    required:
+                    - class
+                    type: object
                   install:
                     description: |-
                       Install selects the disk that the Talos installer overwrites. Required on each machine or on its pool or controlPlanes. The value on a
@@ -468,7 +492,8 @@ spec:
                         and overlay, an administrator sets imageFactory in a ClusterProviderConfig
                       rule: '!has(self.factory) || has(self.image) || has(self.schematic)'
                   machines:
-                    description: Machines lists the control plane nodes. Required.
+                    description: Machines lists the control plane nodes. Required
+                      unless from is set.
                     items:
                       description: A Machine is one machine of the cluster.
                       properties:
@@ -926,6 +951,12 @@ spec:
                             a machine is removed. The value on a machine replaces
                             that of its pool or controlPlanes.
                           properties:
+                            disposable:
+                              description: |-
+                                Disposable states that the machine and its disks are destroyed after the TalosMachine is deleted, as for a VM. A reachable machine is
+                                still reset, but the removal does not wait for maintenance mode, and an unreachable machine needs no accept-unwiped-disk annotation.
+                                A TalosMachineClass with destroysDisk sets it. Default: false.
+                              type: boolean
                             wipe:
                               description: |-
                                 Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
@@ -1057,6 +1088,12 @@ spec:
                       is removed. The value on a machine replaces that of its pool
                       or controlPlanes.
                     properties:
+                      disposable:
+                        description: |-
+                          Disposable states that the machine and its disks are destroyed after the TalosMachine is deleted, as for a VM. A reachable machine is
+                          still reset, but the removal does not wait for maintenance mode, and an unreachable machine needs no accept-unwiped-disk annotation.
+                          A TalosMachineClass with destroysDisk sets it. Default: false.
+                        type: boolean
                       wipe:
                         description: |-
                           Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
@@ -1099,13 +1136,15 @@ spec:
                       which replaces that of spec.vars.
                     maxProperties: 64
                     type: object
-                required:
-                - machines
                 type: object
                 x-kubernetes-validations:
                 - message: 'install must be set: in spec.controlPlanes, or for each
                     of its machines'
-                  rule: has(self.install) || self.machines.all(m, has(m.install))
+                  rule: has(self.install) || !has(self.machines) || self.machines.all(m,
+                    has(m.install))
+                - message: 'controlPlanes needs machines: list them in machines, or
+                    set from.class to the name of a TalosMachineClass'
+                  rule: has(self.machines) || has(self.from)
               credentials:
                 description: |-
                   Credentials lists additional client credentials with limited rights. The provider publishes each entry in its own Secret and renews
@@ -1163,7 +1202,8 @@ spec:
               endpoint:
                 description: |-
                   Endpoint is the HTTPS URL, with a port, at which nodes and users reach the Kubernetes API, such as https://192.0.2.10:6443. Use a
-                  virtual IP, a load balancer or the address of the only control plane node. Required.
+                  virtual IP, a load balancer or the address of the only control plane node. Required unless controlPlanes.from is set.
+                  Default: the endpoint of that class. If the class has none, the VMs are created and the cluster waits for this field.
                 maxLength: 512
                 type: string
                 x-kubernetes-validations:
@@ -1467,15 +1507,34 @@ spec:
                       type: object
                     from:
                       description: |-
-                        From specifies a TalosInventory that supplies free, approved machines when the pool lists fewer machines than replicas. A machine
-                        stays in the pool until you reduce replicas, even if the inventory changes.
+                        From supplies machines when the pool lists fewer machines than replicas. A TalosInventory supplies free, approved machines, which
+                        stay in the pool until you reduce replicas, even if the inventory changes. A TalosMachineClass creates VMs.
                       properties:
+                        class:
+                          description: Class is the name of a TalosMachineClass. Its
+                            machines are named after the pool, such as workers-1.
+                            Required unless inventory is set.
+                          maxLength: 63
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          type: string
                         inventory:
                           description: Inventory is the name of a TalosInventory in
-                            the namespace of the cluster. Required.
+                            the namespace of the cluster. Required unless class is
+                            set.
                           maxLength: 253
                           pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                           type: string
+                        parameters:
+                          additionalProperties:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            x-kubernetes-int-or-string: true
+                          description: |-
+                            Parameters sets the parameters that the class declares. A change replaces the affected VMs, one at a time. Default: the defaults of
+                            the class.
+                          maxProperties: 32
+                          type: object
                         selector:
                           description: 'Selector restricts which inventory machines
                             the pool uses. Default: any machine.'
@@ -1965,6 +2024,12 @@ spec:
                               when a machine is removed. The value on a machine replaces
                               that of its pool or controlPlanes.
                             properties:
+                              disposable:
+                                description: |-
+                                  Disposable states that the machine and its disks are destroyed after the TalosMachine is deleted, as for a VM. A reachable machine is
+                                  still reset, but the removal does not wait for maintenance mode, and an unreachable machine needs no accept-unwiped-disk annotation.
+                                  A TalosMachineClass with destroysDisk sets it. Default: false.
+                                type: boolean
                               wipe:
                                 description: |-
                                   Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
@@ -2074,6 +2139,28 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                       type: object
+                    repair:
+                      description: 'Repair replaces dead workers automatically, one
+                        at a time. It requires from.class. Default: no repairs.'
+                      properties:
+                        after:
+                          description: After is how long the Node of a worker must
+                            be NotReady before the worker is replaced, such as 10m.
+                            Required.
+                          maxLength: 32
+                          minLength: 2
+                          pattern: ^([1-9][0-9]{0,3}h)?([0-9]{1,4}m)?([0-9]{1,5}s)?$
+                          type: string
+                        maxUnhealthy:
+                          description: |-
+                            MaxUnhealthy stops repairs while more workers of the pool are unhealthy, because they probably have a common cause. Default: a third
+                            of replicas, rounded down, and at least 1.
+                          maximum: 512
+                          minimum: 1
+                          type: integer
+                      required:
+                      - after
+                      type: object
                     replicas:
                       description: |-
                         Replicas is the number of machines to run, from 0 to 512. Machines that are already in the cluster stay in it, and further machines
@@ -2087,6 +2174,12 @@ spec:
                         machine is removed. The value on a machine replaces that of
                         its pool or controlPlanes.
                       properties:
+                        disposable:
+                          description: |-
+                            Disposable states that the machine and its disks are destroyed after the TalosMachine is deleted, as for a VM. A reachable machine is
+                            still reset, but the removal does not wait for maintenance mode, and an unreachable machine needs no accept-unwiped-disk annotation.
+                            A TalosMachineClass with destroysDisk sets it. Default: false.
+                          type: boolean
                         wipe:
                           description: |-
                             Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
@@ -2126,19 +2219,27 @@ spec:
                   x-kubernetes-validations:
                   - message: 'install must be set: in the pool, or for each of its
                       machines'
-                    rule: has(self.install) || (!has(self.from) && (!has(self.machines)
-                      || self.machines.all(m, has(m.install))))
+                    rule: has(self.install) || ((!has(self.from) || has(self.from.class))
+                      && (!has(self.machines) || self.machines.all(m, has(m.install))))
                   - message: replicas cannot exceed the number of machines in the
                       pool. List more machines, or lower replicas
                     rule: 'has(self.from) || !has(self.replicas) || self.replicas
                       <= (has(self.machines) ? size(self.machines) : 0)'
                   - message: 'a pool needs machines: list them in machines, or set
-                      from.inventory to the name of a TalosInventory'
+                      from.inventory or from.class'
                     rule: has(self.from) || has(self.machines)
-                  - message: from.inventory of a pool must be the name of a TalosInventory
-                    rule: '!has(self.from) || has(self.from.inventory)'
+                  - message: from of a pool must set exactly one of inventory, the
+                      name of a TalosInventory, and class, the name of a TalosMachineClass
+                    rule: '!has(self.from) || has(self.from.inventory) != has(self.from.class)'
+                  - message: from.selector requires from.inventory, and from.parameters
+                      requires from.class
+                    rule: '!has(self.from) || (has(self.from.class) ? !has(self.from.selector)
+                      : !has(self.from.parameters))'
+                  - message: repair requires from.class, because it replaces a dead
+                      worker with a new VM
+                    rule: '!has(self.repair) || (has(self.from) && has(self.from.class))'
                   - message: 'a pool that sets from must also set replicas: the number
-                      of machines to take from the TalosInventory'
+                      of machines to run'
                     rule: '!has(self.from) || has(self.replicas)'
                 maxItems: 64
                 type: array
@@ -2401,8 +2502,9 @@ spec:
                 maxProperties: 64
                 type: object
               versions:
-                description: Versions specifies the desired Talos and Kubernetes versions.
-                  Raising a version starts a rolling upgrade. Required.
+                description: |-
+                  Versions specifies the desired Talos and Kubernetes versions. Raising a version starts a rolling upgrade. Required unless
+                  the class of controlPlanes has versions.
                 properties:
                   kubernetes:
                     description: |-
@@ -2438,11 +2540,12 @@ spec:
                 oldSelf.network)'
             - message: 'endpoint must be set: the https URL of the Kubernetes API
                 of the cluster, such as https://192.0.2.10:6443'
-              rule: has(self.endpoint)
+              rule: has(self.endpoint) || (has(self.controlPlanes) && has(self.controlPlanes.from))
             - message: versions.talos and versions.kubernetes must be set, such as
                 v1.13.9 and v1.35.4
-              rule: has(self.versions)
-            - message: 'controlPlanes must be set: a count and a list of machines'
+              rule: has(self.versions) || (has(self.controlPlanes) && has(self.controlPlanes.from))
+            - message: 'controlPlanes must be set: a count, and a list of machines
+                or a class'
               rule: has(self.controlPlanes)
             - message: 'restoreFrom requires secretsRef: a snapshot can only be used
                 with the PKI of its cluster'
@@ -2473,6 +2576,10 @@ spec:
                 - ready
                 - summary
                 type: object
+              endpoint:
+                description: Endpoint is the Kubernetes API endpoint of the cluster,
+                  from spec.endpoint or from the class of controlPlanes.
+                type: string
               kept:
                 description: Kept lists the machines that are no longer listed in
                   the spec, but are kept because they are not in spec.removals.
@@ -2506,6 +2613,54 @@ spec:
                       -> v1.14.1 during an upgrade.
                     type: string
                 type: object
+              vms:
+                description: VMs lists the VMs that were created from a TalosMachineClass,
+                  sorted by machine name.
+                items:
+                  description: VMStatus is the observed state of one VM that was created
+                    from a TalosMachineClass.
+                  properties:
+                    address:
+                      description: Address is the address that the VM reports.
+                      type: string
+                    class:
+                      description: Class is the TalosMachineClass that the VM was
+                        created from.
+                      type: string
+                    machine:
+                      description: Machine is the name of the machine within the topology,
+                        such as workers-1. Use this name in spec.removals.
+                      type: string
+                    message:
+                      description: Message describes a problem and the next step.
+                      type: string
+                    outdated:
+                      description: Outdated is true if the class or its parameters
+                        now give a different revision, so that the VM will be replaced.
+                      type: boolean
+                    pool:
+                      description: Pool is the pool of a worker. It is empty for a
+                        control plane node.
+                      type: string
+                    resource:
+                      description: Resource identifies the VM in the namespace of
+                        the cluster, as <kind>/<name>.
+                      type: string
+                    revision:
+                      description: Revision is a digest of the class name and the
+                        rendered template that the VM was created from.
+                      type: string
+                    state:
+                      description: State is Running, Provisioning or Deleting, or
+                        the reason of a problem, as in the VMsReady condition.
+                      type: string
+                  required:
+                  - machine
+                  - resource
+                  - state
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               workers:
                 description: Workers counts the composed workers.
                 properties:

@@ -1,0 +1,87 @@
+package v1alpha1
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+)
+
+// Labels and annotations of the resources that are composed from a TalosMachineClass.
+const (
+	// LabelClass names the class of a VM, an endpoint resource or their Usages. Admission prevents tenants from creating, changing or
+	// deleting an object with this label, because the topology trusts the address that the object reports.
+	LabelClass = Group + "/class"
+	// LabelMachine on a VM is the name of its machine within the topology.
+	LabelMachine = Group + "/machine"
+	// AnnotationRecord on a VM or an endpoint resource holds its rendered template and its lifecycle phase, in JSON. The composition
+	// function writes it, so that the resource stays unchanged when its class is changed or deleted.
+	AnnotationRecord = Group + "/record"
+	// AnnotationVM on a TalosMachine identifies its VM, as <kind>/<name>.
+	AnnotationVM = Group + "/vm"
+)
+
+// A ClassSource specifies the TalosMachineClass that creates the control plane nodes.
+type ClassSource struct {
+	// Class is the name of a TalosMachineClass. Required.
+	// +kubebuilder:validation:MaxLength=63
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$`
+	Class string `json:"class"`
+
+	// Parameters sets the parameters that the class declares. A change replaces the affected VMs, one at a time. Default: the defaults of
+	// the class.
+	// +optional
+	// +kubebuilder:validation:MaxProperties=32
+	Parameters *map[string]intstr.IntOrString `json:"parameters,omitempty"`
+}
+
+// Repair configures the automatic replacement of dead workers.
+type Repair struct {
+	// After is how long the Node of a worker must be NotReady before the worker is replaced, such as 10m. Required.
+	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:MaxLength=32
+	// +kubebuilder:validation:Pattern=`^([1-9][0-9]{0,3}h)?([0-9]{1,4}m)?([0-9]{1,5}s)?$`
+	// +kubebuilder:validation:MinLength=2
+	After metav1.Duration `json:"after"`
+
+	// MaxUnhealthy stops repairs while more workers of the pool are unhealthy, because they probably have a common cause. Default: a third
+	// of replicas, rounded down, and at least 1.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=512
+	MaxUnhealthy *int `json:"maxUnhealthy,omitempty"`
+}
+
+// VMStatus is the observed state of one VM that was created from a TalosMachineClass.
+type VMStatus struct {
+	// Machine is the name of the machine within the topology, such as workers-1. Use this name in spec.removals.
+	Machine string `json:"machine"`
+
+	// Pool is the pool of a worker. It is empty for a control plane node.
+	// +optional
+	Pool string `json:"pool,omitempty"`
+
+	// Class is the TalosMachineClass that the VM was created from.
+	// +optional
+	Class string `json:"class,omitempty"`
+
+	// Resource identifies the VM in the namespace of the cluster, as <kind>/<name>.
+	Resource string `json:"resource"`
+
+	// State is Running, Provisioning or Deleting, or the reason of a problem, as in the VMsReady condition.
+	State string `json:"state"`
+
+	// Message describes a problem and the next step.
+	// +optional
+	Message string `json:"message,omitempty"`
+
+	// Address is the address that the VM reports.
+	// +optional
+	Address string `json:"address,omitempty"`
+
+	// Revision is a digest of the class name and the rendered template that the VM was created from.
+	// +optional
+	Revision string `json:"revision,omitempty"`
+
+	// Outdated is true if the class or its parameters now give a different revision, so that the VM will be replaced.
+	// +optional
+	Outdated bool `json:"outdated,omitempty"`
+}
