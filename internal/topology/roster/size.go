@@ -46,6 +46,11 @@ func Size(name string, s topology.TalosTopologySpec) int {
 	for _, m := range s.ControlPlanes.Machines {
 		add(topology.Pool{Settings: s.ControlPlanes.Settings}, m, 1)
 	}
+	if c := s.ControlPlanes; c.From != nil {
+		add(topology.Pool{Settings: c.Settings}, topology.Machine{Name: "cp-1", Address: "192.0.2.1", UUID: uuidExample},
+			max(c.Count-len(c.Machines), 0))
+	}
+
 	for _, p := range s.Pools {
 		for _, m := range p.Machines {
 			add(p, m, 1)
@@ -57,7 +62,7 @@ func Size(name string, s topology.TalosTopologySpec) int {
 	return min(size, MaxMeasured)
 }
 
-// uuidExample has the length of the UUID that a machine from an inventory may have.
+// uuidExample has the length of the UUID that a machine from an inventory or a class may have.
 const uuidExample = "00000000-0000-0000-0000-000000000000"
 
 // patchSize counts the unescaped text of a patch, because protobuf does not escape it.
