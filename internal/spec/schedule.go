@@ -1,72 +1,21 @@
 package spec
 
 import (
-	"cmp"
-	"fmt"
 	"time"
-	_ "time/tzdata" // The provider's image has no time zone database.
-
-	"github.com/robfig/cron/v3"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/schedule"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// parseCron parses a cron expression in a time zone. An empty zone means UTC.
-func parseCron(expression, zone string) (cron.Schedule, error) {
-	if _, err := time.LoadLocation(zone); err != nil {
-		return nil, fmt.Errorf("unknown time zone %q. Use an IANA time zone name, such as Europe/Vienna", zone)
-	}
-	times, err := cron.ParseStandard(fmt.Sprintf("CRON_TZ=%s %s", cmp.Or(zone, "UTC"), expression))
+// NextWindow returns when the next rollout window opens. It returns now if a window is open or none is configured. Errors have the type
+// *machineconfig.FieldError.
+func NextWindow(windows []v1alpha1.RolloutWindow, now time.Time) (time.Time, error) {
+	opens, err := schedule.NextWindow(windows, now)
 	if err != nil {
-		return nil, fmt.Errorf("%w. Specify minute, hour, day of month, month and day of week, such as 0 22 * * 5 for Fridays at 22:00", err)
+		return now, &machineconfig.FieldError{Field: err.Field, Value: err.Value, Problem: err.Problem}
 	}
-	const everyHour = 1<<24 - 1
-	if spec, ok := times.(*cron.SpecSchedule); ok && spec.Hour&everyHour != everyHour {
-		local := localSchedule{readings: *spec, zone: spec.Location}
-		local.readings.Location = time.UTC
-		return local, nil
-	}
-	return times, nil
-}
-
-// localSchedule activates once for each matching local time, also when daylight saving time starts or ends. The cron library ignores a
-// skipped time and activates twice for a repeated time, which is only correct for schedules that match every hour.
-type localSchedule struct {
-	// readings generates wall clock readings. They are represented in UTC, which has no clock changes.
-	readings cron.SpecSchedule
-	zone     *time.Location
-}
-
-// Next returns the first activation after the given time, or the zero time if there is none.
-func (s localSchedule) Next(after time.Time) time.Time {
-	reading := after.UTC().Add(utcOffset(after.In(s.zone)))
-	for {
-		if reading = s.readings.Next(reading); reading.IsZero() {
-			return reading
-		}
-		if at := firstInstant(reading, s.zone); at.After(after) {
-			return at.In(after.Location())
-		}
-	}
-}
-
-// firstInstant returns when the clocks in a zone first show a reading. For a skipped reading it returns the time of the clock change.
-func firstInstant(reading time.Time, zone *time.Location) time.Time {
-	earlier := reading.Add(-24 * time.Hour).In(zone) // No zone is a full day ahead of UTC, so this precedes the result.
-	_, change := earlier.ZoneBounds()
-	if at := reading.Add(-utcOffset(earlier)); change.IsZero() || at.Before(change) {
-		return at
-	}
-	if at := reading.Add(-utcOffset(change)); at.After(change) {
-		return at
-	}
-	return change
-}
-
-func utcOffset(t time.Time) time.Duration {
-	_, seconds := t.Zone()
-	return time.Duration(seconds) * time.Second
+	return opens, nil
 }
 
 // NextSnapshot returns when the next snapshot is due after the one taken at last. Errors have the type *machineconfig.FieldError.
@@ -74,7 +23,7 @@ func NextSnapshot(s v1alpha1.SnapshotSchedule, last time.Time) (time.Time, error
 	wrong := func(problem string) error {
 		return &machineconfig.FieldError{Field: "snapshots.schedule", Value: s.Schedule, Problem: problem}
 	}
-	times, err := parseCron(s.Schedule, s.TimeZone)
+	times, err := schedule.ParseCron(s.Schedule, s.TimeZone)
 	if err != nil {
 		return time.Time{}, wrong(err.Error())
 	}
