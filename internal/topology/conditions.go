@@ -24,7 +24,7 @@ func Conditions(f Facts, p Plan) []*fnv1.Condition {
 	if f.SpecErr != nil {
 		valid = invalidCondition(f.SpecErr)
 	}
-	return []*fnv1.Condition{
+	all := []*fnv1.Condition{
 		valid,
 		clusterReady(f),
 		machinesReady(p),
@@ -33,6 +33,11 @@ func Conditions(f Facts, p Plan) []*fnv1.Condition {
 		removalCondition(p.Removal),
 		deletionProtected(f),
 	}
+	if len(f.Groups) > 0 || len(p.VMs) > 0 || f.ReportsVMs {
+		all = append(all, vmsReady(f, p))
+	}
+
+	return all
 }
 
 // invalidCondition returns the Valid condition for a topology that is not applied because of err.
@@ -50,6 +55,9 @@ func clusterReady(f Facts) *fnv1.Condition {
 	case !c.Exists && f.SpecErr != nil:
 		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "The TalosCluster is "+
 			"not created until the topology is valid")
+	case !c.Exists && !f.canComposeCluster():
+		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonAwaitingEndpoint,
+			"The TalosCluster is not created yet: "+cmp.Or(f.Endpoint.Waiting, "the class of controlPlanes cannot be used"))
 	case c.Ready.True():
 		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_TRUE, string(c.Ready.Reason), c.Ready.Message)
 	case (c.Ready.Reason == "" || c.Ready.Stale) && c.Synced.Status == corev1.ConditionFalse:
@@ -65,6 +73,12 @@ func clusterReady(f Facts) *fnv1.Condition {
 
 func machinesReady(p Plan) *fnv1.Condition {
 	waiting := slices.DeleteFunc(slices.Clone(p.Machines), Planned.Ready)
+	missing := p.missingMachines()
+
+	for _, name := range missing {
+		waiting = append(waiting, Planned{Name: name})
+	}
+
 	switch {
 	case len(p.Machines) == 0:
 		return newCondition(
@@ -77,7 +91,7 @@ func machinesReady(p Plan) *fnv1.Condition {
 		return newCondition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllReady, "")
 	}
 	return newCondition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotReady,
-		fmt.Sprintf("%d of %d machines are not ready: %s", len(waiting), len(p.Machines), summarizeMachines(waiting)))
+		fmt.Sprintf("%d of %d machines are not ready: %s", len(waiting), len(p.Machines)+len(missing), summarizeMachines(waiting)))
 }
 
 // upToDate returns the condition that reports whether the machines run the spec. Unapproved machines are ignored.
@@ -96,6 +110,9 @@ func upToDate(f Facts, p Plan) *fnv1.Condition {
 	case len(behind) == 0 && (isStale || f.Cluster.Behind):
 		return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonBehind,
 			"The TalosCluster has not reported a complete rollout of the current spec yet")
+	case len(behind) == 0 && len(p.outdatedMachines()) > 0:
+		return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonBehind,
+			"The VMs of these machines have an outdated template: "+joinTruncated(p.outdatedMachines()))
 	case len(behind) == 0:
 		return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllUpToDate, "")
 	}
@@ -255,7 +272,7 @@ func formatVersions(running []string, declared string) string {
 // Status returns the status of the topology.
 func Status(f Facts, p Plan) (*structpb.Struct, error) {
 	s := topology.TalosTopologyStatus{
-		Cluster: f.Owner.Base(), Kept: p.Kept,
+		Cluster: f.Owner.Base(), Kept: p.Kept, VMs: vmStatuses(f, p), Endpoint: cmp.Or(f.Spec.Endpoint, f.Cluster.Endpoint),
 		Versions: topology.VersionsSummary{
 			Talos:      formatVersions(f.Cluster.Running.Talos, f.Spec.Versions.Normalized().Talos),
 			Kubernetes: formatVersions(f.Cluster.Running.Kubernetes, f.Spec.Versions.Normalized().Kubernetes),

@@ -18,6 +18,8 @@ type Plan struct {
 	Kept []string
 	// Removal is the progress of the requested removals.
 	Removal Removal
+	// VMs is the desired state of the VMs, sorted by name.
+	VMs []PlannedVM
 }
 
 // Planned is a desired machine. Its spec comes from the topology if it is listed, and from the observed TalosMachine otherwise.
@@ -72,12 +74,26 @@ type Removal struct {
 
 // Decide returns the desired state. It is a pure function: the same facts give the same plan.
 func Decide(f Facts) Plan {
+	var plan Plan
+
 	switch {
 	case f.awaitsTeardown():
 		return Plan{Removal: Removal{Step: Nothing, Reason: topology.ReasonNothingToRemove}}
 	case f.SpecErr != nil:
-		return keepObserved(f)
+		plan = keepObserved(f)
+	default:
+		plan = planMachines(f)
 	}
+
+	// A TalosMachine cannot be removed without its TalosCluster, so none is created before it.
+	plan.Machines = slices.DeleteFunc(plan.Machines, func(m Planned) bool { return m.Observed == nil && !f.canComposeCluster() })
+	plan.VMs = planVMs(f, plan)
+
+	return plan
+}
+
+// planMachines returns the plan for the machines of a valid topology.
+func planMachines(f Facts) Plan {
 	plan := Plan{Removal: decideRemoval(f)}
 	for i := range f.Listed {
 		l := &f.Listed[i]
@@ -178,7 +194,7 @@ func selectRemoval(f Facts, candidates []Machine) Removal {
 	for _, m := range candidates {
 		w := checkGate(f, m)
 		if w == nil {
-			return advanceRemoval(m)
+			return advanceRemoval(f, m)
 		}
 		if reason == "" {
 			reason = w.reason
@@ -188,9 +204,11 @@ func selectRemoval(f Facts, candidates []Machine) Removal {
 	return Removal{Step: Nothing, Reason: reason, Message: "Waiting to remove " + strings.Join(waits, "; ")}
 }
 
-// advanceRemoval sets the allow-delete annotation first, and drops the machine once the provider has observed the annotation.
-func advanceRemoval(m Machine) Removal {
-	if m.Allowed && m.Referenced && m.Removable.True() {
+// advanceRemoval sets the allow-delete annotation first, and drops the machine once the provider has observed the annotation. Its
+// VM must be marked first, or the machine would be composed again.
+func advanceRemoval(f Facts, m Machine) Removal {
+	vm := f.vm(m.Name)
+	if m.Allowed && m.Referenced && m.Removable.True() && (vm == nil || vm.Deleting || vm.Record.Phase == Retiring) {
 		return Removal{Step: Drop, Machine: m.Name, Reason: topology.ReasonRemoving, Message: fmt.Sprintf("Removing %s", m.Name)}
 	}
 	return Removal{Step: Allow, Machine: m.Name, Reason: topology.ReasonAllowing, Message: fmt.Sprintf("Allowing the deletion of "+

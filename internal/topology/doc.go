@@ -34,4 +34,17 @@
 //
 // A dropped machine is no longer among the observed resources. Until it is deleted, the function finds it by label among its required
 // resources and admits no other removal.
+//
+// # Machines from a class
+//
+// A pool or control plane with from.class gets one VM for each machine:
+//
+//	class.go, record.go       read the classes, and the VMs with the record that keeps each of them unchanged
+//	member.go                 lists a machine once its VM has an address, and approves it once a Usage protects the VM
+//	scale.go, repair.go       add VMs, and request the removal of surplus, outdated and dead machines
+//	vm.go                     deletes the Usage and then the VM after the TalosMachine is gone
+//	endpoint.go               composes the endpoint resources of the class
+//
+// The function keeps no state, and Crossplane may stop between any two writes. Each step therefore waits until the result of the
+// previous step is observed.
 package topology

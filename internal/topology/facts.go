@@ -6,10 +6,12 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/machineclass"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
@@ -43,8 +45,40 @@ type Facts struct {
 	Complete bool
 	// Secret is the data of the previously composed connection Secret, or nil.
 	Secret map[string][]byte
-	// Guards holds the Ready conditions of the Usages that protect against deletion, by composed resource name.
+	// Guards holds the Ready conditions of the existing Usages, by composed resource name.
 	Guards map[string]Condition
+
+	// Now is the time of the reconcile.
+	Now time.Time
+	ClassFacts
+}
+
+// ClassFacts are the facts about the machines that come from a TalosMachineClass.
+type ClassFacts struct {
+	// Groups are the control plane and the pools that use a class.
+	Groups []Group
+	// VMs are the existing VMs, sorted by name. EndpointResources are the existing endpoint resources, by name.
+	VMs               []Resource
+	EndpointResources map[string]Resource
+	// Foreign holds the observed objects that have the composed resource name of a VM but no record, by machine name.
+	Foreign map[string]*unstructured.Unstructured
+	// VMKinds holds the kind of the VMs of each usable class, and ClassVMs holds all its VMs in the namespace, oldest first.
+	VMKinds  map[string]metav1.TypeMeta
+	ClassVMs map[string][]classVM
+	// Gone holds the names of the retiring VMs whose TalosMachine is known not to exist.
+	Gone map[string]bool
+	// ReportsVMs is true if the topology already has the VMsReady condition.
+	ReportsVMs bool
+
+	// Members are the existing and the new machines from a class.
+	Members  []*Member
+	Endpoint Endpoint
+	// Problems are the reasons why VMs are not added or repaired.
+	Problems []machineclass.Problem
+	// Replacing describes what the replacement of outdated VMs is waiting for. Repairing names the dead worker that is being removed.
+	Replacing, Repairing string
+	// Size caches the estimated size of the composed resources.
+	Size int
 }
 
 // An Owner holds the metadata of the topology.
@@ -101,6 +135,13 @@ type Cluster struct {
 	Connection map[string][]byte
 	// Behind is true if the TalosCluster counts machines that are not known to run its spec.
 	Behind bool
+	// Paused is true if its reconciliation is paused.
+	Paused bool
+	// Endpoint and Versions are the values in its spec.
+	Endpoint string
+	Versions v1alpha1.ClusterVersions
+	// EtcdMachines holds the name of the TalosMachine of each etcd member. The name is empty for an unknown member.
+	EtcdMachines []string
 	// Running are the versions that its machines run.
 	Running v1alpha1.ObservedVersions
 	// Spec is the observed spec.
@@ -122,6 +163,19 @@ type Machine struct {
 	Deleting, Allowed bool
 	// Joined is true if the machine is ready, or joined earlier and is now unreachable. Removals do not wait for such a machine to join.
 	Joined bool
+	// HasJoined is true if the machine has ever been a cluster member.
+	HasJoined bool
+	// NodeNotReadySince is zero unless its Node is known to be NotReady.
+	NodeNotReadySince time.Time
+	// VM identifies the VM of a machine from a class, and is empty for other machines.
+	VM string
+	// UUID is its pinned SMBIOS UUID, or empty.
+	UUID string
+	// Install and Disposable are the values in its spec.
+	Install    v1alpha1.MachineInstall
+	Disposable bool
+	// Orphaned is true if deleting the TalosMachine does not remove the machine. Held is true if it has a hold or is paused.
+	Orphaned, Held bool
 	// Voteless is true for a control plane that is not an etcd voter, according to its status.
 	Voteless bool
 	// EtcdBlocked is true if its etcd member cannot start.
@@ -137,6 +191,11 @@ func (m Machine) forProvider(field string) string {
 	text, _, _ := unstructured.NestedString(m.Spec, "forProvider", field)
 	return text
 }
+
+func (m Machine) isNodeDown() bool { return !m.NodeNotReadySince.IsZero() }
+
+// isProtected reports whether a user has excluded the machine from automatic changes.
+func (m Machine) isProtected() bool { return m.Held || m.Orphaned }
 
 // machine returns the TalosMachine with the given name.
 func (f Facts) machine(name string) (Machine, bool) {
@@ -178,8 +237,12 @@ func (f Facts) awaitsTeardown() bool { return f.isNew() && (len(f.Earlier) > 0 |
 // isNew reports whether the topology has not composed any resources yet. If only the TalosCluster is missing, it was deleted externally.
 // Its machines still exist, and Crossplane would delete them if they were not desired.
 func (f Facts) isNew() bool {
-	return !f.Cluster.Exists && f.Secret == nil && !slices.ContainsFunc(f.Machines, func(m Machine) bool { return m.Referenced })
+	return !f.Cluster.Exists && f.Secret == nil && !slices.ContainsFunc(f.Machines, func(m Machine) bool { return m.Referenced }) &&
+		len(f.EndpointResources) == 0 && !slices.ContainsFunc(f.VMs, func(vm Resource) bool { return vm.Referenced })
 }
+
+// canComposeCluster reports whether the endpoint and the versions are known. They may be missing if they come from a class.
+func (f Facts) canComposeCluster() bool { return f.Spec.Endpoint != "" && f.Spec.Versions.Talos != "" }
 
 // isUsable reports whether clients can use the cluster. Missing or unready machines do not affect the result.
 func (f Facts) isUsable() bool {
@@ -188,7 +251,8 @@ func (f Facts) isUsable() bool {
 
 // isSettled reports whether no change is in progress.
 func (f Facts) isSettled(p Plan) bool {
-	return f.isUsable() && f.LookedAt.IsZero() && !f.Owner.AllowDelete && !f.Owner.Unsynced &&
+	return f.isUsable() && !f.Owner.AllowDelete && !f.Owner.Unsynced &&
+		!slices.ContainsFunc(p.VMs, func(v PlannedVM) bool { return v.Unwanted || v.Machine == nil || !v.Machine.Approved }) &&
 		p.Removal.Reason == topology.ReasonNothingToRemove &&
 		!slices.ContainsFunc(p.Machines, func(m Planned) bool { return m.isApproved() && !m.Ready() })
 }

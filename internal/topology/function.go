@@ -36,6 +36,9 @@ func NewFunction(log logging.Logger, clk clock.PassiveClock) *Function {
 // immediately. After a burst of events its circuit breaker drops them for minutes, and activeTTL then bounds the delay of each step.
 const activeTTL = 6 * time.Second
 
+// stepTTL replaces activeTTL while VMs are added or removed, because each of these changes takes several reconciles.
+const stepTTL = 2 * time.Second
+
 // RunFunction composes one topology. It reports unreadable input as a fatal result, which makes Crossplane change nothing. It never
 // returns an error, because Crossplane would retry without showing the error to the owner of the claim.
 func (fn *Function) RunFunction(_ context.Context, req *fnv1.RunFunctionRequest) (*fnv1.RunFunctionResponse, error) {
@@ -57,7 +60,10 @@ func compose(req *fnv1.RunFunctionRequest, rsp *fnv1.RunFunctionResponse, now ti
 		return err
 	}
 	plan := Decide(f)
-	if !f.isSettled(plan) {
+	switch isBreakerOpen := !f.LookedAt.IsZero(); {
+	case plan.isBetweenSteps(f), isBreakerOpen && len(plan.VMs) > 0 && !f.isSettled(plan):
+		rsp.Meta.Ttl = durationpb.New(stepTTL)
+	case isBreakerOpen, !f.isSettled(plan):
 		rsp.Meta.Ttl = durationpb.New(activeTTL)
 	}
 	objects, err := Render(f, plan)
@@ -99,7 +105,7 @@ func mergeDesired(f Facts, before *fnv1.State, objects map[string]*fnv1.Resource
 }
 
 // requirements requests every TalosMachine with the label of the topology, which includes dropped machines until they are deleted. It
-// also requests the remaining objects of an earlier topology with the same name, and the inventories that the pools refer to.
+// also requests the remaining objects of an earlier topology with the same name, and the inventories and classes that the spec refers to.
 func requirements(f Facts) *fnv1.Requirements {
 	all := map[string]*fnv1.ResourceSelector{
 		requiredCluster: {
@@ -118,5 +124,6 @@ func requirements(f Facts) *fnv1.Requirements {
 		},
 	}
 	requireInventories(f, all)
+	requireClasses(f, all)
 	return &fnv1.Requirements{Resources: all}
 }

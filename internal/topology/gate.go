@@ -8,6 +8,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
 // A wait is the reason why a removal cannot start now.
@@ -23,6 +24,11 @@ func checkGate(f Facts, m Machine) *wait {
 	if !f.Complete {
 		return waitFor(topology.ReasonAwaitingRemoval, "it is not known yet whether another machine is being removed")
 	}
+	if m.Orphaned && f.vm(m.Name) != nil {
+		return waitFor(topology.ReasonRefused, "its managementPolicies do not include Delete, so it would still be a cluster member when its "+
+			"VM is deleted. Add Delete to spec.managementPolicies of its TalosMachine")
+	}
+
 	checks := []func(Facts, Machine) *wait{awaitAdditions, checkControlPlaneCount, awaitSettledCluster, checkRemovable}
 	if !m.Approved || m.Voteless {
 		// The machine never became part of the cluster, so its removal is not disruptive. A member that is never promoted may also block other
@@ -41,7 +47,11 @@ func checkGate(f Facts, m Machine) *wait {
 // etcd bootstrap it waits only for the TalosMachines to exist, because no machine can join yet and a broken machine may be blocking the
 // bootstrap.
 func awaitAdditions(f Facts, m Machine) *wait {
-	var missing []string
+	if m.Name == f.Repairing {
+		return nil // A dead worker provides no capacity.
+	}
+
+	missing := f.awaitedVMs(m)
 	for _, l := range f.Listed {
 		if !l.Parameters.Approved || f.isRemovalRequested(l.Name) || (l.Role == v1alpha1.RoleWorker && m.Role == v1alpha1.RoleControlPlane) {
 			continue
@@ -57,6 +67,21 @@ func awaitAdditions(f Facts, m Machine) *wait {
 	slices.Sort(missing)
 	return waitFor(topology.ReasonAwaitingAdditions, "new machines must join first, and these have not joined yet: %s",
 		strings.Join(missing, ", "))
+}
+
+// awaitedVMs returns the machines that replace a ready machine in spec.removals and have no approved TalosMachine yet.
+func (f Facts) awaitedVMs(m Machine) []string {
+	var names []string
+
+	for _, other := range f.Members {
+		isApproved := slices.ContainsFunc(f.Listed, func(l roster.Machine) bool { return l.Name == other.Name && l.Parameters.Approved })
+		if g := other.Group; g != nil && g.Role == m.Role && g.Pool == m.Pool && !other.Unwanted && !isApproved &&
+			m.Ready.True() && slices.Contains(f.Spec.Removals, m.Name) {
+			names = append(names, other.Name)
+		}
+	}
+
+	return names
 }
 
 // checkControlPlaneCount keeps the number of control planes from falling below the desired count.

@@ -15,10 +15,12 @@ import (
 // prefixInventory is the prefix of the requirement names for inventories.
 const prefixInventory = "inventory-"
 
+func usesInventory(p topology.Pool) bool { return p.From != nil && p.From.Class == "" }
+
 // requireInventories adds a requirement for each inventory that a pool refers to.
 func requireInventories(f Facts, all map[string]*fnv1.ResourceSelector) {
 	for _, p := range f.Spec.Pools {
-		if p.From != nil {
+		if usesInventory(p) {
 			all[prefixInventory+p.From.Inventory] = &fnv1.ResourceSelector{
 				ApiVersion: v1alpha1.SchemeGroupVersion.String(),
 				Kind:       v1alpha1.TalosInventoryKind,
@@ -33,7 +35,7 @@ func requireInventories(f Facts, all map[string]*fnv1.ResourceSelector) {
 func (f *Facts) readInventories(req *fnv1.RunFunctionRequest) {
 	f.Inventories = map[string]*v1alpha1.TalosInventory{}
 	for _, p := range f.Spec.Pools {
-		if p.From == nil {
+		if !usesInventory(p) {
 			continue
 		}
 		for _, r := range req.GetRequiredResources()[prefixInventory+p.From.Inventory].GetItems() {
@@ -47,7 +49,7 @@ func (f *Facts) readInventories(req *fnv1.RunFunctionRequest) {
 
 // isSourceKnown reports whether the machines that are available to a pool are known.
 func (f *Facts) isSourceKnown(p topology.Pool) bool {
-	return p.From == nil || f.Inventories[p.From.Inventory] != nil
+	return !usesInventory(p) || f.Inventories[p.From.Inventory] != nil
 }
 
 // addInventoryMachines adds inventory machines to the list of a pool: those that the pool already uses, and those that it can use.
@@ -55,7 +57,7 @@ func (f *Facts) isSourceKnown(p topology.Pool) bool {
 // An approval is copied from an approved entry only when the machine is allocated. After that, the approved identity is read from the
 // TalosMachine, so that editing the entry cannot transfer the approval to another machine.
 func (f *Facts) addInventoryMachines(p topology.Pool) {
-	if p.From == nil || !f.isSourceKnown(p) {
+	if !usesInventory(p) || !f.isSourceKnown(p) {
 		return
 	}
 	inventory := f.Inventories[p.From.Inventory]
@@ -63,7 +65,7 @@ func (f *Facts) addInventoryMachines(p topology.Pool) {
 		l := roster.FromInventory(p, e)
 		m, exists := f.machine(l.Name)
 		switch {
-		case f.isListed(l.Name):
+		case f.isListed(l.Name), f.vm(l.Name) != nil:
 			continue
 		case exists && m.Pool == p.Name && address.Normalize(m.forProvider("address")) == address.Normalize(e.Address):
 			l.Parameters.Approved, l.Parameters.Address = m.Approved, m.forProvider("address")

@@ -1,8 +1,10 @@
 package topology
 
 import (
+	"cmp"
 	"fmt"
 
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	protection "github.com/crossplane/crossplane/apis/v2/protection/v1beta1"
 	fnv1 "github.com/crossplane/function-sdk-go/proto/v1"
@@ -28,7 +30,7 @@ func Render(f Facts, p Plan) (map[string]*fnv1.Resource, error) {
 		return out, nil // There is nothing to keep or protect.
 	}
 	objects := renderUsages(f)
-	if f.SpecErr == nil {
+	if f.SpecErr == nil && f.canComposeCluster() {
 		objects[nameCluster] = object{renderCluster(f), f.Cluster.Ready.True()}
 	} else if f.Cluster.Exists {
 		objects[nameCluster] = object{
@@ -40,14 +42,13 @@ func Render(f Facts, p Plan) (map[string]*fnv1.Resource, error) {
 		objects[nameConnection] = object{secret, f.Secret != nil}
 	}
 	for _, m := range p.Machines {
-		o := object{ready: m.Ready()}
-		if m.Listed != nil {
-			o.object = renderMachine(f, m)
-		} else {
-			o.object = renderKept(f, v1alpha1.TalosMachineKind, machineName(f, m.Name), m.Observed.Pool, m.Allow, m.Observed.Spec)
-		}
-		objects[prefixMachine+m.Name] = o
+		objects[prefixMachine+m.Name] = object{renderPlanned(f, m), m.Ready()}
 	}
+
+	if err := cmp.Or(renderVMs(f, p, objects), renderEndpoint(f, objects)); err != nil {
+		return nil, err
+	}
+
 	for name, o := range objects {
 		s, err := structOf(o.object)
 		if err != nil {
@@ -88,6 +89,22 @@ func renderCluster(f Facts) *v1alpha1.TalosCluster {
 			ForProvider: roster.Cluster(s),
 		},
 	}
+}
+
+// renderPlanned returns the TalosMachine for a listed or kept machine.
+func renderPlanned(f Facts, m Planned) metav1.Object {
+	var o metav1.Object
+	if m.Listed != nil {
+		o = renderMachine(f, m)
+	} else {
+		o = renderKept(f, v1alpha1.TalosMachineKind, machineName(f, m.Name), m.Observed.Pool, m.Allow, m.Observed.Spec)
+	}
+
+	if member := f.member(m.Name); member != nil {
+		meta.AddAnnotations(o, map[string]string{topology.AnnotationVM: member.resource(f)})
+	}
+
+	return o
 }
 
 // renderMachine returns the TalosMachine for a listed machine.

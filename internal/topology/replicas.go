@@ -22,7 +22,7 @@ func (f *Facts) applyReplicas() {
 		switch {
 		case !f.isSourceKnown(p):
 			f.MissingInventory = append(f.MissingInventory, fmt.Sprintf("%s (TalosInventory %q)", p.Name, p.From.Inventory))
-		case len(taken) < *p.Replicas:
+		case len(taken) < *p.Replicas && (p.From == nil || usesInventory(p)):
 			f.Short = append(f.Short, f.describeShortage(p, len(taken)))
 		}
 		f.Listed = slices.DeleteFunc(f.Listed, func(l roster.Machine) bool {
@@ -70,7 +70,7 @@ func (f *Facts) candidates(p topology.Pool) []roster.Machine {
 		}
 	}
 	for _, m := range f.Machines {
-		if p.From != nil && m.Pool == p.Name && !f.isListed(m.Name) {
+		if usesInventory(p) && m.Pool == p.Name && !f.isListed(m.Name) {
 			out = append(out, roster.Machine{Name: m.Name})
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	fnv1 "github.com/crossplane/function-sdk-go/proto/v1"
 	"google.golang.org/protobuf/types/known/structpb"
@@ -27,6 +28,11 @@ const (
 	nameGuard      = "deletion-guard"
 	nameClaimGuard = "claim-deletion-guard"
 	prefixMachine  = "machine-"
+
+	prefixVM            = "vm-"
+	prefixVMUsage       = "usage-vm-"
+	prefixEndpoint      = "endpoint-"
+	prefixEndpointUsage = "usage-endpoint-"
 
 	// annotationResourceName is the annotation in which Crossplane stores the name of a composed resource.
 	annotationResourceName = "crossplane.io/composition-resource-name"
@@ -66,7 +72,10 @@ func Parse(req *fnv1.RunFunctionRequest, now time.Time) (Facts, error) {
 	if err != nil {
 		return Facts{}, err
 	}
-	f := Facts{Owner: owner, Guards: map[string]Condition{}}
+	f := Facts{Owner: owner, Guards: map[string]Condition{}, Now: now}
+	f.EndpointResources, f.Foreign = map[string]Resource{}, map[string]*unstructured.Unstructured{}
+	f.ReportsVMs = x.Status.GetCondition(topology.TypeVMsReady).Reason != ""
+
 	if responsive := x.Status.GetCondition(typeResponsive); responsive.Status == corev1.ConditionFalse {
 		since := responsive.LastTransitionTime.Time // The breaker stays open for five minutes, so one whole-minute tick falls just after that.
 		f.LookedAt = since.Add(now.Sub(since).Truncate(time.Minute))
@@ -80,19 +89,42 @@ func Parse(req *fnv1.RunFunctionRequest, now time.Time) (Facts, error) {
 		return Facts{}, err
 	}
 	slices.SortFunc(f.Machines, func(a, b Machine) int { return strings.Compare(a.Name, b.Name) })
+	for _, m := range f.Machines {
+		if u := f.Foreign[m.Name]; u != nil && m.VM != "" {
+			return Facts{}, untrustedError(u)
+		}
+	}
+
+	f.SpecErr = f.readSpec(req)
+	f.keepEndpointResources()
+	f.observeMembers()
+
+	if f.SpecErr == nil {
+		f.readInventories(req)
+		f.applyReplicas()
+		f.applyEndpoint()
+		f.applyClasses()
+	}
+
+	return f, nil
+}
+
+// readSpec reads and validates the spec and the classes that it refers to.
+func (f *Facts) readSpec(req *fnv1.RunFunctionRequest) error {
 	declared := struct {
 		Spec topology.TalosTopologySpec `json:"spec"`
 	}{}
-	if err := decode(composite, &declared); err != nil {
-		f.SpecErr = fmt.Errorf("cannot read spec: %w", err)
-		return f, nil
+	if err := decode(req.GetObserved().GetComposite().GetResource(), &declared); err != nil {
+		f.readClasses(req)
+
+		return fmt.Errorf("cannot read spec: %w", err)
 	}
+
 	f.Spec, f.Listed = declared.Spec, roster.List(declared.Spec)
-	if f.SpecErr = f.validate(); f.SpecErr == nil {
-		f.readInventories(req)
-		f.applyReplicas()
-	}
-	return f, nil
+	f.readClasses(req)
+	f.defaultVersions()
+
+	return f.validate()
 }
 
 // ownerOf returns the owner of the composed resources.
@@ -129,7 +161,9 @@ func (f *Facts) observe(name string, r *fnv1.Resource) error {
 		return f.observeCluster(r)
 	case name == nameConnection:
 		return f.observeSecret(r)
-	case name == nameGuard || name == nameClaimGuard:
+	case strings.HasPrefix(name, prefixVM), strings.HasPrefix(name, prefixEndpoint):
+		return f.observeRecorded(name, r)
+	case name == nameGuard, name == nameClaimGuard, strings.HasPrefix(name, prefixVMUsage), strings.HasPrefix(name, prefixEndpointUsage):
 		g := &guard{}
 		if err := decode(r.GetResource(), g); err != nil {
 			return fmt.Errorf("cannot read the composed resource %q: %w", name, err)
@@ -143,6 +177,36 @@ func (f *Facts) observe(name string, r *fnv1.Resource) error {
 		m.Referenced = true
 		f.Machines = append(f.Machines, m)
 	}
+	return nil
+}
+
+// observeRecorded adds a VM or an endpoint resource. Earlier pipeline steps may use the same name prefixes, so an object is ignored if it
+// has neither the label nor the annotation of a class.
+func (f *Facts) observeRecorded(name string, r *fnv1.Resource) error {
+	u := &unstructured.Unstructured{Object: r.GetResource().AsMap()}
+	if u.GetLabels()[topology.LabelClass] == "" && u.GetAnnotations()[topology.AnnotationRecord] == "" {
+		if machine, isVM := strings.CutPrefix(name, prefixVM); isVM {
+			f.Foreign[machine] = u
+		}
+
+		return nil
+	}
+
+	_, short, _ := strings.Cut(name, "-")
+
+	resource, err := f.resourceOf(short, r.GetResource())
+	if err != nil {
+		return err
+	}
+
+	resource.Referenced = true
+
+	if strings.HasPrefix(name, prefixVM) {
+		f.VMs = append(f.VMs, resource)
+	} else {
+		f.EndpointResources[short] = resource
+	}
+
 	return nil
 }
 
@@ -217,8 +281,15 @@ func (f *Facts) observeCluster(r *fnv1.Resource) error {
 		Approved:      c.Status.AtProvider.ControlPlanes.Approved,
 		Connection:    r.GetConnectionDetails(),
 		Running:       c.Status.AtProvider.Versions,
+		Paused:        meta.IsPaused(c),
+		Endpoint:      c.Spec.ForProvider.Endpoint,
+		Versions:      c.Spec.ForProvider.Versions,
 		Spec:          specOf(r.GetResource()),
 	}
+	for _, member := range c.Status.AtProvider.Etcd.Members {
+		f.Cluster.EtcdMachines = append(f.Cluster.EtcdMachines, member.Machine)
+	}
+
 	if rollout := c.Status.AtProvider.Rollout; rollout != nil {
 		f.Cluster.Behind = rollout.Updated < rollout.Machines
 	}
@@ -272,7 +343,28 @@ func machineOf(name string, s *structpb.Struct) (Machine, error) {
 	m.Joined = m.Ready.True() || (unreachable && o.Status.AtProvider.NodeName != "")
 	m.EtcdBlocked = o.Status.AtProvider.Etcd != nil && o.Status.AtProvider.Etcd.Blocked
 	m.Voteless = m.Role == v1alpha1.RoleControlPlane && o.IsVoteless()
+	m.readLifecycle(o)
+
 	return m, nil
+}
+
+// readLifecycle reads the fields that decide about the VM of a machine.
+func (m *Machine) readLifecycle(o *v1alpha1.TalosMachine) {
+	annotations := o.GetAnnotations()
+
+	m.VM, m.Install, m.Disposable = annotations[topology.AnnotationVM], o.Spec.ForProvider.Install, o.Spec.ForProvider.Reset.Disposable
+	m.UUID, _, _ = strings.Cut(o.PinnedUUID(), "+")
+	m.HasJoined = m.Joined || annotations[v1alpha1.AnnotationJoined] != ""
+	m.Orphaned = o.GetManagementPolicies() != nil && o.LeftAlone() // The API server defaults missing policies to all actions.
+	m.Held = meta.IsPaused(o)
+
+	for key := range annotations {
+		m.Held = m.Held || strings.HasPrefix(key, v1alpha1.AnnotationHoldPrefix)
+	}
+
+	if since := o.Status.AtProvider.NodeNotReadySince; since != nil {
+		m.NodeNotReadySince = since.Time
+	}
 }
 
 func specOf(s *structpb.Struct) map[string]any {

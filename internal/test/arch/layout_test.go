@@ -142,7 +142,8 @@ var layout = map[string]layer{
 	"internal/compat":   {never: both(noKubernetes, both(noTalosAPI, noGRPC))},
 	"internal/spec": {
 		imports: []string{
-			"apis/v1alpha1", "internal/decide/step", "internal/imagefactory", "internal/talos/address", "internal/talos/machineconfig",
+			"apis/v1alpha1", "internal/decide/step", "internal/imagefactory", "internal/schedule", "internal/talos/address",
+			"internal/talos/machineconfig",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -384,9 +385,17 @@ var layout = map[string]layer{
 	// The composition function writes documents. What may go is decided by the provider that reads them.
 	"apis/topology/v1alpha1": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/topology": {
-		imports: []string{"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/talos/address", "internal/topology/roster"},
-		never:   noReconcile,
+		imports: []string{
+			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/machineclass", "internal/schedule", "internal/talos/address",
+			"internal/topology/roster",
+		},
+		never: noReconcile,
 	},
+	"internal/machineclass": {
+		imports: []string{"apis/topology/v1alpha1", "apis/v1alpha1", "internal/talos/address"},
+		never:   both(noTalosAPI, noReconcile),
+	},
+	"internal/schedule": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/topology/roster": {
 		imports: []string{"apis/topology/v1alpha1", "apis/v1alpha1", "internal/talos/address"},
 		never:   both(noTalosAPI, noReconcile),

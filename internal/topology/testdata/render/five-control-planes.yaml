@@ -80,6 +80,7 @@ status:
     composed: 5
     ready: 0
     summary: 0/5
+  endpoint: https://192.0.2.10:6443
   upToDate: 0/5
   versions:
     kubernetes: none -> v1.35.4

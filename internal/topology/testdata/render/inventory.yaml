@@ -74,6 +74,7 @@ status:
     composed: 1
     ready: 0
     summary: 0/1
+  endpoint: https://192.0.2.10:6443
   upToDate: 0/3
   versions:
     kubernetes: none -> v1.35.4

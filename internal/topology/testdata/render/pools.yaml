@@ -89,6 +89,7 @@ status:
     composed: 3
     ready: 0
     summary: 0/3
+  endpoint: https://192.0.2.10:6443
   upToDate: 0/7
   versions:
     kubernetes: none -> v1.35.4

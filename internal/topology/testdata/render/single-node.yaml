@@ -68,6 +68,7 @@ status:
     composed: 1
     ready: 0
     summary: 0/1
+  endpoint: https://127.10.0.11:6443
   upToDate: 0/1
   versions:
     kubernetes: none -> v1.35.4

@@ -100,6 +100,7 @@ status:
     composed: 3
     ready: 0
     summary: 0/3
+  endpoint: https://api.stretched.example.org:6443
   upToDate: 0/6
   versions:
     kubernetes: none -> v1.35.4

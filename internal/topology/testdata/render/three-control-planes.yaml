@@ -77,6 +77,7 @@ status:
     composed: 3
     ready: 0
     summary: 0/3
+  endpoint: https://127.10.0.10:6443
   upToDate: 0/4
   versions:
     kubernetes: none -> v1.35.4

@@ -81,6 +81,7 @@ status:
     composed: 4
     ready: 3
     summary: 3/4
+  endpoint: https://127.10.0.10:6443
   upToDate: 4/5
   versions:
     kubernetes: none -> v1.35.4

@@ -78,6 +78,7 @@ status:
     composed: 4
     ready: 4
     summary: 4/4
+  endpoint: https://127.10.0.10:6443
   removing: cp-2
   upToDate: 5/5
   versions:

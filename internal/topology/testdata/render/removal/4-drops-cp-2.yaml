@@ -75,6 +75,7 @@ status:
     composed: 3
     ready: 3
     summary: 3/3
+  endpoint: https://127.10.0.10:6443
   removing: cp-2
   upToDate: 4/4
   versions:

@@ -1,0 +1,201 @@
+package topology
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	fnv1 "github.com/crossplane/function-sdk-go/proto/v1"
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/machineclass"
+)
+
+// defaultAddressTimeout applies to a class without addressTimeout.
+const defaultAddressTimeout = 10 * time.Minute
+
+// vmStatuses returns the state of each VM.
+func vmStatuses(f Facts, p Plan) []topology.VMStatus {
+	var out []topology.VMStatus
+
+	for _, v := range p.VMs {
+		s := topology.VMStatus{
+			Machine: v.Name, Pool: v.Record.Pool, Class: v.Record.Class, Resource: v.resource(f), Address: v.Report.Address, Outdated: v.Outdated,
+		}
+		if v.VM != nil || v.New {
+			s.Revision = v.Record.revision()
+		} else {
+			s.Pool = v.Machine.Pool
+		}
+
+		s.State, s.Message = v.state(f)
+		out = append(out, s)
+	}
+
+	return out
+}
+
+// state returns the state of a VM, and a message if there is a problem.
+func (v PlannedVM) state(f Facts) (state, message string) {
+	replace := fmt.Sprintf("To replace it, add %s to spec.removals", v.Name)
+
+	switch {
+	case v.New:
+		return topology.ReasonProvisioning, ""
+	case v.Waiting != "":
+		return topology.ReasonVMKept, "It is not deleted, because " + v.Waiting
+	case v.Machine == nil && v.Unwanted, v.Machine != nil && f.isLeaving(*v.Machine):
+		return topology.ReasonDeleting, v.deletionMessage()
+	case !v.hasLiveVM():
+		return topology.ReasonVMDeleted, "It was deleted outside of the topology and is not created again. " + replace
+	case v.changedIdentity() != "":
+		return topology.ReasonIdentityChanged, fmt.Sprintf("It reports %s, so it is a different machine. %s", v.changedIdentity(), replace)
+	case v.Conflict != "":
+		return topology.ReasonAddressConflict, fmt.Sprintf("It reports the address %s, which belongs to machine %s. Add the machine that no "+
+			"longer has this address to spec.removals", v.Report.Address, v.Conflict)
+	case v.Report.Error != "":
+		return topology.ReasonVMFailed, fmt.Sprintf("Its provider reports: %s. Resumes automatically when the cause is fixed. %s",
+			strings.TrimSuffix(v.Report.Error, "."), replace)
+	case v.Machine != nil && v.Machine.Approved:
+		return v.memberState(replace)
+	}
+
+	return v.startupState(f, replace)
+}
+
+// memberState returns the state of a VM whose machine is approved.
+func (v PlannedVM) memberState(replace string) (state, message string) {
+	if v.Report.Address == "" {
+		return topology.ReasonAddressLost, fmt.Sprintf("It no longer reports an address, so its TalosMachine keeps %s. Check the VM. %s",
+			v.Machine.forProvider("address"), replace)
+	}
+
+	return topology.ReasonRunning, ""
+}
+
+// startupState returns the state of a VM whose machine is not approved yet.
+func (v PlannedVM) startupState(f Facts, replace string) (state, message string) {
+	timeout := defaultAddressTimeout
+	if v.isUsable() && v.Group.Use.Class.Spec.VM.AddressTimeout != nil {
+		timeout = v.Group.Use.Class.Spec.VM.AddressTimeout.Duration
+	}
+
+	switch {
+	case v.Machine == nil && v.mayBeUntracked() && !v.isUsable():
+		return topology.ReasonVMKept, fmt.Sprintf("It has no TalosMachine, but may still be a cluster member. Restore its pool and its class "+
+			"to manage it again. To delete it without a drain, add %s to spec.removals", v.Name)
+	case v.Report.Waiting != "" && f.Now.Sub(v.VM.Created) >= timeout:
+		return topology.ReasonNoAddress, fmt.Sprintf("It is not usable %s after its creation: %s. Check the VM and its console. %s",
+			duration.HumanDuration(timeout), v.Report.Waiting, replace)
+	}
+
+	return topology.ReasonProvisioning, ""
+}
+
+// deletionMessage reports an error of the provider that delays the deletion of a VM.
+func (v PlannedVM) deletionMessage() string {
+	if v.VM != nil && v.VM.Deleting && v.Report.Error != "" {
+		return "Its provider reports: " + v.Report.Error
+	}
+
+	return ""
+}
+
+// vmsReady returns the VMsReady condition. Problems of a class come first, then problems of single VMs, then changes in progress.
+func vmsReady(f Facts, p Plan) *fnv1.Condition {
+	problems := classProblems(f)
+	byState, outdated := map[string][]string{}, 0
+
+	for _, s := range vmStatuses(f, p) {
+		byState[s.State] = append(byState[s.State], s.Machine)
+
+		if s.Message != "" {
+			problems = append(problems, machineclass.Problem{Reason: s.State, Message: s.Resource + ": " + s.Message})
+		}
+
+		if s.Outdated {
+			outdated++
+		}
+	}
+
+	reason, message := "", ""
+
+	switch {
+	case len(problems) > 0:
+		reason, message = problems[0].Reason, problems[0].Message
+		if len(problems) > 1 {
+			message += fmt.Sprintf(" (and %d more problems)", len(problems)-1)
+		}
+	case outdated > 0:
+		reason = topology.ReasonReplacing
+		message = fmt.Sprintf("%d of %d VMs are outdated; %s", outdated, len(p.VMs), cmp.Or(f.Replacing, "they are replaced one at a time"))
+	case len(byState[topology.ReasonProvisioning]) > 0:
+		reason, message = topology.ReasonProvisioning, "Waiting for the VMs of "+joinTruncated(byState[topology.ReasonProvisioning])
+	case len(byState[topology.ReasonDeleting]) > 0:
+		reason, message = topology.ReasonDeleting, "Deleting the VMs of "+joinTruncated(byState[topology.ReasonDeleting])
+	default:
+		return newCondition(topology.TypeVMsReady, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonRunning, "")
+	}
+
+	return newCondition(topology.TypeVMsReady, fnv1.Status_STATUS_CONDITION_FALSE, reason, message)
+}
+
+// classProblems returns the problems that concern a whole group.
+func classProblems(f Facts) []machineclass.Problem {
+	var problems []machineclass.Problem
+
+	for _, g := range f.Groups {
+		if g.Problem != nil {
+			problems = append(problems, machineclass.Problem{
+				Reason: g.Problem.Reason, Message: fmt.Sprintf("The VMs of %s are left unchanged: %s", g.Group, g.Problem.Message),
+			})
+		}
+	}
+
+	if f.Endpoint.Problem != nil {
+		problems = append(problems, *f.Endpoint.Problem)
+	}
+
+	return append(problems, f.Problems...)
+}
+
+// missingMachines returns the names of the wanted VMs that have no TalosMachine yet.
+func (p Plan) missingMachines() []string {
+	var names []string
+
+	for _, v := range p.VMs {
+		if !v.Unwanted && !slices.ContainsFunc(p.Machines, func(m Planned) bool { return m.Name == v.Name }) && v.Machine == nil {
+			names = append(names, v.Name)
+		}
+	}
+
+	return names
+}
+
+// outdatedMachines returns the names of the machines whose VM will be replaced.
+func (p Plan) outdatedMachines() []string {
+	var names []string
+
+	for _, v := range p.VMs {
+		if v.Outdated {
+			names = append(names, v.Name)
+		}
+	}
+
+	return names
+}
+
+// isBetweenSteps reports whether a VM is in a sequence of short steps that each need a reconcile: from its creation to the approval of its
+// machine, at the start of its removal, or from the deletion of its TalosMachine to its own deletion.
+func (p Plan) isBetweenSteps(f Facts) bool {
+	return slices.ContainsFunc(p.VMs, func(v PlannedVM) bool {
+		state, _ := v.state(f)
+
+		return (state == topology.ReasonProvisioning && v.isUsable() && f.canComposeCluster()) ||
+			(state == topology.ReasonDeleting && v.Machine == nil && v.KeepVM) ||
+			(p.Removal.Machine == v.Name && p.Removal.Step != Watch)
+	})
+}
