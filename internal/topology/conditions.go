@@ -55,9 +55,9 @@ func clusterReady(f Facts) *fnv1.Condition {
 	case !c.Exists && f.SpecErr != nil:
 		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "The TalosCluster is "+
 			"not created until the topology is valid")
-	case !c.Exists && !f.canComposeCluster():
+	case !c.Exists && f.controlPlaneGroup() != nil && !f.canComposeCluster():
 		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonAwaitingEndpoint,
-			"The TalosCluster is not created yet: "+cmp.Or(f.Endpoint.Waiting, "the class of controlPlanes cannot be used"))
+			"The TalosCluster is not created yet: "+f.clusterWait())
 	case c.Ready.True():
 		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_TRUE, string(c.Ready.Reason), c.Ready.Message)
 	case (c.Ready.Reason == "" || c.Ready.Stale) && c.Synced.Status == corev1.ConditionFalse:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -48,6 +49,12 @@ type core struct {
 	deaf time.Time
 	// connection is what the cluster published.
 	connection map[string][]byte
+	// crashAfter is the number of writes after which Crossplane stops in a reconcile, or nil.
+	crashAfter *int
+	// booted counts the VMs that received an address.
+	booted int
+	// members holds the machines from a class that were approved and have not been removed.
+	members map[string]bool
 	// req and rsp are the last request, with what the function requires, and its answer.
 	req *fnv1.RunFunctionRequest
 	rsp *fnv1.RunFunctionResponse
@@ -60,7 +67,9 @@ func newCore(t tester) *core {
 	xr.SetName("prod")
 	xr.SetNamespace("default")
 	xr.SetUID("uid-of-the-topology")
-	return &core{t: t, xr: xr, objects: map[string]*unstructured.Unstructured{}, clock: testclock.NewFakePassiveClock(since)}
+	return &core{
+		t: t, xr: xr, objects: map[string]*unstructured.Unstructured{}, clock: testclock.NewFakePassiveClock(since), members: map[string]bool{},
+	}
 }
 
 // request for the function, as it is before what it requires was looked for.
@@ -86,6 +95,10 @@ func (c *core) request() *fnv1.RunFunctionRequest {
 
 // run the function until it has what it requires.
 func (c *core) run(req *fnv1.RunFunctionRequest) *fnv1.RunFunctionResponse {
+	if !c.blind && c.rsp != nil { // Crossplane supplies the requirements of the previous reconcile in advance.
+		c.supply(req, c.rsp)
+	}
+
 	for range 5 {
 		before := proto.Clone(req)
 		rsp, err := NewFunction(logging.NewNopLogger(), c.clock).RunFunction(context.Background(), req)
@@ -95,16 +108,22 @@ func (c *core) run(req *fnv1.RunFunctionRequest) *fnv1.RunFunctionResponse {
 		if !proto.Equal(before, req) {
 			c.t.Fatal("the function changed its request")
 		}
-		if c.blind || fatal(rsp) != "" || len(rsp.GetRequirements().GetResources()) == len(req.GetRequiredResources()) {
+		if c.blind || fatal(rsp) != "" ||
+			slices.Equal(slices.Sorted(maps.Keys(rsp.GetRequirements().GetResources())), slices.Sorted(maps.Keys(req.GetRequiredResources()))) {
 			return rsp
 		}
-		req.RequiredResources = map[string]*fnv1.Resources{}
-		for name, selector := range rsp.GetRequirements().GetResources() {
-			req.RequiredResources[name] = c.find(selector)
-		}
+		c.supply(req, rsp)
 	}
 	c.t.Fatal("the function is never content with what it requires")
 	return nil
+}
+
+// supply adds the resources that a response requires to a request.
+func (c *core) supply(req *fnv1.RunFunctionRequest, rsp *fnv1.RunFunctionResponse) {
+	req.RequiredResources = map[string]*fnv1.Resources{}
+	for name, selector := range rsp.GetRequirements().GetResources() {
+		req.RequiredResources[name] = c.find(selector)
+	}
 }
 
 func (c *core) find(s *fnv1.ResourceSelector) *fnv1.Resources {
@@ -137,21 +156,40 @@ func (c *core) pass() []string {
 	}
 	desired := rsp.GetDesired().GetResources()
 	for _, name := range c.refs {
-		if o, there := c.objects[name]; there && desired[name] == nil {
+		if o, there := c.objects[name]; there && desired[name] == nil && !c.crashes() {
 			changes = append(changes, c.remove(name, o))
 		}
 	}
+	if c.crashes() {
+		return changes
+	}
+
 	c.refs = c.refs[:0]
 	for name := range desired {
 		c.refs = append(c.refs, name)
 	}
 	slices.Sort(c.refs)
 	for _, name := range c.refs {
+		if c.crashes() {
+			break
+		}
+
 		if change := c.apply(name, desired[name].GetResource()); change != "" {
 			changes = append(changes, change)
 		}
 	}
 	return changes
+}
+
+// crashes counts a write, and reports whether Crossplane stops before it.
+func (c *core) crashes() bool {
+	if c.crashAfter == nil {
+		return false
+	}
+
+	*c.crashAfter--
+
+	return *c.crashAfter < 0
 }
 
 // leaveOut has Crossplane leave out changes for a while, as it does after too many of them.
@@ -173,11 +211,13 @@ func (c *core) hears(before *fnv1.RunFunctionResponse) bool {
 
 // remove does what DELETE does: a machine stays until the provider is done with it.
 func (c *core) remove(name string, o *unstructured.Unstructured) string {
-	if o.GetKind() != v1alpha1.TalosMachineKind {
+	c.checkDeletion(name, o)
+
+	if o.GetKind() != v1alpha1.TalosMachineKind && o.GetKind() != kindVM {
 		delete(c.objects, name)
 		return "- " + o.GetKind() + " " + o.GetName()
 	}
-	if o.GetDeletionTimestamp() == nil && o.GetAnnotations()[v1alpha1.AnnotationAllowDelete] != "true" {
+	if o.GetKind() != kindVM && o.GetDeletionTimestamp() == nil && o.GetAnnotations()[v1alpha1.AnnotationAllowDelete] != "true" {
 		c.t.Errorf("%s was dropped without permission", name)
 	}
 	o.SetDeletionTimestamp(ptr.To(metav1.Unix(1, 0)))
@@ -200,15 +240,17 @@ func (c *core) apply(name string, s *structpb.Struct) string {
 	if name == c.refused {
 		return "! " + want.GetKind() + " " + want.GetName() + " is refused"
 	}
+	c.checkApply(name, before, want)
 	c.objects[name] = want
 	if !there {
 		c.born++
-		want.SetCreationTimestamp(metav1.Unix(c.born, 0))
+		want.SetCreationTimestamp(metav1.NewTime(c.clock.Now().Add(time.Duration(c.born) * time.Second)))
 		want.SetUID(types.UID("uid-of-" + name))
 		return "+ " + want.GetKind() + " " + want.GetName()
 	}
 	want.SetCreationTimestamp(before.GetCreationTimestamp())
 	want.SetUID(before.GetUID())
+	keepForeignMetadata(before, want)
 	want.SetDeletionTimestamp(before.GetDeletionTimestamp())
 	if status, ok := before.Object["status"]; ok {
 		want.Object["status"] = status
@@ -257,10 +299,12 @@ func (c *core) names() []string {
 }
 
 // machines of the topology that there are.
-func (c *core) machines() []*unstructured.Unstructured {
+func (c *core) machines() []*unstructured.Unstructured { return c.ofKind(v1alpha1.TalosMachineKind) }
+
+func (c *core) ofKind(kind string) []*unstructured.Unstructured {
 	var out []*unstructured.Unstructured
 	for _, name := range c.names() {
-		if c.objects[name].GetKind() == v1alpha1.TalosMachineKind {
+		if c.objects[name].GetKind() == kind {
 			out = append(out, c.objects[name])
 		}
 	}
@@ -278,14 +322,11 @@ func fatal(rsp *fnv1.RunFunctionResponse) string {
 
 func toStruct(t tester, u *unstructured.Unstructured) *structpb.Struct {
 	t.Helper()
-	raw, err := u.MarshalJSON()
+	s, err := structpb.NewStruct(u.Object)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &structpb.Struct{}
-	if err := s.UnmarshalJSON(raw); err != nil {
-		t.Fatal(err)
-	}
+
 	return s
 }
 

@@ -108,11 +108,11 @@ func (f *Facts) controlPlaneHosts() []string {
 	return slices.Compact(hosts)
 }
 
-// evaluateEndpoint returns the endpoint from the class, or the reason why there is none.
+// evaluateEndpoint returns the endpoint from the class, or the reason why a usable class gives none.
 func (f *Facts) evaluateEndpoint(g *Group) (url, waiting string) {
 	switch {
 	case g.Use == nil:
-		return "", g.Problem.Message
+		return "", ""
 	case g.Use.Class.Spec.Endpoint == nil:
 		return "", fmt.Sprintf("TalosMachineClass %q has no endpoint. Set spec.endpoint", g.From.Class)
 	case f.Endpoint.Problem != nil:
@@ -143,6 +143,15 @@ func (f *Facts) evaluateEndpoint(g *Group) (url, waiting string) {
 	return url, ""
 }
 
+// clusterWait explains why the TalosCluster of a topology with a class cannot be composed yet.
+func (f Facts) clusterWait() string {
+	if problem := f.controlPlaneGroup().Problem; problem != nil {
+		return problem.Message
+	}
+
+	return f.Endpoint.Waiting
+}
+
 func endpointName(f Facts, name string) string { return f.Owner.Base() + "-" + prefixEndpoint + name }
 
 // renderEndpoint adds the endpoint resources, and the Usages that keep them until the TalosCluster is gone.
@@ -156,7 +165,7 @@ func renderEndpoint(f Facts, objects map[string]object) error {
 		_, exists := f.EndpointResources[name]
 		objects[prefixEndpoint+name] = object{u, exists}
 
-		if _, used := f.Guards[prefixEndpointUsage+name]; used || (exists && f.Cluster.Exists) {
+		if used := f.Usages[prefixEndpointUsage+name] != nil; used || (exists && f.Cluster.Exists) {
 			objects[prefixEndpointUsage+name] = object{renderDependency(f, u.GetName(), u, r, v1alpha1.TalosClusterKind, f.Owner.Base()), used}
 		}
 	}

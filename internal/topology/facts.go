@@ -5,6 +5,7 @@ import (
 	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	protection "github.com/crossplane/crossplane/apis/v2/protection/v1beta1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -45,7 +46,7 @@ type Facts struct {
 	Complete bool
 	// Secret is the data of the previously composed connection Secret, or nil.
 	Secret map[string][]byte
-	// Guards holds the Ready conditions of the existing Usages, by composed resource name.
+	// Guards holds the Ready conditions of the Usages that protect against deletion, by composed resource name.
 	Guards map[string]Condition
 
 	// Now is the time of the reconcile.
@@ -60,6 +61,8 @@ type ClassFacts struct {
 	// VMs are the existing VMs, sorted by name. EndpointResources are the existing endpoint resources, by name.
 	VMs               []Resource
 	EndpointResources map[string]Resource
+	// Usages holds the existing Usages of the VMs and the endpoint resources, by composed resource name.
+	Usages map[string]*protection.Usage
 	// Foreign holds the observed objects that have the composed resource name of a VM but no record, by machine name.
 	Foreign map[string]*unstructured.Unstructured
 	// VMKinds holds the kind of the VMs of each usable class, and ClassVMs holds all its VMs in the namespace, oldest first.

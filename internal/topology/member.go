@@ -6,6 +6,9 @@ import (
 	"strings"
 	"time"
 
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	corev1 "k8s.io/api/core/v1"
+
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/machineclass"
@@ -151,7 +154,7 @@ func (f *Facts) listMember(m *Member) {
 	default:
 		entry.Address, entry.UUID, entry.HardwareAddress = m.Report.Address, m.Report.UUID, m.Report.HardwareAddress
 		// Without an effective Usage, deleting the topology could delete the VM of a cluster member.
-		entry.Approved = m.Record.Phase == Attached && m.VM.InUse && f.Guards[prefixVMUsage+m.Name].True()
+		entry.Approved = m.Record.Phase == Attached && f.isProtected(m)
 	}
 
 	if entry.Address == "" {
@@ -164,6 +167,14 @@ func (f *Facts) listMember(m *Member) {
 	}
 
 	f.Listed = append(f.Listed, roster.FromClass(m.Group.Group, entry, install, destroysDisk))
+}
+
+// isProtected reports whether Crossplane refuses to delete the VM while its TalosMachine exists.
+func (f Facts) isProtected(m *Member) bool {
+	usage := f.Usages[prefixVMUsage+m.Name]
+
+	return m.VM != nil && m.VM.InUse && usage != nil && usage.GetDeletionTimestamp() == nil &&
+		usage.Status.GetCondition(xpv2.TypeReady).Status == corev1.ConditionTrue
 }
 
 // acceptsReport reports whether the address of the VM may be given to its TalosMachine.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/utils/ptr"
@@ -35,6 +36,12 @@ func (c *core) settle() {
 		set(m, "Reachable", "True", "Answering", "")
 		set(m, "Ready", "True", "Available", "")
 		set(m, "ConfigApplied", "True", "InSync", "")
+		meta.AddAnnotations(m, map[string]string{v1alpha1.AnnotationJoined: "uuid"})
+
+		if _, dead, _ := unstructured.NestedString(m.Object, "status", "atProvider", "nodeNotReadySince"); dead {
+			set(m, "Reachable", "False", "Unreachable", "")
+			set(m, "Ready", "False", "Unreachable", "")
+		}
 		if m.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true" {
 			set(m, "Removable", "True", "Removable", "")
 		} else {
@@ -71,6 +78,10 @@ func (c *core) tell(name, what string) error {
 		return fmt.Errorf("there is no %q", name)
 	}
 	key, value, _ := strings.Cut(what, "=")
+	if c.tellInfrastructure(o, key, value) {
+		return nil
+	}
+
 	switch key {
 	case "gone":
 		delete(c.objects, name)

@@ -136,3 +136,14 @@ func renderDependency(f Facts, name string, of *unstructured.Unstructured, r Rec
 		},
 	}
 }
+
+// renderKeptUsage returns an observed Usage with the fields that the function owns.
+func renderKeptUsage(f Facts, seen *protection.Usage) *protection.Usage {
+	r := Record{Class: seen.GetLabels()[topology.LabelClass], Pool: seen.GetLabels()[topology.LabelPool]}
+
+	return &protection.Usage{
+		TypeMeta:   seen.TypeMeta,
+		ObjectMeta: metav1.ObjectMeta{Name: seen.GetName(), Namespace: f.Owner.Namespace, Labels: classLabels(f, r)},
+		Spec:       seen.Spec,
+	}
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	protection "github.com/crossplane/crossplane/apis/v2/protection/v1beta1"
 	fnv1 "github.com/crossplane/function-sdk-go/proto/v1"
 	"google.golang.org/protobuf/types/known/structpb"
 	corev1 "k8s.io/api/core/v1"
@@ -74,6 +75,7 @@ func Parse(req *fnv1.RunFunctionRequest, now time.Time) (Facts, error) {
 	}
 	f := Facts{Owner: owner, Guards: map[string]Condition{}, Now: now}
 	f.EndpointResources, f.Foreign = map[string]Resource{}, map[string]*unstructured.Unstructured{}
+	f.Usages = map[string]*protection.Usage{}
 	f.ReportsVMs = x.Status.GetCondition(topology.TypeVMsReady).Reason != ""
 
 	if responsive := x.Status.GetCondition(typeResponsive); responsive.Status == corev1.ConditionFalse {
@@ -163,7 +165,12 @@ func (f *Facts) observe(name string, r *fnv1.Resource) error {
 		return f.observeSecret(r)
 	case strings.HasPrefix(name, prefixVM), strings.HasPrefix(name, prefixEndpoint):
 		return f.observeRecorded(name, r)
-	case name == nameGuard, name == nameClaimGuard, strings.HasPrefix(name, prefixVMUsage), strings.HasPrefix(name, prefixEndpointUsage):
+	case strings.HasPrefix(name, prefixVMUsage), strings.HasPrefix(name, prefixEndpointUsage):
+		f.Usages[name] = &protection.Usage{}
+		if err := decode(r.GetResource(), f.Usages[name]); err != nil {
+			return fmt.Errorf("cannot read the composed resource %q: %w", name, err)
+		}
+	case name == nameGuard || name == nameClaimGuard:
 		g := &guard{}
 		if err := decode(r.GetResource(), g); err != nil {
 			return fmt.Errorf("cannot read the composed resource %q: %w", name, err)

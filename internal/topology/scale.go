@@ -37,7 +37,7 @@ func (f *Facts) applyClasses() {
 		g := &f.Groups[i]
 		for missing := f.desiredVMs(g) - len(f.wanted(g)); g.Use != nil && missing > 0; missing-- {
 			if problem := f.addVM(g); problem != nil {
-				f.report(g, problem.Reason, "%d more VMs are needed, but %s", missing, problem.Message)
+				f.report(g, problem.Reason, "only %d of %d machines can be created: %s", g.Count-missing, g.Count, problem.Message)
 
 				break
 			}

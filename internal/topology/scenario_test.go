@@ -21,6 +21,11 @@ import (
 //	topology [claim]     what is declared from now on; see declare
 //	pass [times=n] [blind] [refused=<name>]  reconcile, and tell what changed and what the topology says
 //	inventory <name> <machine>[=(<state>[,<address>])]…  what a TalosInventory has; a machine is Free if nothing else is said
+//	class <option>…      create or replace the machine class; see setClass
+//	foreign <name>       add a VM of another topology
+//	boot                 run the provider of the VMs and the Usage controller once
+//	removed              finish the removals that are in progress
+//	converge [quiet] [infrastructure] [provider]  run all controllers, except those named, until nothing changes
 //	deaf <duration>      Crossplane leaves out changes for so long, and says so until it hears of one after that
 //	later <duration>     let time go by
 //	again                delete the topology and create it again, while the provider still works on what was made of it
@@ -51,6 +56,21 @@ func TestScenarios(t *testing.T) {
 					c.clock.SetTime(c.clock.Now().Add(long))
 				}
 				return ""
+			case "class":
+				c.setClass(d.CmdArgs...)
+				return ""
+			case "foreign":
+				c.addForeignVM(d.CmdArgs[0].Key)
+				return ""
+			case "boot":
+				c.runInfrastructure()
+				c.runUsages()
+				return ""
+			case "removed":
+				c.finishRemovals()
+				return ""
+			case "converge":
+				return convergence(c, d, said)
 			case "again":
 				c.again()
 				return ""
@@ -117,6 +137,9 @@ func passes(c *core, times int, said map[string]string) string {
 		if c.rsp.GetMeta().GetTtl().AsDuration() == activeTTL {
 			state += ", looked at again soon"
 		}
+		if c.rsp.GetMeta().GetTtl().AsDuration() == stepTTL {
+			state += ", short TTL"
+		}
 		if said[""] != state {
 			fmt.Fprintln(&b, "  "+state)
 			said[""] = state
@@ -137,6 +160,24 @@ func passes(c *core, times int, said map[string]string) string {
 		return "nothing changes\n"
 	}
 	return b.String()
+}
+
+// convergence runs the controllers until nothing changes. It returns the created and deleted objects, and the final conditions. With the
+// argument quiet it returns only the number of objects.
+func convergence(c *core, d *datadriven.TestData, said map[string]string) string {
+	args := make([]string, 0, len(d.CmdArgs))
+	for _, arg := range d.CmdArgs {
+		args = append(args, arg.Key)
+	}
+
+	changes := slices.DeleteFunc(c.converge(args...), func(change string) bool { return change[0] == '~' })
+	conditions := passes(c, 1, said)
+
+	if d.HasArg("quiet") {
+		return fmt.Sprintf("%d VMs, %d TalosMachines\n", len(c.ofKind(kindVM)), len(c.machines()))
+	}
+
+	return strings.Join(append(changes, conditions), "\n")
 }
 
 // detailsOf the topology itself, which Crossplane publishes for a claim.
@@ -192,6 +233,7 @@ func (c *core) stock(name string, machines []datadriven.CmdArg) {
 //
 //	controlplanes <count>: <names>
 //	pool <name> [<replicas> [from <inventory> [<label>=<value>]]]: <names>
+//	classes <control planes> <workers> <option>…  see declareClasses
 //	unapproved: <names>
 //	removals: <names>
 //	address <name> <address>
@@ -235,6 +277,8 @@ func (c *core) declare(text string, claim bool) error {
 				pool["from"] = source(words[4:])
 			}
 			pools = append(pools, pool)
+		case "classes":
+			pools = declareClasses(spec, words[1:])
 		case "unapproved":
 			for _, name := range strings.Fields(names) {
 				delete(machines[name], "approved")

@@ -36,10 +36,14 @@ func planVMs(f Facts, p Plan) []PlannedVM {
 // label from a resource that is no longer desired, and a Usage without that label does not wait for the TalosMachine.
 func planVM(f Facts, p Plan, m *Member) PlannedVM {
 	v := PlannedVM{Member: m, Phase: nextPhase(f, p, m), KeepVM: m.New || m.hasLiveVM()}
-	_, hasUsage := f.Guards[prefixVMUsage+m.Name]
+	hasUsage := f.Usages[prefixVMUsage+m.Name] != nil
 
 	if !m.hasLiveVM() {
-		return v // Desiring a deleted VM would create it again, with an empty disk.
+		// Desiring a deleted VM would create it again, with an empty disk. A VM is also not found if its reference and its class are both
+		// lost, so its Usage stays.
+		v.KeepUsage = hasUsage && m.VM == nil && m.Machine != nil
+
+		return v
 	}
 
 	if m.Machine != nil || m.Record.Phase != Retiring || !f.Gone[m.Name] {
@@ -89,6 +93,10 @@ func (f Facts) mayBeEtcdMember(name string) bool {
 func renderVMs(f Facts, p Plan, objects map[string]object) error {
 	for _, v := range p.VMs {
 		if !v.KeepVM {
+			if v.KeepUsage {
+				objects[prefixVMUsage+v.Name] = object{renderKeptUsage(f, f.Usages[prefixVMUsage+v.Name]), true}
+			}
+
 			continue
 		}
 
@@ -104,7 +112,7 @@ func renderVMs(f Facts, p Plan, objects map[string]object) error {
 
 		if v.KeepUsage {
 			usage := renderDependency(f, name+"-vm", u, record, v1alpha1.TalosMachineKind, name)
-			objects[prefixVMUsage+v.Name] = object{usage, f.Guards[prefixVMUsage+v.Name].True()}
+			objects[prefixVMUsage+v.Name] = object{usage, f.isProtected(v.Member)}
 		}
 	}
 

@@ -107,7 +107,7 @@ func (v PlannedVM) deletionMessage() string {
 // vmsReady returns the VMsReady condition. Problems of a class come first, then problems of single VMs, then changes in progress.
 func vmsReady(f Facts, p Plan) *fnv1.Condition {
 	problems := classProblems(f)
-	byState, outdated := map[string][]string{}, 0
+	byState, outdated := map[string][]string{}, len(p.outdatedMachines())
 
 	for _, s := range vmStatuses(f, p) {
 		byState[s.State] = append(byState[s.State], s.Machine)
@@ -116,9 +116,6 @@ func vmsReady(f Facts, p Plan) *fnv1.Condition {
 			problems = append(problems, machineclass.Problem{Reason: s.State, Message: s.Resource + ": " + s.Message})
 		}
 
-		if s.Outdated {
-			outdated++
-		}
 	}
 
 	reason, message := "", ""
@@ -180,7 +177,7 @@ func (p Plan) outdatedMachines() []string {
 	var names []string
 
 	for _, v := range p.VMs {
-		if v.Outdated {
+		if v.Outdated && (v.Machine != nil || !v.Unwanted) {
 			names = append(names, v.Name)
 		}
 	}
