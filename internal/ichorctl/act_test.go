@@ -48,10 +48,19 @@ func (r refusals) of(verb string, o client.Object) error {
 func (r refusals) funcs() interceptor.Funcs {
 	return interceptor.Funcs{
 		Get: func(ctx context.Context, k client.WithWatch, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
+			if _, isClass := o.(*v1alpha1.TalosMachineClass); isClass && r.of("get-class", o) != nil {
+				return r.of("get-class", o)
+			}
 			if err := r.of("get", o); err != nil {
 				return err
 			}
 			return k.Get(ctx, key, o, opts...)
+		},
+		List: func(ctx context.Context, k client.WithWatch, l client.ObjectList, opts ...client.ListOption) error {
+			if _, refused := r["list-topologies"]; refused && strings.HasPrefix(l.GetObjectKind().GroupVersionKind().Group, "topology.") {
+				return kerrors.NewForbidden(schema.GroupResource{}, "", nil)
+			}
+			return k.List(ctx, l, opts...)
 		},
 		Create: func(ctx context.Context, k client.WithWatch, o client.Object, opts ...client.CreateOption) error {
 			if err := r.of("create", o); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 )
 
 func (c *Call) newApproveCommand() *cobra.Command {
@@ -41,6 +42,10 @@ func (c *Call) approveAll(ctx context.Context, names []string, yes bool) error {
 		if m.Spec.ForProvider.Approved {
 			fmt.Fprintf(c.Out, "%s is already approved\n", displayName(m))
 			continue
+		}
+		if view.VMResource(m) != "" { // A manual approval would configure the machine before its VM is protected from deletion.
+			return fmt.Errorf("cannot approve %s: its topology approves it automatically when the Usage that protects its VM is ready. "+
+				"To check progress, run: %s explain %[1]s", displayName(m), c.Name)
 		}
 		all = append(all, m)
 		fmt.Fprint(c.Out, c.newPrinter().identity(m))

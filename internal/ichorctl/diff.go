@@ -38,6 +38,9 @@ func (c *Call) newDiffCommand() *cobra.Command {
 			"in pull request checks. The command does not read Secrets or print secret values.\n\n" +
 			"Patches in ConfigMaps are read from the files, and from the management cluster unless you use --against. A patch whose\n" +
 			"ConfigMap is not available is listed but not compared.\n\n" +
+			"For a topology that uses a TalosMachineClass, the output lists the VMs to create, delete and replace. Classes are read like\n" +
+			"ConfigMaps. If the files contain a class, the output includes every topology in the management cluster that uses it. If a\n" +
+			"topology cannot use its class, the output gives the reason and the exit code is 1. With --against, the VM names are estimates.\n\n" +
 			"The command rejects manifests that the schema or the admission webhook would reject. It does not check permissions, machine\n" +
 			"policies or the safety checks for a removal. Removed and added machines are listed first.\n\n" +
 			"Exit codes:\n" +
@@ -57,6 +60,9 @@ func (c *Call) newDiffCommand() *cobra.Command {
 				return err
 			}
 			err = c.print(output, all, func() string { return c.newPrinter().diffs(all) })
+			if err == nil && slices.ContainsFunc(all, func(d preview.Diff) bool { return len(d.Problems) > 0 }) {
+				return errors.New("a topology cannot use its TalosMachineClass")
+			}
 			if err == nil && exitCode && slices.ContainsFunc(all, func(d preview.Diff) bool { return !d.IsEmpty() }) {
 				return errDiffers
 			}
@@ -145,7 +151,7 @@ func compareClusters(
 	existing map[client.ObjectKey]preview.ClusterObjects,
 	only []string,
 ) ([]preview.Diff, error) {
-	var all []preview.Diff
+	all := []preview.Diff{}
 	byName := func(a, b client.ObjectKey) int { return cmp.Compare(a.String(), b.String()) }
 	for _, key := range slices.SortedFunc(maps.Keys(existing), byName) {
 		if len(only) > 0 && only[0] != key.Name {
@@ -160,13 +166,13 @@ func compareClusters(
 	switch {
 	case len(all) == 0 && len(only) > 0:
 		return nil, fmt.Errorf("the files contain no object of cluster %q", only[0])
-	case len(all) == 0:
+	case len(all) == 0 && !after.HasClasses():
 		return nil, errors.New("the files contain no TalosCluster, TalosMachine, topology or claim, and no ConfigMap that one of them uses")
 	}
 	return all, nil
 }
 
-// readAffectedClusters reads the clusters that the files describe, and the clusters whose patches refer to a ConfigMap in the files.
+// readAffectedClusters reads the clusters that the files describe, and the clusters that use a ConfigMap or a class in the files.
 func (c *Call) readAffectedClusters(
 	ctx context.Context,
 	files *preview.Files,
@@ -176,6 +182,15 @@ func (c *Call) readAffectedClusters(
 	candidates, err := c.listClusterKeys(ctx, files.ConfigMapNamespaces())
 	if err != nil {
 		return nil, err
+	}
+	topologies, err := c.readClassUsers(ctx, files, described)
+	if err != nil {
+		return nil, err
+	}
+	for i := range topologies.Items {
+		if t := &topologies.Items[i]; files.HasClassFor(t.Spec) {
+			described = append(described, client.ObjectKey{Namespace: t.GetNamespace(), Name: t.GetName()})
+		}
 	}
 	all := map[client.ObjectKey]preview.ClusterObjects{}
 	for _, key := range slices.Concat(described, candidates) {
@@ -188,6 +203,9 @@ func (c *Call) readAffectedClusters(
 		}
 		if !slices.Contains(described, key) && !files.HasConfigMapFor(key.Namespace, d) {
 			continue
+		}
+		if err := c.addClassObjects(ctx, files, key, topologies.Find(key.Namespace, key.Name), &d); err != nil {
+			return nil, err
 		}
 		if d.ConfigMaps, err = c.getConfigMaps(ctx, key.Namespace, files.ConfigMapNames(key, d)); err != nil {
 			return nil, err
@@ -262,6 +280,9 @@ func (c *Call) getClusterObjects(ctx context.Context, key client.ObjectKey) (pre
 }
 
 func (p *printer) diffs(all []preview.Diff) string {
+	if len(all) == 0 {
+		p.linef("No topology uses a TalosMachineClass in the files")
+	}
 	for _, d := range all {
 		name := d.Cluster
 		if slices.ContainsFunc(all, func(o preview.Diff) bool { return o.Namespace != d.Namespace }) {
@@ -274,6 +295,10 @@ func (p *printer) diffs(all []preview.Diff) string {
 			p.linef("%s  no machine would change", p.colorize(bold, name))
 		default:
 			p.linef("%s", p.colorize(bold, name))
+		}
+		for _, problem := range d.Problems {
+			p.linef("  %s", p.colorize(red, "! "+problem.Group+": "+problem.Reason))
+			p.wrap("    ", problem.Message)
 		}
 		for _, change := range d.Changes {
 			p.change(change)
@@ -290,6 +315,7 @@ func (p *printer) diffs(all []preview.Diff) string {
 
 var effectColors = map[preview.Effect]color{
 	preview.Wipes: red, preview.Refused: red, preview.Reboots: yellow, preview.MayReboot: yellow, preview.Removes: yellow,
+	preview.DeletesVM: red, preview.DeletesUnusedVM: yellow, preview.ReplacesVM: red, preview.MayReplaceVM: yellow,
 }
 
 func (p *printer) change(change preview.Change) {

@@ -1,6 +1,8 @@
 package ichorctl
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -16,24 +18,46 @@ func (c *Call) newExplainCommand() *cobra.Command {
 		Short: "Show why a resource is blocked",
 		Long: "Show why a cluster, machine or operation is blocked.\n\n" +
 			"The output starts with the status of the resource, followed by the chain of objects that block it, such as the holder of the\n" +
-			"cluster lock or a PodDisruptionBudget. The exit code is 0 even if the resource is blocked.",
+			"cluster lock or a PodDisruptionBudget. The exit code is 0 even if the resource is blocked.\n\n" +
+			"If a topology uses a TalosMachineClass, the chain includes its VMs. You can also name a machine that has only a VM, such as\n" +
+			"prod-workers-3, or a cluster that is waiting for its endpoint.",
 		Example: fmt.Sprintf("  %[1]s explain cp-3\n  %[1]s explain operation/reboot-workers", c.Name),
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completeQualifiedNames(cluster, machine, operation),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := c.find(cmd.Context(), args[0], machine, cluster, operation)
+			chain, missing, err := c.explain(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
-			objects, err := view.Read(cmd.Context(), c.kube, o.GetNamespace())
-			if err != nil {
-				return err
-			}
-			chain := view.Explain(objects, o.GetNamespace(), view.Summarize(o).Object)
-			return c.print(output, chain, func() string { return c.newPrinter().chain(chain, objects.Missing) })
+			return c.print(output, chain, func() string { return c.newPrinter().chain(chain, missing) })
 		},
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "", "Output format: json or yaml")
 	return cmd
+}
+
+// explain returns the dependency chain of an object, and the resources that could not be read.
+func (c *Call) explain(ctx context.Context, text string) (chain []view.Link, unread []string, err error) {
+	o, findErr := c.find(ctx, text, machine, cluster, operation)
+	missing := &missingError{}
+	object, ns := "", ""
+	switch {
+	case findErr == nil:
+		object, ns = view.Summarize(o).Object, o.GetNamespace()
+	case errors.As(findErr, &missing):
+		ns = missing.namespace
+	default:
+		return nil, nil, findErr
+	}
+	objects, err := view.Read(ctx, c.kube, ns)
+	if err != nil {
+		return nil, nil, err
+	}
+	if object == "" {
+		if object, _ = missing.findPending(objects.Topologies); object == "" {
+			return nil, nil, findErr
+		}
+	}
+	return view.Explain(objects, ns, object), objects.Missing, nil
 }
 
 // chain formats a dependency chain. Each object is indented below the object that it blocks.

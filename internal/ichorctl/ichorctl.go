@@ -188,12 +188,12 @@ func (c *Call) open() (client.WithWatch, error) {
 }
 
 // newRESTMapper returns a REST mapper for the kinds in a scheme. All kinds that this program reads are namespaced, except
-// ClusterProviderConfig and XTalosTopology.
+// ClusterProviderConfig, TalosMachineClass and XTalosTopology.
 func newRESTMapper(scheme *runtime.Scheme) meta.RESTMapper {
 	mapper := meta.NewDefaultRESTMapper(scheme.PrioritizedVersionsAllGroups())
 	for gvk := range scheme.AllKnownTypes() {
 		scope := meta.RESTScopeNamespace
-		if gvk.Kind == v1alpha1.ClusterProviderConfigKind {
+		if gvk.Kind == v1alpha1.ClusterProviderConfigKind || gvk.Kind == v1alpha1.TalosMachineClassKind {
 			scope = meta.RESTScopeRoot
 		}
 		mapper.Add(gvk, scope)

@@ -10,14 +10,18 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
 
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
@@ -28,6 +32,7 @@ import (
 //	run        a command, as it is typed behind the name of the program; below it is what it is given on
 //	           standard input, and types=<answer> what is typed when it asks
 //	refuse     the API server refuses verb=<verb> from now on: as a webhook with this text, or without a text for want of the right
+//	           The verbs list-topologies and get-class deny only those kinds.
 //	allow      it no longer refuses verb=<verb>
 //	written    what a person has written to an object=<kind>/<name>
 func TestScenarios(t *testing.T) {
@@ -97,11 +102,51 @@ func TestFieldManager(t *testing.T) {
 	}
 }
 
+// TestClassRequestPaths checks the static REST mapper, which the fake client does not use.
+func TestClassRequestPaths(t *testing.T) {
+	var paths sync.Map
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		paths.Store(r.URL.Path, true)
+		if !strings.HasSuffix(r.URL.Path, "/talosmachines") {
+			w.WriteHeader(http.StatusNotFound)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, `{"apiVersion":"ichor.maesh.dev/v1alpha1","kind":"TalosMachineList"}`)
+	}))
+	defer server.Close()
+	out := &bytes.Buffer{}
+	c := &Call{Out: out, Err: out, Clock: kit.FakeClock(), Name: "ichorctl"}
+	c.Run(t.Context(), []string{
+		"diff", "-f", "testdata/topology/classuser.yaml", "--kubeconfig=" + os.DevNull, "--server=" + server.URL, "--namespace=metal",
+	})
+	for _, want := range []string{
+		"/apis/ichor.maesh.dev/v1alpha1/talosmachineclasses/small",
+		"/apis/topology.ichor.maesh.dev/v1alpha1/namespaces/metal/talostopologies",
+		"/apis/topology.ichor.maesh.dev/v1alpha1/namespaces/metal/talostopologyclaims",
+	} {
+		if _, ok := paths.Load(want); !ok {
+			t.Errorf("the command did not request %s:\n%s", want, out)
+		}
+	}
+}
+
 // create objects with the status that they have.
 func create(t *testing.T, kube client.WithWatch, documents string) {
 	t.Helper()
 	decoder := serializer.NewCodecFactory(kube.Scheme()).UniversalDeserializer()
 	for document := range strings.SplitSeq(documents, "\n---\n") {
+		if strings.HasPrefix(document, "apiVersion: topology.") { // The scheme has no topologies.
+			u := &unstructured.Unstructured{}
+			if err := yaml.Unmarshal([]byte(document), u); err != nil {
+				t.Fatal(err)
+			}
+			u.SetNamespace(cmp.Or(u.GetNamespace(), "metal"))
+			if err := kube.Create(t.Context(), u); err != nil {
+				t.Fatal(err)
+			}
+			continue
+		}
 		decoded, _, err := decoder.Decode([]byte(document), nil, nil)
 		if err != nil {
 			t.Fatalf("cannot read the object: %v\n%s", err, document)
@@ -110,7 +155,8 @@ func create(t *testing.T, kube client.WithWatch, documents string) {
 		if !ok {
 			t.Fatalf("%T is no object", decoded)
 		}
-		if o.GetNamespace() == "" {
+		_, isClass := o.(*v1alpha1.TalosMachineClass)
+		if o.GetNamespace() == "" && !isClass {
 			o.SetNamespace("metal")
 		}
 		o.SetUID(types.UID(o.GetName()))
@@ -118,7 +164,7 @@ func create(t *testing.T, kube client.WithWatch, documents string) {
 		if err := kube.Create(context.Background(), o); err != nil {
 			t.Fatal(err)
 		}
-		if _, hasNoStatus := o.(*corev1.ConfigMap); hasNoStatus {
+		if _, hasNoStatus := o.(*corev1.ConfigMap); hasNoStatus || isClass {
 			continue
 		}
 		deleted := with.GetDeletionTimestamp() != nil

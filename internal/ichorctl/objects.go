@@ -104,7 +104,7 @@ func (c *Call) find(ctx context.Context, text string, of ...kind) (client.Object
 	}
 	switch len(found) {
 	case 0:
-		return nil, &missingError{fmt.Sprintf("%s %q not found in namespace %q", joinAlternatives(names), name, ns)}
+		return nil, &missingError{fmt.Sprintf("%s %q not found in namespace %q", joinAlternatives(names), name, ns), ns, name, of}
 	case 1:
 		return found[0], nil
 	}
@@ -128,7 +128,11 @@ func joinAlternatives(all []string) string {
 }
 
 // A missingError reports that an object does not exist.
-type missingError struct{ text string }
+type missingError struct {
+	text, namespace, name string
+	// kinds lists the kinds that were searched.
+	kinds []kind
+}
 
 func (e *missingError) Error() string { return e.text }
 

@@ -35,6 +35,10 @@ type Plan struct {
 	Turns []Batch `json:"turns,omitempty"`
 	// Drain lists the pods that would block a drain now. It is nil if there are none.
 	Drain *DrainPreview `json:"drain,omitempty"`
+	// VM is the VM of the machine to remove, as kind/name. Replacement describes how a new VM replaces it. Both are empty unless the machine
+	// comes from a TalosMachineClass.
+	VM          string `json:"vm,omitempty"`
+	Replacement string `json:"replacement,omitempty"`
 	// Unchecked describes a check that could not be evaluated, and that may therefore still block the action.
 	Unchecked string `json:"unchecked,omitempty"`
 }
@@ -212,7 +216,8 @@ func (c *Call) newPlanRemoveCommand() *cobra.Command {
 		Use:   "remove <machine>",
 		Short: "Plan the removal of a machine",
 		Long: "Check whether a machine can be removed now, without making changes.\n\n" +
-			"The output shows the removal steps and the pods that would block the drain.\n\n" +
+			"The output shows the removal steps and the pods that would block the drain. The removal of a machine from a\n" +
+			"TalosMachineClass ends with the deletion of its VM.\n\n" +
 			planExitCodes,
 		Example: fmt.Sprintf("  %[1]s plan remove cp-2\n  %[1]s plan remove w-3 -o json", c.Name),
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completeNames(machines),
@@ -232,7 +237,11 @@ func (c *Call) newPlanRemoveCommand() *cobra.Command {
 
 // planRemoval returns the removal plan of a machine, based on its Removable condition, its holds and the rollout checks.
 func (c *Call) planRemoval(ctx context.Context, m *v1alpha1.TalosMachine) Plan {
-	p := Plan{Plan: view.Plan{Verdict: v1alpha1.PlanReady, Steps: removalSteps(m)}}
+	p := Plan{
+		Plan:        view.Plan{Verdict: v1alpha1.PlanReady, Steps: removalSteps(m)},
+		VM:          view.VMResource(m),
+		Replacement: describeReplacement(m),
+	}
 	if why := removalBlocker(m); why != "" {
 		is := m.GetCondition(v1alpha1.TypeRemovable)
 		p.Verdict, p.Reason, p.Message = v1alpha1.PlanBlocked, string(is.Reason), strings.TrimPrefix(why, string(is.Reason)+": ")
@@ -269,6 +278,7 @@ func (p *printer) plan(plan Plan) string {
 		p.linef("%s", p.colorize(faint, "steps for each machine"))
 		p.wrap("  ", strings.Join(plan.Steps, " → "))
 	}
+	p.wrap("", plan.Replacement)
 	p.drainPreview(plan.Drain)
 	p.wrap("", plan.Unchecked)
 	return p.String()

@@ -1,11 +1,14 @@
 package ichorctl
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"unicode/utf8"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 )
 
 // TestNarrowTerminal checks that text and table cells are wrapped, and that no value is lost.
@@ -33,6 +36,20 @@ func TestNarrowTerminal(t *testing.T) {
 	for line := range strings.Lines(p.String()) {
 		if n := utf8.RuneCountInString(strings.TrimRight(line, "\n")); n > 30 {
 			t.Errorf("%d characters in %q", n, line)
+		}
+	}
+}
+
+func TestManyVMs(t *testing.T) {
+	c := view.Cluster{VMs: []view.VM{{Machine: "cp-1", HasMachine: true, State: "Running"}}}
+	for i := range 20 {
+		c.VMs = append(c.VMs, view.VM{Machine: fmt.Sprint("w-", i), Pool: "w", HasMachine: true, State: "Running", Outdated: i == 0})
+	}
+	for isWide, want := range map[bool]int{false: 2, true: 21} {
+		p := &printer{width: 120, isWide: isWide}
+		p.vms(c)
+		if out := p.String(); strings.Count(out, "Running") != want || strings.Contains(out, "19 worker VMs not shown") == isWide {
+			t.Errorf("wide = %t: want %d VMs in:\n%s", isWide, want, out)
 		}
 	}
 }

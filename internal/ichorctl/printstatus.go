@@ -53,6 +53,10 @@ func (p *printer) clusters(all []view.Cluster) {
 			note = fmt.Sprintf("%s: %s", shortName(c.Problems[0].Object), c.Problems[0].Reason)
 		case c.Lock != nil:
 			note = fmt.Sprintf("lock held by %[2]s (%[1]s)", c.Lock.For, shortName(c.Lock.Holder))
+		case c.Pending != nil:
+			note = cmp.Or(c.Pending.Reason, "not created yet")
+		case c.VMActivity != nil:
+			note = "VMs: " + c.VMActivity.Reason
 		}
 		rows = append(rows, []cell{
 			{c.Namespace + "/" + c.Name, bold},
@@ -71,21 +75,26 @@ func (p *printer) clusters(all []view.Cluster) {
 func shortName(object string) string { return strings.ToLower(strings.TrimPrefix(object, "Talos")) }
 
 func (p *printer) cluster(c view.Cluster) {
-	p.linef(
-		"%s  %s  Talos %s, Kubernetes %s",
-		p.colorize(bold, c.Namespace+"/"+c.Name),
-		p.colorize(stateColors[c.State], string(c.State)),
-		c.Talos,
-		c.Kubernetes,
-	)
+	head := p.colorize(bold, c.Namespace+"/"+c.Name) + "  " + p.colorize(stateColors[c.State], string(c.State))
+	if c.Pending == nil || c.Talos != "" {
+		head += fmt.Sprintf("  Talos %s, Kubernetes %s", c.Talos, c.Kubernetes)
+	}
+	p.linef("%s", head)
 	for _, problem := range c.Problems {
 		p.linef("%s", "")
 		p.linef("  %s  %s", p.colorize(red, "! "+shortName(problem.Object)+": "+problem.Reason), p.colorize(faint, p.age(problem.Since)))
 		p.wrap("    ", problem.Message)
 	}
 	p.linef("%s", "")
-	p.table("  ", p.summaryRows(c))
-	p.machines(c)
+	if c.Pending == nil {
+		p.table("  ", p.summaryRows(c))
+	} else {
+		p.wrap("  ", "The TalosCluster does not exist. "+describeActivity(c.Pending))
+	}
+	if c.Pending == nil || len(c.Machines()) > 0 {
+		p.machines(c)
+	}
+	p.vms(c)
 	if p.isWide {
 		p.machineDetails(c.Machines())
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 )
 
 // revertTimeout limits the request that reverts the allow-delete annotation. The request also runs after Ctrl-C.
@@ -90,6 +91,13 @@ func topologyRemovalHint(m *v1alpha1.TalosMachine) string {
 	if of == "" {
 		return ""
 	}
+	if vm := view.VMResource(m); vm != "" {
+		return fmt.Sprintf(
+			"Topology %q manages this machine and its VM %s. To run fewer machines, lower %s.\n"+
+				"To replace it with a new VM, add it to spec.removals of the topology, and delete the entry after the removal:\n\n"+
+				"    spec:\n      removals: [%s]\n",
+			of, vm, describeCountField(m), strings.TrimPrefix(m.GetName(), of+"-"))
+	}
 	return fmt.Sprintf(
 		"Topology %q manages this machine and would re-create it. Add the machine to spec.removals of the topology instead,\n"+
 			"and delete the entry after the removal:\n\n    spec:\n      removals: [%s]\n",
@@ -120,6 +128,36 @@ func (p *printer) removal(m *v1alpha1.TalosMachine) {
 
 // removalSteps returns the removal steps of a machine in order.
 func removalSteps(m *v1alpha1.TalosMachine) []string {
+	steps := machineRemovalSteps(m)
+	if vm := view.VMResource(m); vm != "" && !m.LeftAlone() { // The topology keeps the VM of an orphaned machine.
+		steps = append(steps, "delete the Usage "+m.GetName()+"-vm", "delete the VM "+vm)
+	}
+	return steps
+}
+
+// describeReplacement explains how the topology replaces a machine from a class. It returns an empty string for other machines.
+func describeReplacement(m *v1alpha1.TalosMachine) string {
+	of := m.GetLabels()[topology.LabelTopology]
+	switch {
+	case view.VMResource(m) == "":
+		return ""
+	case m.LeftAlone():
+		return "The VM is not deleted while managementPolicies orphan the machine."
+	}
+	return fmt.Sprintf("A new VM replaces the machine, unless you lower %s. If you add %s to spec.removals of topology %q, the new "+
+		"machine joins before the removal starts.", describeCountField(m), strings.TrimPrefix(m.GetName(), of+"-"), of)
+}
+
+// describeCountField names the topology field that sets the number of machines in the group of a machine.
+func describeCountField(m *v1alpha1.TalosMachine) string {
+	if m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
+		return "spec.controlPlanes.count"
+	}
+	return "replicas of pool " + m.GetLabels()[topology.LabelPool]
+}
+
+// machineRemovalSteps returns the removal steps that the provider runs.
+func machineRemovalSteps(m *v1alpha1.TalosMachine) []string {
 	const wipe = "wipe the system volumes (user volumes only if reset.wipe lists them)"
 	switch {
 	case m.LeftAlone():

@@ -22,7 +22,9 @@ func (c *Call) newStatusCommand() *cobra.Command {
 		Short: "Show the status of clusters",
 		Long: "Show the status of clusters.\n\n" +
 			"For one cluster, the output shows problems first, followed by etcd health, work in progress and the machines. For several\n" +
-			"clusters, it shows one row each. The exit code is 0 even if a cluster is unhealthy.",
+			"clusters, it shows one row each. The exit code is 0 even if a cluster is unhealthy.\n\n" +
+			"If a topology uses a TalosMachineClass, the output includes its VMs, even before the cluster exists. The state of the VMs\n" +
+			"requires permission to list the topology or its claim.",
 		Example: fmt.Sprintf("  %[1]s status\n  %[1]s status prod -w\n  %[1]s status prod -o json", c.Name),
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completeNames(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -31,8 +31,8 @@ func (c *Call) newSupportCommand() *cobra.Command {
 		Short: "Create a redacted support bundle",
 		Long: "Create a redacted support bundle.\n\n" +
 			"The archive contains the objects, events, locks and status of the cluster, and the provider logs. The command does not read\n" +
-			"Secrets. It redacts values that resemble keys and the values in configuration patches. Names and addresses are not redacted,\n" +
-			"so review the archive before you share it.",
+			"Secrets. It redacts values that resemble keys and the values in configuration patches and in the templates of\n" +
+			"TalosMachineClasses. Names and addresses are not redacted, so review the archive before you share it.",
 		Example: fmt.Sprintf("  %[1]s support prod\n  %[1]s support --all-namespaces -f support.tar.gz", c.Name),
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completeNames(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error {

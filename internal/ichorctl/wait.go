@@ -63,11 +63,13 @@ func (c *Call) newWaitCommand() *cobra.Command {
 			"  rolled-out  the machine, or every machine in the cluster, is up to date\n" +
 			"  removed     the resource no longer exists\n" +
 			"  succeeded   the operation finished successfully on all machines\n\n" +
+			"If a topology uses a TalosMachineClass, ready and rolled-out also wait for the creation of the cluster, or of a machine that has\n" +
+			"a VM. For a cluster, rolled-out also waits until all VMs are running and match their template.\n\n" +
 			waitExitCodes,
 		Example: fmt.Sprintf("  %[1]s wait prod --for rolled-out\n  %[1]s wait machine/cp-4 --for ready --timeout 20m", c.Name),
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completeQualifiedNames(cluster, machine, operation),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := c.find(cmd.Context(), args[0], cluster, machine, operation)
+			o, remaining, err := c.findOrAwait(cmd.Context(), args[0], goal(until), timeout)
 			if errors.As(err, new(*missingError)) && until == string(removed) {
 				fmt.Fprintf(c.Out, "%s; treating it as removed\n", err)
 				return nil
@@ -78,7 +80,7 @@ func (c *Call) newWaitCommand() *cobra.Command {
 			if _, known := goalConditions[kindOf(o).name][goal(until)]; !known {
 				return fmt.Errorf("invalid --for=%q for %s: must be %s", until, displayName(o), joinAlternatives(goalNames(kindOf(o))))
 			}
-			return c.waitForGoal(cmd.Context(), o, goal(until), timeout)
+			return c.waitForGoal(cmd.Context(), o, goal(until), remaining)
 		},
 	}
 	cmd.Flags().StringVar(&until, "for", "", "State to wait for: ready, rolled-out, removed or succeeded (required)")
@@ -105,24 +107,11 @@ func goalNames(of ...kind) []string {
 
 // waitForGoal watches an object until it reaches a goal, and prints a line whenever its status changes.
 func (c *Call) waitForGoal(ctx context.Context, o client.Object, until goal, timeout time.Duration) error {
-	limited, cancel := ctx, context.CancelFunc(func() {})
-	if timeout > 0 {
-		limited, cancel = context.WithTimeout(ctx, timeout)
-	}
+	limited, cancel := withOptionalTimeout(ctx, timeout)
 	defer cancel()
 	f := &waiter{Call: c, object: o, name: displayName(o), uid: o.GetUID(), until: until}
 	err := wait.PollUntilContextCancel(limited, watchRetryInterval, true, f.getAndWatch)
-	switch {
-	case err == nil:
-		return nil
-	case ctx.Err() != nil:
-		fmt.Fprintf(c.Err, "Stopped waiting for %s. Nothing was canceled, and the provider continues\n", f.name)
-		return errDetached
-	case limited.Err() != nil:
-		return fmt.Errorf("timed out waiting for %s: not %s after %s. The provider continues. To see the cause, run: %s explain %[1]s",
-			f.name, until, timeout, c.Name)
-	}
-	return err
+	return c.describeWaitError(ctx, limited, err, f.name, until, timeout)
 }
 
 type waiter struct {

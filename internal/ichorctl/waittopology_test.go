@@ -34,6 +34,7 @@ func TestWaitAfterTopologyEdit(t *testing.T) {
 		"NotApplied":   {topology.KindTopology, map[string]state{topology.KindTopology: {1, "True"}}, "has not applied the latest spec"},
 		"NotObserved":  {topology.KindTopology, map[string]state{topology.KindTopology: {2, "False"}}, "Behind: 1 of 2"},
 		"NoPermission": {topology.KindTopology, nil, "cluster/prod rolled-out"},
+		"OutdatedVMs":  {topology.KindTopology, map[string]state{topology.KindTopology: {2, "True"}}, "Replacing: 1 of 3 VMs"},
 		"ClaimAheadOfXR": {
 			topology.KindLegacyTopology, map[string]state{topology.KindClaim: {2, "True"}, topology.KindLegacyTopology: {1, "True"}},
 			"spec of XTalosTopology",
@@ -52,10 +53,14 @@ func TestWaitAfterTopologyEdit(t *testing.T) {
 						return kerrors.NewForbidden(schema.GroupResource{}, key.Name, nil)
 					}
 					u.SetGeneration(2)
-					u.Object["status"] = map[string]any{"conditions": []any{
+					all := []any{
 						map[string]any{"type": "Synced", "status": "True", "observedGeneration": s.synced},
 						map[string]any{"type": topology.TypeMachinesUpToDate, "status": s.upToDate, "reason": "Behind", "message": "1 of 2"},
-					}}
+					}
+					if name == "OutdatedVMs" {
+						all = append(all, map[string]any{"type": topology.TypeVMsReady, "status": "False", "reason": "Replacing", "message": "1 of 3 VMs"})
+					}
+					u.Object["status"] = map[string]any{"conditions": all}
 					return nil
 				},
 			})
@@ -82,5 +87,33 @@ func TestWaitAfterTopologyEdit(t *testing.T) {
 				t.Errorf("done = %t, error = %v, output = %q; want %q", done, err, out, tc.want)
 			}
 		})
+	}
+}
+
+// TestWaitForClusterCreation checks that wait continues with the TalosCluster that a topology creates later.
+func TestWaitForClusterCreation(t *testing.T) {
+	reads := 0
+	kube := kit.FakeManagement(t, interceptor.Funcs{
+		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, _ ...client.GetOption) error {
+			if _, ok := o.(*v1alpha1.TalosCluster); ok {
+				if reads++; reads == 1 {
+					return kerrors.NewNotFound(schema.GroupResource{}, key.Name)
+				}
+			}
+			return c.Get(ctx, key, o)
+		},
+	})
+	create(t, kube, `apiVersion: topology.ichor.maesh.dev/v1alpha1
+kind: TalosTopology
+metadata: {name: prod}
+spec: {controlPlanes: {count: 1, from: {class: small}}}
+---
+apiVersion: ichor.maesh.dev/v1alpha1
+kind: TalosCluster
+metadata: {name: prod}
+status: {conditions: [{type: Ready, status: "True", reason: Available}]}`)
+	out := run(t, kube, "", "wait", "prod", "--for=ready", "--timeout=1m")
+	if !strings.Contains(out, "cluster/prod does not exist yet") || !strings.HasSuffix(out, "cluster/prod ready\n") {
+		t.Errorf("the output is:\n%s", out)
 	}
 }

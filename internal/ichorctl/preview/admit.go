@@ -29,7 +29,7 @@ func (f *Files) admit(ctx context.Context, before, after ClusterObjects) error {
 		if previous == nil && before.Cluster != nil { // The management cluster provides only the composed objects.
 			previous = &topology.TalosTopology{Spec: topology.TalosTopologySpec{Versions: before.Cluster.DesiredVersions()}}
 		}
-		if err := v.Topology(ctx, before.Cluster, previous, t); err != nil {
+		if err := cmp.Or(checkVMNames(t, before), v.Topology(ctx, before.Cluster, previous, withSampleInstall(t))); err != nil {
 			return f.errorIn(t.Kind, t, err)
 		}
 	} else if _, err := v.Cluster(ctx, before.Cluster, after.Cluster); err != nil {
@@ -49,7 +49,7 @@ func (f *Files) admitMachines(ctx context.Context, v *validation.Validator, befo
 	for _, name := range slices.Sorted(maps.Keys(after.Machines)) {
 		m := after.Machines[name]
 		err := admitMachine(ctx, v, after.Cluster, before.Machines[name], m)
-		if !strings.Contains(name, placeholderMark) {
+		if !strings.Contains(name, placeholderMark) && !after.vms[name].isSample {
 			err = cmp.Or(err, checkUnique(owners, m))
 		}
 		if err = f.errorIn(v1alpha1.TalosMachineKind, m, err); err != nil && after.topology != nil {

@@ -33,6 +33,7 @@ type Files struct {
 	clusters   map[types.NamespacedName]*v1alpha1.TalosCluster
 	topologies map[types.NamespacedName]*topology.TalosTopology
 	machines   []*v1alpha1.TalosMachine
+	classes    Classes
 	// configMaps holds the ConfigMaps by namespace. configMapErrors holds the problems that apply if a patch refers to a ConfigMap.
 	configMaps      map[string]ConfigMaps
 	configMapErrors map[types.NamespacedName]error
@@ -45,6 +46,7 @@ type Files struct {
 // Load adds the YAML or JSON documents of one file. Errors start with the file name.
 func (f *Files) Load(ctx context.Context, file string, r io.Reader) error {
 	if f.sources == nil {
+		f.classes = Classes{}
 		f.clusters, f.topologies = map[types.NamespacedName]*v1alpha1.TalosCluster{}, map[types.NamespacedName]*topology.TalosTopology{}
 		f.sources, f.configMaps, f.configMapErrors = map[string]string{}, map[string]ConfigMaps{}, map[types.NamespacedName]error{}
 	}
@@ -124,6 +126,9 @@ func (f *Files) addObject(ctx context.Context, file string, u *unstructured.Unst
 	case err == nil:
 		err = s.admit(ctx, u.Object)
 	}
+	if err == nil && u.GetKind() == v1alpha1.TalosMachineClassKind {
+		return f.addClass(file, u)
+	}
 	if err != nil || !isDescribedKind(u.GetKind()) {
 		return err
 	}
@@ -143,8 +148,12 @@ func (f *Files) addObject(ctx context.Context, file string, u *unstructured.Unst
 		f.machines = append(f.machines, &v1alpha1.TalosMachine{})
 		return convert(u.Object, f.machines[len(f.machines)-1])
 	}
+	return f.addTopology(key, u)
+}
+
+func (f *Files) addTopology(key types.NamespacedName, u *unstructured.Unstructured) error {
 	t := &topology.TalosTopology{}
-	if err := convert(u.Object, t); err != nil {
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, t); err != nil {
 		return err
 	}
 	size := roster.Size(t.GetName(), t.Spec)

@@ -22,6 +22,10 @@ type ClusterObjects struct {
 	Machines map[string]*v1alpha1.TalosMachine
 	// ConfigMaps holds the ConfigMaps from which patches can be read.
 	ConfigMaps ConfigMaps
+	// Classes holds the TalosMachineClasses that the topology uses.
+	Classes Classes
+	// Stored is the topology in the management cluster. It is nil unless the topology uses a class and was read.
+	Stored *topology.TalosTopology
 
 	// topology composes the objects. It is nil if they are written directly, or were read from the management cluster.
 	topology *topology.TalosTopology
@@ -29,16 +33,28 @@ type ClusterObjects struct {
 	wiped map[string]bool
 	// isFromFiles is true if the objects are previous manifests and have no observed status.
 	isFromFiles bool
+	// vms holds the composed VMs by the name of their TalosMachine.
+	vms map[string]vm
+	// hasSampleVersions is true if the versions come from a class that is not available.
+	hasSampleVersions bool
+	// problems and notes are the findings about the classes.
+	problems []Problem
+	notes    []string
 }
 
 // Previous returns the objects of one cluster, on the assumption that the files are applied and rolled out.
 func (f *Files) Previous(key types.NamespacedName) ClusterObjects {
 	d := f.overlay(ClusterObjects{}, key)
 	if d.isFromFiles = true; d.Cluster != nil {
-		versions, at := d.Cluster.DesiredVersions(), &d.Cluster.Status.AtProvider
-		at.Versions.Talos, at.Versions.Kubernetes, at.BeganWith = []string{versions.Talos}, []string{versions.Kubernetes}, versions.Talos
+		d.assumeRolledOut()
 	}
 	return d
+}
+
+// assumeRolledOut records the desired versions of the cluster as its running versions.
+func (d *ClusterObjects) assumeRolledOut() {
+	versions, at := d.Cluster.DesiredVersions(), &d.Cluster.Status.AtProvider
+	at.Versions.Talos, at.Versions.Kubernetes, at.BeganWith = []string{versions.Talos}, []string{versions.Kubernetes}, versions.Talos
 }
 
 // overlay returns the objects of one cluster that would result from applying the files to the existing objects.
@@ -52,27 +68,36 @@ func (f *Files) overlay(before ClusterObjects, key types.NamespacedName) Cluster
 		}
 	}
 	hasCluster, hasMachines := after.Cluster != nil, len(after.Machines) > 0
-	if after.topology != nil {
-		after.compose(before)
-	}
 	// Files that have the cluster and machines, or neither, replace the previous files. Other files change only the objects that they have.
 	isComplete := before.isFromFiles && (after.topology != nil || hasCluster == hasMachines)
-	for name, m := range before.Machines {
-		isComposed := m.GetLabels()[topology.LabelTopology] != ""
-		switch {
-		case after.Machines[name] != nil, after.wiped[name], isComposed && after.topology != nil:
-		case isComplete:
-			after.wiped[name] = allowsDelete(m) && !m.LeftAlone() || after.Cluster == nil && before.allowsTeardown()
-		default:
-			after.Machines[name] = m
-		}
+	if after.Classes = f.classesAfter(before, isComplete); after.topology != nil {
+		after.topology = after.withClassDefaults(after.topology, before)
+		after.compose(before)
 	}
+	after.keepMachines(before, isComplete)
 	after.keepObserved(before, isComplete)
+	if after.topology == nil && before.Stored != nil && f.HasClassFor(before.Stored.Spec) {
+		after.applyClassChange(before)
+	}
 	if after.ConfigMaps = (ConfigMaps{}); !isComplete {
 		maps.Copy(after.ConfigMaps, before.ConfigMaps)
 	}
 	maps.Copy(after.ConfigMaps, f.configMaps[key.Namespace])
 	return after
+}
+
+// keepMachines adds the existing machines that the files do not change. If the files are complete, it records which machines they wipe.
+func (d *ClusterObjects) keepMachines(before ClusterObjects, isComplete bool) {
+	for name, m := range before.Machines {
+		isComposed := m.GetLabels()[topology.LabelTopology] != ""
+		switch {
+		case d.Machines[name] != nil, d.wiped[name], isComposed && d.topology != nil:
+		case isComplete:
+			d.wiped[name] = allowsDelete(m) && !m.LeftAlone() || d.Cluster == nil && before.allowsTeardown()
+		default:
+			d.Machines[name] = m
+		}
+	}
 }
 
 // keepObserved copies the state that the provider has recorded on the cluster, because it determines the form of the configuration.
@@ -101,8 +126,7 @@ func (d *ClusterObjects) allowsTeardown() bool {
 // compose expands the topology into a cluster and its machines, with the rules of the composition function.
 func (d *ClusterObjects) compose(before ClusterObjects) {
 	t := d.topology
-	d.Cluster = &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: t.GetNamespace(), Name: t.GetName()}}
-	d.Cluster.Spec.ForProvider = roster.Cluster(t.Spec)
+	d.Cluster = clusterFor(t)
 	for _, name := range t.Spec.Removals {
 		d.wiped[d.objectName(name)] = true
 	}
@@ -121,18 +145,29 @@ func (d *ClusterObjects) compose(before ClusterObjects) {
 			if d.wiped[name] {
 				continue
 			}
-			m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{
-				Namespace: t.GetNamespace(), Name: strings.Replace(name, placeholderMark, "-", 1),
-				Labels: map[string]string{topology.LabelTopology: t.GetName(), topology.LabelPool: listed.Pool},
-			}}
-			m.Spec.ForProvider = listed.Parameters
-			m.Spec.ForProvider.ClusterRef = &v1alpha1.ClusterReference{Name: t.GetName()}
+			m := machineFor(t, strings.Replace(name, placeholderMark, "-", 1), listed)
 			if was := before.Machines[name]; was != nil && was.Spec.ForProvider.Approved {
 				m.Spec.ForProvider.Approved = true // An approval is irreversible.
 			}
 			d.Machines[name] = m
 		}
 	}
+	d.composeVMs(t, before)
+}
+
+func clusterFor(t *topology.TalosTopology) *v1alpha1.TalosCluster {
+	c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: t.GetNamespace(), Name: t.GetName()}}
+	c.Spec.ForProvider = roster.Cluster(t.Spec)
+	return c
+}
+
+func machineFor(t *topology.TalosTopology, name string, listed roster.Machine) *v1alpha1.TalosMachine {
+	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{
+		Namespace: t.GetNamespace(), Name: name, Labels: map[string]string{topology.LabelTopology: t.GetName(), topology.LabelPool: listed.Pool},
+	}}
+	m.Spec.ForProvider = listed.Parameters
+	m.Spec.ForProvider.ClusterRef = &v1alpha1.ClusterReference{Name: t.GetName()}
+	return m
 }
 
 func (d *ClusterObjects) objectName(machine string) string {
@@ -144,7 +179,7 @@ const placeholderMark = "-#"
 
 // inventoryMachines returns the machines that a pool has taken from its inventory, followed by enough placeholders for its replicas.
 func (d *ClusterObjects) inventoryMachines(p topology.Pool, before ClusterObjects) []roster.Machine {
-	if p.From == nil {
+	if p.From == nil || p.From.Inventory == "" {
 		return nil
 	}
 	var all []roster.Machine
@@ -152,7 +187,7 @@ func (d *ClusterObjects) inventoryMachines(p topology.Pool, before ClusterObject
 	for _, name := range names {
 		m := before.Machines[name]
 		entry, ok := strings.CutPrefix(name, d.objectName(p.Name)+"-")
-		if was := m.Spec.ForProvider; ok && m.GetLabels()[topology.LabelPool] == p.Name {
+		if was := m.Spec.ForProvider; ok && m.GetLabels()[topology.LabelPool] == p.Name && !hasVM(m) {
 			all = append(all, roster.FromInventory(p, v1alpha1.InventoryMachine{
 				Name: entry, Address: was.Address, Approved: was.Approved, UUID: was.UUID, MaintenanceFingerprint: was.MaintenanceFingerprint,
 				MaintenanceAddress: was.MaintenanceAddress, HardwareAddress: was.HardwareAddress, Zone: was.Node.Labels[corev1.LabelTopologyZone],

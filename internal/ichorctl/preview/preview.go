@@ -39,6 +39,16 @@ const (
 	Joins Effect = "is new"
 	// Wipes means that the manifests remove the machine from the cluster.
 	Wipes Effect = "is drained, removed from the cluster and wiped"
+	// CreatesVM means that the topology creates a VM, whose machine joins without a separate approval.
+	CreatesVM Effect = "is a new VM"
+	// DeletesVM means that the topology removes the machine and then deletes its VM.
+	DeletesVM Effect = "is drained and removed from the cluster, and its VM is deleted"
+	// DeletesUnusedVM means that the topology deletes a VM that is not a cluster member.
+	DeletesUnusedVM Effect = "is not in the cluster, and its VM is deleted"
+	// ReplacesVM means that the rendered template changes. A new machine joins, and then the old machine and its VM are removed.
+	ReplacesVM Effect = "is replaced with a new VM, one at a time"
+	// MayReplaceVM means that the parameters change, but the template is not available.
+	MayReplaceVM Effect = "may be replaced with a new VM"
 	// Approves means that an existing TalosMachine is approved.
 	Approves Effect = "is approved, so Talos is installed and the machine joins the cluster"
 	// Deferred means that the machine stores the change, which takes effect later. Change.Diff explains when.
@@ -50,7 +60,7 @@ const (
 )
 
 // membershipEffects lists the effects that add or remove machines, in the order in which they precede all other changes.
-var membershipEffects = []Effect{Wipes, Removes, Joins, Approves}
+var membershipEffects = []Effect{Wipes, DeletesVM, DeletesUnusedVM, ReplacesVM, MayReplaceVM, Removes, Joins, CreatesVM, Approves}
 
 // A Diff lists the changes that new manifests would make to one cluster.
 type Diff struct {
@@ -62,8 +72,18 @@ type Diff struct {
 	IsDeleted bool `json:"deleted,omitempty"`
 	// Fields lists the changed fields of the cluster that are not part of a machine configuration.
 	Fields []string `json:"fields,omitempty"`
+	// Problems lists the reasons why the topology could not create or replace VMs.
+	Problems []Problem `json:"problems,omitempty"`
 	// Notes lists assumptions and hints for the reader.
 	Notes []string `json:"notes,omitempty"`
+}
+
+// A Problem is a condition that the topology would report for a group of machines from a TalosMachineClass.
+type Problem struct {
+	// Group is controlPlanes, or a pool such as "pool workers".
+	Group   string `json:"group"`
+	Reason  string `json:"reason"`
+	Message string `json:"message"`
 }
 
 // IsEmpty reports whether the manifests change nothing.
@@ -89,16 +109,9 @@ func (f *Files) Compare(ctx context.Context, key types.NamespacedName, before Cl
 	if after.Cluster == nil && len(after.Machines) > 0 {
 		return d, fmt.Errorf("TalosCluster %q was not found in namespace %q. Also specify the file that contains it", key.Name, key.Namespace)
 	}
-	if before.mayHaveOlderForm() && after.Cluster != nil && (!before.canRender(ctx) || !after.canRender(ctx)) {
-		older := before
-		older.Cluster = before.Cluster.DeepCopy()
-		older.Cluster.Status.AtProvider.BeganWith = validation.LastSingleDocumentVersion
-		if next := f.overlay(older, key); older.canRender(ctx) && (!before.canRender(ctx) || next.canRender(ctx)) {
-			before, after = older, next
-			d.Notes = append(d.Notes, "The patches are valid only if the cluster was created with Talos 1.13 or earlier. To check that, run "+
-				"the command without --against.")
-		}
-	}
+	before, after = f.selectForm(ctx, key, before, after)
+	before.adoptVersions(&after)
+	d.Problems, d.Notes = after.problems, after.notes
 	err := cmp.Or(f.admit(ctx, before, after), f.admitConfigMaps(ctx, before, after))
 	if err != nil {
 		return d, err
@@ -109,33 +122,76 @@ func (f *Files) Compare(ctx context.Context, key types.NamespacedName, before Cl
 			"The cluster is no longer in the manifests. Its deletion requires the annotation "+v1alpha1.AnnotationAllowDelete+".",
 		)
 	}
-	d.Fields = changedClusterFields(before.Cluster, after.Cluster)
+	if d.IsNew && before.Stored != nil && after.Cluster.Spec.ForProvider.Endpoint == sampleEndpoint {
+		d.IsNew = false // The topology exists, and continues to wait for its endpoint.
+	}
+	d.Fields = append(changedClusterFields(before.Cluster, after.Cluster), f.changedEndpointResources(key, before, after)...)
 	d.Changes, err = compareMachines(ctx, before, after)
 	return d, err
+}
+
+// selectForm returns the objects with the configuration form of an older Talos version, if the patches are valid only in that form.
+func (f *Files) selectForm(ctx context.Context, key types.NamespacedName, before, after ClusterObjects) (from, to ClusterObjects) {
+	if !before.mayHaveOlderForm() || after.Cluster == nil || before.canRender(ctx) && after.canRender(ctx) {
+		return before, after
+	}
+	older := before
+	older.Cluster = before.Cluster.DeepCopy()
+	older.Cluster.Status.AtProvider.BeganWith = validation.LastSingleDocumentVersion
+	if next := f.overlay(older, key); older.canRender(ctx) && (!before.canRender(ctx) || next.canRender(ctx)) {
+		next.addNote("The patches are valid only if the cluster was created with Talos 1.13 or earlier. To check that, run " +
+			"the command without --against.")
+		return older, next
+	}
+	return before, after
 }
 
 // compareMachines returns the changes of all machines. Machines with identical changes are grouped.
 func compareMachines(ctx context.Context, before, after ClusterObjects) ([]Change, error) {
 	all := []Change{}
 	for _, name := range machineNames(before, after) {
-		c, err := changeOf(name, before, after)
+		ofVM, c, err := changesOf(name, before, after)
 		if err = cmp.Or(ctx.Err(), err); err != nil {
 			return nil, fmt.Errorf("machine %q: %w", name, err)
 		}
-		if c.Effect == "" {
-			continue
-		}
-		same := slices.IndexFunc(all, func(o Change) bool {
-			return o.Effect == c.Effect && o.Diff == c.Diff && slices.Equal(o.Unread, c.Unread) && slices.Equal(o.Unavailable, c.Unavailable)
-		})
-		if same < 0 {
-			all, same = append(all, c), len(all)
-		}
-		all[same].Machines = append(all[same].Machines, name)
+		all = addChange(addChange(all, name, ofVM), name, c)
 	}
 	rank := func(c Change) uint { return uint(slices.Index(membershipEffects, c.Effect)) } //nolint:gosec // Other effects sort last.
 	slices.SortStableFunc(all, func(a, b Change) int { return cmp.Compare(rank(a), rank(b)) })
 	return all, nil
+}
+
+// addChange adds a machine to the identical change in all, or appends the change. It ignores a change without an effect.
+func addChange(all []Change, machine string, c Change) []Change {
+	if c.Effect == "" {
+		return all
+	}
+	same := slices.IndexFunc(all, func(o Change) bool {
+		return o.Effect == c.Effect && o.Diff == c.Diff && slices.Equal(o.Unread, c.Unread) && slices.Equal(o.Unavailable, c.Unavailable)
+	})
+	if same < 0 {
+		all, same = append(all, c), len(all)
+	}
+	all[same].Machines = append(all[same].Machines, machine)
+	return all
+}
+
+// changesOf returns the change of the VM of a machine, and the change of the machine. Either effect may be empty.
+func changesOf(name string, before, after ClusterObjects) (ofVM, ofMachine Change, err error) {
+	ofVM = after.vmChange(name, before)
+	switch was := before.Machines[name]; {
+	case ofVM.Effect == CreatesVM:
+		ofVM, err = changeOf(name, before, after)
+		ofVM.Effect = CreatesVM
+	case ofVM.Effect == DeletesVM, ofVM.Effect == DeletesUnusedVM:
+	case was == nil && after.Machines[name] == nil: // The VM has no TalosMachine.
+	case hasVM(was) && before.Cluster == nil && after.Machines[name] != nil: // The machine has no configuration to compare yet.
+	case hasVM(was) && after.Cluster == nil && after.wiped[name]:
+		ofVM.Effect = DeletesVM
+	default:
+		ofMachine, err = changeOf(name, before, after)
+	}
+	return ofVM, ofMachine, err
 }
 
 // changeOf returns the change of one machine. The effect is empty if the machine would not change.
@@ -171,6 +227,11 @@ func changeOf(name string, before, after ClusterObjects) (Change, error) {
 func machineNames(d ...ClusterObjects) []string {
 	roles := map[string]v1alpha1.MachineRole{}
 	for _, one := range d {
+		for name, v := range one.vms {
+			if roles[name] = v1alpha1.RoleWorker; v.Pool == "" {
+				roles[name] = v1alpha1.RoleControlPlane
+			}
+		}
 		for name, m := range one.Machines {
 			roles[name] = m.Spec.ForProvider.Role
 		}

@@ -78,6 +78,7 @@ var kinds = []struct {
 // Collect gathers all data that the caller is permitted to read.
 func Collect(ctx context.Context, s Source) *Bundle {
 	b := &Bundle{files: map[string]string{}, objects: map[string]string{}, uids: map[string]bool{}}
+	var classes []string
 	for _, k := range kinds {
 		namespace := s.Namespace
 		if k.clusterScoped {
@@ -86,9 +87,11 @@ func Collect(ctx context.Context, s Source) *Bundle {
 		for _, o := range b.list(ctx, s, k.GroupVersionResource, namespace, "") {
 			if s.isInScope(k.Resource, o) {
 				b.addObject(k.Resource, o)
+				classes = append(classes, classNames(o)...)
 			}
 		}
 	}
+	b.collectClasses(ctx, s, classes)
 	b.collectEvents(ctx, s)
 	b.collectPods(ctx, s)
 	return b

@@ -21,6 +21,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
@@ -251,5 +252,35 @@ func TestCollect(t *testing.T) {
 		"events in namespace metal: permission denied\nlogs: no provider pod was found\n", files["missing.txt"],
 	); diff != "" {
 		t.Errorf("missing: -want, +got:\n%s", diff)
+	}
+}
+
+// TestCollectClasses checks that the bundle has only the classes that a topology uses, without the strings of their templates.
+func TestCollectClasses(t *testing.T) {
+	kube := dynamicfake.NewSimpleDynamicClientWithCustomListKinds(scheme(t), lists)
+	add := func(resource schema.GroupVersionResource, namespace, name, spec string) {
+		u := &unstructured.Unstructured{}
+		if err := u.UnmarshalJSON([]byte(`{"apiVersion": "v1", "kind": "Any", "spec": ` + spec + `}`)); err != nil {
+			t.Fatal(err)
+		}
+		u.SetName(name)
+		u.SetNamespace(namespace)
+		if err := kube.Tracker().Create(resource, u, namespace); err != nil {
+			t.Fatal(err)
+		}
+	}
+	add(topology.SchemeGroupVersion.WithResource("talostopologies"), "metal", "prod",
+		`{"controlPlanes": {"from": {"class": "small"}}, "pools": [{"from": {"class": "gone"}}]}`)
+	for _, name := range []string{"small", "unused"} {
+		add(v1alpha1.SchemeGroupVersion.WithResource("talosmachineclasses"), "", name,
+			`{"vm": {"address": "object.ip", "template": {"kind": "Server", "spec": {"userData": ["correct horse"]}}}}`)
+	}
+	files := unpacked(t, Collect(t.Context(), Source{Objects: kube, Namespace: "metal"}))
+	text := files["objects/talosmachineclasses/small.yaml"]
+	if !strings.Contains(text, "kind: Server") || !strings.Contains(text, "object.ip") || strings.Contains(text, "correct horse") {
+		t.Errorf("the class is:\n%s", text)
+	}
+	if files["objects/talosmachineclasses/unused.yaml"] != "" || !strings.Contains(files["missing.txt"], "talosmachineclasses/gone") {
+		t.Errorf("the files are %v", files)
 	}
 }

@@ -23,6 +23,7 @@ func (b *browser) visit(address string) {
 func TestBrowser(t *testing.T) {
 	b := browse(t)
 	t.Run("ShowsWhatTheCommandLineShows", func(t *testing.T) { showsWhatTheCommandLineShows(t, b.tab(t)) })
+	t.Run("ShowsVMs", func(t *testing.T) { showsVMs(t, b.tab(t)) })
 	t.Run("RunsNothingThatMachinesSay", func(t *testing.T) { runsNothingThatMachinesSay(t, b.tab(t)) })
 	t.Run("IsUsedByKeyboard", func(t *testing.T) { isUsedByKeyboard(t, b.tab(t)) })
 	t.Run("DrawsOnlyWhatChanged", func(t *testing.T) { drawsOnlyWhatChanged(t, b.tab(t)) })
@@ -54,6 +55,21 @@ func showsWhatTheCommandLineShows(t *testing.T, b *browser) {
 
 	s.change(func(s *stored) { s.err = fmt.Errorf("the API server is gone") })
 	b.await("!document.querySelector('#trouble').hidden && document.querySelector('#trouble').textContent.includes('the API server is gone')")
+}
+
+func showsVMs(t *testing.T, b *browser) {
+	s := &stored{fleet: story(t, "vms")}
+	b.visit(open(t, s) + "/?token=secret#/metal/prod")
+	b.await("document.querySelectorAll('.vms li').length === 7")
+	b.await("document.querySelector('.vms').innerText.includes('Provisioning, no TalosMachine')")
+	b.await("document.querySelector('.problems').innerText.includes('quota exceeded')")
+	b.eval("document.querySelector('[data-machine=prod-workers-1]').click()")
+	b.await("document.querySelector('#machine').innerText.includes('Running, outdated')")
+	b.eval("document.querySelector('#machine').close()")
+
+	b.eval("location.hash = '#/metal/new'")
+	b.await("document.querySelector('.now').innerText.includes('The load balancer has no address yet')")
+	b.await("document.querySelectorAll('.vms li').length === 1")
 }
 
 // runsNothingThatMachinesSay has a machine that somebody else runs try to be part of the page.

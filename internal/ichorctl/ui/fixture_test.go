@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/utils/clock"
+	"sigs.k8s.io/yaml"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
@@ -82,6 +83,14 @@ func story(t *testing.T, name string) view.Fleet {
 	}
 	objects := view.Objects{}
 	for document := range strings.SplitSeq(documents, "\n---\n") {
+		if strings.HasPrefix(document, "apiVersion: topology.") {
+			topology := view.Topology{}
+			if err := yaml.Unmarshal([]byte(document), &topology); err != nil {
+				t.Fatal(err)
+			}
+			objects.Topologies.Items = append(objects.Topologies.Items, topology)
+			continue
+		}
 		decoded, _, err := serializer.NewCodecFactory(scheme).UniversalDeserializer().Decode([]byte(document), nil, nil)
 		if err != nil {
 			t.Fatal(err)

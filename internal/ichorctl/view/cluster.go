@@ -154,7 +154,7 @@ func machineOf(m *v1alpha1.TalosMachine) Machine {
 		Ready: m.GetCondition(xpv2.TypeReady).Status == corev1.ConditionTrue, Stage: at.Stage, Talos: at.TalosVersion, Node: at.NodeName,
 		Config: string(at.Config.State), Removal: removalOf(m), Removable: removableOf(m),
 		MaintenanceAddress: m.Spec.ForProvider.MaintenanceAddress, HardwareAddress: m.PinnedHardwareAddress(),
-		HardwareAddresses: at.HardwareAddresses, Schematic: at.Schematic, Extensions: at.Extensions,
+		HardwareAddresses: at.HardwareAddresses, Schematic: at.Schematic, Extensions: at.Extensions, VM: VMResource(m),
 	}
 	if at.Etcd != nil {
 		v.Etcd = at.Etcd.State

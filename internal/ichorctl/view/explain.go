@@ -27,7 +27,7 @@ type Link struct {
 // Explain returns the dependency chain of an object, given as kind/name. The chain starts with the object, and each further link blocks
 // the previous one. The result is only as current as the conditions of the objects.
 func Explain(o Objects, namespace, object string) []Link {
-	c := chain{all: o, namespace: namespace}
+	c, first := chain{all: o, namespace: namespace}, object
 	for why := reasons.Reason(""); object != ""; {
 		if slices.Contains(c.seen, object) {
 			c.add(Link{Object: object, Message: "This object is already listed above, so the objects appear to wait for each other. Their " +
@@ -37,6 +37,7 @@ func Explain(o Objects, namespace, object string) []Link {
 		c.seen = append(c.seen, object)
 		object, why = c.follow(object, why)
 	}
+	c.addVMs(first)
 	return c.links
 }
 
@@ -81,6 +82,13 @@ func (c *chain) follow(object string, why reasons.Reason) (string, reasons.Reaso
 		}
 	default:
 		c.add(Link{Object: object, Message: "The provider does not manage this object. Contact its owner"})
+		return "", ""
+	}
+	if status, ok := c.all.Topologies.Pending(c.namespace, object); ok && !c.all.areClustersUnread {
+		if kind == v1alpha1.TalosMachineKind { // addVMs adds the VM.
+			status = Link{Object: object, Message: "The TalosMachine does not exist, but its VM does"}
+		}
+		c.add(status)
 		return "", ""
 	}
 	c.add(Link{Object: object, Message: "The object no longer exists, or you do not have permission to read it. If it was deleted, " +

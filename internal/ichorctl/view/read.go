@@ -22,10 +22,14 @@ type Objects struct {
 	Clusters   []v1alpha1.TalosCluster
 	Machines   []v1alpha1.TalosMachine
 	Operations []v1alpha1.TalosOperation
+	Topologies Topologies
 	// Events is set only by ReadEvents.
 	Events []corev1.Event
 	// Missing describes each resource that could not be read, such as for lack of permission.
 	Missing []string
+
+	// areClustersUnread is true if the TalosClusters could not be listed, so that a cluster may exist although it is not in Clusters.
+	areClustersUnread bool
 }
 
 // Read lists the objects in a namespace, or in all namespaces if it is empty. If the caller cannot list a kind, Read records it in
@@ -54,10 +58,18 @@ func Read(ctx context.Context, r client.Reader, namespace string) (Objects, erro
 			return nil
 		})
 	}
+	var topologies Topologies
+	g.Go(func() error {
+		topologies = ReadTopologies(ctx, r, namespace)
+		return nil
+	})
 	err := g.Wait()
+	areClustersUnread := missing[0] != ""
+	missing = append(missing, topologies.describeUnread(machines.Items)...)
 	return Objects{
-		Clusters: clusters.Items, Machines: machines.Items, Operations: operations.Items,
-		Missing: slices.DeleteFunc(missing, func(s string) bool { return s == "" }),
+		Clusters: clusters.Items, Machines: machines.Items, Operations: operations.Items, Topologies: topologies,
+		areClustersUnread: areClustersUnread,
+		Missing:           slices.DeleteFunc(missing, func(s string) bool { return s == "" }),
 	}, err
 }
 
@@ -106,9 +118,17 @@ func NewFleet(o Objects, now time.Time) Fleet {
 		c := &o.Clusters[i]
 		k := key{c.GetNamespace(), c.GetName()}
 		v := clusterOf(c, machines[k], operations[k])
+		v.addVMs(o.Topologies.Find(k.namespace, k.cluster), machines[k])
 		v.markPausedOperations(operations[k])
 		v.Events = eventsOf(events[c.GetNamespace()], objectNames(c, machines[k], operations[k]))
 		f.Clusters = append(f.Clusters, v)
+	}
+	for i := range o.Topologies.Items {
+		t := &o.Topologies.Items[i]
+		exists := slices.ContainsFunc(f.Clusters, func(c Cluster) bool { return c.Namespace == t.GetNamespace() && c.Name == t.GetName() })
+		if !exists && !o.areClustersUnread {
+			f.Clusters = append(f.Clusters, pendingClusterOf(t, machines[key{t.GetNamespace(), t.GetName()}]))
+		}
 	}
 	slices.SortFunc(f.Clusters, func(a, b Cluster) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))

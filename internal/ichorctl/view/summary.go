@@ -46,6 +46,10 @@ func summarizeMachine(m *v1alpha1.TalosMachine) Link {
 	case len(m.Status.Conditions) == 0:
 		return Link{Object: object, Message: messageNotReconciled}
 	case !m.Spec.ForProvider.Approved && m.GetDeletionTimestamp() == nil:
+		if VMResource(m) != "" {
+			return Link{Object: object, Reason: reasons.AwaitingApproval, Message: "The topology approves the machine automatically when " +
+				"the Usage that protects its VM is ready"}
+		}
 		return Link{Object: object, Reason: reasons.AwaitingApproval, Message: "The machine is not configured until you approve it"}
 	case active.Type == "" && synced.Status == corev1.ConditionFalse:
 		active = synced

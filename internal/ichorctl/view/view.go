@@ -58,6 +58,12 @@ type Cluster struct {
 	ControlPlanes []Machine `json:"controlPlanes"`
 	// Pools lists the worker pools, sorted by name.
 	Pools []Pool `json:"pools,omitempty"`
+	// VMs lists the VMs that were created from a TalosMachineClass, control plane first. It includes VMs without a TalosMachine.
+	VMs []VM `json:"vms,omitempty"`
+	// VMActivity describes the creation, replacement or deletion of VMs. It is nil if no such work is in progress.
+	VMActivity *Activity `json:"vmActivity,omitempty"`
+	// Pending describes why the TalosCluster of a topology does not exist yet. It is nil if the TalosCluster exists.
+	Pending *Activity `json:"pending,omitempty"`
 	// Lock describes the holder of the cluster lock. It is nil if the lock is free.
 	Lock *Lock `json:"lock,omitempty"`
 	// Rollout describes the current rollout. It is nil if all machines are up to date.
@@ -121,6 +127,8 @@ type Machine struct {
 	// Schematic is the Image Factory schematic ID of the running image. Extensions lists its official extensions.
 	Schematic  string   `json:"schematic,omitempty"`
 	Extensions []string `json:"extensions,omitempty"`
+	// VM is the VM as kind/name, if the machine comes from a TalosMachineClass. Cluster.VMs has its state.
+	VM string `json:"vm,omitempty"`
 	// Node is the name of the Kubernetes Node.
 	Node string `json:"node,omitempty"`
 	// Etcd is the state of the etcd member: voter, learner, unhealthy, absent, removed or unknown.

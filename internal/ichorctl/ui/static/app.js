@@ -70,7 +70,8 @@ function tile(c) {
   const all = [...c.controlPlanes, ...(c.pools ?? []).flatMap((p) => p.machines)];
   const [first, ...more] = c.problems ?? [];
   const activity = first ? `${short(first.object)}: ${first.reason}${more.length ? ` and ${more.length} more` : ""}`
-    : c.lock ? `lock held by ${short(c.lock.holder)} (${c.lock.for})` : c.rollout ? `rollout, ${c.rollout.updated} of ${c.rollout.machines}` : "";
+    : c.lock ? `lock held by ${short(c.lock.holder)} (${c.lock.for})` : c.rollout ? `rollout, ${c.rollout.updated} of ${c.rollout.machines}`
+    : c.pending ? c.pending.reason ?? "not created yet" : c.vmActivity ? `VMs: ${c.vmActivity.reason}` : "";
   const of = clusterLooks[c.state];
   const ready = all.filter((m) => m.ready).length;
   const part = (n, total, what) => el("span", { class: n < total && "short" }, `${n}/${total} ${what}`);

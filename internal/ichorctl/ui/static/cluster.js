@@ -1,4 +1,4 @@
-// The cluster page: problems, activity, etcd and the control plane, worker pools, events and removal previews.
+// The cluster page: problems, activity, etcd and the control plane, worker pools, VMs, events and removal previews.
 import { clock, count, el, list, only, short, since, words } from "./dom.js";
 import { busyIn, clusterLooks, lookOf, machineLooks, mark, planLooks } from "./looks.js";
 import { ring } from "./ring.js";
@@ -17,14 +17,15 @@ export function frame(root) {
   const [now, nowPart] = part("now", "Activity", "ul");
   const [etcd, etcdPart] = part("etcd", "Control plane and etcd");
   const pools = el("div", { class: "pools" });
+  const [vms, vmsPart] = part("vms", "VMs", "ul");
   const [plans, plansPart] = part("plans", "Removal preview", "ul");
   const [events, eventsPart] = part("events", "Events", "ol");
   const picture = el("div", { class: "picture" });
   const controlPlanes = el("ul", { class: "rows" });
   etcd.append(picture, controlPlanes);
   root.replaceChildren(head, problemsPart,
-    el("div", { class: "columns" }, el("div", {}, nowPart, etcdPart, pools), el("div", {}, eventsPart, plansPart)));
-  return { head, problems, problemsPart, now, picture, controlPlanes, pools, plans, plansPart, events };
+    el("div", { class: "columns" }, el("div", {}, nowPart, etcdPart, pools, vmsPart), el("div", {}, eventsPart, plansPart)));
+  return { head, problems, problemsPart, now, picture, controlPlanes, pools, vms, vmsPart, plans, plansPart, events };
 }
 
 // draw renders a cluster into its frame. The open callback shows the details of a machine.
@@ -39,6 +40,8 @@ export function draw(f, c, open) {
   list(f.controlPlanes, c.controlPlanes.map(withLook), (x) => x.m.name, (x) => row(x, open));
   list(f.pools, (c.pools ?? []).map((p) => p.name), (name) => name, poolFrame);
   (c.pools ?? []).forEach((p, i) => pool(f.pools.children[i], p, p.machines.map(withLook), open));
+  f.vmsPart.hidden = !c.vms?.length;
+  list(f.vms, listedVMs(c.vms ?? []), (v) => v.machine ?? "omitted", vm);
   const listed = removable(c);
   f.plansPart.hidden = !listed.length;
   list(f.plans, listed, (g) => g.key, plan);
@@ -71,6 +74,8 @@ function activities(c) {
   const all = [];
   const add = (key, draw, data) => all.push({ key, draw, ...data });
   if (c.deleting) add("deleting", () => work("Cluster teardown in progress"));
+  if (c.pending) add("pending", (g) => work("The TalosCluster does not exist", reason(g.a), el("p", {}, g.a.message)), { a: c.pending });
+  if (c.vmActivity) add("vms", (g) => work("VMs", reason(g.a), el("p", {}, g.a.message)), { a: c.vmActivity });
   if (c.paused) add("paused", (g) => work("Paused", undefined, el("p", {}, `Disruptions are paused: ${g.why}`)), { why: c.paused });
   const leaving = [...c.controlPlanes, ...(c.pools ?? []).flatMap((p) => p.machines)].filter((m) => m.removal);
   for (const m of leaving) add(`removal ${m.name}`, removal, { m, locked: c.lock?.holder === `TalosMachine/${m.name}` });
@@ -81,6 +86,8 @@ function activities(c) {
   if (!all.length) add("none", () => el("li", { class: "faint" }, "No work is in progress."));
   return all;
 }
+
+const reason = (activity) => activity.reason && el("span", { class: "reason" }, activity.reason);
 
 function work(title, aside, ...rest) {
   return el("li", {}, el("h3", {}, title[0].toUpperCase() + title.slice(1), " ", aside), ...rest);
@@ -170,6 +177,23 @@ function cell({ m, look, many }, open) {
   const button = { type: "button", class: "cell", tabindex: -1, "data-look": of.look, "data-machine": m.name, click: () => open(m.name) };
   if (many) return el("button", { ...button, "aria-label": `${m.name}, ${label}`, title: `${m.name}: ${label}` }, look === "ready" ? "" : of.mark);
   return el("button", button, mark(of), el("b", {}, m.name), el("span", { class: "faint" }, label));
+}
+
+const isIdle = (v) => v.hasMachine && !v.outdated && (v.state ?? "Running") === "Running";
+
+// listedVMs returns the VMs to render. In a large cluster, one item stands for all idle worker VMs.
+function listedVMs(all) {
+  const listed = all.length > namedMachines ? all.filter((v) => !v.pool || !isIdle(v)) : all;
+  return listed.length < all.length ? [...listed, { omitted: all.length - listed.length }] : listed;
+}
+
+export const vmState = (v) => [v.state ?? "unknown", v.outdated && "outdated", !v.hasMachine && "no TalosMachine"].filter(Boolean).join(", ");
+
+function vm(v) {
+  if (v.omitted) return el("li", { class: "faint" }, `${count(v.omitted, "worker VM")} not shown. Select a worker to see its VM.`);
+  const look = v.stuck ? "stuck" : !v.state ? "silent" : isIdle(v) ? "ready" : "changing";
+  return el("li", {}, mark(machineLooks[look]), el("b", {}, v.machine), el("span", {}, vmState(v)),
+    el("span", { class: "faint" }, v.resource), el("span", { class: "faint" }, v.address));
 }
 
 // moveFocus handles the arrow keys in a pool, so that even 500 machines are a single tab stop.

@@ -1,0 +1,21 @@
+apiVersion: topology.ichor.maesh.dev/v1alpha1
+kind: TalosTopology
+metadata: {name: prod}
+spec:
+  controlPlanes: {count: 1, from: {class: small}}
+  pools: [{name: workers, replicas: 2, from: {class: small}}]
+---
+apiVersion: ichor.maesh.dev/v1alpha1
+kind: TalosMachineClass
+metadata: {name: small}
+spec:
+  approved: true
+  namespaces: [metal, lab]
+  maxMachines: 8
+  parameters: [{name: cpus, type: integer, default: 2, maximum: 8}]
+  install: {disk: /dev/vda}
+  versions: {talos: v1.13.9, kubernetes: v1.35.4}
+  vm:
+    address: object.status.address
+    destroysDisk: true
+    template: {apiVersion: vms.example.org/v1, kind: Server, spec: {cpus: "${params.cpus}", hostname: "${machine.name}", image: talos-1}}
