@@ -54,6 +54,15 @@ webhooks:
       service: {name: provider-ichor, namespace: crossplane-system, path: /validate-ichor-maesh-dev-v1alpha1-talosoperation}
     rules:
       - {apiGroups: [ichor.maesh.dev], apiVersions: [v1alpha1], operations: [CREATE], resources: [talosoperations], scope: Namespaced}
+  - name: write.talosmachineclasses.ichor.maesh.dev
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Ignore
+    timeoutSeconds: 10
+    clientConfig:
+      service: {name: provider-ichor, namespace: crossplane-system, path: /validate-class}
+    rules: &classes
+      - {apiGroups: [ichor.maesh.dev], apiVersions: [v1alpha1], operations: [CREATE, UPDATE], resources: [talosmachineclasses], scope: Cluster}
   # Validates the topologies and claims that users write. The XR that Crossplane creates for a claim is not validated again.
   - name: write.topologies.ichor.maesh.dev
     admissionReviewVersions: [v1]
@@ -147,7 +156,7 @@ webhooks:
       - name: approves-machines
         expression: &listed >-
           (oldObject == null || ['controlPlanes', 'pools', 'claimRef'].exists(f, object.spec[?f] != oldObject.spec[?f])) &&
-          (object.spec.controlPlanes.machines.exists(m, m.?approved.orValue(false)) ||
+          (object.spec.?controlPlanes.?machines.orValue([]).exists(m, m.?approved.orValue(false)) ||
           object.spec.?pools.orValue([]).exists(p, p.?machines.orValue([]).exists(m, m.?approved.orValue(false))))
       - name: without-the-right
         expression: >-
@@ -166,3 +175,81 @@ webhooks:
         expression: *listed
       - name: by-composition
         expression: *composed
+  # The remaining webhooks deny every request that they receive, so their match conditions are the complete rule.
+  - name: approve.talosmachineclasses.ichor.maesh.dev
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Fail
+    timeoutSeconds: 10
+    clientConfig:
+      service: {name: provider-ichor, namespace: crossplane-system, path: /class-approval-without-right}
+    rules: *classes
+    matchConditions:
+      - name: approves-or-changes-an-approved-class
+        expression: &class >-
+          (oldObject == null || object.spec != oldObject.spec) &&
+          [object, oldObject].exists(o, o != null && o.spec.?approved.orValue(false))
+      - name: without-the-right
+        expression: >-
+          !authorizer.group('ichor.maesh.dev').resource('talosmachineclasses').name(request.?name.orValue('')).check('approve').allowed()
+  - name: compose.talosmachineclasses.ichor.maesh.dev
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Fail
+    timeoutSeconds: 10
+    clientConfig:
+      service: {name: provider-ichor, namespace: crossplane-system, path: /class-approval-composed}
+    rules: *classes
+    matchConditions:
+      - name: approves-or-changes-an-approved-class
+        expression: *class
+      - name: by-composition
+        expression: *composed
+  # A topology approves the address that a VM from a class reports, so tenants must not write the VM. Crossplane, providers and the garbage
+  # collector differ from tenants in that they have their permissions in all namespaces.
+  - name: protect.classresources.ichor.maesh.dev
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Fail
+    timeoutSeconds: 10
+    clientConfig:
+      service: {name: provider-ichor, namespace: crossplane-system, path: /class-resource-without-right}
+    objectSelector: &labeled
+      matchExpressions:
+        - {key: topology.ichor.maesh.dev/class, operator: Exists}
+    rules:
+      - {apiGroups: ["*"], apiVersions: ["*"], operations: [CREATE, UPDATE, DELETE], resources: ["*/*"], scope: "*"}
+    matchConditions:
+      # Skip the objects of a controller that copies labels. Without this annotation, Crossplane never passes an object to a function.
+      - name: label-is-not-inherited
+        expression: >-
+          [object, oldObject].exists(o, o != null && (
+          o.metadata.?annotations[?'crossplane.io/composition-resource-name'].hasValue() ||
+          !o.metadata.?ownerReferences.orValue([]).exists(r, r.?controller.orValue(false))))
+      # Admission reports a patch as UPDATE, and a deletecollection as DELETE. The cost limit allows two checks in one expression.
+      - name: without-the-right-in-all-namespaces
+        expression: >-
+          !{'CREATE': ['create'], 'UPDATE': ['update', 'patch'], 'DELETE': ['delete', 'deletecollection']}[request.operation].exists(verb,
+          authorizer.group(request.resource.group).resource(request.resource.resource).subresource(request.?subResource.orValue(''))
+          .check(verb).allowed())
+      - name: without-the-right-to-approve
+        expression: >-
+          !authorizer.group('ichor.maesh.dev').resource('talosmachines').namespace(request.?namespace.orValue('')).check('approve').allowed()
+  # Server-side apply would adopt an unprotected object that a tenant created under the name of a future VM.
+  - name: adopt.classresources.ichor.maesh.dev
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Fail
+    timeoutSeconds: 10
+    clientConfig:
+      service: {name: provider-ichor, namespace: crossplane-system, path: /class-resource-adopted}
+    objectSelector: *labeled
+    rules:
+      - {apiGroups: ["*"], apiVersions: ["*"], operations: [UPDATE], resources: ["*"], scope: "*"}
+    matchConditions:
+      - name: by-composition
+        expression: request.options.?fieldManager.orValue('').startsWith('apiextensions.crossplane.io/composed')
+      - name: was-not-protected
+        expression: >-
+          !oldObject.metadata.?labels[?'topology.ichor.maesh.dev/class'].hasValue() ||
+          !oldObject.metadata.?annotations[?'crossplane.io/composition-resource-name'].hasValue()

@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -8,9 +9,11 @@ import (
 	"testing"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	authorizationv1 "k8s.io/api/authorization/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
@@ -29,27 +32,58 @@ const (
 // as is a client of a user with one of the roles that people are offered, in one namespace.
 func as(t *testing.T, user, namespace string) client.Client {
 	t.Helper()
-	binding := &rbacv1.RoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: user},
-		Subjects:   []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: rbacv1.UserKind, Name: user}},
-	}
 	if user == crossplane {
-		binding.RoleRef = rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "cluster-admin"}
-	} else {
 		role := &rbacv1.ClusterRole{}
-		raw, err := os.ReadFile(filepath.Join("..", "..", "cluster", "rbac", user+".yaml"))
-		if err != nil {
+		if err := api.Get(t.Context(), client.ObjectKey{Name: "cluster-admin"}, role); err != nil {
 			t.Fatal(err)
 		}
-		if err := yaml.UnmarshalStrict(raw, role); err != nil {
-			t.Fatal(err)
-		}
-		if err := client.IgnoreAlreadyExists(api.Create(t.Context(), role)); err != nil {
-			t.Fatal(err)
-		}
-		binding.RoleRef = rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: role.Name}
+		return bind(t, user, namespace, role)
 	}
-	create(t, binding)
+	return bind(t, user, namespace, shippedRole(t, user))
+}
+
+// shippedRole creates a ClusterRole from cluster/rbac.
+func shippedRole(t *testing.T, name string) *rbacv1.ClusterRole {
+	t.Helper()
+	role := &rbacv1.ClusterRole{}
+	raw, err := os.ReadFile(filepath.Join("..", "..", "cluster", "rbac", name+".yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := yaml.UnmarshalStrict(raw, role); err != nil {
+		t.Fatal(err)
+	}
+	if err := client.IgnoreAlreadyExists(api.Create(t.Context(), role)); err != nil {
+		t.Fatal(err)
+	}
+	return role
+}
+
+// bind grants a role in a namespace or, if namespace is empty, in all namespaces. It returns a client of the user when the role is in effect.
+func bind(t *testing.T, user, namespace string, role *rbacv1.ClusterRole) client.Client {
+	t.Helper()
+	name := metav1.ObjectMeta{Namespace: namespace, GenerateName: user + "-"}
+	subjects := []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: rbacv1.UserKind, Name: user}}
+	ref := rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: role.Name}
+	if namespace == "" {
+		create(t, &rbacv1.ClusterRoleBinding{ObjectMeta: name, Subjects: subjects, RoleRef: ref})
+	} else {
+		create(t, &rbacv1.RoleBinding{ObjectMeta: name, Subjects: subjects, RoleRef: ref})
+	}
+	rule := role.Rules[0]
+	err := wait.PollUntilContextTimeout(t.Context(), pollInterval, patience, true, func(ctx context.Context) (bool, error) {
+		review := &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{
+			User: user,
+			ResourceAttributes: &authorizationv1.ResourceAttributes{
+				Namespace: namespace, Group: rule.APIGroups[0], Resource: rule.Resources[0], Verb: rule.Verbs[0],
+			},
+		}}
+		err := api.Create(ctx, review)
+		return review.Status.Allowed, err
+	})
+	if err != nil {
+		t.Fatalf("the role %s is not in effect for %s: %v", role.Name, user, err)
+	}
 	config := rest.CopyConfig(hook.config)
 	config.Impersonate = rest.ImpersonationConfig{UserName: user}
 	c, err := client.New(config, client.Options{Scheme: hook.scheme})
@@ -330,14 +364,7 @@ func TestApprovalsWithoutProvider(t *testing.T) {
 	create(t, approved, waiting)
 	o := newTopology(t, topology.KindTopology, ns, "mine", listed("cp-1", "192.0.2.11", true))
 	create(t, o)
-	if err := hook.stop(); err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := hook.start(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-	}()
+	withoutProvider(t)
 	expectRefusal(
 		t,
 		cannot.Patch(t.Context(), waiting.DeepCopy(), merge(`{"spec":{"forProvider":{"approved":true}}}`)),
@@ -389,4 +416,25 @@ func TestLargeTopology(t *testing.T) {
 		t,
 		cannot.Patch(t.Context(), o.DeepCopy(), merge(`{"spec":{"controlPlanes":{"machines":[{"name":"cp-1","address":"192.0.2.12"}]}}}`)),
 	)
+}
+
+// TestTopologyWithoutListedControlPlanes checks that the match conditions accept the absence of controlPlanes.machines.
+func TestTopologyWithoutListedControlPlanes(t *testing.T) {
+	for _, kind := range []string{topology.KindTopology, topology.KindClaim, topology.KindLegacyTopology} {
+		t.Run(kind, func(t *testing.T) {
+			ns := newNamespace(t)
+			o := newTopology(t, kind, ns, ns, nil)
+			controlPlanes := map[string]any{"count": int64(3), "from": map[string]any{"class": "small"}}
+			if err := unstructured.SetNestedMap(o.Object, controlPlanes, "spec", "controlPlanes"); err != nil {
+				t.Fatal(err)
+			}
+			withoutProvider(t)
+			if kind == topology.KindLegacyTopology {
+				expectAdmitted(t, apply(t, api, "apiextensions.crossplane.io/claim", o))
+				return
+			}
+			expectAdmitted(t, as(t, tenant, ns).Create(t.Context(), o.DeepCopy(), client.DryRunAll))
+			expectAdmitted(t, apply(t, api, compositionManager, o))
+		})
+	}
 }
