@@ -67,7 +67,10 @@ func (a approvalHandler) Handle(_ context.Context, req admission.Request) admiss
 		After:      after.approvedMachines(),
 		Authorized: a.authorized,
 		Origin:     after.origin(options.FieldManager),
-		IsApplied:  func(m approval.Machine) bool { return after.isAppliedBy(options.FieldManager, m) },
+		IsApplied:  func(m approval.Machine) bool { return after.isAppliedBy(options.FieldManager, m, "approved") },
+		IsMaintenanceAddressApplied: func(m approval.Machine) bool {
+			return after.isAppliedBy(options.FieldManager, m, "maintenanceAddress")
+		},
 	})
 	subject := fmt.Sprintf("machine %q at %s", m.Name, m.Address)
 	switch verdict {
@@ -86,6 +89,10 @@ func (a approvalHandler) Handle(_ context.Context, req admission.Request) admiss
 		return denied(reasons.ApprovalNotDeclared, "This request would approve %s, but the topology does not approve it. The existing "+
 			"approval was set outside the topology and only covers the old values. Set approved: true for the machine in the topology, "+
 			"which requires permission to approve machines, or undo the change", subject)
+	case approval.ForeignMaintenanceAddress:
+		return asInvalid(denied(reasons.ApprovalNotDeclared, "This request would approve %s, but its maintenanceAddress %s was set outside "+
+			"the topology, and the configuration would be sent there. Remove maintenanceAddress from %s %q",
+			subject, m.MaintenanceAddress, after.Kind, after.Metadata.Name))
 	case approval.Composed:
 	}
 	return denied(reasons.ApprovalComposed, "A Composition would approve %s, but the approval cannot be attributed to a user. Omit "+
@@ -193,29 +200,30 @@ func (d *document) origin(manager string) approval.Origin {
 	return approval.Composition
 }
 
-// isAppliedBy reports whether a field manager applied the approval of a machine itself, according to managedFields. It is false if the
-// approval only exists because of an earlier write by another manager.
-func (d *document) isAppliedBy(manager string, m approval.Machine) bool {
+// isAppliedBy reports whether a field manager applied a field of a machine itself, according to managedFields. It is false if the field
+// only exists because of an earlier write by another manager. Any writer can add entries to managedFields, so only the entry that the API
+// server has just replaced is reliable: the one with this manager, the Apply operation and no subresource.
+func (d *document) isAppliedBy(manager string, m approval.Machine, field string) bool {
 	for _, entry := range d.Metadata.ManagedFields {
-		if entry.Manager != manager || entry.Operation != metav1.ManagedFieldsOperationApply || entry.FieldsV1 == nil {
+		if entry.Manager != manager || entry.Operation != metav1.ManagedFieldsOperationApply || entry.Subresource != "" || entry.FieldsV1 == nil {
 			continue
 		}
 		var fields map[string]any
-		if json.Unmarshal(entry.FieldsV1.Raw, &fields) == nil && hasFieldPath(fields, d.approvalPath(m)) {
+		if json.Unmarshal(entry.FieldsV1.Raw, &fields) == nil && hasFieldPath(fields, d.fieldPath(m, field)) {
 			return true
 		}
 	}
 	return false
 }
 
-// approvalPath returns the managedFields path of the approved field of a machine.
-func (d *document) approvalPath(m approval.Machine) []string {
+// fieldPath returns the managedFields path of a field of a machine.
+func (d *document) fieldPath(m approval.Machine, field string) []string {
 	for _, l := range d.machineLists() {
 		if string(l.role) == m.Role && slices.ContainsFunc(l.machines, func(t topology.Machine) bool { return t.Name == m.Name }) {
-			return slices.Concat([]string{"f:spec"}, l.path, []string{"f:machines", listKey(m.Name), "f:approved"})
+			return slices.Concat([]string{"f:spec"}, l.path, []string{"f:machines", listKey(m.Name), "f:" + field})
 		}
 	}
-	return []string{"f:spec", "f:forProvider", "f:approved"}
+	return []string{"f:spec", "f:forProvider", "f:" + field}
 }
 
 func hasFieldPath(fields map[string]any, path []string) bool {

@@ -11,8 +11,10 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -437,4 +439,72 @@ func TestTopologyWithoutListedControlPlanes(t *testing.T) {
 			expectAdmitted(t, apply(t, api, compositionManager, o))
 		})
 	}
+}
+
+// forgeOwnership returns a patch after which managedFields shows that the composition applied a field. The API server keeps the entry
+// across later applies, because it is for a subresource.
+func forgeOwnership(field string) client.Patch {
+	return client.RawPatch(types.JSONPatchType, fmt.Appendf(nil, `[{"op":"add","path":"/metadata/managedFields/-","value":{
+		"manager":%q,"operation":"Apply","subresource":"status","apiVersion":%q,"fieldsType":"FieldsV1",
+		"fieldsV1":{"f:spec":{"f:forProvider":{"f:%s":{}}}}}}]`, compositionManager, v1alpha1.SchemeGroupVersion.String(), field))
+}
+
+// TestTopologyApprovesOnlyItsOwnAddresses checks that server-side apply cannot merge an approval with an address from another writer.
+func TestTopologyApprovesOnlyItsOwnAddresses(t *testing.T) {
+	ns := newNamespace(t)
+	core, cannot := as(t, crossplane, ns), as(t, tenant, ns)
+	machine := func(name, address string, approved bool) *unstructured.Unstructured {
+		return composedMachine(ns, name, address, approved, topology.SchemeGroupVersion.String(), topology.KindTopology)
+	}
+	redirect := merge(`{"spec":{"forProvider":{"maintenanceAddress":"192.0.2.166"}}}`)
+	refused := []string{"ApprovalNotDeclared", "maintenanceAddress 192.0.2.166", "Remove"}
+
+	t.Run("MaintenanceAddress", func(t *testing.T) {
+		expectAdmitted(t, apply(t, core, compositionManager, machine("a", "192.0.2.151", false)))
+		expectAdmitted(t, cannot.Patch(t.Context(), machine("a", "", false), redirect))
+		err := apply(t, core, compositionManager, machine("a", "192.0.2.151", true))
+		expectRefusal(t, err, refused...)
+		if !kerrors.IsInvalid(err) {
+			t.Errorf("the reason is %q, want Invalid so that Crossplane applies the other resources", kerrors.ReasonForError(err))
+		}
+		expectAdmitted(t, cannot.Patch(t.Context(), machine("a", "", false), merge(`{"spec":{"forProvider":{"maintenanceAddress":null}}}`)))
+		expectAdmitted(t, apply(t, core, compositionManager, machine("a", "192.0.2.151", true)))
+	})
+	t.Run("CreatedInAdvance", func(t *testing.T) {
+		expectAdmitted(t, cannot.Create(t.Context(), machine("b", "192.0.2.152", false)))
+		expectAdmitted(t, cannot.Patch(t.Context(), machine("b", "", false), redirect))
+		expectRefusal(t, apply(t, core, compositionManager, machine("b", "192.0.2.152", true)), refused...)
+	})
+	t.Run("SetByTopology", func(t *testing.T) {
+		m := machine("c", "192.0.2.153", true)
+		if err := unstructured.SetNestedField(m.Object, "192.0.2.154", "spec", "forProvider", "maintenanceAddress"); err != nil {
+			t.Fatal(err)
+		}
+		expectAdmitted(t, apply(t, core, compositionManager, m))
+	})
+	t.Run("ForgedOwnerOfMaintenanceAddress", func(t *testing.T) {
+		expectAdmitted(t, apply(t, core, compositionManager, machine("d", "192.0.2.155", false)))
+		expectAdmitted(t, cannot.Patch(t.Context(), machine("d", "", false), redirect))
+		expectAdmitted(t, cannot.Patch(t.Context(), machine("d", "", false), forgeOwnership("maintenanceAddress")))
+		expectRefusal(t, apply(t, core, compositionManager, machine("d", "192.0.2.155", true)), refused...)
+	})
+	t.Run("ForgedOwnerOfApproval", func(t *testing.T) {
+		expectAdmitted(t, apply(t, core, compositionManager, machine("e", "192.0.2.156", false)))
+		expectAdmitted(t, api.Patch(t.Context(), machine("e", "", false), merge(`{"spec":{"forProvider":{"approved":true}}}`)))
+		expectAdmitted(t, cannot.Patch(t.Context(), machine("e", "", false), forgeOwnership("approved")))
+		expectRefusal(t, apply(t, core, compositionManager, machine("e", "192.0.2.167", false)), "ApprovalNotDeclared", "192.0.2.167")
+	})
+	t.Run("Claim", func(t *testing.T) {
+		const manager = "apiextensions.crossplane.io/claim"
+		x := func(approved bool, maintenanceAddress string) *unstructured.Unstructured {
+			m := listed("cp-1", "192.0.2.157", approved)
+			if maintenanceAddress != "" {
+				m["maintenanceAddress"] = maintenanceAddress
+			}
+			return newTopology(t, topology.KindLegacyTopology, ns, ns, m)
+		}
+		expectAdmitted(t, apply(t, api, "another", x(false, "192.0.2.166")))
+		expectRefusal(t, apply(t, api, manager, x(true, "")), refused...)
+		expectAdmitted(t, apply(t, api, manager, x(true, "192.0.2.158")))
+	})
 }

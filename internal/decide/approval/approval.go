@@ -38,6 +38,9 @@ type Write struct {
 	// IsApplied reports whether the writer itself applied the approval of a machine. Server-side apply merges with existing fields, so an
 	// approval for an old address could otherwise carry over to a new address from a topology.
 	IsApplied func(Machine) bool
+	// IsMaintenanceAddressApplied reports the same for the maintenance address. The address is optional, so a value that another writer set
+	// before the approval would otherwise remain, and receive the configuration.
+	IsMaintenanceAddressApplied func(Machine) bool
 }
 
 // A Verdict is the result of evaluating a write.
@@ -53,6 +56,8 @@ const (
 	NotInTopology
 	// Composed means that the approval comes from a Composition and cannot be attributed to a user.
 	Composed
+	// ForeignMaintenanceAddress means that the write would approve a maintenance address that the topology does not specify.
+	ForeignMaintenanceAddress
 )
 
 // Evaluate returns the verdict on a write, and the first machine that the write may not approve.
@@ -61,11 +66,13 @@ func Evaluate(w Write) (Verdict, Machine) {
 		switch {
 		case !w.Authorized:
 			return Unauthorized, m
-		case w.Origin == Direct, w.Origin == Topology && w.IsApplied(m):
-		case w.Origin == Topology:
-			return NotInTopology, m
-		default:
+		case w.Origin == Direct:
+		case w.Origin != Topology:
 			return Composed, m
+		case !w.IsApplied(m):
+			return NotInTopology, m
+		case m.MaintenanceAddress != "" && !w.IsMaintenanceAddressApplied(m):
+			return ForeignMaintenanceAddress, m
 		}
 	}
 	return Admitted, Machine{}

@@ -26,6 +26,7 @@ func TestEvaluate(t *testing.T) {
 		return m
 	}
 	unresolved := with(func(m *Machine) { m.Cluster = "" })
+	leased := with(func(m *Machine) { m.MaintenanceAddress = "198.51.100.66" })
 	cases := map[string]struct {
 		reason string
 		write  Write
@@ -125,6 +126,18 @@ func TestEvaluate(t *testing.T) {
 				IsApplied:  never,
 			},
 			want: answer{NotInTopology, moved},
+		},
+		"MaintenanceAddressOfTopology": {
+			reason: "A topology can approve the maintenance address that it specifies.",
+			write: Write{
+				Origin: Topology, After: []Machine{leased}, Authorized: true, IsApplied: only(leased), IsMaintenanceAddressApplied: only(leased),
+			},
+			want: admitted,
+		},
+		"MaintenanceAddressOfAnotherWriter": {
+			reason: "The approval of a topology must not be merged with a maintenance address that a tenant has set.",
+			write:  Write{Origin: Topology, After: []Machine{leased}, Authorized: true, IsApplied: only(leased), IsMaintenanceAddressApplied: never},
+			want:   answer{ForeignMaintenanceAddress, leased},
 		},
 		"ForgedTopology": {
 			reason: "Whoever only claims to be Crossplane has no right of its own.",
