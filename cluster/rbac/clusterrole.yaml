@@ -19,6 +19,10 @@ rules:
   - apiGroups: [ichor.maesh.dev]
     resources: [talosinventories/status]
     verbs: [update]
+  # The webhook validates a topology against its classes.
+  - apiGroups: [ichor.maesh.dev]
+    resources: [talosmachineclasses]
+    verbs: [get]
   - apiGroups: [ichor.maesh.dev]
     resources: [talosoperations]
     verbs: [get, list, watch, create, patch]

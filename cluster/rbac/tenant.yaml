@@ -1,5 +1,6 @@
 # For users who manage clusters in their own namespace. They can create clusters and machines, but cannot approve machines. Use a RoleBinding.
 # Do not bind crossplane-edit or crossplane-admin to tenants: those roles grant every verb, including approve.
+# A RoleBinding cannot grant access to TalosMachineClasses, which are cluster-scoped: see class-reader.yaml.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

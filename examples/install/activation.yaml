@@ -7,5 +7,6 @@ spec:
   activate:
     - talosclusters.ichor.maesh.dev
     - talosmachines.ichor.maesh.dev
+    - talosmachineclasses.ichor.maesh.dev
     - talosinventories.ichor.maesh.dev
     - talosoperations.ichor.maesh.dev

@@ -21,19 +21,26 @@ import (
 )
 
 // Topology rejects a topology that cannot produce a valid cluster, unless the previous topology has the same problem. existing is the
-// TalosCluster of the topology. existing and before may be nil.
-func (j *Validator) Topology(ctx context.Context, existing *v1alpha1.TalosCluster, before, now *topology.TalosTopology) error {
+// TalosCluster of the topology. existing and before may be nil. The checks that need a class are skipped unless it is in classes and
+// approved.
+func (j *Validator) Topology(
+	ctx context.Context, existing *v1alpha1.TalosCluster, before, now *topology.TalosTopology, classes ...*v1alpha1.TalosMachineClass,
+) error {
 	if err := checkSize(before, now); err != nil {
 		return err
 	}
-	if existing != nil && before != nil && before.Spec.Versions.Normalized() != now.Spec.Versions.Normalized() {
-		if err := checkVersionChange(existing, now.Spec.Versions.Normalized(), "spec"); err != nil {
+	approved := indexApproved(classes)
+	if to := approved.versions(existing, now.Spec).Normalized(); existing != nil && before != nil && before.Spec.Versions.Normalized() != to {
+		if err := checkVersionChange(existing, to, "spec"); err != nil {
 			return err
 		}
 	}
-	err := j.checkResources(ctx, existing, now)
+	if err := approved.check(existing, before, now); err != nil {
+		return err
+	}
+	err := j.checkResources(ctx, existing, approved, now)
 	if err != nil && before != nil && roster.Size(before.GetName(), before.Spec) < roster.MaxMeasured {
-		if was := j.checkResources(ctx, existing, before); was != nil && was.Error() == err.Error() {
+		if was := j.checkResources(ctx, existing, approved, before); was != nil && was.Error() == err.Error() {
 			err = nil
 		}
 	}
@@ -53,43 +60,52 @@ func checkSize(before, now *topology.TalosTopology) error {
 }
 
 // checkResources returns an error for the first resource of a topology that would be invalid.
-func (j *Validator) checkResources(ctx context.Context, existing *v1alpha1.TalosCluster, t *topology.TalosTopology) error {
+func (j *Validator) checkResources(
+	ctx context.Context, existing *v1alpha1.TalosCluster, classes approvedClasses, t *topology.TalosTopology,
+) error {
 	if err := roster.CheckName(t.GetName()); err != nil {
 		return err
 	}
-	machines := roster.List(t.Spec)
-	if err := roster.CheckDuplicates(machines); err != nil {
+	listed := roster.List(t.Spec)
+	if err := roster.CheckDuplicates(listed); err != nil {
 		return err
 	}
-	listed := len(machines)
+	// Machines from a class or an inventory are known only later, so sample machines are validated instead.
+	samples := classes.sampleMachines(t.Spec)
 	for _, p := range t.Spec.Pools {
-		if p.From != nil { // Inventory machines are selected later, so a sample machine is validated instead.
-			machines = append(machines, roster.FromInventory(p, v1alpha1.InventoryMachine{
+		if p.From != nil && p.From.Class == "" {
+			samples = append(samples, roster.FromInventory(p, v1alpha1.InventoryMachine{
 				Name: "any", Address: "192.0.2.1", HardwareAddress: "00:00:5e:00:53:01", Zone: "any",
 			}))
 		}
 	}
-	c := &v1alpha1.TalosCluster{}
-	if existing != nil {
-		c = existing.DeepCopy()
+	var first error
+	for _, c := range classes.clusters(existing, t) {
+		err := j.checkConfigurations(ctx, c, listed, samples)
+		if err == nil {
+			return nil
+		}
+		first = cmp.Or(first, err)
 	}
-	c.SetNamespace(t.GetNamespace())
-	c.SetName(t.GetName())
-	c.Spec.ForProvider = roster.Cluster(t.Spec)
+	return first
+}
+
+// checkConfigurations returns an error if the cluster of a topology or one of its machines would have an invalid configuration.
+func (j *Validator) checkConfigurations(ctx context.Context, c *v1alpha1.TalosCluster, listed, samples []roster.Machine) error {
 	if err := j.validateCluster(ctx, c).err; err != nil {
 		return renameField(err, func(field string) string {
 			return "spec." + strings.TrimSuffix(strings.TrimPrefix(field, "spec.forProvider."), fmt.Sprintf(" of TalosCluster %q", c.GetName()))
 		})
 	}
 	var validated []*v1alpha1.TalosMachine
-	for i, m := range machines {
+	for i, m := range slices.Concat(listed, samples) {
 		render := j.render
-		if i >= listed {
+		if i >= len(listed) {
 			render = j.renderSample
 		}
 		one := &v1alpha1.TalosMachine{}
-		one.SetNamespace(t.GetNamespace())
-		one.SetName(t.GetName() + "-" + m.Name)
+		one.SetNamespace(c.GetNamespace())
+		one.SetName(c.GetName() + "-" + m.Name)
 		one.Spec.ForProvider = m.Parameters
 		err := cmp.Or(checkIdentity(m.Parameters), checkSettings(m.Parameters), checkInstaller(m.Parameters.Installer), validateFields(c, one))
 		if err == nil && !slices.ContainsFunc(validated, func(o *v1alpha1.TalosMachine) bool { return hasSamePatchInputs(o, one) }) {

@@ -9,12 +9,14 @@ import (
 	admissionv1 "k8s.io/api/admission/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
+	apimeta "k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/topology/roster"
 	"github.com/maesh/provider-ichor/internal/validation"
 )
 
@@ -71,7 +73,39 @@ func (v *topologyValidator) validate(ctx context.Context, r admission.Request) a
 	case err != nil:
 		return toResponse(fmt.Errorf("cannot get TalosCluster %q: %w", now.GetName(), err))
 	}
-	return toResponse(v.configs.Topology(ctx, c, before, now))
+	classes, warnings := v.readClasses(ctx, now)
+	return toResponse(v.configs.Topology(ctx, c, before, now, classes...)).WithWarnings(warnings...)
+}
+
+// readClasses returns the approved classes that a topology uses, and a warning for each other class. A GitOps controller can apply a
+// topology before its class, and the composition function repeats the checks.
+func (v *topologyValidator) readClasses(ctx context.Context, t *topology.TalosTopology) (
+	classes []*v1alpha1.TalosMachineClass, warnings []string,
+) {
+	seen := map[string]bool{}
+	for _, g := range roster.ClassGroups(t.Spec) {
+		name, class := g.From.Class, &v1alpha1.TalosMachineClass{}
+		if seen[name] {
+			continue
+		}
+		seen[name] = true
+		switch err := v.reader.Get(ctx, client.ObjectKey{Name: name}, class); {
+		case apimeta.IsNoMatchError(err):
+			return nil, []string{"The kind TalosMachineClass is not activated, so no VMs are created. An administrator must add " +
+				"talosmachineclasses." + v1alpha1.Group + " to a ManagedResourceActivationPolicy"}
+		case kerrors.IsNotFound(err):
+			warnings = append(warnings, fmt.Sprintf("TalosMachineClass %q does not exist. No VMs are created from it until it exists and is "+
+				"approved", name))
+		case err != nil:
+			warnings = append(warnings, fmt.Sprintf("The topology was not validated against TalosMachineClass %q: %v", name, err))
+		case !class.Spec.Approved:
+			warnings = append(warnings, fmt.Sprintf("TalosMachineClass %q is not approved. No VMs are created from it until an administrator "+
+				"approves it", name))
+		default:
+			classes = append(classes, class)
+		}
+	}
+	return classes, warnings
 }
 
 func toResponse(err error) admission.Response {

@@ -11,7 +11,8 @@ metadata:
     meta.crossplane.io/description: Defines a Kubernetes cluster on Talos Linux machines with one claim or composite resource.
     meta.crossplane.io/readme: |
       Provides the namespaced TalosTopology and the TalosTopologyClaim. Each specifies an endpoint, versions, control plane nodes and
-      worker pools, and composes one TalosCluster and its TalosMachines. See examples/topology.
+      worker pools, and composes one TalosCluster and its TalosMachines. With a TalosMachineClass, it also composes their VMs.
+      See examples/topology.
     friendly-name.meta.crossplane.io: configuration-ichor
 spec:
   crossplane:

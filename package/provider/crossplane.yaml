@@ -16,6 +16,8 @@ metadata:
         and a talosconfig.
       - **TalosMachine** manages one machine. The provider sends nothing to a machine until you approve it. A removal drains the Node,
         removes the etcd member, resets the disks and verifies that the machine is in maintenance mode.
+      - **TalosMachineClass** describes how another Crossplane provider creates a VM. You approve the class once, and topologies then
+        create their machines on demand.
       - Before a removal or reboot, the provider takes a cluster-wide lock and checks etcd health. If a check fails or its result is
         unknown, the action is blocked, and a condition gives the reason and the next step.
 
@@ -40,6 +42,7 @@ metadata:
     friendly-group-name.meta.crossplane.io/ichor.maesh.dev: Talos clusters
     friendly-kind-name.meta.crossplane.io/taloscluster.ichor.maesh.dev: Talos cluster
     friendly-kind-name.meta.crossplane.io/talosmachine.ichor.maesh.dev: Talos machine
+    friendly-kind-name.meta.crossplane.io/talosmachineclass.ichor.maesh.dev: Talos machine class
     friendly-kind-name.meta.crossplane.io/providerconfig.ichor.maesh.dev: Namespaced provider configuration
     friendly-kind-name.meta.crossplane.io/clusterproviderconfig.ichor.maesh.dev: Cluster-wide provider configuration
 spec:

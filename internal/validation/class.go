@@ -1,0 +1,164 @@
+package validation
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/machineclass"
+	"github.com/maesh/provider-ichor/internal/topology/roster"
+)
+
+const (
+	// maxMachineName is the maximum length of a TalosMachine name, which is also the default hostname.
+	maxMachineName = 63
+	// maxMachineNumber has as many digits as the number of any machine from a class.
+	maxMachineNumber = 999
+)
+
+// approvedClasses holds the approved classes by name. Any other class can still change, so a topology is not validated against it.
+type approvedClasses map[string]*v1alpha1.TalosMachineClass
+
+func indexApproved(classes []*v1alpha1.TalosMachineClass) approvedClasses {
+	index := approvedClasses{}
+	for _, c := range classes {
+		if c != nil && c.Spec.Approved {
+			index[c.GetName()] = c
+		}
+	}
+	return index
+}
+
+// check rejects a new problem with the classes of a topology. Each problem is compared separately, so that a stored problem neither
+// blocks an edit nor hides a new problem. before may be nil.
+func (classes approvedClasses) check(existing *v1alpha1.TalosCluster, before, now *topology.TalosTopology) error {
+	var stored []error
+	var had map[string]int
+	if before != nil {
+		stored, had = classes.problems(existing, before), countVMs(before.Spec)
+	}
+	for _, err := range classes.problems(existing, now) {
+		if !slices.ContainsFunc(stored, func(was error) bool { return was.Error() == err.Error() }) {
+			return err
+		}
+	}
+	needs := countVMs(now.Spec)
+	for _, name := range slices.Sorted(maps.Keys(needs)) {
+		if c := classes[name]; c != nil && needs[name] > max(c.Spec.MaxMachines, had[name]) {
+			return fmt.Errorf("the topology needs %d VMs of TalosMachineClass %q, which allows %d in each namespace. Reduce count or replicas, "+
+				"or have an administrator raise spec.maxMachines of the class", needs[name], name, c.Spec.MaxMachines)
+		}
+	}
+	return nil
+}
+
+// countVMs returns the number of VMs that a topology needs from each class. The composition function also counts other topologies.
+func countVMs(s topology.TalosTopologySpec) map[string]int {
+	listed := map[string]int{"": len(s.ControlPlanes.Machines)}
+	for _, p := range s.Pools {
+		listed[p.Name] = len(p.Machines)
+	}
+	counts := map[string]int{}
+	for _, g := range roster.ClassGroups(s) {
+		counts[g.From.Class] += max(g.Count-listed[g.Pool], 0)
+	}
+	return counts
+}
+
+// problems returns the problems of the groups that use a class. No message depends on a count, so scaling never adds a problem.
+func (classes approvedClasses) problems(existing *v1alpha1.TalosCluster, t *topology.TalosTopology) []error {
+	var all []error
+	prefixes := map[string]bool{}
+	for _, g := range roster.ClassGroups(t.Spec) {
+		add := func(err error) {
+			if err != nil {
+				all = append(all, fmt.Errorf("%s: %w", g, err))
+			}
+		}
+		first := g.MachineName(1)
+		if prefixes[first] {
+			add(fmt.Errorf("its machines would have the same names as the control plane nodes, such as %s. Rename the pool", first))
+		}
+		prefixes[first] = true
+		if name := t.GetName() + "-" + g.MachineName(maxMachineNumber); len(name) > maxMachineName {
+			add(fmt.Errorf("machine names such as %s would exceed %d characters. Shorten the name of the topology or the pool",
+				name, maxMachineName))
+		}
+		if g.Repair != nil && g.Repair.After.Duration <= 0 {
+			add(fieldError("repair.after", g.Repair.After.Duration.String(), "it must be a positive duration, such as 10m or 1h30m"))
+		}
+		class := classes[g.From.Class]
+		if class == nil {
+			continue
+		}
+		add(checkUse(class, t, g))
+		if g.Pool == "" && classes.versions(existing, t.Spec) == (v1alpha1.ClusterVersions{}) {
+			add(fmt.Errorf("spec.versions must be set, because TalosMachineClass %q has no versions", class.GetName()))
+		}
+	}
+	return all
+}
+
+// checkUse returns an error unless a group may use its class, and the VM template can be rendered with the parameters of the group.
+func checkUse(class *v1alpha1.TalosMachineClass, t *topology.TalosTopology, g roster.Group) error {
+	use, problem := machineclass.Resolve(class, g.From, t.GetNamespace(), t.GetName())
+	if problem != nil {
+		return problem
+	}
+	_, err := use.RenderVM(machineclass.Machine{Name: g.MachineName(1), Role: g.Role, Pool: g.Pool})
+	return err
+}
+
+// versions returns the versions of a topology, or else of its existing cluster, or else of its class. The result is zero if none has any.
+func (classes approvedClasses) versions(existing *v1alpha1.TalosCluster, s topology.TalosTopologySpec) v1alpha1.ClusterVersions {
+	versions := s.Versions
+	if existing != nil {
+		versions = cmp.Or(versions, existing.Spec.ForProvider.Versions)
+	}
+	if from := s.ControlPlanes.From; from != nil && classes[from.Class] != nil && classes[from.Class].Spec.Versions != nil {
+		versions = cmp.Or(versions, *classes[from.Class].Spec.Versions)
+	}
+	return versions
+}
+
+// clusters returns the TalosClusters that a topology can compose, with placeholders for the values that a class supplies later. If the
+// versions are unknown, it returns one cluster for each configuration form.
+func (classes approvedClasses) clusters(existing *v1alpha1.TalosCluster, t *topology.TalosTopology) []*v1alpha1.TalosCluster {
+	c := cmp.Or(existing, sampleCluster()).DeepCopy()
+	c.SetNamespace(t.GetNamespace())
+	c.SetName(t.GetName())
+	p := roster.Cluster(t.Spec)
+	if t.Spec.ControlPlanes.From == nil {
+		c.Spec.ForProvider = p
+		return []*v1alpha1.TalosCluster{c}
+	}
+	p.Endpoint, p.Versions = cmp.Or(p.Endpoint, c.Spec.ForProvider.Endpoint), classes.versions(existing, t.Spec)
+	if c.Spec.ForProvider = p; p.Versions != (v1alpha1.ClusterVersions{}) {
+		return []*v1alpha1.TalosCluster{c}
+	}
+	c.Spec.ForProvider.Versions.Talos, c.Spec.ForProvider.Versions.Kubernetes = compat.Newest()
+	older := c.DeepCopy()
+	older.Status.AtProvider.BeganWith = LastSingleDocumentVersion
+	return []*v1alpha1.TalosCluster{c, older}
+}
+
+// sampleMachines returns one machine for each group that uses a class.
+func (classes approvedClasses) sampleMachines(s topology.TalosTopologySpec) []roster.Machine {
+	var out []roster.Machine
+	for _, g := range roster.ClassGroups(s) {
+		m := topology.Machine{Name: g.MachineName(1), Address: "192.0.2.1", HardwareAddress: "00:00:5e:00:53:01"}
+		install := v1alpha1.MachineInstall{Disk: "/dev/sda"}
+		if class := classes[g.From.Class]; class != nil {
+			install = class.Spec.Install
+			if class.Spec.VM.HardwareAddress == "" {
+				m.HardwareAddress = ""
+			}
+		}
+		out = append(out, roster.FromClass(g, m, install, false))
+	}
+	return out
+}
