@@ -220,11 +220,12 @@ webhooks:
     rules:
       - {apiGroups: ["*"], apiVersions: ["*"], operations: [CREATE, UPDATE, DELETE], resources: ["*/*"], scope: "*"}
     matchConditions:
-      # Skip the objects of a controller that copies labels. Without this annotation, Crossplane never passes an object to a function.
+      # Skip the objects of a controller that copies labels. The composition function trusts no object without one of these annotations.
       - name: label-is-not-inherited
         expression: >-
           [object, oldObject].exists(o, o != null && (
           o.metadata.?annotations[?'crossplane.io/composition-resource-name'].hasValue() ||
+          o.metadata.?annotations[?'topology.ichor.maesh.dev/record'].hasValue() ||
           !o.metadata.?ownerReferences.orValue([]).exists(r, r.?controller.orValue(false))))
       # Admission reports a patch as UPDATE, and a deletecollection as DELETE. The cost limit allows two checks in one expression.
       - name: without-the-right-in-all-namespaces

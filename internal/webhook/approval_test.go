@@ -61,7 +61,7 @@ func shippedRole(t *testing.T, name string) *rbacv1.ClusterRole {
 	return role
 }
 
-// bind grants a role in a namespace or, if namespace is empty, in all namespaces. It returns a client of the user when the role is in effect.
+// bind grants a role in a namespace or, if namespace is empty, in all namespaces. It waits for the role, and returns a client of the user.
 func bind(t *testing.T, user, namespace string, role *rbacv1.ClusterRole) client.Client {
 	t.Helper()
 	name := metav1.ObjectMeta{Namespace: namespace, GenerateName: user + "-"}

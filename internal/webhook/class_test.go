@@ -217,9 +217,14 @@ func TestClassResourcesAreProtected(t *testing.T) {
 			local.Patch(ctx, child(), merge(`{"metadata":{"annotations":{"crossplane.io/composition-resource-name":"vm"}}}`)),
 			"small",
 		)
+		// The function also finds VMs by their label, and trusts those with a record.
+		recorded := inherited(ns, "recorded")
+		recorded.SetAnnotations(map[string]string{topology.AnnotationRecord: "{}"})
+		expectRefusal(t, local.Create(ctx, recorded), "small")
 		expectAdmitted(t, local.Delete(ctx, child()))
 
-		disguise := `{"metadata":{"annotations":null,"ownerReferences":[{"apiVersion":"v1","kind":"Pod","name":"a","uid":"a","controller":true}]}}`
+		disguise := `{"metadata":{"annotations":null,
+			"ownerReferences":[{"apiVersion":"v1","kind":"Pod","name":"a","uid":"a","controller":true}]}}`
 		expectRefusal(t, local.Patch(ctx, vm(), merge("%s", disguise)), "small")
 	})
 	t.Run("ClusterScoped", func(t *testing.T) {

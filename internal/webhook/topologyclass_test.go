@@ -61,6 +61,7 @@ func TestTopologyWithClass(t *testing.T) {
 		t.Fatal(err)
 	}
 	pool := func(fields string) string { return "pools: [{name: workers, replicas: 1, " + fields + "}]" }
+	longest := strings.Repeat("a", 50)
 	const (
 		badPatch = `configPatches: [{inline: "machine: {unknown: 1}"}]`
 		macPatch = `configPatches: [{substitute: true, inline: "machine: {env: {A: '${hardwareAddress}'}}"}]`
@@ -96,8 +97,8 @@ func TestTopologyWithClass(t *testing.T) {
 		"HardwareAddress":     {spec: pool("from: {class: CLASS-mac}, " + macPatch)},
 		"NoHardwareAddress":   {spec: pool("from: {class: CLASS}, " + macPatch), denied: "hardwareAddress"},
 		"PoolNamedCP":         {spec: "pools: [{name: cp, replicas: 1, from: {class: CLASS}}]", denied: "Rename the pool"},
-		"LongestName":         {name: strings.Repeat("a", 50), spec: "pools: [{name: abcdefgh, replicas: 1, from: {class: CLASS}}]"},
-		"NameTooLong":         {name: strings.Repeat("a", 50), spec: "pools: [{name: abcdefghi, replicas: 1, from: {class: CLASS}}]", denied: "63"},
+		"LongestName":         {name: longest, spec: "pools: [{name: abcdefgh, replicas: 1, from: {class: CLASS}}]"},
+		"NameTooLong":         {name: longest, spec: "pools: [{name: abcdefghi, replicas: 1, from: {class: CLASS}}]", denied: "63"},
 		"RepairAfterZero":     {spec: pool("from: {class: CLASS}, repair: {after: 0m}"), denied: "repair.after"},
 		"RepairWithoutClass":  {spec: pool("from: {inventory: a}, install: {disk: /dev/sda}, repair: {after: 1m}"), denied: "repair requires"},
 		"ClassAndInventory":   {spec: pool("from: {class: CLASS, inventory: a}"), denied: "exactly one of inventory"},
