@@ -3,10 +3,12 @@ package xpkg
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/xpkg"
+	xpv1alpha1 "github.com/crossplane/crossplane/apis/v2/apiextensions/v1alpha1"
 	pkgv1 "github.com/crossplane/crossplane/apis/v2/pkg/v1"
 	pkgv1beta1 "github.com/crossplane/crossplane/apis/v2/pkg/v1beta1"
 	"github.com/google/go-cmp/cmp"
@@ -121,5 +123,23 @@ func TestExampleRoleAllowsOwnerReferences(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("rules: -want, +got:\n%s", diff)
+	}
+}
+
+// TestExampleActivatesEveryKind checks the activation policy. Crossplane activates only the provider config kinds automatically.
+func TestExampleActivatesEveryKind(t *testing.T) {
+	files, err := filepath.Glob("../../package/crds/*.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var want []xpv1alpha1.ActivationPolicy
+	for _, file := range files {
+		if group, plural, _ := strings.Cut(strings.TrimSuffix(filepath.Base(file), ".yaml"), "_"); !strings.Contains(plural, "providerconfig") {
+			want = append(want, xpv1alpha1.ActivationPolicy(plural+"."+group))
+		}
+	}
+	policy := examplesOf[xpv1alpha1.ManagedResourceActivationPolicy](t, "ManagedResourceActivationPolicy")[0]
+	if diff := cmp.Diff(want, slices.Sorted(slices.Values(policy.Spec.Activations))); diff != "" {
+		t.Errorf("activated kinds: -want, +got:\n%s", diff)
 	}
 }

@@ -401,7 +401,9 @@ func TestProvider(t *testing.T) {
 			webhooks++
 		}
 	}
-	for _, k := range []string{"TalosCluster", "TalosMachine", "ProviderConfig", "ClusterProviderConfig", "ProviderConfigUsage"} {
+	for _, k := range []string{
+		"TalosCluster", "TalosMachine", "TalosMachineClass", "ProviderConfig", "ClusterProviderConfig", "ProviderConfigUsage",
+	} {
 		if !kinds[k] {
 			t.Errorf("kind %s is missing", k)
 		}
