@@ -195,7 +195,7 @@ func (c *Cache) buildEntry(
 	}
 	access, why := c.surveyor.openAccess(ctx, o)
 	if access == nil {
-		o.markUnknown(why)
+		o.markDisconnected(why)
 		return newCacheEntry(now, o.facts(facts.Cache), nil, nil), nil
 	}
 	var queried []facts.Machine

@@ -47,8 +47,7 @@ func (r nodeReader) lookUp(index, key string) []*corev1.Node {
 // nodeOf finds the Node of a machine. If the machine now reports another name than that Node has, the result is unknown, because the Node
 // may belong to another machine.
 func (r nodeReader) nodeOf(m *facts.Machine, object *v1alpha1.TalosMachine) facts.Known[facts.Node] {
-	live, _ := m.Live.Get()
-	own, hasName := live.Nodename.Get()
+	own, hasName := reportedNodename(m)
 	m.Nodename, m.SameNodename, m.LeftoverNodes = cmp.Or(own, object.Status.AtProvider.NodeName), nil, nil
 	if r.why != "" {
 		return facts.Unknown[facts.Node](r.why)
@@ -74,13 +73,37 @@ func (r nodeReader) nodeOf(m *facts.Machine, object *v1alpha1.TalosMachine) fact
 		}
 		return facts.Of(node)
 	case uuid == "":
-		return facts.Unknown[facts.Node]("the machine's UUID is unknown, so its Node cannot be found")
+		return r.unidentifiedNode(m, object)
 	case hasName && r.byName(own) != nil:
 		// This machine's kubelet has not updated the Node yet, or another kubelet has overwritten it.
 		m.LeftoverNodes = []string{own}
 		return facts.Unknown[facts.Node](fmt.Sprintf("Node %s has the name of this machine but the UUID of another machine", own))
 	}
 	return r.missingNode(m, object)
+}
+
+// reportedNodename returns the Node name that a machine reports. It ignores a different machine that has taken the address.
+func reportedNodename(m *facts.Machine) (string, bool) {
+	live, _ := m.Live.Get()
+	if m.UUID != "" && live.UUID != "" && !strings.EqualFold(live.UUID, m.UUID) {
+		return "", false
+	}
+	return live.Nodename.Get()
+}
+
+// unidentifiedNode returns the result for a machine whose UUID is unknown. A deleted, disposable machine may never respond, so it has no
+// Node unless a Node has its name.
+func (r nodeReader) unidentifiedNode(m *facts.Machine, object *v1alpha1.TalosMachine) facts.Known[facts.Node] {
+	if m.Disposable && m.Deleting && !m.Untouched {
+		for _, name := range []string{m.Nodename, object.Hostname(), object.ShortHostname()} {
+			if r.byName(name) != nil {
+				m.LeftoverNodes = []string{name}
+				return facts.Unknown[facts.Node](fmt.Sprintf("Node %s has the name of this machine, but the machine's UUID is unknown", name))
+			}
+		}
+		return facts.Of(facts.Node{})
+	}
+	return facts.Unknown[facts.Node]("the machine's UUID is unknown, so its Node cannot be found")
 }
 
 // candidates returns the Nodes that are proven to belong to a machine. A hostname alone is no proof. The system UUID of a Node is proof if

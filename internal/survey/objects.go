@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -61,6 +62,9 @@ type objects struct {
 	// cluster is nil if the TalosCluster does not exist. clusterWhy then holds the reason.
 	cluster    *v1alpha1.TalosCluster
 	clusterWhy string
+
+	// disconnected is true if the clients of the cluster could not be created.
+	disconnected bool
 
 	// failedCheck describes the rollout check that fails, or is empty.
 	failedCheck string
@@ -168,6 +172,7 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 		TakenAt:      o.takenAt,
 		DesiredCount: facts.Unknown[int](o.clusterWhy),
 		Gone:         o.cluster == nil,
+		Disconnected: o.disconnected,
 		Machines:     o.machines,
 		Rollout:      rolloutPolicyOf(o.cluster, o.machines, o.takenAt),
 		Etcd:         facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("no etcd member was queried")},
@@ -206,6 +211,12 @@ func (o *objects) markChecksUnknown(why string) {
 	}
 }
 
+// markDisconnected records why the clients of the cluster could not be created.
+func (o *objects) markDisconnected(why string) {
+	o.disconnected = true
+	o.markUnknown(why)
+}
+
 // markUnknown marks the state of every machine and its Node as unknown, with a reason.
 func (o *objects) markUnknown(why string) {
 	o.markChecksUnknown(why)
@@ -238,7 +249,15 @@ func SetSpecFacts(f *facts.Machine, m *v1alpha1.TalosMachine) {
 	f.Holds, f.Restrictions = holdsOf(m), restrictionsOf(m)
 	f.RemoveUnreachable = p.Unreachable.Policy == v1alpha1.UnreachableRemoveMember
 	f.AcceptedUnwiped = strings.ToLower(notes[v1alpha1.AnnotationAcceptUnwipedDisk])
+	f.Disposable, f.HasVM = p.Reset.Disposable, notes[topology.AnnotationVM] != ""
 	f.Rejoin = strings.ToLower(notes[v1alpha1.AnnotationRejoin])
+}
+
+// SpecFacts returns the facts that the spec and the annotations of a TalosMachine determine.
+func SpecFacts(m *v1alpha1.TalosMachine) facts.Machine {
+	var f facts.Machine
+	SetSpecFacts(&f, m)
+	return f
 }
 
 // factsOf returns the facts that come from the TalosMachine object alone. A record that the provider wrote but cannot parse is an error,

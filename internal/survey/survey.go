@@ -146,7 +146,7 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	}
 	access, why := s.openAccess(ctx, o)
 	if access == nil {
-		o.markUnknown(why)
+		o.markDisconnected(why)
 		return o.facts(facts.Survey), nil
 	}
 	if o.pausedTopology, err = pausedTopology(ctx, s.reader, o.cluster); err != nil {

@@ -3,6 +3,7 @@ package taloscluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
@@ -112,16 +113,27 @@ func remainingMessage(left []facts.Machine) string {
 	if len(controlPlanes) > 0 {
 		parts = append(parts, fmt.Sprintf("control planes %s (one at a time)", strings.Join(controlPlanes, ", ")))
 	}
-	return "Waiting until these machines are torn down: " + strings.Join(parts, "; ") + ". The Removal condition of each " +
-		"TalosMachine reports its progress. To orphan a machine, remove Delete from its spec.managementPolicies and delete it"
+	message := "Waiting until these machines are torn down: " + strings.Join(parts, "; ") + ". The Removal condition of each " +
+		"TalosMachine reports its progress"
+	if canOrphanAll(left) {
+		message += ". To orphan a machine, remove Delete from its spec.managementPolicies and delete it"
+	}
+	return message
+}
+
+func canOrphanAll(machines []facts.Machine) bool {
+	return !slices.ContainsFunc(machines, func(m facts.Machine) bool { return !m.CanOrphan() })
 }
 
 // pkiMissingMessage explains that a missing PKI blocks the teardown, and lists the next steps.
 func pkiMissingMessage(c *v1alpha1.TalosCluster, left []facts.Machine) string {
 	workers, controlPlanes := byRole(left)
-	return fmt.Sprintf("The PKI Secret does not exist, so the provider cannot connect to %s. Restore the PKI Secret from a backup. "+
-		"Or, to orphan these machines, remove Delete from spec.managementPolicies of TalosCluster %s",
-		strings.Join(append(workers, controlPlanes...), ", "), c.GetName())
+	message := fmt.Sprintf("The PKI Secret does not exist, so the provider cannot connect to %s. Restore the PKI Secret from a backup",
+		strings.Join(append(workers, controlPlanes...), ", "))
+	if canOrphanAll(left) {
+		message += fmt.Sprintf(". Or, to orphan these machines, remove Delete from spec.managementPolicies of TalosCluster %s", c.GetName())
+	}
+	return message
 }
 
 func byRole(machines []facts.Machine) (workers, controlPlanes []string) {

@@ -120,6 +120,9 @@ func (f *finalizer) undoDisruption(ctx context.Context, mg *v1alpha1.TalosMachin
 	if ie := (*disruption.IrreversibleError)(nil); errors.As(err, &ie) {
 		return irreversibleRemovalError(mg)
 	}
+	if err != nil && mg.Spec.ForProvider.Reset.Disposable {
+		return fmt.Errorf("cannot undo the changes to %q (restore access to the Kubernetes API of its cluster): %w", mg.GetName(), err)
+	}
 	if err != nil {
 		return fmt.Errorf("cannot undo the changes to %q (restore access to the Kubernetes API of its cluster. Or, to leave the machine "+
 			"in its current state, set the annotation %s: %q): %w", mg.GetName(), v1alpha1.AnnotationAcceptUnwipedDisk, mg.PinnedUUID(), err)
@@ -127,14 +130,19 @@ func (f *finalizer) undoDisruption(ctx context.Context, mg *v1alpha1.TalosMachin
 	return nil
 }
 
-// isUnwipedDiskAccepted reports whether a user has acknowledged with an annotation that the machine's disk is not wiped.
+// isUnwipedDiskAccepted reports whether a user has acknowledged with an annotation that the machine's disk is not wiped. A
+// disposable machine does not count, because the result skips every etcd check.
 func isUnwipedDiskAccepted(mg *v1alpha1.TalosMachine) bool {
 	uuid := mg.GetAnnotations()[v1alpha1.AnnotationAcceptUnwipedDisk]
 	return uuid != "" && strings.EqualFold(uuid, mg.PinnedUUID())
 }
 
 func irreversibleRemovalError(mg *v1alpha1.TalosMachine) error {
+	accept := ""
+	if !mg.Spec.ForProvider.Reset.Disposable {
+		accept = fmt.Sprintf(". Or accept that the disk is not wiped: set the annotation %s: %q",
+			v1alpha1.AnnotationAcceptUnwipedDisk, mg.PinnedUUID())
+	}
 	return fmt.Errorf("the removal of %q is past the point of no return and cannot be canceled. Add Delete to "+
-		"spec.managementPolicies again to complete the removal. Or accept that the disk is not wiped: set the annotation %s: %q",
-		mg.GetName(), v1alpha1.AnnotationAcceptUnwipedDisk, mg.PinnedUUID())
+		"spec.managementPolicies again to complete the removal%s", mg.GetName(), accept)
 }

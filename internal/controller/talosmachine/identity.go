@@ -106,9 +106,13 @@ func checkNoDuplicate(mg *v1alpha1.TalosMachine, others []string) error {
 	if len(names) == 0 {
 		return nil
 	}
+	orphan := ""
+	if survey.SpecFacts(mg).CanOrphan() {
+		orphan = "Or remove Delete from its spec.managementPolicies and delete it; this does not affect any machine. "
+	}
 	return unavailableError(reasons.DuplicateUUID, "This machine has the same UUID or address as %s, so the provider does not change it. "+
-		"Correct the TalosMachine that is wrong. Or remove Delete from its spec.managementPolicies and delete it; this does not affect "+
-		"any machine. If different machines have the same UUID, set spec.forProvider.hardwareAddress on each of them", strings.Join(names, ", "))
+		"Correct the TalosMachine that is wrong. %sIf different machines have the same UUID, set spec.forProvider.hardwareAddress on each "+
+		"of them", strings.Join(names, ", "), orphan)
 }
 
 // checkUniqueHostname returns an error if another machine of the cluster has the same hostname. When Talos joins etcd, it removes a member

@@ -22,6 +22,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/removal"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/metrics"
+	"github.com/maesh/provider-ichor/internal/survey"
 )
 
 func (m *marker) markWaiting(mg *v1alpha1.TalosMachine, o step.Outcome) {
@@ -37,7 +38,8 @@ func (m *marker) markRefused(mg *v1alpha1.TalosMachine, o step.Outcome) {
 		metrics.Refusal(string(reason))
 	}
 	message := o.Message
-	if r, ok := errors.AsType[*guard.Refusal](o.Cause); ok && meta.WasDeleted(mg) && !o.Irreversible && !r.CoversPolicies {
+	canCancel := meta.WasDeleted(mg) && !o.Irreversible && survey.SpecFacts(mg).CanOrphan()
+	if r, ok := errors.AsType[*guard.Refusal](o.Cause); ok && canCancel && !r.CoversPolicies {
 		// The refusal's advice completes the removal. A user who deleted the object by mistake needs different advice.
 		message += " If the deletion was a mistake, remove Delete from spec.managementPolicies. Only the object is then deleted, and " +
 			"you can create it again."
@@ -187,7 +189,7 @@ func markRemovable(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) 
 		setCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(paused.Reason), paused.Message)
 		return
 	}
-	if r := deleteguard.CheckDelete(v1alpha1.TalosMachineKind, m.Name, m.AllowDelete); r != nil {
+	if r := deleteguard.CheckDeleteMachine(m); r != nil {
 		setCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), r.Error())
 		return
 	}

@@ -58,8 +58,12 @@ func checkControlPlane(f facts.Cluster, m facts.Machine) step.Decision {
 		return d
 	}
 	if !reachable {
+		orphan := ""
+		if m.CanOrphan() {
+			orphan = ". If it was never configured, remove Delete from spec.managementPolicies of its TalosMachine and delete it"
+		}
 		return wait(reasons.AwaitingControlPlanes, "%s is unreachable (%s), and Bootstrap requires every control plane. Bring it back "+
-			"online. If it was never configured, remove Delete from spec.managementPolicies of its TalosMachine and delete it", m.Name, m.Live.Why())
+			"online%s", m.Name, m.Live.Why(), orphan)
 	}
 	return awaitEtcdService(f, m, live)
 }

@@ -22,6 +22,15 @@ func CheckDelete(kind, name string, allowed bool) *guard.Refusal {
 		"Deletion of %s %q is not allowed", kind, name).CoveringPolicies()
 }
 
+// CheckDeleteMachine is CheckDelete for a TalosMachine. It does not suggest orphaning a machine that would then be destroyed.
+func CheckDeleteMachine(m facts.Machine) *guard.Refusal {
+	if m.AllowDelete || m.CanOrphan() {
+		return CheckDelete("TalosMachine", m.Name, m.AllowDelete)
+	}
+	return guard.Refuse(reasons.NotAllowed, "To delete it, annotate it with ichor.maesh.dev/allow-delete: \"true\" and delete it again",
+		"Deletion of TalosMachine %q is not allowed", m.Name)
+}
+
 // CheckControlPlaneQuorum refuses to remove a control plane if the remaining ones would not be a quorum of the current count, or if none
 // would remain. No annotation overrides it. Callers skip it when scaling from two to one; see isScalingToOne.
 func CheckControlPlaneQuorum(current int) *guard.Refusal {
@@ -97,7 +106,7 @@ func checkObjects(f facts.Cluster, t facts.MachineID, hasNoVote func(facts.Machi
 	if f.Teardown || (f.Gone && m.Untouched) {
 		return nil // An unconfigured machine without a cluster has no further use, and no controller would delete it.
 	}
-	if r := CheckDelete("TalosMachine", m.Name, m.AllowDelete); r != nil {
+	if r := CheckDeleteMachine(m); r != nil {
 		return r
 	}
 	if !m.IsApprovedControlPlane() || m.IsKeptOut() {
@@ -112,7 +121,7 @@ func checkObjects(f facts.Cluster, t facts.MachineID, hasNoVote func(facts.Machi
 	}
 	declared, known := f.DesiredCount.Get()
 	if !known {
-		return guard.UnknownCount(f)
+		return guard.UnknownCount(f, m)
 	}
 	return CheckControlPlaneCount(n, declared)
 }
@@ -124,6 +133,7 @@ func CheckRemoval(f facts.Cluster, t facts.MachineID) *guard.Refusal {
 	if f.Teardown {
 		chain = chain[:1]
 	}
+	f = guard.WithoutSuccessor(f, t)
 	for _, check := range chain {
 		if r := check(f, t); r != nil {
 			return r

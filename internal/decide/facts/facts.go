@@ -38,6 +38,9 @@ type Cluster struct {
 	// Gone is true if the TalosCluster does not exist.
 	Gone bool
 
+	// Disconnected is true if the clients of the cluster could not be created, so that no machine was queried.
+	Disconnected bool
+
 	// Teardown is true while the TalosCluster is being deleted with permission, which tears down the whole cluster.
 	Teardown bool
 
@@ -166,6 +169,11 @@ type Machine struct {
 
 	// AcceptedUnwiped is the SMBIOS UUID for which a user has accepted that the disk is not wiped, or empty.
 	AcceptedUnwiped string
+
+	// Disposable is true if the machine and its disks are destroyed after the TalosMachine is deleted.
+	Disposable bool
+	// HasVM is true if a topology has created the machine as a VM, which it deletes after the TalosMachine.
+	HasVM bool
 
 	// Record is the recorded state of a removal, or nil.
 	Record *Record
@@ -406,6 +414,10 @@ func (m Machine) IsApprovedControlPlane() bool {
 // IsKeptOut reports whether the machine is being removed but cannot be wiped, so that the provider keeps it out of etcd instead. This
 // state can last indefinitely, so the machine is not counted and no workflow waits for it.
 func (m Machine) IsKeptOut() bool { return m.Record != nil && m.Record.KeptOut }
+
+// CanOrphan reports whether the machine keeps running after only its TalosMachine is deleted. Messages must not suggest orphaning any
+// other machine, because it would be destroyed without a drain and while it is an etcd member.
+func (m Machine) CanOrphan() bool { return !m.Disposable && !m.HasVM }
 
 // APIServers returns the machines that run a Kubernetes API server, including those that are currently down.
 func (c Cluster) APIServers() []Machine {

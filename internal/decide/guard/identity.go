@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -14,11 +15,9 @@ func Identity(f facts.Cluster, t facts.MachineID) *Refusal {
 		return UnknownMachine(f, t)
 	}
 	if len(m.SameMachine) > 0 {
-		return Refuse(reasons.DuplicateMachine,
-			"Correct the address or UUID of the wrong TalosMachine. Alternatively, remove Delete from its spec.managementPolicies and "+
-				"delete it, which does not change any machine",
-			"%s has the same UUID or address as %s, so the provider does not change these machines",
-			m.Name, strings.Join(m.SameMachine, ", ")).CoveringPolicies()
+		return Refuse(reasons.DuplicateMachine, "Correct the address or UUID of the wrong TalosMachine",
+			"%s has the same UUID or address as %s, so the provider does not change these machines", m.Name, strings.Join(m.SameMachine, ", "),
+		).OrOrphan(m, "Alternatively, remove Delete from its spec.managementPolicies and delete it, which does not change any machine")
 	}
 	live, reachable := m.Live.Get()
 	if !reachable {
@@ -35,9 +34,11 @@ func Identity(f facts.Cluster, t facts.MachineID) *Refusal {
 			"Check why the machine's firmware does not report a UUID",
 			"%s is pinned to SMBIOS UUID %q, but the machine at its address reports no UUID", m.Name, pinned)
 	case pinned != "" && !strings.EqualFold(pinned, live.UUID):
-		return Refuse(reasons.IdentityMismatch,
-			"If the machine has moved, correct spec.forProvider.address. If it is permanently lost, delete the TalosMachine and accept "+
-				"that the disk is not wiped: set the annotation ichor.maesh.dev/accept-unwiped-disk: \""+pinned+"\"",
+		nextStep := "If the machine has moved, correct spec.forProvider.address. If it is permanently lost, delete the TalosMachine"
+		if !m.Disposable {
+			nextStep += " and accept that the disk is not wiped: set the annotation ichor.maesh.dev/accept-unwiped-disk: \"" + pinned + "\""
+		}
+		return Refuse(reasons.IdentityMismatch, nextStep,
 			"The machine at the address of %s has SMBIOS UUID %q instead of %q, so the provider does not change it",
 			m.Name, strings.ToLower(live.UUID), pinned)
 	}
@@ -51,6 +52,30 @@ func Pinned(m facts.Machine) string {
 		return m.Record.UUID
 	}
 	return m.UUID
+}
+
+// IsUnwipedAccepted reports whether a user has accepted that the disk of this machine is not wiped.
+func IsUnwipedAccepted(m facts.Machine) bool {
+	return Pinned(m) != "" && strings.EqualFold(m.AcceptedUnwiped, Pinned(m))
+}
+
+// WithoutSuccessor returns the facts for the removal of machine t. If t needs no wipe and a different machine has its address, the
+// responses from that address are dropped. The removal then treats t as unreachable, and never changes the other machine.
+func WithoutSuccessor(f facts.Cluster, t facts.MachineID) facts.Cluster {
+	m, _ := f.Machine(t)
+	live, _ := m.Live.Get()
+	isReplaced := Pinned(m) != "" && live.UUID != "" && !strings.EqualFold(live.UUID, Pinned(m))
+	if !isReplaced || (!m.Disposable && !IsUnwipedAccepted(m)) {
+		return f
+	}
+	f.Machines = slices.Clone(f.Machines)
+	for i := range f.Machines {
+		if f.Machines[i].ID == t {
+			f.Machines[i].Live = facts.Unknown[facts.Live]("a different machine has its address")
+		}
+	}
+	f.Etcd.Views = slices.DeleteFunc(slices.Clone(f.Etcd.Views), func(v facts.View) bool { return v.Machine == t })
+	return f
 }
 
 // UnknownMachine returns the refusal for a machine that is not part of the cluster.

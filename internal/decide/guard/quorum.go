@@ -319,7 +319,7 @@ func replacementIsMissing(g quorumState) *Refusal {
 	case g.victim.Learner, !g.isHealthy(g.victim.ID), known && after >= declared:
 		return nil
 	case !known:
-		return UnknownCount(g.f)
+		return UnknownCount(g.f, g.m)
 	}
 	return Refuse(reasons.BelowDeclaredCount,
 		"Wait until the replacement is an etcd voter, or lower spec.forProvider.controlPlane.count of the TalosCluster",
@@ -407,9 +407,8 @@ func (g quorumState) memberName(id facts.MemberID) string {
 }
 
 // UnknownCount returns the refusal for a decision that requires the desired control plane count while that count is unknown.
-func UnknownCount(f facts.Cluster) *Refusal {
-	return Refuse(reasons.UnknownCount,
-		fmt.Sprintf("Restore the TalosCluster %q. To delete only the TalosMachine and leave the machine unchanged, remove Delete from "+
-			"spec.managementPolicies", f.Name),
-		"Cannot determine the desired control plane count: %s", f.DesiredCount.Why()).CoveringPolicies()
+func UnknownCount(f facts.Cluster, m facts.Machine) *Refusal {
+	return Refuse(reasons.UnknownCount, fmt.Sprintf("Restore the TalosCluster %q", f.Name),
+		"Cannot determine the desired control plane count: %s", f.DesiredCount.Why(),
+	).OrOrphan(m, "To delete only the TalosMachine and leave the machine unchanged, remove Delete from spec.managementPolicies")
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
 // A Refusal is a decision not to act. It implements error so that callers cannot ignore it silently.
@@ -21,6 +22,15 @@ type Refusal struct {
 func (r *Refusal) CoveringPolicies() *Refusal {
 	r.CoversPolicies = true
 	return r
+}
+
+// OrOrphan appends advice to orphan machine m, unless that would destroy the machine. It returns the refusal.
+func (r *Refusal) OrOrphan(m facts.Machine, advice string) *Refusal {
+	if !m.CanOrphan() {
+		return r
+	}
+	r.NextStep += ". " + advice
+	return r.CoveringPolicies()
 }
 
 // Error returns the message followed by the next step.

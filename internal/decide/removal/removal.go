@@ -100,38 +100,19 @@ func Irreversible(f facts.Cluster, t facts.MachineID) bool {
 // A removal holds the facts for the removal of one machine.
 type removal struct {
 	step.Target
-	// unwipedAccepted is true if a user has accepted that the disk of this machine is not wiped.
-	unwipedAccepted bool
 	// resetNote explains why the machine is reset although it has not left etcd, or is empty.
 	resetNote string
 }
 
 func newRemoval(f facts.Cluster, m facts.Machine) removal {
-	pinned := guard.Pinned(m)
-	accepted := pinned != "" && strings.EqualFold(m.AcceptedUnwiped, pinned)
-	if live, _ := m.Live.Get(); accepted && live.UUID != "" && !strings.EqualFold(live.UUID, pinned) {
-		// A user has confirmed that the machine is permanently lost, and a different machine now has its address.
-		f, m = withoutLiveState(f, m)
-	}
-	r := removal{Target: step.NewTarget(f, m), unwipedAccepted: accepted}
+	f = guard.WithoutSuccessor(f, m.ID)
+	m, _ = f.Machine(m.ID)
+	r := removal{Target: step.NewTarget(f, m)}
 	if r.hasUnstartedLearner() {
 		r.resetNote = fmt.Sprintf(" (it re-added itself to etcd as member %x, which never started; that member is removed when the machine "+
 			"is in maintenance mode)", uint64(r.Etcd.Member.ID))
 	}
 	return r
-}
-
-// withoutLiveState returns the facts without the responses from m's address, which came from a different machine.
-func withoutLiveState(f facts.Cluster, m facts.Machine) (facts.Cluster, facts.Machine) {
-	m.Live = facts.Unknown[facts.Live]("a different machine has its address")
-	f.Machines = slices.Clone(f.Machines)
-	for i := range f.Machines {
-		if f.Machines[i].ID == m.ID {
-			f.Machines[i] = m
-		}
-	}
-	f.Etcd.Views = slices.DeleteFunc(slices.Clone(f.Etcd.Views), func(v facts.View) bool { return v.Machine == m.ID })
-	return f, m
 }
 
 // hasLeftEtcd reports whether the facts confirm the point of no return: the recorded member has left etcd, or a reset is recorded and no
@@ -234,7 +215,7 @@ func (r removal) checkGuards() step.Decision {
 	if refusal := deleteguard.CheckObjects(r.Cluster, r.Machine.ID); refusal != nil {
 		return refuse(refusal)
 	}
-	needsNoWipe := r.isAbsent() && (r.unwipedAccepted || r.isUntouched())
+	needsNoWipe := r.isAbsent() && (r.canSkipWipe() || r.isUntouched())
 	removable := r.Machine.RemoveUnreachable && !r.isUnidentified()
 	if !r.Reachable && !removable && !needsNoWipe {
 		return r.waitUnreachable()
@@ -345,7 +326,7 @@ func (r removal) finish() step.Decision {
 		return r.Wait(reasons.WaitingForAbsence, "Member %x of %s has been removed from etcd. Waiting until it is no longer listed by "+
 			"%s. If this takes more than ten minutes, check etcd on %[3]s",
 			uint64(r.Etcd.Member.ID), r.Machine.Name, strings.Join(r.Etcd.Listers, ", "))
-	case r.isInMaintenance(), r.isUntouched(), !r.Reachable && r.unwipedAccepted:
+	case r.isInMaintenance(), r.isUntouched(), !r.Reachable && r.canFinishUnwiped():
 		return r.finalize()
 	case r.Machine.IsKeptOut():
 		return r.Wait(reasons.KeptOut, "%s", r.keptOutMessage(""))
@@ -367,7 +348,7 @@ func (r removal) keptOutMessage(prefix string) string {
 	return fmt.Sprintf("%s%s still has its configuration after %d resets. Either its disk is failing, or its platform supplies the "+
 		"configuration again. The provider has stopped resetting it and keeps it out of etcd. Remove the configuration from its "+
 		"platform, and wipe or replace its disk manually. Resumes automatically when the machine is in maintenance mode. Alternatively, "+
-		"shut it down. %s", prefix, r.Machine.Name, r.Machine.Record.Resets, r.unwipedDiskAdvice())
+		"shut it down%s", prefix, r.Machine.Name, r.Machine.Record.Resets, r.unwipedDiskAdvice())
 }
 
 func (r removal) waitForStage(reason reasons.Reason) step.Decision {
@@ -375,8 +356,11 @@ func (r removal) waitForStage(reason reasons.Reason) step.Decision {
 		r.Machine.Name, r.Live.Stage)
 }
 
-// finishUnreachable handles an unreachable machine that has no etcd member and for which no user has accepted an unwiped disk.
+// finishUnreachable handles an unreachable machine that has no etcd member and whose removal cannot finish without a wipe.
 func (r removal) finishUnreachable() step.Decision {
+	if r.Machine.Disposable {
+		return r.waitUnverified()
+	}
 	if r.isResetSent() {
 		return r.Wait(reasons.WaitingForReset, "%s%s", r.resetSentMessage(), r.unwipedDiskAdvice())
 	}
@@ -391,11 +375,11 @@ func (r removal) finishUnreachable() step.Decision {
 		return r.deleteNode(node)
 	}
 	return r.Wait(reasons.DiskNotWiped, "%s has been removed from the cluster, but its disk is not wiped because the machine is "+
-		"unreachable (%s). It is reset when it becomes reachable. %s", r.Machine.Name, r.Machine.Live.Why(), r.unwipedDiskAdvice())
+		"unreachable (%s). It is reset when it becomes reachable%s", r.Machine.Name, r.Machine.Live.Why(), r.unwipedDiskAdvice())
 }
 
-// finalize deletes the Node and completes the removal. It handles a machine that is in maintenance mode, whose unwiped disk a user has
-// accepted, or that was never configured and therefore has no Node.
+// finalize deletes the Node and completes the removal. It handles a machine that is in maintenance mode, that is down and needs no
+// wipe, or that was never configured and therefore has no Node.
 func (r removal) finalize() step.Decision {
 	node, known := r.Machine.Node.Get()
 	none := r.isUntouched() && len(r.Machine.LeftoverNodes) == 0
@@ -411,6 +395,8 @@ func (r removal) finalize() step.Decision {
 		why = "%s has been wiped and is in maintenance mode"
 	case r.isUntouched():
 		why = "%s was never configured, so no cleanup is needed"
+	case r.Machine.Disposable:
+		why = "%s has been removed. It is disposable, so the provider does not wait for maintenance mode"
 	}
 	last := r.Act(step.Release, why, r.Machine.Name)
 	last.Final, last.Free = true, r.Machine.Untouched && r.Machine.Role == facts.Worker

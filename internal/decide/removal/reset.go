@@ -26,8 +26,7 @@ func (r removal) reset() step.Decision {
 	if r.Machine.Record.Resets > 1 {
 		return r.actIrreversibly(step.Reset,
 			"Resetting %s again%s: it still has its configuration after a reboot, so the last reset did not wipe it. If this recurs, check "+
-				"its console: its disk may be failing, or its platform may supply the configuration again. Wipe it manually, or shut it down. "+
-				"%s",
+				"its console: its disk may be failing, or its platform may supply the configuration again. Wipe it manually, or shut it down%s",
 			r.Machine.Name, r.resetNote, r.unwipedDiskAdvice())
 	}
 	return r.actIrreversibly(step.Reset, "Resetting %s%s", r.Machine.Name, r.resetNote)

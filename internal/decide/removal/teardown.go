@@ -40,7 +40,7 @@ func (r removal) teardown() step.Decision {
 // leaveBeforeReset removes the member from an available etcd cluster that has other members, provided that they keep quorum.
 func (r removal) leaveBeforeReset() step.Decision {
 	switch {
-	case !r.Reachable && !r.Machine.RemoveUnreachable && !r.unwipedAccepted:
+	case !r.Reachable && !r.Machine.RemoveUnreachable && !r.canSkipWipe():
 		return r.waitUnreachable()
 	case r.needsRecord() && r.Etcd.State != etcd.Unknown: // An unknown member must not overwrite the recorded member ID.
 		return r.record()
@@ -97,7 +97,7 @@ func (r removal) findDeadMember() facts.MemberID {
 }
 
 // isPermanentlyDown reports whether a member belonged to m and can never recover. That is the case if m was removed, is in maintenance
-// mode, or is unreachable and a user has allowed its removal.
+// mode, or is unreachable and is disposable or a user has allowed its removal.
 func (r removal) isPermanentlyDown(m facts.Machine, id facts.MemberID) bool {
 	owner, owned := etcd.Owner(r.Cluster, id)
 	if !slices.Contains(etcd.IDs(m), id) || (owned && owner.ID != m.ID) {
@@ -107,5 +107,5 @@ func (r removal) isPermanentlyDown(m facts.Machine, id facts.MemberID) bool {
 	if o.Reachable && !m.Removed {
 		return o.isInMaintenance() && guard.Identity(r.Cluster, m.ID) == nil
 	}
-	return m.Removed || m.RemoveUnreachable || o.unwipedAccepted
+	return m.Removed || m.RemoveUnreachable || o.canSkipWipe()
 }
