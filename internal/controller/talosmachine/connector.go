@@ -39,7 +39,11 @@ func (c *connector) Connect(ctx context.Context, mg *v1alpha1.TalosMachine) (man
 			return nil, fmt.Errorf("cannot track the ProviderConfig usage: %w", err)
 		}
 	}
-	return c.open(ctx, mg)
+	e, err := c.open(ctx, mg)
+	if err != nil || e.clients == nil {
+		mg.Status.AtProvider.NodeNotReadySince = nil // The state of the Node is unknown.
+	}
+	return e, err
 }
 
 func (c *connector) open(ctx context.Context, mg *v1alpha1.TalosMachine) (*external, error) {

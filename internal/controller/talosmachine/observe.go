@@ -162,10 +162,12 @@ func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachin
 // identify returns the cached facts with the machine's current state, or an error unless the machine is the only one with its identity.
 func (e *external) identify(ctx context.Context, mg *v1alpha1.TalosMachine, first bool) (facts.Cluster, error) {
 	if err := checkUUID(mg, e.observed.Live.UUID); err != nil {
+		e.setReplacedStatus(ctx, mg)
 		return facts.Cluster{}, err
 	}
 	f, err := e.cachedFacts(ctx, mg, first)
 	if err != nil {
+		mg.Status.AtProvider.NodeNotReadySince = nil
 		return f, fmt.Errorf("cannot survey the cluster: %w", err)
 	}
 	f = e.trackInstall(mg, e.withLiveState(f, mg, e.observed.Live))
@@ -210,6 +212,7 @@ func (e *external) cachedFacts(ctx context.Context, mg *v1alpha1.TalosMachine, f
 
 func (e *external) observeUnreachable(ctx context.Context, mg *v1alpha1.TalosMachine, cause error) (err error) {
 	f, _ := e.cache.Cluster(ctx, clusterOf(mg), 0) // The machine's own error matters more.
+	f = withMachine(f, idOf(mg), func(m *facts.Machine) { e.cache.RefreshNode(clusterOf(mg), m, mg) })
 	switch expected := e.reportUnreachable(mg, f, cause); {
 	case e.observed.locked: // The change may be the cause. Update keeps the lock, so that no other machine is changed meanwhile.
 		e.observed.drift.Config, err = e.drift.LastChange(mg, e.clients.Drain())

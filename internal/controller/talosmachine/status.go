@@ -2,6 +2,7 @@ package talosmachine
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 	"time"
@@ -68,7 +69,7 @@ func setEarlierVersion(at *v1alpha1.TalosMachineObservation, l facts.Live) {
 func (e *external) setSurveyStatus(mg *v1alpha1.TalosMachine, f facts.Cluster) {
 	f = withMachine(f, idOf(mg), func(m *facts.Machine) { survey.SetSpecFacts(m, mg) }) // The cached facts may predate the latest spec change.
 	m, ok := f.Machine(idOf(mg))
-	if !ok {
+	if e.setNodeNotReadySince(mg, m); !ok {
 		return
 	}
 	at := &mg.Status.AtProvider
@@ -94,6 +95,30 @@ func (e *external) setSurveyStatus(mg *v1alpha1.TalosMachine, f facts.Cluster) {
 		setEtcdStatus(mg, m, f, e.marker.clock.Now())
 	}
 	if !meta.WasDeleted(mg) {
+		markRemovable(mg, f, m)
+	}
+}
+
+// setNodeNotReadySince records since when the Node of a cluster member is known to be NotReady or missing.
+func (e *external) setNodeNotReadySince(mg *v1alpha1.TalosMachine, m facts.Machine) {
+	at := &mg.Status.AtProvider
+	node, known := m.Node.Get()
+	switch hasJoined := m.Joined != "" || mg.GetAnnotations()[v1alpha1.AnnotationJoined] != ""; {
+	case !hasJoined || !known || node.Ready:
+		at.NodeNotReadySince = nil
+	case at.NodeNotReadySince == nil:
+		now := metav1.NewTime(e.marker.clock.Now().Truncate(time.Second))
+		at.NodeNotReadySince = &now
+	}
+}
+
+// setReplacedStatus updates the status of a machine whose address belongs to a different machine. Only the state of its Node and the
+// removal checks still apply to it.
+func (e *external) setReplacedStatus(ctx context.Context, mg *v1alpha1.TalosMachine) {
+	f, _ := e.cache.Cluster(ctx, clusterOf(mg), 0) // The identity mismatch matters more.
+	f = withMachine(e.withLiveState(f, mg, e.observed.Live), idOf(mg), func(m *facts.Machine) { survey.SetSpecFacts(m, mg) })
+	m, ok := f.Machine(idOf(mg))
+	if e.setNodeNotReadySince(mg, m); ok {
 		markRemovable(mg, f, m)
 	}
 }
