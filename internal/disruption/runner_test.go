@@ -148,6 +148,8 @@ func (w *world) Cluster(context.Context, types.NamespacedName, facts.MachineID) 
 	return w.look(under), w.down
 }
 
+func (cached) Expire(types.NamespacedName) {}
+
 func (c cached) Invalidate(types.NamespacedName) { c.w.changed++ }
 
 func (w *world) Objects(context.Context, types.NamespacedName) (facts.Cluster, error) {

@@ -22,6 +22,8 @@ const (
 	// freshFor is how long a cache entry is used without a refresh.
 	freshFor = 10 * time.Second
 
+	// minLifetime is how long Expire leaves an entry in place, so that concurrent reconciles still share one refresh.
+	minLifetime = time.Second
 	// refreshBudget limits the duration of one cache refresh, which all waiting callers share.
 	refreshBudget = 50 * time.Second
 
@@ -39,6 +41,7 @@ type CacheReader interface {
 	Duplicates(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error)
 	SharesUUID(ctx context.Context, m *v1alpha1.TalosMachine) (bool, error)
 	Invalidate(cluster types.NamespacedName)
+	Expire(cluster types.NamespacedName)
 	Forget(machine types.UID)
 }
 
@@ -70,6 +73,20 @@ func (c *Cache) nodes(cluster types.NamespacedName) cache.Indexer {
 // Invalidate drops the entry of a cluster after a step, or after a control plane node has changed. Otherwise a finished machine could
 // appear unfinished and request the lock again.
 func (c *Cache) Invalidate(cluster types.NamespacedName) { c.entries.forget(cluster) }
+
+// Expire drops the entry of a cluster if its responses are more than a second old. A reconcile calls it while it waits for a transition,
+// which it would otherwise observe up to ten seconds late. It has no effect on a large cluster, whose refresh is too expensive.
+func (c *Cache) Expire(cluster types.NamespacedName) {
+	slot := c.entries.slotFor(cluster)
+	v := slot.get()
+	at := v.builtAt
+	if v.responses != nil {
+		at = v.responses.at
+	}
+	if !at.IsZero() && c.clock.Since(at) > minLifetime && !slot.isLarge() {
+		c.entries.forget(cluster)
+	}
+}
 
 // Cluster returns the objects of a cluster, the responses of its control plane nodes, and its Nodes. Workers are not queried. Callers
 // must not modify the result.

@@ -128,6 +128,9 @@ func (e *external) bootstrap(ctx context.Context, c *v1alpha1.TalosCluster) (man
 		}
 	}
 	e.hints.Set(name(c))
+	if err == nil {
+		e.pollIfStarting(c, o.Observed, o.Observed.ApprovedControlPlanes())
+	}
 	return managed.ExternalUpdate{}, err
 }
 

@@ -78,14 +78,9 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	}
 	c.Status.AtProvider.ClusterID, c.Status.AtProvider.BeganWith = p.bundle.ClusterID(), p.initialTalosVersion(c)
 
-	// Do not accept the long-lived entry of an idle cluster: this poll refreshes the cached state for all machines of the cluster.
-	f, err := e.cache.Cluster(ctx, name(c), 0)
+	f, approved, err := e.cachedFacts(ctx, c)
 	if err != nil {
-		return managed.ExternalObservation{}, fmt.Errorf("cannot survey the cluster: %w", err)
-	}
-	approved, err := e.cache.ApprovedControlPlanes(ctx, name(c))
-	if err != nil {
-		return managed.ExternalObservation{}, fmt.Errorf("cannot count the approved control planes: %w", err)
+		return managed.ExternalObservation{}, err
 	}
 	lock, err := e.locks.Peek(ctx, name(c))
 	if err != nil {
@@ -109,6 +104,7 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 		// Requeue sooner while the cluster is changing, or if the survey is older than the event that triggered this reconcile.
 		e.hints.Set(name(c))
 	}
+	e.pollIfStarting(c, f, approved)
 	if e.todo, err = e.nextTask(ctx, c, f, p, d, lock); err != nil {
 		return managed.ExternalObservation{}, err
 	}

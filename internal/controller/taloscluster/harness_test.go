@@ -298,3 +298,5 @@ func (c fixedCache) ApprovedControlPlanes(context.Context, types.NamespacedName)
 }
 
 func (fixedCache) Invalidate(types.NamespacedName) {}
+
+func (fixedCache) Expire(types.NamespacedName) {}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
@@ -17,6 +18,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/rejoin"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/survey/drift"
+	"github.com/maesh/provider-ichor/internal/talos"
 )
 
 // errClusterStarting means that a machine was not configured because etcd or the Kubernetes API of a new cluster is still starting.
@@ -32,6 +34,7 @@ func (e *external) install(ctx context.Context, mg *v1alpha1.TalosMachine) error
 	if send, ok := d.(step.Act); !ok || !send.Free {
 		p, detail := waitingPhase(mg, f, d)
 		e.requeueAfterWait(mg)
+		e.pollIfJoining(mg)
 		if markPhase(mg, p, detail); p == phaseClusterStarting {
 			return errClusterStarting
 		}
@@ -43,9 +46,13 @@ func (e *external) install(ctx context.Context, mg *v1alpha1.TalosMachine) error
 		return err
 	}
 	if err := e.actor.FirstConfig(ctx, mg, e.clients, in); err != nil {
+		if slices.Contains(bootErrors, talos.ClassOf(err)) {
+			e.pollIfJoining(mg)
+		}
 		return err
 	}
 	e.startInstall(mg)
+	e.pollIfJoining(mg)
 	return nil
 }
 

@@ -69,6 +69,9 @@ func (e *external) Observe(ctx context.Context, mg *v1alpha1.TalosMachine) (mana
 	if e.report(mg, err); err != nil {
 		return managed.ExternalObservation{}, err
 	}
+	if e.observed.phase >= phaseConfigured && e.observed.action == noAction && !e.observed.absent {
+		e.pollIfJoining(mg)
+	}
 	return managed.ExternalObservation{
 		ResourceExists:          !e.observed.absent,
 		ResourceUpToDate:        e.observed.action == noAction && (!e.observed.absent || meta.WasDeleted(mg)),

@@ -191,6 +191,7 @@ func (e *external) duplicates(ctx context.Context, mg *v1alpha1.TalosMachine) ([
 
 // cachedFacts accepts the long-lived entry of an idle cluster only for a known machine, because that entry may predate a new one.
 func (e *external) cachedFacts(ctx context.Context, mg *v1alpha1.TalosMachine, first bool) (f facts.Cluster, err error) {
+	e.expireCacheIfJoining(mg)
 	switch {
 	case e.observed.Live.Mode != facts.Configured:
 		f, err = e.cache.Cluster(ctx, clusterOf(mg), 0)
@@ -218,7 +219,12 @@ func (e *external) observeUnreachable(ctx context.Context, mg *v1alpha1.TalosMac
 		e.observed.drift.Config, err = e.drift.LastChange(mg, e.clients.Drain())
 		e.observed.action, e.observed.drift.Config.Underway, e.observed.lockedSince = actionReconfigure, true, time.Time{}
 		e.observed.cordoned = mg.Status.AtProvider.Cordoned
-	case !expected:
+	case expected:
+		e.pollIfJoining(mg)
+	default:
+		if meta.GetExternalName(mg) == "" { // A new VM reports its address before Talos accepts connections.
+			e.pollIfJoining(mg)
+		}
 		err = fmt.Errorf("cannot observe the machine: %w", cause)
 	}
 	return err

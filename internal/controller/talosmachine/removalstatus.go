@@ -140,6 +140,9 @@ func (v removalWorkflow) report(o step.Outcome) {
 	case step.Finished:
 		v.marker.markRemoved(v.mg)
 	}
+	if slices.Contains([]step.Result{step.Underway, step.Waits, step.Refused}, o.Result) && !o.Elsewhere {
+		v.pollRemoval(v.mg)
+	}
 }
 
 // retryAdvice returns the part of the message that the facts cannot provide: that a repeated step has not worked yet, and the next step.

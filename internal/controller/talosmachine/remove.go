@@ -19,6 +19,7 @@ func (e *external) remove(ctx context.Context, mg *v1alpha1.TalosMachine) error 
 	if err := e.recordFailedChange(ctx, mg); err != nil {
 		return err
 	}
+	e.cache.Expire(clusterOf(mg)) // The precheck would otherwise repeat a wait that has ended.
 	w := e.newWork(mg, purposeRemoval)
 	w.Access = facts.Delete
 	return e.run(ctx, mg, w, removalWorkflow{e, mg})

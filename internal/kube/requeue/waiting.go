@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
@@ -27,6 +28,8 @@ const Soon = time.Second
 // consumes it at the end of the same reconcile. Hints is safe for concurrent use.
 type Hints struct {
 	interval time.Duration
+	// transitions limits the rate of shortened delays.
+	transitions *rate.Limiter
 
 	mu     sync.Mutex
 	delays map[types.NamespacedName]time.Duration
@@ -37,7 +40,9 @@ func NewHints(interval time.Duration) *Hints {
 	if interval <= 0 {
 		interval = Interval
 	}
-	return &Hints{interval: interval, delays: map[types.NamespacedName]time.Duration{}}
+	return &Hints{
+		interval: interval, transitions: rate.NewLimiter(transitionRate, transitionBurst), delays: map[types.NamespacedName]time.Duration{},
+	}
 }
 
 // Interval returns the requeue delay of a waiting object.

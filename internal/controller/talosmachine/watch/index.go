@@ -49,6 +49,12 @@ const (
 	allMachines trait = ""
 	// externalPatch matches machines whose own spec references a patch in a Secret or ConfigMap.
 	externalPatch trait = "external patch"
+	// controlPlane matches control planes.
+	controlPlane trait = "control plane"
+	// awaitsCluster matches machines in maintenance mode that wait for etcd or the Kubernetes API.
+	awaitsCluster trait = "awaits cluster"
+	// awaitsRemoval matches machines whose requested removal is blocked by the state of other machines.
+	awaitsRemoval trait = "awaits removal"
 )
 
 func waitingFor(why xpv2.ConditionReason) trait { return trait("waits " + string(why)) }
@@ -63,7 +69,7 @@ func indexKeys(o client.Object) []string {
 	if !ok || m.ClusterName() == "" {
 		return nil
 	}
-	traits := []trait{allMachines}
+	traits := append(transitionTraits(m), allMachines)
 	if name := m.Status.AtProvider.NodeName; name != "" {
 		traits = append(traits, nodeName(name))
 	}

@@ -1,0 +1,50 @@
+package talosmachine
+
+import (
+	"time"
+
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
+)
+
+// joinAge returns the time since a machine last made progress toward readiness: it was created, became reachable, or entered an install
+// phase. It returns false if the machine is ready or its install has stalled.
+func (e *external) joinAge(mg *v1alpha1.TalosMachine) (time.Duration, bool) {
+	age := e.marker.clock.Since(mg.GetCreationTimestamp().Time)
+	if install := mg.Status.AtProvider.Install; install != nil {
+		age = min(age, e.marker.clock.Since(install.Since.Time))
+	}
+	if c := mg.GetCondition(v1alpha1.TypeReachable); c.Status == corev1.ConditionTrue {
+		if reachable := e.marker.clock.Since(c.LastTransitionTime.Time); requeue.IsRecent(reachable) {
+			age = min(age, reachable)
+		}
+	}
+	ready := mg.GetCondition(xpv2.TypeReady)
+	return age, ready.Status != corev1.ConditionTrue && ready.Reason != reasons.InstallStalled
+}
+
+// expireCacheIfJoining makes a joining machine observe the progress of its cluster without delay.
+func (e *external) expireCacheIfJoining(mg *v1alpha1.TalosMachine) {
+	if age, joining := e.joinAge(mg); joining && requeue.IsRecent(age) {
+		e.cache.Expire(clusterOf(mg))
+	}
+}
+
+// pollIfJoining shortens the requeue delay of a joining machine. A machine cannot be watched in maintenance mode or while it reboots.
+func (e *external) pollIfJoining(mg *v1alpha1.TalosMachine) {
+	if age, joining := e.joinAge(mg); joining {
+		e.hints.Shorten(client.ObjectKeyFromObject(mg), age)
+	}
+}
+
+// pollRemoval shortens the requeue delay of a removal that has recently reached its current step.
+func (e *external) pollRemoval(mg *v1alpha1.TalosMachine) {
+	if r := mg.Status.AtProvider.Removal; r != nil {
+		e.hints.Shorten(client.ObjectKeyFromObject(mg), e.marker.clock.Since(r.Since.Time))
+	}
+}
