@@ -177,6 +177,9 @@ data:
     if because("MachinesUpToDate", { UpdateFailed = true }) then
       return health("Degraded", "MachinesUpToDate")
     end
+    if is("VMsReady", "False") and not because("VMsReady", { Deleting = true, Provisioning = true, Replacing = true }) then
+      return health("Degraded", "VMsReady")
+    end
 
     -- A refused removal, or a machine that is kept although Git no longer lists it, loses no data.
     -- Both need a commit that states the intended change.
@@ -189,7 +192,7 @@ data:
     if conditions.Removal ~= nil and not because("Removal", { NothingToRemove = true }) then
       return health("Progressing", "Removal")
     end
-    for _, t in ipairs({ "ClusterReady", "MachinesReady", "MachinesUpToDate", "Ready" }) do
+    for _, t in ipairs({ "ClusterReady", "VMsReady", "MachinesReady", "MachinesUpToDate", "Ready" }) do
       if conditions[t] ~= nil and conditions[t].status ~= "True" then
         return health("Progressing", t)
       end

@@ -80,11 +80,13 @@ spec:
         status.conditions.exists(c, c.status == 'False' && (c.type in ['Valid', 'MachinesListed'] ||
           (c.type == 'ClusterReady' && c.reason in ['EtcdAlarm', 'EtcdSplit', 'PKIMissing', 'QuorumLost']) ||
           (c.type == 'MachinesUpToDate' && c.reason == 'UpdateFailed') ||
+          (c.type == 'VMsReady' && !(c.reason in ['Deleting', 'Provisioning', 'Replacing'])) ||
           (c.type == 'Removal' && c.reason in ['BelowCount', 'Refused'])))
       current: &settled >-
         !has(metadata.deletionTimestamp) &&
         ['Ready', 'Synced', 'ClusterReady', 'MachinesReady', 'MachinesUpToDate'].all(t,
           status.conditions.exists(c, c.type == t && c.status == 'True')) &&
+        !status.conditions.exists(c, c.type == 'VMsReady' && c.status != 'True') &&
         status.conditions.exists(c, c.type == 'Removal' && c.reason == 'NothingToRemove')
     - apiVersion: topology.ichor.maesh.dev/v1alpha1
       kind: TalosTopologyClaim
