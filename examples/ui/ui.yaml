@@ -26,6 +26,10 @@ rules:
   - apiGroups: [ichor.maesh.dev]
     resources: [talosclusters, talosmachines, talosoperations]
     verbs: [list]
+  # Topologies and claims report the state of VMs.
+  - apiGroups: [topology.ichor.maesh.dev]
+    resources: [talostopologies, talostopologyclaims]
+    verbs: [list]
   # RBAC cannot restrict events by kind. The UI requests only events for the kinds above.
   - apiGroups: [""]
     resources: [events]

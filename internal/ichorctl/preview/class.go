@@ -176,17 +176,6 @@ func (d *ClusterObjects) applyClassChange(before ClusterObjects) {
 	d.composeVMs(t, before)
 }
 
-// withSampleInstall returns a topology whose class pools have an install disk, so that it can be validated without its classes.
-func withSampleInstall(t *topology.TalosTopology) *topology.TalosTopology {
-	t = t.DeepCopy()
-	for i := range t.Spec.Pools {
-		if p := &t.Spec.Pools[i]; p.From != nil && p.From.Class != "" {
-			p.Install = cmp.Or(p.Install, &v1alpha1.MachineInstall{Disk: "/dev/sda"})
-		}
-	}
-	return t
-}
-
 // changedEndpointResources returns the endpoint resources that a changed class would create or update for a topology without an endpoint.
 func (f *Files) changedEndpointResources(key types.NamespacedName, before, after ClusterObjects) []string {
 	t := cmp.Or(f.topologies[key], before.Stored)
