@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
@@ -108,9 +109,21 @@ func Revision(class string, object map[string]any) string {
 }
 
 // VMKind returns the kind of the VMs of a class. It is empty if the template is invalid.
-func VMKind(class *v1alpha1.TalosMachineClass) metav1.TypeMeta {
+func VMKind(class *v1alpha1.TalosMachineClass) metav1.TypeMeta { return kindOf(class.Spec.VM.Template) }
+
+// Kinds returns the kinds of all resources that a class creates.
+func Kinds(class *v1alpha1.TalosMachineClass) []metav1.TypeMeta {
+	kinds := []metav1.TypeMeta{VMKind(class)}
+	for _, r := range ptr.Deref(class.Spec.Endpoint, v1alpha1.ClassEndpoint{}).Resources {
+		kinds = append(kinds, kindOf(r.Template))
+	}
+
+	return kinds
+}
+
+func kindOf(template runtime.RawExtension) metav1.TypeMeta {
 	var kind metav1.TypeMeta
-	if json.Unmarshal(class.Spec.VM.Template.Raw, &kind) != nil {
+	if json.Unmarshal(template.Raw, &kind) != nil {
 		return metav1.TypeMeta{}
 	}
 

@@ -3,9 +3,11 @@ package machineclass
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"sync"
 
 	"github.com/google/cel-go/cel"
+	"github.com/google/cel-go/common/ast"
 	"github.com/google/cel-go/ext"
 	"google.golang.org/protobuf/types/known/structpb"
 	"k8s.io/utils/lru"
@@ -64,12 +66,16 @@ func compile(expression string, s *scope) (cel.Program, error) {
 		return nil, err
 	}
 
-	ast, issues := env.Compile(expression)
+	checked, issues := env.Compile(expression)
 	if issues.Err() != nil {
 		return nil, fmt.Errorf("%q is not a valid CEL expression: %s", expression, issues.Errors()[0].Message)
 	}
 
-	program, err := env.Program(ast, cel.CostLimit(maxCost))
+	if s != objectScope && iteratesOverMap(checked) {
+		return nil, fmt.Errorf("%q iterates over a map, whose order changes between evaluations. Iterate over a list of its keys", expression)
+	}
+
+	program, err := env.Program(checked, cel.CostLimit(maxCost))
 	if err != nil {
 		return nil, fmt.Errorf("cannot compile %q: %w", expression, err)
 	}
@@ -77,6 +83,18 @@ func compile(expression string, s *scope) (cel.Program, error) {
 	programs.Add(key, program)
 
 	return program, nil
+}
+
+// iteratesOverMap reports whether an expression has a comprehension over a map literal or a map variable. A result that varies would
+// make every VM outdated on every reconcile.
+func iteratesOverMap(checked *cel.Ast) bool {
+	loops := ast.MatchDescendants(ast.NavigateAST(checked.NativeRep()), ast.KindMatcher(ast.ComprehensionKind))
+
+	return slices.ContainsFunc(loops, func(loop ast.NavigableExpr) bool {
+		over := loop.AsComprehension().IterRange()
+
+		return over.Kind() == ast.MapKind || slices.Contains([]string{varCluster, varParams, varMachine, varResources}, over.AsIdent())
+	})
 }
 
 // evaluate returns the result of an expression as a JSON value.

@@ -143,6 +143,7 @@ func TestValidate(t *testing.T) {
 		"Status":           {spec: "vm: {template: {" + vm + ", status: {}}}", want: "status must not be set"},
 		"UnknownParameter": {spec: "vm: {template: {" + vm + ", spec: '${params.ram}'}}", want: "spec.vm.template: spec: params.ram does not"},
 		"UnknownVariable":  {spec: "vm: {template: {" + vm + ", spec: '${object.a}'}}", want: "undeclared reference"},
+		"MapOrder":         {spec: "vm: {template: {" + vm + ", spec: '${params.map(k, k)}'}}", want: "iterates over a map"},
 		"TooLarge":         {spec: "vm: {template: {" + vm + ", spec: " + strings.Repeat("a", maxTemplate) + "}}", want: "larger than 32 KiB"},
 		"Expression":       {spec: "vm: {uuid: 'object.'}", want: "spec.vm.uuid"},
 		"EndpointURL":      {spec: "endpoint: {url: cluster.host}", want: "spec.endpoint.url: cluster.host does not exist"},

@@ -17,10 +17,12 @@ import (
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
-// Prefixes of the requirement names for a class, for all its VMs in the namespace, and for the TalosMachine of a retiring VM.
+// Prefixes of the requirement names for a class, for all its VMs in the namespace, for the VMs of the topology that have its kind, and
+// for the TalosMachine of a retiring VM.
 const (
 	requiredClass      = "class-"
 	requiredVMs        = "vms-"
+	requiredOwnVMs     = "own-vms-"
 	requiredOneMachine = "machine-"
 )
 
@@ -55,6 +57,11 @@ func requireClasses(f Facts, all map[string]*fnv1.ResourceSelector) {
 			ApiVersion: kind.APIVersion, Kind: kind.Kind, Namespace: &f.Owner.Namespace,
 			Match: &fnv1.ResourceSelector_MatchLabels{MatchLabels: &fnv1.MatchLabels{Labels: map[string]string{topology.LabelClass: name}}},
 		}
+		// A VM of an earlier class keeps its name while it is being deleted.
+		all[requiredOwnVMs+name] = &fnv1.ResourceSelector{
+			ApiVersion: kind.APIVersion, Kind: kind.Kind, Namespace: &f.Owner.Namespace,
+			Match: &fnv1.ResourceSelector_MatchLabels{MatchLabels: &fnv1.MatchLabels{Labels: labels(f, "")}},
+		}
 	}
 
 	for _, vm := range f.VMs {
@@ -70,6 +77,7 @@ func requireClasses(f Facts, all map[string]*fnv1.ResourceSelector) {
 // readClasses resolves the class of each group, and reads the VMs of those classes.
 func (f *Facts) readClasses(req *fnv1.RunFunctionRequest) {
 	f.VMKinds, f.ClassVMs, f.Gone = map[string]metav1.TypeMeta{}, map[string][]classVM{}, map[string]bool{}
+	f.VMNames = map[string]bool{}
 
 	for _, g := range roster.ClassGroups(f.Spec) {
 		use, problem := f.resolveClass(req, g)
@@ -107,11 +115,13 @@ func (f *Facts) resolveClass(req *fnv1.RunFunctionRequest, g roster.Group) (*mac
 	f.VMKinds[g.From.Class] = machineclass.VMKind(class)
 
 	vms, known := req.GetRequiredResources()[requiredVMs+g.From.Class]
-	if !known || !f.Complete {
-		return nil, &machineclass.Problem{Reason: topology.ReasonProvisioning, Message: "the existing VMs are not known yet"}
+	own, knowsOwn := req.GetRequiredResources()[requiredOwnVMs+g.From.Class]
+
+	if !known || !knowsOwn || !f.Complete {
+		return nil, &machineclass.Problem{Reason: topology.ReasonProvisioning, Message: "The existing VMs are not known yet"}
 	}
 
-	f.readClassVMs(g.From.Class, vms)
+	f.readClassVMs(g.From.Class, slices.Concat(vms.GetItems(), own.GetItems()))
 
 	return use, nil
 }
@@ -122,10 +132,10 @@ func invalidClass(err error) *machineclass.Problem {
 
 // readClassVMs stores all VMs of a class in the namespace, oldest first. It adds the VMs of this topology that Crossplane has no
 // reference to: those that are being deleted, and those whose reference was lost.
-func (f *Facts) readClassVMs(class string, found *fnv1.Resources) {
+func (f *Facts) readClassVMs(class string, found []*fnv1.Resource) {
 	created := map[string]time.Time{}
 
-	for _, r := range found.GetItems() {
+	for _, r := range found {
 		u := &unstructured.Unstructured{Object: r.GetResource().AsMap()}
 
 		name := u.GetLabels()[topology.LabelMachine]
@@ -133,7 +143,11 @@ func (f *Facts) readClassVMs(class string, found *fnv1.Resources) {
 			continue
 		}
 
-		created[u.GetName()] = u.GetCreationTimestamp().Time
+		f.VMNames[u.GetName()] = true
+
+		if u.GetLabels()[topology.LabelClass] == class {
+			created[u.GetName()] = u.GetCreationTimestamp().Time
+		}
 
 		if f.vm(name) == nil && !isEarlier(u, f.Owner.UID) {
 			if vm, err := f.resourceOf(name, r.GetResource()); err == nil {
@@ -194,7 +208,7 @@ func (g Group) record(object map[string]any) Record {
 	s := g.Use.Class.Spec
 
 	return Record{
-		Class: g.From.Class, Object: object, Phase: Pending, Role: g.Role, Pool: g.Pool,
+		Class: g.From.Class, Object: object, History: History{Phase: Pending}, Role: g.Role, Pool: g.Pool,
 		Expressions: s.VM.VMExpressions, Install: s.Install, DestroysDisk: s.VM.DestroysDisk,
 	}
 }

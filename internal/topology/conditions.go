@@ -211,9 +211,15 @@ func machinesListed(f Facts, p Plan) *fnv1.Condition {
 	default:
 		return newCondition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllListed, "")
 	}
+
+	orRestorePool := ""
+	if slices.ContainsFunc(p.Kept, func(name string) bool { return f.member(name) != nil }) {
+		orRestorePool = ", or restore its pool and from.class if it is a VM"
+	}
+
 	return newCondition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonKept,
 		fmt.Sprintf("These machines are no longer listed but are kept: %s. To remove a machine, add its name to spec.removals. To keep "+
-			"it, list it again", strings.Join(p.Kept, ", ")))
+			"it, list it again%s", strings.Join(p.Kept, ", "), orRestorePool))
 }
 
 func removalCondition(r Removal) *fnv1.Condition {

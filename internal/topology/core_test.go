@@ -55,6 +55,8 @@ type core struct {
 	booted int
 	// members holds the machines from a class that were approved and have not been removed.
 	members map[string]bool
+	// strayMembers are etcd members without a TalosMachine.
+	strayMembers []any
 	// req and rsp are the last request, with what the function requires, and its answer.
 	req *fnv1.RunFunctionRequest
 	rsp *fnv1.RunFunctionResponse
@@ -211,6 +213,10 @@ func (c *core) hears(before *fnv1.RunFunctionResponse) bool {
 
 // remove does what DELETE does: a machine stays until the provider is done with it.
 func (c *core) remove(name string, o *unstructured.Unstructured) string {
+	if len(o.GetOwnerReferences()) == 0 {
+		return "! " + o.GetKind() + " " + o.GetName() + " has no controller and is not deleted"
+	}
+
 	c.checkDeletion(name, o)
 
 	if o.GetKind() != v1alpha1.TalosMachineKind && o.GetKind() != kindVM {

@@ -136,7 +136,7 @@ func (f *Facts) evaluateEndpoint(g *Group) (url, waiting string) {
 	}
 
 	if err != nil {
-		return "", fmt.Sprintf("TalosMachineClass %q gives no endpoint yet: %s. Resumes automatically when it does", g.From.Class,
+		return "", fmt.Sprintf("TalosMachineClass %q gives no endpoint: %s. Resumes automatically when it does", g.From.Class,
 			cmp.Or(failure, err.Error()))
 	}
 

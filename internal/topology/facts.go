@@ -68,6 +68,8 @@ type ClassFacts struct {
 	// VMKinds holds the kind of the VMs of each usable class, and ClassVMs holds all its VMs in the namespace, oldest first.
 	VMKinds  map[string]metav1.TypeMeta
 	ClassVMs map[string][]classVM
+	// VMNames holds the object names of all known VMs in the namespace.
+	VMNames map[string]bool
 	// Gone holds the names of the retiring VMs whose TalosMachine is known not to exist.
 	Gone map[string]bool
 	// ReportsVMs is true if the topology already has the VMsReady condition.
@@ -196,9 +198,6 @@ func (m Machine) forProvider(field string) string {
 }
 
 func (m Machine) isNodeDown() bool { return !m.NodeNotReadySince.IsZero() }
-
-// isProtected reports whether a user has excluded the machine from automatic changes.
-func (m Machine) isProtected() bool { return m.Held || m.Orphaned }
 
 // machine returns the TalosMachine with the given name.
 func (f Facts) machine(name string) (Machine, bool) {

@@ -29,7 +29,7 @@ func checkGate(f Facts, m Machine) *wait {
 			"VM is deleted. Add Delete to spec.managementPolicies of its TalosMachine")
 	}
 
-	checks := []func(Facts, Machine) *wait{awaitAdditions, checkControlPlaneCount, awaitSettledCluster, checkRemovable}
+	checks := []func(Facts, Machine) *wait{checkReplaceable, awaitAdditions, checkControlPlaneCount, awaitSettledCluster, checkRemovable}
 	if !m.Approved || m.Voteless {
 		// The machine never became part of the cluster, so its removal is not disruptive. A member that is never promoted may also block other
 		// joins and cluster readiness. The provider verifies against etcd that the machine is still not a voter.
@@ -43,11 +43,22 @@ func checkGate(f Facts, m Machine) *wait {
 	return nil
 }
 
+// checkReplaceable keeps a ready machine in spec.removals while its class cannot create the VM that replaces it.
+func checkReplaceable(f Facts, m Machine) *wait {
+	g := f.group(m.Role, m.Pool)
+	if g == nil || !m.Ready.True() || !slices.Contains(f.Spec.Removals, m.Name) || len(f.wanted(g)) >= f.desiredVMs(g) {
+		return nil
+	}
+
+	return waitFor(topology.ReasonAwaitingAdditions, "its replacement cannot be created. Fix the problem in the VMsReady condition, or "+
+		"lower the number of machines in %s", g)
+}
+
 // awaitAdditions waits for the listed machines that have not joined. The removal of a control plane does not wait for workers. Before the
 // etcd bootstrap it waits only for the TalosMachines to exist, because no machine can join yet and a broken machine may be blocking the
 // bootstrap.
 func awaitAdditions(f Facts, m Machine) *wait {
-	if m.Name == f.Repairing {
+	if m.VM != "" && m.Role == v1alpha1.RoleWorker && m.isNodeDown() && !m.Ready.True() {
 		return nil // A dead worker provides no capacity.
 	}
 
@@ -75,7 +86,7 @@ func (f Facts) awaitedVMs(m Machine) []string {
 
 	for _, other := range f.Members {
 		isApproved := slices.ContainsFunc(f.Listed, func(l roster.Machine) bool { return l.Name == other.Name && l.Parameters.Approved })
-		if g := other.Group; g != nil && g.Role == m.Role && g.Pool == m.Pool && !other.Unwanted && !isApproved &&
+		if g := other.Group; g != nil && g.Role == m.Role && g.Pool == m.Pool && !other.Unwanted && !isApproved && other.Conflict != m.Name &&
 			m.Ready.True() && slices.Contains(f.Spec.Removals, m.Name) {
 			names = append(names, other.Name)
 		}
@@ -90,6 +101,8 @@ func checkControlPlaneCount(f Facts, m Machine) *wait {
 	switch {
 	case m.Role != v1alpha1.RoleControlPlane:
 		return nil
+	case n-1 < declared && f.controlPlaneGroup() != nil:
+		return waitFor(topology.ReasonAwaitingAdditions, "a new control plane node must join first")
 	case n-1 < declared:
 		return waitFor(topology.ReasonBelowCount, "%d control planes are approved, so %d would remain, but the desired count is %d. "+
 			"List a replacement first, or lower spec.controlPlanes.count",

@@ -70,6 +70,8 @@ func (c *core) setClass(changes ...datadriven.CmdArg) {
 			put(u, limit, "spec", "maxMachines")
 		case "image":
 			put(u, change.Vals[0], "spec", "vm", "template", "spec", "image")
+		case "name": // The class has another name. The earlier class is deleted.
+			u.SetName(change.Vals[0])
 		case "talos":
 			put(u, change.Vals[0], "spec", "versions", "talos")
 		default:
@@ -254,9 +256,13 @@ func (c *core) tellInfrastructure(o *unstructured.Unstructured, key, value strin
 	case "policy":
 		put(o, []any{value}, "spec", "managementPolicies")
 	case "member":
-		put(o, []any{map[string]any{"id": "1", "healthy": "yes", "machine": value}}, "status", "atProvider", "etcd", "members")
+		c.strayMembers = []any{map[string]any{"id": "1", "healthy": "yes", "machine": value}}
 	case "no-member":
+		c.strayMembers = nil
+	case "no-members":
 		unstructured.RemoveNestedField(o.Object, "status", "atProvider", "etcd")
+	case "unowned":
+		o.SetOwnerReferences(nil)
 	case "dead":
 		put(o, c.clock.Now().Format(time.RFC3339), "status", "atProvider", "nodeNotReadySince")
 	case "alive":
@@ -284,6 +290,9 @@ func declareClasses(spec map[string]any, words []string) []any {
 		switch key, value, _ := strings.Cut(word, "="); key {
 		case "no-endpoint":
 			delete(spec, "endpoint")
+		case "class":
+			put(&unstructured.Unstructured{Object: pool}, value, "from", "class")
+			put(&unstructured.Unstructured{Object: spec}, value, "controlPlanes", "from", "class")
 		case "no-pool":
 			return nil
 		case "repair":

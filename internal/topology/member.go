@@ -43,6 +43,16 @@ func (m *Member) hasJoined() bool { return m.Machine != nil && m.Machine.HasJoin
 func (m *Member) isAllowed() bool { return m.Machine != nil && m.Machine.Allowed }
 func (m *Member) isUsable() bool  { return m.Group != nil && m.Group.Use != nil }
 
+// isProtected reports whether a user has excluded the machine from automatic changes.
+func (m *Member) isProtected() bool {
+	return m.Machine != nil && (m.Machine.Held || m.Machine.Orphaned)
+}
+
+// wasReady reports whether the machine has ever been ready. A machine can join with a Node that never becomes Ready.
+func (m *Member) wasReady() bool {
+	return m.Record.WasReady || m.isReady() || (m.VM == nil && m.hasJoined())
+}
+
 // hasLiveVM reports whether the VM exists and is not being deleted.
 func (m *Member) hasLiveVM() bool { return m.VM != nil && !m.VM.Deleting }
 
@@ -113,7 +123,7 @@ func (m *Member) compareWithClass() {
 	}
 
 	now := m.Group.record(object)
-	now.Phase = m.Record.Phase
+	now.History = m.Record.History
 
 	switch m.Outdated = now.revision() != m.Record.revision(); {
 	case !m.Outdated:
@@ -149,12 +159,14 @@ func (f *Facts) listMember(m *Member) {
 
 	switch {
 	case !f.acceptsReport(m):
+	case entry.Approved && m.Machine.Disposable && f.isRemovalRequested(m.Name):
+		// Admission may refuse the new address, and with it the allow-delete annotation. A disposable machine is removed without it.
 	case entry.Approved:
 		entry.Address = m.Report.Address
 	default:
 		entry.Address, entry.UUID, entry.HardwareAddress = m.Report.Address, m.Report.UUID, m.Report.HardwareAddress
 		// Without an effective Usage, deleting the topology could delete the VM of a cluster member.
-		entry.Approved = m.Record.Phase == Attached && f.isProtected(m)
+		entry.Approved = m.Record.Phase == Attached && f.isVMProtected(m) && (!m.Unwanted || m.Record.WasReady)
 	}
 
 	if entry.Address == "" {
@@ -169,8 +181,8 @@ func (f *Facts) listMember(m *Member) {
 	f.Listed = append(f.Listed, roster.FromClass(m.Group.Group, entry, install, destroysDisk))
 }
 
-// isProtected reports whether Crossplane refuses to delete the VM while its TalosMachine exists.
-func (f Facts) isProtected(m *Member) bool {
+// isVMProtected reports whether Crossplane refuses to delete the VM while its TalosMachine exists.
+func (f Facts) isVMProtected(m *Member) bool {
 	usage := f.Usages[prefixVMUsage+m.Name]
 
 	return m.VM != nil && m.VM.InUse && usage != nil && usage.GetDeletionTimestamp() == nil &&

@@ -17,11 +17,13 @@ import (
 // being removed goes on being removed.
 func (c *core) settle() {
 	approved := 0
+	members := []any{}
 	for _, m := range c.machines() {
 		is, _, _ := unstructured.NestedBool(m.Object, "spec", "forProvider", "approved")
 		role, _, _ := unstructured.NestedString(m.Object, "spec", "forProvider", "role")
 		if is && role == string(v1alpha1.RoleControlPlane) {
 			approved++
+			members = append(members, map[string]any{"id": "1", "healthy": "yes", "machine": m.GetName()})
 		}
 		if m.GetDeletionTimestamp() != nil {
 			set(m, "Removal", "True", "Drain", "Draining Node "+m.GetName())
@@ -57,6 +59,7 @@ func (c *core) settle() {
 	}
 	put(cluster, "uuid-of-cp-1", "status", "atProvider", "bootstrappedBy")
 	put(cluster, int64(approved), "status", "atProvider", "controlPlanes", "approved")
+	put(cluster, append(members, c.strayMembers...), "status", "atProvider", "etcd", "members")
 	unstructured.RemoveNestedField(cluster.Object, "status", "atProvider", "disruption")
 	set(cluster, "Ready", "True", "Available", "")
 	if approved%2 == 0 {

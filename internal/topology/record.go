@@ -40,12 +40,21 @@ type Record struct {
 	Object map[string]any `json:"object"`
 
 	// The remaining fields are set only for a VM.
-	Phase        Phase                   `json:"phase,omitempty"`
+	History `json:",inline"`
+
 	Role         v1alpha1.MachineRole    `json:"role,omitempty"`
 	Pool         string                  `json:"pool,omitempty"`
 	Expressions  v1alpha1.VMExpressions  `json:"expressions,omitzero"`
 	Install      v1alpha1.MachineInstall `json:"install,omitzero"`
 	DestroysDisk bool                    `json:"destroysDisk,omitempty"`
+}
+
+// History is the part of a record that describes what has happened to the machine of a VM.
+type History struct {
+	Phase Phase `json:"phase,omitempty"`
+	// WasAttached is true once the VM has been in phase Attached, and WasReady is true once its machine has been ready.
+	WasAttached bool `json:"wasAttached,omitempty"`
+	WasReady    bool `json:"wasReady,omitempty"`
 }
 
 // kind returns the kind of the recorded object.
@@ -65,6 +74,8 @@ type Resource struct {
 	Created time.Time
 	// Referenced is true while the topology has a resource reference to the object.
 	Referenced, Deleting bool
+	// Controlled is false if the object has lost its owner reference, as in a restore. Crossplane deletes only objects that it controls.
+	Controlled bool
 	// InUse is true while Crossplane refuses to delete the object because of a Usage.
 	InUse bool
 }
@@ -78,7 +89,7 @@ func (f *Facts) resourceOf(name string, s *structpb.Struct) (Resource, error) {
 	u := &unstructured.Unstructured{Object: s.AsMap()}
 	r := Resource{
 		Name: name, Object: u.Object, Created: u.GetCreationTimestamp().Time,
-		Deleting: u.GetDeletionTimestamp() != nil, InUse: u.GetLabels()[labelInUse] == "true",
+		Deleting: u.GetDeletionTimestamp() != nil, InUse: u.GetLabels()[labelInUse] == "true", Controlled: controlledBy(u, f.Owner.UID),
 	}
 
 	err := json.Unmarshal([]byte(u.GetAnnotations()[topology.AnnotationRecord]), &r.Record)
@@ -91,8 +102,8 @@ func (f *Facts) resourceOf(name string, s *structpb.Struct) (Resource, error) {
 }
 
 func untrustedError(u *unstructured.Unstructured) error {
-	return fmt.Errorf("%s %q was not created by this topology, or its labels or its annotation %s were changed. Restore them, or "+
-		"delete the object", u.GetKind(), u.GetName(), topology.AnnotationRecord)
+	return fmt.Errorf("%s %q was not created by this topology, or its labels or its annotation %s were changed. Restore them. "+
+		"Delete the object only if it is not part of a running cluster", u.GetKind(), u.GetName(), topology.AnnotationRecord)
 }
 
 // renderRecorded returns the object of a record, with the record itself as an annotation.

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/machineclass"
 	"github.com/maesh/provider-ichor/internal/schedule"
+	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
@@ -112,7 +114,24 @@ func (f *Facts) desiredVMs(g *Group) int {
 		}
 	}
 
-	return max(n, 0)
+	return max(n, 0) + f.blockedReplacements(g)
+}
+
+// blockedReplacements counts the machines in spec.removals whose address a new VM of the group has received. That VM cannot join before
+// the machine is gone, and the machine waits for a replacement. The VM therefore holds the address while one more VM is created.
+func (f *Facts) blockedReplacements(g *Group) int {
+	n := 0
+
+	for _, old := range f.Machines {
+		at := address.Normalize(old.forProvider("address"))
+		if slices.Contains(f.Spec.Removals, old.Name) && !f.isLeaving(old) && slices.ContainsFunc(f.wanted(g), func(m *Member) bool {
+			return m.Machine == nil && address.Normalize(m.Report.Address) == at
+		}) {
+			n++
+		}
+	}
+
+	return n
 }
 
 // member returns the machine from a class with the given name, or nil.
@@ -155,7 +174,8 @@ func (f *Facts) shrink(g *Group) {
 }
 
 // removalOrder sorts outdated machines first, oldest first. The others follow, newest first. Within both, machines that have not joined,
-// have the allow-delete annotation or are not ready come first. The annotation keeps the choice stable once a removal is starting.
+// have the allow-delete annotation or are not ready come first, and held machines last. The annotation keeps the choice stable once a
+// removal is starting.
 func removalOrder(a, b *Member) int {
 	age := cmp.Or(a.created().Compare(b.created()), cmp.Compare(len(a.Name), len(b.Name)), strings.Compare(a.Name, b.Name))
 	if !a.Outdated {
@@ -163,7 +183,7 @@ func removalOrder(a, b *Member) int {
 	}
 
 	return cmp.Or(trueFirst(a.Outdated, b.Outdated), trueFirst(a.Machine == nil, b.Machine == nil), trueFirst(a.isAllowed(), b.isAllowed()),
-		trueFirst(!a.hasJoined(), !b.hasJoined()), trueFirst(!a.isReady(), !b.isReady()), age)
+		trueFirst(!a.isProtected(), !b.isProtected()), trueFirst(!a.hasJoined(), !b.hasJoined()), trueFirst(!a.isReady(), !b.isReady()), age)
 }
 
 // unreadyCurrent returns the names of the machines that have the current template but are not ready.
@@ -218,8 +238,14 @@ func (f *Facts) replacementWait(g *Group) string {
 		return invalid.Error()
 	case opens.After(f.Now):
 		return "the next replacement starts in the maintenance window at " + opens.UTC().Format(time.RFC3339)
-	case !c.Ready.True() || c.Deleting || c.Paused || c.Disruption != "" || f.hasPendingRemoval():
-		return "the next replacement starts when the cluster is ready, is not paused, and has no other disruption or removal"
+	case g.Role == v1alpha1.RoleControlPlane && (f.Endpoint.Waiting != "" || f.Endpoint.Problem != nil):
+		return "the control plane is not replaced while its endpoint cannot be updated"
+	case c.Paused:
+		return "the TalosCluster is paused. Remove its annotation crossplane.io/paused to continue"
+	case !c.Ready.True() || c.Deleting:
+		return "the next replacement starts when the TalosCluster is ready"
+	case c.Disruption != "" || f.hasPendingRemoval():
+		return "the next replacement starts after the current disruption or removal"
 	}
 
 	return ""
@@ -288,17 +314,9 @@ func (m *Member) size() int {
 }
 
 func (f *Facts) freeName(g *Group) string {
-	taken := map[string]bool{}
-
-	for _, vms := range f.ClassVMs {
-		for _, vm := range vms {
-			taken[vm.name] = true
-		}
-	}
-
 	for n := 1; ; n++ {
 		name := g.MachineName(n)
-		if _, exists := f.machine(name); !taken[machineName(*f, name)] && !exists && f.member(name) == nil && !f.isListed(name) &&
+		if _, exists := f.machine(name); !f.VMNames[machineName(*f, name)] && !exists && f.member(name) == nil && !f.isListed(name) &&
 			!f.isRemovalRequested(name) && f.Foreign[name] == nil {
 			return name
 		}

@@ -53,16 +53,17 @@ func planVM(f Facts, p Plan, m *Member) PlannedVM {
 	}
 
 	switch {
-	case m.Record.Role == v1alpha1.RoleControlPlane && f.mayBeEtcdMember(m.Name):
-		v.KeepUsage = hasUsage
-		v.Waiting = "the TalosCluster still reports an etcd member that may be this machine. Resumes automatically when that member is removed"
+	case f.mayBeEtcdMember(m):
+		v.KeepUsage, v.Waiting = hasUsage, "the TalosCluster does not confirm that the machine has left etcd. If the cluster reports an etcd "+
+			"member without a TalosMachine, remove it with talosctl etcd remove-member"
 	case hasUsage || m.VM.InUse:
 	default:
 		v.KeepVM = false
 	}
 
-	// Crossplane has already deleted a retiring VM that it no longer references, even if its cache does not show that yet.
-	v.KeepVM = v.KeepVM && m.VM.Referenced
+	// Crossplane has already deleted a retiring VM that it no longer references, even if its cache does not show that yet. The
+	// exception is a VM without an owner reference, which regains it by being desired.
+	v.KeepVM = (v.KeepVM && m.VM.Referenced) || !m.VM.Controlled
 
 	return v
 }
@@ -83,10 +84,15 @@ func nextPhase(f Facts, p Plan, m *Member) Phase {
 	return Attached
 }
 
-// mayBeEtcdMember reports whether the TalosCluster lists a member of the named machine, or a member that belongs to no TalosMachine. That
-// happens if a TalosMachine was deleted without its removal, for example by removing its finalizer.
-func (f Facts) mayBeEtcdMember(name string) bool {
-	return slices.Contains(f.Cluster.EtcdMachines, "") || slices.Contains(f.Cluster.EtcdMachines, machineName(f, name))
+// mayBeEtcdMember reports whether the etcd members are unknown, or include the machine or a member without a TalosMachine. That happens
+// if a TalosMachine disappears without its removal, for example in a restore or because its finalizer was removed.
+func (f Facts) mayBeEtcdMember(m *Member) bool {
+	c := f.Cluster
+	if m.Record.Role != v1alpha1.RoleControlPlane || !m.Record.WasAttached || (c.Exists && !c.Bootstrapped) {
+		return false
+	}
+
+	return len(c.EtcdMachines) == 0 || slices.Contains(c.EtcdMachines, "") || slices.Contains(c.EtcdMachines, machineName(f, m.Name))
 }
 
 // renderVMs adds the VMs and the Usages that keep each of them until its TalosMachine is gone.
@@ -101,7 +107,7 @@ func renderVMs(f Facts, p Plan, objects map[string]object) error {
 		}
 
 		record, name := v.Record, machineName(f, v.Name)
-		record.Phase = v.Phase
+		record.History = History{Phase: v.Phase, WasAttached: record.WasAttached || v.Phase == Attached, WasReady: v.wasReady()}
 
 		u, err := renderRecorded(f, name, record, map[string]string{topology.LabelMachine: v.Name})
 		if err != nil {
@@ -112,7 +118,7 @@ func renderVMs(f Facts, p Plan, objects map[string]object) error {
 
 		if v.KeepUsage {
 			usage := renderDependency(f, name+"-vm", u, record, v1alpha1.TalosMachineKind, name)
-			objects[prefixVMUsage+v.Name] = object{usage, f.isProtected(v.Member)}
+			objects[prefixVMUsage+v.Name] = object{usage, f.isVMProtected(v.Member)}
 		}
 	}
 

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/machineclass"
 )
 
@@ -40,24 +41,27 @@ func vmStatuses(f Facts, p Plan) []topology.VMStatus {
 
 // state returns the state of a VM, and a message if there is a problem.
 func (v PlannedVM) state(f Facts) (state, message string) {
-	replace := fmt.Sprintf("To replace it, add %s to spec.removals", v.Name)
+	replace := fmt.Sprintf("To replace the VM, add %s to spec.removals", v.Name)
+	if v.hasJoined() && v.Machine.Role == v1alpha1.RoleControlPlane && f.approvedControlPlanes() == 1 {
+		replace = "This is the only control plane node: if it is lost, rebuild the cluster from a snapshot"
+	}
 
 	switch {
 	case v.New:
 		return topology.ReasonProvisioning, ""
 	case v.Waiting != "":
-		return topology.ReasonVMKept, "It is not deleted, because " + v.Waiting
+		return topology.ReasonVMKept, "The VM is not deleted, because " + v.Waiting
 	case v.Machine == nil && v.Unwanted, v.Machine != nil && f.isLeaving(*v.Machine):
-		return topology.ReasonDeleting, v.deletionMessage()
+		return topology.ReasonDeleting, v.deletionMessage(f)
 	case !v.hasLiveVM():
-		return topology.ReasonVMDeleted, "It was deleted outside of the topology and is not created again. " + replace
+		return topology.ReasonVMDeleted, "The VM was deleted outside of the topology and is not created again. " + replace
 	case v.changedIdentity() != "":
-		return topology.ReasonIdentityChanged, fmt.Sprintf("It reports %s, so it is a different machine. %s", v.changedIdentity(), replace)
+		return topology.ReasonIdentityChanged, fmt.Sprintf("The VM reports %s, so it is a different machine. %s", v.changedIdentity(), replace)
 	case v.Conflict != "":
-		return topology.ReasonAddressConflict, fmt.Sprintf("It reports the address %s, which belongs to machine %s. Add the machine that no "+
-			"longer has this address to spec.removals", v.Report.Address, v.Conflict)
+		return topology.ReasonAddressConflict, fmt.Sprintf("The VM reports the address %s, which is in use for machine %s. Restore the previous "+
+			"addresses, or add %[2]s to spec.removals if it no longer has this address", v.Report.Address, v.Conflict)
 	case v.Report.Error != "":
-		return topology.ReasonVMFailed, fmt.Sprintf("Its provider reports: %s. Resumes automatically when the cause is fixed. %s",
+		return topology.ReasonVMFailed, fmt.Sprintf("The VM's provider reports: %s. Resumes automatically when the cause is fixed. %s",
 			strings.TrimSuffix(v.Report.Error, "."), replace)
 	case v.Machine != nil && v.Machine.Approved:
 		return v.memberState(replace)
@@ -69,7 +73,7 @@ func (v PlannedVM) state(f Facts) (state, message string) {
 // memberState returns the state of a VM whose machine is approved.
 func (v PlannedVM) memberState(replace string) (state, message string) {
 	if v.Report.Address == "" {
-		return topology.ReasonAddressLost, fmt.Sprintf("It no longer reports an address, so its TalosMachine keeps %s. Check the VM. %s",
+		return topology.ReasonAddressLost, fmt.Sprintf("The VM no longer reports an address, so its TalosMachine keeps %s. %s",
 			v.Machine.forProvider("address"), replace)
 	}
 
@@ -85,20 +89,27 @@ func (v PlannedVM) startupState(f Facts, replace string) (state, message string)
 
 	switch {
 	case v.Machine == nil && v.mayBeUntracked() && !v.isUsable():
-		return topology.ReasonVMKept, fmt.Sprintf("It has no TalosMachine, but may still be a cluster member. Restore its pool and its class "+
+		return topology.ReasonVMKept, fmt.Sprintf("The VM has no TalosMachine, but may still be a cluster member. Restore its pool and its class "+
 			"to manage it again. To delete it without a drain, add %s to spec.removals", v.Name)
 	case v.Report.Waiting != "" && f.Now.Sub(v.VM.Created) >= timeout:
-		return topology.ReasonNoAddress, fmt.Sprintf("It is not usable %s after its creation: %s. Check the VM and its console. %s",
+		return topology.ReasonNoAddress, fmt.Sprintf("The VM was created more than %s ago, but %s. Check its console. %s",
 			duration.HumanDuration(timeout), v.Report.Waiting, replace)
+	case v.Machine != nil && v.isUsable() && v.Report.Waiting == "" && f.Now.Sub(v.Machine.Created) >= timeout:
+		return topology.ReasonVMFailed, fmt.Sprintf("The machine is still not approved. Check the events of the topology, and that Usage %s-vm "+
+			"is ready. %s", machineName(f, v.Name), replace)
 	}
 
 	return topology.ReasonProvisioning, ""
 }
 
-// deletionMessage reports an error of the provider that delays the deletion of a VM.
-func (v PlannedVM) deletionMessage() string {
-	if v.VM != nil && v.VM.Deleting && v.Report.Error != "" {
-		return "Its provider reports: " + v.Report.Error
+// deletionMessage reports what delays the deletion of a VM.
+func (v PlannedVM) deletionMessage(f Facts) string {
+	switch {
+	case v.VM == nil || v.Machine != nil:
+	case v.VM.Deleting && v.Report.Error != "":
+		return "The VM's provider reports: " + v.Report.Error
+	case v.VM.InUse && f.Usages[prefixVMUsage+v.Name] == nil:
+		return "The VM is deleted when no Usage refers to it. If this persists, delete that Usage"
 	}
 
 	return ""
@@ -124,7 +135,7 @@ func vmsReady(f Facts, p Plan) *fnv1.Condition {
 	case len(problems) > 0:
 		reason, message = problems[0].Reason, problems[0].Message
 		if len(problems) > 1 {
-			message += fmt.Sprintf(" (and %d more problems)", len(problems)-1)
+			message += fmt.Sprintf(" (1 of %d problems)", len(problems))
 		}
 	case outdated > 0:
 		reason = topology.ReasonReplacing
@@ -147,13 +158,17 @@ func classProblems(f Facts) []machineclass.Problem {
 	for _, g := range f.Groups {
 		if g.Problem != nil {
 			problems = append(problems, machineclass.Problem{
-				Reason: g.Problem.Reason, Message: fmt.Sprintf("The VMs of %s are left unchanged: %s", g.Group, g.Problem.Message),
+				Reason: g.Problem.Reason, Message: fmt.Sprintf("No VM is created or removed for %s. %s", g.Group, g.Problem.Message),
 			})
 		}
 	}
 
 	if f.Endpoint.Problem != nil {
 		problems = append(problems, *f.Endpoint.Problem)
+	} else if f.Endpoint.Waiting != "" && f.Cluster.Exists {
+		problems = append(problems, machineclass.Problem{
+			Reason: topology.ReasonAwaitingEndpoint, Message: fmt.Sprintf("The cluster keeps the endpoint %s. %s", f.Cluster.Endpoint, f.Endpoint.Waiting),
+		})
 	}
 
 	return append(problems, f.Problems...)
@@ -191,7 +206,7 @@ func (p Plan) isBetweenSteps(f Facts) bool {
 	return slices.ContainsFunc(p.VMs, func(v PlannedVM) bool {
 		state, _ := v.state(f)
 
-		return (state == topology.ReasonProvisioning && v.isUsable() && f.canComposeCluster()) ||
+		return (state == topology.ReasonProvisioning && v.isUsable() && f.canComposeCluster() && !f.Owner.Unsynced) ||
 			(state == topology.ReasonDeleting && v.Machine == nil && v.KeepVM) ||
 			(p.Removal.Machine == v.Name && p.Removal.Step != Watch)
 	})

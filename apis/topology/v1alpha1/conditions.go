@@ -42,7 +42,8 @@ const (
 	// ReasonAwaitingTeardown means that resources of another topology with the same name still exist, usually because they are being torn
 	// down.
 	ReasonAwaitingTeardown = "AwaitingTeardown"
-	// ReasonAwaitingEndpoint means that the TalosCluster is not created yet, because its endpoint is not known.
+	// ReasonAwaitingEndpoint means that the TalosCluster is not created yet, because its endpoint is not known. In VMsReady, it
+	// means that the class of an existing cluster no longer gives an endpoint.
 	ReasonAwaitingEndpoint = "AwaitingEndpoint"
 )
 
