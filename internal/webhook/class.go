@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"net/http"
 	"path"
+	"slices"
 
 	admissionv1 "k8s.io/api/admission/v1"
+	apimeta "k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	ctrlwebhook "sigs.k8s.io/controller-runtime/pkg/webhook"
@@ -20,11 +22,11 @@ import (
 	"github.com/maesh/provider-ichor/internal/machineclass"
 )
 
-// setupClasses registers the webhooks for classes and their resources. They read only the request, so they work if the TalosMachineClass
+// setupClasses registers the webhooks for classes and their resources. They read no class, so they work if the TalosMachineClass
 // kind is not activated. The deny handlers only explain: the matchConditions in package/webhooks.yaml select the forbidden writes.
-func setupClasses(s ctrlwebhook.Server) {
+func setupClasses(s ctrlwebhook.Server, kinds apimeta.RESTMapper) {
 	for at, handler := range map[string]admission.HandlerFunc{
-		"/validate-class":               validateClass,
+		"/validate-class":               classValidator{kinds}.validate,
 		"/class-approval-without-right": denyClassApproval,
 		"/class-approval-composed":      denyComposedClassApproval,
 		"/class-resource-without-right": denyClassResourceWrite,
@@ -34,19 +36,46 @@ func setupClasses(s ctrlwebhook.Server) {
 	}
 }
 
-// validateClass rejects an invalid class, unless the stored class has the same problem.
-func validateClass(_ context.Context, r admission.Request) admission.Response {
+type classValidator struct{ kinds apimeta.RESTMapper }
+
+// validate rejects an invalid class, unless the stored class has the same problem.
+func (v classValidator) validate(_ context.Context, r admission.Request) admission.Response {
 	now, before := &v1alpha1.TalosMachineClass{}, &v1alpha1.TalosMachineClass{}
 	if err := json.Unmarshal(r.Object.Raw, now); err != nil {
 		return toResponse(fmt.Errorf("cannot decode the TalosMachineClass: %w", err))
 	}
+	if json.Unmarshal(r.OldObject.Raw, before) != nil {
+		before = nil
+	}
 	err := machineclass.Validate(now)
-	if err != nil && json.Unmarshal(r.OldObject.Raw, before) == nil {
+	if err == nil {
+		return v.checkKinds(before, now)
+	}
+	if before != nil {
 		if was := machineclass.Validate(before); was != nil && was.Error() == err.Error() {
 			err = nil
 		}
 	}
 	return toResponse(err)
+}
+
+// checkKinds checks that the kinds of the templates are installed and namespaced. Crossplane stops reconciling every topology that
+// requires an unknown kind, so an approved class must not change to one. A new class may be applied before its provider is installed.
+func (v classValidator) checkKinds(before, now *v1alpha1.TalosMachineClass) admission.Response {
+	var warnings []string
+	for _, kind := range machineclass.Kinds(now) {
+		gvk, name := kind.GroupVersionKind(), fmt.Sprintf("%s (%s)", kind.Kind, kind.APIVersion)
+		isNew := before == nil || !slices.Contains(machineclass.Kinds(before), kind)
+		switch mapping, err := v.kinds.RESTMapping(gvk.GroupKind(), gvk.Version); {
+		case apimeta.IsNoMatchError(err) && isNew && before != nil && before.Spec.Approved:
+			return admission.Denied("The kind " + name + " is not installed. Correct the template, or install and activate its provider first")
+		case apimeta.IsNoMatchError(err):
+			warnings = append(warnings, "The kind "+name+" is not installed. Topologies that use this class are not reconciled until it is")
+		case err == nil && isNew && mapping.Scope.Name() != apimeta.RESTScopeNameNamespace:
+			return admission.Denied("The kind " + name + " is cluster-scoped. Use a namespaced kind, or a namespaced composite resource")
+		}
+	}
+	return admission.Allowed("").WithWarnings(warnings...)
 }
 
 // wasApproved reports whether a request changes a class that is already approved.

@@ -133,6 +133,18 @@ func TestClassValidation(t *testing.T) {
 	expectAdmitted(t, api.Patch(t.Context(), newClass(ns), merge(`{"spec":{"vm":{"address":"object.status.ip"}}}`)))
 }
 
+func TestClassKindsAreChecked(t *testing.T) {
+	ns := newNamespace(t)
+	kind := func(name string) client.Patch {
+		return merge(`{"spec":{"vm":{"template":{"apiVersion":"v1","kind":"` + name + `"}}}}`)
+	}
+	create(t, newClass(ns)) // Its kind is not installed yet.
+	expectAdmitted(t, api.Patch(t.Context(), newClass(ns), merge(`{"spec":{"maxMachines":1}}`)))
+	expectRefusal(t, api.Patch(t.Context(), newClass(ns), kind("Typo")), "Typo (v1) is not installed")
+	expectRefusal(t, api.Patch(t.Context(), newClass(ns), kind("Node")), "Node (v1) is cluster-scoped")
+	expectAdmitted(t, api.Patch(t.Context(), newClass(ns), kind("Service")))
+}
+
 // newVM returns a resource as a topology composes it from a class. A Service stands in for the VM, because it has a status subresource.
 func newVM(namespace, name string) *unstructured.Unstructured {
 	u := &unstructured.Unstructured{Object: map[string]any{"spec": map[string]any{"type": "ExternalName", "externalName": "example.org"}}}

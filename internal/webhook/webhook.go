@@ -37,7 +37,7 @@ func Setup(mgr ctrl.Manager, reader client.Reader) error {
 		return fmt.Errorf("cannot set up the TalosOperation webhook: %w", err)
 	}
 	setupApprovals(mgr.GetWebhookServer())
-	setupClasses(mgr.GetWebhookServer())
+	setupClasses(mgr.GetWebhookServer(), mgr.GetRESTMapper())
 	mgr.GetWebhookServer().Register(topologyPath, &admission.Webhook{Handler: &topologyValidator{configs: j, reader: reader}})
 	return nil
 }
