@@ -4,10 +4,16 @@ import (
 	"crypto/x509"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 )
 
 // TestUntrustedServerResponsesAreNotQuoted has the endpoint of a cluster lead to other servers. What they say must not come back.
@@ -62,5 +68,30 @@ func TestUntrustedServerResponsesAreNotQuoted(t *testing.T) {
 				t.Errorf("%s: got %v, want %v", tc.reason, err, tc.want)
 			}
 		})
+	}
+}
+
+// TestClosedConnectionFailsQuickly simulates a load balancer without a healthy target, which accepts a connection and closes it.
+func TestClosedConnectionFailsQuickly(t *testing.T) {
+	var connections atomic.Int32
+	server := httptest.NewUnstartedServer(http.NotFoundHandler())
+	server.Config.ConnState = func(c net.Conn, state http.ConnState) {
+		if state == http.StateNew {
+			connections.Add(1)
+			_ = c.Close()
+		}
+	}
+	server.StartTLS()
+	t.Cleanup(server.Close)
+
+	kube, err := kubernetes.NewForConfig(&rest.Config{
+		Host: server.URL, WrapTransport: func(next http.RoundTripper) http.RoundTripper { return restrictedTransport{next} },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = kube.CoreV1().Nodes().List(t.Context(), metav1.ListOptions{})
+	if err == nil || connections.Load() > 2 {
+		t.Errorf("got the error %v after %d connections, want an error after at most 2", err, connections.Load())
 	}
 }
