@@ -3,6 +3,7 @@ package taloscluster
 import (
 	"context"
 	"fmt"
+	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
@@ -10,6 +11,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/install"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
 )
 
 // cachedFacts returns the cached state of the cluster and the number of approved control planes. It does not accept the long-lived entry
@@ -19,7 +21,7 @@ func (e *external) cachedFacts(ctx context.Context, c *v1alpha1.TalosCluster) (f
 	if err != nil {
 		return facts.Cluster{}, 0, fmt.Errorf("cannot count the approved control planes: %w", err)
 	}
-	if isConverging(c, approved) {
+	if age, behind := e.rolloutAge(c); isConverging(c, approved) || (behind && requeue.IsRecent(age)) {
 		e.cache.Expire(name(c))
 	}
 	f, err := e.cache.Cluster(ctx, name(c), 0)
@@ -35,12 +37,23 @@ func isConverging(c *v1alpha1.TalosCluster, approved int) bool {
 		c.Status.AtProvider.ControlPlanes.HealthyVoters.IntValue() != approved
 }
 
-// pollIfStarting shortens the requeue delay while the cluster is new or a control plane is being installed. No event reports that etcd or
-// the Kubernetes API has started.
+// rolloutAge returns for how long the status has counted a machine that is not up to date. It returns false if it counts none.
+func (e *external) rolloutAge(c *v1alpha1.TalosCluster) (time.Duration, bool) {
+	if r := c.Status.AtProvider.Rollout; r != nil && r.Since != nil {
+		return e.clock.Since(r.Since.Time), true
+	}
+	return 0, false
+}
+
+// pollIfStarting shortens the requeue delay while the cluster is new or a machine is being installed. No event reports that etcd or the
+// Kubernetes API has started, and the event of the last machine may arrive before the cached state includes it.
 func (e *external) pollIfStarting(c *v1alpha1.TalosCluster, f facts.Cluster, approved int) {
 	if approved != f.ApprovedControlPlanes() { // The facts are older than the event that triggered this reconcile.
 		e.hints.Shorten(name(c), 0)
 		return
+	}
+	if age, behind := e.rolloutAge(c); behind {
+		e.hints.Shorten(name(c), age)
 	}
 	if !isConverging(c, approved) {
 		return
