@@ -165,12 +165,13 @@ const (
 // reason of ConfigApplied.
 const (
 	// MayNotApprove means that the request approves a machine or changes the identity of an approved machine, and that the user lacks the
-	// RBAC verb approve on talosmachines in its namespace.
+	// RBAC verb approve on talosmachines in its namespace. For a TalosMachineClass, the user lacks that verb on talosmachineclasses.
 	MayNotApprove = "MayNotApprove"
-	// ApprovalNotDeclared means that a topology change would transfer an approval to a machine that the topology does not approve.
+	// ApprovalNotDeclared means that a topology change would transfer an approval to a machine that the topology does not approve,
+	// or to a maintenanceAddress that another writer has set.
 	ApprovalNotDeclared = "ApprovalNotDeclared"
-	// ApprovalComposed means that a Composition would approve a machine. The webhook cannot determine which user is responsible for the
-	// approval.
+	// ApprovalComposed means that a Composition would approve a machine or a class. The webhook cannot determine which user is responsible
+	// for the approval.
 	ApprovalComposed = "ApprovalComposed"
 	// MachineNotAllowed means that the machinePolicy of a ClusterProviderConfig does not allow the machine. The provider does not configure
 	// it.

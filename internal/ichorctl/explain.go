@@ -39,7 +39,7 @@ func (c *Call) newExplainCommand() *cobra.Command {
 func (c *Call) explain(ctx context.Context, text string) (chain []view.Link, unread []string, err error) {
 	o, findErr := c.find(ctx, text, machine, cluster, operation)
 	missing := &missingError{}
-	object, ns := "", ""
+	var object, ns string
 	switch {
 	case findErr == nil:
 		object, ns = view.Summarize(o).Object, o.GetNamespace()

@@ -49,7 +49,8 @@ func (c *Call) findOrAwait(ctx context.Context, text string, until goal, timeout
 		return o, timeout, err
 	}
 	if deadline, ok := limited.Deadline(); ok {
-		return o, max(time.Until(deadline).Round(time.Second), time.Second), c.describeWaitError(ctx, limited, err, progress.name, until, timeout)
+		left := time.Until(deadline).Round(time.Second) //nolint:forbidigo // The deadline of a context uses the real clock.
+		return o, max(left, time.Second), c.describeWaitError(ctx, limited, err, progress.name, until, timeout)
 	}
 	return o, 0, c.describeWaitError(ctx, limited, err, progress.name, until, timeout)
 }

@@ -31,7 +31,7 @@ func (f *Facts) repair(g *Group) {
 			a.Machine.NodeNotReadySince.Compare(b.Machine.NodeNotReadySince))
 	})
 	if wait := f.repairWait(g, members, first); wait != "" {
-		f.report(g, topology.ReasonRepairStopped, "%s is dead but is not replaced, because %s", first.Name, wait)
+		f.reportf(g, topology.ReasonRepairStopped, "%s is dead but is not replaced, because %s", first.Name, wait)
 
 		return
 	}

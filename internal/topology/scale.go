@@ -39,7 +39,7 @@ func (f *Facts) applyClasses() {
 		g := &f.Groups[i]
 		for missing := f.desiredVMs(g) - len(f.wanted(g)); g.Use != nil && missing > 0; missing-- {
 			if problem := f.addVM(g); problem != nil {
-				f.report(g, problem.Reason, "only %d of %d machines can be created: %s", g.Count-missing, g.Count, problem.Message)
+				f.reportf(g, problem.Reason, "only %d of %d machines can be created: %s", g.Count-missing, g.Count, problem.Message)
 
 				break
 			}
@@ -49,8 +49,8 @@ func (f *Facts) applyClasses() {
 	f.startReplacement()
 }
 
-// report adds a problem of a group to the VMsReady condition.
-func (f *Facts) report(g *Group, reason, format string, args ...any) {
+// reportf adds a problem of a group to the VMsReady condition.
+func (f *Facts) reportf(g *Group, reason, format string, args ...any) {
 	f.Problems = append(f.Problems, machineclass.Problem{Reason: reason, Message: g.String() + ": " + fmt.Sprintf(format, args...)})
 }
 
@@ -212,7 +212,7 @@ func (f *Facts) startReplacement() {
 		}
 
 		if problem := f.addVM(g); problem != nil {
-			f.report(g, problem.Reason, "a replacement needs one more VM, but %s", problem.Message)
+			f.reportf(g, problem.Reason, "a replacement needs one more VM, but %s", problem.Message)
 		}
 
 		return

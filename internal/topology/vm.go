@@ -47,7 +47,7 @@ func planVM(f Facts, p Plan, m *Member) PlannedVM {
 	}
 
 	if m.Machine != nil || m.Record.Phase != Retiring || !f.Gone[m.Name] {
-		v.KeepUsage = hasUsage || m.Machine != nil || slices.ContainsFunc(p.Machines, func(planned Planned) bool { return planned.Name == m.Name })
+		v.KeepUsage = hasUsage || m.Machine != nil || p.hasMachine(m.Name)
 
 		return v
 	}
@@ -66,6 +66,10 @@ func planVM(f Facts, p Plan, m *Member) PlannedVM {
 	v.KeepVM = (v.KeepVM && m.VM.Referenced) || !m.VM.Controlled
 
 	return v
+}
+
+func (p Plan) hasMachine(name string) bool {
+	return slices.ContainsFunc(p.Machines, func(m Planned) bool { return m.Name == name })
 }
 
 // nextPhase returns the phase to record on a VM.

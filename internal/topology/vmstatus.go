@@ -89,8 +89,8 @@ func (v PlannedVM) startupState(f Facts, replace string) (state, message string)
 
 	switch {
 	case v.Machine == nil && v.mayBeUntracked() && !v.isUsable():
-		return topology.ReasonVMKept, fmt.Sprintf("The VM has no TalosMachine, but may still be a cluster member. Restore its pool and its class "+
-			"to manage it again. To delete it without a drain, add %s to spec.removals", v.Name)
+		return topology.ReasonVMKept, fmt.Sprintf("The VM has no TalosMachine, but may still be a cluster member. Restore its pool and its "+
+			"class to manage it again. To delete it without a drain, add %s to spec.removals", v.Name)
 	case v.Report.Waiting != "" && f.Now.Sub(v.VM.Created) >= timeout:
 		return topology.ReasonNoAddress, fmt.Sprintf("The VM was created more than %s ago, but %s. Check its console. %s",
 			duration.HumanDuration(timeout), v.Report.Waiting, replace)
@@ -129,7 +129,7 @@ func vmsReady(f Facts, p Plan) *fnv1.Condition {
 
 	}
 
-	reason, message := "", ""
+	var reason, message string
 
 	switch {
 	case len(problems) > 0:
@@ -167,7 +167,8 @@ func classProblems(f Facts) []machineclass.Problem {
 		problems = append(problems, *f.Endpoint.Problem)
 	} else if f.Endpoint.Waiting != "" && f.Cluster.Exists {
 		problems = append(problems, machineclass.Problem{
-			Reason: topology.ReasonAwaitingEndpoint, Message: fmt.Sprintf("The cluster keeps the endpoint %s. %s", f.Cluster.Endpoint, f.Endpoint.Waiting),
+			Reason:  topology.ReasonAwaitingEndpoint,
+			Message: fmt.Sprintf("The cluster keeps the endpoint %s. %s", f.Cluster.Endpoint, f.Endpoint.Waiting),
 		})
 	}
 
@@ -179,7 +180,7 @@ func (p Plan) missingMachines() []string {
 	var names []string
 
 	for _, v := range p.VMs {
-		if !v.Unwanted && !slices.ContainsFunc(p.Machines, func(m Planned) bool { return m.Name == v.Name }) && v.Machine == nil {
+		if !v.Unwanted && !p.hasMachine(v.Name) && v.Machine == nil {
 			names = append(names, v.Name)
 		}
 	}

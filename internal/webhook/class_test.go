@@ -136,7 +136,7 @@ func TestClassValidation(t *testing.T) {
 func TestClassKindsAreChecked(t *testing.T) {
 	ns := newNamespace(t)
 	kind := func(name string) client.Patch {
-		return merge(`{"spec":{"vm":{"template":{"apiVersion":"v1","kind":"` + name + `"}}}}`)
+		return merge(`{"spec":{"vm":{"template":{"apiVersion":"v1","kind":%q}}}}`, name)
 	}
 	create(t, newClass(ns)) // Its kind is not installed yet.
 	expectAdmitted(t, api.Patch(t.Context(), newClass(ns), merge(`{"spec":{"maxMachines":1}}`)))

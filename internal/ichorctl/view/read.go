@@ -65,7 +65,7 @@ func Read(ctx context.Context, r client.Reader, namespace string) (Objects, erro
 	})
 	err := g.Wait()
 	areClustersUnread := missing[0] != ""
-	missing = append(missing, topologies.describeUnread(machines.Items)...)
+	missing = slices.Concat(missing, topologies.describeUnread(machines.Items))
 	return Objects{
 		Clusters: clusters.Items, Machines: machines.Items, Operations: operations.Items, Topologies: topologies,
 		areClustersUnread: areClustersUnread,

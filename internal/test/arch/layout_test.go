@@ -164,8 +164,8 @@ var layout = map[string]layer{
 	"internal/version":         {},
 	"internal/validation": {
 		imports: []string{
-			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/spec", "internal/talos/address",
-			"internal/talos/machineconfig", "internal/topology/roster",
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/machineclass", "internal/spec",
+			"internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster",
 		},
 		never: both(noTalosAPI, noGRPC),
 	},
@@ -173,8 +173,8 @@ var layout = map[string]layer{
 	"internal/webhook": {
 		imports: []string{
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/approval", "internal/decide/deleteguard",
-			"internal/decide/facts", "internal/decide/guard", "internal/decide/operation", "internal/decide/machinepolicy", "internal/spec",
-			"internal/survey", "internal/validation",
+			"internal/decide/facts", "internal/decide/guard", "internal/decide/machinepolicy", "internal/decide/operation",
+			"internal/machineclass", "internal/spec", "internal/survey", "internal/topology/roster", "internal/validation",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -437,8 +437,9 @@ var layout = map[string]layer{
 	},
 	"internal/ichorctl/preview": {
 		imports: []string{
-			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/imagefactory", "internal/spec",
-			"internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster", "internal/validation", "package",
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/imagefactory", "internal/machineclass",
+			"internal/spec", "internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster", "internal/validation",
+			"package",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
