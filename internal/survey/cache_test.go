@@ -655,3 +655,29 @@ func TestDeterministic(t *testing.T) {
 		}
 	}
 }
+
+func TestExpire(t *testing.T) {
+	for name, tc := range map[string]struct {
+		machines []client.Object
+		age      time.Duration
+		want     int32
+	}{
+		"Recent": {controlPlanes(), minLifetime, 1},
+		"Older":  {controlPlanes(), 2 * minLifetime, 2},
+		"Large":  {manyMachines(), 2 * minLifetime, 1},
+	} {
+		o := gated()
+		close(o.gate)
+		s, clk := surveyor(t, o, tc.machines...)
+		for range 2 {
+			s.Cache().Expire(home)
+			if _, err := s.Cache().Cluster(t.Context(), home, 0); err != nil {
+				t.Fatal(err)
+			}
+			clk.SetTime(clk.Now().Add(tc.age))
+		}
+		if got := o.opened.Load(); got != tc.want {
+			t.Errorf("%s: the cluster was read %d times, want %d", name, got, tc.want)
+		}
+	}
+}

@@ -38,7 +38,7 @@ func TestUnknown(t *testing.T) {
 			"CheckObjects":   guarded(deleteguard.CheckObjects),
 			"CheckRemoval":   guarded(deleteguard.CheckRemoval),
 			"UnknownCount": func(in input) fixture.Result {
-				return fixture.Decided(step.Refuse{Refusal: guard.UnknownCount(in.Cluster)})
+				return fixture.Decided(step.Refuse{Refusal: guard.UnknownCount(in.Cluster, in.Machine())})
 			},
 			"HasNoVote": func(in input) fixture.Result { return fixture.AllowedIf(guard.HasNoVote(in.Cluster, in.Machine())) },
 		},

@@ -29,12 +29,27 @@ func (r removal) teardown() step.Decision {
 		return r.finish()
 	case r.isLastMember():
 		r.resetNote = " without leaving etcd (it is the last control plane)"
-		return r.finish()
+		return step.First(r.waitForLostMachines, r.finish)
 	case r.isEtcdLost():
 		r.resetNote = " without leaving etcd (no reachable member is healthy)"
 		return r.finish()
 	}
 	return r.leaveBeforeReset()
+}
+
+// waitForLostMachines keeps the last member running while an unreachable, disposable control plane needs it to confirm its absence.
+func (r removal) waitForLostMachines() step.Decision {
+	if r.isIrreversible() || r.isEtcdLost() {
+		return nil
+	}
+	for _, m := range r.Cluster.Machines {
+		isRemovable := m.Disposable && m.IsApprovedControlPlane() && !m.Restrictions.NoDelete
+		if m.ID != r.Machine.ID && isRemovable && !m.Untouched && !newRemoval(r.Cluster, m).Reachable {
+			return r.Wait(reasons.AwaitingOtherMachines, "%s is the last etcd member and must confirm that %s has left etcd. Resumes "+
+				"automatically when %[2]s is removed", r.Machine.Name, m.Name)
+		}
+	}
+	return nil
 }
 
 // leaveBeforeReset removes the member from an available etcd cluster that has other members, provided that they keep quorum.

@@ -74,13 +74,13 @@ var unknownExceptions = []fixture.Exception[struct{}]{
 		},
 	},
 	{
-		Reason: "The user has allowed the removal of this machine while it is unreachable, with the RemoveMember policy or accept- " +
-			"unwiped-disk.",
+		Reason: "The user has allowed the removal of this machine while it is unreachable, with the RemoveMember policy, " +
+			"accept-unwiped-disk or reset.disposable.",
 		Decisions: []string{"Next"},
 		Facts:     []string{"Machine.Live"},
 		To:        []string{"act"},
 		When: func(_ input, owner facts.Machine) bool {
-			return owner.RemoveUnreachable || owner.AcceptedUnwiped != ""
+			return owner.RemoveUnreachable || owner.AcceptedUnwiped != "" || owner.Disposable
 		},
 	},
 	{

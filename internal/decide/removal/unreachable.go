@@ -52,18 +52,10 @@ func (r removal) canSkipWipe() bool {
 }
 
 // canFinishUnwiped reports whether the removal of an unreachable machine can finish. No user confirms that a disposable machine is lost,
-// so it must be absent from etcd.
-//
-// In a teardown, no member may remain to confirm that. The machine must then have been reset, or be the last control plane of a cluster
-// whose Kubernetes API is down. Several unreachable members may still run etcd behind a network partition.
+// so it must be absent from etcd. In a teardown, no member may remain to confirm that. The machine must then have gone down after its
+// reset, because it may otherwise run etcd behind a network partition.
 func (r removal) canFinishUnwiped() bool {
-	switch {
-	case !r.canSkipWipe():
-		return false
-	case guard.IsUnwipedAccepted(r.Machine), r.isAbsent():
-		return true
-	}
-	return r.Cluster.Teardown && (r.isResetSent() || (r.isLastMember() && !r.Machine.Node.IsKnown()))
+	return r.canSkipWipe() && (guard.IsUnwipedAccepted(r.Machine) || r.isAbsent() || (r.Cluster.Teardown && r.isResetSent()))
 }
 
 // waitUnverified returns the wait for a disposable machine that may still be running.

@@ -58,6 +58,8 @@ type Cluster struct {
 	Kube           *kubefake.Clientset
 	// KubeErr is what the Kubernetes API answers to everything, if set.
 	KubeErr error
+	// OpenError, if set, is returned when a survey opens the cluster.
+	OpenError error
 
 	Writes []string
 	DieAt  int
@@ -280,8 +282,10 @@ func (c *Cluster) Access() Access { return Access{c} }
 // An Access opens a cluster to whoever only asks.
 type Access struct{ c *Cluster }
 
-// Open gives access, whatever the cluster is called.
-func (a Access) Open(context.Context, *v1alpha1.TalosCluster) (survey.Access, error) { return a, nil }
+// Open returns the clients of the cluster, regardless of its name.
+func (a Access) Open(context.Context, *v1alpha1.TalosCluster) (survey.Access, error) {
+	return a, a.c.OpenError
+}
 
 // Machine with its configuration.
 func (a Access) Machine(host string) survey.Machine { return a.c.API(host, false) }

@@ -20,6 +20,8 @@ type config struct {
 	unasked, changes, callsOff, counts, teardowns bool
 	// operates lets people ask for a reboot.
 	operates bool
+	// disposable makes every machine disposable, as a machine class does.
+	disposable bool
 }
 
 func (c config) size() uint8 { return c.voters + c.spares }
@@ -65,6 +67,7 @@ func (c *checker) begin() world {
 		default:
 			m.dead = true
 		}
+		m.disposable = c.cfg.disposable && m.declared
 	}
 	return w
 }

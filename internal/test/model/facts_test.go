@@ -89,6 +89,7 @@ func (w *world) object(i uint8, id *identities) facts.Machine {
 		Removed:           m.completed,
 		UUID:              uuids[i],
 		RemoveUnreachable: m.policy,
+		Disposable:        m.disposable,
 		LastMember:        memberID(i, m.seen),
 		Config:            facts.Config{Pending: m.config != inSync, Unverified: m.config == tried},
 		Live:              w.live(i, id),

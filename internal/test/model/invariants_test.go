@@ -68,7 +68,7 @@ func (w *world) checkRemoval(i uint8, p pass) violation {
 	listed := (m.voters|m.learner)&bit(p.member) != 0
 	if p.owner != i && listed {
 		running := m.runs() && m.data == p.member
-		givenUp := m.accepted || m.policy
+		givenUp := m.accepted || m.policy || m.disposable
 		if !w.teardown || (running && !givenUp) {
 			return violation{"I1", "the member of another machine is removed"}
 		}
@@ -147,11 +147,15 @@ func (w *world) checkReboot(i uint8, p pass) violation {
 	return violation{}
 }
 
-// checkGone judges that a removal is said to be done: the machine is blank and no member, or a person accepted its disk.
+// checkGone checks a completed removal: the machine has no etcd member, and is wiped, disposable or accepted as unwiped. The teardown of
+// a disposable machine may leave its member in a running etcd only if the machine was reset.
 func (w *world) checkGone(i uint8) violation {
 	m := &w.machines[i]
-	if !m.blank && !m.accepted {
+	if !m.blank && !m.accepted && !m.disposable {
 		return violation{"I4", "removed and not wiped"}
+	}
+	if m.disposable && !m.blank && !m.accepted && !m.resetNoted && m.isVoter() && w.serves() {
+		return violation{"I4", "a disposable machine is released while it is an etcd voter"}
 	}
 	if m.voters|m.learner != 0 && !w.teardown && w.serves() {
 		return violation{"I4", "removed and still a member of etcd"}
@@ -163,7 +167,7 @@ func (w *world) checkGone(i uint8) violation {
 func (w *world) checkDrop(i uint8) violation {
 	m := &w.machines[i]
 	switch {
-	case m.completed && !m.accepted && !m.blank:
+	case m.completed && !m.accepted && !m.blank && !m.disposable:
 		return violation{"I4", "the finalizer goes and the machine is not wiped"}
 	case m.completed || m.accepted || !m.approved:
 	case m.leaving != 0 || m.resetting || (m.gone() && !m.byHand):

@@ -88,6 +88,11 @@ var short = []config{
 	{name: "3, lock deleted by hand", voters: 3, declared: 1, replicas: 1, faults: 1, deletes: 2, tampers: true},
 	{name: "3, alarms of etcd", voters: 3, declared: 1, replicas: 1, faults: 1, deletes: 1, edits: 1, changes: true, alarms: true},
 	{name: "3 and 1 that replaces", voters: 3, spares: 1, declared: 3, replicas: 1, faults: 1, deletes: 1, edits: 1},
+	{name: "3 disposable, two faults", voters: 3, declared: 1, replicas: 1, faults: 2, deletes: 1, deaths: true, disposable: true},
+	{name: "3 disposable, addresses reused", voters: 3, declared: 1, replicas: 1, faults: 2, deletes: 1, swaps: true, disposable: true},
+	{name: "3 disposable, canceled", voters: 3, declared: 1, replicas: 1, faults: 1, deletes: 1, edits: 1, callsOff: true, disposable: true},
+	{name: "2 disposable, teardown", voters: 2, declared: 1, replicas: 1, faults: 2, edits: 1, deaths: true, teardowns: true, disposable: true},
+	{name: "3 disposable, teardown", voters: 3, declared: 3, replicas: 1, faults: 1, edits: 1, deaths: true, teardowns: true, disposable: true},
 	{name: "4, one fault", voters: 4, declared: 3, replicas: 1, faults: 1, deletes: 2},
 	{name: "5, one fault", voters: 5, declared: 3, replicas: 1, faults: 1, deletes: 2},
 	{

@@ -51,6 +51,8 @@ const elsewhere = 3
 type machine struct {
 	// The object.
 	declared, approved, deleting, allowed, orphaned, policy, accepted, completed bool
+	// disposable is spec.forProvider.reset.disposable. It is the same for all machines.
+	disposable bool
 	// noted is true once it was written down that the machine was a member; word while a person says that it may be one again.
 	noted, word bool
 	// byHand is true once a person took its member out of etcd.
