@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
@@ -30,6 +31,9 @@ import (
 
 // maxPasses is more than any walk here needs.
 const maxPasses = 60
+
+// recentWait is the requeue delay of a removal that has recently started to wait.
+const recentWait = 2 * time.Second
 
 var four = []string{"cp-1", "cp-2", "cp-3", "cp-4"}
 
@@ -304,8 +308,8 @@ func TestRefusedRemovalSendsNothing(t *testing.T) {
 			b := tc.bench(t)
 			b.remove(tc.victim)
 			for range 3 {
-				if res := b.pass(tc.victim); res.RequeueAfter != pass {
-					t.Errorf("\n%s\na refusal is looked at again after %+v, want %s", tc.reason, res, pass)
+				if res := b.pass(tc.victim); res.RequeueAfter != recentWait {
+					t.Errorf("\n%s\na refusal is looked at again after %+v, want %s", tc.reason, res, recentWait)
 				}
 			}
 			if got := b.removalReason(tc.victim); got != tc.want {
@@ -405,8 +409,8 @@ func TestSlowEtcdLeave(t *testing.T) {
 	b.passUntil("cp-4", func() bool { return b.background.Running(disruptionOf(b.get("cp-4"), purposeRemoval).String()) })
 	b.forget()
 	for range 10 {
-		if res := b.pass("cp-4"); res.RequeueAfter != pass {
-			t.Errorf("a leave is looked at again after %+v, want %s", res, pass)
+		if res := b.pass("cp-4"); res.RequeueAfter != recentWait {
+			t.Errorf("a leave is looked at again after %+v, want %s", res, recentWait)
 		}
 	}
 	for _, w := range b.written() {
@@ -501,8 +505,8 @@ func TestDrainBlockedWaits(t *testing.T) {
 	if n := count(b.sent(), "LeaveEtcd"); n > 0 {
 		t.Error("a machine left etcd with its Node not drained")
 	}
-	if res := b.pass("cp-4"); res.RequeueAfter != pass {
-		t.Errorf("a blocked drain is asked for again after %+v, want %s", res, pass)
+	if res := b.pass("cp-4"); res.RequeueAfter != recentWait {
+		t.Errorf("a blocked drain is asked for again after %+v, want %s", res, recentWait)
 	}
 	for range 50 { // more than the default of ten minutes
 		b.pass("cp-4")
