@@ -171,7 +171,7 @@ func TestNewUnreachableMachineIsPolledBriefly(t *testing.T) {
 	b, x := newBlank(t)
 	x.Unreachable = true
 	b.clock.SetTime(b.get(x.Name).GetCreationTimestamp().Time)
-	for _, tc := range []struct{ elapsed, want time.Duration }{{0, 2 * time.Second}, {3 * time.Minute, 5 * time.Second}, {7 * time.Minute, 0}} {
+	for _, tc := range []struct{ elapsed, want time.Duration }{{0, recentWait}, {3 * time.Minute, 5 * time.Second}, {7 * time.Minute, 0}} {
 		b.clock.Step(tc.elapsed)
 		if got := b.pass(x.Name).RequeueAfter; got != tc.want {
 			t.Errorf("after another %s: requeued after %s, want %s (zero is the backoff)", tc.elapsed, got, tc.want)

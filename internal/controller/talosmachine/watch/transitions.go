@@ -91,7 +91,9 @@ func (f finder) removalHandler(c Cache) handler.EventHandler {
 }
 
 func unblocksRemovals(was, is *v1alpha1.TalosMachine) bool {
-	isRemoved := func(m *v1alpha1.TalosMachine) bool { return m.GetCondition(v1alpha1.TypeRemoval).Reason == reasons.Removed }
+	isRemoved := func(m *v1alpha1.TalosMachine) bool {
+		return m.GetCondition(v1alpha1.TypeRemoval).Reason == reasons.Removed
+	}
 	isUncordoned := was.Status.AtProvider.Cordoned && !is.Status.AtProvider.Cordoned
 	return (isRemoved(is) && !isRemoved(was)) || (isUncordoned && is.Spec.ForProvider.Role == v1alpha1.RoleControlPlane)
 }
