@@ -127,7 +127,7 @@ func TestDisposableMachineIsKeptWithoutClients(t *testing.T) {
 		for range 5 {
 			b.pass("w-1")
 		}
-		if b.isRemoved("w-1") {
+		if b.get("w-1") == nil || b.isRemoved("w-1") {
 			t.Errorf("teardown=%t: the machine was released although it was never queried", teardown)
 		}
 	}

@@ -120,14 +120,15 @@ func (f *finalizer) undoDisruption(ctx context.Context, mg *v1alpha1.TalosMachin
 	if ie := (*disruption.IrreversibleError)(nil); errors.As(err, &ie) {
 		return irreversibleRemovalError(mg)
 	}
-	if err != nil && mg.Spec.ForProvider.Reset.Disposable {
-		return fmt.Errorf("cannot undo the changes to %q (restore access to the Kubernetes API of its cluster): %w", mg.GetName(), err)
+	if err == nil {
+		return nil
 	}
-	if err != nil {
-		return fmt.Errorf("cannot undo the changes to %q (restore access to the Kubernetes API of its cluster. Or, to leave the machine "+
-			"in its current state, set the annotation %s: %q): %w", mg.GetName(), v1alpha1.AnnotationAcceptUnwipedDisk, mg.PinnedUUID(), err)
+	accept := ""
+	if !mg.Spec.ForProvider.Reset.Disposable {
+		accept = fmt.Sprintf(". Or, to leave the machine in its current state, set the annotation %s: %q",
+			v1alpha1.AnnotationAcceptUnwipedDisk, mg.PinnedUUID())
 	}
-	return nil
+	return fmt.Errorf("cannot undo the changes to %q (restore access to the Kubernetes API of its cluster%s): %w", mg.GetName(), accept, err)
 }
 
 // isUnwipedDiskAccepted reports whether a user has acknowledged with an annotation that the machine's disk is not wiped. A

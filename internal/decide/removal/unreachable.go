@@ -65,13 +65,12 @@ func (r removal) waitUnverified() step.Decision {
 			"automatically when the provider can connect", r.Machine.Name, r.Machine.Live.Why())
 	}
 	// Only a user can distinguish lost machines from a network partition, so this is the one case that needs the annotation.
-	pin := ""
+	accept := fmt.Sprintf("set the annotation ichor.maesh.dev/accept-unwiped-disk: %q", cmp.Or(guard.Pinned(r.Machine), "<uuid>"))
 	if guard.Pinned(r.Machine) == "" {
-		pin = "pin it with spec.forProvider.uuid, and "
+		accept = "pin it with spec.forProvider.uuid, and " + accept
 	}
 	return r.Wait(reasons.MachineUnreachable, "%s is unreachable (%s), and no etcd member can confirm that it has left etcd. Bring it "+
-		"back online. If it is permanently lost, %sset the annotation ichor.maesh.dev/accept-unwiped-disk: %q",
-		r.Machine.Name, r.Machine.Live.Why(), pin, cmp.Or(guard.Pinned(r.Machine), "<uuid>"))
+		"back online. If it is permanently lost, %s", r.Machine.Name, r.Machine.Live.Why(), accept)
 }
 
 // unwipedDiskAdvice returns a sentence that explains how to accept that a disk is not wiped. It is empty for a disposable machine.

@@ -42,7 +42,7 @@ var all = [][]story{
 	machineStories, bootstrapStories, evenStories, pkiStories, importStories, somebodyElsesStories, teardownStories, etcdStories,
 	configStories, versionStories, upgradeStories, manifestStories, topologyStories, inventoryStories, rejoinStories,
 	approvalStories, operationStories, restoreStories, rotationStories, policyStories, recoveryStories, evictionStories,
-	rollbackStories, limitStories, hardwareStories, factoryStories,
+	rollbackStories, limitStories, hardwareStories, factoryStories, disposableStories, classStories, vmStories, classAdmissionStories,
 }
 
 func TestMain(m *testing.M) {

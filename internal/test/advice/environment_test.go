@@ -24,6 +24,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
+	apimeta "k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
@@ -129,9 +130,16 @@ type world struct {
 	topology *topologyv1.TalosTopology
 	// inventory that the topology takes machines from; nil if there is none.
 	inventory *v1alpha1.TalosInventory
-	composed  []string
-	usages    map[string]*structpb.Struct
-	told      *fnv1.RunFunctionResponse
+	// vms are the VMs that the topology has composed, by resource name. New VMs report no address while stallsVMs is true.
+	vms       map[string]*vm
+	stallsVMs bool
+	// foreignVM is the name of a VM that exists outside the topology, or is empty.
+	foreignVM string
+	// kinds holds the installed kinds that a class can create.
+	kinds    *apimeta.DefaultRESTMapper
+	composed []string
+	usages   map[string]*structpb.Struct
+	told     *fnv1.RunFunctionResponse
 	// meanwhile happens between the answer of the function and what Crossplane does with it.
 	meanwhile func()
 }
@@ -142,6 +150,8 @@ func newWorld(t *testing.T) *world {
 	var err error
 	w.bundle, err = newBundle()
 	w.must(err)
+	w.kinds = apimeta.NewDefaultRESTMapper(nil)
+	w.installKind(vmKind, apimeta.RESTScopeNamespace)
 	w.management = newManagement(t)
 	w.Client = interceptor.NewClient(w.management, interceptor.Funcs{Create: w.intercept})
 	w.Cluster = fakecluster.NewDetailed(t, w.bundle.ClusterID(), w.clock)
@@ -199,6 +209,8 @@ func (d *desk) Add(r manager.Runnable) error {
 }
 
 func (d *desk) GetAPIReader() client.Reader { return d.Client }
+
+func (d *desk) GetRESTMapper() apimeta.RESTMapper { return d.w.kinds }
 
 func (d *desk) GetFieldIndexer() client.FieldIndexer { return d }
 

@@ -38,6 +38,7 @@ var speakers = []string{
 	"decide/upgrade",
 	"disruption",
 	"eviction",
+	"machineclass",
 	"survey/drift",
 	"topology",
 	"validation",
@@ -46,7 +47,7 @@ var speakers = []string{
 
 // minActions is the minimum number of actions that must be detected. An action that is reworded with an unlisted verb no longer needs a
 // scenario, so only this count reveals the change. Raise it when you add actions. Lower it only when you remove actions from the product.
-const minActions = 477
+const minActions = 556
 
 // A text holds the constant parts of the messages in one product statement.
 type text struct {
@@ -232,8 +233,10 @@ var commands = []string{
 	"delete",
 	"disarm",
 	"finish",
+	"fix the problem",
 	"give",
 	"have a user",
+	"have an administrator",
 	"import",
 	"keep its",
 	"keep that",
@@ -245,6 +248,7 @@ var commands = []string{
 	"put",
 	"re-create",
 	"reboot the",
+	"reduce",
 	"reinstall",
 	"rejoin",
 	"remove",
@@ -253,12 +257,14 @@ var commands = []string{
 	"replace",
 	"reset",
 	"restore",
+	"resume the",
 	"retry",
 	"roll it back",
 	"run",
 	"save",
 	"see",
 	"set",
+	"shorten",
 	"shut it",
 	"specify",
 	"take",
@@ -274,7 +280,7 @@ var commands = []string{
 // suggests an action without an imperative.
 var begins = regexp.MustCompile(
 	`(?i)(?:^|[.;:,] |\(|\bor |\band |\bthen )(?:(?:or|and|then|else) )*((?:` + strings.Join(commands, "|") + `)\b)` +
-		`|(waiting until|resumes automatically|can be taken|before spec|evicts them|is reset when)`,
+		`|(waiting until|resumes automatically|can be taken|before spec|evicts them|is reset when|must (?:add the|correct|set its))`,
 )
 
 // waysIn returns the actions in a string. Each action extends to the next action or to the end of its sentence.

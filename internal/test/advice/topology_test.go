@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -13,7 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/clock"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -34,6 +34,7 @@ func (w *world) compose() {
 		RequiredResources: map[string]*fnv1.Resources{"machines": found, "cluster": {}},
 	}
 	w.stocked(req.RequiredResources)
+	w.observeClasses(req)
 	machines := &v1alpha1.TalosMachineList{}
 	w.must(w.List(w.t.Context(), machines))
 	objects := []client.Object{}
@@ -58,7 +59,7 @@ func (w *world) compose() {
 			req.Observed.Resources[name] = &fnv1.Resource{Resource: u}
 		}
 	}
-	rsp, err := topology.NewFunction(logging.NewNopLogger(), clock.RealClock{}).RunFunction(w.t.Context(), req)
+	rsp, err := topology.NewFunction(logging.NewNopLogger(), w.clock).RunFunction(w.t.Context(), req)
 	w.must(err)
 	w.told = rsp
 	if w.meanwhile != nil {
@@ -74,6 +75,7 @@ func (w *world) compose() {
 			w.kubectlDelete(o)
 		}
 	}
+	w.deleteVMs(desired)
 	w.composed, w.usages = nil, map[string]*structpb.Struct{}
 	for name, r := range desired {
 		w.composed = append(w.composed, name)
@@ -105,6 +107,9 @@ func (w *world) apply(name string, s *structpb.Struct) {
 		want, now = &v1alpha1.TalosCluster{}, &v1alpha1.TalosCluster{}
 	case v1alpha1.TalosMachineKind:
 		want, now = &v1alpha1.TalosMachine{}, &v1alpha1.TalosMachine{}
+	case vmKind:
+		w.applyVM(name, u)
+		return
 	default: // Crossplane says at once that a Usage is in place.
 		status, err := structpb.NewValue(map[string]any{"conditions": []any{map[string]any{"type": "Ready", "status": "True"}}})
 		w.must(err)
@@ -140,6 +145,10 @@ func (w *world) apply(name string, s *structpb.Struct) {
 			}})
 		}
 		want.Spec.ForProvider.Approved = want.Spec.ForProvider.Approved || m.Spec.ForProvider.Approved // What others have set stays.
+		want.Spec.ForProvider.MaintenanceAddress = cmp.Or(want.Spec.ForProvider.MaintenanceAddress, m.Spec.ForProvider.MaintenanceAddress)
+		if there {
+			want.SetManagementPolicies(m.GetManagementPolicies())
+		}
 		m.Spec = want.Spec
 	}
 	now.SetAnnotations(annotations)
