@@ -57,7 +57,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 	err = ctrl.NewControllerManagedBy(mgr).
 		Named(controllerName).
 		WithOptions(o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosCluster{}, o.ForControllerRuntime())).
-		For(&v1alpha1.TalosCluster{}, builder.WithPredicates(resource.DesiredStateChanged())).
+		For(&v1alpha1.TalosCluster{}, builder.WithPredicates(wiring.NeedsReconcile())).
 		Watches(&v1alpha1.TalosMachine{}, ofMachines, builder.WithPredicates(ratelimit.SkipInitialList())).
 		Watches(&coordinationv1.Lease{}, handler.EnqueueRequestsFromMapFunc(clusterOfLabel), builder.WithPredicates(holderChanged())).
 		// Watch only metadata, so that private keys are never cached.

@@ -66,7 +66,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 	return watches.AddTo(ctrl.NewControllerManagedBy(mgr), cache).
 		Named(name).
 		WithOptions(o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosMachine{}, o.ForControllerRuntime())).
-		For(&v1alpha1.TalosMachine{}, builder.WithPredicates(resource.DesiredStateChanged())).
+		For(&v1alpha1.TalosMachine{}, builder.WithPredicates(wiring.NeedsReconcile())).
 		Complete(o.Shard.Wrap(mgr.GetClient(), &v1alpha1.TalosMachine{}, requeue.Wrap(r, hints)))
 }
 
