@@ -36,7 +36,8 @@ func NewFunction(log logging.Logger, clk clock.PassiveClock) *Function {
 // immediately. After a burst of events its circuit breaker drops them for minutes, and activeTTL then bounds the delay of each step.
 const activeTTL = 6 * time.Second
 
-// stepTTL replaces activeTTL while VMs are added or removed, because each of these changes takes several reconciles.
+// stepTTL replaces activeTTL while VMs are added or removed, because each of these changes takes several reconciles. It also applies
+// to a topology with VMs while its circuit breaker is open, because such a change may start without an event.
 const stepTTL = 2 * time.Second
 
 // RunFunction composes one topology. It reports unreadable input as a fatal result, which makes Crossplane change nothing. It never
@@ -61,7 +62,7 @@ func compose(req *fnv1.RunFunctionRequest, rsp *fnv1.RunFunctionResponse, now ti
 	}
 	plan := Decide(f)
 	switch isBreakerOpen := !f.LookedAt.IsZero(); {
-	case plan.isBetweenSteps(f), isBreakerOpen && len(plan.VMs) > 0 && !f.isSettled(plan):
+	case plan.isBetweenSteps(f), isBreakerOpen && len(plan.VMs) > 0:
 		rsp.Meta.Ttl = durationpb.New(stepTTL)
 	case isBreakerOpen, !f.isSettled(plan):
 		rsp.Meta.Ttl = durationpb.New(activeTTL)
