@@ -1,0 +1,238 @@
+package vm
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	kerrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/dynamic/dynamicinformer"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/maesh/provider-ichor/internal/test/lab"
+)
+
+const (
+	finalizer = "lab.example.org/resource"
+	// syncInterval is how often each cached object is reconciled. An unchanged object causes no request.
+	syncInterval = 50 * time.Millisecond
+	// A VM starts after a random delay between these limits. A load balancer takes longer than any VM.
+	minDelay, maxDelay, balancerDelay = time.Second, 4 * time.Second, 6 * time.Second
+)
+
+// QuotaExceeded is the message of the Synced condition of a VM that exceeds the quota.
+const QuotaExceeded = "cannot create the VM: quota exceeded"
+
+// Options configures a Provider.
+type Options struct {
+	// Config is an administrator's client configuration for the management cluster, which must have the CRDs in Manifests.
+	Config *rest.Config
+	Fleet  *lab.Fleet
+	// FirstAddress is the loopback address of the first VM or load balancer. Each later one gets the next address.
+	FirstAddress netip.Addr
+	// Monitor is called before a VM or a load balancer is destroyed.
+	Monitor *Monitor
+}
+
+// A Provider runs a simulated machine for each VirtualMachine, and a TCP proxy for each LoadBalancer.
+type Provider struct {
+	o       Options
+	client  dynamic.Interface
+	cancel  context.CancelFunc
+	factory dynamicinformer.DynamicSharedInformerFactory
+	workers sync.WaitGroup
+
+	mu      sync.Mutex
+	next    netip.Addr
+	quota   int // The maximum number of running VMs, or 0 for no limit.
+	running int
+	hidden  string // The name of the VM that reports no address.
+	failure error
+}
+
+// An external is the infrastructure that one object represents.
+type external interface {
+	// sync creates or updates the infrastructure and returns the status of the object.
+	sync(ctx context.Context, o *unstructured.Unstructured) (status, error)
+	destroy(ctx context.Context, o *unstructured.Unstructured) error
+	// close releases the resources that this process holds.
+	close()
+}
+
+type status struct{ address, uuid, failure string }
+
+// Start starts a Provider. The caller must stop it.
+func Start(ctx context.Context, o Options) (*Provider, error) {
+	client, err := dynamic.NewForConfig(o.Config)
+	if err != nil {
+		return nil, fmt.Errorf("cannot create a client: %w", err)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	p := &Provider{o: o, client: client, cancel: cancel, next: o.FirstAddress}
+	p.factory = dynamicinformer.NewDynamicSharedInformerFactory(client, 0)
+	err = errors.Join(
+		p.watch(ctx, VirtualMachines, func() external {
+			return &machine{p: p, due: time.Now().Add(minDelay + rand.N(maxDelay-minDelay))} //nolint:gosec // The delay is not a secret.
+		}),
+		p.watch(ctx, LoadBalancers, func() external { return &balancer{p: p, due: time.Now().Add(balancerDelay)} }),
+	)
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	p.factory.Start(ctx.Done())
+	return p, nil
+}
+
+// Stop stops the controllers and the load balancers. The machines keep running.
+func (p *Provider) Stop() {
+	p.cancel()
+	p.factory.Shutdown()
+	p.workers.Wait()
+}
+
+// Err returns an error if the Provider could not create or destroy a machine or a load balancer.
+func (p *Provider) Err() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.failure
+}
+
+// SetQuota limits the number of running VMs. Further VMs report Synced=False until the quota allows them. 0 removes the limit.
+func (p *Provider) SetQuota(vms int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.quota = vms
+}
+
+// HideAddress removes the address from the status of a VM, while its machine keeps running. An empty name restores the address.
+func (p *Provider) HideAddress(name string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.hidden = name
+}
+
+func (p *Provider) allocateAddress() netip.Addr {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	address := p.next
+	p.next = address.Next()
+	return address
+}
+
+// watch starts one worker for each object of a resource, so that a slow operation does not delay the other objects.
+func (p *Provider) watch(ctx context.Context, resource schema.GroupVersionResource, create func() external) error {
+	informer := p.factory.ForResource(resource).Informer()
+	_, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(added any) {
+		o, ok := added.(*unstructured.Unstructured)
+		if !ok {
+			return
+		}
+		w := &worker{api: p.client.Resource(resource).Namespace(o.GetNamespace()), external: create()}
+		p.workers.Go(func() {
+			if err := w.run(ctx, informer.GetStore(), o); err != nil && ctx.Err() == nil {
+				p.mu.Lock()
+				defer p.mu.Unlock()
+				p.failure = errors.Join(p.failure, fmt.Errorf("cannot reconcile %s %q: %w", o.GetKind(), o.GetName(), err))
+			}
+		})
+	}})
+	return err
+}
+
+// A worker reconciles one object.
+type worker struct {
+	api       dynamic.ResourceInterface
+	external  external
+	reported  *status
+	destroyed bool
+}
+
+// run reconciles the object until it is gone.
+func (w *worker) run(ctx context.Context, store cache.Store, first *unstructured.Unstructured) error {
+	defer w.external.close()
+	for {
+		item, _, _ := store.Get(first)
+		o, exists := item.(*unstructured.Unstructured)
+		if !exists || o.GetUID() != first.GetUID() {
+			return nil
+		}
+		if err := w.reconcile(ctx, o.DeepCopy()); err != nil && !kerrors.IsConflict(err) && !kerrors.IsNotFound(err) {
+			return err
+		}
+		if err := lab.Pause(ctx, syncInterval); err != nil {
+			return err
+		}
+	}
+}
+
+func (w *worker) reconcile(ctx context.Context, o *unstructured.Unstructured) error {
+	finalizers, deleting := o.GetFinalizers(), o.GetDeletionTimestamp() != nil
+	switch hasFinalizer := slices.Contains(finalizers, finalizer); {
+	case deleting && !hasFinalizer:
+		return nil
+	case deleting:
+		if !w.destroyed {
+			if err := w.external.destroy(ctx, o); err != nil {
+				return err
+			}
+			w.destroyed = true
+		}
+		return w.setFinalizers(ctx, o, slices.DeleteFunc(finalizers, func(f string) bool { return f == finalizer }))
+	case !hasFinalizer:
+		return w.setFinalizers(ctx, o, append(finalizers, finalizer))
+	}
+	s, err := w.external.sync(ctx, o)
+	if err != nil || (w.reported != nil && *w.reported == s) {
+		return err
+	}
+	if err := w.patch(ctx, o, map[string]any{"status": s.fields()}, "status"); err != nil {
+		return err
+	}
+	w.reported = &s
+	return nil
+}
+
+func (w *worker) setFinalizers(ctx context.Context, o *unstructured.Unstructured, finalizers []string) error {
+	return w.patch(ctx, o, map[string]any{"metadata": map[string]any{"finalizers": finalizers, "resourceVersion": o.GetResourceVersion()}})
+}
+
+func (w *worker) patch(ctx context.Context, o *unstructured.Unstructured, fields map[string]any, subresources ...string) error {
+	patch, err := json.Marshal(fields)
+	if err != nil {
+		return fmt.Errorf("cannot encode a patch: %w", err)
+	}
+	_, err = w.api.Patch(ctx, o.GetName(), types.MergePatchType, patch, metav1.PatchOptions{}, subresources...)
+	return err
+}
+
+// fields returns the status as a merge patch, with the conditions of a managed resource.
+func (s status) fields() map[string]any {
+	now := metav1.Now()
+	synced := metav1.Condition{Type: "Synced", Status: metav1.ConditionTrue, Reason: "ReconcileSuccess", LastTransitionTime: now}
+	if s.failure != "" {
+		synced.Status, synced.Reason, synced.Message = metav1.ConditionFalse, "ReconcileError", s.failure
+	}
+	ready := metav1.Condition{Type: "Ready", Status: metav1.ConditionFalse, Reason: "Creating", LastTransitionTime: now}
+	fields := map[string]any{"address": nil}
+	if s.address != "" {
+		fields["address"], ready.Status, ready.Reason = s.address, metav1.ConditionTrue, "Available"
+	}
+	if s.uuid != "" {
+		fields["uuid"] = s.uuid
+	}
+	fields["conditions"] = []metav1.Condition{synced, ready}
+	return fields
+}
