@@ -59,7 +59,7 @@ demo-commands:
 		-o bin/ $(addprefix ./cmd/,$(DEMO_COMMANDS))
 
 .PHONY: e2e
-e2e: build tools ## Install a release on real Crossplane, then create, edit and delete a claim; E2E_FLAGS=--part=short runs the main steps
+e2e: build tools ## Test a release and a claim on real Crossplane; E2E_FLAGS=--part=short runs the main steps, --part=class tests VMs
 	@bin/lab e2e $(E2E_FLAGS)
 
 .PHONY: e2e-talos

@@ -218,7 +218,7 @@ func (c *Crossplane) startCore(ctx context.Context, binary, source string) error
 			"HEALTH_PROBE_PORT="+strconv.Itoa(int(ports[2])),
 		),
 		// Everything else is as its users have it: how often it looks, and how many events it takes.
-		Args: []string{"core", "start", "--package-runtime=External", "--enable-operations", "--debug"},
+		Args: []string{"core", "start", "--package-runtime=External", "--debug"},
 	}
 	if c.core, err = labkube.StartProcess(c.command); err != nil {
 		return fmt.Errorf("cannot start Crossplane: %w", err)

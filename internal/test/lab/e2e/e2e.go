@@ -27,16 +27,20 @@ const patience = 5 * time.Minute
 type Part string
 
 // Whole runs every check. Short runs the most common tasks. Times measures claims of several sizes. Practice only installs the release,
-// and keeps the lab running for a user.
+// and keeps the lab running for a user. Class creates machines on demand from a TalosMachineClass.
 const (
 	Whole    Part = "whole"
 	Short    Part = "short"
 	Times    Part = "times"
 	Practice Part = "practice"
+	Class    Part = "class"
 )
 
 // Machines returns the number of unconfigured machines that a part needs: the examples plus spares, or the largest claim.
 func Machines(part Part) int {
+	if part == Class {
+		return 0
+	}
 	if part == Short || part == Practice {
 		return 6
 	}
@@ -63,6 +67,8 @@ type E2E struct {
 type Options struct {
 	// Part that is told.
 	Part Part
+	// Skip names the steps that the Class part omits. See SkippableSteps.
+	Skip []string
 	// Out gets what is told.
 	Out io.Writer
 }
@@ -79,7 +85,7 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 		probe.Sayf(o.Out, "the packages run in the file system of the host; run as root on Linux to test them in their images\n")
 	}
 	c, err := crossplane.Start(ctx, crossplane.Options{
-		Config: l.Config(), Dir: filepath.Join(l.Dir, "crossplane"), Environment: environment(), Out: o.Out,
+		Config: l.Config(), Dir: filepath.Join(l.Dir, "crossplane"), Environment: environment(o.Part), Out: o.Out,
 	})
 	if err != nil {
 		return err
@@ -87,7 +93,11 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 	defer func() { err = errors.Join(err, c.Stop()) }()
 	e := &E2E{lab: l, crossplane: c, out: o.Out, kube: kube, secrets: probe.Secrets{}}
 	defer func() { err = errors.Join(err, e.stopFlux()) }()
-	err = probe.Tell(ctx, "e2e", e.checks(o.Part), o.Out)
+	if o.Part == Class {
+		err = e.runClass(ctx, o.Skip)
+	} else {
+		err = probe.Tell(ctx, "e2e", e.checks(o.Part), o.Out)
+	}
 	if err == nil && o.Part == Practice {
 		err = e.waitForUser(ctx)
 	}

@@ -36,16 +36,20 @@ const (
 	poll, wait = 5 * time.Second, 3 * time.Second
 )
 
-// environment is what a DeploymentRuntimeConfig would set.
-func environment() map[string]func(netip.Addr) []string {
+// environment is what a DeploymentRuntimeConfig would set. The Class part measures waits, so it keeps the provider's default intervals.
+func environment(part Part) map[string]func(netip.Addr) []string {
+	var intervals []string
+	if part != Class {
+		intervals = []string{"PROVIDER_ICHOR_POLL=" + poll.String(), "PROVIDER_ICHOR_WAIT=" + wait.String()}
+	}
 	return map[string]func(netip.Addr) []string{
 		providerPackage: func(pod netip.Addr) []string {
-			return []string{
+			return append([]string{
 				"PROVIDER_ICHOR_WEBHOOK_HOST=" + pod.String(),
 				"PROVIDER_ICHOR_METRICS_BIND_ADDRESS=" + pod.String() + metricsPort,
 				"PROVIDER_ICHOR_HEALTH_PROBE_BIND_ADDRESS=" + pod.String() + ":8081",
-				"PROVIDER_ICHOR_POLL=" + poll.String(), "PROVIDER_ICHOR_WAIT=" + wait.String(), "PROVIDER_ICHOR_DEBUG=true",
-			}
+				"PROVIDER_ICHOR_DEBUG=true",
+			}, intervals...)
 		},
 		functionPackage: func(pod netip.Addr) []string {
 			return []string{
