@@ -229,7 +229,11 @@ func (c *classRun) awaitSize(ctx context.Context) error {
 				return fmt.Errorf("VM %s has the image %q, want %q", o.GetName(), image, c.image)
 			}
 		}
-		return c.nodes(ctx, secretOf(c.name), want) // The kubeconfig in the Secret uses the load balancer.
+		if err := c.nodes(ctx, secretOf(c.name), want); err != nil { // The kubeconfig in the Secret uses the load balancer.
+			return err
+		}
+		c.recorder.record(settled, "edit "+strconv.Itoa(c.edits))
+		return nil
 	})
 }
 

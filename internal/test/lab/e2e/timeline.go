@@ -48,6 +48,7 @@ const (
 	clusterCreated  milestone = "TalosCluster created"
 	apiServing      milestone = "Kubernetes API serves"
 	published       milestone = "kubeconfig in the Secret"
+	settled         milestone = "all conditions True"
 	faultChanged    milestone = "fault started or ended"
 	faultReported   milestone = "condition reported"
 	repairDue       milestone = "repair due"
@@ -85,6 +86,7 @@ func measures() []measure {
 		{end: configSent, own: of{machineApproved, inMaintenance}, controlPlane: of{etcdHealthy}},
 		{end: bootstrapSent, shared: of{etcdWaiting}},
 		{end: published, own: of{apiServing}},
+		{end: settled, shared: of{nodeReady, vmGone}},
 		{end: faultReported, own: of{faultChanged}},
 		{end: removalStarted, shared: of{edited, repairDue, nodeReady, machineGone, deleteAccepted}, collected: true},
 		// Machines are removed one at a time. The wait includes the drain and the etcd member removal.
