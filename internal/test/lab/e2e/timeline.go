@@ -86,9 +86,9 @@ func measures() []measure {
 		{end: configSent, own: of{machineApproved, inMaintenance}, controlPlane: of{etcdHealthy}},
 		{end: bootstrapSent, shared: of{etcdWaiting}},
 		{end: published, own: of{apiServing}},
-		{end: settled, shared: of{nodeReady, vmGone}},
+		{end: settled, shared: of{nodeReady, etcdHealthy, vmGone}},
 		{end: faultReported, own: of{faultChanged}},
-		{end: removalStarted, shared: of{edited, repairDue, nodeReady, machineGone, deleteAccepted}, collected: true},
+		{end: removalStarted, shared: of{edited, repairDue, nodeReady, etcdHealthy, machineGone, deleteAccepted}, collected: true},
 		// Machines are removed one at a time. The wait includes the drain and the etcd member removal.
 		{end: resetSent, own: of{removalStarted}, shared: of{machineGone}},
 		{end: machineGone, own: of{removalStarted, resetSent}},
