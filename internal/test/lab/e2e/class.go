@@ -369,8 +369,8 @@ func (c *classRun) changeTemplate(ctx context.Context) error {
 
 func (c *classRun) deleteClaim(ctx context.Context) error {
 	return c.withKills(func() error { return c.delete(ctx, "background") },
-		plannedKill{core, removalStarted, 1}, plannedKill{functionPackage, removalStarted, 1},
-		plannedKill{providerPackage, resetSent, 2}, plannedKill{core, machineGone, 4})
+		plannedKill{core, clusterDeleting, 1}, plannedKill{functionPackage, clusterDeleting, 1},
+		plannedKill{providerPackage, resetSent, 2}, plannedKill{core, machineGone, 1})
 }
 
 func (c *classRun) deleteTopology(ctx context.Context) error { return c.delete(ctx, "foreground") }

@@ -88,14 +88,15 @@ func measures() []measure {
 		{end: published, own: of{apiServing}},
 		{end: settled, shared: of{nodeReady, etcdHealthy, vmGone}},
 		{end: faultReported, own: of{faultChanged}},
-		{end: removalStarted, shared: of{edited, repairDue, nodeReady, etcdHealthy, machineGone, deleteAccepted}, collected: true},
-		// Machines are removed one at a time. The wait includes the drain and the etcd member removal.
-		{end: resetSent, own: of{removalStarted}, shared: of{machineGone}},
+		{end: removalStarted, shared: of{edited, repairDue, nodeReady, etcdHealthy, machineGone, deleteAccepted, clusterGone}, collected: true},
+		// Machines are removed one at a time. The wait includes the drain and the etcd member removal. A teardown resets all machines
+		// before their TalosMachines are deleted.
+		{end: resetSent, own: of{removalStarted}, shared: of{clusterDeleting, resetSent}},
 		{end: machineGone, own: of{removalStarted, resetSent}},
 		{end: vmDeleted, own: of{machineGone}, collected: true},
 		{end: deleteAccepted, own: of{deleteAllowed}},
-		{end: clusterDeleting, shared: of{deleteAccepted, machineGone}, collected: true},
-		{end: clusterGone, own: of{clusterDeleting}, shared: of{machineGone}},
+		{end: clusterDeleting, own: of{deleteAccepted}, collected: true},
+		{end: clusterGone, own: of{clusterDeleting}, shared: of{resetSent}},
 	}
 }
 
@@ -104,13 +105,19 @@ func (m measure) findCause(events []event, end event) (cause event, found bool) 
 	for _, e := range events {
 		own := e.subject == end.subject && slices.Contains(m.own, e.milestone)
 		shared := slices.Contains(m.shared, e.milestone) || end.controlPlane && slices.Contains(m.controlPlane, e.milestone)
-		// A later milestone of the same machine is an effect.
-		precedes := !e.at.After(end.at) || e.subject != end.subject && e.at.Before(end.at.Add(pollSlack))
-		if (own || shared && precedes) && e.at.After(cause.at) {
+		if (own || shared) && canCause(e, end) && e.at.After(cause.at) {
 			cause, found = e, true
 		}
 	}
 	return cause, found
+}
+
+// canCause reports whether an event is early enough to be the cause of another. The kubeconfig may be published before the API serves.
+func canCause(cause, end event) bool {
+	if cause.subject != end.subject && cause.milestone != end.milestone {
+		return cause.at.Before(end.at.Add(pollSlack))
+	}
+	return cause.at.Before(end.at) || end.milestone == published
 }
 
 // An outage lasts from the kill of a process until its successor works. The end is zero until then.
