@@ -79,7 +79,8 @@ type measure struct {
 func measures() []measure {
 	type of = []milestone
 	return []measure{
-		{end: vmCreated, shared: of{edited, repairDue, vmGone}},
+		// A repair creates the new VM when the removal of the dead worker has started.
+		{end: vmCreated, shared: of{edited, removalStarted, vmGone}},
 		{end: clusterCreated, shared: of{endpointAddress}},
 		{end: machineApproved, own: of{vmAddress}, shared: of{endpointAddress}},
 		// Control plane nodes join etcd one at a time.
