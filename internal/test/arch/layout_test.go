@@ -294,6 +294,10 @@ var layout = map[string]layer{
 		},
 		never: noTalosAPI,
 	},
+	"internal/test/lab/vm": {
+		imports: []string{"apis/v1alpha1", "internal/test/lab", "internal/test/lab/kubernetes", "internal/test/lab/probe"},
+		never:   noTalosAPI,
+	},
 	// It runs tests, and knows of what they test only how the model check and the crash sweep tell their results.
 	"internal/test/lab/prove": {imports: []string{"internal/test/model", "internal/test/lab/crashsweep"}, never: noTalosAPI},
 	// A campaign makes requests as users do, and is judged by what machines and etcd tell.
@@ -315,15 +319,9 @@ var layout = map[string]layer{
 	"internal/test/lab/crossplane": {imports: []string{"internal/test/lab/kubernetes", "internal/test/lab/tools"}, never: noTalosAPI},
 	"internal/test/lab/e2e": {
 		imports: []string{
-			"apis/reasons",
-			"apis/topology/v1alpha1",
-			"apis/v1alpha1",
-			"internal/test/lab",
-			"internal/test/lab/crossplane",
-			"internal/test/lab/flux",
-			"internal/test/lab/kubernetes",
-			"internal/test/lab/probe",
-			"internal/test/lab/tools",
+			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/test/lab", "internal/test/lab/crossplane",
+			"internal/test/lab/flux", "internal/test/lab/kubernetes", "internal/test/lab/probe", "internal/test/lab/tools",
+			"internal/test/lab/vm",
 		},
 		never: noTalosAPI,
 	},
