@@ -94,6 +94,7 @@ func (r *packageRuntime) prepare(ctx context.Context, rev pkgv1.PackageRevisionW
 	if more := r.o.Environment[w.repository]; more != nil {
 		w.command.Env = append(w.command.Env, more(w.address)...)
 	}
+	expandArgs(w.command.Args, w.command.Env)
 	return w, nil
 }
 
