@@ -26,7 +26,7 @@ func runE2E(ctx context.Context, part e2e.Part, skip ...string) (err error) {
 		SharedAPIServer: true, // The test measures latency and does not depend on individual API servers.
 		Logs:            filepath.Join(".cache", "e2e-logs"), Bare: true, Out: os.Stdout,
 	}
-	if part == e2e.Class {
+	if part == e2e.Class || part == e2e.Platform {
 		o.Behind = e2e.ClassAPIAddress()
 	}
 	l, err := lab.Start(ctx, o)

@@ -38,7 +38,7 @@ const (
 
 // Machines returns the number of unconfigured machines that a part needs: the examples plus spares, or the largest claim.
 func Machines(part Part) int {
-	if part == Class {
+	if part == Class || part == Platform {
 		return 0
 	}
 	if part == Short || part == Practice {
@@ -93,9 +93,12 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 	defer func() { err = errors.Join(err, c.Stop()) }()
 	e := &E2E{lab: l, crossplane: c, out: o.Out, kube: kube, secrets: probe.Secrets{}}
 	defer func() { err = errors.Join(err, e.stopFlux()) }()
-	if o.Part == Class {
+	switch o.Part {
+	case Class:
 		err = e.runClass(ctx, o.Skip)
-	} else {
+	case Platform:
+		err = e.runPlatform(ctx)
+	default:
 		err = probe.Tell(ctx, "e2e", e.checks(o.Part), o.Out)
 	}
 	if err == nil && o.Part == Practice {

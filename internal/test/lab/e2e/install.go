@@ -43,6 +43,7 @@ func environment(part Part) map[string]func(netip.Addr) []string {
 		intervals = []string{"PROVIDER_ICHOR_POLL=" + poll.String(), "PROVIDER_ICHOR_WAIT=" + wait.String()}
 	}
 	return map[string]func(netip.Addr) []string{
+		tools.ProviderKubernetes.Name: podEnvironment, tools.PatchAndTransform.Name: podEnvironment,
 		providerPackage: func(pod netip.Addr) []string {
 			return append([]string{
 				"PROVIDER_ICHOR_WEBHOOK_HOST=" + pod.String(),
