@@ -6,7 +6,7 @@
 # - KubeVirt, the Containerized Data Importer, a default StorageClass, and a CNI that supports the bridge binding.
 # - A NetworkPolicy that admits only the VMs of the namespace and the provider's pods to port 50000. Any pod that can reach this port can
 #   configure a machine in maintenance mode.
-# - Tenants must not be able to write pods, Services or EndpointSlices in the namespace, because these objects determine the address of a VM.
+# - Tenants must not be able to write pods, Services or EndpointSlices in the namespace, because they determine the address of a VM.
 # - No addresses in the machine policy, because such a policy refuses host names.
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachineClass
