@@ -179,9 +179,11 @@ spec:
                     fmt: '{"tlsClientConfig": {"caData": "%s", "certData": "%s", "keyData": "%s"}}'
                 toFieldPath: spec.forProvider.manifest.data.config
                 transforms: [{type: string, string: {type: Convert, convert: ToBase64}}]
-              - {type: ToEnvironmentFieldPath, fromFieldPath: metadata.name, toFieldPath: registration}
+              - fromFieldPath: metadata.name
+                toFieldPath: metadata.name
+                transforms: [{type: string, string: {type: Format, fmt: "%s-argocd-cluster"}}]
 
-          # Argo CD keeps its rights until the cluster is unregistered.
+          # Argo CD keeps its rights until the cluster is unregistered. The Object is created later, so the Usage names it.
           - name: argocd-cluster-uses-access
             base:
               apiVersion: protection.crossplane.io/v1beta1
@@ -196,10 +198,9 @@ spec:
                   apiVersion: kubernetes.m.crossplane.io/v1alpha1
                   kind: Object
             patches:
-              - type: FromEnvironmentFieldPath
-                policy: {fromFieldPath: Required}
-                fromFieldPath: registration
+              - fromFieldPath: metadata.name
                 toFieldPath: spec.by.resourceRef.name
+                transforms: [{type: string, string: {type: Format, fmt: "%s-argocd-cluster"}}]
 
           # An Object cannot be deleted without its ProviderConfig and a running cluster.
           - name: argocd-access-uses-providerconfig

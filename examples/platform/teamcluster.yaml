@@ -2,7 +2,7 @@
 #
 # To delete the cluster:
 #   kubectl annotate teamcluster shop -n team-a ichor.maesh.dev/allow-delete=true
-#   kubectl wait teamcluster shop -n team-a --for=jsonpath={.status.allowDelete}=true
+#   kubectl wait teamcluster shop -n team-a --for=jsonpath={.status.allowDelete}=true --timeout=5m
 #   kubectl delete teamcluster shop -n team-a
 apiVersion: platform.example.org/v1alpha1
 kind: TeamCluster

@@ -280,7 +280,7 @@ func (p *platformRun) deleteWith(cascade string) func(context.Context) error {
 		target := " teamcluster " + teamCluster + " --as=" + tenant
 		err = p.kubectlAll(ctx,
 			"annotate"+target+" "+v1alpha1.AnnotationAllowDelete+"=true",
-			"wait"+target+" --for=jsonpath={.status.allowDelete}=true",
+			"wait"+target+" --for=jsonpath={.status.allowDelete}=true --timeout=5m",
 			"delete"+target+" --wait=false --cascade="+cascade,
 		)
 		if err != nil {
