@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
@@ -61,12 +60,16 @@ func (m *Member) mayBeUntracked() bool {
 	return m.hasLiveVM() && m.Record.Phase == Attached && (m.Machine == nil || !m.Machine.Approved)
 }
 
-func (m *Member) created() time.Time {
-	if m.VM != nil {
-		return m.VM.Created
+func (m *Member) candidate() roster.Candidate {
+	c := roster.Candidate{
+		Name: m.Name, Outdated: m.Outdated, HasMachine: m.Machine != nil,
+		Allowed: m.isAllowed(), Protected: m.isProtected(), Joined: m.hasJoined(), Ready: m.isReady(),
+	}
+	if m.Machine != nil {
+		c.Created = m.Machine.Created
 	}
 
-	return m.Machine.Created
+	return c
 }
 
 // changedIdentity describes the identity that the VM reports instead of the approved one. It is empty if they match or are not known.

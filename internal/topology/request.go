@@ -362,12 +362,7 @@ func (m *Machine) readLifecycle(o *v1alpha1.TalosMachine) {
 	m.VM, m.Install, m.Disposable = annotations[topology.AnnotationVM], o.Spec.ForProvider.Install, o.Spec.ForProvider.Reset.Disposable
 	m.UUID, _, _ = strings.Cut(o.PinnedUUID(), "+")
 	m.HasJoined = m.Joined || annotations[v1alpha1.AnnotationJoined] != ""
-	m.Orphaned = o.GetManagementPolicies() != nil && o.LeftAlone() // The API server defaults missing policies to all actions.
-	m.Held = meta.IsPaused(o)
-
-	for key := range annotations {
-		m.Held = m.Held || strings.HasPrefix(key, v1alpha1.AnnotationHoldPrefix)
-	}
+	m.Orphaned, m.Held = roster.IsOrphaned(o), roster.IsHeld(o)
 
 	if since := o.Status.AtProvider.NodeNotReadySince; since != nil {
 		m.NodeNotReadySince = since.Time

@@ -1,11 +1,9 @@
 package topology
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
@@ -150,7 +148,7 @@ func (f *Facts) shrink(g *Group) {
 		return
 	}
 
-	slices.SortStableFunc(members, removalOrder)
+	slices.SortFunc(members, func(a, b *Member) int { return roster.CompareRemoval(a.candidate(), b.candidate()) })
 	surplus, staying := members[:len(members)-n], members[len(members)-n:]
 	waiting := unreadyCurrent(staying)
 	ready := len(slices.DeleteFunc(slices.Clone(members), func(m *Member) bool { return !m.isReady() }))
@@ -171,19 +169,6 @@ func (f *Facts) shrink(g *Group) {
 			ready = remaining
 		}
 	}
-}
-
-// removalOrder sorts outdated machines first, oldest first. The others follow, newest first. Within both, machines that have not joined,
-// have the allow-delete annotation or are not ready come first, and held machines last. The annotation keeps the choice stable once a
-// removal is starting.
-func removalOrder(a, b *Member) int {
-	age := cmp.Or(a.created().Compare(b.created()), cmp.Compare(len(a.Name), len(b.Name)), strings.Compare(a.Name, b.Name))
-	if !a.Outdated {
-		age = -age
-	}
-
-	return cmp.Or(trueFirst(a.Outdated, b.Outdated), trueFirst(a.Machine == nil, b.Machine == nil), trueFirst(a.isAllowed(), b.isAllowed()),
-		trueFirst(!a.isProtected(), !b.isProtected()), trueFirst(!a.hasJoined(), !b.hasJoined()), trueFirst(!a.isReady(), !b.isReady()), age)
 }
 
 // unreadyCurrent returns the names of the machines that have the current template but are not ready.

@@ -10,7 +10,6 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -134,36 +133,19 @@ func (c *groupComposer) evaluateExisting() []string {
 			c.vms[name], names = v, append(names, name)
 		}
 	}
-	slices.SortFunc(names, func(a, b string) int { return c.compareRemoval(b, a) })
+	slices.SortFunc(names, func(a, b string) int { return roster.CompareRemoval(c.candidate(b), c.candidate(a)) })
 	return names
 }
 
-// compareRemoval sorts outdated VMs first, oldest first. The others follow, newest first. Within both, VMs without a ready machine come
-// first.
-func (c *groupComposer) compareRemoval(a, b string) int {
-	const current = 10
-	rank := func(name string) (n int, created metav1.Time) {
-		if c.vms[name].effect != ReplacesVM {
-			n = current
-		}
-		switch m := c.before.Machines[name]; {
-		case m == nil:
-			return n, metav1.Time{}
-		case !m.Spec.ForProvider.Approved:
-			return n + 1, m.CreationTimestamp
-		case m.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue:
-			return n + 2, m.CreationTimestamp
-		default:
-			return n + 3, m.CreationTimestamp
-		}
+func (c *groupComposer) candidate(name string) roster.Candidate {
+	out := roster.Candidate{Name: name, Outdated: c.vms[name].effect == ReplacesVM}
+	if m := c.before.Machines[name]; m != nil {
+		out.HasMachine, out.Created = true, m.CreationTimestamp.Time
+		out.Allowed, out.Protected = m.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true", roster.IsHeld(m) || roster.IsOrphaned(m)
+		out.Ready = m.GetCondition(xpv2.TypeReady).Status == corev1.ConditionTrue
+		out.Joined = out.Ready || m.GetAnnotations()[v1alpha1.AnnotationJoined] != ""
 	}
-	rankA, createdA := rank(a)
-	rankB, createdB := rank(b)
-	age := cmp.Or(createdA.Compare(createdB.Time), len(a)-len(b), cmp.Compare(a, b))
-	if rankA >= current {
-		age = -age
-	}
-	return cmp.Or(rankA-rankB, age)
+	return out
 }
 
 // countOtherMachines returns the number of listed and kept machines of the group.
