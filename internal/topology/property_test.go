@@ -76,6 +76,7 @@ func checkPass(t *rapid.T, c *core, moved map[string]int) {
 	_, hadSecret := c.objects[nameConnection]
 	hadSecret = hadSecret && slices.Contains(c.refs, nameConnection) // Crossplane deletes nothing that it has lost the reference to.
 	_, hadCluster := c.objects[nameCluster]
+	hadCluster = hadCluster && (!c.blind || slices.Contains(c.refs, nameCluster)) // Otherwise the request does not contain it.
 	changes := c.pass()
 	again := deterministic(t, c)
 	if fatal(c.rsp) != "" {

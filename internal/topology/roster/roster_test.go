@@ -28,7 +28,10 @@ func fill(v reflect.Value) {
 			fill(v.Field(i))
 		}
 	case reflect.Map:
-		v.Set(reflect.ValueOf(map[string]string{"key": "value"}))
+		value := reflect.New(v.Type().Elem()).Elem()
+		fill(value)
+		v.Set(reflect.MakeMap(v.Type()))
+		v.SetMapIndex(reflect.ValueOf("key"), value)
 	case reflect.String:
 		v.SetString("value")
 	case reflect.Bool:
