@@ -418,10 +418,12 @@ func TestExperimentalEtcdArgsBlockUpgrade(t *testing.T) {
 // beginInstallation passes over a machine until it installs another Talos, which does not end by itself.
 func (b *bench) beginInstallation(name string) {
 	b.t.Helper()
-	b.Machine(name).Installing = make(chan struct{})
+	blocked := make(chan struct{}, 1)
+	b.Machine(name).Installing, b.Machine(name).InstallBlocked = make(chan struct{}), blocked
 	for range maxPasses {
 		call := b.background.Current(disruption.Work{By: holderOf(b.get(name), purposeConfig)}.Disruption().String())
 		if strings.HasPrefix(call.With, "install ") { // It does not only fetch it.
+			b.soon("the call has reached the machine", func() bool { return len(blocked) > 0 })
 			return
 		}
 		_, _ = b.reconciler.Reconcile(b.t.Context(), reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: name}})

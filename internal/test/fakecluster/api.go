@@ -345,6 +345,10 @@ func (a API) InstallTalos(ctx context.Context, image string) error {
 	m := a.m
 	if m.Installing != nil {
 		select {
+		case m.InstallBlocked <- struct{}{}:
+		default:
+		}
+		select {
 		case <-m.Installing:
 		case <-ctx.Done():
 			m.Orphan = image

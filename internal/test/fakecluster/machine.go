@@ -74,6 +74,7 @@ type Machine struct {
 	Rejects        string        // the error of the installer or of an etcd recovery
 	FallsBack      bool          // fails to boot another version
 	Installing     chan struct{} // if set, an installation blocks until the channel is closed
+	InstallBlocked chan struct{} // if set, receives a value when an installation starts to block; needs a buffer
 	Orphan         string        // the image of an installer that outlived its caller
 
 	// Faults of etcd.
