@@ -29,6 +29,13 @@ func TestClusterPollsAreSpread(t *testing.T) {
 	}
 	w.converge(func(*world) {})
 	r, first, spread := w.reconciler(), poll, false
+
+	// The machines of this cluster never report that they are up to date. That shortens the polls only for a limited time.
+	if res, err := w.pass(r); err != nil || res.RequeueAfter > 5*time.Second {
+		t.Fatalf("Reconcile(...) = %v, %v; want a short requeue while a machine is not up to date", res, err)
+	}
+	w.clock.Step(10 * time.Minute)
+
 	for i := range 10 {
 		res, err := w.pass(r)
 		if err != nil {
