@@ -20,7 +20,7 @@ func TestControllersWaitForEveryKind(t *testing.T) {
 	own := reflect.TypeFor[v1alpha1.TalosMachine]().PkgPath() // And none of the kinds that every group has, as its options of a list.
 	var want []string
 	for name, of := range scheme.KnownTypes(v1alpha1.SchemeGroupVersion) {
-		if of.PkgPath() == own && !strings.HasSuffix(name, "List") {
+		if of.PkgPath() == own && !strings.HasSuffix(name, "List") && name != v1alpha1.TalosMachineClassKind { // It has no controller.
 			want = append(want, name)
 		}
 	}
