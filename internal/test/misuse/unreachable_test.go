@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -158,6 +159,8 @@ var own = []struct {
 	{regexp.MustCompile(`\b[0-9a-f]{64}\b`), "<hash>"},
 	{regexp.MustCompile(`\b[0-9a-f]{2}(:[0-9a-f]{2}){5}\b`), "<mac>"},
 	{regexp.MustCompile(`"bootID":"[^"]*"`), `"bootID":"<boot>"`},
+	// The deletion of the Node may be observed one reconcile later. The field also changes the alignment of its neighbor.
+	{regexp.MustCompile(`Node Name: +(\S+)\n *Node Not Ready Since:.*`), "Node Name:  $1"},
 	// A power cut may interrupt the provider's last read of the configuration.
 	{regexp.MustCompile(`Last known: ConfigUnknown: .*`), "Last known: InSync: The machine runs the desired configuration"},
 }
@@ -174,5 +177,24 @@ func (t *transcript) describes(when, name string) {
 	for _, o := range own {
 		out = o.re.ReplaceAllString(out, o.by)
 	}
-	t.says(when, out)
+	t.says(when, sortConditions(out))
+}
+
+// describedCondition matches one condition in the output of kubectl describe. Type is its last field.
+var describedCondition = regexp.MustCompile(`(?s).*?\n    Type: +(\w+)`)
+
+// sortConditions sorts the conditions by type. Their stored order depends on which reconcile first set each of them.
+func sortConditions(described string) string {
+	const heading = "\n  Conditions:"
+	before, rest, found := strings.Cut(described, heading)
+	if !found {
+		return described
+	}
+	conditions := describedCondition.FindAllStringSubmatch(rest, -1)
+	slices.SortFunc(conditions, func(a, b []string) int { return strings.Compare(a[1], b[1]) })
+	var sorted strings.Builder
+	for _, c := range conditions {
+		sorted.WriteString(c[0])
+	}
+	return before + heading + sorted.String() + rest[sorted.Len():]
 }
