@@ -23,6 +23,8 @@ func Input(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string) m
 		KubeletVersion:    c.GetAnnotations()[v1alpha1.AnnotationKubelets],
 		TalosVersion:      c.DesiredVersions().Talos,
 		Role:              string(machine.Role),
+		HasEtcdPeers:      cluster.ControlPlane.Count > 1,
+		HasWorkers:        HasWorkers(c),
 		Hostname:          m.Hostname(),
 		OmitsHostname:     machine.HostnameSource == v1alpha1.HostnameFromPlatform,
 		InstallDisk:       machine.Install.Disk,
@@ -43,6 +45,12 @@ func Input(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string) m
 		in.NodeTaints = append(in.NodeTaints, machineconfig.Taint{Key: t.Key, Value: t.Value, Effect: string(t.Effect)})
 	}
 	return in
+}
+
+// HasWorkers reports whether the status of a cluster counts a worker.
+func HasWorkers(c *v1alpha1.TalosCluster) bool {
+	at := c.Status.AtProvider
+	return at.Rollout != nil && at.Rollout.Machines > at.ControlPlanes.Approved
 }
 
 // ContractVersion returns the Talos version whose configuration format a cluster uses. It returns an empty string if the cluster uses the

@@ -26,7 +26,7 @@ type renderResult struct {
 	err error
 	// skipped are the patches that were not available for validation.
 	skipped []spec.Patch
-	// undefined has a warning for each patch that was not validated because another object must define one of its variables.
+	// undefined has a warning for each patch that needs a variable or a further patch from another object.
 	undefined []string
 }
 
@@ -109,9 +109,18 @@ func (j *Validator) renderAs(
 	if config, v.err = machineconfig.Render(in); v.err == nil && cmp.Or(m.Spec.ForProvider.Installer, c.Spec.ForProvider.Installer) != nil {
 		v.err = checkInstallImage(in, config)
 	}
-	var pe *machineconfig.PatchError
-	if errors.As(v.err, &pe) && !pe.Malformed && len(v.skipped)+len(v.undefined) > 0 {
-		v.err = nil // A skipped patch may make the configuration valid.
+	return v.withoutUncertainError(definer)
+}
+
+// withoutUncertainError drops an error that a patch which was not rendered may fix. definer names the object that has further patches, or
+// is empty.
+func (v renderResult) withoutUncertainError(definer string) renderResult {
+	switch pe, ok := errors.AsType[*machineconfig.PatchError](v.err); {
+	case !ok || pe.Malformed:
+	case len(v.skipped)+len(v.undefined) > 0:
+		v.err = nil
+	case pe.Incomplete && definer != "":
+		v.err, v.undefined = nil, []string{fmt.Sprintf("%s is refused unless %s completes it: %s", pe.Name, definer, pe.Problem)}
 	}
 	return v
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/spec"
 )
 
 // renderCacheSize is the number of cached results. One entry is needed for each distinct machine spec that is admitted concurrently.
@@ -57,7 +58,7 @@ func isEquivalentCluster(a, b *v1alpha1.TalosCluster) bool {
 	}
 	x, y := a.Status.AtProvider, b.Status.AtProvider
 	return a.GetName() == b.GetName() && x.BeganWith == y.BeganWith && isFormUnknown(a) == isFormUnknown(b) &&
-		compat.Oldest(x.Versions.Talos) == compat.Oldest(y.Versions.Talos) &&
+		compat.Oldest(x.Versions.Talos) == compat.Oldest(y.Versions.Talos) && spec.HasWorkers(a) == spec.HasWorkers(b) &&
 		a.GetAnnotations()[v1alpha1.AnnotationKubelets] == b.GetAnnotations()[v1alpha1.AnnotationKubelets] &&
 		equality.Semantic.DeepEqual(a.Spec.ForProvider, b.Spec.ForProvider)
 }

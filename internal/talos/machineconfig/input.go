@@ -33,6 +33,8 @@ type Input struct {
 	ContractVersion string
 	// Role is controlplane or worker.
 	Role string
+	// HasEtcdPeers is true if the cluster has more than one control plane. HasWorkers is true if it is known to have a worker.
+	HasEtcdPeers, HasWorkers bool
 	// Hostname is the hostname of the machine, with or without a domain.
 	Hostname string
 	// OmitsHostname leaves the hostname to DHCP, the platform or Talos. Hostname then only names the machine in errors.
@@ -132,6 +134,8 @@ type PatchError struct {
 	Problem string
 	// Malformed is true if the patch is invalid for every configuration. Otherwise the error may depend on other patches.
 	Malformed bool
+	// Incomplete is true if the patch is valid, and only lacks settings that another patch can add.
+	Incomplete bool
 	// Variable is the undefined variable that the patch uses, if that is the error.
 	Variable string
 }

@@ -40,6 +40,9 @@ func Render(in Input) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := in.checkFirewall(patched); err != nil {
+		return nil, err
+	}
 	if patched, err = in.retagPatchedImages(generated, patched); err != nil {
 		return nil, err
 	}
