@@ -45,7 +45,6 @@ type Change struct {
 type TryConfigurer interface {
 	Configurer
 	Config(ctx context.Context) (talos.Config, error)
-	Volumes(ctx context.Context) ([]talos.Volume, error)
 	TryConfig(ctx context.Context, config []byte, revertAfter time.Duration) error
 }
 
@@ -134,7 +133,7 @@ func (a *Actor) changeConfig(ctx context.Context, j Job, t Target, d step.Act) e
 		}
 		return a.recordChange(ctx, j.Object, confirmedRecord(before, j.Target, j.Change.Runs))
 	case step.Revert:
-		if err := a.confirmConfig(ctx, j.Lock, d, t, j.machine(), Change{Config: j.Change.Before}); err != nil {
+		if err := a.confirmConfig(ctx, j.Lock, d, t, j.machine, Change{Config: j.Change.Before}); err != nil {
 			return err
 		}
 		// The change has no outcome. Only the baseline is kept, because the Node may still be affected when the next change starts.
@@ -152,7 +151,7 @@ func (a *Actor) changeConfig(ctx context.Context, j Job, t Target, d step.Act) e
 
 // sendChange records a change and then tries or stages it. It restores the previous record if the machine certainly did not get the change.
 func (a *Actor) sendChange(ctx context.Context, j Job, t Target, d step.Act, before, given v1alpha1.ChangeRecord) error {
-	m := j.machine()
+	m := j.machine
 	if d.Step == step.Try {
 		if err := j.Lock.Begin(ctx); err != nil { // A corrected configuration also gets the full timeout.
 			return fmt.Errorf("cannot renew the cluster lock: %w", err)
@@ -223,11 +222,10 @@ func (a *Actor) confirm(ctx context.Context, j Job, t Target, d step.Act, last v
 	if isOpen(last) && (last.Talos != "" || last.Begun) {
 		j.Change.Config = nil
 	}
-	m := j.machine()
-	if err := checkStillRunning(ctx, t, m, j.Change); err != nil {
+	if err := checkStillRunning(ctx, t, j.machine, j.Change); err != nil {
 		return err
 	}
-	return a.confirmConfig(ctx, j.Lock, d, t, m, j.Change)
+	return a.confirmConfig(ctx, j.Lock, d, t, j.machine, j.Change)
 }
 
 // checkStillRunning returns an error if the target no longer runs the configuration to confirm. Talos may have reverted the try between
@@ -239,7 +237,7 @@ func checkStillRunning(ctx context.Context, t Target, m TryConfigurer, c Change)
 	}
 	now, err := m.Config(ctx)
 	if err != nil {
-		return fmt.Errorf("cannot confirm the configuration of %q: %w", t.Name, err)
+		return fmt.Errorf("cannot confirm the configuration of %q over a new connection: %w", t.Name, err)
 	}
 	if !bytes.Equal(now.Active, c.Runs) {
 		return fmt.Errorf("cannot confirm the configuration of %q: the machine no longer runs it", t.Name)

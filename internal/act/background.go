@@ -30,7 +30,9 @@ type Background struct {
 	stopped bool
 	running map[string]Call
 	ended   map[string]outcome
-	calls   sync.WaitGroup
+	// cleanups holds the functions that run when the running call for a key has ended.
+	cleanups map[string][]func()
+	calls    sync.WaitGroup
 }
 
 type outcome struct {
@@ -41,7 +43,7 @@ type outcome struct {
 // NewBackground returns an empty Background. The caller must add it to a manager or call Stop.
 func NewBackground() *Background {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &Background{base: ctx, cancel: cancel, running: map[string]Call{}, ended: map[string]outcome{}}
+	return &Background{base: ctx, cancel: cancel, running: map[string]Call{}, ended: map[string]outcome{}, cleanups: map[string][]func(){}}
 }
 
 // Running reports whether a call for this key is running.
@@ -95,9 +97,24 @@ func (b *Background) Go(key string, c Call, fn func(ctx context.Context) error) 
 	return true
 }
 
+// after runs cleanup when the call for this key has ended, or immediately if none is running. cleanup must not use the Background.
+func (b *Background) after(key string, cleanup func()) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if _, ok := b.running[key]; ok {
+		b.cleanups[key] = append(b.cleanups[key], cleanup)
+		return
+	}
+	cleanup()
+}
+
 func (b *Background) finish(key string, e outcome) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	for _, cleanup := range b.cleanups[key] {
+		cleanup()
+	}
+	delete(b.cleanups, key)
 	delete(b.running, key)
 	if e.err != nil || e.call.With != "" { // No caller reads the result of other successful calls.
 		b.ended[key] = e

@@ -56,7 +56,7 @@ func (a *Actor) bootstrapOnce(ctx context.Context, j Job, d step.Act, t Target) 
 			"machine with SMBIOS UUID %q, and the provider never bootstraps a second machine",
 			t.Name, t.UUID, v1alpha1.AnnotationBootstrapped, recorded)
 	}
-	switch err := a.bootstrap(ctx, j.Lock, d, t, j.machine()); {
+	switch err := a.bootstrap(ctx, j.Lock, d, t, j.machine); {
 	case talos.ClassOf(err) == talos.AlreadyExists:
 		return nil // The next survey shows the etcd member.
 	case err != nil || t.BootID == "":

@@ -113,7 +113,7 @@ type oneMachine struct {
 	machine *fakeMachine
 }
 
-func (c oneMachine) Machine(string) Machine { return c.machine }
+func (c oneMachine) Session(string) Session { return c.machine }
 
 // TestConfirmIsVerified checks that a change is recorded as kept only if the machine runs it and it was read back from disk.
 func TestConfirmIsVerified(t *testing.T) {

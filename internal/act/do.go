@@ -3,10 +3,6 @@ package act
 import (
 	"context"
 	"fmt"
-	"io"
-
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -15,39 +11,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/eviction"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
-
-// A Machine combines all calls to a configured machine.
-type Machine interface {
-	TryConfigurer
-	Leader
-	Leaver
-	MemberRemover
-	Upgrader
-	PowerController
-	Defragmenter
-	Resetter
-	Recoverer
-	Bootstrapper
-	ManifestSource
-	// Snapshot streams the database of the machine's etcd member, followed by its hash. It is read-only.
-	Snapshot(ctx context.Context, to io.Writer) error
-	// EtcdDatabase streams the database file of the machine's etcd member. It is read-only.
-	EtcdDatabase(ctx context.Context, to io.Writer) error
-	// HasEtcdData reports whether the etcd data directory has any entries.
-	HasEtcdData(ctx context.Context) (bool, error)
-}
-
-// Clients provides the Talos and Kubernetes API clients of one cluster.
-type Clients interface {
-	// Machine returns a Talos API client for a configured machine.
-	Machine(address string) Machine
-	// Maintenance returns a Talos API client for a machine in maintenance mode. A non-empty fingerprint pins the machine's certificate.
-	Maintenance(address, fingerprint string) Configurer
-	// Kubernetes returns a client for the Kubernetes API of the workload cluster.
-	Kubernetes() (kubernetes.Interface, error)
-	// Objects returns a dynamic client for the same API.
-	Objects() (dynamic.Interface, error)
-}
 
 // A Recorder persists a step in the TalosOperation that requested it, or in the objects of that operation.
 type Recorder interface {
@@ -64,6 +27,9 @@ type Job struct {
 	Facts  facts.Cluster
 	Target facts.Machine
 	Inputs
+
+	// machine is the session with the target. Do opens it for the steps that call a configured machine.
+	machine Session
 }
 
 // Inputs are the parts of a Job that a workflow supplies. It sets only those that its steps use.
@@ -85,8 +51,14 @@ type Inputs struct {
 	Recorder Recorder
 }
 
+// identityOf returns a Target with the identity that a machine must report.
+func identityOf(m facts.Machine) Target {
+	return Target{ID: m.ID, Name: m.Name, UUID: guard.Pinned(m), HardwareAddress: m.HardwareAddress}
+}
+
 func (j Job) target() Target {
-	t := Target{By: j.By, ID: j.Target.ID, Name: j.Target.Name, UUID: guard.Pinned(j.Target), HardwareAddress: j.Target.HardwareAddress}
+	t := identityOf(j.Target)
+	t.By = j.By
 	if live, ok := j.Target.Live.Get(); ok {
 		t.BootID, _ = live.BootID.Get()
 	}
@@ -96,25 +68,11 @@ func (j Job) target() Target {
 	return t
 }
 
-func (j Job) machine() Machine {
+func (j Job) address() string {
 	if j.Object == nil {
-		return j.Clients.Machine(j.Target.Address)
+		return j.Target.Address
 	}
-	return j.Clients.Machine(j.Object.Spec.ForProvider.Address)
-}
-
-// peers returns the other control planes that are healthy etcd voters and may receive mutating calls.
-func (j Job) peers() []MemberRemover {
-	var peers []MemberRemover
-	for _, v := range j.Facts.Etcd.Views {
-		if v.Machine == j.Target.ID || v.Learner || !facts.Is(v.Healthy, true) {
-			continue
-		}
-		if m, ok := j.Facts.Machine(v.Machine); ok && !m.Restrictions.IsReadOnly() {
-			peers = append(peers, j.Clients.Machine(m.Address))
-		}
-	}
-	return peers
+	return j.Object.Spec.ForProvider.Address
 }
 
 // Do executes one step. It is the only way to change a running machine, and it rejects a step without a valid permit.
@@ -126,31 +84,57 @@ func (a *Actor) Do(ctx context.Context, j Job, d step.Act) error {
 	switch d.Step {
 	case step.Record:
 		return a.recordRemoval(ctx, j.Lock, j.Object, d.Record)
-	case step.Begin, step.Try, step.Confirm, step.Revert, step.Discard, step.RecordFailure, step.Postpone, step.Stage:
-		return a.changeConfig(ctx, j, t, d)
 	case step.Cordon, step.Drain, step.Uncordon, step.UpdateNode, step.DeleteNode:
 		return a.doNodeStep(ctx, j, t, d)
-	case step.InstallTalos:
-		return a.installTalos(ctx, j, d, t, j.machine())
-	case step.UpgradeTalos:
-		return a.upgradeTalos(ctx, j, d, t, j.machine())
-	case step.MoveLeadership, step.LeaveEtcd, step.RemoveMember, step.RemoveLostMember, step.Defragment, step.Snapshot, step.Recover,
-		step.Bootstrap:
-		return a.doEtcdStep(ctx, j, t, d)
-	case step.Reboot, step.Shutdown, step.Rollback:
-		return a.doPowerStep(ctx, j, d, t)
-	case step.Reset, step.WipeData:
-		return a.wipe(ctx, j, d, t)
+	case step.RemoveMember:
+		return a.removeMember(ctx, j.Lock, d, t, d.Member, j.peers())
+	case step.RemoveLostMember:
+		m := j.Clients.MaintenanceSession(j.Object.MaintenanceAddress(), "")
+		defer m.Close()
+		return a.removeLostMember(ctx, j.Lock, d, withObservedUUID(t, j.Target), m, d.Member, j.peers())
+	case step.Snapshot:
+		return a.requestSnapshot(ctx, j.Lock, d, t, j.Object)
 	case step.Release:
 		return a.completeRemoval(ctx, j.Lock, j.Object)
 	case step.Install:
 		return a.reinstall(ctx, j, d, t)
-	case step.SyncManifests:
-		return a.applyManifests(ctx, j, d, t)
 	case step.RecordBoot, step.Rotate:
 		return a.record(ctx, j, d, t)
+	default:
+		j.machine = j.Clients.Session(j.address())
+		defer a.background.after(t.By.String(), j.machine.Close)
+		return a.doMachineStep(ctx, j, t, d)
 	}
-	return fmt.Errorf("cannot execute step %q: unknown step", d.Step)
+}
+
+// doMachineStep executes a step that uses the session with the target.
+func (a *Actor) doMachineStep(ctx context.Context, j Job, t Target, d step.Act) error {
+	switch d.Step {
+	case step.Begin, step.Try, step.Confirm, step.Revert, step.Discard, step.RecordFailure, step.Postpone, step.Stage:
+		return a.changeConfig(ctx, j, t, d)
+	case step.InstallTalos:
+		return a.installTalos(ctx, j, d, t, j.machine)
+	case step.UpgradeTalos:
+		return a.upgradeTalos(ctx, j, d, t, j.machine)
+	case step.MoveLeadership:
+		return a.moveLeadership(ctx, j.Lock, d, t, j.machine)
+	case step.LeaveEtcd:
+		return a.leaveEtcd(ctx, j.Lock, d, t, j.machine)
+	case step.Defragment:
+		return a.defragment(ctx, j.Lock, d, t, j.machine)
+	case step.Bootstrap:
+		return a.bootstrapOnce(ctx, j, d, t)
+	case step.Recover:
+		return a.recoverEtcd(ctx, j, d, t, j.machine)
+	case step.Reboot, step.Shutdown, step.Rollback:
+		return a.doPowerStep(ctx, j, d, t)
+	case step.Reset, step.WipeData:
+		return a.wipe(ctx, j, d, t)
+	case step.SyncManifests:
+		return a.applyManifests(ctx, j, d, t)
+	default:
+		return fmt.Errorf("cannot execute step %q: unknown step", d.Step)
+	}
 }
 
 func (a *Actor) record(ctx context.Context, j Job, d step.Act, t Target) error {
@@ -160,46 +144,14 @@ func (a *Actor) record(ctx context.Context, j Job, d step.Act, t Target) error {
 	return j.Recorder.Record(ctx, d, j.Facts)
 }
 
-// doEtcdStep executes a step that affects etcd.
-func (a *Actor) doEtcdStep(ctx context.Context, j Job, t Target, d step.Act) error {
-	switch d.Step {
-	case step.MoveLeadership:
-		return a.moveLeadership(ctx, j.Lock, d, t, j.machine())
-	case step.LeaveEtcd:
-		return a.leaveEtcd(ctx, j.Lock, d, t, j.machine())
-	case step.RemoveMember:
-		return a.removeMember(ctx, j.Lock, d, t, d.Member, j.peers())
-	case step.RemoveLostMember:
-		return a.removeLostMember(
-			ctx,
-			j.Lock,
-			d,
-			j.withObservedUUID(t),
-			j.Clients.Maintenance(j.Object.MaintenanceAddress(), ""),
-			d.Member,
-			j.peers(),
-		)
-	case step.Defragment:
-		return a.defragment(ctx, j.Lock, d, t, j.machine())
-	case step.Snapshot:
-		return a.requestSnapshot(ctx, j.Lock, d, t, j.Object)
-	case step.Bootstrap:
-		return a.bootstrapOnce(ctx, j, d, t)
-	case step.Recover:
-		return a.recoverEtcd(ctx, j, d, t, j.machine())
-	default:
-		return fmt.Errorf("cannot execute step %q: not an etcd step", d.Step)
-	}
-}
-
 func (a *Actor) doPowerStep(ctx context.Context, j Job, d step.Act, t Target) error {
 	switch d.Step {
 	case step.Shutdown:
-		return a.shutdown(ctx, j.Lock, d, t, j.machine())
+		return a.shutdown(ctx, j.Lock, d, t, j.machine)
 	case step.Rollback:
-		return a.rollback(ctx, j.Lock, d, t, j.machine())
+		return a.rollback(ctx, j.Lock, d, t, j.machine)
 	default:
-		return a.reboot(ctx, j.Lock, d, t, j.machine())
+		return a.reboot(ctx, j.Lock, d, t, j.machine)
 	}
 }
 
@@ -210,13 +162,13 @@ func (a *Actor) wipe(ctx context.Context, j Job, d step.Act, t Target) error {
 	if d.Step == step.Reset {
 		labels = WipeLabels(j.Target.Role, live.TalosVersion, j.Object.Spec.ForProvider.Reset.Wipe)
 	}
-	return a.reset(ctx, j.Lock, d, t, j.machine(), talos.ResetOptions{Wipe: labels})
+	return a.reset(ctx, j.Lock, d, t, j.machine, talos.ResetOptions{Wipe: labels})
 }
 
 // withObservedUUID returns the target with the UUID from the survey if no UUID is pinned, so that the step applies only to the observed
 // machine.
-func (j Job) withObservedUUID(t Target) Target {
-	if live, _ := j.Target.Live.Get(); t.UUID == "" {
+func withObservedUUID(t Target, m facts.Machine) Target {
+	if live, _ := m.Live.Get(); t.UUID == "" {
 		t.UUID = live.UUID
 	}
 	return t

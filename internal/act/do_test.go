@@ -3,6 +3,7 @@ package act
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,18 +24,19 @@ import (
 
 // fakeClients open one fake machine for each address, all with one ledger.
 type fakeClients struct {
+	Clients
 	*ledger
 	// errs are what the machine at each address answers.
 	errs map[string]error
 	kube kubernetes.Interface
 }
 
-func (d fakeClients) Machine(address string) Machine {
+func (d fakeClients) Session(address string) Session {
 	d.addf("open %s", address)
 	return &fakeMachine{ledger: d.ledger, uuid: uuid, err: d.errs[address]}
 }
 
-func (d fakeClients) Maintenance(address, _ string) Configurer {
+func (d fakeClients) MaintenanceSession(address, _ string) MaintenanceSession {
 	d.addf("open %s in maintenance", address)
 	return &fakeMachine{ledger: d.ledger, uuid: uuid, err: d.errs[address]}
 }
@@ -70,7 +72,7 @@ func newJob(kube kubernetes.Interface) (Job, *ledger) {
 			Change:  Change{Config: []byte("config"), Before: []byte("before"), Record: v1alpha1.ChangeRecord{Change: "c1"}, TryFor: time.Minute},
 		},
 		Facts: facts.Cluster{
-			Machines: []facts.Machine{machine, {ID: "uid-2", Address: "192.0.2.2"}, {ID: "uid-3", Address: "192.0.2.3"}},
+			Machines: []facts.Machine{machine, {ID: "uid-2", UUID: uuid, Address: "192.0.2.2"}, {ID: "uid-3", UUID: uuid, Address: "192.0.2.3"}},
 			Etcd:     facts.Etcd{Views: []facts.View{voter("uid-1"), voter("uid-2"), voter("uid-3")}},
 		},
 	}, l
@@ -98,8 +100,8 @@ func TestStepsReachTheirMachine(t *testing.T) {
 		step.Stage:            {"open 192.0.2.1", "apply config 3"},
 		step.MoveLeadership:   {"open 192.0.2.1", "forfeit"},
 		step.LeaveEtcd:        {"open 192.0.2.1", "leave"},
-		step.RemoveMember:     {"open 192.0.2.2", "open 192.0.2.3", "remove member a1"},
-		step.RemoveLostMember: {"open 192.0.2.1 in maintenance", "open 192.0.2.2", "open 192.0.2.3", "remove member a1"},
+		step.RemoveMember:     {"open 192.0.2.2", "remove member a1"},
+		step.RemoveLostMember: {"open 192.0.2.1 in maintenance", "open 192.0.2.2", "remove member a1"},
 		step.Reboot:           {"open 192.0.2.1", "reboot"},
 		step.Reset:            {"open 192.0.2.1", "reset [STATE EPHEMERAL CRI KUBELET LOG ETCD u-data]"},
 	}
@@ -128,7 +130,7 @@ func TestUnknownStepsAreRefused(t *testing.T) {
 			t.Errorf("step %q was carried out", s)
 		}
 	}
-	if len(l.calls) > 0 {
+	if slices.ContainsFunc(l.calls, func(call string) bool { return !strings.HasPrefix(call, "open ") }) {
 		t.Errorf("something was done: %q", l.calls)
 	}
 }
@@ -249,10 +251,10 @@ func TestNodeStepsNeedTheKubernetesAPI(t *testing.T) {
 // maintenance opens one machine in maintenance mode.
 type maintenance struct {
 	Clients
-	machine Configurer
+	machine MaintenanceSession
 }
 
-func (m maintenance) Maintenance(string, string) Configurer { return m.machine }
+func (m maintenance) MaintenanceSession(string, string) MaintenanceSession { return m.machine }
 
 // TestFirstConfig: only a blank machine may be rebooted by its configuration, so only there Talos decides.
 func TestFirstConfig(t *testing.T) {

@@ -95,7 +95,7 @@ func (m *fakeMachine) Config(context.Context) (talos.Config, error) {
 	return talos.Config{Active: m.runs, Persistent: m.saved, Unmodified: m.unmodified}, nil
 }
 
-func (m *fakeMachine) Volumes(context.Context) ([]talos.Volume, error) { return nil, m.err }
+func (*fakeMachine) Close() {}
 
 func (m *fakeMachine) TryConfig(_ context.Context, c []byte, revertAfter time.Duration) error {
 	m.addf("try %s for %s", c, revertAfter)
@@ -124,12 +124,6 @@ func (m *fakeMachine) Reboot(context.Context) error { m.addf("reboot"); return m
 
 func (m *fakeMachine) Defragment(context.Context) error { m.addf("defragment"); return m.err }
 
-func (m *fakeMachine) Snapshot(context.Context, io.Writer) error { return m.err }
-
-func (m *fakeMachine) EtcdDatabase(context.Context, io.Writer) error { return m.err }
-
-func (m *fakeMachine) HasEtcdData(context.Context) (bool, error) { return false, m.err }
-
 func (m *fakeMachine) SendSnapshot(_ context.Context, read func(to io.Writer) error) error {
 	m.addf("send snapshot")
 	return errors.Join(read(io.Discard), m.err)
@@ -154,14 +148,21 @@ func (m *fakeMachine) InstallTalos(_ context.Context, image string) error {
 	return m.err
 }
 
-func (m *fakeMachine) InstallerRuns(context.Context) (bool, error) { return false, m.err }
-
 func (m *fakeMachine) UpgradeTalos(ctx context.Context, image string) error {
 	if m.duringUpgrade != nil {
 		m.duringUpgrade(ctx)
 	}
 	m.addf("upgrade %s", image)
 	return m.err
+}
+
+// peersOf returns peers that must report the UUID of the target.
+func peersOf(machines ...Session) []peer {
+	peers := make([]peer, 0, len(machines))
+	for _, m := range machines {
+		peers = append(peers, peer{target, func() Session { return m }})
+	}
+	return peers
 }
 
 // newTestActor returns an actor whose long calls end with the test.

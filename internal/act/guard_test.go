@@ -42,13 +42,13 @@ var steps = map[string]struct {
 	},
 	"RemoveMember": {
 		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
-			return a.removeMember(context.Background(), l, p, target, 0xa1, []MemberRemover{m})
+			return a.removeMember(context.Background(), l, p, target, 0xa1, peersOf(&fakeMachine{ledger: m.ledger, uuid: uuid}))
 		},
 		call: "remove member a1", irreversible: true,
 	},
 	"RemoveLostMember": {
 		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
-			return a.removeLostMember(context.Background(), l, p, target, m, 0xa1, []MemberRemover{m})
+			return a.removeLostMember(context.Background(), l, p, target, m, 0xa1, peersOf(&fakeMachine{ledger: m.ledger, uuid: uuid}))
 		},
 		call: "remove member a1", needsProof: true,
 	},
@@ -209,7 +209,7 @@ func TestLockIsReadLast(t *testing.T) {
 		case s.irreversible && s.needsProof:
 			want = []string{"prove", "mark irreversible", "check lock"}
 		case s.irreversible:
-			want = []string{"mark irreversible", "check lock"}
+			want = []string{"mark irreversible", "check lock", "prove", "check lock"} // The peer proves its identity.
 		case name == "Reboot":
 			want = []string{"prove", "check lock"}
 		default:

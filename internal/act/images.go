@@ -17,7 +17,7 @@ type Images struct {
 
 // FetchImages pulls images on a machine in the background, which takes minutes, and reports whether all pulls are complete. A pull is not
 // disruptive, so it needs no lock and all machines of a cluster may pull concurrently.
-func (a *Actor) FetchImages(ctx context.Context, t Target, m Upgrader, i Images) (done bool, err error) {
+func (a *Actor) FetchImages(ctx context.Context, t Target, c Clients, address string, i Images) (done bool, err error) {
 	key, call := "images of "+string(t.ID), Call{With: i.For}
 	last, err := a.background.Last(key)
 	switch {
@@ -32,6 +32,8 @@ func (a *Actor) FetchImages(ctx context.Context, t Target, m Upgrader, i Images)
 	if a.background.Running(key) || a.background.Busy() {
 		return false, nil
 	}
+	m := c.Session(address)
+	defer a.background.after(key, m.Close)
 	if err := verifyIdentity(ctx, t, m); err != nil {
 		return false, fmt.Errorf("cannot pull images on %q: %w", t.Name, err)
 	}

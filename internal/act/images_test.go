@@ -16,7 +16,7 @@ func TestFetchImages(t *testing.T) {
 	m := &fakeMachine{ledger: l, uuid: uuid, missing: &talos.Error{Class: talos.Rejected, Err: errBoom}}
 	images := Images{For: "Kubernetes v1.36.1", Pods: []string{"api"}, System: []string{"kubelet"}}
 	fetch := func() (bool, error) {
-		done, err := a.FetchImages(t.Context(), target, m, images)
+		done, err := a.FetchImages(t.Context(), target, oneMachine{machine: m}, "", images)
 		a.background.calls.Wait()
 		return done, err
 	}
@@ -32,7 +32,7 @@ func TestFetchImages(t *testing.T) {
 	}
 	other := images
 	other.For = "Kubernetes v1.36.2"
-	if done, err := a.FetchImages(t.Context(), Target{ID: target.ID, Name: target.Name, UUID: "another"}, m, other); done || err == nil {
+	if done, err := a.FetchImages(t.Context(), Target{ID: target.ID, Name: target.Name, UUID: "another"}, oneMachine{machine: m}, "", other); done || err == nil {
 		t.Errorf("another machine answers, and other images are wanted: %t, %v", done, err)
 	}
 	if done, err := fetch(); !done || err != nil {

@@ -27,7 +27,8 @@ func (a *Actor) FirstConfig(ctx context.Context, mg *v1alpha1.TalosMachine, c Cl
 	if err := optimistic.Patch(ctx, a.kube, mg, pinned); err != nil {
 		return fmt.Errorf("cannot record the SMBIOS UUID of %q: %w", mg.GetName(), err)
 	}
-	m := c.Maintenance(mg.MaintenanceAddress(), mg.Spec.ForProvider.MaintenanceFingerprint)
+	m := c.MaintenanceSession(mg.MaintenanceAddress(), mg.Spec.ForProvider.MaintenanceFingerprint)
+	defer m.Close()
 	// Auto is the only mode that the maintenance API of every supported Talos version accepts.
 	return applyConfig(ctx, Target{Name: mg.GetName(), UUID: in.UUID, HardwareAddress: mg.PinnedHardwareAddress()}, m, in.Config, talos.Auto)
 }

@@ -78,9 +78,9 @@ func (a *Actor) applyManifests(ctx context.Context, j Job, d step.Act, t Target)
 	if err != nil {
 		return err
 	}
-	var source ManifestSource = withoutUserManifests{j.machine()}
+	var source ManifestSource = withoutUserManifests{j.machine}
 	if j.TalosCluster != nil && j.TalosCluster.Spec.ForProvider.Rollout.SyncUserManifests {
-		source = j.machine()
+		source = j.machine
 	}
 	return a.syncManifests(ctx, j.Lock, d, t, source, k, objects)
 }

@@ -12,13 +12,34 @@ import (
 
 // A MemberRemover is a control plane that can remove an etcd member. *talos.Client implements it.
 type MemberRemover interface {
+	SystemReader
 	RemoveMember(ctx context.Context, id uint64) error
+}
+
+// A peer is a control plane through which the member of another machine is removed.
+type peer struct {
+	Target
+	open func() Session
+}
+
+// peers returns the other control planes that are healthy etcd voters and may receive mutating calls.
+func (j Job) peers() []peer {
+	var peers []peer
+	for _, v := range j.Facts.Etcd.Views {
+		if v.Machine == j.Target.ID || v.Learner || !facts.Is(v.Healthy, true) {
+			continue
+		}
+		if m, ok := j.Facts.Machine(v.Machine); ok && !m.Restrictions.IsReadOnly() {
+			peers = append(peers, peer{withObservedUUID(identityOf(m), m), func() Session { return j.Clients.Session(m.Address) }})
+		}
+	}
+	return peers
 }
 
 // removeMember removes an etcd member through the first reachable peer. The peers do not include the member's own machine. A member that
 // no longer exists is not an error. A call with an unknown outcome is not repeated through another peer; the next survey shows the
 // result.
-func (a *Actor) removeMember(ctx context.Context, lock Lock, d step.Act, t Target, member facts.MemberID, peers []MemberRemover) error {
+func (a *Actor) removeMember(ctx context.Context, lock Lock, d step.Act, t Target, member facts.MemberID, peers []peer) error {
 	if err := a.prepareIrreversible(ctx, lock, d, t, nil); err != nil {
 		return err
 	}
@@ -29,7 +50,7 @@ func (a *Actor) removeMember(ctx context.Context, lock Lock, d step.Act, t Targe
 // maintenance mode, because a machine that has booted from its old disk is a member again. No further step has to follow, so the lock is
 // not marked irreversible.
 func (a *Actor) removeLostMember(
-	ctx context.Context, lock Lock, d step.Act, t Target, m SystemReader, member facts.MemberID, peers []MemberRemover,
+	ctx context.Context, lock Lock, d step.Act, t Target, m SystemReader, member facts.MemberID, peers []peer,
 ) error {
 	if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil {
 		return err
@@ -41,24 +62,23 @@ func (a *Actor) removeLostMember(
 }
 
 // removeThrough tries each peer in order.
-func (a *Actor) removeThrough(
-	ctx context.Context, lock Lock, d step.Act, t Target, member facts.MemberID, peers []MemberRemover,
-) error {
+func (a *Actor) removeThrough(ctx context.Context, lock Lock, d step.Act, t Target, member facts.MemberID, peers []peer) error {
 	if member == 0 {
 		return fmt.Errorf("cannot %s %q: no member ID is specified", d.Step, t.Name)
 	}
-	if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil {
-		return err
-	}
 	var errs []error
-	for i, peer := range peers {
-		if i > 0 {
-			// The lock may have been lost while the call to the previous peer timed out.
-			if err := lock.Check(ctx); err != nil {
-				return fmt.Errorf("cannot %s %q: %w", d.Step, t.Name, err)
-			}
+	for _, p := range peers {
+		m := p.open()
+		defer m.Close()
+		if err := verifyIdentity(ctx, p.Target, m); err != nil {
+			errs = append(errs, err)
+			continue
 		}
-		err := peer.RemoveMember(ctx, uint64(member))
+		// The lock may have been lost while the previous calls timed out.
+		if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil {
+			return err
+		}
+		err := m.RemoveMember(ctx, uint64(member))
 		class := talos.ClassOf(err)
 		switch {
 		case err == nil, class == talos.NotFound:

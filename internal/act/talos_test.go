@@ -59,18 +59,27 @@ func TestRemoveMember(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			l := &ledger{}
-			peers := make([]MemberRemover, 0, len(tc.peers))
+			peers := make([]Session, 0, len(tc.peers))
 			for _, err := range tc.peers {
-				peers = append(peers, &fakeMachine{ledger: l, err: err})
+				peers = append(peers, &fakeMachine{ledger: l, uuid: uuid, err: err})
 			}
-			err := newTestActor(t).removeMember(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, tc.member, peers)
+			err := newTestActor(t).removeMember(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, tc.member, peersOf(peers...))
 			if (err != nil) != tc.fails {
 				t.Errorf("\n%s\nRemoveMember(...): %v, want failure: %t", tc.reason, err, tc.fails)
 			}
-			if len(l.calls) != tc.asked {
-				t.Errorf("\n%s\n%d peers were asked, want %d", tc.reason, len(l.calls), tc.asked)
+			if len(sent(l)) != tc.asked {
+				t.Errorf("\n%s\n%d peers were asked, want %d", tc.reason, len(sent(l)), tc.asked)
 			}
 		})
+	}
+}
+
+func TestRemoveMemberSkipsAPeerWithAnotherIdentity(t *testing.T) {
+	other, next := &ledger{}, &ledger{}
+	peers := peersOf(&fakeMachine{ledger: other, uuid: "another"}, &fakeMachine{ledger: next, uuid: uuid})
+	err := newTestActor(t).removeMember(t.Context(), &fakeLock{ledger: &ledger{}}, grant("step"), target, 1, peers)
+	if err != nil || len(sent(other)) != 0 || len(sent(next)) != 1 {
+		t.Errorf("removeMember() = %v; the other machine received %q, and the next peer %q", err, sent(other), sent(next))
 	}
 }
 
@@ -279,7 +288,10 @@ func (lostInRenewal) RenewWhile(context.Context, func(context.Context) error) er
 }
 
 // losingPeer does not answer, and the lock is lost while it does not.
-type losingPeer struct{ lock *fakeLock }
+type losingPeer struct {
+	*fakeMachine
+	lock *fakeLock
+}
 
 func (p losingPeer) RemoveMember(context.Context, uint64) error {
 	p.lock.lost = errBoom
@@ -288,12 +300,12 @@ func (p losingPeer) RemoveMember(context.Context, uint64) error {
 
 func TestRemoveMemberSendsNoCallAfterLockLoss(t *testing.T) {
 	lock, next := &fakeLock{ledger: &ledger{}}, &ledger{}
-	peers := []MemberRemover{losingPeer{lock}, &fakeMachine{ledger: next}}
+	peers := peersOf(losingPeer{&fakeMachine{ledger: &ledger{}, uuid: uuid}, lock}, &fakeMachine{ledger: next, uuid: uuid})
 	err := newTestActor(t).removeMember(context.Background(), lock, grant("step"), target, 1, peers)
 	if !errors.Is(err, errBoom) {
 		t.Errorf("RemoveMember(...): %v, want the loss of the lock", err)
 	}
-	if len(next.calls) != 0 {
+	if len(sent(next)) != 0 {
 		t.Errorf("after the lock was lost, the next peer was asked: %v", next.calls)
 	}
 }

@@ -27,8 +27,6 @@ type Upgrader interface {
 	Rebooter
 	PullImage(ctx context.Context, image string, store talos.ImageStore) error
 	InstallTalos(ctx context.Context, image string) error
-	// InstallerRuns reports whether an installer is running, regardless of which client started it.
-	InstallerRuns(ctx context.Context) (bool, error)
 	UpgradeTalos(ctx context.Context, image string) error
 }
 

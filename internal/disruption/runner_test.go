@@ -156,8 +156,9 @@ func (w *world) Objects(context.Context, types.NamespacedName) (facts.Cluster, e
 	return w.facts, nil
 }
 
-func (w *world) Machine(string) act.Machine                { return w.machine }
-func (w *world) Maintenance(string, string) act.Configurer { return w.machine }
+func (w *world) Machine(string) act.Machine                               { return w.machine }
+func (w *world) Session(string) act.Session                               { return w.machine }
+func (w *world) MaintenanceSession(string, string) act.MaintenanceSession { return w.machine }
 
 // clients are the clients of a world.
 type clients struct{ *world }

@@ -74,10 +74,12 @@ func (c *Client) call(ctx context.Context, op string, a attempt, f func(context.
 		return c.newError(op, Rejected, fmt.Errorf("invalid machine address: %w", c.addressErr))
 	}
 	used, err := c.pool.acquire(c)
-	if errors.Is(err, errClosed) {
+	switch {
+	case errors.Is(err, errClosed):
 		return c.newError(op, Canceled, err)
-	}
-	if err != nil {
+	case errors.Is(err, errSessionEnded):
+		return c.newError(op, Unreachable, err)
+	case err != nil:
 		return c.newError(op, BadCredentials, err)
 	}
 	var sent sentFlag

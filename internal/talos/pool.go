@@ -45,7 +45,7 @@ type Options struct {
 	OnCall func(address, method string)
 }
 
-// A Pool holds one connection per machine, PKI and mode. It is safe for concurrent use.
+// A Pool holds one shared connection per machine, PKI and mode, and one connection per Session. It is safe for concurrent use.
 type Pool struct {
 	options Options
 
@@ -68,6 +68,8 @@ type connKey struct {
 	maintenance bool
 	// trust identifies how the server is authenticated: by the digest of a CA, or by the pinned fingerprint.
 	trust string
+	// session is nil for a shared connection.
+	session *sessionState
 }
 
 // NewPool returns an empty pool.
@@ -157,6 +159,9 @@ func (p *Pool) acquire(c *Client) (*conn, error) {
 	}
 	now := p.options.Now()
 	p.dropIdle(now)
+	if c.key.session.hasEnded() {
+		return nil, errSessionEnded
+	}
 	found := p.conns[c.key]
 	if found != nil && found.identity != c.identity {
 		p.drop(c.key, found)
@@ -168,6 +173,9 @@ func (p *Pool) acquire(c *Client) (*conn, error) {
 			return nil, err
 		}
 		p.conns[c.key], found = made, made
+		if c.key.session != nil {
+			c.key.session.conn = made
+		}
 	}
 	found.users++
 	return found, nil
@@ -235,9 +243,13 @@ func (p *Pool) open(c *Client) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	dialer := dial
+	if c.key.session != nil {
+		dialer = dialOnce()
+	}
 	cc, err := grpc.NewClient("passthrough:///"+c.key.address.Endpoint(),
 		grpc.WithTransportCredentials(newPromptTLS(tlsConfig)),
-		grpc.WithContextDialer(dial),
+		grpc.WithContextDialer(dialer),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(constants.GRPCMaxMessageSize)),
 		grpc.WithIdleTimeout(p.options.IdleTimeout),
 		// Thousands of connections are idle most of the time, and each would hold a 32 KiB read buffer.

@@ -135,7 +135,7 @@ type clients struct {
 	w *world
 }
 
-func (c clients) Machine(address string) act.Machine {
+func (c clients) Session(address string) act.Session {
 	w := c.w
 	if w.imposter != "" {
 		w.Machines[0].UUID = w.imposter

@@ -146,9 +146,9 @@ func TestBootstrapResponses(t *testing.T) {
 // denying is an access whose machines do not let themselves be bootstrapped.
 type denying struct{ clients }
 
-func (d denying) Machine(address string) act.Machine { return denied{d.clients.Machine(address)} }
+func (d denying) Session(address string) act.Session { return denied{d.clients.Session(address)} }
 
-type denied struct{ act.Machine }
+type denied struct{ act.Session }
 
 func (denied) Bootstrap(context.Context) error {
 	return &talos.Error{Op: "bootstrap etcd", Address: "cp-1", Class: talos.Denied, Err: errors.New("not authorized")}

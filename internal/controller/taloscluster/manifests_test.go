@@ -22,15 +22,17 @@ type carrier struct {
 	err error
 }
 
-func (c *carrier) Machine(address string) act.Machine {
+func (c *carrier) Session(address string) act.Session {
 	return carrierMachine{carrier: c, name: address}
 }
 
 type carrierMachine struct {
-	act.Machine
+	act.Session
 	carrier *carrier
 	name    string
 }
+
+func (carrierMachine) Close() {}
 
 func (m carrierMachine) System(context.Context) (talos.System, error) {
 	return talos.System{UUID: "uuid-" + m.name}, nil

@@ -227,7 +227,9 @@ type clusterClients struct {
 
 func (d clusterClients) Machine(address string) act.Machine { return d.b.API(address, false) }
 
-func (d clusterClients) Maintenance(address, fingerprint string) act.Configurer {
+func (d clusterClients) Session(address string) act.Session { return d.b.Session(address) }
+
+func (d clusterClients) MaintenanceSession(address, fingerprint string) act.MaintenanceSession {
 	d.b.pin = fingerprint
 	return d.b.API(address, true)
 }

@@ -48,7 +48,7 @@ func (e *external) pullImages(ctx context.Context, mg *v1alpha1.TalosMachine) er
 	version := e.cluster.DesiredVersions().Kubernetes
 	images := act.Images{For: "Kubernetes " + version, Pods: e.observed.drift.Images.Pods, System: e.observed.drift.Images.System}
 	t := act.Target{ID: idOf(mg), Name: mg.GetName(), UUID: mg.PinnedUUID(), HardwareAddress: mg.PinnedHardwareAddress()}
-	done, err := e.actor.FetchImages(ctx, t, e.clients.Machine(mg.Spec.ForProvider.Address), images)
+	done, err := e.actor.FetchImages(ctx, t, e.clients, mg.Spec.ForProvider.Address, images)
 	markImagePull(mg, version, done, err)
 	if done {
 		e.requeueSoon(mg)

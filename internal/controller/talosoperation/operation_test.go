@@ -157,7 +157,11 @@ type clients struct {
 
 func (c clients) Machine(address string) act.Machine { return c.w.API(address, false) }
 
-func (c clients) Maintenance(address, _ string) act.Configurer { return c.w.API(address, true) }
+func (c clients) Session(address string) act.Session { return c.w.Session(address) }
+
+func (c clients) MaintenanceSession(address, _ string) act.MaintenanceSession {
+	return c.w.API(address, true)
+}
 
 func (c clients) Kubernetes() (kubernetes.Interface, error) { return c.w.Kube, nil }
 

@@ -258,6 +258,10 @@ type simulatedClients struct {
 
 func (c simulatedClients) Machine(address string) act.Machine { return c.s.access.Machine(address) }
 
+func (c simulatedClients) Session(address string) act.Session {
+	return c.s.access.Machine(address).Session()
+}
+
 // Kubernetes returns an API that reports the revision of the first etcd member, as an API server does.
 func (c simulatedClients) Kubernetes() (kubernetes.Interface, error) {
 	kube := kubefake.NewClientset()

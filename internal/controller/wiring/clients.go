@@ -63,8 +63,10 @@ func (c clients) Drain() v1alpha1.MachineDrain       { return c.Settings.Drain }
 func (c clients) ImageFactory() string               { return c.Settings.ImageFactory }
 func (c clients) KeepsSnapshots() bool               { return c.Settings.KeepsSnapshots }
 
-func (c clients) Maintenance(address, fingerprint string) act.Configurer {
-	return c.Access.Maintenance(address, fingerprint)
+func (c clients) Session(address string) act.Session { return c.Access.Machine(address).Session() }
+
+func (c clients) MaintenanceSession(address, fingerprint string) act.MaintenanceSession {
+	return c.Maintenance(address, fingerprint).Session()
 }
 
 func (c clients) Look(ctx context.Context, mg *v1alpha1.TalosMachine) (survey.Observation, error) {

@@ -311,7 +311,9 @@ func (in entrance) machines(ctx context.Context, c *v1alpha1.TalosCluster, remov
 
 func (a machineClients) Machine(address string) act.Machine { return a.w.API(address, false) }
 
-func (a machineClients) Maintenance(address, fingerprint string) act.Configurer {
+func (a machineClients) Session(address string) act.Session { return a.w.Session(address) }
+
+func (a machineClients) MaintenanceSession(address, fingerprint string) act.MaintenanceSession {
 	return a.w.MaintenanceAPI(address, fingerprint)
 }
 

@@ -86,7 +86,8 @@ var steps = []row{
 	{"internal/act.Actor.stageConfig", []string{"internal/act.Actor.sendChange", "internal/act.Actor.exposeDiskConfig"}},
 	{"internal/act.Actor.sendChange", []string{"internal/act.Actor.changeConfig"}},
 	{"internal/act.Actor.exposeDiskConfig", []string{"internal/act.Actor.sendChange"}},
-	{"internal/act.Actor.changeConfig", []string{"internal/act.Actor.Do"}},
+	{"internal/act.Actor.changeConfig", []string{"internal/act.Actor.doMachineStep"}},
+	{"internal/act.Actor.doMachineStep", []string{"internal/act.Actor.Do"}},
 
 	// What is deleted or evicted from Kubernetes. A connection Secret is Crossplane's to delete.
 	{kube + "core/v1.NodeInterface.Delete", []string{"internal/act.Actor.deleteNode"}},

@@ -128,6 +128,9 @@ func (a API) read(op string) (s kit.State, err error) {
 	return s, err
 }
 
+// Close does nothing. An API stays with the machine that had the address when it was created, as a session does.
+func (API) Close() {}
+
 // ApplyConfig gives the machine a configuration.
 func (a API) ApplyConfig(_ context.Context, data []byte, mode talos.Mode) (talos.ApplyResult, error) {
 	m := a.m

@@ -3,6 +3,7 @@
 package fakecluster
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -240,6 +241,16 @@ func (c *Cluster) Machine(name string) *Machine {
 
 // API returns a client of the machine at an address, for maintenance mode or with the cluster's credentials.
 func (c *Cluster) API(host string, maintenance bool) API { return c.open(host, maintenance, "") }
+
+// Session returns a client that needs a new connection to the configured machine at an address.
+func (c *Cluster) Session(host string) API {
+	a := c.API(host, false)
+	if a.m.Firewalled != nil && bytes.Contains(a.m.Active, a.m.Firewalled) {
+		a.m = &Machine{cluster: c, Address: host, Unreachable: true}
+		a.Ask = a.read
+	}
+	return a
+}
 
 // MaintenanceAPI returns a maintenance mode client that verifies the certificate fingerprint, if one is given.
 func (c *Cluster) MaintenanceAPI(host, fingerprint string) API {

@@ -52,6 +52,7 @@ type Machine struct {
 	Unreachable    bool
 	Down           string      // the connection error; unlike an unreachable machine, a machine that is down makes no progress
 	HandshakeError talos.Class // fails every call
+	Firewalled     []byte      // if set, refuses new connections while the active configuration contains these bytes
 	Foreign        bool        // configured with another PKI
 	Denies         string      // the name of a method that is rejected as unauthorized
 	Secretive      bool        // denies Config

@@ -92,6 +92,10 @@ func (g *gate) Accept() (net.Conn, error) {
 				_ = c.Close() // it reached a machine that knows nothing of it
 				continue
 			}
+			if !g.m.admits(c) {
+				_ = c.Close()
+				continue
+			}
 			return g.track(c), nil
 		}
 		select {
