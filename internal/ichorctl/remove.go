@@ -145,7 +145,7 @@ func describeReplacement(m *v1alpha1.TalosMachine) string {
 		return "The VM is not deleted while managementPolicies orphan the machine."
 	}
 	return fmt.Sprintf("A new VM replaces the machine, unless you lower %s. If you add %s to spec.removals of topology %q, the new "+
-		"machine joins before the removal starts.", describeCountField(m), strings.TrimPrefix(m.GetName(), of+"-"), of)
+		"machine joins before the removal of a healthy machine starts.", describeCountField(m), strings.TrimPrefix(m.GetName(), of+"-"), of)
 }
 
 // describeCountField names the topology field that sets the number of machines in the group of a machine.

@@ -24,7 +24,7 @@
 // The gate admits one removal at a time, and only if all of these are true:
 //
 //   - No other machine is being removed.
-//   - All added machines have joined.
+//   - All added machines have joined, unless the machine is a failed etcd voter.
 //   - Enough control planes would remain.
 //   - The cluster is ready and has no disruption in progress.
 //   - The provider's guards would allow the removal, as reported by the Removable condition of the TalosMachine.

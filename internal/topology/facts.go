@@ -147,6 +147,8 @@ type Cluster struct {
 	Versions v1alpha1.ClusterVersions
 	// EtcdMachines holds the name of the TalosMachine of each etcd member. The name is empty for an unknown member.
 	EtcdMachines []string
+	// UnhealthyVoters names the TalosMachines whose etcd voter is not known to be healthy.
+	UnhealthyVoters []string
 	// Running are the versions that its machines run.
 	Running v1alpha1.ObservedVersions
 	// Spec is the observed spec.
@@ -185,8 +187,10 @@ type Machine struct {
 	Voteless bool
 	// EtcdBlocked is true if its etcd member cannot start.
 	EtcdBlocked bool
-	// Ready, Synced, Configured, Removable and Removal are its conditions.
-	Ready, Synced, Configured, Removable, Removal Condition
+	// RemovesMember is true if the provider may remove its etcd member while it is unreachable.
+	RemovesMember bool
+	// Ready, Synced, Reachable, Configured, Removable and Removal are its conditions.
+	Ready, Synced, Reachable, Configured, Removable, Removal Condition
 	// Spec is the observed spec. It is unstructured, so that a machine is kept intact regardless of the API version that created it.
 	Spec map[string]any
 }
@@ -219,6 +223,12 @@ func (f Facts) isRemovalRequested(name string) bool { return slices.Contains(f.r
 // isLeaving reports whether a machine is being deleted, or was dropped and its deletion is not observed yet.
 func (f Facts) isLeaving(m Machine) bool {
 	return m.Deleting || (!m.Referenced && m.Allowed && f.isRemovalRequested(m.Name))
+}
+
+// isFailedVoter reports whether the TalosCluster reports an unhealthy etcd voter for a machine that is not ready. etcd may accept no
+// replacement until that voter is removed.
+func (f Facts) isFailedVoter(m Machine) bool {
+	return !m.Ready.True() && slices.Contains(f.Cluster.UnhealthyVoters, machineName(f, m.Name))
 }
 
 // approvedControlPlanes counts the approved control planes that are not being removed.

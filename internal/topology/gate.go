@@ -29,7 +29,9 @@ func checkGate(f Facts, m Machine) *wait {
 			"VM is deleted. Add Delete to spec.managementPolicies of its TalosMachine")
 	}
 
-	checks := []func(Facts, Machine) *wait{checkReplaceable, awaitAdditions, checkControlPlaneCount, awaitSettledCluster, checkRemovable}
+	checks := []func(Facts, Machine) *wait{
+		checkReplaceable, checkUnreachablePolicy, awaitAdditions, checkControlPlaneCount, awaitSettledCluster, checkRemovable,
+	}
 	if !m.Approved || m.Voteless {
 		// The machine never became part of the cluster, so its removal is not disruptive. A member that is never promoted may also block other
 		// joins and cluster readiness. The provider verifies against etcd that the machine is still not a voter.
@@ -54,12 +56,32 @@ func checkReplaceable(f Facts, m Machine) *wait {
 		"lower the number of machines in %s", g)
 }
 
+// checkUnreachablePolicy keeps an unreachable voter until the provider may remove its member. The topology could not set that policy after
+// the deletion of the TalosMachine.
+func checkUnreachablePolicy(f Facts, m Machine) *wait {
+	if !f.isFailedVoter(m) || m.Reachable.True() || m.RemovesMember {
+		return nil
+	}
+
+	list := ""
+	if !f.isListed(m.Name) {
+		list = "list it again, and "
+	}
+
+	return waitFor(topology.ReasonRefused, "it is an unreachable etcd voter. Bring it back online. If it is permanently lost, %s%s",
+		list, "set unreachable.policy to RemoveMember for it in spec.controlPlanes")
+}
+
 // awaitAdditions waits for the listed machines that have not joined. The removal of a control plane does not wait for workers. Before the
 // etcd bootstrap it waits only for the TalosMachines to exist, because no machine can join yet and a broken machine may be blocking the
-// bootstrap.
+// bootstrap. A failed voter does not wait, because it may prevent the join. checkControlPlaneCount still requires its replacement.
 func awaitAdditions(f Facts, m Machine) *wait {
 	if m.VM != "" && m.Role == v1alpha1.RoleWorker && m.isNodeDown() && !m.Ready.True() {
 		return nil // A dead worker provides no capacity.
+	}
+
+	if f.isFailedVoter(m) {
+		return nil
 	}
 
 	missing := f.awaitedVMs(m)
@@ -76,8 +98,18 @@ func awaitAdditions(f Facts, m Machine) *wait {
 		return nil
 	}
 	slices.Sort(missing)
-	return waitFor(topology.ReasonAwaitingAdditions, "new machines must join first, and these have not joined yet: %s",
-		strings.Join(missing, ", "))
+	return waitFor(topology.ReasonAwaitingAdditions, "new machines must join first, and these have not joined yet: %s%s",
+		strings.Join(missing, ", "), f.joinAdvice(m))
+}
+
+// joinAdvice returns the sentences about the voters that may keep the replacement of a machine out of etcd, or an empty string.
+func (f Facts) joinAdvice(m Machine) string {
+	if m.Role != v1alpha1.RoleControlPlane || len(f.Cluster.UnhealthyVoters) == 0 {
+		return ""
+	}
+
+	return fmt.Sprintf(". etcd can refuse a new member while these voters are unhealthy: %s. Repair them, or add them to spec.removals",
+		strings.Join(f.Cluster.UnhealthyVoters, ", "))
 }
 
 // awaitedVMs returns the machines that replace a ready machine in spec.removals and have no approved TalosMachine yet.
@@ -102,7 +134,7 @@ func checkControlPlaneCount(f Facts, m Machine) *wait {
 	case m.Role != v1alpha1.RoleControlPlane:
 		return nil
 	case n-1 < declared && f.controlPlaneGroup() != nil:
-		return waitFor(topology.ReasonAwaitingAdditions, "a new control plane node must join first")
+		return waitFor(topology.ReasonAwaitingAdditions, "a new control plane node must be approved first")
 	case n-1 < declared:
 		return waitFor(topology.ReasonBelowCount, "%d control planes are approved, so %d would remain, but the desired count is %d. "+
 			"List a replacement first, or lower spec.controlPlanes.count",
@@ -115,7 +147,8 @@ func checkControlPlaneCount(f Facts, m Machine) *wait {
 }
 
 // awaitSettledCluster waits until the cluster is ready and has no other disruption. The removal of a control plane may start or end a
-// change of the control plane count. The removal of a worker waits until that change is complete.
+// change of the control plane count. The removal of a worker waits until that change is complete. A machine that a user has
+// named and that is not ready does not wait for a disruption, because the disruption may be waiting for that machine.
 func awaitSettledCluster(f Facts, m Machine) *wait {
 	c := f.Cluster
 	switch {
@@ -127,7 +160,7 @@ func awaitSettledCluster(f Facts, m Machine) *wait {
 		return nil // There is no availability to protect yet, and the cluster may not become ready until this machine is removed.
 	case !c.Ready.True():
 		return waitFor(topology.ReasonAwaitingCluster, "the TalosCluster is not known to be ready%s", reasonSuffix(c.Ready))
-	case c.Disruption != "":
+	case c.Disruption != "" && (!m.Ready.False() || !slices.Contains(f.Spec.Removals, m.Name)):
 		return waitFor(topology.ReasonAwaitingCluster, "another disruption is in progress: %s", c.Disruption)
 	case m.Role == v1alpha1.RoleWorker && (!c.Transitioning.False() || f.approvedControlPlanes()%2 == 0):
 		return waitFor(topology.ReasonAwaitingCluster, "the number of control planes is even. Finish the control plane change first%s",

@@ -11,19 +11,19 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/fakeetcd"
 )
 
 // settle does with every object what the provider does in time: machines join, the cluster comes up and counts them. What is
 // being removed goes on being removed.
 func (c *core) settle() {
 	approved := 0
-	members := []any{}
+	members := c.settleEtcd()
 	for _, m := range c.machines() {
 		is, _, _ := unstructured.NestedBool(m.Object, "spec", "forProvider", "approved")
 		role, _, _ := unstructured.NestedString(m.Object, "spec", "forProvider", "role")
 		if is && role == string(v1alpha1.RoleControlPlane) {
 			approved++
-			members = append(members, map[string]any{"id": "1", "healthy": "yes", "machine": m.GetName()})
 		}
 		if m.GetDeletionTimestamp() != nil {
 			set(m, "Removal", "True", "Drain", "Draining Node "+m.GetName())
@@ -34,13 +34,16 @@ func (c *core) settle() {
 			set(m, "Removable", "True", "NothingToUndo", "")
 			continue
 		}
-		put(m, m.GetName(), "status", "atProvider", "nodeName")
 		set(m, "Reachable", "True", "Answering", "")
-		set(m, "Ready", "True", "Available", "")
 		set(m, "ConfigApplied", "True", "InSync", "")
-		meta.AddAnnotations(m, map[string]string{v1alpha1.AnnotationJoined: "uuid"})
-
-		if _, dead, _ := unstructured.NestedString(m.Object, "status", "atProvider", "nodeNotReadySince"); dead {
+		if role == string(v1alpha1.RoleControlPlane) && !hasJoined(m) {
+			set(m, "Ready", "False", "Booting", "")
+		} else {
+			put(m, m.GetName(), "status", "atProvider", "nodeName")
+			set(m, "Ready", "True", "Available", "")
+			meta.AddAnnotations(m, map[string]string{v1alpha1.AnnotationJoined: "uuid"})
+		}
+		if isDead(m) {
 			set(m, "Reachable", "False", "Unreachable", "")
 			set(m, "Ready", "False", "Unreachable", "")
 		}
@@ -72,6 +75,44 @@ func (c *core) settle() {
 			set(u, "Ready", "True", "Available", "")
 		}
 	}
+}
+
+// settleEtcd lets approved control planes join while etcd accepts them, and returns the members for the status of the TalosCluster.
+func (c *core) settleEtcd() []any {
+	members, healthy := []any{}, 0
+	add := func(m *unstructured.Unstructured) {
+		state := "unknown"
+		if !isDead(m) {
+			state, healthy = "yes", healthy+1
+		}
+		members = append(members, map[string]any{"id": "1", "healthy": state, "machine": m.GetName()})
+	}
+	var joining []*unstructured.Unstructured
+	for _, m := range c.machines() {
+		switch role, _, _ := unstructured.NestedString(m.Object, "spec", "forProvider", "role"); {
+		case role != string(v1alpha1.RoleControlPlane) || !isApprovedObject(m):
+		case hasJoined(m):
+			add(m)
+		default:
+			joining = append(joining, m)
+		}
+	}
+	for _, m := range joining {
+		if len(members) == 0 || fakeetcd.AcceptsMember(len(members), healthy) {
+			meta.AddAnnotations(m, map[string]string{v1alpha1.AnnotationJoined: "uuid"})
+			add(m)
+		}
+	}
+	return members
+}
+
+func hasJoined(m *unstructured.Unstructured) bool {
+	return m.GetAnnotations()[v1alpha1.AnnotationJoined] != ""
+}
+
+func isDead(m *unstructured.Unstructured) bool {
+	_, dead, _ := unstructured.NestedString(m.Object, "status", "atProvider", "nodeNotReadySince")
+	return dead
 }
 
 // tell lets an object say something else than settle did: condition=Status/Reason/a_message, and a few words more.

@@ -295,6 +295,9 @@ func (f *Facts) observeCluster(r *fnv1.Resource) error {
 	}
 	for _, member := range c.Status.AtProvider.Etcd.Members {
 		f.Cluster.EtcdMachines = append(f.Cluster.EtcdMachines, member.Machine)
+		if member.Machine != "" && !member.Learner && member.Healthy != "yes" {
+			f.Cluster.UnhealthyVoters = append(f.Cluster.UnhealthyVoters, member.Machine)
+		}
 	}
 
 	if rollout := c.Status.AtProvider.Rollout; rollout != nil {
@@ -338,6 +341,7 @@ func machineOf(name string, s *structpb.Struct) (Machine, error) {
 		Allowed:    o.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true",
 		Ready:      conditionOf(o, xpv2.TypeReady),
 		Synced:     conditionOf(o, xpv2.TypeSynced),
+		Reachable:  conditionOf(o, v1alpha1.TypeReachable),
 		Configured: conditionOf(o, v1alpha1.TypeConfigApplied),
 		Removable:  conditionOf(o, v1alpha1.TypeRemovable),
 		Removal:    conditionOf(o, v1alpha1.TypeRemoval),
@@ -346,10 +350,11 @@ func machineOf(name string, s *structpb.Struct) (Machine, error) {
 	if m.Role != v1alpha1.RoleControlPlane && m.Role != v1alpha1.RoleWorker {
 		return Machine{}, fmt.Errorf("TalosMachine %q has the unknown role %q", o.GetName(), m.Role)
 	}
-	unreachable := conditionOf(o, v1alpha1.TypeReachable).Status == corev1.ConditionFalse
+	unreachable := m.Reachable.Status == corev1.ConditionFalse
 	m.Joined = m.Ready.True() || (unreachable && o.Status.AtProvider.NodeName != "")
 	m.EtcdBlocked = o.Status.AtProvider.Etcd != nil && o.Status.AtProvider.Etcd.Blocked
 	m.Voteless = m.Role == v1alpha1.RoleControlPlane && o.IsVoteless()
+	m.RemovesMember = o.Spec.ForProvider.Unreachable.Policy == v1alpha1.UnreachableRemoveMember
 	m.readLifecycle(o)
 
 	return m, nil

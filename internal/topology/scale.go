@@ -141,7 +141,8 @@ func (f Facts) member(name string) *Member {
 	return nil
 }
 
-// shrink removes the machines that exceed the size of a group. An outdated machine waits until its replacement is ready.
+// shrink removes the machines that exceed the size of a group. An outdated machine waits until its replacement is ready, unless it is
+// a failed voter.
 func (f *Facts) shrink(g *Group) {
 	members, n := f.wanted(g), f.desiredVMs(g)
 	if len(members) <= n {
@@ -161,7 +162,7 @@ func (f *Facts) shrink(g *Group) {
 
 		switch {
 		case m.mayBeUntracked():
-		case m.Outdated && len(waiting) > 0 && remaining < n:
+		case m.Outdated && len(waiting) > 0 && remaining < n && (m.Machine == nil || !f.isFailedVoter(*m.Machine)):
 			f.Replacing = fmt.Sprintf("%s is removed when these machines are ready: %s", m.Name, joinTruncated(waiting))
 		default:
 			f.remove(m)
@@ -211,7 +212,8 @@ func (f *Facts) replacementWait(g *Group) string {
 	}
 
 	if waiting := unreadyCurrent(f.wanted(g)); len(waiting) > 0 {
-		return "the next replacement starts when these machines are ready: " + joinTruncated(waiting)
+		return "the next replacement starts when these machines are ready: " + joinTruncated(waiting) +
+			". If a machine is permanently lost, add it to spec.removals"
 	}
 
 	opens, invalid := schedule.NextWindow(f.Spec.Rollout.Windows, f.Now)

@@ -129,7 +129,8 @@ type TalosTopologySpec struct {
 // +kubebuilder:validation:XValidation:rule="has(self.machines) || has(self.from)",message="controlPlanes needs machines: list them in machines, or set from.class to the name of a TalosMachineClass"
 type ControlPlanes struct {
 	// Count is the number of control plane nodes outside of a replacement: 1, 3 or 5. To replace a node, add the new machine to machines and
-	// name the old one in spec.removals. The old machine is removed only after the new one has joined. Required.
+	// name the old one in spec.removals. A healthy machine is removed after the new one has joined. A failed machine is removed as soon as
+	// the new one is approved. Required.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self in [1, 3, 5]",message="must be 1, 3 or 5"
 	Count int `json:"count"`

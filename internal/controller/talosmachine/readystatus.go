@@ -10,6 +10,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/rejoin"
@@ -57,8 +58,8 @@ func unmetDetail(o survey.Observation) string {
 
 // etcdProblem describes an etcd problem of a control plane that the Talos readiness checks do not explain, or returns an empty string.
 func etcdProblem(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) string {
-	if old := removedMemberMessage(mg); old != "" {
-		return old
+	if cause := cmp.Or(blockedJoinMessage(f, m), removedMemberMessage(mg)); cause != "" {
+		return cause
 	}
 	live, _ := m.Live.Get()
 	// The state of the etcd service comes from the cached facts, and may predate the start of etcd on this machine.
@@ -80,6 +81,22 @@ func etcdProblem(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) st
 	}
 	return fmt.Sprintf(". Its etcd service has failed (%s), and Talos restarts it only after a reboot. See talosctl service etcd and "+
 		"talosctl dmesg, correct the cause, and reboot the machine", cause)
+}
+
+// blockedJoinMessage names the voters that keep a control plane out of etcd, with the next step. It is empty before the machine has
+// started its etcd service.
+func blockedJoinMessage(f facts.Cluster, m facts.Machine) string {
+	live, _ := m.Live.Get()
+	if !facts.Is(live.EtcdService, "Preparing") && !facts.Is(live.EtcdService, "Failed") {
+		return ""
+	}
+	blockers := etcd.JoinBlockers(f, m)
+	if len(blockers) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(". It has not joined etcd, which can refuse a new member while these voters are unhealthy: %s. Repair them. If a "+
+		"machine is permanently lost, remove it first: add it to spec.removals of its topology, or delete its TalosMachine",
+		strings.Join(blockers, ", "))
 }
 
 // removedMemberMessage returns the likely causes and the next steps for a control plane that is no longer an etcd member.

@@ -67,16 +67,16 @@ func isScalingToOne(approved int, declared facts.Known[int]) bool {
 	return approved == 2 && facts.Is(declared, 1)
 }
 
-// CheckControlPlaneCount refuses to remove a control plane if fewer than the desired count would remain. A replacement must be added
+// CheckControlPlaneCount refuses to remove a control plane if fewer than the desired count would remain. A replacement must be approved
 // before the old machine is removed.
 func CheckControlPlaneCount(current, declared int) *guard.Refusal {
 	missing := declared - current + 1
 	if missing <= 0 {
 		return nil
 	}
-	first := "Approve a replacement first, and remove this machine after the replacement has joined"
+	first := "Approve a replacement first, and then remove this machine"
 	if missing > 1 {
-		first = fmt.Sprintf("Approve %d more control planes first, and remove this machine after they have joined", missing)
+		first = fmt.Sprintf("Approve %d more control planes first, and then remove this machine", missing)
 	}
 	return guard.Refuse(reasons.BelowDeclaredCount,
 		first+". Alternatively, lower spec.forProvider.controlPlane.count of the TalosCluster",

@@ -104,6 +104,22 @@ func (h Health) IsAvailable() bool {
 	return h.Verdict == AllHealthy || h.Verdict == Degraded || h.Verdict == Split
 }
 
+// JoinBlockers names the voters that may keep etcd from adding machine m. It is empty unless m is known to have no member. Since etcd
+// 3.6.11, the healthy voters must be a quorum of the enlarged cluster. Earlier versions require all voters.
+func JoinBlockers(f facts.Cluster, m facts.Machine) []string {
+	if m.Role != facts.ControlPlane || Find(f, m).State != Absent {
+		return nil
+	}
+	var names []string
+	for _, c := range HealthOf(f).Members {
+		if !c.Learner && !facts.Is(c.Healthy, true) {
+			names = append(names, Name(f, c.ID))
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // MemberOf returns the state of the member that a machine reports as its own. It returns false if no voter lists that member.
 func (h Health) MemberOf(m facts.Machine) (Condition, bool) {
 	i := slices.IndexFunc(h.Members, func(c Condition) bool { return c.ID == Running(m) })

@@ -8,6 +8,7 @@ import (
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/test/fakeetcd"
 	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
 
@@ -111,6 +112,8 @@ func (w *world) serves() bool {
 	n, up := w.voters(w.members)
 	return up > n/2
 }
+
+func (w *world) acceptsMember() bool { return fakeetcd.AcceptsMember(w.voters(w.members)) }
 
 func (w *world) isMember(id facts.MemberID) bool {
 	return slices.ContainsFunc(w.members, func(e facts.Member) bool { return e.ID == id })
@@ -365,7 +368,7 @@ func (w *world) apply(b *box, d step.Act) {
 		if w.serves() {
 			w.members = minus(w.members, d.Member)
 			b.left = b.left || d.Member == b.member || d.Member == b.last
-			if d.Member == b.unstarted && b.configured && b.resetIn == 0 {
+			if d.Member == b.unstarted && b.configured && b.resetIn == 0 && w.acceptsMember() {
 				w.join(b, true) // It tries again at once.
 			}
 		}

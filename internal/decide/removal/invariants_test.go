@@ -55,7 +55,7 @@ func (w *world) reboot(b *box) {
 		return
 	}
 	b.boots++
-	if b.worker || w.isMember(b.member) || !w.serves() || slices.ContainsFunc(w.members, learns) {
+	if b.worker || w.isMember(b.member) || !w.acceptsMember() || slices.ContainsFunc(w.members, learns) {
 		return
 	}
 	b.etcdUp = true
@@ -172,7 +172,7 @@ func (w *world) heal() {
 		// A machine that joins in vain does so until it is wiped, if that was begun. The others are repaired. One whose disk was given
 		// up is switched off by now, as the person said who gave it up.
 		b.dies = b.dies && b.deleting && !b.removed && b.record != nil && (b.record.Reset || b.left)
-		if b.dies && b.configured && b.resetIn == 0 && !w.isMember(b.member) && !w.isMember(b.unstarted) {
+		if b.dies && b.configured && b.resetIn == 0 && !w.isMember(b.member) && !w.isMember(b.unstarted) && w.acceptsMember() {
 			w.join(b, true)
 		}
 	}

@@ -65,6 +65,9 @@ func (c *chain) follow(object string, why reasons.Reason) (string, reasons.Reaso
 		if m := c.machine(name); m != nil {
 			status := Summarize(m)
 			c.addWithPods(status, m.Status.AtProvider.BlockedDrain)
+			if cannotJoin(m) {
+				return c.findControlPlane(m.ClusterName(), hasUnhealthyMember)
+			}
 			return c.findBlocker(m.ClusterName(), status)
 		}
 	case v1alpha1.TalosOperationKind:
@@ -145,6 +148,16 @@ func (c *chain) findBlocker(cluster string, status Link) (string, reasons.Reason
 	return c.objectInMessage(status.Message), why
 }
 
+// cannotJoin reports whether a control plane is running, but cannot become an etcd member.
+func cannotJoin(m *v1alpha1.TalosMachine) bool {
+	return m.IsVoteless() && m.Status.AtProvider.Etcd.Blocked && m.GetDeletionTimestamp() == nil
+}
+
+// hasUnhealthyMember reports whether a control plane may be an etcd voter that is not healthy.
+func hasUnhealthyMember(m *v1alpha1.TalosMachine) bool {
+	return !m.IsVoteless() && m.Status.AtProvider.Etcd != nil && m.Status.AtProvider.Etcd.Healthy != "yes"
+}
+
 // objectInMessage returns the machine or operation that is named at the start of a message. Messages about waiting for another object
 // start with its name.
 func (c *chain) objectInMessage(message string) string {
@@ -178,13 +191,21 @@ func (c *chain) findControlPlane(cluster string, matches func(*v1alpha1.TalosMac
 	return "", ""
 }
 
+// findJoiningOrLeaving returns a control plane that is being deleted or is not ready. A machine that cannot join is first, because the
+// chain continues from it to the voter that prevents the join.
+func (c *chain) findJoiningOrLeaving(cluster string) (string, reasons.Reason) {
+	if object, why := c.findControlPlane(cluster, cannotJoin); object != "" {
+		return object, why
+	}
+	return c.findControlPlane(cluster, func(m *v1alpha1.TalosMachine) bool {
+		return m.GetDeletionTimestamp() != nil || !isTrue(m.GetCondition(xpv2.TypeReady))
+	})
+}
+
 // followCluster adds the cluster status that explains the given reason, or else the most important cluster status. It returns the next
 // blocking object.
 func (c *chain) followCluster(o *v1alpha1.TalosCluster, why reasons.Reason) (string, reasons.Reason) {
 	object, at := v1alpha1.TalosClusterKind+"/"+o.GetName(), o.Status.AtProvider
-	isJoiningOrLeaving := func(m *v1alpha1.TalosMachine) bool {
-		return m.GetDeletionTimestamp() != nil || !isTrue(m.GetCondition(xpv2.TypeReady))
-	}
 	status := Summarize(o)
 	switch transitioning := o.GetCondition(v1alpha1.TypeTransitioning); {
 	case why == reasons.RolloutPaused, status.Reason == reasons.RolloutPaused:
@@ -192,13 +213,13 @@ func (c *chain) followCluster(o *v1alpha1.TalosCluster, why reasons.Reason) (str
 		return "", ""
 	case why == reasons.ClusterTransitioning, status.Reason == reasons.EvenControlPlaneCount:
 		c.add(linkOf(object, transitioning))
-		return c.findControlPlane(o.GetName(), isJoiningOrLeaving)
+		return c.findJoiningOrLeaving(o.GetName())
 	}
 	c.add(status)
 	switch d, r := at.Disruption, at.Rollout; {
 	case status.Reason == "":
 	case o.GetDeletionTimestamp() != nil || !isTrue(o.GetCondition(v1alpha1.TypeEtcdHealthy)) || !isTrue(o.GetCondition(xpv2.TypeReady)):
-		return c.findControlPlane(o.GetName(), isJoiningOrLeaving)
+		return c.findJoiningOrLeaving(o.GetName())
 	case d != nil && d.Holder != object:
 		return d.Holder, reasons.WaitingForLock
 	case r != nil && len(r.Failed)+len(r.Changing) > 0:

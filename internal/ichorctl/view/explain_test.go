@@ -64,6 +64,12 @@ func TestExplain(t *testing.T) {
 	blank := waits("w-1", reasons.NotApplied, "")
 	blank.Spec.ForProvider.Approved = false
 
+	dead, blocked := *works.DeepCopy(), *works.DeepCopy()
+	dead.Name, dead.Status.AtProvider.Etcd = "cp-2", &v1alpha1.MachineEtcdObservation{Healthy: "unknown", State: "unknown"}
+	dead.SetConditions(condition(xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, "It is unreachable"))
+	blocked.Name, blocked.Status.AtProvider.Etcd = "cp-4", &v1alpha1.MachineEtcdObservation{State: v1alpha1.EtcdAbsent, Blocked: true}
+	blocked.SetConditions(condition(xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, "It has not joined etcd"))
+
 	for name, tc := range map[string]struct {
 		reason  string
 		objects Objects
@@ -75,6 +81,13 @@ func TestExplain(t *testing.T) {
 			reason: "What works waits for nothing, and nobody looks further.",
 			of:     "TalosMachine/cp-1", objects: Objects{Machines: []v1alpha1.TalosMachine{works}},
 			want: "TalosMachine/cp-1  No work is pending",
+		},
+		"blocked join": {
+			reason: "The chain leads through the machine that cannot join to the voter that prevents it.",
+			of:     "TalosCluster/prod", objects: Objects{Clusters: []v1alpha1.TalosCluster{transitioning}, Machines: []v1alpha1.TalosMachine{dead, blocked}},
+			want: `TalosCluster/prod EvenControlPlaneCount 4 are approved
+.TalosMachine/cp-4 Booting It has not joined etcd
+..TalosMachine/cp-2 Unavailable It is unreachable`,
 		},
 		"just deleted": {
 			reason: "A machine whose removal has not begun yet is not at rest.",

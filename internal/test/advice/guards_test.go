@@ -55,7 +55,7 @@ var admissionStories = []story{
 		begin: func(w *world) { w.grown(3, three...); w.remove("cp-3") },
 		told:  refusal, ends: gone("cp-3"),
 		ways: []follow{
-			{words: "Approve a replacement first, and remove this machine after the replacement has joined",
+			{words: "Approve a replacement first, and then remove this machine",
 				do: func(w *world, _ string) { w.add("cp-4") }},
 			{words: "lower spec.forProvider.controlPlane.count of the TalosCluster", do: func(w *world, _ string) { w.count(1) }},
 		},
@@ -64,7 +64,7 @@ var admissionStories = []story{
 		name:  "FarBelowDeclaredCount",
 		begin: func(w *world) { w.grown(3, three...); w.count(5); w.remove("cp-3") },
 		told:  refusal, ends: gone("cp-3"),
-		ways: []follow{{words: "Approve 3 more control planes first, and remove this machine after they have joined",
+		ways: []follow{{words: "Approve 3 more control planes first, and then remove this machine",
 			do: func(w *world, _ string) { w.add("cp-4", "cp-5", "cp-6") }}},
 	},
 	{

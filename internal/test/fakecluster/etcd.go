@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/test/fakeetcd"
 )
 
 // A peer holds the attributes of an etcd member other than its name.
@@ -61,7 +62,22 @@ func (c *Cluster) HasQuorum() bool { return c.HasQuorumWithout(0) }
 
 // HasQuorumWithout reports whether etcd would have quorum after the removal of a member.
 func (c *Cluster) HasQuorumWithout(removed uint64) bool {
-	voters, healthy := 0, 0
+	voters, healthy := c.countVoters(removed)
+	return !c.Leaderless && healthy > voters/2
+}
+
+// HealthyVoters returns the number of healthy etcd voters.
+func (c *Cluster) HealthyVoters() int {
+	_, healthy := c.countVoters(0)
+	return healthy
+}
+
+// acceptsMember reports whether etcd would add a member, even as a learner.
+func (c *Cluster) acceptsMember() bool {
+	return c.HasQuorum() && fakeetcd.AcceptsMember(c.countVoters(0))
+}
+
+func (c *Cluster) countVoters(removed uint64) (voters, healthy int) {
 	for id := range c.Members {
 		if id != removed && c.isVoter(id) {
 			if voters++; c.isHealthy(id) {
@@ -69,7 +85,7 @@ func (c *Cluster) HasQuorumWithout(removed uint64) bool {
 			}
 		}
 	}
-	return !c.Leaderless && healthy > voters/2
+	return voters, healthy
 }
 
 // elect replaces a leader that is not healthy. It discards the members if no machine has their data.
@@ -133,11 +149,11 @@ func (m *Machine) ReplaceEtcd() {
 }
 
 // join completes a boot. As in Talos, a control plane that lost its data first removes any etcd member with its name. A control plane
-// that never had data waits until etcd has quorum.
+// that never had data waits until etcd accepts it.
 func (m *Machine) join() {
 	c := m.cluster
 	if m.ControlPlane && m.Member == 0 {
-		if c.HasQuorum() {
+		if c.acceptsMember() {
 			m.BeginEtcd()
 		}
 		return
@@ -152,7 +168,11 @@ func (m *Machine) join() {
 			c.Violatedf("%s has thrown member %x out of etcd past every guard", m.Name, id)
 		}
 	}
-	c.Members[m.Member] = m.Name
+	if c.acceptsMember() {
+		c.Members[m.Member] = m.Name
+	} else {
+		m.Stage = Booting
+	}
 }
 
 // joinGradually takes the next step by which a machine of a detailed cluster joins etcd and Kubernetes.
@@ -169,7 +189,7 @@ func (m *Machine) joinGradually() {
 		case m.Member != 0:
 			m.Stage, m.Etcd = Running, talos.Service{State: "Failed", Says: "the member has been permanently removed from the cluster"}
 			return
-		case hasLearner || !c.HasQuorum():
+		case hasLearner || !c.acceptsMember():
 			return
 		default:
 			m.Member = c.AddLearner(m.identify().Hostname, m.Address)

@@ -99,7 +99,7 @@ func (c *checker) settleMachine(w world, i uint8) {
 		n.slow()
 		c.emit(n, did, settle, w.checkInstall(i))
 		return
-	case m.etcd && m.data == 0 && m.born < maxGeneration && w.serves() && w.learners() == 0:
+	case m.etcd && m.data == 0 && m.born < maxGeneration && w.acceptsJoin(i):
 		did.verb = joins
 		// Talos takes out what has the same name, on its own.
 		t.born++

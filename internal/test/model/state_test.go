@@ -4,6 +4,7 @@ import (
 	"math/bits"
 
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
+	"github.com/maesh/provider-ichor/internal/test/fakeetcd"
 )
 
 // maxMachines is how many control planes a world can have: five and one that replaces another.
@@ -221,6 +222,12 @@ func (w *world) learners() int {
 
 // serves reports whether etcd has a quorum.
 func (w *world) serves() bool { return etcd.HasQuorum(bits.OnesCount8(w.upVoters()), w.voters()) }
+
+// acceptsJoin reports whether etcd adds machine i as a learner. Talos first removes the previous member of that machine.
+func (w *world) acceptsJoin(i uint8) bool {
+	voters := w.voters() - bits.OnesCount8(w.machines[i].voters)
+	return w.serves() && w.learners() == 0 && fakeetcd.AcceptsMember(voters, bits.OnesCount8(w.upVoters()))
+}
 
 // approved is how many approved control planes there are, but for those that are kept out.
 func (w *world) approved() int {

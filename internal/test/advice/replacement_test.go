@@ -1,0 +1,228 @@
+package advice
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/maesh/provider-ichor/apis/reasons"
+	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/talos"
+)
+
+var removeMember = &v1alpha1.MachineUnreachable{Policy: v1alpha1.UnreachableRemoveMember}
+
+// losePower turns a machine off, and marks its Node as Kubernetes does.
+func (w *world) losePower(b *box) {
+	silence(b)
+	if w.Node(b.Hostname()) != nil {
+		w.nodeReady(b.Hostname(), corev1.ConditionUnknown)
+	}
+}
+
+// loseEtcd stops the etcd service of a machine whose Talos API keeps responding.
+func (w *world) loseEtcd(b *box) {
+	b.Etcd, b.Unready = talos.Service{State: "Failed", Says: "the database is corrupt"}, true
+}
+
+// healthyVoters returns a check that the machines and the TalosCluster agree on this number of healthy voters.
+func healthyVoters(want int) func(*world) bool {
+	return func(w *world) bool {
+		return w.HealthyVoters() == want && w.cluster().Status.AtProvider.ControlPlanes.HealthyVoters.IntValue() == want
+	}
+}
+
+func controlPlaneNames(count int) []string {
+	var names []string
+	for i := range count {
+		names = append(names, fmt.Sprintf("cp-%d", i+1))
+	}
+	return names
+}
+
+func unchanged(*topologyv1.TalosTopologySpec) {}
+
+// growClass creates a topology whose control planes are VMs, and waits until they are ready.
+func (w *world) growClass(count int) {
+	withEndpoint(nil)(w)
+	w.topology.Spec.Endpoint, w.topology.Spec.ControlPlanes.Count = "https://192.0.2.100:6443", count
+	w.createPKI(map[string]string{v1alpha1.AnnotationClusterUID: "uid-of-" + cluster})
+	w.await("the VMs have joined", func(w *world) bool { return w.told != nil && hasRunningVMs(w) && healthyVoters(count)(w) })
+}
+
+// replaceListed makes the edit that replaces failed machines of a topology with new machines.
+func (w *world) replaceListed(failed ...string) {
+	planes := &w.topology.Spec.ControlPlanes
+	for i, m := range planes.Machines {
+		if slices.Contains(failed, m.Name) {
+			planes.Machines[i].Unreachable = removeMember
+			planes.Machines = append(planes.Machines, w.listed("new-"+m.Name))
+		}
+	}
+	w.removals(failed...)
+}
+
+// acceptUnwipedDisks follows the message of each removal that waits for a wipe.
+func (w *world) acceptUnwipedDisks() {
+	machines := &v1alpha1.TalosMachineList{}
+	w.must(w.List(w.t.Context(), machines))
+	for i := range machines.Items {
+		if c := machines.Items[i].GetCondition(v1alpha1.TypeRemoval); c.Reason == reasons.DiskNotWiped {
+			w.annotateAsTold(&machines.Items[i], c.Message)
+		}
+	}
+}
+
+// TestReplaceFailedControlPlanes replaces failed control planes with one edit. The cluster must have all its healthy voters again before a
+// user accepts an unwiped disk.
+func TestReplaceFailedControlPlanes(t *testing.T) {
+	for source, s := range map[string]struct {
+		grow    func(w *world, count int)
+		box     func(w *world, name string) *box
+		replace func(w *world, failed ...string)
+	}{
+		"Listed": {
+			grow:    func(w *world, count int) { composing(count, unchanged, controlPlaneNames(count)...)(w) },
+			box:     (*world).box,
+			replace: (*world).replaceListed,
+		},
+		"Class": {grow: (*world).growClass, box: func(w *world, name string) *box { return w.vm(name).box }, replace: (*world).removals},
+		"RollingClass": {
+			grow: (*world).growClass, box: func(w *world, name string) *box { return w.vm(name).box },
+			replace: func(w *world, _ ...string) { w.editClass(func(s *classSpec) { s.VM.Template = vmTemplate("large") }) },
+		},
+		"NoTopology": {
+			grow: func(w *world, count int) { w.grown(count, controlPlaneNames(count)...) }, box: (*world).box,
+			replace: func(w *world, failed ...string) {
+				for _, name := range failed {
+					w.add("cp-new-" + name)
+					w.giveUp(name)
+					w.remove(name)
+				}
+			},
+		},
+	} {
+		for fault, fail := range map[string]func(*world, *box){"PowerOff": (*world).losePower, "EtcdDead": (*world).loseEtcd} {
+			for count, failed := range map[int][]string{3: {"cp-2"}, 5: {"cp-1", "cp-4"}} {
+				t.Run(fmt.Sprintf("%s/%s/%d", source, fault, count), func(t *testing.T) {
+					t.Parallel()
+					w := newWorld(t)
+					s.grow(w, count)
+					for _, name := range failed {
+						fail(w, s.box(w, name))
+					}
+					w.await("the cluster reports the failure", healthyVoters(count-len(failed)))
+					s.replace(w, failed...)
+					w.await("the cluster has all its healthy voters", healthyVoters(count))
+					w.await("the failed machines are removed", func(w *world) bool {
+						w.acceptUnwipedDisks()
+						at := w.cluster().Status.AtProvider
+						return at.ControlPlanes.Approved == count && len(w.MemberList()) == count && healthyVoters(count)(w)
+					})
+				})
+			}
+		}
+	}
+}
+
+// TestRecoveredControlPlaneWaitsForItsReplacement lets the old machine return after the topology has deleted its TalosMachine.
+func TestRecoveredControlPlaneWaitsForItsReplacement(t *testing.T) {
+	w := newWorld(t)
+	withDeadCP2(w)
+	w.replaceListed("cp-2")
+	w.box("new-cp-2").StuckIn = booting
+	w.annotate(cluster+"-cp-2", holding, "a user checks the machine")
+	w.await("cp-2 is deleted", func(w *world) bool { return w.machine(cluster+"-cp-2").GetDeletionTimestamp() != nil })
+	powerOnCP2(w, "")
+	w.await("cp-2 has recovered", healthyVoters(3))
+	w.letGo(cluster + "-cp-2")
+	w.wait(12)
+	if w.HealthyVoters() != 3 {
+		t.Fatalf("cp-2 was removed before its replacement had joined:\n%s", w.state())
+	}
+	w.box("new-cp-2").StuckIn = ""
+	w.await("cp-2 is replaced", func(w *world) bool { return gone(cluster+"-cp-2")(w) && healthyVoters(3)(w) })
+}
+
+func withDeadCP2(w *world) {
+	composing(3, unchanged, three...)(w)
+	w.losePower(w.box("cp-2"))
+	w.await("the cluster reports the failure", healthyVoters(2))
+}
+
+func powerOnCP2(w *world, _ string) {
+	w.reboot("cp-2")
+	w.nodeReady(cluster+"-cp-2", corev1.ConditionTrue)
+}
+
+// withBlockedCP4 lists cp-4 while cp-2 is dead, and requests the removal of the given machines.
+func withBlockedCP4(removals ...string) func(*world) {
+	return func(w *world) {
+		withDeadCP2(w)
+		w.topology.Spec.ControlPlanes.Machines = append(w.topology.Spec.ControlPlanes.Machines, w.listed("cp-4"))
+		w.removals(removals...)
+	}
+}
+
+func removeDeadCP2(w *world, _ string) {
+	w.topology.Spec.ControlPlanes.Machines[1].Unreachable = removeMember
+	w.removals(append(slices.DeleteFunc(w.topology.Spec.Removals, func(name string) bool { return name == "cp-2" }), "cp-2")...)
+}
+
+// replacementStories follow the messages about a control plane that cannot join because another one has failed.
+var replacementStories = []story{
+	{
+		name: "CannotJoin", begin: withBlockedCP4(), told: condition(cluster+"-cp-4", xpv2.TypeReady), ends: ready(cluster + "-cp-4"),
+		ways: []follow{
+			{words: "voters are unhealthy: prod-cp-2. Repair them", do: powerOnCP2},
+			{words: "remove it first: add it to spec.removals of its topology", do: removeDeadCP2},
+			{words: "delete its TalosMachine", do: func(w *world, _ string) {
+				w.topology = nil
+				w.giveUp(cluster + "-cp-2")
+				w.remove(cluster + "-cp-2")
+			}},
+		},
+	},
+	{
+		name: "OtherVoterBlocksJoin", begin: withBlockedCP4("cp-3"), told: saysOf(topologyv1.TypeRemoval), ends: ready(cluster + "-cp-4"),
+		ways: []follow{
+			{words: "voters are unhealthy: prod-cp-2. Repair them", do: powerOnCP2},
+			{words: "add them to spec.removals", do: removeDeadCP2},
+		},
+	},
+	{
+		name: "UnreachableVoter", begin: withBlockedCP4("cp-2"), told: saysOf(topologyv1.TypeRemoval), ends: ready(cluster + "-cp-4"),
+		ways: []follow{
+			{words: "Bring it back online", do: powerOnCP2},
+			{words: "set unreachable.policy to RemoveMember for it in spec.controlPlanes", do: removeDeadCP2},
+		},
+	},
+	{
+		name: "UnlistedUnreachableVoter",
+		begin: func(w *world) {
+			withBlockedCP4("cp-2")(w)
+			w.topology.Spec.ControlPlanes.Machines = slices.Delete(w.topology.Spec.ControlPlanes.Machines, 1, 2)
+		},
+		told: saysOf(topologyv1.TypeRemoval), ends: ready(cluster + "-cp-4"),
+		ways: []follow{{words: "list it again, and set unreachable.policy", do: func(w *world, _ string) {
+			cp2 := topologyv1.Machine{Name: "cp-2", Address: w.box("cp-2").Address, Approved: true}
+			cp2.Unreachable = removeMember
+			w.topology.Spec.ControlPlanes.Machines = append(w.topology.Spec.ControlPlanes.Machines, cp2)
+		}}},
+	},
+	{
+		name: "NewVMDiesInRollingReplacement",
+		begin: func(w *world) {
+			w.growClass(3)
+			w.editClass(func(s *classSpec) { s.VM.Template = vmTemplate("large") })
+			w.await("cp-1 is removed", gone(cluster+"-cp-1"))
+			w.losePower(w.vm("cp-4").box)
+		},
+		told: vmsMessage, ends: func(w *world) bool { return w.vm("cp-4") == nil && healthyVoters(3)(w) },
+		ways: []follow{{words: "add it to spec.removals", do: func(w *world, _ string) { w.removals("cp-4") }}},
+	},
+}
