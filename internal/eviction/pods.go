@@ -4,6 +4,7 @@ package eviction
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/kubectl/pkg/drain"
 
@@ -59,15 +61,38 @@ func CordonedAt(n *corev1.Node) time.Time {
 	return time.Time{}
 }
 
-// isScheduledDespiteCordon reports whether a pod tolerates the cordon and was created after it. The scheduler prefers the emptiest Node, so
-// each replacement of such a pod would return, and the drain would never end.
+// TerminatedBy returns when the last grace period of the pods ends. It is zero if there is no pod, or if a pod is not terminating.
+func TerminatedBy(pods []corev1.Pod) time.Time {
+	var last time.Time
+	for i := range pods {
+		switch deadline := pods[i].GetDeletionTimestamp(); {
+		case deadline == nil:
+			return time.Time{}
+		case deadline.After(last):
+			last = deadline.Time
+		}
+	}
+	return last
+}
+
+// isScheduledDespiteCordon reports whether a pod was created after the cordon, and tolerates it or bypasses the scheduler. Each replacement
+// of such a pod would return, because the scheduler prefers the emptiest Node, and the drain would never end.
 func isScheduledDespiteCordon(p *corev1.Pod, cordonedAt time.Time) bool {
 	// The timestamps have one-second precision, so equal is ambiguous.
 	if cordonedAt.IsZero() || !p.GetCreationTimestamp().After(cordonedAt) {
 		return false
 	}
-	return slices.ContainsFunc(p.Spec.Tolerations, func(t corev1.Toleration) bool {
+	return bypassesScheduler(p) || slices.ContainsFunc(p.Spec.Tolerations, func(t corev1.Toleration) bool {
 		matchesKey := t.Key == "" || t.Key == corev1.TaintNodeUnschedulable
 		return matchesKey && t.Value == "" && (t.Effect == "" || t.Effect == corev1.TaintEffectNoSchedule)
+	})
+}
+
+// bypassesScheduler reports whether the creator of a pod has set spec.nodeName. No field manager owns that field after a binding by the
+// scheduler.
+func bypassesScheduler(p *corev1.Pod) bool {
+	return slices.ContainsFunc(p.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
+		var fields map[string]map[string]any
+		return e.FieldsV1 != nil && json.Unmarshal(e.FieldsV1.Raw, &fields) == nil && fields["f:spec"]["f:nodeName"] != nil
 	})
 }

@@ -147,6 +147,11 @@ func (r nodeReader) nodeFacts(n *corev1.Node, object *v1alpha1.TalosMachine) fac
 	slices.Sort(f.Addresses)
 	f.Addresses = slices.Compact(f.Addresses)
 	f.Ready, f.ReportsNotReady = IsReady(n), ReportsNotReady(n)
+	for _, c := range n.Status.Conditions {
+		if c.Type == corev1.NodeReady && !f.Ready {
+			f.NotReadySince = c.LastTransitionTime.Time
+		}
+	}
 	return f
 }
 
@@ -172,6 +177,7 @@ func (r nodeReader) withWorkloads(ctx context.Context, n facts.Node, o eviction.
 	for i := range pods {
 		n.Evictable = append(n.Evictable, eviction.Name(&pods[i]))
 	}
+	n.TerminatedBy = eviction.TerminatedBy(pods)
 	if o.ProceedAfter > 0 && n.OwnCordon && !n.CordonedAt.IsZero() {
 		n.ProceedAt = n.CordonedAt.Add(o.ProceedAfter)
 	}

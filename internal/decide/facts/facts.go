@@ -329,6 +329,8 @@ type Node struct {
 	MachineID string
 	// ReportsNotReady is true if the kubelet itself set the Ready condition to False, for example because no CNI is installed.
 	ReportsNotReady bool
+	// NotReadySince is when the Ready condition last changed, if it is not true. It is zero if that time is unknown.
+	NotReadySince time.Time
 	// KubeletVersion is the running kubelet version, with the leading v.
 	KubeletVersion string
 	// Addresses are the addresses that the kubelet reports, sorted and without duplicates. They are only used for the status.
@@ -343,6 +345,8 @@ type Node struct {
 	Outdated bool
 	// Evictable is the sorted list of pods that a drain must still evict, as namespace/name.
 	Evictable []string
+	// TerminatedBy is when the last grace period of these pods ends. It is zero unless all of them are terminating.
+	TerminatedBy time.Time
 	// Attached is the sorted list of volumes that are still attached to the Node.
 	Attached []string
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
@@ -64,16 +65,27 @@ func (t Target) Cordon() Decision {
 // rescheduled and a PodDisruptionBudget would block the drain indefinitely.
 func (t Target) Drain() Decision {
 	alone := !slices.ContainsFunc(t.Cluster.Machines, func(m facts.Machine) bool { return m.ID != t.Machine.ID && m.Approved && !m.Removed })
-	if n := t.node(); len(n.Evictable) > 0 && !alone {
+	if n := t.node(); len(n.Evictable) > 0 && !alone && !t.isKubeletStuck() {
 		return t.Act(Drain, "Draining Node %s; remaining pods (%d): %s", n.Name, len(n.Evictable), Summarize(n.Evictable))
 	}
 	return nil
 }
 
+// kubeletLimit is how long a drain waits for the kubelet of a Node that is not Ready.
+const kubeletLimit = 2 * time.Minute
+
+// isKubeletStuck reports whether the drain only waits for a kubelet that has stopped working. Only the kubelet confirms that a pod has
+// ended and that its volumes are unmounted. All pods must be evicted and past their grace period, so PodDisruptionBudgets still apply.
+func (t Target) isKubeletStuck() bool {
+	n := t.node()
+	isOverdue := func(since time.Time) bool { return !since.IsZero() && t.Cluster.TakenAt.Sub(since) > kubeletLimit }
+	return isOverdue(n.NotReadySince) && (len(n.Evictable) == 0 || isOverdue(n.TerminatedBy))
+}
+
 // WaitForVolumes waits until all volumes are detached from the Node.
 func (t Target) WaitForVolumes() Decision {
 	n := t.node()
-	if len(n.Attached) == 0 {
+	if len(n.Attached) == 0 || t.isKubeletStuck() {
 		return nil
 	}
 	return t.Wait(

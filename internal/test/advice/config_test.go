@@ -9,6 +9,7 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
@@ -637,6 +638,6 @@ func toldHow(w *world) bool { return toldAnnotation.MatchString(removalOf("w-1")
 
 func (w *world) nodeReady(name string, is corev1.ConditionStatus) {
 	n := w.Node(name).DeepCopy()
-	n.Status.Conditions[0].Status = is
+	n.Status.Conditions[0].Status, n.Status.Conditions[0].LastTransitionTime = is, metav1.NewTime(w.clock.Now())
 	w.must(w.Kube.Tracker().Update(nodes, n, ""))
 }
