@@ -33,6 +33,9 @@ type ChangeRecord struct {
 	// ClusterGeneration and Generation are the generations of the TalosCluster and the TalosMachine that specified the change.
 	ClusterGeneration int64 `json:"clusterGeneration,omitempty"`
 	Generation        int64 `json:"generation,omitempty"`
+	// Revision identifies the fields of the TalosCluster that determine machine configurations. It is empty in records of earlier provider
+	// versions.
+	Revision string `json:"revision,omitempty"`
 	// Kubernetes is the desired Kubernetes version at the time of the change. A machine can be reverted only from this version.
 	Kubernetes string `json:"kubernetes,omitempty"`
 	// Tried is true if the change was applied in try mode, in which Talos reverts it automatically unless it is confirmed.
@@ -56,6 +59,8 @@ type ChangeRecord struct {
 	BootID string `json:"bootID,omitempty"`
 	// Again is true if the installation was also started in an earlier boot, with an unknown result.
 	Again bool `json:"again,omitempty"`
+	// Withdrawn is true if the provider may have sent a rollback, so that the machine does not boot the installed version.
+	Withdrawn bool `json:"withdrawn,omitempty"`
 	// Deferred describes the changed settings that take effect later, such as at the next upgrade.
 	Deferred string `json:"deferred,omitempty"`
 	// Why is the error message of the installer, if the installation failed.

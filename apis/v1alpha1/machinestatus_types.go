@@ -152,6 +152,10 @@ type MachineConfigObservation struct {
 	// Images is the Kubernetes version whose images the machine has pulled in preparation for an upgrade.
 	// +optional
 	Images string `json:"images,omitempty"`
+	// PullFailed is the Kubernetes version or the Talos installer image that the machine has failed to pull. Pending configuration changes
+	// are then applied before the upgrade, because they may contain the registry settings.
+	// +optional
+	PullFailed string `json:"pullFailed,omitempty"`
 	// Changed is when the machine last became healthy after a configuration change or an upgrade.
 	// +optional
 	Changed *metav1.Time `json:"changed,omitempty"`

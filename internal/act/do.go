@@ -149,6 +149,9 @@ func (a *Actor) doPowerStep(ctx context.Context, j Job, d step.Act, t Target) er
 	case step.Shutdown:
 		return a.shutdown(ctx, j.Lock, d, t, j.machine)
 	case step.Rollback:
+		if err := a.recordWithdrawal(ctx, j); err != nil {
+			return err
+		}
 		return a.rollback(ctx, j.Lock, d, t, j.machine)
 	default:
 		return a.reboot(ctx, j.Lock, d, t, j.machine)

@@ -150,6 +150,20 @@ func (a *Actor) recordInstallResult(ctx context.Context, j Job, t Target, record
 	return errors.Join(err, a.recordResult(ctx, j, t.By.String(), record))
 }
 
+// recordWithdrawal marks the record of an upgrade before the rollback that withdraws it. The next boot of the running version would
+// otherwise look like a fallback. It does nothing for the rollback of an operation.
+func (a *Actor) recordWithdrawal(ctx context.Context, j Job) error {
+	if j.Change.Talos.Image == "" {
+		return nil
+	}
+	record, err := j.Object.ChangeRecord()
+	if err != nil || record.Withdrawn {
+		return err
+	}
+	record.Withdrawn = true
+	return a.recordChange(ctx, j.Object, record)
+}
+
 // upgradeTalos makes the target install a new Talos version and reboot into it. The boot ID is recorded first, because a machine that
 // rolled back is indistinguishable from one that was never upgraded. Talos downloads the installer before it responds, so the call runs
 // in the background and a later reconcile reports its failure.

@@ -46,7 +46,7 @@ func newCacheEntry(made time.Time, f facts.Cluster, a *clusterResponses, access 
 	for i := range f.Machines {
 		m := &f.Machines[i]
 		v.indexByID[m.ID] = i
-		if m.Role == facts.ControlPlane || m.Deleting || m.Record != nil || m.Config.Failed != "" {
+		if m.Role == facts.ControlPlane || m.Deleting || m.Record != nil || m.Config.Failed != "" || m.Config.PullFailed != "" {
 			v.relevant = append(v.relevant, i)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
@@ -192,7 +193,7 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 			f.LastSnapshot = last.TakenAt.Time
 		}
 		f.FailedChanges = o.failed
-		f.Generation = o.cluster.GetGeneration()
+		f.Generation, f.Revision = o.cluster.GetGeneration(), spec.Revision(o.cluster)
 		f.DesiredCount = facts.Of(o.cluster.Spec.ForProvider.ControlPlane.Count)
 		f.Teardown = o.cluster.TearingDown()
 		f.Bootstrapped = strings.ToLower(o.cluster.GetAnnotations()[v1alpha1.AnnotationBootstrapped])

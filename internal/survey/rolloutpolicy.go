@@ -70,7 +70,7 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 	restrictions, is := restrictionsOf(m), m.Status.AtProvider.Config
 	f := facts.Config{
 		Compared: is.ClusterGeneration,
-		Contract: is.Contract, APIServer: is.APIServer, Images: is.Images,
+		Contract: is.Contract, APIServer: is.APIServer, Images: is.Images, PullFailed: is.PullFailed,
 		Unreachable: slices.Contains([]string{v1alpha1.StageUnknown, v1alpha1.StageMaintenance}, m.Status.AtProvider.Stage),
 		Pending: slices.Contains([]v1alpha1.ConfigState{
 			v1alpha1.ConfigDrifted, v1alpha1.ConfigTrying, v1alpha1.ConfigReverted, v1alpha1.ConfigStaged, v1alpha1.ConfigNeedsReboot,
@@ -103,7 +103,7 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 		f.Stopped = c.Message
 	}
 	if f.Unverified || f.Reverted || f.Failed != "" {
-		f.Description = record.With()
+		f.Description, f.Origin = record.With(), facts.Origin{Talos: record.TalosVersion(), Revision: record.Revision}
 	}
 	return f, nil
 }

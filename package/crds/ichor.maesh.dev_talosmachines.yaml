@@ -851,6 +851,11 @@ spec:
                           the kubelets of the cluster were allowed to run at the last
                           comparison.
                         type: string
+                      pullFailed:
+                        description: |-
+                          PullFailed is the Kubernetes version or the Talos installer image that the machine has failed to pull. Pending configuration changes
+                          are then applied before the upgrade, because they may contain the registry settings.
+                        type: string
                       rotation:
                         description: Rotation is the state of the cluster's CA rotation
                           at the last comparison. It is empty if no rotation was in

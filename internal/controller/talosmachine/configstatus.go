@@ -14,7 +14,6 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/step"
-	"github.com/maesh/provider-ichor/internal/kube/conditions"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
@@ -27,18 +26,6 @@ func (e *external) setDriftStatus(mg *v1alpha1.TalosMachine) {
 	}
 	if diff, known := e.observed.drift.Diff.Get(); known {
 		c.Diff = diff
-	}
-}
-
-func markImagePull(mg *v1alpha1.TalosMachine, version string, done bool, err error) {
-	switch {
-	case err != nil:
-		setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.ImageUnavailable, conditions.Sentence(err))
-	case done:
-		mg.Status.AtProvider.Config.Images = version
-	default:
-		setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.Upgrading,
-			"The machine is pulling the images for Kubernetes "+version+". The upgrade starts when all machines have them")
 	}
 }
 
@@ -133,6 +120,7 @@ func (e *external) upgradeProgress(s configure.State) (reason xpv2.ConditionReas
 }
 
 func (v configWorkflow) report(o step.Outcome) {
+	v.setInstallerPullStatus(o)
 	switch o.Result {
 	case step.Acted:
 		reason, done := reasons.Rebooting, eventReboot

@@ -245,9 +245,13 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 		return err
 	}
 	o.phase, o.facts, o.annotated = phaseConfigured, f, annotateJoined(mg, f, o.Live) || o.annotated
+	failedPull, err := e.failedPull(ctx, mg)
+	if err != nil {
+		return err
+	}
 	o.drift, err = e.drift.Detect(ctx, drift.Input{
 		Subject: e.subject(mg), API: e.clients.Machine(mg.Spec.ForProvider.Address), Facts: f, Locked: o.locked, LockedSince: o.lockedSince,
-		TracksInstaller: e.actor.HasUnrecordedResult(disruptionOf(mg, purposeConfig)),
+		TracksInstaller: e.actor.HasUnrecordedResult(disruptionOf(mg, purposeConfig)), FailedPull: failedPull,
 	})
 	if err != nil {
 		return &conditionError{error: err, config: reasons.ConfigRejected}
@@ -266,11 +270,17 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 		}
 		o.maxConcurrent = rollout.MaxConcurrent(all, m, config.ID())
 	}
-	switch state := configure.Verdict(config); {
-	case o.drift.Images != nil:
-		o.action = actionPullImages
-	case o.unfinished || (state != configure.InSync && state != configure.Unknown):
-		o.action = actionReconfigure
-	}
+	o.action = o.nextChange()
 	return nil
+}
+
+// nextChange returns the action for a configured machine that was compared with its spec.
+func (o *observation) nextChange() action {
+	switch state := configure.Verdict(o.drift.Config); {
+	case o.drift.Images != nil && !o.drift.Config.PrecedesPull():
+		return actionPullImages
+	case o.unfinished || (state != configure.InSync && state != configure.Unknown):
+		return actionReconfigure
+	}
+	return noAction
 }

@@ -11,12 +11,16 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
+	"github.com/maesh/provider-ichor/internal/spec"
 )
 
 const purposeConfig = "new configuration"
 
 // reconfigure advances a configuration change or a Talos upgrade by one step. The lock is held until the machine is healthy with it.
 func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) error {
+	if e.observed.drift.Images != nil {
+		_, _ = e.fetchImages(ctx, mg) // The registry may recover while this change waits. The status records a failure.
+	}
 	w, c := e.newWork(mg, purposeConfig), e.observed.drift.Config
 	running, _ := e.observed.Config.Get()
 	w.MaxConcurrent = e.observed.maxConcurrent
@@ -25,6 +29,7 @@ func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) e
 		Record: v1alpha1.ChangeRecord{
 			Change: c.ID(), Retry: mg.GetAnnotations()[v1alpha1.AnnotationRetry], Kubernetes: e.cluster.DesiredVersions().Kubernetes,
 			ClusterGeneration: e.cluster.GetGeneration(), Generation: mg.GetGeneration(), Deferred: e.observed.drift.Deferred,
+			Revision: spec.Revision(e.cluster),
 		},
 	}
 	if configure.Verdict(c) != configure.InSync { // Otherwise it was read from disk, and a confirmation has nothing to apply.
@@ -41,21 +46,6 @@ func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) e
 		w.Change.Record = w.Change.Record.WithTalosVersion(c.Upgrade.Version)
 	}
 	return e.run(ctx, mg, w, configWorkflow{e, mg, c})
-}
-
-// pullImages pulls the images of a Kubernetes upgrade in the background. No machine is upgraded before all machines have them.
-func (e *external) pullImages(ctx context.Context, mg *v1alpha1.TalosMachine) error {
-	version := e.cluster.DesiredVersions().Kubernetes
-	images := act.Images{For: "Kubernetes " + version, Pods: e.observed.drift.Images.Pods, System: e.observed.drift.Images.System}
-	t := act.Target{ID: idOf(mg), Name: mg.GetName(), UUID: mg.PinnedUUID(), HardwareAddress: mg.PinnedHardwareAddress()}
-	done, err := e.actor.FetchImages(ctx, t, e.clients, mg.Spec.ForProvider.Address, images)
-	markImagePull(mg, version, done, err)
-	if done {
-		e.requeueSoon(mg)
-	} else if err == nil {
-		e.requeueAfterWait(mg)
-	}
-	return err
 }
 
 // configWorkflow is the workflow of a configuration change or a Talos upgrade. It implements disruption.Rollout.

@@ -81,6 +81,8 @@ func CheckOrder(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 // remediation returns the next step for a machine that is unhealthy after its last change, as a message suffix.
 func (c Config) remediation(r facts.Role) string {
 	switch {
+	case c.Last.IsOpenUpgrade() && (c.Withdrawn || c.Last.Withdrawn):
+		return "" // A rollback would boot the withdrawn version.
 	case c.Last.IsOpenUpgrade():
 		return fmt.Sprintf(". If the machine is unhealthy with Talos %s, roll it back: talosctl rollback%s. No other machine is changed "+
 			"in the meantime", c.Last.Talos, rollbackCaveat(r))
@@ -118,7 +120,7 @@ func (h change) next() step.Decision {
 	}
 	switch h.verdict() {
 	case Staged:
-		return step.First(h.checkBootable, h.checkWithdrawn, h.retryPostponed, h.postpone, h.takeSnapshot, h.Start)
+		return step.First(h.checkBootable, h.checkWithdrawn, h.retryPostponed, h.awaitOrder, h.postpone, h.takeSnapshot, h.Start)
 	case NeedsReboot:
 		return step.First(
 			h.recordFallback,
@@ -193,7 +195,7 @@ func (h change) waitForComparison(cause string) step.Decision {
 // applied a change to it, or did neither.
 func (h change) waitForUnreachable() step.Decision {
 	node, _ := h.Machine.Node.Get()
-	if h.c.Last.IsOpenUpgrade() && (node.OwnCordon || h.c.Underway) {
+	if h.c.Last.IsOpenUpgrade() && !h.c.Last.Withdrawn && (node.OwnCordon || h.c.Underway) {
 		// A boot menu selection lasts for one boot. Without a rollback, the next installation would overwrite the working version.
 		return h.Wait(reboot.WaitingForReboot, "%s was rebooted into Talos %s and is not reachable yet (%s). Waiting until it is "+
 			"reachable. If it stays unreachable, check its console, choose the previous version in its boot menu, and keep that version "+
@@ -219,15 +221,15 @@ func (h change) waitForUnreachable() step.Decision {
 		h.Machine.Name, h.Machine.Live.Why())
 }
 
-// awaitOrder waits for the machines that are ahead in the rollout order. A change in progress continues. A machine that only holds the
-// lock, or whose Node is still cordoned for a failed change, releases the lock and is uncordoned, because another machine may have
-// received a change since.
+// awaitOrder waits for the rollout policy and for the machines that are ahead in the rollout order. A change in progress continues, but a
+// staged change that has neither the lock nor a cordon is not in progress. A machine that only holds the lock, or whose Node is still
+// cordoned for a failed change, releases the lock and is uncordoned, because another machine may have received a change since.
 func (h change) awaitOrder() step.Decision {
 	node, _ := h.Machine.Node.Get()
 	if (h.c.Last.IsOpen() || h.Machine.Config.Unverified) && (h.c.Underway || node.OwnCordon) {
 		return nil
 	}
-	wait, ok := rollout.CheckOrder(h.Target, h.c.ID()).(step.Wait)
+	wait, ok := rollout.CheckOrder(h.Target, h.c.next()).(step.Wait)
 	if !ok {
 		return nil
 	}
@@ -261,7 +263,7 @@ func (h change) retryPostponed() step.Decision {
 	if !h.isPostponed() {
 		return nil
 	}
-	if wait, ok := rollout.CheckOrder(h.Target, h.c.ID()).(step.Wait); ok {
+	if wait, ok := rollout.CheckOrder(h.Target, h.c.next()).(step.Wait); ok {
 		wait.Message = fmt.Sprintf("The drain of %s timed out, so its change was postponed and is retried after the other machines. %s",
 			h.Machine.Name, wait.Message)
 		return wait

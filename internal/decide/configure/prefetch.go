@@ -9,3 +9,8 @@ func CanPrefetch(c Config, node facts.Node) bool {
 	inProgress := c.Underway || node.OwnCordon || (c.Last.IsOpen() && !c.Last.Postponed) || Verdict(c) == Trying
 	return !inProgress
 }
+
+// PrecedesPull reports whether the pending change is applied while the machine retries a failed image pull.
+func (c Config) PrecedesPull() bool {
+	return c.KeepsKubernetes && (c.IsPending() || Verdict(c) == Staged)
+}

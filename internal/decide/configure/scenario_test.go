@@ -52,6 +52,11 @@ var configs = map[string]Config{
 	"withdrawn":         upgrade(Upgrade{Prepared: true, IsDefaultBoot: true}, Config{Last: lastUpgrade, Withdrawn: true}),
 	"withdrawn-unknown": upgrade(Upgrade{Prepared: true}, Config{Last: lastUpgrade, Withdrawn: true}),
 	"withdrawn-booted":  {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Last: lastUpgrade, Withdrawn: true},
+	"withdrawing":       upgrade(Upgrade{}, Config{Last: Last{Change: "image", Talos: talos, Withdrawn: true}, Underway: true}),
+	"installed-idle":    upgrade(Upgrade{Prepared: true}, Config{Last: lastUpgrade}),
+	"keeps-kubernetes": {
+		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false), KeepsKubernetes: true,
+	},
 
 	"same":    {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true)},
 	"drifted": {BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false)},
@@ -256,6 +261,18 @@ func TestCanPrefetch(t *testing.T) {
 		c.Underway = false
 		if got := CanPrefetch(c, tc.node); got != tc.want {
 			t.Errorf("CanPrefetch(%s, %+v) = %t, want %t", tc.config, tc.node, got, tc.want)
+		}
+	}
+}
+
+func TestPrecedesPull(t *testing.T) {
+	for config, want := range map[string]bool{"drifted": true, "differs": true, "staged": true, "same": false, "unknown": false} {
+		c := configs[config]
+		if c.PrecedesPull() {
+			t.Errorf("%s precedes a pull that has not failed", config)
+		}
+		if c.KeepsKubernetes = true; c.PrecedesPull() != want {
+			t.Errorf("%s: PrecedesPull() = %t, want %t", config, !want, want)
 		}
 	}
 }

@@ -1,6 +1,9 @@
 package configure
 
-import "github.com/maesh/provider-ichor/internal/decide/facts"
+import (
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/rollout"
+)
 
 // A Kind is the kind of change that a machine gets next.
 type Kind int
@@ -46,6 +49,8 @@ type Config struct {
 	NeedsReboot facts.Known[bool]
 	// Withdrawn is true if the last change is a Talos upgrade that the machine has not booted, and the spec has an older version again.
 	Withdrawn bool
+	// KeepsKubernetes is true if the desired configuration has the running Kubernetes version, because an image pull has failed.
+	KeepsKubernetes bool
 	// Irreversible is true if the configuration upgrades the API server to a version whose data the previous version cannot read.
 	Irreversible bool
 	// HasSnapshotStore is true if a store for etcd snapshots is configured.
@@ -89,6 +94,10 @@ func (c Config) ID() string {
 	return c.Change
 }
 
+func (c Config) next() rollout.Change {
+	return rollout.Change{ID: c.ID(), Talos: c.Upgrade.Version, PrecedesUpgrade: c.KeepsKubernetes && !c.IsUpgrade()}
+}
+
 func (c Config) isIrreversible() bool {
 	if c.IsUpgrade() {
 		return c.Upgrade.Irreversible
@@ -109,6 +118,8 @@ type Last struct {
 	Started bool
 	// Talos is the version that the change installs, such as v1.14.1. It is empty for a configuration change.
 	Talos string
+	// Withdrawn is true if a rollback may have been sent, so that the machine does not boot that version.
+	Withdrawn bool
 	// With describes the change and its revision, for messages.
 	With string
 	// NodeBefore is the state of the Node before the change.

@@ -61,6 +61,9 @@ type Cluster struct {
 	// Generation is the generation of the TalosCluster, which changes with its spec.
 	Generation int64
 
+	// Revision identifies the fields of the TalosCluster that determine the configuration of its machines.
+	Revision string
+
 	// Rollout controls when machines may be disrupted, and how many at a time.
 	Rollout RolloutPolicy
 
@@ -78,6 +81,15 @@ type Cluster struct {
 type FailedChange struct {
 	// Machine is the name of the machine. Change identifies the change, and Description describes it in messages.
 	Machine, Change, Description string
+	Origin                       Origin
+}
+
+// An Origin is the part of the spec that has caused a change. Unlike the ID of the change, it is the same for all machines.
+type Origin struct {
+	// Talos is the version of a Talos upgrade, and is empty for a configuration change.
+	Talos string
+	// Revision is Cluster.Revision at the time of the change, or empty if it was not recorded.
+	Revision string
 }
 
 // A RolloutPolicy specifies when the machines of a cluster may be disrupted, and how many at a time.
@@ -228,6 +240,8 @@ type Config struct {
 	Took    time.Duration
 	// Images is the Kubernetes version whose images the machine has pre-pulled, or empty if no pull was needed.
 	Images string
+	// PullFailed is the Kubernetes version or the installer image that the machine has failed to pull, or empty.
+	PullFailed string
 	// Pending is true if the machine does not run the desired configuration, or has not yet passed its health checks with it.
 	Pending bool
 	// Reverted is true if the machine failed its health checks and runs its previous configuration again.
@@ -243,6 +257,8 @@ type Config struct {
 	// Failed identifies the last applied change, if the machine failed its health checks after it. It is recorded before Reverted becomes
 	// true.
 	Failed string
+	// Origin is the origin of the last applied change.
+	Origin Origin
 	// Description describes the last applied change and its revision for use in messages.
 	Description string
 	// UnmetCheck describes the rollout check that prevents the change from starting, or is empty.

@@ -27,7 +27,7 @@ type Progress struct {
 
 // Includes reports whether a machine takes part in rollouts. A machine that is being removed, paused or observe-only does not.
 func Includes(m facts.Machine) bool {
-	return m.Approved && !m.Removed && !m.Deleting && !m.Config.Frozen
+	return isMember(&m) && !m.Config.Frozen
 }
 
 // ProgressOf returns the progress toward a generation of the spec and its Kubernetes version. The facts may be older than that generation.
@@ -35,7 +35,8 @@ func Includes(m facts.Machine) bool {
 func ProgressOf(f facts.Cluster, generation int64, kubernetes string, holders ...facts.MachineID) Progress {
 	p, hasOldKubelet := Progress{Waits: policyWaitReason(f.Rollout)}, false
 	for _, m := range f.Machines {
-		if !Includes(m) {
+		// The failure of a paused machine still stops the rollout.
+		if isFailed := isMember(&m) && m.Config.Reverted && m.Config.Failed != ""; !Includes(m) && !isFailed {
 			continue
 		}
 		node, _ := m.Node.Get()

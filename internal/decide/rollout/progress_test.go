@@ -31,6 +31,10 @@ func TestProgress(t *testing.T) {
 			cluster: "\ncp-1 reverted",
 			want:    Progress{Total: 1, Failed: []string{"cp-1"}, Failure: "cp-1 was unhealthy with the desired configuration (generation 7)"},
 		},
+		"FailedAndPaused": {
+			cluster: "\ncp-1 reverted frozen failed=c1",
+			want:    Progress{Total: 1, Failed: []string{"cp-1"}, Failure: "cp-1 was unhealthy with the desired configuration (generation 7)"},
+		},
 		"OldKubelet": {
 			cluster: "\ncp-1 frozen\nw-1 worker",
 			change:  oldKubelets,

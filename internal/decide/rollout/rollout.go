@@ -22,10 +22,19 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// CheckOrder returns a wait if a change may not start on a machine now, or nil. change has the same value on all machines that get the
-// same change.
-func CheckOrder(t step.Target, change string) step.Decision {
-	r := &candidate{Target: t, change: change, leaders: findLeaders(t.Cluster), proven: MaxConcurrent(t.Cluster, t.Machine, change) > 0}
+// A Change is the next change of a machine.
+type Change struct {
+	// ID is equal on all machines that get the same configuration difference or the same installer image.
+	ID string
+	// Talos is the version of a Talos upgrade, and is empty for a configuration change.
+	Talos string
+	// PrecedesUpgrade is true for a configuration change that keeps the running versions, although the spec has newer ones.
+	PrecedesUpgrade bool
+}
+
+// CheckOrder returns a wait if a change may not start on a machine now, or nil.
+func CheckOrder(t step.Target, change Change) step.Decision {
+	r := &candidate{Target: t, change: change, leaders: findLeaders(t.Cluster), proven: MaxConcurrent(t.Cluster, t.Machine, change.ID) > 0}
 	return step.First(
 		t.WaitIfPaused,
 		r.awaitHolds,
@@ -68,7 +77,7 @@ const maxAheadToPoll = 5
 type candidate struct {
 	step.Target
 
-	change string
+	change Change
 	// leaders are the etcd leaders. proven is true for a worker if another worker is healthy with the same change.
 	// Both are computed once, because hundreds of machines are compared.
 	leaders []facts.MachineID
@@ -100,47 +109,12 @@ func (r *candidate) awaitChecks() step.Decision {
 // awaitPreflight waits until the upgrade preflight checks pass. Without them, a problem would show only when an upgraded machine fails to
 // start.
 func (r *candidate) awaitPreflight() step.Decision {
-	if r.Cluster.Rollout.Blocked == "" {
+	if r.Cluster.Rollout.Blocked == "" || r.change.PrecedesUpgrade {
 		return nil
 	}
 	return r.Wait(reasons.CheckUnmet, "The upgrade of TalosCluster %s is blocked by a preflight check: %s. Resumes automatically "+
 		"when the check passes",
 		r.Cluster.Name, r.Cluster.Rollout.Blocked)
-}
-
-// checkRemovedFailures blocks a change on all machines after a machine that failed with that change was removed.
-func (r *candidate) checkRemovedFailures() step.Decision {
-	for _, f := range r.Cluster.FailedChanges {
-		if f.Change == r.change {
-			return r.Wait(reasons.RolloutStopped, "The rollout is stopped: %s was removed before it became healthy with %s. "+
-				"Correct the spec. Or, to continue with the same change, set the annotation ichor.maesh.dev/retry of TalosCluster %s to a new value",
-				f.Machine, f.Description, r.Cluster.Name)
-		}
-	}
-	return nil
-}
-
-// checkFailures blocks the rollout if another machine was unhealthy with the change, or has been unreachable since it received a change.
-func (r *candidate) checkFailures() step.Decision {
-	for i := range r.Cluster.Machines { // Avoid copies: there can be thousands of large entries.
-		o := &r.Cluster.Machines[i]
-		switch {
-		case !r.participates(o):
-		case r.hasFailed(o):
-			return r.Wait(reasons.WaitingForTurn, "%s was unhealthy with %s, so the change is not applied to any other machine. Check the "+
-				"ConfigApplied condition of TalosMachine %[1]s, and correct the spec", o.Name, o.Config.Description)
-		case o.Config.Unverified && !r.isAvailable(o):
-			return r.Wait(reasons.WaitingForTurn, "%s received %s and is unreachable, so the change is not applied to any other machine. "+
-				"Check the ConfigApplied condition of TalosMachine %[1]s, and bring the machine back online", o.Name, o.Config.Description)
-		}
-	}
-	return nil
-}
-
-// hasFailed reports whether a machine has failed with this change, regardless of its current state, or with the spec of its last
-// comparison. The second case counts only for an available machine, because an unavailable machine cannot be compared again.
-func (r *candidate) hasFailed(o *facts.Machine) bool {
-	return (r.change != "" && o.Config.Failed == r.change) || (o.Config.Reverted && r.isAvailable(o))
 }
 
 // awaitWorkers blocks a control plane until every worker has the desired configuration, if workers are updated first. Unlike awaitOrder,
@@ -193,8 +167,11 @@ func (r *candidate) awaitOrder() step.Decision {
 // participates reports whether another machine takes part in the rollout. A machine that is being removed, paused or observe-only does
 // not.
 func (r *candidate) participates(o *facts.Machine) bool {
-	return o.ID != r.Machine.ID && o.Approved && !o.Deleting && !o.Removed && !o.Config.Frozen
+	return o.ID != r.Machine.ID && isMember(o) && !o.Config.Frozen
 }
+
+// isMember reports whether a machine is approved and is not being removed.
+func isMember(m *facts.Machine) bool { return m.Approved && !m.Deleting && !m.Removed }
 
 // isAvailable reports whether a machine can be updated. The rollout does not wait for a machine that was unavailable before it received a
 // change. A worker is queried directly only if it has received a change, and never for the cached cluster state.

@@ -31,7 +31,7 @@ func TestScenarios(t *testing.T) {
 
 // ask a machine whether it is its turn.
 func ask(f facts.Cluster, m facts.Machine, change string) string {
-	if wait, ok := CheckOrder(step.NewTarget(f, m), change).(step.Wait); ok {
+	if wait, ok := CheckOrder(step.NewTarget(f, m), Change{ID: change}).(step.Wait); ok {
 		return fmt.Sprintf("waits: %s\n  %s\n", wait.Reason, wait.Message)
 	}
 	if n := MaxConcurrent(f, m, change); n > 0 {

@@ -18,7 +18,7 @@ func TestUnknown(t *testing.T) {
 		Args: func(_ *testing.T, d *datadriven.TestData, _ facts.Cluster) []string { return []string{d.Cmd} },
 		Decisions: map[string]func(input) fixture.Result{
 			"CheckOrder": func(in input) fixture.Result {
-				return fixture.Decided(CheckOrder(step.NewTarget(in.Cluster, in.Machine()), in.Args))
+				return fixture.Decided(CheckOrder(step.NewTarget(in.Cluster, in.Machine()), Change{ID: in.Args}))
 			},
 		},
 		Exceptions: unknownExceptions,

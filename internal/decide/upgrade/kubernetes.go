@@ -22,6 +22,20 @@ func NeedsImages(c configure.Config, node facts.Node, kubelet, pulled, desired s
 	return configure.CanPrefetch(c, node) && pulled != desired && compat.Newer(desired, kubelet)
 }
 
+// FailedPullNotice describes the failed pull that defers the Kubernetes upgrade of a machine, or is empty. The machine then gets its
+// pending configuration changes with the running version, because they may contain the registry settings. Until the kubelets are upgraded,
+// a failure on any machine counts: the control planes wait for its images, and it waits for the control planes in the rollout order.
+func FailedPullNotice(f facts.Cluster, id facts.MachineID, desired, allowedKubelets string) string {
+	for i := range f.Machines {
+		m := &f.Machines[i]
+		if m.Config.PullFailed == desired && !m.Config.Frozen && (m.ID == id || (allowedKubelets != desired && participates(*m))) {
+			return fmt.Sprintf("The upgrade to Kubernetes %s is deferred, because %s has failed to pull the images. Check the ConfigApplied "+
+				"condition of its TalosMachine", desired, m.Name)
+		}
+	}
+	return ""
+}
+
 // maxKubelet returns the version of the oldest API server, because a kubelet may connect to any of them. It is empty if a version is
 // unknown.
 func maxKubelet(f facts.Cluster) string {

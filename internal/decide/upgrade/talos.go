@@ -71,17 +71,18 @@ func (t Talos) IsDue() bool { return t.IsNeeded() && !t.Deferred }
 // Plan returns the comparison c with the Talos upgrade that the machine gets next, if there is one.
 //
 // An upgrade precedes a configuration change, so that one edit can contain both the version and settings that need it. An installation in
-// the current boot is completed first, even if the spec has changed since, because the next boot loads it.
+// the current boot is completed first, even if the spec has changed since, because the next boot loads it. No upgrade starts
+// after a failed pull of Kubernetes images, because the control planes would wait for those images ahead of all configuration changes.
 func Plan(f facts.Cluster, c configure.Config, t Talos, last Installation) (configure.Config, error) {
 	if !c.Active.IsKnown() {
 		return c, nil
 	}
 	boot, _ := c.BootID.Get()
-	c.Withdrawn = c.Last.IsOpen() && compat.Newer(c.Last.Talos, t.Desired) && !facts.Is(t.Running, c.Last.Talos)
+	c.Withdrawn = t.isWithdrawn(c.Last)
 	if c.Last.IsOpenUpgrade() && boot != "" && last.BootID == boot {
 		return t.track(c, c.Last.Talos, c.Last.Change, last), nil
 	}
-	if isChanging(c) || !t.IsDue() {
+	if isChanging(c) || !t.IsDue() || (c.KeepsKubernetes && !c.Last.IsOpenUpgrade()) {
 		return c, nil
 	}
 	if err := t.check(); err != nil || t.mayNeedCorrection(f, c) {
@@ -91,14 +92,23 @@ func Plan(f facts.Cluster, c configure.Config, t Talos, last Installation) (conf
 	return t.track(c, t.Desired, t.Image, last), nil
 }
 
+// isWithdrawn reports whether the last change is an upgrade that the machine must not boot. After a rollback may have been sent, the
+// default boot entry is unknown, so the withdrawal is completed even if the spec has the version again.
+func (t Talos) isWithdrawn(last configure.Last) bool {
+	return last.IsOpen() && (last.Withdrawn || compat.Newer(last.Talos, t.Desired)) && !facts.Is(t.Running, last.Talos)
+}
+
 // isChanging reports whether a configuration change is in progress. The reboot of an upgrade would lose an unsaved configuration.
 func isChanging(c configure.Config) bool {
 	return (c.Last.IsOpen() && c.Last.Talos == "") || configure.Verdict(c) == configure.Trying
 }
 
-// mayNeedCorrection reports whether a pending configuration change takes precedence, because a machine has failed with this installer.
+// mayNeedCorrection reports whether a pending configuration change takes precedence, because a machine has failed with this installer or
+// cannot pull it.
 func (t Talos) mayNeedCorrection(f facts.Cluster, c configure.Config) bool {
-	return facts.Is(c.Active, false) && slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Config.Failed == t.Image })
+	return facts.Is(c.Active, false) && slices.ContainsFunc(f.Machines, func(m facts.Machine) bool {
+		return m.Config.Failed == t.Image || m.Config.PullFailed == t.Image
+	})
 }
 
 // check returns an error if the upgrade must not start. Admission may have been bypassed, or may not have known the running version.
@@ -130,7 +140,7 @@ func (t Talos) track(c configure.Config, version, image string, last Installatio
 		Version: version, Image: image, WithReboot: withReboot,
 		Prepared:      recorded && installed,
 		IsDefaultBoot: last.Prepared && sameBoot && !withReboot,
-		FellBack:      recorded && last.BootID != "" && !sameBoot && (last.Prepared || last.Again),
+		FellBack:      recorded && last.BootID != "" && !sameBoot && (last.Prepared || last.Again) && !c.Last.Withdrawn,
 		Irreversible:  !c.Withdrawn && compat.ChangesEtcd(running, version),
 	}
 	return c

@@ -31,6 +31,7 @@ func TestPlan(t *testing.T) {
 			}
 		}
 	}
+	rolledBack := func(in *planInput) { in.config.Last.Withdrawn = true }
 	drifted := func(in *planInput) { in.config.Active = facts.Of(false) }
 	for name, tc := range map[string]struct {
 		change func(*planInput)
@@ -48,6 +49,17 @@ func TestPlan(t *testing.T) {
 			drifted(in)
 			in.facts.Machines = []facts.Machine{{Config: facts.Config{Failed: "image"}}}
 		}, ""},
+		"MirrorFirst": {func(in *planInput) {
+			drifted(in)
+			in.facts.Machines = []facts.Machine{{Config: facts.Config{PullFailed: "image"}}}
+		}, ""},
+		"KubernetesPullFirst": {func(in *planInput) { in.config.KeepsKubernetes = true }, ""},
+		"RequestedAgainAfterRollback": {
+			recorded(Installation{BootID: "earlier", Prepared: true}, rolledBack), newer + " one-way",
+		},
+		"RequestedAgainDuringRollback": {
+			recorded(Installation{BootID: "boot", Prepared: true}, rolledBack), newer + " default prepared withdrawn",
+		},
 		"Schematic":        {func(in *planInput) { in.talos.Desired, in.talos.DesiredSchematic = current, "other" }, current},
 		"Legacy":           {func(in *planInput) { in.talos.Running, in.talos.Desired = facts.Of(older), current }, current + " with-reboot"},
 		"WrongTag":         {func(in *planInput) { in.talos.ImageVersion = current }, "error: Set the image tag to " + newer},

@@ -122,3 +122,29 @@ func TestPreflight(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedPullNotice(t *testing.T) {
+	const desired = "v1.36.1"
+	for name, tc := range map[string]struct {
+		// failed describes w-1, which has failed to pull the version.
+		failed, version, kubelets string
+		asks                      facts.MachineID
+		want                      bool
+	}{
+		"Own":              {"", desired, desired, "id-w-1", true},
+		"Other":            {"", desired, "", "id-cp-1", true},
+		"OtherVersion":     {"", "v1.36.0", "", "id-w-1", false},
+		"OtherIsPaused":    {"frozen", desired, "", "id-cp-1", false},
+		"OtherIsDown":      {"node=down", desired, "", "id-cp-1", false},
+		"KubeletsUpgraded": {"", desired, desired, "id-cp-1", false},
+	} {
+		f, err := fixture.Parse("prod\ncp-1 voter leader\nw-1 worker " + tc.failed)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.Machines[1].Config.PullFailed = tc.version
+		if got := FailedPullNotice(f, tc.asks, desired, tc.kubelets); strings.Contains(got, "w-1 has failed") != tc.want {
+			t.Errorf("%s: got %q, want a notice: %t", name, got, tc.want)
+		}
+	}
+}

@@ -19,8 +19,9 @@ func describeUpgrade(from, to source) []string {
 	if was.Version != is.Version {
 		lines = append(lines, fmt.Sprintf("~ Talos: %s -> %s", was.Version, is.Version))
 	}
-	if isID == "" || isID == wasID || wasID != "" && machineconfig.IsPlain(wasID) && machineconfig.IsPlain(isID) {
-		return lines // Without a desired schematic, a machine keeps the schematic that it runs.
+	// The status of a machine that was never observed has no schematic either, so a preview must assume a change.
+	if isUnknown := wasID == "" && isID != ""; !isUnknown && !is.ChangesSchematic(wasID) {
+		return lines
 	}
 	lines = append(lines, fmt.Sprintf("~ schematic: %s -> %s", cmp.Or(wasID, "(that of the boot image)"), isID))
 	before, isBeforeNamed := spec.Schematic(from.cluster, from.machine)

@@ -3,6 +3,7 @@
 package drift
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -52,6 +53,8 @@ type Input struct {
 	LockedSince time.Time
 	// TracksInstaller is true if this process knows the result of the machine's last installer.
 	TracksInstaller bool
+	// FailedPull is the result of upgrade.FailedPullNotice.
+	FailedPull string
 }
 
 // A Result is the comparison of a machine with its spec.
@@ -112,7 +115,7 @@ func (d *Detector) lastChange(mg *v1alpha1.TalosMachine, r v1alpha1.ChangeRecord
 		Last: configure.Last{
 			Change: r.Change, Kept: r.Outcome == v1alpha1.ChangeKept, Reverted: r.Outcome == v1alpha1.ChangeReverted,
 			Postponed: r.Outcome == v1alpha1.ChangePostponed, Talos: r.TalosVersion(), Why: r.Why, Started: r.Begun, With: r.With(),
-			NodeBefore: before, Recovering: recovering,
+			NodeBefore: before, Recovering: recovering, Withdrawn: r.Withdrawn,
 		},
 		Trying:  r.Outcome == "" && r.Tried && since < d.TryFor,
 		Overdue: r.Change != "" && r.Outcome == "" && !r.Tried && since > eviction.Timeout(mg.Spec.ForProvider.Drain, drain),
@@ -178,12 +181,27 @@ func (c *comparison) findContract(ctx context.Context) error {
 	return err
 }
 
+// withRunningKubernetes returns the input with the Kubernetes version that the machine runs, unless the patches need the desired version.
+func (c *comparison) withRunningKubernetes(in machineconfig.Input) machineconfig.Input {
+	kept := in
+	kept.KubernetesVersion = cmp.Or(machineconfig.APIServerVersion(in.Running), machineconfig.KubeletVersion(in.Running))
+	kept.KubeletVersion = ""
+	if _, err := machineconfig.Render(kept); err != nil {
+		return in
+	}
+	c.result.Config.KeepsKubernetes = true
+	return kept
+}
+
 // compareActive compares the running configuration. Rendering is most of the cost of an idle machine, so it is skipped while neither side
 // has changed since the last match.
 func (c *comparison) compareActive(ctx context.Context) error {
 	in, err := c.runningInput(ctx)
 	if err != nil {
 		return err
+	}
+	if c.FailedPull != "" {
+		in = c.withRunningKubernetes(in)
 	}
 	digest, err := in.Digest()
 	if err != nil {

@@ -23,8 +23,8 @@ func (s Subject) talosBuild() upgrade.Talos {
 	}
 	if image, known := s.Image.Get(); known {
 		t.Schematic = facts.Of(image.Schematic)
-		if machineconfig.IsPlain(image.Schematic) && machineconfig.IsPlain(t.DesiredSchematic) {
-			t.DesiredSchematic = "" // The official installer and the empty schematic are the same image.
+		if !s.installer().ChangesSchematic(image.Schematic) {
+			t.DesiredSchematic = ""
 		}
 	}
 	return t
@@ -71,22 +71,38 @@ func (c *comparison) installerEnded(ctx context.Context) (bool, error) {
 }
 
 // compareKubernetes sets the version notices, and the images to pull.
-func (c *comparison) compareKubernetes(context.Context) error {
+func (c *comparison) compareKubernetes(ctx context.Context) error {
 	desired, kubelet := c.Cluster.DesiredVersions().Kubernetes, machineconfig.KubeletVersion(c.actual.Active)
 	if configure.Verdict(c.result.Config) == configure.InSync {
 		running, _ := machineconfig.KubernetesVersions(c.actual.Active) // The comparison has already parsed this configuration.
 		c.result.VersionNotice = cmp.Or(c.talos.Notice(connect.PKISecretName(c.Cluster.GetName())),
 			upgrade.KubernetesNotice(c.Cluster.GetName(), desired, running))
-		c.result.KubeletNotice = upgrade.KubeletNotice(c.Facts, kubelet, desired)
+		c.result.KubeletNotice = cmp.Or(c.FailedPull, upgrade.KubeletNotice(c.Facts, kubelet, desired))
 	}
 	m, _ := c.Facts.Machine(facts.MachineID(c.Machine.GetUID()))
 	node, _ := m.Node.Get()
 	if !upgrade.NeedsImages(c.result.Config, node, kubelet, c.Machine.Status.AtProvider.Config.Images, desired) {
 		return nil
 	}
-	pods, system, err := machineconfig.NextImages(c.result.Desired, c.actual.Active, desired)
+	upgraded, err := c.upgradedConfig(ctx)
+	if err != nil {
+		return err
+	}
+	pods, system, err := machineconfig.NextImages(upgraded, c.actual.Active, desired)
 	if err == nil {
 		c.result.Images = &Images{Pods: pods, System: system}
 	}
 	return err
+}
+
+// upgradedConfig returns the desired configuration with the desired Kubernetes version.
+func (c *comparison) upgradedConfig(ctx context.Context) ([]byte, error) {
+	if !c.result.Config.KeepsKubernetes {
+		return c.result.Desired, nil
+	}
+	in, err := c.runningInput(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return c.render(in)
 }

@@ -101,6 +101,13 @@ func (i Installer) KeepSchematic(booted string) Installer {
 // IsPlain reports whether a schematic ID stands for an image without customizations.
 func IsPlain(schematic string) bool { return schematic == "" || schematic == emptySchematic }
 
+// ChangesSchematic reports whether a machine that runs a schematic needs another image of the same Talos version. Without a desired
+// schematic, a machine keeps its own. The official installer and the empty schematic are the same image.
+func (i Installer) ChangesSchematic(running string) bool {
+	desired := i.SchematicID()
+	return desired != "" && desired != running && (!IsPlain(desired) || !IsPlain(running))
+}
+
 // installerName returns the name that an image factory uses for the installer of a platform.
 func installerName(platform string, secureBoot bool) string {
 	name := strings.ToLower(cmp.Or(platform, constants.PlatformMetal)) + "-installer"

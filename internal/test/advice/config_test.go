@@ -518,6 +518,17 @@ var versionStories = []story{
 		ways: []follow{{words: "Check the ConfigApplied condition of its TalosMachine"}},
 	},
 	{
+		name: "KubernetesImagesNotPulled",
+		begin: func(w *world) {
+			w.grown(1, "cp-1", "w-1")
+			silence(w.box("w-1"))
+			w.kubernetes("v1.36.1")
+		},
+		told: configOf("cp-1"), ends: applied("w-1"),
+		ways: []follow{{words: "yet. Check the ConfigApplied condition of its TalosMachine",
+			do: func(w *world, _ string) { w.box("w-1").Down = "" }}},
+	},
+	{
 		name: "MissingKubernetesImages",
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1")
@@ -525,7 +536,7 @@ var versionStories = []story{
 			w.kubernetes("v1.36.1")
 		},
 		told: configOf("cp-1"), ends: applied("w-1"),
-		ways: []follow{{words: "yet. Check the ConfigApplied condition of its TalosMachine",
+		ways: []follow{{words: "failed to pull the images. Check the ConfigApplied condition of its TalosMachine",
 			do: func(w *world, _ string) { w.box("w-1").PullFails = false }}},
 	},
 	{

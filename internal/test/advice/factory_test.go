@@ -24,9 +24,8 @@ func (w *world) allowFactory() {
 	w.must(w.Create(w.t.Context(), config))
 }
 
-// addCustomized adds the worker w-2 with an extension, to a cluster whose namespaced ProviderConfig names a factory.
-func (w *world) addCustomized() {
-	w.grown(1, "cp-1", "w-1")
+// useFactory gives the cluster a namespaced ProviderConfig that names the factory of allowFactory.
+func (w *world) useFactory() {
 	w.must(w.Create(w.t.Context(), &v1alpha1.ProviderConfig{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "own"},
 		Spec: v1alpha1.ProviderConfigSpec{
@@ -35,6 +34,12 @@ func (w *world) addCustomized() {
 	}))
 	own := &xpv2.ProviderConfigReference{Kind: v1alpha1.ProviderConfigKind, Name: "own"}
 	w.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ProviderConfigReference = own })
+}
+
+// addCustomized adds the worker w-2 with an extension, to a cluster whose namespaced ProviderConfig names a factory.
+func (w *world) addCustomized() {
+	w.grown(1, "cp-1", "w-1")
+	w.useFactory()
 	w.declare(w.AddUnconfigured("w-2"), func(m *v1alpha1.TalosMachine) {
 		m.Spec.ForProvider.Installer = &v1alpha1.Installer{Extensions: &[]string{"i915"}}
 	})

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -303,9 +302,7 @@ var recoveryStories = []story{
 		ways: []follow{
 			{words: "Correct the spec", do: func(w *world, _ string) { w.talos("v1.13.11") }},
 			{words: "set the annotation ichor.maesh.dev/retry of TalosCluster prod to a new value", do: func(w *world, _ string) {
-				w.editCluster(func(c *v1alpha1.TalosCluster) {
-					meta.AddAnnotations(c, map[string]string{v1alpha1.AnnotationRetry: "1"})
-				})
+				w.retryRollout()
 			}},
 		},
 	},

@@ -11,6 +11,7 @@ import (
 	fnv1 "github.com/crossplane/function-sdk-go/proto/v1"
 	"google.golang.org/protobuf/types/known/structpb"
 	admissionv1 "k8s.io/api/admission/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
@@ -134,7 +135,11 @@ func (w *world) apply(name string, s *structpb.Struct) {
 	switch want := want.(type) {
 	case *v1alpha1.TalosCluster:
 		want.Spec.ManagedResourceSpec = managed()
-		now.(*v1alpha1.TalosCluster).Spec = want.Spec
+		c := now.(*v1alpha1.TalosCluster)
+		if !equality.Semantic.DeepEqual(c.Spec, want.Spec) {
+			c.Generation++ // As a real API server counts.
+		}
+		c.Spec = want.Spec
 	case *v1alpha1.TalosMachine:
 		want.Spec.ManagedResourceSpec = managed()
 		m := now.(*v1alpha1.TalosMachine)

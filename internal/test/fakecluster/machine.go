@@ -72,6 +72,7 @@ type Machine struct {
 	SurvivesReset  bool          // a reset only reboots
 	PlatformConfig bool          // the platform supplies the configuration again after a reset
 	PullFails      bool          // the registry has no image
+	Mirror         []byte        // if set, pulls fail unless the active configuration contains these bytes
 	Rejects        string        // the error of the installer or of an etcd recovery
 	FallsBack      bool          // fails to boot another version
 	Installing     chan struct{} // if set, an installation blocks until the channel is closed

@@ -51,6 +51,8 @@ type healthyMachine struct {
 	// These fields are in the status.
 	compared                     changeSet
 	pending, hasImages, upgraded bool
+	// pullFailed is the upgrade whose pull has failed.
+	pullFailed changeSet
 }
 
 // A healthyCluster is the state of the liveness model. Each reconcile is one move.
@@ -68,6 +70,11 @@ type combinations struct {
 	cps, workers, slowDrains uint8
 	// oneEdit restricts the requests to a single edit with any combination of changes, which keeps larger clusters tractable.
 	oneEdit bool
+	// mirrored has a bit for each machine whose pulls fail until it runs the live change. The user then requests that change no later than
+	// an upgrade.
+	mirrored uint8
+	// ignoresFailedPulls is true in a mutant that does not record a failed pull.
+	ignoresFailedPulls bool
 	// prefetches, if set, replaces configure.CanPrefetch in a mutant.
 	prefetches func(configure.Config, facts.Node) bool
 }
@@ -124,15 +131,21 @@ func (d combinations) moves(w healthyCluster, f func(move[healthyCluster])) bool
 
 // request emits the edits that the user can make.
 func (d combinations) request(w healthyCluster, emit func(n healthyCluster, class class, what string, i uint8)) {
-	switch n := w; {
+	edit := func(changes changeSet, name string) {
+		n := w
+		if n.spec |= changes; d.mirrored != 0 && changes&(talosUpgrade|kubernetesUpgrade) != 0 {
+			n.spec |= liveChange
+		}
+		emit(n, ask, "the user requests "+name, 0)
+	}
+	switch {
 	case !d.oneEdit:
 		for _, c := range changeKinds {
-			n.spec = w.spec | c.kind
-			emit(n, ask, "the user requests "+c.name, 0)
+			edit(c.kind, c.name)
 		}
 	case w.spec == 0:
-		for n.spec = range kubeletUpgrade {
-			emit(n, ask, fmt.Sprintf("the user requests the changes %05b", n.spec), 0)
+		for changes := range kubeletUpgrade {
+			edit(changes, fmt.Sprintf("the changes %05b", changes))
 		}
 	}
 }
@@ -156,34 +169,38 @@ func (s changeSet) name() string {
 }
 
 // nextChange returns the change that the machine gets next.
-func (d combinations) nextChange(w *healthyCluster, i uint8) changeSet {
-	if d.config(w, i).IsUpgrade() {
+func (d combinations) nextChange(w *healthyCluster, i uint8, c configure.Config) changeSet {
+	if c.IsUpgrade() {
 		return talosUpgrade
 	}
-	return d.desired(w, i) &^ w.machines[i].running & configChanges
+	return d.rendered(w, i) &^ w.machines[i].running & configChanges
 }
 
 // config returns the comparison that Observe makes.
 func (d combinations) config(w *healthyCluster, i uint8) configure.Config {
 	m := w.machines[i]
-	next := d.desired(w, i) &^ m.running & configChanges
+	rendered := d.rendered(w, i)
+	next := rendered &^ m.running & configChanges
 	c := configure.Config{
 		BootID: facts.Of(firstBoot), Change: next.name(), Underway: w.holder == i+1, Overdue: m.overdue,
-		Active: facts.Of(next == 0), Persistent: facts.Of(m.disk&configChanges == d.desired(w, i)&configChanges),
+		Active: facts.Of(next == 0), Persistent: facts.Of(m.disk&configChanges == rendered&configChanges),
 		NeedsReboot: facts.Of(next&rebootChange != 0), Drain: next&kubeletUpgrade != 0,
-		Trying: m.open && m.tried, Tentative: m.open && m.tried && m.running != m.disk,
+		Trying: m.open && m.tried, Tentative: m.open && m.tried && m.running != m.disk, KeepsKubernetes: d.keepsKubernetes(w, i),
 		Last: configure.Last{Change: m.last.name(), Kept: !m.open, Started: m.begun, Postponed: m.deferred},
 	}
 	if m.last == talosUpgrade {
 		c.Last.Talos = talosNames[1]
 	}
-	version := func(s changeSet) string { return talosNames[s&talosUpgrade/talosUpgrade] }
 	var last upgrade.Installation
 	if m.disk&^m.running&talosUpgrade != 0 {
 		last = upgrade.Installation{BootID: firstBoot, Prepared: true}
 	}
-	t := upgrade.Talos{Running: facts.Of(version(m.running)), Desired: version(w.spec), Image: talosUpgrade.name()}
-	c, err := upgrade.Plan(facts.Cluster{}, c, t, last)
+	t := upgrade.Talos{Running: facts.Of(m.running.talos()), Desired: w.spec.talos(), Image: talosUpgrade.name()}
+	var f facts.Cluster
+	if d.mirrored != 0 { // Only failed pulls matter to the plan, and the facts are the main cost of a state.
+		f = d.facts(w, i)
+	}
+	c, err := upgrade.Plan(f, c, t, last)
 	if err != nil {
 		panic(err)
 	}
@@ -201,6 +218,7 @@ func (d combinations) facts(w *healthyCluster, i uint8) facts.Cluster {
 	for k := range f.Machines {
 		m, o := w.machines[k], &f.Machines[k]
 		o.Config = facts.Config{Compared: int64(m.compared), Pending: m.pending, Unverified: m.open && !m.deferred}
+		d.setVersions(w, uint8(k), o)
 		if m.deferred {
 			o.Config.Postponed = f.TakenAt
 		}
@@ -208,19 +226,14 @@ func (d combinations) facts(w *healthyCluster, i uint8) facts.Cluster {
 		node.Outdated = d.lacksLabel(w, uint8(k))
 		o.Node = facts.Of(node)
 	}
-	if i < d.cps && w.spec&kubernetesUpgrade != 0 && !w.machines[i].upgraded && !f.Machines[i].Config.Unverified {
-		for k := range f.Machines {
-			if !w.machines[k].hasImages {
-				f.Rollout.Blocked = f.Machines[k].Name + " has not pulled the images"
-			}
-		}
-	}
+	f.Rollout.Blocked = blockedByPreflight(f, f.Machines[i], w.spec)
 	return f
 }
 
 // reconcile runs one reconcile of machine i and describes its result.
 func (d combinations) reconcile(w *healthyCluster, i uint8) string {
 	m, c, f := &w.machines[i], d.config(w, i), d.facts(w, i)
+	change := d.nextChange(w, i, c)
 	node, _ := f.Machines[i].Node.Get()
 	m.compared = w.spec
 	m.pending = configure.Verdict(c) != configure.InSync || node.OwnCordon || node.Outdated || c.Underway || c.Last.IsOpen()
@@ -228,11 +241,12 @@ func (d combinations) reconcile(w *healthyCluster, i uint8) string {
 	if prefetches == nil {
 		prefetches = configure.CanPrefetch
 	}
-	switch {
-	case w.spec&kubernetesUpgrade != 0 && !m.hasImages && prefetches(c, node):
-		m.hasImages = true
-		return "it pulls the images"
-	case !m.pending:
+	if w.spec&kubernetesUpgrade != 0 && !m.hasImages && prefetches(c, node) {
+		if m.hasImages = d.pull(w, i, kubernetesUpgrade); !c.PrecedesPull() {
+			return "it tries to pull the images"
+		}
+	}
+	if !m.pending {
 		m.upgraded = m.running&kubernetesUpgrade != 0
 		return "it is in sync"
 	}
@@ -242,8 +256,12 @@ func (d combinations) reconcile(w *healthyCluster, i uint8) string {
 		if w.holder != 0 && !c.Underway {
 			return "it waits for the lock"
 		}
+		if next.Step == decision.InstallTalos && !d.pull(w, i, talosUpgrade) {
+			w.holder = 0
+			return "it fails to pull the installer"
+		}
 		w.holder = i + 1
-		d.act(w, i, next.Step)
+		d.act(w, i, change, next.Step)
 		return string(next.Step)
 	case decision.Wait:
 		lock, what = next.Lock, next.Message
@@ -264,8 +282,8 @@ func (d combinations) reconcile(w *healthyCluster, i uint8) string {
 }
 
 // act applies the effect of a step.
-func (d combinations) act(w *healthyCluster, i uint8, s decision.Step) {
-	m, next := &w.machines[i], d.nextChange(w, i)
+func (d combinations) act(w *healthyCluster, i uint8, next changeSet, s decision.Step) {
+	m := &w.machines[i]
 	record := func() {
 		m.last, m.open, m.tried, m.begun, m.deferred, m.overdue = next, next != 0, s == decision.Try, s == decision.Begin, false, false
 	}
@@ -314,5 +332,8 @@ func livenessMutants() []mutantSearch {
 	return []mutantSearch{
 		newSearch("a pending Node label delays the image pull", label),
 		newSearch("a deferred drain delays the image pull", drain),
+		newSearch("a failed pull precedes the change that repairs it", combinations{
+			cps: 1, workers: 1, oneEdit: true, mirrored: 0b10, ignoresFailedPulls: true,
+		}),
 	}
 }

@@ -332,6 +332,10 @@ func rowChecks(t *testing.T) []rowCheck {
 		all = append(all, newCheck(name, d))
 	}
 	all = append(all, newCheck("all changes combined, 1 and 1", combinations{cps: 1, workers: 1, slowDrains: 1}))
+	for _, mirrored := range []uint8{0b01, 0b10, 0b11} {
+		name := fmt.Sprintf("machines %02b need a mirror, 1 and 1", mirrored)
+		all = append(all, newCheck(name, combinations{cps: 1, workers: 1, oneEdit: *depth != "full", mirrored: mirrored}))
+	}
 	if *depth == "full" {
 		all = append(all, newCheck("all changes in one edit, 3 and 1", combinations{cps: 3, workers: 1, oneEdit: true}),
 			newCheck("all changes in one edit, 1 and 2", combinations{cps: 1, workers: 2, slowDrains: 1, oneEdit: true}))

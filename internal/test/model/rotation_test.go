@@ -255,7 +255,7 @@ func (d turnovers) isNext(w *turnover, i uint8) bool {
 		return false
 	}
 	f, _ := d.ask(w, turnoverPass{})
-	return rollout.CheckOrder(decision.NewTarget(f, f.Machines[i]), phaseNames[w.pki]) == nil
+	return rollout.CheckOrder(decision.NewTarget(f, f.Machines[i]), rollout.Change{ID: phaseNames[w.pki]}) == nil
 }
 
 // isReachable reports whether the provider can use the Talos API of a machine. In an unverified phase it has a cross certificate.

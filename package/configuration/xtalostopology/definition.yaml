@@ -223,7 +223,8 @@ spec:
                   count:
                     description: |-
                       Count is the number of control plane nodes outside of a replacement: 1, 3 or 5. To replace a node, add the new machine to machines and
-                      name the old one in spec.removals. The old machine is removed only after the new one has joined. Required.
+                      name the old one in spec.removals. A healthy machine is removed after the new one has joined. A failed machine is removed as soon as
+                      the new one is approved. Required.
                     type: integer
                     x-kubernetes-validations:
                     - message: must be 1, 3 or 5

@@ -148,7 +148,8 @@ func (f finder) rolloutHandler() handler.EventHandler {
 }
 
 // rolloutProgressed accepts the events that can unblock other machines: a machine stops waiting in the rollout, becomes up to date, or is
-// deleted. It also accepts a change of the spec or the pause annotation, because the rollout skips machines that it may not update.
+// deleted. It also accepts a change of the spec or the pause annotation, because the rollout skips machines that it may not update, and
+// the start or end of a failed pull, which reorders the changes.
 func rolloutProgressed() predicate.Predicate {
 	synced := []v1alpha1.ConfigState{v1alpha1.ConfigInSync, v1alpha1.ConfigVersionDiffers}
 	waits := func(m *v1alpha1.TalosMachine) bool {
@@ -166,7 +167,7 @@ func rolloutProgressed() predicate.Predicate {
 			}
 			was, is := before.Status.AtProvider.Config, after.Status.AtProvider.Config
 			edited := before.GetGeneration() != after.GetGeneration() || meta.IsPaused(before) != meta.IsPaused(after)
-			return edited || waits(before) && !waits(after) ||
+			return edited || was.PullFailed != is.PullFailed || waits(before) && !waits(after) ||
 				slices.Contains(synced, is.State) && (!slices.Contains(synced, was.State) || was.ClusterGeneration != is.ClusterGeneration)
 		},
 	}

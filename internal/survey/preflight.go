@@ -14,12 +14,11 @@ import (
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/utils/ptr"
 
-	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
+	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -29,10 +28,9 @@ func (o *objects) preflight(ctx context.Context, a Access, f facts.Cluster, node
 	if i < 0 {
 		return ""
 	}
-	desired := o.cluster.Spec.ForProvider
-	schematic := ptr.Deref(cmp.Or(o.declared[i].Spec.ForProvider.Installer, desired.Installer), v1alpha1.Installer{}).Schematic
-	p, required := upgrade.PreflightFor(f, f.Machines[i], upgrade.Versions(desired.Versions.Normalized()),
-		schematic != "" && schematic != o.declared[i].Status.AtProvider.Schematic, o.cluster.Status.AtProvider.Versions.Kubernetes)
+	changesSchematic := spec.Installer(o.cluster, o.declared[i], "").ChangesSchematic(o.declared[i].Status.AtProvider.Schematic)
+	p, required := upgrade.PreflightFor(f, f.Machines[i], upgrade.Versions(o.cluster.DesiredVersions()), changesSchematic,
+		o.cluster.Status.AtProvider.Versions.Kubernetes)
 	if !required {
 		return ""
 	}

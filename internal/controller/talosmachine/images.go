@@ -1,0 +1,72 @@
+package talosmachine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/decide/upgrade"
+	"github.com/maesh/provider-ichor/internal/kube/conditions"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+)
+
+// pullImages pulls the images of a Kubernetes upgrade in the background. No machine is upgraded before all machines have them.
+func (e *external) pullImages(ctx context.Context, mg *v1alpha1.TalosMachine) error {
+	done, err := e.fetchImages(ctx, mg)
+	switch {
+	case err != nil:
+		setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.ImageUnavailable, conditions.Sentence(err))
+	case done:
+		e.requeueSoon(mg)
+	default:
+		setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.Upgrading, "The machine is pulling the images for "+
+			"Kubernetes "+e.cluster.DesiredVersions().Kubernetes+". The upgrade starts when all machines have them")
+		e.requeueAfterWait(mg)
+	}
+	return err
+}
+
+// fetchImages advances the pull of the Kubernetes images, and records its result in the status.
+func (e *external) fetchImages(ctx context.Context, mg *v1alpha1.TalosMachine) (done bool, err error) {
+	version, status := e.cluster.DesiredVersions().Kubernetes, &mg.Status.AtProvider.Config
+	images := act.Images{For: "Kubernetes " + version, Pods: e.observed.drift.Images.Pods, System: e.observed.drift.Images.System}
+	t := act.Target{ID: idOf(mg), Name: mg.GetName(), UUID: mg.PinnedUUID(), HardwareAddress: mg.PinnedHardwareAddress()}
+	switch done, err = e.actor.FetchImages(ctx, t, e.clients, mg.Spec.ForProvider.Address, images); {
+	case done:
+		status.Images, status.PullFailed = version, ""
+	case errors.As(err, new(*act.PullError)):
+		status.PullFailed = version
+	}
+	return done, err
+}
+
+// setInstallerPullStatus records that the installer of a Talos upgrade could not be pulled, until a later step has succeeded.
+func (v configWorkflow) setInstallerPullStatus(o step.Outcome) {
+	switch status := &v.mg.Status.AtProvider.Config; {
+	case errors.As(o.Cause, new(*act.PullError)):
+		status.PullFailed = v.config.Upgrade.Image
+	case o.Result == step.Acted && o.Step != step.InstallTalos && status.PullFailed == v.config.Upgrade.Image:
+		status.PullFailed = ""
+	}
+}
+
+// failedPull describes the failed pull that defers the Kubernetes upgrade of the machine, if any. It reads the other machines only during
+// an upgrade.
+func (e *external) failedPull(ctx context.Context, mg *v1alpha1.TalosMachine) (string, error) {
+	desired := e.cluster.DesiredVersions().Kubernetes
+	if running, known := e.observed.Config.Get(); !known || !compat.Newer(desired, machineconfig.KubeletVersion(running.Active)) {
+		return "", nil
+	}
+	all, err := e.cache.Cluster(ctx, clusterOf(mg), e.idleMaxAge)
+	if err != nil {
+		return "", fmt.Errorf("cannot survey the cluster: %w", err)
+	}
+	return upgrade.FailedPullNotice(all, idOf(mg), desired, e.cluster.GetAnnotations()[v1alpha1.AnnotationKubelets]), nil
+}
