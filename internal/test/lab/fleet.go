@@ -50,6 +50,8 @@ type RPC struct {
 	Detail   string    `json:"detail"`
 	// Forwarded lists the machines to which the call was proxied. Each of them also records the call.
 	Forwarded []string `json:"forwarded"`
+	// NotInEtcd is true for a reset that arrived while the machine was known not to be an etcd member.
+	NotInEtcd bool `json:"notInEtcd"`
 	// Done is false while the call is running. Code is valid only after that, and 0 means OK.
 	Done bool `json:"done"`
 	Code int  `json:"code"`

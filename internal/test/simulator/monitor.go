@@ -1,14 +1,18 @@
 package simulator
 
 import (
+	"context"
 	"crypto/tls"
 	stdx509 "crypto/x509"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/siderolabs/crypto/x509"
+	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 )
@@ -45,4 +49,27 @@ func (f *Fleet) Etcd(name string) (*clientv3.Client, error) {
 		return nil, fmt.Errorf("cannot watch etcd of machine %q: %w", name, err)
 	}
 	return client, nil
+}
+
+// hasLeftEtcd reports whether the machine is a control plane that the member list of a healthy peer does not contain.
+func (s *system) hasLeftEtcd(ctx context.Context) bool {
+	if !s.isControlPlane() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, monitorTimeout)
+	defer cancel()
+	for _, other := range s.m.fleet.systems(s.clusterID()) {
+		other.mu.Lock()
+		etcd := other.etcd
+		other.mu.Unlock()
+		if other == s || etcd == nil || !etcd.state().Healthy {
+			continue
+		}
+		if list, err := etcd.EtcdMemberList(ctx, &machine.EtcdMemberListRequest{}); err == nil {
+			return !slices.ContainsFunc(list.GetMessages()[0].GetMembers(), func(m *machine.EtcdMember) bool {
+				return strings.Contains(strings.Join(m.GetPeerUrls(), " "), "//"+s.m.spec.Address.String()+":")
+			})
+		}
+	}
+	return false
 }

@@ -33,6 +33,8 @@ type RPC struct {
 	Detail string `json:"detail,omitempty"`
 	// Forwarded holds the nodes that the caller asked this machine to pass the call on to.
 	Forwarded []string `json:"forwarded,omitempty"`
+	// NotInEtcd is true for a reset if another member confirmed at its arrival that etcd has no member with the address of the machine.
+	NotInEtcd bool `json:"notInEtcd,omitempty"`
 	// Done is false while the call runs; Code and Message mean nothing until then.
 	Done bool `json:"done"`
 	// Code is the result.

@@ -28,7 +28,6 @@ func (e *E2E) replacesUnderFire(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.Interrupted = true
 	if err := e.publish(ctx, nextVersion, providerPackage); err != nil {
 		return err
 	}

@@ -53,8 +53,8 @@ func InTurns(calls []lab.RPC, methods ...string) ([]string, error) {
 	return order, nil
 }
 
-// InOrder wants a control plane to have left etcd once, and a worker never, before the first reset. A leave that did not happen
-// may be sent again.
+// InOrder requires that etcd no longer listed a control plane at the time of each reset, and that a worker never left etcd. A leave call
+// may be repeated until one succeeds. etcd may also remove the member although the call fails.
 func InOrder(calls []lab.RPC, controlPlane bool) error {
 	left, resets, want := 0, 0, 0
 	if controlPlane {
@@ -66,14 +66,14 @@ func InOrder(calls []lab.RPC, controlPlane bool) error {
 			return errors.New("the machine received an etcd leave call after it was reset")
 		case HasLeft(c):
 			left++
-		case c.Method == CallReset && left < want:
+		case c.Method == CallReset && controlPlane && (!c.NotInEtcd || Count(calls, CallLeave) == 0):
 			return errors.New("the machine was reset before it left etcd")
 		case c.Method == CallReset:
 			resets++
 		}
 	}
-	if left != want || resets == 0 {
-		return fmt.Errorf("the machine left etcd %d times, want %d, and was reset %d times, want at least 1", left, want, resets)
+	if left > want || resets == 0 {
+		return fmt.Errorf("the machine left etcd %d times, want at most %d, and was reset %d times, want at least 1", left, want, resets)
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -57,9 +56,6 @@ type Removal struct {
 	// From is the number of the last call before.
 	From         uint64
 	ControlPlane bool
-	// Interrupted is true if the provider is killed during its leave call. etcd may then remove the member although the call fails, so the
-	// caller must check the member list.
-	Interrupted bool
 
 	// told is what the removal was last seen to say.
 	told string
@@ -115,10 +111,6 @@ func (r *Removal) Left(ctx context.Context, f *lab.Fleet) error {
 	calls, err := f.Changes(ctx, r.Before.Name, r.From)
 	if err != nil {
 		return err
-	}
-	if i := slices.IndexFunc(calls, func(c lab.RPC) bool { return c.Method == CallLeave }); r.Interrupted && i >= 0 &&
-		!slices.ContainsFunc(calls, HasLeft) {
-		calls[i].Done, calls[i].Code = true, 0
 	}
 	return InOrder(calls, r.ControlPlane)
 }

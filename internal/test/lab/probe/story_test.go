@@ -50,7 +50,7 @@ func TestScenarioOutput(t *testing.T) {
 
 func TestRemovalCallOrder(t *testing.T) {
 	leave, lost := lab.RPC{Method: CallLeave, Done: true}, lab.RPC{Method: CallLeave, Done: true, Code: 14}
-	reset, apply := lab.RPC{Method: CallReset}, lab.RPC{Method: CallApply}
+	reset, early, apply := lab.RPC{Method: CallReset, NotInEtcd: true}, lab.RPC{Method: CallReset}, lab.RPC{Method: CallApply}
 	cases := map[string]struct {
 		calls        []lab.RPC
 		controlPlane bool
@@ -59,8 +59,10 @@ func TestRemovalCallOrder(t *testing.T) {
 		"ControlPlane":        {calls: []lab.RPC{apply, leave, reset}, controlPlane: true},
 		"ResetTwice":          {calls: []lab.RPC{leave, reset, reset}, controlPlane: true},
 		"LeaveAgain":          {calls: []lab.RPC{lost, leave, reset}, controlPlane: true},
-		"LeaveLost":           {calls: []lab.RPC{lost, reset}, controlPlane: true, want: "before it left"},
-		"Worker":              {calls: []lab.RPC{reset}},
+		"LeaveLost":           {calls: []lab.RPC{lost, early}, controlPlane: true, want: "before it left"},
+		"ResponseLost":        {calls: []lab.RPC{lost, reset}, controlPlane: true},
+		"LeaveHadNoEffect":    {calls: []lab.RPC{leave, early}, controlPlane: true, want: "before it left"},
+		"Worker":              {calls: []lab.RPC{early}},
 		"NeverLeft":           {calls: []lab.RPC{reset}, controlPlane: true, want: "before it left"},
 		"LeftAfterwards":      {calls: []lab.RPC{leave, reset, leave}, controlPlane: true, want: "after it was reset"},
 		"LeftTwice":           {calls: []lab.RPC{leave, leave, reset}, controlPlane: true, want: "left etcd 2 times"},
