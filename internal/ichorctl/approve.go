@@ -23,7 +23,7 @@ func (c *Call) newApproveCommand() *cobra.Command {
 		Long: "Approve machines to join their cluster.\n\n" +
 			"An approved machine receives the cluster secrets. Its install disk is overwritten unless Talos is already installed.\n" +
 			"You cannot revoke an approval. Use the remove command to remove the machine from the cluster.",
-		Example:           fmt.Sprintf("  %[1]s approve cp-4\n  %[1]s approve w-1 w-2 --yes", c.Name),
+		Example:           fmt.Sprintf("  %[1]s approve prod-cp-4\n  %[1]s approve prod-worker-1 prod-worker-2 --yes", c.Name),
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: c.completeNames(machines),
 		RunE:              func(cmd *cobra.Command, args []string) error { return c.approveAll(cmd.Context(), args, yes) },

@@ -21,7 +21,7 @@ func (c *Call) newExplainCommand() *cobra.Command {
 			"cluster lock or a PodDisruptionBudget. The exit code is 0 even if the resource is blocked.\n\n" +
 			"If a topology uses a TalosMachineClass, the chain includes its VMs. You can also name a machine that has only a VM, such as\n" +
 			"prod-workers-3, or a cluster that is waiting for its endpoint.",
-		Example: fmt.Sprintf("  %[1]s explain cp-3\n  %[1]s explain operation/reboot-workers", c.Name),
+		Example: fmt.Sprintf("  %[1]s explain prod-cp-3\n  %[1]s explain operation/reboot-workers", c.Name),
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completeQualifiedNames(cluster, machine, operation),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			chain, missing, err := c.explain(cmd.Context(), args[0])

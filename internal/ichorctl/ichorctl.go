@@ -93,7 +93,7 @@ func (c *Call) newRootCommand() *cobra.Command {
 			"The commands use your kubeconfig and your permissions in the management cluster. They never modify a machine directly.\n" +
 			"Each action changes Kubernetes objects, so you can also make the same change through Git.\n\n" +
 			"Unless a command lists other exit codes, it exits with 0 on success and 1 on error.",
-		Example:       fmt.Sprintf("  %[1]s status\n  %[1]s explain cp-3\n  %[1]s plan upgrade prod --talos v1.14.1", c.Name),
+		Example:       fmt.Sprintf("  %[1]s status\n  %[1]s explain prod-cp-3\n  %[1]s plan upgrade prod --talos v1.14.1", c.Name),
 		Annotations:   map[string]string{cobra.CommandDisplayNameAnnotation: c.Name},
 		Version:       version.Version,
 		SilenceUsage:  true,

@@ -58,7 +58,7 @@ func (c *Call) newPlanCommand() *cobra.Command {
 			"The command evaluates the safety checks of the provider against the last observed state. The provider checks the live\n" +
 			"state again before each step.\n\n" +
 			planExitCodes,
-		Example: fmt.Sprintf("  %[1]s plan reboot cp-1\n  %[1]s plan remove w-3\n  %[1]s plan upgrade prod --talos v1.14.1", c.Name),
+		Example: fmt.Sprintf("  %[1]s plan reboot prod-cp-1\n  %[1]s plan remove prod-worker-3\n  %[1]s plan upgrade prod --talos v1.14.1", c.Name),
 		RunE:    requireSubcommand,
 	}
 	cmd.AddCommand(c.newPlanRemoveCommand(), c.newPlanUpgradeCommand())
@@ -80,7 +80,7 @@ func (c *Call) newPlanOperationCommand(kind v1alpha1.OperationKind) *cobra.Comma
 			"The output shows the order of the machines and the steps for each machine. For an operation that drains Nodes, it also lists\n" +
 			"the pods that would block the drain.\n\n" +
 			planExitCodes,
-		Example: fmt.Sprintf("  %[1]s plan %[2]s cp-1 cp-2\n  %[1]s plan %[2]s prod --role=worker", c.Name, name),
+		Example: fmt.Sprintf("  %[1]s plan %[2]s prod-cp-1 prod-cp-2\n  %[1]s plan %[2]s prod --role=worker", c.Name, name),
 		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: c.completeNames(machines),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkRole(role); err != nil {
@@ -219,7 +219,7 @@ func (c *Call) newPlanRemoveCommand() *cobra.Command {
 			"The output shows the removal steps and the pods that would block the drain. The removal of a machine from a\n" +
 			"TalosMachineClass ends with the deletion of its VM.\n\n" +
 			planExitCodes,
-		Example: fmt.Sprintf("  %[1]s plan remove cp-2\n  %[1]s plan remove w-3 -o json", c.Name),
+		Example: fmt.Sprintf("  %[1]s plan remove prod-cp-2\n  %[1]s plan remove prod-worker-3 -o json", c.Name),
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completeNames(machines),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m, err := findAs[*v1alpha1.TalosMachine](cmd.Context(), c, args[0])

@@ -37,7 +37,7 @@ func (c *Call) newRemoveCommand() *cobra.Command {
 			"and makes no changes.\n\n" +
 			waitExitCodes + "\n" +
 			"  3    the removal is blocked; no changes were made",
-		Example:           fmt.Sprintf("  %[1]s remove cp-2\n  %[1]s remove w-1 --confirm=w-1 --wait", c.Name),
+		Example:           fmt.Sprintf("  %[1]s remove prod-cp-2\n  %[1]s remove prod-worker-1 --confirm=prod-worker-1 --wait", c.Name),
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: c.completeNames(machines),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -66,7 +66,7 @@ func (c *Call) newWaitCommand() *cobra.Command {
 			"If a topology uses a TalosMachineClass, ready and rolled-out also wait for the creation of the cluster, or of a machine that has\n" +
 			"a VM. For a cluster, rolled-out also waits until all VMs are running and match their template.\n\n" +
 			waitExitCodes,
-		Example: fmt.Sprintf("  %[1]s wait prod --for rolled-out\n  %[1]s wait machine/cp-4 --for ready --timeout 20m", c.Name),
+		Example: fmt.Sprintf("  %[1]s wait prod --for rolled-out\n  %[1]s wait machine/prod-cp-4 --for ready --timeout 20m", c.Name),
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completeQualifiedNames(cluster, machine, operation),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o, remaining, err := c.findOrAwait(cmd.Context(), args[0], goal(until), timeout)
