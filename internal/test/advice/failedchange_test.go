@@ -13,15 +13,20 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// hasReceivedChange reports whether a configuration or a Talos version was sent to a running machine.
-func (w *world) hasReceivedChange(box string) bool {
+// changesSent counts the configurations and Talos versions that were sent to a running machine.
+func (w *world) changesSent(box string) (count int) {
 	w.Lock()
 	defer w.Unlock()
-	return slices.ContainsFunc(w.Writes, func(write string) bool {
+	for _, write := range w.Writes {
 		call, isForBox := strings.CutPrefix(write, box+": ")
-		return isForBox && slices.Contains([]string{"TryConfig", "ApplyConfig(3)", "InstallTalos", "UpgradeTalos"}, call)
-	})
+		if isForBox && slices.Contains([]string{"TryConfig", "ApplyConfig(3)", "InstallTalos", "UpgradeTalos"}, call) {
+			count++
+		}
+	}
+	return count
 }
+
+func (w *world) hasReceivedChange(box string) bool { return w.changesSent(box) > 0 }
 
 // expectNoChange runs the controllers for three minutes, and fails if one of the machines has ever received a change.
 func (w *world) expectNoChange(boxes ...string) {

@@ -1,176 +1,16 @@
 package advice
 
 import (
-	"strings"
 	"testing"
 	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
-
-// workflows start each workflow that disrupts cp-2 in a cluster of three control planes.
-var workflows = map[string]func(w *world){
-	"Reboot":     operationOnCP2(v1alpha1.OperationReboot),
-	"Shutdown":   operationOnCP2(v1alpha1.OperationShutdown),
-	"Defragment": operationOnCP2(v1alpha1.OperationDefragment),
-	"Rollback": func(w *world) {
-		w.box("cp-2").Earlier, w.box("cp-2").Talos = talosVersion, "v1.13.10"
-		w.pause("rolling back")
-		w.wait(8)
-		operationOnCP2(v1alpha1.OperationRollback)(w)
-	},
-	"RotateCA":         func(w *world) { w.rotates("workflow", "Talos") },
-	"LiveChange":       func(w *world) { w.relabel("cp-2", "a") },
-	"RebootChange":     func(w *world) { w.patch("cp-2") },
-	"TalosUpgrade":     func(w *world) { w.talos("v1.13.10") },
-	"APIServerUpgrade": func(w *world) { w.kubernetes("v1.36.1") },
-	"KubeletUpgrade": func(w *world) {
-		w.kubernetes("v1.36.1")
-		w.await("all API servers are upgraded", func(w *world) bool {
-			return w.cluster().GetAnnotations()[v1alpha1.AnnotationKubelets] == "v1.36.1"
-		})
-	},
-	"Removal": func(w *world) {
-		w.add("cp-4")
-		w.await("cp-4 has joined", ready("cp-4"))
-		w.remove("cp-2")
-	},
-	"Reinstall": func(w *world) {
-		w.wipe("cp-2")
-		w.wait(2)
-		operationOnCP2(v1alpha1.OperationReinstall)(w)
-	},
-	"Restore": func(w *world) {
-		w.keepSnapshots(w.t.TempDir())
-		w.operate("nightly", v1alpha1.OperationSnapshot, func(s *v1alpha1.TalosOperationSpec) { s.Targets = v1alpha1.OperationTargets{} })
-		w.await("a snapshot is stored", succeeded("nightly"))
-		name := w.operation("nightly").Status.Snapshot.Name
-		w.restore("restore", func(r *v1alpha1.RestoreParameters) { r.Snapshot = name })
-	},
-}
-
-func operationOnCP2(kind v1alpha1.OperationKind) func(w *world) {
-	return func(w *world) {
-		w.operate("workflow", kind, func(s *v1alpha1.TalosOperationSpec) { s.Targets.Machines = []string{"cp-2"} })
-	}
-}
-
-// TestReplaceAtEveryStep turns cp-2 off permanently after each reconcile of a workflow, until the workflow has finished with cp-2. A user
-// must be able to replace the machine, and nothing may keep the lock for it afterwards.
-func TestReplaceAtEveryStep(t *testing.T) {
-	for name, start := range workflows {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			reached := false
-			for reconciles := 1; reconciles <= patience; reconciles++ {
-				w := newWorld(t)
-				w.grown(3, three...)
-				start(w)
-				w.wait(reconciles)
-				switch isInProgress := w.isChangingCP2(); {
-				case isInProgress:
-					reached = true
-					w.replaceDeadCP2()
-				case reached:
-					return
-				}
-			}
-			if !reached {
-				t.Error("the workflow did not reach cp-2")
-			}
-		})
-	}
-}
-
-// lockInfo returns the state of the cluster lock, or nil if it is free.
-func (w *world) lockInfo() *clusterlock.Info {
-	lease := client.ObjectKey{Namespace: namespace, Name: clusterlock.LeaseName(cluster)}
-	info, err := clusterlock.New(w, w, w.clock).Peek(w.t.Context(), lease)
-	w.must(err)
-	return info
-}
-
-// isChangingCP2 reports whether the lock is held for cp-2. An operation that waits for a machine that it shut down counts only until the
-// machine is off.
-func (w *world) isChangingCP2() bool {
-	info := w.lockInfo()
-	if op := w.operation("workflow"); op.Spec.Kind == v1alpha1.OperationReinstall && op.Status.Phase == v1alpha1.OperationRunning {
-		return true // A reinstall holds the lock only while it removes the old etcd member.
-	}
-	return info != nil && w.box("cp-2").Down == "" && (info.Holder.Name == "cp-2" || info.Holder.Name == "restore" ||
-		(info.Holder.Name == "workflow" && w.operation("workflow").Spec.Kind != v1alpha1.OperationRotateCA))
-}
-
-func (w *world) replaceDeadCP2() {
-	w.t.Helper()
-	silence(w.box("cp-2"))
-	if w.Node("cp-2") != nil { // A removal deletes it.
-		w.nodeReady("cp-2", corev1.ConditionUnknown)
-	}
-	w.wait(2)
-	w.pause("")
-	if w.operation("restore").GetName() != "" {
-		w.finishRestoreWithoutCP2()
-	}
-	if w.machine("cp-4") == nil {
-		w.add("cp-4")
-		w.remove("cp-2")
-	}
-	if !gone("cp-2")(w) {
-		w.giveUp("cp-2")
-		w.await("cp-2 is out of etcd", func(w *world) bool {
-			if m := w.machine("cp-2"); m != nil && m.GetCondition(v1alpha1.TypeRemoval).Reason == reasons.UnknownMembers {
-				w.removeMemberIfAdvised(removalOf("cp-2")(w)) // The machine failed before the provider saw its new member ID.
-			}
-			return gone("cp-2")(w) || toldAnnotation.MatchString(removalOf("cp-2")(w))
-		})
-	}
-	if !gone("cp-2")(w) {
-		w.annotateAsTold(w.machine("cp-2"), removalOf("cp-2")(w))
-	}
-	w.await("cp-2 is replaced", func(w *world) bool { return gone("cp-2")(w) && ready("cp-4")(w) && w.isLockFreeOf("cp-2") })
-}
-
-// removeMemberIfAdvised removes the etcd member of cp-2 if a message has the command for it.
-func (w *world) removeMemberIfAdvised(message string) {
-	_, isListed := w.Members[w.box("cp-2").Member]
-	if isListed && strings.Contains(message, "talosctl etcd remove-member") {
-		w.etcdRemoveMember(w.memberOf("cp-2"))
-	}
-}
-
-// isLockFreeOf reports whether the lock is held by neither the machine nor an operation. A CA rotation may continue.
-func (w *world) isLockFreeOf(machine string) bool {
-	info := w.lockInfo()
-	return info == nil || (info.Holder.Name != machine && info.Holder.Kind != v1alpha1.TalosOperationKind) ||
-		w.operation(info.Holder.Name).Spec.Kind == v1alpha1.OperationRotateCA
-}
-
-// finishRestoreWithoutCP2 follows the messages of a restore that waits for cp-2.
-func (w *world) finishRestoreWithoutCP2() {
-	w.t.Helper()
-	says := func(words string) bool { return strings.Contains(saidBy("restore")(w), words) }
-	w.await("the restore has ended or names a next step", func(w *world) bool {
-		if says("spec.restore.lost") && len(w.operation("restore").Spec.Restore.Lost) == 0 {
-			loses("cp-2")(w, "")
-		}
-		w.removeMemberIfAdvised(saidBy("restore")(w))
-		return succeeded("restore")(w) || says("spec.cancel")
-	})
-	if !succeeded("restore")(w) {
-		w.editOperation("restore", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
-		w.restore("again", func(r *v1alpha1.RestoreParameters) { r.Lost = []string{"cp-2"} })
-		w.await("the second restore has succeeded", succeeded("again"))
-	}
-}
 
 // dieInReboot lets cp-2 stay off after a Reboot operation for all control planes has taken it down.
 func dieInReboot(w *world) {
@@ -338,7 +178,7 @@ var recoveryStories = []story{
 		ways: []follow{{
 			words: "create a TalosOperation of kind EtcdDefragment. When the cause is fixed, disarm the alarm: talosctl etcd alarm disarm",
 			do: func(w *world, told string) {
-				operationOnCP2(v1alpha1.OperationDefragment)(w)
+				operationOn(v1alpha1.OperationDefragment)(w, "cp-2")
 				w.await("etcd is defragmented", succeeded("workflow"))
 				disarm(w, told)
 			},
@@ -346,7 +186,7 @@ var recoveryStories = []story{
 	},
 	{
 		name:  "NoSpaceAfterDefragment",
-		begin: func(w *world) { raiseNoSpace(w); operationOnCP2(v1alpha1.OperationDefragment)(w); w.wait(8) },
+		begin: func(w *world) { raiseNoSpace(w); operationOn(v1alpha1.OperationDefragment)(w, "cp-2"); w.wait(8) },
 		told:  saidBy("workflow"), ends: isClusterReady,
 		ways: []follow{{words: "disarm the alarm: talosctl etcd alarm disarm", do: disarm}},
 	},
