@@ -59,7 +59,7 @@ demo-commands:
 		-o bin/ $(addprefix ./cmd/,$(DEMO_COMMANDS))
 
 .PHONY: e2e
-e2e: build tools ## Test a release and a claim on real Crossplane; E2E_FLAGS=--part=short runs the main steps, --part=class and --part=platform test VMs
+e2e: build tools ## Test a release and a claim on real Crossplane; E2E_FLAGS=--part=short runs the main steps, --part=recovery replaces a failed control plane, --part=class and --part=platform test VMs
 	@bin/lab e2e $(E2E_FLAGS)
 
 .PHONY: e2e-talos

@@ -50,9 +50,11 @@ func run(args []string) error {
 	end := app.Command("e2e", "Install the packages on real Crossplane and test the claim API. Run it from the root of the source "+
 		"tree.")
 	part := end.Flag("part", "Part to run: whole, short (install, claim, one replacement, teardown), times (claim latency), "+
-		"class (machines on demand), platform (examples/platform), or practice (install, then keep the lab running).").
+		"class (machines on demand), platform (examples/platform), recovery (replace a failed control plane), "+
+		"or practice (install, then keep the lab running).").
 		Default(string(e2e.Whole)).
-		Enum(string(e2e.Whole), string(e2e.Short), string(e2e.Times), string(e2e.Class), string(e2e.Platform), string(e2e.Practice))
+		Enum(string(e2e.Whole), string(e2e.Short), string(e2e.Times), string(e2e.Class), string(e2e.Platform), string(e2e.Recovery),
+			string(e2e.Practice))
 	skip := end.Flag("skip", "Step of the class part to omit: "+strings.Join(e2e.SkippableSteps(), ", ")+". May be repeated.").
 		Enums(e2e.SkippableSteps()...)
 	measure := app.Command("bench", "Measure the provider's resource usage and latency, and print tables. Run it from the root of "+

@@ -99,6 +99,11 @@ func (e *E2E) voters(ctx context.Context, want int) error {
 	if err := probe.Voters(c, want); err != nil {
 		return err
 	}
+	return e.checkHealthyMembers(ctx, want)
+}
+
+// checkHealthyMembers counts the machines whose etcd is healthy, independently of the provider.
+func (e *E2E) checkHealthyMembers(ctx context.Context, want int) error {
 	all, err := e.lab.Fleet.Machines(ctx)
 	if err != nil {
 		return err

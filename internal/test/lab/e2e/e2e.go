@@ -1,6 +1,6 @@
 // Package e2e tests a release with real Crossplane. It installs the packages from a registry, then creates, edits and deletes a claim.
-// It verifies each result on the machines and in both Kubernetes APIs. It must never change a managed resource directly: all changes
-// are made to the topology.
+// It verifies each result on the machines and in both Kubernetes APIs. It must never change a managed resource directly, unless the
+// manual does: all other changes are made to the topology.
 package e2e
 
 import (
@@ -27,13 +27,15 @@ const patience = 5 * time.Minute
 type Part string
 
 // Whole runs every check. Short runs the most common tasks. Times measures claims of several sizes. Practice only installs the release,
-// and keeps the lab running for a user. Class creates machines on demand from a TalosMachineClass.
+// and keeps the lab running for a user. Class creates machines on demand from a TalosMachineClass. Recovery replaces a failed control
+// plane as the manual describes.
 const (
 	Whole    Part = "whole"
 	Short    Part = "short"
 	Times    Part = "times"
 	Practice Part = "practice"
 	Class    Part = "class"
+	Recovery Part = "recovery"
 )
 
 // Machines returns the number of unconfigured machines that a part needs: the examples plus spares, or the largest claim.
@@ -41,7 +43,7 @@ func Machines(part Part) int {
 	if part == Class || part == Platform {
 		return 0
 	}
-	if part == Short || part == Practice {
+	if part == Short || part == Practice || part == Recovery {
 		return 6
 	}
 	return slices.Max(sizes)

@@ -54,9 +54,10 @@ func TestManualInstallsOnlyReleaseFiles(t *testing.T) {
 }
 
 func TestParseGuide(t *testing.T) {
-	page := "1. Run:\n\n   ```sh\n   cat <<EOF\n     a\n   EOF\n   ```\n\n   ```text\n   a\n   ```\n\n```console\n$ make\n```\n```sh\nls\n```\n"
+	page := "1. Run:\n\n   ```sh\n   cat <<EOF\n     a\n   EOF\n   ```\n\n   ```text\n   a\n   ```\n\n```console\n$ make\n```\n" +
+		"```yaml\nb: c\n```\n```sh\nls\n```\n"
 	steps, err := parseGuide(page)
-	if want := []guideStep{{"cat <<EOF\n  a\nEOF\n", "a\n"}, {"ls\n", ""}}; err != nil || !slices.Equal(steps, want) {
+	if want := []guideStep{{"", "cat <<EOF\n  a\nEOF\n", "a\n"}, {"b: c\n", "ls\n", ""}}; err != nil || !slices.Equal(steps, want) {
 		t.Errorf("parseGuide() = %q, %v; want %q", steps, err, want)
 	}
 	_, err = parseGuide("```bash\nls\n```\n")

@@ -15,22 +15,47 @@ import (
 // guideCluster is the name of the topology that docs/getting-started.md creates.
 const guideCluster = "prod"
 
-// A guideStep is a shell block of the manual and the output that the manual shows for it, if any.
+// A guideStep is a shell block of the manual and the output that the manual shows for it, if any. edit is the YAML block before it.
 type guideStep struct {
-	script, output string
+	edit, script, output string
 }
 
 // followGettingStarted runs the commands of docs/getting-started.md on the lab's machines, and then deletes the cluster.
 func (e *E2E) followGettingStarted(ctx context.Context) error {
-	page, err := os.ReadFile(filepath.Join(e.lab.Root(), "docs", "getting-started.md"))
-	if err != nil {
-		return fmt.Errorf("cannot read the manual: %w", err)
+	if err := e.createGuideCluster(ctx); err != nil {
+		return err
 	}
-	steps, err := parseGuide(strings.ReplaceAll(string(page), "192.0.2.", "127.10.0."))
+	return e.takeDown(ctx, topology.KindTopology, guideCluster)
+}
+
+func (e *E2E) createGuideCluster(ctx context.Context) error {
+	steps, err := e.readGuide("getting-started.md", "Create the cluster")
 	if err != nil {
 		return err
 	}
+	return e.follow(ctx, steps)
+}
+
+// readGuide returns the steps of one section of the manual, with the addresses of the lab.
+func (e *E2E) readGuide(name, heading string) ([]guideStep, error) {
+	page, err := os.ReadFile(filepath.Join(e.lab.Root(), "docs", name)) //nolint:gosec // A page of the source tree.
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the manual: %w", err)
+	}
+	_, section, found := strings.Cut(string(page), "\n## "+heading+"\n")
+	if !found {
+		return nil, fmt.Errorf("%s has no section %q", name, heading)
+	}
+	section, _, _ = strings.Cut(section, "\n## ")
+	return parseGuide(strings.ReplaceAll(section, "192.0.2.", "127.10.0."))
+}
+
+// follow runs steps of the manual and compares their output.
+func (e *E2E) follow(ctx context.Context, steps []guideStep) error {
 	for _, s := range steps {
+		if err := e.mergeIntoGuideSpec(s.edit); err != nil {
+			return err
+		}
 		output, err := e.run(ctx, e.workDir(), "", "bash", "-euo", "pipefail", "-c", s.script)
 		if err != nil {
 			return err
@@ -39,13 +64,13 @@ func (e *E2E) followGettingStarted(ctx context.Context) error {
 			return err
 		}
 	}
-	return e.takeDown(ctx, topology.KindTopology, guideCluster)
+	return nil
 }
 
 // parseGuide returns the sh blocks of a page. A text block is the expected output of the sh block before it.
 func parseGuide(page string) ([]guideStep, error) {
 	var steps []guideStep
-	var language, indent, block string
+	var language, indent, block, edit string
 	for line := range strings.Lines(page) {
 		before, after, isFence := strings.Cut(strings.TrimSuffix(line, "\n"), "```")
 		switch {
@@ -53,8 +78,10 @@ func parseGuide(page string) ([]guideStep, error) {
 			block += strings.TrimPrefix(line, indent)
 		case after != "":
 			language, indent, block = after, before, ""
+		case language == "yaml":
+			edit = block
 		case language == "sh":
-			steps = append(steps, guideStep{script: block})
+			steps, edit = append(steps, guideStep{edit: edit, script: block}), ""
 		case language == "text" && len(steps) > 0:
 			steps[len(steps)-1].output = block
 		}

@@ -14,7 +14,7 @@ type step struct {
 	parts []Part
 }
 
-// steps returns all steps. They start with an empty registry, and start and end with all machines in maintenance mode.
+// steps returns all steps. They start with an empty registry and with all machines in maintenance mode.
 func (e *E2E) steps() []step {
 	in := func(parts ...Part) func(string, func(context.Context) error) step {
 		return func(description string, run func(context.Context) error) step {
@@ -22,7 +22,8 @@ func (e *E2E) steps() []step {
 		}
 	}
 	// Measurements need unused machines, because a machine from an earlier cluster may need an upgrade first.
-	always, short, check, measure := in(Whole, Short, Times, Practice), in(Whole, Short), in(Whole), in(Times)
+	always, short, check, measure := in(Whole, Short, Times, Practice, Recovery), in(Whole, Short), in(Whole), in(Times)
+	recovery := in(Recovery)
 	return []step{
 		always("the commands in the manual install a release, and all three packages are healthy", e.install),
 		short("the commands of the getting started guide create a cluster and print the documented output", e.followGettingStarted),
@@ -51,6 +52,10 @@ func (e *E2E) steps() []step {
 		check("an approved topology creates a cluster and its Secret, although one worker is not approved", e.topologyReady),
 		check("a topology that is deleted and re-created immediately waits for the teardown, then becomes Ready", e.createdAgain),
 		check("a topology has the same deletion protection, and can be deleted while it is invalid", e.topologyDeleted),
+		recovery("the commands of the getting started guide create a cluster", e.createGuideCluster),
+		recovery("a control plane loses power, and the cluster names it", e.losePower),
+		recovery("after one edit from the manual, etcd has three healthy voters again", e.replaceFailed),
+		recovery("accepting the unwiped disk completes the removal", e.finishRecovery),
 		measure("claim latencies are measured with 5, 9 and 16 machines", e.timed),
 		measure("a claim with 200 machines is composed and deleted, and Crossplane's circuit breaker closes in time", e.composed),
 	}
