@@ -10,7 +10,6 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
-	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/kube/conditions"
@@ -61,7 +60,7 @@ func (v configWorkflow) setInstallerPullStatus(o step.Outcome) {
 // an upgrade.
 func (e *external) failedPull(ctx context.Context, mg *v1alpha1.TalosMachine) (string, error) {
 	desired := e.cluster.DesiredVersions().Kubernetes
-	if running, known := e.observed.Config.Get(); !known || !compat.Newer(desired, machineconfig.KubeletVersion(running.Active)) {
+	if running, known := e.observed.Config.Get(); !known || !upgrade.IsKubeletOutdated(machineconfig.KubeletVersion(running.Active), desired) {
 		return "", nil
 	}
 	all, err := e.cache.Cluster(ctx, clusterOf(mg), e.idleMaxAge)

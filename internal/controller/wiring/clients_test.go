@@ -96,9 +96,9 @@ func TestStepsCloseTheirConnection(t *testing.T) {
 	})
 }
 
-// TestFirewallChangeIsConfirmedOverANewConnection tries a firewall that allows the Talos API from one subnet. Talos keeps established
+// TestFirewallChangeIsConfirmedOverNewConnection tries a firewall that allows the Talos API from one subnet. Talos keeps established
 // connections, so only a new connection shows whether the provider is in that subnet.
-func TestFirewallChangeIsConfirmedOverANewConnection(t *testing.T) {
+func TestFirewallChangeIsConfirmedOverNewConnection(t *testing.T) {
 	kit.SkipIfShort(t)
 	for subnet, wantSaved := range map[netip.Prefix]bool{
 		netip.MustParsePrefix("127.0.0.0/8"): true, netip.MustParsePrefix("192.0.2.0/24"): false,

@@ -19,8 +19,11 @@ import (
 
 // NeedsImages reports whether a machine should pull the images of the desired version now. pulled is the version of its last pull.
 func NeedsImages(c configure.Config, node facts.Node, kubelet, pulled, desired string) bool {
-	return configure.CanPrefetch(c, node) && pulled != desired && compat.Newer(desired, kubelet)
+	return configure.CanPrefetch(c, node) && pulled != desired && IsKubeletOutdated(kubelet, desired)
 }
+
+// IsKubeletOutdated reports whether a machine has not completed the upgrade to the desired Kubernetes version.
+func IsKubeletOutdated(kubelet, desired string) bool { return compat.Newer(desired, kubelet) }
 
 // FailedPullNotice describes the failed pull that defers the Kubernetes upgrade of a machine, or is empty. The machine then gets its
 // pending configuration changes with the running version, because they may contain the registry settings. Until the kubelets are upgraded,
@@ -59,7 +62,7 @@ func NextKubelets(f facts.Cluster, allowed string) string {
 
 // KubeletNotice explains why a kubelet is older than the desired version, or is empty.
 func KubeletNotice(f facts.Cluster, kubelet, desired string) string {
-	if !compat.Newer(desired, kubelet) {
+	if !IsKubeletOutdated(kubelet, desired) {
 		return ""
 	}
 	held := rollout.KubeletBlocker(f, desired)

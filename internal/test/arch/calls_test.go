@@ -150,7 +150,7 @@ var outside = []row{
 	{"internal/act.Actor.Do", []string{"internal/disruption.Runner.executeStep"}},
 	// Three calls need no lock because they disrupt nothing: the first configuration, image pulls and etcd snapshots.
 	{"internal/act.Actor.FirstConfig", []string{"internal/controller/talosmachine.external.install", "internal/act.Actor.reinstall"}},
-	{"internal/act.Actor.FetchImages", []string{"internal/controller/talosmachine.external.pullImages"}},
+	{"internal/act.Actor.FetchImages", []string{"internal/controller/talosmachine.external.fetchImages"}},
 	{
 		"internal/act.Machine.Snapshot",
 		[]string{"internal/controller/talosoperation.reconcileState.startSnapshot", "internal/controller/talosoperation.fetchDatabase"},

@@ -464,9 +464,11 @@ var layout = map[string]layer{
 		imports: []string{"apis/v1alpha1", "internal/talos", "internal/test/lab", "internal/test/lab/kubernetes"},
 		never:   noTalosAPI,
 	},
+	"internal/test/fakeetcd": {never: both(noTalosAPI, noKubernetes)},
 	"internal/test/fakecluster": {
 		imports: []string{
 			"apis/v1alpha1", "internal/survey", "internal/talos", "internal/talos/address", "internal/talos/machineconfig", "internal/test/kit",
+			"internal/test/fakeetcd",
 		},
 		never: noTalosAPI,
 	},
