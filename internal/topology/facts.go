@@ -231,6 +231,12 @@ func (f Facts) isFailedVoter(m Machine) bool {
 	return !m.Ready.True() && slices.Contains(f.Cluster.UnhealthyVoters, machineName(f, m.Name))
 }
 
+// isKnownToHaveFailed is like isFailedVoter, for a machine that no user has named. The provider may only have lost its connection to an
+// unreachable machine, so its Node must be down too.
+func (f Facts) isKnownToHaveFailed(m Machine) bool {
+	return f.isFailedVoter(m) && (m.Reachable.True() || m.isNodeDown())
+}
+
 // approvedControlPlanes counts the approved control planes that are not being removed.
 func (f Facts) approvedControlPlanes() int {
 	n := 0

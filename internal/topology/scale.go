@@ -162,7 +162,7 @@ func (f *Facts) shrink(g *Group) {
 
 		switch {
 		case m.mayBeUntracked():
-		case m.Outdated && len(waiting) > 0 && remaining < n && (m.Machine == nil || !f.isFailedVoter(*m.Machine)):
+		case m.Outdated && len(waiting) > 0 && remaining < n && (m.Machine == nil || !f.isKnownToHaveFailed(*m.Machine)):
 			f.Replacing = fmt.Sprintf("%s is removed when these machines are ready: %s", m.Name, joinTruncated(waiting))
 		default:
 			f.remove(m)

@@ -129,6 +129,20 @@ func TestReplaceFailedControlPlanes(t *testing.T) {
 	}
 }
 
+// TestRollingReplacementKeepsUnreachableVoter cuts the provider off from a control plane whose Node stays Ready.
+func TestRollingReplacementKeepsUnreachableVoter(t *testing.T) {
+	w := newWorld(t)
+	w.growClass(3)
+	b := w.vm("cp-2").box
+	silence(b)
+	w.await("the health of cp-2 is unknown", healthyVoters(2))
+	w.editClass(func(s *classSpec) { s.VM.Template = vmTemplate("large") })
+	w.wait(24)
+	if _, isMember := w.Members[b.Member]; !isMember {
+		t.Errorf("cp-2 was removed before its replacement had joined:\n%s", w.state())
+	}
+}
+
 // TestRecoveredControlPlaneWaitsForItsReplacement lets the old machine return after the topology has deleted its TalosMachine.
 func TestRecoveredControlPlaneWaitsForItsReplacement(t *testing.T) {
 	w := newWorld(t)
