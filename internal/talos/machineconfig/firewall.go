@@ -57,7 +57,7 @@ func (in *Input) requiredPorts(c coreconfig.Provider) []port {
 	if kubeSpan := c.NetworkKubeSpanConfig(); kubeSpan != nil && kubeSpan.Enabled() {
 		return ports
 	}
-	if in.HasEtcdPeers || in.HasWorkers {
+	if in.HasWorkers { // Control planes sign their own certificates.
 		ports = append(ports, port{constants.TrustdPort, "trustd"})
 	}
 	if in.HasEtcdPeers {

@@ -23,7 +23,7 @@ func TestFirewallMustAllowRequiredPorts(t *testing.T) {
 		"Complete":        {peers: true, patches: []string{allow("tcp", "50000-50001, 6443, 2379-2380"), block}},
 		"NoRules": {
 			peers: true, patches: []string{"machine: {}", block},
-			wantClosed: "50000 (Talos API), 6443 (Kubernetes API), 50001 (trustd), 2379 (etcd clients), 2380 (etcd peers)",
+			wantClosed: "50000 (Talos API), 6443 (Kubernetes API), 2379 (etcd clients), 2380 (etcd peers)",
 		},
 		"NoEtcdPeers":   {peers: true, patches: []string{allow("tcp", "50000-50001, 6443, 2379"), block}, wantClosed: "2380 (etcd peers)"},
 		"SingleMachine": {patches: []string{allow("tcp", "50000, 6443"), block}},
