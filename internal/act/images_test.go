@@ -32,7 +32,14 @@ func TestFetchImages(t *testing.T) {
 	}
 	other := images
 	other.For = "Kubernetes v1.36.2"
-	if done, err := a.FetchImages(t.Context(), Target{ID: target.ID, Name: target.Name, UUID: "another"}, oneMachine{machine: m}, "", other); done || err == nil {
+	if done, err := a.FetchImages(
+		t.Context(),
+		Target{ID: target.ID, Name: target.Name, UUID: "another"},
+		oneMachine{machine: m},
+		"",
+		other,
+	); done ||
+		err == nil {
 		t.Errorf("another machine answers, and other images are wanted: %t, %v", done, err)
 	}
 	if done, err := fetch(); !done || err != nil {

@@ -63,7 +63,16 @@ func TestRemoveMember(t *testing.T) {
 			for _, err := range tc.peers {
 				peers = append(peers, &fakeMachine{ledger: l, uuid: uuid, err: err})
 			}
-			err := newTestActor(t).removeMember(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, tc.member, peersOf(peers...))
+			err := newTestActor(
+				t,
+			).removeMember(
+				context.Background(),
+				&fakeLock{ledger: &ledger{}},
+				grant("step"),
+				target,
+				tc.member,
+				peersOf(peers...),
+			)
 			if (err != nil) != tc.fails {
 				t.Errorf("\n%s\nRemoveMember(...): %v, want failure: %t", tc.reason, err, tc.fails)
 			}

@@ -58,8 +58,9 @@ func (c *Call) newPlanCommand() *cobra.Command {
 			"The command evaluates the safety checks of the provider against the last observed state. The provider checks the live\n" +
 			"state again before each step.\n\n" +
 			planExitCodes,
-		Example: fmt.Sprintf("  %[1]s plan reboot prod-cp-1\n  %[1]s plan remove prod-worker-3\n  %[1]s plan upgrade prod --talos v1.14.1", c.Name),
-		RunE:    requireSubcommand,
+		Example: fmt.Sprintf("  %[1]s plan reboot prod-cp-1\n  %[1]s plan remove prod-worker-3\n  %[1]s plan upgrade prod --talos v1.14.1",
+			c.Name),
+		RunE: requireSubcommand,
 	}
 	cmd.AddCommand(c.newPlanRemoveCommand(), c.newPlanUpgradeCommand())
 	for kind := range spec.Steps {

@@ -75,6 +75,7 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 		Pending: slices.Contains([]v1alpha1.ConfigState{
 			v1alpha1.ConfigDrifted, v1alpha1.ConfigTrying, v1alpha1.ConfigReverted, v1alpha1.ConfigStaged, v1alpha1.ConfigNeedsReboot,
 		}, is.State),
+		Unknown:  is.State == v1alpha1.ConfigUnknown,
 		Reverted: is.State == v1alpha1.ConfigReverted,
 		Upgraded: record.Talos != "",
 		Frozen:   restrictions.Paused || restrictions.NoUpdate,

@@ -56,6 +56,15 @@ func (v configWorkflow) setInstallerPullStatus(o step.Outcome) {
 	}
 }
 
+// retryInstallerPull forgets a failed installer pull after an error in the change that precedes the upgrade. That change may need the new
+// Talos version.
+func (e *external) retryInstallerPull(mg *v1alpha1.TalosMachine) {
+	if status := &mg.Status.AtProvider.Config; !e.observed.drift.Config.IsUpgrade() &&
+		status.PullFailed != e.cluster.DesiredVersions().Kubernetes {
+		status.PullFailed = ""
+	}
+}
+
 // failedPull describes the failed pull that defers the Kubernetes upgrade of the machine, if any. It reads the other machines only during
 // an upgrade.
 func (e *external) failedPull(ctx context.Context, mg *v1alpha1.TalosMachine) (string, error) {

@@ -254,6 +254,7 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 		TracksInstaller: e.actor.HasUnrecordedResult(disruptionOf(mg, purposeConfig)), FailedPull: failedPull,
 	})
 	if err != nil {
+		e.retryInstallerPull(mg)
 		return &conditionError{error: err, config: reasons.ConfigRejected}
 	}
 	m, _ := f.Machine(idOf(mg))

@@ -45,7 +45,11 @@ func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) e
 		w.Change.Talos = act.Upgrade{Image: c.Upgrade.Image, WithReboot: c.Upgrade.WithReboot}
 		w.Change.Record = w.Change.Record.WithTalosVersion(c.Upgrade.Version)
 	}
-	return e.run(ctx, mg, w, configWorkflow{e, mg, c})
+	err := e.run(ctx, mg, w, configWorkflow{e, mg, c})
+	if err != nil {
+		e.retryInstallerPull(mg)
+	}
+	return err
 }
 
 // configWorkflow is the workflow of a configuration change or a Talos upgrade. It implements disruption.Rollout.

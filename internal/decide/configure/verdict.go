@@ -49,7 +49,8 @@ type Config struct {
 	NeedsReboot facts.Known[bool]
 	// Withdrawn is true if the last change is a Talos upgrade that the machine has not booted, and the spec has an older version again.
 	Withdrawn bool
-	// KeepsKubernetes is true if the desired configuration has the running Kubernetes version, because an image pull has failed.
+	// KeepsKubernetes is true if the desired configuration has the running Kubernetes version, because the pull of Kubernetes images or of
+	// the Talos installer has failed.
 	KeepsKubernetes bool
 	// Irreversible is true if the configuration upgrades the API server to a version whose data the previous version cannot read.
 	Irreversible bool
@@ -94,7 +95,11 @@ func (c Config) ID() string {
 	return c.Change
 }
 
+// next returns the change for the rollout order. A withdrawal repeats no failure, because the machine keeps its version.
 func (c Config) next() rollout.Change {
+	if c.Withdrawn {
+		return rollout.Change{}
+	}
 	return rollout.Change{ID: c.ID(), Talos: c.Upgrade.Version, PrecedesUpgrade: c.KeepsKubernetes && !c.IsUpgrade()}
 }
 

@@ -244,6 +244,8 @@ type Config struct {
 	PullFailed string
 	// Pending is true if the machine does not run the desired configuration, or has not yet passed its health checks with it.
 	Pending bool
+	// Unknown is true if the status holds no result of a comparison, as for a machine that is unreachable.
+	Unknown bool
 	// Reverted is true if the machine failed its health checks and runs its previous configuration again.
 	Reverted bool
 	// Unverified is true if a change was applied and the machine has not yet passed its health checks.

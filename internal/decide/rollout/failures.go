@@ -11,8 +11,8 @@ func (r *candidate) checkRemovedFailures() step.Decision {
 	for _, f := range r.Cluster.FailedChanges {
 		if r.repeats(f.Change, f.Origin) {
 			return r.Wait(reasons.RolloutStopped, "The rollout is stopped: %s was removed before it became healthy with %s. Correct the "+
-				"spec of the cluster. After any other correction, or to continue with the same change, set the annotation "+
-				"ichor.maesh.dev/retry of TalosCluster %s to a new value", f.Machine, f.Description, r.Cluster.Name)
+				"spec of the cluster. After a correction elsewhere or of the installer alone, or to continue with the same change, set the "+
+				"annotation ichor.maesh.dev/retry of TalosCluster %s to a new value", f.Machine, f.Description, r.Cluster.Name)
 		}
 	}
 	return nil
@@ -54,7 +54,7 @@ func (r *candidate) checkFailure(o *facts.Machine) step.Decision {
 	switch {
 	case (r.change.ID != "" && c.Failed == r.change.ID) || (c.Reverted && isCompared):
 		return r.Wait(reasons.WaitingForTurn, failed, o.Name, c.Description)
-	case !isCompared && c.Failed != "" && c.Pending && r.repeats(c.Failed, c.Origin):
+	case c.Failed != "" && (c.Unknown || (c.Pending && !isCompared)) && r.repeats(c.Failed, c.Origin):
 		return r.Wait(reasons.WaitingForTurn, failed+". If the spec is already corrected, set the annotation ichor.maesh.dev/retry of that "+
 			"TalosMachine to a new value", o.Name, c.Description)
 	case c.Unverified && c.Frozen:

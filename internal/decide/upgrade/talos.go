@@ -71,8 +71,7 @@ func (t Talos) IsDue() bool { return t.IsNeeded() && !t.Deferred }
 // Plan returns the comparison c with the Talos upgrade that the machine gets next, if there is one.
 //
 // An upgrade precedes a configuration change, so that one edit can contain both the version and settings that need it. An installation in
-// the current boot is completed first, even if the spec has changed since, because the next boot loads it. No upgrade starts
-// after a failed pull of Kubernetes images, because the control planes would wait for those images ahead of all configuration changes.
+// the current boot is completed first, even if the spec has changed since, because the next boot loads it.
 func Plan(f facts.Cluster, c configure.Config, t Talos, last Installation) (configure.Config, error) {
 	if !c.Active.IsKnown() {
 		return c, nil
@@ -82,7 +81,7 @@ func Plan(f facts.Cluster, c configure.Config, t Talos, last Installation) (conf
 	if c.Last.IsOpenUpgrade() && boot != "" && last.BootID == boot {
 		return t.track(c, c.Last.Talos, c.Last.Change, last), nil
 	}
-	if isChanging(c) || !t.IsDue() || (c.KeepsKubernetes && !c.Last.IsOpenUpgrade()) {
+	if isChanging(c) || !t.IsDue() || t.followsFailedPull(f, c) {
 		return c, nil
 	}
 	if err := t.check(); err != nil || t.mayNeedCorrection(f, c) {
@@ -103,12 +102,22 @@ func isChanging(c configure.Config) bool {
 	return (c.Last.IsOpen() && c.Last.Talos == "") || configure.Verdict(c) == configure.Trying
 }
 
-// mayNeedCorrection reports whether a pending configuration change takes precedence, because a machine has failed with this installer or
-// cannot pull it.
+// mayNeedCorrection reports whether a pending configuration change takes precedence, because a machine has failed with this installer.
 func (t Talos) mayNeedCorrection(f facts.Cluster, c configure.Config) bool {
-	return facts.Is(c.Active, false) && slices.ContainsFunc(f.Machines, func(m facts.Machine) bool {
-		return m.Config.Failed == t.Image || m.Config.PullFailed == t.Image
-	})
+	return facts.Is(c.Active, false) && slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Config.Failed == t.Image })
+}
+
+// HasFailedPull reports whether the upgrade is due and a machine has failed to pull its installer.
+func (t Talos) HasFailedPull(f facts.Cluster) bool {
+	return t.IsDue() && slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Config.PullFailed == t.Image })
+}
+
+// followsFailedPull reports whether the upgrade waits because of a failed pull. If the installer is missing, it waits for a pending change,
+// unless that change was reverted and may need the new version. If Kubernetes images are missing, it waits until they are pulled, because
+// the control planes would otherwise wait for them ahead of all configuration changes.
+func (t Talos) followsFailedPull(f facts.Cluster, c configure.Config) bool {
+	mayRepair := facts.Is(c.Active, false) && (!c.Last.Reverted || c.Last.Change != c.Change)
+	return c.KeepsKubernetes && !c.Last.IsOpenUpgrade() && (mayRepair || !t.HasFailedPull(f))
 }
 
 // check returns an error if the upgrade must not start. Admission may have been bypassed, or may not have known the running version.

@@ -32,6 +32,9 @@ func TestPlan(t *testing.T) {
 		}
 	}
 	rolledBack := func(in *planInput) { in.config.Last.Withdrawn = true }
+	pullFailed := func(in *planInput) {
+		in.config.KeepsKubernetes, in.facts.Machines = true, []facts.Machine{{Config: facts.Config{PullFailed: "image"}}}
+	}
 	drifted := func(in *planInput) { in.config.Active = facts.Of(false) }
 	for name, tc := range map[string]struct {
 		change func(*planInput)
@@ -49,10 +52,13 @@ func TestPlan(t *testing.T) {
 			drifted(in)
 			in.facts.Machines = []facts.Machine{{Config: facts.Config{Failed: "image"}}}
 		}, ""},
-		"MirrorFirst": {func(in *planInput) {
+		"MirrorFirst": {func(in *planInput) { drifted(in); pullFailed(in) }, ""},
+		"PullAgain":   {pullFailed, newer + " one-way"},
+		"PullAgainAfterRevert": {func(in *planInput) {
 			drifted(in)
-			in.facts.Machines = []facts.Machine{{Config: facts.Config{PullFailed: "image"}}}
-		}, ""},
+			pullFailed(in)
+			in.config.Change, in.config.Last = "c1", configure.Last{Change: "c1", Reverted: true}
+		}, newer + " one-way"},
 		"KubernetesPullFirst": {func(in *planInput) { in.config.KeepsKubernetes = true }, ""},
 		"RequestedAgainAfterRollback": {
 			recorded(Installation{BootID: "earlier", Prepared: true}, rolledBack), newer + " one-way",

@@ -138,6 +138,7 @@ func (c *comparison) run(ctx context.Context) (err error) {
 	if c.result.Contract = facts.Of(""); c.Access.Bundle().Contract() == "" {
 		return c.findContract(ctx)
 	}
+	c.findInstaller()
 	for _, next := range []func(context.Context) error{c.compareActive, c.compareDisk, c.readVolumes, c.planUpgrade, c.compareKubernetes} {
 		if err := next(ctx); err != nil {
 			return err
@@ -200,7 +201,7 @@ func (c *comparison) compareActive(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if c.FailedPull != "" {
+	if c.FailedPull != "" || c.talos.HasFailedPull(c.Facts) {
 		in = c.withRunningKubernetes(in)
 	}
 	digest, err := in.Digest()

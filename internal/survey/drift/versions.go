@@ -35,15 +35,23 @@ func InstallationOf(r v1alpha1.ChangeRecord) upgrade.Installation {
 	return upgrade.Installation{BootID: r.BootID, Prepared: r.Prepared, Again: r.Again}
 }
 
+// findInstaller sets the image of an upgrade that is due or in progress.
+func (c *comparison) findInstaller() {
+	t := &c.talos
+	if !t.IsDue() && !c.result.Config.Last.IsOpenUpgrade() {
+		return
+	}
+	i := c.installer()
+	if i.Image == "" && i.Schematic == "" {
+		i.Schematic, _ = t.Schematic.Get() // The machine keeps its extensions.
+	}
+	t.Image, t.ImageVersion, t.ImageErr = i.Ref(), machineconfig.ImageVersion(i.Ref()), i.CheckPlatform()
+}
+
 // planUpgrade reads the remaining inputs of upgrade.Plan.
 func (c *comparison) planUpgrade(ctx context.Context) (err error) {
 	t, last, config := c.talos, InstallationOf(c.record), c.result.Config
 	if t.IsDue() || config.Last.IsOpenUpgrade() {
-		i := c.installer()
-		if i.Image == "" && i.Schematic == "" {
-			i.Schematic, _ = t.Schematic.Get() // The machine keeps its extensions.
-		}
-		t.Image, t.ImageVersion, t.ImageErr = i.Ref(), machineconfig.ImageVersion(i.Ref()), i.CheckPlatform()
 		t.ExperimentalEtcdArgs = slices.Concat(
 			machineconfig.ExperimentalEtcdArgs(c.actual.Active),
 			machineconfig.ExperimentalEtcdArgs(c.result.Desired),

@@ -1,16 +1,19 @@
 package advice
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/talos"
 )
 
 // changesSent counts the configurations and Talos versions that were sent to a running machine.
@@ -94,6 +97,19 @@ func pauseAfterFallback(w *world) {
 	}
 }
 
+// TestFailedChangeStaysStoppedWhileItsMachineIsOff powers off a worker that fell back, and that has other extensions than the next one.
+func TestFailedChangeStaysStoppedWhileItsMachineIsOff(t *testing.T) {
+	w := newWorld(t)
+	w.grown(1, "cp-1", "w-1", "w-2")
+	w.setPolicies("cp-1", xpv2.ManagementActionObserve)
+	w.box("w-1").FallsBack, w.box("w-1").Schematic = true, strings.Repeat("a", 64)
+	w.restart()
+	w.talos("v1.13.10")
+	w.await("w-1 has fallen back", func(w *world) bool { return rolledBackOf("w-1")(w) && w.lease() == nil })
+	w.losePower(w.box("w-1"))
+	w.expectNoChange("w-2")
+}
+
 // TestStagedChangeRespectsAPause pauses the cluster while a guard keeps cp-2 from booting the version that it has installed.
 func TestStagedChangeRespectsAPause(t *testing.T) {
 	w := newWorld(t)
@@ -152,6 +168,50 @@ func TestPatchPrecedesThePullThatNeedsIt(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestUpgradeResumesAfterFailedInstallerPull adds a setting that fails with the running Talos version, in the same edit as the upgrade.
+func TestUpgradeResumesAfterFailedInstallerPull(t *testing.T) {
+	for name, fail := range map[string]func(b *box){
+		"Reverted": func(b *box) { b.Firewalled = []byte("vm.swappiness") },
+		"Rejected": func(b *box) {
+			b.Fault = func(op string) (bool, error) {
+				if op == "TryConfig" && b.Talos == talosVersion {
+					return false, &talos.Error{Class: talos.Rejected, Op: op, Err: errors.New("unknown keys found")}
+				}
+				return true, nil
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t)
+			w.grown(3, three...)
+			first := w.box("cp-2")
+			first.PullFails = true
+			fail(first)
+			w.talos("v1.13.10")
+			w.patchAll("1")
+			w.wait(8)
+			first.PullFails = false
+			w.await("cp-2 is upgraded", func(*world) bool { return first.Talos == "v1.13.10" })
+		})
+	}
+}
+
+// TestKubernetesUpgradeWaitsForTheInstaller raises both versions while only the installer cannot be pulled.
+func TestKubernetesUpgradeWaitsForTheInstaller(t *testing.T) {
+	w := newWorld(t)
+	w.grown(3, three...)
+	w.pause("pulling")
+	w.kubernetes("v1.36.1")
+	w.wait(4)
+	for _, b := range w.Machines {
+		b.PullFails = true
+	}
+	w.talos("v1.13.10")
+	w.pause("")
+	w.expectNoChange(three...)
 }
 
 // TestWithdrawnUpgradeCanBeRequestedAgain requests a version again while the machine reboots to withdraw it.

@@ -195,12 +195,11 @@ func (d combinations) config(w *healthyCluster, i uint8) configure.Config {
 	if m.disk&^m.running&talosUpgrade != 0 {
 		last = upgrade.Installation{BootID: firstBoot, Prepared: true}
 	}
-	t := upgrade.Talos{Running: facts.Of(m.running.talos()), Desired: w.spec.talos(), Image: talosUpgrade.name()}
 	var f facts.Cluster
 	if d.mirrored != 0 { // Only failed pulls matter to the plan, and the facts are the main cost of a state.
 		f = d.facts(w, i)
 	}
-	c, err := upgrade.Plan(f, c, t, last)
+	c, err := upgrade.Plan(f, c, w.talos(i), last)
 	if err != nil {
 		panic(err)
 	}

@@ -58,11 +58,16 @@ func (d combinations) pull(w *healthyCluster, i uint8, kind changeSet) bool {
 }
 
 func (d combinations) keepsKubernetes(w *healthyCluster, i uint8) bool {
-	if d.mirrored == 0 || w.spec&kubernetesUpgrade == 0 || w.machines[i].running&kubeletUpgrade != 0 {
+	if d.mirrored == 0 {
 		return false
 	}
-	f := d.facts(w, i)
-	return upgrade.FailedPullNotice(f, f.Machines[i].ID, newKubernetes, w.spec.kubernetes(kubeletUpgrade)) != ""
+	f, isOutdated := d.facts(w, i), w.spec&kubernetesUpgrade != 0 && w.machines[i].running&kubeletUpgrade == 0
+	return w.talos(i).HasFailedPull(f) ||
+		(isOutdated && upgrade.FailedPullNotice(f, f.Machines[i].ID, newKubernetes, w.spec.kubernetes(kubeletUpgrade)) != "")
+}
+
+func (w *healthyCluster) talos(i uint8) upgrade.Talos {
+	return upgrade.Talos{Running: facts.Of(w.machines[i].running.talos()), Desired: w.spec.talos(), Image: talosUpgrade.name()}
 }
 
 // rendered returns the changes in the configuration that machine i is compared with.
