@@ -12,9 +12,11 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/kubectl/pkg/drain"
+	"k8s.io/kubectl/pkg/util/podutils"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
@@ -34,8 +36,17 @@ func Pods(ctx context.Context, k kubernetes.Interface, node string, cordonedAt t
 	if len(errs) > 0 {
 		return nil, errs[0]
 	}
-	pods := slices.DeleteFunc(list.Pods(), func(p corev1.Pod) bool {
-		return o.skips(&p) || (isScheduledDespiteCordon(&p, cordonedAt) && len(Protected([]corev1.Pod{p}, o)) == 0)
+	returns := func(p corev1.Pod) bool { return isScheduledDespiteCordon(&p, cordonedAt) }
+	pods, budgets := slices.DeleteFunc(list.Pods(), func(p corev1.Pod) bool { return o.skips(&p) }), &policyv1.PodDisruptionBudgetList{}
+	if slices.ContainsFunc(pods, returns) {
+		var err error
+		if budgets, err = k.PolicyV1().PodDisruptionBudgets(metav1.NamespaceAll).List(ctx, metav1.ListOptions{}); err != nil {
+			return nil, fmt.Errorf("cannot list PodDisruptionBudgets: %w", err)
+		}
+	}
+	// A returning pod stays on the Node without an eviction, unless it is protected or its budget needs it.
+	pods = slices.DeleteFunc(pods, func(p corev1.Pod) bool {
+		return returns(p) && len(Protected([]corev1.Pod{p}, o)) == 0 && (!podutils.IsPodReady(&p) || BlockingBudget(&p, budgets.Items) == nil)
 	})
 	slices.SortFunc(pods, func(a, b corev1.Pod) int { return strings.Compare(Name(&a), Name(&b)) })
 	return pods, nil

@@ -80,6 +80,10 @@ func worker(w *world) {
 					m.Spec.ForProvider.Drain.Timeout = &metav1.Duration{Duration: time.Second}
 				})
 				w.runPod("stuck", func(p *corev1.Pod) { p.Annotations = map[string]string{workload.StopAnnotation: workload.StopNever} })
+				// A pod that sets spec.nodeName after the cordon is not evicted. Without managed fields, it looks like a scheduled pod.
+				_, err := k.CoreV1().Pods(apps).Patch(context.Background(), "stuck", types.MergePatchType,
+					[]byte(`{"metadata":{"managedFields":[{}]}}`), metav1.PatchOptions{})
+				must(w.t, err)
 			},
 			end: func(w *world) { w.letGo("stuck") },
 		},
