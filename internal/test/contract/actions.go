@@ -112,8 +112,17 @@ func (s *Suite) removeMember(target, through *machine) action {
 			return err
 		}),
 		s.call("RemoveMember", through, func(c *talos.Client, ctx context.Context) error {
-			// etcd refuses membership changes until its members have been connected for five seconds.
-			return s.env.Await(ctx, func(ctx context.Context) error { return c.RemoveMember(ctx, status.Member) })
+			// etcd refuses membership changes until its members have been connected for five seconds. An attempt can also fail after it has
+			// taken effect, if Talos has sent it to the member that is removed.
+			isRetry := false
+			return s.env.Await(ctx, func(ctx context.Context) error {
+				err := c.RemoveMember(ctx, status.Member)
+				if isRetry && talos.ClassOf(err) == talos.NotFound {
+					return nil
+				}
+				isRetry = true
+				return err
+			})
 		}),
 	)
 }
