@@ -142,7 +142,7 @@ func TestImagesArePulledBeforeUpgrade(t *testing.T) {
 	}
 	b.wantReason("w-1", v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.ImageUnavailable)
 	waits := b.condition("cp-2", v1alpha1.TypeConfigApplied).Message
-	if !strings.Contains(waits, "w-1 has not pulled the images for Kubernetes v1.36.0") || count(b.sent(), "Config") > 0 {
+	if !strings.Contains(waits, "Kubernetes v1.36.0 is deferred, because w-1 has failed to pull") || count(b.sent(), "Config") > 0 {
 		t.Fatalf("sent %q, and cp-2 says %q", b.sent(), waits)
 	}
 
