@@ -148,10 +148,10 @@ func TestUntouchedMachineNeedsNoCluster(t *testing.T) {
 }
 
 // leavingBench is a bench in which cp-4 leaves etcd, and the lock is lost meanwhile: nothing but the leave itself says that
-// there is no way back.
-func leavingBench(t *testing.T, hangs bool) *bench {
+// there is no way back. The call ignores cancellation, because a pending lock renewal could otherwise end it at an arbitrary time.
+func leavingBench(t *testing.T) *bench {
 	b := newBench(t, 3, four, nil)
-	b.Machine("cp-4").Leaving, b.Machine("cp-4").LeaveHangs = make(chan struct{}), hangs
+	b.Machine("cp-4").Leaving, b.Machine("cp-4").LeaveHangs = make(chan struct{}), true
 	b.remove("cp-4")
 	b.passUntil("cp-4", func() bool { return b.leaves("cp-4") > 0 })
 	return b
@@ -159,7 +159,7 @@ func leavingBench(t *testing.T, hangs bool) *bench {
 
 // TestCancelWaitsForRunningEtcdLeave: the leave may take effect at any time.
 func TestCancelWaitsForRunningEtcdLeave(t *testing.T) {
-	b := leavingBench(t, true) // A pending lock renewal would otherwise cancel the call at an arbitrary time.
+	b := leavingBench(t)
 	defer close(b.Machine("cp-4").Leaving)
 	b.loseLock()
 	b.callOff("cp-4")
@@ -168,7 +168,7 @@ func TestCancelWaitsForRunningEtcdLeave(t *testing.T) {
 
 // TestCancelUsesUncachedSurvey has a leave take effect after the last look of anybody.
 func TestCancelUsesUncachedSurvey(t *testing.T) {
-	b := leavingBench(t, false)
+	b := leavingBench(t)
 	_, err := b.survey.Cache().WithTarget(context.Background(), types.NamespacedName{Namespace: namespace, Name: clusterName}, "uid-cp-4")
 	b.must(err)
 	close(b.Machine("cp-4").Leaving)
