@@ -54,6 +54,10 @@ var configs = map[string]Config{
 	"withdrawn-booted":  {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Last: lastUpgrade, Withdrawn: true},
 	"withdrawing":       upgrade(Upgrade{}, Config{Last: Last{Change: "image", Talos: talos, Withdrawn: true}, Underway: true}),
 	"installed-idle":    upgrade(Upgrade{Prepared: true}, Config{Last: lastUpgrade}),
+	"withdrawn-and-drifted": {
+		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false), Change: "c1", Last: lastUpgrade,
+		Withdrawn: true, Overdue: true,
+	},
 	"keeps-kubernetes": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false), KeepsKubernetes: true,
 	},

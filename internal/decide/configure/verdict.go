@@ -97,7 +97,7 @@ func (c Config) ID() string {
 
 // next returns the change for the rollout order. A withdrawal repeats no failure, because the machine keeps its version.
 func (c Config) next() rollout.Change {
-	if c.Withdrawn {
+	if c.Withdrawn && c.IsUpgrade() {
 		return rollout.Change{}
 	}
 	return rollout.Change{ID: c.ID(), Talos: c.Upgrade.Version, PrecedesUpgrade: c.KeepsKubernetes && !c.IsUpgrade()}
