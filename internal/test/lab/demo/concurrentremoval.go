@@ -51,7 +51,7 @@ func (d *Demo) deleteTwoControlPlanes(ctx context.Context) error {
 		if pending == nil {
 			return errors.New("both control planes were removed")
 		}
-		return probe.Says(pending.Error(), string(reasons.BelowDeclaredCount), "Approve a replacement first")
+		return probe.ContainsAll(pending.Error(), string(reasons.BelowDeclaredCount), "Approve a replacement first")
 	})
 	if err != nil {
 		return err

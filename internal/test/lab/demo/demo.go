@@ -128,7 +128,7 @@ func Run(ctx context.Context, l *lab.Lab, o Options) error {
 	if err != nil {
 		return err
 	}
-	err = probe.Tell(ctx, "demo", checks, o.Out)
+	err = probe.RunChecks(ctx, "demo", checks, o.Out)
 	if d.etcd != nil {
 		err = errors.Join(err, d.etcd.Stop())
 	}
@@ -175,7 +175,7 @@ func choose(all []chapter, o Options) ([]probe.Check, error) {
 	return checks, nil
 }
 
-func (d *Demo) printf(format string, args ...any) { probe.Sayf(d.out, format, args...) }
+func (d *Demo) printf(format string, args ...any) { probe.Printf(d.out, format, args...) }
 
 // awaitTimeout is the time limit for a step that reboots a machine several times.
 const awaitTimeout = 4 * time.Minute

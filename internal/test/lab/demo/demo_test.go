@@ -10,10 +10,10 @@ import (
 
 func TestChoose(t *testing.T) {
 	chapters := []chapter{
-		{name: "up", base: true, checks: []probe.Check{{Says: "up"}}},
-		{name: "one", short: 1, checks: []probe.Check{{Says: "1a"}, {Says: "1b"}}},
-		{name: "two", checks: []probe.Check{{Says: "2"}}},
-		{name: "down", base: true, checks: []probe.Check{{Says: "down"}}},
+		{name: "up", base: true, checks: []probe.Check{{Name: "up"}}},
+		{name: "one", short: 1, checks: []probe.Check{{Name: "1a"}, {Name: "1b"}}},
+		{name: "two", checks: []probe.Check{{Name: "2"}}},
+		{name: "down", base: true, checks: []probe.Check{{Name: "down"}}},
 	}
 	cases := map[string]struct {
 		reason string
@@ -52,7 +52,7 @@ func TestChoose(t *testing.T) {
 			}
 			var got []string
 			for _, c := range checks {
-				got = append(got, c.Says)
+				got = append(got, c.Name)
 			}
 			if diff := cmp.Diff(tc.want, got); err == nil && diff != "" {
 				t.Errorf("\n%s\n-want, +got:\n%s", tc.reason, diff)

@@ -97,7 +97,7 @@ func (d *Demo) expectRefusal(ctx context.Context, words []string, args ...string
 	if err == nil {
 		return fmt.Errorf("kubectl %s was not refused", strings.Join(args, " "))
 	}
-	return probe.Says(text, words...)
+	return probe.ContainsAll(text, words...)
 }
 
 func (d *Demo) allowDelete(ctx context.Context, kind string, names ...string) error {

@@ -47,10 +47,10 @@ type miniPCs struct {
 func (d *Demo) miniPCsChapter() chapter {
 	p := &miniPCs{Demo: d}
 	return chapter{name: miniName, needs: []tools.Tool{tools.Etcd37}, checks: []probe.Check{
-		{Says: "three mini PCs with the same SMBIOS UUID are in maintenance mode at their DHCP addresses", Hold: p.addMachines},
-		{Says: "one topology creates three etcd voters and three Nodes, with static addresses and two extensions", Hold: p.create},
-		{Says: "Talos is upgraded and keeps the extensions; the Image Factory received the schematic exactly once", Hold: p.upgrade},
-		{Says: "the cluster is deleted: every mini PC returns to maintenance mode at its DHCP address", Hold: p.teardown},
+		{Name: "three mini PCs with the same SMBIOS UUID are in maintenance mode at their DHCP addresses", Run: p.addMachines},
+		{Name: "one topology creates three etcd voters and three Nodes, with static addresses and two extensions", Run: p.create},
+		{Name: "Talos is upgraded and keeps the extensions; the Image Factory received the schematic exactly once", Run: p.upgrade},
+		{Name: "the cluster is deleted: every mini PC returns to maintenance mode at its DHCP address", Run: p.teardown},
 	}}
 }
 
@@ -199,7 +199,7 @@ func (p *miniPCs) checkStatus(ctx context.Context) error {
 		m := &list.Items[i]
 		at := m.Status.AtProvider
 		err = errors.Join(err, probe.True(m, xpv2.TypeReady),
-			probe.Says(at.TalosVersion, p.spec.Versions.Talos), probe.Says(fmt.Sprint(at.Extensions), *p.spec.Installer.Extensions...))
+			probe.ContainsAll(at.TalosVersion, p.spec.Versions.Talos), probe.ContainsAll(fmt.Sprint(at.Extensions), *p.spec.Installer.Extensions...))
 	}
 	return err
 }

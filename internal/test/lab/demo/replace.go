@@ -45,7 +45,7 @@ func (d *Demo) approveReplacement(ctx context.Context) error {
 	if err == nil {
 		return errors.New("ichorctl allows the removal of one of three desired control planes")
 	}
-	if err := probe.Says(text, string(reasons.BelowDeclaredCount), "Approve"); err != nil {
+	if err := probe.ContainsAll(text, string(reasons.BelowDeclaredCount), "Approve"); err != nil {
 		return err
 	}
 	declared, err := os.ReadFile(filepath.Join(d.lab.Root(), example("replacement.yaml")))
@@ -87,14 +87,14 @@ func (d *Demo) checkBudgetBlocksDrain(ctx context.Context) error {
 		if pending == nil {
 			return errors.New("cp-2 was removed")
 		}
-		return probe.Says(pending.Error(), string(reasons.DrainBlocked), pod, "ledger-stays")
+		return probe.ContainsAll(pending.Error(), string(reasons.DrainBlocked), pod, "ledger-stays")
 	})
 	if err != nil {
 		return err
 	}
 	if text, err := d.ichorctl(ctx, "explain", "machine/cp-2"); err != nil {
 		return err
-	} else if err := probe.Says(text, string(reasons.DrainBlocked), pod, "ledger-stays"); err != nil {
+	} else if err := probe.ContainsAll(text, string(reasons.DrainBlocked), pod, "ledger-stays"); err != nil {
 		return err
 	}
 	return probe.Untouched(ctx, d.lab.Fleet, d.second.Before.Name, d.second.From)

@@ -71,7 +71,7 @@ func (e *E2E) runClass(ctx context.Context, skip []string) error {
 	var checks []probe.Check
 	add := func(name, description string, run func(context.Context) error) {
 		if !slices.Contains(skip, name) {
-			checks = append(checks, probe.Check{Says: description, Hold: run})
+			checks = append(checks, probe.Check{Name: description, Run: run})
 		}
 	}
 	add("", "the commands in the manual install a release, and all three packages are healthy", e.install)
@@ -91,7 +91,7 @@ func (e *E2E) runClass(ctx context.Context, skip []string) error {
 		reported = true
 		return c.report(e.out)
 	})
-	err := probe.Tell(ctx, "e2e", checks, e.out)
+	err := probe.RunChecks(ctx, "e2e", checks, e.out)
 	if !reported && c.recorder != nil {
 		_ = c.report(e.out) // The failed step is the result.
 	}

@@ -82,9 +82,9 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	probe.Sayf(o.Out, "starting Crossplane (core, RBAC manager, registry)\n")
+	probe.Printf(o.Out, "starting Crossplane (core, RBAC manager, registry)\n")
 	if !crossplane.CanIsolate() {
-		probe.Sayf(o.Out, "the packages run in the file system of the host; run as root on Linux to test them in their images\n")
+		probe.Printf(o.Out, "the packages run in the file system of the host; run as root on Linux to test them in their images\n")
 	}
 	c, err := crossplane.Start(ctx, crossplane.Options{
 		Config: l.Config(), Dir: filepath.Join(l.Dir, "crossplane"), Environment: environment(o.Part), Out: o.Out,
@@ -101,7 +101,7 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 	case Platform:
 		err = e.runPlatform(ctx)
 	default:
-		err = probe.Tell(ctx, "e2e", e.checks(o.Part), o.Out)
+		err = probe.RunChecks(ctx, "e2e", e.checks(o.Part), o.Out)
 	}
 	if err == nil && o.Part == Practice {
 		err = e.waitForUser(ctx)
@@ -119,7 +119,7 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 	return fmt.Errorf("%w; the logs are in %s", err, dir)
 }
 
-func (e *E2E) sayf(format string, args ...any) { probe.Sayf(e.out, format, args...) }
+func (e *E2E) sayf(format string, args ...any) { probe.Printf(e.out, format, args...) }
 
 // await asks until the answer is no error, and no longer than its patience. It gives up at once when a part of the lab has
 // died; packages may die and are started again.

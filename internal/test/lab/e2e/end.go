@@ -282,7 +282,7 @@ func (e *E2E) mistakesRefused(ctx context.Context) error {
 		if err == nil {
 			return fmt.Errorf("an invalid claim was accepted: %s", text)
 		}
-		if err := probe.Says(said, wrong.words...); err != nil {
+		if err := probe.ContainsAll(said, wrong.words...); err != nil {
 			return err
 		}
 	}

@@ -64,5 +64,5 @@ func (e *E2E) refused(ctx context.Context, words []string, args ...string) error
 	if err == nil {
 		return fmt.Errorf("kubectl %s was not refused", strings.Join(args, " "))
 	}
-	return probe.Says(text, words...)
+	return probe.ContainsAll(text, words...)
 }

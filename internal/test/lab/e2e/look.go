@@ -51,7 +51,7 @@ func wants(u *unstructured.Unstructured, kind string, status corev1.ConditionSta
 	if c.Status != status {
 		return fmt.Errorf("condition %s of %s %q is %s (%s), want %s", kind, u.GetKind(), u.GetName(), c.Status, said, status)
 	}
-	if err := probe.Says(said, words...); err != nil {
+	if err := probe.ContainsAll(said, words...); err != nil {
 		return fmt.Errorf("condition %s of %s %q: %w", kind, u.GetKind(), u.GetName(), err)
 	}
 	return nil

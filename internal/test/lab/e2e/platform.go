@@ -57,17 +57,17 @@ func (e *E2E) runPlatform(ctx context.Context) error {
 			p.vms.Stop()
 		}
 	}()
-	return probe.Tell(ctx, "e2e", []probe.Check{
-		{Says: "the commands in the manual install a release, and all three packages are healthy", Hold: e.install},
-		{Says: "an administrator installs the VM kind and approves a class", Hold: p.startVMs},
-		{Says: "provider-kubernetes and function-patch-and-transform are healthy", Hold: p.installPackages},
-		{Says: "an administrator installs the TeamCluster API", Hold: p.installAPI},
-		{Says: "a team's TeamCluster creates a cluster with the add-on", Hold: p.create},
-		{Says: "the credentials in the Argo CD Secret work, and only in one namespace", Hold: p.checkArgoCD},
-		{Says: "deleting the TeamCluster is refused until the topology has the annotation", Hold: p.checkDeleteRefused},
-		{Says: "deletion removes the registration and the add-on before the cluster, and no objects remain", Hold: p.deleteWith("background")},
-		{Says: "the TeamCluster is created again", Hold: p.create},
-		{Says: "foreground deletion keeps the same order", Hold: p.deleteWith("foreground")},
+	return probe.RunChecks(ctx, "e2e", []probe.Check{
+		{Name: "the commands in the manual install a release, and all three packages are healthy", Run: e.install},
+		{Name: "an administrator installs the VM kind and approves a class", Run: p.startVMs},
+		{Name: "provider-kubernetes and function-patch-and-transform are healthy", Run: p.installPackages},
+		{Name: "an administrator installs the TeamCluster API", Run: p.installAPI},
+		{Name: "a team's TeamCluster creates a cluster with the add-on", Run: p.create},
+		{Name: "the credentials in the Argo CD Secret work, and only in one namespace", Run: p.checkArgoCD},
+		{Name: "deleting the TeamCluster is refused until the topology has the annotation", Run: p.checkDeleteRefused},
+		{Name: "deletion removes the registration and the add-on before the cluster, and no objects remain", Run: p.deleteWith("background")},
+		{Name: "the TeamCluster is created again", Run: p.create},
+		{Name: "foreground deletion keeps the same order", Run: p.deleteWith("foreground")},
 	}, e.out)
 }
 

@@ -113,6 +113,6 @@ func (l *deletionLog) print(out io.Writer) {
 	for _, name := range slices.SortedFunc(maps.Keys(l.events), func(a, b string) int {
 		return cmp.Or(cmp.Compare(l.events[a].revision, l.events[b].revision), cmp.Compare(a, b))
 	}) {
-		probe.Sayf(out, "        %6.1f s  %s\n", l.events[name].after.Seconds(), name)
+		probe.Printf(out, "        %6.1f s  %s\n", l.events[name].after.Seconds(), name)
 	}
 }

@@ -109,7 +109,7 @@ func startRecorder(ctx context.Context, l *lab.Lab, monitor *vm.Monitor, notify 
 }
 
 func (r *recorder) logf(format string, args ...any) {
-	probe.Sayf(r.log, "%s %s\n", time.Now().Format("15:04:05.000"), fmt.Sprintf(format, args...))
+	probe.Printf(r.log, "%s %s\n", time.Now().Format("15:04:05.000"), fmt.Sprintf(format, args...))
 }
 
 func (r *recorder) record(m milestone, subject string) { r.recordAt(time.Now(), m, subject) }

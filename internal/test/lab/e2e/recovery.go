@@ -50,7 +50,7 @@ func (e *E2E) losePower(ctx context.Context) error {
 			return err
 		}
 		health := c.GetCondition(v1alpha1.TypeEtcdHealthy)
-		return probe.Says(string(health.Reason)+": "+health.Message, reasons.EtcdDegraded, m.GetName())
+		return probe.ContainsAll(string(health.Reason)+": "+health.Message, reasons.EtcdDegraded, m.GetName())
 	})
 }
 

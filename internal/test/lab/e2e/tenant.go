@@ -116,5 +116,5 @@ func (e *E2E) tenantRefused(ctx context.Context, stdin string, args ...string) e
 	if err == nil {
 		return fmt.Errorf("the tenant's request was accepted")
 	}
-	return probe.Says(text, string(reasons.MayNotApprove), "approve", "talosmachines."+v1alpha1.Group, tenant)
+	return probe.ContainsAll(text, string(reasons.MayNotApprove), "approve", "talosmachines."+v1alpha1.Group, tenant)
 }

@@ -213,7 +213,7 @@ func (t *timeline) findExemption(m measure, cause, end event) string {
 func (t *timeline) report(out io.Writer) error {
 	var errs []error
 	var exempt []stepWait
-	probe.Sayf(out, "        %-26s %5s %7s %7s   longest wait starts at\n", "wait for", "count", "median", "longest")
+	probe.Printf(out, "        %-26s %5s %7s %7s   longest wait starts at\n", "wait for", "count", "median", "longest")
 	for _, m := range measures() {
 		all := t.waits(m)
 		if len(all) == 0 {
@@ -232,12 +232,12 @@ func (t *timeline) report(out io.Writer) error {
 		slices.SortFunc(limited, func(a, b stepWait) int { return int(a.duration() - b.duration()) })
 		if n := len(limited); n > 0 {
 			longest := limited[n-1]
-			probe.Sayf(out, "        %-26s %5d %7s %7s   %s\n", m.end, n, limited[n/2].duration(), longest.duration(), longest.cause.milestone)
+			probe.Printf(out, "        %-26s %5d %7s %7s   %s\n", m.end, n, limited[n/2].duration(), longest.duration(), longest.cause.milestone)
 		}
 	}
-	probe.Sayf(out, "        the limit of %s does not apply to these waits:\n", waitLimit)
+	probe.Printf(out, "        the limit of %s does not apply to these waits:\n", waitLimit)
 	for _, w := range exempt {
-		probe.Sayf(out, "          %s [%s]\n", w, w.exempt)
+		probe.Printf(out, "          %s [%s]\n", w, w.exempt)
 	}
 	return errors.Join(errs...)
 }

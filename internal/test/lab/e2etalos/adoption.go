@@ -47,8 +47,8 @@ func (s *suite) adoptionChecks(writeFiles func(dir string) error, export func(co
 	var manifests []byte
 	return []probe.Check{
 		{
-			Says: "the machines install Talos from configuration files",
-			Hold: steps(
+			Name: "the machines install Talos from configuration files",
+			Run: steps(
 				func(context.Context) error { return os.MkdirAll(s.files, 0o700) },
 				func(context.Context) error { return writeFiles(s.files) },
 				s.applyFiles,
@@ -56,25 +56,25 @@ func (s *suite) adoptionChecks(writeFiles func(dir string) error, export func(co
 			),
 		},
 		{
-			Says: "the cluster is bootstrapped without the provider, and its Nodes are Ready",
-			Hold: s.eventually(bootLimit,
+			Name: "the cluster is bootstrapped without the provider, and its Nodes are Ready",
+			Run: s.eventually(bootLimit,
 				s.on(s.controlPlane(), awaitsBootstrap), s.on(s.controlPlane(), bootstrap), s.on(s.controlPlane(), hasVoters(1), s.saveKubeconfig),
 				s.hasNodesOfGuests, s.onAll(isReady)),
 		},
 		{
-			Says: "the manifests of the cluster are generated",
-			Hold: steps(s.eventually(queryTimeout, record...), s.eventually(queryTimeout, func(ctx context.Context) (err error) {
+			Name: "the manifests of the cluster are generated",
+			Run: steps(s.eventually(queryTimeout, record...), s.eventually(queryTimeout, func(ctx context.Context) (err error) {
 				manifests, err = export(ctx)
 				return err
 			})),
 		},
 		{
-			Says: "with full management policies, the provider reports that the machines are in sync",
-			Hold: steps(func(ctx context.Context) error { return s.manage(ctx, manifests) }, s.eventually(bootLimit, s.reportsInSync, s.settled)),
+			Name: "with full management policies, the provider reports that the machines are in sync",
+			Run:  steps(func(ctx context.Context) error { return s.manage(ctx, manifests) }, s.eventually(bootLimit, s.reportsInSync, s.settled)),
 		},
 		{
-			Says: "after another poll interval, each machine still has its configuration version and its boot ID",
-			Hold: steps(
+			Name: "after another poll interval, each machine still has its configuration version and its boot ID",
+			Run: steps(
 				func(ctx context.Context) error { return s.pause(ctx, providerPoll+providerPoll/4) },
 				s.eventually(queryTimeout, unchanged...), s.eventually(queryTimeout, s.reportsInSync),
 			),
@@ -151,7 +151,7 @@ func (s *suite) runImport(ctx context.Context) ([]byte, error) {
 	manifests, err := cmd.Output()
 	for line := range strings.Lines(string(manifests)) {
 		if strings.HasPrefix(line, "#") {
-			probe.Sayf(s.out, "        %s", line)
+			probe.Printf(s.out, "        %s", line)
 		}
 	}
 	if err != nil {

@@ -44,7 +44,7 @@ func (s *suite) await(ctx context.Context, limit time.Duration, c condition) err
 		}
 		if time.Now().After(nextReport) {
 			nextReport = time.Now().Add(time.Minute)
-			probe.Sayf(s.out, "        %s waiting: %s\n", time.Now().Format(time.TimeOnly), strings.ReplaceAll(err.Error(), "\n", "; "))
+			probe.Printf(s.out, "        %s waiting: %s\n", time.Now().Format(time.TimeOnly), strings.ReplaceAll(err.Error(), "\n", "; "))
 		}
 		if err := lab.Pause(ctx, pollInterval); err != nil {
 			return err
@@ -117,7 +117,7 @@ func (s *suite) printConditions(object string, conditions []xpv2.Condition) {
 		key, state := object+" "+string(c.Type), string(c.Status)+" "+string(c.Reason)
 		if s.reported[key] != state {
 			s.reported[key] = state
-			probe.Sayf(s.out, "        %s %s=%s %s\n", time.Now().Format(time.TimeOnly), key, state, c.Message)
+			probe.Printf(s.out, "        %s %s=%s %s\n", time.Now().Format(time.TimeOnly), key, state, c.Message)
 		}
 	}
 }

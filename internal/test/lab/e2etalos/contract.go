@@ -20,7 +20,7 @@ var talosContract = scenario{name: "contract", checks: func(s *suite) []probe.Ch
 	destroy := func(context.Context) error { return errors.Join(first.Destroy(), second.Destroy()) }
 	run, expected, err := s.newContractSuite(first, second)
 	if err != nil {
-		return []probe.Check{{Says: "the contract suite starts", Hold: func(context.Context) error { return err }}}
+		return []probe.Check{{Name: "the contract suite starts", Run: func(context.Context) error { return err }}}
 	}
 	observed := filepath.Join(s.logs, filepath.Base(contract.RecordingPath))
 	save := func(r contract.Recording) error {
@@ -33,20 +33,20 @@ var talosContract = scenario{name: "contract", checks: func(s *suite) []probe.Ch
 	}
 	var checks []probe.Check
 	for _, step := range selected {
-		checks = append(checks, probe.Check{Says: "the suite observes " + step.Description, Hold: func(ctx context.Context) error {
+		checks = append(checks, probe.Check{Name: "the suite observes " + step.Description, Run: func(ctx context.Context) error {
 			return errors.Join(step.Run(ctx), save(run.Recording()))
 		}})
 	}
-	checks[0].Hold = steps(s.stopAllGuests, destroy, checks[0].Hold)
+	checks[0].Run = steps(s.stopAllGuests, destroy, checks[0].Run)
 	return append(checks, probe.Check{
-		Says: "the observations match the stored recording",
-		Hold: steps(destroy, func(context.Context) error {
+		Name: "the observations match the stored recording",
+		Run: steps(destroy, func(context.Context) error {
 			run.Close()
 			if err := save(result()); err != nil {
 				return err
 			}
 			if differences := result().Differences(expected); len(differences) > 0 {
-				probe.Sayf(s.out, "%s\n", strings.Join(differences, "\n"))
+				probe.Printf(s.out, "%s\n", strings.Join(differences, "\n"))
 				return fmt.Errorf("%d observations differ; if Talos or the suite changed, copy %s to %s",
 					len(differences), observed, contract.RecordingPath)
 			}

@@ -120,17 +120,17 @@ func (s *suite) run(ctx context.Context, scenarios []scenario) (err error) {
 			continue
 		}
 		for i, check := range checks {
-			checks[i].Hold = func(ctx context.Context) error {
-				err := check.Hold(ctx)
+			checks[i].Run = func(ctx context.Context) error {
+				err := check.Run(ctx)
 				if err == nil {
 					passed++
 				}
 				return err
 			}
 		}
-		probe.Sayf(s.out, "\nscenario %s\n", scenario.name)
-		err = probe.Tell(ctx, scenario.name, checks, s.out)
+		probe.Printf(s.out, "\nscenario %s\n", scenario.name)
+		err = probe.RunChecks(ctx, scenario.name, checks, s.out)
 	}
-	probe.Sayf(s.out, "\ne2e-talos took %s: %d of %d checks passed\n", time.Since(start).Round(time.Second), passed, total)
+	probe.Printf(s.out, "\ne2e-talos took %s: %d of %d checks passed\n", time.Since(start).Round(time.Second), passed, total)
 	return err
 }

@@ -17,18 +17,18 @@ var install = scenario{name: "install", checks: func(s *suite) []probe.Check {
 	var controlPlane, worker revision
 	return []probe.Check{
 		{
-			Says: "two machines with empty disks boot into maintenance mode",
-			Hold: steps(s.powerOn, s.eventually(bootLimit, inMaintenance(s.controlPlane()), inMaintenance(s.worker()))),
+			Name: "two machines with empty disks boot into maintenance mode",
+			Run:  steps(s.powerOn, s.eventually(bootLimit, inMaintenance(s.controlPlane()), inMaintenance(s.worker()))),
 		},
 		{
-			Says: "the provider installs Talos, and both machines boot the installed system",
-			Hold: steps(s.createCluster, s.eventually(rolloutLimit, s.onAll(bootedFromDisk, hasConfigFromDisk))),
+			Name: "the provider installs Talos, and both machines boot the installed system",
+			Run:  steps(s.createCluster, s.eventually(rolloutLimit, s.onAll(bootedFromDisk, hasConfigFromDisk))),
 		},
-		{Says: "the provider bootstraps etcd", Hold: s.eventually(bootLimit, s.on(s.controlPlane(), hasVoters(1)))},
-		{Says: "the published kubeconfig works, and both Nodes are Ready", Hold: s.healthy()},
+		{Name: "the provider bootstraps etcd", Run: s.eventually(bootLimit, s.on(s.controlPlane(), hasVoters(1)))},
+		{Name: "the published kubeconfig works, and both Nodes are Ready", Run: s.healthy()},
 		{
-			Says: "the provider finds no drift and changes no machine for two poll intervals",
-			Hold: steps(
+			Name: "the provider finds no drift and changes no machine for two poll intervals",
+			Run: steps(
 				s.eventually(queryTimeout, s.on(s.controlPlane(), controlPlane.read), s.on(s.worker(), worker.read)),
 				func(ctx context.Context) error { return s.pause(ctx, 2*providerPoll) },
 				s.eventually(queryTimeout, s.settled, s.on(s.controlPlane(), controlPlane.isCurrent), s.on(s.worker(), worker.isCurrent)),
@@ -39,7 +39,7 @@ var install = scenario{name: "install", checks: func(s *suite) []probe.Check {
 
 // resume replaces install if the state directory already holds a cluster.
 var resume = scenario{name: "resume", checks: func(s *suite) []probe.Check {
-	return []probe.Check{{Says: "the cluster from the state directory boots and is healthy", Hold: steps(s.powerOn, s.healthy())}}
+	return []probe.Check{{Name: "the cluster from the state directory boots and is healthy", Run: steps(s.powerOn, s.healthy())}}
 }}
 
 // healthy returns a step that waits until Talos, Kubernetes and the provider all report a healthy cluster.

@@ -20,18 +20,18 @@ var kubernetesUpgrade = scenario{name: "kubernetes-upgrade", checks: func(s *sui
 	const version = talosimage.NextKubernetes
 	return []probe.Check{
 		{
-			Says: "the API server and both kubelets run Kubernetes " + version + " after the upgrade",
-			Hold: steps(
+			Name: "the API server and both kubelets run Kubernetes " + version + " after the upgrade",
+			Run: steps(
 				s.edit(func(p *v1alpha1.TalosClusterParameters) { p.Versions.Kubernetes = version }),
 				s.eventually(rolloutLimit, s.settled),
 				s.eventually(queryTimeout, s.runsKubernetes(version)),
 			),
 		},
 		{
-			Says: "both machines select the new kubelet after a power cut, while the provider is stopped",
-			Hold: s.afterPowerCut(s.onAll(hasKubeletImage(version), isReady)),
+			Name: "both machines select the new kubelet after a power cut, while the provider is stopped",
+			Run:  s.afterPowerCut(s.onAll(hasKubeletImage(version), isReady)),
 		},
-		{Says: "the cluster is healthy with the new version", Hold: steps(s.healthy(), s.eventually(queryTimeout, s.runsKubernetes(version)))},
+		{Name: "the cluster is healthy with the new version", Run: steps(s.healthy(), s.eventually(queryTimeout, s.runsKubernetes(version)))},
 	}
 }}
 

@@ -22,8 +22,8 @@ var liveChange = scenario{name: "live-change", checks: func(s *suite) []probe.Ch
 	record := s.eventually(queryTimeout, s.on(s.controlPlane(), controlPlane.read), s.on(s.worker(), worker.read))
 	return []probe.Check{
 		{
-			Says: "a sysctl patch reaches both machines without a reboot",
-			Hold: steps(
+			Name: "a sysctl patch reaches both machines without a reboot",
+			Run: steps(
 				record,
 				s.setPatch("sysctl", v1alpha1.PatchScopeAll, fmt.Sprintf("machine: {sysctls: {vm.max_map_count: %q}}", value)),
 				s.eventually(rolloutLimit, s.settled),
@@ -31,17 +31,17 @@ var liveChange = scenario{name: "live-change", checks: func(s *suite) []probe.Ch
 			),
 		},
 		{
-			Says: "neither machine reverts the change when the try timeout expires",
-			Hold: steps(
+			Name: "neither machine reverts the change when the try timeout expires",
+			Run: steps(
 				record,
 				func(ctx context.Context) error { return s.pause(ctx, tryTimeout) },
 				s.eventually(queryTimeout, s.on(s.controlPlane(), applied, controlPlane.isCurrent), s.on(s.worker(), applied, worker.isCurrent)),
 			),
 		},
 		{
-			Says: "both machines have the change after a power cut, while the provider is stopped",
-			Hold: s.afterPowerCut(s.onAll(applied, hasConfigFromDisk)),
+			Name: "both machines have the change after a power cut, while the provider is stopped",
+			Run:  s.afterPowerCut(s.onAll(applied, hasConfigFromDisk)),
 		},
-		{Says: "the cluster recovers from the power cut", Hold: s.healthy()},
+		{Name: "the cluster recovers from the power cut", Run: s.healthy()},
 	}
 }}

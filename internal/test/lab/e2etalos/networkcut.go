@@ -32,26 +32,26 @@ var networkCut = scenario{name: "network-cut", checks: func(s *suite) []probe.Ch
 	var controlPlane, worker revision
 	return []probe.Check{
 		{
-			Says: "a patch with a wrong route makes the control plane node unreachable",
-			Hold: steps(
+			Name: "a patch with a wrong route makes the control plane node unreachable",
+			Run: steps(
 				s.eventually(queryTimeout, s.on(s.controlPlane(), controlPlane.read), s.on(s.worker(), worker.read)),
 				s.setPatch("bad-route", v1alpha1.PatchScopeAll, badRoutePatch),
 				s.eventually(bootLimit, unreachable(s.controlPlane())),
 			),
 		},
 		{
-			Says: "the machine reverts the patch without a reboot, and the provider reports the revert",
-			Hold: s.eventually(bootLimit, s.on(s.controlPlane(), hasNoLinkConfig, controlPlane.isSameBoot), s.reportsRevert),
+			Name: "the machine reverts the patch without a reboot, and the provider reports the revert",
+			Run:  s.eventually(bootLimit, s.on(s.controlPlane(), hasNoLinkConfig, controlPlane.isSameBoot), s.reportsRevert),
 		},
 		{
-			Says: "the provider does not retry the patch, and the worker never receives it",
-			Hold: steps(
+			Name: "the provider does not retry the patch, and the worker never receives it",
+			Run: steps(
 				s.eventually(queryTimeout, s.on(s.controlPlane(), controlPlane.read)),
 				func(ctx context.Context) error { return s.pause(ctx, providerPoll+providerPoll/2) },
 				s.eventually(queryTimeout, s.on(s.controlPlane(), controlPlane.isCurrent), s.on(s.worker(), worker.isCurrent)),
 			),
 		},
-		{Says: "the cluster is healthy after the patch is removed", Hold: steps(s.setPatch("bad-route", "", ""), s.healthy())},
+		{Name: "the cluster is healthy after the patch is removed", Run: steps(s.setPatch("bad-route", "", ""), s.healthy())},
 	}
 }}
 

@@ -22,8 +22,8 @@ var reboot = scenario{name: "reboot", checks: func(s *suite) []probe.Check {
 	record := s.eventually(queryTimeout, s.on(s.controlPlane(), controlPlane.read), s.on(s.worker(), worker.read))
 	return []probe.Check{
 		{
-			Says: "a worker patch that needs a reboot takes effect, and only the worker reboots",
-			Hold: steps(
+			Name: "a worker patch that needs a reboot takes effect, and only the worker reboots",
+			Run: steps(
 				record,
 				s.setPatch("file", v1alpha1.PatchScopeWorker, patch),
 				s.eventually(rolloutLimit, s.settled),
@@ -33,8 +33,8 @@ var reboot = scenario{name: "reboot", checks: func(s *suite) []probe.Check {
 			),
 		},
 		{
-			Says: "a Reboot operation reboots only the control plane node, and its Node is uncordoned",
-			Hold: steps(
+			Name: "a Reboot operation reboots only the control plane node, and its Node is uncordoned",
+			Run: steps(
 				record,
 				s.operation(v1alpha1.TalosOperationSpec{
 					Kind: v1alpha1.OperationReboot, Targets: v1alpha1.OperationTargets{Role: v1alpha1.RoleControlPlane},

@@ -17,18 +17,18 @@ const secondControlPlaneName = "cp-2"
 var removal = scenario{name: "removal", checks: func(s *suite) []probe.Check {
 	first, second := s.controlPlane(), s.worker()
 	return []probe.Check{
-		{Says: "a deleted worker returns to maintenance mode, and its Node is removed", Hold: s.removeWorker()},
-		{Says: "the same machine joins as a second control plane node and becomes an etcd voter", Hold: s.addControlPlane()},
+		{Name: "a deleted worker returns to maintenance mode, and its Node is removed", Run: s.removeWorker()},
+		{Name: "the same machine joins as a second control plane node and becomes an etcd voter", Run: s.addControlPlane()},
 		{
-			Says: "the first control plane node leaves etcd and returns to maintenance mode",
-			Hold: steps(
+			Name: "the first control plane node leaves etcd and returns to maintenance mode",
+			Run: steps(
 				s.remove(&v1alpha1.TalosMachine{ObjectMeta: s.objectMeta(controlPlaneName)}),
 				s.eventually(bootLimit, inMaintenance(first), s.on(second, hasVoters(1)), s.hasNodes(secondControlPlaneName), s.settled),
 			),
 		},
 		{
-			Says: "after the teardown, both machines are in maintenance mode and no object remains",
-			Hold: steps(
+			Name: "after the teardown, both machines are in maintenance mode and no object remains",
+			Run: steps(
 				s.remove(&v1alpha1.TalosCluster{ObjectMeta: s.objectMeta(clusterName)}),
 				s.eventually(bootLimit, inMaintenance(first), inMaintenance(second), func(ctx context.Context) error {
 					return probe.NothingRemains(ctx, s.kube, s.namespace)

@@ -19,8 +19,8 @@ var restore = scenario{name: "restore", checks: func(s *suite) []probe.Check {
 	var snapshot string
 	return []probe.Check{
 		{
-			Says: "an EtcdSnapshot operation stores a snapshot between the creation of two ConfigMaps",
-			Hold: steps(s.createMarker(&before), func(ctx context.Context) error {
+			Name: "an EtcdSnapshot operation stores a snapshot between the creation of two ConfigMaps",
+			Run: steps(s.createMarker(&before), func(ctx context.Context) error {
 				op, err := s.operate(ctx, v1alpha1.TalosOperationSpec{Kind: v1alpha1.OperationSnapshot})
 				if err != nil {
 					return err
@@ -33,15 +33,15 @@ var restore = scenario{name: "restore", checks: func(s *suite) []probe.Check {
 			}, s.createMarker(&after)),
 		},
 		{
-			Says: "after an EtcdRestore operation, only the first ConfigMap exists",
-			Hold: steps(
+			Name: "after an EtcdRestore operation, only the first ConfigMap exists",
+			Run: steps(
 				func(ctx context.Context) error {
 					return s.restoreEtcd(ctx, v1alpha1.RestoreParameters{Snapshot: snapshot})
 				},
 				s.eventually(bootLimit, s.on(s.controlPlane(), hasVoters(1)), s.markerExists(&before, true), s.markerExists(&after, false)),
 			),
 		},
-		{Says: "the restored cluster is healthy", Hold: s.healthy()},
+		{Name: "the restored cluster is healthy", Run: s.healthy()},
 	}
 }}
 

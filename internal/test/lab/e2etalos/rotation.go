@@ -18,8 +18,8 @@ var rotateCA = scenario{name: "rotate-ca", checks: func(s *suite) []probe.Check 
 	oldIsRejected := func(ctx context.Context) error { return s.rejectsClient(ctx, *old) }
 	return []probe.Check{
 		{
-			Says: "after a Talos CA rotation, the published talosconfig works and the old client certificate does not",
-			Hold: steps(
+			Name: "after a Talos CA rotation, the published talosconfig works and the old client certificate does not",
+			Run: steps(
 				func(ctx context.Context) (err error) {
 					old, err = s.talosContext(ctx)
 					return err
@@ -29,10 +29,10 @@ var rotateCA = scenario{name: "rotate-ca", checks: func(s *suite) []probe.Check 
 			),
 		},
 		{
-			Says: "both results hold after a power cut, while the provider is stopped",
-			Hold: s.afterPowerCut(s.onAll(isReady), oldIsRejected),
+			Name: "both results hold after a power cut, while the provider is stopped",
+			Run:  s.afterPowerCut(s.onAll(isReady), oldIsRejected),
 		},
-		{Says: "the provider reaches both machines", Hold: s.healthy()},
+		{Name: "the provider reaches both machines", Run: s.healthy()},
 	}
 }}
 

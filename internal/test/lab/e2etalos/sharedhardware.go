@@ -52,22 +52,22 @@ func (s *suite) sharedHardwareChecks() []probe.Check {
 	}
 	return []probe.Check{
 		{
-			Says: "both machines are installed, and respond with the cluster's PKI at their static addresses only",
-			Hold: steps(s.createSharedHardwareCluster, s.eventually(bootLimit,
+			Name: "both machines are installed, and respond with the cluster's PKI at their static addresses only",
+			Run: steps(s.createSharedHardwareCluster, s.eventually(bootLimit,
 				s.on(controlPlane, bootedFromDisk, lacksDHCPAddress(controlPlane)), s.on(worker, bootedFromDisk, lacksDHCPAddress(worker)))),
 		},
-		{Says: "both Nodes are Ready", Hold: steps(s.eventually(bootLimit, s.on(controlPlane, hasVoters(1))), s.healthy())},
+		{Name: "both Nodes are Ready", Run: steps(s.eventually(bootLimit, s.on(controlPlane, hasVoters(1))), s.healthy())},
 		{
-			Says: "the Nodes have the same system UUID, and each TalosMachine reports its own Node and pins its own hardware address",
-			Hold: s.eventually(2*providerPoll, s.reportsOwnNode(controlPlaneName, controlPlane), s.reportsOwnNode(workerName, worker)),
+			Name: "the Nodes have the same system UUID, and each TalosMachine reports its own Node and pins its own hardware address",
+			Run:  s.eventually(2*providerPoll, s.reportsOwnNode(controlPlaneName, controlPlane), s.reportsOwnNode(workerName, worker)),
 		},
 		{
-			Says: "the deleted worker returns to maintenance mode at its DHCP address, and its Node is removed",
-			Hold: steps(s.eventually(queryTimeout, s.on(controlPlane, before.read), readNodeUID), s.removeWorker()),
+			Name: "the deleted worker returns to maintenance mode at its DHCP address, and its Node is removed",
+			Run:  steps(s.eventually(queryTimeout, s.on(controlPlane, before.read), readNodeUID), s.removeWorker()),
 		},
 		{
-			Says: "the control plane node keeps its Node, its boot ID and its configuration",
-			Hold: s.eventually(queryTimeout, hasSameNode, s.on(controlPlane, before.isCurrent)),
+			Name: "the control plane node keeps its Node, its boot ID and its configuration",
+			Run:  s.eventually(queryTimeout, hasSameNode, s.on(controlPlane, before.isCurrent)),
 		},
 	}
 }

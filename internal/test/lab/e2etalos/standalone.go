@@ -47,12 +47,12 @@ func (s *suite) withOwnCluster(name string, guests []*guest.Machine, checks func
 		booted = append(booted, inMaintenance(g))
 	}
 	all := []probe.Check{{
-		Says: "the machines boot into maintenance mode at their DHCP addresses",
-		Hold: steps(s.stopAllGuests, destroy, prepare, own.powerOn, own.eventually(bootLimit, booted...)),
+		Name: "the machines boot into maintenance mode at their DHCP addresses",
+		Run:  steps(s.stopAllGuests, destroy, prepare, own.powerOn, own.eventually(bootLimit, booted...)),
 	}}
 	return append(append(all, checks(&own)...), probe.Check{
-		Says: "the objects can be deleted without a teardown",
-		Hold: steps(own.eventually(2*providerPoll, own.orphanCluster), destroy),
+		Name: "the objects can be deleted without a teardown",
+		Run:  steps(own.eventually(2*providerPoll, own.orphanCluster), destroy),
 	})
 }
 

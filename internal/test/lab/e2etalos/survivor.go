@@ -14,10 +14,10 @@ var restoreSurvivor = scenario{name: "restore-survivor", checks: func(s *suite) 
 	survivor, lost := s.controlPlane(), s.worker()
 	var latest marker
 	return []probe.Check{
-		{Says: "the worker is replaced with a second control plane node", Hold: steps(s.removeWorker(), s.addControlPlane())},
+		{Name: "the worker is replaced with a second control plane node", Run: steps(s.removeWorker(), s.addControlPlane())},
 		{
-			Says: "one control plane node is destroyed, and the other one boots without quorum",
-			Hold: steps(
+			Name: "one control plane node is destroyed, and the other one boots without quorum",
+			Run: steps(
 				s.createMarker(&latest),
 				// The restore copies the database file without the write-ahead log, and etcd writes that file in batches.
 				func(ctx context.Context) error { return s.pause(ctx, 10*time.Second) },
@@ -28,8 +28,8 @@ var restoreSurvivor = scenario{name: "restore-survivor", checks: func(s *suite) 
 			),
 		},
 		{
-			Says: "an EtcdRestore operation recovers a ConfigMap that only the survivor's database has",
-			Hold: steps(
+			Name: "an EtcdRestore operation recovers a ConfigMap that only the survivor's database has",
+			Run: steps(
 				func(ctx context.Context) error {
 					return s.restoreEtcd(ctx, v1alpha1.RestoreParameters{Lost: []string{secondControlPlaneName}})
 				},
@@ -37,8 +37,8 @@ var restoreSurvivor = scenario{name: "restore-survivor", checks: func(s *suite) 
 			),
 		},
 		{
-			Says: "the destroyed machine returns with an empty disk and joins as a worker",
-			Hold: steps(
+			Name: "the destroyed machine returns with an empty disk and joins as a worker",
+			Run: steps(
 				func(context.Context) error { return lost.PowerOn() },
 				s.eventually(bootLimit, inMaintenance(lost)),
 				s.remove(&v1alpha1.TalosMachine{ObjectMeta: s.objectMeta(secondControlPlaneName)}),

@@ -16,16 +16,16 @@ var talosUpgrade = scenario{name: "talos-upgrade", checks: func(s *suite) []prob
 	current, next := s.artifacts.Talos, s.artifacts.NextMinorTalos
 	return []probe.Check{
 		{
-			Says: "both machines run Talos " + next + " after the upgrade",
-			Hold: steps(
+			Name: "both machines run Talos " + next + " after the upgrade",
+			Run: steps(
 				s.edit(func(p *v1alpha1.TalosClusterParameters) { p.Versions.Talos = next }),
 				s.eventually(rolloutLimit, s.on(s.controlPlane(), runsTalos(next)), s.on(s.worker(), runsTalos(next))),
 				s.healthy(),
 			),
 		},
 		{
-			Says: "both machines run Talos " + current + " after an etcd downgrade and a Rollback operation",
-			Hold: steps(
+			Name: "both machines run Talos " + current + " after an etcd downgrade and a Rollback operation",
+			Run: steps(
 				s.edit(func(p *v1alpha1.TalosClusterParameters) { p.Rollout.Paused = "rollback" }),
 				s.eventually(bootLimit, s.on(s.controlPlane(), hasEtcdStorage("3.7")), s.on(s.controlPlane(), downgradeEtcd)),
 				s.operation(v1alpha1.TalosOperationSpec{
@@ -35,8 +35,8 @@ var talosUpgrade = scenario{name: "talos-upgrade", checks: func(s *suite) []prob
 			),
 		},
 		{
-			Says: "the cluster is healthy after the spec returns to the earlier version",
-			Hold: steps(
+			Name: "the cluster is healthy after the spec returns to the earlier version",
+			Run: steps(
 				// The webhook rejects the earlier version until the cluster status shows the rollback.
 				s.eventually(bootLimit, s.edit(func(p *v1alpha1.TalosClusterParameters) { p.Versions.Talos, p.Rollout.Paused = current, "" })),
 				s.healthy(),

@@ -88,7 +88,7 @@ func (r *Removal) Gone(ctx context.Context, kube client.Reader, out io.Writer) e
 	c := m.GetCondition(v1alpha1.TypeRemoval)
 	if now := fmt.Sprintf("%s: %s", c.Reason, c.Message); c.Reason != "" && now != r.told {
 		r.told = now
-		Sayf(out, "        %s: %s\n", r.Object.Name, now)
+		Printf(out, "        %s: %s\n", r.Object.Name, now)
 	}
 	return fmt.Errorf("the removal reports: %s", r.told)
 }

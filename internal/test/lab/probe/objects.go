@@ -32,8 +32,8 @@ func Client(config *rest.Config) (client.Client, error) {
 	return kube, nil
 }
 
-// Says wants every one of these words in a text.
-func Says(text string, words ...string) error {
+// ContainsAll returns an error unless a text contains each of the words.
+func ContainsAll(text string, words ...string) error {
 	for _, w := range words {
 		if !strings.Contains(text, w) {
 			return fmt.Errorf("the message does not contain %q: %s", w, text)

@@ -126,7 +126,7 @@ func (r *Rollout) Sent(ctx context.Context, want int) error {
 // Answered ends the looks, and wants the Kubernetes API to have answered all the while.
 func (r *Rollout) Answered(out io.Writer) error {
 	r.Stop()
-	Sayf(out, "        the Kubernetes API received %d requests, with at most %d consecutive failures\n", r.api.asked, r.api.inARow)
+	Printf(out, "        the Kubernetes API received %d requests, with at most %d consecutive failures\n", r.api.asked, r.api.inARow)
 	if r.api.inARow > 1 {
 		return fmt.Errorf("the Kubernetes API failed %d times in a row: %w", r.api.inARow, r.api.why)
 	}
@@ -151,7 +151,7 @@ func (r *Rollout) restarts(sent []lab.RPC, out io.Writer) error {
 	if len(seen) == 0 {
 		return errors.New("no API server restart was observed, so the availability check is inconclusive")
 	}
-	Sayf(out, "        each API server was down only while its machine was updated: %s\n", strings.Join(seen, ", "))
+	Printf(out, "        each API server was down only while its machine was updated: %s\n", strings.Join(seen, ", "))
 	return nil
 }
 
@@ -192,7 +192,7 @@ func (r *Rollout) OneByOne(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	Sayf(out, "        updated in this order: %s\n", strings.Join(order, ", "))
+	Printf(out, "        updated in this order: %s\n", strings.Join(order, ", "))
 	return r.restarts(sent, out)
 }
 
@@ -215,7 +215,7 @@ func (r *Rollout) OnlyOne(ctx context.Context, out io.Writer) error {
 	}
 	machine, err := triedOnce(sent)
 	if err == nil {
-		Sayf(out, "        only %s received the change, once, and no later configuration\n", machine)
+		Printf(out, "        only %s received the change, once, and no later configuration\n", machine)
 	}
 	return err
 }

@@ -10,10 +10,10 @@ import (
 )
 
 func TestScenarioOutput(t *testing.T) {
-	good := Check{Says: "it stands", Hold: func(context.Context) error { return nil }}
-	bad := Check{Says: "it flies", Hold: func(context.Context) error { return errors.Join(errors.New("it fell"), errors.New("twice")) }}
+	good := Check{Name: "it stands", Run: func(context.Context) error { return nil }}
+	bad := Check{Name: "it flies", Run: func(context.Context) error { return errors.Join(errors.New("it fell"), errors.New("twice")) }}
 	var out strings.Builder
-	if err := Tell(
+	if err := RunChecks(
 		t.Context(),
 		"demo",
 		[]Check{good, good},
@@ -24,7 +24,7 @@ func TestScenarioOutput(t *testing.T) {
 	}
 
 	out.Reset()
-	err := Tell(t.Context(), "demo", []Check{good, bad, good}, &out)
+	err := RunChecks(t.Context(), "demo", []Check{good, bad, good}, &out)
 	if errorText(err) != "a check failed" {
 		t.Errorf("error %v", err)
 	}
@@ -36,8 +36,8 @@ func TestScenarioOutput(t *testing.T) {
 
 	out.Reset()
 	ctx, cancel := context.WithCancel(t.Context())
-	interrupted := Check{Says: "it goes on", Hold: func(context.Context) error { cancel(); return ctx.Err() }}
-	if err := Tell(
+	interrupted := Check{Name: "it goes on", Run: func(context.Context) error { cancel(); return ctx.Err() }}
+	if err := RunChecks(
 		ctx,
 		"demo",
 		[]Check{good, interrupted, good},
