@@ -2,6 +2,7 @@
 version: "2"
 run:
   timeout: 20m
+  build-tags: [slow]
   # Concurrent runs on one machine, such as CI and an editor, wait for each other instead of failing.
   allow-serial-runners: true
 linters:

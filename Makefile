@@ -24,9 +24,8 @@ COSIGN        ?= cosign
 LDFLAGS        = -s -w -X github.com/maesh/provider-ichor/internal/version.Version=$(VERSION)
 PREPARE        = $(RUN) ./internal/test/lab/tools/prepare
 DEMO_COMMANDS  = lab provider talossim ichorctl
-# The short demo compiles without inlining and debug information, like the external programs (see internal/test/lab/tools).
-# Set DEMO_GCFLAGS to an empty value to reuse the objects of make build instead.
-DEMO_GCFLAGS  ?= -gcflags='all=-l -dwarf=false -c=1' -gcflags=std=
+# Compiler flags for the commands of the short demo. By default, it shares its objects with make build and make test.
+DEMO_GCFLAGS  ?=
 # The short path is the default, unless FULL or DEMO_FLAGS selects the chapters.
 DEMO_SHORT     = $(or $(SHORT),$(if $(FULL)$(filter --only% --short,$(DEMO_FLAGS)),,1))
 # The paths that make generate and go mod tidy write. A new kind appears there as an untracked file, which git diff does not report.
@@ -37,6 +36,8 @@ BENCH_SIZES   ?= $(if $(SHORT),500,100$(comma)1000$(comma)5000$(comma)10000)
 comma         := ,
 SEED          ?= 0
 MINUTES       ?= 10
+SLOW           = $(RUN) ./hack/slow $(if $(FORCE),-force) $(if $(SLOW_TIMEOUT),-timeout=$(SLOW_TIMEOUT))
+export COSIGN
 
 .PHONY: help
 help: ## Show this help
@@ -58,27 +59,37 @@ demo-commands:
 	@CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=2GiB nice $(GO) build -trimpath $(DEMO_GCFLAGS) -ldflags '$(LDFLAGS)' \
 		-o bin/ $(addprefix ./cmd/,$(DEMO_COMMANDS))
 
+.PHONY: slow
+slow: build tools ## Run slow checks and record the results: PART=faults runs one part, PART=kill or PART=all the outdated parts of a group
+	@$(SLOW) $(PART)
+
+.PHONY: slow-status
+slow-status: ## List the slow checks, and whether their inputs changed since they last passed; STRICT=1 fails if any did
+	@$(SLOW) -status $(if $(STRICT),-strict)
+
 .PHONY: e2e
-e2e: build tools ## Test a release and a claim on real Crossplane; E2E_FLAGS=--part=short runs the main steps, --part=recovery replaces a failed control plane, --part=class and --part=platform test VMs
-	@bin/lab e2e $(E2E_FLAGS)
+e2e: build tools ## Run the outdated slow checks on real Crossplane; FORCE=1 runs all of them, E2E_FLAGS=--part=short runs one lab
+	@$(if $(E2E_FLAGS),bin/lab e2e $(E2E_FLAGS),$(SLOW) e2e)
 
 .PHONY: e2e-talos
-e2e-talos: build ## Test the provider against real Talos in QEMU; needs root; SCENARIOS="a b" selects scenarios
-	@bin/lab e2e-talos $(addprefix --scenario=,$(SCENARIOS)) $(E2E_TALOS_FLAGS)
+e2e-talos: build ## Run the outdated slow checks on real Talos in QEMU; needs root; SCENARIOS="a b" runs these scenarios
+	@$(if $(SCENARIOS)$(E2E_TALOS_FLAGS),bin/lab e2e-talos $(addprefix --scenario=,$(SCENARIOS)) $(E2E_TALOS_FLAGS),$(SLOW) talos)
 
 # Tests without the race detector use the build configuration of make build. The linter runs go vet.
 TEST           = CGO_ENABLED=0 $(GO) test -trimpath -vet=off -timeout $(TEST_TIMEOUT) $(TEST_FLAGS)
-TEST_RACE      = $(GO) test -race -vet=off -timeout $(TEST_TIMEOUT) $(TEST_FLAGS)
-# Removes the files of tests that are interrupted or time out.
-IN_TMPDIR      = tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT; export TMPDIR=$$tmp;
+TEST_RACE      = $(GO) test -race -trimpath -vet=off -timeout $(TEST_TIMEOUT) $(TEST_FLAGS)
+# Removes the files of tests that are interrupted or time out. The name is fixed for each checkout and target, because the test cache
+# compares TMPDIR. mkdir fails if another user owns that name.
+IN_TMPDIR      = tmp=$${TMPDIR:-/tmp}/ichor-$$(echo '$(CURDIR) $@' "$$(id -u)" | cksum | cut -d ' ' -f 1); \
+                 rm -rf "$$tmp"; mkdir -m 700 "$$tmp"; trap 'rm -rf "$$tmp"' EXIT; export TMPDIR=$$tmp;
 PACKAGES       = $(patsubst github.com/maesh/provider-ichor/%,./%,$(shell $(GO) list ./...))
 # Selects the in-memory crash sweeps by test name.
 SWEEPS         = Crash
 SWEPT          = $(addprefix ./internal/controller/,talosmachine talosoperation taloscluster)
 # Packages that make test-unit omits: the suites, and the tests of the lab, which take longer to link than to run. With -short, other
 # packages skip their tests that need an external program.
-NOT_UNIT       = ./internal/webhook $(addprefix ./internal/test/,advice model misuse faults gitops bench releases simulator% lab%)
-# Packages that run with the race detector, the slowest first. make prove runs the slower concurrent packages with it.
+NOT_UNIT       = ./internal/webhook $(addprefix ./internal/test/,advice model misuse faults gitops bench releases slow simulator% lab%)
+# Packages that run with the race detector, the slowest first. The race parts of make slow run the slower concurrent packages.
 CONCURRENT     = ./internal/test/faults ./internal/webhook ./internal/survey ./internal/controller ./internal/act ./internal/connect \
                  ./internal/disruption ./internal/snapshotstore ./internal/talos $(filter ./internal/kube/% %/watch,$(PACKAGES))
 # Packages that only compute and have no deadlines.
@@ -123,8 +134,8 @@ soak: build tools ## Run random requests and faults for MINUTES, starting at SEE
 	@bin/lab soak --seed=$(SEED) --minutes=$(MINUTES) $(SOAK_FLAGS)
 
 .PHONY: prove
-prove: build tools ## Run the full model check, the crash sweeps, the fault catalog and the slow race tests, and print a summary
-	@tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT; TMPDIR=$$tmp bin/lab prove $(PROVE_FLAGS)
+prove: build tools ## Run the outdated slow checks of the model, the fault catalog, the race detector and kills during removals
+	@bin/lab prove $(if $(FORCE),--force) $(PROVE_FLAGS)
 
 .PHONY: sweep
 sweep: build tools ## Kill the provider after each write of each workflow and check that it recovers (hours); see SWEEP_FLAGS=--help
@@ -132,7 +143,7 @@ sweep: build tools ## Kill the provider after each write of each workflow and ch
 
 .PHONY: talosctl
 talosctl: ## Run an unmodified talosctl against simulated machines and check internal/test/simulator/TALOSCTL.md
-	@$(GO) test -v -count=1 -timeout $(TEST_TIMEOUT) -run '^TestTalosctl$$' ./internal/test/simulator -talosctl
+	@$(TEST) -v -count=1 -tags slow -run '^TestTalosctl$$' ./internal/test/simulator
 
 .PHONY: tools
 tools: ## Build and cache the external programs for the tests and the demo
@@ -179,7 +190,7 @@ release-github: ## Create a draft GitHub release for the tag VERSION with the fi
 
 .PHONY: test-sign
 test-sign: ## Test make release-sign with a temporary key and a loopback registry; needs cosign
-	@$(TEST) -count=1 -run '^TestSign$$' ./hack/release -cosign='$(COSIGN)'
+	@$(TEST) -count=1 -tags slow -run '^TestSign$$' ./hack/release
 
 .PHONY: lint
 lint: ## Run the wording check and the Go linters
@@ -201,7 +212,7 @@ generate: ## Regenerate deep copy methods, CRDs, XRDs and the reference pages
 	@rm -rf package/crds
 	@$(GEN) object:headerFile=hack/boilerplate.go.txt paths=./apis/...
 	@$(GEN) crd:crdVersions=v1 paths=./apis/v1alpha1/... output:crd:artifacts:config=package/crds
-	@$(GEN) crd:crdVersions=v1 paths=./apis/topology/... output:crd:stdout | $(GO) run ./hack/xrd package/configuration
+	@$(GEN) crd:crdVersions=v1 paths=./apis/topology/... output:crd:stdout | $(RUN) ./hack/xrd package/configuration
 	@$(RUN) ./hack/reference
 
 .PHONY: verify

@@ -23,7 +23,7 @@ jobs:
       matrix:
         targets:
           - verify lint lint-workflows monitoring
-          - compat
+          - compat slow-status
           - test
           - demo
           - e2e E2E_FLAGS=--part=short

@@ -25,12 +25,14 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
+          fetch-depth: 0 # make slow-status compares with earlier commits.
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
           check-latest: true
           cache: false # A release must not depend on a cache that other workflows write.
+      - run: make slow-status STRICT=1
       - uses: sigstore/cosign-installer@v4.0.0
         with:
           cosign-release: v3.0.4

@@ -4,54 +4,51 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
+
+	"github.com/alecthomas/kingpin/v2"
 
 	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/lab/crashsweep"
 )
 
-const (
-	// sweepScale is the speed-up factor of the simulated machines in a crash sweep. The demo uses the same factor.
-	sweepScale = 40
-	// sweepLabs is the number of labs that share the crash points in "lab prove". More labs than this would saturate two cores.
-	sweepLabs = 3
-	// sweepSubnet holds the machines of a crash sweep. It does not overlap with demoSubnet.
-	sweepSubnet = "127.10.9.0/24"
-)
-
-// runCrashSweep starts dedicated labs and kills the provider after its writes.
-func runCrashSweep(ctx context.Context, o crashsweep.Options) (crashsweep.Report, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return crashsweep.Report{}, fmt.Errorf("cannot find the lab binary: %w", err)
-	}
-	o.Out = os.Stdout
-	o.Lab = lab.Options{
-		Root:  ".",
-		Bin:   filepath.Dir(self),
-		Scale: sweepScale,
-		// Several labs share the CPUs and start hundreds of clusters.
-		SharedAPIServer: true,
-		Logs:            filepath.Join(".cache", "crashsweep-logs"),
-		Out:             os.Stdout,
-	}
-	r, err := crashsweep.Run(ctx, o)
-	if ctx.Err() != nil {
-		return r, errors.New("interrupted")
-	}
-	return r, err
+func addCrashSweep(app *kingpin.Application, bin string) command {
+	c := app.Command("crashsweep", "Kill the provider process after each of its writes, and check that a new process completes the job.")
+	var o crashsweep.Options
+	c.Flag("job", "Job to sweep: "+strings.Join(crashsweep.Jobs(), ", ")+". May be repeated. Default: all.").
+		Default(crashsweep.Jobs()...).EnumsVar(&o.Jobs, crashsweep.Jobs()...)
+	c.Flag("variant", "Additional fault to combine with the kill: "+strings.Join(crashsweep.Variants(), ", ")+". May be repeated. "+
+		"Default: all.").Default(crashsweep.Variants()...).EnumsVar(&o.Variants, crashsweep.Variants()...)
+	c.Flag("labs", "Number of labs that share the crash points. Each uses about a third of a core and 2 GiB of memory, or 3 GiB for "+
+		"kubernetes-ca.").Default("1").IntVar(&o.Labs)
+	subnet := c.Flag("subnet", "Loopback /24 subnet for the machines of the first lab. The other labs use the following subnets.").
+		Default(crashsweep.DefaultSubnet).String()
+	c.Flag("every", "Kill the provider only after every n-th write.").Default("1").IntVar(&o.Every)
+	c.Flag("offset", "Number of the first write after which the provider is killed.").Default("1").IntVar(&o.Offset)
+	limit := c.Flag("limit", "Any duration above 0 limits each job to three kills: after its first mutating Talos call, its middle write "+
+		"and its last mutating Talos call.").Default("0").Duration()
+	return command{clause: c, timeout: after(48 * time.Hour), run: func(ctx context.Context) (err error) {
+		if o.Subnet, err = netip.ParsePrefix(*subnet); err != nil {
+			return fmt.Errorf("cannot read --subnet: %w", err)
+		}
+		if *limit > 0 {
+			o.Kills = crashsweep.FixedPoints
+		}
+		return runCrashSweep(ctx, bin, o)
+	}}
 }
 
-func runCrashSweepCommand(ctx context.Context, o crashsweep.Options) error {
-	r, err := runCrashSweep(ctx, o)
-	fmt.Printf("%d crash points, %d etcd samples, %d violations\n", r.Points(), r.Looks, len(r.Violations()))
-	if err != nil {
-		return err
-	}
+func runCrashSweep(ctx context.Context, bin string, o crashsweep.Options) error {
+	o.Out = os.Stdout
+	o.Lab = lab.Options{Root: ".", Bin: bin, Logs: filepath.Join(".cache", "crashsweep-logs"), Out: os.Stdout}
+	r, err := crashsweep.Run(ctx, o)
+	fmt.Printf("%d crash points, %d etcd samples, %d violations\n", r.Points(), r.Samples, len(r.Violations()))
 	if v := r.Violations(); len(v) > 0 {
-		return errors.New(strings.Join(v, "; "))
+		return errors.Join(err, errors.New(strings.Join(v, "; ")))
 	}
-	return nil
+	return err
 }

@@ -3,26 +3,39 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/alecthomas/kingpin/v2"
 
 	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/lab/e2e"
 )
 
-// e2eScale is the speed-up factor of the simulated machines. The demo uses the same factor.
-const e2eScale = 40
+// e2eTests are the parts of lab e2e that check behavior. The other two measure latency and keep a lab running.
+var e2eTests = []string{string(e2e.Whole), string(e2e.Short), string(e2e.Class), string(e2e.Platform), string(e2e.Recovery)}
 
-// runE2E runs the end-to-end test with real Crossplane. Like the demo, it uses the addresses from the examples.
-func runE2E(ctx context.Context, part e2e.Part, skip ...string) (err error) {
-	self, err := os.Executable()
-	if err != nil {
-		return fmt.Errorf("cannot find the lab binary: %w", err)
+func addE2E(app *kingpin.Application, bin string) command {
+	c := app.Command("e2e", "Install the packages on real Crossplane and test the claim API.")
+	part := c.Flag("part", "Part to run: whole, short (install, claim, one replacement, teardown), times (claim latency), "+
+		"class (machines on demand), platform (examples/platform), recovery (replace a failed control plane), "+
+		"or practice (install, then keep the lab running).").
+		Default(string(e2e.Whole)).Enum(append([]string{string(e2e.Times), string(e2e.Practice)}, e2eTests...)...)
+	skip := c.Flag("skip", "Step of the class part to omit: "+strings.Join(e2e.SkippableSteps(), ", ")+". May be repeated.").
+		Enums(e2e.SkippableSteps()...)
+	return command{
+		clause:  c,
+		timeout: func() time.Duration { return timeoutUnless(e2e.Part(*part) == e2e.Practice) },
+		run:     func(ctx context.Context) error { return runE2E(ctx, bin, e2e.Part(*part), *skip...) },
 	}
+}
+
+func runE2E(ctx context.Context, bin string, part e2e.Part, skip ...string) (err error) {
 	o := lab.Options{
-		Root: ".", Bin: filepath.Dir(self), Machines: e2e.Machines(part), Subnet: netip.MustParsePrefix("127.10.0.0/24"), Scale: e2eScale,
+		Root: ".", Bin: bin, Machines: e2e.Machines(part), Subnet: netip.MustParsePrefix(exampleSubnet), Scale: scale,
 		SharedAPIServer: true, // The test measures latency and does not depend on individual API servers.
 		Logs:            filepath.Join(".cache", "e2e-logs"), Bare: true, Out: os.Stdout,
 	}
@@ -34,9 +47,5 @@ func runE2E(ctx context.Context, part e2e.Part, skip ...string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, l.Stop()) }()
-	err = e2e.Run(ctx, l, e2e.Options{Part: part, Skip: skip, Out: os.Stdout})
-	if err != nil && ctx.Err() != nil {
-		return errors.New("interrupted")
-	}
-	return err
+	return e2e.Run(ctx, l, e2e.Options{Part: part, Skip: skip, Out: os.Stdout})
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/alecthomas/kingpin/v2"
 
@@ -16,11 +17,10 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
 )
 
-// talosCommand is "lab e2e-talos". It builds the artifacts, which needs the network, and then runs itself again in a private
-// network namespace.
+// talosCommand is "lab e2e-talos". It builds the artifacts, which needs the network. It then runs itself again for each scenario, in a
+// private network namespace.
 type talosCommand struct {
-	*kingpin.CmdClause
-
+	bin           string
 	scenarios     []string
 	stateDir      string
 	contractSteps uint8
@@ -28,31 +28,26 @@ type talosCommand struct {
 	artifacts string
 }
 
-func newTalosCommand(app *kingpin.Application) *talosCommand {
-	c := &talosCommand{CmdClause: app.Command("e2e-talos", "Test the provider against real Talos in QEMU. Run it as root, from the root of "+
-		"the source tree.")}
-	c.Flag("scenario", "Scenario to run: "+strings.Join(e2etalos.Scenarios(), ", ")+". May be repeated. All but shared-hardware, "+
-		"import and contract imply install. Default: all.").EnumsVar(&c.scenarios, e2etalos.Scenarios()...)
-	c.Flag("state-dir", "Keep the disks and the management cluster in this directory. A later run resumes that cluster instead of "+
-		"installing one. Default: keep nothing.").StringVar(&c.stateDir)
-	c.Flag("contract-steps", "Run only this many steps of the contract scenario, and keep the stored observations of the other steps. "+
-		"Default: all steps.").Uint8Var(&c.contractSteps)
-	c.Flag("artifacts", "Build results, passed to the process in the network namespace.").Hidden().StringVar(&c.artifacts)
-	return c
+func addTalos(app *kingpin.Application, bin string) command {
+	t := &talosCommand{bin: bin}
+	c := app.Command("e2e-talos", "Test the provider against real Talos in QEMU. Run it as root.")
+	names := append(e2etalos.Scenarios(), e2etalos.CompleteContract)
+	c.Flag("scenario", "Scenario to run: "+strings.Join(names, ", ")+". May be repeated. Each one installs its own cluster. "+
+		"Default: all but "+e2etalos.CompleteContract+".").Default(e2etalos.Scenarios()...).EnumsVar(&t.scenarios, names...)
+	c.Flag("state-dir", "Deprecated and ignored.").StringVar(&t.stateDir)
+	c.Flag("contract-steps", "Run only this many steps of a contract scenario. Default: all steps.").Uint8Var(&t.contractSteps)
+	c.Flag("artifacts", "Build results, passed to the process in the network namespace.").Hidden().StringVar(&t.artifacts)
+	return command{clause: c, run: t.run, timeout: func() time.Duration { return time.Duration(1+len(t.scenarios)) * time.Hour }}
 }
 
-func (c *talosCommand) run(ctx context.Context, args []string) error {
-	if err := guest.CheckHost(); err != nil {
-		return err
+func (t *talosCommand) run(ctx context.Context) error {
+	if t.artifacts != "" {
+		return t.runScenario(ctx)
 	}
-	self, err := os.Executable()
-	if err != nil {
-		return fmt.Errorf("cannot find the lab binary: %w", err)
+	if t.stateDir != "" {
+		fmt.Println("--state-dir is ignored, because each scenario installs its own cluster")
 	}
-	if c.artifacts != "" {
-		return c.runScenarios(ctx, filepath.Dir(self))
-	}
-	artifacts, err := talosimage.Build(ctx, os.Stdout, guest.Host)
+	artifacts, err := buildTalos(ctx)
 	if err != nil {
 		return err
 	}
@@ -60,25 +55,34 @@ func (c *talosCommand) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	return guest.RunIsolated(ctx, append(append([]string{self}, args...), "--artifacts="+string(encoded))...)
-}
-
-func (c *talosCommand) runScenarios(ctx context.Context, bin string) (err error) {
-	o := e2etalos.Options{
-		Root: ".", Bin: bin, Logs: filepath.Join(".cache", "e2e-talos-logs"), Out: os.Stdout,
-		Scenarios: c.scenarios, ContractSteps: int(c.contractSteps),
-	}
-	if err := json.Unmarshal([]byte(c.artifacts), &o.Artifacts); err != nil {
-		return fmt.Errorf("cannot parse --artifacts: %w", err)
-	}
-	if c.stateDir != "" {
-		if o.StateDir, err = filepath.Abs(c.stateDir); err != nil {
-			return err
+	var errs []error
+	for _, name := range t.scenarios {
+		err := guest.RunIsolated(ctx, filepath.Join(t.bin, "lab"), "e2e-talos", "--scenario="+name, "--timeout=0",
+			fmt.Sprint("--contract-steps=", t.contractSteps), "--artifacts="+string(encoded))
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("the scenario %s failed: %w", name, err))
 		}
 	}
-	err = e2etalos.Run(ctx, o)
-	if ctx.Err() != nil {
-		return errors.New("interrupted")
+	return errors.Join(errs...)
+}
+
+func buildTalos(ctx context.Context) (*talosimage.Artifacts, error) {
+	if err := guest.CheckHost(); err != nil {
+		return nil, err
 	}
-	return err
+	return talosimage.Build(ctx, os.Stdout, guest.Host)
+}
+
+func (t *talosCommand) runScenario(ctx context.Context) error {
+	o := e2etalos.Options{
+		Root: ".", Bin: t.bin, Logs: filepath.Join(".cache", "e2e-talos-logs", t.scenarios[0]), Out: os.Stdout,
+		Scenario: t.scenarios[0], ContractSteps: int(t.contractSteps),
+	}
+	if err := json.Unmarshal([]byte(t.artifacts), &o.Artifacts); err != nil {
+		return fmt.Errorf("cannot parse --artifacts: %w", err)
+	}
+	return e2etalos.Run(ctx, o)
 }

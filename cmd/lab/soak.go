@@ -14,25 +14,47 @@ import (
 	"strings"
 	"time"
 
+	"github.com/alecthomas/kingpin/v2"
+
 	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/lab/soak"
 )
 
-const (
-	// soakScale is the speed-up factor of the simulated machines in a campaign. The demo uses the same factor.
-	soakScale = 40
-	// campaignLength is the maximum duration of one campaign. A longer run consists of several campaigns, each with a new cluster and seed.
-	campaignLength = 10 * time.Minute
-)
+// campaignLength is the maximum duration of one campaign. A longer run consists of several campaigns, each with a new cluster and seed.
+const campaignLength = 10 * time.Minute
 
 // soakOptions holds the flags of "lab soak".
 type soakOptions struct {
+	bin    string
 	seed   uint64
 	length time.Duration
 	tries  int
 	// only lists the numbers of the events to run in the first campaign. If it is empty, all events run.
 	only   []int
 	subnet netip.Prefix
+}
+
+func addSoak(app *kingpin.Application, bin string) command {
+	c := app.Command("soak", "Run random campaigns of requests and faults, and monitor the invariants.")
+	o := soakOptions{bin: bin}
+	c.Flag("seed", "Seed of the first campaign. Each later campaign uses the next seed. 0 selects a random seed.").Uint64Var(&o.seed)
+	minutes := c.Flag("minutes", "Total duration in minutes.").Default("10").Int()
+	c.Flag("tries", "Maximum number of reruns used to shrink a campaign that violated a rule.").Default("8").IntVar(&o.tries)
+	c.Flag("only", "Number of an event to run. May be repeated. If set, only the first campaign runs. Default: all.").IntsVar(&o.only)
+	subnet := c.Flag("subnet", "Loopback /24 subnet for the machines.").Default(exampleSubnet).String()
+	timeout := func() time.Duration {
+		return time.Duration(*minutes)*time.Minute + time.Duration(o.tries)*campaignLength + defaultTimeout
+	}
+	return command{clause: c, timeout: timeout, run: func(ctx context.Context) (err error) {
+		if o.subnet, err = netip.ParsePrefix(*subnet); err != nil {
+			return fmt.Errorf("cannot read --subnet: %w", err)
+		}
+		if *minutes < 1 {
+			return fmt.Errorf("--minutes is %d, it must be at least 1", *minutes)
+		}
+		o.length = time.Duration(*minutes) * time.Minute
+		return runSoak(ctx, o)
+	}}
 }
 
 // runSoak runs campaigns for the configured duration. The first campaign uses the given or a random seed, and each later campaign uses
@@ -61,7 +83,7 @@ func runSoak(ctx context.Context, o soakOptions) error {
 			p.Seed,
 			minutes,
 		)
-		r, err := runCampaign(ctx, o.subnet, p)
+		r, err := runCampaign(ctx, o, p)
 		fmt.Printf("\nseed %d:\n%s\n", p.Seed, r)
 		all.Add(r.Tally)
 		if err != nil {
@@ -86,7 +108,7 @@ func shrinkPlan(ctx context.Context, o soakOptions, minutes float64, r soak.Repo
 			return false
 		}
 		fmt.Printf("\nretrying with %d events:\n", len(p.Events))
-		again, err := runCampaign(ctx, o.subnet, p)
+		again, err := runCampaign(ctx, o, p)
 		if err != nil {
 			fmt.Printf("cannot run the shortened plan: %v\n", err)
 			return false
@@ -109,13 +131,9 @@ func shrinkPlan(ctx context.Context, o soakOptions, minutes float64, r soak.Repo
 }
 
 // runCampaign runs one plan in a new lab. The logs are kept if the campaign fails.
-func runCampaign(ctx context.Context, subnet netip.Prefix, p soak.Plan) (r soak.Report, err error) {
-	self, err := os.Executable()
-	if err != nil {
-		return r, fmt.Errorf("cannot find the lab binary: %w", err)
-	}
+func runCampaign(ctx context.Context, o soakOptions, p soak.Plan) (r soak.Report, err error) {
 	l, err := lab.Start(ctx, lab.Options{
-		Root: ".", Bin: filepath.Dir(self), Machines: p.Machines(), Subnet: subnet, Scale: soakScale,
+		Root: ".", Bin: o.bin, Machines: p.Machines(), Subnet: o.subnet, Scale: scale,
 		SharedAPIServer: true, // A campaign repeatedly cuts the power of up to five control planes.
 		Logs:            filepath.Join(".cache", "soak-logs", fmt.Sprintf("%d-%d", p.Seed, len(p.Events))), Out: os.Stdout,
 	})
@@ -125,7 +143,7 @@ func runCampaign(ctx context.Context, subnet netip.Prefix, p soak.Plan) (r soak.
 	defer func() { err = errors.Join(err, l.Stop()) }()
 	r, err = soak.Run(ctx, l, p, os.Stdout)
 	if ctx.Err() != nil {
-		return r, errors.New("interrupted")
+		return r, ctx.Err()
 	}
 	if r.Logs != "" {
 		fmt.Printf("the logs are in %s\n", r.Logs)

@@ -284,12 +284,14 @@ var layout = map[string]layer{
 	"internal/test/simulator/control":    {imports: []string{"internal/test/simulator"}},
 	"internal/test/simulator/etcdmember": {imports: []string{"internal/test/lab/kubernetes"}},
 	"internal/test/simulator/workload":   {imports: []string{"internal/test/lab/kubernetes"}},
-	"internal/test/lab":                  {imports: []string{"internal/test/lab/kubernetes", "internal/test/lab/tools"}, never: noTalosAPI},
+	"internal/test/lab": {
+		imports: []string{"internal/test/lab/kubernetes", "internal/test/lab/limits", "internal/test/lab/tools"}, never: noTalosAPI,
+	},
 	// The demo reads configurations back from machines, and there is one client to them.
 	"internal/test/lab/demo": {
 		imports: []string{
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/talos", "internal/test/imagefactory",
-			"internal/test/lab", "internal/test/lab/probe", "internal/test/lab/s3", "internal/test/lab/soak", "internal/test/lab/tools",
+			"internal/test/lab", "internal/test/lab/probe", "internal/test/lab/soak", "internal/test/lab/tools",
 			"internal/topology/roster",
 		},
 		never: noTalosAPI,
@@ -298,8 +300,9 @@ var layout = map[string]layer{
 		imports: []string{"apis/v1alpha1", "internal/test/lab", "internal/test/lab/kubernetes", "internal/test/lab/probe"},
 		never:   noTalosAPI,
 	},
-	// It runs tests, and knows of what they test only how the model check and the crash sweep tell their results.
-	"internal/test/lab/prove": {imports: []string{"internal/test/model", "internal/test/lab/crashsweep"}, never: noTalosAPI},
+	"internal/test/lab/limits": {never: both(noTalosAPI, noKubernetes)},
+	"internal/test/slow":       {imports: []string{"internal/test/lab/limits"}, never: both(noTalosAPI, noKubernetes)},
+	"hack/slow":                {imports: []string{"internal/test/slow"}},
 	// A campaign makes requests as users do, and is judged by what machines and etcd tell.
 	"internal/test/lab/soak": {imports: []string{"apis/v1alpha1", "internal/test/lab", "internal/test/lab/probe"}, never: noTalosAPI},
 	// A sweep makes requests as users do, and is judged by what judges campaigns.
@@ -366,7 +369,8 @@ var layout = map[string]layer{
 			"internal/test/lab/e2e",
 			"internal/test/lab/e2etalos",
 			"internal/test/lab/guest",
-			"internal/test/lab/prove",
+			"internal/test/lab/limits",
+			"internal/test/slow",
 			"internal/test/lab/soak",
 			"internal/test/lab/talosimage",
 			"internal/test/lab/tools",

@@ -50,10 +50,10 @@ type Environment struct {
 	HoldInstaller func(image string) (release func())
 	// Await polls until a condition returns nil, and fails after a time limit.
 	Await func(context.Context, func(context.Context) error) error
-	// Expected ends the observation of a state as soon as the results match it.
+	// Expected selects between Confirm and Settle.
 	Expected Recording
-	// Settle ends the observation of a state whose results do not match Expected and have not changed for this long.
-	Settle time.Duration
+	// The observation of a state ends when its results have not changed for Confirm if they match Expected, and for Settle otherwise.
+	Confirm, Settle time.Duration
 	// Block is how long an etcd call must take to be recorded as blocked.
 	Block time.Duration
 }
@@ -119,13 +119,12 @@ func (s *Suite) record(name, value string) {
 }
 
 // observe records the results of all probes in a new section. Talos converges asynchronously, so it repeats the probes until their
-// results are the expected ones or are stable. An emulated machine fails its health checks at times, so a round counts only if the
+// results are stable. An emulated machine fails its health checks at times, so a round counts only if the
 // machine is in the state both before and after it.
 func (s *Suite) observe(state string, m *machine, isInState action) action {
 	return func(ctx context.Context) error {
 		s.section = state
-		var latest Recording
-		var changed time.Time
+		var results stability
 		err := s.env.Await(ctx, func(ctx context.Context) error {
 			var round Recording
 			probe := func(ctx context.Context) error {
@@ -137,13 +136,27 @@ func (s *Suite) observe(state string, m *machine, isInState action) action {
 			if err := sequence(isInState, probe, isInState)(ctx); err != nil {
 				return err
 			}
-			if !slices.Equal(round, latest) {
-				latest, changed = round, time.Now()
-			}
-			done := s.env.Expected.containsAll(latest) || time.Since(changed) >= s.env.Settle
-			return require(done, nil, "the results in the state "+state+" are not stable yet")
+			return require(results.add(round, time.Now(), s.env), nil, "the results in the state "+state+" are not stable yet")
 		})
-		s.recording = append(s.recording, latest...)
+		s.recording = append(s.recording, results.latest...)
 		return err
 	}
+}
+
+// A stability tracks how long the rounds of probes in one state have had the same results.
+type stability struct {
+	latest  Recording
+	changed time.Time
+}
+
+// add reports whether the results are stable. One round never suffices, because a state can match briefly and then diverge.
+func (s *stability) add(round Recording, now time.Time, env Environment) bool {
+	if !slices.Equal(round, s.latest) {
+		s.latest, s.changed = round, now
+		return false
+	}
+	if env.Expected.containsAll(round) {
+		return now.Sub(s.changed) >= env.Confirm
+	}
+	return now.Sub(s.changed) >= env.Settle
 }

@@ -123,7 +123,7 @@ var kubernetesProbes = []probe{
 }
 
 // mayBlock limits a probe of etcd, whose calls block while etcd serves no clients. Without a quorum, real Talos blocks in some runs and
-// reports a missing leader in others. The provider treats both as unknown, so they count as one result.
+// reports a missing leader in others, so both count as one result in that state only.
 func mayBlock(p probe) probe {
 	return probe{name: p.name, run: func(ctx context.Context, m *machine) (any, error) {
 		// With a deadline instead, the result would depend on whether the client or the machine notices it first.
@@ -131,8 +131,11 @@ func mayBlock(p probe) probe {
 		defer cancel()
 		timer := time.AfterFunc(m.suite.env.Block, cancel)
 		result, err := p.run(ctx, m)
-		if !timer.Stop() || talos.ClassOf(err) == talos.NoLeader {
+		switch blocked := !timer.Stop(); {
+		case m.suite.section == withoutQuorum && (blocked || talos.ClassOf(err) == talos.NoLeader):
 			return "blocks or has no leader", nil
+		case blocked:
+			return "blocks", nil
 		}
 		return result, err
 	}}

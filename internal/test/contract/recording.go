@@ -99,25 +99,12 @@ func (r Recording) Differences(want Recording) []string {
 	return found
 }
 
-// CompleteWith extends the recording of the first steps with the observations of the remaining steps in full. It splits full after the
-// last observation that r also has, because a step records its first calls in the last section of the previous step.
-func (r Recording) CompleteWith(full Recording) Recording {
-	next := 0
-	for i, o := range full {
-		if _, ok := r.lookup(o.Key); ok && o.Section != coverageSection {
-			next = i + 1
-		}
-	}
-	var states, coverage Recording
-	for _, o := range slices.Concat(r, full[next:]) {
-		if o.Section == coverageSection {
-			coverage = append(coverage, o)
-		} else {
-			states = append(states, o)
-		}
-	}
-	slices.SortFunc(coverage, func(a, b Observation) int { return strings.Compare(a.Name, b.Name) })
-	return append(states, slices.Compact(coverage)...)
+// Within returns the observations that a partial run also made, so that the run can be compared with a complete recording.
+func (r Recording) Within(partial Recording) Recording {
+	return slices.DeleteFunc(slices.Clone(r), func(o Observation) bool {
+		_, ok := partial.lookup(o.Key)
+		return !ok
+	})
 }
 
 func (r Recording) lookup(key Key) (value string, ok bool) {

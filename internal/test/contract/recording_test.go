@@ -3,6 +3,7 @@ package contract
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 )
@@ -49,12 +50,15 @@ func TestDifferences(t *testing.T) {
 	}
 }
 
-func TestCompleteWith(t *testing.T) {
-	observe := func(section, name, value string) Observation { return Observation{Key{section, name}, value} }
-	rpc := func(name string) Observation { return observe(coverageSection, name, "called") }
-	removed, changed, added := observe("try", "Removed", "ok"), observe("try", "Version", "v2"), observe("try", "Added", "ok")
-	got := Recording{changed, added, rpc("b"), rpc("c")}.CompleteWith(Recording{removed, sample[0], sample[1], sample[2], rpc("a"), rpc("c")})
-	if diff := cmp.Diff(Recording{changed, added, sample[1], sample[2], rpc("a"), rpc("b"), rpc("c")}, got); diff != "" {
-		t.Errorf("-want, +got:\n%s", diff)
+func TestBriefMatchIsNotStable(t *testing.T) {
+	good, bad := Recording{{Value: "good"}}, Recording{{Value: "bad"}}
+	env := Environment{Expected: good, Confirm: 2 * time.Second, Settle: 3 * time.Second}
+	for want, rounds := range map[int][]Recording{2: {good, good, good}, 5: {good, good, bad, bad, bad, bad}} {
+		var s stability
+		for i, round := range rounds {
+			if got := s.add(round, time.Unix(int64(i), 0), env); got != (i == want) {
+				t.Errorf("round %d of %v: stable = %t", i, rounds, got)
+			}
+		}
 	}
 }

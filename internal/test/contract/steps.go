@@ -17,6 +17,12 @@ const (
 	longTry  = time.Hour
 )
 
+// Other code refers to these states.
+const (
+	afterReboot   = "after reboot"
+	withoutQuorum = "without quorum"
+)
+
 // A Step moves the machines to new states and observes them. It fails only if a machine does not reach a state.
 type Step struct {
 	// Description names the calls and states.
@@ -33,6 +39,31 @@ func (s *Suite) Steps() []Step {
 		{"a reset and a first boot", s.reset()},
 		{"etcd leave, quorum loss and member removal", s.changeMembers()},
 		{"etcd recovery from a snapshot", s.recoverEtcd()},
+	}
+}
+
+// ChangeSteps returns the first half of Steps.
+func (s *Suite) ChangeSteps() []Step { return s.Steps()[:3] }
+
+// EtcdSteps returns the second half of Steps, after the steps that create its initial state.
+func (s *Suite) EtcdSteps() []Step {
+	all := s.Steps()
+	return append([]Step{all[0], {"no state while it upgrades and reconfigures the machines", s.skipChanges()}}, all[3:]...)
+}
+
+// skipChanges brings the machines from the end of install to the end of configure in one reboot each, and records nothing.
+func (s *Suite) skipChanges() action {
+	install := func(c *talos.Client, ctx context.Context) error { return c.InstallTalos(ctx, nextInstaller) }
+	return func(ctx context.Context) error {
+		recorded := len(s.recording)
+		defer func() { s.recording, s.section = s.recording[:recorded], afterReboot }()
+		return sequence(
+			s.call("InstallTalos", s.second, install),
+			s.restart("Reboot", s.second, (*talos.Client).Reboot),
+			s.apply("ApplyConfig", s.first, s.configs.rebootChange, talos.Staged),
+			s.restart("Reboot", s.first, (*talos.Client).Reboot),
+			s.await(s.second.isReady, s.first.isReady),
+		)(ctx)
 	}
 }
 
@@ -104,7 +135,7 @@ func (s *Suite) configure() action {
 		s.apply("ApplyConfig, staged", m, c.rebootChange, talos.Staged),
 		s.observe("staged", m, m.isReady),
 		s.restart("Reboot", m, (*talos.Client).Reboot),
-		s.observe("after reboot", m, m.isReady),
+		s.observe(afterReboot, m, m.isReady),
 	)
 }
 
@@ -131,7 +162,7 @@ func (s *Suite) changeMembers() action {
 		s.await(second.hasVoters(2)),
 		s.call("Shutdown", second, (*talos.Client).Shutdown),
 		s.await(second.isUnreachable),
-		s.observe("without quorum", first, first.hasNoLeader),
+		s.observe(withoutQuorum, first, first.hasNoLeader),
 		second.PowerOn,
 		s.await(second.hasVoters(2), first.hasVoters(2)),
 		s.removeMember(second, first),

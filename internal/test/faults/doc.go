@@ -1,7 +1,7 @@
 // Package faults runs the complete provider against failing machines, one named fault at a time. It compares the reported messages with
 // reviewed golden text. It must never contain anything but tests.
 //
-// By default, a test run covers part of the catalog. The flag -faults.all, which make prove sets, covers all of it. The table lists the
+// TestFaults covers a selection of the catalog, and the slow check TestAllFaults covers all of it. The table lists the
 // possible failures of a bring-up, reboot, removal or upgrade, and the headings in testdata/told.txt that cover them:
 //
 //	Bootstrap returns OK, but etcd fails         etcd-bootstrap-fails; etcd-bootstrap-fails, of the machine

@@ -2,7 +2,6 @@ package faults
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -26,6 +25,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/kit/product"
+	"github.com/maesh/provider-ichor/internal/test/lab"
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
 	"github.com/maesh/provider-ichor/internal/test/simulator"
 )
@@ -57,6 +57,8 @@ type world struct {
 	nobody   string // an address at which there never is a machine
 	told     *record
 	etcdSeen *monitor
+	// complete includes the faults that are marked as long.
+	complete bool
 }
 
 // newWorld starts all of it. The provider runs in this process.
@@ -128,25 +130,7 @@ func (w *world) eventually(what string, problem func(context.Context) error) {
 
 // ask until there is no problem any more, or return the last one.
 func ask(problem func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	ticker := time.NewTicker(100 * time.Millisecond)
-	defer ticker.Stop()
-	last := errors.New("no answer came in time")
-	for {
-		err := problem(ctx)
-		if err == nil {
-			return nil
-		}
-		if ctx.Err() == nil {
-			last = err // an answer that did not come in time any more would say nothing
-		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return last
-		}
-	}
+	return lab.Poll(context.Background(), "the check passes", patience, 100*time.Millisecond, problem)
 }
 
 func (w *world) create(o client.Object) {

@@ -2,7 +2,6 @@ package faults
 
 import (
 	"context"
-	"flag"
 	"slices"
 	"testing"
 
@@ -48,7 +47,7 @@ func off(machine string, faults ...string) func(*world) {
 // endure takes a machine through stages. Its removal must have been asked for by the end of the first one's begin.
 func (w *world) endure(machine string, stages []stage) {
 	w.t.Helper()
-	stages = slices.DeleteFunc(stages, func(s stage) bool { return s.long && !all() })
+	stages = slices.DeleteFunc(stages, func(s stage) bool { return s.long && !w.complete })
 	for i, s := range stages {
 		s.begin(w)
 		if i > 0 {
@@ -65,15 +64,13 @@ func (w *world) endure(machine string, stages []stage) {
 	stages[len(stages)-1].end(w)
 }
 
-var faultsAll = flag.Bool("faults.all", false, "go through the whole catalogue, and not only what fits into every test run")
+// TestFaults runs a short selection of the catalog. TestAllFaults runs all of it.
+func TestFaults(t *testing.T) { runCatalog(t, false) }
 
-// all reports whether the whole catalogue is asked for, which takes eight minutes. The texts are written down as a whole only.
-func all() bool { return *faultsAll || *rewrite }
-
-// TestFaults has one cluster go through the catalogue. The parts need each other in this order.
-func TestFaults(t *testing.T) {
+// runCatalog takes one cluster through the catalog. Each subtest depends on the earlier ones.
+func runCatalog(t *testing.T, complete bool) {
 	w := newWorld(t)
-	w.told = newRecord(t)
+	w.complete, w.told = complete, newRecord(t, complete)
 	w.declareCluster(declared)
 	birth(w)
 	w.watchEtcd()
@@ -95,7 +92,7 @@ func TestFaults(t *testing.T) {
 		{name: "Kubernetes", run: kubernetesUpgrades, long: true},
 		{name: "Upgrade", run: upgrades, long: true},
 	} {
-		if part.long && !all() {
+		if part.long && !complete {
 			continue
 		}
 		ok := t.Run(part.name, func(t *testing.T) {

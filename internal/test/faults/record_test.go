@@ -35,11 +35,13 @@ type record struct {
 	want map[string]string
 	// order of the paragraphs, and those that were asked for.
 	order, asked []string
+	// complete requires that the run uses every paragraph.
+	complete bool
 }
 
-func newRecord(t *testing.T) *record {
+func newRecord(t *testing.T, complete bool) *record {
 	t.Helper()
-	r := &record{t: t}
+	r := &record{t: t, complete: complete}
 	r.want, r.order = texts(t)
 	t.Cleanup(r.close)
 	return r
@@ -63,7 +65,7 @@ func texts(t *testing.T) (texts map[string]string, order []string) {
 func (r *record) close() {
 	if !*rewrite {
 		for name := range r.want {
-			if all() && !slices.Contains(r.asked, name) && !r.t.Failed() {
+			if r.complete && !slices.Contains(r.asked, name) && !r.t.Failed() {
 				r.t.Errorf("%s has a text for %q, which nothing is about", golden, name)
 			}
 		}
@@ -71,7 +73,8 @@ func (r *record) close() {
 	}
 	var b strings.Builder
 	b.WriteString("The conditions that the provider reports for a failing machine, one entry per fault. Regenerate with\n" +
-		"go test ./internal/test/faults -rewrite. Each message must give the cause, the numbers and the next step.\n")
+		"go test -tags slow -timeout 30m ./internal/test/faults -run TestAllFaults -rewrite.\n" +
+		"Each message must give the cause, the numbers and the next step.\n")
 	for _, name := range r.order {
 		fmt.Fprintf(&b, "\n## %s\n%s\n", name, r.want[name])
 	}

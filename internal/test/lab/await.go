@@ -16,11 +16,16 @@ const grace = 5 * time.Second
 // Await polls a check until it returns nil. On timeout, the error describes the awaited state and wraps the last error of the check. If
 // ctx is done first, the error also wraps the error of ctx.
 func Await(ctx context.Context, state string, limit time.Duration, check func(context.Context) error) error {
+	return Poll(ctx, state, limit, awaitInterval, check)
+}
+
+// Poll is Await with another interval.
+func Poll(ctx context.Context, state string, limit, interval time.Duration, check func(context.Context) error) error {
 	within, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	checkCtx, stop := context.WithTimeout(ctx, limit+grace) // Otherwise the last check would usually fail with a timeout.
 	defer stop()
-	ticker := time.NewTicker(awaitInterval)
+	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	var lastErr error
 	for {
@@ -63,5 +68,15 @@ func Pause(ctx context.Context, d time.Duration) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+}
+
+// Holds turns a predicate into a check for Await and Poll.
+func Holds(predicate func() bool) func(context.Context) error {
+	return func(context.Context) error {
+		if !predicate() {
+			return errors.New("the condition is false")
+		}
+		return nil
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
+	"github.com/maesh/provider-ichor/internal/test/lab/limits"
 	"github.com/maesh/provider-ichor/internal/test/lab/tools"
 )
 
@@ -105,18 +106,24 @@ func StartMachines(ctx context.Context, o Options) (_ *Lab, err error) {
 			err = errors.Join(err, l.keepStartupLogs(ctx), l.Stop())
 		}
 	}()
-	if err := os.RemoveAll(o.Logs); err != nil {
-		return nil, fmt.Errorf("cannot remove the logs of an earlier lab: %w", err)
+	if err := l.createDir(); err != nil {
+		return nil, err
 	}
-	if l.Dir, err = os.MkdirTemp("", "ichor-lab-"); err != nil {
-		return nil, fmt.Errorf("cannot create a directory: %w", err)
-	}
-	swept, err := removeOnExit(l.Dir)
-	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(l.Dir))
-	}
-	l.addCleanup(swept)
 	return l, l.startFleet(ctx)
+}
+
+// createDir removes the logs of an earlier lab, and creates a directory that does not outlive this process.
+func (l *Lab) createDir() error {
+	if err := os.RemoveAll(l.o.Logs); err != nil {
+		return fmt.Errorf("cannot remove the logs of an earlier lab: %w", err)
+	}
+	dir, remove, err := limits.TempDir("ichor-lab-")
+	if err != nil {
+		return err
+	}
+	l.Dir = dir
+	l.addCleanup(remove)
+	return nil
 }
 
 // StartManagementCluster starts the provider and the management cluster, without its Kubernetes controllers.

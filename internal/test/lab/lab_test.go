@@ -1,13 +1,9 @@
 package lab
 
 import (
-	"bufio"
 	"context"
 	"errors"
-	"fmt"
-	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -16,83 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// envSweep makes the test binary a lab that has a directory, the value, and runs until it is killed.
-const envSweep = "ICHOR_TEST_SWEEP"
-
-func TestMain(m *testing.M) {
-	if dir := os.Getenv(envSweep); dir != "" {
-		if _, err := removeOnExit(dir); err != nil {
-			fmt.Println(err)
-			os.Exit(1)
-		}
-		fmt.Println("ready")
-		select {}
-	}
-	os.Exit(m.Run())
-}
-
-// full is a directory with something in it.
-func full(t *testing.T) string {
-	t.Helper()
-	dir := filepath.Join(t.TempDir(), "lab")
-	if err := os.MkdirAll(filepath.Join(dir, "machines"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "machines", "key"), []byte("key"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return dir
-}
-
-func gone(dir string) error {
-	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%q is still there (%w)", dir, err)
-	}
-	return nil
-}
-
-func TestSweepAfterKill(t *testing.T) {
-	dir := full(t)
-	cmd := exec.CommandContext(t.Context(), os.Args[0])
-	cmd.Env = append(os.Environ(), envSweep+"="+dir)
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	if line, err := bufio.NewReader(out).ReadString('\n'); err != nil || line != "ready\n" {
-		t.Fatalf("the lab says %q, error %v", line, err)
-	}
-	if gone(dir) == nil {
-		t.Fatal("the directory is gone while the lab runs")
-	}
-	if err := cmd.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
-	_ = cmd.Wait() // It was killed.
-	if err := Await(t.Context(), "the directory is gone", 20*time.Second, func(context.Context) error { return gone(dir) }); err != nil {
-		t.Error(err)
-	}
-}
-
-func TestSweepNow(t *testing.T) {
-	dir := full(t)
-	swept, err := removeOnExit(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if gone(dir) == nil {
-		t.Fatal("the directory is gone too early")
-	}
-	if err := errors.Join(swept(), gone(dir)); err != nil {
-		t.Error(err)
-	}
-}
-
 func TestKeepLogs(t *testing.T) {
-	l := &Lab{Dir: full(t), o: Options{Logs: filepath.Join(t.TempDir(), "logs")}}
+	l := &Lab{Dir: t.TempDir(), o: Options{Logs: filepath.Join(t.TempDir(), "logs")}}
 	for name, text := range map[string]string{"provider.log": "a secret", "machines/m1/etcd.log": "nothing", "kubeconfig": "a secret"} {
 		path := filepath.Join(l.Dir, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {

@@ -9,6 +9,12 @@ import (
 	"strings"
 )
 
+// maxLogSize limits each log that outlasts a lab.
+const maxLogSize = 8 << 20
+
+// LogTail returns the end of a log, so that a failed run leaves no large file.
+func LogTail(text []byte) []byte { return text[max(0, len(text)-maxLogSize):] }
+
 // KeepLogs copies the logs of all processes to Options.Logs and returns that directory. The function clean redacts each log.
 func (l *Lab) KeepLogs(clean func(text string) string) (string, error) {
 	err := filepath.WalkDir(l.Dir, func(path string, e fs.DirEntry, err error) error {
@@ -27,7 +33,7 @@ func (l *Lab) KeepLogs(clean func(text string) string) (string, error) {
 		if err := os.MkdirAll(l.o.Logs, 0o755); err != nil {
 			return err
 		}
-		return os.WriteFile(to, []byte(clean(string(text))), 0o600)
+		return os.WriteFile(to, LogTail([]byte(clean(string(text)))), 0o600)
 	})
 	if err != nil {
 		return "", fmt.Errorf("cannot keep the logs: %w", err)

@@ -52,8 +52,8 @@ const (
 // oldBoot is what is written down of a boot that no machine is in any more.
 const oldBoot = founders + 1
 
-// A dawn is a cluster whose etcd is not begun yet, or just is.
-type dawn struct {
+// A bootstrapState is a cluster whose etcd is not begun yet, or just is.
+type bootstrapState struct {
 	machines [founders]founder
 	passes   [2]founding
 	// record is the machine that Bootstrap was written down for, plus one.
@@ -66,17 +66,17 @@ type dawn struct {
 	faults         uint8
 }
 
-// dawns is the system of dawns.
-type dawns struct {
+// bootstrapModel is the system of bootstrapModel.
+type bootstrapModel struct {
 	faults uint8
-	broken dawnBlunder
+	broken bootstrapMutation
 }
 
-// A dawnBlunder is one rule of the bootstrap that is not kept.
-type dawnBlunder uint8
+// A bootstrapMutation is one rule of the bootstrap that is not kept.
+type bootstrapMutation uint8
 
 const (
-	takesSilentForBlank dawnBlunder = 1 + iota
+	takesSilentForBlank bootstrapMutation = 1 + iota
 	sendsBeforeRecording
 	forgetsItsRecord
 	forgetsTheAnswer
@@ -84,8 +84,8 @@ const (
 	forgetsThatItJoined
 )
 
-func (d dawns) begin() dawn {
-	var w dawn
+func (d bootstrapModel) begin() bootstrapState {
+	var w bootstrapState
 	for i := range w.machines {
 		w.machines[i].heard = true
 	}
@@ -94,14 +94,14 @@ func (d dawns) begin() dawn {
 }
 
 // canon is the world itself: the first by name is chosen, so no two machines are alike.
-func (d dawns) canon(w dawn) dawn { return w }
+func (d bootstrapModel) canon(w bootstrapState) bootstrapState { return w }
 
-func (d dawns) why(w dawn) []string {
+func (d bootstrapModel) why(w bootstrapState) []string {
 	return []string{fmt.Sprintf("(%+v: %+v)", w, bootstrap.Next(d.facts(&w)))}
 }
 
 // facts are what a survey finds.
-func (d dawns) facts(w *dawn) facts.Cluster {
+func (d bootstrapModel) facts(w *bootstrapState) facts.Cluster {
 	f := facts.Cluster{
 		Name:         "prod",
 		TakenAt:      fixture.TakenAt,
@@ -177,7 +177,7 @@ func (m *founder) service() string {
 	return "Failed"
 }
 
-func (d dawns) moves(w dawn, f func(move[dawn])) bool {
+func (d bootstrapModel) moves(w bootstrapState, f func(move[bootstrapState])) bool {
 	for r := range uint8(2) {
 		if w.passes[r].machine == 0 {
 			d.look(w, r, f)
@@ -190,7 +190,7 @@ func (d dawns) moves(w dawn, f func(move[dawn])) bool {
 			n.lock.session = 0
 		}
 		if n != w {
-			f(move[dawn]{to: n, did: action{verb: crashes, replica: r}, class: fault})
+			f(move[bootstrapState]{to: n, did: action{verb: crashes, replica: r}, class: fault})
 		}
 	}
 	d.settle(w, f)
@@ -202,7 +202,7 @@ func (d dawns) moves(w dawn, f func(move[dawn])) bool {
 }
 
 // help is what a person does who reads what the bootstrap waits for.
-func (d dawns) help(w dawn, f func(move[dawn])) {
+func (d bootstrapModel) help(w bootstrapState, f func(move[bootstrapState])) {
 	wait, ok := bootstrap.Next(d.facts(&w)).(decision.Wait)
 	if !ok || !strings.Contains(wait.Message, "reboot the machine") {
 		return
@@ -211,13 +211,13 @@ func (d dawns) help(w dawn, f func(move[dawn])) {
 		if strings.Contains(wait.Message, names[i]) {
 			n := w
 			n.boots(i)
-			f(move[dawn]{to: n, did: action{verb: isRebooted, machine: i}, class: help, broken: n.judge()})
+			f(move[bootstrapState]{to: n, did: action{verb: isRebooted, machine: i}, class: help, broken: n.judge()})
 		}
 	}
 }
 
 // boots has a machine forget what it was told. It starts its etcd if that has data, and else looks for one to join.
-func (w *dawn) boots(i uint8) {
+func (w *bootstrapState) boots(i uint8) {
 	m := &w.machines[i]
 	m.told, m.stuck, m.down = false, false, false
 	if w.answered == i+1 {
@@ -232,7 +232,7 @@ func (w *dawn) boots(i uint8) {
 }
 
 // look takes the lock, surveys and decides.
-func (d dawns) look(w dawn, r uint8, f func(move[dawn])) {
+func (d bootstrapModel) look(w bootstrapState, r uint8, f func(move[bootstrapState])) {
 	send, due := bootstrap.Next(d.facts(&w)).(decision.Act)
 	if !due {
 		return
@@ -256,11 +256,11 @@ func (d dawns) look(w dawn, r uint8, f func(move[dawn])) {
 	if slices.ContainsFunc(w.machines[:], func(m founder) bool { return m.joined }) {
 		again = violation{"disk-loss", "Bootstrap is to be sent once more to a cluster that had an etcd, whose data is gone"}
 	}
-	f(move[dawn]{to: n, did: action{verb: chooses, replica: r, machine: i}, class: product, broken: again})
+	f(move[bootstrapState]{to: n, did: action{verb: chooses, replica: r, machine: i}, class: product, broken: again})
 }
 
 // goOn writes down, or sends.
-func (d dawns) goOn(w dawn, r uint8, f func(move[dawn])) {
+func (d bootstrapModel) goOn(w bootstrapState, r uint8, f func(move[bootstrapState])) {
 	p := w.passes[r]
 	i := p.machine - 1
 	n := w
@@ -275,7 +275,7 @@ func (d dawns) goOn(w dawn, r uint8, f func(move[dawn])) {
 		return
 	case p.step == recordsAnswer:
 		did.verb = writesAnswer
-		f(move[dawn]{to: n, did: did.failing(), class: fault})
+		f(move[bootstrapState]{to: n, did: did.failing(), class: fault})
 		if n.answered = i + 1; p.booted {
 			n.answered = oldBoot
 		}
@@ -284,22 +284,22 @@ func (d dawns) goOn(w dawn, r uint8, f func(move[dawn])) {
 	default:
 		did = did.failing()
 	}
-	f(move[dawn]{to: n, did: did, class: product, broken: n.judge()})
+	f(move[bootstrapState]{to: n, did: did, class: product, broken: n.judge()})
 }
 
 // send calls the machine of a pass. n is the world in which the pass has ended without any effect.
-func (d dawns) send(w, n dawn, r uint8, f func(move[dawn])) {
+func (d bootstrapModel) send(w, n bootstrapState, r uint8, f func(move[bootstrapState])) {
 	p := w.passes[r]
 	i := p.machine - 1
 	was := w.machines[i]
 	did := action{verb: bootstraps, replica: r, machine: i}
 	if holds := w.lock.holder != 0 && w.lock.session == r+1; p.stale || !holds || !was.heard || !was.configured {
-		f(move[dawn]{to: n, did: did.failing(), class: product})
+		f(move[bootstrapState]{to: n, did: did.failing(), class: product})
 		return
 	}
 	if d.broken == recordsBeforeSending {
 		n.answered = i + 1
-		f(move[dawn]{to: n, did: did.failing(), class: fault, broken: n.judge()}) // The process may die before it sends.
+		f(move[bootstrapState]{to: n, did: did.failing(), class: fault, broken: n.judge()}) // The process may die before it sends.
 	}
 	n.sent |= bit(i)
 	m := &n.machines[i]
@@ -312,20 +312,20 @@ func (d dawns) send(w, n dawn, r uint8, f func(move[dawn])) {
 	if d.broken == sendsBeforeRecording {
 		unwritten := n // The process may die before it writes.
 		unwritten.passes[r] = founding{}
-		f(move[dawn]{to: unwritten, did: did.failing(), class: fault, broken: unwritten.judge()})
+		f(move[bootstrapState]{to: unwritten, did: did.failing(), class: fault, broken: unwritten.judge()})
 		n.record = i + 1
 	}
-	f(move[dawn]{to: n, did: did, class: product, broken: n.judge()})
+	f(move[bootstrapState]{to: n, did: did, class: product, broken: n.judge()})
 	if was.told && !was.stuck { // The etcd that the first call began has written its data by then, and is stopped.
 		n.clusters++
 		m.cluster, m.told, m.down = n.clusters, false, true
 		n.passes[r], n.lock = founding{}, lease{}
-		f(move[dawn]{to: n, did: did.failing(), class: fault, broken: n.judge()})
+		f(move[bootstrapState]{to: n, did: did.failing(), class: fault, broken: n.judge()})
 	}
 }
 
 // judge holds a world against I9.
-func (w *dawn) judge() violation {
+func (w *bootstrapState) judge() violation {
 	switch {
 	case w.sent&(w.sent-1) != 0:
 		return violation{"I9", "Bootstrap was sent to two machines"}
@@ -341,7 +341,7 @@ func (w *dawn) judge() violation {
 func (m *founder) waits() bool { return m.cluster == 0 && !m.told && !m.down }
 
 // apart reports whether machines have data of different etcds.
-func (w *dawn) apart() bool {
+func (w *bootstrapState) apart() bool {
 	var of uint8
 	for _, m := range w.machines {
 		if m.cluster != 0 && of != 0 && m.cluster != of {
@@ -353,7 +353,7 @@ func (w *dawn) apart() bool {
 }
 
 // settle is what machines do by themselves: they get their configuration, and join an etcd that there is.
-func (d dawns) settle(w dawn, f func(move[dawn])) {
+func (d bootstrapModel) settle(w bootstrapState, f func(move[bootstrapState])) {
 	for i := range uint8(founders) {
 		n := w
 		m := &n.machines[i]
@@ -366,7 +366,7 @@ func (d dawns) settle(w dawn, f func(move[dawn])) {
 		case m.told && !m.stuck:
 			n.clusters++
 			did.verb, m.cluster, m.told = begins, n.clusters, false
-			f(move[dawn]{to: n, did: did, class: settle, broken: n.judge()}) // It may do so within one pass.
+			f(move[bootstrapState]{to: n, did: did, class: settle, broken: n.judge()}) // It may do so within one pass.
 			continue
 		case m.waits() && w.serving() != 0:
 			did.verb, m.cluster = joins, w.serving()
@@ -377,13 +377,13 @@ func (d dawns) settle(w dawn, f func(move[dawn])) {
 		}
 		if n != w {
 			n.slow()
-			f(move[dawn]{to: n, did: did, class: settle, broken: n.judge()})
+			f(move[bootstrapState]{to: n, did: did, class: settle, broken: n.judge()})
 		}
 	}
 }
 
 // serving is the etcd that a machine joins, or zero if none runs.
-func (w *dawn) serving() uint8 {
+func (w *bootstrapState) serving() uint8 {
 	var of uint8
 	for _, m := range w.machines {
 		if m.serves() {
@@ -394,7 +394,7 @@ func (w *dawn) serving() uint8 {
 }
 
 // living is the etcd of which a machine has data, or zero.
-func (w *dawn) living() uint8 {
+func (w *bootstrapState) living() uint8 {
 	var of uint8
 	for _, m := range w.machines {
 		of = max(of, m.cluster)
@@ -402,19 +402,19 @@ func (w *dawn) living() uint8 {
 	return of
 }
 
-func (w *dawn) slow() {
+func (w *bootstrapState) slow() {
 	for r := range w.passes {
 		w.passes[r].stale = w.passes[r].step == sends
 	}
 }
 
-func (d dawns) fail(w dawn, f func(move[dawn])) {
+func (d bootstrapModel) fail(w bootstrapState, f func(move[bootstrapState])) {
 	for _, boot := range []uint8{0, oldBoot} { // The backup is from before the answer, or from before a boot.
 		if n := w; w.answered != boot {
 			n.answered = boot
 			n.faults--
 			n.slow()
-			f(move[dawn]{to: n, did: action{verb: isRestored}, class: fault, broken: n.judge()})
+			f(move[bootstrapState]{to: n, did: action{verb: isRestored}, class: fault, broken: n.judge()})
 		}
 	}
 	for i := range uint8(founders) {
@@ -438,7 +438,7 @@ func (d dawns) fail(w dawn, f func(move[dawn])) {
 			if n != w {
 				n.faults--
 				n.slow()
-				f(move[dawn]{to: n, did: action{verb: v, machine: i}, class: fault, broken: n.judge()})
+				f(move[bootstrapState]{to: n, did: action{verb: v, machine: i}, class: fault, broken: n.judge()})
 			}
 		}
 	}

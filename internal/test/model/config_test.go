@@ -1,27 +1,45 @@
 package model
 
-import "fmt"
+import (
+	"fmt"
+	"reflect"
+	"strings"
+)
 
-// A config is one small cluster to be explored whole.
+// A config describes a small cluster and the events that can happen to it.
 type config struct {
-	name string
-	// voters are control planes of a cluster that works; spares are declared besides, blank and not approved.
+	// voters are healthy control planes. spares are unapproved machines in maintenance mode. declared is the desired count, and replicas is
+	// the number of provider processes.
 	voters, spares, declared, replicas uint8
-	// How often what may happen: faults, deletions, and other requests.
+	// These budgets limit the faults, the deletions and the other requests.
 	faults, deletes, edits uint8
-	// Which faults and requests, besides those that are always possible.
-	deaths, swaps, wipes, tampers, alarms, wears bool
-	// words lets a person say at any time that a machine may join again, and not only when it says so itself.
-	words bool
-	// lags lets the cache of a replica be behind what became of an object, at the price of a fault.
-	lags bool
-	// skewed lets every clock that judges whether the lock has expired be wrong by any amount.
-	skewed                                        bool
-	unasked, changes, callsOff, counts, teardowns bool
-	// operates lets people ask for a reboot.
-	operates bool
+	// These fields enable additional faults.
+	deaths, addressSwaps, wipes, lockDeleted, alarms, wipeFails bool
+	// staleCache lets the cache of a replica miss a change of an object, which counts as a fault.
+	staleCache bool
+	// clockSkew lets a replica consider the lock expired at any time.
+	clockSkew bool
+	// These fields enable additional requests.
+	forbiddenDeletes, changes, cancels, counts, teardowns, reboots bool
+	// rejoins lets a user allow a rejoin at any time, and not only when a condition suggests it.
+	rejoins bool
 	// disposable makes every machine disposable, as a machine class does.
 	disposable bool
+}
+
+// String returns the fields that are set, such as "voters=3,declared=1,deaths". It names the subtest.
+func (c config) String() string {
+	var set []string
+	for field, value := range reflect.ValueOf(c).Fields() {
+		switch {
+		case value.IsZero():
+		case value.CanUint():
+			set = append(set, fmt.Sprintf("%s=%d", field.Name, value.Uint()))
+		default:
+			set = append(set, field.Name)
+		}
+	}
+	return strings.Join(set, ",")
 }
 
 func (c config) size() uint8 { return c.voters + c.spares }
@@ -105,7 +123,7 @@ func (c *checker) emit(to world, did action, k class, broken violation) {
 		broken = c.judge.wrong
 	}
 	c.each(move[world]{to: to, did: did, class: k, broken: broken})
-	if c.cfg.lags && to.faults > 0 && to.behind.machine == 0 {
+	if c.cfg.staleCache && to.faults > 0 && to.behind.machine == 0 {
 		c.unseen(to, did, broken)
 	}
 }

@@ -190,7 +190,7 @@ func (c *checker) fail(w world) {
 		c.failing(w, i, m.leaving != 0, leaveFails, func(t *machine) { t.leaving = 0 })
 		c.failing(w, i, m.resetting, isLocked, func(t *machine) { t.resetting = false })
 		c.failing(w, i, m.resetting && !w.calling(), rebootsUnwiped, func(t *machine) { t.resetting, t.etcd, t.rebooted = false, true, true })
-		c.failing(w, i, !m.worn && !m.blank && c.cfg.wears, wearsOut, func(t *machine) { t.worn = true })
+		c.failing(w, i, !m.worn && !m.blank && c.cfg.wipeFails, wearsOut, func(t *machine) { t.worn = true })
 		c.failing(
 			w,
 			i,
@@ -198,7 +198,7 @@ func (c *checker) fail(w world) {
 			isWipedByHand,
 			func(t *machine) { t.blank, t.etcd, t.data, t.resetting = true, false, 0, false },
 		)
-		if w.calling() || m.at != itself || !c.cfg.swaps {
+		if w.calling() || m.at != itself || !c.cfg.addressSwaps {
 			continue
 		}
 		c.failing(w, i, true, losesAddress, func(t *machine) { t.at = stranger })
@@ -213,7 +213,7 @@ func (c *checker) fail(w world) {
 		n.alarm = untold
 		c.emit(n, action{verb: hidesAlarms}, fault, violation{})
 	}
-	if n := w; w.lock.holder != 0 && c.cfg.tampers {
+	if n := w; w.lock.holder != 0 && c.cfg.lockDeleted {
 		n.lock, n.tampered = lease{}, true
 		n.faults--
 		c.emit(n, action{verb: deletesLease}, fault, violation{})
@@ -245,7 +245,7 @@ func (c *checker) request(w world) {
 			n.deletes--
 			n.machines[i].deleting, n.machines[i].allowed = true, true
 			c.emit(n, action{verb: isDeleted, machine: i}, ask, violation{})
-			if c.cfg.unasked {
+			if c.cfg.forbiddenDeletes {
 				n.machines[i].allowed = false
 				c.emit(n, action{verb: isPruned, machine: i}, ask, violation{})
 			}
@@ -267,13 +267,13 @@ func (c *checker) request(w world) {
 		c.asking(
 			w,
 			i,
-			m.approved && !m.deleting && m.turn == 0 && !m.blank && c.cfg.operates,
+			m.approved && !m.deleting && m.turn == 0 && !m.blank && c.cfg.reboots,
 			isAskedFor,
 			func(t *machine) { t.turn = askedFor },
 		)
-		c.asking(w, i, !m.word && m.noted && !m.deleting && c.cfg.words, isGivenWord, func(t *machine) { t.word = true })
+		c.asking(w, i, !m.word && m.noted && !m.deleting && c.cfg.rejoins, isGivenWord, func(t *machine) { t.word = true })
 		c.asking(w, i, !m.approved && !m.deleting, isApproved, func(t *machine) { t.approved = true })
-		c.asking(w, i, m.deleting && !m.orphaned && c.cfg.callsOff, isGivenUp, func(t *machine) { t.orphaned = true })
+		c.asking(w, i, m.deleting && !m.orphaned && c.cfg.cancels, isGivenUp, func(t *machine) { t.orphaned = true })
 	}
 	for _, d := range []uint8{1, 3, 5} {
 		if n := w; w.edits > 0 && d != w.declared && c.cfg.counts {

@@ -45,11 +45,11 @@ type taker struct {
 // answers reports whether the Talos API of a machine does.
 func (m *taker) answers() bool { return m.power == isOn || m.power == goingDown }
 
-// An errand is a cluster for which one operation takes machines out of service, one after the other.
-type errand struct {
+// An operationState is a cluster for which one operation takes machines out of service, one after the other.
+type operationState struct {
 	machines [maxTakers]taker
 	lock     lease
-	passes   [2]errandPass
+	passes   [2]operationReconcile
 	// leader of etcd, plus one; zero if it has none.
 	leader uint8
 	// cancelled is true as well once a machine had its turn in vain: no other has one then.
@@ -57,8 +57,8 @@ type errand struct {
 	asks, faults             uint8
 }
 
-// An errandPass is what a replica is about to do with which machine.
-type errandPass struct {
+// An operationReconcile is what a replica is about to do with which machine.
+type operationReconcile struct {
 	machine uint8 // Plus one; zero is no pass.
 	// own is true if the machine's own controller is at work, and not that of the operation.
 	own  bool
@@ -75,42 +75,42 @@ const (
 	stepsBack decision.Step = "StepBack"
 )
 
-// errands is the system of one kind of operation.
-type errands struct {
+// operationModel is the system of one kind of operation.
+type operationModel struct {
 	// down is the step that it is for. It has all control planes, or the workers if there are any.
 	down                                 decision.Step
 	cps, workers, replicas, faults, asks uint8
 	// everybody has control planes and workers have their turns.
 	everybody bool
 	// broken is what the driver does wrong, and show what the product gets to see, if a rule is broken on purpose.
-	broken errandBlunder
+	broken operationMutation
 	show   func(f facts.Cluster, o operation.Operation) (facts.Cluster, operation.Operation)
 }
 
-// An errandBlunder is one rule of an operation that is not kept.
-type errandBlunder uint8
+// An operationMutation is one rule of an operation that is not kept.
+type operationMutation uint8
 
 const (
-	forgetsTheLock errandBlunder = 1 + iota
+	forgetsTheLock operationMutation = 1 + iota
 	forgetsTheBoot
 	leavesTheCordon
 	keepsTheLock
 )
 
-func (d errands) begin() errand {
-	w := errand{leader: 1, faults: d.faults, asks: d.asks}
+func (d operationModel) begin() operationState {
+	w := operationState{leader: 1, faults: d.faults, asks: d.asks}
 	for i := range d.size() {
 		w.machines[i].full = d.down == decision.Defragment && i < d.cps
 	}
 	return w
 }
 
-func (d errands) size() uint8 { return d.cps + d.workers }
+func (d operationModel) size() uint8 { return d.cps + d.workers }
 
 // canon is the world itself: the next one is chosen by name, so no two machines are alike.
-func (d errands) canon(w errand) errand { return w }
+func (d operationModel) canon(w operationState) operationState { return w }
 
-func (d errands) why(w errand) []string {
+func (d operationModel) why(w operationState) []string {
 	f, o := d.ask(&w)
 	id, left := next(f, o)
 	lines := []string{fmt.Sprintf("(%+v)", w), fmt.Sprintf("(the operation: %v)", operation.Validate(f, o, nil))}
@@ -120,7 +120,7 @@ func (d errands) why(w errand) []string {
 	return lines
 }
 
-func (d errands) moves(w errand, f func(move[errand])) bool {
+func (d operationModel) moves(w operationState, f func(move[operationState])) bool {
 	for r := range d.replicas {
 		if w.passes[r].machine != 0 {
 			d.act(w, r, f)
@@ -131,12 +131,12 @@ func (d errands) moves(w errand, f func(move[errand])) bool {
 			}
 		}
 		n := w
-		n.passes[r] = errandPass{}
+		n.passes[r] = operationReconcile{}
 		if n.lock.session == r+1 {
 			n.lock.session = 0
 		}
 		if n != w {
-			f(move[errand]{to: n, did: d.tells("is killed and starts again", 0, r), class: fault})
+			f(move[operationState]{to: n, did: d.tells("is killed and starts again", 0, r), class: fault})
 		}
 	}
 	for i := range d.size() {
@@ -152,8 +152,8 @@ func (d errands) moves(w errand, f func(move[errand])) bool {
 
 // over reports whether the operation has ended and all that was done to machines is undone. Who was wiped waits for a person. An operation
 // that may not wipe control planes says what to do instead.
-func (d errands) over(w *errand) bool {
-	if w.passes != [2]errandPass{} || (w.lock.holder != 0 && !w.lock.expired) {
+func (d operationModel) over(w *operationState) bool {
+	if w.passes != [2]operationReconcile{} || (w.lock.holder != 0 && !w.lock.expired) {
 		return false
 	}
 	for i := range d.size() {
@@ -166,9 +166,9 @@ func (d errands) over(w *errand) bool {
 }
 
 // expire is what time does to the lock.
-func (d errands) expire(w errand, f func(move[errand])) {
+func (d operationModel) expire(w operationState, f func(move[operationState])) {
 	l := w.lock
-	idle := l.session == 0 || (w.ended && l.holder == errandHolder && w.passes == [2]errandPass{})
+	idle := l.session == 0 || (w.ended && l.holder == operationHolder && w.passes == [2]operationReconcile{})
 	if l.holder == 0 || l.expired || (!idle && w.faults == 0) {
 		return
 	}
@@ -178,22 +178,22 @@ func (d errands) expire(w errand, f func(move[errand])) {
 		n.faults--
 	}
 	n.slow()
-	f(move[errand]{to: n, did: d.tells("five minutes pass: the lock expires", 0, nobody), class: class})
+	f(move[operationState]{to: n, did: d.tells("five minutes pass: the lock expires", 0, nobody), class: class})
 }
 
 // slow makes what was decided too old to be sent.
-func (w *errand) slow() {
+func (w *operationState) slow() {
 	for r := range w.passes {
 		w.passes[r].stale = w.passes[r].machine != 0
 	}
 }
 
 // people ask, and do what they are told where nothing else helps.
-func (d errands) people(w errand, f func(move[errand])) {
+func (d operationModel) people(w operationState, f func(move[operationState])) {
 	if w.ended {
 		return
 	}
-	emit := func(what string, class class, how func(n *errand)) {
+	emit := func(what string, class class, how func(n *operationState)) {
 		n := w
 		how(&n)
 		if class == ask {
@@ -202,24 +202,24 @@ func (d errands) people(w errand, f func(move[errand])) {
 		for r := range n.passes {
 			n.passes[r].outdated = n.passes[r].machine != 0
 		}
-		f(move[errand]{to: n, did: d.tells(what, 0, nobody), class: class})
+		f(move[operationState]{to: n, did: d.tells(what, 0, nobody), class: class})
 	}
 	if w.paused {
-		emit("a person lets the operation go on", help, func(n *errand) { n.paused = false })
+		emit("a person lets the operation go on", help, func(n *operationState) { n.paused = false })
 	}
 	if w.cancelled {
 		return
 	}
 	if w.asks > 0 {
-		emit("a person calls the operation off", ask, func(n *errand) { n.cancelled = true })
+		emit("a person calls the operation off", ask, func(n *operationState) { n.cancelled = true })
 		if !w.paused {
-			emit("a person pauses the operation", ask, func(n *errand) { n.paused = true })
+			emit("a person pauses the operation", ask, func(n *operationState) { n.paused = true })
 		}
 	}
 }
 
 // settle is what machines do by themselves, and what a person does about one that was to be turned off.
-func (d errands) settle(w errand, i uint8, f func(move[errand])) {
+func (d operationModel) settle(w operationState, i uint8, f func(move[operationState])) {
 	emit := func(what string, class class, how func(m *taker)) {
 		n := w
 		how(&n.machines[i])
@@ -230,7 +230,7 @@ func (d errands) settle(w errand, i uint8, f func(move[errand])) {
 		if n.machines[i].power != isOn || n.machines[i].blank { // A machine may come up within one pass.
 			n.slow()
 		}
-		f(move[errand]{to: n, did: d.tells(what, i, nobody), class: class})
+		f(move[operationState]{to: n, did: d.tells(what, i, nobody), class: class})
 	}
 	m := w.machines[i]
 	switch {
@@ -267,7 +267,7 @@ func (m *taker) ends(well bool) {
 }
 
 // elect has etcd elect a leader if it has none and can.
-func (d errands) elect(w *errand) {
+func (d operationModel) elect(w *operationState) {
 	if w.leader != 0 && d.serves(w, w.leader-1) && d.hasQuorum(w) {
 		return
 	}
@@ -280,13 +280,13 @@ func (d errands) elect(w *errand) {
 }
 
 // serves reports whether the etcd of a machine does, or would with a quorum.
-func (d errands) serves(w *errand, i uint8) bool {
+func (d operationModel) serves(w *operationState, i uint8) bool {
 	return i < d.cps && w.machines[i].power == isOn && !w.machines[i].writes
 }
 
-func (d errands) hasQuorum(w *errand) bool { return d.up(w) > d.cps/2 }
+func (d operationModel) hasQuorum(w *operationState) bool { return d.up(w) > d.cps/2 }
 
-func (d errands) up(w *errand) uint8 {
+func (d operationModel) up(w *operationState) uint8 {
 	n := uint8(0)
 	for i := range d.cps {
 		if d.serves(w, i) {
@@ -296,8 +296,8 @@ func (d errands) up(w *errand) uint8 {
 	return n
 }
 
-func (d errands) fail(w errand, i uint8, f func(move[errand])) {
-	emit := func(what string, how func(n *errand, m *taker)) {
+func (d operationModel) fail(w operationState, i uint8, f func(move[operationState])) {
+	emit := func(what string, how func(n *operationState, m *taker)) {
 		n := w
 		how(&n, &n.machines[i])
 		n.faults--
@@ -306,20 +306,23 @@ func (d errands) fail(w errand, i uint8, f func(move[errand])) {
 			p := &n.passes[r]
 			p.booted = p.booted || (p.machine == i+1 && n.machines[i].power == goingUp)
 		}
-		f(move[errand]{to: n, did: d.tells(what, i, nobody), class: fault})
+		f(move[operationState]{to: n, did: d.tells(what, i, nobody), class: fault})
 	}
 	if m := w.machines[i]; m.power == isOn && !m.blank {
-		emit("%s loses its power for a moment", func(_ *errand, m *taker) { m.power, m.booted, m.writes = goingUp, m.turn == inTurn, false })
+		emit(
+			"%s loses its power for a moment",
+			func(_ *operationState, m *taker) { m.power, m.booted, m.writes = goingUp, m.turn == inTurn, false },
+		)
 	}
 	if d.serves(&w, i) && w.leader != i+1 && d.hasQuorum(&w) {
-		emit("%s becomes the leader of etcd", func(n *errand, _ *taker) { n.leader = i + 1 })
+		emit("%s becomes the leader of etcd", func(n *operationState, _ *taker) { n.leader = i + 1 })
 	}
 }
 
-func (d errands) name(i uint8) string { return rollNames[d.number(i)] }
+func (d operationModel) name(i uint8) string { return rollNames[d.number(i)] }
 
-func (d errands) number(i uint8) uint8 { return rollouts{cps: d.cps}.number(i) }
+func (d operationModel) number(i uint8) uint8 { return rollouts{cps: d.cps}.number(i) }
 
-func (d errands) tells(what string, i, r uint8) action {
+func (d operationModel) tells(what string, i, r uint8) action {
 	return action{verb: rollsOut, machine: d.number(i), replica: r, reason: what}
 }

@@ -16,7 +16,7 @@ const (
 )
 
 // ask is what the product gets to see: a survey, and how far the operation is.
-func (d errands) ask(w *errand) (facts.Cluster, operation.Operation) {
+func (d operationModel) ask(w *operationState) (facts.Cluster, operation.Operation) {
 	f, o := d.facts(w), operation.Operation{
 		Down: d.down, Turns: map[facts.MachineID]operation.MachineProgress{}, Stopped: w.paused || w.cancelled, RollbackTo: olderTalos,
 	}
@@ -41,10 +41,10 @@ func (d errands) ask(w *errand) (facts.Cluster, operation.Operation) {
 }
 
 // isFor reports whether the operation is for a machine.
-func (d errands) isFor(i uint8) bool { return d.everybody || d.workers == 0 || i >= d.cps }
+func (d operationModel) isFor(i uint8) bool { return d.everybody || d.workers == 0 || i >= d.cps }
 
 // facts are what a survey finds.
-func (d errands) facts(w *errand) facts.Cluster {
+func (d operationModel) facts(w *operationState) facts.Cluster {
 	f := facts.Cluster{
 		Name: "prod", TakenAt: fixture.TakenAt, DesiredCount: facts.Of(int(d.cps)), Bootstrapped: uuids[0],
 		Etcd: facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("nobody told")},
@@ -77,7 +77,7 @@ func (d errands) facts(w *errand) facts.Cluster {
 	return f
 }
 
-func (d errands) machine(w *errand, i uint8, quorum bool) facts.Machine {
+func (d operationModel) machine(w *operationState, i uint8, quorum bool) facts.Machine {
 	m := &w.machines[i]
 	o := facts.Machine{
 		ID: facts.MachineID(ids[i]), Name: d.name(i), Role: rollouts{cps: d.cps}.role(i), Address: d.name(i), Hostname: d.name(i),
@@ -103,7 +103,7 @@ func (d errands) machine(w *errand, i uint8, quorum bool) facts.Machine {
 	return o
 }
 
-func (d errands) live(w *errand, i uint8) facts.Live {
+func (d operationModel) live(w *operationState, i uint8) facts.Live {
 	m := &w.machines[i]
 	if m.blank {
 		return facts.Live{Mode: facts.Maintenance, UUID: uuids[i], Stage: "maintenance"}

@@ -7,11 +7,11 @@ import (
 	decision "github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// errandHolder is what has the lock for the operation. For its own controller a machine has its number, from one.
-const errandHolder = maxTakers + 1
+// operationHolder is what has the lock for the operation. For its own controller a machine has its number, from one.
+const operationHolder = maxTakers + 1
 
 // look begins a pass of the operation.
-func (d errands) look(w errand, r uint8, f func(move[errand])) {
+func (d operationModel) look(w operationState, r uint8, f func(move[operationState])) {
 	if w.ended {
 		return
 	}
@@ -19,7 +19,7 @@ func (d errands) look(w errand, r uint8, f func(move[errand])) {
 	id, left := next(seen, o)
 	begun := o.Turns[id].BootID != ""
 	free := w
-	if w.lock.holder == errandHolder && !w.lock.irreversible && d.broken != keepsTheLock {
+	if w.lock.holder == operationHolder && !w.lock.irreversible && d.broken != keepsTheLock {
 		free.lock = lease{} // It may have been taken for a turn that was never written down.
 	}
 	switch {
@@ -27,27 +27,27 @@ func (d errands) look(w errand, r uint8, f func(move[errand])) {
 		free.ended = true
 		free.outdate(r)
 		did, broken := d.tells("writes down that the operation is over", 0, r), violation{}
-		if free.lock.holder == errandHolder {
+		if free.lock.holder == operationHolder {
 			broken = violation{"lock", "an operation that is over has the lock"}
 		}
-		f(move[errand]{to: free, did: did, class: product, broken: broken})
+		f(move[operationState]{to: free, did: did, class: product, broken: broken})
 		return
 	case !begun && (w.paused || operation.Validate(seen, o, nil) != nil):
 		if free != w {
-			f(move[errand]{to: free, did: d.tells("gives the lock back, since no machine may have its turn", 0, r), class: product})
+			f(move[operationState]{to: free, did: d.tells("gives the lock back, since no machine may have its turn", 0, r), class: product})
 		}
 		return
 	}
 	i := place(id)
-	if w.machines[i].writes && w.lock.holder == errandHolder && w.lock.session == r+1 {
+	if w.machines[i].writes && w.lock.holder == operationHolder && w.lock.session == r+1 {
 		return // The call that it made is under way.
 	}
-	p := errandPass{machine: i + 1, took: operation.IsMachineDone(seen, id, o), failed: operation.Failure(seen, id, o) != ""}
+	p := operationReconcile{machine: i + 1, took: operation.IsMachineDone(seen, id, o), failed: operation.Failure(seen, id, o) != ""}
 	d.run(w, r, p, operation.NextStep(seen, id, o), f)
 }
 
 // tidy begins a pass of a machine's own controller, which finds its Node cordoned, or has the lock.
-func (d errands) tidy(w errand, r, i uint8, f func(move[errand])) {
+func (d operationModel) tidy(w operationState, r, i uint8, f func(move[operationState])) {
 	m := &w.machines[i]
 	held := w.lock.holder == i+1
 	if m.blank || (!held && (!m.cordoned || !m.answers())) {
@@ -57,19 +57,19 @@ func (d errands) tidy(w errand, r, i uint8, f func(move[errand])) {
 	if m.answers() {
 		c.BootID, c.Active, c.Persistent, c.NeedsReboot = facts.Of(firstBoot), facts.Of(true), facts.Of(true), facts.Of(false)
 	}
-	d.run(w, r, errandPass{machine: i + 1, own: true}, configure.Next(d.facts(&w), facts.MachineID(ids[i]), c), f)
+	d.run(w, r, operationReconcile{machine: i + 1, own: true}, configure.Next(d.facts(&w), facts.MachineID(ids[i]), c), f)
 }
 
 // holder is what a pass has the lock for.
-func (p errandPass) holder() uint8 {
+func (p operationReconcile) holder() uint8 {
 	if p.own {
 		return p.machine
 	}
-	return errandHolder
+	return operationHolder
 }
 
 // run takes the lock, unless it would be given back at once, and does with it what the decision says.
-func (d errands) run(w errand, r uint8, p errandPass, decided decision.Decision, f func(move[errand])) {
+func (d operationModel) run(w operationState, r uint8, p operationReconcile, decided decision.Decision, f func(move[operationState])) {
 	n, did, lock := w, "waits for %s", decision.Keep
 	switch s := decided.(type) {
 	case decision.Wait:
@@ -94,15 +94,15 @@ func (d errands) run(w errand, r uint8, p errandPass, decided decision.Decision,
 		n.lock = lease{}
 	}
 	if n.passes[r] = p; p.step == "" || (p.own && p.step == endsTurn) {
-		n.passes[r] = errandPass{}
+		n.passes[r] = operationReconcile{}
 	}
 	if n != w {
-		f(move[errand]{to: n, did: d.tells(did, p.machine-1, r), class: product, broken: d.judge(&w, p)})
+		f(move[operationState]{to: n, did: d.tells(did, p.machine-1, r), class: product, broken: d.judge(&w, p)})
 	}
 }
 
 // enter takes the lock, or renews it, by the rule of acquire, which TestLock holds against clusterlock.
-func (w *errand) enter(r, holder uint8) bool {
+func (w *operationState) enter(r, holder uint8) bool {
 	l := &w.lock
 	if l.holder != 0 && l.holder != holder && (!l.expired || l.irreversible) {
 		return false
@@ -112,7 +112,7 @@ func (w *errand) enter(r, holder uint8) bool {
 }
 
 // outdate makes what other passes know of the operation outdated: they can write it no more.
-func (w *errand) outdate(r uint8) {
+func (w *operationState) outdate(r uint8) {
 	for o := range w.passes {
 		w.passes[o].outdated = w.passes[o].machine != 0 && uint8(o) != r
 	}
@@ -129,7 +129,7 @@ func isTakenDownBy(s decision.Step) bool {
 }
 
 // judge holds what was decided against the world that it was decided in.
-func (d errands) judge(w *errand, p errandPass) violation {
+func (d operationModel) judge(w *operationState, p operationReconcile) violation {
 	i := p.machine - 1
 	m := &w.machines[i]
 	if p.step == decision.RecordBoot && d.serves(w, i) && w.leader == i+1 {
@@ -155,7 +155,7 @@ func (d errands) judge(w *errand, p errandPass) violation {
 		return violation{"operation", "a machine is taken down for an operation that was stopped"}
 	case p.step == decision.Defragment:
 	case !m.cordoned || !m.empty:
-		return violation{"order", "a machine is taken down with its pods"}
+		return violation{"order", "a machine is rebooted without a drain"}
 	case i < d.cps && d.cps > 1 && w.leader == i+1:
 		return violation{"order", "the leader of etcd is taken down"}
 	}
@@ -163,14 +163,14 @@ func (d errands) judge(w *errand, p errandPass) violation {
 }
 
 // act carries out one step.
-func (d errands) act(w errand, r uint8, f func(move[errand])) {
+func (d operationModel) act(w operationState, r uint8, f func(move[operationState])) {
 	p := w.passes[r]
 	i := p.machine - 1
 	n := w
-	n.passes[r] = errandPass{}
+	n.passes[r] = operationReconcile{}
 	m := &n.machines[i]
 	done := func(what string, broken violation) {
-		f(move[errand]{to: n, did: d.tells(what, i, r), class: product, broken: broken})
+		f(move[operationState]{to: n, did: d.tells(what, i, r), class: product, broken: broken})
 	}
 	holds := w.lock.holder == p.holder() && w.lock.session == r+1 && !w.lock.expired
 	free := p.step == endsTurn || p.step == stepsBack || p.step == decision.Uncordon
@@ -192,7 +192,7 @@ func (d errands) act(w errand, r uint8, f func(move[errand])) {
 }
 
 // small are the steps that take nobody down.
-func (w *errand) small(d errands, r, i uint8, p errandPass) violation {
+func (w *operationState) small(d operationModel, r, i uint8, p operationReconcile) violation {
 	m := &w.machines[i]
 	switch p.step {
 	case decision.RecordBoot:
@@ -234,7 +234,7 @@ func (w *errand) small(d errands, r, i uint8, p errandPass) violation {
 }
 
 // send has a machine begin what takes it out of service.
-func (w *errand) send(i uint8, s decision.Step) {
+func (w *operationState) send(i uint8, s decision.Step) {
 	m := &w.machines[i]
 	if s == decision.Defragment {
 		m.writes = true
@@ -245,7 +245,7 @@ func (w *errand) send(i uint8, s decision.Step) {
 }
 
 // judgeCall holds a call against what we have done to other machines, and to this one before.
-func (d errands) judgeCall(w *errand, r, i uint8, holds bool) violation {
+func (d operationModel) judgeCall(w *operationState, r, i uint8, holds bool) violation {
 	m := &w.machines[i]
 	for k := range d.cps {
 		if o := &w.machines[k]; k != i && i < d.cps && o.turn == inTurn && (o.writes || o.sent != "" || !o.answers()) {

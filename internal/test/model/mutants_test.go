@@ -11,8 +11,8 @@ type mutant struct {
 	name  string
 	rules rules
 	in    config
-	// dawn is a rule of the bootstrap that is broken instead.
-	dawn dawnBlunder
+	// bootstrap is a rule of the bootstrap that is broken instead.
+	bootstrap bootstrapMutation
 }
 
 // A lie is facts with something in them made to look as a guard wants it.
@@ -174,69 +174,69 @@ func noAlarmIsTold(f facts.Cluster, _ facts.MachineID) facts.Cluster {
 
 // What a mutant is shown in: a cluster that may lose two of three, one that replaces, and one that reboots.
 var (
-	shrinks  = config{name: "shrinks", voters: 3, declared: 1, replicas: 1, faults: 1, deletes: 2}
-	fails    = config{name: "fails", voters: 3, declared: 1, replicas: 1, faults: 2, deletes: 1}
-	replaces = config{name: "replaces", voters: 3, spares: 1, declared: 3, replicas: 1, deletes: 1, edits: 1}
-	reboots  = config{name: "reboots", voters: 3, declared: 3, replicas: 1, faults: 1, edits: 2, changes: true}
-	grows    = config{name: "grows", voters: 3, spares: 1, declared: 3, replicas: 1, edits: 2, changes: true}
-	prunes   = config{name: "prunes", voters: 3, declared: 1, replicas: 1, deletes: 1, unasked: true}
-	givesUp  = config{name: "gives up", voters: 3, declared: 1, replicas: 1, deletes: 1, edits: 1, callsOff: true}
-	swaps    = config{name: "swaps", voters: 3, declared: 1, replicas: 1, faults: 2, deletes: 1, swaps: true}
-	pair     = config{name: "pair", voters: 3, declared: 1, replicas: 2, faults: 1, deletes: 2}
-	alarms   = config{name: "alarms", voters: 3, declared: 1, replicas: 1, faults: 1, deletes: 1, edits: 1, changes: true, alarms: true}
-	halves   = config{name: "halves", voters: 2, declared: 1, replicas: 1, faults: 1, deletes: 1}
-	rises    = config{name: "rises", voters: 2, declared: 3, replicas: 1, deletes: 1}
-	wears    = config{name: "wears", voters: 2, declared: 1, replicas: 1, faults: 1, deletes: 1, wears: true}
-	wipes    = config{name: "wipes", voters: 3, declared: 3, replicas: 1, faults: 3, edits: 1, wipes: true, words: true}
-	moves    = config{name: "moves", voters: 2, declared: 1, replicas: 2, faults: 1, deletes: 1, edits: 1, callsOff: true, lags: true}
-	loses    = config{name: "loses", voters: 4, declared: 1, replicas: 1, faults: 1, deletes: 2, edits: 1, callsOff: true}
+	shrinks  = config{voters: 3, declared: 1, replicas: 1, faults: 1, deletes: 2}
+	fails    = config{voters: 3, declared: 1, replicas: 1, faults: 2, deletes: 1}
+	replaces = config{voters: 3, spares: 1, declared: 3, replicas: 1, deletes: 1, edits: 1}
+	reboots  = config{voters: 3, declared: 3, replicas: 1, faults: 1, edits: 2, changes: true}
+	grows    = config{voters: 3, spares: 1, declared: 3, replicas: 1, edits: 2, changes: true}
+	prunes   = config{voters: 3, declared: 1, replicas: 1, deletes: 1, forbiddenDeletes: true}
+	givesUp  = config{voters: 3, declared: 1, replicas: 1, deletes: 1, edits: 1, cancels: true}
+	swaps    = config{voters: 3, declared: 1, replicas: 1, faults: 2, deletes: 1, addressSwaps: true}
+	pair     = config{voters: 3, declared: 1, replicas: 2, faults: 1, deletes: 2}
+	alarms   = config{voters: 3, declared: 1, replicas: 1, faults: 1, deletes: 1, edits: 1, changes: true, alarms: true}
+	halves   = config{voters: 2, declared: 1, replicas: 1, faults: 1, deletes: 1}
+	rises    = config{voters: 2, declared: 3, replicas: 1, deletes: 1}
+	wears    = config{voters: 2, declared: 1, replicas: 1, faults: 1, deletes: 1, wipeFails: true}
+	wipes    = config{voters: 3, declared: 3, replicas: 1, faults: 3, edits: 1, wipes: true, rejoins: true}
+	moves    = config{voters: 2, declared: 1, replicas: 2, faults: 1, deletes: 1, edits: 1, cancels: true, staleCache: true}
+	loses    = config{voters: 4, declared: 1, replicas: 1, faults: 1, deletes: 2, edits: 1, cancels: true}
 )
 
 // mutants returns one mutant for each safety rule (docs/safety.md) whose absence the model can detect.
 func mutants() []mutant {
 	return []mutant{
 		{"a delete needs no permission", rules{show: ofMachines(nobodyAsks)}, prunes, 0},
-		{"the declared count does not count", rules{show: nothingIsDeclared}, replaces, 0},
-		{"the second of two goes while the other is sick", rules{show: everybodyIsHealthy}, halves, 0},
-		{"the second of two goes while three are declared", rules{show: oneIsDeclared}, rises, 0},
+		{"the desired count is ignored", rules{show: nothingIsDeclared}, replaces, 0},
+		{"one of two voters leaves while the other is unhealthy", rules{show: everybodyIsHealthy}, halves, 0},
+		{"one of two voters leaves while three are desired", rules{show: oneIsDeclared}, rises, 0},
 		{"resets that wipe nothing are not counted", rules{show: ofMachines(nobodyWasReset)}, wears, 0},
 		{"the count is stale", rules{show: oneMoreThanThereIs}, replaces, 0},
-		{"learners are not looked for", rules{show: withoutLearners}, replaces, 0},
-		{"nobody's health is asked", rules{show: everybodyIsHealthy}, shrinks, 0},
-		{"members of unknown machines are passed over", rules{show: ofLists(withoutStrangers)}, loses, 0},
+		{"learners are ignored", rules{show: withoutLearners}, replaces, 0},
+		{"voter health is ignored", rules{show: everybodyIsHealthy}, shrinks, 0},
+		{"members of unknown machines are ignored", rules{show: ofLists(withoutStrangers)}, loses, 0},
 		{"voters need not agree", rules{show: theLastIsRight}, fails, 0},
-		{"any machine at the address will do", rules{show: ofMachines(itIsWhoItShouldBe)}, swaps, 0},
-		{"cordons of others are not looked at", rules{show: ofMachines(noOtherIsCordoned)}, shrinks, 0},
+		{"any machine at the address is accepted", rules{show: ofMachines(itIsWhoItShouldBe)}, swaps, 0},
+		{"other cordons are ignored", rules{show: ofMachines(noOtherIsCordoned)}, shrinks, 0},
 		{"nothing is drained", rules{show: ofMachines(itIsDrained)}, shrinks, 0},
 		{"the leader may leave", rules{show: somebodyElseLeads}, shrinks, 0},
-		{"a reset that was sent was done", rules{show: ofMachines(whatWasResetIsBlank)}, shrinks, 0},
-		{"health is not asked before a reboot", rules{show: everybodyIsHealthy}, reboots, 0},
-		{"alarms are not looked at", rules{show: noAlarmIsRaised}, alarms, 0},
-		{"alarms that nobody tells are none", rules{show: noAlarmIsTold}, alarms, 0},
+		{"a sent reset counts as complete", rules{show: ofMachines(whatWasResetIsBlank)}, shrinks, 0},
+		{"health is ignored before a reboot", rules{show: everybodyIsHealthy}, reboots, 0},
+		{"alarms are ignored", rules{show: noAlarmIsRaised}, alarms, 0},
+		{"unknown alarms count as none", rules{show: noAlarmIsTold}, alarms, 0},
 		{"the lock is not read again", rules{broken: forgetsToReread}, pair, 0},
-		{"two have a cluster, and do not read its lock again", rules{broken: forgetsToReread}, moves, 0},
-		{"a removal that was called off is not", rules{show: ofMachines(nobodyAsks)}, moves, 0},
+		{"two replicas do not read the lock again", rules{broken: forgetsToReread}, moves, 0},
+		{"a canceled removal continues", rules{show: ofMachines(nobodyAsks)}, moves, 0},
 		{"the point of no return is not marked", rules{broken: forgetsToMark}, shrinks, 0},
-		{"the machine proves nothing", rules{broken: forgetsToProve}, swaps, 0},
+		{"the identity is not verified", rules{broken: forgetsToProve}, swaps, 0},
 		{"the hardware address is ignored", rules{broken: ignoresHardwareAddress}, swaps, 0},
 		{"the hardware address is ignored before a call", rules{broken: provesUUIDAlone}, swaps, 0},
-		{"old permits are good", rules{broken: trustsOldPermits}, fails, 0},
-		{"the leave is retried blind", rules{broken: retriesBlindly}, pair, 0},
-		{"the lock is the process's", rules{broken: locksForTheProcess}, shrinks, 0},
+		{"permits do not expire", rules{broken: trustsOldPermits}, fails, 0},
+		{"the leave is retried without a survey", rules{broken: retriesBlindly}, pair, 0},
+		{"the lock is local to a process", rules{broken: locksForTheProcess}, shrinks, 0},
 		{"expiry frees every lock", rules{broken: freesByExpiry}, shrinks, 0},
-		{"who steps aside leaves the cordon", rules{broken: leavesItCordoned}, givesUp, 0},
-		{"a removal can always be called off", rules{broken: callsOffTooLate}, givesUp, 0},
+		{"a postponed removal keeps its cordon", rules{broken: leavesItCordoned}, givesUp, 0},
+		{"a removal can always be canceled", rules{broken: callsOffTooLate}, givesUp, 0},
 		{"a reset instead of a leave", rules{broken: resetsInsteadOfLeaving}, shrinks, 0},
-		{"nothing is written down", rules{broken: skipsRecording}, shrinks, 0},
-		{"reboots go on while the count is even", rules{show: oneMoreThanThereIs, broken: rebootsWhenEven}, grows, 0},
-		{"a member that nobody can tell of is none", rules{show: silenceIsNo}, wipes, 0},
-		{"a lost disk is written to unasked", rules{show: ofMachines(everybodyGaveTheWord)}, wipes, 0},
-		{"who does not answer has no data", rules{}, config{}, takesSilentForBlank},
-		{"Bootstrap is sent before it is written down", rules{}, config{}, sendsBeforeRecording},
-		{"it is not looked who Bootstrap was sent to", rules{}, config{}, forgetsItsRecord},
-		{"it is not looked in which boot it was answered", rules{}, config{}, forgetsTheAnswer},
-		{"it is forgotten that there was an etcd", rules{}, config{}, forgetsThatItJoined},
-		{"the answer is written down before the call", rules{}, config{}, recordsBeforeSending},
+		{"nothing is recorded", rules{broken: skipsRecording}, shrinks, 0},
+		{"reboots continue while the count is even", rules{show: oneMoreThanThereIs, broken: rebootsWhenEven}, grows, 0},
+		{"an unknown member counts as absent", rules{show: silenceIsNo}, wipes, 0},
+		{"a lost disk is reinstalled without permission", rules{show: ofMachines(everybodyGaveTheWord)}, wipes, 0},
+		{"an unreachable machine counts as empty", rules{}, config{}, takesSilentForBlank},
+		{"Bootstrap is sent before it is recorded", rules{}, config{}, sendsBeforeRecording},
+		{"the recipient of Bootstrap is ignored", rules{}, config{}, forgetsItsRecord},
+		{"the boot of the Bootstrap response is ignored", rules{}, config{}, forgetsTheAnswer},
+		{"an earlier etcd cluster is ignored", rules{}, config{}, forgetsThatItJoined},
+		{"the response is recorded before the call", rules{}, config{}, recordsBeforeSending},
 	}
 }
 
@@ -245,13 +245,13 @@ func lockMutants() []mutantSearch {
 	var all []mutantSearch
 	for _, m := range []struct {
 		name   string
-		broken lockBlunder
+		broken lockMutation
 	}{
-		{"the lock lets somebody in before who waits", passesWhoWaits},
-		{"the lock lets in more than may have it together", ignoresTheLimit},
-		{"half done work loses its slot by expiry", freesHalfDone},
-		{"who waited and vanished is waited for", keepsDeadMarks},
-		{"who gives the lock back drops another's slot", dropsAnother},
+		{"the lock ignores waiters", passesWhoWaits},
+		{"the lock exceeds its shared limit", ignoresTheLimit},
+		{"unfinished work loses its slot by expiry", freesHalfDone},
+		{"a deleted waiter blocks the lock", keepsDeadMarks},
+		{"a release drops another slot", dropsAnother},
 	} {
 		all = append(all, newSearch(m.name, sharing{together: 3, alone: 1, replicas: 1, faults: 1, broken: m.broken}))
 	}
@@ -260,8 +260,8 @@ func lockMutants() []mutantSearch {
 
 // search returns the search for a violation by m.
 func (m mutant) search() mutantSearch {
-	if m.dawn != 0 {
-		return newSearch(m.name, dawns{faults: 2, broken: m.dawn})
+	if m.bootstrap != 0 {
+		return newSearch(m.name, bootstrapModel{faults: 2, broken: m.bootstrap})
 	}
 	return newSearch(m.name, newChecker(m.in, m.rules))
 }

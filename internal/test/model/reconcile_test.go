@@ -79,7 +79,7 @@ func (w *world) due(r, i uint8, k work) bool {
 func (c *checker) acquire(w *world, r, i uint8, k work) bool {
 	l := &w.lock
 	mine := l.isFor(i, k) || (c.judge.rules.broken == locksForTheProcess && l.session == r+1)
-	expired := l.expired || c.cfg.skewed
+	expired := l.expired || c.cfg.clockSkew
 	switch {
 	case l.holder == 0:
 	case mine:

@@ -42,11 +42,11 @@ type copyRecord struct{ exists, responded, earlierBoot, earlierIndex bool }
 // runs reports whether the etcd of a machine does, with or without a quorum.
 func (m *survivor) runs() bool { return m.power == isOn && m.data != noData && !m.sick && !m.wakes }
 
-// A rescue is a cluster that is taken back to a snapshot of its etcd.
-type rescue struct {
+// A restoreState is a cluster that is taken back to a snapshot of its etcd.
+type restoreState struct {
 	machines [founders]survivor
 	lock     lease
-	passes   [2]rescuePass
+	passes   [2]restoreReconcile
 	// founder is the machine that was told to begin etcd, plus one, in which boot, and whether that was long ago.
 	founder, told uint8
 	waited        bool
@@ -60,8 +60,8 @@ type rescue struct {
 	faults  uint8
 }
 
-// A rescuePass is what a replica is about to do with which machine.
-type rescuePass struct {
+// A restoreReconcile is what a replica is about to do with which machine.
+type restoreReconcile struct {
 	machine uint8 // Plus one; zero is no pass.
 	step    decision.Step
 	// calls is true once it was written down that the machine is told to begin.
@@ -69,19 +69,19 @@ type rescuePass struct {
 	stale, outdated, booted bool
 }
 
-// rescues is the system of such clusters.
-type rescues struct {
+// restoreModel is the system of such clusters.
+type restoreModel struct {
 	replicas, faults uint8
 	// named is true if a person wants a cluster that serves back at an earlier time.
 	named  bool
-	broken rescueBlunder
+	broken restoreMutation
 }
 
-// A rescueBlunder is one rule of a restore that is not kept.
-type rescueBlunder uint8
+// A restoreMutation is one rule of a restore that is not kept.
+type restoreMutation uint8
 
 const (
-	wipesOneOnly rescueBlunder = 1 + iota
+	wipesOneOnly restoreMutation = 1 + iota
 	takesSilentForLost
 	tellsBeforeRecording
 	forgetsTheFounder
@@ -92,8 +92,8 @@ const (
 	trustsOutdatedCopy
 )
 
-func (d rescues) begin() rescue {
-	w := rescue{faults: d.faults}
+func (d restoreModel) begin() restoreState {
+	w := restoreState{faults: d.faults}
 	for i := range w.machines {
 		w.machines[i].data = oldData
 	}
@@ -105,14 +105,14 @@ func (d rescues) begin() rescue {
 }
 
 // canon is the world itself: the first by name begins, so no two machines are alike.
-func (d rescues) canon(w rescue) rescue { return w }
+func (d restoreModel) canon(w restoreState) restoreState { return w }
 
-func (d rescues) why(w rescue) []string {
+func (d restoreModel) why(w restoreState) []string {
 	f, r := d.ask(&w)
 	return []string{fmt.Sprintf("(%+v)", w), fmt.Sprintf("(%+v)", restore.Next(f, r))}
 }
 
-func (d rescues) moves(w rescue, f func(move[rescue])) bool {
+func (d restoreModel) moves(w restoreState, f func(move[restoreState])) bool {
 	for r := range d.replicas {
 		if w.passes[r].machine != 0 {
 			d.act(w, r, f)
@@ -120,12 +120,12 @@ func (d rescues) moves(w rescue, f func(move[rescue])) bool {
 			d.look(w, r, f)
 		}
 		n := w
-		n.passes[r], n.sent[r] = rescuePass{}, 0
+		n.passes[r], n.sent[r] = restoreReconcile{}, 0
 		if n.lock.session == r+1 {
 			n.lock.session = 0
 		}
 		if n != w {
-			f(move[rescue]{to: n, did: d.tells("is killed and starts again", 0, r), class: fault})
+			f(move[restoreState]{to: n, did: d.tells("is killed and starts again", 0, r), class: fault})
 		}
 	}
 	for i := range uint8(founders) {
@@ -137,7 +137,7 @@ func (d rescues) moves(w rescue, f func(move[rescue])) bool {
 	if n := w; w.founder != 0 && !w.waited && !w.ended {
 		n.waited = true
 		n.slow()
-		f(move[rescue]{to: n, did: d.tells("a quarter of an hour passes", 0, nobody), class: settle})
+		f(move[restoreState]{to: n, did: d.tells("a quarter of an hour passes", 0, nobody), class: settle})
 	}
 	if w.faults > 0 && w.serving() == oldData {
 		d.acceptWrites(w, f)
@@ -147,7 +147,7 @@ func (d rescues) moves(w rescue, f func(move[rescue])) bool {
 }
 
 // acceptWrites outdates the copies of all running members.
-func (d rescues) acceptWrites(w rescue, f func(move[rescue])) {
+func (d restoreModel) acceptWrites(w restoreState, f func(move[restoreState])) {
 	w.faults, w.covered = w.faults-1, false
 	for i := range w.machines {
 		if m := &w.machines[i]; m.runs() && m.data == oldData {
@@ -155,31 +155,31 @@ func (d rescues) acceptWrites(w rescue, f func(move[rescue])) {
 		}
 	}
 	w.slow()
-	f(move[rescue]{to: w, did: d.tells("etcd accepts writes for some minutes", 0, nobody), class: fault})
+	f(move[restoreState]{to: w, did: d.tells("etcd accepts writes for some minutes", 0, nobody), class: fault})
 }
 
 // responds reports whether the etcd member of a machine accepts requests.
-func (w *rescue) responds(i uint8) bool {
+func (w *restoreState) responds(i uint8) bool {
 	m := &w.machines[i]
 	return m.runs() && (!m.unpublished || m.data == w.serving())
 }
 
 // isSaved reports whether a wipe of the machine loses no data.
-func (w *rescue) isSaved(i uint8) bool {
+func (w *restoreState) isSaved(i uint8) bool {
 	m := &w.machines[i]
 	return m.data == noData || m.saved || (w.covered && m.runs() && m.data == w.serving())
 }
 
 // over reports whether etcd serves and nothing is under way. A restore that was never begun is not needed then.
-func (d rescues) over(w *rescue) bool {
-	if w.passes != [2]rescuePass{} || w.serving() == noData {
+func (d restoreModel) over(w *restoreState) bool {
+	if w.passes != [2]restoreReconcile{} || w.serving() == noData {
 		return false
 	}
 	return w.ended || (w.untouched() && (!d.named || w.restored))
 }
 
 // untouched reports whether nothing was wiped yet.
-func (w *rescue) untouched() bool {
+func (w *restoreState) untouched() bool {
 	for i := range w.machines {
 		if m := &w.machines[i]; m.noted == earlierBoot || (m.noted == thisBoot && m.power != isOn) {
 			return false
@@ -189,7 +189,7 @@ func (w *rescue) untouched() bool {
 }
 
 // isBeyond reports whether etcd does not serve, and cannot again by itself.
-func (w *rescue) isBeyond() bool {
+func (w *restoreState) isBeyond() bool {
 	later := *w
 	for i := range later.machines {
 		if m := &later.machines[i]; !m.dead {
@@ -200,7 +200,7 @@ func (w *rescue) isBeyond() bool {
 }
 
 // serving is the data of the etcd that serves.
-func (w *rescue) serving() uint8 {
+func (w *restoreState) serving() uint8 {
 	up, members, old := 0, 0, 0
 	for i := range w.machines {
 		m := &w.machines[i]
@@ -224,24 +224,24 @@ func (w *rescue) serving() uint8 {
 	return noData
 }
 
-func (w *rescue) slow() {
+func (w *restoreState) slow() {
 	for r := range w.passes {
 		w.passes[r].stale = w.passes[r].machine != 0
 	}
 }
 
 // people do what they are told where it is said.
-func (d rescues) people(w rescue, f func(move[rescue])) {
-	emit := func(what string, i uint8, how func(n *rescue)) {
+func (d restoreModel) people(w restoreState, f func(move[restoreState])) {
+	emit := func(what string, i uint8, how func(n *restoreState)) {
 		n := w
 		how(&n)
 		for r := range n.passes {
 			n.passes[r].outdated = n.passes[r].machine != 0
 		}
-		f(move[rescue]{to: n, did: d.tells(what, i, nobody), class: help})
+		f(move[restoreState]{to: n, did: d.tells(what, i, nobody), class: help})
 	}
 	if w.ended && w.isBeyond() {
-		emit("a person creates another restore", 0, func(n *rescue) {
+		emit("a person creates another restore", 0, func(n *restoreState) {
 			n.founder, n.told, n.waited, n.cancelled, n.ended = 0, noBoot, false, false, false
 			for i := range n.machines {
 				n.machines[i].noted, n.machines[i].lost = noBoot, false
@@ -249,60 +249,60 @@ func (d rescues) people(w rescue, f func(move[rescue])) {
 			}
 		})
 	}
-	if w.ended || w.passes != [2]rescuePass{} {
+	if w.ended || w.passes != [2]restoreReconcile{} {
 		return
 	}
 	says := d.says(&w)
 	for i := range uint8(founders) {
 		if m := w.machines[i]; m.dead && !m.lost && strings.Contains(says, names[i]) && strings.Contains(says, "spec.restore.lost") {
-			emit("a person says that %s is lost", i, func(n *rescue) { n.machines[i].lost = true })
+			emit("a person says that %s is lost", i, func(n *restoreState) { n.machines[i].lost = true })
 		}
 	}
 	if !w.cancelled && strings.Contains(says, "set spec.cancel of this operation to true") {
-		emit("a person calls the restore off, as is said", 0, func(n *rescue) { n.cancelled = true })
+		emit("a person calls the restore off, as is said", 0, func(n *restoreState) { n.cancelled = true })
 	}
 }
 
 // settle is what machines do by themselves.
-func (d rescues) settle(w rescue, i uint8, f func(move[rescue])) {
-	emit := func(what string, class class, how func(n *rescue, m *survivor)) {
+func (d restoreModel) settle(w restoreState, i uint8, f func(move[restoreState])) {
+	emit := func(what string, class class, how func(n *restoreState, m *survivor)) {
 		n := w
 		how(&n, &n.machines[i])
 		if class == fault {
 			n.faults--
 		}
 		n.slow()
-		f(move[rescue]{to: n, did: d.tells(what, i, nobody), class: class})
+		f(move[restoreState]{to: n, did: d.tells(what, i, nobody), class: class})
 	}
 	m, serving := w.machines[i], w.serving()
 	switch {
 	case m.dead:
 	case m.power == goingDown:
-		emit("%s is wiped and boots", settle, func(n *rescue, m *survivor) {
+		emit("%s is wiped and boots", settle, func(n *restoreState, m *survivor) {
 			n.boots(i)
 			m.data, m.sick, m.wakes = noData, false, false
 			m.saved, m.unpublished, m.copy = false, false, copyRecord{}
 			n.members &^= bit(i)
 		})
 		if w.faults > 0 {
-			emit("the reset of %s fails, and it boots with its data", fault, func(n *rescue, _ *survivor) { n.boots(i) })
+			emit("the reset of %s fails, and it boots with its data", fault, func(n *restoreState, _ *survivor) { n.boots(i) })
 		}
 	case m.power == goingUp:
-		emit("%s is up", settle, func(_ *rescue, m *survivor) { m.power = isOn })
+		emit("%s is up", settle, func(_ *restoreState, m *survivor) { m.power = isOn })
 	case m.wakes:
-		emit("the etcd of %s runs", settle, func(_ *rescue, m *survivor) { m.wakes = false })
+		emit("the etcd of %s runs", settle, func(_ *restoreState, m *survivor) { m.wakes = false })
 	case m.power == isOff:
-		emit("%s is back", heal, func(_ *rescue, m *survivor) { m.power = isOn })
+		emit("%s is back", heal, func(_ *restoreState, m *survivor) { m.power = isOn })
 	case m.sick && m.data != noData:
-		emit("the etcd of %s runs again", heal, func(_ *rescue, m *survivor) { m.sick = false })
+		emit("the etcd of %s runs again", heal, func(_ *restoreState, m *survivor) { m.sick = false })
 	case m.told && !m.stuck:
-		emit("%s begins an etcd with the snapshot", settle, func(n *rescue, m *survivor) { n.founds(i) })
+		emit("%s begins an etcd with the snapshot", settle, func(n *restoreState, m *survivor) { n.founds(i) })
 		if w.faults > 0 {
-			emit("the etcd of %s does not begin with the snapshot", fault, func(_ *rescue, m *survivor) { m.told, m.sick = false, true })
-			emit("the etcd of %s does not get any further than to prepare", fault, func(_ *rescue, m *survivor) { m.stuck = true })
+			emit("the etcd of %s does not begin with the snapshot", fault, func(_ *restoreState, m *survivor) { m.told, m.sick = false, true })
+			emit("the etcd of %s does not get any further than to prepare", fault, func(_ *restoreState, m *survivor) { m.stuck = true })
 		}
 	case m.data == noData && !m.sick && !m.told && serving != noData:
-		emit("%s joins the etcd that serves", settle, func(n *rescue, m *survivor) {
+		emit("%s joins the etcd that serves", settle, func(n *restoreState, m *survivor) {
 			if m.data = serving; serving == newData {
 				n.members |= bit(i)
 			}
@@ -311,7 +311,7 @@ func (d rescues) settle(w rescue, i uint8, f func(move[rescue])) {
 }
 
 // founds has a machine begin an etcd with the snapshot. What others have is of an old one from then on.
-func (w *rescue) founds(i uint8) {
+func (w *restoreState) founds(i uint8) {
 	for k := range w.machines {
 		if w.machines[k].data == newData {
 			w.machines[k].data = oldData
@@ -321,7 +321,7 @@ func (w *rescue) founds(i uint8) {
 }
 
 // boots has a machine forget what it was told.
-func (w *rescue) boots(i uint8) {
+func (w *restoreState) boots(i uint8) {
 	m := &w.machines[i]
 	m.power, m.told, m.stuck, m.wakes = goingUp, false, false, m.data != noData && !m.sick
 	if m.unpublished = m.data != noData; m.copy.exists {
@@ -341,29 +341,31 @@ func (w *rescue) boots(i uint8) {
 	}
 }
 
-func (d rescues) fail(w rescue, i uint8, f func(move[rescue])) {
-	emit := func(what string, how func(n *rescue, m *survivor)) {
+func (d restoreModel) fail(w restoreState, i uint8, f func(move[restoreState])) {
+	emit := func(what string, how func(n *restoreState, m *survivor)) {
 		n := w
 		how(&n, &n.machines[i])
 		n.faults--
-		f(move[rescue]{to: n, did: d.tells(what, i, nobody), class: fault})
+		f(move[restoreState]{to: n, did: d.tells(what, i, nobody), class: fault})
 	}
 	if m := &w.machines[i]; m.dead || m.power != isOn {
 		return
 	}
-	emit("%s reboots", func(n *rescue, _ *survivor) { n.boots(i) })
-	emit("%s does not answer any more", func(n *rescue, m *survivor) {
+	emit("%s reboots", func(n *restoreState, _ *survivor) { n.boots(i) })
+	emit("%s does not answer any more", func(n *restoreState, m *survivor) {
 		n.boots(i)
 		m.power = isOff
 	})
 	for k := range w.machines { // One is left, or there is nothing to go back on.
 		if k != int(i) && !w.machines[k].dead {
-			emit("%s is destroyed", func(_ *rescue, m *survivor) { *m = survivor{power: isOff, dead: true, data: m.data, noted: m.noted} })
+			emit("%s is destroyed", func(_ *restoreState, m *survivor) {
+				*m = survivor{power: isOff, dead: true, data: m.data, noted: m.noted}
+			})
 			break
 		}
 	}
 }
 
-func (d rescues) tells(what string, i, r uint8) action {
+func (d restoreModel) tells(what string, i, r uint8) action {
 	return action{verb: rollsOut, machine: i, replica: r, reason: what}
 }

@@ -19,7 +19,7 @@ func bootNamed(which uint8) string {
 }
 
 // ask is what the product gets to see: a survey, and how far the restore is.
-func (d rescues) ask(w *rescue) (facts.Cluster, restore.Restore) {
+func (d restoreModel) ask(w *restoreState) (facts.Cluster, restore.Restore) {
 	f := d.facts(w)
 	r := restore.Restore{
 		Acknowledged: true, Snapshot: snapshotName, Wiped: map[facts.MachineID]string{}, RecoveryBootID: bootNamed(w.told), At: fixture.TakenAt,
@@ -54,7 +54,7 @@ func (d rescues) ask(w *rescue) (facts.Cluster, restore.Restore) {
 const currentIndex = 2
 
 // copies returns the copies that the product finds in the snapshot store.
-func (d rescues) copies(w *rescue) (all []restore.Copy) {
+func (d restoreModel) copies(w *restoreState) (all []restore.Copy) {
 	for i := range uint8(founders) {
 		c := w.machines[i].copy
 		if d.broken == skipsUnresponsiveMember && !w.responds(i) {
@@ -83,7 +83,7 @@ func (d rescues) copies(w *rescue) (all []restore.Copy) {
 }
 
 // save copies the etcd data of one machine to the snapshot store.
-func (d rescues) save(w rescue, s restore.Source, r uint8, f func(move[rescue])) {
+func (d restoreModel) save(w restoreState, s restore.Source, r uint8, f func(move[restoreState])) {
 	i := place(s.Machine.ID)
 	m := &w.machines[i]
 	if m.data == noData { // There is no file to read.
@@ -91,11 +91,11 @@ func (d rescues) save(w rescue, s restore.Source, r uint8, f func(move[rescue]))
 	}
 	m.saved, m.copy = true, copyRecord{exists: true, responded: s.Position.Responds}
 	w.covered = w.covered || (s.Serves && m.data == oldData)
-	f(move[rescue]{to: w, did: d.tells("copies the etcd data of %s", i, r), class: product})
+	f(move[restoreState]{to: w, did: d.tells("copies the etcd data of %s", i, r), class: product})
 }
 
 // facts are what a survey finds.
-func (d rescues) facts(w *rescue) facts.Cluster {
+func (d restoreModel) facts(w *restoreState) facts.Cluster {
 	f := facts.Cluster{
 		Name: "prod", TakenAt: fixture.TakenAt, DesiredCount: facts.Of(founders), Bootstrapped: uuids[0],
 		Etcd: facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("nobody told")},
@@ -129,7 +129,7 @@ func (d rescues) facts(w *rescue) facts.Cluster {
 }
 
 // list is what the members of the etcd that serves say of each other.
-func (w *rescue) list(serving uint8) (all []facts.Member) {
+func (w *restoreState) list(serving uint8) (all []facts.Member) {
 	for i := range uint8(founders) {
 		if serving == oldData || w.members&bit(i) != 0 {
 			all = append(all, facts.Member{ID: memberID(i, serving), Name: names[i], PeerHosts: []string{names[i]}})
@@ -139,7 +139,7 @@ func (w *rescue) list(serving uint8) (all []facts.Member) {
 }
 
 // leader is the first member of the etcd that serves.
-func (w *rescue) leader(serving uint8) facts.MemberID {
+func (w *restoreState) leader(serving uint8) facts.MemberID {
 	for i := range w.machines {
 		if m := &w.machines[i]; m.runs() && m.data == serving {
 			return memberID(uint8(i), serving)
@@ -148,7 +148,7 @@ func (w *rescue) leader(serving uint8) facts.MemberID {
 	return 0
 }
 
-func (d rescues) live(m *survivor, i uint8, responds bool) facts.Live {
+func (d restoreModel) live(m *survivor, i uint8, responds bool) facts.Live {
 	l := facts.Live{
 		Mode: facts.Configured, UUID: uuids[i], BootID: facts.Of(firstBoot), Stage: "running", EtcdService: facts.Of("Preparing"),
 		EtcdData: facts.Of(m.data != noData), TalosVersion: facts.Of("v1.13.9"),
@@ -171,7 +171,7 @@ func (d rescues) live(m *survivor, i uint8, responds bool) facts.Live {
 }
 
 // says is what the restore waits for, or why it is refused.
-func (d rescues) says(w *rescue) string {
+func (d restoreModel) says(w *restoreState) string {
 	f, r := d.ask(w)
 	switch s := restore.Next(f, r).(type) {
 	case decision.Wait:
@@ -184,7 +184,7 @@ func (d rescues) says(w *rescue) string {
 }
 
 // look takes the lock, surveys and decides.
-func (d rescues) look(w rescue, r uint8, f func(move[rescue])) {
+func (d restoreModel) look(w restoreState, r uint8, f func(move[restoreState])) {
 	if w.ended {
 		return
 	}
@@ -197,12 +197,12 @@ func (d rescues) look(w rescue, r uint8, f func(move[rescue])) {
 	case decision.Done:
 		n.ended, n.lock = true, lease{}
 		n.outdate(r)
-		f(move[rescue]{to: n, did: d.tells("writes down that the restore is over", 0, r), class: product, broken: d.judgeEnd(&w)})
+		f(move[restoreState]{to: n, did: d.tells("writes down that the restore is over", 0, r), class: product, broken: d.judgeEnd(&w)})
 	case decision.Act:
 		n.lock = lease{holder: 1, session: r + 1}
 		i := place(s.Machine)
-		n.passes[r] = rescuePass{machine: i + 1, step: s.Step}
-		f(move[rescue]{to: n, did: d.tells("decides for %s: "+string(s.Step), i, r), class: product, broken: d.judge(&w, i, s.Step)})
+		n.passes[r] = restoreReconcile{machine: i + 1, step: s.Step}
+		f(move[restoreState]{to: n, did: d.tells("decides for %s: "+string(s.Step), i, r), class: product, broken: d.judge(&w, i, s.Step)})
 	case decision.Wait, decision.Refuse:
 		if wait, _ := s.(decision.Wait); wait.Reason == reasons.SavingEtcdData {
 			source, _ := restore.Unsaved(seen, asked)
@@ -210,20 +210,20 @@ func (d rescues) look(w rescue, r uint8, f func(move[rescue])) {
 		}
 		if d.broken == endsAtOnce && w.founder != 0 {
 			n.ended, n.lock = true, lease{}
-			f(move[rescue]{to: n, did: d.tells("does not wait any longer", 0, r), class: product, broken: d.judgeEnd(&w)})
+			f(move[restoreState]{to: n, did: d.tells("does not wait any longer", 0, r), class: product, broken: d.judgeEnd(&w)})
 		}
 	}
 }
 
 // outdate makes what other passes know of the restore outdated: they can write it no more.
-func (w *rescue) outdate(r uint8) {
+func (w *restoreState) outdate(r uint8) {
 	for o := range w.passes {
 		w.passes[o].outdated = w.passes[o].machine != 0 && uint8(o) != r
 	}
 }
 
 // judgeEnd holds the end of a restore against what etcd does.
-func (d rescues) judgeEnd(w *rescue) violation {
+func (d restoreModel) judgeEnd(w *restoreState) violation {
 	if w.cancelled {
 		return violation{}
 	}
@@ -239,7 +239,7 @@ func (d rescues) judgeEnd(w *rescue) violation {
 }
 
 // judge holds what was decided against the world that it was decided in.
-func (d rescues) judge(w *rescue, i uint8, s decision.Step) violation {
+func (d restoreModel) judge(w *restoreState, i uint8, s decision.Step) violation {
 	if s == decision.WipeData && w.machines[i].data == newData && w.serving() == newData {
 		return violation{"I1", "the data of the new etcd is wiped, which serves"}
 	}
@@ -258,14 +258,14 @@ func (d rescues) judge(w *rescue, i uint8, s decision.Step) violation {
 }
 
 // act carries out one step.
-func (d rescues) act(w rescue, r uint8, f func(move[rescue])) {
+func (d restoreModel) act(w restoreState, r uint8, f func(move[restoreState])) {
 	p := w.passes[r]
 	i := p.machine - 1
 	n := w
-	n.passes[r] = rescuePass{}
+	n.passes[r] = restoreReconcile{}
 	m := &n.machines[i]
 	done := func(what string, broken violation) {
-		f(move[rescue]{to: n, did: d.tells(what, i, r), class: product, broken: broken})
+		f(move[restoreState]{to: n, did: d.tells(what, i, r), class: product, broken: broken})
 	}
 	mayNotReboot := p.step == decision.Reboot && p.booted
 	if p.stale || w.lock.session != r+1 || m.power != isOn || mayNotReboot {
@@ -304,14 +304,14 @@ func (d rescues) act(w rescue, r uint8, f func(move[rescue])) {
 		if n.passes[r] = p; d.broken != tellsBeforeRecording {
 			n.passes[r].calls = true
 		} else {
-			n.passes[r] = rescuePass{}
+			n.passes[r] = restoreReconcile{}
 		}
 	}
 	done("carries out for %s: "+string(p.step), violation{})
 }
 
 // judgeCall holds a call that begins an etcd against what there is.
-func (d rescues) judgeCall(w *rescue, i uint8) violation {
+func (d restoreModel) judgeCall(w *restoreState, i uint8) violation {
 	if m := &w.machines[i]; m.told {
 		return violation{"I9", "a machine is told twice to begin an etcd, and loses what the first one has"}
 	}

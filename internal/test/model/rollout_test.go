@@ -129,7 +129,7 @@ type glimpse struct {
 	together, finished           bool
 	upgrades, legacy, remembers  bool
 	cordoned, replacesTheKubelet bool
-	broken                       rollBlunder
+	broken                       rolloutMutation
 }
 
 // rollouts is the system of such clusters.
@@ -146,16 +146,16 @@ type rollouts struct {
 	wrong  uint8
 	silent bool
 	// show is what the product gets to see, and broken what the driver does wrong, if a rule is broken on purpose.
-	broken rollBlunder
+	broken rolloutMutation
 	show   func(f facts.Cluster, target facts.MachineID, change string) facts.Cluster
 	known  map[rollQuestion]answer
 }
 
-// A rollBlunder is one rule of a change that is not kept.
-type rollBlunder uint8
+// A rolloutMutation is one rule of a change that is not kept.
+type rolloutMutation uint8
 
 const (
-	notesTooLate rollBlunder = 1 + iota
+	notesTooLate rolloutMutation = 1 + iota
 	sendsWithoutLock
 	keepsNothing
 	confirmsBlindly

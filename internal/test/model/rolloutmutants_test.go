@@ -6,30 +6,30 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// rolloutShort and rolloutFull are what is explored of changes, like short and full.
+// rolloutShort lists the configurations of TestModel, and rolloutFull lists those of TestFullWorkflows.
 var (
 	rolloutShort = map[string]rollouts{
-		"changes, 3 and 2":                          {cps: 3, workers: 2, replicas: 1, plan: []uint8{0, 1}},
-		"changes, 3 and 2, a mistake is taken back": {cps: 3, workers: 2, replicas: 1, plan: []uint8{0, 1, 0}, wrong: bit(1), silent: true},
-		"changes, 1 and 2, a mistake is corrected":  {cps: 1, workers: 2, replicas: 1, plan: []uint8{0, 1, 2}, wrong: bit(1)},
-		"changes, 1 and 2, two mistakes": {
+		"Rollout/3+2":                    {cps: 3, workers: 2, replicas: 1, plan: []uint8{0, 1}},
+		"Rollout/3+2,BadChangeReverted":  {cps: 3, workers: 2, replicas: 1, plan: []uint8{0, 1, 0}, wrong: bit(1), silent: true},
+		"Rollout/1+2,BadChangeCorrected": {cps: 1, workers: 2, replicas: 1, plan: []uint8{0, 1, 2}, wrong: bit(1)},
+		"Rollout/1+2,TwoBadChanges": {
 			cps: 1, workers: 2, replicas: 1, plan: []uint8{0, 1, 2, 3}, wrong: bit(1) | bit(2), silent: true,
 		},
-		"changes, 1 and 1, left unconfirmed": {cps: 1, workers: 1, replicas: 1, plan: []uint8{0, 1}, unconfirmed: true},
-		"Talos, 3 and 1":                     {cps: 3, workers: 1, replicas: 1, plan: []uint8{0, 1}, of: talosVersions},
-		"Talos, 1 and 1, in one call":        {cps: 1, workers: 1, replicas: 1, faults: 1, plan: []uint8{0, 1}, of: talosVersions, legacy: true},
-		"Talos, 1 and 1, a bad version":      {cps: 1, workers: 1, replicas: 1, plan: []uint8{0, 1, 2}, wrong: bit(1), of: talosVersions},
-		"Kubernetes, 3 and 1":                {cps: 3, workers: 1, replicas: 1, plan: []uint8{0, 1}, of: kubernetesVersions},
+		"Rollout/1+1,Unconfirmed":     {cps: 1, workers: 1, replicas: 1, plan: []uint8{0, 1}, unconfirmed: true},
+		"TalosUpgrade/3+1":            {cps: 3, workers: 1, replicas: 1, plan: []uint8{0, 1}, of: talosVersions},
+		"TalosUpgrade/1+1,LegacyAPI":  {cps: 1, workers: 1, replicas: 1, faults: 1, plan: []uint8{0, 1}, of: talosVersions, legacy: true},
+		"TalosUpgrade/1+1,BadVersion": {cps: 1, workers: 1, replicas: 1, plan: []uint8{0, 1, 2}, wrong: bit(1), of: talosVersions},
+		"KubernetesUpgrade/3+1":       {cps: 3, workers: 1, replicas: 1, plan: []uint8{0, 1}, of: kubernetesVersions},
 	}
 	rolloutFull = map[string]rollouts{
-		"changes, 1 and 3":                          {cps: 1, workers: 3, replicas: 1, plan: []uint8{0, 1}},
-		"changes, 1 and 2, a mistake and one fault": {cps: 1, workers: 2, replicas: 1, faults: 1, plan: []uint8{0, 1, 2}, wrong: bit(1)},
-		"changes, 1 and 2, left unconfirmed":        {cps: 1, workers: 2, replicas: 1, plan: []uint8{0, 1}, unconfirmed: true},
-		"Talos, 1 and 2, one fault":                 {cps: 1, workers: 2, replicas: 1, faults: 1, plan: []uint8{0, 1}, of: talosVersions},
-		"Talos, 1 and 1, a bad version and one fault": {
+		"Rollout/1+3":                    {cps: 1, workers: 3, replicas: 1, plan: []uint8{0, 1}},
+		"Rollout/1+2,BadChange,OneFault": {cps: 1, workers: 2, replicas: 1, faults: 1, plan: []uint8{0, 1, 2}, wrong: bit(1)},
+		"Rollout/1+2,Unconfirmed":        {cps: 1, workers: 2, replicas: 1, plan: []uint8{0, 1}, unconfirmed: true},
+		"TalosUpgrade/1+2,OneFault":      {cps: 1, workers: 2, replicas: 1, faults: 1, plan: []uint8{0, 1}, of: talosVersions},
+		"TalosUpgrade/1+1,BadVersion,OneFault": {
 			cps: 1, workers: 1, replicas: 1, faults: 1, plan: []uint8{0, 1, 2}, wrong: bit(1), of: talosVersions,
 		},
-		"Kubernetes, 1 and 2, one fault": {cps: 1, workers: 2, replicas: 1, faults: 1, plan: []uint8{0, 1}, of: kubernetesVersions},
+		"KubernetesUpgrade/1+2,OneFault": {cps: 1, workers: 2, replicas: 1, faults: 1, plan: []uint8{0, 1}, of: kubernetesVersions},
 	}
 )
 
@@ -56,7 +56,7 @@ func rolloutMutants() []mutantSearch {
 	twoVersions, badVersion := talos, talos
 	twoVersions.plan, badVersion.wrong = []uint8{0, 1, 2}, bit(1)
 	kubernetes := rollouts{cps: 3, replicas: 1, plan: []uint8{0, 1}, of: kubernetesVersions}
-	with := func(d rollouts, b rollBlunder) rollouts { d.broken = b; return d }
+	with := func(d rollouts, b rolloutMutation) rollouts { d.broken = b; return d }
 	lying := func(d rollouts, about func(c *facts.Config, f facts.Cluster, change string)) rollouts {
 		d.show = ofOthers(about)
 		return d
@@ -69,16 +69,16 @@ func rolloutMutants() []mutantSearch {
 		{"machines are changed in any order", lying(small, func(c *facts.Config, f facts.Cluster, _ string) {
 			c.Pending, c.Unverified, c.Compared = false, false, f.Generation
 		})},
-		{"a change goes on after a machine went back", lying(small, func(c *facts.Config, _ facts.Cluster, _ string) {
+		{"a rollout continues after a revert", lying(small, func(c *facts.Config, _ facts.Cluster, _ string) {
 			c.Reverted, c.Failed = false, ""
 		})},
 		{"workers are changed together without a proof", lying(good, func(c *facts.Config, _ facts.Cluster, change string) {
 			c.Kept = change
 		})},
-		{"a change is written down after it is sent", with(small, notesTooLate)},
+		{"a change is recorded after it is sent", with(small, notesTooLate)},
 		{"a change is sent without the lock", with(pair, sendsWithoutLock)},
-		{"what a machine works with is not confirmed", with(good, keepsNothing)},
-		{"what a machine went back from is confirmed", with(small, confirmsBlindly)},
+		{"a healthy change is not confirmed", with(good, keepsNothing)},
+		{"a reverted change is confirmed", with(small, confirmsBlindly)},
 		{"a disk that cannot be read counts as saved", with(unconfirmed, trustsHiddenDisk)},
 		{"Talos is installed twice in one boot", with(talos, installsBlindly)},
 		{"an installed upgrade is abandoned when the spec changes", with(twoVersions, abandonsInstall)},

@@ -78,7 +78,7 @@ type upgradeQuestion struct {
 	note              note
 	runs, declared    uint8
 	legacy, remembers bool
-	broken            rollBlunder
+	broken            rolloutMutation
 }
 
 // upgradePlans caches the result for each upgradeQuestion, because every move needs it.

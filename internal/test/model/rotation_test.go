@@ -41,21 +41,21 @@ type rotator struct {
 	differs, given bool
 }
 
-// A turnover is a cluster whose authority is replaced.
-type turnover struct {
+// A rotationState is a cluster whose authority is replaced.
+type rotationState struct {
 	machines [maxRotators]rotator
 	// pki is the phase that is written down, noted the one that machines were told of, and published the one of what clients have.
 	pki, noted, published           uint8
 	begun, paused, cancelled, ended bool
 	lock                            lease
-	passes                          [2]turnoverPass
+	passes                          [2]rotationReconcile
 	asks, faults                    uint8
 	// inherited is true until a rotation that started without disk checks has advanced once. Unverified is as in rotation.Rotation.
 	inherited, unverified bool
 }
 
-// A turnoverPass is what a replica has found out before it took the lock, and whether it writes the next phase down now.
-type turnoverPass struct {
+// A rotationReconcile is what a replica has found out before it took the lock, and whether it writes the next phase down now.
+type rotationReconcile struct {
 	looked, writes bool
 	phase, missing uint8
 	unpublished    bool
@@ -67,29 +67,29 @@ type turnoverPass struct {
 	unverified, repeats bool
 }
 
-// turnovers is the system of such clusters.
-type turnovers struct {
+// rotationModel is the system of such clusters.
+type rotationModel struct {
 	replicas, faults, asks uint8
 	// hidden is true if only control planes show how far they are, as with the authority of Kubernetes.
 	hidden bool
 	// inherits is the phase in which a provider version without disk checks left the rotation, with the original configuration on all disks.
 	inherits uint8
-	broken   turnoverBlunder
+	broken   rotationMutation
 	show     func(f facts.Cluster, r rotation.Rotation) (facts.Cluster, rotation.Rotation)
 }
 
-// A turnoverBlunder is one rule of a rotation that is not kept.
-type turnoverBlunder uint8
+// A rotationMutation is one rule of a rotation that is not kept.
+type rotationMutation uint8
 
 const (
-	advancesBlindly turnoverBlunder = 1 + iota
+	advancesBlindly rotationMutation = 1 + iota
 	tellsNobody
 	ignoresUnrecordedDrop
 	keepsInheritedPhase
 )
 
-func (d turnovers) begin() turnover {
-	w := turnover{faults: d.faults, asks: d.asks}
+func (d rotationModel) begin() rotationState {
+	w := rotationState{faults: d.faults, asks: d.asks}
 	if d.inherits == knowsOld {
 		return w
 	}
@@ -107,9 +107,9 @@ func (d turnovers) begin() turnover {
 }
 
 // canon is the world itself.
-func (d turnovers) canon(w turnover) turnover { return w }
+func (d rotationModel) canon(w rotationState) rotationState { return w }
 
-func (d turnovers) why(w turnover) []string {
+func (d rotationModel) why(w rotationState) []string {
 	f, r := d.ask(&w, d.look(&w))
 	return []string{fmt.Sprintf("(%+v)", w), fmt.Sprintf("(%+v)", rotation.Next(f, r))}
 }
@@ -138,7 +138,7 @@ func meet(a, b uint8, client bool) bool {
 
 // judge holds that everybody reaches everybody: machines each other, the provider all of them, and so do those who have the credentials
 // that are published.
-func (d turnovers) judge(w *turnover) violation {
+func (d rotationModel) judge(w *rotationState) violation {
 	for _, m := range w.machines {
 		if m.disk+1 < w.pki && !w.unverified {
 			return violation{"I10", "a phase has started, or the old CA was discarded, before every disk had the previous phase"}
@@ -167,8 +167,8 @@ func (d turnovers) judge(w *turnover) violation {
 	return violation{}
 }
 
-func (d turnovers) moves(w turnover, f func(move[turnover])) bool {
-	emit := func(what string, i, r uint8, class class, how func(n *turnover)) {
+func (d rotationModel) moves(w rotationState, f func(move[rotationState])) bool {
+	emit := func(what string, i, r uint8, class class, how func(n *rotationState)) {
 		n := w
 		if how(&n); n == w {
 			return
@@ -182,12 +182,12 @@ func (d turnovers) moves(w turnover, f func(move[turnover])) bool {
 			n.asks--
 		default:
 		}
-		f(move[turnover]{to: n, did: d.tells(what, i, r), class: class, broken: d.judge(&n)})
+		f(move[rotationState]{to: n, did: d.tells(what, i, r), class: class, broken: d.judge(&n)})
 	}
 	for r := range d.replicas {
 		d.pass(&w, r, emit)
-		emit("is killed and starts again", 0, r, fault, func(n *turnover) {
-			if n.passes[r] = (turnoverPass{}); n.lock.session == r+1 {
+		emit("is killed and starts again", 0, r, fault, func(n *rotationState) {
+			if n.passes[r] = (rotationReconcile{}); n.lock.session == r+1 {
 				n.lock.session = 0
 			}
 		})
@@ -197,49 +197,49 @@ func (d turnovers) moves(w turnover, f func(move[turnover])) bool {
 		d.disrupt(&w, i, emit)
 	}
 	if w.faults > 0 {
-		emit("a power cut reboots all machines", 0, nobody, fault, func(n *turnover) {
+		emit("a power cut reboots all machines", 0, nobody, fault, func(n *rotationState) {
 			for i := range uint8(maxRotators) {
 				d.boot(n, i)
 			}
 		})
 	}
-	emit("the credentials of this phase are published", 0, nobody, settle, func(n *turnover) { n.published = n.pki })
+	emit("the credentials of this phase are published", 0, nobody, settle, func(n *rotationState) { n.published = n.pki })
 	if w.lock.holder != 0 && (w.lock.session == 0 || w.faults > 0) {
 		class := settle
 		if w.lock.session != 0 {
 			class = fault
 		}
-		emit("five minutes pass: the lock expires", 0, nobody, class, func(n *turnover) { n.lock = lease{} })
+		emit("five minutes pass: the lock expires", 0, nobody, class, func(n *rotationState) { n.lock = lease{} })
 	}
 	if w.paused {
-		emit("a person lets the rotation go on", 0, nobody, help, func(n *turnover) { n.paused = false })
+		emit("a person lets the rotation go on", 0, nobody, help, func(n *rotationState) { n.paused = false })
 	}
 	if w.asks > 0 && !w.ended {
-		emit("a person pauses the rotation", 0, nobody, ask, func(n *turnover) { n.paused = true })
-		emit("a person calls the rotation off", 0, nobody, ask, func(n *turnover) { n.cancelled = true })
+		emit("a person pauses the rotation", 0, nobody, ask, func(n *rotationState) { n.paused = true })
+		emit("a person calls the rotation off", 0, nobody, ask, func(n *rotationState) { n.cancelled = true })
 	}
 	return w.ended && (w.pki == knowsOld || w.pki == rotated) && w.lock.holder == 0
 }
 
-// A telling has a move of a turnover follow.
-type telling func(what string, i, r uint8, class class, how func(n *turnover))
+// A telling has a move of a rotationState follow.
+type telling func(what string, i, r uint8, class class, how func(n *rotationState))
 
 // take is what a machine and its own controller do: it is given what is declared, keeps that, and says so.
-func (d turnovers) take(w *turnover, i uint8, emit telling) {
+func (d rotationModel) take(w *rotationState, i uint8, emit telling) {
 	m, want := w.machines[i], min(w.pki, forgetsOld)
 	if !d.isReachable(w, i) {
 		d.recoverMachine(w, i, emit)
 		return
 	}
-	emit("it is seen what %s runs", i, nobody, settle, func(n *turnover) {
+	emit("it is seen what %s runs", i, nobody, settle, func(n *rotationState) {
 		o := &n.machines[i]
 		o.compared, o.differs, o.given = n.noted+1, o.runs != want || o.disk != want || o.hidesDisk, o.runs == want && o.disk != want
 	})
 	switch {
 	case m.runs == want && (m.disk != want || m.hidesDisk):
-		emit("%s keeps what it tries", i, nobody, settle, func(n *turnover) { n.machines[i].disk, n.machines[i].hidesDisk = m.runs, false })
+		emit("%s keeps what it tries", i, nobody, settle, func(n *rotationState) { n.machines[i].disk, n.machines[i].hidesDisk = m.runs, false })
 	case m.runs != want && w.lock.holder == 0 && d.isNext(w, i):
-		emit("%s tries the configuration of this phase", i, nobody, settle, func(n *turnover) {
+		emit("%s tries the configuration of this phase", i, nobody, settle, func(n *rotationState) {
 			d.run(n, i, want)
 			n.machines[i].given = true
 		})
@@ -247,53 +247,53 @@ func (d turnovers) take(w *turnover, i uint8, emit telling) {
 }
 
 // isNext reports whether the rollout order lets a machine start its change. Only the order of a Kubernetes CA rotation is modeled.
-func (d turnovers) isNext(w *turnover, i uint8) bool {
+func (d rotationModel) isNext(w *rotationState, i uint8) bool {
 	if !d.hidden || i != 0 {
 		return true
 	}
 	if w.pki == forgetsOld && w.noted != forgetsOld && d.broken != ignoresUnrecordedDrop {
 		return false
 	}
-	f, _ := d.ask(w, turnoverPass{})
+	f, _ := d.ask(w, rotationReconcile{})
 	return rollout.CheckOrder(decision.NewTarget(f, f.Machines[i]), rollout.Change{ID: phaseNames[w.pki]}) == nil
 }
 
 // isReachable reports whether the provider can use the Talos API of a machine. In an unverified phase it has a cross certificate.
-func (d turnovers) isReachable(w *turnover, i uint8) bool {
+func (d rotationModel) isReachable(w *rotationState, i uint8) bool {
 	m := w.machines[i]
 	return !m.down && !m.needsCertificate && (d.hidden || w.unverified || meet(w.pki, m.runs, true))
 }
 
 // recoverMachine has the moves of an unreachable machine.
-func (d turnovers) recoverMachine(w *turnover, i uint8, emit telling) {
+func (d rotationModel) recoverMachine(w *rotationState, i uint8, emit telling) {
 	switch m, plane := w.machines[i], w.machines[0]; {
 	case m.down:
-		emit("%s is back", i, nobody, heal, func(n *turnover) { n.machines[i].down = false })
+		emit("%s is back", i, nobody, heal, func(n *rotationState) { n.machines[i].down = false })
 	case m.needsCertificate && !plane.down && issuer(plane.runs)&trusts(m.runs) != 0:
-		emit("%s receives a certificate", i, nobody, settle, func(n *turnover) { n.machines[i].needsCertificate = false })
+		emit("%s receives a certificate", i, nobody, settle, func(n *rotationState) { n.machines[i].needsCertificate = false })
 	}
 }
 
 // disrupt has the faults of one machine.
-func (d turnovers) disrupt(w *turnover, i uint8, emit telling) {
+func (d rotationModel) disrupt(w *rotationState, i uint8, emit telling) {
 	m := w.machines[i]
 	if w.faults == 0 || m.down {
 		return
 	}
-	emit("%s reboots from its disk", i, nobody, fault, func(n *turnover) { d.boot(n, i) })
-	emit("%s does not answer any more", i, nobody, fault, func(n *turnover) {
+	emit("%s reboots from its disk", i, nobody, fault, func(n *rotationState) { d.boot(n, i) })
+	emit("%s does not answer any more", i, nobody, fault, func(n *rotationState) {
 		d.boot(n, i)
 		n.machines[i].down = true
 	})
 	if m.hidesDisk && m.runs == d.inherits && m.runs > m.disk {
-		emit("the unconfirmed try of %s expires", i, nobody, fault, func(n *turnover) { n.machines[i].runs-- })
+		emit("the unconfirmed try of %s expires", i, nobody, fault, func(n *rotationState) { n.machines[i].runs-- })
 	}
 	if i != 0 {
-		emit("%s is replaced by a machine that joins now", i, nobody, fault, func(n *turnover) { d.install(n, i) })
+		emit("%s is replaced by a machine that joins now", i, nobody, fault, func(n *rotationState) { d.install(n, i) })
 	}
 }
 
-func (d turnovers) run(w *turnover, i, phase uint8) {
+func (d rotationModel) run(w *rotationState, i, phase uint8) {
 	m := &w.machines[i]
 	m.runs = phase
 	if d.hidden && i != 0 && phase == forgetsOld {
@@ -301,20 +301,20 @@ func (d turnovers) run(w *turnover, i, phase uint8) {
 	}
 }
 
-func (d turnovers) boot(w *turnover, i uint8) {
+func (d rotationModel) boot(w *rotationState, i uint8) {
 	m := &w.machines[i]
 	d.run(w, i, m.disk)
 	m.hidesDisk, m.needsCertificate = false, !d.hidden && i != 0
 }
 
-func (d turnovers) install(w *turnover, i uint8) {
+func (d rotationModel) install(w *rotationState, i uint8) {
 	w.machines[i] = rotator{disk: min(w.pki, forgetsOld)}
 	d.boot(w, i)
 }
 
 // look is what a pass finds out before it takes the lock.
-func (d turnovers) look(w *turnover) turnoverPass {
-	p := turnoverPass{
+func (d rotationModel) look(w *rotationState) rotationReconcile {
+	p := rotationReconcile{
 		looked: true, phase: w.pki, stopped: w.cancelled, unpublished: w.pki != knowsOld && w.published != w.pki, unverified: w.unverified,
 	}
 	for i := range uint8(maxRotators) {
@@ -336,7 +336,7 @@ func (d turnovers) look(w *turnover) turnoverPass {
 }
 
 // progress returns the phases that were read from a machine.
-func (p turnoverPass) progress(i uint8) (is rotation.Progress) {
+func (p rotationReconcile) progress(i uint8) (is rotation.Progress) {
 	if p.unread&bit(i) == 0 {
 		is.Running = facts.Of(phaseNames[p.runs[i]])
 	}
@@ -347,7 +347,7 @@ func (p turnoverPass) progress(i uint8) (is rotation.Progress) {
 }
 
 // ask is what the product gets to see.
-func (d turnovers) ask(w *turnover, p turnoverPass) (facts.Cluster, rotation.Rotation) {
+func (d rotationModel) ask(w *rotationState, p rotationReconcile) (facts.Cluster, rotation.Rotation) {
 	f := facts.Cluster{Name: "prod", TakenAt: fixture.TakenAt, DesiredCount: facts.Of(1), Generation: 1}
 	r := rotation.Rotation{
 		Of: "Talos", Phase: phaseNames[p.phase], Ended: p.phase == rotated, Missing: map[facts.MachineID]string{}, Stopped: p.stopped,
@@ -380,41 +380,41 @@ func (d turnovers) ask(w *turnover, p turnoverPass) (facts.Cluster, rotation.Rot
 }
 
 // pass takes the rotation one move further.
-func (d turnovers) pass(w *turnover, r uint8, emit telling) {
+func (d rotationModel) pass(w *rotationState, r uint8, emit telling) {
 	p := w.passes[r]
 	seen := d.look(w)
 	switch {
 	case w.ended:
 	case p.writes:
-		emit("writes the next phase down", 0, r, product, func(n *turnover) {
+		emit("writes the next phase down", 0, r, product, func(n *rotationState) {
 			holds := w.lock.holder != 0 && w.lock.session == r+1
 			if d.broken == advancesBlindly || (holds && p.phase == w.pki) {
 				n.recordPhase(p.repeats)
 			}
-			if n.passes[r] = (turnoverPass{}); holds {
+			if n.passes[r] = (rotationReconcile{}); holds {
 				n.lock = lease{}
 			}
 		})
 	case p.looked:
 		d.decide(w, r, p, emit)
 	case w.cancelled && !w.begun:
-		emit("writes down that the rotation is called off", 0, r, product, func(n *turnover) { n.ended = true })
+		emit("writes down that the rotation is called off", 0, r, product, func(n *rotationState) { n.ended = true })
 	case w.noted != w.pki && d.broken != tellsNobody:
-		emit("has machines compare their configurations", 0, r, product, func(n *turnover) { n.noted = n.pki })
+		emit("has machines compare their configurations", 0, r, product, func(n *rotationState) { n.noted = n.pki })
 	case w.paused && !w.cancelled && w.pki != rotated:
 	case !w.begun:
 		f, asked := d.ask(w, seen)
 		if rotation.Validate(f, asked, nil) == nil {
-			emit("writes down that the rotation has begun", 0, r, product, func(n *turnover) { n.begun = true })
+			emit("writes down that the rotation has begun", 0, r, product, func(n *rotationState) { n.begun = true })
 		}
 	case d.canAct(w, seen):
-		emit("asks all machines how far they are", 0, r, product, func(n *turnover) { n.passes[r] = seen })
+		emit("asks all machines how far they are", 0, r, product, func(n *rotationState) { n.passes[r] = seen })
 	}
 }
 
 // canAct reports whether the observations of a reconcile can lead to anything but a wait, whatever the TalosMachines report later. A
 // reconcile that can only wait changes nothing, and is omitted to keep the state space small.
-func (d turnovers) canAct(w *turnover, p turnoverPass) bool {
+func (d rotationModel) canAct(w *rotationState, p rotationReconcile) bool {
 	f, asked := d.ask(w, p)
 	for i := range f.Machines {
 		f.Machines[i].Config = facts.Config{Compared: f.Generation, Unreachable: true}
@@ -424,7 +424,7 @@ func (d turnovers) canAct(w *turnover, p turnoverPass) bool {
 }
 
 // recordPhase writes the next phase to the PKI, or phase Accept if the rotation repeats it.
-func (w *turnover) recordPhase(repeats bool) {
+func (w *rotationState) recordPhase(repeats bool) {
 	if w.unverified = false; repeats {
 		w.pki = acceptsNew
 		return
@@ -433,30 +433,30 @@ func (w *turnover) recordPhase(repeats bool) {
 }
 
 // decide takes the lock, looks at the cluster once more, and decides.
-func (d turnovers) decide(w *turnover, r uint8, p turnoverPass, emit telling) {
+func (d rotationModel) decide(w *rotationState, r uint8, p rotationReconcile, emit telling) {
 	f, asked := d.ask(w, p)
 	switch rotation.Next(f, asked).(type) {
 	case decision.Act:
-		emit("has the lock, and decides that it is time for the next phase", 0, r, product, func(n *turnover) {
+		emit("has the lock, and decides that it is time for the next phase", 0, r, product, func(n *rotationState) {
 			n.lock, n.passes[r].writes = lease{holder: 1, session: r + 1}, true
 			_, n.passes[r].repeats = rotation.NeedsAcceptAgain(f, asked)
 		})
 	case decision.Done:
-		emit("writes down that the rotation is over", 0, r, product, func(n *turnover) {
-			n.ended, n.passes[r], n.lock = true, turnoverPass{}, lease{}
+		emit("writes down that the rotation is over", 0, r, product, func(n *rotationState) {
+			n.ended, n.passes[r], n.lock = true, rotationReconcile{}, lease{}
 		})
 	case decision.Wait, decision.Refuse:
-		emit("waits for the machines, or for what is published", 0, r, product, func(n *turnover) { n.passes[r] = turnoverPass{} })
+		emit("waits for the machines, or for what is published", 0, r, product, func(n *rotationState) { n.passes[r] = rotationReconcile{} })
 	}
 }
 
-func (d turnovers) tells(what string, i, r uint8) action {
+func (d rotationModel) tells(what string, i, r uint8) action {
 	return action{verb: rollsOut, machine: rollouts{cps: 1}.number(i), replica: r, reason: what}
 }
 
 // rotationMutants breaks each rule of a rotation in turn.
 func rotationMutants() (all []mutantSearch) {
-	lying := func(d turnovers, about func(f *facts.Cluster, r *rotation.Rotation)) turnovers {
+	lying := func(d rotationModel, about func(f *facts.Cluster, r *rotation.Rotation)) rotationModel {
 		d.replicas = 1
 		d.show = func(f facts.Cluster, r rotation.Rotation) (facts.Cluster, rotation.Rotation) {
 			about(&f, &r)
@@ -471,35 +471,35 @@ func rotationMutants() (all []mutantSearch) {
 	}
 	for _, m := range []struct {
 		name string
-		in   turnovers
+		in   rotationModel
 	}{
-		{"a phase is recorded from the observations of another phase", turnovers{replicas: 2, broken: advancesBlindly}},
-		{"the phase is not recorded on the TalosCluster", turnovers{replicas: 1, hidden: true, broken: tellsNobody}},
-		{"a phase starts before every machine has the previous phase", lying(turnovers{}, func(f *facts.Cluster, r *rotation.Rotation) {
+		{"a phase is recorded from the observations of another phase", rotationModel{replicas: 2, broken: advancesBlindly}},
+		{"the phase is not recorded on the TalosCluster", rotationModel{replicas: 1, hidden: true, broken: tellsNobody}},
+		{"a phase starts before every machine has the previous phase", lying(rotationModel{}, func(f *facts.Cluster, r *rotation.Rotation) {
 			r.Missing = nil
 			for i, m := range f.Machines {
 				f.Machines[i].Config = facts.Config{Compared: f.Generation}
 				r.Progress[m.ID] = rotation.Progress{Running: facts.Of(r.Phase), Disk: facts.Of(r.Phase)}
 			}
 		})},
-		{"a tried phase counts as complete", lying(turnovers{}, func(f *facts.Cluster, r *rotation.Rotation) {
+		{"a tried phase counts as complete", lying(rotationModel{}, func(f *facts.Cluster, r *rotation.Rotation) {
 			trustRunning(r)
 			for i := range f.Machines {
 				f.Machines[i].Config.Unverified, f.Machines[i].Config.Pending = false, false
 			}
 		})},
-		{"the running phase counts as proof of the disk", lying(turnovers{inherits: acceptsNew}, func(_ *facts.Cluster, r *rotation.Rotation) {
+		{"the running phase counts as proof of the disk", lying(rotationModel{inherits: acceptsNew}, func(_ *facts.Cluster, r *rotation.Rotation) {
 			trustRunning(r)
 		})},
-		{"the connection Secret is not checked", lying(turnovers{}, func(_ *facts.Cluster, r *rotation.Rotation) { r.Unpublished = "" })},
-		{"an inherited phase is trusted", turnovers{replicas: 1, faults: 1, inherits: forgetsOld, broken: keepsInheritedPhase}},
-		{"phase Accept is never repeated", lying(turnovers{faults: 1, inherits: forgetsOld}, func(_ *facts.Cluster, r *rotation.Rotation) {
+		{"the connection Secret is not checked", lying(rotationModel{}, func(_ *facts.Cluster, r *rotation.Rotation) { r.Unpublished = "" })},
+		{"an inherited phase is trusted", rotationModel{replicas: 1, faults: 1, inherits: forgetsOld, broken: keepsInheritedPhase}},
+		{"phase Accept is never repeated", lying(rotationModel{faults: 1, inherits: forgetsOld}, func(_ *facts.Cluster, r *rotation.Rotation) {
 			r.Unverified = false
 		})},
-		{"control planes drop the Kubernetes CA first", lying(turnovers{hidden: true}, func(f *facts.Cluster, _ *rotation.Rotation) {
+		{"control planes drop the Kubernetes CA first", lying(rotationModel{hidden: true}, func(f *facts.Cluster, _ *rotation.Rotation) {
 			f.Rollout.WorkersFirst = false
 		})},
-		{"a control plane starts phase Drop before it is recorded", turnovers{replicas: 1, hidden: true, broken: ignoresUnrecordedDrop}},
+		{"a control plane starts phase Drop before it is recorded", rotationModel{replicas: 1, hidden: true, broken: ignoresUnrecordedDrop}},
 	} {
 		all = append(all, newSearch(m.name, m.in))
 	}

@@ -8,14 +8,14 @@ type rules struct {
 	// look. The product shows them what there is (nil).
 	show func(f facts.Cluster, target facts.MachineID) facts.Cluster
 	// broken is what the driver does wrong.
-	broken blunder
+	broken mutation
 }
 
-// A blunder is one rule of the driver that is not kept.
-type blunder uint8
+// A mutation is one rule of the driver that is not kept.
+type mutation uint8
 
 const (
-	_ blunder = iota
+	_ mutation = iota
 	// forgetsToReread does not read the lock again right before a call.
 	forgetsToReread
 	// forgetsToMark does not write down in the lock that there is only forward.

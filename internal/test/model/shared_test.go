@@ -53,27 +53,27 @@ type shared struct {
 type sharing struct {
 	together, alone, replicas uint8
 	faults, changes           uint8
-	broken                    lockBlunder
+	broken                    lockMutation
 }
 
-// sharingShort and sharingFull are what is explored of it, like short and full.
+// sharingShort lists the configurations of TestModel, and sharingFull lists those of TestFullWorkflows.
 var (
 	sharingShort = map[string]sharing{
-		"lock, 3 together and 2 alone":               {together: 3, alone: 2, replicas: 1, faults: 1, changes: 2},
-		"lock, 2 together and 2 alone, two replicas": {together: 2, alone: 2, replicas: 2, faults: 1, changes: 1},
+		"Lock/3Shared2Exclusive":             {together: 3, alone: 2, replicas: 1, faults: 1, changes: 2},
+		"Lock/2Shared2Exclusive,TwoReplicas": {together: 2, alone: 2, replicas: 2, faults: 1, changes: 1},
 	}
 	sharingFull = map[string]sharing{
-		"lock, 3 together and 2 alone, three faults": {together: 3, alone: 2, replicas: 1, faults: 3, changes: 2},
-		"lock, 3 together and 2 alone, two replicas": {together: 3, alone: 2, replicas: 2, faults: 1, changes: 1},
-		"lock, 2 together and 2 alone, two faults":   {together: 2, alone: 2, replicas: 2, faults: 2, changes: 1},
+		"Lock/3Shared2Exclusive,ThreeFaults": {together: 3, alone: 2, replicas: 1, faults: 3, changes: 2},
+		"Lock/3Shared2Exclusive,TwoReplicas": {together: 3, alone: 2, replicas: 2, faults: 1, changes: 1},
+		"Lock/2Shared2Exclusive,TwoFaults":   {together: 2, alone: 2, replicas: 2, faults: 2, changes: 1},
 	}
 )
 
-// A lockBlunder is one rule of the lock that is not kept.
-type lockBlunder uint8
+// A lockMutation is one rule of the lock that is not kept.
+type lockMutation uint8
 
 const (
-	passesWhoWaits lockBlunder = 1 + iota
+	passesWhoWaits lockMutation = 1 + iota
 	ignoresTheLimit
 	freesHalfDone
 	keepsDeadMarks

@@ -52,7 +52,7 @@ func TestContract(t *testing.T) {
 			f.SetImage(image, Image{Held: true})
 			return func() { f.SetImage(image, Image{}) }
 		},
-		Await: pollCondition, Expected: expected, Settle: 30 * time.Second, Block: 8 * time.Second,
+		Await: pollCondition, Expected: expected, Confirm: 500 * time.Millisecond, Settle: 30 * time.Second, Block: 8 * time.Second,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -1,10 +1,11 @@
+//go:build slow
+
 package simulator
 
 import (
 	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -17,8 +18,6 @@ import (
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
 	"github.com/maesh/provider-ichor/internal/test/lab/tools"
 )
-
-var runTalosctl = flag.Bool("talosctl", false, "run the real talosctl, which takes minutes, and more of them to build it once")
 
 // talosctlTable says of each command how close the simulation is.
 const talosctlTable = "TALOSCTL.md"
@@ -141,9 +140,6 @@ func (c *console) String() string { return c.printed.String() }
 // TestTalosctl holds the table against the real talosctl, which nobody changed for the simulation: every command, in order, on three
 // control planes and a worker with real etcd members and a real Kubernetes API.
 func TestTalosctl(t *testing.T) {
-	if !*runTalosctl {
-		t.Skip("it takes minutes: make talosctl runs it")
-	}
 	rows := readTalosctlTable(t)
 	built, err := tools.Ensure(t.Context(), os.Stderr, tools.Talosctl)
 	if err != nil {

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/maesh/provider-ichor/internal/test/lab"
 )
@@ -21,15 +20,28 @@ import (
 // machineCount is how many machines a sweep needs: one is to spare.
 const machineCount = declared + workers + 1
 
+// DefaultSubnet holds the machines of a sweep. It does not overlap with the addresses of the demo.
+const DefaultSubnet = "127.10.9.0/24"
+
+// Kills selects the writes after which the provider is killed.
+type Kills int
+
+const (
+	// EveryWrite selects the writes by Options.Every and Options.Offset.
+	EveryWrite Kills = iota
+	// FixedPoints selects the first mutating Talos call, the middle write and the last mutating Talos call.
+	FixedPoints
+	// NoKills runs each job once.
+	NoKills
+)
+
 // Options of a sweep.
 type Options struct {
 	// Jobs are swept side by side, in each of the Variants; Jobs() and Variants() have their names.
 	Jobs, Variants []string
 	// Every n-th write is one to be killed after, from Offset on; 0 is each, from the first.
 	Every, Offset int
-	// Limit is about how long each variant may be swept, at least one point of each job; 0 has no end. It makes Every as large as it
-	// has to be.
-	Limit time.Duration
+	Kills         Kills
 	// Labs is how many labs share the writes; 0 is one. Most of a sweep is waiting.
 	Labs int
 	// Lab is what the sweep runs on, besides what it sets itself.
@@ -38,16 +50,13 @@ type Options struct {
 	Subnet netip.Prefix
 	// Out gets a line for each point.
 	Out io.Writer
-
-	// lab is the number of the lab, from 0 on.
-	lab int
 }
 
 // A Report is what a sweep came to.
 type Report struct {
 	Jobs []JobReport
-	// Looks is how often etcd was looked at.
-	Looks int
+	// Samples counts the observations of etcd.
+	Samples int
 }
 
 // A JobReport is what the sweep of one job in one variant came to.
@@ -81,7 +90,7 @@ func (r Report) Violations() []string {
 
 // add what another lab found of the same jobs.
 func (r *Report) add(other Report) {
-	r.Looks += other.Looks
+	r.Samples += other.Samples
 	for _, o := range other.Jobs {
 		i := slices.IndexFunc(r.Jobs, func(j JobReport) bool { return j.Name == o.Name && j.Variant == o.Variant })
 		if i < 0 {
@@ -133,18 +142,15 @@ func (o Options) check() error {
 	return nil
 }
 
-// shares deals the writes out to the labs, in turn. Where time is short it deals out the jobs instead: each has to be run once without a
-// kill before anybody can be killed in it.
+// shares distributes the writes over the labs. If not every write is a kill point, it distributes the jobs instead.
 func (o Options) shares() []Options {
 	n, every, offset := max(o.Labs, 1), max(o.Every, 1), max(o.Offset, 1)
 	out := make([]Options, n)
 	subnet, mu := o.Subnet, &sync.Mutex{}
 	for i := range out {
 		out[i] = o
-		out[i].lab = i
 		out[i].Every, out[i].Offset, out[i].Subnet = every*n, offset+every*i, subnet
-		if o.Limit > 0 && len(o.Jobs) >= n {
-			out[i].Every, out[i].Offset, out[i].lab, out[i].Labs = every, offset, 0, 1
+		if o.Kills != EveryWrite {
 			out[i].Jobs = nil
 			for k := i; k < len(o.Jobs); k += n {
 				out[i].Jobs = append(out[i].Jobs, o.Jobs[k])

@@ -25,32 +25,32 @@ import (
 // TestKillAfterWriteCount has many write at once: exactly so many writes are counted, and there is one end.
 func TestKillAfterWriteCount(t *testing.T) {
 	kills := 0
-	f := &fuse{kill: func() error { kills++; return nil }}
-	f.light(5)
+	f := &killSwitch{kill: func() error { kills++; return nil }}
+	f.arm(killPoint{n: 5})
 	var all sync.WaitGroup
 	for i := range 40 {
-		all.Go(func() { f.wrote(fmt.Sprint(i)) })
+		all.Go(func() { f.wrote(write{action: fmt.Sprint(i)}) })
 	}
 	all.Wait()
-	writes, burnt, err := f.snuff()
-	if len(writes) != 5 || !burnt || kills != 1 || err != nil || f.alive() {
-		t.Errorf("%d writes, burnt %t, %d kills, alive %t: %v", len(writes), burnt, kills, f.alive(), err)
+	writes, fired, err := f.disarm()
+	if len(writes) != 5 || !fired || kills != 1 || err != nil || f.alive() {
+		t.Errorf("%d writes, burnt %t, %d kills, alive %t: %v", len(writes), fired, kills, f.alive(), err)
 	}
-	f.light(0)
+	f.arm(killPoint{n: 0})
 	for range 40 {
-		if !f.wrote("x") {
+		if !f.wrote(write{}) {
 			t.Fatal("somebody was killed though nobody should be")
 		}
 	}
-	f.light(2)
-	f.wrote("x")
-	if _, burnt, _ := f.snuff(); burnt || !f.wrote("x") {
+	f.arm(killPoint{n: 2})
+	f.wrote(write{})
+	if _, fired, _ := f.disarm(); fired || !f.wrote(write{}) {
 		t.Error("somebody was killed after the job had ended")
 	}
 	f.kill = func() error { return errors.New("it does not die") }
-	f.light(1)
-	f.wrote("x")
-	if _, _, err := f.snuff(); err == nil {
+	f.arm(killPoint{n: 1})
+	f.wrote(write{})
+	if _, _, err := f.disarm(); err == nil {
 		t.Error("what cannot be killed is not told")
 	}
 }
@@ -77,13 +77,13 @@ func TestManagementProxy(t *testing.T) {
 	s := &server{}
 	upstream := httptest.NewServer(s)
 	t.Cleanup(upstream.Close)
-	f := &fuse{kill: func() error { return nil }}
-	f.light(2)
-	front, config, err := management(t.Context(), &rest.Config{Host: upstream.URL}, f, &past{})
+	f := &killSwitch{kill: func() error { return nil }}
+	f.arm(killPoint{n: 2})
+	proxy, config, err := management(t.Context(), &rest.Config{Host: upstream.URL}, f, &history{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(front.close)
+	t.Cleanup(proxy.close)
 	c, err := rest.HTTPClientFor(config)
 	if err != nil {
 		t.Fatal(err)
@@ -119,13 +119,13 @@ func TestManagementProxy(t *testing.T) {
 			t.Errorf("%s %s: %q, want %q", step.method, step.path, got, step.want)
 		}
 	}
-	writes, burnt, _ := f.snuff()
+	writes, fired, _ := f.disarm()
 	if diff := cmp.Diff(
-		[]string{"management: PUT talosmachines/cp-1/status", "management: DELETE talosmachines/cp-1"},
-		writes,
+		"[management: PUT talosmachines/cp-1/status management: DELETE talosmachines/cp-1]",
+		fmt.Sprint(writes),
 	); diff != "" ||
-		!burnt {
-		t.Errorf("writes, burnt %t: -want, +got:\n%s", burnt, diff)
+		!fired {
+		t.Errorf("writes, burnt %t: -want, +got:\n%s", fired, diff)
 	}
 	if n := len(s.seen); n != 6 || s.seen[4] != "DELETE "+machines+"/cp-1" {
 		t.Errorf("%d requests reached the server: %q", n, s.seen)
@@ -168,8 +168,8 @@ func TestDescribeWriteRequest(t *testing.T) {
 
 // TestCalls has a machine tell what it has carried out.
 func TestCalls(t *testing.T) {
-	f := &fuse{}
-	f.light(0)
+	f := &killSwitch{}
+	f.arm(killPoint{n: 0})
 	w := httptest.NewRecorder()
 	calls(
 		f,
@@ -182,8 +182,8 @@ func TestCalls(t *testing.T) {
 			strings.NewReader(`{"machine":"m1","method":"/machine.MachineService/Reset"}`),
 		),
 	)
-	writes, _, _ := f.snuff()
-	if diff := cmp.Diff([]string{"m1: Reset"}, writes); diff != "" || w.Code != http.StatusOK {
+	writes, _, _ := f.disarm()
+	if diff := cmp.Diff("[m1: Reset]", fmt.Sprint(writes)); diff != "" || w.Code != http.StatusOK {
 		t.Errorf("status %d, -want, +got:\n%s", w.Code, diff)
 	}
 }
@@ -212,34 +212,30 @@ func TestUnrequestedDisruptionsAreDetected(t *testing.T) {
 }
 
 // TestSpread holds that what there is time for is spread over all writes and all labs.
-func TestSpread(t *testing.T) {
-	cases := map[string]struct {
-		limit, spent, round time.Duration
-		writes              int
-		want                []int // all labs, after their first points
+func TestFixedPoints(t *testing.T) {
+	status, secret := write{target: "management", action: "PUT talosmachines/a/status"}, write{target: "management", action: "PUT secrets/a"}
+	apply, reboot := write{target: "m1", action: "Apply", isCall: true}, write{target: "m1", action: "Reboot", isCall: true}
+	for name, tc := range map[string]struct {
+		reference, run []write
+		want           []int // the number of writes until each kill
 	}{
-		"NoLimit": {spent: time.Minute, round: time.Minute, writes: 8, want: []int{3, 4, 5, 6, 7, 8}},
-		"All":     {limit: time.Hour, spent: time.Minute, round: time.Second, writes: 8, want: []int{3, 4, 5, 6, 7, 8}},
-		"Some":    {limit: 6 * time.Minute, spent: time.Minute, round: time.Minute, writes: 51, want: []int{6, 12, 16, 22, 26, 32, 36, 42, 46}},
-		"Late":    {limit: time.Minute, spent: 2 * time.Minute, round: time.Minute, writes: 51},
-	}
-	for name, tc := range cases {
-		t.Run(name, func(t *testing.T) {
-			var got []int
-			o := Options{Labs: 2, Limit: tc.limit, Subnet: netip.MustParsePrefix("127.10.9.0/24")}
-			for _, share := range o.shares() {
-				s := &sweep{o: share}
-				c := &course{JobReport: JobReport{Writes: tc.writes}, next: share.Offset + share.Every, every: share.Every}
-				s.spread([]*course{c}, tc.spent, tc.round)
-				for ; !c.over && c.next <= c.Writes; c.next += c.every {
-					got = append(got, c.next)
-				}
+		"MoreStatusWrites": {[]write{secret, apply, reboot, apply, status}, []write{status, secret, status, apply, reboot, status, apply}, []int{4, 3, 7}},
+		"OneCall":          {[]write{status, reboot}, []write{status, reboot}, []int{2, 1}},
+		"NoTalosCall":      {[]write{status, secret, secret}, []write{secret, status, secret}, []int{1, 2, 3}},
+	} {
+		var got []int
+		for _, f := range fixedPoints(tc.reference) {
+			at, err := f.locate(tc.reference)
+			if err != nil {
+				t.Fatal(err)
 			}
-			slices.Sort(got)
-			if diff := cmp.Diff(tc.want, got); diff != "" {
-				t.Errorf("-want, +got:\n%s", diff)
-			}
-		})
+			k := &killSwitch{kill: func() error { return nil }}
+			k.arm(at)
+			got = append(got, 1+slices.IndexFunc(tc.run, func(w write) bool { return !k.wrote(w) }))
+		}
+		if diff := cmp.Diff(tc.want, got); diff != "" {
+			t.Errorf("%s: -want, +got:\n%s", name, diff)
+		}
 	}
 }
 
@@ -247,8 +243,8 @@ func TestSpread(t *testing.T) {
 func TestReport(t *testing.T) {
 	var r Report
 	for _, of := range []Report{
-		{Looks: 2, Jobs: []JobReport{{Name: "removal", Variant: Plain, Writes: 9, Points: 3}, {Name: "worker", Variant: Plain, Points: 2, Violations: []string{"lost quorum"}}}},
-		{Looks: 3, Jobs: []JobReport{{Name: "removal", Variant: Plain, Writes: 11, Points: 4}, {Name: "removal", Variant: Stale, Points: 1}}},
+		{Samples: 2, Jobs: []JobReport{{Name: "removal", Variant: Plain, Writes: 9, Points: 3}, {Name: "worker", Variant: Plain, Points: 2, Violations: []string{"lost quorum"}}}},
+		{Samples: 3, Jobs: []JobReport{{Name: "removal", Variant: Plain, Writes: 11, Points: 4}, {Name: "removal", Variant: Stale, Points: 1}}},
 	} {
 		r.add(of)
 	}
@@ -257,7 +253,7 @@ func TestReport(t *testing.T) {
 		{Name: "worker", Variant: Plain, Points: 2, Violations: []string{"lost quorum"}},
 		{Name: "removal", Variant: Stale, Points: 1},
 	}
-	if diff := cmp.Diff(Report{Looks: 5, Jobs: want}, r); diff != "" || r.Points() != 10 {
+	if diff := cmp.Diff(Report{Samples: 5, Jobs: want}, r); diff != "" || r.Points() != 10 {
 		t.Errorf("%d points, -want, +got:\n%s", r.Points(), diff)
 	}
 	if diff := cmp.Diff([]string{"worker, plain: lost quorum"}, r.Violations()); diff != "" {
@@ -291,14 +287,12 @@ func TestWritesAreSplitAcrossLabs(t *testing.T) {
 	}
 }
 
-// TestJobsAreSplitAcrossLabs: where time is short each lab has jobs of its own, and none is left out.
+// TestJobsAreSplitAcrossLabs checks that each job runs in exactly one lab.
 func TestJobsAreSplitAcrossLabs(t *testing.T) {
-	o := Options{Labs: 3, Limit: time.Minute, Jobs: Jobs(), Subnet: netip.MustParsePrefix("127.10.9.0/24")}
+	o := Options{Labs: 3, Kills: FixedPoints, Jobs: Jobs(), Subnet: netip.MustParsePrefix("127.10.9.0/24")}
 	var dealt []string
 	for _, share := range o.shares() {
-		if dealt = append(dealt, share.Jobs...); share.Every != 1 || share.Offset != 1 {
-			t.Errorf("%q are swept at every %d. write from %d on", share.Jobs, share.Every, share.Offset)
-		}
+		dealt = append(dealt, share.Jobs...)
 	}
 	want := slices.Sorted(slices.Values(Jobs()))
 	if slices.Sort(dealt); !slices.Equal(dealt, want) {
@@ -322,9 +316,9 @@ func TestUnknown(t *testing.T) {
 // TestCachesSeeStaleState shows caches what was there before the last write until the time is over, and everybody else what is.
 func TestCachesSeeStaleState(t *testing.T) {
 	s := &server{}
-	p := &past{}
+	p := &history{}
 	h := p.before(s)
-	ask := func(query string) (int, string) {
+	get := func(query string) (int, string) {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/list?"+query, http.NoBody))
 		s.mu.Lock()
@@ -340,24 +334,24 @@ func TestCachesSeeStaleState(t *testing.T) {
 		}
 	}
 	const present, old = "GET /list?resourceVersion=0", "GET /list?resourceVersion=40&resourceVersionMatch=Exact"
-	if _, got := ask("resourceVersion=0"); got != present {
+	if _, got := get("resourceVersion=0"); got != present {
 		t.Errorf("before: %q", got)
 	}
 	p.show(time.Hour)
-	if _, got := ask("resourceVersion=0"); got != old || p.answered() != 1 {
+	if _, got := get("resourceVersion=0"); got != old || p.answered() != 1 {
 		t.Errorf("in the past: %q, %d answered", got, p.answered())
 	}
-	if _, got := ask("limit=500"); got != "GET /list?limit=500" {
+	if _, got := get("limit=500"); got != "GET /list?limit=500" {
 		t.Errorf("somebody who wants to be sure: %q", got)
 	}
-	if code, _ := ask("sendInitialEvents=true&watch=true"); code != http.StatusUnprocessableEntity {
+	if code, _ := get("sendInitialEvents=true&watch=true"); code != http.StatusUnprocessableEntity {
 		t.Errorf("a stream from the present: status %d", code)
 	}
 	p.show(20 * time.Millisecond) // A watch is answered when it is over.
-	if _, got := ask("watch=true&resourceVersion=40"); got != "GET /list?watch=true&resourceVersion=40" {
+	if _, got := get("watch=true&resourceVersion=40"); got != "GET /list?watch=true&resourceVersion=40" {
 		t.Errorf("a watch: %q", got)
 	}
-	if _, got := ask("resourceVersion=0"); got != present || p.answered() != 0 {
+	if _, got := get("resourceVersion=0"); got != present || p.answered() != 0 {
 		t.Errorf("after: %q, %d answered", got, p.answered())
 	}
 }

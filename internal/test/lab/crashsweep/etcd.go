@@ -24,8 +24,6 @@ import (
 
 const (
 	bucket = "etcd-snapshots"
-	// remembered is an object that has to be there after a restore.
-	remembered = "remembered"
 	// waste is how much is written to etcd and deleted again: many times what a new cluster has.
 	waste = 16 << 20
 )
@@ -45,7 +43,7 @@ func (s *sweep) controlPlanes(ctx context.Context) (addresses, names []string, e
 }
 
 // withEtcd asks the member at an address itself.
-func (s *sweep) withEtcd(ctx context.Context, address string, ask func(*clientv3.Client) error) error {
+func (s *sweep) withEtcd(ctx context.Context, address string, call func(*clientv3.Client) error) error {
 	pki := &corev1.Secret{}
 	if err := s.kube.Get(ctx, client.ObjectKey{Namespace: namespace, Name: pkiSecret}, pki); err != nil {
 		return err
@@ -58,7 +56,7 @@ func (s *sweep) withEtcd(ctx context.Context, address string, ask func(*clientv3
 	if err != nil {
 		return err
 	}
-	return errors.Join(ask(c), c.Close())
+	return errors.Join(call(c), c.Close())
 }
 
 // wasteful brings the cluster to where no member of etcd uses most of its database.
@@ -110,14 +108,14 @@ func (s *sweep) unused(ctx context.Context, address string) (bytes int64, err er
 	return bytes, err
 }
 
-func (s *sweep) defragment(ctx context.Context) (asked, error) {
-	return asked{}, s.request(ctx, v1alpha1.TalosOperationSpec{
+func (s *sweep) defragment(ctx context.Context) (request, error) {
+	return request{}, s.request(ctx, v1alpha1.TalosOperationSpec{
 		Kind: v1alpha1.OperationDefragment, Targets: v1alpha1.OperationTargets{Role: v1alpha1.RoleControlPlane},
 	})
 }
 
 // gaveBack wants each member to use most of its database.
-func (s *sweep) gaveBack(ctx context.Context, _ asked) error {
+func (s *sweep) gaveBack(ctx context.Context, _ request) error {
 	if err := s.succeeded(ctx); err != nil {
 		return err
 	}
@@ -136,7 +134,7 @@ func (s *sweep) gaveBack(ctx context.Context, _ asked) error {
 }
 
 // defragmented wants one member after the other to have done so, and nothing else.
-func (s *sweep) defragmented(ctx context.Context, a asked) error {
+func (s *sweep) defragmented(ctx context.Context, a request) error {
 	sent, err := s.lab.Fleet.Changes(ctx, "", a.From)
 	if err != nil {
 		return err
@@ -162,11 +160,11 @@ func (s *sweep) stored(ctx context.Context) (err error) {
 		if s.store, err = s3.Start(ctx, filepath.Join(s.lab.Dir, "s3"), bucket, s.o.Out); err != nil {
 			return err
 		}
-		h, err := forward("store", &rest.Config{Host: s.store.Endpoint}, s.fuse, nil)
+		h, err := forward("store", &rest.Config{Host: s.store.Endpoint}, s.killSwitch, nil)
 		if err != nil {
 			return err
 		}
-		if s.shelf, err = serve(ctx, "127.0.0.1:0", nil, h); err != nil {
+		if s.storeProxy, err = serve(ctx, "127.0.0.1:0", nil, h); err != nil {
 			return err
 		}
 		keys := &corev1.Secret{ // Nothing may remain in the namespace of the cluster.
@@ -182,17 +180,17 @@ func (s *sweep) stored(ctx context.Context) (err error) {
 		return err
 	}
 	site.Spec.Snapshots = &v1alpha1.SnapshotStore{S3: &v1alpha1.SnapshotBucket{
-		Endpoint: "http://" + s.shelf.listener.Addr().String(), Bucket: bucket,
+		Endpoint: "http://" + s.storeProxy.listener.Addr().String(), Bucket: bucket,
 	}}
 	site.Spec.Snapshots.S3.SecretRef.Namespace, site.Spec.Snapshots.S3.SecretRef.Name = metav1.NamespaceSystem, "snapshot-store"
 	return s.kube.Update(ctx, site)
 }
 
-func (s *sweep) takeSnapshot(ctx context.Context) (asked, error) {
-	return asked{}, s.operate(ctx, v1alpha1.OperationSnapshot)
+func (s *sweep) takeSnapshot(ctx context.Context) (request, error) {
+	return request{}, s.operate(ctx, v1alpha1.OperationSnapshot)
 }
 
-func (s *sweep) snapshotTaken(ctx context.Context, _ asked) error {
+func (s *sweep) snapshotTaken(ctx context.Context, _ request) error {
 	if err := s.succeeded(ctx); err != nil {
 		return err
 	}
@@ -200,10 +198,17 @@ func (s *sweep) snapshotTaken(ctx context.Context, _ asked) error {
 }
 
 // keptOne wants the store to have one snapshot of the operation, whole, and nothing to have been sent to any machine.
-func (s *sweep) keptOne(ctx context.Context, a asked) error {
+func (s *sweep) keptOne(ctx context.Context, a request) error {
 	objects, err := s.store.Objects(bucket)
 	if err != nil {
 		return err
+	}
+	op := &v1alpha1.TalosOperation{}
+	if err := s.kube.Get(ctx, client.ObjectKey{Namespace: namespace, Name: s.operation()}, op); err != nil {
+		return err
+	}
+	if got := op.Status.Snapshot; got == nil || got.Size != int64(len(objects[got.Name+".db"])) {
+		return fmt.Errorf("the store does not have the snapshot that the operation reports: %+v", got)
 	}
 	return errors.Join(wholeSnapshot(objects, s.operation()), probe.Untouched(ctx, s.lab.Fleet, "", a.From))
 }
@@ -235,19 +240,14 @@ func (s *sweep) quorumLost(ctx context.Context) error {
 	if err := s.stored(ctx); err != nil {
 		return err
 	}
-	c := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: remembered}}
-	if _, err := s.nodes.CoreV1().ConfigMaps(namespace).Create(ctx, c, metav1.CreateOptions{}); client.IgnoreAlreadyExists(err) != nil {
-		return err
-	}
-	if err := s.lookAway(); err != nil {
+	if err := errors.Join(s.createMarker(ctx), s.stopWatch()); err != nil {
 		return err
 	}
 	addresses, _, err := s.controlPlanes(ctx)
 	if err != nil {
 		return err
 	}
-	s.gone = addresses[1:]
-	for _, address := range s.gone {
+	for _, address := range addresses[1:] {
 		m, err := s.lab.Fleet.At(ctx, address)
 		if err != nil {
 			return err
@@ -266,37 +266,52 @@ func (s *sweep) quorumLost(ctx context.Context) error {
 }
 
 // restore the cluster to what the last control plane has.
-func (s *sweep) restore(ctx context.Context) (asked, error) {
+func (s *sweep) restore(ctx context.Context) (request, error) {
 	c := &v1alpha1.TalosCluster{}
 	if err := s.kube.Get(ctx, client.ObjectKey{Namespace: namespace, Name: clusterName}, c); err != nil {
-		return asked{}, err
+		return request{}, err
 	}
 	_, names, err := s.controlPlanes(ctx)
 	if err != nil {
-		return asked{}, err
+		return request{}, err
 	}
 	a, err := s.about(ctx, names[0])
 	if err != nil {
 		return a, err
 	}
-	return a, s.request(ctx, v1alpha1.TalosOperationSpec{
-		Kind: v1alpha1.OperationRestore, Restore: &v1alpha1.RestoreParameters{ClusterID: c.Status.AtProvider.ClusterID, Lost: names[1:]},
-	})
+	spec, err := s.exampleOperation("restore.yaml")
+	if err != nil {
+		return a, err
+	}
+	spec.Restore.ClusterID, spec.Restore.Lost = c.Status.AtProvider.ClusterID, names[1:]
+	return a, s.request(ctx, spec)
 }
 
 // restored wants the cluster to know what it knew.
-func (s *sweep) restored(ctx context.Context, _ asked) error {
+func (s *sweep) restored(ctx context.Context, _ request) error {
 	if err := s.succeeded(ctx); err != nil {
 		return err
 	}
-	if _, err := s.nodes.CoreV1().ConfigMaps(namespace).Get(ctx, remembered, metav1.GetOptions{}); err != nil {
+	return s.checkMarker(ctx)
+}
+
+// createMarker creates a ConfigMap that must survive the job. Each run has its own, so that older data does not pass.
+func (s *sweep) createMarker(ctx context.Context) error {
+	c := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "marker-"}}
+	c, err := s.nodes.CoreV1().ConfigMaps(namespace).Create(ctx, c, metav1.CreateOptions{})
+	s.marker = c.GetName()
+	return err
+}
+
+func (s *sweep) checkMarker(ctx context.Context) error {
+	if _, err := s.nodes.CoreV1().ConfigMaps(namespace).Get(ctx, s.marker, metav1.GetOptions{}); err != nil {
 		return fmt.Errorf("the cluster lost its data: %w", err)
 	}
 	return nil
 }
 
 // beganOnce wants etcd to have begun anew once, with one member, and nothing to have been sent to anybody else.
-func (s *sweep) beganOnce(ctx context.Context, a asked) error {
+func (s *sweep) beganOnce(ctx context.Context, a request) error {
 	sent, err := s.lab.Fleet.Changes(ctx, "", a.From)
 	if err != nil {
 		return err
@@ -325,36 +340,4 @@ func restorations(sent []lab.RPC, machine string) error {
 		return fmt.Errorf("%s was wiped %d times, sent a snapshot %d times, and bootstrapped %d times", machine, wiped, given, began)
 	}
 	return nil
-}
-
-// whole has the others come back with new disks, and join again.
-func (s *sweep) whole(ctx context.Context) error {
-	for _, address := range s.gone {
-		m, err := s.lab.Fleet.At(ctx, address)
-		if err != nil {
-			return err
-		}
-		if err := s.lab.Fleet.SetPower(ctx, m.Name, true); err != nil {
-			return err
-		}
-		err = s.await(ctx, m.Name+" is in maintenance mode", func(ctx context.Context) error {
-			now, err := s.lab.Fleet.At(ctx, address)
-			if err == nil && now.Stage != probe.StageMaintenance {
-				err = fmt.Errorf("the machine is in stage %q", now.Stage)
-			}
-			return err
-		})
-		if err := errors.Join(err, s.lab.Fleet.KeepDisk(ctx, m.Name)); err != nil {
-			return err
-		}
-	}
-	_, names, err := s.controlPlanes(ctx)
-	if err != nil {
-		return err
-	}
-	if err := s.operate(ctx, v1alpha1.OperationReinstall, names[1:]...); err != nil {
-		return err
-	}
-	err = s.await(ctx, "every machine has rejoined", func(ctx context.Context) error { return s.reinstalled(ctx, asked{}) })
-	return errors.Join(err, s.lookAnew(ctx))
 }

@@ -16,25 +16,24 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// A job is what a provider is asked for, again and again.
+// A job is a repeatable workflow with its checks.
 type job struct {
-	// prepare brings the cluster to where the job begins, and nobody is killed.
+	// prepare brings the cluster into the initial state. The provider is not killed during it.
 	prepare func(context.Context) error
-	// ask for it, as a user does.
-	ask func(context.Context) (asked, error)
-	// ended is an error as long as it is under way, and holds is one if what it left is not what it has to leave.
-	ended func(context.Context, asked) error
-	holds func(context.Context, asked) error
-	// mend brings the cluster back to where other jobs can begin, if they cannot where this one ends, and nobody is killed.
-	mend func(context.Context) error
-	// longer is how much more than patience it may need.
+	// start requests the workflow as a user does.
+	start func(context.Context) (request, error)
+	// ended returns an error while the workflow is in progress. verify returns an error if its result is wrong.
+	ended, verify func(context.Context, request) error
+	// cleanUp returns the cluster to a state in which any job can start. It is optional.
+	cleanUp func(context.Context) error
+	// longer extends jobTimeout.
 	longer time.Duration
-	// needsStatus is true of what nobody can do any more once every status is gone.
+	// needsStatus marks a workflow that cannot complete after every status is lost.
 	needsStatus bool
 }
 
-// asked is what a job was asked to do with: a machine as it was before; nothing of one if it is about all.
-type asked struct {
+// A request is the state from before a job, including that of the target machine if there is one.
+type request struct {
 	probe.Removal
 
 	// killed is whether somebody was in the midst of it.
@@ -48,15 +47,8 @@ type asked struct {
 func Jobs() []string {
 	return []string{
 		"removal", "worker", "rollout", "upgrade", "kubernetes", "reboot", "operation", "shutdown", "rollback", "reset", "reinstall",
-		"defragment", "snapshot", "restore", "credentials", talosCA, kubernetesCA, "teardown", "bringup",
+		"lost-disk", "defragment", "snapshot", "restore", "credentials", talosCA, kubernetesCA, "teardown", "bringup",
 	}
-}
-
-// Short are those of which no run takes minutes.
-func Short() []string {
-	return slices.DeleteFunc(Jobs(), func(name string) bool {
-		return slices.Contains([]string{"rollback", "restore", talosCA, kubernetesCA}, name)
-	})
 }
 
 // talosCA and kubernetesCA replace an authority. One API server cannot stand for all in the latter: each shows how far its machine is.
@@ -66,40 +58,41 @@ const (
 )
 
 func (s *sweep) jobs() map[string]job {
-	rests := func(ctx context.Context, _ asked) error { return s.serves(ctx, declared, workers) }
-	oneLess := func(ctx context.Context, _ asked) error { return s.serves(ctx, declared, workers-1) }
-	nothing := func(ctx context.Context, _ asked) error { return s.nothing(ctx) }
+	rests := func(ctx context.Context, _ request) error { return s.serves(ctx, declared, workers) }
+	oneLess := func(ctx context.Context, _ request) error { return s.serves(ctx, declared, workers-1) }
+	nothing := func(ctx context.Context, _ request) error { return s.nothing(ctx) }
 	return map[string]job{
-		"removal":    {prepare: s.fourth, ask: s.removeLeader, ended: rests, holds: s.removed},
-		"worker":     {prepare: s.up, ask: s.removeWorker, ended: oneLess, holds: s.removed},
-		"rollout":    {prepare: s.up, ask: s.declareForAll, ended: s.rolledOut, holds: s.inTurns},
-		"upgrade":    {prepare: s.up, ask: s.upgrade, ended: s.upgraded, holds: s.oneInstallation, longer: installEnds},
-		"kubernetes": {prepare: s.up, ask: s.upgradeKubernetes, ended: s.rolledOut, holds: s.twoTurns},
-		"reboot":     {prepare: s.up, ask: s.reconfigure, ended: s.reconfigured, holds: s.rebooted},
-		"operation":  {prepare: s.up, ask: s.reboot, ended: s.operated, holds: s.rebooted},
-		"shutdown":   {prepare: s.up, ask: s.shutDown, ended: s.onAgain, holds: s.wentDown(probe.CallShutdown)},
+		"removal":    {prepare: s.fourth, start: s.removeLeader, ended: rests, verify: s.removed},
+		"worker":     {prepare: s.up, start: s.removeWorker, ended: oneLess, verify: s.removed},
+		"rollout":    {prepare: s.up, start: s.declareForAll, ended: s.rolledOut, verify: s.inTurns},
+		"upgrade":    {prepare: s.up, start: s.upgrade, ended: s.upgraded, verify: s.oneInstallation, longer: installEnds},
+		"kubernetes": {prepare: s.up, start: s.upgradeKubernetes, ended: s.rolledOut, verify: s.twoTurns},
+		"reboot":     {prepare: s.up, start: s.reconfigure, ended: s.reconfigured, verify: s.rebooted},
+		"operation":  {prepare: s.up, start: s.reboot, ended: s.operated, verify: s.rebooted},
+		"shutdown":   {prepare: s.up, start: s.shutDown, ended: s.onAgain, verify: s.wentDown(probe.CallShutdown)},
 		"rollback": {
-			prepare: s.upgradedBefore, ask: s.rollBack, ended: s.rolledBack, holds: s.wentDown(probe.CallRollback), mend: s.rollOn,
+			prepare: s.upgradedBefore, start: s.rollBack, ended: s.rolledBack, verify: s.wentDown(probe.CallRollback), cleanUp: s.rollOn,
 			needsStatus: true, // Nobody else remembers what a machine ran before.
 		},
-		"reset":      {prepare: s.up, ask: s.resetWorker, ended: s.blank, holds: s.removed, mend: s.reinstallWorker},
-		"reinstall":  {prepare: s.wiped, ask: s.reinstall, ended: s.reinstalled, holds: s.onlyInstalled},
-		"defragment": {prepare: s.wasteful, ask: s.defragment, ended: s.gaveBack, holds: s.defragmented},
-		"snapshot":   {prepare: s.stored, ask: s.takeSnapshot, ended: s.snapshotTaken, holds: s.keptOne},
-		"restore":    {prepare: s.quorumLost, ask: s.restore, ended: s.restored, holds: s.beganOnce, mend: s.whole},
+		"reset":      {prepare: s.up, start: s.resetWorker, ended: s.blank, verify: s.removed, cleanUp: s.reinstallWorker},
+		"reinstall":  {prepare: s.wiped, start: s.reinstall, ended: s.reinstalled, verify: s.onlyInstalled},
+		"lost-disk":  {prepare: s.loseDisk, start: s.reinstallControlPlane, ended: s.reinstalled, verify: s.checkRejoined},
+		"defragment": {prepare: s.wasteful, start: s.defragment, ended: s.gaveBack, verify: s.defragmented},
+		"snapshot":   {prepare: s.stored, start: s.takeSnapshot, ended: s.snapshotTaken, verify: s.keptOne},
+		"restore":    {prepare: s.quorumLost, start: s.restore, ended: s.restored, verify: s.beganOnce, cleanUp: s.rejoinLostMachines},
 		"credentials": {
-			prepare: s.up, ask: s.clusterWide(v1alpha1.OperationRenewCredentials, ""), ended: s.renewed, holds: s.onlyPublished,
+			prepare: s.up, start: s.clusterWide(v1alpha1.OperationRenewCredentials, ""), ended: s.renewed, verify: s.onlyPublished,
 		},
 		talosCA: {
-			prepare: s.up, ask: s.clusterWide(v1alpha1.OperationRotateCA, "Talos"), ended: s.rotated, holds: s.replaced(s.askTalos),
-			longer: rotationEnds, mend: s.survivePowerCut,
+			prepare: s.up, start: s.clusterWide(v1alpha1.OperationRotateCA, "Talos"), ended: s.rotated, verify: s.replaced(s.askTalos),
+			longer: rotationEnds, cleanUp: s.survivePowerCut,
 		},
 		kubernetesCA: {
-			prepare: s.up, ask: s.clusterWide(v1alpha1.OperationRotateCA, "Kubernetes"), ended: s.rotated, holds: s.checkKubernetesRotation,
-			longer: rotationEnds, mend: s.survivePowerCut,
+			prepare: s.up, start: s.clusterWide(v1alpha1.OperationRotateCA, "Kubernetes"), ended: s.rotated, verify: s.checkKubernetesRotation,
+			longer: rotationEnds, cleanUp: s.survivePowerCut,
 		},
-		"teardown": {prepare: s.up, ask: s.tearDown, ended: nothing, holds: s.tornDown},
-		"bringup":  {prepare: s.down, ask: s.bringUp, ended: rests, holds: s.broughtUp},
+		"teardown": {prepare: s.up, start: s.tearDown, ended: nothing, verify: s.tornDown},
+		"bringup":  {prepare: s.down, start: s.bringUp, ended: rests, verify: s.broughtUp},
 	}
 }
 
@@ -116,22 +109,22 @@ func (s *sweep) fourth(ctx context.Context) error {
 }
 
 // removeLeader removes the control plane that leads etcd: it has the most to do before it can go.
-func (s *sweep) removeLeader(ctx context.Context) (asked, error) {
+func (s *sweep) removeLeader(ctx context.Context) (request, error) {
 	t := &v1alpha1.TalosCluster{}
 	if err := s.kube.Get(ctx, client.ObjectKey{Namespace: namespace, Name: clusterName}, t); err != nil {
-		return asked{}, err
+		return request{}, err
 	}
 	return s.removeMachine(ctx, t.Status.AtProvider.Etcd.Leader)
 }
 
 // removeWorker removes the worker that is longest there.
-func (s *sweep) removeWorker(ctx context.Context) (asked, error) {
+func (s *sweep) removeWorker(ctx context.Context) (request, error) {
 	return s.removeMachine(ctx, s.oldestWorker())
 }
 
 func (s *sweep) oldestWorker() string { return fmt.Sprintf("worker-%d", s.hired-workers+1) }
 
-func (s *sweep) removeMachine(ctx context.Context, name string) (asked, error) {
+func (s *sweep) removeMachine(ctx context.Context, name string) (request, error) {
 	a, err := s.about(ctx, name)
 	if err != nil {
 		return a, err
@@ -140,16 +133,16 @@ func (s *sweep) removeMachine(ctx context.Context, name string) (asked, error) {
 }
 
 // about looks at a machine before anything is asked of it.
-func (s *sweep) about(ctx context.Context, name string) (asked, error) {
+func (s *sweep) about(ctx context.Context, name string) (request, error) {
 	r, err := probe.NewRemoval(ctx, s.kube, s.lab.Fleet, client.ObjectKey{Namespace: namespace, Name: name})
 	if err != nil {
-		return asked{}, err
+		return request{}, err
 	}
-	return asked{Removal: *r}, nil
+	return request{Removal: *r}, nil
 }
 
 // removed wants what a removal has to leave, and nothing sent to any other machine that disturbs it.
-func (s *sweep) removed(ctx context.Context, a asked) error {
+func (s *sweep) removed(ctx context.Context, a request) error {
 	sent, err := s.lab.Fleet.Changes(ctx, "", a.From)
 	if err != nil {
 		return err
@@ -187,16 +180,16 @@ func unasked(c lab.RPC, machine string) error {
 }
 
 // declareForAll changes what every machine can take while it runs.
-func (s *sweep) declareForAll(ctx context.Context) (asked, error) {
+func (s *sweep) declareForAll(ctx context.Context) (request, error) {
 	s.changed++
-	return asked{}, s.edit(ctx, func(p *v1alpha1.TalosClusterParameters) {
+	return request{}, s.edit(ctx, func(p *v1alpha1.TalosClusterParameters) {
 		change := v1alpha1.ConfigPatch{Inline: fmt.Sprintf("machine: {sysctls: {vm.swappiness: \"%d\"}}", s.changed)}
 		p.ConfigPatches = []v1alpha1.ClusterConfigPatch{{ConfigPatch: change}}
 	})
 }
 
 // rolledOut wants every machine to run what is declared.
-func (s *sweep) rolledOut(ctx context.Context, _ asked) error {
+func (s *sweep) rolledOut(ctx context.Context, _ request) error {
 	c := &v1alpha1.TalosCluster{}
 	if err := s.kube.Get(ctx, client.ObjectKey{Namespace: namespace, Name: clusterName}, c); err != nil {
 		return err
@@ -208,7 +201,7 @@ func (s *sweep) rolledOut(ctx context.Context, _ asked) error {
 }
 
 // inTurns wants each machine to have been changed in one go, and nothing else that disturbs.
-func (s *sweep) inTurns(ctx context.Context, a asked) error {
+func (s *sweep) inTurns(ctx context.Context, a request) error {
 	sent, err := s.lab.Fleet.Changes(ctx, "", a.From)
 	if err != nil {
 		return err
@@ -226,7 +219,7 @@ func (s *sweep) inTurns(ctx context.Context, a asked) error {
 }
 
 // reconfigure changes what a control plane needs a reboot for.
-func (s *sweep) reconfigure(ctx context.Context) (asked, error) {
+func (s *sweep) reconfigure(ctx context.Context) (request, error) {
 	a, err := s.firstControlPlane(ctx)
 	if err != nil {
 		return a, err
@@ -238,21 +231,21 @@ func (s *sweep) reconfigure(ctx context.Context) (asked, error) {
 }
 
 // firstControlPlane looks at one before anything is asked of it.
-func (s *sweep) firstControlPlane(ctx context.Context) (asked, error) {
+func (s *sweep) firstControlPlane(ctx context.Context) (request, error) {
 	all, err := s.machines(ctx)
 	if err != nil {
-		return asked{}, err
+		return request{}, err
 	}
 	for i := range all {
 		if all[i].Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
 			return s.about(ctx, all[i].GetName())
 		}
 	}
-	return asked{}, errors.New("there is no control plane")
+	return request{}, errors.New("there is no control plane")
 }
 
 // reconfigured wants the machine to be in a new boot and everything at rest. Before the provider has looked, all is as it was.
-func (s *sweep) reconfigured(ctx context.Context, a asked) error {
+func (s *sweep) reconfigured(ctx context.Context, a request) error {
 	after, err := s.lab.Fleet.At(ctx, a.Before.Address)
 	if err != nil {
 		return err
@@ -264,13 +257,13 @@ func (s *sweep) reconfigured(ctx context.Context, a asked) error {
 }
 
 // rebooted wants one reboot of one machine, and nothing else that disturbs.
-func (s *sweep) rebooted(ctx context.Context, a asked) error {
+func (s *sweep) rebooted(ctx context.Context, a request) error {
 	return s.wentDown(probe.CallReboot)(ctx, a)
 }
 
 // wentDown wants one machine to have been taken down once, by such a call, and nothing else that disturbs.
-func (s *sweep) wentDown(by string) func(context.Context, asked) error {
-	return func(ctx context.Context, a asked) error {
+func (s *sweep) wentDown(by string) func(context.Context, request) error {
+	return func(ctx context.Context, a request) error {
 		after, err := s.lab.Fleet.At(ctx, a.Before.Address)
 		if err != nil {
 			return err
@@ -301,11 +294,11 @@ func onceDown(sent []lab.RPC, machine, by string) error {
 	return nil
 }
 
-func (s *sweep) tearDown(ctx context.Context) (asked, error) {
+func (s *sweep) tearDown(ctx context.Context) (request, error) {
 	if err := s.leave(); err != nil { // Etcd has to go.
-		return asked{}, err
+		return request{}, err
 	}
-	return asked{}, s.remove(ctx, &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterName}})
+	return request{}, s.remove(ctx, &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterName}})
 }
 
 // nothing wants everything to be gone and every machine to be blank.
@@ -314,7 +307,7 @@ func (s *sweep) nothing(ctx context.Context) error {
 }
 
 // tornDown wants the workers to have gone before any control plane.
-func (s *sweep) tornDown(ctx context.Context, a asked) error {
+func (s *sweep) tornDown(ctx context.Context, a request) error {
 	sent, err := s.lab.Fleet.Changes(ctx, "", a.From)
 	if err != nil {
 		return err
@@ -347,10 +340,10 @@ func (s *sweep) down(ctx context.Context) error {
 	return s.await(ctx, "the cluster is deleted", s.nothing)
 }
 
-func (s *sweep) bringUp(ctx context.Context) (asked, error) { return asked{}, s.declareAll(ctx) }
+func (s *sweep) bringUp(ctx context.Context) (request, error) { return request{}, s.declareAll(ctx) }
 
 // broughtUp wants one machine to have been told to bootstrap etcd, and nothing that takes anything away.
-func (s *sweep) broughtUp(ctx context.Context, a asked) error {
+func (s *sweep) broughtUp(ctx context.Context, a request) error {
 	sent, err := s.lab.Fleet.Changes(ctx, "", a.From)
 	if err != nil {
 		return err

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab"
@@ -23,6 +26,14 @@ func (s *sweep) request(ctx context.Context, spec v1alpha1.TalosOperationSpec) e
 	s.changed++
 	spec.ClusterRef.Name = clusterName
 	return s.kube.Create(ctx, &v1alpha1.TalosOperation{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: s.operation()}, Spec: spec})
+}
+
+// exampleOperation returns the spec of a TalosOperation from the examples.
+func (s *sweep) exampleOperation(file string) (v1alpha1.TalosOperationSpec, error) {
+	op := &v1alpha1.TalosOperation{}
+	text, err := os.ReadFile(filepath.Join(s.lab.Root(), "examples", "cluster", file))
+	err = errors.Join(err, yaml.UnmarshalStrict(text, op))
+	return op.Spec, err
 }
 
 // operation is the name of the last one.
@@ -41,7 +52,7 @@ func (s *sweep) succeeded(ctx context.Context) error {
 }
 
 // reboot a control plane.
-func (s *sweep) reboot(ctx context.Context) (asked, error) {
+func (s *sweep) reboot(ctx context.Context) (request, error) {
 	a, err := s.firstControlPlane(ctx)
 	if err != nil {
 		return a, err
@@ -50,7 +61,7 @@ func (s *sweep) reboot(ctx context.Context) (asked, error) {
 }
 
 // operated wants the last operation to be over, and everything at rest after a reboot.
-func (s *sweep) operated(ctx context.Context, a asked) error {
+func (s *sweep) operated(ctx context.Context, a request) error {
 	if err := s.succeeded(ctx); err != nil {
 		return err
 	}
@@ -58,7 +69,7 @@ func (s *sweep) operated(ctx context.Context, a asked) error {
 }
 
 // shutDown turns a control plane off.
-func (s *sweep) shutDown(ctx context.Context) (asked, error) {
+func (s *sweep) shutDown(ctx context.Context) (request, error) {
 	a, err := s.firstControlPlane(ctx)
 	if err != nil {
 		return a, err
@@ -67,7 +78,7 @@ func (s *sweep) shutDown(ctx context.Context) (asked, error) {
 }
 
 // onAgain turns the machine on when the operation is over, as a person does, and wants everything at rest then.
-func (s *sweep) onAgain(ctx context.Context, a asked) error {
+func (s *sweep) onAgain(ctx context.Context, a request) error {
 	if err := s.succeeded(ctx); err != nil {
 		return err
 	}
@@ -106,7 +117,7 @@ func (s *sweep) upgradedBefore(ctx context.Context) error {
 }
 
 // rollBack has a control plane boot what it ran before.
-func (s *sweep) rollBack(ctx context.Context) (asked, error) {
+func (s *sweep) rollBack(ctx context.Context) (request, error) {
 	a, err := s.firstControlPlane(ctx)
 	if err != nil {
 		return a, err
@@ -115,7 +126,7 @@ func (s *sweep) rollBack(ctx context.Context) (asked, error) {
 }
 
 // rolledBack wants it to run another Talos, and nothing half done.
-func (s *sweep) rolledBack(ctx context.Context, a asked) error {
+func (s *sweep) rolledBack(ctx context.Context, a request) error {
 	if err := s.succeeded(ctx); err != nil {
 		return err
 	}
@@ -139,11 +150,11 @@ func (s *sweep) rollOn(ctx context.Context) error {
 
 func (s *sweep) awaitUpgrade(ctx context.Context) error {
 	return lab.Await(ctx, "every machine is upgraded",
-		patience+installEnds, func(ctx context.Context) error { return s.upgraded(ctx, asked{}) })
+		jobTimeout+installEnds, func(ctx context.Context) error { return s.upgraded(ctx, request{}) })
 }
 
 // resetWorker wipes the worker that is longest there.
-func (s *sweep) resetWorker(ctx context.Context) (asked, error) {
+func (s *sweep) resetWorker(ctx context.Context) (request, error) {
 	a, err := s.about(ctx, s.oldestWorker())
 	if err != nil {
 		return a, err
@@ -152,7 +163,7 @@ func (s *sweep) resetWorker(ctx context.Context) (asked, error) {
 }
 
 // blank wants the operation to be over, and nobody to hold the lock any more.
-func (s *sweep) blank(ctx context.Context, _ asked) error {
+func (s *sweep) blank(ctx context.Context, _ request) error {
 	return errors.Join(s.succeeded(ctx), s.lockFree(ctx))
 }
 
@@ -177,7 +188,7 @@ func (s *sweep) wiped(ctx context.Context) error {
 }
 
 // reinstall the worker that was wiped.
-func (s *sweep) reinstall(ctx context.Context) (asked, error) {
+func (s *sweep) reinstall(ctx context.Context) (request, error) {
 	a, err := s.about(ctx, s.oldestWorker())
 	if err != nil {
 		return a, err
@@ -185,7 +196,7 @@ func (s *sweep) reinstall(ctx context.Context) (asked, error) {
 	return a, s.operate(ctx, v1alpha1.OperationReinstall, a.Object.Name)
 }
 
-func (s *sweep) reinstalled(ctx context.Context, _ asked) error {
+func (s *sweep) reinstalled(ctx context.Context, _ request) error {
 	if err := s.succeeded(ctx); err != nil {
 		return err
 	}
@@ -193,7 +204,7 @@ func (s *sweep) reinstalled(ctx context.Context, _ asked) error {
 }
 
 // onlyInstalled wants that worker to have got its configuration, and nothing else to have been sent to anybody.
-func (s *sweep) onlyInstalled(ctx context.Context, a asked) error {
+func (s *sweep) onlyInstalled(ctx context.Context, a request) error {
 	sent, err := s.lab.Fleet.Changes(ctx, "", a.From)
 	if err != nil {
 		return err

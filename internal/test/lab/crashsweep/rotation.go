@@ -21,13 +21,13 @@ import (
 const rotationEnds = 10 * time.Minute
 
 // clusterWide asks for an operation on the whole cluster.
-func (s *sweep) clusterWide(kind v1alpha1.OperationKind, of v1alpha1.Authority) func(context.Context) (asked, error) {
-	return func(ctx context.Context) (asked, error) {
+func (s *sweep) clusterWide(kind v1alpha1.OperationKind, of v1alpha1.Authority) func(context.Context) (request, error) {
+	return func(ctx context.Context) (request, error) {
 		before, err := s.credentials(ctx)
 		if err != nil {
-			return asked{}, err
+			return request{}, err
 		}
-		a := asked{credentials: before, answers: &probe.Answers{}}
+		a := request{credentials: before, answers: &probe.Answers{}}
 		return a, s.request(ctx, v1alpha1.TalosOperationSpec{Kind: kind, Authority: of})
 	}
 }
@@ -82,7 +82,7 @@ func (s *sweep) asks(ctx context.Context, turn int) error {
 }
 
 // rotated has a client ask all the while, and wants everything at rest in the end.
-func (s *sweep) rotated(ctx context.Context, a asked) error {
+func (s *sweep) rotated(ctx context.Context, a request) error {
 	a.answers.Note(s.asks(ctx, a.answers.Asked))
 	if err := s.succeeded(ctx); err != nil {
 		return errors.Join(err, s.retry(ctx))
@@ -103,7 +103,7 @@ func (s *sweep) retry(ctx context.Context) error {
 		if is.Reason != reasons.Reverted || all[i].GetAnnotations()[v1alpha1.AnnotationRetry] == since {
 			continue
 		}
-		s.sayf("%s reverted its configuration; requesting a retry", all[i].GetName())
+		s.printf("%s reverted its configuration; requesting a retry", all[i].GetName())
 		err := s.change(ctx, all[i].GetName(), func(m *v1alpha1.TalosMachine) {
 			metav1.SetMetaDataAnnotation(&m.ObjectMeta, v1alpha1.AnnotationRetry, since)
 		})
@@ -116,9 +116,9 @@ func (s *sweep) retry(ctx context.Context) error {
 
 // replaced wants an API to know nobody any more who has credentials from before, whoever had the published ones to have been answered all
 // the while, and no machine to have been disturbed.
-func (s *sweep) replaced(ask func(context.Context, map[string][]byte) error) func(context.Context, asked) error {
-	return func(ctx context.Context, a asked) error {
-		if ask(ctx, a.credentials) == nil {
+func (s *sweep) replaced(call func(context.Context, map[string][]byte) error) func(context.Context, request) error {
+	return func(ctx context.Context, a request) error {
+		if call(ctx, a.credentials) == nil {
 			return errors.New("the old credentials still work")
 		}
 		if err := errors.Join(a.answers.Err(), s.answered(ctx)); err != nil {
@@ -144,7 +144,7 @@ func (s *sweep) replaced(ask func(context.Context, map[string][]byte) error) fun
 
 // checkKubernetesRotation checks the result of a Kubernetes CA rotation, and that every worker completed the last phase before any control
 // plane did.
-func (s *sweep) checkKubernetesRotation(ctx context.Context, a asked) error {
+func (s *sweep) checkKubernetesRotation(ctx context.Context, a request) error {
 	if err := s.replaced(s.askKubernetes)(ctx, a); err != nil {
 		return err
 	}
@@ -180,7 +180,7 @@ func (s *sweep) checkKubernetesRotation(ctx context.Context, a asked) error {
 // survivePowerCut boots every machine from its disk, and waits until the published credentials work again. It stops the watch first,
 // because the power cut takes etcd down.
 func (s *sweep) survivePowerCut(ctx context.Context) error {
-	if err := s.lookAnew(ctx); err != nil {
+	if err := s.resetWatch(ctx); err != nil {
 		return err
 	}
 	all, err := s.machines(ctx)
@@ -201,9 +201,9 @@ func (s *sweep) survivePowerCut(ctx context.Context) error {
 	return s.await(ctx, "the published credentials work after a power cut", s.answered)
 }
 
-// lookAnew has the next job begin another watch: this one has credentials from before.
-func (s *sweep) lookAnew(ctx context.Context) (err error) {
-	if err := s.lookAway(); err != nil {
+// resetWatch has the next job begin another watch: this one has credentials from before.
+func (s *sweep) resetWatch(ctx context.Context) (err error) {
+	if err := s.stopWatch(); err != nil {
 		return err
 	}
 	s.judged, err = s.lab.Fleet.LastCall(ctx)
@@ -211,7 +211,7 @@ func (s *sweep) lookAnew(ctx context.Context) (err error) {
 }
 
 // renewed wants other credentials to be published.
-func (s *sweep) renewed(ctx context.Context, a asked) error {
+func (s *sweep) renewed(ctx context.Context, a request) error {
 	if err := s.succeeded(ctx); err != nil {
 		return err
 	}
@@ -228,7 +228,7 @@ func (s *sweep) renewed(ctx context.Context, a asked) error {
 }
 
 // onlyPublished wants the new credentials to work, those from before as well, and nothing to have been sent to any machine.
-func (s *sweep) onlyPublished(ctx context.Context, a asked) error {
+func (s *sweep) onlyPublished(ctx context.Context, a request) error {
 	return errors.Join(
 		s.answered(ctx), s.askTalos(ctx, a.credentials), s.askKubernetes(ctx, a.credentials), probe.Untouched(ctx, s.lab.Fleet, "", a.From),
 	)

@@ -21,33 +21,37 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/soak"
 )
 
-// patience is how long a job may take, killed or not, on two cores that everything shares.
-const patience = 5 * time.Minute
+const (
+	// jobTimeout limits one run of a job.
+	jobTimeout = 5 * time.Minute
+	// scale is the speed-up factor of the simulated machines.
+	scale = 40
+)
 
 // A sweep is one run on one lab.
 type sweep struct {
-	o    Options
-	lab  *lab.Lab
-	kube client.Client
-	fuse *fuse
+	o          Options
+	lab        *lab.Lab
+	kube       client.Client
+	killSwitch *killSwitch
 	// second is a provider that works beside the one that is killed, in the variant that has one.
 	second *lab.Replica
 
-	// heard is where machines tell what they have carried out, and entrance the front of the management cluster.
-	heard, entrance *front
-	// past is what the entrance can show of the management cluster.
-	past *past
-	// workload is the front of the cluster's API, and nodes looks at that from behind; nil without a cluster.
-	workload *front
+	// callListener receives the calls that the machines have executed, and managementProxy forwards to the management cluster.
+	callListener, managementProxy *proxy
+	// history lets managementProxy serve stale lists.
+	history *history
+	// workload is the proxy of the cluster's API, and nodes is a client that bypasses it. Both are nil without a cluster.
+	workload *proxy
 	nodes    kubernetes.Interface
 	watch    *soak.Watch
 	// judged is the number of the last call that a watch does not judge: who restores a cluster sends what nobody else does.
 	judged uint64
-	// store keeps snapshots behind shelf, which is where the provider finds it; nil until somebody needs it. Gone are the addresses of control
-	// planes that were lost with their disks.
-	store  *s3.Service
-	shelf  *front
-	gone   []string
+	// store keeps snapshots, and the provider reaches it through storeProxy. Both are nil until a job needs them.
+	store      *s3.Service
+	storeProxy *proxy
+	// marker names the ConfigMap that must survive the current job.
+	marker string
 	report Report
 	// joined counts the control planes that were ever declared, hired the workers, and changed the changes that need a reboot.
 	joined, hired, changed int
@@ -55,9 +59,11 @@ type sweep struct {
 	upgrades, kubernetesUpgrades int
 }
 
-// runLab sweeps what is to be swept on one lab.
+func newSweep(o Options) *sweep { return &sweep{o: o, killSwitch: &killSwitch{}, history: &history{}} }
+
+// runLab sweeps the jobs on one lab.
 func runLab(ctx context.Context, o Options) (found Report, err error) {
-	s := &sweep{o: o, fuse: &fuse{}, past: &past{}}
+	s := newSweep(o)
 	defer func() {
 		err = errors.Join(err, s.stop(err != nil))
 		found = s.report
@@ -73,25 +79,23 @@ func runLab(ctx context.Context, o Options) (found Report, err error) {
 	return found, nil
 }
 
-// start a lab whose provider cannot write anything without the fuse being told.
+// start starts a lab in which every write of the provider passes the kill switch.
 func (s *sweep) start(ctx context.Context) (err error) {
-	if s.heard, err = serve(ctx, "127.0.0.1:0", nil, calls(s.fuse)); err != nil {
+	if s.callListener, err = serve(ctx, "127.0.0.1:0", nil, calls(s.killSwitch)); err != nil {
 		return err
 	}
 	o := s.o.Lab
-	if slices.Contains(s.o.Jobs, kubernetesCA) {
-		o.SharedAPIServer = false
-	}
-	o.Machines, o.Subnet, o.NotifyURL = machineCount, s.o.Subnet, "http://"+s.heard.listener.Addr().String()
+	o.Scale, o.SharedAPIServer = scale, !slices.Contains(s.o.Jobs, kubernetesCA)
+	o.Machines, o.Subnet, o.NotifyURL = machineCount, s.o.Subnet, "http://"+s.callListener.listener.Addr().String()
 	o.Behind = netip.MustParseAddrPort(s.behind()).Addr()
 	o.Front = func(to *rest.Config) (through *rest.Config, err error) {
-		s.entrance, through, err = management(ctx, to, s.fuse, s.past)
+		s.managementProxy, through, err = management(ctx, to, s.killSwitch, s.history)
 		return through, err
 	}
 	if s.lab, err = lab.Start(ctx, o); err != nil {
 		return err
 	}
-	s.fuse.kill = s.lab.KillProvider
+	s.killSwitch.kill = s.lab.KillProvider
 	config := rest.CopyConfig(s.lab.Config())
 	config.QPS = -1 // A limit would have the last word when patience ends, and hide what was waited for.
 	s.kube, err = probe.Client(config)
@@ -110,7 +114,7 @@ func (s *sweep) stop(failed bool) (err error) {
 		}
 		err = errors.Join(err, s.lab.Stop())
 	}
-	for _, f := range []*front{s.heard, s.entrance, s.shelf} {
+	for _, f := range []*proxy{s.callListener, s.managementProxy, s.storeProxy} {
 		if f != nil {
 			f.close()
 		}
@@ -125,16 +129,16 @@ func (s *sweep) keepLog() error {
 		return fmt.Errorf("cannot read the provider log: %w", err)
 	}
 	to := filepath.Join(s.o.Lab.Logs, "provider.log")
-	if err := write(to, text); err != nil {
+	if err := errors.Join(os.MkdirAll(s.o.Lab.Logs, 0o755), os.WriteFile(to, lab.LogTail(text), 0o600)); err != nil {
 		return fmt.Errorf("cannot save the provider log: %w", err)
 	}
-	s.sayf("the provider log is in %s", to)
+	s.printf("the provider log is in %s", to)
 	return nil
 }
 
 // leave the cluster, which is about to end or has ended. An error means that something may have been missed of it.
 func (s *sweep) leave() (err error) {
-	err = s.lookAway()
+	err = s.stopWatch()
 	if s.workload != nil {
 		s.workload.close()
 		s.workload = nil
@@ -142,30 +146,28 @@ func (s *sweep) leave() (err error) {
 	return err
 }
 
-// lookAway ends the watch: what follows breaks etcd on purpose.
-func (s *sweep) lookAway() error {
+// stopWatch ends the watch: what follows breaks etcd on purpose.
+func (s *sweep) stopWatch() error {
 	if s.watch == nil {
 		return nil
 	}
-	s.report.Looks += s.watch.Looks()
+	s.report.Samples += s.watch.Looks()
 	err := s.watch.Stop()
 	s.watch = nil
 	return err
 }
 
-// A course is one job that is being swept.
-type course struct {
+// A jobProgress is one job in one variant, with its results so far.
+type jobProgress struct {
 	JobReport
 
 	job job
-	// next is the write to be killed after, and every how far it is to the one after that.
-	next, every int
-	// over is whether there is none left.
-	over bool
 }
 
-// sweepVariant sweeps jobs side by side, since one begins where another ends: first each without a kill, to see what it
-// writes, and then with a kill after each of these writes that is due.
+func (s *sweep) newJob(name, variant string) *jobProgress {
+	return &jobProgress{JobReport: JobReport{Name: name, Variant: variant}, job: s.jobs()[name]}
+}
+
 func (s *sweep) sweepVariant(ctx context.Context, name string) error {
 	v := variants()[name]
 	if v.begin != nil {
@@ -173,14 +175,14 @@ func (s *sweep) sweepVariant(ctx context.Context, name string) error {
 			return err
 		}
 	}
-	var courses []*course
+	var jobs []*jobProgress
 	for _, job := range s.o.Jobs {
-		if is := s.jobs()[job]; !is.needsStatus || name != StatusLost {
-			courses = append(courses, &course{JobReport: JobReport{Name: job, Variant: name}, job: is, next: s.o.Offset, every: s.o.Every})
+		if j := s.newJob(job, name); !j.job.needsStatus || name != StatusLost {
+			jobs = append(jobs, j)
 		}
 	}
-	err := s.sweepCourses(ctx, v, courses)
-	for _, c := range courses {
+	err := s.sweepJobs(ctx, v, jobs)
+	for _, c := range jobs {
 		s.report.Jobs = append(s.report.Jobs, c.JobReport)
 	}
 	if v.end != nil {
@@ -189,133 +191,91 @@ func (s *sweep) sweepVariant(ctx context.Context, name string) error {
 	return err
 }
 
-func (s *sweep) sweepCourses(ctx context.Context, v variant, courses []*course) error {
-	first := time.Now()
-	for _, c := range courses {
-		p, err := s.point(ctx, v, c.job, 0)
-		if err != nil {
+// sweepJobs runs each job once without a kill, and then with the kills that the options select. It stops at the first violation.
+func (s *sweep) sweepJobs(ctx context.Context, v variant, jobs []*jobProgress) error {
+	for _, j := range jobs {
+		reference, err := s.runJob(ctx, v, j, killPoint{})
+		if err == nil && len(j.Violations) == 0 && s.o.Kills == FixedPoints {
+			err = s.killAtFixedPoints(ctx, v, j, reference.writes)
+		}
+		if err != nil || len(j.Violations) > 0 {
 			return err
 		}
-		c.Writes, c.Violations = len(p.writes), p.violations
-		s.sayf("%s, %s: %d writes, %.1f s without a kill%s", c.Name, c.Variant, c.Writes, p.took.Seconds(), told(p.violations))
-		if len(p.violations) > 0 {
-			return nil
-		}
 	}
-	inTime := func() bool { return s.o.Limit <= 0 || time.Since(first) < s.o.Limit }
-	for round := 1; slices.ContainsFunc(courses, func(c *course) bool { return !c.over }) && (round == 1 || inTime()); round++ {
-		begun := time.Now()
-		for _, c := range courses {
-			if c.over {
-				continue
-			}
-			if err := s.advance(ctx, v, c); err != nil || len(c.Violations) > 0 {
+	// The jobs alternate, because one starts where another ends. A job is complete when a run ends before its kill point.
+	for k := s.o.Offset; s.o.Kills == EveryWrite && len(jobs) > 0; k += s.o.Every {
+		var remaining []*jobProgress
+		for _, j := range jobs {
+			r, err := s.runJob(ctx, v, j, killPoint{n: k})
+			if err != nil || len(j.Violations) > 0 {
 				return err
 			}
+			if r.killed {
+				remaining = append(remaining, j)
+			}
 		}
-		if round == 1 {
-			s.spread(courses, time.Since(first), time.Since(begun))
-		}
-	}
-	for _, c := range courses {
-		s.sayf("%s, %s: %d kills, each after a different one of up to %d writes", c.Name, c.Variant, c.Points, c.Writes)
+		jobs = remaining
 	}
 	return nil
 }
 
-// advance kills after the next write of a job that is due. No two runs write the same, so none is left only once a job has ended
-// with fewer writes, or there is no time to find out.
-func (s *sweep) advance(ctx context.Context, v variant, c *course) error {
-	k := c.next
-	p, err := s.point(ctx, v, c.job, k)
+// runJob runs a job once, and adds the result to its report.
+func (s *sweep) runJob(ctx context.Context, v variant, j *jobProgress, at killPoint) (jobRun, error) {
+	r, err := s.execute(ctx, v, j.job, at)
 	if err != nil {
-		return err
+		return r, fmt.Errorf("%s, %s: %w", j.Name, j.Variant, err)
 	}
-	if c.Violations = p.violations; !p.killed {
-		s.sayf("%s, %s: this run needed only %d writes%s", c.Name, c.Variant, len(p.writes), told(p.violations))
-		c.over = true
-		return nil
+	j.Writes, j.Violations = max(j.Writes, len(r.writes)), r.violations
+	outcome := fmt.Sprintf("%d writes without a kill", len(r.writes))
+	if r.killed {
+		j.Points++
+		outcome = fmt.Sprintf("killed after write %d of %d (%s)", len(r.writes), j.Writes, r.writes[len(r.writes)-1])
 	}
-	c.Points, c.Writes = c.Points+1, max(c.Writes, k)
-	s.sayf(
-		"%s, %s %3d/%d  %-60s completed after %5.1f s%s",
-		c.Name,
-		c.Variant,
-		k,
-		c.Writes,
-		p.writes[k-1],
-		p.took.Seconds(),
-		told(p.violations),
-	)
-	c.next += c.every
-	c.over = s.o.Limit > 0 && c.next > c.Writes
-	return nil
+	s.printf("%s, %s: %s, ended after %.1f s", j.Name, j.Variant, outcome, r.took.Seconds())
+	for _, violation := range r.violations {
+		s.printf("  VIOLATION %s", violation)
+	}
+	return r, nil
 }
 
-// spread leaves out as many writes as it has to, evenly and others than the other labs do, so that all of it takes no longer than
-// the limit. It was begun so long ago, and a round takes that long.
-func (s *sweep) spread(courses []*course, spent, round time.Duration) {
-	if s.o.Limit <= 0 {
-		return
-	}
-	rounds := int((s.o.Limit - spent) / round)
-	for _, c := range courses {
-		left := c.Writes - s.o.Offset
-		switch {
-		case rounds < 1:
-			c.over = true
-		case left > rounds*s.o.Every:
-			c.every = (left + rounds - 1) / rounds
-			c.next = s.o.Offset + max(c.every*(s.o.lab+1)/max(s.o.Labs, 1), 1)
-			c.over = c.next > c.Writes
-		}
-	}
-}
-
-func told(violations []string) string {
-	if len(violations) == 0 {
-		return ""
-	}
-	return "  VIOLATION " + strings.Join(violations, "; ")
-}
-
-// A point is one run of a job.
-type point struct {
-	writes []string
+// A jobRun is the result of one run of a job.
+type jobRun struct {
+	// writes ends at the kill, if there was one.
+	writes []write
 	killed bool
-	// took is how long it took to its end: from the kill if there was one, else from the beginning.
+	// took is measured from the kill, or from the start if there was none.
 	took       time.Duration
 	violations []string
 }
 
-// point runs a job once, with a kill after its k-th write unless k is 0.
-func (s *sweep) point(ctx context.Context, v variant, j job, k int) (point, error) {
+// execute prepares, starts and verifies a job. After a kill, it starts a new provider.
+func (s *sweep) execute(ctx context.Context, v variant, j job, at killPoint) (jobRun, error) {
 	// A provider that has just been started serves no webhooks yet, and without these nobody can ask for anything.
 	if err := s.lab.AwaitProvider(ctx); err != nil {
-		return point{}, err
+		return jobRun{}, err
 	}
 	if err := j.prepare(ctx); err != nil {
-		return point{}, fmt.Errorf("cannot prepare: %w", err)
+		return jobRun{}, fmt.Errorf("cannot prepare: %w", err)
 	}
 	from, err := s.lab.Fleet.LastCall(ctx)
 	if err != nil {
-		return point{}, err
+		return jobRun{}, err
 	}
-	s.fuse.light(k)
+	s.killSwitch.arm(at)
 	begun := time.Now()
-	a, refused := j.ask(ctx)
-	if refused != nil && s.fuse.alive() {
-		return point{}, fmt.Errorf("cannot start the job: %w", refused)
+	a, refused := j.start(ctx)
+	if refused != nil && s.killSwitch.alive() {
+		return jobRun{}, fmt.Errorf("cannot start the job: %w", refused)
 	}
 	a.From = from
-	ended := lab.Await(ctx, "the job is complete", patience+j.longer, func(ctx context.Context) error {
-		if !s.fuse.alive() {
+	ended := lab.Await(ctx, "the job is complete", jobTimeout+j.longer, func(ctx context.Context) error {
+		if !s.killSwitch.alive() {
 			return nil
 		}
 		return j.ended(ctx, a)
 	})
-	var p point
-	if p.writes, p.killed, err = s.fuse.snuff(); err != nil {
+	var p jobRun
+	if p.writes, p.killed, err = s.killSwitch.disarm(); err != nil {
 		return p, err
 	}
 	if p.killed {
@@ -326,29 +286,34 @@ func (s *sweep) point(ctx context.Context, v variant, j job, k int) (point, erro
 			if err := s.lab.AwaitProvider(ctx); err != nil {
 				return p, err
 			}
-			if a, err = j.ask(ctx); err != nil {
+			if a, err = j.start(ctx); err != nil {
 				return p, fmt.Errorf("cannot restart the job: %w", err)
 			}
 			a.From = from
 		}
 		begun = time.Now()
 		a.killed = true
-		ended = lab.Await(ctx, "a new provider completes the job", patience+j.longer, func(ctx context.Context) error { return j.ended(ctx, a) })
+		ended = lab.Await(
+			ctx,
+			"a new provider completes the job",
+			jobTimeout+j.longer,
+			func(ctx context.Context) error { return j.ended(ctx, a) },
+		)
 	}
 	p.took = time.Since(begun)
 	if err := errors.Join(ctx.Err(), s.lab.Err()); err != nil {
 		return p, err
 	}
 	p.violations = s.judge(ctx, j, a, ended)
-	return p, mend(ctx, j, p)
+	return p, cleanUp(ctx, j, p)
 }
 
-// mend what a job leaves. Whoever looks into a violation wants to see it as it is.
-func mend(ctx context.Context, j job, p point) error {
-	if len(p.violations) > 0 || j.mend == nil {
+// cleanUp restores the cluster after a job. After a violation, it leaves the cluster unchanged for the logs.
+func cleanUp(ctx context.Context, j job, p jobRun) error {
+	if len(p.violations) > 0 || j.cleanUp == nil {
 		return ctx.Err()
 	}
-	if err := j.mend(ctx); err != nil {
+	if err := j.cleanUp(ctx); err != nil {
 		return fmt.Errorf("cannot restore the cluster after the job: %w", err)
 	}
 	return ctx.Err()
@@ -361,7 +326,7 @@ func (s *sweep) resume(ctx context.Context, v variant) error {
 			return err
 		}
 	}
-	s.fuse.light(0)
+	s.killSwitch.arm(killPoint{})
 	if err := s.lab.StartProvider(ctx); err != nil || v.started == nil {
 		return err
 	}
@@ -369,9 +334,9 @@ func (s *sweep) resume(ctx context.Context, v variant) error {
 }
 
 // judge says what does not hold.
-func (s *sweep) judge(ctx context.Context, j job, a asked, ended error) (out []string) {
+func (s *sweep) judge(ctx context.Context, j job, a request, ended error) (out []string) {
 	if ended == nil {
-		ended = j.holds(ctx, a)
+		ended = j.verify(ctx, a)
 	}
 	if ended != nil {
 		out = append(out, strings.ReplaceAll(ended.Error(), "\n", "; "))
@@ -382,12 +347,12 @@ func (s *sweep) judge(ctx context.Context, j job, a asked, ended error) (out []s
 	return out
 }
 
-func (s *sweep) await(ctx context.Context, what string, ask func(context.Context) error) error {
-	return lab.Await(ctx, what, patience, ask)
+func (s *sweep) await(ctx context.Context, what string, check func(context.Context) error) error {
+	return lab.Await(ctx, what, jobTimeout, check)
 }
 
-// sayf writes a line for whoever looks on. One who does not any more misses it.
-func (s *sweep) sayf(format string, args ...any) { _, _ = fmt.Fprintf(s.o.Out, format+"\n", args...) }
+// printf writes a progress line and ignores write errors.
+func (s *sweep) printf(format string, args ...any) { _, _ = fmt.Fprintf(s.o.Out, format+"\n", args...) }
 
 // up brings the cluster up, unless it is, declares a worker for one that was removed, and has it all watched.
 func (s *sweep) up(ctx context.Context) error {
@@ -397,7 +362,7 @@ func (s *sweep) up(ctx context.Context) error {
 	}
 	switch len(all) {
 	case 0:
-		s.sayf("bringing up %d control planes and %d workers", declared, workers)
+		s.printf("bringing up %d control planes and %d workers", declared, workers)
 		err = s.declareAll(ctx)
 	case declared + workers - 1:
 		err = s.declareWorker(ctx)
@@ -430,11 +395,4 @@ func (s *sweep) serves(ctx context.Context, controlPlanes, workers int) error {
 		return err
 	}
 	return s.rests(ctx, controlPlanes, workers)
-}
-
-func write(to string, text []byte) error {
-	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
-		return err
-	}
-	return os.WriteFile(to, text, 0o600)
 }

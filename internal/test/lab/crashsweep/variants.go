@@ -45,10 +45,10 @@ func variants() map[string]variant {
 	return map[string]variant{
 		Plain: {},
 		Stale: {
-			killed: func(_ context.Context, s *sweep) error { s.past.show(staleFor); return nil },
+			killed: func(_ context.Context, s *sweep) error { s.history.show(staleFor); return nil },
 			started: func(ctx context.Context, s *sweep) error {
 				return s.await(ctx, "a cache is stale", func(context.Context) error {
-					if s.past.answered() == 0 {
+					if s.history.answered() == 0 {
 						return errors.New("no cache has received a stale list")
 					}
 					return nil

@@ -31,18 +31,18 @@ func (s *sweep) versions() v1alpha1.ClusterVersions {
 	}
 }
 
-func (s *sweep) upgrade(ctx context.Context) (asked, error) {
+func (s *sweep) upgrade(ctx context.Context) (request, error) {
 	s.upgrades++
-	return asked{}, s.edit(ctx, func(p *v1alpha1.TalosClusterParameters) { p.Versions = s.versions() })
+	return request{}, s.edit(ctx, func(p *v1alpha1.TalosClusterParameters) { p.Versions = s.versions() })
 }
 
-func (s *sweep) upgradeKubernetes(ctx context.Context) (asked, error) {
+func (s *sweep) upgradeKubernetes(ctx context.Context) (request, error) {
 	s.kubernetesUpgrades++
-	return asked{}, s.edit(ctx, func(p *v1alpha1.TalosClusterParameters) { p.Versions = s.versions() })
+	return request{}, s.edit(ctx, func(p *v1alpha1.TalosClusterParameters) { p.Versions = s.versions() })
 }
 
 // upgraded wants every machine to run the declared Talos, and everything at rest.
-func (s *sweep) upgraded(ctx context.Context, a asked) error {
+func (s *sweep) upgraded(ctx context.Context, a request) error {
 	declared, err := s.machines(ctx)
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func (s *sweep) upgraded(ctx context.Context, a asked) error {
 }
 
 // oneInstallation wants each machine to have had its turn, and nothing else that disturbs.
-func (s *sweep) oneInstallation(ctx context.Context, a asked) error {
+func (s *sweep) oneInstallation(ctx context.Context, a request) error {
 	sent, err := s.lab.Fleet.Changes(ctx, "", a.From)
 	if err != nil {
 		return err
@@ -101,7 +101,7 @@ func installations(sent []lab.RPC, killed bool) error {
 }
 
 // twoTurns wants each machine to have been changed in one go, or in two: API servers go first, and kubelets follow when all of them have.
-func (s *sweep) twoTurns(ctx context.Context, a asked) error {
+func (s *sweep) twoTurns(ctx context.Context, a request) error {
 	sent, err := s.lab.Fleet.Changes(ctx, "", a.From)
 	if err != nil {
 		return err

@@ -36,7 +36,7 @@ func (s *sweep) meet(ctx context.Context) error {
 	if s.nodes, err = kubernetes.NewForConfig(to); err != nil {
 		return err
 	}
-	h, err := forward("workload", to, s.fuse, nil)
+	h, err := forward("workload", to, s.killSwitch, nil)
 	if err != nil {
 		return err
 	}

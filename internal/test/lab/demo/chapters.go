@@ -42,32 +42,19 @@ func (d *Demo) chapters() []chapter {
 		}},
 		{name: "operations", checks: []probe.Check{
 			{Name: "a Reboot operation drains and reboots one control plane at a time", Run: d.rebootControlPlanes},
-			{Name: "an EtcdDefragment operation defragments one etcd member at a time", Run: d.defragmentEtcd},
 			{Name: "with a fourth control plane, another Reboot operation pauses and holds no lock", Run: d.createPausedReboot},
 			{Name: "the fourth control plane can be removed, and the reboot resumes automatically", Run: d.resumePausedReboot},
-		}},
-		{name: "rotation", checks: []probe.Check{
-			{Name: "the Talos API CA is rotated; clients that use the connection Secret keep working", Run: d.rotateTalosCA},
-			{Name: "the Kubernetes API CA is rotated; clients that use the connection Secret keep working", Run: d.rotateKubernetesCA},
 		}},
 		{name: "refusal", short: 2, checks: []probe.Check{
 			{Name: "deleting a control plane without the allow-delete annotation is refused", Run: d.deleteNotAllowed},
 			{Name: "with the annotation, deleting one of three required control planes is refused with a next step", Run: d.deleteBelowCount},
 			{Name: "a worker is drained, reset and removed", Run: d.removeWorker},
 		}},
-		{name: "disk", checks: []probe.Check{
-			{Name: "a control plane that lost its disk reports it and receives no mutating call", Run: d.loseDisk},
-			{Name: "a Reinstall operation removes the stale etcd member and rejoins the same machine; no spare is needed", Run: d.reinstallMachine},
-		}},
 		{name: "replace", short: 3, checks: []probe.Check{
 			{Name: "a fourth control plane joins, and the cluster reports Transitioning", Run: d.approveReplacement},
 			{Name: "a PodDisruptionBudget blocks the removal of cp-2; the condition names the pod and the budget", Run: d.checkBudgetBlocksDrain},
 			{Name: "without the budget, the removal resumes: cp-2 leaves etcd and is reset, and its Node and TalosMachine are deleted",
 				Run: d.deleteBudget},
-		}},
-		{name: "crash", checks: []probe.Check{
-			{Name: "another control plane joins on an unused machine", Run: d.addControlPlane},
-			{Name: "the provider is killed right after a member leaves etcd; a new provider completes the removal", Run: d.killProviderAfterLeave},
 		}},
 		{name: "two", checks: []probe.Check{
 			{Name: "another control plane joins on an unused machine", Run: d.addControlPlane},
@@ -78,12 +65,6 @@ func (d *Demo) chapters() []chapter {
 		{name: "silence", checks: []probe.Check{
 			{Name: "an unreachable machine keeps its observed identity and its finalizer", Run: d.deleteUnreachableMachine},
 			{Name: "when the machine is reachable again, its removal completes", Run: d.reconnectMachine},
-		}},
-		{name: "recovery", needs: []tools.Tool{tools.VersityGW}, checks: []probe.Check{
-			{Name: "a complete etcd snapshot is stored in a real S3 service", Run: d.takeSnapshot},
-			{Name: "two of three control planes are lost with their disks; the cluster reports the loss of quorum", Run: d.loseQuorum},
-			{Name: "etcd is restored on the third control plane without data loss", Run: d.restoreEtcd},
-			{Name: "the two lost machines boot with new disks and rejoin after the suggested annotation is set", Run: d.rejoinLostMachines},
 		}},
 		{name: "backup", checks: []probe.Check{
 			{Name: "during a rollout and a worker removal, the management cluster is lost and restored with new UIDs",

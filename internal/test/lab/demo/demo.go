@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +16,6 @@ import (
 
 	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
-	"github.com/maesh/provider-ichor/internal/test/lab/s3"
 	"github.com/maesh/provider-ichor/internal/test/lab/soak"
 	"github.com/maesh/provider-ichor/internal/test/lab/tools"
 )
@@ -55,12 +53,6 @@ type Demo struct {
 	second, unreachable *probe.Removal
 	// blocked is the refused one of two concurrent removals.
 	blocked *probe.Removal
-	// lost is the control plane that loses its disk.
-	lost *probe.Removal
-	// store holds the etcd snapshots, and gone lists the control planes that were lost with their disks.
-	store   *s3.Service
-	buckets string
-	gone    []string
 	// restoredWorker is the worker that is being removed when the management cluster is lost.
 	restoredWorker *probe.Removal
 	// shop watches the sample application during the upgrades.
@@ -137,9 +129,6 @@ func Run(ctx context.Context, l *lab.Lab, o Options) error {
 	}
 	for _, cleanup := range d.cleanups {
 		cleanup()
-	}
-	if d.store != nil {
-		err = errors.Join(err, d.store.Stop(), os.RemoveAll(d.buckets))
 	}
 	if err == nil || ctx.Err() != nil {
 		return err

@@ -11,22 +11,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-const defragment = `apiVersion: ichor.maesh.dev/v1alpha1
-kind: TalosOperation
-metadata: {name: defragment, namespace: default}
-spec:
-  kind: EtcdDefragment
-  clusterRef: {name: demo}
-  targets: {role: controlplane}
-`
-
-func (d *Demo) defragmentEtcd(ctx context.Context) error {
-	if err := d.apply(ctx, defragment); err != nil {
-		return err
-	}
-	return d.awaitPhase(ctx, "defragment", v1alpha1.OperationSucceeded)
-}
-
 const rebootWorker = `apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosOperation
 metadata: {name: reboot-worker, namespace: default}

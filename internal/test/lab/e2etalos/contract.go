@@ -14,46 +14,59 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// talosContract runs the contract suite without the provider, and compares its observations with the stored recording.
-var talosContract = scenario{name: "contract", checks: func(s *suite) []probe.Check {
-	first, second := s.network.Machines[contractGuests], s.network.Machines[contractGuests+1]
-	destroy := func(context.Context) error { return errors.Join(first.Destroy(), second.Destroy()) }
-	run, expected, err := s.newContractSuite(first, second)
-	if err != nil {
-		return []probe.Check{{Name: "the contract suite starts", Run: func(context.Context) error { return err }}}
-	}
-	observed := filepath.Join(s.logs, filepath.Base(contract.RecordingPath))
-	save := func(r contract.Recording) error {
-		return errors.Join(os.MkdirAll(s.logs, 0o700), os.WriteFile(observed, []byte(r.String()), 0o600))
-	}
-	selected, result := run.Steps(), run.Recording
-	if s.contractSteps > 0 && s.contractSteps < len(selected) {
-		selected = selected[:s.contractSteps]
-		result = func() contract.Recording { return run.Recording().CompleteWith(expected) }
-	}
-	var checks []probe.Check
-	for _, step := range selected {
-		checks = append(checks, probe.Check{Name: "the suite observes " + step.Description, Run: func(ctx context.Context) error {
-			return errors.Join(step.Run(ctx), save(run.Recording()))
-		}})
-	}
-	checks[0].Run = steps(s.stopAllGuests, destroy, checks[0].Run)
-	return append(checks, probe.Check{
-		Name: "the observations match the stored recording",
-		Run: steps(destroy, func(context.Context) error {
+// CompleteContract names the scenario that runs the whole contract suite. Only that scenario writes a new recording.
+const CompleteContract = "contract"
+
+var (
+	completeContract = contractScenario(CompleteContract, (*contract.Suite).Steps)
+	contractChanges  = contractScenario("contract-changes", (*contract.Suite).ChangeSteps)
+	contractEtcd     = contractScenario("contract-etcd", (*contract.Suite).EtcdSteps)
+)
+
+// contractScenario runs steps of the contract suite without the provider, and compares the observations with the stored recording.
+func contractScenario(name string, selectSteps func(*contract.Suite) []contract.Step) scenario {
+	return scenario{name: name, guests: make([]guest.Spec, 2), checks: func(s *suite) []probe.Check {
+		run, expected, err := s.newContractSuite(s.guests[0], s.guests[1])
+		if err != nil {
+			return []probe.Check{{Name: "the contract suite starts", Run: func(context.Context) error { return err }}}
+		}
+		selected, isComplete := selectSteps(run), name == CompleteContract
+		if s.contractSteps > 0 && s.contractSteps < len(selected) {
+			selected, isComplete = selected[:s.contractSteps], false
+		}
+		var checks []probe.Check
+		for _, step := range selected {
+			checks = append(checks, probe.Check{Name: "the suite observes " + step.Description, Run: step.Run})
+		}
+		return append(checks, probe.Check{Name: "the observations match the stored recording", Run: func(context.Context) error {
 			run.Close()
-			if err := save(result()); err != nil {
-				return err
-			}
-			if differences := result().Differences(expected); len(differences) > 0 {
-				probe.Printf(s.out, "%s\n", strings.Join(differences, "\n"))
-				return fmt.Errorf("%d observations differ; if Talos or the suite changed, copy %s to %s",
-					len(differences), observed, contract.RecordingPath)
-			}
-			return nil
-		}),
-	})
-}}
+			return s.compareRecordings(run.Recording(), expected, isComplete)
+		}})
+	}}
+}
+
+func (s *suite) compareRecordings(observed, expected contract.Recording, isComplete bool) error {
+	if !isComplete {
+		expected = expected.Within(observed)
+	}
+	differences := observed.Differences(expected)
+	if len(differences) == 0 {
+		return nil
+	}
+	probe.Printf(s.out, "%s\n", strings.Join(differences, "\n"))
+	if !isComplete {
+		return fmt.Errorf(
+			"%d observations differ; if Talos or the suite changed, record the scenario %s again",
+			len(differences),
+			CompleteContract,
+		)
+	}
+	file := filepath.Join(s.logs, filepath.Base(contract.RecordingPath))
+	if err := errors.Join(os.MkdirAll(s.logs, 0o700), os.WriteFile(file, []byte(observed.String()), 0o600)); err != nil {
+		return err
+	}
+	return fmt.Errorf("%d observations differ; if Talos or the suite changed, copy %s to %s", len(differences), file, contract.RecordingPath)
+}
 
 func (s *suite) newContractSuite(first, second *guest.Machine) (*contract.Suite, contract.Recording, error) {
 	expected, err := contract.RealTalos()
@@ -65,7 +78,7 @@ func (s *suite) newContractSuite(first, second *guest.Machine) (*contract.Suite,
 		Endpoint: endpoint, Patch: isolationPatch, ControlPlanePatch: slowEtcdPatch,
 		HoldInstaller: func(string) func() { return s.network.HoldImages() },
 		Await:         func(ctx context.Context, c func(context.Context) error) error { return s.await(ctx, 2*bootLimit, c) },
-		Expected:      expected, Settle: 15 * time.Second, Block: 20 * time.Second,
+		Expected:      expected, Confirm: 10 * time.Second, Settle: 15 * time.Second, Block: 20 * time.Second,
 	})
 	return run, expected, err
 }

@@ -5,7 +5,6 @@
 package e2etalos
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,10 +32,8 @@ type Options struct {
 	Root, Bin string
 	// Logs is the directory that receives the logs of the run.
 	Logs string
-	// StateDir keeps the disks and the management cluster for a later run. If it is empty, nothing is kept.
-	StateDir string
-	// Scenarios selects scenarios by name. If it is empty, all scenarios run.
-	Scenarios []string
+	// Scenario is the name of the scenario to run.
+	Scenario string
 	// ContractSteps limits the contract scenario to its first steps. If it is 0, all steps run.
 	ContractSteps int
 	Out           io.Writer
@@ -61,15 +58,18 @@ type suite struct {
 	namespace string
 	// files is the directory of the configurations and credentials of a cluster that the provider did not create. Otherwise it is empty.
 	files string
-	// standalone is the suite of the standalone scenario that started last, or nil.
-	standalone *suite
 }
 
-// Run starts the lab, runs the selected scenarios and stops the lab. The process must have been started by guest.RunIsolated.
+// Run starts the lab, runs one scenario and stops the lab. The process must have been started by guest.RunIsolated.
 func Run(ctx context.Context, o Options) (err error) {
 	s := &suite{
 		artifacts: o.Artifacts, out: o.Out, logs: o.Logs, reported: map[string]string{}, contractSteps: o.ContractSteps, namespace: "default",
 	}
+	scenario, err := findScenario(o.Scenario)
+	if err != nil {
+		return err
+	}
+	scenario = scenario.withInstallation()
 	private, err := guest.ClaimNamespace(ctx, o.Artifacts)
 	if err != nil {
 		return err
@@ -80,7 +80,7 @@ func Run(ctx context.Context, o Options) (err error) {
 			Etcd:              o.Artifacts.Etcd,
 			APIServer:         filepath.Join(programs, "kube-apiserver"),
 			ControllerManager: filepath.Join(programs, "kube-controller-manager"),
-		}, o.StateDir)
+		})
 	if err != nil {
 		return err
 	}
@@ -91,46 +91,16 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err := os.MkdirAll(s.snapshotDir(), 0o700); err != nil {
 		return err
 	}
-	if s.network, err = private.Start(ctx, s.lab.Dir, guestSpecs); err != nil {
+	if s.network, err = private.Start(ctx, s.lab.Dir, scenario.guests); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.network.Stop()) }()
-	s.guests = s.network.Machines[installGuests:contractGuests]
-
-	first := install
-	if _, err := s.cluster(ctx); err == nil {
-		first = resume
-	}
-	err = s.run(ctx, selectScenarios(first, o.Scenarios))
+	s.guests = s.network.Machines
+	err = probe.RunChecks(ctx, scenario.name, scenario.checks(s), s.out)
 	if err != nil && ctx.Err() == nil {
-		cmp.Or(s.standalone, s).saveMachineLogs(ctx)
+		s.saveMachineLogs(ctx)
 		dir, keepErr := s.lab.KeepLogs(func(text string) string { return text })
 		return errors.Join(fmt.Errorf("%w; the logs are in %s", err, dir), keepErr)
 	}
-	return err
-}
-
-// run runs scenarios until one fails, and prints the total.
-func (s *suite) run(ctx context.Context, scenarios []scenario) (err error) {
-	start, passed, total := time.Now(), 0, 0
-	for _, scenario := range scenarios {
-		checks := scenario.checks(s)
-		total += len(checks)
-		if err != nil {
-			continue
-		}
-		for i, check := range checks {
-			checks[i].Run = func(ctx context.Context) error {
-				err := check.Run(ctx)
-				if err == nil {
-					passed++
-				}
-				return err
-			}
-		}
-		probe.Printf(s.out, "\nscenario %s\n", scenario.name)
-		err = probe.RunChecks(ctx, scenario.name, checks, s.out)
-	}
-	probe.Printf(s.out, "\ne2e-talos took %s: %d of %d checks passed\n", time.Since(start).Round(time.Second), passed, total)
 	return err
 }

@@ -20,10 +20,8 @@ import (
 )
 
 // importCluster verifies that the provider adopts a cluster that was created as with talosctl, and does not change it.
-var importCluster = scenario{name: "import", checks: func(s *suite) []probe.Check {
-	return s.withOwnCluster("import", s.network.Machines[importGuests:importGuests+1], func(s *suite) []probe.Check {
-		return s.adoptionChecks(s.generateConfig, s.runImport)
-	})
+var importCluster = scenario{name: "import", guests: make([]guest.Spec, 1), checks: func(s *suite) []probe.Check {
+	return s.fromMaintenanceMode(s.adoptionChecks(s.generateConfig, s.runImport))
 }}
 
 // generateConfig writes the files of talosctl gen config, with the same library calls and defaults.

@@ -12,9 +12,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// install creates the cluster that all other scenarios use.
-var install = scenario{name: "install", checks: func(s *suite) []probe.Check {
-	var controlPlane, worker revision
+// installationChecks installs a cluster of one control plane node and one worker.
+func (s *suite) installationChecks() []probe.Check {
 	return []probe.Check{
 		{
 			Name: "two machines with empty disks boot into maintenance mode",
@@ -26,6 +25,13 @@ var install = scenario{name: "install", checks: func(s *suite) []probe.Check {
 		},
 		{Name: "the provider bootstraps etcd", Run: s.eventually(bootLimit, s.on(s.controlPlane(), hasVoters(1)))},
 		{Name: "the published kubeconfig works, and both Nodes are Ready", Run: s.healthy()},
+	}
+}
+
+// install verifies that a new cluster has no drift.
+var install = scenario{name: "install", checks: func(s *suite) []probe.Check {
+	var controlPlane, worker revision
+	return []probe.Check{
 		{
 			Name: "the provider finds no drift and changes no machine for two poll intervals",
 			Run: steps(
@@ -35,11 +41,6 @@ var install = scenario{name: "install", checks: func(s *suite) []probe.Check {
 			),
 		},
 	}
-}}
-
-// resume replaces install if the state directory already holds a cluster.
-var resume = scenario{name: "resume", checks: func(s *suite) []probe.Check {
-	return []probe.Check{{Name: "the cluster from the state directory boots and is healthy", Run: steps(s.powerOn, s.healthy())}}
 }}
 
 // healthy returns a step that waits until Talos, Kubernetes and the provider all report a healthy cluster.

@@ -1,51 +1,51 @@
 package e2etalos
 
 import (
-	"slices"
+	"fmt"
 
+	"github.com/maesh/provider-ichor/internal/test/lab/guest"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// A scenario is a named sequence of checks.
+// A scenario is a named sequence of checks. It has its own lab, so it depends on no other scenario.
 type scenario struct {
 	name string
+	// guests are powered off and have empty disks when the checks start. If guests is nil, the checks start with a newly installed cluster
+	// of one control plane node and one worker.
+	guests []guest.Spec
 	// checks returns the checks without running them. They may share state through the closure.
 	checks func(*suite) []probe.Check
 }
 
-// optional lists the scenarios that follow install, in the order in which they run. Each one starts with a settled cluster of one
-// control plane node and one worker. All but the last one must leave such a cluster.
-var optional = []scenario{
-	liveChange,
-	networkCut,
-	reboot,
-	rotateCA,
-	restore,
-	kubernetesUpgrade,
-	talosUpgrade,
-	restoreSurvivor,
-	removal,
+var scenarios = []scenario{
+	install, liveChange, networkCut, reboot, rotateCA, restore, kubernetesUpgrade, talosUpgrade, restoreSurvivor, removal,
+	sharedHardware, importCluster, contractChanges, contractEtcd,
 }
 
-// standalone lists the scenarios that have their own guests and do not need install.
-var standalone = []scenario{sharedHardware, importCluster, talosContract}
-
-// Scenarios returns the names of all scenarios.
+// Scenarios returns the names of the scenarios that run by default. They exclude CompleteContract, because two of them cover it.
 func Scenarios() []string {
 	var names []string
-	for _, s := range selectScenarios(install, nil) {
+	for _, s := range scenarios {
 		names = append(names, s.name)
 	}
 	return names
 }
 
-// selectScenarios returns the named scenarios in their fixed order, or all of them if names is empty. It adds setup, which provides the
-// cluster, unless only standalone scenarios are selected.
-func selectScenarios(setup scenario, names []string) []scenario {
-	needsCluster := slices.ContainsFunc(names, func(name string) bool {
-		return !slices.ContainsFunc(standalone, func(s scenario) bool { return s.name == name })
-	})
-	return slices.DeleteFunc(slices.Concat([]scenario{setup}, optional, standalone), func(s scenario) bool {
-		return len(names) > 0 && !slices.Contains(names, s.name) && (s.name != setup.name || !needsCluster)
-	})
+func findScenario(name string) (scenario, error) {
+	for _, s := range append([]scenario{completeContract}, scenarios...) {
+		if s.name == name {
+			return s, nil
+		}
+	}
+	return scenario{}, fmt.Errorf("there is no scenario %q", name)
+}
+
+// withInstallation returns a scenario with the guests and the checks that install its cluster, unless it has its own guests.
+func (sc scenario) withInstallation() scenario {
+	if sc.guests != nil {
+		return sc
+	}
+	return scenario{name: sc.name, guests: make([]guest.Spec, 2), checks: func(s *suite) []probe.Check {
+		return append(s.installationChecks(), sc.checks(s)...)
+	}}
 }

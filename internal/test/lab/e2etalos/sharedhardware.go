@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/cosi-project/runtime/pkg/safe"
 	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
@@ -28,9 +29,13 @@ addresses:
 `
 
 // sharedHardware verifies a cluster of two machines that have the same SMBIOS UUID and change their addresses when they are configured.
-var sharedHardware = scenario{name: "shared-hardware", checks: func(s *suite) []probe.Check {
-	return s.withOwnCluster("shared-hardware", s.network.Machines[sharedHardwareGuests:importGuests], (*suite).sharedHardwareChecks)
-}}
+var sharedHardware = scenario{
+	name:   "shared-hardware",
+	guests: slices.Repeat([]guest.Spec{{UUID: sharedUUID, StaticAddress: true}}, 2),
+	checks: func(s *suite) []probe.Check { return s.fromMaintenanceMode(s.sharedHardwareChecks()) },
+}
+
+const sharedUUID = "1c402000-0000-4000-8000-00000000c0de"
 
 func (s *suite) sharedHardwareChecks() []probe.Check {
 	controlPlane, worker := s.controlPlane(), s.worker()
@@ -116,7 +121,7 @@ func (s *suite) reportsOwnNode(name string, g *guest.Machine) condition {
 		boot := revision{bootID: info.BootID}
 		return errors.Join(
 			s.on(g, boot.isSameBoot)(ctx),
-			expect("the system UUID of the Node "+name, info.SystemUUID, sharedHardwareSpec.UUID),
+			expect("the system UUID of the Node "+name, info.SystemUUID, sharedUUID),
 			expect("the Node name of "+name, status.NodeName, node.Name),
 			expect("the machine ID of "+name, status.NodeMachineID, info.MachineID),
 			expect("the pinned hardware address of "+name, m.PinnedHardwareAddress(), g.HardwareAddress),

@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -16,49 +13,21 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// These are the indexes of the first guest of each group. A standalone scenario has its own group, so it leaves the disks in a state
-// directory unchanged. A group has at most two guests, because more busy guests do not fit on two cores.
-const (
-	installGuests        = 0
-	contractGuests       = 2
-	sharedHardwareGuests = 4
-	importGuests         = 6
-)
-
-var (
-	sharedHardwareSpec = guest.Spec{UUID: "1c402000-0000-4000-8000-00000000c0de", StaticAddress: true}
-	guestSpecs         = []guest.Spec{sharedHardwareGuests: sharedHardwareSpec, sharedHardwareGuests + 1: sharedHardwareSpec, importGuests: {}}
-)
-
-// withOwnCluster returns the checks of a standalone scenario. They get a suite with a new namespace and with the given guests, which are
-// in maintenance mode at first.
-func (s *suite) withOwnCluster(name string, guests []*guest.Machine, checks func(*suite) []probe.Check) []probe.Check {
-	own := *s
-	// The name differs between runs, because a state directory keeps the Secrets of earlier runs.
-	own.namespace = fmt.Sprintf("%s-%d", name, time.Now().Unix())
-	own.guests, own.reported = guests, map[string]string{}
-	prepare := func(ctx context.Context) error {
-		s.standalone = &own
-		return s.create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: own.namespace}}, s.newProviderConfig())
-	}
-	destroy := func(context.Context) error { return forEach(guests, (*guest.Machine).Destroy) }
+// fromMaintenanceMode returns the checks of a scenario that creates its own cluster, between a first boot and a final deletion.
+func (s *suite) fromMaintenanceMode(checks []probe.Check) []probe.Check {
+	prepare := func(ctx context.Context) error { return s.create(ctx, s.newProviderConfig()) }
 	var booted []condition
-	for _, g := range guests {
+	for _, g := range s.guests {
 		booted = append(booted, inMaintenance(g))
 	}
 	all := []probe.Check{{
 		Name: "the machines boot into maintenance mode at their DHCP addresses",
-		Run:  steps(s.stopAllGuests, destroy, prepare, own.powerOn, own.eventually(bootLimit, booted...)),
+		Run:  steps(prepare, s.powerOn, s.eventually(bootLimit, booted...)),
 	}}
-	return append(append(all, checks(&own)...), probe.Check{
+	return append(append(all, checks...), probe.Check{
 		Name: "the objects can be deleted without a teardown",
-		Run:  steps(own.eventually(2*providerPoll, own.orphanCluster), destroy),
+		Run:  s.eventually(2*providerPoll, s.orphanCluster),
 	})
-}
-
-// stopAllGuests powers off the guests of earlier scenarios, which would compete for the CPU and for the Kubernetes endpoint.
-func (s *suite) stopAllGuests(context.Context) error {
-	return forEach(s.network.Machines, (*guest.Machine).PowerOff)
 }
 
 func forEach(guests []*guest.Machine, f func(*guest.Machine) error) error {

@@ -48,7 +48,7 @@ type Network struct {
 	undo      []func() error
 }
 
-// Start creates the network and its machines. dir holds disks and logs; existing disks are reused.
+// Start creates the network and its machines. dir holds disks and logs.
 func (ns *Namespace) Start(ctx context.Context, dir string, machines []Spec) (*Network, error) {
 	artifacts := ns.artifacts
 	n := &Network{dir: dir, artifacts: artifacts, delegates: newDelegates(dir, artifacts.Kubernetes), registry: newRegistry(artifacts.Images)}

@@ -156,8 +156,8 @@ func (b builder) build(ctx context.Context, t Tool, version string, flags []stri
 	return nil
 }
 
-// quickBuildSettings returns the flags and environment of a quick build; the Makefile builds the demo's commands with the same settings.
-// They affect only speed and are not part of the cache key, so a binary that was built without them stays valid.
+// quickBuildSettings returns the flags and environment of a quick build. They affect only speed and are not part of the cache key,
+// so a binary that was built without them stays valid.
 //
 // The compiler skips inlining and debug information. It uses one thread per package, because the Go command already runs one compiler
 // per core, and it collects garbage less often. The standard library keeps its default flags, so all builds share its objects.

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// A past shows caches a cluster as it was before the last write that was made through a front. It is safe for concurrent use.
-type past struct {
+// A history serves caches the state of a cluster from before the last write through a proxy. It is safe for concurrent use.
+type history struct {
 	mu sync.Mutex
 	// last is the revision of the last write; 0 before there was one.
 	last int64
@@ -24,7 +24,7 @@ type past struct {
 }
 
 // wrote reads the revision of a write from the answer to it. A delete that leaves nothing has none.
-func (p *past) wrote(answer *http.Response) error {
+func (p *history) wrote(answer *http.Response) error {
 	text, err := io.ReadAll(answer.Body)
 	if err != nil {
 		return fmt.Errorf("cannot read the response to a write: %w", err)
@@ -47,7 +47,7 @@ func (p *past) wrote(answer *http.Response) error {
 }
 
 // show the past for so long, beginning now.
-func (p *past) show(how time.Duration) {
+func (p *history) show(how time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	over := make(chan struct{})
@@ -63,13 +63,13 @@ func (p *past) show(how time.Duration) {
 }
 
 // answered is how many lists were answered from the past that was shown last.
-func (p *past) answered() int {
+func (p *history) answered() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.lists
 }
 
-func (p *past) list() (revision int64) {
+func (p *history) list() (revision int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.shown > 0 {
@@ -78,7 +78,7 @@ func (p *past) list() (revision int64) {
 	return p.shown
 }
 
-func (p *past) now() (over chan struct{}, shown bool) {
+func (p *history) now() (over chan struct{}, shown bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.over, p.shown > 0
@@ -86,7 +86,7 @@ func (p *past) now() (over chan struct{}, shown bool) {
 
 // before answers caches, and nobody else, from the past: these are the ones that list whatever there is at hand, and watch what
 // comes after that. Whoever reads to be sure asks for no revision.
-func (p *past) before(next http.Handler) http.Handler {
+func (p *history) before(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
 		over, shown := p.now()

@@ -1,3 +1,5 @@
+//go:build slow
+
 package faults
 
 import (
@@ -14,12 +16,11 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/simulator"
 )
 
+func TestAllFaults(t *testing.T) { runCatalog(t, true) }
+
 // TestThreeMinors: control planes that run three minor versions of Talos are one cluster, as in an estate that is upgraded over weeks. The
 // one that was left behind skips no version, and is told the way.
 func TestThreeMinors(t *testing.T) {
-	if !all() {
-		t.Skip("it takes two minutes, and is part of make prove")
-	}
 	w := newWorld(t)
 	w.declareCluster(declared)
 	w.declareTalos("v1.12.11")

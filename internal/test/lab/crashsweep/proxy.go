@@ -25,19 +25,19 @@ import (
 // errDead is why an answer is dropped: whoever asked is dead.
 var errDead = errors.New("the provider was killed")
 
-// A front stands between the provider and a Kubernetes API, and tells a fuse each write before its answer goes back.
-type front struct {
+// A proxy sits between the provider and an API, and reports each write to a killSwitch before it returns the response.
+type proxy struct {
 	listener net.Listener
 	server   *http.Server
 }
 
 // serve begins to listen at an address of loopback.
-func serve(ctx context.Context, address string, config *tls.Config, h http.Handler) (*front, error) {
+func serve(ctx context.Context, address string, config *tls.Config, h http.Handler) (*proxy, error) {
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("cannot start the proxy: %w", err)
 	}
-	f := &front{listener: l, server: &http.Server{
+	f := &proxy{listener: l, server: &http.Server{
 		Handler:           h,
 		TLSConfig:         config,
 		ReadHeaderTimeout: 10 * time.Second,
@@ -53,11 +53,11 @@ func serve(ctx context.Context, address string, config *tls.Config, h http.Handl
 	return f, nil
 }
 
-func (f *front) close() { _ = f.server.Close() } // Nobody needs what is cut off.
+func (f *proxy) close() { _ = f.server.Close() } // Nobody needs what is cut off.
 
 // management stands in front of a management cluster, whose past it can show. Only who has the certificate that it returns gets
 // through.
-func management(ctx context.Context, to *rest.Config, f *fuse, p *past) (*front, *rest.Config, error) {
+func management(ctx context.Context, to *rest.Config, f *killSwitch, p *history) (*proxy, *rest.Config, error) {
 	ca, err := labkube.NewCA("front")
 	if err != nil {
 		return nil, nil, err
@@ -98,7 +98,7 @@ func certificate(ca labkube.KeyPair, leaf labkube.Leaf) (tls.Certificate, error)
 
 // forward passes requests on, and drops the answer to one whose sender has died of it. A past, if there is one, is told what
 // came of writes.
-func forward(cluster string, to *rest.Config, f *fuse, p *past) (http.Handler, error) {
+func forward(cluster string, to *rest.Config, f *killSwitch, p *history) (http.Handler, error) {
 	at, err := url.Parse(to.Host)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the address of the %s cluster: %w", cluster, err)
@@ -115,7 +115,7 @@ func forward(cluster string, to *rest.Config, f *fuse, p *past) (http.Handler, e
 				r.Out.Header.Set("Accept", "application/json") // The past reads it, and clients take it, too.
 			}
 		},
-		Transport:     living{transport, f},
+		Transport:     guardedTransport{transport, f},
 		FlushInterval: -1, // Watches.
 		ErrorLog:      log.New(io.Discard, "", 0),
 		ModifyResponse: func(r *http.Response) error {
@@ -128,7 +128,7 @@ func forward(cluster string, to *rest.Config, f *fuse, p *past) (http.Handler, e
 					return err
 				}
 			}
-			if !f.wrote(cluster + ": " + what) {
+			if !f.wrote(write{target: cluster, action: what}) {
 				return errDead
 			}
 			return nil
@@ -137,14 +137,14 @@ func forward(cluster string, to *rest.Config, f *fuse, p *past) (http.Handler, e
 	}, nil
 }
 
-// living sends nothing any more once its sender is dead.
-type living struct {
+// A guardedTransport forwards no write after the kill.
+type guardedTransport struct {
 	http.RoundTripper
-	fuse *fuse
+	killSwitch *killSwitch
 }
 
-func (l living) RoundTrip(r *http.Request) (*http.Response, error) {
-	if change(r) != "" && !l.fuse.alive() {
+func (l guardedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if change(r) != "" && !l.killSwitch.alive() {
 		return nil, errDead
 	}
 	return l.RoundTripper.RoundTrip(r)
@@ -178,13 +178,13 @@ func change(r *http.Request) string {
 }
 
 // calls is told by machines what they have carried out.
-func calls(f *fuse) http.Handler {
+func calls(f *killSwitch) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var c lab.RPC
 		if err := json.NewDecoder(r.Body).Decode(&c); err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		f.wrote(c.Machine + ": " + c.Method[strings.LastIndexByte(c.Method, '/')+1:])
+		f.wrote(write{target: c.Machine, action: c.Method[strings.LastIndexByte(c.Method, '/')+1:], isCall: true})
 	})
 }

@@ -1,0 +1,48 @@
+//go:build slow
+
+package main
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/maesh/provider-ichor/internal/test/lab/demo"
+	"github.com/maesh/provider-ichor/internal/test/lab/e2etalos"
+	"github.com/maesh/provider-ichor/internal/test/slow"
+)
+
+// runLab runs a subcommand with the programs of make build.
+func runLab(t *testing.T, args ...string) {
+	t.Helper()
+	t.Chdir("../..")
+	bin, err := filepath.Abs("bin")
+	if err == nil {
+		err = run(t.Context(), bin, args...)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// runEach runs a subcommand in one subtest for each value of a flag.
+func runEach(t *testing.T, command, flag string, values []string) {
+	for _, value := range values {
+		if !slow.HasPart(t.Name() + "/" + value) {
+			t.Errorf("no part runs %s %s=%s", command, flag, value)
+		}
+		t.Run(value, func(t *testing.T) { runLab(t, command, flag+"="+value) })
+	}
+}
+
+func TestE2E(t *testing.T)   { runEach(t, "e2e", "--part", e2eTests) }
+func TestTalos(t *testing.T) { runEach(t, "e2e-talos", "--scenario", e2etalos.Scenarios()) }
+func TestSoak(t *testing.T)  { runLab(t, "soak", "--seed=1", "--minutes=10", "--tries=0") }
+
+// TestDemo runs the chapters that the kill parts do not cover.
+func TestDemo(t *testing.T) {
+	var args []string
+	for _, name := range demo.Chapters() {
+		args = append(args, "--only="+name)
+	}
+	runLab(t, append([]string{"demo"}, args...)...)
+}
