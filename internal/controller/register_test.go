@@ -27,6 +27,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/kit/product"
+	"github.com/maesh/provider-ichor/internal/test/lab"
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
 )
 
@@ -69,20 +70,9 @@ func startBench(t *testing.T) *bench {
 // eventually polls until problem returns nothing.
 func (b *bench) eventually(what string, problem func() string) {
 	b.t.Helper()
-	ticker := time.NewTicker(50 * time.Millisecond)
-	defer ticker.Stop()
-	deadline := time.NewTimer(45 * time.Second)
-	defer deadline.Stop()
-	for {
-		p := problem()
-		if p == "" {
-			return
-		}
-		select {
-		case <-ticker.C:
-		case <-deadline.C:
-			b.t.Fatalf("%s: %s", what, p)
-		}
+	var last string
+	if lab.Poll(b.ctx, what, 45*time.Second, 50*time.Millisecond, lab.Holds(func() bool { last = problem(); return last == "" })) != nil {
+		b.t.Fatalf("%s: %s", what, last)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
 // TestRotation has a machine take on one phase after the other. It shows each to who asks, not before it has, and answers all the while.
@@ -73,15 +74,7 @@ func TestRotation(t *testing.T) {
 		if _, err := a.Machine(address).ApplyConfig(t.Context(), data, talos.NoReboot); err != nil {
 			t.Fatalf("%s: it does not answer before it has taken it on: %v", want, err)
 		}
-		tick, deadline := time.NewTicker(50*time.Millisecond), time.After(simulatorTimeout)
-		for err := a.TakenOn(t.Context(), address); err != nil; err = a.TakenOn(t.Context(), address) {
-			select {
-			case <-tick.C:
-			case <-deadline:
-				t.Fatalf("%s: it never takes it on: %v", want, err)
-			}
-		}
-		tick.Stop()
+		kit.Eventually(t, "the machine is in phase "+string(want), func() error { return a.TakenOn(t.Context(), address) })
 		copies[string(want)] = a.Bundle()
 		if diff := cmp.Diff(working[want], workingCopies(t, copies, address)); diff != "" {
 			t.Errorf("%s: talosconfigs that work, by the phase in which they were copied: -want, +got:\n%s", want, diff)

@@ -40,6 +40,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 	"github.com/maesh/provider-ichor/internal/test/kit"
+	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/lagging"
 )
 
@@ -386,16 +387,8 @@ func (b *bench) quiet(name string, background *act.Background) {
 // soon waits for what happens in the background, which takes no time of the clock.
 func (b *bench) soon(what string, is func() bool) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for !is() {
-		select {
-		case <-ctx.Done():
-			b.t.Fatalf("waited in vain until %s", what)
-		case <-tick.C:
-		}
+	if err := lab.Poll(context.Background(), what, 10*time.Second, time.Millisecond, lab.Holds(is)); err != nil {
+		b.t.Fatal(err)
 	}
 }
 

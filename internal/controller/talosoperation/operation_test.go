@@ -38,6 +38,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 	"github.com/maesh/provider-ichor/internal/test/kit"
+	"github.com/maesh/provider-ichor/internal/test/lab"
 )
 
 const namespace, clusterName, weekly = "metal", "prod", "weekly"
@@ -211,21 +212,14 @@ func (w *world) start() {
 
 // quiet waits for the end of what was begun in the background, which takes no time of the clock.
 func (w *world) quiet() {
-	w.t.Helper()
 	running := func(s step.Step) bool {
 		return w.background.Running(facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: weekly, Purpose: string(s)}.String())
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for running(step.Defragment) || running(step.Snapshot) || running(step.Step(v1alpha1.OperationRestore)) || running(purposeVerify) ||
-		running(purposeCopy) {
-		select {
-		case <-ctx.Done():
-			w.t.Fatal("what was begun in the background does not end")
-		case <-tick.C:
-		}
+	purposes := []step.Step{step.Defragment, step.Snapshot, step.Step(v1alpha1.OperationRestore), purposeVerify, purposeCopy}
+	idle := lab.Holds(func() bool { return !slices.ContainsFunc(purposes, running) })
+	w.t.Helper()
+	if err := lab.Poll(context.Background(), "the background calls end", 10*time.Second, time.Millisecond, idle); err != nil {
+		w.t.Fatal(err)
 	}
 }
 

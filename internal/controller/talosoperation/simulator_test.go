@@ -37,6 +37,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/test/kit"
+	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/simulator"
 )
 
@@ -209,16 +210,8 @@ func (s *simulation) must(err error) {
 // await repeats an attempt until it succeeds.
 func (s *simulation) await(what string, attempt func(context.Context) error) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), 4*time.Minute)
-	defer cancel()
-	for tick := time.Tick(200 * time.Millisecond); ; <-tick {
-		err := attempt(ctx)
-		if err == nil {
-			return
-		}
-		if ctx.Err() != nil {
-			s.t.Fatalf("timed out waiting until %s: %v", what, err)
-		}
+	if err := lab.Poll(s.t.Context(), what, 4*time.Minute, 200*time.Millisecond, attempt); err != nil {
+		s.t.Fatal(err)
 	}
 }
 

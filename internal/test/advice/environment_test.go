@@ -56,6 +56,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/imagefactory"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/kit/product"
+	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/webhook"
 )
 
@@ -402,17 +403,10 @@ func (w *world) pass(kind string, o client.Object) {
 
 // quiet waits for the end of what a disruption has begun in the background, which takes no time of the clock.
 func (w *world) quiet(d facts.Disruption) {
+	idle := lab.Holds(func() bool { return !w.background.Running(d.String()) })
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
-	defer cancel()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for w.background.Running(d.String()) {
-		select {
-		case <-ctx.Done():
-			w.t.Fatal("what was begun in the background does not end")
-		case <-tick.C:
-		}
+	if err := lab.Poll(context.Background(), "the background call ends", time.Minute, time.Millisecond, idle); err != nil {
+		w.t.Fatal(err)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	kubeclient "k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/maesh/provider-ichor/internal/test/lab"
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
 )
 
@@ -26,20 +27,8 @@ const clusterTimeout = 2 * time.Minute
 // poll polls what nothing tells the test about, until it is so or clusterTimeout is over.
 func poll(t *testing.T, what string, is func(context.Context) error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), clusterTimeout)
-	defer cancel()
-	ticker := time.NewTicker(100 * time.Millisecond)
-	defer ticker.Stop()
-	for {
-		err := is(ctx)
-		if err == nil {
-			return
-		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			t.Fatalf("waited in vain until %s: %v", what, err)
-		}
+	if err := lab.Poll(t.Context(), what, clusterTimeout, 100*time.Millisecond, is); err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -18,6 +18,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/hardware"
 	"google.golang.org/grpc/codes"
+
+	"github.com/maesh/provider-ichor/internal/test/lab"
 )
 
 func TestFaultTable(t *testing.T) {
@@ -87,14 +89,8 @@ func TestNetworkFaults(t *testing.T) {
 // eventually looks again and again until the condition holds.
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	ctx, ticker := testContext(t), time.NewTicker(20*time.Millisecond)
-	defer ticker.Stop()
-	for !holds() {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			t.Fatalf("%s never came", what)
-		}
+	if err := lab.Poll(testContext(t), what, clusterTimeout, 20*time.Millisecond, lab.Holds(holds)); err != nil {
+		t.Fatal(err)
 	}
 }
 

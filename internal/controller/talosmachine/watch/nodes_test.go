@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/lab"
 )
 
 // woken waits until a machine is woken up, and returns its name.
@@ -114,23 +115,15 @@ func update(t *testing.T, api kubernetes.Interface, n *corev1.Node) {
 
 // ensure begins a watch as soon as watches may begin.
 func ensure(t *testing.T, w *Nodes, cluster types.NamespacedName, api kubernetes.Interface) {
-	t.Helper()
-	deadline := time.After(10 * time.Second)
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for {
+	started := lab.Holds(func() bool {
 		w.Ensure(cluster, api)
 		w.mu.Lock()
-		begun := w.watches[cluster].api == api
-		w.mu.Unlock()
-		if begun {
-			return
-		}
-		select {
-		case <-deadline:
-			t.Fatal("the watch was not begun")
-		case <-tick.C:
-		}
+		defer w.mu.Unlock()
+		return w.watches[cluster].api == api
+	})
+	t.Helper()
+	if err := lab.Poll(context.Background(), "the watch starts", 10*time.Second, time.Millisecond, started); err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
+	"github.com/maesh/provider-ichor/internal/test/lab"
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
 	"github.com/maesh/provider-ichor/internal/xpkg"
 )
@@ -231,22 +232,14 @@ func stopped(t *testing.T, stop func() error) {
 // within polls until check returns no error.
 func within(t *testing.T, c *Crossplane, what string, check func(context.Context) error) {
 	t.Helper()
-	ticker := time.NewTicker(200 * time.Millisecond)
-	defer ticker.Stop()
-	deadline := time.NewTimer(patience)
-	defer deadline.Stop()
-	for {
-		err := check(t.Context())
-		if err == nil {
-			return
+	exited := func() error { return errors.Join(c.core.Err(), c.rbac.Err()) }
+	err := lab.Await(t.Context(), what, patience, func(context.Context) error {
+		if exited() != nil {
+			return nil // The error is reported below.
 		}
-		if broken := errors.Join(c.core.Err(), c.rbac.Err()); broken != nil {
-			t.Fatalf("while waiting until %s: %v", what, broken)
-		}
-		select {
-		case <-ticker.C:
-		case <-deadline.C:
-			t.Fatalf("timed out waiting until %s: %v", what, errors.Join(err, c.Err()))
-		}
+		return check(t.Context())
+	})
+	if err != nil || exited() != nil {
+		t.Fatalf("%s: %v", what, errors.Join(err, c.Err()))
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/maesh/provider-ichor/internal/test/lab"
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
 )
 
@@ -36,15 +37,8 @@ func TestMain(m *testing.M) {
 // within polls until ok, and fails the test if that takes longer than any busy machine should need.
 func within(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	ticker := time.NewTicker(50 * time.Millisecond)
-	defer ticker.Stop()
-	deadline := time.After(2 * time.Minute)
-	for !ok() {
-		select {
-		case <-ticker.C:
-		case <-deadline:
-			t.Fatalf("waited too long until %s", what)
-		}
+	if err := lab.Poll(context.Background(), what, 2*time.Minute, 50*time.Millisecond, lab.Holds(ok)); err != nil {
+		t.Fatal(err)
 	}
 }
 
