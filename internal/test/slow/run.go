@@ -28,8 +28,8 @@ type Runner struct {
 	Out  io.Writer
 }
 
-// Run runs the named parts, and the parts of the named groups that are not current. It records each success immediately, and continues after
-// a failure.
+// Run runs the named parts, and the parts of the named groups that are not current. It records each success immediately, and
+// continues after a failure.
 func (r Runner) Run(ctx context.Context, names ...string) error {
 	ctx, stop := limits.Watch(ctx, 0)
 	defer stop()

@@ -234,12 +234,12 @@ func within(t *testing.T, c *Crossplane, what string, check func(context.Context
 	t.Helper()
 	exited := func() error { return errors.Join(c.core.Err(), c.rbac.Err()) }
 	err := lab.Await(t.Context(), what, patience, func(context.Context) error {
-		if exited() != nil {
-			return nil // The error is reported below.
+		if err := exited(); err != nil {
+			t.Fatalf("%s: %v", what, errors.Join(err, c.Err()))
 		}
 		return check(t.Context())
 	})
-	if err != nil || exited() != nil {
+	if err != nil {
 		t.Fatalf("%s: %v", what, errors.Join(err, c.Err()))
 	}
 }

@@ -70,7 +70,7 @@ func checkMemory(root fs.FS) error {
 		available = kib << 10
 	}
 	const cgroups = "sys/fs/cgroup"
-	own, _ := readValue(root, "proc/self/cgroup", "0::")
+	own := readValue(root, "proc/self/cgroup", "0::")
 	for dir := path.Join(cgroups, own); strings.HasPrefix(dir, cgroups); dir = path.Dir(dir) {
 		if limit, ok := readNumber(root, dir+"/memory.max", ""); ok {
 			used, _ := readNumber(root, dir+"/memory.current", "")
@@ -86,18 +86,17 @@ func checkMemory(root fs.FS) error {
 }
 
 // readValue returns the rest of the first line that starts with a prefix.
-func readValue(root fs.FS, file, prefix string) (string, bool) {
+func readValue(root fs.FS, file, prefix string) string {
 	text, _ := fs.ReadFile(root, file) // A missing file has no value.
 	for line := range strings.Lines(string(text)) {
 		if value, ok := strings.CutPrefix(line, prefix); ok {
-			return strings.TrimSpace(value), true
+			return strings.TrimSpace(value)
 		}
 	}
-	return "", false
+	return ""
 }
 
 func readNumber(root fs.FS, file, prefix string) (int64, bool) {
-	value, _ := readValue(root, file, prefix)
-	n, err := strconv.ParseInt(strings.TrimSuffix(value, " kB"), 10, 64)
+	n, err := strconv.ParseInt(strings.TrimSuffix(readValue(root, file, prefix), " kB"), 10, 64)
 	return n, err == nil
 }
