@@ -29,6 +29,7 @@ var definitions = map[string][]string{
 	"ClusterProviderConfig": {"package", "crds", "ichor.maesh.dev_clusterproviderconfigs.yaml"},
 	"ProviderConfig":        {"package", "crds", "ichor.maesh.dev_providerconfigs.yaml"},
 	"TalosInventory":        {"package", "crds", "ichor.maesh.dev_talosinventories.yaml"},
+	"TalosMachineClass":     {"package", "crds", "ichor.maesh.dev_talosmachineclasses.yaml"},
 	"TalosOperation":        {"package", "crds", "ichor.maesh.dev_talosoperations.yaml"},
 	"TalosTopologyClaim":    {"package", "configuration", "xtalostopology", "definition.yaml"},
 	"TalosCluster":          {"package", "crds", "ichor.maesh.dev_talosclusters.yaml"},

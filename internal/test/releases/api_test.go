@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"go/types"
 	"slices"
+	"strings"
 	"testing"
 
 	"golang.org/x/exp/apidiff"
@@ -57,17 +58,27 @@ func checkSchemas(t *testing.T, old string) {
 func describeSchemas(t *testing.T, dir string) []string {
 	t.Helper()
 	var lines []string
+	for name, s := range loadSchemas(t, dir) {
+		lines = append(append(lines, name+": "+s.Title), describeField(name, s)...)
+	}
+	return lines
+}
+
+// loadSchemas returns the schema of each version of each CRD and XRD. The title of a schema has its kind and scope.
+func loadSchemas(t *testing.T, dir string) map[string]*extv1.JSONSchemaProps {
+	t.Helper()
+	all := map[string]*extv1.JSONSchemaProps{}
 	for _, file := range glob(t, dir, "package/crds/*.yaml", "package/configuration/*/definition.yaml") {
 		crd := &extv1.CustomResourceDefinition{} // An XRD has the same fields for names, versions and schemas.
 		must(t, yaml.Unmarshal(readFile(t, file), crd))
 		for _, v := range crd.Spec.Versions {
-			name := crd.GetName() + "/" + v.Name
-			lines = append(lines, fmt.Sprintf("%s: kind %s, scope %s, served %t", name, crd.Spec.Names.Kind, crd.Spec.Scope, v.Served))
-			delete(v.Schema.OpenAPIV3Schema.Properties, "metadata") // Kubernetes defines it.
-			lines = append(lines, describeField(name, v.Schema.OpenAPIV3Schema)...)
+			s := v.Schema.OpenAPIV3Schema
+			s.Title = fmt.Sprintf("group %s, kind %s, scope %s, served %t", crd.Spec.Group, crd.Spec.Names.Kind, crd.Spec.Scope, v.Served)
+			delete(s.Properties, "metadata") // Kubernetes defines it.
+			all[crd.Spec.Names.Plural+"/"+v.Name] = s
 		}
 	}
-	return lines
+	return all
 }
 
 func describeField(path string, s *extv1.JSONSchemaProps) []string {
@@ -78,22 +89,16 @@ func describeField(path string, s *extv1.JSONSchemaProps) []string {
 	if s.Default != nil {
 		lines = append(lines, path+": default "+string(s.Default.Raw))
 	}
-	for name, field := range s.Properties {
-		if !slices.Contains(s.Required, name) {
-			lines = append(lines, path+"."+name+": optional")
+	for suffix, child := range children(s) {
+		if name, isField := strings.CutPrefix(suffix, "."); isField && !slices.Contains(s.Required, name) {
+			lines = append(lines, path+suffix+": optional")
 		}
-		lines = append(lines, describeField(path+"."+name, &field)...)
-	}
-	if s.Items != nil {
-		lines = append(lines, describeField(path+"[]", s.Items.Schema)...)
-	}
-	if more := s.AdditionalProperties; more != nil && more.Schema != nil {
-		lines = append(lines, describeField(path+"{}", more.Schema)...)
+		lines = append(lines, describeField(path+suffix, child)...)
 	}
 	return lines
 }
 
-// checkExamples validates the examples of the release with the current schemas. This finds new required fields and stricter rules.
+// checkExamples validates the examples of the release with the current schemas.
 func checkExamples(t *testing.T, old string) {
 	checked := 0
 	for _, file := range glob(t, old, "examples/*/*.yaml") {

@@ -28,6 +28,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/metrics"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/topology"
 )
 
 // writeData runs testdata/writer with the code of the release, and returns the directory with its output.
@@ -36,7 +37,8 @@ func writeData(t *testing.T, r release, old string) string {
 	source, out := filepath.Join(old, "cmd", "writer"), t.TempDir()
 	must(t, os.Mkdir(source, 0o700))
 	for _, name := range r.writers {
-		must(t, os.WriteFile(filepath.Join(source, name), readFile(t, "testdata", "writer", name), 0o600))
+		text := strings.NewReplacer(r.renames...).Replace(string(readFile(t, "testdata", "writer", name)))
+		must(t, os.WriteFile(filepath.Join(source, name), []byte(text), 0o600))
 	}
 	run(t, old, "go", "run", "./cmd/writer", out)
 	return out
@@ -129,8 +131,40 @@ func rewriteRecord(key string, stored metav1.ObjectMeta) (metav1.Object, error) 
 	case v1alpha1.AnnotationOperationRecord:
 		r, err := (&v1alpha1.TalosOperation{ObjectMeta: stored}).OperationRecord()
 		return op, errors.Join(err, op.SetOperationRecord(r))
+	case v1alpha1.AnnotationFailedChange:
+		f, err := (&v1alpha1.TalosCluster{ObjectMeta: stored}).FailedChange()
+		if err != nil {
+			return nil, err
+		}
+		cluster := &v1alpha1.TalosCluster{}
+		return cluster, cluster.SetFailedChange(*f)
 	}
 	return nil, errors.New("unknown record " + key)
+}
+
+// checkHardwarePins checks that each machine of the release keeps its identity.
+func checkHardwarePins(t *testing.T, data string) {
+	for _, p := range *decode[[]struct {
+		Machine               v1alpha1.TalosMachine
+		UUID, HardwareAddress string
+	}](t, data, "pins.json") {
+		if uuid, address := p.Machine.PinnedUUID(), p.Machine.PinnedHardwareAddress(); uuid != p.UUID || address != p.HardwareAddress {
+			t.Errorf("the pin %s, %s is read as %s, %s", p.UUID, p.HardwareAddress, uuid, address)
+		}
+	}
+}
+
+// checkVMRecords reads and writes the record of a VM in each phase.
+func checkVMRecords(t *testing.T, data string) {
+	records := *decode[[]topology.Record](t, data, "vms.json")
+	rewritten, err := json.Marshal(records)
+	must(t, err)
+	checkSame(t, "the VM record", readFile(t, data, "vms.json"), rewritten)
+	for i, want := range []topology.Phase{topology.Pending, topology.Attached, topology.Retiring} {
+		if records[i].Phase != want {
+			t.Errorf("the phase %s is stored as %s", want, records[i].Phase)
+		}
+	}
 }
 
 // checkLeases checks that each holder of a lock of the release still holds it.

@@ -21,6 +21,8 @@ type release struct {
 	commands []string
 	// writers are the files in testdata/writer that compile against the release.
 	writers []string
+	// renames are pairs of old and new text that adapt the writers to the internal names of the release.
+	renames []string
 	// apiBreaks are the incompatible Go API changes that a later release made and depends on. docs/install.md has the upgrade steps.
 	apiBreaks []string
 }
@@ -49,17 +51,29 @@ var releases = []release{
 		commands: []string{"provider", "function-ichor-topology", "ichorctl"},
 		writers:  []string{"main.go", "operations.go"},
 	},
+	{
+		commit:   "e0aac477",
+		commands: []string{"provider", "function-ichor-topology", "ichorctl"},
+		writers:  []string{"main.go", "operations.go", "classes.go"},
+		renames: []string{
+			"internal/clusterlock", "internal/kube/clusterlock", "internal/machineconfig", "internal/talos/machineconfig",
+			"internal/snapshot", "internal/snapshotstore", "snapshot.NewKeeper", "snapshotstore.NewRepository", "snapshot.", "snapshotstore.",
+		},
+	},
 }
 
 func TestReleases(t *testing.T) {
 	if !*enabled {
 		t.Skip("run make compat")
 	}
-	for _, r := range releases {
+	for i, r := range releases {
 		t.Run(r.commit, func(t *testing.T) {
 			old := checkout(t, r.commit)
 			t.Run("GoAPI", func(t *testing.T) { checkGoAPI(t, r, old) })
 			t.Run("Schemas", func(t *testing.T) { checkSchemas(t, old) })
+			if i == len(releases)-1 {
+				t.Run("Rules", func(t *testing.T) { checkRules(t, old) })
+			}
 			t.Run("Examples", func(t *testing.T) { checkExamples(t, old) })
 			t.Run("Commands", func(t *testing.T) { checkCommands(t, r, old) })
 			t.Run("MakeTargets", func(t *testing.T) { checkKept(t, makeTargets(t, old), makeTargets(t, kit.Path())) })
@@ -71,6 +85,10 @@ func TestReleases(t *testing.T) {
 			t.Run("PKI", func(t *testing.T) { checkPKI(t, data) })
 			if slices.Contains(r.writers, "operations.go") {
 				t.Run("Snapshots", func(t *testing.T) { checkSnapshots(t, data) })
+			}
+			if slices.Contains(r.writers, "classes.go") {
+				t.Run("HardwarePins", func(t *testing.T) { checkHardwarePins(t, data) })
+				t.Run("VMRecords", func(t *testing.T) { checkVMRecords(t, data) })
 			}
 		})
 	}

@@ -53,7 +53,7 @@ func write(name string, value any) {
 	check(os.WriteFile(filepath.Join(os.Args[1], name+".json"), must(json.Marshal(value)), 0o600))
 }
 
-// filled returns a value in which every field is set.
+// filled returns a value in which every stored field is set.
 func filled[T any]() T {
 	var value T
 	fill(reflect.ValueOf(&value).Elem())
@@ -70,6 +70,12 @@ func fill(v reflect.Value) {
 	case *time.Time:
 		*p = time.Unix(1<<30, 0)
 		return
+	case *runtime.RawExtension:
+		p.Raw = []byte(`{"a":"b"}`)
+		return
+	case *any:
+		*p = "a1"
+		return
 	case *intstr.IntOrString:
 		*p = intstr.FromString("unknown")
 		return
@@ -83,7 +89,9 @@ func fill(v reflect.Value) {
 		fill(v.Index(0))
 	case reflect.Struct:
 		for i := range v.NumField() {
-			fill(v.Field(i))
+			if v.Type().Field(i).Tag.Get("json") != "-" {
+				fill(v.Field(i))
+			}
 		}
 	case reflect.Map:
 		key, value := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
