@@ -36,7 +36,7 @@ type ChangeRecord struct {
 	// Revision identifies the fields of the TalosCluster that determine machine configurations. It is empty in records of earlier provider
 	// versions.
 	Revision string `json:"revision,omitempty"`
-	// Kubernetes is the desired Kubernetes version at the time of the change. A machine can be reverted only from this version.
+	// Kubernetes is the version that the configuration was rendered for. A machine can be reverted only from this version.
 	Kubernetes string `json:"kubernetes,omitempty"`
 	// Tried is true if the change was applied in try mode, in which Talos reverts it automatically unless it is confirmed.
 	Tried bool `json:"tried,omitempty"`

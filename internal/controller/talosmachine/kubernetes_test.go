@@ -158,6 +158,29 @@ func TestImagesArePulledBeforeUpgrade(t *testing.T) {
 	t.Errorf("cp-2 was not upgraded: %q; sent %q", b.condition("cp-2", v1alpha1.TypeConfigApplied).Message, b.sent())
 }
 
+// TestUpgradeDuringChange checks that a Kubernetes upgrade cannot skip its preflight checks by joining a change in progress.
+func TestUpgradeDuringChange(t *testing.T) {
+	all := append(slices.Clone(four[:3]), "w-1")
+	b := newConfigured(t, four[:3], all[3:])
+	b.passAll(all, func() bool { return b.allApplied(all) })
+	b.releaseKubelets()
+	relax := b.tightenBudget("cp-2")
+	b.needReboot("cp-2")
+	b.cordonBy("cp-2")
+	b.declareVersions("v1.13.9", "v1.36.0")
+	relax()
+	isUpgraded := func() bool { return machineconfig.APIServerVersion(b.Machine("cp-2").Active) == "v1.36.0" }
+	for range maxPasses { // The other machines have not pulled the images.
+		b.pass("cp-2")
+	}
+	if isUpgraded() || count(b.sent(), "Reboot") != 1 {
+		t.Fatalf("cp-2 must finish its change with the running Kubernetes version; sent %q", b.sent())
+	}
+	if b.passAll(all, isUpgraded); !isUpgraded() {
+		t.Errorf("cp-2 was not upgraded: %s", b.condition("cp-2", v1alpha1.TypeConfigApplied).Message)
+	}
+}
+
 // TestInitialKubeletVersion: a machine that joins while another Kubernetes is on its way gets no newer kubelet than the oldest API server.
 func TestInitialKubeletVersion(t *testing.T) {
 	const before, after = "v1.35.4", "v1.36.0"

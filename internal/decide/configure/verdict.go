@@ -50,7 +50,7 @@ type Config struct {
 	// Withdrawn is true if the last change is a Talos upgrade that the machine has not booted, and the spec has an older version again.
 	Withdrawn bool
 	// KeepsKubernetes is true if the desired configuration has the running Kubernetes version, because the pull of Kubernetes images or of
-	// the Talos installer has failed.
+	// the Talos installer has failed, or because a change in progress precedes the upgrade.
 	KeepsKubernetes bool
 	// Irreversible is true if the configuration upgrades the API server to a version whose data the previous version cannot read.
 	Irreversible bool

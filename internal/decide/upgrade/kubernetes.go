@@ -25,6 +25,13 @@ func NeedsImages(c configure.Config, node facts.Node, kubelet, pulled, desired s
 // IsKubeletOutdated reports whether a machine has not completed the upgrade to the desired Kubernetes version.
 func IsKubeletOutdated(kubelet, desired string) bool { return compat.Newer(desired, kubelet) }
 
+// WaitsForChange reports whether a minor upgrade was requested after the change in progress had started. sent is the Kubernetes version
+// in that change. The machine finishes the change with its running version, because only a new change passes the preflight checks and the
+// rollout policy. A patch version does not wait, because it may be the correction that the machine needs.
+func WaitsForChange(last configure.Last, sent, desired string) bool {
+	return last.IsOpen() && !last.Postponed && compat.Newer(desired, sent) && !SameMinor(desired, sent)
+}
+
 // FailedPullNotice describes the failed pull that defers the Kubernetes upgrade of a machine, or is empty. The machine then gets its
 // pending configuration changes with the running version, because they may contain the registry settings. Until the kubelets are upgraded,
 // a failure on any machine counts: the control planes wait for its images, and it waits for the control planes in the rollout order.

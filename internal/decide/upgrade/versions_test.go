@@ -123,6 +123,24 @@ func TestPreflight(t *testing.T) {
 	}
 }
 
+func TestWaitsForChange(t *testing.T) {
+	for name, tc := range map[string]struct {
+		last configure.Last
+		sent string
+		want bool
+	}{
+		"InProgress":       {configure.Last{Change: "a"}, "v1.35.4", true},
+		"Finished":         {configure.Last{Change: "a", Kept: true}, "v1.35.4", false},
+		"Postponed":        {configure.Last{Change: "a", Postponed: true}, "v1.35.4", false},
+		"PatchCorrection":  {configure.Last{Change: "a"}, "v1.36.0", false},
+		"RecordHasNoField": {configure.Last{Change: "a"}, "", false},
+	} {
+		if got := WaitsForChange(tc.last, tc.sent, "v1.36.1"); got != tc.want {
+			t.Errorf("%s: got %t, want %t", name, got, tc.want)
+		}
+	}
+}
+
 func TestFailedPullNotice(t *testing.T) {
 	const desired = "v1.36.1"
 	for name, tc := range map[string]struct {

@@ -62,6 +62,8 @@ type Result struct {
 	Config configure.Config
 	// Desired is the rendered configuration. Previous is the configuration on disk, if the machine is trying another one.
 	Desired, Previous []byte
+	// Kubernetes is the version that Desired was rendered for.
+	Kubernetes string
 	// Diff is the redacted difference, if the configurations were compared.
 	Diff facts.Known[string]
 	// Deferred describes the differences that take effect later than they are applied.
@@ -201,9 +203,11 @@ func (c *comparison) compareActive(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if c.FailedPull != "" || c.talos.HasFailedPull(c.Facts) {
+	if c.FailedPull != "" || c.talos.HasFailedPull(c.Facts) ||
+		upgrade.WaitsForChange(c.result.Config.Last, c.record.Kubernetes, in.KubernetesVersion) {
 		in = c.withRunningKubernetes(in)
 	}
+	c.result.Kubernetes = in.KubernetesVersion
 	digest, err := in.Digest()
 	if err != nil {
 		return err

@@ -42,8 +42,8 @@ type healthyMachine struct {
 	node          uint8
 	labeled       bool
 
-	// last is the change in the record. The flags are its state.
-	last                         changeSet
+	// last is the change in the record, and sent has its Kubernetes version. The flags are its state.
+	last, sent                   changeSet
 	open, tried, begun, deferred bool
 	// overdue is true if the drain has exceeded its timeout.
 	overdue bool
@@ -186,7 +186,7 @@ func (d combinations) config(w *healthyCluster, i uint8) configure.Config {
 		Active: facts.Of(next == 0), Persistent: facts.Of(m.disk&configChanges == rendered&configChanges),
 		NeedsReboot: facts.Of(next&rebootChange != 0), Drain: next&kubeletUpgrade != 0,
 		Trying: m.open && m.tried, Tentative: m.open && m.tried && m.running != m.disk, KeepsKubernetes: d.keepsKubernetes(w, i),
-		Last: configure.Last{Change: m.last.name(), Kept: !m.open, Started: m.begun, Postponed: m.deferred},
+		Last: m.lastChange(),
 	}
 	if m.last == talosUpgrade {
 		c.Last.Talos = talosNames[1]
@@ -282,8 +282,11 @@ func (d combinations) reconcile(w *healthyCluster, i uint8) string {
 
 // act applies the effect of a step.
 func (d combinations) act(w *healthyCluster, i uint8, next changeSet, s decision.Step) {
-	m := &w.machines[i]
+	m, keeps := &w.machines[i], d.keepsKubernetes(w, i)
 	record := func() {
+		if m.sent = 0; next != 0 && !keeps {
+			m.sent = w.spec & kubernetesUpgrade
+		}
 		m.last, m.open, m.tried, m.begun, m.deferred, m.overdue = next, next != 0, s == decision.Try, s == decision.Begin, false, false
 	}
 	switch s {

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 )
@@ -57,11 +58,19 @@ func (d combinations) pull(w *healthyCluster, i uint8, kind changeSet) bool {
 	return succeeds
 }
 
+func (m healthyMachine) lastChange() configure.Last {
+	return configure.Last{Change: m.last.name(), Kept: !m.open, Started: m.begun, Postponed: m.deferred}
+}
+
 func (d combinations) keepsKubernetes(w *healthyCluster, i uint8) bool {
+	m := w.machines[i]
+	if upgrade.WaitsForChange(m.lastChange(), m.sent.kubernetes(kubernetesUpgrade), w.spec.kubernetes(kubernetesUpgrade)) {
+		return true
+	}
 	if d.mirrored == 0 {
 		return false
 	}
-	f, isOutdated := d.facts(w, i), w.spec&kubernetesUpgrade != 0 && w.machines[i].running&kubeletUpgrade == 0
+	f, isOutdated := d.facts(w, i), w.spec&kubernetesUpgrade != 0 && m.running&kubeletUpgrade == 0
 	return w.talos(i).HasFailedPull(f) ||
 		(isOutdated && upgrade.FailedPullNotice(f, f.Machines[i].ID, newKubernetes, w.spec.kubernetes(kubeletUpgrade)) != "")
 }
