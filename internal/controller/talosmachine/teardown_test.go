@@ -81,6 +81,19 @@ func TestTeardownIsNotRefused(t *testing.T) {
 	}
 }
 
+// TestTeardownDuringRemoval deletes the cluster while a control plane holds the lock for a blocked drain. The workers need that lock.
+func TestTeardownDuringRemoval(t *testing.T) {
+	b := newBench(t, 3, four, []string{"w-1"})
+	b.tightenBudget("cp-4")
+	b.remove("cp-4")
+	b.cordonBy("cp-4")
+	b.tearDown()
+	done := func() bool { return b.isRemoved("w-1") && b.get("cp-4") == nil }
+	if b.passAll([]string{"w-1", "cp-4"}, done); !done() {
+		t.Errorf("the teardown is stuck: w-1 reports %s; sent %q", b.removalReason("w-1"), b.sent())
+	}
+}
+
 func TestTeardown(t *testing.T) {
 	b := newBench(t, 3, four[:3], []string{"w-1", "w-2"})
 	b.tearDown()

@@ -21,7 +21,7 @@ func (r removal) teardown() step.Decision {
 	if r.Machine.Role == facts.Worker {
 		return r.finish()
 	}
-	if workers := r.remainingMachines(facts.Worker); len(workers) > 0 && !r.hasLeftEtcd() && !r.isResetSent() {
+	if workers := r.awaitedWorkers(); len(workers) > 0 {
 		return r.Wait(reasons.AwaitingWorkers, "Waiting until the workers are removed: %s", strings.Join(workers, ", "))
 	}
 	switch {
@@ -73,11 +73,18 @@ func (r removal) leaveBeforeReset() step.Decision {
 	return r.leaveEtcd()
 }
 
-// remainingMachines returns the names of the other machines with a role that the teardown has not removed yet.
-func (r removal) remainingMachines(role facts.Role) []string {
+// awaitedWorkers returns the names of the workers that a teardown removes before this machine. A removal that has already started
+// holds the lock and may have a leave in flight, so it finishes first. The last member always waits, because workers need it.
+func (r removal) awaitedWorkers() []string {
+	if !r.Cluster.Teardown || r.Machine.Role == facts.Worker || r.hasLeftEtcd() || r.isResetSent() {
+		return nil
+	}
+	if r.Machine.Record != nil && !r.isLastMember() {
+		return nil
+	}
 	var names []string
 	for _, m := range r.Cluster.Machines {
-		if m.ID != r.Machine.ID && m.Role == role && m.Approved && !m.Removed {
+		if m.Role == facts.Worker && m.Approved && !m.Removed {
 			names = append(names, m.Name)
 		}
 	}
