@@ -137,7 +137,7 @@ func checkBreaks(t *testing.T, found, known []string) {
 	t.Helper()
 	for _, b := range found {
 		if !slices.Contains(known, b) {
-			t.Errorf("removed or changed: %s", b)
+			t.Errorf("removed, changed or stricter: %s", b)
 		}
 	}
 	for _, b := range known {
