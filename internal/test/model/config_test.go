@@ -8,13 +8,15 @@ import (
 
 // A config describes a small cluster and the events that can happen to it.
 type config struct {
-	// voters are healthy control planes. spares are unapproved machines in maintenance mode. declared is the desired count, and replicas is
-	// the number of provider processes.
-	voters, spares, declared, replicas uint8
+	// voters are healthy control planes. spares are unapproved control planes in maintenance mode. declared is the desired count, and
+	// replicas is the number of provider processes.
+	voters, spares, workers, declared, replicas uint8
 	// These budgets limit the faults, the deletions and the other requests.
 	faults, deletes, edits uint8
 	// These fields enable additional faults.
-	deaths, addressSwaps, wipes, lockDeleted, alarms, wipeFails bool
+	deaths, addressSwaps, wipes, lockDeleted, alarms, wipeFails, apiOutages bool
+	// joinsFail makes each new etcd member a learner that never starts.
+	joinsFail bool
 	// staleCache lets the cache of a replica miss a change of an object, which counts as a fault.
 	staleCache bool
 	// clockSkew lets a replica consider the lock expired at any time.
@@ -42,7 +44,7 @@ func (c config) String() string {
 	return strings.Join(set, ",")
 }
 
-func (c config) size() uint8 { return c.voters + c.spares }
+func (c config) size() uint8 { return c.voters + c.spares + c.workers }
 
 // A checker moves the worlds of one config under some rules.
 type checker struct {
@@ -62,24 +64,15 @@ func newChecker(cfg config, r rules) *checker { return &checker{cfg: cfg, judge:
 // begin is a cluster that works and of which nothing is asked.
 func (c *checker) begin() world {
 	w := world{declared: c.cfg.declared, faults: c.cfg.faults, deletes: c.cfg.deletes, edits: c.cfg.edits, leader: 1}
+	w.joinsFail = c.cfg.joinsFail
 	for i := range uint8(maxMachines) {
 		m := &w.machines[i]
 		switch {
 		case i < c.cfg.voters:
-			*m = machine{
-				declared: true,
-				approved: true,
-				up:       true,
-				heard:    true,
-				etcd:     true,
-				data:     1,
-				born:     1,
-				seen:     1,
-				noted:    true,
-				voters:   bit(1),
-				node:     true,
-				pods:     true,
-			}
+			*m = machine{declared: true, approved: true, up: true, heard: true, node: true, pods: true}
+			m.etcd, m.noted, m.data, m.born, m.seen, m.voters = true, true, 1, 1, 1, bit(1)
+		case i < c.cfg.voters+c.cfg.workers:
+			*m = machine{declared: true, approved: true, up: true, heard: true, node: true, pods: true, worker: true}
 		case i < c.cfg.size():
 			*m = machine{declared: true, up: true, heard: true, blank: true}
 		default:
@@ -104,6 +97,7 @@ func (c *checker) moves(w world, f func(move[world])) bool {
 	if c.quiet && !c.acting {
 		c.help(w)
 	}
+	c.helpWorkers(w)
 	if w.faults > 0 {
 		c.fail(w)
 	}
@@ -156,7 +150,7 @@ func (c *checker) why(w world) []string {
 		for _, k := range []work{removing, rebooting, rejoining} {
 			if w.due(0, i, k) {
 				v := c.judge.ask(&w, i, k)
-				lines = append(lines, fmt.Sprintf("(cp-%d is told: %s%s)", i+1, v.reason, map[bool]string{true: v.step.String()}[v.kind == act]))
+				lines = append(lines, fmt.Sprintf("(m%d is told: %s%s)", i+1, v.reason, map[bool]string{true: v.step.String()}[v.kind == act]))
 			}
 		}
 	}

@@ -111,6 +111,7 @@ const (
 	wayDisarm
 	wayWipe
 	wayRejoin
+	wayRecoverAPI
 )
 
 // phrases identify the next steps that a product message suggests. The modeled user performs only these steps.
@@ -150,7 +151,9 @@ var phrases = []struct {
 	{wayDeclare, "has no TalosMachine, create one"},
 	{wayDisarm, "disarm the alarm"},
 	{wayWipe, "wipe or replace its disk manually"},
+	{wayWipe, "Wipe it manually"},
 	{wayAddress, "correct spec.forProvider.address"},
+	{wayRecoverAPI, "Bring the Kubernetes API"},
 	{wayRejoin, "ichor.maesh.dev/rejoin"},
 }
 
@@ -251,7 +254,7 @@ func summary(k work, d decision.Decision) (verdict, string) {
 			notesReset: d.Record.Reset,
 			keepsOut:   d.Record.KeptOut,
 			keepsBoot:  d.Record.BootID == firstBoot,
-			resets:     uint8(d.Record.Resets),
+			resets:     uint8(min(d.Record.Resets, 3)), // The resets of a worker have no limit.
 			forward:    d.Irreversible,
 		}
 		v.owner, v.member = named(d.Member)

@@ -6,7 +6,7 @@
 //	  ▲                                     │ killed, paused or stale at any arrow
 //	  └── settle, heal ── faults, requests ─┴─ the next step that a refusal suggests to the user
 //
-// A state (state_test.go) is one comparable value. For each control plane, it holds the object, the hardware, all past and present etcd
+// A state (state_test.go) is one comparable value. For each machine, it holds the object, the hardware, all past and present etcd
 // members and the Node. It also holds the Lease, the progress of two replicas, and the remaining faults and requests. The moves
 // (events_test.go, reconcile_test.go, remediation_test.go) are:
 //
@@ -20,7 +20,7 @@
 //   - fault: a process is killed or paused at any point. A machine stops, is lost, returns with its old data, is wiped manually, or loses
 //     its address to an unrelated host or another machine. Its etcd stops, its status is lost, or its leave fails. A reset returns OK
 //     without starting, or reboots without wiping, once or every time. A voter misses a member removal, clock skew affects lock expiry,
-//     or the Lease is deleted manually.
+//     the Lease is deleted manually, the Kubernetes API fails, or a new learner never starts.
 //   - request: a deletion, with or without permission, up to two at a time; a configuration that needs a reboot; an explicit reboot; an
 //     approval; a new desired count; the cancellation of a removal; the deletion of the cluster.
 //   - help: when no automatic move is possible, a user performs exactly the next step that the wait or refusal suggests.
@@ -70,7 +70,7 @@
 //
 // The main cluster model excludes:
 //
-//   - workers, which have no etcd member but the same steps;
+//   - changes and reboots of workers, which the rollout and operation models cover;
 //   - volumes and holds, which are waits before the point of no return, like an unfinished drain;
 //   - PodDisruptionBudgets that never allow an eviction, and alarms;
 //   - reads within one survey that happen at different times;

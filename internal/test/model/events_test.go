@@ -52,8 +52,8 @@ func (c *checker) settle(w world) {
 		n.lock.expired = true
 		n.slow()
 		why := settle
-		if w.busy(w.lock.holder) {
-			why = fault // It takes a process that is paused.
+		if w.busy(w.lock.holder) || (!w.lock.operation && w.due(elsewhere, w.lock.holder-1, removing)) {
+			why = fault // Each reconcile of a removal renews the lock, so this takes a process that is paused.
 		}
 		c.emit(n, action{verb: expires}, why, violation{})
 	}
@@ -99,11 +99,14 @@ func (c *checker) settleMachine(w world, i uint8) {
 		n.slow()
 		c.emit(n, did, settle, w.checkInstall(i))
 		return
-	case m.etcd && m.data == 0 && m.born < maxGeneration && w.acceptsJoin(i):
+	case m.etcd && !m.worker && m.data == 0 && m.born < maxGeneration && w.acceptsJoin(i):
 		did.verb = joins
 		// Talos takes out what has the same name, on its own.
 		t.born++
 		t.data, t.voters, t.learner = t.born, 0, bit(t.born)
+		if w.joinsFail {
+			t.data = 0
+		}
 	case m.runs() && m.learner&bit(m.data) != 0 && w.serves():
 		did.verb = isPromoted
 		t.voters, t.learner = t.voters|bit(m.data), t.learner&^bit(m.data)
@@ -168,6 +171,10 @@ func (c *checker) heal(w world) {
 		}
 		c.emit(n, did, heal, violation{})
 	}
+	if n := w; w.apiDown {
+		n.apiDown = false
+		c.emit(n, action{verb: apiRecovers}, heal, violation{})
+	}
 	if n := w; w.alarm == untold {
 		n.alarm = noAlarm
 		c.emit(n, action{verb: tellsAlarms}, heal, violation{})
@@ -205,6 +212,10 @@ func (c *checker) fail(w world) {
 		for k := range c.cfg.size() {
 			c.failing(w, i, k != i && w.machines[k].at == itself && w.machines[k].born > 0, givesAddress, func(t *machine) { t.at = twins + k })
 		}
+	}
+	if n := w; !w.apiDown && c.cfg.apiOutages {
+		n.faults, n.apiDown = w.faults-1, true
+		c.emit(n, action{verb: apiFails}, fault, violation{})
 	}
 	if n := w; w.alarm == noAlarm && c.cfg.alarms {
 		n.faults--
@@ -250,27 +261,10 @@ func (c *checker) request(w world) {
 				c.emit(n, action{verb: isPruned, machine: i}, ask, violation{})
 			}
 		}
-		c.asking(
-			w,
-			i,
-			m.approved && !m.deleting && m.config == inSync && !m.blank && c.cfg.changes,
-			isChanged,
-			func(t *machine) { t.config = needsReboot },
-		)
-		c.asking(
-			w,
-			i,
-			m.approved && !m.deleting && m.config == inSync && !m.blank && c.cfg.changes,
-			isPatched,
-			func(t *machine) { t.config = drifted },
-		)
-		c.asking(
-			w,
-			i,
-			m.approved && !m.deleting && m.turn == 0 && !m.blank && c.cfg.reboots,
-			isAskedFor,
-			func(t *machine) { t.turn = askedFor },
-		)
+		running := m.approved && !m.deleting && !m.blank && !m.worker // The rollout and operation models change workers.
+		c.asking(w, i, running && m.config == inSync && c.cfg.changes, isChanged, func(t *machine) { t.config = needsReboot })
+		c.asking(w, i, running && m.config == inSync && c.cfg.changes, isPatched, func(t *machine) { t.config = drifted })
+		c.asking(w, i, running && m.turn == 0 && c.cfg.reboots, isAskedFor, func(t *machine) { t.turn = askedFor })
 		c.asking(w, i, !m.word && m.noted && !m.deleting && c.cfg.rejoins, isGivenWord, func(t *machine) { t.word = true })
 		c.asking(w, i, !m.approved && !m.deleting, isApproved, func(t *machine) { t.approved = true })
 		c.asking(w, i, m.deleting && !m.orphaned && c.cfg.cancels, isGivenUp, func(t *machine) { t.orphaned = true })

@@ -19,7 +19,7 @@ var (
 
 func init() {
 	for i := range maxMachines {
-		ids[i], names[i] = fmt.Sprintf("id-%d", i+1), fmt.Sprintf("cp-%d", i+1)
+		ids[i], names[i] = fmt.Sprintf("id-%d", i+1), fmt.Sprintf("m%d", i+1)
 		nodes[i] = names[i]
 	}
 }
@@ -97,6 +97,9 @@ func (w *world) object(i uint8, id *identities) facts.Machine {
 		Hostname:          names[i],
 		Disk:              "its disk",
 	}
+	if m.worker {
+		o.Role = facts.Worker
+	}
 	if m.noted {
 		o.Joined = uuids[i]
 	}
@@ -152,6 +155,7 @@ func liveOf(m *machine, i uint8, uuid string) facts.Known[facts.Live] {
 		l.Stage, l.Ready = "resetting", false
 	}
 	switch {
+	case m.worker:
 	case m.runs():
 		l.Member, l.EtcdService = facts.Of(memberID(i, m.data)), facts.Of("Running")
 	case m.etcd && !m.resetting:
@@ -164,10 +168,10 @@ func liveOf(m *machine, i uint8, uuid string) facts.Known[facts.Live] {
 	return facts.Of(l)
 }
 
-// nodeOf is what the Kubernetes API of the cluster tells, which serves while etcd does.
+// nodeOf is what the Kubernetes API of the cluster tells.
 func (w *world) nodeOf(i uint8) facts.Known[facts.Node] {
 	m := &w.machines[i]
-	if !w.serves() {
+	if !w.hasAPI() {
 		return facts.Unknown[facts.Node]("the API does not answer")
 	}
 	n := facts.Node{Exists: m.node, Name: nodes[i], Ready: m.up && !m.blank && !m.resetting, Cordoned: m.ours, OwnCordon: m.ours}
@@ -214,7 +218,11 @@ func (w *world) listOf(k uint8) []facts.Member {
 			itself := i == k && g == m.data
 			lags := w.lagger == k+1 && w.laggedOf == i && w.lagged == g
 			if (m.voters|m.learner)&bit(g) != 0 || itself || lags {
-				list = append(list, facts.Member{ID: memberID(i, g), Name: names[i], Learner: m.learner&bit(g) != 0, PeerHosts: []string{names[i]}})
+				e := facts.Member{ID: memberID(i, g), Learner: m.learner&bit(g) != 0, PeerHosts: []string{names[i]}}
+				if !w.isUnstarted(i, g) {
+					e.Name = names[i]
+				}
+				list = append(list, e)
 			}
 		}
 	}

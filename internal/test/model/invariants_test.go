@@ -17,11 +17,11 @@ func (w *world) checkCall(r uint8, p pass) violation {
 		p.step != installLost &&
 		!w.teardown &&
 		!w.tampered &&
-		!w.machines[i].byHand {
+		!w.machines[i].byHand && !w.machines[i].worker {
 		for k := range w.machines {
 			o := &w.machines[k]
 			givenUp := o.orphaned && o.accepted
-			if k != int(i) && o.present() && !givenUp && !o.keptOut && !w.machines[i].keptOut && ((o.node && o.ours) || o.left()) {
+			if k != int(i) && o.present() && !o.worker && !givenUp && !o.keptOut && !w.machines[i].keptOut && ((o.node && o.ours) || o.left()) {
 				return violation{"I3", "two control planes are past cordon"}
 			}
 		}
@@ -103,7 +103,7 @@ func (w *world) checkReset(i uint8, p pass) violation {
 			continue // Who did not answer at the look, and does now, could not be asked.
 		}
 		for _, e := range w.listOf(v) {
-			if owner, _ := named(e.ID); owner == i {
+			if owner, member := named(e.ID); owner == i && !w.isUnstarted(i, member) {
 				return violation{"I2", "a voter that answers lists a member of the machine that is reset"}
 			}
 		}
@@ -197,6 +197,10 @@ func (w *world) checkLook(i uint8, p pass) violation {
 		}
 	case leaveEtcd, removeMember:
 		return w.checkLeave(i, p)
+	case record:
+		if p.reset && m.worker && !m.resetNoted && m.node && (!m.ours || m.pods) && m.up && !m.blank {
+			return violation{"order", "a reset of a worker before its drain"}
+		}
 	default: // Nothing more is asked of the others.
 	}
 	if !m.allowed && !m.left() {

@@ -40,6 +40,12 @@ var clusterShort = []config{
 	{voters: 3, declared: 1, replicas: 1, faults: 1, deletes: 1, edits: 1, cancels: true, disposable: true},
 	{voters: 2, declared: 1, replicas: 1, faults: 2, edits: 1, deaths: true, teardowns: true, disposable: true},
 	{voters: 3, declared: 3, replicas: 1, faults: 1, edits: 1, deaths: true, teardowns: true, disposable: true},
+	{voters: 1, workers: 1, declared: 1, replicas: 1, faults: 1, deletes: 1, deaths: true, wipes: true, wipeFails: true, apiOutages: true},
+	{voters: 1, workers: 1, declared: 1, replicas: 1, faults: 1, deletes: 1, edits: 1, cancels: true, teardowns: true},
+	{voters: 2, workers: 1, declared: 1, replicas: 1, deletes: 1, edits: 1, teardowns: true},
+	{voters: 2, declared: 1, replicas: 1, faults: 1, deletes: 1, apiOutages: true},
+	{voters: 2, declared: 1, replicas: 1, faults: 2, deletes: 1, joinsFail: true},
+	{voters: 2, spares: 1, declared: 1, replicas: 1, deletes: 1, edits: 1, joinsFail: true},
 	{voters: 4, declared: 3, replicas: 1, faults: 1, deletes: 2},
 	{voters: 5, declared: 3, replicas: 1, faults: 1, deletes: 2},
 	{

@@ -208,6 +208,7 @@ func mutants() []mutant {
 		{"any machine at the address is accepted", rules{show: ofMachines(itIsWhoItShouldBe)}, swaps, 0},
 		{"other cordons are ignored", rules{show: ofMachines(noOtherIsCordoned)}, shrinks, 0},
 		{"nothing is drained", rules{show: ofMachines(itIsDrained)}, shrinks, 0},
+		{"a worker is not drained", rules{show: ofMachines(itIsDrained)}, config{voters: 1, workers: 1, declared: 1, replicas: 1, deletes: 1}, 0},
 		{"the leader may leave", rules{show: somebodyElseLeads}, shrinks, 0},
 		{"a sent reset counts as complete", rules{show: ofMachines(whatWasResetIsBlank)}, shrinks, 0},
 		{"health is ignored before a reboot", rules{show: everybodyIsHealthy}, reboots, 0},

@@ -64,12 +64,12 @@ func (w *world) due(r, i uint8, k work) bool {
 		return m.present() && m.approved && !m.orphaned && (m.deleting || w.teardown)
 	case rebooting:
 		begun := w.lock.isFor(i, k) // It may be what was begun that keeps it from answering.
-		unfinished := begun || (w.serves() && m.node && m.ours)
+		unfinished := begun || (w.hasAPI() && m.node && m.ours)
 		return m.present() && m.approved && !m.deleting && !w.teardown && (m.answers() || begun) && !m.blank && (m.config != inSync || unfinished)
 	case operating:
 		return m.present() && m.turn != 0
 	case rejoining:
-		return m.present() && m.approved && !m.deleting && !w.teardown && m.answers() && m.blank
+		return m.present() && m.approved && !m.deleting && !w.teardown && m.answers() && m.blank && !m.worker
 	default:
 		return (m.deleting || w.teardown && m.completed) && (m.orphaned || m.completed || !m.approved)
 	}
@@ -116,7 +116,7 @@ func (c *checker) look(w world, r, i uint8, k work) {
 	}
 	if k == rebooting && !held && w.approved()%2 == 0 && c.judge.rules.broken != rebootsWhenEven {
 		// Parked before it takes the lock; if it cordoned before it lost that, it undoes so.
-		if w.serves() && w.machines[i].ours {
+		if w.hasAPI() && w.machines[i].ours {
 			n.passes[r] = pass{machine: i + 1, work: k, step: stepAside}
 			c.emit(n, action{verb: looks, replica: r, machine: i, step: stepAside, reason: "ClusterTransitioning"}, product, violation{})
 		}
@@ -211,7 +211,7 @@ func (c *checker) lookToLetGo(w world, r, i uint8) {
 	case m.recorded == 0 && !held && !m.ours:
 	case c.judge.rules.broken == callsOffTooLate:
 		p.step = stepAside
-	case held && w.lock.irreversible, m.resetNoted, m.recorded != 0 && !w.serves(), c.judge.ask(&w, i, callingOff).kind == refuse:
+	case held && w.lock.irreversible, m.resetNoted, m.recorded != 0 && !w.hasAPI(), c.judge.ask(&w, i, callingOff).kind == refuse:
 		return // Too late, or the Kubernetes API does not answer; the text says so.
 	case m.recorded == 0 && !m.ours:
 		p.step = letGo
@@ -239,7 +239,7 @@ func (c *checker) goOn(w world, r uint8) {
 	}
 	switch p.step {
 	case stepAside:
-		if !w.serves() {
+		if !w.hasAPI() {
 			c.emit(n, did.failing(), product, violation{})
 			return
 		}
@@ -381,7 +381,7 @@ func (c *checker) call(w world, r uint8, p pass) {
 		m.completed = true
 		n.passes[r] = pass{machine: i + 1, work: removing, step: unlock}
 	case cordon, cordonForChange, drain, drainForChange, deleteNode, uncordonAfterwards:
-		if w.serves() {
+		if w.hasAPI() {
 			n.onNode(i, p.step)
 		}
 	case moveLeadership, moveForChange:

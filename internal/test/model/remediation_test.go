@@ -19,11 +19,20 @@ func (c *checker) help(w world) {
 		if v.kind != wait && v.kind != refuse {
 			continue
 		}
-		if v.ways&wayRestore != 0 {
+		if v.ways&wayRestore != 0 || (m.worker && v.ways&wayRecoverAPI != 0 && !w.serves()) {
 			c.excused = true // A restore is a person's decision that this model does not play.
 		}
 		c.helpMachine(w, i, v.ways)
 		c.helpCluster(w, i, v.ways)
+	}
+}
+
+// helpWorkers wipes a worker if the message of its reset suggests that. Its resets have no limit, so the product never stops acting.
+func (c *checker) helpWorkers(w world) {
+	for i := range c.cfg.size() {
+		if m := w.machines[i]; m.worker && m.worn && w.due(0, i, removing) && w.passes == [2]pass{} {
+			c.helpMachine(w, i, c.judge.ask(&w, i, removing).ways&wayWipe)
+		}
 	}
 }
 
@@ -100,7 +109,7 @@ func (w *world) over() bool {
 	for i := range w.machines {
 		m := &w.machines[i]
 		asked := m.deleting || (w.teardown && m.declared && m.approved && !m.orphaned)
-		if (m.declared && asked) || m.leaving != 0 || m.resetting || (m.declared && !m.dead && m.node && m.ours && w.serves()) {
+		if (m.declared && asked) || m.leaving != 0 || m.resetting || (m.declared && !m.dead && m.node && m.ours && w.hasAPI()) {
 			return false
 		}
 	}

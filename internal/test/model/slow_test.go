@@ -42,6 +42,11 @@ var clusterFull = []config{
 	{voters: 5, declared: 3, replicas: 1, faults: 2, deletes: 2, deaths: true},
 	{voters: 5, declared: 3, replicas: 1, faults: 2, deletes: 1, edits: 1, changes: true},
 	{voters: 5, spares: 1, declared: 5, replicas: 1, faults: 1, deletes: 1, edits: 1},
+	{voters: 2, workers: 1, declared: 1, replicas: 1, faults: 1, deletes: 2, deaths: true, apiOutages: true},
+	{voters: 2, workers: 1, declared: 1, replicas: 2, deletes: 1, edits: 2, cancels: true, teardowns: true},
+	{voters: 1, workers: 2, declared: 1, replicas: 1, faults: 1, deletes: 1, edits: 1, cancels: true, teardowns: true},
+	{voters: 1, workers: 1, declared: 1, replicas: 1, faults: 2, deletes: 1, deaths: true, wipes: true, wipeFails: true, apiOutages: true},
+	{voters: 2, spares: 1, declared: 1, replicas: 1, deletes: 1, edits: 2, teardowns: true, joinsFail: true},
 	{voters: 2, declared: 1, replicas: 2, faults: 1, deletes: 1, edits: 1, cancels: true, changes: true, teardowns: true, staleCache: true},
 	{voters: 3, declared: 1, replicas: 2, faults: 2, deletes: 1, edits: 1, cancels: true, staleCache: true},
 }

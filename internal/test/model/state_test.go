@@ -7,7 +7,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/fakeetcd"
 )
 
-// maxMachines is how many control planes a world can have: five and one that replaces another.
+// maxMachines is how many machines a world can have: five control planes and one that replaces another.
 const maxMachines = 6
 
 // maxGeneration is how many members one machine can have been, one after the other. A machine that was them all joins no
@@ -47,11 +47,12 @@ const (
 // elsewhere is a call that nobody waits for any more: the process that made it has died.
 const elsewhere = 3
 
-// A machine is one control plane as it is, and not as anybody knows it: its object, its hardware, its members of etcd and
+// A machine is one machine as it is, and not as anybody knows it: its object, its hardware, its members of etcd and
 // its Node. Members are counted from 1; a set of them is a set of bits.
 type machine struct {
 	// The object.
 	declared, approved, deleting, allowed, orphaned, policy, accepted, completed bool
+	worker                                                                       bool
 	// disposable is spec.forProvider.reset.disposable. It is the same for all machines.
 	disposable bool
 	// noted is true once it was written down that the machine was a member; word while a person says that it may be one again.
@@ -140,6 +141,8 @@ type world struct {
 	declared uint8
 	alarm    uint8
 	teardown bool
+	// apiDown is true while the Kubernetes API fails for another reason than etcd. joinsFail is the field of the config.
+	apiDown, joinsFail bool
 	// behind is what the cache of a replica still shows to be due for a machine, though it is not any more.
 	behind chore
 	// tampered is true once a person took the lock away by hand: who does that answers for what it kept apart.
@@ -223,6 +226,14 @@ func (w *world) learners() int {
 // serves reports whether etcd has a quorum.
 func (w *world) serves() bool { return etcd.HasQuorum(bits.OnesCount8(w.upVoters()), w.voters()) }
 
+// hasAPI reports whether the Kubernetes API responds.
+func (w *world) hasAPI() bool { return w.serves() && !w.apiDown }
+
+// isUnstarted reports whether a member is a learner that has never started.
+func (w *world) isUnstarted(owner, member uint8) bool {
+	return w.joinsFail && w.machines[owner].learner&bit(member) != 0
+}
+
 // acceptsJoin reports whether etcd adds machine i as a learner. Talos first removes the previous member of that machine.
 func (w *world) acceptsJoin(i uint8) bool {
 	voters := w.voters() - bits.OnesCount8(w.machines[i].voters)
@@ -233,7 +244,7 @@ func (w *world) acceptsJoin(i uint8) bool {
 func (w *world) approved() int {
 	n := 0
 	for i := range w.machines {
-		if m := &w.machines[i]; m.present() && m.approved && !m.keptOut {
+		if m := &w.machines[i]; m.present() && m.approved && !m.keptOut && !m.worker {
 			n++
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// rank orders machines by everything that is true of them, but for their place. Two machines of the same rank can be
-// exchanged and nobody could tell.
+// rank orders machines by everything that is true of them, but for their place. The word has no room for the role, so
+// a worker can tie with a control plane. That only leaves some equivalent states unmerged.
 func (w *world) rank(i uint8) uint64 {
 	m := &w.machines[i]
 	var p packer
@@ -35,9 +35,7 @@ func (w *world) rank(i uint8) uint64 {
 		w.passes[1].machine == i+1,
 		w.names(0, i),
 		w.names(1, i),
-		w.passes[0].up&bit(
-			i,
-		) != 0,
+		w.passes[0].up&bit(i) != 0,
 		w.passes[1].up&bit(i) != 0,
 		w.passes[0].heard&bit(i) != 0,
 		w.passes[1].heard&bit(i) != 0,

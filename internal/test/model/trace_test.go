@@ -28,6 +28,7 @@ const (
 	isHeard
 	getsItsAddress
 	tellsAlarms
+	apiRecovers
 
 	goesDown
 	dies
@@ -45,6 +46,7 @@ const (
 	deletesLease
 	raisesAlarm
 	hidesAlarms
+	apiFails
 
 	isDeleted
 	isPruned
@@ -157,6 +159,7 @@ var on = map[verb]string{
 
 // ofAll are the sentences of what happens to no machine alone.
 var ofAll = map[verb]string{
+	apiFails: "the Kubernetes API fails", apiRecovers: "the Kubernetes API recovers",
 	expires: "five minutes pass: the lock expires", deletesLease: "somebody deletes the Lease by hand", takesDown: "the TalosCluster is " +
 		"deleted, allowed",
 	raisesAlarm: "etcd raises an alarm", hidesAlarms: "nobody tells the alarms of etcd any more", tellsAlarms: "the alarms of etcd are " +
@@ -171,7 +174,7 @@ func (a action) String() string {
 		a.unseen = false
 		return a.String() + ", and the cache of a replica does not show that yet"
 	}
-	who, name := string(rune('A'+a.replica)), fmt.Sprintf("cp-%d", a.machine+1)
+	who, name := string(rune('A'+a.replica)), fmt.Sprintf("m%d", a.machine+1)
 	switch a.verb {
 	case crashes:
 		return fmt.Sprintf("replica %s is killed and starts again", who)
@@ -234,7 +237,7 @@ func (w world) String() string {
 	s := fmt.Sprintf("(lock %+v, passes %+v, leader %d, teardown %t, declared %d", w.lock, w.passes, w.leader, w.teardown, w.declared)
 	for i, m := range w.machines {
 		if m.born > 0 || m.declared {
-			s += fmt.Sprintf("\n\t cp-%d %+v", i+1, m)
+			s += fmt.Sprintf("\n\t m%d %+v", i+1, m)
 		}
 	}
 	return s + ")"
