@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 )
 
@@ -15,20 +18,20 @@ var pictures = flag.String("pictures", "", "directory for pictures of the page, 
 
 func (b *browser) visit(address string) {
 	b.t.Helper()
-	b.call("Page.navigate", map[string]any{"url": address}, nil)
+	b.must(chromedp.Do(b.ctx, chromedp.Navigate(address)))
 	b.await("document.querySelector('#link').dataset.state === 'live'")
 }
 
 // TestBrowser looks at the page as people do. Run it with -pictures=DIR to see it yourself.
 func TestBrowser(t *testing.T) {
-	b := browse(t)
-	t.Run("ShowsWhatTheCommandLineShows", func(t *testing.T) { showsWhatTheCommandLineShows(t, b.tab(t)) })
-	t.Run("ShowsVMs", func(t *testing.T) { showsVMs(t, b.tab(t)) })
-	t.Run("RunsNothingThatMachinesSay", func(t *testing.T) { runsNothingThatMachinesSay(t, b.tab(t)) })
-	t.Run("IsUsedByKeyboard", func(t *testing.T) { isUsedByKeyboard(t, b.tab(t)) })
-	t.Run("DrawsOnlyWhatChanged", func(t *testing.T) { drawsOnlyWhatChanged(t, b.tab(t)) })
-	t.Run("FitsAnyWidth", func(t *testing.T) { fitsAnyWidth(t, b.tab(t)) })
-	t.Run("KeepsLayoutWithManyProblems", func(t *testing.T) { keepsLayoutWithManyProblems(t, b.tab(t)) })
+	chromium := startChromium(t)
+	t.Run("ShowsWhatTheCommandLineShows", func(t *testing.T) { showsWhatTheCommandLineShows(t, newTab(chromium, t)) })
+	t.Run("ShowsVMs", func(t *testing.T) { showsVMs(t, newTab(chromium, t)) })
+	t.Run("RunsNothingThatMachinesSay", func(t *testing.T) { runsNothingThatMachinesSay(t, newTab(chromium, t)) })
+	t.Run("IsUsedByKeyboard", func(t *testing.T) { isUsedByKeyboard(t, newTab(chromium, t)) })
+	t.Run("DrawsOnlyWhatChanged", func(t *testing.T) { drawsOnlyWhatChanged(t, newTab(chromium, t)) })
+	t.Run("FitsAnyWidth", func(t *testing.T) { fitsAnyWidth(t, newTab(chromium, t)) })
+	t.Run("KeepsLayoutWithManyProblems", func(t *testing.T) { keepsLayoutWithManyProblems(t, newTab(chromium, t)) })
 }
 
 func showsWhatTheCommandLineShows(t *testing.T, b *browser) {
@@ -107,22 +110,22 @@ func isUsedByKeyboard(t *testing.T, b *browser) {
 	tabTo := func(what string) {
 		t.Helper()
 		for range 20 {
-			if b.press("Tab"); strings.Contains(focused(), what) {
+			if b.press(kb.Tab); strings.Contains(focused(), what) {
 				return
 			}
 		}
 		t.Fatalf("Tab never reaches %q", what)
 	}
 	tabTo("prod")
-	b.press("Enter")
+	b.press(kb.Enter)
 	b.await("document.querySelector('#name')?.textContent === 'prod'")
 	tabTo("web-001") // The pool is one stop, and its machines are reached by arrows.
-	b.press("ArrowRight")
+	b.press(kb.ArrowRight)
 	if got := focused(); got != "web-002" {
 		t.Errorf("right of web-001 is %q", got)
 	}
-	b.press("End")
-	b.press("Enter")
+	b.press(kb.End)
+	b.press(kb.Enter)
 	b.await("document.querySelector('#machine').open && document.querySelector('#machine-name').textContent === 'web-090'")
 	s.change(func(s *stored) { // What changes under the fingers takes the focus nowhere.
 		s.fleet.Clusters = []view.Cluster{busy()}
@@ -133,7 +136,7 @@ func isUsedByKeyboard(t *testing.T, b *browser) {
 		b.size(820, 900, "light")
 		b.picture(filepath.Join(*pictures, "machine.png"))
 	}
-	b.press("Escape")
+	b.press(kb.Escape)
 	b.await("!document.querySelector('#machine').open")
 	// The browser tells the page a moment after it closed the dialog.
 	b.await("document.activeElement.dataset.machine === 'web-090'")
