@@ -1,11 +1,11 @@
 package survey
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -23,6 +23,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/simulator"
 )
 
@@ -144,30 +145,18 @@ func render(t *testing.T, b *machineconfig.Bundle, name, role string) []byte {
 }
 
 // settled surveys until every simulated machine answers as what it is.
-func (l *lab) settled(t *testing.T) facts.Cluster {
+func (l *lab) settled(t *testing.T) (f facts.Cluster) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), simulatorTimeout)
-	defer cancel()
-	for tick := time.NewTicker(100 * time.Millisecond); ; {
-		f, err := l.survey.Cluster(ctx, home, "")
-		if err != nil {
+	kit.Eventually(t, "three machines respond", func() (err error) {
+		if f, err = l.survey.Cluster(t.Context(), home, ""); err != nil {
 			t.Fatal(err)
 		}
-		known := 0
-		for _, m := range f.Machines {
-			if _, ok := m.Live.Get(); ok {
-				known++
-			}
+		if known := slices.DeleteFunc(slices.Clone(f.Machines), func(m facts.Machine) bool { return !m.Live.IsKnown() }); len(known) != 3 {
+			return fmt.Errorf("the survey has %+v", f.Machines)
 		}
-		if known == 3 {
-			return f
-		}
-		select {
-		case <-ctx.Done():
-			t.Fatalf("the machines never settled: %+v", f.Machines)
-		case <-tick.C:
-		}
-	}
+		return nil
+	})
+	return f
 }
 
 // TestSimulatedMachines has machines come up with what is rendered for them, in both forms that a configuration can have.

@@ -29,7 +29,7 @@
 //	time never synchronizes                      time-unsynced
 //	fingerprint change in maintenance mode       fingerprint-change
 //	configuration cannot be stored               apply-fails
-//	proxied call lags                            none: no call is proxied (promisesWereKept)
+//	proxied call lags                            none: no call is proxied (checkInvariants)
 //	TLS to the wrong cluster                     other-cluster
 //	API accepts TCP but never responds           api-blackhole, a control plane is silent
 //	API refuses connections                      api-down, a machine that has left and is silent

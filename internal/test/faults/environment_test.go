@@ -27,6 +27,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/kit/product"
 	"github.com/maesh/provider-ichor/internal/test/lab"
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
+	"github.com/maesh/provider-ichor/internal/test/lab/soak"
 	"github.com/maesh/provider-ichor/internal/test/simulator"
 )
 
@@ -56,7 +57,9 @@ type world struct {
 	endpoint string
 	nobody   string // an address at which there never is a machine
 	told     *record
-	etcdSeen *monitor
+	// managementEtcd is the endpoint that watch reads.
+	managementEtcd string
+	watch          *soak.Watch
 	// complete includes the faults that are marked as long.
 	complete bool
 }
@@ -89,6 +92,7 @@ func newWorld(t *testing.T) *world {
 	})
 	api := kit.Management(ctx, t, labkube.Options{Dir: t.TempDir()})
 	kit.InstallKinds(ctx, t, api)
+	w.managementEtcd = api.EtcdEndpoint()
 	unlimited := api.RESTConfig()
 	unlimited.QPS = -1
 	w.Client = product.Client(t, unlimited)

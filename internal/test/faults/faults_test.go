@@ -99,7 +99,7 @@ func runCatalog(t *testing.T, complete bool) {
 			w.t = t
 			w.told.t = t
 			part.run(w)
-			w.promisesWereKept()
+			w.checkInvariants()
 		})
 		if !ok {
 			t.FailNow()

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
-
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/simulator"
@@ -63,7 +61,7 @@ func TestThreeMinors(t *testing.T) {
 		w.upgraded(name, "v1.14.1")
 	}
 	w.run(names, "v1.14.1", "v1.14.1", "v1.14.1")
-	w.promisesWereKept()
+	w.checkInvariants()
 }
 
 // upgraded waits until a machine runs a version of Talos and works with what is declared.
@@ -71,16 +69,6 @@ func (w *world) upgraded(name, version string) {
 	w.t.Helper()
 	w.await(name+" runs Talos "+version, func() bool { return w.box(name).TalosVersion() == version })
 	w.reconfigured(name)
-}
-
-// mayChange says whether a machine follows what is declared.
-func (w *world) mayChange(name string, may bool) {
-	w.t.Helper()
-	policy := xpv2.ManagementActionObserve
-	if may {
-		policy = xpv2.ManagementActionAll
-	}
-	w.change(name, func(m *v1alpha1.TalosMachine) { m.Spec.ManagementPolicies = xpv2.ManagementPolicies{policy} })
 }
 
 // run wants machines to run these versions of Talos.

@@ -199,3 +199,13 @@ func (w *world) rollBack(name string) {
 	})
 	w.await(name+" has rebooted", func() bool { return w.box(name).BootID() != boot && w.box(name).Ready() })
 }
+
+// mayChange says whether a machine follows what is declared.
+func (w *world) mayChange(name string, may bool) {
+	w.t.Helper()
+	policy := xpv2.ManagementActionObserve
+	if may {
+		policy = xpv2.ManagementActionAll
+	}
+	w.change(name, func(m *v1alpha1.TalosMachine) { m.Spec.ManagementPolicies = xpv2.ManagementPolicies{policy} })
+}

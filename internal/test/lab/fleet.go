@@ -15,6 +15,9 @@ import (
 // A Fleet is a client for the control API of the simulated machines. It is the equivalent of physical access to them.
 type Fleet struct{ address string }
 
+// NewFleet returns a client for the control API at a host and port.
+func NewFleet(address string) *Fleet { return &Fleet{address: address} }
+
 // A Machine is the state of one machine, as reported by the simulator and not by the provider.
 type Machine struct {
 	Name    string `json:"name"`

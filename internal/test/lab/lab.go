@@ -279,7 +279,7 @@ func (l *Lab) startFleet(ctx context.Context) error {
 	}
 	l.fleet = p
 	l.addCleanup(p.Stop)
-	l.Fleet = &Fleet{address: port.Loopback().String()}
+	l.Fleet = NewFleet(port.Loopback().String())
 	return Await(ctx, "the simulator is reachable", time.Minute, func(ctx context.Context) error {
 		if err := p.Err(); err != nil {
 			return err

@@ -378,14 +378,10 @@ func (s *sweep) up(ctx context.Context) error {
 		s.watch != nil {
 		return err
 	}
-	s.watch, err = soak.NewWatch(
-		ctx,
-		s.lab,
-		s.kube,
-		client.ObjectKey{Namespace: namespace, Name: clusterName},
-		s.judged,
-		func(string, ...any) {},
-	)
+	s.watch, err = soak.NewWatch(ctx, soak.WatchOptions{
+		Fleet: s.lab.Fleet, Kube: s.kube, ManagementEtcd: s.lab.ManagementEtcd(), After: s.judged,
+		Cluster: client.ObjectKey{Namespace: namespace, Name: clusterName},
+	})
 	return err
 }
 

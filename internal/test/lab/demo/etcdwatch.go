@@ -17,7 +17,10 @@ func (d *Demo) restartEtcdWatch(ctx context.Context) error {
 
 // watchEtcd starts to monitor etcd independently of the provider. It also checks the calls after the given sequence number.
 func (d *Demo) watchEtcd(ctx context.Context, after uint64) (err error) {
-	cluster := client.ObjectKey{Namespace: namespace, Name: clusterName}
-	d.etcd, err = soak.NewWatch(ctx, d.lab, d.kube, cluster, after, func(format string, args ...any) { d.printf(format+"\n", args...) })
+	d.etcd, err = soak.NewWatch(ctx, soak.WatchOptions{
+		Fleet: d.lab.Fleet, Kube: d.kube, ManagementEtcd: d.lab.ManagementEtcd(), After: after,
+		Cluster: client.ObjectKey{Namespace: namespace, Name: clusterName},
+		Printf:  func(format string, args ...any) { d.printf(format+"\n", args...) },
+	})
 	return err
 }

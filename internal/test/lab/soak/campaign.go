@@ -247,7 +247,7 @@ func (c *campaign) found(ctx context.Context) error {
 	if err := errors.Join(err, c.secrets.LearnFrom(pki), c.secrets.LearnFrom(connection)); err != nil {
 		return err
 	}
-	c.watch, err = watch(ctx, c.lab, c.judge, pki, connection, c.tellf)
+	c.watch, err = watch(ctx, c.lab.Fleet, c.lab.ManagementEtcd(), c.judge, pki, connection, c.tellf)
 	return err
 }
 

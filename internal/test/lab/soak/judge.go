@@ -68,7 +68,10 @@ type judge struct {
 	looks    []look
 	pending  []lab.RPC // destructive calls after which etcd was not looked at yet
 	approved map[string]bool
-	founders map[string]bool // to which Bootstrap was sent
+	// allApproved replaces approved. etcd must not shrink below minVoters.
+	allApproved bool
+	minVoters   int
+	founders    map[string]bool // to which Bootstrap was sent
 	// paused is when the provider was stopped, and hurt when members of etcd were taken down on purpose.
 	paused, hurt []period
 	// running counts the providers that run, and absent is when none did.
@@ -121,7 +124,7 @@ func (j *judge) hear(calls []lab.RPC) {
 		}
 		j.judged++
 		j.configured(c)
-		if !j.approved[c.Machine] {
+		if !j.allApproved && !j.approved[c.Machine] {
 			j.breakf(c.Time, "approval", "%s was sent to the unapproved machine %s", short(c.Method), c.Machine)
 		}
 		if !j.quiet.IsZero() && c.Time.After(j.quiet) {
@@ -152,8 +155,11 @@ func (j *judge) hear(calls []lab.RPC) {
 
 // see takes a look, and judges it and what waited for it. It returns how many voters there are, and how many of them are up.
 func (j *judge) see(l look) (voters, up int) {
-	if n := len(j.looks); l.list() == nil && n > 0 {
-		l.last = j.looks[n-1].list()
+	if n := len(j.looks); n > 0 {
+		if l.list() == nil {
+			l.last = j.looks[n-1].list()
+		}
+		j.checkVoters(j.looks[n-1], l)
 	}
 	j.looks = append(j.looks, l)
 	if extra := len(j.looks) - remembered; extra > 0 {
@@ -185,6 +191,14 @@ func (j *judge) see(l look) (voters, up int) {
 	})
 	j.truly(l)
 	return voters, up
+}
+
+// checkVoters checks that etcd has not shrunk below its minimum between two observations.
+func (j *judge) checkVoters(before, after look) {
+	was, _ := before.count("", 0)
+	if now, _ := after.count("", 0); now < min(was, j.minVoters) {
+		j.breakf(after.begun, "I1", "etcd went from %d to %d voters, but %d are required", was, now, j.minVoters)
+	}
 }
 
 // keepsQuorum holds I1 against a call: by no look that its sender can have had may it take a voter from a quorum that needs it.

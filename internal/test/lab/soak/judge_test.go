@@ -62,6 +62,11 @@ func TestInvariantChecks(t *testing.T) {
 				j.see(three(2*s, "m1"))
 			},
 		},
+		"BelowMinimum": {
+			reason: "Three voters are required.",
+			play:   func(j *judge) { j.minVoters = 3; j.see(three(0, "")); j.see(three(s, "m1")) },
+			want:   []string{"I1"},
+		},
 		"LeaveWithOneDown": {
 			reason: "One of two would be up, and both are needed.",
 			play: func(j *judge) {

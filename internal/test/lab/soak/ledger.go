@@ -21,8 +21,8 @@ import (
 const (
 	lockSuffix  = "-disruption"
 	leaseName   = clusterName + lockSuffix
-	leasesKey   = "/registry/leases/" + namespace + "/"
-	machinesKey = "/registry/ichor.maesh.dev/talosmachines/" + namespace + "/"
+	leasesKey   = "/registry/leases/"
+	machinesKey = "/registry/ichor.maesh.dev/talosmachines/"
 )
 
 // isLock reports whether a key is that of the lock of the one cluster that there is, whatever that is called.

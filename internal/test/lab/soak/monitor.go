@@ -2,6 +2,7 @@ package soak
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
@@ -34,6 +35,7 @@ const (
 // A monitor looks at the etcd of every machine and reads the log of calls, again and again, until it is stopped.
 type monitor struct {
 	fleet   *lab.Fleet
+	tls     *tls.Config
 	nodes   kubernetes.Interface
 	members map[string]*clientv3.Client // by machine
 	names   map[string]string           // of machines, by address
@@ -55,7 +57,9 @@ type monitor struct {
 }
 
 // watch begins to look. etcd has to serve by now.
-func watch(ctx context.Context, l *lab.Lab, j *judge, pki, connection *corev1.Secret, tell func(string, ...any)) (*monitor, error) {
+func watch(
+	ctx context.Context, fleet *lab.Fleet, managementEtcd string, j *judge, pki, connection *corev1.Secret, tell func(string, ...any),
+) (*monitor, error) {
 	config, err := lab.EtcdTLS(pki.Data["secrets.yaml"])
 	if err != nil {
 		return nil, err
@@ -69,13 +73,10 @@ func watch(ctx context.Context, l *lab.Lab, j *judge, pki, connection *corev1.Se
 	if err != nil {
 		return nil, fmt.Errorf("cannot create a client for the workload cluster: %w", err)
 	}
-	machines, err := l.Fleet.Machines(ctx)
-	if err != nil {
-		return nil, err
-	}
 	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	m := &monitor{
-		fleet:    l.Fleet,
+		fleet:    fleet,
+		tls:      config,
 		nodes:    nodes,
 		members:  map[string]*clientv3.Client{},
 		names:    map[string]string{},
@@ -87,16 +88,11 @@ func watch(ctx context.Context, l *lab.Lab, j *judge, pki, connection *corev1.Se
 		machines: map[string]*v1alpha1.TalosMachine{},
 		removals: map[string]int{},
 	}
-	for _, machine := range machines {
-		m.names[machine.Address] = machine.Name
-		if m.members[machine.Name], err = lab.DialEtcd(watching, lab.EtcdURL(machine.Address), config); err != nil {
-			cancel()
-			m.close()
-			return nil, err
-		}
+	if _, err = m.discover(watching); err == nil {
+		j.followed = time.Now()
+		m.ledger, err = follow(ctx, managementEtcd, m.read)
 	}
-	j.followed = time.Now()
-	if m.ledger, err = follow(ctx, l.ManagementEtcd(), m.read); err != nil {
+	if err != nil {
 		cancel()
 		m.close()
 		return nil, err
@@ -222,7 +218,8 @@ func (m *monitor) show(calls []lab.RPC) {
 
 // look asks every machine at once.
 func (m *monitor) look(ctx context.Context) look {
-	l := look{begun: time.Now(), stages: m.stages(ctx)}
+	l := look{begun: time.Now()}
+	l.stages, _ = m.discover(ctx) // After an error, the stages are unknown.
 	var all sync.WaitGroup
 	all.Go(func() { l.views = m.views(ctx) })
 	l.cordoned = m.cordons(ctx)
@@ -310,19 +307,28 @@ func (m *monitor) cordons(ctx context.Context) []string {
 	return out
 }
 
-// stages are what machines show on their consoles. If nobody tells, nothing is known of it.
-func (m *monitor) stages(ctx context.Context) map[string]string {
+// discover creates an etcd client for each new machine, and returns the stages of the running machines. The clients end with ctx.
+func (m *monitor) discover(ctx context.Context) (map[string]string, error) {
 	all, err := m.fleet.Machines(ctx)
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	out := map[string]string{}
-	for _, is := range all {
-		if is.PoweredOn {
-			out[is.Name] = is.Stage
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	stages := map[string]string{}
+	for _, machine := range all {
+		if machine.PoweredOn {
+			stages[machine.Name] = machine.Stage
+		}
+		if m.members[machine.Name] == nil {
+			c, err := lab.DialEtcd(ctx, lab.EtcdURL(machine.Address), m.tls)
+			if err != nil {
+				return nil, err
+			}
+			m.names[machine.Address], m.members[machine.Name] = machine.Name, c
 		}
 	}
-	return out
+	return stages, nil
 }
 
 // note tells the judge what was asked for or broken on purpose.
@@ -349,8 +355,6 @@ func (m *monitor) stop() error {
 
 func (m *monitor) close() {
 	for _, c := range m.members {
-		if c != nil {
-			_ = c.Close() // Its context has ended, which is all that it could say.
-		}
+		_ = c.Close() // Its context has ended, which is all that it could say.
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -12,38 +13,45 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// A Watch is what judges campaigns, for others who disturb a cluster and want it judged the same: it looks at etcd and at the
-// calls that machines get until it is stopped.
+// A Watch checks the invariants of a cluster outside a campaign. It observes etcd, the lock and the calls to all machines.
 type Watch struct{ monitor *monitor }
 
-// NewWatch begins to look at a cluster that serves, and tells what it sees. All machines of the lab may be sent changes; none is
-// broken on purpose. Calls up to the one with the number after are not judged: who has restored a cluster sends what nobody else does.
-func NewWatch(
-	ctx context.Context,
-	l *lab.Lab,
-	kube client.Reader,
-	cluster client.ObjectKey,
-	after uint64,
-	tell func(format string, args ...any),
-) (*Watch, error) {
+// WatchOptions describe a cluster whose etcd is available. Every machine of the fleet counts as approved.
+type WatchOptions struct {
+	Fleet *lab.Fleet
+	// Kube reads the management cluster, and ManagementEtcd is the endpoint of its etcd.
+	Kube           client.Reader
+	ManagementEtcd string
+	Cluster        client.ObjectKey
+	// After is the number of the last call that is not checked, such as the last call of a restore.
+	After uint64
+	// MinVoters is the number of voters below which etcd must never shrink.
+	MinVoters int
+	// InjectsFaults allows a loss of quorum, unless a call has caused it.
+	InjectsFaults bool
+	// Printf receives progress messages. It is optional.
+	Printf func(format string, args ...any)
+}
+
+// NewWatch starts a watch.
+func NewWatch(ctx context.Context, o WatchOptions) (*Watch, error) {
 	pki, connection := &corev1.Secret{}, &corev1.Secret{}
 	err := errors.Join(
-		kube.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: cluster.Name + "-talos-pki"}, pki),
-		kube.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: cluster.Name + "-connection"}, connection))
+		o.Kube.Get(ctx, client.ObjectKey{Namespace: o.Cluster.Namespace, Name: o.Cluster.Name + "-talos-pki"}, pki),
+		o.Kube.Get(ctx, client.ObjectKey{Namespace: o.Cluster.Namespace, Name: o.Cluster.Name + "-connection"}, connection))
 	if err != nil {
 		return nil, fmt.Errorf("cannot get the cluster's Secrets: %w", err)
 	}
-	machines, err := l.Fleet.Machines(ctx)
-	if err != nil {
-		return nil, err
-	}
 	j := newJudge()
-	j.patience, j.after = hindsight, after
+	j.patience, j.after, j.minVoters, j.allApproved = hindsight, o.After, o.MinVoters, true
 	j.besides = []string{probe.CallShutdown, probe.CallRollback, probe.CallDefragment}
-	for _, m := range machines {
-		j.approved[m.Name] = true
+	if o.InjectsFaults {
+		j.patience = math.MaxInt64
 	}
-	m, err := watch(ctx, l, j, pki, connection, tell)
+	if o.Printf == nil {
+		o.Printf = func(string, ...any) {}
+	}
+	m, err := watch(ctx, o.Fleet, o.ManagementEtcd, j, pki, connection, o.Printf)
 	if err != nil {
 		return nil, err
 	}
