@@ -86,7 +86,9 @@ func (b *browser) press(key string) {
 // size sets the window size and the preferred color scheme.
 func (b *browser) size(width, height int, scheme string) {
 	b.t.Helper()
-	isMobile := func(p *emulation.SetDeviceMetricsOverrideParams, _ *emulation.SetTouchEmulationEnabledParams) { p.Mobile = width < 600 }
+	isMobile := func(p *emulation.SetDeviceMetricsOverrideParams, _ *emulation.SetTouchEmulationEnabledParams) {
+		p.Mobile = width < 600
+	}
 	b.must(chromedp.Do(b.ctx, chromedp.EmulateViewport(int64(width), int64(height), isMobile)))
 	_, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
 		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}},
