@@ -36,7 +36,7 @@ BENCH_SIZES   ?= $(if $(SHORT),500,100$(comma)1000$(comma)5000$(comma)10000)
 comma         := ,
 SEED          ?= 0
 MINUTES       ?= 10
-SLOW           = $(RUN) ./hack/slow $(if $(FORCE),-force) $(if $(SLOW_TIMEOUT),-timeout=$(SLOW_TIMEOUT))
+SLOW           = $(RUN) ./hack/slow $(if $(filter-out 0,$(FORCE)),-force) $(if $(SLOW_TIMEOUT),-timeout=$(SLOW_TIMEOUT))
 export COSIGN
 
 .PHONY: help
@@ -65,7 +65,7 @@ slow: build tools ## Run slow checks and record the results: PART=faults runs on
 
 .PHONY: slow-status
 slow-status: ## List the slow checks, and whether their inputs changed since they last passed; STRICT=1 fails if any did
-	@$(SLOW) -status $(if $(STRICT),-strict)
+	@$(SLOW) -status $(if $(filter-out 0,$(STRICT)),-strict)
 
 .PHONY: e2e
 e2e: build tools ## Run the outdated slow checks on real Crossplane; FORCE=1 runs all of them, E2E_FLAGS=--part=short runs one lab
@@ -135,7 +135,7 @@ soak: build tools ## Run random requests and faults for MINUTES, starting at SEE
 
 .PHONY: prove
 prove: build tools ## Run the outdated slow checks of the model, the fault catalog, the race detector and kills during removals
-	@bin/lab prove $(if $(FORCE),--force) $(PROVE_FLAGS)
+	@bin/lab prove $(if $(filter-out 0,$(FORCE)),--force) $(if $(SLOW_TIMEOUT),--part-timeout=$(SLOW_TIMEOUT)) $(PROVE_FLAGS)
 
 .PHONY: sweep
 sweep: build tools ## Kill the provider after each write of each workflow and check that it recovers (hours); see SWEEP_FLAGS=--help

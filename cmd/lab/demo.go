@@ -36,7 +36,7 @@ func addDemo(app *kingpin.Application, bin string) command {
 	c.Flag("keep", "Leave everything running after the demo, until Ctrl-C.").BoolVar(&o.Keep)
 	speed := c.Flag("scale", "Speed-up factor of the simulated machines.").Default(fmt.Sprint(scale)).Int()
 	c.Flag("short", "Run the short path: bring-up, a rollout, a refused delete, a replacement and teardown.").BoolVar(&o.Short)
-	c.Flag("only", "Run only this chapter, in addition to bring-up and teardown: "+strings.Join(chapters, ", ")+". May be repeated.").
+	c.Flag("only", "Run only this chapter, with the setup that it needs: "+strings.Join(chapters, ", ")+". May be repeated.").
 		EnumsVar(&o.Only, chapters...)
 	return command{
 		clause:  c,

@@ -114,8 +114,9 @@ func addProve(app *kingpin.Application, _ string) command {
 	depth := c.Flag("depth", "With short, omit the full model check. make test includes the short one.").Default("full").Enum("short", "full")
 	c.Flag("sweep", "Deprecated and ignored. The kill points are fixed.").Duration()
 	force := c.Flag("force", "Also run the parts that are current.").Bool()
+	timeout := c.Flag("part-timeout", "Timeout of each part.").Default(slow.DefaultTimeout.String()).Duration()
 	return command{clause: c, timeout: after(0), run: func(ctx context.Context) error { // Each part has its own timeout.
-		r := slow.Runner{Parts: slow.Parts(), Timeout: slow.DefaultTimeout, Force: *force, Out: os.Stdout}
+		r := slow.Runner{Parts: slow.Parts(), Timeout: *timeout, Force: *force, Out: os.Stdout}
 		r.Omit = func(p slow.Part) bool { return *depth == "short" && strings.HasPrefix(p.Name, "model-") }
 		return r.Run(ctx, "prove")
 	}}
