@@ -94,6 +94,21 @@ func TestTeardownDuringRemoval(t *testing.T) {
 	}
 }
 
+// TestTeardownDuringRollout deletes the cluster while a control plane holds the lock for the blocked drain before a reboot.
+func TestTeardownDuringRollout(t *testing.T) {
+	all := []string{"w-1", "cp-1", "cp-2", "cp-3"}
+	b := newConfigured(t, all[1:], all[:1])
+	b.passAll(all, func() bool { return b.allApplied(all) })
+	b.tightenBudget("cp-2")
+	b.needReboot("cp-2")
+	b.cordonBy("cp-2")
+	b.tearDown()
+	done := func() bool { return !slices.ContainsFunc(all, func(name string) bool { return !b.isRemoved(name) }) }
+	if b.passAll(all, done); !done() {
+		t.Errorf("the teardown is stuck: w-1 reports %s; sent %q", b.removalReason("w-1"), b.sent())
+	}
+}
+
 func TestTeardown(t *testing.T) {
 	b := newBench(t, 3, four[:3], []string{"w-1", "w-2"})
 	b.tearDown()

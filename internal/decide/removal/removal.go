@@ -83,13 +83,14 @@ func (r removal) lockAction(irreversible bool, ifStarted step.Lock) step.Lock {
 //   - A reset was sent to a worker, which is drained and has no etcd member.
 //   - The machine cannot be wiped and is kept out of etcd, possibly indefinitely. It is already drained. If it rejoins etcd, the guards
 //     of the next lock holder detect that.
-//   - A teardown has interrupted the removal of the last member, which now waits for the workers. They need the lock.
+//   - A teardown has interrupted the disruption of a control plane, which now waits for the workers. They need the lock.
 //
 // Any other control plane holds the lock until it is in maintenance mode. If a reset wipes its etcd data but not its configuration, it
 // rejoins etcd automatically, which must not happen while another member is down.
 func (r removal) canLendLock() bool {
-	return r.Machine.IsKeptOut() || (r.isResetSent() && r.Machine.Role == facts.Worker) ||
-		(r.Machine.Record != nil && len(r.awaitedWorkers()) > 0)
+	node, _ := r.Machine.Node.Get()
+	isInterrupted := (r.Machine.Record != nil || node.OwnCordon) && len(r.awaitedWorkers()) > 0
+	return r.Machine.IsKeptOut() || (r.isResetSent() && r.Machine.Role == facts.Worker) || isInterrupted
 }
 
 // Irreversible reports whether the removal of machine t is or may be past the point of no return: its member has left etcd, a reset was
