@@ -32,6 +32,15 @@ func WaitsForChange(last configure.Last, sent, desired string) bool {
 	return last.IsOpen() && !last.Postponed && compat.Newer(desired, sent) && !SameMinor(desired, sent)
 }
 
+// SentVersion returns the Kubernetes version for the record of a change that was rendered for the given version. A version from a manual
+// upgrade is not recorded, because the provider may downgrade a machine from the recorded version.
+func SentVersion(desired, rendered string) string {
+	if compat.Newer(desired, rendered) {
+		return rendered
+	}
+	return desired
+}
+
 // FailedPullNotice describes the failed pull that defers the Kubernetes upgrade of a machine, or is empty. The machine then gets its
 // pending configuration changes with the running version, because they may contain the registry settings. Until the kubelets are upgraded,
 // a failure on any machine counts: the control planes wait for its images, and it waits for the control planes in the rollout order.

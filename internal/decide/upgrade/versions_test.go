@@ -141,6 +141,14 @@ func TestWaitsForChange(t *testing.T) {
 	}
 }
 
+func TestSentVersion(t *testing.T) {
+	for rendered, want := range map[string]string{"v1.34.2": "v1.34.2", "v1.35.4": "v1.35.4", "v1.35.9": "v1.35.4"} {
+		if got := SentVersion("v1.35.4", rendered); got != want {
+			t.Errorf("SentVersion(v1.35.4, %s) = %s, want %s", rendered, got, want)
+		}
+	}
+}
+
 func TestFailedPullNotice(t *testing.T) {
 	const desired = "v1.36.1"
 	for name, tc := range map[string]struct {

@@ -62,7 +62,7 @@ type Result struct {
 	Config configure.Config
 	// Desired is the rendered configuration. Previous is the configuration on disk, if the machine is trying another one.
 	Desired, Previous []byte
-	// Kubernetes is the version that Desired was rendered for.
+	// Kubernetes is the result of upgrade.SentVersion for Desired.
 	Kubernetes string
 	// Diff is the redacted difference, if the configurations were compared.
 	Diff facts.Known[string]
@@ -203,11 +203,11 @@ func (c *comparison) compareActive(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if c.FailedPull != "" || c.talos.HasFailedPull(c.Facts) ||
-		upgrade.WaitsForChange(c.result.Config.Last, c.record.Kubernetes, in.KubernetesVersion) {
+	requested := in.KubernetesVersion
+	if c.FailedPull != "" || c.talos.HasFailedPull(c.Facts) || upgrade.WaitsForChange(c.result.Config.Last, c.record.Kubernetes, requested) {
 		in = c.withRunningKubernetes(in)
 	}
-	c.result.Kubernetes = in.KubernetesVersion
+	c.result.Kubernetes = upgrade.SentVersion(requested, in.KubernetesVersion)
 	digest, err := in.Digest()
 	if err != nil {
 		return err

@@ -56,8 +56,8 @@ type Input struct {
 	// Patches lists the patches in the order in which they apply.
 	Patches []Patch
 	// Running is the running configuration, or nil if the machine has none. Kubernetes is not downgraded from the running version, with one
-	// exception. Given is the desired Kubernetes version at the machine's last change; from that version, a downgrade within the same minor
-	// version is allowed.
+	// exception. Given is the Kubernetes version that the provider last sent to the machine; from that version, a downgrade within the same
+	// minor version is allowed.
 	Running []byte
 	Given   string
 }
