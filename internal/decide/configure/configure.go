@@ -86,10 +86,15 @@ func (c Config) remediation(r facts.Role) string {
 	case c.Last.IsOpenUpgrade():
 		return fmt.Sprintf(". If the machine is unhealthy with Talos %s, roll it back: talosctl rollback%s. No other machine is changed "+
 			"in the meantime", c.Last.Talos, rollbackCaveat(r))
-	case c.Trying:
-		return fixConfigAdvice + ". If the machine is not healthy within a few minutes, Talos reverts the configuration automatically"
 	}
-	return fixConfigAdvice
+	advice := fixConfigAdvice
+	if c.KeepsKubernetes {
+		advice += ". This change keeps the running Kubernetes version. If a patch needs a newer one, remove it until the upgrade has started"
+	}
+	if c.Trying {
+		advice += ". If the machine is not healthy within a few minutes, Talos reverts the configuration automatically"
+	}
+	return advice
 }
 
 // rollbackCaveat returns a message suffix about the control plane that cannot be rolled back. It is empty for workers. Soon after all

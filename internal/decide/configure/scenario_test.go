@@ -3,6 +3,7 @@ package configure
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
@@ -265,6 +266,16 @@ func TestCanPrefetch(t *testing.T) {
 		c.Underway = false
 		if got := CanPrefetch(c, tc.node); got != tc.want {
 			t.Errorf("CanPrefetch(%s, %+v) = %t, want %t", tc.config, tc.node, got, tc.want)
+		}
+	}
+}
+
+// TestDeferredUpgradeAdvice checks the next step for a machine that may be unhealthy because its patches need the deferred version.
+func TestDeferredUpgradeAdvice(t *testing.T) {
+	for _, keeps := range []bool{false, true} {
+		advice := Config{KeepsKubernetes: keeps}.remediation(facts.ControlPlane)
+		if strings.Contains(advice, "If a patch needs a newer one, remove it") != keeps {
+			t.Errorf("KeepsKubernetes is %t, but the advice is %q", keeps, advice)
 		}
 	}
 }
