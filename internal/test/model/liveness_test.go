@@ -260,7 +260,7 @@ func (d combinations) reconcile(w *healthyCluster, i uint8) string {
 			return "it fails to pull the installer"
 		}
 		w.holder = i + 1
-		d.act(w, i, change, next.Step)
+		d.act(w, i, change, next.Step, c.KeepsKubernetes)
 		return string(next.Step)
 	case decision.Wait:
 		lock, what = next.Lock, next.Message
@@ -280,9 +280,9 @@ func (d combinations) reconcile(w *healthyCluster, i uint8) string {
 	return what
 }
 
-// act applies the effect of a step.
-func (d combinations) act(w *healthyCluster, i uint8, next changeSet, s decision.Step) {
-	m, keeps := &w.machines[i], d.keepsKubernetes(w, i)
+// act applies the effect of a step. keeps is true if the configuration was rendered for the running Kubernetes version.
+func (d combinations) act(w *healthyCluster, i uint8, next changeSet, s decision.Step, keeps bool) {
+	m := &w.machines[i]
 	record := func() {
 		if m.sent = 0; next != 0 && !keeps {
 			m.sent = w.spec & kubernetesUpgrade
