@@ -55,9 +55,10 @@ type RPC struct {
 	Forwarded []string `json:"forwarded"`
 	// NotInEtcd is true for a reset that arrived while the machine was known not to be an etcd member.
 	NotInEtcd bool `json:"notInEtcd"`
-	// Done is false while the call is running. Code is valid only after that, and 0 means OK.
-	Done bool `json:"done"`
-	Code int  `json:"code"`
+	// Done is false while the call is running. Took and Code are valid only after that. Code 0 means OK.
+	Done bool          `json:"done"`
+	Took time.Duration `json:"took"`
+	Code int           `json:"code"`
 }
 
 // Machines returns all machines.

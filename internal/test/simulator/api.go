@@ -262,7 +262,7 @@ func (a *api) detail(rec *RPC, req any) {
 func (a *api) finish(rec *RPC, err error) {
 	var is RPC
 	a.sys.m.fleet.rpcs.amend(rec, func(r *RPC) {
-		r.Done = true
+		r.Done, r.Took = true, time.Since(r.Time)
 		r.Code = status.Code(err)
 		if err != nil {
 			r.Message = status.Convert(err).Message()

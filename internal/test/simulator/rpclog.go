@@ -35,8 +35,10 @@ type RPC struct {
 	Forwarded []string `json:"forwarded,omitempty"`
 	// NotInEtcd is true for a reset if another member confirmed at its arrival that etcd has no member with the address of the machine.
 	NotInEtcd bool `json:"notInEtcd,omitempty"`
-	// Done is false while the call runs; Code and Message mean nothing until then.
+	// Done is false while the call runs; Took, Code and Message mean nothing until then.
 	Done bool `json:"done"`
+	// Took is how long the machine needed to respond.
+	Took time.Duration `json:"took,omitempty"`
 	// Code is the result.
 	Code codes.Code `json:"code"`
 	// Message is the error's text, empty for OK.

@@ -249,8 +249,15 @@ func (r *recorder) pollMachines(ctx context.Context) {
 		probe.CallApply: configSent, probe.CallBootstrap: bootstrapSent, probe.CallLeave: leaveSent, probe.CallReset: resetSent,
 	}
 	calls, _ := r.fleet.RPCs(ctx, r.lastCall)
+	isPending := false
 	for _, c := range calls {
-		r.lastCall = c.Seq
+		if c.Method == probe.CallAlarms {
+			isPending = isPending || !c.Done
+			r.addStall(c.Time, c.Took)
+		}
+		if !isPending { // The next poll reads an unfinished call again.
+			r.lastCall = c.Seq
+		}
 		if m, ok := milestones[c.Method]; ok && len(c.Forwarded) == 0 {
 			r.recordAt(c.Time, m, c.Machine)
 		}

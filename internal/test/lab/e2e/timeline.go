@@ -16,6 +16,8 @@ const (
 	waitLimit = 10 * time.Second
 	// pollSlack is how late polling may observe a cause. Such a cause can appear after its effect in the timeline.
 	pollSlack = 500 * time.Millisecond
+	// minStall is the fixed part of the request timeout of etcd.
+	minStall = 5 * time.Second
 )
 
 // A milestone is a kind of event.
@@ -127,19 +129,29 @@ type outage struct {
 	from, to time.Time
 }
 
+// A stall is a query of the etcd alarms that took at least minStall. etcd handles that query as a proposal. A proposal can be lost when the
+// leader or the membership changes, and then blocks until the request timeout.
+type stall struct{ from, to time.Time }
+
 // A stepWait is the time between an event and its cause.
 type stepWait struct {
 	cause, end event
 	// exempt is the reason why the limit does not apply, or empty.
 	exempt string
+	// stalled is the longest part of the wait in which etcd did not respond. It does not count toward the limit.
+	stalled time.Duration
 }
 
 func (w stepWait) duration() time.Duration {
-	return max(0, w.end.at.Sub(w.cause.at)).Round(100 * time.Millisecond)
+	return max(0, w.end.at.Sub(w.cause.at)-w.stalled).Round(100 * time.Millisecond)
 }
 
 func (w stepWait) String() string {
-	return fmt.Sprintf("%s -> %s (%s): %s", w.cause.milestone, w.end.milestone, w.end.subject, w.duration())
+	text := fmt.Sprintf("%s -> %s (%s): %s", w.cause.milestone, w.end.milestone, w.end.subject, w.duration())
+	if w.stalled > 0 {
+		text += fmt.Sprintf(" (and %s for etcd)", w.stalled.Round(100*time.Millisecond))
+	}
+	return text
 }
 
 // A timeline records the events and outages of a run.
@@ -147,6 +159,23 @@ type timeline struct {
 	mu      sync.Mutex
 	events  []event
 	outages []*outage
+	stalls  []stall
+}
+
+// addStall records a query of the etcd alarms if it was slow.
+func (t *timeline) addStall(from time.Time, took time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if took >= minStall {
+		t.stalls = append(t.stalls, stall{from, from.Add(took)})
+	}
+}
+
+func (t *timeline) longestStall(from, to time.Time) (longest time.Duration) {
+	for _, s := range t.stalls {
+		longest = max(longest, min(s.to.Sub(s.from), s.to.Sub(from), to.Sub(s.from), to.Sub(from)))
+	}
+	return longest
 }
 
 // add records an event and reports whether it is the first with its milestone and subject. It ignores later ones.
@@ -190,7 +219,7 @@ func (t *timeline) waits(m measure) []stepWait {
 			continue
 		}
 		if cause, found := m.findCause(t.events, end); found {
-			out = append(out, stepWait{cause: cause, end: end, exempt: t.findExemption(m, cause, end)})
+			out = append(out, stepWait{cause: cause, end: end, exempt: t.findExemption(m, cause, end), stalled: t.longestStall(cause.at, end.at)})
 		}
 	}
 	return out
@@ -212,7 +241,7 @@ func (t *timeline) findExemption(m measure, cause, end event) string {
 // report prints all waits. It returns an error if a wait exceeds the limit, or if a step was never measured.
 func (t *timeline) report(out io.Writer) error {
 	var errs []error
-	var exempt []stepWait
+	var exempt, stalled []stepWait
 	probe.Printf(out, "        %-26s %5s %7s %7s   longest wait starts at\n", "wait for", "count", "median", "longest")
 	for _, m := range measures() {
 		all := t.waits(m)
@@ -225,6 +254,9 @@ func (t *timeline) report(out io.Writer) error {
 				exempt = append(exempt, w)
 				continue
 			}
+			if w.stalled > 0 {
+				stalled = append(stalled, w)
+			}
 			if limited = append(limited, w); w.duration() > waitLimit {
 				errs = append(errs, fmt.Errorf("%s exceeds %s", w, waitLimit))
 			}
@@ -234,6 +266,9 @@ func (t *timeline) report(out io.Writer) error {
 			longest := limited[n-1]
 			probe.Printf(out, "        %-26s %5d %7s %7s   %s\n", m.end, n, limited[n/2].duration(), longest.duration(), longest.cause.milestone)
 		}
+	}
+	for _, w := range stalled {
+		probe.Printf(out, "        %s\n", w)
 	}
 	probe.Printf(out, "        the limit of %s does not apply to these waits:\n", waitLimit)
 	for _, w := range exempt {

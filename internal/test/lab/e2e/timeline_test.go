@@ -13,6 +13,7 @@ func TestWaitLimit(t *testing.T) {
 	for name, tc := range map[string]struct {
 		more    []event
 		outage  *outage
+		stalls  []stall
 		exceeds bool
 	}{
 		"Slow":          {exceeds: true},
@@ -20,11 +21,13 @@ func TestWaitLimit(t *testing.T) {
 		"DuringKill":    {outage: &outage{from: at(5), to: at(11)}},
 		"AfterRecovery": {outage: &outage{from: at(5), to: at(9)}, exceeds: true},
 		"BeforeKill":    {outage: &outage{from: at(22)}, exceeds: true},
+		"EtcdStalls":    {stalls: []stall{{at(4), at(12)}}},
+		"EarlierStall":  {stalls: []stall{{at(1), at(9)}}, exceeds: true},
 		"Teardown":      {more: []event{{at: at(1), milestone: deleteAccepted}}},
 		"AfterTeardown": {more: []event{{at: at(1), milestone: deleteAccepted}, {at: at(2), milestone: edited}}, exceeds: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			line := &timeline{events: append(tc.more, slow...)}
+			line := &timeline{events: append(tc.more, slow...), stalls: tc.stalls}
 			if tc.outage != nil {
 				line.outages = []*outage{tc.outage}
 			}

@@ -19,6 +19,7 @@ const (
 	CallPull      = "/machine.ImageService/Pull"
 	CallInstall   = "/machine.LifecycleService/Upgrade"
 	CallApply     = "/machine.MachineService/ApplyConfiguration"
+	CallAlarms    = "/machine.MachineService/EtcdAlarmList"
 	CallForfeit   = "/machine.MachineService/EtcdForfeitLeadership"
 	// CallRemoveMember has one control plane remove the member of another one.
 	CallRemoveMember = "/machine.MachineService/EtcdRemoveMemberByID"
