@@ -211,16 +211,17 @@ func TestUnrequestedDisruptionsAreDetected(t *testing.T) {
 	}
 }
 
-// TestSpread holds that what there is time for is spread over all writes and all labs.
 func TestFixedPoints(t *testing.T) {
 	status, secret := write{target: "management", action: "PUT talosmachines/a/status"}, write{target: "management", action: "PUT secrets/a"}
 	apply, reboot := write{target: "m1", action: "Apply", isCall: true}, write{target: "m1", action: "Reboot", isCall: true}
+	forfeit := write{target: "m1", action: "EtcdForfeitLeadership", isCall: true}
 	for name, tc := range map[string]struct {
 		reference, run []write
 		want           []int // the number of writes until each kill
 	}{
 		"MoreStatusWrites": {[]write{secret, apply, reboot, apply, status}, []write{status, secret, status, apply, reboot, status, apply}, []int{4, 3, 7}},
 		"OneCall":          {[]write{status, reboot}, []write{status, reboot}, []int{2, 1}},
+		"Leader":           {[]write{forfeit, apply, reboot}, []write{forfeit, apply, reboot}, []int{2, 2, 3}},
 		"NoTalosCall":      {[]write{status, secret, secret}, []write{secret, status, secret}, []int{1, 2, 3}},
 	} {
 		var got []int

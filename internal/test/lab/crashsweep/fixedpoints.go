@@ -3,8 +3,11 @@ package crashsweep
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
+
+	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
 // A fixedPoint is a kill point that depends only on the writes of a job, and not on the speed of the host.
@@ -20,8 +23,9 @@ const (
 const killAttempts = 3
 
 // mutatingCalls returns the mutating Talos calls of a run. For a job that makes none, it returns the writes of snapshots and Secrets.
+// It omits a leadership transfer, which changes nothing permanent, so that the first call of a removal is the etcd leave.
 func mutatingCalls(writes []write) []write {
-	calls := slices.DeleteFunc(slices.Clone(writes), func(w write) bool { return !w.isCall })
+	calls := slices.DeleteFunc(slices.Clone(writes), func(w write) bool { return !w.isCall || w.action == path.Base(probe.CallForfeit) })
 	if len(calls) > 0 {
 		return calls
 	}

@@ -257,8 +257,9 @@ func (s *sweep) execute(ctx context.Context, v variant, j job, at killPoint) (jo
 	if err := j.prepare(ctx); err != nil {
 		return jobRun{}, fmt.Errorf("cannot prepare: %w", err)
 	}
+	secrets := probe.Secrets{}
 	from, err := s.lab.Fleet.LastCall(ctx)
-	if err != nil {
+	if err := errors.Join(err, secrets.LearnAll(ctx, s.kube, namespace)); err != nil {
 		return jobRun{}, err
 	}
 	s.killSwitch.arm(at)
@@ -304,7 +305,7 @@ func (s *sweep) execute(ctx context.Context, v variant, j job, at killPoint) (jo
 	if err := errors.Join(ctx.Err(), s.lab.Err()); err != nil {
 		return p, err
 	}
-	p.violations = s.judge(ctx, j, a, ended)
+	p.violations = s.judge(ctx, j, a, errors.Join(ended, s.checkNoLeaks(ctx, secrets)))
 	return p, cleanUp(ctx, j, p)
 }
 
