@@ -24,7 +24,7 @@ jobs:
         targets:
           - verify lint lint-workflows monitoring
           - compat slow-status
-          - test
+          - test TEST_FLAGS=-count=1
           - demo
           - e2e E2E_FLAGS=--part=short
     steps:

@@ -33,6 +33,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
+
+	"github.com/maesh/provider-ichor/internal/test/sources"
 )
 
 // toy creates a source tree with a minimal function and a configuration that depends on it.
@@ -383,6 +385,7 @@ func TestProvider(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the provider")
 	}
+	sources.Track(t, "../..")
 	o := options("../..")
 	o.Architectures = []string{"amd64"}
 	image := imageFor(t, build(t, o, Provider), "amd64")
@@ -438,6 +441,7 @@ func TestEveryPackage(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the function")
 	}
+	sources.Track(t, "../..")
 	o := options("../..")
 	o.Architectures = []string{"amd64"}
 	for _, p := range []Package{Function, Configuration} {

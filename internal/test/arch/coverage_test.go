@@ -12,6 +12,8 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 	"golang.org/x/tools/cover"
+
+	"github.com/maesh/provider-ichor/internal/test/sources"
 )
 
 // TestDecisionsAreCovered demands that the tests of decide reach each of its statements: a guard that no test reaches is one
@@ -26,6 +28,7 @@ func TestDecisionsAreCovered(t *testing.T) {
 		flags, decides(asIs(t)))
 	cmd := exec.CommandContext(t.Context(), "go", args...) //nolint:gosec // Nothing in it comes from elsewhere.
 	cmd.Dir = filepath.Join("..", "..", "..")
+	sources.Track(t, cmd.Dir)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("cannot test decide: %v\n%s", err, out)
 	}

@@ -468,6 +468,7 @@ var layout = map[string]layer{
 		imports: []string{"apis/v1alpha1", "internal/talos", "internal/test/lab", "internal/test/lab/kubernetes"},
 		never:   noTalosAPI,
 	},
+	"internal/test/sources":  {never: both(noTalosAPI, noKubernetes)},
 	"internal/test/fakeetcd": {never: both(noTalosAPI, noKubernetes)},
 	"internal/test/fakecluster": {
 		imports: []string{

@@ -21,6 +21,7 @@ import (
 
 	"github.com/maesh/provider-ichor/internal/test/lab"
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
+	"github.com/maesh/provider-ichor/internal/test/sources"
 	"github.com/maesh/provider-ichor/internal/xpkg"
 )
 
@@ -159,6 +160,7 @@ func healthy(ctx context.Context, c *Crossplane, want int) error {
 func publish(t *testing.T, c *Crossplane, p xpkg.Package) {
 	t.Helper()
 	o := xpkg.Options{Root: "../../../..", Registry: c.Registry.Address + "/ichor", Version: "v0.1.0", Architectures: []string{runtime.GOARCH}}
+	sources.Track(t, o.Root)
 	built, err := xpkg.Build(t.Context(), o, p)
 	if err != nil {
 		t.Fatal(err)
