@@ -60,7 +60,7 @@ demo-commands:
 		-o bin/ $(addprefix ./cmd/,$(DEMO_COMMANDS))
 
 .PHONY: slow
-slow: build tools ## Run slow checks and record the results: PART=faults runs one part, PART=kill or PART=all the outdated parts of a group
+slow: tools ## Run slow checks and record the results: PART=faults runs one part, PART=kill or PART=all the outdated parts of a group
 	@$(SLOW) $(PART)
 
 .PHONY: slow-status

@@ -49,8 +49,10 @@ func timeoutUnless(isInteractive bool) time.Duration {
 	return defaultTimeout
 }
 
+var stopSignals = []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGHUP}
+
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	ctx, stop := signal.NotifyContext(context.Background(), stopSignals...)
 	self, err := os.Executable()
 	if err == nil {
 		err = run(ctx, filepath.Dir(self), os.Args[1:]...)

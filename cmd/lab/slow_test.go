@@ -3,21 +3,32 @@
 package main
 
 import (
+	"errors"
+	"os/signal"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/maesh/provider-ichor/internal/test/lab/demo"
 	"github.com/maesh/provider-ichor/internal/test/lab/e2etalos"
 	"github.com/maesh/provider-ichor/internal/test/slow"
 )
 
-// runLab runs a subcommand with the programs of make build.
+// stopTime is how long a lab has to stop and save its logs before the timeout of go test ends the process.
+const stopTime = 30 * time.Second
+
+// runLab runs a subcommand with the programs of make build. A signal stops it in the same way as the command.
 func runLab(t *testing.T, args ...string) {
 	t.Helper()
 	t.Chdir("../..")
+	ctx, stop := signal.NotifyContext(t.Context(), stopSignals...)
+	defer stop()
+	if deadline, ok := t.Deadline(); ok {
+		args = append(args, "--timeout="+max(time.Second, time.Until(deadline)-stopTime).Round(time.Second).String())
+	}
 	bin, err := filepath.Abs("bin")
 	if err == nil {
-		err = run(t.Context(), bin, args...)
+		err = errors.Join(run(ctx, bin, args...), ctx.Err()) // An interrupted lab has not passed.
 	}
 	if err != nil {
 		t.Fatal(err)

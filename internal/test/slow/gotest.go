@@ -40,16 +40,18 @@ func (p Part) testFlags() []string {
 	return []string{"-v", "-parallel=2", "-run=" + strings.Join(patterns, "|")}
 }
 
-// prepare compiles the packages of a part and runs its Prepare command, so that neither counts toward the timeout.
+// prepare compiles the packages of a part and runs its Prepare commands, so that neither counts toward the timeout.
 func (p Part) prepare(ctx context.Context, out io.Writer) error {
 	flags, env := p.buildSettings()
 	if err := execute(ctx, out, env, slices.Concat([]string{"go", "list", "-test", "-export", "-f={{\"\"}}"}, flags, p.Packages)); err != nil {
 		return fmt.Errorf("cannot compile the tests: %w", err)
 	}
-	if len(p.Prepare) == 0 {
-		return nil
+	for _, command := range p.Prepare {
+		if err := execute(ctx, out, nil, command); err != nil {
+			return fmt.Errorf("cannot run %s: %w", strings.Join(command, " "), err)
+		}
 	}
-	return execute(ctx, out, nil, p.Prepare)
+	return nil
 }
 
 // test runs the tests of a part. A named test that is skipped or does not exist counts as a failure.

@@ -19,8 +19,8 @@ type Part struct {
 	Tests []string
 	// Commands are the packages of the programs that the tests start. Paths are other files and directories that the tests read.
 	Commands, Paths []string
-	// Prepare is a command that runs before the timeout starts. It is optional.
-	Prepare []string
+	// Prepare has the commands that run before the timeout starts.
+	Prepare [][]string
 }
 
 // Parts returns all parts in the order in which a group runs them.
@@ -49,7 +49,7 @@ func Parts() []Part {
 		lab("demo", "TestDemo"),
 		lab("soak", "TestSoak"),
 		{Name: "talosctl", Packages: []string{"./internal/test/simulator"}, Tests: []string{"TestTalosctl"}, Paths: environment},
-		{Name: "sign", Packages: []string{"./hack/release"}, Tests: []string{"TestSign"}, Paths: []string{"Makefile"}},
+		{Name: "sign", Packages: []string{"./hack/release"}, Tests: []string{"TestSign"}, Paths: append([]string{"Makefile"}, environment...)},
 		talos("install"), talos("live-change"), talos("network-cut"), talos("reboot"), talos("rotate-ca"), talos("restore"),
 		talos("kubernetes-upgrade"), talos("talos-upgrade"), talos("restore-survivor"), talos("removal"), talos("shared-hardware"),
 		talos("import"), talos("contract-changes"), talos("contract-etcd"),
@@ -57,7 +57,10 @@ func Parts() []Part {
 }
 
 // environment holds the CRDs, roles, examples and pinned programs that a test on an API server uses.
-var environment = []string{"package", "cluster/rbac", "examples", "hack/tools"}
+var environment = []string{"package", "cluster", "examples", "hack/tools"}
+
+// build runs before each part that starts programs from bin, because the source can change between two parts of a group.
+var build = []string{"make", "--no-print-directory", "build"}
 
 func inProve(p Part) Part {
 	p.Prove = true
@@ -65,20 +68,20 @@ func inProve(p Part) Part {
 }
 
 func race(name string, packages ...string) Part {
-	return Part{Name: "race-" + name, Prove: true, Packages: packages, Paths: environment}
+	return Part{Name: "race-" + name, Prove: true, Packages: packages, Paths: append([]string{"docs/recipes.md"}, environment...)}
 }
 
 func lab(name string, tests ...string) Part {
 	return Part{
 		Name: name, Packages: []string{"./cmd/lab"}, Tests: tests,
-		Commands: []string{"./cmd/provider", "./cmd/talossim", "./cmd/ichorctl"}, Paths: environment,
+		Commands: []string{"./cmd/provider", "./cmd/talossim", "./cmd/ichorctl"}, Paths: environment, Prepare: [][]string{build},
 	}
 }
 
 func kill(name string, jobs ...string) Part {
 	p := Part{
 		Name: "kill-" + name, Packages: []string{"./internal/test/lab/crashsweep"},
-		Commands: []string{"./cmd/provider", "./cmd/talossim"}, Paths: environment,
+		Commands: []string{"./cmd/provider", "./cmd/talossim"}, Paths: environment, Prepare: [][]string{build},
 	}
 	for _, job := range jobs {
 		p.Tests = append(p.Tests, "TestKill/"+job)
@@ -90,14 +93,14 @@ func kill(name string, jobs ...string) Part {
 func e2e(name string) Part {
 	p := lab("e2e-"+name, "TestE2E/"+name)
 	p.Commands = []string{"./cmd/...", "./hack/release"}
-	p.Paths = append([]string{"Makefile", "docs/install.md", "docs/getting-started.md", "docs/machines.md"}, environment...)
+	p.Paths = append([]string{"Makefile", "LICENSE", "docs/install.md", "docs/getting-started.md", "docs/machines.md"}, environment...)
 	return p
 }
 
 func talos(scenario string) Part {
 	p := lab("talos-"+scenario, "TestTalos/"+scenario)
 	p.Commands = append(p.Commands, "./internal/test/lab/guest/agent")
-	p.Prepare = []string{"bin/lab", "tools", "--talos"}
+	p.Prepare = [][]string{build, {"bin/lab", "tools", "--talos"}}
 	return p
 }
 

@@ -97,8 +97,10 @@ func Run(ctx context.Context, o Options) (err error) {
 	defer func() { err = errors.Join(err, s.network.Stop()) }()
 	s.guests = s.network.Machines
 	err = probe.RunChecks(ctx, scenario.name, scenario.checks(s), s.out)
-	if err != nil && ctx.Err() == nil {
-		s.saveMachineLogs(ctx)
+	if err != nil {
+		if ctx.Err() == nil { // After a timeout, only the consoles and the logs of the host are available.
+			s.saveMachineLogs(ctx)
+		}
 		dir, keepErr := s.lab.KeepLogs(func(text string) string { return text })
 		return errors.Join(fmt.Errorf("%w; the logs are in %s", err, dir), keepErr)
 	}
