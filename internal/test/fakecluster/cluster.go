@@ -245,6 +245,8 @@ func (c *Cluster) API(host string, maintenance bool) API { return c.open(host, m
 // Session returns a client that needs a new connection to the configured machine at an address.
 func (c *Cluster) Session(host string) API {
 	a := c.API(host, false)
+	c.Lock()
+	defer c.Unlock()
 	if a.m.Firewalled != nil && bytes.Contains(a.m.Active, a.m.Firewalled) {
 		a.m = &Machine{cluster: c, Address: host, Unreachable: true}
 		a.Ask = a.read
@@ -258,6 +260,8 @@ func (c *Cluster) MaintenanceAPI(host, fingerprint string) API {
 }
 
 func (c *Cluster) open(host string, maintenance bool, pin string) API {
+	c.Lock()
+	defer c.Unlock()
 	a := API{maintenance: maintenance, pin: pin}
 	for _, m := range c.Machines {
 		if at := m.currentAddress(); at == host || address.Normalize(at) == address.Normalize(host) {
