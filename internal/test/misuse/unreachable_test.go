@@ -159,8 +159,9 @@ var own = []struct {
 	{regexp.MustCompile(`\b[0-9a-f]{64}\b`), "<hash>"},
 	{regexp.MustCompile(`\b[0-9a-f]{2}(:[0-9a-f]{2}){5}\b`), "<mac>"},
 	{regexp.MustCompile(`"bootID":"[^"]*"`), `"bootID":"<boot>"`},
-	// The deletion of the Node may be observed one reconcile later. The field also changes the alignment of its neighbor.
-	{regexp.MustCompile(`Node Name: +(\S+)\n *Node Not Ready Since:.*`), "Node Name:  $1"},
+	// The deletion of the Node may be observed one reconcile later. The field also changes the alignment of its neighbors.
+	{regexp.MustCompile(`\n *Node Not Ready Since:.*`), ""},
+	{regexp.MustCompile(`(Node Name|Stage|Talos Version|Uuid): +`), "$1: "},
 	// A power cut may interrupt the provider's last read of the configuration.
 	{regexp.MustCompile(`Last known: ConfigUnknown: .*`), "Last known: InSync: The machine runs the desired configuration"},
 }
