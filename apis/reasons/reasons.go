@@ -123,6 +123,9 @@ const (
 	LastKnown = "LastKnown"
 	// ConfigRejected means that the desired configuration is invalid, that Talos rejected it, or that the machine could not boot with it.
 	ConfigRejected = "ConfigRejected"
+	// KeyNotEnrolled means that the machine has booted with a change of its disk encryption keys, and that Talos could not add or remove a
+	// key. No other machine is changed.
+	KeyNotEnrolled = "KeyNotEnrolled"
 	// VersionDiffers means that the machine has the desired configuration, but runs a different Talos version or a newer Kubernetes version.
 	// The message explains how to upgrade the machine or correct the spec.
 	VersionDiffers = "VersionDiffers"

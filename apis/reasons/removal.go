@@ -97,6 +97,12 @@ const (
 	UnknownAlarms = "UnknownAlarms"
 	// UnknownIdentity means that the identity of the machine could not be determined.
 	UnknownIdentity = "UnknownIdentity"
+	// VolumeNotListed means that a reset would make a volume unreadable that reset.wipe does not list.
+	VolumeNotListed = "VolumeNotListed"
+	// VolumeNotFound means that reset.wipe lists a volume that the machine does not have on a disk.
+	VolumeNotFound = "VolumeNotFound"
+	// VolumesUnknown means that the volumes of the machine cannot be read, so that the effect of a reset is unknown.
+	VolumesUnknown = "VolumesUnknown"
 	// DuplicateMachine means that two TalosMachines refer to the same machine.
 	DuplicateMachine = "DuplicateMachine"
 )
@@ -121,5 +127,8 @@ func Refusals() []string {
 		UnknownIdentity,
 		DuplicateMachine,
 		IdentityMismatch,
+		VolumeNotListed,
+		VolumeNotFound,
+		VolumesUnknown,
 	}
 }

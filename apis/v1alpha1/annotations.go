@@ -23,6 +23,10 @@ const (
 	// provider writes it.
 	AnnotationChangeRecord = Group + "/change-record"
 
+	// AnnotationVolumeKeys on a TalosMachine records with which disk encryption keys the machine has booted, as a KeyRecord in JSON. The
+	// provider writes it. Without it, the removal of a key takes one more reboot.
+	AnnotationVolumeKeys = Group + "/volume-keys"
+
 	// AnnotationFailedChange on a TalosCluster records a change after which a machine was removed without ever passing its health checks, as
 	// a FailedChange in JSON. The provider writes it. The change is not applied to other machines until you set AnnotationRetry on the
 	// TalosCluster to a new value.

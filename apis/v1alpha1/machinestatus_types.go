@@ -37,6 +37,13 @@ type TalosMachineObservation struct {
 	// Install is the progress of the machine from its first configuration until it has joined the cluster. It is unset at other times.
 	// +optional
 	Install *MachineInstallObservation `json:"install,omitempty"`
+	// InstallDisk describes the disk that Talos would be installed on. It is set only in maintenance mode.
+	// +optional
+	InstallDisk *InstallDiskObservation `json:"installDisk,omitempty"`
+	// Volumes lists up to 64 user, raw, swap and existing volumes, the volumes in reset.wipe, and system volumes that have an error.
+	// +optional
+	// +listType=atomic
+	Volumes []VolumeObservation `json:"volumes,omitempty"`
 	// NodeName is the name of the machine's Kubernetes Node.
 	// +optional
 	NodeName string `json:"nodeName,omitempty"`

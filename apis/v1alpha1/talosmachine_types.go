@@ -155,8 +155,8 @@ type MachineInstall struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^/dev/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*(/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*)*$')",message="must be a device path, such as /dev/sda"
 	Disk string `json:"disk,omitempty"`
 
-	// DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. Mutually
-	// exclusive with disk.
+	// DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. A machine
+	// on which several disks match is not installed. Mutually exclusive with disk.
 	// +optional
 	DiskSelector *DiskSelector `json:"diskSelector,omitempty"`
 }
@@ -184,7 +184,7 @@ type DiskSelector struct {
 	// +kubebuilder:validation:MaxLength=512
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[^[:cntrl:]]+$')",message="must be a single line of text, with * as a wildcard"
 	WWID string `json:"wwid,omitempty"`
-	// Type matches the disk type: ssd, hdd, nvme or sd.
+	// Type matches the disk type: ssd, hdd, nvme or sd. ssd matches every disk that is not rotational, including NVMe disks and USB sticks.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:XValidation:rule="self in ['ssd', 'hdd', 'nvme', 'sd']",message="must be ssd, hdd, nvme or sd"
@@ -214,8 +214,10 @@ type MachineNode struct {
 
 // MachineReset configures which volumes are wiped when a machine is removed.
 type MachineReset struct {
-	// Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
-	// because they contain keys and etcd data. User volumes that are not listed keep their data, and Talos stays installed.
+	// Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
+	// EPHEMERAL are always wiped, because they contain keys and etcd data. Other volumes keep their data, with three exceptions that you
+	// must list before a removal or reset starts: directory volumes, volumes whose keys all have lockToState, and, if you list META, all
+	// volumes on the system disk. Without META, the next configuration installs Talos again and overwrites that disk.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=32

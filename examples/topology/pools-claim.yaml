@@ -53,7 +53,7 @@ spec:
     - name: storage
       install:
         diskSelector:
-          type: ssd
+          size: "<= 500GB" # Only the system disk may match. The type ssd would also match the data disks.
       node:
         labels:
           example.org/storage: "true"

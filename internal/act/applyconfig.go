@@ -35,6 +35,9 @@ type Change struct {
 	Before []byte
 	// Runs is the configuration that the machine ran at the time of the comparison.
 	Runs []byte
+	// Keys identifies the disk encryption keys of Runs. ChangedKeys names the volumes that have other keys in Config.
+	Keys        string
+	ChangedKeys []string
 	// Record is the change record, which is persisted before the change is sent.
 	Record v1alpha1.ChangeRecord
 	// TryFor is the try mode timeout, after which Talos reverts an unconfirmed configuration.
@@ -131,7 +134,10 @@ func (a *Actor) changeConfig(ctx context.Context, j Job, t Target, d step.Act) e
 		if err := a.confirm(ctx, j, t, d, before); err != nil {
 			return err
 		}
-		return a.recordChange(ctx, j.Object, confirmedRecord(before, j.Target, j.Change.Runs))
+		if err := a.recordChange(ctx, j.Object, confirmedRecord(before, j.Target, j.Change.Runs)); err != nil {
+			return err
+		}
+		return a.recordVerifiedKeys(ctx, j.Object)
 	case step.Revert:
 		if err := a.confirmConfig(ctx, j.Lock, d, t, j.machine, Change{Config: j.Change.Before}); err != nil {
 			return err
@@ -159,6 +165,9 @@ func (a *Actor) sendChange(ctx context.Context, j Job, t Target, d step.Act, bef
 		if err := a.exposeDiskConfig(ctx, j.Lock, d, t, m); err != nil {
 			return err
 		}
+	}
+	if err := a.recordKeyChange(ctx, j); err != nil {
+		return err
 	}
 	err := a.recordChange(ctx, j.Object, given)
 	if err != nil {

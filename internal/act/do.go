@@ -8,6 +8,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/decide/volume"
 	"github.com/maesh/provider-ichor/internal/eviction"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -98,6 +99,8 @@ func (a *Actor) Do(ctx context.Context, j Job, d step.Act) error {
 		return a.completeRemoval(ctx, j.Lock, j.Object)
 	case step.Install:
 		return a.reinstall(ctx, j, d, t)
+	case step.RecordKeys:
+		return a.recordActiveKeys(ctx, j, d, t)
 	case step.RecordBoot, step.Rotate:
 		return a.record(ctx, j, d, t)
 	default:
@@ -163,7 +166,7 @@ func (a *Actor) wipe(ctx context.Context, j Job, d step.Act, t Target) error {
 	live, _ := j.Target.Live.Get()
 	labels := DataLabels(live.TalosVersion)
 	if d.Step == step.Reset {
-		labels = WipeLabels(j.Target.Role, live.TalosVersion, j.Object.Spec.ForProvider.Reset.Wipe)
+		labels = WipeLabels(j.Target.Role, live.TalosVersion, volume.Labels(j.Target))
 	}
 	return a.reset(ctx, j.Lock, d, t, j.machine, talos.ResetOptions{Wipe: labels})
 }

@@ -81,10 +81,11 @@ func (c *Call) approveAll(ctx context.Context, names []string, yes bool) error {
 	return nil
 }
 
-// isOtherHardware reports whether a different machine responds now. The provider may have observed a value for the first time.
+// isOtherHardware reports whether the machine or its install disk differs now. The provider may have observed a value for the first time.
 func isOtherHardware(was, is v1alpha1.TalosMachineObservation) bool {
 	isGone := func(a string) bool { return !slices.Contains(is.HardwareAddresses, a) }
-	return was.UUID != "" && was.UUID != is.UUID || slices.ContainsFunc(was.HardwareAddresses, isGone)
+	isOtherDisk := was.InstallDisk != nil && !equality.Semantic.DeepEqual(was.InstallDisk, is.InstallDisk)
+	return was.UUID != "" && was.UUID != is.UUID || isOtherDisk || slices.ContainsFunc(was.HardwareAddresses, isGone)
 }
 
 func describeMachineCount(n int) string {
@@ -111,14 +112,38 @@ func (p *printer) identity(m *v1alpha1.TalosMachine) string {
 		{{"maintenance address", faint}, {desired.MaintenanceAddress, plain}},
 		{{"uuid", faint}, {uuid, plain}},
 		{{"hardware address", faint}, {hardware, plain}},
-		{{"disk", faint}, {describeInstallDisk(desired.Install), plain}},
+		{{"disk", faint}, {describeInstallDisk(desired.Install, observed.InstallDisk), plain}},
+		{{"overwrites", faint}, {describeOverwrite(observed.InstallDisk), plain}},
 		{{"stage", faint}, {cmp.Or(observed.Stage, "unknown"), plain}},
 		{{"booted extensions", faint}, {strings.Join(observed.Extensions, ", "), plain}},
 	}, func(row []cell) bool { return row[1].text == "" }))
 	return p.String()
 }
 
-func describeInstallDisk(i v1alpha1.MachineInstall) string {
+// describeOverwrite describes the disks that the provider has matched on the machine.
+func describeOverwrite(o *v1alpha1.InstallDiskObservation) string {
+	switch {
+	case o == nil:
+		return "not observed yet"
+	case o.Installed != "":
+		return "no disk: Talos is already installed on " + o.Installed
+	case len(o.Matches) == 0:
+		return "no disk matches"
+	}
+	var disks []string
+	for _, d := range o.Matches {
+		disks = append(disks, d.String())
+	}
+	if len(disks) > 1 {
+		return "no disk until the selector matches only one of " + strings.Join(disks, ", ")
+	}
+	return disks[0]
+}
+
+func describeInstallDisk(i v1alpha1.MachineInstall, observed *v1alpha1.InstallDiskObservation) string {
+	if observed != nil && observed.Patched != "" {
+		return observed.Patched + " (a patch replaces the field install)"
+	}
 	if i.DiskSelector == nil {
 		return i.Disk
 	}

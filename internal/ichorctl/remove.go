@@ -18,7 +18,9 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/volume"
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
+	"github.com/maesh/provider-ichor/internal/survey"
 )
 
 // revertTimeout limits the request that reverts the allow-delete annotation. The request also runs after Ctrl-C.
@@ -158,7 +160,7 @@ func describeCountField(m *v1alpha1.TalosMachine) string {
 
 // machineRemovalSteps returns the removal steps that the provider runs.
 func machineRemovalSteps(m *v1alpha1.TalosMachine) []string {
-	const wipe = "wipe the system volumes (user volumes only if reset.wipe lists them)"
+	wipe := volume.DescribeReset(survey.SpecFacts(m))
 	switch {
 	case m.LeftAlone():
 		return []string{"delete only the object, because managementPolicies orphan the machine"}

@@ -19,8 +19,13 @@ func joinedUUID(m *v1alpha1.TalosMachine) string {
 }
 
 // describeInstallDisk describes the install disk of a machine for messages.
-func describeInstallDisk(i v1alpha1.MachineInstall) string {
+func describeInstallDisk(m *v1alpha1.TalosMachine) string {
+	i, observed := m.Spec.ForProvider.Install, m.Status.AtProvider.InstallDisk
 	switch s := i.DiskSelector; {
+	case observed != nil && len(observed.Matches) == 1:
+		return "disk " + observed.Matches[0].String()
+	case observed != nil && observed.Patched != "":
+		return "the disk that a patch selects (" + observed.Patched + ")"
 	case i.Disk != "":
 		return "disk " + i.Disk
 	case s != nil:

@@ -238,13 +238,14 @@ func isDeletionCanceled(m *v1alpha1.TalosMachine) bool {
 	return m.GetDeletionTimestamp() != nil && len(m.GetManagementPolicies()) > 0 && m.LeftAlone()
 }
 
-// SetSpecFacts copies the spec and the annotations of a TalosMachine into its facts.
+// SetSpecFacts copies the spec, the annotations and the recorded storage of a TalosMachine into its facts.
 func SetSpecFacts(f *facts.Machine, m *v1alpha1.TalosMachine) {
 	p, notes := m.Spec.ForProvider, m.GetAnnotations()
 	f.ID, f.Name, f.Role = facts.MachineID(m.GetUID()), m.GetName(), roles[p.Role]
 	f.Address, f.UUID = address.Normalize(p.Address), m.PinnedUUID()
 	f.MaintenanceAddress, f.HardwareAddress = p.MaintenanceAddress, m.PinnedHardwareAddress()
-	f.Hostname, f.Disk = m.ShortHostname(), describeInstallDisk(p.Install)
+	f.Hostname, f.Disk = m.ShortHostname(), describeInstallDisk(m)
+	f.Wipe, f.Volumes = p.Reset.Wipe, RecordedVolumes(m)
 	f.Approved = p.Approved
 	f.AllowDelete = notes[v1alpha1.AnnotationAllowDelete] == "true" && !isDeletionCanceled(m)
 	f.Holds, f.Restrictions = holdsOf(m), restrictionsOf(m)

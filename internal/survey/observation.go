@@ -28,11 +28,31 @@ type Observation struct {
 	Image facts.Known[talos.Image]
 	// HardwareAddresses are the permanent MAC addresses of the machine.
 	HardwareAddresses facts.Known[[]string]
+	// Volumes are the volumes for the status. Disks are read only in maintenance mode.
+	Volumes facts.Known[[]facts.Volume]
+	Disks   facts.Known[Disks]
+}
+
+// Disks are the writable disks of a machine.
+type Disks struct {
+	All []talos.Disk
+	// System is the device on which Talos is installed, or empty.
+	System string
+}
+
+func readDisks(ctx context.Context, m Machine) (d Disks, err error) {
+	if d.All, err = m.Disks(ctx); err != nil {
+		return d, err
+	}
+	if d.System, err = m.SystemDisk(ctx); talos.ClassOf(err) == talos.NotFound {
+		return d, nil
+	}
+	return d, err
 }
 
 // Observe reads the identity and the state of one machine. It makes at most six calls, plus two after each boot, two while the machine
-// is booting, and one for a pinned hardware address. An unreachable machine results in a classified error from package talos, and is never
-// reported as nonexistent.
+// is booting, one for a pinned hardware address, and one for volumes. An unreachable machine results in a classified error from package
+// talos, and is never reported as nonexistent.
 func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Access) (Observation, error) {
 	ctx, cancel := context.WithTimeout(ctx, budgetOf(a.Machine(m.Spec.ForProvider.Address)))
 	defer cancel()
@@ -50,6 +70,7 @@ func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Acce
 			Config: facts.Unknown[talos.Config](why),
 			Etcd:   facts.Unknown[talos.EtcdStatus](why),
 			Image:  known(id.talosAPI.Image(ctx)), HardwareAddresses: known(id.talosAPI.HardwareAddresses(ctx)),
+			Volumes: facts.Of[[]facts.Volume](nil), Disks: known(readDisks(ctx, id.talosAPI)),
 		}, nil
 	}
 
@@ -86,6 +107,7 @@ func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Acce
 	o.Live.Member, o.Live.AwaitsNode, o.Live.InstallError = memberOf(o.Etcd), status.AwaitsNode(), status.InstallError
 	o.Image = s.images.get(m.GetUID(), o.Live, func() (talos.Image, error) { return id.talosAPI.Image(ctx) })
 	o.HardwareAddresses = s.hardwareAddresses.get(m.GetUID(), o.Live, func() ([]string, error) { return id.talosAPI.HardwareAddresses(ctx) })
+	o.Volumes = observeVolumes(ctx, id.talosAPI, m.Spec.ForProvider.Reset.Wipe, o)
 	return o, nil
 }
 

@@ -48,6 +48,9 @@ type Machine interface {
 	StaticPods(ctx context.Context) ([]talos.StaticPod, error)
 	Kubelet(ctx context.Context) (talos.Kubelet, error)
 	SideroLink(ctx context.Context) (string, error)
+	Volumes(ctx context.Context) ([]talos.Volume, error)
+	Disks(ctx context.Context) ([]talos.Disk, error)
+	SystemDisk(ctx context.Context) (string, error)
 }
 
 // Access opens the clients of one cluster.
@@ -170,6 +173,7 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 
 	doubtful := o.possibleNameConflicts(nodes, asked, target)
 	etcd := o.recordResponses(slices.Concat(asked, doubtful), append(seen, queryMachines(ctx, access, doubtful)...))
+	o.readTargetVolumes(ctx, access, target)
 	o.matchNodes(ctx, nodes, target)
 	o.matchControlPlane(ctx, access, nodes, target)
 	f := o.facts(facts.Survey)

@@ -316,6 +316,8 @@ type Disk struct {
 	Bytes uint64
 	// Serial, WWID and BusPath identify the disk regardless of its device path. They are empty if the disk does not report them.
 	Serial, WWID, BusPath string
+	// Spec has all properties for MatchDisks. It is not truncated, so it must not be displayed.
+	Spec block.DiskSpec
 }
 
 // Disks reads the writable disks of the machine, sorted by device path. It also works in maintenance mode. The values are untrusted, so
@@ -343,6 +345,7 @@ func (c *Client) Disks(ctx context.Context) ([]Disk, error) {
 					Serial:     validIdentifier(s.Serial),
 					WWID:       validIdentifier(s.WWID),
 					BusPath:    validIdentifier(s.BusPath),
+					Spec:       *s,
 				})
 			}
 		}

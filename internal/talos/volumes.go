@@ -1,26 +1,50 @@
 package talos
 
 import (
+	"cmp"
 	"context"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 )
 
-// A Volume is a partition or disk that Talos has opened, or has failed to open.
+// A Volume is a partition, a disk or a directory that Talos manages.
 type Volume struct {
 	// Name is the volume ID, such as STATE.
 	Name string
-	// Failed is true if Talos cannot open the volume. Its encryption is then unknown.
+	// Directory is true if the volume is a directory on another volume.
+	Directory bool
+	// Disk is the device path of the disk that holds the volume. It is empty if Talos has found no device.
+	Disk string
+	// Closed is true if Talos has not opened the volume. The fields after Error are then unknown.
+	Closed bool
+	// Failed is true if the last attempt to create or open the volume has failed, and Error is the cause.
 	Failed bool
+	Error  string
 	// Encrypted is true if the volume is formatted with LUKS.
 	Encrypted bool
-	// KeySyncFailed is true if Talos could not add, update or remove one of the configured keys when it opened the volume.
-	KeySyncFailed bool
+	// KeyTypes are the types of the keys that were configured when Talos opened the volume, such as tpm.
+	KeyTypes []string
+	// KeyErrors are the key slots that Talos could not add, update or remove at that time.
+	KeyErrors []KeyError
+	// Filesystem is empty if the volume has none.
+	Filesystem string
 }
 
-// Volumes returns the partitions and disks that are ready or failed. The encryption fields reflect the state on disk, regardless of the
-// current configuration.
+// A KeyError is a failed synchronization of one key slot.
+type KeyError struct {
+	// Slot is negative if the message names no slot.
+	Slot    int
+	Message string
+}
+
+var keySlot = regexp.MustCompile(`^error \w+ key slot (\d{1,2})\b`)
+
+// Volumes returns the volumes, sorted by name. The format fields reflect the state on disk, regardless of the current configuration.
 func (c *Client) Volumes(ctx context.Context) ([]Volume, error) {
 	var out []Volume
 	err := c.read(ctx, "read the volume statuses", func(ctx context.Context, n *conn) error {
@@ -29,22 +53,44 @@ func (c *Client) Volumes(ctx context.Context) ([]Volume, error) {
 			return err
 		}
 		out = nil
+		kinds := []block.VolumeType{block.VolumeTypePartition, block.VolumeTypeDisk, block.VolumeTypeDirectory}
 		for _, r := range list.Items {
 			status, ok := r.(*block.VolumeStatus)
 			if !ok {
 				return responseError(Other, "a VolumeStatus has an unexpected format")
 			}
-			spec := status.TypedSpec()
-			failed := spec.Phase == block.VolumePhaseFailed
-			if (spec.Phase != block.VolumePhaseReady && !failed) || (spec.Type != block.VolumeTypePartition && spec.Type != block.VolumeTypeDisk) {
-				continue
+			if slices.Contains(kinds, status.TypedSpec().Type) {
+				out = append(out, NewVolume(r.Metadata().ID(), *status.TypedSpec()))
 			}
-			out = append(out, Volume{
-				Name: r.Metadata().ID(), Failed: failed, Encrypted: spec.EncryptionProvider != block.EncryptionProviderNone,
-				KeySyncFailed: len(spec.EncryptionFailedSyncs) > 0,
-			})
 		}
+		slices.SortFunc(out, func(a, b Volume) int { return strings.Compare(a.Name, b.Name) })
 		return nil
 	})
 	return out, err
+}
+
+// NewVolume converts the status that Talos reports.
+func NewVolume(name string, spec block.VolumeStatusSpec) Volume {
+	v := Volume{
+		Name: truncateLabel(name), Directory: spec.Type == block.VolumeTypeDirectory, Disk: cmp.Or(spec.ParentLocation, spec.Location),
+		Closed: spec.Phase != block.VolumePhaseReady, Failed: spec.Phase == block.VolumePhaseFailed, Error: singleLine(spec.ErrorMessage),
+		Encrypted: spec.EncryptionProvider != block.EncryptionProviderNone, KeyTypes: spec.ConfiguredEncryptionKeys,
+	}
+	if spec.Filesystem != block.FilesystemTypeNone {
+		v.Filesystem = spec.Filesystem.String()
+	}
+	for _, text := range spec.EncryptionFailedSyncs {
+		e := KeyError{Slot: -1, Message: singleLine(text)}
+		if match := keySlot.FindStringSubmatch(text); match != nil {
+			e.Slot, _ = strconv.Atoi(match[1]) // The pattern admits only two digits.
+		}
+		v.KeyErrors = append(v.KeyErrors, e)
+	}
+	return v
+}
+
+// singleLine shortens an error from a machine for display.
+func singleLine(text string) string {
+	const most = 300
+	return strings.ToValidUTF8(strings.Join(strings.Fields(text[:min(len(text), most)]), " "), "")
 }

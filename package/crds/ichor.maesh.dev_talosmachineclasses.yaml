@@ -127,8 +127,8 @@ spec:
                       rule: self.matches('^/dev/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*(/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*)*$')
                   diskSelector:
                     description: |-
-                      DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. Mutually
-                      exclusive with disk.
+                      DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. A machine
+                      on which several disks match is not installed. Mutually exclusive with disk.
                     properties:
                       busPath:
                         description: BusPath matches the bus path of the disk. Use
@@ -165,7 +165,8 @@ spec:
                             *([kmgtpe]i?)?b? *$')
                       type:
                         description: 'Type matches the disk type: ssd, hdd, nvme or
-                          sd.'
+                          sd. ssd matches every disk that is not rotational, including
+                          NVMe disks and USB sticks.'
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:

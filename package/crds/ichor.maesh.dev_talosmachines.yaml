@@ -350,8 +350,8 @@ spec:
                           rule: self.matches('^/dev/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*(/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*)*$')
                       diskSelector:
                         description: |-
-                          DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. Mutually
-                          exclusive with disk.
+                          DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. A machine
+                          on which several disks match is not installed. Mutually exclusive with disk.
                         properties:
                           busPath:
                             description: BusPath matches the bus path of the disk.
@@ -392,7 +392,8 @@ spec:
                                 *([kmgtpe]i?)?b? *$')
                           type:
                             description: 'Type matches the disk type: ssd, hdd, nvme
-                              or sd.'
+                              or sd. ssd matches every disk that is not rotational,
+                              including NVMe disks and USB sticks.'
                             maxLength: 253
                             type: string
                             x-kubernetes-validations:
@@ -610,8 +611,10 @@ spec:
                         type: boolean
                       wipe:
                         description: |-
-                          Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
-                          because they contain keys and etcd data. User volumes that are not listed keep their data, and Talos stays installed.
+                          Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
+                          EPHEMERAL are always wiped, because they contain keys and etcd data. Other volumes keep their data, with three exceptions that you
+                          must list before a removal or reset starts: directory volumes, volumes whose keys all have lockToState, and, if you list META, all
+                          volumes on the system disk. Without META, the next configuration installs Talos again and overwrites that disk.
                         items:
                           maxLength: 253
                           type: string
@@ -968,6 +971,50 @@ spec:
                         format: date-time
                         type: string
                     type: object
+                  installDisk:
+                    description: InstallDisk describes the disk that Talos would be
+                      installed on. It is set only in maintenance mode.
+                    properties:
+                      installed:
+                        description: Installed is the disk on which Talos is already
+                          installed. If it is set, Talos skips the installer and overwrites
+                          no disk.
+                        type: string
+                      matches:
+                        description: Matches lists up to 16 disks that match. The
+                          machine is not configured while a selector matches several
+                          disks.
+                        items:
+                          description: A MatchedDisk is a disk that matches the install
+                            disk of a machine.
+                          properties:
+                            device:
+                              description: Device is the device path, such as /dev/sda.
+                              type: string
+                            model:
+                              description: Model is the disk model.
+                              type: string
+                            serial:
+                              description: Serial is the serial number.
+                              type: string
+                            size:
+                              description: Size is the disk size as formatted by Talos,
+                                such as 480 GB.
+                              type: string
+                            wwid:
+                              description: WWID is the worldwide identifier.
+                              type: string
+                          required:
+                          - device
+                          type: object
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      patched:
+                        description: Patched is the device path or the CEL selector
+                          with which a patch replaces spec.forProvider.install. It
+                          is unset without such a patch.
+                        type: string
+                    type: object
                   nodeMachineID:
                     description: NodeMachineID is the machine ID of that Node. It
                       is set only if the SMBIOS UUID does not identify the Node.
@@ -1025,6 +1072,43 @@ spec:
                   uuid:
                     description: UUID is the SMBIOS UUID that the machine reports.
                     type: string
+                  volumes:
+                    description: Volumes lists up to 64 user, raw, swap and existing
+                      volumes, the volumes in reset.wipe, and system volumes that
+                      have an error.
+                    items:
+                      description: A VolumeObservation is the observed state of a
+                        Talos volume.
+                      properties:
+                        directory:
+                          description: Directory is true if the volume is a directory
+                            on EPHEMERAL, so that every reset erases it.
+                          type: boolean
+                        error:
+                          description: Error is why Talos cannot open the volume or
+                            enroll one of its keys.
+                          type: string
+                        lockedToState:
+                          description: LockedToState is true if all keys that open
+                            the volume have lockToState, so that every reset makes
+                            it unreadable.
+                          type: boolean
+                        missing:
+                          description: Missing is true if Talos has found no device
+                            for the volume.
+                          type: boolean
+                        name:
+                          description: Name is the volume label, such as u-data.
+                          type: string
+                        onSystemDisk:
+                          description: OnSystemDisk is true if the volume is a partition
+                            of the disk on which Talos is installed.
+                          type: boolean
+                      required:
+                      - name
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
                 type: object
               conditions:
                 description: Conditions of the resource.

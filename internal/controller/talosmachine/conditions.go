@@ -29,6 +29,7 @@ const (
 	eventRebootWaits   event.Reason = "MachineRebootWaits"
 	eventUpgrade       event.Reason = "MachineUpgrade"
 	eventConfigChanged event.Reason = "ChangedMachineConfig"
+	eventDiskPatched   event.Reason = "InstallDiskPatched"
 	// eventConfigReverted indicates a problem with either the desired configuration or the machine.
 	eventConfigReverted event.Reason = "RevertedMachineConfig"
 	eventRejoin         event.Reason = "MachineRejoins"

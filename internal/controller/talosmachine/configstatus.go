@@ -146,7 +146,7 @@ func (v configWorkflow) report(o step.Outcome) {
 			v.marker.record.Event(v.mg, event.Normal(eventRebootWaits, o.Message))
 		}
 	case step.Refused:
-		v.markNotApplied(v.pendingReason(), o.Message)
+		v.markNotApplied(v.refusalReason(o), o.Message)
 	case step.Rejected:
 		v.markNotApplied(reasons.ConfigRejected, o.Message)
 	case step.Failed:
@@ -190,6 +190,13 @@ func (v configWorkflow) waitReason(o step.Outcome) string {
 		return reasons.NeedsReboot
 	case o.Reason == reasons.ImageUnavailable, o.Reason == reasons.WaitingForSnapshot, slices.Contains(clusterWaitReasons, o.Reason):
 		return string(o.Reason)
+	}
+	return v.pendingReason()
+}
+
+func (v configWorkflow) refusalReason(o step.Outcome) string {
+	if o.Reason == reasons.KeyNotEnrolled {
+		return reasons.KeyNotEnrolled
 	}
 	return v.pendingReason()
 }

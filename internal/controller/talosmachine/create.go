@@ -71,7 +71,7 @@ func (e *external) firstConfig(ctx context.Context, mg *v1alpha1.TalosMachine) (
 		return act.Install{}, err
 	}
 	config, err := e.subject(mg).FirstConfig(ctx)
-	if errors.As(err, new(drift.MediumError)) {
+	if errors.As(err, new(drift.RefusedError)) {
 		err = &conditionError{error: err, config: reasons.ConfigRejected}
 	}
 	return act.Install{UUID: cmp.Or(mg.PinnedUUID(), strings.ToLower(e.observed.Live.UUID)), Config: config}, err

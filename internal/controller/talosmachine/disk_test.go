@@ -4,16 +4,13 @@ import (
 	"bytes"
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/talos"
-	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 )
 
 func (b *bench) patchMachine(name, patch string) {
@@ -131,69 +128,5 @@ func TestSpecChangesDuringATry(t *testing.T) {
 			}
 			b.rollOut([]string{"w-1"})
 		})
-	}
-}
-
-func encryptState(keys ...string) string {
-	return "apiVersion: v1alpha1\nkind: VolumeConfig\nname: STATE\nencryption: {provider: luks2, keys: [" + strings.Join(keys, ",") + "]}"
-}
-
-const oldKey, newKey = "{slot: 0, nodeID: {}}", "{slot: 1, tpm: {}}"
-
-// newEncrypted returns a bench whose worker was installed with a patch.
-func newEncrypted(t *testing.T, patch string) (*bench, *fakecluster.Machine) {
-	t.Helper()
-	b := newConfigured(t, four[:1], []string{"w-1"})
-	b.pass("cp-1")
-	b.patchMachine("w-1", patch)
-	x := b.Machine("w-1")
-	x.Active, x.Persistent = b.rendered("w-1"), b.rendered("w-1")
-	x.Volumes = []talos.Volume{{Name: "STATE", Encrypted: patch != ""}, {Name: "EPHEMERAL"}}
-	return b, x
-}
-
-func TestUnbootableEncryptionIsRefused(t *testing.T) {
-	for name, tc := range map[string]struct {
-		installed, desired string
-		tried              bool
-	}{
-		"Enabled":                      {desired: encryptState(oldKey)},
-		"EnabledInMainDocument":        {desired: "machine: {systemDiskEncryption: {ephemeral: {provider: luks2, keys: [" + oldKey + "]}}}"},
-		"Disabled":                     {installed: encryptState(oldKey)},
-		"KeyReplaced":                  {installed: encryptState(oldKey), desired: encryptState(newKey)},
-		"EnabledByReleasedVersion":     {desired: encryptState(oldKey), tried: true},
-		"KeyReplacedByReleasedVersion": {installed: encryptState(oldKey), desired: encryptState(newKey), tried: true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			b, x := newEncrypted(t, tc.installed)
-			b.patchMachine("w-1", tc.desired)
-			if tc.tried {
-				b.leaveUnconfirmed("w-1", v1alpha1.ChangeKept)
-			}
-			for range tryIntervals {
-				b.pass("w-1")
-			}
-			x.GoBack()
-			for range tryIntervals {
-				b.pass("w-1")
-			}
-			b.wantReason("w-1", v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.ConfigRejected)
-			if len(b.sent()) > 0 || b.lockHolder() != nil {
-				t.Fatalf("sent %q, lock: %v", b.sent(), b.lockHolder())
-			}
-			b.patchMachine("w-1", tc.installed)
-			b.rollOut([]string{"w-1"})
-		})
-	}
-}
-
-// TestEncryptionKeyIsRotatedWithReboots checks that each key change reboots the machine, because Talos enrolls keys only during a boot.
-func TestEncryptionKeyIsRotatedWithReboots(t *testing.T) {
-	b, x := newEncrypted(t, encryptState(oldKey))
-	for i, keys := range [][]string{{oldKey, newKey}, {newKey}} {
-		b.patchMachine("w-1", encryptState(keys...))
-		if b.rollOut([]string{"w-1"}); x.Boots != i+1 {
-			t.Fatalf("%d reboots after %d key changes; sent: %q", x.Boots, i+1, b.sent())
-		}
 	}
 }

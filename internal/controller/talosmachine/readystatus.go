@@ -46,6 +46,7 @@ func markReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster)
 	default:
 		setCondition(mg, xpv2.TypeReady, corev1.ConditionTrue, xpv2.ReasonAvailable, "")
 	}
+	addVolumeErrors(mg)
 }
 
 // unmetDetail returns a sentence with the readiness checks of Talos that fail, or an empty string.

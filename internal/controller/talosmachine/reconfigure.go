@@ -26,6 +26,7 @@ func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) e
 	w.MaxConcurrent = e.observed.maxConcurrent
 	w.Change = act.Change{
 		Before: e.observed.drift.Previous, Runs: running.Active, TryFor: e.drift.TryFor,
+		Keys: e.observed.drift.Keys, ChangedKeys: c.ChangedKeys(),
 		Record: v1alpha1.ChangeRecord{
 			Change: c.ID(), Retry: mg.GetAnnotations()[v1alpha1.AnnotationRetry], Kubernetes: e.observed.drift.Kubernetes,
 			ClusterGeneration: e.cluster.GetGeneration(), Generation: mg.GetGeneration(), Deferred: e.observed.drift.Deferred,

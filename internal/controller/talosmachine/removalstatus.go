@@ -21,6 +21,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/install"
 	"github.com/maesh/provider-ichor/internal/decide/removal"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/decide/volume"
 	"github.com/maesh/provider-ichor/internal/metrics"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
@@ -187,6 +188,12 @@ func markRemovable(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) 
 	if r := deleteguard.CheckRemoval(withMachine(f, m.ID, func(m *facts.Machine) { m.AllowDelete = true }), m.ID); r != nil {
 		setCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), removalMessage(f, r))
 		return
+	}
+	if live, _ := m.Live.Get(); live.Mode == facts.Configured {
+		if r := volume.CheckReset(m); r != nil {
+			setCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), r.Error())
+			return
+		}
 	}
 	if paused, ok := step.NewTarget(f, m).WaitIfPaused().(step.Wait); ok {
 		setCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(paused.Reason), paused.Message)

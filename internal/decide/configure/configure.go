@@ -23,6 +23,7 @@ import (
 //	API server upgrade  rollout order, guard, snapshot, try, health check, confirm
 //	kubelet upgrade     rollout order, guard, drain, try, health check, confirm
 //	with a reboot       rollout order, guard, snapshot, stage, the steps of package reboot, health check, confirm
+//	key change          as with a reboot, and one more reboot before or after it if Talos has not used the running keys yet
 //	Talos upgrade       rollout order, guard, snapshot, install, the steps of package reboot, health check, confirm
 //
 // If the drain of a worker times out, the worker is uncordoned and the rollout continues with the next one.
@@ -136,6 +137,7 @@ func (h change) next() step.Decision {
 			h.awaitOrder,
 			h.checkGuards,
 			h.takeSnapshot,
+			h.verifyRemainingKeys,
 			h.stage,
 		)
 	case Drifted:
@@ -156,7 +158,7 @@ func (h change) next() step.Decision {
 	case Trying:
 		return step.First(h.checkBootable, h.awaitRevert, h.Finish, h.confirm)
 	case InSync:
-		return step.First(h.Finish, h.confirm, h.updateNode)
+		return step.First(h.verifyChangedKeys, h.Finish, h.confirm, h.updateNode)
 	case Unknown:
 	}
 	return h.waitForVerdict()

@@ -5,54 +5,101 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
+	"github.com/maesh/provider-ichor/internal/decide/reboot"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/decide/volume"
 )
 
-// A Volume is the encryption state of one existing system volume.
-type Volume struct {
-	Name string
-	// Encrypted is true if the volume is formatted with encryption.
-	Encrypted bool
-	// KeySyncFailed is true if Talos could not enroll all keys of the running configuration.
-	KeySyncFailed bool
-	// Running and Desired identify the keys in the running and in the desired configuration.
-	Running, Desired []string
+// Keys is the evidence that Talos has opened the volumes with the keys of the running configuration. Talos synchronizes keys only when it
+// opens a volume, and does not report which keys it has used.
+type Keys struct {
+	// ActiveIn is a boot in which the running keys are recorded to have been active, or empty. Every later boot uses them.
+	ActiveIn string
+	// Unmodified is true if the machine runs the configuration that it has booted with.
+	Unmodified bool
+	// Changed names the volumes whose keys the last change has modified.
+	Changed []string
 }
 
-// conflict describes why Talos could not open the volume with the desired configuration. It is empty if there is no conflict.
-func (v Volume) conflict() string {
-	kept := slices.DeleteFunc(slices.Clone(v.Running), func(key string) bool { return !slices.Contains(v.Desired, key) })
-	switch {
-	case !v.Encrypted && len(v.Desired) > 0:
-		return "enables encryption of an unencrypted volume"
-	case v.Encrypted && len(v.Desired) == 0:
-		return "disables encryption of an encrypted volume"
-	case !v.Encrypted || len(kept) == len(v.Running):
-		return ""
-	case len(kept) == 0:
-		return "replaces all encryption keys of the volume at once (a new key needs its own rollout before the old key is removed)"
-	case v.KeySyncFailed:
-		return "removes an encryption key while Talos reports that it could not enroll the other keys of the volume"
-	}
-	return ""
+// wasOpenedWithRunningKeys reports whether the key errors of a volume apply to the running keys.
+func (c Config) wasOpenedWithRunningKeys(v volume.Format) bool {
+	boot, _ := c.BootID.Get()
+	return (c.Keys.ActiveIn != "" && c.Keys.ActiveIn != boot) || (c.Keys.Unmodified && v.Name != volume.State)
 }
 
-// IsUnbootable reports whether the machine could not boot with the desired configuration. A pending Talos upgrade does not apply that
-// configuration, so the upgrade is not affected.
+// IsUnbootable reports whether the machine could not open a volume with the desired configuration. A pending Talos upgrade does not apply
+// that configuration, so the upgrade is not affected.
 func (c Config) IsUnbootable() bool {
-	return !c.IsUpgrade() && slices.ContainsFunc(c.Volumes, func(v Volume) bool { return v.conflict() != "" })
+	return !c.IsUpgrade() && slices.ContainsFunc(c.Volumes, hasConflict)
 }
 
-// checkBootable refuses a configuration that would make the machine unbootable. Talos accepts such a configuration and keeps running with
-// it, so a try cannot detect the problem.
+func hasConflict(v volume.Format) bool { return v.Conflict() != "" }
+
+// checkBootable refuses a configuration with which Talos could not open a volume. Talos accepts such a configuration and keeps running
+// with it, so a try cannot detect the problem.
 func (h change) checkBootable() step.Decision {
 	if !h.c.IsUnbootable() {
 		return nil
 	}
-	v := h.c.Volumes[slices.IndexFunc(h.c.Volumes, func(v Volume) bool { return v.conflict() != "" })]
+	v := h.c.Volumes[slices.IndexFunc(h.c.Volumes, hasConflict)]
 	return step.Refuse{Refusal: guard.Refuse(reasons.ConfigRejected,
-		"Talos formats a volume only when it creates it. Restore the previous encryption settings in the spec. "+
-			"Or remove the machine and add it again, which wipes its volumes",
-		"%s would not boot with the desired configuration, so the provider does not apply it. Volume %s: the configuration %s",
-		h.Machine.Name, v.Name, v.conflict())}
+		"Talos formats a volume only when it creates it. Restore the previous volume settings in the spec. Or "+v.Remedy(),
+		"%s could not open volume %s with the desired configuration, so the provider does not apply it. The configuration %s",
+		h.Machine.Name, v.Name, v.Conflict())}
+}
+
+// verifyRemainingKeys precedes the removal of a key. Once Talos has opened the volume with the running keys, checkBootable can tell whether
+// a remaining key is enrolled.
+func (h change) verifyRemainingKeys() step.Decision {
+	for _, v := range h.c.Volumes {
+		if d := h.openWithRunningKeys(v); d != nil && v.RemovesKey() && !h.c.IsUpgrade() {
+			return d
+		}
+	}
+	return nil
+}
+
+// verifyChangedKeys completes a key change. The change counts as kept only if Talos has enrolled and removed the keys.
+func (h change) verifyChangedKeys() step.Decision {
+	for _, v := range h.c.Volumes {
+		if !h.c.Last.IsOpen() || !slices.Contains(h.c.Keys.Changed, v.Name) {
+			continue
+		}
+		if d := step.First(h.WaitUntilHealthy, func() step.Decision { return h.openWithRunningKeys(v) }); d != nil {
+			return d
+		}
+		if len(v.KeyErrors) > 0 {
+			return step.Refuse{Refusal: guard.Refuse(reasons.KeyNotEnrolled,
+				"Remove the key from the spec. Or correct the cause, and reboot the machine: talosctl reboot",
+				"Talos could not synchronize the encryption keys of volume %s on %s: %s. The volume still opens with its other keys, and no "+
+					"other machine is changed", v.Name, h.Machine.Name, v.KeyErrors[0].Message)}
+		}
+	}
+	return nil
+}
+
+// openWithRunningKeys returns the steps that make Talos open a volume with the running keys, or nil if it has done so.
+func (h change) openWithRunningKeys(v volume.Format) step.Decision {
+	switch opened := h.c.wasOpenedWithRunningKeys(v); {
+	case opened && v.Closed:
+		return h.Wait(reboot.WaitingForMachine, "Waiting until Talos has opened volume %s on %s. If it stays closed, check its "+
+			"status: talosctl get volumestatus %[1]s", v.Name, h.Machine.Name)
+	case opened:
+		return nil
+	case h.c.Keys.ActiveIn == "":
+		return h.Act(step.RecordKeys, "Recording the encryption keys that %s uses in its next boot", h.Machine.Name)
+	}
+	h.Purpose = " to verify the encryption keys of volume " + v.Name
+	return step.First(h.awaitOrder, h.Start)
+}
+
+// ChangedKeys names the volumes that get other keys with the desired configuration.
+func (c Config) ChangedKeys() []string {
+	var names []string
+	for _, v := range c.Volumes {
+		if v.ChangesKeys() {
+			names = append(names, v.Name)
+		}
+	}
+	return names
 }

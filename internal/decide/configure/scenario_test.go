@@ -10,6 +10,7 @@ import (
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/decide/volume"
 	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
 
@@ -40,11 +41,44 @@ func kubelet(last Last, overdue bool) Config {
 	}
 }
 
-// withVolume returns a pending change to the STATE volume. If active is true, the machine already runs it in try mode.
-func withVolume(active bool, v Volume) Config {
+// state returns an encrypted STATE volume. Each digit is the key in that slot, and failed has the keys that Talos could not enroll.
+func state(running, desired, failed string) volume.Format {
+	spec := func(slots string) (s facts.VolumeSpec) {
+		for _, slot := range slots {
+			s.Keys = append(s.Keys, facts.VolumeKey{Slot: int(slot - '0')})
+		}
+		return s
+	}
+	v := volume.Format{Name: volume.State, Encrypted: true, Running: spec(running), Desired: spec(desired)}
+	for _, k := range spec(failed).Keys {
+		v.KeyErrors = append(v.KeyErrors, volume.KeyError{Slot: k.Slot, Message: "error adding key slot"})
+	}
+	return v
+}
+
+func unencrypted(v volume.Format) volume.Format { v.Encrypted = false; return v }
+func closed(v volume.Format) volume.Format      { v.Closed = true; return v }
+func userVolume(v volume.Format) volume.Format  { v.Name = "u-data"; return v }
+
+// withVolume returns a pending change to a volume. If active is true, the machine already runs it in try mode.
+func withVolume(active bool, v volume.Format) Config {
 	c := compared(facts.Of(active), facts.Of(false), facts.Of(false))
-	v.Name = "STATE"
-	c.Volumes = []Volume{v}
+	c.Volumes = []volume.Format{v}
+	return c
+}
+
+// beforeKeyChange returns a key change that is not staged yet.
+func beforeKeyChange(v volume.Format, k Keys) Config {
+	c := compared(facts.Of(false), facts.Of(false), facts.Of(true))
+	c.Volumes, c.Keys = []volume.Format{v}, k
+	return c
+}
+
+// afterKeyChange returns a key change that the machine has booted with.
+func afterKeyChange(v volume.Format, activeIn string) Config {
+	c := compared(facts.Of(true), facts.Of(true), facts.Of(true))
+	c.Volumes, c.Last, c.Underway = []volume.Format{{Name: "EPHEMERAL"}, v}, Last{Change: "c1"}, true
+	c.Keys = Keys{ActiveIn: activeIn, Unmodified: true, Changed: beforeKeyChange(v, Keys{}).ChangedKeys()}
 	return c
 }
 
@@ -106,20 +140,29 @@ var configs = map[string]Config{
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
 		Change: "c2", Last: Last{Change: "c1", Reverted: true, Recovering: true, NodeBefore: facts.NodeReady},
 	},
-	"kept-but-unsaved": {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(false), Last: Last{Change: "c1", Kept: true}},
-	"disk-unknown":     {BootID: boot, Active: facts.Of(true), Persistent: facts.Unknown[bool]("no response"), Last: Last{Change: "c1"}},
-	"encrypt":          withVolume(false, Volume{Desired: []string{"a"}}),
-	"encrypt-tried":    withVolume(true, Volume{Running: []string{"a"}, Desired: []string{"a"}}),
-	"encrypt-undone":   withVolume(false, Volume{Running: []string{"a"}}),
-	"decrypt":          withVolume(false, Volume{Encrypted: true, Running: []string{"a"}}),
-	"decrypt-undone":   withVolume(false, Volume{Encrypted: true, Desired: []string{"a"}}),
-	"replace-key":      withVolume(false, Volume{Encrypted: true, Running: []string{"a"}, Desired: []string{"b"}}),
-	"add-key":          withVolume(false, Volume{Encrypted: true, Running: []string{"a"}, Desired: []string{"a", "b"}}),
-	"remove-key":       withVolume(false, Volume{Encrypted: true, Running: []string{"a", "b"}, Desired: []string{"b"}}),
-	"remove-enrolled-key": withVolume(
-		false, Volume{Encrypted: true, KeySyncFailed: true, Running: []string{"a", "b"}, Desired: []string{"b"}},
-	),
-	"rebooted": {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Last: Last{Change: "c1"}, Underway: true},
+	"kept-but-unsaved":    {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(false), Last: Last{Change: "c1", Kept: true}},
+	"disk-unknown":        {BootID: boot, Active: facts.Of(true), Persistent: facts.Unknown[bool]("no response"), Last: Last{Change: "c1"}},
+	"encrypt":             withVolume(false, unencrypted(state("", "0", ""))),
+	"encrypt-tried":       withVolume(true, unencrypted(state("0", "0", ""))),
+	"encrypt-undone":      withVolume(false, unencrypted(state("0", "", ""))),
+	"decrypt":             withVolume(false, state("0", "", "")),
+	"decrypt-undone":      withVolume(false, state("", "0", "")),
+	"replace-key":         withVolume(false, state("0", "1", "")),
+	"replace-user-key":    withVolume(false, userVolume(state("0", "1", ""))),
+	"add-key":             beforeKeyChange(state("0", "01", ""), Keys{}),
+	"remove-key":          beforeKeyChange(state("01", "1", ""), Keys{ActiveIn: "boot-0"}),
+	"remove-enrolled-key": beforeKeyChange(state("01", "1", "1"), Keys{ActiveIn: "boot-0"}),
+	"remove-failed-key":   beforeKeyChange(state("01", "0", "1"), Keys{ActiveIn: "boot-0"}),
+	"remove-unrecorded":   beforeKeyChange(state("01", "1", ""), Keys{Unmodified: true}),
+	"remove-recorded":     beforeKeyChange(state("01", "1", ""), Keys{ActiveIn: "boot-1"}),
+	"remove-closed":       beforeKeyChange(closed(state("01", "1", "")), Keys{ActiveIn: "boot-0"}),
+	"remove-user-key":     beforeKeyChange(userVolume(state("01", "1", "")), Keys{Unmodified: true}),
+	"key-first-boot":      afterKeyChange(state("0", "01", ""), ""),
+	"key-recorded":        afterKeyChange(state("0", "01", ""), "boot-1"),
+	"key-enrolled":        afterKeyChange(state("0", "01", ""), "boot-0"),
+	"key-failed":          afterKeyChange(state("0", "01", "1"), "boot-0"),
+	"user-key-enrolled":   afterKeyChange(userVolume(state("0", "01", "")), ""),
+	"rebooted":            {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Last: Last{Change: "c1"}, Underway: true},
 	"too-long": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(true), NeedsReboot: facts.Of(true),
 		Change: "c1", Last: Last{Change: "c1"}, Underway: true, Overdue: true,

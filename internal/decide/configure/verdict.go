@@ -3,6 +3,7 @@ package configure
 import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/rollout"
+	"github.com/maesh/provider-ichor/internal/decide/volume"
 )
 
 // A Kind is the kind of change that a machine gets next.
@@ -74,8 +75,10 @@ type Config struct {
 	// previous configuration is unreadable. Talos reverts the try when its timeout expires.
 	AwaitsRevert bool
 
-	// Volumes are the machine's system volumes. They are read only if there is a configuration to apply.
-	Volumes []Volume
+	// Volumes are the existing volumes of the desired configuration. Volumes and Keys are read only if there is a configuration to apply or
+	// a key change to verify.
+	Volumes []volume.Format
+	Keys    Keys
 
 	// Underway is true if a change of this machine is in progress, which means that an earlier reconcile acquired the lock for it.
 	Underway bool

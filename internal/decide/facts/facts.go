@@ -182,6 +182,12 @@ type Machine struct {
 	// AcceptedUnwiped is the SMBIOS UUID for which a user has accepted that the disk is not wiped, or empty.
 	AcceptedUnwiped string
 
+	// Wipe lists the additional volumes that a reset wipes.
+	Wipe []string
+	// Volumes are the user-defined volumes and those in Wipe. They are read from the machine only for the target of a survey, and from the
+	// status otherwise.
+	Volumes Known[[]Volume]
+
 	// Disposable is true if the machine and its disks are destroyed after the TalosMachine is deleted.
 	Disposable bool
 	// HasVM is true if a topology has created the machine as a VM, which it deletes after the TalosMachine.

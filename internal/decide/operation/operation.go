@@ -14,6 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/decide/volume"
 )
 
 // An Operation is a requested operation and its progress.
@@ -57,7 +58,7 @@ func (o Operation) Steps(f facts.Cluster) []string {
 	case step.Shutdown:
 		return append(down, "shut down", "verify that the machine is powered off")
 	case step.Reset:
-		return append(down[:4], "wipe STATE, EPHEMERAL and the volumes in reset.wipe", "verify maintenance mode")
+		return slices.Concat(down[:4], o.describeEach(f, volume.DescribeReset), []string{"verify maintenance mode"})
 	case step.Rollback:
 		for _, m := range f.Machines {
 			if slices.Contains(o.Targets, m.ID) && !o.Turns[m.ID].Done && m.Previous.Talos != "" && !o.isRolledBack(m) {
@@ -70,17 +71,24 @@ func (o Operation) Steps(f facts.Cluster) []string {
 		}
 		return append(down, "verify the Talos version and machine health", "uncordon")
 	case step.Install:
-		steps := []string{"remove the machine's old etcd member, if any"}
-		for _, m := range f.Machines {
-			if slices.Contains(o.Targets, m.ID) && !o.Turns[m.ID].Done {
-				steps = append(steps,
-					fmt.Sprintf("configure %s (this overwrites %s unless Talos is still installed, as after a reset)", m.Name, m.Disk))
-			}
-		}
-		return append(steps, "verify that the machine is healthy")
+		installs := o.describeEach(f, func(m facts.Machine) string {
+			return fmt.Sprintf("configure %s (this overwrites %s unless Talos is still installed, as after a reset)", m.Name, m.Disk)
+		})
+		return slices.Concat([]string{"remove the machine's old etcd member, if any"}, installs, []string{"verify that the machine is healthy"})
 	default:
 		return append(down, "reboot", "verify that the machine is healthy", "uncordon")
 	}
+}
+
+// describeEach returns one step for each unfinished target.
+func (o Operation) describeEach(f facts.Cluster, describe func(facts.Machine) string) []string {
+	var steps []string
+	for _, m := range f.Machines {
+		if slices.Contains(o.Targets, m.ID) && !o.Turns[m.ID].Done {
+			steps = append(steps, describe(m))
+		}
+	}
+	return steps
 }
 
 // Validate returns a refusal if the operation cannot start or continue with its next machine, or nil. It is a precheck: each guard runs
@@ -148,6 +156,9 @@ func (o Operation) runGuards(f facts.Cluster, t facts.MachineID) *guard.Refusal 
 		return guard.Defragment(f, t)
 	case step.Rollback:
 		return o.checkRollback(f, t)
+	case step.Reset:
+		m, _ := f.Machine(t)
+		return cmp.Or(guard.Reboot(f, t), volume.CheckReset(m))
 	default:
 		return guard.Reboot(f, t)
 	}

@@ -52,7 +52,15 @@ func (r Reboot) Finish() step.Decision {
 	if etcd.AwaitsBootstrap(r.Cluster) {
 		return nil
 	}
-	return step.First(r.waitForRunning, r.waitForVoter, r.waitForAPIServer, r.waitForNodeReady, r.Uncordon)
+	return step.First(r.WaitUntilHealthy, r.Uncordon)
+}
+
+// WaitUntilHealthy is Finish without the uncordon.
+func (r Reboot) WaitUntilHealthy() step.Decision {
+	if etcd.AwaitsBootstrap(r.Cluster) {
+		return nil
+	}
+	return step.First(r.waitForRunning, r.waitForVoter, r.waitForAPIServer, r.waitForNodeReady)
 }
 
 // WaitUntilStable waits while Talos is running another sequence on the machine, or while the control plane count is even.

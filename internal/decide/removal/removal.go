@@ -169,6 +169,7 @@ func (r removal) start() step.Decision {
 	return step.First(
 		r.waitIfPaused,
 		r.checkGuards,
+		r.checkVolumes,
 		r.waitForChecks,
 		r.record,
 		r.drainNode,
@@ -340,7 +341,7 @@ func (r removal) finish() step.Decision {
 	case r.Busy():
 		return r.waitForStage(reasons.MachineBusy)
 	}
-	return r.reset()
+	return step.First(r.checkVolumes, r.reset)
 }
 
 // keptOutMessage explains why the machine is kept out of etcd and gives the next step, after a prefix. It is empty for other machines.

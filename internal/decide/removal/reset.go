@@ -4,7 +4,20 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/decide/volume"
 )
+
+// checkVolumes refuses a reset that would destroy unlisted data or that Talos would reject. A machine that is unreachable is checked when
+// it returns, and one that is shutting down has already closed its volumes.
+func (r removal) checkVolumes() step.Decision {
+	if r.Live.Mode != facts.Configured || r.Busy() || r.Machine.IsKeptOut() {
+		return nil
+	}
+	if refusal := volume.CheckReset(r.Machine); refusal != nil {
+		return refuse(refusal)
+	}
+	return nil
+}
 
 // reset records and then sends the reset of a reachable, idle machine. The boot ID shows whether an earlier reset failed, and the Talos
 // version determines the volumes to wipe, so both must be known.

@@ -30,6 +30,7 @@ var unknownExceptions = []fixture.Exception[struct{}]{
 		Facts:     []string{fixture.EtcdStatus},
 		From: []string{
 			"refuse MembersDisagree", "refuse UnknownMembers", "refuse MemberUnmapped", "wait WaitingForAbsence", "wait AwaitingOtherMachines",
+			"refuse UnknownCount",
 		},
 		To:   []string{"act"},
 		When: fixture.HasHealthyVoter[struct{}],

@@ -27,6 +27,8 @@ const (
 	Discard Step = "Discard"
 	// RecordFailure records that the machine failed its health checks after a change.
 	RecordFailure Step = "GiveUp"
+	// RecordKeys records the boot in which the running disk encryption keys are active.
+	RecordKeys Step = "RecordKeys"
 	// Stage writes the declared configuration to disk, for the next boot.
 	Stage Step = "Stage"
 	// InstallTalos installs another Talos version next to the running one, for the next boot.

@@ -203,11 +203,12 @@ func changeOf(name string, before, after ClusterObjects) (Change, error) {
 	case is == nil:
 		return Change{Effect: Removes}, nil
 	case was == nil || before.Cluster == nil:
-		_, err := render(after.source(name))
+		config, err := render(after.source(name))
 		_, unavailable := describeUnread(after.source(name))
-		return Change{Effect: Joins, Unavailable: unavailable}, ignoreUnread(err)
+		return Change{Effect: Joins, Diff: patchedDisk(after.source(name), config), Unavailable: unavailable}, ignoreUnread(err)
 	case !was.Spec.ForProvider.Approved && is.Spec.ForProvider.Approved:
-		return Change{Effect: Approves}, nil
+		config, _ := render(after.source(name)) // The validation reports an error.
+		return Change{Effect: Approves, Diff: patchedDisk(after.source(name), config)}, nil
 	}
 	c, err := compareMachine(before.source(name), after.source(name))
 	fields := changedMachineFields(was, is)
@@ -278,7 +279,7 @@ func compareMachine(from, to source) (Change, error) {
 	if len(upgrade) > 0 {
 		change.Diff = strings.TrimSpace(strings.Join(append(upgrade, change.Diff), "\n"))
 	}
-	switch refusal := refusedEncryption(have, want); {
+	switch refusal := refusedVolume(have, want); {
 	case refusal != "":
 		change.Effect, change.Diff = Refused, change.Diff+"\n# "+refusal
 	case len(upgrade) > 0:
@@ -303,23 +304,6 @@ func effectOf(is machineconfig.Comparison, restarted []string) Effect {
 		return Deferred
 	}
 	return NoRestart
-}
-
-// refusedEncryption explains why an installed machine could not boot with the desired volume encryption, or returns an empty string.
-// It checks the volumes that every machine has.
-func refusedEncryption(have, want []byte) string {
-	before, _ := machineconfig.VolumeKeys(have) // Both configurations were just rendered.
-	after, _ := machineconfig.VolumeKeys(want)
-	for _, volume := range []string{"STATE", "EPHEMERAL"} {
-		from, to := before[volume], after[volume]
-		switch {
-		case (len(from) == 0) != (len(to) == 0):
-			return "Talos cannot encrypt or decrypt the existing volume " + volume + ". Remove the machine and add it again, which wipes it"
-		case len(from) > 0 && !slices.ContainsFunc(from, func(key string) bool { return slices.Contains(to, key) }):
-			return "No current key of volume " + volume + " would remain. Add the new key first, and remove the old key after the rollout"
-		}
-	}
-	return ""
 }
 
 // render renders the configuration of a machine without the patches that cannot be read.

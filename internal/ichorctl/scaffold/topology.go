@@ -235,7 +235,7 @@ func Write(t *topology.TalosTopology, found []Machine) ([]byte, error) {
 		chosen, _ := m.selectDisk()
 		for _, d := range m.Disks {
 			mark := " "
-			if d == chosen {
+			if d.Device == chosen.Device {
 				mark = ">"
 			}
 			comment = append(comment, fmt.Sprintf("  %s %s  %s  %s  %s", mark, d.Device, d.Size, d.Transport, d.Model))

@@ -64,6 +64,8 @@ type Result struct {
 	Desired, Previous []byte
 	// Kubernetes is the result of upgrade.SentVersion for Desired.
 	Kubernetes string
+	// Keys identifies the disk encryption keys of the running configuration. It is set together with Config.Volumes.
+	Keys string
 	// Diff is the redacted difference, if the configurations were compared.
 	Diff facts.Known[string]
 	// Deferred describes the differences that take effect later than they are applied.

@@ -36,8 +36,8 @@ type Subject struct {
 	survey.Observation
 }
 
-// A MediumError means that the boot medium of a machine is too old or too new for the configuration.
-type MediumError struct{ error }
+// A RefusedError means that a valid configuration does not fit the boot medium or the hardware of a machine.
+type RefusedError struct{ error }
 
 // FirstConfig returns the configuration for a machine in maintenance mode, or an error if the machine would reject it. Such a machine
 // validates a configuration against the Talos version of its boot medium, not against the version that it installs.
@@ -51,14 +51,17 @@ func (s Subject) FirstConfig(ctx context.Context) ([]byte, error) {
 	if err == nil {
 		err = checkMedium(medium, config)
 	}
-	if err == nil || upgrade.SameMinor(medium, desired) {
-		return config, err
+	if err == nil {
+		return config, s.checkStorage(config)
+	}
+	if upgrade.SameMinor(medium, desired) {
+		return nil, err
 	}
 	// The medium is the cause only if the desired Talos version accepts the configuration.
 	if _, otherErr := s.Render(ctx, desired); otherErr != nil {
 		return nil, otherErr
 	}
-	return nil, MediumError{fmt.Errorf(
+	return nil, RefusedError{fmt.Errorf(
 		"the machine runs Talos %s in maintenance mode and would reject its configuration: %w. Boot it from a Talos %s medium",
 		medium, err, desired)}
 }

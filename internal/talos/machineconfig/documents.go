@@ -64,9 +64,9 @@ func (in *Input) installDisk() (*cel.Expression, error) {
 		}
 		return (&v1alpha1.InstallConfig{InstallDiskSelector: selector}).DiskMatchExpression()
 	}
-	text := fmt.Sprintf("disk.dev_path == %q", in.InstallDisk)
+	text := fmt.Sprintf(matchDevice, in.InstallDisk)
 	if strings.HasPrefix(in.InstallDisk, "/dev/disk/") { // These paths are symlinks, which Talos no longer follows.
-		text = fmt.Sprintf("%q in disk.symlinks", in.InstallDisk)
+		text = fmt.Sprintf(matchSymlink, in.InstallDisk)
 	}
 	match, err := cel.ParseBooleanExpression(text, celenv.DiskLocator())
 	if err != nil {

@@ -44,6 +44,7 @@ var (
 
 	atInstall    = effect{reboot: No, deferred: "takes effect only when Talos is installed or upgraded"}
 	atCreation   = effect{reboot: No, deferred: "does not change an existing volume; it takes effect only when the volume is created"}
+	atNextBoot   = effect{reboot: No, deferred: "can grow an existing volume at the next boot, but never shrinks it"}
 	atUpgrade    = effect{reboot: No, deferred: "does not update existing Kubernetes objects before the next Talos or Kubernetes upgrade"}
 	userManifest = effect{reboot: No, deferred: "creates only missing Kubernetes objects; existing objects are updated only by an " +
 		"upgrade with rollout.syncUserManifests"}
@@ -72,6 +73,9 @@ var effectRules = []struct {
 	{atInstall, `machine.install UnattendedInstallConfig`},
 	{atCreation, `VolumeConfig.provisioning VolumeConfig.filesystem UserVolumeConfig.provisioning UserVolumeConfig.filesystem
 		RawVolumeConfig.provisioning SwapVolumeConfig.provisioning`},
+	{atNextBoot, `VolumeConfig.provisioning.maxSize VolumeConfig.provisioning.grow UserVolumeConfig.provisioning.maxSize
+		UserVolumeConfig.provisioning.grow RawVolumeConfig.provisioning.maxSize RawVolumeConfig.provisioning.grow
+		SwapVolumeConfig.provisioning.maxSize SwapVolumeConfig.provisioning.grow`},
 	{atUpgrade, `cluster.proxy cluster.coreDNS cluster.network.cni KubeProxyConfig KubeCoreDNSConfig KubeFlannelCNIConfig`},
 	{immediate, `cluster.proxy.image KubeProxyConfig.image`}, // The image changes as part of an upgrade.
 	{userManifest, `cluster.inlineManifests cluster.extraManifests cluster.extraManifestHeaders cluster.externalCloudProvider.manifests
@@ -157,7 +161,7 @@ func (e *effects) add(at path) {
 	if found.restarts != "" {
 		e.restarts[found.restarts] = true
 	}
-	isNewVolume := found == atCreation && !strings.HasPrefix(at[0], "VolumeConfig/") && findDocument(e.have, at[0]) == nil
+	isNewVolume := (found == atCreation || found == atNextBoot) && !strings.HasPrefix(at[0], "VolumeConfig/") && findDocument(e.have, at[0]) == nil
 	if found.deferred == "" || isNewVolume {
 		e.actsNow = true
 		return

@@ -202,10 +202,10 @@ var configStories = []story{
 		},
 		told: configOf("w-1"), ends: applied("w-1"),
 		ways: []follow{
-			{words: "Restore the previous encryption settings in the spec", do: func(w *world, _ string) {
+			{words: "Restore the previous volume settings in the spec", do: func(w *world, _ string) {
 				w.editMachine("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.ConfigPatches = nil })
 			}},
-			{words: "Or remove the machine and add it again, which wipes its volumes", do: func(w *world, _ string) {
+			{words: "remove the machine and add it again, which wipes its system volumes", do: func(w *world, _ string) {
 				w.remove("w-1")
 				w.await("w-1 is removed", gone("w-1"))
 				w.declare(w.box("w-1"), encrypt)
@@ -372,6 +372,18 @@ var configStories = []story{
 				w.relabel("w-1", "b")
 			}},
 		},
+	},
+	{
+		name: "NotReadyBeforeUpgrade",
+		begin: func(w *world) {
+			changed(func(b *box) { b.Stage, b.StuckIn = booting, booting })(w)
+			w.await("the change is tried", func(w *world) bool { return w.box("w-1").IsTrying() })
+			w.kubernetes("v1.36.1")
+		},
+		told: configOf("w-1"), ends: func(w *world) bool { return !w.box("w-1").IsTrying() && ready("w-1")(w) },
+		ways: []follow{{words: "If a patch needs a newer one, remove it until the upgrade has started", do: func(w *world, _ string) {
+			w.editMachine("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Node.Labels = nil })
+		}}},
 	},
 	{
 		name: "NodeNotReady",

@@ -36,6 +36,7 @@ var speakers = []string{
 	"decide/rotation",
 	"decide/step",
 	"decide/upgrade",
+	"decide/volume",
 	"disruption",
 	"eviction",
 	"machineclass",

@@ -87,7 +87,7 @@ var machineProbes = []probe{
 		return fmt.Sprintf("{%s %s %d %s serial:%t busPath:%t}", d.Device, d.Size, d.Bytes, d.Transport, d.Serial != "", d.BusPath != "")
 	})),
 	read("SystemDisk", (*talos.Client).SystemDisk, unchanged),
-	read("Volumes", (*talos.Client).Volumes, each(func(v talos.Volume) string { return fmt.Sprintf("%+v", v) })),
+	read("Volumes", (*talos.Client).Volumes, describeVolumes),
 	read("InstallerRuns", (*talos.Client).InstallerRuns, unchanged),
 	{name: "Watch", run: probeWatch},
 	read("EtcdService", (*talos.Client).EtcdService, unchanged),
@@ -167,4 +167,11 @@ func probeWatch(ctx context.Context, m *machine) (any, error) {
 	}
 	m.client().Watch(ctx, talos.ControlPlaneKinds(), func(talos.StateDigest) { report(nil) }, report)
 	return "delivers the initial state", <-results
+}
+
+// describeVolumes omits directories, and volumes that Talos has not attempted to open.
+func describeVolumes(all []talos.Volume) any {
+	return each(func(v talos.Volume) string {
+		return fmt.Sprintf("{Name:%s Failed:%t Encrypted:%t KeySyncFailed:%t}", v.Name, v.Failed, v.Encrypted, len(v.KeyErrors) > 0)
+	})(slices.DeleteFunc(all, func(v talos.Volume) bool { return v.Directory || (v.Closed && !v.Failed) }))
 }

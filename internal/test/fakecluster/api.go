@@ -108,7 +108,8 @@ func (a API) read(op string) (s kit.State, err error) {
 		s = kit.State{
 			UUID: m.UUID, HardwareAddresses: m.HardwareAddresses, BootID: m.bootID(), Nodename: m.Hostname(), Version: m.Talos,
 			Image:  talos.Image{Schematic: m.Schematic, Platform: m.Platform},
-			Config: kit.Config(m.Active, m.Persistent, m.saved, m.tried), Volumes: m.Volumes, Pods: m.Pods, Kubelet: m.Kubelet,
+			Config: kit.Config(m.Active, m.Persistent, m.saved, m.tried), Volumes: m.volumes(), Pods: m.Pods, Kubelet: m.Kubelet,
+			Disks: m.Disks, SystemDisk: m.SystemDisk,
 			Service: m.etcdService(), Data: m.Database.Leftover, Alarms: slices.Clone(m.cluster.Alarms), Manifests: m.cluster.Manifests,
 		}
 		if s.Service.State == "Failed" {
@@ -252,6 +253,10 @@ func (a API) removeMember(op string, id uint64) error {
 func (a API) Reset(_ context.Context, o talos.ResetOptions) error {
 	m, c := a.m, a.m.cluster
 	return a.change("Reset", func() {
+		if label := m.wipeVolumes(o.Wipe); label != "" {
+			c.Violatedf("Talos rejects the reset of %s, because volume %s is not located", m.Name, label)
+			return
+		}
 		if slices.Equal(o.Wipe, []string{"EPHEMERAL"}) {
 			m.Stage = Wiping
 			return

@@ -7,6 +7,7 @@ import (
 
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/test/fakevolumes"
 )
 
 // Stages of a machine. All but Wiping have the names that Talos reports.
@@ -34,12 +35,14 @@ type Machine struct {
 	Fingerprint         string // of the maintenance mode certificate
 	Boots               int
 	Stage               string
-	Active, Persistent  []byte // configurations; nil in maintenance mode
-	Talos, Earlier      string // the running version and the previous version
-	Next                string // the version of the next boot, if it differs
-	Schematic, Platform string // of the running image
-	Image               string // the last installed image
-	Volumes             []talos.Volume
+	Active, Persistent  []byte             // configurations; nil in maintenance mode
+	Talos, Earlier      string             // the running version and the previous version
+	Next                string             // the version of the next boot, if it differs
+	Schematic, Platform string             // of the running image
+	Image               string             // the last installed image
+	Storage             *fakevolumes.Disks // nil until FormatVolumes
+	Disks               []talos.Disk
+	SystemDisk          string            // in maintenance mode
 	Pods                []talos.StaticPod // overrides the static pods
 	Kubelet             talos.Kubelet
 	Member              uint64 // the etcd member whose data is on the disk; zero if none
@@ -64,6 +67,7 @@ type Machine struct {
 	AfterCall func(op string) (done bool)
 
 	// Faults of boots, resets and upgrades.
+	ClosedVolume   string        // a volume that Talos has not opened yet
 	Unready        bool          // reports an unhealthy kubelet
 	StuckIn        string        // a stage that the machine does not leave; the API stays available in it
 	RebootsAfter   int           // reboots immediately after this number of reads
@@ -95,6 +99,7 @@ type Machine struct {
 	revertAt     time.Time
 	wipes        int
 	saved, tried bool   // whether a configuration was saved, or tried, since the last boot
+	opened       []byte // the configuration that Storage has applied
 	identified   []byte // the configuration that identity was parsed from
 	identity     machineconfig.Identity
 }
@@ -215,6 +220,8 @@ func (m *Machine) boot() {
 
 // loadConfig starts a new boot with the configuration on disk.
 func (m *Machine) loadConfig() {
+	m.reopenVolumes()
+	defer m.followVolumes()
 	m.Active, m.Boots = m.Persistent, m.Boots+1
 	m.before, m.saved, m.tried = nil, false, false
 }

@@ -16,6 +16,9 @@ type State struct {
 	Status  talos.Status
 	Config  talos.Config
 	Volumes []talos.Volume
+	// Disks are the writable disks, and SystemDisk is the one on which Talos is installed.
+	Disks      []talos.Disk
+	SystemDisk string
 	// Service is etcd on this machine, Data whether it has any, Etcd what that says of itself, and Members what it lists.
 	Service talos.Service
 	Data    bool
@@ -89,7 +92,19 @@ func (a Answers) Config(context.Context) (talos.Config, error) {
 	return s.Config, err
 }
 
-// Volumes returns the encryption state of the system volumes.
+// Disks returns the writable disks.
+func (a Answers) Disks(context.Context) ([]talos.Disk, error) {
+	s, err := a.Ask("Disks")
+	return s.Disks, err
+}
+
+// SystemDisk returns the disk on which Talos is installed.
+func (a Answers) SystemDisk(context.Context) (string, error) {
+	s, err := a.Ask("SystemDisk")
+	return s.SystemDisk, err
+}
+
+// Volumes returns the state of the volumes.
 func (a Answers) Volumes(context.Context) ([]talos.Volume, error) {
 	s, err := a.Ask("Volumes")
 	return s.Volumes, err

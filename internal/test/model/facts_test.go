@@ -83,6 +83,7 @@ func (w *world) object(i uint8, id *identities) facts.Machine {
 		Role:     facts.ControlPlane,
 		Address:  names[i],
 		Approved: m.approved,
+		Volumes:  facts.Of[[]facts.Volume](nil),
 		Deleting: m.deleting,
 		AllowDelete: m.allowed &&
 			(!m.deleting || !m.orphaned),

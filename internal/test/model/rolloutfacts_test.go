@@ -209,7 +209,7 @@ func (d rollouts) facts(w *rolling) facts.Cluster {
 		o := facts.Machine{
 			ID: facts.MachineID(ids[i]), Name: d.name(i), Role: d.role(i), Address: d.name(i), Approved: true, UUID: uuids[i],
 			Joined: uuids[i], Hostname: d.name(i), Node: facts.Unknown[facts.Node]("the API does not answer"), Config: m.config(),
-			Live: facts.Unknown[facts.Live]("no answer"),
+			Live: facts.Unknown[facts.Live]("no answer"), Volumes: facts.Of[[]facts.Volume](nil),
 		}
 		live := facts.Live{Mode: facts.Configured, UUID: uuids[i], BootID: facts.Of(firstBoot), Stage: "running", Ready: d.works(m)}
 		live.TalosVersion = facts.Of(newerTalos) // The decisions only need it to be known.

@@ -227,7 +227,7 @@ func TestInstalledFromConfiguration(t *testing.T) {
 		if !m.Ready() {
 			t.Error("the change affects the running machine")
 		}
-		if err := m.disks.openVolumes(m.system().activeConfig()); err == nil {
+		if err := m.disks.openState(); err == nil {
 			t.Error("the next boot opens STATE")
 		}
 	})

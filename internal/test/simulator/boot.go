@@ -75,6 +75,9 @@ func (s *system) initializePhases() []phase {
 
 // loadConfig finds the configuration: on STATE, else from the platform, else from whoever applies one in maintenance mode.
 func (s *system) loadConfig(ctx context.Context) error {
+	if err := s.m.disks.openState(); err != nil {
+		return err
+	}
 	if data := s.m.disks.readConfig(); data != nil {
 		if err := s.adopt(data, false); err != nil {
 			return err
@@ -226,7 +229,7 @@ func (s *system) mountEphemeral(context.Context) error {
 	if err := s.m.disks.provision(); err != nil {
 		return err
 	}
-	if err := s.m.disks.openVolumes(s.activeConfig()); err != nil {
+	if err := s.m.disks.openVolumes(s.activeConfig(), s.m.UUID()); err != nil {
 		return err
 	}
 	s.refresh()

@@ -61,6 +61,7 @@ func (s *system) setActive(cfg config.Provider) error {
 			s.m.rememberConfig(data)
 		}
 	}
+	s.followVolumes(cfg)
 	s.publishManifests(cfg)
 	s.publishFirstKubeletSpec(cfg)
 	s.followNetwork()

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/maesh/provider-ichor/internal/test/fakevolumes"
 )
 
 // Labels of the partitions that Talos keeps on its system disk.
@@ -65,8 +67,7 @@ type diskSet struct {
 	dir        string
 	systemDisk string          // device that holds the partitions; empty: none is installed
 	partitions map[string]bool // by label
-	// keys are the LUKS keys of each formatted volume, by label. A volume without encryption has an empty list.
-	keys map[string][]string
+	volumes    fakevolumes.Disks
 
 	// META
 	meta          map[uint8][]byte // by key
@@ -92,7 +93,7 @@ type diskSet struct {
 func newDiskSet(dir string, disks []Disk) *diskSet {
 	return &diskSet{
 		disks: disks, dir: dir, partitions: map[string]bool{}, images: map[string]bool{}, wiped: map[string]int{},
-		meta: map[uint8][]byte{}, keys: map[string][]string{},
+		meta: map[uint8][]byte{},
 	}
 }
 
@@ -310,7 +311,7 @@ func (s *diskSet) blank(label string, drop bool) error {
 
 func (s *diskSet) wipeLocked(label string) error {
 	delete(s.partitions, label)
-	delete(s.keys, label)
+	s.volumes.Wipe(label)
 	switch label {
 	case labelMeta:
 		s.stagedUpgrade, s.unproved = "", false

@@ -197,10 +197,24 @@ func (s *system) publishVolumes() {
 		})
 	}
 	removeOthers[*block.DiscoveredVolume](s, discovered)
-	if !atLeast(s.version, "v1.14") {
-		return
+	s.publishOtherVolumes()
+}
+
+// publishOtherVolumes writes the volumes that the configuration defines, and the dedicated volumes of Talos 1.14.
+func (s *system) publishOtherVolumes() {
+	var dedicated []string
+	if atLeast(s.version, "v1.14") {
+		dedicated = []string{"ETCD", "CRI", "KUBELET", "LOG"}
 	}
-	for _, id := range []string{"ETCD", "CRI", "KUBELET", "LOG"} {
+	published := slices.Concat(dedicated, partitionOrder)
+	for id, status := range s.m.disks.volumeStatuses() {
+		if !slices.Contains(partitionOrder, id) {
+			published = append(published, id)
+			modify(s, block.NewVolumeStatus(block.NamespaceName, id), func(r *block.VolumeStatus) { *r.TypedSpec() = status })
+		}
+	}
+	removeOthers[*block.VolumeStatus](s, published)
+	for _, id := range dedicated {
 		modify(s, block.NewVolumeStatus(block.NamespaceName, id), func(r *block.VolumeStatus) {
 			spec := r.TypedSpec()
 			spec.Type, spec.Phase, spec.MountSpec.ParentID = block.VolumeTypeDirectory, block.VolumePhaseReady, labelEphemeral
@@ -211,14 +225,19 @@ func (s *system) publishVolumes() {
 // publishVolumeStatus writes the status of a partition that Talos manages as a volume. The boot partitions are not volumes.
 func (s *system) publishVolumeStatus(label string) {
 	disk, exists, configured := s.m.disks.system(), s.m.disks.has(label), s.configured()
+	opened := s.m.disks.volumeStatuses()[label]
 	modify(s, block.NewVolumeStatus(block.NamespaceName, label), func(r *block.VolumeStatus) {
 		spec := r.TypedSpec()
 		spec.Type, spec.Phase = block.VolumeTypePartition, block.VolumePhaseMissing
 		spec.Location, spec.ParentLocation, spec.PartitionIndex = "", "", 0
-		spec.EncryptionProvider = s.m.disks.encryptionOf(label)
+		spec.EncryptionProvider, spec.EncryptionFailedSyncs = opened.EncryptionProvider, opened.EncryptionFailedSyncs
+		spec.ConfiguredEncryptionKeys, spec.ErrorMessage = opened.ConfiguredEncryptionKeys, opened.ErrorMessage
 		switch {
 		case exists:
 			spec.Phase, spec.Location, spec.ParentLocation = block.VolumePhaseReady, s.partitionPath(label), disk
+			if opened.Phase == block.VolumePhaseFailed {
+				spec.Phase = opened.Phase
+			}
 			spec.PartitionIndex = slices.Index(partitionOrder, label) + 1
 			spec.SetSize(s.partitionSize(label))
 		case label == labelState && configured && disk == "": // Talos cannot provision STATE before there is a system disk.

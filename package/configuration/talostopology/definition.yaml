@@ -324,8 +324,8 @@ spec:
                           rule: self.matches('^/dev/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*(/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*)*$')
                       diskSelector:
                         description: |-
-                          DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. Mutually
-                          exclusive with disk.
+                          DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. A machine
+                          on which several disks match is not installed. Mutually exclusive with disk.
                         properties:
                           busPath:
                             description: BusPath matches the bus path of the disk.
@@ -366,7 +366,8 @@ spec:
                                 *([kmgtpe]i?)?b? *$')
                           type:
                             description: 'Type matches the disk type: ssd, hdd, nvme
-                              or sd.'
+                              or sd. ssd matches every disk that is not rotational,
+                              including NVMe disks and USB sticks.'
                             maxLength: 253
                             type: string
                             x-kubernetes-validations:
@@ -688,8 +689,8 @@ spec:
                                 rule: self.matches('^/dev/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*(/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*)*$')
                             diskSelector:
                               description: |-
-                                DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. Mutually
-                                exclusive with disk.
+                                DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. A machine
+                                on which several disks match is not installed. Mutually exclusive with disk.
                               properties:
                                 busPath:
                                   description: BusPath matches the bus path of the
@@ -730,7 +731,8 @@ spec:
                                       *([kmgtpe]i?)?b? *$')
                                 type:
                                   description: 'Type matches the disk type: ssd, hdd,
-                                    nvme or sd.'
+                                    nvme or sd. ssd matches every disk that is not
+                                    rotational, including NVMe disks and USB sticks.'
                                   maxLength: 253
                                   type: string
                                   x-kubernetes-validations:
@@ -960,8 +962,10 @@ spec:
                               type: boolean
                             wipe:
                               description: |-
-                                Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
-                                because they contain keys and etcd data. User volumes that are not listed keep their data, and Talos stays installed.
+                                Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
+                                EPHEMERAL are always wiped, because they contain keys and etcd data. Other volumes keep their data, with three exceptions that you
+                                must list before a removal or reset starts: directory volumes, volumes whose keys all have lockToState, and, if you list META, all
+                                volumes on the system disk. Without META, the next configuration installs Talos again and overwrites that disk.
                               items:
                                 maxLength: 253
                                 type: string
@@ -1097,8 +1101,10 @@ spec:
                         type: boolean
                       wipe:
                         description: |-
-                          Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
-                          because they contain keys and etcd data. User volumes that are not listed keep their data, and Talos stays installed.
+                          Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
+                          EPHEMERAL are always wiped, because they contain keys and etcd data. Other volumes keep their data, with three exceptions that you
+                          must list before a removal or reset starts: directory volumes, volumes whose keys all have lockToState, and, if you list META, all
+                          volumes on the system disk. Without META, the next configuration installs Talos again and overwrites that disk.
                         items:
                           maxLength: 253
                           type: string
@@ -1561,8 +1567,8 @@ spec:
                           type: string
                         diskSelector:
                           description: |-
-                            DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. Mutually
-                            exclusive with disk.
+                            DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. A machine
+                            on which several disks match is not installed. Mutually exclusive with disk.
                           properties:
                             busPath:
                               description: BusPath matches the bus path of the disk.
@@ -1586,7 +1592,8 @@ spec:
                               type: string
                             type:
                               description: 'Type matches the disk type: ssd, hdd,
-                                nvme or sd.'
+                                nvme or sd. ssd matches every disk that is not rotational,
+                                including NVMe disks and USB sticks.'
                               maxLength: 253
                               type: string
                             wwid:
@@ -1839,8 +1846,8 @@ spec:
                                 type: string
                               diskSelector:
                                 description: |-
-                                  DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. Mutually
-                                  exclusive with disk.
+                                  DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. A machine
+                                  on which several disks match is not installed. Mutually exclusive with disk.
                                 properties:
                                   busPath:
                                     description: BusPath matches the bus path of the
@@ -1865,7 +1872,9 @@ spec:
                                     type: string
                                   type:
                                     description: 'Type matches the disk type: ssd,
-                                      hdd, nvme or sd.'
+                                      hdd, nvme or sd. ssd matches every disk that
+                                      is not rotational, including NVMe disks and
+                                      USB sticks.'
                                     maxLength: 253
                                     type: string
                                   wwid:
@@ -2033,8 +2042,10 @@ spec:
                                 type: boolean
                               wipe:
                                 description: |-
-                                  Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
-                                  because they contain keys and etcd data. User volumes that are not listed keep their data, and Talos stays installed.
+                                  Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
+                                  EPHEMERAL are always wiped, because they contain keys and etcd data. Other volumes keep their data, with three exceptions that you
+                                  must list before a removal or reset starts: directory volumes, volumes whose keys all have lockToState, and, if you list META, all
+                                  volumes on the system disk. Without META, the next configuration installs Talos again and overwrites that disk.
                                 items:
                                   maxLength: 253
                                   type: string
@@ -2183,8 +2194,10 @@ spec:
                           type: boolean
                         wipe:
                           description: |-
-                            Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
-                            because they contain keys and etcd data. User volumes that are not listed keep their data, and Talos stays installed.
+                            Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
+                            EPHEMERAL are always wiped, because they contain keys and etcd data. Other volumes keep their data, with three exceptions that you
+                            must list before a removal or reset starts: directory volumes, volumes whose keys all have lockToState, and, if you list META, all
+                            volumes on the system disk. Without META, the next configuration installs Talos again and overwrites that disk.
                           items:
                             maxLength: 253
                             type: string

@@ -338,8 +338,8 @@ spec:
                           rule: self.matches('^/dev/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*(/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*)*$')
                       diskSelector:
                         description: |-
-                          DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. Mutually
-                          exclusive with disk.
+                          DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. A machine
+                          on which several disks match is not installed. Mutually exclusive with disk.
                         properties:
                           busPath:
                             description: BusPath matches the bus path of the disk.
@@ -380,7 +380,8 @@ spec:
                                 *([kmgtpe]i?)?b? *$')
                           type:
                             description: 'Type matches the disk type: ssd, hdd, nvme
-                              or sd.'
+                              or sd. ssd matches every disk that is not rotational,
+                              including NVMe disks and USB sticks.'
                             maxLength: 253
                             type: string
                             x-kubernetes-validations:
@@ -702,8 +703,8 @@ spec:
                                 rule: self.matches('^/dev/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*(/[0-9A-Za-z_][0-9A-Za-z_.:@+=-]*)*$')
                             diskSelector:
                               description: |-
-                                DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. Mutually
-                                exclusive with disk.
+                                DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. A machine
+                                on which several disks match is not installed. Mutually exclusive with disk.
                               properties:
                                 busPath:
                                   description: BusPath matches the bus path of the
@@ -744,7 +745,8 @@ spec:
                                       *([kmgtpe]i?)?b? *$')
                                 type:
                                   description: 'Type matches the disk type: ssd, hdd,
-                                    nvme or sd.'
+                                    nvme or sd. ssd matches every disk that is not
+                                    rotational, including NVMe disks and USB sticks.'
                                   maxLength: 253
                                   type: string
                                   x-kubernetes-validations:
@@ -974,8 +976,10 @@ spec:
                               type: boolean
                             wipe:
                               description: |-
-                                Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
-                                because they contain keys and etcd data. User volumes that are not listed keep their data, and Talos stays installed.
+                                Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
+                                EPHEMERAL are always wiped, because they contain keys and etcd data. Other volumes keep their data, with three exceptions that you
+                                must list before a removal or reset starts: directory volumes, volumes whose keys all have lockToState, and, if you list META, all
+                                volumes on the system disk. Without META, the next configuration installs Talos again and overwrites that disk.
                               items:
                                 maxLength: 253
                                 type: string
@@ -1111,8 +1115,10 @@ spec:
                         type: boolean
                       wipe:
                         description: |-
-                          Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
-                          because they contain keys and etcd data. User volumes that are not listed keep their data, and Talos stays installed.
+                          Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
+                          EPHEMERAL are always wiped, because they contain keys and etcd data. Other volumes keep their data, with three exceptions that you
+                          must list before a removal or reset starts: directory volumes, volumes whose keys all have lockToState, and, if you list META, all
+                          volumes on the system disk. Without META, the next configuration installs Talos again and overwrites that disk.
                         items:
                           maxLength: 253
                           type: string
@@ -1575,8 +1581,8 @@ spec:
                           type: string
                         diskSelector:
                           description: |-
-                            DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. Mutually
-                            exclusive with disk.
+                            DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. A machine
+                            on which several disks match is not installed. Mutually exclusive with disk.
                           properties:
                             busPath:
                               description: BusPath matches the bus path of the disk.
@@ -1600,7 +1606,8 @@ spec:
                               type: string
                             type:
                               description: 'Type matches the disk type: ssd, hdd,
-                                nvme or sd.'
+                                nvme or sd. ssd matches every disk that is not rotational,
+                                including NVMe disks and USB sticks.'
                               maxLength: 253
                               type: string
                             wwid:
@@ -1853,8 +1860,8 @@ spec:
                                 type: string
                               diskSelector:
                                 description: |-
-                                  DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. Mutually
-                                  exclusive with disk.
+                                  DiskSelector selects the install disk by its properties. Set at least one field; the disk must match all fields that are set. A machine
+                                  on which several disks match is not installed. Mutually exclusive with disk.
                                 properties:
                                   busPath:
                                     description: BusPath matches the bus path of the
@@ -1879,7 +1886,9 @@ spec:
                                     type: string
                                   type:
                                     description: 'Type matches the disk type: ssd,
-                                      hdd, nvme or sd.'
+                                      hdd, nvme or sd. ssd matches every disk that
+                                      is not rotational, including NVMe disks and
+                                      USB sticks.'
                                     maxLength: 253
                                     type: string
                                   wwid:
@@ -2047,8 +2056,10 @@ spec:
                                 type: boolean
                               wipe:
                                 description: |-
-                                  Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
-                                  because they contain keys and etcd data. User volumes that are not listed keep their data, and Talos stays installed.
+                                  Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
+                                  EPHEMERAL are always wiped, because they contain keys and etcd data. Other volumes keep their data, with three exceptions that you
+                                  must list before a removal or reset starts: directory volumes, volumes whose keys all have lockToState, and, if you list META, all
+                                  volumes on the system disk. Without META, the next configuration installs Talos again and overwrites that disk.
                                 items:
                                   maxLength: 253
                                   type: string
@@ -2197,8 +2208,10 @@ spec:
                           type: boolean
                         wipe:
                           description: |-
-                            Wipe lists additional volumes to wipe, by their Talos volume label, such as META or u-data. STATE and EPHEMERAL are always wiped,
-                            because they contain keys and etcd data. User volumes that are not listed keep their data, and Talos stays installed.
+                            Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
+                            EPHEMERAL are always wiped, because they contain keys and etcd data. Other volumes keep their data, with three exceptions that you
+                            must list before a removal or reset starts: directory volumes, volumes whose keys all have lockToState, and, if you list META, all
+                            volumes on the system disk. Without META, the next configuration installs Talos again and overwrites that disk.
                           items:
                             maxLength: 253
                             type: string

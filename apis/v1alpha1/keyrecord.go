@@ -1,0 +1,37 @@
+package v1alpha1
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+)
+
+// A KeyRecord is the value of AnnotationVolumeKeys.
+// +kubebuilder:object:generate=false
+type KeyRecord struct {
+	// Keys identifies the encryption keys of all volumes, and BootID is a boot in which a configuration with these keys was active.
+	Keys   string `json:"keys,omitempty"`
+	BootID string `json:"bootID,omitempty"`
+	// Changed names the volumes with a key change that is not verified yet.
+	Changed []string `json:"changed,omitempty"`
+}
+
+// KeyRecord returns the record of the encryption keys. An invalid record counts as empty, which costs a reboot and allows nothing.
+func (m *TalosMachine) KeyRecord() KeyRecord {
+	var r KeyRecord
+	if text, ok := m.GetAnnotations()[AnnotationVolumeKeys]; !ok || json.Unmarshal([]byte(text), &r) != nil {
+		return KeyRecord{}
+	}
+	return r
+}
+
+// SetKeyRecord stores r in the annotations of the in-memory object.
+func (m *TalosMachine) SetKeyRecord(r KeyRecord) error {
+	text, err := json.Marshal(r)
+	if err != nil {
+		return fmt.Errorf("cannot encode the key record of TalosMachine %q: %w", m.GetName(), err)
+	}
+	meta.AddAnnotations(m, map[string]string{AnnotationVolumeKeys: string(text)})
+	return nil
+}

@@ -1,0 +1,56 @@
+package act
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/kube/optimistic"
+)
+
+// recordActiveKeys records that the running keys are active in the current boot of the target.
+func (a *Actor) recordActiveKeys(ctx context.Context, j Job, d step.Act, t Target) error {
+	if err := a.checkPermitAndLock(ctx, j.Lock, d, t); err != nil {
+		return err
+	}
+	r := j.Object.KeyRecord()
+	r.Keys, r.BootID = j.Change.Keys, t.BootID
+	return a.recordKeys(ctx, j.Object, r)
+}
+
+// recordKeyChange precedes the staging of other keys. It drops a record of keys that are no longer active, because Talos may remove those
+// keys from the volumes before they are configured again.
+func (a *Actor) recordKeyChange(ctx context.Context, j Job) error {
+	if len(j.Change.ChangedKeys) == 0 {
+		return nil
+	}
+	r := j.Object.KeyRecord()
+	if r.Keys != j.Change.Keys {
+		r.Keys, r.BootID = "", ""
+	}
+	r.Changed = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Changed, j.Change.ChangedKeys))))
+	return a.recordKeys(ctx, j.Object, r)
+}
+
+// recordVerifiedKeys ends a key change.
+func (a *Actor) recordVerifiedKeys(ctx context.Context, mg *v1alpha1.TalosMachine) error {
+	r := mg.KeyRecord()
+	if len(r.Changed) == 0 {
+		return nil
+	}
+	r.Changed = nil
+	return a.recordKeys(ctx, mg, r)
+}
+
+func (a *Actor) recordKeys(ctx context.Context, mg *v1alpha1.TalosMachine, r v1alpha1.KeyRecord) error {
+	after := mg.DeepCopy()
+	if err := after.SetKeyRecord(r); err != nil {
+		return err
+	}
+	if err := optimistic.Patch(ctx, a.kube, mg, after); err != nil {
+		return fmt.Errorf("cannot record the encryption keys of %q: %w", mg.GetName(), err)
+	}
+	return nil
+}

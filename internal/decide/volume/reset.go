@@ -1,0 +1,114 @@
+package volume
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/guard"
+)
+
+// meta is the partition by which Talos detects an installation. Without it, the next installation writes a new partition table.
+const meta = "META"
+
+// lossOf returns why a reset makes a volume unreadable even if it does not wipe the volume, or an empty string.
+func lossOf(m facts.Machine, v facts.Volume) string {
+	switch {
+	case !IsUserDefined(v.Name):
+		return ""
+	case v.Directory:
+		return "it is a directory on EPHEMERAL"
+	case v.LockedToState:
+		return "its keys have lockToState"
+	case slices.Contains(m.Wipe, meta) && (v.OnSystemDisk || v.Missing):
+		return "without META, the next installation overwrites the system disk"
+	}
+	return ""
+}
+
+// CheckReset refuses a reset that would destroy a volume that reset.wipe does not list, or that could not wipe a listed volume. The disks
+// of a disposable machine are destroyed in any case.
+func CheckReset(m facts.Machine) *guard.Refusal {
+	volumes, known := m.Volumes.Get()
+	switch {
+	case m.Disposable:
+		return nil
+	case !known:
+		return guard.Refuse(reasons.VolumesUnknown, "Resumes automatically when they can be read. If the error persists, reboot the machine",
+			"The volumes of %s cannot be read (%s), so the machine is not reset", m.Name, m.Volumes.Why())
+	}
+	if absent := slices.DeleteFunc(slices.Clone(m.Wipe), func(label string) bool { return canDestroy(m, label) }); len(absent) > 0 {
+		return guard.Refuse(reasons.VolumeNotFound, "Correct or remove the label in "+wipeField(m),
+			"reset.wipe lists %s, but %s has no such volume on a disk. Talos would reject the reset", strings.Join(absent, ", "), m.Name)
+	}
+	var names, causes []string
+	for _, v := range volumes {
+		if why := lossOf(m, v); why != "" && !slices.Contains(m.Wipe, v.Name) {
+			names, causes = append(names, v.Name), append(causes, fmt.Sprintf("%s (%s)", v.Name, why))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return guard.Refuse(reasons.VolumeNotListed,
+		fmt.Sprintf("Copy the data that you need. Then add %s to %s", strings.Join(names, ", "), wipeField(m)),
+		"A reset of %s would destroy the data of volumes that reset.wipe does not list: %s", m.Name, strings.Join(causes, ", "))
+}
+
+// wipeField names the place to edit. A topology does not update a TalosMachine that is being deleted.
+func wipeField(m facts.Machine) string {
+	if m.Deleting {
+		return "spec.forProvider.reset.wipe of this TalosMachine"
+	}
+	return "reset.wipe of the machine, in its topology if it has one"
+}
+
+// canDestroy reports whether a reset destroys the volume with this label, if reset.wipe lists it.
+func canDestroy(m facts.Machine, label string) bool {
+	v, exists := find(m, label)
+	return isAlwaysPresent(label) || (exists && (!v.Missing || lossOf(m, v) != ""))
+}
+
+func isAlwaysPresent(label string) bool {
+	return label == meta || label == State || label == "EPHEMERAL"
+}
+
+func find(m facts.Machine, name string) (facts.Volume, bool) {
+	volumes, _ := m.Volumes.Get()
+	i := slices.IndexFunc(volumes, func(v facts.Volume) bool { return v.Name == name })
+	if i < 0 {
+		return facts.Volume{}, false
+	}
+	return volumes[i], true
+}
+
+// Labels returns the entries of reset.wipe that Talos accepts in a reset. It rejects the whole request for a volume without a device.
+func Labels(m facts.Machine) []string {
+	return slices.DeleteFunc(slices.Clone(m.Wipe), func(label string) bool {
+		v, exists := find(m, label)
+		return m.Volumes.IsKnown() && !isAlwaysPresent(label) && (!exists || v.Directory || v.Missing)
+	})
+}
+
+// DescribeReset returns the step of a plan that names all data that a reset of the machine destroys.
+func DescribeReset(m facts.Machine) string {
+	names := []string{"the system volumes"}
+	for _, label := range m.Wipe {
+		if !isAlwaysPresent(label) {
+			names = append(names, label)
+		}
+	}
+	volumes, _ := m.Volumes.Get()
+	for _, v := range volumes {
+		if lossOf(m, v) != "" && !slices.Contains(m.Wipe, v.Name) {
+			names = append(names, v.Name)
+		}
+	}
+	text := fmt.Sprintf("wipe %s of %s", strings.Join(names, ", "), m.Name)
+	if slices.Contains(m.Wipe, meta) {
+		text += ", and META, so that the next installation overwrites the whole system disk"
+	}
+	return text
+}

@@ -1,0 +1,71 @@
+package drift
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/volume"
+	"github.com/maesh/provider-ichor/internal/spec"
+	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+)
+
+// maxMatches limits the disks in the status of a storage server.
+const maxMatches = 16
+
+// InstallDisk returns the disks that a first configuration selects on the machine. If the configuration could overwrite the wrong disk,
+// the error is a RefusedError.
+func (s Subject) InstallDisk(config []byte) (*v1alpha1.InstallDiskObservation, error) {
+	disks, known := s.Disks.Get()
+	if !known {
+		return nil, fmt.Errorf("cannot configure %q: its disks are unknown: %s", s.Machine.GetName(), s.Disks.Why())
+	}
+	selected, err := machineconfig.InstallDiskOf(config)
+	if err != nil {
+		return nil, err
+	}
+	matches, err := talos.MatchDisks(disks.All, selected.Match)
+	if err != nil {
+		return nil, RefusedError{err}
+	}
+	o := &v1alpha1.InstallDiskObservation{Installed: disks.System}
+	if in := spec.Input(s.Cluster, s.Machine, ""); !in.SelectsDisk(selected) {
+		o.Patched = selected.String()
+	}
+	install := volume.Installation{IsInstalled: disks.System != "", IsSelector: selected.Path == ""}
+	for _, d := range matches[:min(len(matches), maxMatches)] {
+		match := v1alpha1.MatchedDisk{Device: d.Device, Size: d.Size, Model: d.Model, Serial: d.Serial, WWID: d.WWID}
+		o.Matches, install.Matches = append(o.Matches, match), append(install.Matches, match.String())
+	}
+	if err := install.Check(); err != nil {
+		return o, RefusedError{err}
+	}
+	return o, nil
+}
+
+// ObserveInstallDisk is like InstallDisk for the configuration that the machine would receive now. It returns nil if that is unknown.
+func (s Subject) ObserveInstallDisk(ctx context.Context) *v1alpha1.InstallDiskObservation {
+	medium, _ := s.Live.TalosVersion.Get()
+	config, err := s.Render(ctx, medium)
+	if err != nil {
+		return nil
+	}
+	o, _ := s.InstallDisk(config) // FirstConfig reports the error.
+	return o
+}
+
+// checkStorage returns an error unless a first configuration selects one disk, and Talos can create its encrypted volumes.
+func (s Subject) checkStorage(config []byte) error {
+	if _, err := s.InstallDisk(config); err != nil {
+		return err
+	}
+	volumes, err := machineconfig.Volumes(config)
+	if err != nil {
+		return err
+	}
+	if err := volume.CheckNodeID(v1alpha1.PlainUUID(s.Live.UUID), volumes); err != nil {
+		return RefusedError{err}
+	}
+	return nil
+}

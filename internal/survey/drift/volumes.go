@@ -1,0 +1,74 @@
+package drift
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/maesh/provider-ichor/internal/decide/configure"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/volume"
+	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+)
+
+// readVolumes reads the format of the volumes, if there is a configuration to apply or a key change to verify. The running configuration
+// is not enough: Talos accepts settings that do not match an existing volume.
+func (c *comparison) readVolumes(ctx context.Context) error {
+	config, record := &c.result.Config, c.Machine.KeyRecord()
+	verifiesKeys := len(record.Changed) > 0 && config.Last.IsOpen()
+	if configure.Verdict(*config) == configure.InSync && !verifiesKeys {
+		return nil
+	}
+	statuses, err := c.API.Volumes(ctx)
+	if err != nil {
+		config.Active = facts.Unknown[bool](err.Error())
+		return nil // An unknown fact blocks the change, and the condition reports the cause.
+	}
+	running, err := machineconfig.Volumes(c.actual.Active)
+	if err != nil {
+		return err
+	}
+	desired, err := machineconfig.Volumes(c.result.Desired)
+	if err != nil {
+		return err
+	}
+	config.Volumes, c.result.Keys = existingVolumes(statuses, running, desired), c.Access.Bundle().KeysName(running)
+	if config.Keys = (configure.Keys{Unmodified: c.actual.Unmodified, Changed: record.Changed}); record.Keys == c.result.Keys {
+		config.Keys.ActiveIn = record.BootID
+	}
+	if verifiesKeys { // The confirmation of a try would skip the verification.
+		config.NeedsReboot = facts.Of(true)
+	}
+	c.awaitUncheckedTry()
+	return nil
+}
+
+// awaitUncheckedTry handles a try of an earlier provider version, whose records have no digest and which did not check key changes. The
+// previous keys are unreadable during such a try, so it is not confirmed on an encrypted machine. After the revert, the change is checked
+// like any other.
+func (c *comparison) awaitUncheckedTry() {
+	_, known := c.actual.OnDisk()
+	encrypted := slices.ContainsFunc(c.result.Config.Volumes, func(v volume.Format) bool { return v.Encrypted })
+	if !known && c.record.Digest == "" && c.mayStillRevert() && encrypted {
+		c.result.Config.AwaitsRevert = true
+	}
+}
+
+// existingVolumes returns the volumes of the desired configuration that the machine has. A volume that Talos has failed to open is omitted,
+// because the desired configuration may be its fix.
+func existingVolumes(statuses []talos.Volume, running, desired map[string]facts.VolumeSpec) []volume.Format {
+	var volumes []volume.Format
+	for _, name := range slices.Sorted(maps.Keys(desired)) {
+		status, exists := talos.Volume{Name: name, Closed: true}, name == volume.State || name == "EPHEMERAL"
+		if i := slices.IndexFunc(statuses, func(v talos.Volume) bool { return v.Name == name }); i >= 0 {
+			status = statuses[i] // Talos may not have searched for a user volume yet.
+			exists = exists || volume.IsUserDefined(name) || !status.Closed || status.Disk != ""
+		}
+		if exists && !status.Failed && !status.Directory {
+			volumes = append(volumes, survey.FormatOf(status, running[name], desired[name]))
+		}
+	}
+	return volumes
+}

@@ -1,0 +1,117 @@
+package machineconfig
+
+import (
+	"cmp"
+	"crypto/hmac"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+)
+
+// systemVolumes are the volumes that a VolumeConfig can encrypt.
+var systemVolumes = []string{
+	constants.StatePartitionLabel, constants.EphemeralPartitionLabel, constants.ImageCachePartitionLabel,
+	constants.EtcdDataVolumeID, constants.CRIContainerdVolumeID, constants.KubeletDataVolumeID, constants.LogVolumeID,
+}
+
+// volumePrefixes maps the kinds of documents that create a volume to the prefix of its ID.
+var volumePrefixes = map[string]string{
+	"UserVolumeConfig": constants.UserVolumePrefix, "RawVolumeConfig": constants.RawVolumePrefix,
+	"SwapVolumeConfig": constants.SwapVolumePrefix,
+}
+
+// Volumes returns the format that a configuration specifies for each system volume, and for its user, raw and swap volumes.
+func Volumes(config []byte) (map[string]facts.VolumeSpec, error) {
+	all, err := parseDocuments(config)
+	if (err != nil || MayHaveVolumes(config)) && normalize(&config) { // Normalizing takes three times as long as parsing.
+		all, err = parseDocuments(config)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the volumes of the machine configuration: %w", err)
+	}
+	return volumesOf(all), nil
+}
+
+// MayHaveVolumes reports whether a configuration may define or encrypt a volume. It does not parse the configuration.
+func MayHaveVolumes(config []byte) bool {
+	text := string(config)
+	return strings.Contains(text, "VolumeConfig") || strings.Contains(text, "systemDiskEncryption")
+}
+
+func volumesOf(all []document) map[string]facts.VolumeSpec {
+	volumes := map[string]facts.VolumeSpec{}
+	for _, name := range systemVolumes { // As in Talos, a VolumeConfig takes precedence over systemDiskEncryption.
+		encryption, _ := mapAt(findDocument(all, "VolumeConfig/"+name), "encryption")
+		if provider := stringAt(encryption, "provider"); provider == "" || provider == "none" {
+			encryption, _ = mapAt(findDocument(all, mainDocument), "machine", "systemDiskEncryption", strings.ToLower(name))
+		}
+		volumes[name] = facts.VolumeSpec{Keys: keysOf(encryption)}
+	}
+	for _, d := range all {
+		kind, name, _ := strings.Cut(d.id, "/")
+		prefix, createsVolume := volumePrefixes[kind]
+		if !createsVolume || stringAt(d.body, "volumeType") == "directory" {
+			continue
+		}
+		encryption, _ := mapAt(d.body, "encryption")
+		v := facts.VolumeSpec{Keys: keysOf(encryption)}
+		if prefix == constants.UserVolumePrefix {
+			v.Filesystem = cmp.Or(strings.TrimPrefix(stringAt(d.body, "filesystem", "type"), "none"), "xfs")
+		}
+		volumes[prefix+name] = v
+	}
+	return volumes
+}
+
+// keysOf omits the options of a TPM key, which apply only when the key is enrolled.
+func keysOf(encryption map[string]any) []facts.VolumeKey {
+	list, _ := encryption["keys"].([]any)
+	var keys []facts.VolumeKey
+	for _, item := range list {
+		key, _ := item.(map[string]any)
+		k := facts.VolumeKey{
+			LockedToState: key["lockToState"] == true,
+			Digest:        fmt.Sprintf("%x", sha256.Sum256([]byte(stringAt(key, "static", "passphrase")+stringAt(key, "kms", "endpoint")))),
+		}
+		k.Slot, _ = strconv.Atoi(fmt.Sprint(key["slot"])) // The default is slot 0.
+		for _, name := range []string{"static", "nodeID", "kms", "tpm"} {
+			if _, ok := key[name]; ok && k.Type == "" {
+				k.Type = name
+			}
+		}
+		keys = append(keys, k)
+	}
+	slices.SortFunc(keys, func(a, b facts.VolumeKey) int { return cmp.Compare(a.Slot, b.Slot) })
+	return keys
+}
+
+// changesVolumeKeys reports whether an encrypted volume gets different keys. Talos enrolls keys only when it opens the volume. Without a
+// reboot after each key change, a later change could remove the only key that is enrolled.
+func changesVolumeKeys(have, want []document) bool {
+	desired := volumesOf(want)
+	for name, v := range volumesOf(have) {
+		if after := desired[name].Keys; len(v.Keys) > 0 && len(after) > 0 && !slices.Equal(v.Keys, after) {
+			return true
+		}
+	}
+	return false
+}
+
+// KeysName identifies the keys of all volumes. It depends on a cluster secret, so that it does not reveal a passphrase.
+func (b *Bundle) KeysName(volumes map[string]facts.VolumeSpec) string {
+	keys := map[string][]facts.VolumeKey{}
+	for name, v := range volumes {
+		if len(v.Keys) > 0 {
+			keys[name] = v.Keys
+		}
+	}
+	h := hmac.New(sha256.New, []byte(b.secrets.Cluster.Secret))
+	h.Write(fmt.Append(nil, keys)) // Maps are printed in the order of their keys.
+	return fmt.Sprintf("%.8x", h.Sum(nil))
+}
