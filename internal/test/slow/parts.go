@@ -52,7 +52,7 @@ func Parts() []Part {
 		{Name: "sign", Packages: []string{"./hack/release"}, Tests: []string{"TestSign"}, Paths: append([]string{"Makefile"}, environment...)},
 		talos("install"), talos("live-change"), talos("network-cut"), talos("reboot"), talos("rotate-ca"), talos("restore"),
 		talos("kubernetes-upgrade"), talos("talos-upgrade"), talos("restore-survivor"), talos("removal"), talos("shared-hardware"),
-		talos("import"), talos("contract-changes"), talos("contract-etcd"),
+		talos("import"), withManual(talos("encryption"), "docs/recipes.md"), talos("contract-changes"), talos("contract-etcd"),
 	}
 }
 
@@ -101,6 +101,12 @@ func talos(scenario string) Part {
 	p := lab("talos-"+scenario, "TestTalos/"+scenario)
 	p.Commands = append(p.Commands, "./internal/test/lab/guest/agent")
 	p.Prepare = [][]string{build, {"bin/lab", "tools", "--talos"}}
+	return p
+}
+
+// withManual adds a manual page to the inputs of a part.
+func withManual(p Part, page string) Part {
+	p.Paths = append(slices.Clone(p.Paths), page)
 	return p
 }
 

@@ -47,6 +47,8 @@ type suite struct {
 	// kube is a client of the management cluster.
 	kube client.Client
 	out  io.Writer
+	// root is the root of the source tree.
+	root string
 	// logs is the directory for results that outlast the run.
 	logs string
 	// reported is the last printed state of each condition.
@@ -63,7 +65,8 @@ type suite struct {
 // Run starts the lab, runs one scenario and stops the lab. The process must have been started by guest.RunIsolated.
 func Run(ctx context.Context, o Options) (err error) {
 	s := &suite{
-		artifacts: o.Artifacts, out: o.Out, logs: o.Logs, reported: map[string]string{}, contractSteps: o.ContractSteps, namespace: "default",
+		artifacts: o.Artifacts, out: o.Out, root: o.Root, logs: o.Logs, reported: map[string]string{}, contractSteps: o.ContractSteps,
+		namespace: "default",
 	}
 	scenario, err := findScenario(o.Scenario)
 	if err != nil {

@@ -70,11 +70,15 @@ func (s *suite) powerOn(context.Context) error {
 // afterPowerCut returns a step that power-cycles both machines and awaits conditions. The provider is stopped until they are
 // met, so it cannot repair a change that the disks lost.
 func (s *suite) afterPowerCut(conditions ...condition) func(context.Context) error {
+	return s.afterPowerCutOf(s.guests, conditions...)
+}
+
+// afterPowerCutOf is like afterPowerCut for the given machines.
+func (s *suite) afterPowerCutOf(guests []*guest.Machine, conditions ...condition) func(context.Context) error {
 	return steps(
 		func(context.Context) error {
-			return errors.Join(s.lab.KillProvider(), s.controlPlane().PowerOff(), s.worker().PowerOff())
+			return errors.Join(s.lab.KillProvider(), forEach(guests, (*guest.Machine).PowerOff), forEach(guests, (*guest.Machine).PowerOn))
 		},
-		s.powerOn,
 		s.eventually(bootLimit, conditions...),
 		s.lab.StartProvider,
 		s.lab.AwaitProvider,

@@ -19,7 +19,7 @@ type scenario struct {
 
 var scenarios = []scenario{
 	install, liveChange, networkCut, reboot, rotateCA, restore, kubernetesUpgrade, talosUpgrade, restoreSurvivor, removal,
-	sharedHardware, importCluster, contractChanges, contractEtcd,
+	encryption, sharedHardware, importCluster, contractChanges, contractEtcd,
 }
 
 // Scenarios returns the names of the scenarios that run by default. They exclude CompleteContract, because two of them cover it.

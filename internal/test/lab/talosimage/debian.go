@@ -21,9 +21,10 @@ const (
 	loader     = "ld-linux-x86-64.so.2"
 )
 
-// debianPackages are unpacked with their dependencies. The first row is for guests, the second for the host.
+// debianPackages are unpacked with their dependencies. The last row is for the host, the others for guests.
 var debianPackages = []string{
 	"udev", "xfsprogs", "dosfstools", "lvm2", "kmod", "iptables", "nftables", "mount", "grub-pc-bin", "grub2-common", "libseccomp2",
+	"cryptsetup-bin",
 	"qemu-system-x86", "dnsmasq-base", "iproute2", "squashfs-tools", "xz-utils",
 }
 

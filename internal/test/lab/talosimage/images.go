@@ -20,6 +20,9 @@ const (
 // emptySchematic is the Image Factory ID of Talos without extensions. From Talos 1.14, it ends the repository of the default installer.
 const emptySchematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
 
+// FileWriter is an image whose arguments are the path and the content of a file to write.
+const FileWriter = "registry.k8s.io/" + pauseImage
+
 // DefaultDHCPInstaller is the last element of the repository of an installer that installs Artifacts.DefaultDHCPCmdline.
 const DefaultDHCPInstaller = "installer-default-dhcp"
 

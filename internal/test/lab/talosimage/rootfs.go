@@ -103,6 +103,8 @@ func (b *builder) addPrograms(t *tree, talos talosBuild) {
 		name := "usr/lib/udev/rules.d/" + rule + ".rules"
 		t.file(name, b.debian.Path(name))
 	}
+	t.debianPrograms(b.debian, "usr/sbin/cryptsetup")
+	t.library(b.debian, "libgcc_s.so.1") // The C library loads it when a key derivation thread exits.
 	b.addMkfs(t)
 	b.addIptables(t)
 }

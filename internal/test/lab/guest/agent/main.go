@@ -1,7 +1,8 @@
 //go:build linux
 
 // Command agent is the only program of this project that runs inside a guest. Its file name selects its role: the kernel module
-// loader in the initramfs, the pause container, or the stand-in for a control plane program.
+// loader in the initramfs, the pause container, or the stand-in for a control plane program. With a path and a text as arguments, the
+// pause container writes that file and exits.
 package main
 
 import (
@@ -25,9 +26,18 @@ func run(role string) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
+	if role == "pause" && len(os.Args) == 3 {
+		return writeDurably(os.Args[1], os.Args[2])
+	}
 	if role == "pause" {
 		<-ctx.Done()
 		return nil
 	}
 	return standIn(ctx, role, os.Args[1:])
+}
+
+func writeDurably(path, content string) error {
+	err := os.WriteFile(path, []byte(content), 0o600)
+	syscall.Sync()
+	return err
 }
