@@ -28,6 +28,8 @@ const (
 
 // etcd restore reasons (TalosOperation). These reasons report the progress of an EtcdRestore operation, or why it is blocked.
 const (
+	// SnapshotAmbiguous means that a restore names no snapshot, and that it is unknown which one has the most recent data.
+	SnapshotAmbiguous = "SnapshotAmbiguous"
 	// NotAcknowledged means that spec.restore.clusterID does not match the ID of the cluster.
 	NotAcknowledged = "NotAcknowledged"
 	// EtcdServes means that etcd has quorum, and that the operation names no snapshot or names the snapshot that was already restored.

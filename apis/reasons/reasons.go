@@ -22,7 +22,7 @@ const (
 	// QuorumLost means that too few voters are healthy and reachable to form a quorum. It is also a reason of Ready.
 	QuorumLost = "QuorumLost"
 	// EtcdSplit means that the control plane nodes serve two different etcd clusters. The message names the machines with old data. It is
-	// also a reason of Ready.
+	// also a reason of Ready, for the TalosCluster and for each of those machines.
 	EtcdSplit = "EtcdSplit"
 	// EtcdNotBootstrapped means that etcd has not been bootstrapped yet.
 	EtcdNotBootstrapped = "NotBootstrapped"

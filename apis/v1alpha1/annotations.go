@@ -118,6 +118,10 @@ const (
 	// does not restore a working cluster from the same snapshot again, for example when a GitOps controller re-creates a deleted operation.
 	AnnotationRestored = Group + "/restored"
 
+	// AnnotationLastRestore on a TalosCluster records the time of the last restore and the etcd members that it did not wipe, as a
+	// LastRestore in JSON. The provider writes it. Remove it if you restore etcd with talosctl on one of those machines.
+	AnnotationLastRestore = Group + "/last-restore"
+
 	// LabelCluster on Secrets and Leases names the TalosCluster that they belong to.
 	LabelCluster = Group + "/cluster"
 

@@ -46,6 +46,8 @@ type RestoreRecord struct {
 	Revision int64  `json:"revision,omitempty"`
 	// TakenAt is when the snapshot was taken.
 	TakenAt metav1.Time `json:"takenAt,omitzero"`
+	// WrittenAt is when the data in the snapshot was last written. It is zero if that is unknown.
+	WrittenAt metav1.Time `json:"writtenAt,omitzero"`
 	// Founder is the machine that received the request to bootstrap etcd, and BootID and At record the boot and the time of that request. A
 	// second request in the same boot would destroy the restored data.
 	Founder string      `json:"founder,omitempty"`

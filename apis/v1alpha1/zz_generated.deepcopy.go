@@ -1271,6 +1271,7 @@ func (in *RestoreParameters) DeepCopy() *RestoreParameters {
 func (in *RestoreRecord) DeepCopyInto(out *RestoreRecord) {
 	*out = *in
 	in.TakenAt.DeepCopyInto(&out.TakenAt)
+	in.WrittenAt.DeepCopyInto(&out.WrittenAt)
 	in.At.DeepCopyInto(&out.At)
 }
 

@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
@@ -24,6 +25,8 @@ type Member struct {
 type Database struct {
 	// Revision is the latest revision in the database.
 	Revision int64
+	// WrittenAt is when Kubernetes last wrote to the database, or zero if that is unknown.
+	WrittenAt time.Time
 	// Members are the etcd members that the database lists.
 	Members []Member
 	// Damage describes why etcd cannot be recovered from the database. It is empty if the database passed all checks.
@@ -100,7 +103,7 @@ func (d *Database) load(download func(to io.Writer) (int64, error)) error {
 		return fmt.Errorf("cannot read the temporary file: %w", err)
 	}
 	if err != nil {
-		d.Revision, d.Members, d.Damage = 0, nil, err.Error()
+		d.Revision, d.WrittenAt, d.Members, d.Damage = 0, time.Time{}, nil, err.Error()
 		raw.Sum(d.digest[:0])
 	}
 	return nil
@@ -132,12 +135,15 @@ func (d *Database) inspect() error {
 	return nil
 }
 
-// record extracts the revision and the members. Compaction can remove the latest revision from the bucket "key".
+// record extracts the revision, its time and the members. Compaction can remove the latest revision from the bucket "key".
 func (d *Database) record(bucket string, e entry) error {
 	switch {
 	case bucket == "key":
 		if !isMessage(e.value) {
 			return errors.New("it has a value that cannot be decoded")
+		}
+		if at := renewalOf(e.value); !at.IsZero() { // The entries are ordered by revision.
+			d.WrittenAt = at
 		}
 		return d.recordRevision(e.key)
 	case bucket == "meta" && string(e.key) == "finishedCompactRev":

@@ -35,10 +35,14 @@ type Snapshot struct {
 	// ClusterID identifies the source cluster. The data is unusable with the PKI of another cluster.
 	ClusterID string    `json:"clusterID"`
 	TakenAt   time.Time `json:"takenAt"`
+	// WrittenAt is when the data was last written, which can be long before the snapshot. It is zero if unknown.
+	WrittenAt time.Time `json:"writtenAt,omitzero"`
 	// Machine is the machine whose etcd member provided the snapshot.
 	Machine string `json:"machine"`
 	// Revision is a lower bound of the etcd revision in the snapshot. It is zero if unknown.
 	Revision int64 `json:"revision,omitempty"`
+	// IsInspected is true for a regular snapshot whose revision and age were read from its data, and not from the Kubernetes API.
+	IsInspected bool `json:"inspected,omitempty"`
 	// Size is the unencrypted size in bytes. SHA256 is the checksum of the database.
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`

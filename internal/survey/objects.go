@@ -198,11 +198,21 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 		f.Teardown = o.cluster.TearingDown()
 		f.Bootstrapped = strings.ToLower(o.cluster.GetAnnotations()[v1alpha1.AnnotationBootstrapped])
 		f.Restored = o.cluster.GetAnnotations()[v1alpha1.AnnotationRestored]
+		f.RestoredAt, f.LostMembers = lastRestore(o.cluster)
 		lock := o.cluster.Status.AtProvider.Disruption
 		f.Restoring = lock != nil && lock.For == string(v1alpha1.OperationRestore)
 		f.BootstrapBoot = o.cluster.GetAnnotations()[v1alpha1.AnnotationBootstrapBoot]
 	}
 	return f
+}
+
+// lastRestore treats an unreadable record like a restore by an earlier provider version, which has none.
+func lastRestore(c *v1alpha1.TalosCluster) (at time.Time, lost []facts.MemberID) {
+	r, _ := c.LastRestore()
+	for _, id := range r.LostMembers {
+		lost = append(lost, facts.MemberID(id))
+	}
+	return r.At.Time, lost
 }
 
 // markChecksUnknown records why the rollout checks cannot be evaluated, if the cluster has any.

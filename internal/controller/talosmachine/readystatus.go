@@ -41,6 +41,9 @@ func markReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster)
 	case !live.Ready:
 		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable,
 			"Talos reports that the machine is not ready: "+strings.Join(o.Unmet, "; ")+problem)
+	case etcd.HasOldData(f, m):
+		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.EtcdSplit,
+			"The etcd member of the machine has data from before the last restore, as described in the conditions of the TalosCluster")
 	case len(m.SameNodename) > 0:
 		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, guard.NodeUnknown(m))
 	default:

@@ -12,6 +12,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
+	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/restore"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -86,6 +87,7 @@ func (p *reconcileState) saveNext(
 	last, failure := p.background.Last(p.copyKey())
 	if !p.copyRuns {
 		s := p.describeCopy(cluster, source, len(r.Copies)+1)
+		s.Copy.Foreign = etcd.HasOldData(f, source.Machine)
 		p.background.Go(p.copyKey(), call, func(ctx context.Context) error {
 			return saveCopy(ctx, keeper, clients.Machine(source.Machine.Address), source, s)
 		})
@@ -131,7 +133,8 @@ func saveCopy(ctx context.Context, keeper *snapshotstore.Repository, m act.Machi
 			s.Copy.Covers = append(s.Copy.Covers, e.ID)
 		}
 	}
-	s.Revision, s.Copy.Damage, s.Copy.Foreign = db.Revision, db.Damage, db.Damage == "" && restore.IsForeign(source.Machine, members)
+	s.Revision, s.WrittenAt, s.Copy.Damage = db.Revision, db.WrittenAt, db.Damage
+	s.Copy.Foreign = db.Damage == "" && (s.Copy.Foreign || restore.IsForeign(source.Machine, members))
 	_, err = keeper.Take(ctx, s, db.WriteSnapshot)
 	return err
 }
@@ -169,8 +172,11 @@ func (p *reconcileState) findSnapshot(
 	for _, s := range all {
 		candidates = append(candidates, candidateOf(s))
 	}
-	if name := restore.Select(f, snapshotName(p.op), candidates); name != "" {
-		return keeper.Get(ctx, name)
+	switch newest, refusal := restore.Select(f, candidates); {
+	case refusal != nil:
+		return snapshotstore.Snapshot{}, refusal
+	case newest.Name != "":
+		return keeper.Get(ctx, newest.Name)
 	}
 	return snapshotstore.Snapshot{}, errors.New("the snapshot store has no usable snapshot, and the reachable control planes have no usable " +
 		"etcd data" + describeUnusable(all, snapshotName(p.op)) + ". Set spec.snapshots of the ProviderConfig to a store that has a " +
@@ -178,9 +184,12 @@ func (p *reconcileState) findSnapshot(
 }
 
 func candidateOf(s snapshotstore.Snapshot) restore.Candidate {
+	if s.WrittenAt.IsZero() && s.Copy.SavedBy == "" && s.Revision > 0 && !s.IsInspected {
+		s.WrittenAt = s.TakenAt // Earlier provider versions stored a revision only while the Kubernetes API was serving.
+	}
 	return restore.Candidate{
-		Name: s.Name, Revision: s.Revision, SavedBy: s.Copy.SavedBy, ClusterID: s.ClusterID, External: s.External,
-		Damage: s.Copy.Damage, Foreign: s.Copy.Foreign,
+		Name: s.Name, TakenAt: s.TakenAt, WrittenAt: s.WrittenAt, Revision: s.Revision, SavedBy: s.Copy.SavedBy,
+		ClusterID: s.ClusterID, External: s.External, Damage: s.Copy.Damage, Foreign: s.Copy.Foreign,
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
@@ -56,7 +58,7 @@ func (w *world) requireCopiesBeforeWipes() {
 		}
 		s, saved := w.copies()[name]
 		if !saved || w.kept.Read(w.t.Context(), s, io.Discard) != nil ||
-			(s.Revision != 0 && uint64(s.Revision) != w.Machine(name).Database.Revision) {
+			(s.Revision != 0 && uint64(s.Revision) != max(w.Machine(name).Database.Revision, 1)) {
 			w.Violatedf("%s was wiped without a current copy of its etcd data", name)
 		}
 	}
@@ -153,6 +155,19 @@ func TestRestoreSavesSurvivors(t *testing.T) {
 			},
 			want: "the database of cp-1",
 		},
+		"StaleSurvivorsAfterEarlierRestore": {
+			arrange: func(w *world, cp1, cp2 *fakecluster.Machine) {
+				w.annotateCluster(v1alpha1.AnnotationRestored, "months-ago")
+				cp1.Database.WrittenAt, cp2.Database.WrittenAt = w.clock.Now().AddDate(0, 0, -21), w.clock.Now().AddDate(0, 0, -21)
+			},
+			want: "the nightly snapshot",
+		},
+		"SurvivorOfReplacedCluster": {
+			arrange: func(w *world, _, cp2 *fakecluster.Machine) {
+				w.annotateCluster(v1alpha1.AnnotationLastRestore, fmt.Sprintf(`{"at":"2020-01-01T00:00:00Z","lostMembers":[%d]}`, cp2.Member))
+			},
+			want: "the database of cp-1",
+		},
 		"ReleasedVersionSelectedOlderSnapshot": {
 			arrange: func(w *world, _, _ *fakecluster.Machine) {
 				w.powerCycle("cp-1", "cp-2")
@@ -177,6 +192,31 @@ func TestRestoreSavesSurvivors(t *testing.T) {
 			w.wantRecoveredFrom(tc.want)
 			w.rests()
 		})
+	}
+}
+
+func (w *world) annotateCluster(key, value string) {
+	c := w.cluster()
+	metav1.SetMetaDataAnnotation(&c.ObjectMeta, key, value)
+	w.must(w.mgmt.Update(w.t.Context(), c))
+}
+
+// TestRestorePlanStatesAge checks the plan that a user reviews before the restore starts, and the record that it leaves.
+func TestRestorePlanStatesAge(t *testing.T) {
+	w := newOutage(t, "")
+	lost := &v1alpha1.TalosMachine{}
+	w.must(w.mgmt.Get(t.Context(), client.ObjectKey{Namespace: w.cluster().Namespace, Name: "cp-3"}, lost))
+	lost.Status.AtProvider.Etcd = &v1alpha1.MachineEtcdObservation{MemberID: "a3"}
+	w.must(w.mgmt.Status().Update(t.Context(), lost))
+	w.change(func(op *v1alpha1.TalosOperation) { op.Spec.Paused = true })
+	plan := w.until("it is paused", w.is(v1alpha1.OperationPaused)).Status.Plan
+	if steps := strings.Join(plan.Steps, "; "); !strings.Contains(steps, "as nightly (data from") || !strings.Contains(steps, "24 hours old") {
+		t.Errorf("the plan is %q", steps)
+	}
+	w.change(func(op *v1alpha1.TalosOperation) { op.Spec.Paused = false })
+	w.until("it has succeeded", w.is(v1alpha1.OperationSucceeded))
+	if last, err := w.cluster().LastRestore(); err != nil || last.At.IsZero() || !slices.Equal(last.LostMembers, []uint64{0xa3}) {
+		t.Errorf("the record of the restore is %+v, %v", last, err)
 	}
 }
 

@@ -2,6 +2,7 @@ package talosoperation
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -33,6 +34,9 @@ func (p *reconcileState) restore(ctx context.Context, cluster *v1alpha1.TalosClu
 	if err != nil {
 		return reconcile.Result{}, err
 	}
+	if r.Snapshot == "" {
+		r.Planned = p.previewSnapshot(ctx, cluster, f)
+	}
 	p.steps = restore.Steps(f, r)
 	switch {
 	case f.Gone, r.Stopped && !r.HasStarted(f):
@@ -49,6 +53,19 @@ func (p *reconcileState) restore(ctx context.Context, cluster *v1alpha1.TalosClu
 		return p.markStepFailed(err), nil
 	}
 	return p.advanceRestore(ctx, cluster, f, keeper, r, machines)
+}
+
+// previewSnapshot returns the snapshot that the restore would use without further copies. The selection reports any error.
+func (p *reconcileState) previewSnapshot(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) restore.Candidate {
+	if f.Gone || p.isEnding() {
+		return restore.Candidate{}
+	}
+	keeper, err := p.snapshots(ctx, cluster)
+	if err != nil {
+		return restore.Candidate{}
+	}
+	s, _ := p.findSnapshot(ctx, f, keeper)
+	return candidateOf(s)
 }
 
 // advanceRestore selects the snapshot, or performs the next step once the snapshot is selected.
@@ -112,8 +129,8 @@ func (p *reconcileState) loadRestore(
 	params, done := p.op.Spec.Restore, p.record.Restore
 	r := restore.Restore{
 		Acknowledged: params.ClusterID == meta.GetExternalName(cluster), Snapshot: done.Snapshot, Named: params.Snapshot,
-		TakenAt: done.TakenAt.Time, Revision: done.Revision,
-		Wiped: map[facts.MachineID]string{}, RecoveryBootID: done.BootID, At: done.At.Time,
+		Planned: restore.Candidate{WrittenAt: done.WrittenAt.Time, Revision: done.Revision},
+		Wiped:   map[facts.MachineID]string{}, RecoveryBootID: done.BootID, At: done.At.Time,
 	}
 	machines := map[facts.MachineID]*v1alpha1.TalosMachine{}
 	for i := range l.Items {
@@ -147,6 +164,10 @@ func (p *reconcileState) selectSnapshot(
 	keeper *snapshotstore.Repository,
 ) (reconcile.Result, error) {
 	s, err := p.findSnapshot(ctx, f, keeper)
+	if refusal, ok := errors.AsType[*guard.Refusal](err); ok {
+		p.markBlocked(refusal)
+		return reconcile.Result{RequeueAfter: p.wait}, nil
+	}
 	if err != nil {
 		return p.markStepFailed(err), nil
 	}
@@ -160,6 +181,7 @@ func (p *reconcileState) selectSnapshot(
 		return reconcile.Result{RequeueAfter: min(requeue.Soon, p.wait)}, nil
 	}
 	p.record.Restore.Snapshot, p.record.Restore.Revision, p.record.Restore.TakenAt = s.Name, s.Revision, metav1.NewTime(s.TakenAt)
+	p.record.Restore.WrittenAt = metav1.NewTime(candidateOf(s).WrittenAt)
 	p.markRunning("Verified the checksum of snapshot " + s.Name)
 	return reconcile.Result{RequeueAfter: time.Second}, p.write(ctx, func() { meta.AddFinalizer(p.op, v1alpha1.FinalizerOperation) })
 }
@@ -232,11 +254,22 @@ func (p *reconcileState) recordMachineRestart(ctx context.Context, m facts.Machi
 }
 
 // recordRecoveryMachine records the machine on which etcd is about to start from the snapshot.
-func (p *reconcileState) recordRecoveryMachine(ctx context.Context, cluster *v1alpha1.TalosCluster, m facts.Machine) error {
+func (p *reconcileState) recordRecoveryMachine(
+	ctx context.Context, cluster *v1alpha1.TalosCluster, m facts.Machine, lost []facts.MemberID,
+) error {
 	live, _ := m.Live.Get()
 	boot, _ := live.BootID.Get()
-	err := optimistic.Annotate(ctx, p.kube, cluster, map[string]string{
+	last := v1alpha1.LastRestore{At: metav1.NewTime(p.clock.Now())}
+	for _, id := range lost {
+		last.LostMembers = append(last.LostMembers, uint64(id))
+	}
+	text, err := json.Marshal(last)
+	if err != nil {
+		return fmt.Errorf("cannot encode the record of the restore: %w", err)
+	}
+	err = optimistic.Annotate(ctx, p.kube, cluster, map[string]string{
 		v1alpha1.AnnotationBootstrapped: m.UUID, v1alpha1.AnnotationBootstrapBoot: boot, v1alpha1.AnnotationRestored: p.record.Restore.Snapshot,
+		v1alpha1.AnnotationLastRestore: string(text),
 	})
 	if err != nil {
 		return fmt.Errorf("cannot record the machine on which etcd is restored: %w", err)
@@ -276,7 +309,7 @@ func (v restoreWorkflow) Next(f facts.Cluster) step.Decision {
 func (v restoreWorkflow) Record(ctx context.Context, d step.Act, f facts.Cluster) error {
 	m, _ := f.Machine(d.Machine)
 	if d.Step == step.Recover {
-		return v.recordRecoveryMachine(ctx, v.cluster, m)
+		return v.recordRecoveryMachine(ctx, v.cluster, m, v.r.LostMembers(f))
 	}
 	return v.recordMachineRestart(ctx, m)
 }

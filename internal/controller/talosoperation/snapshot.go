@@ -19,6 +19,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/operation"
+	"github.com/maesh/provider-ichor/internal/decide/restore"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
@@ -42,7 +43,7 @@ func (p *reconcileState) snapshot(ctx context.Context, cluster *v1alpha1.TalosCl
 	if s == nil {
 		return result, err
 	}
-	return reconcile.Result{}, p.finishSnapshot(ctx, cluster, keeper, *s)
+	return reconcile.Result{}, p.finishSnapshot(ctx, cluster, f, keeper, *s)
 }
 
 // ensureSnapshot returns the snapshot of this operation once it is stored. Until then it starts or monitors the transfer and returns nil.
@@ -101,15 +102,35 @@ func (p *reconcileState) startSnapshot(
 	version, _ := live.TalosVersion.Get()
 	s := snapshotstore.Snapshot{
 		Name: snapshotName(p.op), ClusterID: meta.GetExternalName(cluster), TakenAt: p.clock.Now().UTC(), Machine: m.Name,
-		Revision: max(etcdRevision(ctx, clients), 0), TalosVersion: version, Rotates: p.op.Spec.Snapshot != nil && p.op.Spec.Snapshot.Keep > 0,
+		TalosVersion: version, Rotates: p.op.Spec.Snapshot != nil && p.op.Spec.Snapshot.Keep > 0,
+	}
+	if operation.HasOneServingCluster(f) && restore.SourceOf(f, m).Serves {
+		s.Revision, s.WrittenAt = etcdRevision(ctx, clients), s.TakenAt
 	}
 	p.background.Go(by, act.Call{Step: step.Snapshot, With: m.Name}, func(ctx context.Context) error {
-		_, err := keeper.Take(ctx, s, clients.Machine(m.Address).Snapshot)
-		return err
+		return storeSnapshot(ctx, keeper, clients.Machine(m.Address), s)
 	})
 	p.markPlanned(nil)
 	p.markRunning("Taking an etcd snapshot from " + m.Name)
 	return reconcile.Result{RequeueAfter: p.wait}, nil
+}
+
+// storeSnapshot streams a snapshot to the store. If its revision is unknown, it first reads the revision and the age from a temporary file.
+func storeSnapshot(ctx context.Context, keeper *snapshotstore.Repository, m act.Machine, s snapshotstore.Snapshot) error {
+	read := m.Snapshot
+	if s.Revision <= 0 {
+		db, err := snapshotstore.FetchSnapshot(ctx, m.Snapshot)
+		if err != nil {
+			return err
+		}
+		defer db.Close()
+		if db.Damage != "" {
+			return fmt.Errorf("the database is damaged: %s", db.Damage)
+		}
+		s.Revision, s.WrittenAt, s.IsInspected, read = db.Revision, db.WrittenAt, true, db.WriteSnapshot
+	}
+	_, err := keeper.Take(ctx, s, read)
+	return err
 }
 
 // etcdRevision returns the etcd revision as reported by the Kubernetes API, or a negative value if the API is unreachable. A restore uses
@@ -132,6 +153,7 @@ func etcdRevision(ctx context.Context, c wiring.Clients) int64 {
 func (p *reconcileState) finishSnapshot(
 	ctx context.Context,
 	cluster *v1alpha1.TalosCluster,
+	f facts.Cluster,
 	keeper *snapshotstore.Repository,
 	s snapshotstore.Snapshot,
 ) error {
@@ -148,7 +170,7 @@ func (p *reconcileState) finishSnapshot(
 			return fmt.Errorf("cannot record the latest snapshot on TalosCluster %q: %w", cluster.GetName(), err)
 		}
 	}
-	if of := p.op.Spec.Snapshot; of != nil && of.Keep > 0 {
+	if of := p.op.Spec.Snapshot; of != nil && of.Keep > 0 && operation.HasOneServingCluster(f) {
 		if err := keeper.Prune(ctx, of.Keep); err != nil {
 			p.events.Event(p.op, event.Warning(eventStep, err))
 		}

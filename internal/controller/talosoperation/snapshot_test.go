@@ -1,13 +1,17 @@
 package talosoperation
 
 import (
+	"context"
 	"errors"
+	"io"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/snapshotstore"
+	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
 func snapshots(keep int) v1alpha1.TalosOperationSpec {
@@ -68,4 +72,27 @@ func TestTruncatedSnapshotIsRetaken(t *testing.T) {
 	}
 	w.Machine("cp-2").CutsOff = false
 	w.until("it is over", w.is(v1alpha1.OperationSucceeded))
+}
+
+// TestSnapshotDuringSplit has a restored cp-1, and two machines that have returned with their old data.
+func TestSnapshotDuringSplit(t *testing.T) {
+	w := newWorld(t, 3, snapshots(1))
+	data, err := kit.EtcdDatabase{}.Snapshot()
+	w.must(err)
+	_, err = w.kept.Take(t.Context(), snapshotstore.Snapshot{Name: nightly, Rotates: true}, func(_ context.Context, to io.Writer) error {
+		_, err := to.Write(data)
+		return err
+	})
+	w.must(err)
+	old, restored := w.MemberList(), w.Machine("cp-1")
+	restored.ReplaceEtcd()
+	restored.Database.Revision, w.Machine("cp-2").Database.Revision = 7, 900
+	w.Machine("cp-2").OldCluster, w.Machine("cp-3").OldCluster = old, old
+	w.annotateCluster(v1alpha1.AnnotationBootstrapped, restored.UUID)
+	if s := w.until("it is over", w.is(v1alpha1.OperationSucceeded)).Status.Snapshot; s.Machine != "cp-1" || s.Revision != 7 {
+		t.Errorf("the snapshot is %+v, want revision 7 of cp-1", s)
+	}
+	if _, err := w.kept.Get(t.Context(), nightly); err != nil {
+		t.Errorf("the earlier snapshot was pruned: %v", err)
+	}
 }

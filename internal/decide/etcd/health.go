@@ -89,7 +89,7 @@ func (h Health) computeVerdict(f facts.Cluster) Verdict {
 		return NotBootstrapped
 	case len(h.Members) == 0:
 		return MembersUnknown
-	case isSplit(Healthy(Voters(f, ""))):
+	case isSplit(Healthy(Voters(f, ""))), len(Stale(f)) > 0:
 		return Split
 	case h.Leader == 0 && !HasQuorum(h.Serving, h.Voters):
 		return QuorumLost

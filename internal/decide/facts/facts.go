@@ -48,6 +48,9 @@ type Cluster struct {
 	Bootstrapped string
 	// Restored is the snapshot from which etcd was last restored, or empty.
 	Restored string
+	// RestoredAt is when that happened, or zero if it is not recorded. LostMembers are the etcd members that the restore did not wipe.
+	RestoredAt  time.Time
+	LostMembers []MemberID
 	// Restoring is true if the cluster status shows that an EtcdRestore holds the lock. It may be stale, so only messages use it.
 	Restoring bool
 

@@ -2,6 +2,7 @@ package operation
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -32,6 +33,8 @@ func TestScenarios(t *testing.T) {
 			}
 			m, refusal := SnapshotSource(f, failed...)
 			return m.Name + "\n" + verdict(refusal)
+		case "prune":
+			return strconv.FormatBool(HasOneServingCluster(f))
 		case "remove":
 			m, _ := f.Machine(target)
 			return verdict(BlocksRemoval(f, m, others))
@@ -154,7 +157,7 @@ func TestSteps(t *testing.T) {
 	for down, want := range map[step.Step]string{
 		step.Reboot:     "reboot, verify that the machine is healthy, uncordon",
 		step.Defragment: "keeps quorum, defragment, verify that the unused space is reclaimed",
-		step.Reset:      "drain, wipe STATE, EPHEMERAL and the volumes in reset.wipe, verify maintenance mode",
+		step.Reset:      "drain, wipe the system volumes of cp-2, verify maintenance mode",
 		step.Rollback: "boot Talos v1.13.9 on cp-2, whose configuration has changed since it ran that version, " +
 			"boot Talos v1.13.9 on cp-3, verify the Talos version and machine health, uncordon",
 		step.Snapshot: "verify that the snapshot is complete",

@@ -5,19 +5,25 @@ import (
 	"slices"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 )
 
 // SnapshotSource returns the control plane to take an etcd snapshot from. Among healthy members it prefers a follower, to keep load off
 // the leader. Without quorum it selects the member with the most recent Raft log, because entries that are missing from that log are
-// lost.
+// lost. It never selects a member with data from before a restore.
 //
 // failed lists the machines whose snapshot failed, with the latest failure last. A healthy member that has not failed, or failed earlier,
 // is preferred.
 func SnapshotSource(f facts.Cluster, failed ...string) (facts.Machine, *guard.Refusal) {
-	views := slices.DeleteFunc(slices.Clone(f.Etcd.Views), func(v facts.View) bool { return v.Learner })
-	if len(views) == 0 {
+	views, isOneCluster := etcd.Current(f)
+	switch {
+	case !isOneCluster, len(views) == 0 && len(etcd.Voters(f, "")) > 0:
+		return facts.Machine{}, guard.Refuse(reasons.EtcdSplit, "Reset the machines with old data, as described in the conditions of the "+
+			"TalosCluster. Resumes automatically when a member of the current cluster is identified",
+			"No reachable etcd member of TalosCluster %s is known to have its current data", f.Name)
+	case len(views) == 0:
 		return facts.Machine{}, guard.Refuse(reasons.NoLeader, "Bring a control plane back online. Resumes automatically when an etcd "+
 			"member is reachable",
 			"No etcd member of TalosCluster %s is reachable", f.Name)
@@ -46,4 +52,11 @@ func SnapshotSource(f facts.Cluster, failed ...string) (facts.Machine, *guard.Re
 	})
 	m, _ := f.Machine(best.Machine)
 	return m, nil
+}
+
+// HasOneServingCluster reports whether exactly one etcd cluster has quorum. Otherwise a new snapshot may have older data than the stored
+// ones, so it must not cause their pruning, and the Kubernetes API does not show its revision.
+func HasOneServingCluster(f facts.Cluster) bool {
+	h := etcd.HealthOf(f)
+	return h.IsAvailable() && h.Verdict != etcd.Split
 }

@@ -64,9 +64,18 @@ var unknownExceptions = []fixture.Exception[Operation]{
 			"healthy voters.",
 		Decisions: []string{"Validate", "NextStep"},
 		Facts:     []string{fixture.EtcdStatus},
-		From:      []string{"refuse UnknownMembers"},
+		From:      []string{"refuse UnknownMembers", "refuse MembersDisagree"},
 		To:        []string{"allow", "act"},
 		When:      fixture.HasHealthyVoter[Operation],
+	},
+	{
+		Reason: "Without a record of the lost members, an old etcd cluster is indistinguishable from the current one while that is down. " +
+			"Refusing then would stop the snapshots of every cluster with a failed member.",
+		Decisions: []string{"SnapshotSource"},
+		Facts:     []string{fixture.EtcdStatus},
+		From:      []string{"refuse EtcdSplit"},
+		To:        []string{"allow"},
+		When:      func(in input, _ facts.Machine) bool { return len(in.Cluster.LostMembers) == 0 },
 	},
 	{
 		Reason: "A machine that is shut down cannot respond. It counts as off when it is unreachable and its Node is NotReady, or when " +

@@ -10,33 +10,13 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
 
-func TestSelect(t *testing.T) {
-	own := func(name string, revision int64) Candidate {
-		return Candidate{Name: name, Revision: revision, SavedBy: "own"}
+func TestLostMembers(t *testing.T) {
+	f, err := fixture.Parse("prod declared=3\ncp-1 voter\ncp-2 voter\ncp-3 voter silent")
+	if err != nil {
+		t.Fatal(err)
 	}
-	nightly, weekly := Candidate{Name: "nightly", Revision: 50}, Candidate{Name: "weekly", Revision: 60}
-	damaged := Candidate{Name: "damaged", Revision: 99, SavedBy: "own", Damage: "truncated"}
-	earlier := []Candidate{{Name: "lagging", Revision: 70, SavedBy: "earlier"}, {Name: "ahead", Revision: 80, SavedBy: "earlier"}, nightly}
-	for name, tc := range map[string]struct {
-		restored   string
-		candidates []Candidate
-		want       string
-	}{
-		"EmptyStore":             {},
-		"OnlyUnusable":           {candidates: []Candidate{damaged}},
-		"LatestRegular":          {candidates: []Candidate{damaged, nightly, weekly}, want: "nightly"},
-		"HighestRevision":        {candidates: []Candidate{own("cp-2", 70), own("cp-1", 80), nightly}, want: "cp-1"},
-		"StaleSurvivor":          {candidates: []Candidate{own("cp-1", 10), nightly}, want: "nightly"},
-		"EqualRevision":          {candidates: []Candidate{own("cp-1", 50), nightly}, want: "cp-1"},
-		"RevisionWasReset":       {restored: "weekly", candidates: []Candidate{own("cp-1", 10), nightly}, want: "cp-1"},
-		"OwnCopyBeforeEarlier":   {candidates: append([]Candidate{own("cp-1", 55)}, earlier...), want: "cp-1"},
-		"CopiesOfEarlierRestore": {candidates: earlier, want: "ahead"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			if got := Select(facts.Cluster{Restored: tc.restored}, "own", tc.candidates); got != tc.want {
-				t.Errorf("Select() = %q, want %q", got, tc.want)
-			}
-		})
+	if got := (Restore{Lost: []facts.MachineID{"id-cp-2", "id-cp-3"}}).LostMembers(f); !slices.Equal(got, []facts.MemberID{0xa3}) {
+		t.Errorf("LostMembers() = %x, want only the member of the machine that is not wiped", got)
 	}
 }
 

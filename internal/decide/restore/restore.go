@@ -11,6 +11,7 @@
 package restore
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,9 +41,8 @@ type Restore struct {
 	Acknowledged bool
 	// Snapshot is the snapshot to restore. Named is the snapshot that the user specified, if any.
 	Snapshot, Named string
-	// TakenAt is the time of that snapshot, and Revision is its etcd revision. Each is zero if it is unknown.
-	TakenAt  time.Time
-	Revision int64
+	// Planned describes the snapshot for the plan. Before the selection, it is the named snapshot or the best stored one, if there is one.
+	Planned Candidate
 	// Lost are the control planes that the user has confirmed to be destroyed or permanently powered off.
 	Lost []facts.MachineID
 	// Copies are the copies of etcd data that this restore has saved.
@@ -84,22 +84,29 @@ func Steps(f facts.Cluster, r Restore) []string {
 		wiped = append(wiped, m.Name)
 	}
 	from := "select the most recent data among those copies and the stored snapshots"
-	if r.Snapshot != "" {
-		from = "verify snapshot " + r.Snapshot
-	}
-	since := "then"
-	if !r.TakenAt.IsZero() {
-		since = r.TakenAt.UTC().Format(time.RFC3339)
-	}
-	if r.Revision > 0 {
-		since += fmt.Sprintf(" (revision %d)", r.Revision)
+	switch data := describeData(f, r.Planned.WrittenAt, r.Planned.Revision); {
+	case r.Snapshot != "" || r.Named != "":
+		from = fmt.Sprintf("verify snapshot %s (%s)", cmp.Or(r.Snapshot, r.Named), data)
+	case r.Planned.Name != "":
+		from += fmt.Sprintf(", at least as recent as %s (%s)", r.Planned.Name, data)
 	}
 	return []string{
-		"copy the etcd data of " + strings.Join(wiped, ", ") + " to the snapshot store",
-		from, "acquire the lock", "wipe the etcd and pod data on " + strings.Join(wiped, ", "),
-		"bootstrap a new etcd cluster from the snapshot on one of them: all writes since " + since + " are lost", "wait for the other control " +
-			"planes to join as voters",
+		"copy the etcd data of " + strings.Join(wiped, ", ") + " to the snapshot store", from, "acquire the lock",
+		"wipe EPHEMERAL on " + strings.Join(wiped, ", ") + ": etcd data, pod data, and user volumes of the type directory",
+		"bootstrap a new etcd cluster from the snapshot on one of them: all later writes are lost",
+		"wait for the other control planes to join as voters",
 	}
+}
+
+// LostMembers returns the etcd members of the machines that the restore does not wipe.
+func (r Restore) LostMembers(f facts.Cluster) []facts.MemberID {
+	var ids []facts.MemberID
+	for _, m := range f.Machines {
+		if slices.Contains(r.Lost, m.ID) && !m.Live.IsKnown() {
+			ids = append(ids, etcd.IDs(m)...)
+		}
+	}
+	return ids
 }
 
 // controlPlanes returns the control planes that take part in the restore. A machine that is marked as lost but responds before the

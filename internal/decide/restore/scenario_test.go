@@ -26,7 +26,7 @@ func TestScenarios(t *testing.T) {
 		r := read(d)
 		r.Copies = readCopies(d, f)
 		if d.HasArg("known") {
-			r.TakenAt, r.Revision = fixture.TakenAt.Add(-time.Hour), 4711
+			r.Planned = Candidate{Name: "nightly", WrittenAt: fixture.TakenAt.Add(-13 * time.Hour), Revision: 4711}
 		}
 		if d.Cmd == "steps" {
 			return strings.Join(Steps(f, r), "\n") + "\n"

@@ -1,9 +1,8 @@
 package restore
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
+	"time"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
@@ -11,8 +10,9 @@ import (
 // A Candidate is a snapshot in the store.
 type Candidate struct {
 	Name string
-	// Revision is zero if it is unknown.
-	Revision int64
+	// TakenAt is when the snapshot was taken, and WrittenAt is when its data was last written. WrittenAt and Revision are zero if unknown.
+	TakenAt, WrittenAt time.Time
+	Revision           int64
 	// SavedBy identifies the restore that made this copy. It is empty for a regular snapshot.
 	SavedBy string
 	// ClusterID identifies the cluster that the snapshot was taken from. An External file has no cluster ID.
@@ -21,32 +21,6 @@ type Candidate struct {
 	// Damage describes the defect of a copied database, or is empty. Foreign is true for a copy of another etcd cluster.
 	Damage  string
 	Foreign bool
-}
-
-// Select returns the snapshot with the most recent data for the restore with the given identity. The candidates are ordered from the latest
-// to the oldest. The result is empty if no candidate is usable.
-//
-// The time of a copy does not show the age of its data, because a member may have been down for weeks. Copies are therefore compared by
-// revision, with each other and with the latest regular snapshot. A restore resets the revision, so a regular snapshot of a cluster that
-// was restored before cannot be compared.
-func Select(f facts.Cluster, identity string, candidates []Candidate) string {
-	usable := slices.DeleteFunc(slices.Clone(candidates), func(c Candidate) bool { return c.Damage != "" || c.Foreign })
-	savedBy := func(id string) []Candidate {
-		return slices.DeleteFunc(slices.Clone(usable), func(c Candidate) bool { return c.SavedBy != id })
-	}
-	copies := savedBy(identity)
-	switch {
-	case len(usable) == 0:
-		return ""
-	case len(copies) == 0 && usable[0].SavedBy == "":
-		return usable[0].Name
-	case len(copies) == 0:
-		copies = savedBy(usable[0].SavedBy)
-	}
-	if regular := savedBy(""); len(regular) > 0 && f.Restored == "" {
-		copies = append(copies, regular[0])
-	}
-	return slices.MaxFunc(copies, func(a, b Candidate) int { return cmp.Compare(a.Revision, b.Revision) }).Name
 }
 
 // CanSelect reports whether the snapshot may be selected now. The default snapshot depends on the copies, so all of them must be complete.

@@ -20,6 +20,10 @@ func TestUnknown(t *testing.T) {
 		Args: func(_ *testing.T, d *datadriven.TestData, _ facts.Cluster) []Restore { return []Restore{read(d)} },
 		Decisions: map[string]func(input) fixture.Result{
 			"Next": func(in input) fixture.Result { return fixture.Decided(Next(in.Cluster, in.Args)) },
+			"Select": func(in input) fixture.Result {
+				_, refusal := Select(in.Cluster, []Candidate{{Name: "nightly", Revision: 1}, {Name: "copy", Revision: 2, SavedBy: "restore"}})
+				return fixture.Decided(step.Refuse{Refusal: refusal})
+			},
 			"Validate": func(in input) fixture.Result {
 				return fixture.Decided(step.Refuse{Refusal: Validate(in.Cluster, in.Args)})
 			},
@@ -54,7 +58,7 @@ var unknownExceptions = []fixture.Exception[Restore]{
 			"machine, and each wipe still requires a copy of its own machine's data.",
 		Decisions: []string{"Next"},
 		Facts:     []string{"Machine.Live", "Live.BootID"},
-		From:      []string{"wait RestoringEtcd", "wait SavingEtcdData"},
+		From:      []string{"wait RestoringEtcd", "wait SavingEtcdData", "refuse EtcdServes"},
 		To:        []string{"act Note"},
 		When: func(in input, owner facts.Machine) bool {
 			return in.Args.Wiped[owner.ID] != ""

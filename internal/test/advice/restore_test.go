@@ -1,6 +1,8 @@
 package advice
 
 import (
+	"time"
+
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -35,6 +37,7 @@ func broken(happens func(w *world, b *box)) func(w *world) {
 		w.snapshotted(1, "cp-1")
 		b := w.box("cp-1")
 		b.Etcd = talos.Service{State: "Failed", Says: "panic: freepages: failed to get all reachable pages"}
+		b.Database.WrittenAt = w.clock.Now()
 		if happens != nil {
 			happens(w, b)
 		}
@@ -72,6 +75,38 @@ func on(change func(b *box)) func(w *world, _ string) {
 
 // restoreStories follow what people are told who have lost their etcd.
 var restoreStories = []story{
+	{
+		name: "SnapshotOfOldCluster",
+		begin: func(w *world) {
+			splitEtcd(w)
+			w.keepSnapshots(w.t.TempDir())
+			w.annotateCluster(v1alpha1.AnnotationBootstrapped, "replaced")
+			w.operate("nightly", v1alpha1.OperationSnapshot, func(s *v1alpha1.TalosOperationSpec) { s.Targets = v1alpha1.OperationTargets{} })
+		},
+		told: saidBy("nightly"), ends: succeeded("nightly"),
+		ways: []follow{{
+			words: "Reset the machines with old data, as described in the conditions of the TalosCluster. Resumes automatically when a member " +
+				"of the current cluster is identified",
+			do: func(w *world, _ string) {
+				for _, b := range []*box{w.box("cp-2"), w.box("cp-3")} {
+					b.OldCluster, b.Stage = nil, wiping
+				}
+			},
+		}},
+	},
+	{
+		name: "AmbiguousSnapshots",
+		begin: broken(func(w *world, b *box) {
+			b.Database.WrittenAt = time.Time{}
+			w.annotateCluster(v1alpha1.AnnotationRestored, "months-ago")
+		}),
+		told: saidBy("restore"), ends: succeeded("again"),
+		ways: []follow{{words: "Cancel this operation, and create one that names a snapshot in spec.restore.snapshot", do: func(w *world, _ string) {
+			w.editOperation("restore", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
+			w.await("the restore is canceled", endedAs("restore", v1alpha1.OperationCancelled))
+			w.restore("again", func(r *v1alpha1.RestoreParameters) { r.Snapshot = w.operation("nightly").Status.Snapshot.Name })
+		}}},
+	},
 	{
 		name: "RestoreOfAnotherCluster",
 		begin: func(w *world) {

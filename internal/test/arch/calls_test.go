@@ -118,6 +118,7 @@ var proofs = []row{
 		"internal/decide/configure.change.recordRevert",
 		"internal/decide/configure.change.revertStaleTry",
 		"internal/decide/configure.change.stage",
+		"internal/decide/configure.change.openWithRunningKeys",
 		"internal/decide/configure.change.startDrainTimer",
 		"internal/decide/configure.change.takeSnapshot",
 		"internal/decide/configure.change.try",
@@ -153,7 +154,7 @@ var outside = []row{
 	{"internal/act.Actor.FetchImages", []string{"internal/controller/talosmachine.external.fetchImages"}},
 	{
 		"internal/act.Machine.Snapshot",
-		[]string{"internal/controller/talosoperation.reconcileState.startSnapshot", "internal/controller/talosoperation.fetchDatabase"},
+		[]string{"internal/controller/talosoperation.storeSnapshot", "internal/controller/talosoperation.fetchDatabase"},
 	},
 	// This removal sends nothing to the machine.
 	{"internal/act.Actor.CompleteUntouched", []string{"internal/controller/talosmachine.removalWorkflow.FinishWithoutLock"}},

@@ -40,13 +40,13 @@ var layout = map[string]layer{
 	"internal/decide/configure": {
 		imports: []string{
 			"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/reboot",
-			"internal/decide/rollout", "internal/decide/step",
+			"internal/decide/rollout", "internal/decide/step", "internal/decide/volume",
 		},
 	},
 	"internal/decide/operation": {
 		imports: []string{
-			"apis/reasons", "internal/compat", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/reboot",
-			"internal/decide/rejoin", "internal/decide/step",
+			"apis/reasons", "internal/compat", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard",
+			"internal/decide/reboot", "internal/decide/rejoin", "internal/decide/step", "internal/decide/volume",
 		},
 	},
 	"internal/decide/rollout": {
@@ -60,8 +60,10 @@ var layout = map[string]layer{
 	"internal/decide/restore": {
 		imports: []string{"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/step"},
 	},
-	"internal/decide/etcd":  {imports: []string{"internal/decide/facts"}},
-	"internal/decide/guard": {imports: []string{"apis/reasons", "internal/decide/etcd", "internal/decide/facts"}},
+	"internal/decide/volume":    {imports: []string{"apis/reasons", "internal/decide/facts", "internal/decide/guard"}},
+	"internal/test/fakevolumes": {},
+	"internal/decide/etcd":      {imports: []string{"internal/decide/facts"}},
+	"internal/decide/guard":     {imports: []string{"apis/reasons", "internal/decide/etcd", "internal/decide/facts"}},
 	"internal/decide/reboot": {
 		imports: []string{"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/step"},
 	},
@@ -94,27 +96,24 @@ var layout = map[string]layer{
 	},
 	"internal/decide/removal": {
 		imports: []string{
-			"apis/reasons",
-			"internal/decide/deleteguard",
-			"internal/decide/etcd",
-			"internal/decide/facts",
-			"internal/decide/guard",
-			"internal/decide/step",
+			"apis/reasons", "internal/decide/deleteguard", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard",
+			"internal/decide/step", "internal/decide/volume",
 		},
 	},
 
 	"internal/survey": {
 		imports: []string{
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/connect", "internal/decide/facts",
-			"internal/decide/machinepolicy", "internal/decide/rotation", "internal/decide/upgrade", "internal/eviction",
-			"internal/kube/consistent", "internal/spec", "internal/talos", "internal/talos/address", "internal/talos/machineconfig",
+			"internal/decide/machinepolicy", "internal/decide/rotation", "internal/decide/upgrade", "internal/decide/volume",
+			"internal/eviction", "internal/kube/consistent", "internal/spec", "internal/talos", "internal/talos/address",
+			"internal/talos/machineconfig",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
 	"internal/act": {
 		imports: []string{
-			"apis/reasons", "apis/v1alpha1", "internal/decide/facts", "internal/decide/guard", "internal/decide/step", "internal/eviction",
-			"internal/kube/optimistic", "internal/spec", "internal/talos",
+			"apis/reasons", "apis/v1alpha1", "internal/decide/facts", "internal/decide/guard", "internal/decide/step",
+			"internal/decide/volume", "internal/eviction", "internal/kube/optimistic", "internal/spec", "internal/talos",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -134,7 +133,7 @@ var layout = map[string]layer{
 	},
 	"internal/talos": {imports: []string{"internal/talos/address", "internal/redact"}, never: noKubernetes},
 	"internal/talos/machineconfig": {
-		imports: []string{"internal/talos/address", "internal/redact", "internal/compat"},
+		imports: []string{"internal/compat", "internal/decide/facts", "internal/redact", "internal/talos/address"},
 		never:   both(noKubernetes, noGRPC),
 	},
 	"internal/redact":   {never: both(noKubernetes, noTalosAPI)},
@@ -189,11 +188,12 @@ var layout = map[string]layer{
 	},
 	"internal/controller/talosoperation": {
 		imports: []string{
-			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/connect", "internal/controller/wiring", "internal/decide/facts",
-			"internal/decide/guard", "internal/decide/operation", "internal/decide/rejoin", "internal/decide/restore", "internal/decide/rotation",
-			"internal/decide/step", "internal/disruption", "internal/eviction", "internal/kube/clusterlock", "internal/kube/conditions",
-			"internal/kube/optimistic", "internal/kube/ratelimit", "internal/kube/requeue", "internal/kube/shard", "internal/snapshotstore",
-			"internal/spec", "internal/survey", "internal/talos/machineconfig",
+			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/connect", "internal/controller/wiring", "internal/decide/etcd",
+			"internal/decide/facts", "internal/decide/guard", "internal/decide/operation", "internal/decide/rejoin",
+			"internal/decide/restore", "internal/decide/rotation", "internal/decide/step", "internal/disruption", "internal/eviction",
+			"internal/kube/clusterlock", "internal/kube/conditions", "internal/kube/optimistic", "internal/kube/ratelimit",
+			"internal/kube/requeue", "internal/kube/shard", "internal/snapshotstore", "internal/spec", "internal/survey",
+			"internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
 	},
@@ -231,9 +231,10 @@ var layout = map[string]layer{
 			"internal/controller/wiring", "internal/decide/configure", "internal/decide/deleteguard", "internal/decide/etcd",
 			"internal/decide/facts", "internal/decide/guard", "internal/decide/install", "internal/decide/machinepolicy",
 			"internal/decide/rejoin", "internal/decide/removal", "internal/decide/rollout", "internal/decide/step",
-			"internal/decide/upgrade", "internal/disruption", "internal/eviction", "internal/imagefactory", "internal/kube/clusterlock",
-			"internal/kube/conditions", "internal/kube/optimistic", "internal/kube/requeue", "internal/kube/shard", "internal/metrics",
-			"internal/spec", "internal/survey", "internal/survey/drift", "internal/talos", "internal/talos/machineconfig",
+			"internal/decide/upgrade", "internal/decide/volume", "internal/disruption", "internal/eviction", "internal/imagefactory",
+			"internal/kube/clusterlock", "internal/kube/conditions", "internal/kube/optimistic", "internal/kube/requeue",
+			"internal/kube/shard", "internal/metrics", "internal/spec", "internal/survey", "internal/survey/drift", "internal/talos",
+			"internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
 	},
@@ -255,7 +256,8 @@ var layout = map[string]layer{
 	"internal/survey/drift": {
 		imports: []string{
 			"apis/v1alpha1", "internal/connect", "internal/decide/configure", "internal/decide/facts", "internal/decide/upgrade",
-			"internal/eviction", "internal/spec", "internal/survey", "internal/talos", "internal/talos/machineconfig",
+			"internal/decide/volume", "internal/eviction", "internal/spec", "internal/survey", "internal/talos",
+			"internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
 	},
@@ -279,7 +281,10 @@ var layout = map[string]layer{
 	// The other side. It shares no opinion with the product, or a wrong one would pass its own test: of the product it may
 	// know the kinds, which users write too, and nothing else.
 	"internal/test/simulator": {
-		imports: []string{"internal/test/lab/kubernetes", "internal/test/simulator/etcdmember", "internal/test/simulator/workload"},
+		imports: []string{
+			"internal/test/fakevolumes", "internal/test/lab/kubernetes", "internal/test/simulator/etcdmember",
+			"internal/test/simulator/workload",
+		},
 	},
 	"internal/test/simulator/control":    {imports: []string{"internal/test/simulator"}},
 	"internal/test/simulator/etcdmember": {imports: []string{"internal/test/lab/kubernetes"}},
@@ -342,13 +347,8 @@ var layout = map[string]layer{
 	// The real Talos lab. Its scenarios have their own Talos client, so a fault in the product's client cannot hide itself.
 	"internal/test/lab/e2etalos": {
 		imports: []string{
-			"apis/v1alpha1",
-			"internal/test/contract",
-			"internal/test/lab",
-			"internal/test/lab/guest",
-			"internal/test/lab/kubernetes",
-			"internal/test/lab/probe",
-			"internal/test/lab/talosimage",
+			"apis/reasons", "apis/v1alpha1", "internal/test/contract", "internal/test/lab", "internal/test/lab/guest",
+			"internal/test/lab/kubernetes", "internal/test/lab/probe", "internal/test/lab/talosimage",
 		},
 	},
 	"internal/test/lab/guest": {
@@ -408,10 +408,10 @@ var layout = map[string]layer{
 	"internal/ichorctl": {
 		imports: []string{
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/facts", "internal/decide/guard",
-			"internal/decide/operation", "internal/decide/step", "internal/eviction", "internal/ichorctl/adopt", "internal/ichorctl/preview",
-			"internal/ichorctl/scaffold", "internal/ichorctl/support", "internal/ichorctl/ui", "internal/ichorctl/view",
-			"internal/kube/optimistic", "internal/spec", "internal/survey", "internal/talos", "internal/talos/address",
-			"internal/topology/roster", "internal/version",
+			"internal/decide/operation", "internal/decide/step", "internal/decide/volume", "internal/eviction",
+			"internal/ichorctl/adopt", "internal/ichorctl/preview", "internal/ichorctl/scaffold", "internal/ichorctl/support",
+			"internal/ichorctl/ui", "internal/ichorctl/view", "internal/kube/optimistic", "internal/spec", "internal/survey",
+			"internal/talos", "internal/talos/address", "internal/topology/roster", "internal/version",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -439,9 +439,9 @@ var layout = map[string]layer{
 	},
 	"internal/ichorctl/preview": {
 		imports: []string{
-			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/imagefactory", "internal/machineclass",
-			"internal/spec", "internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster", "internal/validation",
-			"package",
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/decide/volume", "internal/imagefactory",
+			"internal/machineclass", "internal/spec", "internal/talos/address", "internal/talos/machineconfig",
+			"internal/topology/roster", "internal/validation", "package",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -472,8 +472,8 @@ var layout = map[string]layer{
 	"internal/test/fakeetcd": {never: both(noTalosAPI, noKubernetes)},
 	"internal/test/fakecluster": {
 		imports: []string{
-			"apis/v1alpha1", "internal/survey", "internal/talos", "internal/talos/address", "internal/talos/machineconfig", "internal/test/kit",
-			"internal/test/fakeetcd",
+			"apis/v1alpha1", "internal/survey", "internal/talos", "internal/talos/address", "internal/talos/machineconfig",
+			"internal/test/fakeetcd", "internal/test/fakevolumes", "internal/test/kit",
 		},
 		never: noTalosAPI,
 	},

@@ -5,6 +5,7 @@ import (
 	"io"
 	"maps"
 	"strconv"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -16,8 +17,10 @@ import (
 
 // A Database is the etcd data on a machine.
 type Database struct {
-	// Revision is also reported as the raft index.
+	// Revision is also reported as the raft index. As in etcd, a database has at least revision 1.
 	Revision uint64
+	// WrittenAt is when the data was last written, or zero if the data does not show that.
+	WrittenAt time.Time
 	// Foreign is true if the data belongs to another etcd cluster.
 	Foreign bool
 	// OnRead, if set, replaces the result of reading the database file.
@@ -44,7 +47,9 @@ func (m *Machine) database() kit.EtcdDatabase {
 	if members[m.Member] = m.Name; m.Database.Foreign {
 		members = map[uint64]string{0xf1: "other-1"}
 	}
-	return kit.EtcdDatabase{Content: "the database of " + m.Name, Revision: m.Database.Revision, Members: members}
+	return kit.EtcdDatabase{
+		Content: "the database of " + m.Name, Revision: max(m.Database.Revision, 1), WrittenAt: m.Database.WrittenAt, Members: members,
+	}
 }
 
 // Snapshot streams the database with its checksum, if the etcd member accepts requests.
@@ -87,16 +92,15 @@ func (a API) EtcdDatabase(_ context.Context, to io.Writer) error {
 	})
 }
 
-// listRevision returns the highest revision of any machine as the resource version of a list. It leaves the request to the tracker if no
-// machine has a revision.
+// listRevision returns the highest revision of any machine as the resource version of a list.
 func (c *Cluster) listRevision(clienttesting.Action) (bool, runtime.Object, error) {
 	c.Lock()
 	defer c.Unlock()
-	var revision uint64
+	revision := uint64(1)
 	for _, m := range c.Machines {
 		revision = max(revision, m.Database.Revision)
 	}
 	l := &corev1.NamespaceList{}
 	l.ResourceVersion = strconv.FormatUint(revision, 10)
-	return revision > 0, l, nil
+	return true, l, nil
 }

@@ -7,8 +7,14 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"go.etcd.io/bbolt"
+	"google.golang.org/protobuf/encoding/protowire"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 )
 
 // An EtcdDatabase describes the database of a fake etcd member.
@@ -16,6 +22,8 @@ type EtcdDatabase struct {
 	// Content is the value of the only key, and Revision its revision.
 	Content  string
 	Revision uint64
+	// WrittenAt, if set, adds the Lease of an API server with that renewal time.
+	WrittenAt time.Time
 	// Members maps member IDs to names.
 	Members map[uint64]string
 }
@@ -58,7 +66,19 @@ func (d EtcdDatabase) fill(tx *bbolt.Tx) error {
 	if err != nil {
 		return err
 	}
-	revision := binary.BigEndian.AppendUint64(append(binary.BigEndian.AppendUint64(nil, d.Revision), '_'), 0)
-	const valueField = 5<<3 | 2 // The protobuf tag of KeyValue.value.
-	return keys.Put(revision, append(binary.AppendUvarint([]byte{valueField}, uint64(len(d.Content))), d.Content...))
+	if !d.WrittenAt.IsZero() {
+		lease := &coordinationv1.Lease{Spec: coordinationv1.LeaseSpec{RenewTime: &metav1.MicroTime{Time: d.WrittenAt}}}
+		value, err := runtime.Encode(protobuf.NewSerializer(nil, nil), lease)
+		if err := errors.Join(err, d.put(keys, 1, "/registry/leases/kube-system/apiserver", value)); err != nil {
+			return err
+		}
+	}
+	return d.put(keys, 0, "content", []byte(d.Content))
+}
+
+// put stores a KeyValue message at a sub revision.
+func (d EtcdDatabase) put(keys *bbolt.Bucket, sub uint64, key string, value []byte) error {
+	revision := binary.BigEndian.AppendUint64(append(binary.BigEndian.AppendUint64(nil, d.Revision), '_'), sub)
+	entry := protowire.AppendString(protowire.AppendTag(nil, 1, protowire.BytesType), key)
+	return keys.Put(revision, protowire.AppendBytes(protowire.AppendTag(entry, 5, protowire.BytesType), value))
 }
