@@ -58,10 +58,10 @@ func newJob(kube kubernetes.Interface) (Job, *ledger) {
 		ID: target.ID, Name: target.Name, UUID: uuid, Role: facts.ControlPlane, LastMember: 0xbad,
 		Live: facts.Of(facts.Live{TalosVersion: facts.Of("v1.14.0"), BootID: facts.Of(target.BootID)}),
 		Node: facts.Of(facts.Node{Exists: true, Name: target.Node}),
+		Wipe: []string{"u-data", "u-dir"}, Volumes: facts.Of([]facts.Volume{{Name: "u-data"}, {Name: "u-dir", Directory: true}}),
 	}
 	object := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: target.Name, UID: "uid-1"}}
 	object.Spec.ForProvider.Address = "192.0.2.1"
-	object.Spec.ForProvider.Reset.Wipe = []string{"u-data"}
 	return Job{
 		By:     by,
 		Lock:   &fakeLock{ledger: l},

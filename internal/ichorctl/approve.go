@@ -120,11 +120,11 @@ func (p *printer) identity(m *v1alpha1.TalosMachine) string {
 	return p.String()
 }
 
-// describeOverwrite describes the disks that the provider has matched on the machine.
+// describeOverwrite describes the disks that the provider has matched on a machine in maintenance mode.
 func describeOverwrite(o *v1alpha1.InstallDiskObservation) string {
 	switch {
 	case o == nil:
-		return "not observed yet"
+		return ""
 	case o.Installed != "":
 		return "no disk: Talos is already installed on " + o.Installed
 	case len(o.Matches) == 0:

@@ -10,9 +10,12 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"go.etcd.io/bbolt"
+
+	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
 const testPageSize = 4096
@@ -163,5 +166,24 @@ func TestCorruptPagesAreReported(t *testing.T) {
 	}
 	if detected < 1000 {
 		t.Errorf("only %d of 2000 corrupt files were detected", detected)
+	}
+}
+
+func TestDatabaseAge(t *testing.T) {
+	for _, want := range []time.Time{{}, time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)} {
+		data, err := kit.EtcdDatabase{Revision: 7, WrittenAt: want, Members: map[uint64]string{1: "cp-1"}}.Snapshot()
+		if err != nil {
+			t.Fatal(err)
+		}
+		db, err := FetchSnapshot(t.Context(), func(_ context.Context, to io.Writer) error {
+			_, err := to.Write(data)
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if db.Close(); !db.WrittenAt.Equal(want) {
+			t.Errorf("WrittenAt = %s, want %s", db.WrittenAt, want)
+		}
 	}
 }

@@ -131,6 +131,14 @@ func (m *fakeMachine) SideroLink(context.Context) (string, error) {
 	return m.omni, m.asked("SideroLink")
 }
 
+func (m *fakeMachine) Volumes(context.Context) ([]talos.Volume, error) {
+	return nil, m.asked("Volumes")
+}
+
+func (m *fakeMachine) Disks(context.Context) ([]talos.Disk, error) { return nil, m.asked("Disks") }
+
+func (m *fakeMachine) SystemDisk(context.Context) (string, error) { return "", m.asked("SystemDisk") }
+
 func (m *fakeMachine) Kubelet(context.Context) (talos.Kubelet, error) {
 	return m.kubelet, m.asked("Kubelet")
 }

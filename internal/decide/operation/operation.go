@@ -6,6 +6,7 @@ package operation
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -58,7 +59,7 @@ func (o Operation) Steps(f facts.Cluster) []string {
 	case step.Shutdown:
 		return append(down, "shut down", "verify that the machine is powered off")
 	case step.Reset:
-		return slices.Concat(down[:4], o.describeEach(f, volume.DescribeReset), []string{"verify maintenance mode"})
+		return slices.Concat(down[:4], o.describeWipes(f), []string{"verify maintenance mode"})
 	case step.Rollback:
 		for _, m := range f.Machines {
 			if slices.Contains(o.Targets, m.ID) && !o.Turns[m.ID].Done && m.Previous.Talos != "" && !o.isRolledBack(m) {
@@ -71,22 +72,30 @@ func (o Operation) Steps(f facts.Cluster) []string {
 		}
 		return append(down, "verify the Talos version and machine health", "uncordon")
 	case step.Install:
-		installs := o.describeEach(f, func(m facts.Machine) string {
-			return fmt.Sprintf("configure %s (this overwrites %s unless Talos is still installed, as after a reset)", m.Name, m.Disk)
-		})
-		return slices.Concat([]string{"remove the machine's old etcd member, if any"}, installs, []string{"verify that the machine is healthy"})
+		steps := []string{"remove the machine's old etcd member, if any"}
+		for _, m := range f.Machines {
+			if slices.Contains(o.Targets, m.ID) && !o.Turns[m.ID].Done {
+				steps = append(steps,
+					fmt.Sprintf("configure %s (this overwrites %s unless Talos is still installed, as after a reset)", m.Name, m.Disk))
+			}
+		}
+		return append(steps, "verify that the machine is healthy")
 	default:
 		return append(down, "reboot", "verify that the machine is healthy", "uncordon")
 	}
 }
 
-// describeEach returns one step for each unfinished target.
-func (o Operation) describeEach(f facts.Cluster, describe func(facts.Machine) string) []string {
-	var steps []string
+// describeWipes returns the wipe that all targets have in common, and a step for each group of targets that loses more.
+func (o Operation) describeWipes(f facts.Cluster) []string {
+	common, groups := volume.DescribeReset(facts.Machine{}), map[string][]string{}
 	for _, m := range f.Machines {
-		if slices.Contains(o.Targets, m.ID) && !o.Turns[m.ID].Done {
-			steps = append(steps, describe(m))
+		if wipe := volume.DescribeReset(m); wipe != common && slices.Contains(o.Targets, m.ID) && !o.Turns[m.ID].Done {
+			groups[wipe] = append(groups[wipe], m.Name)
 		}
+	}
+	steps := []string{common}
+	for _, wipe := range slices.Sorted(maps.Keys(groups)) {
+		steps = append(steps, "on "+step.Summarize(groups[wipe])+": "+wipe)
 	}
 	return steps
 }

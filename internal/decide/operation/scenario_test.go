@@ -150,14 +150,14 @@ func TestSteps(t *testing.T) {
 			{ID: "3", Name: "cp-3"},
 		},
 	}
-	f.Machines[2].Config.Upgraded = true
+	f.Machines[1].Wipe, f.Machines[2].Config.Upgraded = []string{"u-data"}, true
 	for i := range f.Machines {
 		f.Machines[i].Previous.Talos = "v1.13.9"
 	}
 	for down, want := range map[step.Step]string{
 		step.Reboot:     "reboot, verify that the machine is healthy, uncordon",
 		step.Defragment: "keeps quorum, defragment, verify that the unused space is reclaimed",
-		step.Reset:      "drain, wipe the system volumes of cp-2, verify maintenance mode",
+		step.Reset:      "drain, wipe the system volumes, on cp-2: wipe the system volumes, u-data, verify maintenance mode",
 		step.Rollback: "boot Talos v1.13.9 on cp-2, whose configuration has changed since it ran that version, " +
 			"boot Talos v1.13.9 on cp-3, verify the Talos version and machine health, uncordon",
 		step.Snapshot: "verify that the snapshot is complete",

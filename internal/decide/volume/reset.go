@@ -106,7 +106,7 @@ func DescribeReset(m facts.Machine) string {
 			names = append(names, v.Name)
 		}
 	}
-	text := fmt.Sprintf("wipe %s of %s", strings.Join(names, ", "), m.Name)
+	text := "wipe " + strings.Join(names, ", ")
 	if slices.Contains(m.Wipe, meta) {
 		text += ", and META, so that the next installation overwrites the whole system disk"
 	}

@@ -90,7 +90,9 @@ func TestEffects(t *testing.T) {
 		"InlineManifest": {after: "cluster: {inlineManifests: [{name: a, contents: b}]}", reboot: No, deferred: "cluster.inlineManifests"},
 		"ProxyMode":      {after: "cluster: {proxy: {mode: ipvs}}", reboot: No, deferred: "cluster.proxy"},
 		"NewVolume":      {after: volume + "10GB}", reboot: No},
-		"ResizedVolume":  {before: volume + "10GB}", after: volume + "20GB}", reboot: No, deferred: "UserVolumeConfig/data.provisioning"},
+		"ResizedVolume": {
+			before: volume + "10GB}", after: volume + "20GB}", reboot: No, deferred: "UserVolumeConfig/data.provisioning.maxSize",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			with := func(patch string) []byte {

@@ -51,8 +51,12 @@ func (s *suite) restoreEtcd(ctx context.Context, p v1alpha1.RestoreParameters) e
 		return err
 	}
 	p.ClusterID = c.Status.AtProvider.ClusterID
-	_, err = s.operate(ctx, v1alpha1.TalosOperationSpec{Kind: v1alpha1.OperationRestore, Restore: &p})
-	return err
+	op, err := s.operate(ctx, v1alpha1.TalosOperationSpec{Kind: v1alpha1.OperationRestore, Restore: &p})
+	if err != nil {
+		return err
+	}
+	// For a copy of a survivor, the age comes from the Leases that a real API server has written.
+	return probe.ContainsAll(fmt.Sprint(op.Status.Plan), "less than 2 hours old")
 }
 
 // A marker is the name of a ConfigMap in the guests' cluster.

@@ -3,6 +3,8 @@ package machineconfig
 import (
 	"slices"
 	"testing"
+
+	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
 func TestVolumeKeys(t *testing.T) {
@@ -28,21 +30,38 @@ func TestVolumeKeys(t *testing.T) {
 		"MovedToVolumes": {legacy, document(nodeID), 1, 1, Yes},
 	} {
 		t.Run(name, func(t *testing.T) {
-			have, err := VolumeKeys(tc.running)
+			have, err := Volumes(tc.running)
 			if err != nil {
 				t.Fatal(err)
 			}
-			want, err := VolumeKeys(tc.desired)
+			want, err := Volumes(tc.desired)
 			if err != nil {
 				t.Fatal(err)
 			}
-			shared := slices.DeleteFunc(have["STATE"], func(key string) bool { return !slices.Contains(want["STATE"], key) })
-			if len(shared) != tc.shared || len(want["STATE"]) != tc.total || len(want["EPHEMERAL"]) != 0 {
+			shared := slices.DeleteFunc(have["STATE"].Keys, func(k facts.VolumeKey) bool { return !slices.Contains(want["STATE"].Keys, k) })
+			if len(shared) != tc.shared || len(want["STATE"].Keys) != tc.total || len(want["EPHEMERAL"].Keys) != 0 {
 				t.Errorf("%d shared keys and desired keys %v, want %d of %d for STATE only", len(shared), want, tc.shared, tc.total)
 			}
 			if c := compare(t, tc.desired, tc.running); c.Equal || c.NeedsReboot != tc.reboot {
 				t.Errorf("equal: %t, needs a reboot: %s, want a difference and %s", c.Equal, c.NeedsReboot, tc.reboot)
 			}
 		})
+	}
+}
+
+// TestInstallDiskOf covers both layouts, because Talos 1.14 expresses a device path in CEL too.
+func TestInstallDiskOf(t *testing.T) {
+	for _, version := range []string{"v1.13.9", "v1.14.1"} {
+		for path, selector := range map[string]*DiskSelector{"/dev/sdb": nil, "/dev/disk/by-id/wwn-1": nil, "": {Size: ">= 100GB", Type: "ssd"}} {
+			var spec Input
+			disk, err := InstallDiskOf(render(t, func(in *Input) {
+				in.Bundle, in.ContractVersion = in.Bundle.WithHistory(version), version
+				in.InstallDisk, in.InstallDiskSelector = path, selector
+				spec = *in
+			}))
+			if err != nil || disk.Path != path || !spec.SelectsDisk(disk) || spec.SelectsDisk(diskAt("/dev/sdz")) {
+				t.Errorf("%s, %q: %+v, %v", version, path, disk, err)
+			}
+		}
 	}
 }
