@@ -99,12 +99,12 @@ func (b *builder) addPrograms(t *tree, talos talosBuild) {
 	t.debianPrograms(b.debian, "usr/bin/udevadm", "usr/sbin/lvm", "usr/sbin/xfs_growfs", "usr/sbin/xfs_repair", "usr/sbin/nft")
 	t.link("usr/bin/systemd-udevd", "udevadm")
 	t.library(b.debian, "libkmod.so.2") // udev loads it at run time.
-	for _, rule := range []string{"50-udev-default", "60-block", "60-persistent-storage"} {
+	for _, rule := range []string{"50-udev-default", "55-dm", "60-block", "60-persistent-storage", "95-dm-notify"} {
 		name := "usr/lib/udev/rules.d/" + rule + ".rules"
 		t.file(name, b.debian.Path(name))
 	}
-	t.debianPrograms(b.debian, "usr/sbin/cryptsetup")
-	t.library(b.debian, "libgcc_s.so.1") // The C library loads it when a key derivation thread exits.
+	t.debianPrograms(b.debian, "usr/sbin/cryptsetup", "usr/sbin/dmsetup") // cryptsetup waits until a udev rule has run dmsetup.
+	t.library(b.debian, "libgcc_s.so.1")                                  // The C library loads it when a key derivation thread exits.
 	b.addMkfs(t)
 	b.addIptables(t)
 }
