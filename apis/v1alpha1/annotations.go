@@ -24,7 +24,7 @@ const (
 	AnnotationChangeRecord = Group + "/change-record"
 
 	// AnnotationVolumeKeys on a TalosMachine records with which disk encryption keys the machine has booted, as a KeyRecord in JSON. The
-	// provider writes it. Without it, the removal of a key takes one more reboot.
+	// provider writes it. Without it, the removal of a key can take one more reboot.
 	AnnotationVolumeKeys = Group + "/volume-keys"
 
 	// AnnotationFailedChange on a TalosCluster records a change after which a machine was removed without ever passing its health checks, as

@@ -13,6 +13,8 @@ type KeyRecord struct {
 	// Keys identifies the encryption keys of all volumes, and BootID is a boot in which a configuration with these keys was active.
 	Keys   string `json:"keys,omitempty"`
 	BootID string `json:"bootID,omitempty"`
+	// EnrolledIn is a boot in which Talos had attempted to enroll these keys. It is set only before the removal of a key.
+	EnrolledIn string `json:"enrolledIn,omitempty"`
 	// Changed names the volumes with a key change that is not verified yet.
 	Changed []string `json:"changed,omitempty"`
 }

@@ -99,7 +99,7 @@ func (a *Actor) Do(ctx context.Context, j Job, d step.Act) error {
 		return a.completeRemoval(ctx, j.Lock, j.Object)
 	case step.Install:
 		return a.reinstall(ctx, j, d, t)
-	case step.RecordKeys:
+	case step.RecordKeys, step.RecordEnrollment:
 		return a.recordActiveKeys(ctx, j, d, t)
 	case step.RecordBoot, step.Rotate:
 		return a.record(ctx, j, d, t)

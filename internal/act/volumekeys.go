@@ -10,13 +10,18 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 )
 
-// recordActiveKeys records that the running keys are active in the current boot of the target.
+// recordActiveKeys records that the running keys are active, or also enrolled, in the current boot of the target.
 func (a *Actor) recordActiveKeys(ctx context.Context, j Job, d step.Act, t Target) error {
 	if err := a.checkPermitAndLock(ctx, j.Lock, d, t); err != nil {
 		return err
 	}
 	r := j.Object.KeyRecord()
-	r.Keys, r.BootID = j.Change.Keys, t.BootID
+	if r.Keys != j.Change.Keys {
+		r = v1alpha1.KeyRecord{Keys: j.Change.Keys, BootID: t.BootID, Changed: r.Changed}
+	}
+	if d.Step == step.RecordEnrollment {
+		r.EnrolledIn = t.BootID
+	}
 	return a.recordKeys(ctx, j.Object, r)
 }
 
@@ -27,7 +32,7 @@ func (a *Actor) recordKeyChange(ctx context.Context, j Job) error {
 		return nil
 	}
 	r := j.Object.KeyRecord()
-	if r.Keys != j.Change.Keys {
+	if r.EnrolledIn = ""; r.Keys != j.Change.Keys {
 		r.Keys, r.BootID = "", ""
 	}
 	r.Changed = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Changed, j.Change.ChangedKeys))))

@@ -16,11 +16,11 @@ const (
 	seconds              = 1
 )
 
-// renewalOf returns when a Lease in kube-system was renewed, or zero for any other entry. etcd stores no times, but each API server renews
-// such a Lease every ten seconds.
+// renewalOf returns when the Lease of an API server was renewed, or zero for any other entry. etcd stores no times, but each API server
+// renews its Lease every ten seconds.
 func renewalOf(entry []byte) time.Time {
 	object, isProtobuf := bytes.CutPrefix(field(entry, entryValue), []byte("k8s\x00"))
-	if !isProtobuf || !bytes.HasPrefix(field(entry, entryKey), []byte("/registry/leases/kube-system/")) {
+	if !isProtobuf || !bytes.HasPrefix(field(entry, entryKey), []byte("/registry/leases/kube-system/apiserver-")) {
 		return time.Time{}
 	}
 	unix, _ := protowire.ConsumeVarint(field(field(field(field(object, objectBytes), leaseSpec), renewTime), seconds))

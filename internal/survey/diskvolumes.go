@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -20,6 +21,9 @@ func FormatOf(v talos.Volume, running, desired facts.VolumeSpec) volume.Format {
 	if f.Closed = v.Closed; !v.Closed {
 		f.Encrypted, f.Filesystem = v.Encrypted, v.Filesystem
 	}
+	if f.OpenedBy, f.LockedToState, f.KeyTypes = v.OpenedBy, v.LockedToState, v.KeyTypes; v.Failed {
+		f.Failure = cmp.Or(v.Error, "no cause reported")
+	}
 	for _, e := range v.KeyErrors {
 		f.KeyErrors = append(f.KeyErrors, volume.KeyError(e))
 	}
@@ -33,7 +37,7 @@ func readVolumes(ctx context.Context, m Machine, wipe []string, config func() (t
 	if err != nil {
 		return nil, err
 	}
-	specs, err := readVolumeSpecs(all, config)
+	specs, isUnmodified, err := readVolumeSpecs(all, config)
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +49,7 @@ func readVolumes(ctx context.Context, m Machine, wipe []string, config func() (t
 	for _, v := range all {
 		f := facts.Volume{
 			Name: v.Name, Directory: v.Directory, Missing: !v.Directory && v.Disk == "", OnSystemDisk: v.Disk != "" && v.Disk == systemDisk,
-			LockedToState: FormatOf(v, specs[v.Name], specs[v.Name]).IsLockedToState(v.KeyTypes),
+			LockedToState: FormatOf(v, specs[v.Name], specs[v.Name]).IsLockedToState(isUnmodified),
 		}
 		if systemDisk != "" { // Before the installation, STATE always fails.
 			f.Error = errorOf(v)
@@ -57,15 +61,18 @@ func readVolumes(ctx context.Context, m Machine, wipe []string, config func() (t
 	return volumes, nil
 }
 
-func readVolumeSpecs(all []talos.Volume, config func() (talos.Config, error)) (map[string]facts.VolumeSpec, error) {
-	if !slices.ContainsFunc(all, func(v talos.Volume) bool { return volume.IsUserDefined(v.Name) && (v.Encrypted || v.Closed) }) {
-		return map[string]facts.VolumeSpec{}, nil
+func readVolumeSpecs(
+	all []talos.Volume, config func() (talos.Config, error),
+) (specs map[string]facts.VolumeSpec, isUnmodified bool, err error) {
+	if !slices.ContainsFunc(all, func(v talos.Volume) bool { return volume.IsUserDefined(v.Name) && (v.LockedToState || v.Closed) }) {
+		return map[string]facts.VolumeSpec{}, false, nil
 	}
 	c, err := config()
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	return machineconfig.Volumes(c.Active)
+	specs, err = machineconfig.Volumes(c.Active)
+	return specs, c.Unmodified, err
 }
 
 func errorOf(v talos.Volume) string {

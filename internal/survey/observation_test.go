@@ -34,6 +34,7 @@ func TestObserve(t *testing.T) {
 		Etcd:              facts.Of(*m.etcd),
 		Image:             facts.Of(m.image),
 		HardwareAddresses: facts.Of[[]string](nil),
+		Volumes:           facts.Of[[]facts.Volume](nil),
 	}
 	if diff := cmp.Diff(want, got, sameFacts); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)

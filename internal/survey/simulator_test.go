@@ -269,7 +269,7 @@ func TestSimulatedBudget(t *testing.T) {
 		}
 		budget := 6
 		if seen.Live.Stage == "booting" {
-			budget++ // The status of the installer is read too.
+			budget += 2 // The status of the installer and of the volumes is read too.
 		}
 		if len(arrived) > budget || counted != len(arrived) || len(peers) != 1 {
 			t.Errorf(

@@ -101,7 +101,7 @@ func TestReachableCluster(t *testing.T) {
 				EtcdLastEvent: "Started task etcd",
 				Member:        facts.Of(facts.MemberID(i + 1)),
 			}),
-			Node: facts.Of(n),
+			Node: facts.Of(n), Volumes: facts.Of[[]facts.Volume](nil),
 		})
 		want.Etcd.Views = append(
 			want.Etcd.Views,

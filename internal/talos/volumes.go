@@ -29,7 +29,10 @@ type Volume struct {
 	Encrypted bool
 	// KeyTypes are the types of the keys that were configured when Talos opened the volume, such as tpm.
 	KeyTypes []string
-	// KeyErrors are the key slots that Talos could not add, update or remove at that time.
+	// OpenedBy is the key slot that has opened the volume, or nil. LockedToState is true if that key has lockToState.
+	OpenedBy      *int
+	LockedToState bool
+	// KeyErrors are the key slots that Talos could not add, test or remove when it opened the volume.
 	KeyErrors []KeyError
 	// Filesystem is empty if the volume has none.
 	Filesystem string
@@ -75,6 +78,7 @@ func NewVolume(name string, spec block.VolumeStatusSpec) Volume {
 		Name: truncateLabel(name), Directory: spec.Type == block.VolumeTypeDirectory, Disk: cmp.Or(spec.ParentLocation, spec.Location),
 		Closed: spec.Phase != block.VolumePhaseReady, Failed: spec.Phase == block.VolumePhaseFailed, Error: singleLine(spec.ErrorMessage),
 		Encrypted: spec.EncryptionProvider != block.EncryptionProviderNone, KeyTypes: spec.ConfiguredEncryptionKeys,
+		OpenedBy: spec.EncryptionSlot, LockedToState: spec.EncryptionLockedToState,
 	}
 	if spec.Filesystem != block.FilesystemTypeNone {
 		v.Filesystem = spec.Filesystem.String()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"github.com/google/go-cmp/cmp"
@@ -41,6 +42,7 @@ func encryptData(keys ...string) string { return userVolume("User", "data", "sys
 const (
 	oldKey, newKey = "{slot: 0, nodeID: {}}", "{slot: 1, tpm: {}}"
 	brokenKey      = `{slot: 2, kms: {endpoint: "https://kms.invalid"}}`
+	sealOnlyKey    = `{slot: 4, kms: {endpoint: "https://seal-only.example"}}`
 	lockedKey      = "{slot: 3, tpm: {}, lockToState: true}"
 )
 
@@ -107,9 +109,9 @@ func TestKeyRotation(t *testing.T) {
 		installed []string
 		changes   []change
 	}{
-		"State":         {"STATE", encryptState, []string{oldKey}, []change{{[]string{oldKey, newKey}, []int{0, 1}, 2}, {[]string{newKey}, []int{1}, 4}}},
-		"User":          {"u-data", encryptData, []string{oldKey}, []change{{[]string{oldKey, newKey}, []int{0, 1}, 1}, {[]string{newKey}, []int{1}, 2}}},
-		"WithoutRecord": {"STATE", encryptState, []string{oldKey, newKey}, []change{{[]string{newKey}, []int{1}, 3}}},
+		"State":         {"STATE", encryptState, []string{oldKey}, []change{{[]string{oldKey, newKey}, []int{0, 1}, 2}, {[]string{newKey}, []int{1}, 5}}},
+		"User":          {"u-data", encryptData, []string{oldKey}, []change{{[]string{oldKey, newKey}, []int{0, 1}, 1}, {[]string{newKey}, []int{1}, 3}}},
+		"WithoutRecord": {"STATE", encryptState, []string{oldKey, newKey}, []change{{[]string{newKey}, []int{1}, 4}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b, x := newEncrypted(t, tc.encrypt(tc.installed...))
@@ -140,6 +142,28 @@ func TestUnenrolledKeyIsFoundBeforeRemoval(t *testing.T) {
 	}
 }
 
+// TestKeyThatCannotUnseal has a key whose enrollment succeeds. Talos tests it only in the following boot.
+func TestKeyThatCannotUnseal(t *testing.T) {
+	for _, encrypt := range []func(...string) string{encryptState, encryptData} {
+		b, _ := newEncrypted(t, encrypt(oldKey))
+		b.patchMachine("w-1", encrypt(oldKey, sealOnlyKey))
+		b.rollOut([]string{"w-1"})
+		b.patchMachine("w-1", encrypt(sealOnlyKey))
+		b.passUntil("w-1", func() bool { return b.condition("w-1", v1alpha1.TypeConfigApplied).Reason == reasons.ConfigRejected })
+	}
+}
+
+// TestLeftoverKeyRecordKeepsTry has the record of a key change that a crash has left behind. A reverted try must not be staged.
+func TestLeftoverKeyRecordKeepsTry(t *testing.T) {
+	b, x := newEncrypted(t, "")
+	b.annotate("w-1", v1alpha1.AnnotationVolumeKeys, `{"changed":["STATE"]}`)
+	b.patchMachine("w-1", "machine: {sysctls: {vm.swappiness: '1'}}")
+	b.passUntil("w-1", x.IsTrying)
+	x.GoBack()
+	b.clock.Step(time.Hour)
+	b.passUntil("w-1", func() bool { return b.condition("w-1", v1alpha1.TypeConfigApplied).Reason == reasons.Reverted })
+}
+
 // bootTwice returns the volumes after two boots with a configuration. The second boot opens STATE with the keys of that configuration.
 func bootTwice(disks *fakevolumes.Disks, config []byte) (*fakevolumes.Disks, error) {
 	cfg, err := configloader.NewFromBytes(config)
@@ -159,7 +183,7 @@ func someOf(random *rand.Rand, all ...string) []string {
 	return slices.DeleteFunc(all, func(string) bool { return random.IntN(2) == 0 })
 }
 
-// TestNoChangeLosesTheLastKey checks I20. The user edits keys at any moment, and the power fails at any moment.
+// TestNoChangeLosesTheLastKey checks I20. At any moment, the user edits keys, the power fails or the key record is lost.
 func TestNoChangeLosesTheLastKey(t *testing.T) {
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -168,15 +192,18 @@ func TestNoChangeLosesTheLastKey(t *testing.T) {
 			keys := [][]string{{oldKey}, {oldKey}}
 			b, x := newEncrypted(t, encryptState(oldKey)+encryptData(oldKey))
 			for range 10 {
-				k := &keys[seed%2]
-				switch key := []string{oldKey, newKey, brokenKey}[random.IntN(3)]; {
+				k := &keys[[]int{0, 1, random.IntN(2)}[seed%3]]
+				switch key := []string{oldKey, oldKey, newKey, brokenKey, sealOnlyKey}[random.IntN(5)]; {
 				case !slices.Contains(*k, key):
 					*k = append(*k, key)
 				case len(*k) > 1:
 					*k = slices.DeleteFunc(*k, func(other string) bool { return other == key })
 				}
 				b.patchMachine("w-1", encryptState(keys[0]...)+encryptData(keys[1]...))
-				for range random.IntN(12) {
+				if random.IntN(8) == 0 {
+					b.annotate("w-1", v1alpha1.AnnotationVolumeKeys, "")
+				}
+				for range random.IntN(16) {
 					if b.pass("w-1"); random.IntN(15) == 0 {
 						x.PowerCycle()
 					}

@@ -35,7 +35,7 @@ func (p *reconcileState) restore(ctx context.Context, cluster *v1alpha1.TalosClu
 		return reconcile.Result{}, err
 	}
 	if r.Snapshot == "" {
-		r.Planned = p.previewSnapshot(ctx, cluster, f)
+		r.Planned, r.Ambiguity = p.previewSnapshot(ctx, cluster, f)
 	}
 	p.steps = restore.Steps(f, r)
 	switch {
@@ -55,17 +55,20 @@ func (p *reconcileState) restore(ctx context.Context, cluster *v1alpha1.TalosClu
 	return p.advanceRestore(ctx, cluster, f, keeper, r, machines)
 }
 
-// previewSnapshot returns the snapshot that the restore would use without further copies. The selection reports any error.
-func (p *reconcileState) previewSnapshot(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) restore.Candidate {
+// previewSnapshot returns the snapshot that the restore would use without further copies. The selection reports other errors.
+func (p *reconcileState) previewSnapshot(
+	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster,
+) (restore.Candidate, *guard.Refusal) {
 	if f.Gone || p.isEnding() {
-		return restore.Candidate{}
+		return restore.Candidate{}, nil
 	}
 	keeper, err := p.snapshots(ctx, cluster)
 	if err != nil {
-		return restore.Candidate{}
+		return restore.Candidate{}, nil
 	}
-	s, _ := p.findSnapshot(ctx, f, keeper)
-	return candidateOf(s)
+	s, err := p.findSnapshot(ctx, f, keeper)
+	refusal, _ := errors.AsType[*guard.Refusal](err)
+	return candidateOf(s), refusal
 }
 
 // advanceRestore selects the snapshot, or performs the next step once the snapshot is selected.

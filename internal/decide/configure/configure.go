@@ -23,7 +23,7 @@ import (
 //	API server upgrade  rollout order, guard, snapshot, try, health check, confirm
 //	kubelet upgrade     rollout order, guard, drain, try, health check, confirm
 //	with a reboot       rollout order, guard, snapshot, stage, the steps of package reboot, health check, confirm
-//	key change          as with a reboot, and one more reboot before or after it if Talos has not used the running keys yet
+//	key change          as with a reboot, with further reboots in which Talos enrolls or tests the keys
 //	Talos upgrade       rollout order, guard, snapshot, install, the steps of package reboot, health check, confirm
 //
 // If the drain of a worker times out, the worker is uncordoned and the rollout continues with the next one.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/reboot"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -15,6 +16,8 @@ import (
 type Keys struct {
 	// ActiveIn is a boot in which the running keys are recorded to have been active, or empty. Every later boot uses them.
 	ActiveIn string
+	// EnrolledIn is a boot in which Talos had attempted to enroll those keys, or empty. Every later boot tests whether they open the volumes.
+	EnrolledIn string
 	// Unmodified is true if the machine runs the configuration that it has booted with.
 	Unmodified bool
 	// Changed names the volumes whose keys the last change has modified.
@@ -48,13 +51,28 @@ func (h change) checkBootable() step.Decision {
 		h.Machine.Name, v.Name, v.Conflict())}
 }
 
-// verifyRemainingKeys precedes the removal of a key. Once Talos has opened the volume with the running keys, checkBootable can tell whether
-// a remaining key is enrolled.
+// verifyRemainingKeys precedes the removal of a key. It makes Talos enroll and then test the remaining keys, so that checkBootable can
+// tell whether one of them works. A KMS server, for example, may accept a key that it does not return.
 func (h change) verifyRemainingKeys() step.Decision {
+	var untested string
 	for _, v := range h.c.Volumes {
-		if d := h.openWithRunningKeys(v); d != nil && v.RemovesKey() && !h.c.IsUpgrade() {
+		if !v.RemovesKey() || h.c.IsUpgrade() {
+			continue
+		}
+		if d := h.openWithRunningKeys(v); d != nil {
 			return d
 		}
+		if !v.KeepsOpeningKey() {
+			untested = v.Name
+		}
+	}
+	switch {
+	case untested == "":
+		return nil
+	case h.c.Keys.EnrolledIn == "":
+		return h.Act(step.RecordEnrollment, "Recording that %s tests its encryption keys in its next boot", h.Machine.Name)
+	case facts.Is(h.c.BootID, h.c.Keys.EnrolledIn):
+		return h.rebootForKeys(untested)
 	}
 	return nil
 }
@@ -67,6 +85,10 @@ func (h change) verifyChangedKeys() step.Decision {
 		}
 		if d := step.First(h.WaitUntilHealthy, func() step.Decision { return h.openWithRunningKeys(v) }); d != nil {
 			return d
+		}
+		if v.Failure != "" {
+			return step.Refuse{Refusal: guard.Refuse(reasons.KeyNotEnrolled, "Restore the previous keys in the spec",
+				"Talos cannot open volume %s on %s with its new keys: %s. No other machine is changed", v.Name, h.Machine.Name, v.Failure)}
 		}
 		if len(v.KeyErrors) > 0 {
 			return step.Refuse{Refusal: guard.Refuse(reasons.KeyNotEnrolled,
@@ -81,7 +103,7 @@ func (h change) verifyChangedKeys() step.Decision {
 // openWithRunningKeys returns the steps that make Talos open a volume with the running keys, or nil if it has done so.
 func (h change) openWithRunningKeys(v volume.Format) step.Decision {
 	switch opened := h.c.wasOpenedWithRunningKeys(v); {
-	case opened && v.Closed:
+	case opened && v.Closed && v.Failure == "":
 		return h.Wait(reboot.WaitingForMachine, "Waiting until Talos has opened volume %s on %s. If it stays closed, check its "+
 			"status: talosctl get volumestatus %[1]s", v.Name, h.Machine.Name)
 	case opened:
@@ -89,7 +111,11 @@ func (h change) openWithRunningKeys(v volume.Format) step.Decision {
 	case h.c.Keys.ActiveIn == "":
 		return h.Act(step.RecordKeys, "Recording the encryption keys that %s uses in its next boot", h.Machine.Name)
 	}
-	h.Purpose = " to verify the encryption keys of volume " + v.Name
+	return h.rebootForKeys(v.Name)
+}
+
+func (h change) rebootForKeys(name string) step.Decision {
+	h.Purpose = " to verify the encryption keys of volume " + name
 	return step.First(h.awaitOrder, h.Start)
 }
 

@@ -50,6 +50,7 @@ func state(running, desired, failed string) volume.Format {
 		return s
 	}
 	v := volume.Format{Name: volume.State, Encrypted: true, Running: spec(running), Desired: spec(desired)}
+	v.OpenedBy = new(0)
 	for _, k := range spec(failed).Keys {
 		v.KeyErrors = append(v.KeyErrors, volume.KeyError{Slot: k.Slot, Message: "error adding key slot"})
 	}
@@ -58,6 +59,7 @@ func state(running, desired, failed string) volume.Format {
 
 func unencrypted(v volume.Format) volume.Format { v.Encrypted = false; return v }
 func closed(v volume.Format) volume.Format      { v.Closed = true; return v }
+func failed(v volume.Format) volume.Format      { v.Closed, v.Failure = true, "no key"; return v }
 func userVolume(v volume.Format) volume.Format  { v.Name = "u-data"; return v }
 
 // withVolume returns a pending change to a volume. If active is true, the machine already runs it in try mode.
@@ -150,7 +152,9 @@ var configs = map[string]Config{
 	"replace-key":         withVolume(false, state("0", "1", "")),
 	"replace-user-key":    withVolume(false, userVolume(state("0", "1", ""))),
 	"add-key":             beforeKeyChange(state("0", "01", ""), Keys{}),
-	"remove-key":          beforeKeyChange(state("01", "1", ""), Keys{ActiveIn: "boot-0"}),
+	"remove-key":          beforeKeyChange(state("01", "1", ""), Keys{ActiveIn: "boot-0", EnrolledIn: "boot-0"}),
+	"remove-untested":     beforeKeyChange(state("01", "1", ""), Keys{ActiveIn: "boot-0", EnrolledIn: "boot-1"}),
+	"key-opens-nothing":   afterKeyChange(failed(userVolume(state("01", "1", ""))), ""),
 	"remove-enrolled-key": beforeKeyChange(state("01", "1", "1"), Keys{ActiveIn: "boot-0"}),
 	"remove-failed-key":   beforeKeyChange(state("01", "0", "1"), Keys{ActiveIn: "boot-0"}),
 	"remove-unrecorded":   beforeKeyChange(state("01", "1", ""), Keys{Unmodified: true}),

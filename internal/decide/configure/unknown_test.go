@@ -72,7 +72,7 @@ var unknownExceptions = []fixture.Exception[Config]{
 		Decisions: []string{"Next"},
 		Facts:     []string{"Machine.Node"},
 		From:      []string{"refuse OtherMachineCordoned"},
-		To:        []string{"act Try", "act Stage", "act InstallTalos", "act Snapshot", "act RecordKeys"},
+		To:        []string{"act Try", "act Stage", "act InstallTalos", "act Snapshot", "act RecordKeys", "act RecordEnrollment"},
 		When: func(in input, _ facts.Machine) bool {
 			return !in.Machine().Node.IsKnown()
 		},

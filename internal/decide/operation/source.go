@@ -3,6 +3,7 @@ package operation
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
@@ -54,9 +55,17 @@ func SnapshotSource(f facts.Cluster, failed ...string) (facts.Machine, *guard.Re
 	return m, nil
 }
 
-// HasOneServingCluster reports whether exactly one etcd cluster has quorum. Otherwise a new snapshot may have older data than the stored
+// HasOneServingCluster reports whether only the current etcd cluster has quorum. Otherwise a new snapshot may have older data than the stored
 // ones, so it must not cause their pruning, and the Kubernetes API does not show its revision.
 func HasOneServingCluster(f facts.Cluster) bool {
 	h := etcd.HealthOf(f)
-	return h.IsAvailable() && h.Verdict != etcd.Split
+	return h.IsAvailable() && h.Verdict != etcd.Split && !mayBeOldCluster(f)
+}
+
+// mayBeOldCluster reports whether a restore has not recorded its lost members, and the machine that could identify them is not serving.
+func mayBeOldCluster(f facts.Cluster) bool {
+	return f.Restored != "" && f.RestoredAt.IsZero() && slices.ContainsFunc(f.Machines, func(m facts.Machine) bool {
+		serves := slices.ContainsFunc(etcd.Healthy(f.Etcd.Views), func(v facts.View) bool { return v.Machine == m.ID })
+		return m.IsApprovedControlPlane() && strings.EqualFold(m.UUID, f.Bootstrapped) && !serves
+	})
 }

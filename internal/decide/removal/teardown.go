@@ -54,6 +54,9 @@ func (r removal) waitForLostMachines() step.Decision {
 
 // leaveBeforeReset removes the member from an available etcd cluster that has other members, provided that they keep quorum.
 func (r removal) leaveBeforeReset() step.Decision {
+	if d := r.checkVolumes(); d != nil {
+		return d
+	}
 	switch {
 	case !r.Reachable && !r.Machine.RemoveUnreachable && !r.canSkipWipe():
 		return r.waitUnreachable()

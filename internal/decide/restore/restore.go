@@ -43,6 +43,8 @@ type Restore struct {
 	Snapshot, Named string
 	// Planned describes the snapshot for the plan. Before the selection, it is the named snapshot or the best stored one, if there is one.
 	Planned Candidate
+	// Ambiguity is the refusal of Select for the stored snapshots, or nil.
+	Ambiguity *guard.Refusal
 	// Lost are the control planes that the user has confirmed to be destroyed or permanently powered off.
 	Lost []facts.MachineID
 	// Copies are the copies of etcd data that this restore has saved.
@@ -87,6 +89,8 @@ func Steps(f facts.Cluster, r Restore) []string {
 	switch data := describeData(f, r.Planned.WrittenAt, r.Planned.Revision); {
 	case r.Snapshot != "" || r.Named != "":
 		from = fmt.Sprintf("verify snapshot %s (%s)", cmp.Or(r.Snapshot, r.Named), data)
+	case r.Ambiguity != nil:
+		from += ", which is impossible unless a copy is the most recent. " + r.Ambiguity.Message
 	case r.Planned.Name != "":
 		from += fmt.Sprintf(", at least as recent as %s (%s)", r.Planned.Name, data)
 	}

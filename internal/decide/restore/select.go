@@ -43,21 +43,22 @@ func Select(f facts.Cluster, candidates []Candidate) (Candidate, *guard.Refusal)
 }
 
 // compareData returns a positive number if a has newer data than b, and false if that is unknown. The time of a copy does not show the age
-// of its data, because a member may have been down for weeks. A clear difference in the age of the data takes precedence over the
-// revisions, because a restore with talosctl resets the revision without a record.
+// of its data, because a member may have been down for weeks. If the ages contradict the revisions, either a clock was wrong or a restore
+// with talosctl has reset the revision.
 func compareData(f facts.Cluster, a, b Candidate) (order int, known bool) {
-	afterA, afterB := a.TakenAt.After(f.RestoredAt), b.TakenAt.After(f.RestoredAt)
+	byRevision := cmp.Compare(a.Revision, b.Revision)
+	isComparable := a.Revision > 0 && b.Revision > 0 && hasSameHistory(f, a, b)
 	switch {
 	case a.Name == b.Name:
 		return 0, true
 	case isClearlyNewer(a, b):
-		return 1, true
+		return 1, !isComparable || byRevision >= 0
 	case isClearlyNewer(b, a):
-		return -1, true
-	case !f.RestoredAt.IsZero() && afterA != afterB:
+		return -1, !isComparable || byRevision <= 0
+	case !f.RestoredAt.IsZero() && a.TakenAt.After(f.RestoredAt) != b.TakenAt.After(f.RestoredAt):
 		return a.TakenAt.Compare(b.TakenAt), true
-	case a.Revision > 0 && b.Revision > 0 && hasSameHistory(f, a, b):
-		return cmp.Compare(a.Revision, b.Revision), true
+	case isComparable:
+		return byRevision, true
 	}
 	return a.WrittenAt.Compare(b.WrittenAt), !a.WrittenAt.IsZero() && !b.WrittenAt.IsZero()
 }
@@ -74,6 +75,8 @@ func isClearlyNewer(a, b Candidate) bool {
 // hasSameHistory reports whether no recorded restore has reset the revision between two snapshots.
 func hasSameHistory(f facts.Cluster, a, b Candidate) bool {
 	switch {
+	case a.ClusterID != b.ClusterID:
+		return false
 	case a.SavedBy != "" && a.SavedBy == b.SavedBy:
 		return true
 	case f.RestoredAt.IsZero():

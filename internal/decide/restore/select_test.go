@@ -22,7 +22,7 @@ func TestSelect(t *testing.T) {
 	}
 	aged := func(c Candidate, age time.Duration) Candidate { c.WrittenAt = ago(age); return c }
 	nightly := aged(Candidate{Name: "nightly", TakenAt: ago(day), Revision: 50}, day)
-	weekly := aged(Candidate{Name: "weekly", TakenAt: ago(7 * day), Revision: 60}, 7*day)
+	weekly := aged(Candidate{Name: "weekly", TakenAt: ago(7 * day), Revision: 40}, 7*day)
 	damaged := Candidate{Name: "damaged", Revision: 99, SavedBy: "own", Damage: "truncated"}
 	recorded, unrecorded := facts.Cluster{Restored: "old", RestoredAt: ago(90 * day)}, facts.Cluster{Restored: "old"}
 	for name, tc := range map[string]struct {
@@ -49,6 +49,8 @@ func TestSelect(t *testing.T) {
 			candidates: []Candidate{aged(own("cp-1", 10), 21*day), {Name: "offline", TakenAt: ago(day)}}, refusal: "21 days old",
 		},
 		"CopiesAfterUnrecordedRestore": {f: unrecorded, candidates: []Candidate{own("cp-2", 70), own("cp-1", 80)}, want: "cp-1"},
+		"WrongClock":                   {candidates: []Candidate{aged(own("cp-1", 99), 21*day), nightly}, refusal: "cp-1"},
+		"EarlierCluster":               {candidates: []Candidate{nightly, {Name: "old", ClusterID: "other", TakenAt: ago(9 * day), Revision: 99}}, want: "nightly"},
 		"RecentRival":                  {candidates: []Candidate{{Name: "offline", TakenAt: ago(0)}, aged(own("cp-1", 10), 0)}, refusal: "less than 2 hours"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -115,6 +117,19 @@ func TestSelectNeverPrefersOldData(t *testing.T) {
 			if refusal == nil && at.After(h.written[got.Name]) {
 				t.Fatalf("seed %d: selected %s, but %s has newer data: %+v", seed, got.Name, name, h)
 			}
+		}
+	}
+}
+
+func TestPlanBeforeSelection(t *testing.T) {
+	f := facts.Cluster{TakenAt: fixture.TakenAt}
+	_, ambiguity := Select(f, []Candidate{{Name: "one"}, {Name: "two"}})
+	for want, r := range map[string]Restore{
+		"at least as recent as nightly (data from":   {Planned: Candidate{Name: "nightly", WrittenAt: ago(day)}},
+		"Candidates: one (data of unknown age), two": {Ambiguity: ambiguity},
+	} {
+		if got := Steps(f, r)[1]; !strings.Contains(got, want) {
+			t.Errorf("the step %q lacks %q", got, want)
 		}
 	}
 }

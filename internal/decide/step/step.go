@@ -29,6 +29,8 @@ const (
 	RecordFailure Step = "GiveUp"
 	// RecordKeys records the boot in which the running disk encryption keys are active.
 	RecordKeys Step = "RecordKeys"
+	// RecordEnrollment records a boot in which Talos has attempted to enroll those keys.
+	RecordEnrollment Step = "RecordEnrollment"
 	// Stage writes the declared configuration to disk, for the next boot.
 	Stage Step = "Stage"
 	// InstallTalos installs another Talos version next to the running one, for the next boot.

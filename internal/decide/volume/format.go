@@ -33,10 +33,23 @@ type Format struct {
 	// Encrypted and Filesystem describe the volume on disk. Filesystem is empty if it is unknown.
 	Encrypted  bool
 	Filesystem string
-	// Closed is true if Talos has not opened the volume in this boot, so that KeyErrors is unknown.
-	Closed           bool
-	KeyErrors        []KeyError
+	// Closed is true if Talos has not opened the volume in this boot. Failure is the error of its last attempt, or empty.
+	Closed  bool
+	Failure string
+	// Opening describes how Talos has opened the volume.
+	Opening
+
 	Running, Desired facts.VolumeSpec
+}
+
+// An Opening describes the keys with which Talos has opened a volume in this boot. They can predate the running configuration.
+type Opening struct {
+	// OpenedBy is the slot of the key that Talos has used, or nil. LockedToState is true if that key has lockToState.
+	OpenedBy      *int
+	LockedToState bool
+	// KeyTypes are the types of all keys.
+	KeyTypes  []string
+	KeyErrors []KeyError
 }
 
 // Assume returns the format of a volume that was created with the running configuration.
@@ -49,6 +62,8 @@ func Assume(name string, running, desired facts.VolumeSpec) Format {
 func (v Format) Conflict() string {
 	kept := v.keptKeys()
 	switch {
+	case v.Failure != "": // The change may be the repair, and Talos removes no key from a volume that it cannot open.
+		return ""
 	case !v.Encrypted && len(v.Desired.Keys) > 0:
 		return "enables encryption of an unencrypted volume"
 	case v.Encrypted && len(v.Desired.Keys) == 0:
@@ -60,13 +75,20 @@ func (v Format) Conflict() string {
 	case len(kept) == 0:
 		return "replaces all encryption keys of the volume at once (a new key needs its own rollout before the old key is removed)"
 	case !slices.ContainsFunc(kept, v.mayBeEnrolled):
-		return "keeps only encryption keys that Talos could not enroll"
+		return "keeps only encryption keys that Talos could not enroll or use"
 	}
 	return ""
 }
 
-// RemovesKey reports whether the desired configuration lacks a running key of an encrypted volume.
-func (v Format) RemovesKey() bool { return v.Encrypted && len(v.keptKeys()) < len(v.Running.Keys) }
+// RemovesKey reports whether the desired configuration lacks a running key of an encrypted volume that has not failed.
+func (v Format) RemovesKey() bool {
+	return v.Encrypted && v.Failure == "" && len(v.keptKeys()) < len(v.Running.Keys)
+}
+
+// KeepsOpeningKey reports whether the key that has opened the volume remains. It assumes that Talos has used the running keys.
+func (v Format) KeepsOpeningKey() bool {
+	return v.OpenedBy != nil && slices.ContainsFunc(v.keptKeys(), func(k facts.VolumeKey) bool { return k.Slot == *v.OpenedBy })
+}
 
 // ChangesKeys reports whether an encrypted volume gets other keys.
 func (v Format) ChangesKeys() bool {
@@ -81,14 +103,18 @@ func (v Format) mayBeEnrolled(k facts.VolumeKey) bool {
 	return !slices.ContainsFunc(v.KeyErrors, func(e KeyError) bool { return e.Slot == k.Slot || e.Slot < 0 })
 }
 
-// IsLockedToState reports whether a new STATE makes the volume unreadable. openedWith has the types of the keys that Talos has attempted
-// to enroll in this boot, which excludes a key that was added without a reboot.
-func (v Format) IsLockedToState(openedWith []string) bool {
-	isLocked := func(k facts.VolumeKey) bool { return k.LockedToState }
-	isIndependent := func(k facts.VolumeKey) bool {
-		return !k.LockedToState && v.mayBeEnrolled(k) && (v.Closed || slices.Contains(openedWith, k.Type))
+// IsLockedToState reports whether a new STATE may make the volume unreadable. isUnmodified is true if the machine has booted with the
+// running configuration. Otherwise a key may have been added without a reboot, and only its type can show that Talos has enrolled it.
+func (v Format) IsLockedToState(isUnmodified bool) bool {
+	locked := slices.DeleteFunc(slices.Clone(v.Running.Keys), func(k facts.VolumeKey) bool { return !k.LockedToState })
+	if v.Closed {
+		return len(locked) > 0
 	}
-	return slices.ContainsFunc(v.Running.Keys, isLocked) && !slices.ContainsFunc(v.Running.Keys, isIndependent)
+	isIndependent := func(k facts.VolumeKey) bool {
+		hasOwnType := len(locked) > 0 && !slices.ContainsFunc(locked, func(other facts.VolumeKey) bool { return other.Type == k.Type })
+		return !k.LockedToState && v.mayBeEnrolled(k) && (isUnmodified || (hasOwnType && slices.Contains(v.KeyTypes, k.Type)))
+	}
+	return v.LockedToState && !slices.ContainsFunc(v.Running.Keys, isIndependent)
 }
 
 // Remedy returns the alternative to a change that has a conflict.

@@ -62,7 +62,7 @@ func wipeField(m facts.Machine) string {
 	if m.Deleting {
 		return "spec.forProvider.reset.wipe of this TalosMachine"
 	}
-	return "reset.wipe of the machine, in its topology if it has one"
+	return "reset.wipe of the machine in its topology, or of the TalosMachine if no topology lists it"
 }
 
 // canDestroy reports whether a reset destroys the volume with this label, if reset.wipe lists it.

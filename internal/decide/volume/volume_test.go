@@ -38,6 +38,7 @@ func TestConflict(t *testing.T) {
 		"Replaced":        {v: Assume(State, keys(nodeID), keys(static)), want: "replaces", changes: true},
 		"RemovedFailed":   {v: failing(1, Assume(State, both, keys(nodeID))), changes: true},
 		"RemovedWorking":  {v: failing(1, Assume(State, both, keys(static))), want: "keeps only", changes: true},
+		"Repair":          {v: Format{Name: State, Failure: "no key", Encrypted: true, Running: keys(nodeID), Desired: keys(static)}, changes: true},
 		"UnknownSlot":     {v: failing(-1, Assume(State, both, keys(nodeID))), want: "keeps only", changes: true},
 		"OtherFilesystem": {v: Assume("u-data", facts.VolumeSpec{Filesystem: "xfs"}, facts.VolumeSpec{Filesystem: "ext4"}), want: "changes"},
 	} {
@@ -52,20 +53,36 @@ func TestConflict(t *testing.T) {
 	}
 }
 
+func TestKeepsOpeningKey(t *testing.T) {
+	v := Assume(State, keys(nodeID, static), keys(static))
+	for slot, want := range map[*int]bool{nil: false, new(0): false, new(1): true} {
+		if v.OpenedBy = slot; v.KeepsOpeningKey() != want {
+			t.Errorf("%+v: want %t", v, want)
+		}
+	}
+}
+
 func TestIsLockedToState(t *testing.T) {
-	mixed := Format{Running: keys(locked, static)}
+	opened := func(running facts.VolumeSpec, types ...string) Format {
+		return Format{Running: running, Opening: Opening{LockedToState: true, KeyTypes: types}}
+	}
+	mixed, sameType := keys(locked, static), keys(locked, facts.VolumeKey{Slot: 1, Type: "tpm"})
 	for name, tc := range map[string]struct {
-		v          Format
-		openedWith []string
-		want       bool
+		v                  Format
+		isUnmodified, want bool
 	}{
-		"Unencrypted":         {},
-		"AllKeys":             {v: Format{Running: keys(locked)}, openedWith: []string{"tpm"}, want: true},
-		"RecoveryKey":         {v: mixed, openedWith: []string{"static", "tpm"}},
-		"RecoveryKeyFailed":   {v: failing(1, mixed), openedWith: []string{"static", "tpm"}, want: true},
-		"RecoveryKeyNotTried": {v: mixed, openedWith: []string{"tpm"}, want: true},
+		"Unencrypted":           {},
+		"OpenedByOtherKey":      {v: Format{Running: mixed}},
+		"Closed":                {v: Format{Running: mixed, Closed: true}, want: true},
+		"AllKeys":               {v: opened(keys(locked), "tpm"), isUnmodified: true, want: true},
+		"RecoveryKey":           {v: opened(mixed, "static", "tpm")},
+		"RecoveryKeyFailed":     {v: failing(1, opened(mixed, "static", "tpm")), isUnmodified: true, want: true},
+		"RecoveryKeyNotTried":   {v: opened(mixed, "tpm"), want: true},
+		"SameTypeAfterBoot":     {v: opened(sameType, "tpm"), isUnmodified: true},
+		"SameTypeWithoutReboot": {v: opened(sameType, "tpm"), want: true},
+		"UnlockedWithoutReboot": {v: opened(keys(static), "static"), want: true},
 	} {
-		if got := tc.v.IsLockedToState(tc.openedWith); got != tc.want {
+		if got := tc.v.IsLockedToState(tc.isUnmodified); got != tc.want {
 			t.Errorf("%s: IsLockedToState() = %t, want %t", name, got, tc.want)
 		}
 	}

@@ -34,11 +34,11 @@ func (c *comparison) readVolumes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	config.Volumes, c.result.Keys = existingVolumes(statuses, running, desired), c.Access.Bundle().KeysName(running)
+	config.Volumes, c.result.Keys = existingVolumes(statuses, running, desired, c.Live.Stage == "running"), c.Access.Bundle().KeysName(running)
 	if config.Keys = (configure.Keys{Unmodified: c.actual.Unmodified, Changed: record.Changed}); record.Keys == c.result.Keys {
-		config.Keys.ActiveIn = record.BootID
+		config.Keys.ActiveIn, config.Keys.EnrolledIn = record.BootID, record.EnrolledIn
 	}
-	if verifiesKeys { // The confirmation of a try would skip the verification.
+	if verifiesKeys && !c.record.Tried && !c.record.Begun { // The confirmation of a try would skip the verification.
 		config.NeedsReboot = facts.Of(true)
 	}
 	c.awaitUncheckedTry()
@@ -56,17 +56,17 @@ func (c *comparison) awaitUncheckedTry() {
 	}
 }
 
-// existingVolumes returns the volumes of the desired configuration that the machine has. A volume that Talos has failed to open is omitted,
-// because the desired configuration may be its fix.
-func existingVolumes(statuses []talos.Volume, running, desired map[string]facts.VolumeSpec) []volume.Format {
+// existingVolumes returns the volumes of the desired configuration that the machine has. During a boot, Talos may not have searched for a
+// user volume yet.
+func existingVolumes(statuses []talos.Volume, running, desired map[string]facts.VolumeSpec, hasBooted bool) []volume.Format {
 	var volumes []volume.Format
 	for _, name := range slices.Sorted(maps.Keys(desired)) {
 		status, exists := talos.Volume{Name: name, Closed: true}, name == volume.State || name == "EPHEMERAL"
 		if i := slices.IndexFunc(statuses, func(v talos.Volume) bool { return v.Name == name }); i >= 0 {
-			status = statuses[i] // Talos may not have searched for a user volume yet.
-			exists = exists || volume.IsUserDefined(name) || !status.Closed || status.Disk != ""
+			status = statuses[i]
+			exists = !status.Directory && (exists || status.Disk != "" || (volume.IsUserDefined(name) && !hasBooted))
 		}
-		if exists && !status.Failed && !status.Directory {
+		if exists {
 			volumes = append(volumes, survey.FormatOf(status, running[name], desired[name]))
 		}
 	}

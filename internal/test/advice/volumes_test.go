@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 
@@ -118,6 +119,22 @@ var volumeStories = []story{
 				w.reboot("w-1")
 			}},
 		},
+	},
+	{
+		name: "VolumeFailsWithNewKey",
+		begin: withVolume(staticKey, func(w *world) {
+			b := w.box("w-1")
+			b.Storage.HasKMS = true
+			w.defineVolume("data", staticKey, brokenKey)
+			w.await("the key is enrolled", func(w *world) bool { return applied(poolWorker)(w) && len(b.Storage.Slots("u-data")) == 2 })
+			w.defineVolume("data", brokenKey)
+			w.await("the removal is staged", func(*world) bool { return !bytes.Equal(b.Active, b.Persistent) })
+			b.Storage.HasKMS, b.VolumesMayFail = false, true
+		}),
+		told: configOf(poolWorker), ends: func(w *world) bool { return w.box("w-1").Storage.Data()["u-data"] != 0 },
+		ways: []follow{{words: "Restore the previous keys in the spec", do: func(w *world, _ string) {
+			w.defineVolume("data", staticKey, brokenKey)
+		}}},
 	},
 	{
 		name: "VolumeStaysClosed",

@@ -119,6 +119,7 @@ var proofs = []row{
 		"internal/decide/configure.change.revertStaleTry",
 		"internal/decide/configure.change.stage",
 		"internal/decide/configure.change.openWithRunningKeys",
+		"internal/decide/configure.change.verifyRemainingKeys",
 		"internal/decide/configure.change.startDrainTimer",
 		"internal/decide/configure.change.takeSnapshot",
 		"internal/decide/configure.change.try",

@@ -67,6 +67,7 @@ type Machine struct {
 	AfterCall func(op string) (done bool)
 
 	// Faults of boots, resets and upgrades.
+	VolumesMayFail bool          // a volume that does not open is no violation
 	ClosedVolume   string        // a volume that Talos has not opened yet
 	Unready        bool          // reports an unhealthy kubelet
 	StuckIn        string        // a stage that the machine does not leave; the API stays available in it

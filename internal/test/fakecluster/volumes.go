@@ -30,7 +30,7 @@ func (m *Machine) followVolumes() {
 	if err == nil {
 		err = m.Storage.Activate(cfg)
 	}
-	if err != nil {
+	if err != nil && !m.VolumesMayFail {
 		m.cluster.Violatedf("I20: %s: %v", m.Name, err)
 	}
 }

@@ -22,12 +22,15 @@ const (
 // DataDisk is the device of each volume whose disk selector is not system_disk.
 const DataDisk = "/dev/sdz"
 
-// A key is one entry of an encryption setting. A KMS key cannot be used if its server is in the domain invalid.
+// A key is one entry of an encryption setting. A KMS key cannot be used if its server is in the domain invalid, and can be enrolled but
+// opens nothing if its server is named seal-only.
 type key struct {
 	slot          int
 	kind, setting string
 	isLocked      bool
 }
+
+func (k key) canUnseal() bool { return !strings.Contains(k.setting, "seal-only") }
 
 // A spec is the configuration of one volume.
 type spec struct {
@@ -158,7 +161,7 @@ func (d *Disks) unlock(name string, s spec, status *block.VolumeStatusSpec) erro
 	v, exists := d.volumes[name]
 	opens := func(k key) bool {
 		secret, err := d.secretOf(k)
-		return err == nil && (!exists || v.slots[k.slot] == secret)
+		return err == nil && (!exists || (v.slots[k.slot] == secret && k.canUnseal()))
 	}
 	switch {
 	case exists && (len(v.slots) == 0) != (len(s.keys) == 0):
@@ -170,6 +173,9 @@ func (d *Disks) unlock(name string, s spec, status *block.VolumeStatusSpec) erro
 	case !exists:
 		d.formats++
 		v = volume{spec: s, data: d.formats}
+	}
+	if i := slices.IndexFunc(s.keys, opens); i >= 0 {
+		status.EncryptionSlot, status.EncryptionLockedToState = &s.keys[i].slot, s.keys[i].isLocked
 	}
 	v.slots, status.Filesystem = d.synchronize(v.slots, s.keys, status), s.filesystem
 	if d.volumes == nil {
@@ -186,9 +192,14 @@ func (d *Disks) synchronize(before map[int]string, keys []key, status *block.Vol
 		status.EncryptionProvider = block.EncryptionProviderLUKS2
 		status.ConfiguredEncryptionKeys = append(status.ConfiguredEncryptionKeys, k.kind)
 		secret, err := d.secretOf(k)
+		if slots[k.slot] = secret; err == nil && before[k.slot] != "" && !k.canUnseal() { // Talos tests only a key that has a slot.
+			err = errors.New("failed to unseal KMS passphrase")
+		}
 		if err == nil {
-			slots[k.slot] = secret
 			continue
+		}
+		if slots[k.slot] = before[k.slot]; before[k.slot] == "" {
+			delete(slots, k.slot)
 		}
 		verb := "adding"
 		if before[k.slot] != "" {
@@ -259,5 +270,6 @@ func keysOf(encryption config.EncryptionConfig) []key {
 		}
 		keys = append(keys, one)
 	}
+	slices.SortFunc(keys, func(a, b key) int { return a.slot - b.slot })
 	return keys
 }

@@ -69,7 +69,7 @@ func (d EtcdDatabase) fill(tx *bbolt.Tx) error {
 	if !d.WrittenAt.IsZero() {
 		lease := &coordinationv1.Lease{Spec: coordinationv1.LeaseSpec{RenewTime: &metav1.MicroTime{Time: d.WrittenAt}}}
 		value, err := runtime.Encode(protobuf.NewSerializer(nil, nil), lease)
-		if err := errors.Join(err, d.put(keys, 1, "/registry/leases/kube-system/apiserver", value)); err != nil {
+		if err := errors.Join(err, d.put(keys, 1, "/registry/leases/kube-system/apiserver-1", value)); err != nil {
 			return err
 		}
 	}

@@ -231,6 +231,7 @@ func (s *system) publishVolumeStatus(label string) {
 		spec.Type, spec.Phase = block.VolumeTypePartition, block.VolumePhaseMissing
 		spec.Location, spec.ParentLocation, spec.PartitionIndex = "", "", 0
 		spec.EncryptionProvider, spec.EncryptionFailedSyncs = opened.EncryptionProvider, opened.EncryptionFailedSyncs
+		spec.EncryptionSlot, spec.EncryptionLockedToState = opened.EncryptionSlot, opened.EncryptionLockedToState
 		spec.ConfiguredEncryptionKeys, spec.ErrorMessage = opened.ConfiguredEncryptionKeys, opened.ErrorMessage
 		switch {
 		case exists:
