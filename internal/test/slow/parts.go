@@ -12,7 +12,9 @@ import (
 type Part struct {
 	Name string
 	// Prove adds the part to the group prove.
-	Prove    bool
+	Prove bool
+	// IsLong doubles the timeout.
+	IsLong   bool
 	Packages []string
 	// Tests are the full names of the tests or subtests to run. Each one must pass. If Tests is empty, the part runs the ordinary tests of
 	// Packages with the race detector.
@@ -52,7 +54,7 @@ func Parts() []Part {
 		{Name: "sign", Packages: []string{"./hack/release"}, Tests: []string{"TestSign"}, Paths: append([]string{"Makefile"}, environment...)},
 		talos("install"), talos("live-change"), talos("network-cut"), talos("reboot"), talos("rotate-ca"), talos("restore"),
 		talos("kubernetes-upgrade"), talos("talos-upgrade"), talos("restore-survivor"), talos("removal"), talos("shared-hardware"),
-		talos("import"), withManual(talos("encryption"), "docs/recipes.md"), talos("contract-changes"), talos("contract-etcd"),
+		talos("import"), talosEncryption(), talos("contract-changes"), talos("contract-etcd"),
 	}
 }
 
@@ -104,9 +106,10 @@ func talos(scenario string) Part {
 	return p
 }
 
-// withManual adds a manual page to the inputs of a part.
-func withManual(p Part, page string) Part {
-	p.Paths = append(slices.Clone(p.Paths), page)
+// talosEncryption returns a part that reads a recipe from the manual. It needs 16 consecutive boots of one machine.
+func talosEncryption() Part {
+	p := talos("encryption")
+	p.Paths, p.IsLong = append(slices.Clone(p.Paths), "docs/recipes.md"), true
 	return p
 }
 

@@ -71,12 +71,16 @@ func (r Runner) runPart(ctx context.Context, p Part, force bool) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(r.Out, "%s: running, with a timeout of %s\n", p.Name, r.Timeout)
+	timeout := r.Timeout
+	if p.IsLong {
+		timeout *= 2
+	}
+	fmt.Fprintf(r.Out, "%s: running, with a timeout of %s\n", p.Name, timeout)
 	if err := p.prepare(ctx, r.Out); err != nil {
 		return err
 	}
 	start := time.Now()
-	if err := p.test(ctx, r.Out, r.Timeout); err != nil {
+	if err := p.test(ctx, r.Out, timeout); err != nil {
 		if problem == "" && ctx.Err() == nil { // A part that has failed must not stay current.
 			return errors.Join(err, updateRecord(r.Parts, p.Name, nil))
 		}
