@@ -40,12 +40,16 @@ func TestStoppedEtcdIsNotQueried(t *testing.T) {
 		},
 		"Running": {
 			stage: "booting", service: "Running",
-			look:   []string{"BootID", "Config", "EtcdService", "EtcdStatus", "HardwareAddresses", "Image", "Status", "System", "Version", "Volumes"},
+			look: []string{
+				"BootID", "Config", "EtcdService", "EtcdStatus", "HardwareAddresses", "Image", "Status", "System", "Version", "Volumes",
+			},
 			survey: []string{"BootID", "EtcdAlarms", "EtcdMembers", "EtcdService", "EtcdStatus", "Nodename", "Status", "System", "Version"},
 		},
 		"Unknown": {
 			stage: "booting", fail: map[string]error{"EtcdService": failed(talos.NotReady)},
-			look:   []string{"BootID", "Config", "EtcdService", "EtcdStatus", "HardwareAddresses", "Image", "Status", "System", "Version", "Volumes"},
+			look: []string{
+				"BootID", "Config", "EtcdService", "EtcdStatus", "HardwareAddresses", "Image", "Status", "System", "Version", "Volumes",
+			},
 			survey: []string{"BootID", "EtcdAlarms", "EtcdMembers", "EtcdService", "EtcdStatus", "Nodename", "Status", "System", "Version"},
 		},
 		"StageUnknown": {

@@ -62,11 +62,11 @@ func (p *reconcileState) previewSnapshot(
 	if f.Gone || p.isEnding() {
 		return restore.Candidate{}, nil
 	}
+	var s snapshotstore.Snapshot
 	keeper, err := p.snapshots(ctx, cluster)
-	if err != nil {
-		return restore.Candidate{}, nil
+	if err == nil {
+		s, err = p.findSnapshot(ctx, f, keeper)
 	}
-	s, err := p.findSnapshot(ctx, f, keeper)
 	refusal, _ := errors.AsType[*guard.Refusal](err)
 	return candidateOf(s), refusal
 }

@@ -55,8 +55,8 @@ func SnapshotSource(f facts.Cluster, failed ...string) (facts.Machine, *guard.Re
 	return m, nil
 }
 
-// HasOneServingCluster reports whether only the current etcd cluster has quorum. Otherwise a new snapshot may have older data than the stored
-// ones, so it must not cause their pruning, and the Kubernetes API does not show its revision.
+// HasOneServingCluster reports whether only the current etcd cluster has quorum. Otherwise a new snapshot may have older data than the
+// stored ones, so it must not cause their pruning, and the Kubernetes API does not show its revision.
 func HasOneServingCluster(f facts.Cluster) bool {
 	h := etcd.HealthOf(f)
 	return h.IsAvailable() && h.Verdict != etcd.Split && !mayBeOldCluster(f)

@@ -14,7 +14,7 @@ type Installation struct {
 	Matches    []string
 }
 
-// Check returns an error if a selector matches several disks. Talos would overwrite the first one, and that order can change with each boot.
+// Check returns an error if a selector matches several disks. Talos would overwrite the first one, which can change with each boot.
 func (i Installation) Check() error {
 	if i.IsInstalled || !i.IsSelector || len(i.Matches) < 2 {
 		return nil

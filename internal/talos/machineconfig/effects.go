@@ -161,7 +161,8 @@ func (e *effects) add(at path) {
 	if found.restarts != "" {
 		e.restarts[found.restarts] = true
 	}
-	isNewVolume := (found == atCreation || found == atNextBoot) && !strings.HasPrefix(at[0], "VolumeConfig/") && findDocument(e.have, at[0]) == nil
+	provisions := found == atCreation || found == atNextBoot
+	isNewVolume := provisions && !strings.HasPrefix(at[0], "VolumeConfig/") && findDocument(e.have, at[0]) == nil
 	if found.deferred == "" || isNewVolume {
 		e.actsNow = true
 		return

@@ -69,7 +69,8 @@ func encryptSpareWorker(key string) func(m *topologyv1.Machine) {
 
 func withTwoSSDs(b *box, m *topologyv1.Machine) {
 	for _, name := range []string{"sda", "sdb"} {
-		b.Disks = append(b.Disks, talos.Disk{Device: "/dev/" + name, Spec: block.DiskSpec{DevPath: "/dev/" + name, Serial: name, Transport: "sata"}})
+		spec := block.DiskSpec{DevPath: "/dev/" + name, Serial: name, Transport: "sata"}
+		b.Disks = append(b.Disks, talos.Disk{Device: spec.DevPath, Spec: spec})
 	}
 	m.Install = &v1alpha1.MachineInstall{DiskSelector: &v1alpha1.DiskSelector{Type: "ssd"}}
 }

@@ -155,7 +155,8 @@ func (s *suite) readEncryptionRecipe() (string, error) {
 	var recipe struct {
 		ConfigPatches []v1alpha1.ConfigPatch `json:"configPatches"`
 	}
-	if block := recipeBlock.FindSubmatch(page); block == nil || yaml.UnmarshalStrict(block[1], &recipe) != nil || len(recipe.ConfigPatches) != 1 {
+	block := recipeBlock.FindSubmatch(page)
+	if block == nil || yaml.UnmarshalStrict(block[1], &recipe) != nil || len(recipe.ConfigPatches) != 1 {
 		return "", errors.New("the section Disk encryption of docs/recipes.md does not start with one patch")
 	}
 	return recipe.ConfigPatches[0].Inline, nil
