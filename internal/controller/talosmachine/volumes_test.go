@@ -135,7 +135,7 @@ func TestUnenrolledKeyIsFoundBeforeRemoval(t *testing.T) {
 	b.passUntil("w-1", func() bool {
 		return b.condition("w-1", v1alpha1.TypeConfigApplied).Reason == reasons.ConfigRejected && b.lockHolder() == nil
 	})
-	b.wantMessage("w-1", v1alpha1.TypeConfigApplied, reasons.ConfigRejected, "could not enroll")
+	b.wantMessage("w-1", v1alpha1.TypeConfigApplied, reasons.ConfigRejected, "not enrolled")
 	if ready := b.condition("w-1", xpv2.TypeReady).Message; !strings.Contains(ready, "Volume STATE reports: error adding key slot 2") ||
 		b.node("w-1").Spec.Unschedulable {
 		t.Errorf("Ready has the message %q; cordoned: %t", ready, b.node("w-1").Spec.Unschedulable)

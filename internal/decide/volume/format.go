@@ -75,7 +75,7 @@ func (v Format) Conflict() string {
 	case len(kept) == 0:
 		return "replaces all encryption keys of the volume at once (a new key needs its own rollout before the old key is removed)"
 	case !slices.ContainsFunc(kept, v.mayBeEnrolled):
-		return "keeps only encryption keys that Talos could not enroll or use"
+		return "keeps only encryption keys that Talos reports as not enrolled or not working"
 	}
 	return ""
 }

@@ -41,7 +41,7 @@ func CheckReset(m facts.Machine) *guard.Refusal {
 	}
 	if absent := slices.DeleteFunc(slices.Clone(m.Wipe), func(label string) bool { return canDestroy(m, label) }); len(absent) > 0 {
 		return guard.Refuse(reasons.VolumeNotFound, "Correct or remove the label in "+wipeField(m),
-			"reset.wipe lists %s, but %s has no such volume on a disk. Talos would reject the reset", strings.Join(absent, ", "), m.Name)
+			"%s has no volume %s on a disk, although reset.wipe lists it. Talos would reject the reset", m.Name, strings.Join(absent, ", "))
 	}
 	var names, causes []string
 	for _, v := range volumes {

@@ -35,7 +35,7 @@ func (w *world) patch(name string) {
 // encrypt enables the encryption of STATE.
 func encrypt(m *v1alpha1.TalosMachine) {
 	m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{{
-		Inline: "{apiVersion: v1alpha1, kind: VolumeConfig, name: STATE, encryption: {provider: luks2, keys: [{slot: 0, nodeID: {}}]}}",
+		Inline: "{apiVersion: v1alpha1, kind: VolumeConfig, name: STATE, encryption: {provider: luks2, keys: [{slot: 0, tpm: {}}]}}",
 	}}
 }
 

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -163,7 +164,13 @@ var recoveryStories = []story{
 		ways: []follow{{words: "Restore that version in the spec to finish the upgrade", do: func(w *world, _ string) { w.talos("v1.13.10") }}},
 	},
 	{
-		name: "TwoEtcdClusters", begin: splitEtcd, told: ofCluster(xpv2.TypeReady), ends: isClusterReady,
+		name: "TwoEtcdClusters", told: ofCluster(xpv2.TypeReady), ends: isClusterReady,
+		begin: func(w *world) {
+			splitEtcd(w)
+			w.await("only the machines with old data are not ready", func(w *world) bool {
+				return ready("cp-1")(w) && w.machine("cp-2").GetCondition(xpv2.TypeReady).Reason == reasons.EtcdSplit
+			})
+		},
 		ways: []follow{{
 			words: "These machines have the old data: cp-2, cp-3. Reset all machines with old data at the same time",
 			do: func(w *world, _ string) {

@@ -101,7 +101,8 @@ var restoreStories = []story{
 			w.annotateCluster(v1alpha1.AnnotationRestored, "months-ago")
 		}),
 		told: saidBy("restore"), ends: succeeded("again"),
-		ways: []follow{{words: "Cancel this operation, and create one that names a snapshot", do: func(w *world, _ string) {
+		ways: []follow{{words: "Cancel this operation, and create one that names a snapshot in " +
+			"spec.restore.snapshot", do: func(w *world, _ string) {
 			w.editOperation("restore", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
 			w.await("the restore is canceled", endedAs("restore", v1alpha1.OperationCancelled))
 			w.restore("again", func(r *v1alpha1.RestoreParameters) { r.Snapshot = w.operation("nightly").Status.Snapshot.Name })
