@@ -85,13 +85,13 @@ func errorOf(v talos.Volume) string {
 	return ""
 }
 
-// observeVolumes reads the volumes only if the machine may have one to report, so that a healthy machine without them costs no call.
+// observeVolumes reads the volumes only if the machine may have one to report, so that a running machine without them costs no call.
 func observeVolumes(ctx context.Context, m Machine, wipe []string, o Observation) facts.Known[[]facts.Volume] {
 	config, ok := o.Config.Get()
 	switch {
 	case !ok:
 		return facts.Unknown[[]facts.Volume](o.Config.Why())
-	case o.Live.Stage == stageRunning && o.Live.Ready && len(wipe) == 0 && !machineconfig.MayHaveVolumes(config.Active):
+	case o.Live.Stage == stageRunning && len(wipe) == 0 && !machineconfig.MayHaveVolumes(config.Active):
 		return facts.Of[[]facts.Volume](nil)
 	}
 	return known(readVolumes(ctx, m, wipe, func() (talos.Config, error) { return config, nil }))

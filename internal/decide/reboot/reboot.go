@@ -49,10 +49,10 @@ func (r Reboot) Start() step.Decision {
 // Finish waits until the machine is healthy and then uncordons its Node. It returns nil when the reboot is complete. It does not wait
 // before bootstrap, because no machine can be healthy yet and holding the lock would block Bootstrap.
 func (r Reboot) Finish() step.Decision {
-	if etcd.AwaitsBootstrap(r.Cluster) {
-		return nil
+	if d := r.WaitUntilHealthy(); d != nil || etcd.AwaitsBootstrap(r.Cluster) {
+		return d
 	}
-	return step.First(r.WaitUntilHealthy, r.Uncordon)
+	return r.Uncordon()
 }
 
 // WaitUntilHealthy is Finish without the uncordon.

@@ -408,7 +408,7 @@ spec:
       timeout: 1h0m0s
     install:
       diskSelector:
-        type: ssd
+        size: <= 500GB
     node:
       labels:
         example.org/rack: r1
