@@ -36,10 +36,10 @@ func Select(f facts.Cluster, candidates []Candidate) (Candidate, *guard.Refusal)
 			rivals = append(rivals, fmt.Sprintf("%s (%s)", c.Name, describeData(f, c.WrittenAt, c.Revision)))
 		}
 	}
+	listed := cmp.Or(strings.Join(rivals, ", "), "all stored snapshots")
 	return Candidate{}, guard.Refuse(reasons.SnapshotAmbiguous,
 		"Cancel this operation, and create one that names a snapshot in spec.restore.snapshot",
-		"The snapshots of TalosCluster %s cannot be ordered by the age of their data. Candidates: %s",
-		f.Name, cmp.Or(strings.Join(rivals, ", "), "all stored snapshots"))
+		"The snapshots of TalosCluster %s cannot be ordered by the age of their data. Candidates: %s", f.Name, listed)
 }
 
 // compareData returns a positive number if a has newer data than b, and false if that is unknown. The time of a copy does not show the age
