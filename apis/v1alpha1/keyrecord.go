@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // A KeyRecord is the value of AnnotationVolumeKeys.
@@ -15,6 +16,8 @@ type KeyRecord struct {
 	BootID string `json:"bootID,omitempty"`
 	// EnrolledIn is a boot in which Talos had attempted to enroll these keys. It is set only before the removal of a key.
 	EnrolledIn string `json:"enrolledIn,omitempty"`
+	// EnrolledAt is the time at which EnrolledIn was recorded.
+	EnrolledAt metav1.Time `json:"enrolledAt,omitzero"`
 	// Changed names the volumes with a key change that is not verified yet.
 	Changed []string `json:"changed,omitempty"`
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
@@ -20,7 +22,7 @@ func (a *Actor) recordActiveKeys(ctx context.Context, j Job, d step.Act, t Targe
 		r = v1alpha1.KeyRecord{Keys: j.Change.Keys, BootID: t.BootID, Changed: r.Changed}
 	}
 	if d.Step == step.RecordEnrollment {
-		r.EnrolledIn = t.BootID
+		r.EnrolledIn, r.EnrolledAt = t.BootID, metav1.NewTime(a.clock.Now())
 	}
 	return a.recordKeys(ctx, j.Object, r)
 }
@@ -32,7 +34,7 @@ func (a *Actor) recordKeyChange(ctx context.Context, j Job) error {
 		return nil
 	}
 	r := j.Object.KeyRecord()
-	if r.EnrolledIn = ""; r.Keys != j.Change.Keys {
+	if r.EnrolledIn, r.EnrolledAt = "", (metav1.Time{}); r.Keys != j.Change.Keys {
 		r.Keys, r.BootID = "", ""
 	}
 	r.Changed = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Changed, j.Change.ChangedKeys))))

@@ -153,6 +153,46 @@ func TestKeyThatCannotUnseal(t *testing.T) {
 	}
 }
 
+// newKMSRotation returns a worker that is about to lose the key that opens STATE. Its remaining key is a KMS key that still works.
+func newKMSRotation(t *testing.T) (*bench, *fakecluster.Machine) {
+	t.Helper()
+	b, x := newEncrypted(t, encryptState(oldKey, brokenKey))
+	x.Storage.HasKMS = true
+	x.PowerCycle()
+	b.patchMachine("w-1", encryptState(brokenKey))
+	return b, x
+}
+
+// TestFailingLastKeyStopsReboots has a key that fails after its test. The first boot still opens STATE with the removed key.
+func TestFailingLastKeyStopsReboots(t *testing.T) {
+	b, x := newKMSRotation(t)
+	b.passUntil("w-1", func() bool { return !slices.Equal(x.Active, x.Persistent) })
+	x.Storage.HasKMS = false
+	boots := x.Boots + 1
+	for _, patch := range []string{encryptState(brokenKey), encryptState(oldKey, brokenKey)} {
+		b.patchMachine("w-1", patch)
+		for range 20 {
+			b.pass("w-1")
+		}
+		if b.wantMessage("w-1", v1alpha1.TypeConfigApplied, reasons.KeyNotEnrolled, "would not boot again"); x.Boots != boots {
+			t.Fatalf("%d boots, want %d", x.Boots, boots)
+		}
+	}
+}
+
+// TestOldKeyTestIsRepeated has a removal that is withdrawn after its test. The key fails before the next removal.
+func TestOldKeyTestIsRepeated(t *testing.T) {
+	b, x := newKMSRotation(t)
+	b.passUntil("w-1", func() bool { return b.get("w-1").KeyRecord().EnrolledIn != "" })
+	x.PowerCycle()
+	b.patchMachine("w-1", encryptState(oldKey, brokenKey))
+	b.rollOut([]string{"w-1"})
+	x.Storage.HasKMS = false
+	b.clock.Step(48 * time.Hour)
+	b.patchMachine("w-1", encryptState(brokenKey))
+	b.passUntil("w-1", func() bool { return b.condition("w-1", v1alpha1.TypeConfigApplied).Reason == reasons.ConfigRejected })
+}
+
 // TestLeftoverKeyRecordKeepsTry has the record of a key change that a crash has left behind. A reverted try must not be staged.
 func TestLeftoverKeyRecordKeepsTry(t *testing.T) {
 	b, x := newEncrypted(t, "")

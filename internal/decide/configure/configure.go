@@ -126,13 +126,14 @@ func (h change) next() step.Decision {
 	}
 	switch h.verdict() {
 	case Staged:
-		return step.First(h.checkBootable, h.checkWithdrawn, h.retryPostponed, h.awaitOrder, h.postpone, h.takeSnapshot, h.Start)
+		return step.First(h.checkNextBoot, h.checkBootable, h.checkWithdrawn, h.retryPostponed, h.awaitOrder, h.postpone, h.takeSnapshot, h.Start)
 	case NeedsReboot:
 		return step.First(
 			h.recordFallback,
 			h.WaitUntilStable,
 			h.verifyUpgrade,
 			h.revertStaleTry,
+			h.checkNextBoot,
 			h.checkBootable,
 			h.awaitOrder,
 			h.checkGuards,
@@ -158,7 +159,7 @@ func (h change) next() step.Decision {
 	case Trying:
 		return step.First(h.checkBootable, h.awaitRevert, h.Finish, h.confirm)
 	case InSync:
-		return step.First(h.verifyChangedKeys, h.Finish, h.confirm, h.updateNode)
+		return step.First(h.checkNextBoot, h.verifyChangedKeys, h.Finish, h.confirm, h.updateNode)
 	case Unknown:
 	}
 	return h.waitForVerdict()

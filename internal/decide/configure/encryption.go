@@ -51,6 +51,17 @@ func (h change) checkBootable() step.Decision {
 		h.Machine.Name, v.Name, v.Conflict())}
 }
 
+// checkNextBoot prevents a reboot after which Talos could not open STATE. A staged correction cannot help, because STATE contains it.
+func (h change) checkNextBoot() step.Decision {
+	i := slices.IndexFunc(h.c.Volumes, volume.Format.FailsInNextBoot)
+	if i < 0 {
+		return nil
+	}
+	return step.Refuse{Refusal: guard.Refuse(reasons.KeyNotEnrolled, "Correct the cause before you reboot the machine: talosctl reboot",
+		"%s would not boot again, because all remaining keys of volume STATE have failed: %s. No other machine is changed",
+		h.Machine.Name, h.c.Volumes[i].KeyErrors[0].Message)}
+}
+
 // verifyRemainingKeys precedes the removal of a key. It makes Talos enroll and then test the remaining keys, so that checkBootable can
 // tell whether one of them works. A KMS server, for example, may accept a key that it does not return.
 func (h change) verifyRemainingKeys() step.Decision {

@@ -164,6 +164,7 @@ var configs = map[string]Config{
 	"key-first-boot":      afterKeyChange(state("0", "01", ""), ""),
 	"key-recorded":        afterKeyChange(state("0", "01", ""), "boot-1"),
 	"key-enrolled":        afterKeyChange(state("0", "01", ""), "boot-0"),
+	"last-key-failed":     afterKeyChange(state("1", "1", "1"), ""),
 	"key-failed":          afterKeyChange(state("0", "01", "1"), "boot-0"),
 	"user-key-enrolled":   afterKeyChange(userVolume(state("0", "01", "")), ""),
 	"rebooted":            {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Last: Last{Change: "c1"}, Underway: true},

@@ -90,6 +90,12 @@ func (v Format) KeepsOpeningKey() bool {
 	return v.OpenedBy != nil && slices.ContainsFunc(v.keptKeys(), func(k facts.VolumeKey) bool { return k.Slot == *v.OpenedBy })
 }
 
+// FailsInNextBoot reports whether STATE has opened with a key that is removed by now, and all remaining keys have failed.
+func (v Format) FailsInNextBoot() bool {
+	mayOpen := func(k facts.VolumeKey) bool { return v.mayBeEnrolled(k) || (v.OpenedBy != nil && *v.OpenedBy == k.Slot) }
+	return v.Name == State && len(v.Running.Keys) > 0 && !slices.ContainsFunc(v.Running.Keys, mayOpen)
+}
+
 // ChangesKeys reports whether an encrypted volume gets other keys.
 func (v Format) ChangesKeys() bool {
 	return v.Encrypted && !slices.Equal(v.Running.Keys, v.Desired.Keys)

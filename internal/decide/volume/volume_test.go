@@ -62,6 +62,16 @@ func TestKeepsOpeningKey(t *testing.T) {
 	}
 }
 
+func TestFailsInNextBoot(t *testing.T) {
+	v := Assume(State, keys(static), keys(static))
+	v.KeyErrors = []KeyError{{Slot: -1}}
+	for slot, want := range map[*int]bool{nil: true, new(0): true, new(1): false} {
+		if v.OpenedBy = slot; v.FailsInNextBoot() != want {
+			t.Errorf("opened by %v: got %t", slot, !want)
+		}
+	}
+}
+
 func TestIsLockedToState(t *testing.T) {
 	opened := func(running facts.VolumeSpec, types ...string) Format {
 		return Format{Running: running, Opening: Opening{LockedToState: true, KeyTypes: types}}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -12,6 +13,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
+
+// keyTestValidity limits the age of the test that allows a key removal. A removal can be paused, or withdrawn and requested again.
+const keyTestValidity = 24 * time.Hour
 
 // readVolumes reads the format of the volumes, if there is a configuration to apply or a key change to verify. The running configuration
 // is not enough: Talos accepts settings that do not match an existing volume.
@@ -36,7 +40,9 @@ func (c *comparison) readVolumes(ctx context.Context) error {
 	}
 	config.Volumes, c.result.Keys = existingVolumes(statuses, running, desired, c.Live.Stage == "running"), c.Access.Bundle().KeysName(running)
 	if config.Keys = (configure.Keys{Unmodified: c.actual.Unmodified, Changed: record.Changed}); record.Keys == c.result.Keys {
-		config.Keys.ActiveIn, config.Keys.EnrolledIn = record.BootID, record.EnrolledIn
+		if config.Keys.ActiveIn = record.BootID; c.Clock.Since(record.EnrolledAt.Time) < keyTestValidity {
+			config.Keys.EnrolledIn = record.EnrolledIn
+		}
 	}
 	if verifiesKeys && !c.record.Tried && !c.record.Begun { // The confirmation of a try would skip the verification.
 		config.NeedsReboot = facts.Of(true)

@@ -122,6 +122,27 @@ var volumeStories = []story{
 		},
 	},
 	{
+		name: "LastStateKeyFails",
+		begin: func(w *world) {
+			withSpareWorker(func(b *box, m *topologyv1.Machine) {
+				b.FormatVolumes()
+				b.Storage.HasKMS = true
+				encryptSpareWorker(staticKey + "," + brokenKey)(m)
+			})(w)
+			b := w.box("w-2")
+			w.await("the machine is installed", func(w *world) bool { return len(b.Storage.Slots("STATE")) == 2 })
+			w.await("the machine is configured", applied(cluster+"-w-2"))
+			editSpareWorker(encryptSpareWorker(brokenKey))(w, "")
+			w.await("the removal is staged", func(*world) bool { return !bytes.Equal(b.Active, b.Persistent) })
+			b.Storage.HasKMS = false
+		},
+		told: configOf(cluster + "-w-2"), ends: applied(cluster + "-w-2"),
+		ways: []follow{{words: "Correct the cause before you reboot the machine: talosctl reboot", do: func(w *world, _ string) {
+			w.box("w-2").Storage.HasKMS = true
+			w.reboot("w-2")
+		}}},
+	},
+	{
 		name: "VolumeFailsWithNewKey",
 		begin: withVolume(staticKey, func(w *world) {
 			b := w.box("w-1")
