@@ -14,7 +14,7 @@ import (
 const tryTimeout = 5*time.Minute + 15*time.Second
 
 // liveChange verifies that a change without a reboot is permanent.
-var liveChange = scenario{name: "live-change", checks: func(s *suite) []probe.Check {
+var liveChange = scenario{name: "live-change", bios: true, checks: func(s *suite) []probe.Check {
 	// The value differs between runs, so the patch also changes a resumed cluster.
 	value := strconv.FormatInt(1_000_000+time.Now().Unix()%1_000_000, 10)
 	applied := hasFile("/proc/sys/vm/max_map_count", value)

@@ -17,11 +17,14 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// badRoutePatch routes the traffic for the provider's address to a gateway that does not exist. Disabling the link would have no
-// effect, because the kernel command line enables it.
+// badRoutePatch routes the traffic for the provider's address to a gateway that does not exist.
 var badRoutePatch = `apiVersion: v1alpha1
+kind: DHCPv4Config
+name: ` + guest.Link + `
+---
+apiVersion: v1alpha1
 kind: LinkConfig
-name: eth0
+name: ` + guest.Link + `
 routes:
   - destination: ` + guest.Host.String() + `/32
     gateway: 10.5.0.99

@@ -2,6 +2,7 @@ package e2etalos
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/maesh/provider-ichor/internal/test/lab/guest"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
@@ -13,6 +14,8 @@ type scenario struct {
 	// guests are powered off and have empty disks when the checks start. If guests is nil, the checks start with a newly installed cluster
 	// of one control plane node and one worker.
 	guests []guest.Spec
+	// bios makes the guests of the standard installation boot with BIOS and GRUB.
+	bios bool
 	// checks returns the checks without running them. They may share state through the closure.
 	checks func(*suite) []probe.Check
 }
@@ -45,7 +48,7 @@ func (sc scenario) withInstallation() scenario {
 	if sc.guests != nil {
 		return sc
 	}
-	return scenario{name: sc.name, guests: make([]guest.Spec, 2), checks: func(s *suite) []probe.Check {
+	return scenario{name: sc.name, guests: slices.Repeat([]guest.Spec{{BIOS: sc.bios}}, 2), checks: func(s *suite) []probe.Check {
 		return append(s.installationChecks(), sc.checks(s)...)
 	}}
 }

@@ -16,13 +16,12 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab/guest"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
-	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
 )
 
 // staticAddressPatch replaces the DHCP address of each machine with the address in its TalosMachine.
 const staticAddressPatch = `apiVersion: v1alpha1
 kind: LinkConfig
-name: eth0
+name: ` + guest.Link + `
 up: true
 addresses:
   - address: ${address}/24
@@ -81,7 +80,7 @@ func (s *suite) sharedHardwareChecks() []probe.Check {
 func (s *suite) createSharedHardwareCluster(ctx context.Context) error {
 	cluster := s.newCluster()
 	p := &cluster.Spec.ForProvider
-	p.Installer = &v1alpha1.Installer{Image: "registry.example.org/" + talosimage.DefaultDHCPInstaller + ":" + s.artifacts.Talos}
+	p.Installer = &v1alpha1.Installer{Image: "registry.example.org/installer:" + s.artifacts.Talos}
 	p.ConfigPatches = append(p.ConfigPatches, v1alpha1.ClusterConfigPatch{
 		ConfigPatch: v1alpha1.ConfigPatch{Inline: staticAddressPatch, Substitute: true},
 	})

@@ -3,7 +3,6 @@ package guest
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -17,10 +16,10 @@ import (
 const (
 	// Disk is the device path of a machine's only disk.
 	Disk = "/dev/vda"
+	// Link is the name that udev derives from the PCI address of a machine's only network interface.
+	Link = "enp0s3"
 	// DirectBootArgument is on the kernel command line only if QEMU loaded the kernel, as a network boot would.
 	DirectBootArgument = "lab.direct_boot=1"
-
-	diskSize = 12 << 30
 )
 
 // virtualizationFlag matches the CPU flag of Intel VT-x or AMD-V in /proc/cpuinfo.
@@ -30,9 +29,10 @@ var virtualizationFlag = regexp.MustCompile(`(?m)^flags\s*:.* (vmx|svm)( |$)`)
 type Spec struct {
 	// UUID is the SMBIOS UUID. Default: a unique UUID.
 	UUID string
-	// StaticAddress makes Address differ from MaintenanceAddress. The machine configuration must then set Address, and must install
-	// talosimage.DefaultDHCPInstaller.
+	// StaticAddress makes Address differ from MaintenanceAddress. The machine configuration must then set Address.
 	StaticAddress bool
+	// BIOS replaces UEFI, so that Talos installs GRUB instead of systemd-boot.
+	BIOS bool
 }
 
 // A Machine is a QEMU guest with one CPU and one disk.
@@ -46,8 +46,9 @@ type Machine struct {
 	// UUID is the SMBIOS UUID.
 	UUID string
 
-	network            *Network
-	cmdline, tap, disk string
+	network   *Network
+	tap, disk string
+	hasBIOS   bool
 
 	mu sync.Mutex
 	// qemu is nil while the machine is off.
@@ -62,10 +63,10 @@ func newMachine(n *Network, number int, spec Spec) *Machine {
 		Name: name, Address: addressOf(10 + number), MaintenanceAddress: addressOf(10 + number),
 		HardwareAddress: fmt.Sprintf("52:54:00:00:00:%02x", number),
 		UUID:            cmp.Or(spec.UUID, fmt.Sprintf("1c402000-0000-4000-8000-%012d", number)),
-		network:         n, cmdline: n.artifacts.Cmdline, tap: fmt.Sprintf("tap%d", number), disk: filepath.Join(n.dir, name+".disk"),
+		network:         n, hasBIOS: spec.BIOS, tap: fmt.Sprintf("tap%d", number), disk: filepath.Join(n.dir, name+".disk"),
 	}
 	if spec.StaticAddress {
-		m.Address, m.cmdline = addressOf(110+number), n.artifacts.DefaultDHCPCmdline
+		m.Address = addressOf(110 + number)
 	}
 	return m
 }
@@ -121,7 +122,7 @@ func (m *Machine) exitError() error {
 }
 
 func (m *Machine) start() error {
-	installed, err := prepareDisk(m.disk)
+	installed, err := m.prepareStorage()
 	if err != nil {
 		return fmt.Errorf("cannot prepare the disk of %s: %w", m.Name, err)
 	}
@@ -165,10 +166,15 @@ func (m *Machine) qemuArgs(installed, kvm bool) []string {
 		"-L", a.Debian.Path("usr/share/seabios"), "-L", a.Debian.Path("usr/share/qemu"), "-serial", "stdio",
 		// The host does not lose power, so its page cache is as durable as a disk for the guest.
 		"-drive", "if=none,id=disk,format=raw,cache=unsafe,discard=unmap,file=" + m.disk,
-		"-device", "virtio-blk-pci,drive=disk,serial=" + m.Name,
+		"-device", "virtio-blk-pci,addr=2,drive=disk,serial=" + m.Name,
 		"-netdev", "tap,id=net,script=no,downscript=no,ifname=" + m.tap,
-		"-device", "virtio-net-pci,netdev=net,romfile=,mac=" + m.HardwareAddress,
+		"-device", "virtio-net-pci,addr=3,netdev=net,romfile=,mac=" + m.HardwareAddress,
 		"-device", "virtio-rng-pci",
+	}
+	if !m.hasBIOS {
+		args = append(args,
+			"-drive", "if=pflash,format=raw,readonly=on,file="+a.Debian.Path("usr/share/OVMF/OVMF_CODE_4M.fd"),
+			"-drive", "if=pflash,format=raw,cache=unsafe,file="+m.variables())
 	}
 	if kvm {
 		args = append(args, "-accel", "kvm", "-cpu", "host")
@@ -177,7 +183,7 @@ func (m *Machine) qemuArgs(installed, kvm bool) []string {
 		args = append(args, "-accel", "tcg,tb-size=1536", "-cpu", "Westmere")
 	}
 	if !installed {
-		args = append(args, "-no-reboot", "-kernel", a.Kernel, "-initrd", a.Initramfs, "-append", m.cmdline+" "+DirectBootArgument)
+		args = append(args, "-no-reboot", "-kernel", a.Kernel, "-initrd", a.Initramfs, "-append", a.Cmdline+" "+DirectBootArgument)
 	}
 	return args
 }
@@ -191,19 +197,4 @@ func hasKVM() bool {
 	}
 	device, err := os.OpenFile("/dev/kvm", os.O_RDWR, 0)
 	return err == nil && device.Close() == nil
-}
-
-// prepareDisk creates a sparse disk if it is missing, and reports whether GRUB is in its boot sector.
-func prepareDisk(path string) (installed bool, err error) {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return false, err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	if err := f.Truncate(diskSize); err != nil {
-		return false, err
-	}
-	sector := make([]byte, 512)
-	_, err = f.ReadAt(sector, 0)
-	return bytes.Contains(sector, []byte("GRUB")), err
 }

@@ -28,8 +28,6 @@ type Artifacts struct {
 	NextMinorTalos string
 	// Kernel, Initramfs and Cmdline boot a machine that has an empty disk.
 	Kernel, Initramfs, Cmdline string
-	// DefaultDHCPCmdline differs from Cmdline in that a static address in the machine configuration stops DHCP, as in a Talos release.
-	DefaultDHCPCmdline string
 	// Images maps "<last element of the repository>:<tag>" to a container image.
 	Images map[string]Image
 	// Debian provides the host programs, such as QEMU.
@@ -71,7 +69,7 @@ func Build(ctx context.Context, progress io.Writer, host netip.Addr) (*Artifacts
 	a := &Artifacts{
 		Talos: b.current.version, NextMinorTalos: b.nextMinor.version,
 		Debian: b.debian, Kubernetes: b.kubernetes, Etcd: b.programs[tools.Etcd.Name],
-		Cmdline: cmdline(host, true), DefaultDHCPCmdline: cmdline(host, false),
+		Cmdline: cmdline(host),
 	}
 	return a, b.assemble(ctx, a)
 }
@@ -95,9 +93,6 @@ func (b *builder) assemble(ctx context.Context, a *Artifacts) error {
 		if layers["installer:"+talos.version], err = b.installerLayer(a.Kernel, initramfs, a.Cmdline, talos); err != nil {
 			return err
 		}
-	}
-	if layers[DefaultDHCPInstaller+":"+a.Talos], err = b.installerLayer(a.Kernel, a.Initramfs, a.DefaultDHCPCmdline, b.current); err != nil {
-		return err
 	}
 	a.Images = make(map[string]Image, len(layers))
 	for name, layer := range layers {

@@ -24,8 +24,8 @@ const (
 // debianPackages are unpacked with their dependencies. The last row is for the host, the others for guests.
 var debianPackages = []string{
 	"udev", "xfsprogs", "dosfstools", "lvm2", "kmod", "iptables", "nftables", "mount", "grub-pc-bin", "grub2-common", "libseccomp2",
-	"cryptsetup-bin",
-	"qemu-system-x86", "dnsmasq-base", "iproute2", "squashfs-tools", "xz-utils",
+	"cryptsetup-bin", "systemd-boot-efi",
+	"qemu-system-x86", "ovmf", "dnsmasq-base", "iproute2", "squashfs-tools", "xz-utils",
 }
 
 // kernelPackage matches the Debian kernels of the series that Talos uses.

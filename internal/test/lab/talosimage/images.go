@@ -23,8 +23,8 @@ const emptySchematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7
 // FileWriter is an image whose arguments are the path and the content of a file to write.
 const FileWriter = "registry.k8s.io/" + pauseImage
 
-// DefaultDHCPInstaller is the last element of the repository of an installer that installs Artifacts.DefaultDHCPCmdline.
-const DefaultDHCPInstaller = "installer-default-dhcp"
+// systemdEFI is the directory of systemd-boot and of its stub for kernel images.
+const systemdEFI = "usr/lib/systemd/boot/efi/"
 
 // An Image is a container image with one layer. The layer is not compressed, because an emulated CPU decompresses slowly.
 type Image struct {
@@ -74,15 +74,18 @@ func (b *builder) agentLayer(name string) *tree {
 // installerLayer returns the content of a Talos installer image.
 func (b *builder) installerLayer(kernel, initramfs, cmdline string, talos talosBuild) (*tree, error) {
 	sections := newTree()
+	sections.file(stubEntry, b.debian.Path(systemdEFI+"linuxx64.efi.stub"))
+	sections.text(".osrel", osRelease(talos))
 	sections.file(".linux", kernel)
 	sections.file(".initrd", initramfs)
 	sections.text(".cmdline", cmdline)
-	uki, err := b.cachedArchive("efi", "a unified kernel image", sections, sections.writeSections)
+	uki, err := b.cachedArchive("efi", "a unified kernel image", sections, sections.writeUKI)
 	if err != nil {
 		return nil, err
 	}
 	t := newUserland(b.debian)
 	t.file("usr/install/amd64/vmlinuz.efi", uki)
+	t.file("usr/install/amd64/systemd-boot.efi", b.debian.Path(systemdEFI+"systemd-bootx64.efi"))
 	t.program(b.debian, "usr/bin/installer", b.programs[talos.installer.Name])
 	t.debianPrograms(b.debian, "usr/sbin/grub-install")
 	t.debianDir(b.debian, "usr/lib/grub/i386-pc")

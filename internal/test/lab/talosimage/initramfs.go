@@ -14,19 +14,13 @@ import (
 var kernelModules = []string{
 	"loop", "squashfs", "overlay", "configfs", "virtio_pci", "virtio_blk", "virtio_net", "virtio_rng", "xfs", "vfat",
 	"nls_cp437", "nls_ascii", "nls_utf8", "nls_iso8859_1", "br_netfilter", "veth", "nf_tables", "nft_compat", "nft_chain_nat", "nft_ct",
-	"button", "evdev", "dm_mod", "dm_crypt", "ecb", "aesni_intel", "algif_skcipher",
+	"button", "evdev", "dm_mod", "dm_crypt", "ecb", "aesni_intel", "algif_skcipher", "efivarfs", "nft_limit",
 }
 
 // cmdline returns the kernel arguments of a guest.
-// With forceDHCP, eth0 uses DHCP regardless of the machine configuration.
-func cmdline(host netip.Addr, forceDHCP bool) string {
-	// Talos runs its default DHCP client only on links that the argument does not name, and an empty name selects eth0.
-	link := "lo:off"
-	if forceDHCP {
-		link = "eth0:dhcp"
-	}
+func cmdline(host netip.Addr) string {
 	return strings.Join([]string{
-		"talos.platform=metal console=ttyS0 net.ifnames=0 printk.devkmsg=on talos.dashboard.disabled=1 talos.auditd.disabled=1",
+		"talos.platform=metal console=ttyS0 printk.devkmsg=on talos.dashboard.disabled=1 talos.auditd.disabled=1",
 		// Talos requires the first two arguments. The others override them and reduce the cost of emulation.
 		"slab_nomerge pti=on nopti mitigations=off init_on_alloc=0",
 		// With high-resolution timers, an emulated guest spends almost half of its time programming the APIC.
@@ -34,7 +28,8 @@ func cmdline(host netip.Addr, forceDHCP bool) string {
 		// On a busy host, the timer checks of the kernel fail and select a clock that is slow to emulate.
 		"tsc=reliable no_timer_check",
 		// Without these DNS and NTP servers, Talos would query its public defaults until DHCP completes.
-		fmt.Sprintf("ip=:::::%s:%s::%[2]s", link, host),
+		// The argument names lo, because Talos runs its default DHCP client only on the other links.
+		fmt.Sprintf("ip=:::::lo:off:%s::%[1]s", host),
 	}, " ")
 }
 

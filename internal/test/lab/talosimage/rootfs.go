@@ -59,7 +59,11 @@ func addSkeleton(t *tree, talos talosBuild) {
 	for _, name := range []string{"etc/pki", "etc/ca-certificates", "usr/share/ca-certificates", "usr/local/share/ca-certificates"} {
 		t.link(name, "/etc/ssl")
 	}
-	t.text("etc/os-release", fmt.Sprintf("NAME=\"Talos\"\nID=talos\nVERSION_ID=%s\nPRETTY_NAME=\"Talos (%[1]s)\"\n", talos.version))
+	t.text("etc/os-release", osRelease(talos))
+}
+
+func osRelease(talos talosBuild) string {
+	return fmt.Sprintf("NAME=\"Talos\"\nID=talos\nVERSION_ID=%s\nPRETTY_NAME=\"Talos (%[1]s)\"\n", talos.version)
 }
 
 // addLayout113 adds the files that only Talos 1.13 needs. It bind-mounts each generated file in /etc over an empty file.
@@ -99,7 +103,9 @@ func (b *builder) addPrograms(t *tree, talos talosBuild) {
 	t.debianPrograms(b.debian, "usr/bin/udevadm", "usr/sbin/lvm", "usr/sbin/xfs_growfs", "usr/sbin/xfs_repair", "usr/sbin/nft")
 	t.link("usr/bin/systemd-udevd", "udevadm")
 	t.library(b.debian, "libkmod.so.2") // udev loads it at run time.
-	for _, rule := range []string{"50-udev-default", "55-dm", "60-block", "60-persistent-storage", "95-dm-notify"} {
+	for _, rule := range []string{
+		"50-udev-default", "55-dm", "60-block", "60-persistent-storage", "75-net-description", "80-net-setup-link", "95-dm-notify",
+	} {
 		name := "usr/lib/udev/rules.d/" + rule + ".rules"
 		t.file(name, b.debian.Path(name))
 	}

@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"debug/pe"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -120,8 +121,20 @@ func TestSectionsAreReadableAsPE(t *testing.T) {
 	for name, content := range want {
 		sections.text(name, content)
 	}
+	const headersOffset = 0x80
+	stub := make([]byte, 1024)
+	copy(stub, "MZ")
+	stub[0x3c] = headersOffset
+	_, err := binary.Encode(stub[headersOffset:], binary.LittleEndian, peHeaders{
+		Signature: [4]byte{'P', 'E'},
+		File:      pe.FileHeader{Machine: pe.IMAGE_FILE_MACHINE_AMD64, SizeOfOptionalHeader: uint16(binary.Size(pe.OptionalHeader64{}))},
+		Optional: pe.OptionalHeader64{
+			Magic: 0x20b, SectionAlignment: 4096, FileAlignment: 512, SizeOfHeaders: 1024, SizeOfImage: 4096, NumberOfRvaAndSizes: 16,
+		},
+	})
+	sections.text(stubEntry, string(stub))
 	var file bytes.Buffer
-	if err := sections.writeSections(&file); err != nil {
+	if err := errors.Join(err, sections.writeUKI(&file)); err != nil {
 		t.Fatal(err)
 	}
 	parsed, err := pe.NewFile(bytes.NewReader(file.Bytes()))
