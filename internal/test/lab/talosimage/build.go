@@ -34,8 +34,10 @@ type Artifacts struct {
 	Debian Sysroot
 	// Kubernetes maps a Kubernetes version to the directory of its programs.
 	Kubernetes map[string]string
-	// Etcd is the path of the etcd binary.
-	Etcd string
+	// Etcd and Kubectl are the paths of these programs.
+	Etcd, Kubectl string
+	// Copies is a directory in the cache for the disks of installed machines. It may not exist.
+	Copies string
 }
 
 // A builder holds the inputs of one Build.
@@ -69,7 +71,7 @@ func Build(ctx context.Context, progress io.Writer, host netip.Addr) (*Artifacts
 	a := &Artifacts{
 		Talos: b.current.version, NextMinorTalos: b.nextMinor.version,
 		Debian: b.debian, Kubernetes: b.kubernetes, Etcd: b.programs[tools.Etcd.Name],
-		Cmdline: cmdline(host),
+		Cmdline: cmdline(host), Kubectl: b.programs[tools.Kubectl.Name], Copies: filepath.Join(dir, "copies"),
 	}
 	return a, b.assemble(ctx, a)
 }

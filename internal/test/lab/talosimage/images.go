@@ -87,7 +87,11 @@ func (b *builder) installerLayer(kernel, initramfs, cmdline string, talos talosB
 	t.file("usr/install/amd64/vmlinuz.efi", uki)
 	t.file("usr/install/amd64/systemd-boot.efi", b.debian.Path(systemdEFI+"systemd-bootx64.efi"))
 	t.program(b.debian, "usr/bin/installer", b.programs[talos.installer.Name])
-	t.debianPrograms(b.debian, "usr/sbin/grub-install")
+	t.debianPrograms(b.debian, "usr/sbin/grub-install", "usr/bin/mtools")
+	t.link("usr/bin/mcopy", "mtools")
+	for _, name := range []string{"IBM850.so", "gconv-modules.d/gconv-modules-extra.conf"} { // mcopy converts file names to the DOS code page.
+		t.file(libraryDir+"/gconv/"+name, b.debian.Path(libraryDir+"/gconv/"+name))
+	}
 	t.debianDir(b.debian, "usr/lib/grub/i386-pc")
 	b.addMkfs(t)
 	return t, nil

@@ -77,7 +77,7 @@ func (b *builder) compile(ctx context.Context) (err error) {
 	}
 	b.programs, err = tools.Ensure(ctx, b.progress,
 		machined, talosInit, installer, b.nextPatch.machined, b.nextPatch.installer,
-		b.nextMinor.machined, b.nextMinor.init, b.nextMinor.installer, containerd, shim, tools.Etcd, tools.Etcd37, agent)
+		b.nextMinor.machined, b.nextMinor.init, b.nextMinor.installer, containerd, shim, tools.Etcd, tools.Etcd37, tools.Kubectl, agent)
 	if err != nil {
 		return err
 	}
