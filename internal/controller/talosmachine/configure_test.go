@@ -69,6 +69,17 @@ func newBlank(t *testing.T) (*bench, *fakecluster.Machine) {
 	return b, x
 }
 
+// TestMaintenanceModeOutlastsFirstConfig has a machine that still responds in maintenance mode after it has accepted its configuration.
+func TestMaintenanceModeOutlastsFirstConfig(t *testing.T) {
+	b, x := newSeen(t)
+	b.passUntil("w-1", func() bool { return x.Active != nil })
+	x.Active, x.Stage = nil, fakecluster.Maintenance
+	x.AfterCall = func(op string) bool { x.Unreachable = op == "Links"; return x.Unreachable }
+	b.pass("w-1")
+	b.wantReason("w-1", xpv2.TypeSynced, corev1.ConditionTrue, xpv2.ReasonReconcileSuccess)
+	b.wantReason("w-1", xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting)
+}
+
 // newSeen is newBlank after the first look at the worker: what it said is in its status.
 func newSeen(t *testing.T) (*bench, *fakecluster.Machine) {
 	t.Helper()

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -24,11 +26,22 @@ import (
 // errClusterStarting means that a machine was not configured because etcd or the Kubernetes API of a new cluster is still starting.
 var errClusterStarting = errors.New("cannot configure the machine: the cluster is still starting")
 
+// errLeftMaintenance means that a machine needs no configuration anymore. Talos stays in maintenance mode for a moment after it has
+// accepted one, so Observe can still find it there.
+var errLeftMaintenance = errors.New("cannot configure the machine: it has left maintenance mode")
+
 // install sends the first configuration without the lock, if an uncached survey confirms that no member is affected.
 func (e *external) install(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	f, err := e.surveyCluster(ctx, mg)
 	if err != nil {
 		return err
+	}
+	m, exists := f.Machine(idOf(mg))
+	if live, _ := m.Live.Get(); exists && !m.Untouched && !m.Removed && m.Joined == "" && live.Mode != facts.Maintenance {
+		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, "The machine has left maintenance mode")
+		e.requeueAfterWait(mg)
+		e.pollIfJoining(mg)
+		return errLeftMaintenance
 	}
 	d := rejoin.Next(f, idOf(mg))
 	if send, ok := d.(step.Act); !ok || !send.Free {

@@ -91,7 +91,7 @@ func (e *external) Update(ctx context.Context, mg *v1alpha1.TalosMachine) (_ man
 	switch e.observed.action {
 	case noAction:
 	case actionInstall:
-		if err = e.install(ctx, mg); errors.Is(err, errClusterStarting) {
+		if err = e.install(ctx, mg); errors.Is(err, errClusterStarting) || errors.Is(err, errLeftMaintenance) {
 			err = nil
 		}
 	case actionRejoin:
