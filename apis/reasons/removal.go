@@ -8,6 +8,8 @@ const (
 	Cordon = "Cordon"
 	// Drain means that the machine's Node is being drained.
 	Drain = "Drain"
+	// MoveVirtualIP means that the kubelet was restarted, so that another control plane node takes over the virtual IP.
+	MoveVirtualIP = "MoveVirtualIP"
 	// MoveLeadership means that etcd leadership was transferred to another member.
 	MoveLeadership = "MoveLeadership"
 	// LeaveEtcd means that the machine is leaving etcd. This is the point of no return.

@@ -24,6 +24,8 @@ type RemovalRecord struct {
 	// KeptOut is true if the provider has stopped resetting the machine because it still had its configuration after each reset. The machine
 	// is kept out of etcd instead, and does not count as a control plane node.
 	KeptOut bool `json:"keptOut,omitempty"`
+	// VirtualIPMoves is the number of attempts to move a virtual IP to another control plane node.
+	VirtualIPMoves int `json:"virtualIPMoves,omitempty"`
 	// Completed is true once the removal has finished. The machine is no longer part of the cluster, and this object never configures it
 	// again.
 	Completed bool `json:"completed,omitempty"`

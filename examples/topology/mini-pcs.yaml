@@ -1,4 +1,4 @@
-# Three mini PCs as control plane nodes. Replace the addresses, the disk and the link with your own.
+# Three mini PCs as control plane nodes. Replace the addresses and the disk with your own.
 #
 # The vendor gave all three the same SMBIOS UUID. This needs no setting: the provider also pins the MAC address of each machine.
 # Each machine boots with DHCP at its maintenanceAddress, and moves to its static address when it receives its configuration.
@@ -17,7 +17,6 @@ spec:
   installer:
     extensions: [iscsi-tools, util-linux-tools]
   vars:
-    link: eth0 # List the links with: talosctl get links --insecure --nodes 192.0.2.151
     gateway: 192.0.2.1
     vip: 192.0.2.50
   controlPlanes:
@@ -28,8 +27,14 @@ spec:
       - substitute: true
         inline: |
           apiVersion: v1alpha1
+          kind: LinkAliasConfig
+          name: net0
+          selector:
+            match: "true" # The only Ethernet link. With several, select one by its MAC address, as in docs/recipes.md.
+          ---
+          apiVersion: v1alpha1
           kind: LinkConfig
-          name: ${link}
+          name: net0
           addresses:
             - address: ${address}/24
           routes:
@@ -38,7 +43,12 @@ spec:
           apiVersion: v1alpha1
           kind: Layer2VIPConfig
           name: ${vip}
-          link: ${link}
+          link: net0
+          ---
+          apiVersion: v1alpha1
+          kind: ResolverConfig
+          nameservers:
+            - address: ${gateway}
     machines:
       - name: pc-1
         address: 192.0.2.51

@@ -48,6 +48,7 @@ type Machine interface {
 // an established connection cannot show after a firewall change.
 type Session interface {
 	TryConfigurer
+	KubeletRestarter
 	Leader
 	Leaver
 	MemberRemover

@@ -119,6 +119,8 @@ func (a *Actor) doMachineStep(ctx context.Context, j Job, t Target, d step.Act) 
 		return a.installTalos(ctx, j, d, t, j.machine)
 	case step.UpgradeTalos:
 		return a.upgradeTalos(ctx, j, d, t, j.machine)
+	case step.MoveVirtualIP:
+		return a.moveVirtualIP(ctx, j, d, t, j.machine)
 	case step.MoveLeadership:
 		return a.moveLeadership(ctx, j.Lock, d, t, j.machine)
 	case step.LeaveEtcd:

@@ -98,6 +98,7 @@ func TestStepsReachTheirMachine(t *testing.T) {
 		step.Confirm:          {"open 192.0.2.1", "apply config 2"},
 		step.Revert:           {"open 192.0.2.1", "apply before 2"},
 		step.Stage:            {"open 192.0.2.1", "apply config 3"},
+		step.MoveVirtualIP:    {"open 192.0.2.1", "restart kubelet"},
 		step.MoveLeadership:   {"open 192.0.2.1", "forfeit"},
 		step.LeaveEtcd:        {"open 192.0.2.1", "leave"},
 		step.RemoveMember:     {"open 192.0.2.2", "remove member a1"},

@@ -23,12 +23,13 @@ func (a *Actor) recordRemoval(ctx context.Context, lock Lock, mg *v1alpha1.Talos
 		return fmt.Errorf("cannot record the removal of %q: %w", mg.GetName(), err)
 	}
 	return a.writeRecord(ctx, mg, v1alpha1.RemovalRecord{
-		UUID:     r.UUID,
-		BootID:   r.BootID,
-		MemberID: v1alpha1.FormatMemberID(uint64(r.Member)),
-		Reset:    r.Reset,
-		Resets:   r.Resets,
-		KeptOut:  r.KeptOut,
+		UUID:           r.UUID,
+		BootID:         r.BootID,
+		MemberID:       v1alpha1.FormatMemberID(uint64(r.Member)),
+		Reset:          r.Reset,
+		Resets:         r.Resets,
+		KeptOut:        r.KeptOut,
+		VirtualIPMoves: r.VirtualIPMoves,
 	})
 }
 

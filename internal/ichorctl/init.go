@@ -31,9 +31,12 @@ func (c *Call) newInitCommand() *cobra.Command {
 			"USB disks are ignored. In a terminal, the command prompts for missing values.\n\n" +
 			"The topology keeps the extensions of the boot image. Machines without a unique UUID are pinned by hardwareAddress.",
 		Example: fmt.Sprintf("  %[1]s init prod --machines 192.0.2.11-192.0.2.15 --endpoint https://192.0.2.10:6443 > prod.yaml\n"+
-			"  %[1]s init prod --machines 192.0.2.0/24 --vip 192.0.2.10 --vip-link eth0 > prod.yaml", c.Name),
+			"  %[1]s init prod --machines 192.0.2.0/24 --vip 192.0.2.10 > prod.yaml", c.Name),
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if opts.VIPLink != "" && opts.VIP == "" {
+				return errors.New("--vip-link requires --vip")
+			}
 			if len(args) > 0 {
 				opts.Name = args[0]
 			}
@@ -43,8 +46,7 @@ func (c *Call) newInitCommand() *cobra.Command {
 	cmd.Flags().StringVar(&machines, "machines", "", "Machine addresses, ranges or CIDRs, such as 192.0.2.11-192.0.2.13,192.0.2.32/28")
 	cmd.Flags().StringVar(&opts.Endpoint, "endpoint", "", "Kubernetes API URL (default for a single control plane node: its address)")
 	cmd.Flags().StringVar(&opts.VIP, "vip", "", "Virtual IP that the control plane nodes share; it becomes the default endpoint")
-	cmd.Flags().StringVar(&opts.VIPLink, "vip-link", "", "Network interface for the virtual IP, such as eth0 (required with --vip)")
-	cmd.MarkFlagsRequiredTogether("vip", "vip-link")
+	cmd.Flags().StringVar(&opts.VIPLink, "vip-link", "", "Network interface for the virtual IP (default: the one in its subnet)")
 	cmd.Flags().IntVar(&opts.ControlPlanes, "control-planes", 0,
 		"Number of control plane nodes: 1, 3 or 5 (default 3, or 1 with fewer than three machines)")
 	cmd.Flags().StringVar(&opts.Talos, "talos", "", "Talos version (default: the newest supported version that the machines run)")

@@ -137,6 +137,8 @@ func (m *fakeMachine) Volumes(context.Context) ([]talos.Volume, error) {
 
 func (m *fakeMachine) Disks(context.Context) ([]talos.Disk, error) { return nil, m.asked("Disks") }
 
+func (m *fakeMachine) Links(context.Context) ([]talos.Link, error) { return nil, m.asked("Links") }
+
 func (m *fakeMachine) SystemDisk(context.Context) (string, error) { return "", m.asked("SystemDisk") }
 
 func (m *fakeMachine) Kubelet(context.Context) (talos.Kubelet, error) {

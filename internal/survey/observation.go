@@ -28,9 +28,10 @@ type Observation struct {
 	Image facts.Known[talos.Image]
 	// HardwareAddresses are the permanent MAC addresses of the machine.
 	HardwareAddresses facts.Known[[]string]
-	// Volumes are the volumes for the status. Disks are read only in maintenance mode.
+	// Volumes are the volumes for the status. Disks and Links are read only in maintenance mode.
 	Volumes facts.Known[[]facts.Volume]
 	Disks   facts.Known[Disks]
+	Links   facts.Known[[]talos.Link]
 }
 
 // Disks are the writable disks of a machine.
@@ -70,7 +71,7 @@ func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Acce
 			Config: facts.Unknown[talos.Config](why),
 			Etcd:   facts.Unknown[talos.EtcdStatus](why),
 			Image:  known(id.talosAPI.Image(ctx)), HardwareAddresses: known(id.talosAPI.HardwareAddresses(ctx)),
-			Volumes: facts.Of[[]facts.Volume](nil), Disks: known(readDisks(ctx, id.talosAPI)),
+			Volumes: facts.Of[[]facts.Volume](nil), Disks: known(readDisks(ctx, id.talosAPI)), Links: known(id.talosAPI.Links(ctx)),
 		}, nil
 	}
 

@@ -49,6 +49,7 @@ type Machine interface {
 	Kubelet(ctx context.Context) (talos.Kubelet, error)
 	SideroLink(ctx context.Context) (string, error)
 	Volumes(ctx context.Context) ([]talos.Volume, error)
+	Links(ctx context.Context) ([]talos.Link, error)
 	Disks(ctx context.Context) ([]talos.Disk, error)
 	SystemDisk(ctx context.Context) (string, error)
 }
@@ -174,6 +175,7 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	doubtful := o.possibleNameConflicts(nodes, asked, target)
 	etcd := o.recordResponses(slices.Concat(asked, doubtful), append(seen, queryMachines(ctx, access, doubtful)...))
 	o.readTargetVolumes(ctx, access, target)
+	o.readTargetVirtualIP(ctx, access, target)
 	o.matchNodes(ctx, nodes, target)
 	o.matchControlPlane(ctx, access, nodes, target)
 	f := o.facts(facts.Survey)

@@ -26,7 +26,7 @@ var sameFacts = cmp.Options{
 		facts.Known[int]{}, facts.Known[facts.Live]{}, facts.Known[facts.Node]{}, facts.Known[string]{}, facts.Known[bool]{},
 		facts.Known[facts.MemberID]{}, facts.Known[[]facts.Member]{}, facts.Known[[]facts.Alarm]{},
 		facts.Known[talos.EtcdStatus]{}, facts.Known[talos.Config]{}, facts.Known[talos.Image]{}, facts.Known[[]string]{},
-		facts.Known[[]facts.Volume]{}, facts.Known[Disks]{},
+		facts.Known[[]facts.Volume]{}, facts.Known[Disks]{}, facts.Known[[]talos.Link]{},
 	),
 }
 

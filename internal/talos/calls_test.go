@@ -153,6 +153,7 @@ var replies = map[string]any{
 	"EtcdLeaveCluster":      &machineapi.EtcdLeaveClusterResponse{},
 	"EtcdRemoveMemberByID":  &machineapi.EtcdRemoveMemberByIDResponse{},
 	"EtcdForfeitLeadership": &machineapi.EtcdForfeitLeadershipResponse{},
+	"ServiceRestart":        &machineapi.ServiceRestartResponse{},
 	"Reset":                 &machineapi.ResetResponse{},
 	"Reboot":                &machineapi.RebootResponse{},
 	"Rollback":              &machineapi.RollbackResponse{},
@@ -284,6 +285,9 @@ func TestWrites(t *testing.T) {
 		"RemoveMember": {
 			func(ctx context.Context, c *Client) error { return c.RemoveMember(ctx, 7) },
 			&machineapi.EtcdRemoveMemberByIDRequest{MemberId: 7},
+		},
+		"RestartKubelet": {
+			func(ctx context.Context, c *Client) error { return c.RestartKubelet(ctx) }, &machineapi.ServiceRestartRequest{Id: "kubelet"},
 		},
 		"ForfeitLeadership": {
 			func(ctx context.Context, c *Client) error { return c.ForfeitLeadership(ctx) },

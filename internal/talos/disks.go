@@ -3,7 +3,6 @@ package talos
 import (
 	"fmt"
 
-	"github.com/google/cel-go/cel"
 	blockpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/block"
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	"github.com/siderolabs/talos/pkg/machinery/proto"
@@ -15,11 +14,7 @@ const selectorCostLimit = 100_000
 
 // MatchDisks returns the disks that a Talos disk selector in CEL matches.
 func MatchDisks(disks []Disk, selector string) ([]Disk, error) {
-	ast, issues := celenv.DiskLocator().Compile(selector)
-	if err := issues.Err(); err != nil {
-		return nil, fmt.Errorf("cannot compile the disk selector: %w", err)
-	}
-	program, err := celenv.DiskLocator().Program(ast, cel.CostLimit(selectorCostLimit))
+	program, err := compileSelector(celenv.DiskLocator(), selector)
 	if err != nil {
 		return nil, fmt.Errorf("cannot compile the disk selector: %w", err)
 	}

@@ -130,6 +130,14 @@ func (c *Client) ForfeitLeadership(ctx context.Context) error {
 	})
 }
 
+// RestartKubelet restarts the kubelet. Pods keep running.
+func (c *Client) RestartKubelet(ctx context.Context) error {
+	return c.slowWrite(ctx, "restart the kubelet", commitTimeout, func(ctx context.Context, n *conn) error {
+		_, err := n.machine.ServiceRestart(ctx, &machineapi.ServiceRestartRequest{Id: "kubelet"})
+		return err
+	})
+}
+
 // ResetOptions specifies the volumes that a reset wipes.
 type ResetOptions struct {
 	// Wipe lists the labels of the volumes to wipe, such as STATE and EPHEMERAL. It must not be empty: for an empty list Talos wipes the

@@ -3,6 +3,7 @@ package talosmachine
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -109,6 +110,37 @@ func TestRemoveLeader(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, b.sent()); diff != "" {
 		t.Errorf("the steps of the removal of a leader: -want, +got:\n%s", diff)
+	}
+}
+
+func TestRemoveHolderOfVirtualIP(t *testing.T) {
+	const document = "{apiVersion: v1alpha1, kind: Layer2VIPConfig, name: 192.0.2.10, link: enp1s0}"
+	for name, tc := range map[string]struct {
+		candidates []string
+		denies     string
+		restarts   int
+	}{
+		"Moved":        {candidates: four, restarts: 1},
+		"NoSuccessor":  {candidates: four[3:], restarts: 3},
+		"Unreadable":   {candidates: four, denies: "Links", restarts: 3},
+		"OtherAddress": {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, 3, four, nil)
+			x := b.Machine("cp-4")
+			x.Active = []byte("{apiVersion: v1alpha1, kind: DHCPv4Config, name: enp1s0}")
+			for _, candidate := range tc.candidates {
+				b.Machine(candidate).Active = []byte(document)
+			}
+			x.VirtualIP, x.Denies = netip.MustParseAddr("192.0.2.10"), tc.denies
+			b.remove("cp-4")
+			b.walk("cp-4")
+			b.removed("cp-4")
+			want := append(slices.Repeat([]string{"cp-4: RestartKubelet"}, tc.restarts), "cp-4: LeaveEtcd")
+			if diff := cmp.Diff(want, b.sent()[1:len(want)+1]); diff != "" {
+				t.Errorf("-want, +got:\n%s", diff)
+			}
+		})
 	}
 }
 

@@ -37,6 +37,7 @@ func TestCallsNeverFollowAnAddress(t *testing.T) {
 		{step.Recover, "MachineService/EtcdRecover"},
 		{step.Recover, "MachineService/Bootstrap"},
 		{step.Defragment, "MachineService/EtcdDefragment"},
+		{step.MoveVirtualIP, "MachineService/ServiceRestart"},
 		{step.MoveLeadership, "MachineService/EtcdForfeitLeadership"},
 		{step.LeaveEtcd, "MachineService/EtcdLeaveCluster"},
 		{step.RemoveMember, "MachineService/EtcdRemoveMemberByID"},

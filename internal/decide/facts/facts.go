@@ -191,6 +191,10 @@ type Machine struct {
 	// status otherwise.
 	Volumes Known[[]Volume]
 
+	// MayHoldVirtualIP is true if the machine holds a virtual IP, or if that cannot be read. It is set only for the target of a survey, after
+	// its removal has started.
+	MayHoldVirtualIP bool
+
 	// Disposable is true if the machine and its disks are destroyed after the TalosMachine is deleted.
 	Disposable bool
 	// HasVM is true if a topology has created the machine as a VM, which it deletes after the TalosMachine.
@@ -304,6 +308,8 @@ type Record struct {
 	// KeptOut is true if the provider has stopped resetting the machine because no reset wiped it. The provider then only keeps the machine
 	// out of etcd.
 	KeptOut bool
+	// VirtualIPMoves is the number of attempts to move a virtual IP to another machine.
+	VirtualIPMoves int
 }
 
 // A Mode is the mode in which a machine serves the Talos API.

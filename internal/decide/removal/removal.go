@@ -176,6 +176,7 @@ func (r removal) start() step.Decision {
 		r.waitIfHeld,
 		r.finishNonMember,
 		r.waitIfBusy,
+		r.moveVirtualIP,
 		r.leaveEtcd,
 	)
 }

@@ -43,6 +43,8 @@ const (
 	Cordon Step = reasons.Cordon
 	// Drain evicts the pods from the machine's Node.
 	Drain Step = reasons.Drain
+	// MoveVirtualIP persists Act.Record, and makes the machine give up its virtual IPs.
+	MoveVirtualIP Step = reasons.MoveVirtualIP
 	// MoveLeadership transfers etcd leadership to another member.
 	MoveLeadership Step = reasons.MoveLeadership
 	// LeaveEtcd makes the machine remove its own member, Act.Member, from etcd.
@@ -100,7 +102,7 @@ type Act struct {
 	Permit  Permit
 	// Message describes the step, including the reason if it is not obvious.
 	Message string
-	// Record is the record that a Record step persists.
+	// Record is the record that a Record or MoveVirtualIP step persists.
 	Record facts.Record
 	// Member is the etcd member that a LeaveEtcd, RemoveMember or RemoveLostMember step removes.
 	Member facts.MemberID

@@ -6,12 +6,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/maesh/provider-ichor/internal/ichorctl/pins"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
@@ -110,7 +112,16 @@ func readMachine(ctx context.Context, api API, address string) (Machine, error) 
 		return Machine{}, fmt.Errorf("cannot parse the configuration of the machine at %s: %w", address, err)
 	}
 	m.config = config.Active
-	return m, nil
+	return m, checkNotVirtual(m)
+}
+
+// checkNotVirtual rejects a machine that was reached through a virtual IP, because that address moves to other machines.
+func checkNotVirtual(m Machine) error {
+	network, err := machineconfig.NetworkOf(m.config)
+	if ip, _ := netip.ParseAddr(address.Host(m.Address)); slices.Contains(network.VirtualIPs(), ip) {
+		return fmt.Errorf("%s is a virtual IP, which machine %s holds at the moment", m.Address, m.name())
+	}
+	return err
 }
 
 // name returns the Node name of the machine, or else its hostname or address.

@@ -125,6 +125,19 @@ func TestGenerate(t *testing.T) {
 	datadriven.RunTest(t, filepath.Join("testdata", "declared.txt"), func(*testing.T, *datadriven.TestData) string { return all.String() })
 }
 
+func TestReadSkipsVirtualIP(t *testing.T) {
+	for _, patch := range []string{
+		"{apiVersion: v1alpha1, kind: Layer2VIPConfig, name: 192.0.2.10, link: eth0}",
+		"machine: {network: {interfaces: [{interface: eth0, dhcp: true, vip: {ip: 192.0.2.10}}]}}",
+	} {
+		holder := box{uuid: "1", node: "cp-1", config: made(t, keys(t, "v1.13.9"), "cp-1", machineconfig.RoleControlPlane, patch)}
+		found, errs := Read(t.Context(), func(string) API { return holder }, []string{"192.0.2.10", "192.0.2.11"})
+		if len(found) != 1 || found[0].Address != "192.0.2.11" || !strings.Contains(fmt.Sprint(errs), "192.0.2.10 is a virtual IP") {
+			t.Errorf("%s: found %d machines, errors %v", patch, len(found), errs)
+		}
+	}
+}
+
 // TestGenerateForProviderCreatedCluster wants nothing to say of a cluster that was made as the provider does, whatever it began with.
 func TestGenerateForProviderCreatedCluster(t *testing.T) {
 	for _, version := range []string{"v1.12.7", "v1.13.9", "v1.14.1"} {

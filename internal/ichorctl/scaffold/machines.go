@@ -34,6 +34,7 @@ type API interface {
 	Image(ctx context.Context) (talos.Image, error)
 	Version(ctx context.Context) (string, error)
 	Disks(ctx context.Context) ([]talos.Disk, error)
+	Links(ctx context.Context) ([]talos.Link, error)
 }
 
 // A Machine describes a machine in maintenance mode.
@@ -46,6 +47,7 @@ type Machine struct {
 	// Talos is the Talos version of the boot medium, or empty if it cannot be read.
 	Talos string
 	Disks []talos.Disk
+	Links []talos.Link
 }
 
 // Discover queries each address and returns the usable machines. For each other address, it returns the reason and the next step. Both
@@ -99,6 +101,9 @@ func probeMachine(ctx context.Context, api API, at string) (m Machine, why strin
 		m.Image = image
 	}
 	if m.HardwareAddresses, err = api.HardwareAddresses(ctx); err != nil {
+		return m, err.Error()
+	}
+	if m.Links, err = api.Links(ctx); err != nil {
 		return m, err.Error()
 	}
 	if m.Disks, err = api.Disks(ctx); err != nil {

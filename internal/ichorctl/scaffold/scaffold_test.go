@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -35,6 +36,7 @@ func (b box) Version(context.Context) (string, error) {
 func (b box) HardwareAddresses(context.Context) ([]string, error) { return b.macs, nil }
 func (b box) Image(context.Context) (talos.Image, error)          { return b.image, nil }
 func (b box) Disks(context.Context) ([]talos.Disk, error)         { return b.disks, nil }
+func (b box) Links(context.Context) ([]talos.Link, error)         { return nil, nil }
 
 var disk = talos.Disk{Device: "/dev/sda", Bytes: 20 << 30}
 
@@ -140,6 +142,45 @@ func TestTopology(t *testing.T) {
 				t.Fatal(err)
 			}
 			kit.CheckSchemas(t, data)
+		})
+	}
+}
+
+func TestVirtualIPLink(t *testing.T) {
+	for name, tc := range map[string]struct {
+		vip, requested, lastLink, want string
+	}{
+		"Shared":      {vip: "192.0.2.10", lastLink: "enp1s0", want: "[enp1s0   ]"},
+		"Different":   {vip: "192.0.2.10", lastLink: "eno1", want: "[ enp1s0 enp1s0 eno1]"},
+		"Requested":   {vip: "203.0.113.10", requested: "storage", lastLink: "eno1", want: "[storage   ]"},
+		"Missing":     {vip: "192.0.2.10", requested: "enp1s0", lastLink: "eno1", want: "are: storage (, 198.51.100.1/24), eno1"},
+		"OtherSubnet": {vip: "203.0.113.10", lastLink: "enp1s0", want: "has no link in that subnet"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			found := machines(3)
+			for i, link := range []string{"enp1s0", "enp1s0", tc.lastLink} {
+				found[i].Links = []talos.Link{
+					{Name: "storage", Addresses: []netip.Prefix{netip.MustParsePrefix("198.51.100.1/24")}},
+					{Name: link, Addresses: []netip.Prefix{netip.MustParsePrefix("192.0.2.99/24")}},
+				}
+			}
+			topology, err := Topology(Options{Name: "prod", VIP: tc.vip, VIPLink: tc.requested}, found)
+			got := fmt.Sprint(err)
+			if err == nil {
+				linkOf := func(patches []v1alpha1.ConfigPatch) string {
+					_, link, _ := strings.Cut(fmt.Sprint(patches), `link: "`)
+					link, _, _ = strings.Cut(link, `"`)
+					return link
+				}
+				links := []string{linkOf(topology.Spec.ControlPlanes.ConfigPatches)}
+				for _, m := range topology.Spec.ControlPlanes.Machines {
+					links = append(links, linkOf(m.ConfigPatches))
+				}
+				got = fmt.Sprint(links)
+			}
+			if !strings.Contains(got, tc.want) {
+				t.Errorf("got %s, want %s", got, tc.want)
+			}
 		})
 	}
 }

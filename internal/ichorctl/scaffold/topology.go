@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"net/url"
 	"reflect"
 	"slices"
@@ -50,7 +49,7 @@ func DefaultControlPlanes(machines int) int {
 // provider would reject the topology.
 func Topology(w Options, found []Machine) (*topology.TalosTopology, error) {
 	count := cmp.Or(w.ControlPlanes, DefaultControlPlanes(len(found)))
-	patches, err := w.addVIP(found)
+	vip, err := w.parseVIP(found)
 	if err != nil {
 		return nil, err
 	}
@@ -76,29 +75,15 @@ func Topology(w Options, found []Machine) (*topology.TalosTopology, error) {
 	machines := buildMachines(found, count, t.Spec.Installer == nil)
 	settings := topology.Settings{Drain: &v1alpha1.MachineDrain{DeleteEmptyDirData: true}}
 	t.Spec.ControlPlanes = topology.ControlPlanes{Count: count, Settings: settings, Machines: machines[:count:count]}
-	t.Spec.ControlPlanes.ConfigPatches = patches
+	if vip.IsValid() {
+		if err := announceVIP(&t.Spec.ControlPlanes, found, vip, w.VIPLink); err != nil {
+			return nil, err
+		}
+	}
 	if workers := machines[count:]; len(workers) > 0 {
 		t.Spec.Pools = []topology.Pool{{Name: "default", Settings: settings, Machines: workers}}
 	}
 	return t, validateTopology(t)
-}
-
-// addVIP makes the virtual IP the default endpoint, and returns the patches with which the control plane nodes announce it.
-func (w *Options) addVIP(found []Machine) ([]v1alpha1.ConfigPatch, error) {
-	if w.VIP == "" {
-		return nil, nil
-	}
-	ip, err := netip.ParseAddr(w.VIP)
-	if err != nil {
-		return nil, fmt.Errorf("invalid --vip=%q: must be an IP address, such as 192.0.2.10", w.VIP)
-	}
-	if slices.ContainsFunc(found, func(m Machine) bool { return address.Host(m.Address) == ip.String() }) {
-		return nil, fmt.Errorf("invalid --vip=%q: a machine has this address. Use an unused address outside the DHCP range", w.VIP)
-	}
-	w.Endpoint = cmp.Or(w.Endpoint, "https://"+net.JoinHostPort(ip.String(), "6443"))
-	return []v1alpha1.ConfigPatch{
-		{Inline: fmt.Sprintf("apiVersion: v1alpha1\nkind: Layer2VIPConfig\nname: %q\nlink: %q\n", ip, w.VIPLink)},
-	}, nil
 }
 
 // EndpointOwner returns the name of the control plane node whose address is the endpoint, if there are several control plane nodes.

@@ -32,6 +32,7 @@ var parentSteps = map[string]string{
 	reasons.DrainBlocked:      reasons.Drain,
 	reasons.WaitingForVolumes: reasons.Drain,
 	reasons.Held:              reasons.Drain,
+	reasons.MoveVirtualIP:     reasons.MoveLeadership,
 	reasons.RemoveMember:      reasons.LeaveEtcd,
 	reasons.WaitingForAbsence: reasons.LeaveEtcd,
 	reasons.MachineBusy:       reasons.Reset,

@@ -1,6 +1,7 @@
 package drift
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,7 +53,7 @@ func (s Subject) FirstConfig(ctx context.Context) ([]byte, error) {
 		err = checkMedium(medium, config)
 	}
 	if err == nil {
-		return config, s.checkStorage(config)
+		return config, cmp.Or(s.checkStorage(config), s.checkLinks(config))
 	}
 	if upgrade.SameMinor(medium, desired) {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 )
 
 const (
@@ -67,6 +68,12 @@ func encryptSpareWorker(key string) func(m *topologyv1.Machine) {
 	}
 }
 
+func useDHCPOn(link string) func(m *topologyv1.Machine) {
+	return func(m *topologyv1.Machine) {
+		m.ConfigPatches = []v1alpha1.ConfigPatch{{Inline: "{apiVersion: v1alpha1, kind: DHCPv4Config, name: " + link + "}"}}
+	}
+}
+
 func withTwoSSDs(b *box, m *topologyv1.Machine) {
 	for _, name := range []string{"sda", "sdb"} {
 		spec := block.DiskSpec{DevPath: "/dev/" + name, Serial: name, Transport: "sata"}
@@ -75,7 +82,7 @@ func withTwoSSDs(b *box, m *topologyv1.Machine) {
 	m.Install = &v1alpha1.MachineInstall{DiskSelector: &v1alpha1.DiskSelector{Type: "ssd"}}
 }
 
-// volumeStories cover disks, volumes and their keys.
+// volumeStories cover the hardware of a machine: its links, disks, volumes and their keys.
 var volumeStories = []story{
 	{
 		name: "VolumeNotListed", begin: withVolume(lockedKey, func(w *world) { w.removals("w-1") }),
@@ -120,6 +127,11 @@ var volumeStories = []story{
 				w.reboot("w-1")
 			}},
 		},
+	},
+	{
+		name: "LinkMissing", begin: withSpareWorker(func(_ *box, m *topologyv1.Machine) { useDHCPOn("eth0")(m) }),
+		told: configOf(cluster + "-w-2"), ends: applied(cluster + "-w-2"),
+		ways: []follow{{words: "Correct the link in the patch", do: editSpareWorker(useDHCPOn(fakecluster.Link))}},
 	},
 	{
 		name: "LastStateKeyFails",

@@ -84,6 +84,7 @@ var layout = map[string]layer{
 			"internal/decide/step",
 		},
 	},
+	"internal/decide/link":    {imports: []string{"internal/decide/facts"}},
 	"internal/decide/install": {imports: []string{"internal/decide/etcd", "internal/decide/facts"}},
 	"internal/decide/upgrade": {
 		imports: []string{
@@ -256,8 +257,8 @@ var layout = map[string]layer{
 	"internal/survey/drift": {
 		imports: []string{
 			"apis/v1alpha1", "internal/connect", "internal/decide/configure", "internal/decide/facts", "internal/decide/upgrade",
-			"internal/decide/volume", "internal/eviction", "internal/spec", "internal/survey", "internal/talos",
-			"internal/talos/machineconfig",
+			"internal/decide/link", "internal/decide/volume", "internal/eviction", "internal/spec", "internal/survey", "internal/talos",
+			"internal/talos/address", "internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
 	},
@@ -342,13 +343,14 @@ var layout = map[string]layer{
 	"internal/test/lab/tools/prepare": {imports: []string{"internal/test/lab/tools"}, never: both(noTalosAPI, noKubernetes)},
 
 	// The contract suite observes Talos and the simulator through the product's client.
-	"internal/test/contract": {imports: []string{"internal/talos"}},
+	"internal/test/contract": {imports: []string{"internal/talos", "internal/talos/address"}},
 
 	// The real Talos lab. Its scenarios have their own Talos client, so a fault in the product's client cannot hide itself.
 	"internal/test/lab/e2etalos": {
 		imports: []string{
 			"apis/reasons", "apis/v1alpha1", "internal/test/contract", "internal/test/lab", "internal/test/lab/guest",
-			"internal/test/lab/kubernetes", "internal/test/lab/probe", "internal/test/lab/talosimage",
+			"internal/test/lab/kubernetes", "internal/test/lab/probe", "internal/test/lab/talosimage", "apis/topology/v1alpha1",
+			"internal/topology/roster",
 		},
 	},
 	"internal/test/lab/guest": {

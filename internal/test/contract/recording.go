@@ -93,7 +93,7 @@ func (r Recording) Differences(want Recording) []string {
 	}
 	for _, o := range r {
 		if _, ok := want.lookup(o.Key); !ok {
-			found = append(found, fmt.Sprintf("[%s] %s is not in the recording", o.Section, o.Name))
+			found = append(found, fmt.Sprintf("[%s] %s = %s is not in the recording", o.Section, o.Name, o.Value))
 		}
 	}
 	return found

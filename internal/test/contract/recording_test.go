@@ -43,7 +43,7 @@ func TestDifferences(t *testing.T) {
 	want := []string{
 		"[try] Status\n\t got: ok\n\twant: error Other: a = b",
 		"[staged] Version was not observed",
-		"[staged] BootID is not in the recording",
+		"[staged] BootID = <uuid> is not in the recording",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("-want, +got:\n%s", diff)

@@ -97,6 +97,8 @@ func (s *Suite) install() action {
 		s.pull("PullImage", first, kubeletImage),
 		s.pull("PullImage, missing", first, missingImage),
 		s.pullWithLegacyAPI(first),
+		s.call("RestartKubelet", first, (*talos.Client).RestartKubelet),
+		s.await(first.isReady),
 	)
 }
 

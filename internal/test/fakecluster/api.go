@@ -109,7 +109,7 @@ func (a API) read(op string) (s kit.State, err error) {
 			UUID: m.UUID, HardwareAddresses: m.HardwareAddresses, BootID: m.bootID(), Nodename: m.Hostname(), Version: m.Talos,
 			Image:  talos.Image{Schematic: m.Schematic, Platform: m.Platform},
 			Config: kit.Config(m.Active, m.Persistent, m.saved, m.tried), Volumes: m.volumes(), Pods: m.Pods, Kubelet: m.Kubelet,
-			Disks: m.Disks, SystemDisk: m.SystemDisk,
+			Disks: m.Disks, SystemDisk: m.SystemDisk, Links: m.links(),
 			Service: m.etcdService(), Data: m.Database.Leftover, Alarms: slices.Clone(m.cluster.Alarms), Manifests: m.cluster.Manifests,
 		}
 		if s.Service.State == "Failed" {

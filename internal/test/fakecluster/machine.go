@@ -3,6 +3,7 @@ package fakecluster
 import (
 	"bytes"
 	"cmp"
+	"net/netip"
 	"time"
 
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -43,6 +44,7 @@ type Machine struct {
 	Storage             *fakevolumes.Disks // nil until FormatVolumes
 	Disks               []talos.Disk
 	SystemDisk          string            // in maintenance mode
+	VirtualIP           netip.Addr        // the virtual IP that the machine holds
 	Pods                []talos.StaticPod // overrides the static pods
 	Kubelet             talos.Kubelet
 	Member              uint64 // the etcd member whose data is on the disk; zero if none

@@ -19,6 +19,7 @@ type State struct {
 	// Disks are the writable disks, and SystemDisk is the one on which Talos is installed.
 	Disks      []talos.Disk
 	SystemDisk string
+	Links      []talos.Link
 	// Service is etcd on this machine, Data whether it has any, Etcd what that says of itself, and Members what it lists.
 	Service talos.Service
 	Data    bool
@@ -96,6 +97,12 @@ func (a Answers) Config(context.Context) (talos.Config, error) {
 func (a Answers) Disks(context.Context) ([]talos.Disk, error) {
 	s, err := a.Ask("Disks")
 	return s.Disks, err
+}
+
+// Links returns the network interfaces.
+func (a Answers) Links(context.Context) ([]talos.Link, error) {
+	s, err := a.Ask("Links")
+	return s.Links, err
 }
 
 // SystemDisk returns the disk on which Talos is installed.

@@ -1,0 +1,41 @@
+package survey
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+)
+
+// readTargetVirtualIP determines whether a control plane node whose removal has started holds a virtual IP.
+func (o *objects) readTargetVirtualIP(ctx context.Context, a Access, target facts.MachineID) {
+	for i := range o.machines {
+		m := &o.machines[i]
+		if live, _ := m.Live.Get(); m.ID == target && m.Role == facts.ControlPlane && m.Record != nil && live.Mode == facts.Configured {
+			holds, err := holdsVirtualIP(ctx, a.Machine(m.Address))
+			m.MayHoldVirtualIP = holds || err != nil
+		}
+	}
+}
+
+func holdsVirtualIP(ctx context.Context, m Machine) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
+	defer cancel()
+	links, err := m.Links(ctx)
+	var candidates []netip.Prefix
+	for _, l := range links {
+		candidates = append(candidates, l.Addresses...)
+	}
+	// Talos assigns a virtual IP with the longest prefix.
+	if candidates = slices.DeleteFunc(candidates, func(p netip.Prefix) bool { return !p.IsSingleIP() }); err != nil || len(candidates) == 0 {
+		return false, err
+	}
+	config, err := m.Config(ctx)
+	if err != nil {
+		return false, err
+	}
+	network, err := machineconfig.NetworkOf(config.Active)
+	return slices.ContainsFunc(candidates, func(p netip.Prefix) bool { return slices.Contains(network.VirtualIPs(), p.Addr()) }), err
+}

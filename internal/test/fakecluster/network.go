@@ -1,0 +1,38 @@
+package fakecluster
+
+import (
+	"bytes"
+	"context"
+	"net/netip"
+
+	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
+	"github.com/siderolabs/talos/pkg/machinery/resources/network"
+
+	"github.com/maesh/provider-ichor/internal/talos"
+)
+
+// Link is the name of the only network interface of each machine.
+const Link = "enp1s0"
+
+func (m *Machine) links() []talos.Link {
+	l := talos.Link{Name: Link, Spec: network.LinkStatusSpec{
+		Type: nethelpers.LinkEther, Driver: "igc", HardwareAddr: nethelpers.HardwareAddr{0, 0, 0x5e, 0, 0x53, 1},
+	}}
+	if m.VirtualIP.IsValid() {
+		l.Addresses = []netip.Prefix{netip.PrefixFrom(m.VirtualIP, m.VirtualIP.BitLen())}
+	}
+	return []talos.Link{l}
+}
+
+// RestartKubelet moves a virtual IP to the first other voter that is configured for it. Without one, the machine keeps the address.
+func (a API) RestartKubelet(context.Context) error {
+	m := a.m
+	return a.change("RestartKubelet", func() {
+		for _, other := range m.cluster.Machines {
+			if other != m && m.cluster.isVoter(other.Member) && other.up() && bytes.Contains(other.Active, []byte(m.VirtualIP.String())) {
+				other.VirtualIP, m.VirtualIP = m.VirtualIP, netip.Addr{}
+				return
+			}
+		}
+	})
+}
