@@ -101,6 +101,13 @@ func (d *delegates) handle(conn net.Conn) error {
 	if err := writeFiles(dir, peer.Addr(), request.Files); err != nil {
 		return err
 	}
+	if request.Program == apiServer {
+		stop, err := shareEtcdConnection(&request, peer.Addr())
+		if err != nil {
+			return err
+		}
+		defer stop() //nolint:errcheck // The session is over.
+	}
 	if err := json.NewEncoder(conn).Encode(delegation.Reply{Address: HostPort(port)}); err != nil {
 		return err
 	}
@@ -152,13 +159,10 @@ func supervise(stop <-chan struct{}, command labkube.Command) error {
 	}
 }
 
-// hostArgs adapts the arguments of a static pod: files are below dir, and etcd is reached at the guest's address.
+// hostArgs adapts the arguments of a static pod, so that its files are below dir.
 func hostArgs(request delegation.Request, guest netip.Addr, dir string) []string {
 	var args []string
 	for _, arg := range request.Args {
-		if strings.HasPrefix(arg, "--etcd-servers=") {
-			arg = "--etcd-servers=https://" + net.JoinHostPort(guest.String(), "2379")
-		}
 		if strings.HasPrefix(arg, "--controllers=") {
 			arg = "--controllers=csrapproving,csrsigning,nodelifecycle,namespace,serviceaccount,podgc"
 		}

@@ -80,10 +80,10 @@ func TestSNTPReply(t *testing.T) {
 func TestAPIServerUsesTheGuestsEtcd(t *testing.T) {
 	request := delegation.Request{
 		Program: apiServer,
-		Args:    []string{"--etcd-servers=https://127.0.0.1:2379", "--tls-cert-file=/system/secrets/a.crt", "--profiling=false"},
+		Args:    []string{"--tls-cert-file=/system/secrets/a.crt", "--profiling=false"},
 	}
 	want := slices.Concat([]string{
-		"--etcd-servers=https://10.5.0.11:2379", "--tls-cert-file=/lab/system/secrets/a.crt", "--profiling=false",
+		"--tls-cert-file=/lab/system/secrets/a.crt", "--profiling=false",
 		"--bind-address=0.0.0.0", "--secure-port=20110",
 	}, hostFlags[apiServer])
 	if diff := cmp.Diff(want, hostArgs(request, netip.MustParseAddr("10.5.0.11"), "/lab")); diff != "" {
