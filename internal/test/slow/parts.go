@@ -55,6 +55,8 @@ func Parts() []Part {
 		talos("install"), talos("live-change"), talos("network-cut"), talos("reboot"), talos("rotate-ca"), talos("restore"),
 		talos("kubernetes-upgrade"), talos("talos-upgrade"), talos("restore-survivor"), talos("removal"), talos("shared-hardware"),
 		talos("import"), talosEncryption(), talos("contract-changes"), talos("contract-etcd"),
+		talos("getting-started"), talosControlPlanes("rolling-reboot"), talosControlPlanes("firewall"),
+		withRecipes(talosControlPlanes("replace-holder")), withRecipes(talosControlPlanes("replace-failed")),
 	}
 }
 
@@ -106,10 +108,23 @@ func talos(scenario string) Part {
 	return p
 }
 
-// talosEncryption returns a part that reads a recipe from the manual. It needs 16 consecutive boots of one machine.
+// talosEncryption returns a part that needs 16 consecutive boots of one machine.
 func talosEncryption() Part {
-	p := talos("encryption")
-	p.Paths, p.IsLong = append(slices.Clone(p.Paths), "docs/recipes.md"), true
+	p := withRecipes(talos("encryption"))
+	p.IsLong = true
+	return p
+}
+
+// talosControlPlanes returns a part that first installs three control plane nodes, unless the lab has a copy of them.
+func talosControlPlanes(scenario string) Part {
+	p := talos(scenario)
+	p.IsLong = true
+	return p
+}
+
+// withRecipes returns a part that reads a recipe from the manual.
+func withRecipes(p Part) Part {
+	p.Paths = append(slices.Clone(p.Paths), "docs/recipes.md")
 	return p
 }
 

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
@@ -14,7 +12,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/yaml"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -48,8 +45,6 @@ name: locked
 provisioning: {diskSelector: {match: system_disk}, minSize: 512MiB, maxSize: 512MiB}
 encryption: {provider: luks2, keys: [{slot: 0, nodeID: {}, lockToState: true}]}
 `
-
-var recipeBlock = regexp.MustCompile("(?s)\n## Disk encryption\n.*?```yaml\n(.*?)```")
 
 // encryption verifies key changes and user volumes on an encrypted worker. Talos rejects a nodeID key for the default UUIDs of the lab.
 var encryption = scenario{
@@ -148,16 +143,9 @@ func (s *suite) setKeys(state, others string) func(context.Context) error {
 
 // readEncryptionRecipe returns the patch of the manual. It has a document for STATE, and then one for EPHEMERAL.
 func (s *suite) readEncryptionRecipe() (string, error) {
-	page, err := os.ReadFile(filepath.Join(s.root, "docs", "recipes.md"))
-	if err != nil {
+	recipe, err := s.readRecipe("Disk encryption")
+	if err := errors.Join(err, expect("the number of patches in the recipe", len(recipe.ConfigPatches), 1)); err != nil {
 		return "", err
-	}
-	var recipe struct {
-		ConfigPatches []v1alpha1.ConfigPatch `json:"configPatches"`
-	}
-	block := recipeBlock.FindSubmatch(page)
-	if block == nil || yaml.UnmarshalStrict(block[1], &recipe) != nil || len(recipe.ConfigPatches) != 1 {
-		return "", errors.New("the section Disk encryption of docs/recipes.md does not start with one patch")
 	}
 	return recipe.ConfigPatches[0].Inline, nil
 }

@@ -44,7 +44,8 @@ var networkCut = scenario{name: "network-cut", checks: func(s *suite) []probe.Ch
 		},
 		{
 			Name: "the machine reverts the patch without a reboot, and the provider reports the revert",
-			Run:  s.eventually(bootLimit, s.on(s.controlPlane(), hasNoLinkConfig, controlPlane.isSameBoot), s.reportsRevert),
+			Run: s.eventually(bootLimit, s.on(s.controlPlane(), lacksDocument("LinkConfig"), controlPlane.isSameBoot),
+				s.reportsRevert(controlPlaneName)),
 		},
 		{
 			Name: "the provider does not retry the patch, and the worker never receives it",
@@ -69,23 +70,28 @@ func unreachable(m *guest.Machine) condition {
 	}
 }
 
-func hasNoLinkConfig(ctx context.Context, c *talosclient.Client) error {
-	active, err := safe.StateGetByID[*config.MachineConfig](ctx, c.COSI, config.ActiveID)
-	if err != nil {
-		return err
-	}
-	for _, document := range active.Provider().Documents() {
-		if document.Kind() == "LinkConfig" {
-			return errors.New("the active configuration has a LinkConfig")
+// lacksDocument checks that the active configuration has no document of a kind.
+func lacksDocument(kind string) machineCheck {
+	return func(ctx context.Context, c *talosclient.Client) error {
+		active, err := safe.StateGetByID[*config.MachineConfig](ctx, c.COSI, config.ActiveID)
+		if err != nil {
+			return err
 		}
+		for _, document := range active.Provider().Documents() {
+			if document.Kind() == kind {
+				return errors.New("the active configuration has a " + kind)
+			}
+		}
+		return nil
 	}
-	return nil
 }
 
-func (s *suite) reportsRevert(ctx context.Context) error {
-	m := &v1alpha1.TalosMachine{}
-	if err := s.kube.Get(ctx, s.objectKey(controlPlaneName), m); err != nil {
-		return err
+func (s *suite) reportsRevert(name string) condition {
+	return func(ctx context.Context) error {
+		m := &v1alpha1.TalosMachine{}
+		if err := s.kube.Get(ctx, s.objectKey(name), m); err != nil {
+			return err
+		}
+		return expect("the configuration state of "+name, m.Status.AtProvider.Config.State, v1alpha1.ConfigReverted)
 	}
-	return expect("the configuration state of "+m.Name, m.Status.AtProvider.Config.State, v1alpha1.ConfigReverted)
 }

@@ -14,10 +14,7 @@ import (
 
 // reboot verifies a change that needs a reboot, and the Reboot operation.
 var reboot = scenario{name: "reboot", checks: func(s *suite) []probe.Check {
-	// Talos writes machine.files only while it boots.
-	const path = "/var/lab-marker"
-	content := time.Now().Format("run-150405")
-	patch := fmt.Sprintf("machine: {files: [{op: create, path: %s, permissions: 0o644, content: %s}]}", path, content)
+	patch, hasEffect := newRebootPatch()
 	var controlPlane, worker revision
 	record := s.eventually(queryTimeout, s.on(s.controlPlane(), controlPlane.read), s.on(s.worker(), worker.read))
 	return []probe.Check{
@@ -27,7 +24,7 @@ var reboot = scenario{name: "reboot", checks: func(s *suite) []probe.Check {
 				record,
 				s.setPatch("file", v1alpha1.PatchScopeWorker, patch),
 				s.eventually(rolloutLimit, s.settled),
-				s.eventually(queryTimeout, s.on(s.worker(), hasFile(path, content), worker.hasRebooted)),
+				s.eventually(queryTimeout, s.on(s.worker(), hasEffect, worker.hasRebooted)),
 				s.eventually(queryTimeout, s.on(s.controlPlane(), controlPlane.isCurrent)),
 				s.healthy(),
 			),
@@ -45,6 +42,13 @@ var reboot = scenario{name: "reboot", checks: func(s *suite) []probe.Check {
 		},
 	}
 }}
+
+// newRebootPatch returns a patch that needs a reboot, and the check of its effect. Talos writes machine.files only while it boots.
+func newRebootPatch() (string, machineCheck) {
+	const path = "/var/lab-marker"
+	content := time.Now().Format("run-150405")
+	return fmt.Sprintf("machine: {files: [{op: create, path: %s, permissions: 0o644, content: %s}]}", path, content), hasFile(path, content)
+}
 
 // hasRebooted checks that the boot ID changed since read.
 func (r *revision) hasRebooted(ctx context.Context, c *talosclient.Client) error {

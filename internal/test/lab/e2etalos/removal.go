@@ -64,11 +64,15 @@ func (s *suite) remove(object client.Object) func(context.Context) error {
 			return s.kube.Patch(ctx, object, client.RawPatch(types.MergePatchType, allow))
 		},
 		s.eventually(bootLimit, func(ctx context.Context) error { return s.kube.Delete(ctx, object) }),
-		s.eventually(rolloutLimit, func(ctx context.Context) error {
-			if err := s.kube.Get(ctx, client.ObjectKeyFromObject(object), object); err != nil {
-				return client.IgnoreNotFound(err)
-			}
-			return fmt.Errorf("%s still exists", object.GetName())
-		}),
+		s.eventually(rolloutLimit, s.isGone(object)),
 	)
+}
+
+func (s *suite) isGone(object client.Object) condition {
+	return func(ctx context.Context) error {
+		if err := s.kube.Get(ctx, client.ObjectKeyFromObject(object), object); err != nil {
+			return client.IgnoreNotFound(err)
+		}
+		return fmt.Errorf("%s still exists", object.GetName())
+	}
 }

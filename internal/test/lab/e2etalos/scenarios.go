@@ -23,6 +23,7 @@ type scenario struct {
 var scenarios = []scenario{
 	install, liveChange, networkCut, reboot, rotateCA, restore, kubernetesUpgrade, talosUpgrade, restoreSurvivor, removal,
 	encryption, sharedHardware, importCluster, contractChanges, contractEtcd,
+	gettingStarted, rollingReboot, replaceHolder, replaceFailed, firewall,
 }
 
 // Scenarios returns the names of the scenarios that run by default. They exclude CompleteContract, because two of them cover it.

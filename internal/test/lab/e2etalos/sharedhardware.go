@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/cosi-project/runtime/pkg/safe"
 	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
-	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -95,11 +93,9 @@ func (s *suite) createSharedHardwareCluster(ctx context.Context) error {
 
 func lacksDHCPAddress(g *guest.Machine) machineCheck {
 	return func(ctx context.Context, c *talosclient.Client) error {
-		addresses, err := safe.StateListAll[*network.AddressStatus](ctx, c.COSI)
-		for address := range addresses.All() {
-			if address.TypedSpec().Address.Addr() == g.MaintenanceAddress {
-				return fmt.Errorf("the machine still has the address %s", g.MaintenanceAddress)
-			}
+		addresses, err := addressesOf(ctx, c)
+		if slices.Contains(addresses, g.MaintenanceAddress) {
+			return fmt.Errorf("the machine still has the address %s", g.MaintenanceAddress)
 		}
 		return err
 	}

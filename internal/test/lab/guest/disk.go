@@ -1,11 +1,14 @@
 package guest
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"unicode/utf16"
 )
@@ -58,6 +61,23 @@ func (m *Machine) prepareStorage() (installed bool, err error) {
 
 // variables returns the path of the flash memory that stores the UEFI variables.
 func (m *Machine) variables() string { return m.disk + ".variables" }
+
+// SaveStorage copies the disk and the UEFI variables of a machine that is off into a directory.
+func (m *Machine) SaveStorage(ctx context.Context, dir string) error {
+	return copySparse(ctx, m.disk, m.variables(), dir)
+}
+
+// LoadStorage replaces the disk and the UEFI variables with the copies from SaveStorage.
+func (m *Machine) LoadStorage(ctx context.Context, dir string) error {
+	return copySparse(ctx, filepath.Join(dir, filepath.Base(m.disk)), filepath.Join(dir, filepath.Base(m.variables())), m.network.dir)
+}
+
+func copySparse(ctx context.Context, disk, variables, dir string) error {
+	if output, err := exec.CommandContext(ctx, "cp", "--sparse=always", disk, variables, dir).CombinedOutput(); err != nil {
+		return fmt.Errorf("cannot copy %s: %w: %s", disk, err, output)
+	}
+	return nil
+}
 
 // Destroy cuts the power and removes the disk and the UEFI variables.
 func (m *Machine) Destroy() error {

@@ -24,6 +24,9 @@ import (
 // Host is the address of the lab on the guests' network.
 var Host = netip.MustParseAddrPort(delegation.Server).Addr()
 
+// VirtualIP is an address on the guests' network that neither DHCP nor the lab assigns.
+var VirtualIP = addressOf(10)
+
 // Ports of the lab's services on Host.
 const (
 	RegistryPort = 5000

@@ -1,0 +1,167 @@
+package e2etalos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/cosi-project/runtime/pkg/safe"
+	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
+	"github.com/siderolabs/talos/pkg/machinery/resources/network"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
+
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/lab/guest"
+	"github.com/maesh/provider-ichor/internal/test/lab/probe"
+	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
+	"github.com/maesh/provider-ichor/internal/topology/roster"
+)
+
+// controlPlanes is the size of the cluster of Getting started, without its workers.
+const controlPlanes = 3
+
+// threeAndSpare are the guests of that cluster, and a replacement that stays off until a scenario needs it.
+var threeAndSpare = []guest.Spec{{}, {}, {}, {StaticAddress: true}}
+
+// gettingStarted creates three control plane nodes behind a virtual IP, with the commands of the manual.
+var gettingStarted = scenario{name: "getting-started", guests: threeAndSpare, checks: func(s *suite) []probe.Check {
+	s.guests = s.guests[:controlPlanes]
+	return append(s.creationChecks(), probe.Check{Name: "the machines shut down, and other scenarios get a copy", Run: s.saveCopy})
+}}
+
+func (s *suite) creationChecks() []probe.Check {
+	var failures failureWatch
+	var polls outageMeter
+	var boots []func(context.Context) error
+	for _, g := range s.guests {
+		boots = append(boots, func(context.Context) error { return g.PowerOn() }, s.eventually(bootLimit, inMaintenance(g)))
+	}
+	return []probe.Check{
+		{Name: "three machines with empty disks boot into maintenance mode", Run: steps(boots...)},
+		{
+			Name: "the topology from ichorctl init is installed, and each machine boots from its disk with UEFI",
+			Run:  steps(failures.start(s), s.applyInitOutput, s.eventually(rolloutLimit, s.onAll(bootedFromDisk, hasUEFI))),
+		},
+		{Name: "etcd has three voters, and one machine holds the virtual IP", Run: s.healthyControlPlanes()},
+		{Name: "the installation has shown no error", Run: failures.stop},
+		{
+			Name: "kubectl lists the Nodes through the virtual IP, with the kubeconfig from ichorctl",
+			Run:  steps(s.pollEndpoint(&polls), s.listNodesAsInManual, polls.stop(s.out, movedEndpointLimit)),
+		},
+	}
+}
+
+// applyInitOutput adds the settings of the lab to the output of ichorctl init, and creates the resources that Crossplane would compose.
+func (s *suite) applyInitOutput(ctx context.Context) error {
+	addresses := s.guests[0].Address.String() + "-" + s.guests[controlPlanes-1].Address.String()
+	manifest, err := s.runCommand(ctx, s.lab.Program("ichorctl"), "init", clusterName,
+		"--machines", addresses, "--vip", guest.VirtualIP.String(), "--kubernetes", talosimage.Kubernetes)
+	if err != nil {
+		return err
+	}
+	var t topology.TalosTopology
+	if err := yaml.UnmarshalStrict([]byte(manifest), &t); err != nil {
+		return fmt.Errorf("cannot parse the output of ichorctl init: %w", err)
+	}
+	cluster := s.newCluster()
+	settings := cluster.Spec.ForProvider
+	t.Spec.Network, t.Spec.ConfigPatches = settings.Network, settings.ConfigPatches
+	cluster.Spec.ForProvider = roster.Cluster(t.Spec)
+	objects := []client.Object{s.newProviderConfig(), cluster}
+	for _, listed := range roster.List(t.Spec) {
+		m := &v1alpha1.TalosMachine{ObjectMeta: s.objectMeta(clusterName + "-" + listed.Name)}
+		m.Spec.ForProvider = listed.Parameters
+		m.Spec.ForProvider.ClusterRef = &v1alpha1.ClusterReference{Name: clusterName}
+		objects = append(objects, m)
+	}
+	return s.create(ctx, objects...)
+}
+
+func (s *suite) listNodesAsInManual(ctx context.Context) error {
+	kubeconfig := filepath.Join(s.lab.Dir, clusterName+".kubeconfig")
+	var output string
+	for _, command := range [][]string{
+		{s.lab.Program("ichorctl"), "wait", clusterName, "--for=rolled-out", "--timeout=2m"},
+		{s.lab.Program("ichorctl"), "status", clusterName},
+		{s.lab.Program("ichorctl"), "kubeconfig", clusterName, "-o", kubeconfig},
+		{s.artifacts.Kubectl, "--kubeconfig", kubeconfig, "get", "nodes"},
+	} {
+		var err error
+		if output, err = s.runCommand(ctx, command[0], command[1:]...); err != nil {
+			return err
+		}
+		probe.Printf(s.out, "%s", output)
+	}
+	content, err := os.ReadFile(kubeconfig)
+	return errors.Join(err, probe.ContainsAll(string(content), "https://"+guest.VirtualIP.String()+":6443"),
+		expect("the number of Ready Nodes", strings.Count(output, " Ready "), controlPlanes))
+}
+
+// runCommand runs a program with the kubeconfig of the management cluster, and returns its standard output.
+func (s *suite) runCommand(ctx context.Context, program string, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, program, args...)
+	var stderr strings.Builder
+	cmd.Env, cmd.Stderr = []string{"HOME=" + s.lab.Dir, "KUBECONFIG=" + s.lab.Kubeconfig}, &stderr
+	output, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("cannot run %s %s: %w: %s", filepath.Base(program), args[0], err, stderr.String())
+	}
+	return string(output), nil
+}
+
+// memberName returns the name of the TalosMachine and of the Node of a guest.
+func memberName(g *guest.Machine) string {
+	return clusterName + "-cp-" + strings.TrimPrefix(g.Name, "guest-")
+}
+
+// healthyControlPlanes returns a step that waits until the guests under test are the healthy voters and the only Nodes of the cluster.
+func (s *suite) healthyControlPlanes() func(context.Context) error {
+	return func(ctx context.Context) error {
+		var names []string
+		for _, g := range s.guests {
+			names = append(names, memberName(g))
+		}
+		hasHolder := func(ctx context.Context) error { _, err := s.holderOfVirtualIP(ctx); return err }
+		return s.eventually(rolloutLimit, s.onAll(isReady, hasVoters(len(names))), hasHolder, s.hasNodes(names...), s.settled)(ctx)
+	}
+}
+
+// holderOfVirtualIP returns an error unless exactly one machine has the virtual IP.
+func (s *suite) holderOfVirtualIP(ctx context.Context) (*guest.Machine, error) {
+	var holders []*guest.Machine
+	for _, g := range s.guests {
+		if err := s.on(g, func(ctx context.Context, c *talosclient.Client) error {
+			addresses, err := addressesOf(ctx, c)
+			if slices.Contains(addresses, guest.VirtualIP) {
+				holders = append(holders, g)
+			}
+			return err
+		})(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if err := expect("the number of machines with the virtual IP", len(holders), 1); err != nil {
+		return nil, err
+	}
+	return holders[0], nil
+}
+
+func addressesOf(ctx context.Context, c *talosclient.Client) ([]netip.Addr, error) {
+	statuses, err := safe.StateListAll[*network.AddressStatus](ctx, c.COSI)
+	var addresses []netip.Addr
+	for status := range statuses.All() {
+		addresses = append(addresses, status.TypedSpec().Address.Addr())
+	}
+	return addresses, err
+}
+
+// hasUEFI reads the word size of the firmware, which the kernel provides only under UEFI.
+var hasUEFI = hasFile("/sys/firmware/efi/fw_platform_size", "64")

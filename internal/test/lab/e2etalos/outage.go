@@ -1,0 +1,128 @@
+package e2etalos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/maesh/provider-ichor/internal/test/lab/probe"
+)
+
+const (
+	// movedEndpointLimit bounds an outage of the Kubernetes API while the virtual IP moves between running machines.
+	movedEndpointLimit = 10 * time.Second
+	// lostEndpointLimit applies if its holder loses power. The lease lasts 60 seconds, and starts again if etcd elects another leader.
+	lostEndpointLimit = 100 * time.Second
+	// quorumLimit allows for one etcd election. The reboot of an emulated machine takes much longer.
+	quorumLimit = 20 * time.Second
+
+	attemptTimeout = 10 * time.Second
+)
+
+// An outageMeter measures the longest time between two successful attempts. Attempts overlap, so one that hangs delays no other.
+type outageMeter struct {
+	subject  string
+	cancel   context.CancelFunc
+	attempts sync.WaitGroup
+
+	mu          sync.Mutex
+	lastSuccess time.Time
+	longest     time.Duration
+	successes   int
+}
+
+func (m *outageMeter) start(ctx context.Context, subject string, interval time.Duration, attempt condition) {
+	ctx, m.cancel = context.WithCancel(context.WithoutCancel(ctx)) // The meter outlasts the check that starts it.
+	m.subject, m.lastSuccess = subject, time.Now()
+	m.attempts.Go(func() {
+		for ticks := time.Tick(interval); ; {
+			m.attempts.Go(func() {
+				ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+				defer cancel()
+				if attempt(ctx) == nil {
+					m.recordSuccess()
+				}
+			})
+			select {
+			case <-ctx.Done():
+				return
+			case <-ticks:
+			}
+		}
+	})
+}
+
+func (m *outageMeter) recordSuccess() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.longest, m.lastSuccess, m.successes = max(m.longest, time.Since(m.lastSuccess)), time.Now(), m.successes+1
+}
+
+// stop returns a step that ends the measurement, and fails if an outage has exceeded the limit. An outage that has not ended counts too.
+func (m *outageMeter) stop(out io.Writer, limit time.Duration) func(context.Context) error {
+	return func(context.Context) error {
+		m.cancel()
+		m.attempts.Wait()
+		longest := max(m.longest, time.Since(m.lastSuccess)).Round(100 * time.Millisecond)
+		probe.Printf(out, "        %s responded %d times, with a longest gap of %s\n", m.subject, m.successes, longest)
+		if longest > limit || m.successes == 0 {
+			return fmt.Errorf("%s was unavailable for %s, want at most %s", m.subject, longest, limit)
+		}
+		return nil
+	}
+}
+
+// pollEndpoint returns a step that starts to read from the Kubernetes API every second, each time over a new connection.
+func (s *suite) pollEndpoint(m *outageMeter) func(context.Context) error {
+	return func(ctx context.Context) error {
+		kubeconfig, err := s.credential(ctx, "kubeconfig")
+		if err != nil {
+			return err
+		}
+		config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
+		if err != nil {
+			return err
+		}
+		tlsConfig, err := rest.TLSConfigFor(config)
+		if err != nil {
+			return err
+		}
+		c := &http.Client{Transport: &http.Transport{TLSClientConfig: tlsConfig, DisableKeepAlives: true}}
+		m.start(ctx, "the Kubernetes API at "+config.Host, time.Second, func(ctx context.Context) error {
+			request, err := http.NewRequestWithContext(ctx, http.MethodGet, config.Host+"/api/v1/namespaces/default", http.NoBody)
+			if err != nil {
+				return err
+			}
+			response, err := c.Do(request)
+			if err != nil {
+				return err
+			}
+			return errors.Join(expect("the status", response.StatusCode, http.StatusOK), response.Body.Close())
+		})
+		return nil
+	}
+}
+
+// pollQuorum returns a step that starts to list the etcd members on each machine in turn. That read needs quorum.
+func (s *suite) pollQuorum(m *outageMeter) func(context.Context) error {
+	return func(ctx context.Context) error {
+		var turn atomic.Int64
+		m.start(ctx, "the etcd quorum", 3*time.Second, func(ctx context.Context) error {
+			return s.on(s.guests[int(turn.Add(1))%len(s.guests)], func(ctx context.Context, c *talosclient.Client) error {
+				_, err := c.EtcdMemberList(ctx, &machineapi.EtcdMemberListRequest{QueryLocal: true})
+				return err
+			})(ctx)
+		})
+		return nil
+	}
+}

@@ -1,0 +1,104 @@
+package e2etalos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/lab/guest"
+	"github.com/maesh/provider-ichor/internal/test/lab/probe"
+)
+
+// replaceHolder verifies the replacement of the healthy control plane node that holds the virtual IP.
+var replaceHolder = withThreeControlPlanes("replace-holder", func(s *suite) []probe.Check {
+	var polls outageMeter
+	var holder *guest.Machine
+	removeHolder := func(ctx context.Context) error {
+		return steps(s.remove(s.member(holder)), s.eventually(bootLimit, inMaintenance(holder)))(ctx)
+	}
+	return []probe.Check{
+		{
+			Name: "a fourth machine joins with the static address recipe of the manual, and becomes a voter",
+			Run: steps(s.pollEndpoint(&polls), s.addSpare, s.eventually(rolloutLimit,
+				s.on(s.spare(), lacksDHCPAddress(s.spare()), isReady, hasVoters(controlPlanes+1)))),
+		},
+		{
+			Name: "the holder of the virtual IP leaves etcd and returns to maintenance mode",
+			Run:  steps(s.chooseHolder(&holder), removeHolder, s.healthyControlPlanes()),
+		},
+		{Name: "the Kubernetes API was unavailable for at most 10 seconds", Run: polls.stop(s.out, movedEndpointLimit)},
+	}
+})
+
+// replaceFailed verifies the replacement of a control plane node that loses power while it holds the virtual IP.
+var replaceFailed = withThreeControlPlanes("replace-failed", func(s *suite) []probe.Check {
+	var polls outageMeter
+	var failed *guest.Machine
+	patch := func(ctx context.Context, format string, args ...any) error {
+		return s.kube.Patch(ctx, s.member(failed), client.RawPatch(types.MergePatchType, fmt.Appendf(nil, format, args...)))
+	}
+	requestRemoval := func(ctx context.Context) error {
+		return errors.Join(
+			patch(ctx, `{"metadata":{"annotations":{%q:"true"}},"spec":{"forProvider":{"unreachable":{"policy":%q}}}}`,
+				v1alpha1.AnnotationAllowDelete, v1alpha1.UnreachableRemoveMember),
+			s.kube.Delete(ctx, s.member(failed)))
+	}
+	acceptDisk := func(ctx context.Context) error {
+		return patch(ctx, `{"metadata":{"annotations":{%q:%q}}}`, v1alpha1.AnnotationAcceptUnwipedDisk, failed.UUID)
+	}
+	isGone := func(ctx context.Context) error { return s.isGone(s.member(failed))(ctx) }
+	return []probe.Check{
+		{
+			Name: "the holder of the virtual IP loses power, and the replacement takes its place in etcd",
+			Run: steps(s.pollEndpoint(&polls), s.chooseHolder(&failed), func(context.Context) error { return failed.PowerOff() },
+				s.addSpare, s.eventually(bootLimit, requestRemoval), s.eventually(rolloutLimit, s.onAll(isReady, hasVoters(controlPlanes)))),
+		},
+		{
+			Name: "the removal ends when the unwiped disk is accepted, and the cluster is healthy",
+			Run:  steps(acceptDisk, s.eventually(bootLimit, isGone), s.healthyControlPlanes()),
+		},
+		{Name: "the Kubernetes API was unavailable only until the lease expired", Run: polls.stop(s.out, lostEndpointLimit)},
+	}
+})
+
+func (s *suite) spare() *guest.Machine { return s.network.Machines[controlPlanes] }
+
+func (s *suite) member(g *guest.Machine) *v1alpha1.TalosMachine {
+	return &v1alpha1.TalosMachine{ObjectMeta: s.objectMeta(memberName(g))}
+}
+
+// chooseHolder returns a step that finds the holder of the virtual IP, and no longer counts it among the guests under test.
+func (s *suite) chooseHolder(holder **guest.Machine) func(context.Context) error {
+	return s.eventually(queryTimeout, func(ctx context.Context) (err error) {
+		if *holder, err = s.holderOfVirtualIP(ctx); err == nil {
+			s.guests = slices.DeleteFunc(slices.Clone(s.guests), func(g *guest.Machine) bool { return g == *holder })
+		}
+		return err
+	})
+}
+
+// addSpare boots the spare machine and approves it as a control plane node.
+func (s *suite) addSpare(ctx context.Context) error {
+	g := s.spare()
+	recipe, err := s.readRecipe("Virtual IP with static addresses")
+	if err != nil {
+		return err
+	}
+	m := s.newMachine(memberName(g), v1alpha1.RoleControlPlane, g)
+	p := &m.Spec.ForProvider
+	p.MaintenanceAddress, p.HardwareAddress, p.ConfigPatches = g.MaintenanceAddress.String(), g.HardwareAddress, recipe.ControlPlanes.ConfigPatches
+	for i, patch := range p.ConfigPatches {
+		p.ConfigPatches[i].Inline = strings.ReplaceAll(patch.Inline, "192.0.2.", strings.TrimSuffix(guest.Host.String(), "1"))
+	}
+	s.guests = append(slices.Clone(s.guests), g)
+	if err := errors.Join(g.PowerOn(), s.await(ctx, bootLimit, inMaintenance(g))); err != nil {
+		return err
+	}
+	return s.create(ctx, m)
+}
