@@ -54,6 +54,7 @@ type suite struct {
 	// reported is the last printed state of each condition.
 	reported      map[string]string
 	contractSteps int
+	started       time.Time
 
 	// guests and namespace belong to the cluster under test. The first guest is its first control plane node.
 	guests    []*guest.Machine
@@ -66,7 +67,7 @@ type suite struct {
 func Run(ctx context.Context, o Options) (err error) {
 	s := &suite{
 		artifacts: o.Artifacts, out: o.Out, root: o.Root, logs: o.Logs, reported: map[string]string{}, contractSteps: o.ContractSteps,
-		namespace: "default",
+		namespace: "default", started: time.Now(),
 	}
 	scenario, err := findScenario(o.Scenario)
 	if err != nil {

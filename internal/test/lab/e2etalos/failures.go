@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
@@ -20,8 +21,9 @@ import (
 
 // A failureWatch collects warning events and failure conditions. It uses watches, because a poll would miss a short failure.
 type failureWatch struct {
-	watches []watch.Interface
-	readers sync.WaitGroup
+	watches   []watch.Interface
+	readers   sync.WaitGroup
+	isStopped atomic.Bool
 
 	mu   sync.Mutex
 	seen []string
@@ -44,6 +46,9 @@ func (w *failureWatch) start(s *suite) func(context.Context) error {
 				for e := range events.ResultChan() {
 					w.add(failuresOf(e.Object))
 				}
+				if !w.isStopped.Load() {
+					w.add([]string{"a watch has ended early"})
+				}
 			})
 		}
 		return nil
@@ -58,6 +63,7 @@ func (w *failureWatch) add(failures []string) {
 
 // stop returns an error that lists the failures.
 func (w *failureWatch) stop(context.Context) error {
+	w.isStopped.Store(true)
 	for _, events := range w.watches {
 		events.Stop()
 	}
