@@ -21,7 +21,8 @@ func TestFirstConfigNeedsItsLinks(t *testing.T) {
 		"Bond":          {document + "BondConfig, name: bond0, bondMode: active-backup, links: [eth0, eth1]}", ": eth0, eth1."},
 		"LegacyUnused":  {patch: legacy("interface: eth0, dhcp: true")},
 		"LegacyAddress": {legacy("interface: eth0, vlans: [{vlanId: 7, addresses: [ADDRESS/24]}]"), "would not get its address"},
-		"Selector":      {patch: legacy("deviceSelector: {physical: true, driver: i*, hardwareAddr: '00:00:5E:*'}, addresses: [ADDRESS/24]")},
+		"Selector":      {patch: legacy("deviceSelector: {physical: true, driver: i*, hardwareAddr: '00:00:5e:*'}, addresses: [ADDRESS/24]")},
+		"UpperCase":     {legacy("deviceSelector: {hardwareAddr: '00:00:5E:*'}, addresses: [ADDRESS/24]"), "matches 0"},
 		"WrongSelector": {legacy("deviceSelector: {pciID: '8086:*', busPath: '0*', permanentAddr: '*'}, addresses: [ADDRESS/24]"), "matches 0"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -28,17 +28,21 @@ type Machine struct {
 // configuration, and cannot revert a first configuration.
 func Check(n facts.Network, m Machine) error {
 	r := resolver{Network: n, names: slices.Concat(m.Names, assignAliases(n.Aliases, m.Matches))}
-	isCutOff := !n.HasDefaultDHCP && !slices.ContainsFunc(n.Links, r.providesAddress)
+	working := slices.DeleteFunc(slices.Clone(n.Links), func(l facts.LinkSpec) bool { return len(r.missing(l.Name, nil)) > 0 })
+	hasOwnAddress := func(l facts.LinkSpec) bool { return slices.Contains(l.Addresses, m.Address) }
+	isCutOff := !n.HasDefaultDHCP && !slices.ContainsFunc(working, func(l facts.LinkSpec) bool {
+		return hasOwnAddress(l) || (!r.isInternal(l.Name) && (l.HasDHCP || (!m.Address.IsValid() && len(l.Addresses) > 0)))
+	})
 	for _, l := range n.Links {
 		var result string
 		switch {
 		case len(r.missing(l.Name, nil)) == 0:
 			continue
 		case isCutOff:
-			result = "the machine would have no address"
-		case slices.Contains(l.Addresses, m.Address):
+			result = "the machine would be unreachable"
+		case hasOwnAddress(l) && !slices.ContainsFunc(working, hasOwnAddress):
 			result = "the machine would not get its address " + m.Address.String()
-		case l.VirtualIP.IsValid():
+		case l.VirtualIP.IsValid() && !slices.Contains(facts.Network{Links: working}.VirtualIPs(), l.VirtualIP):
 			result = "the machine could not announce the virtual IP " + l.VirtualIP.String()
 		default:
 			continue
@@ -118,9 +122,8 @@ func (r resolver) missing(name string, seen map[string]bool) []string {
 	return all
 }
 
-// providesAddress reports whether an entry gives the machine an address on a physical network.
-func (r resolver) providesAddress(l facts.LinkSpec) bool {
-	definition, isCreated := r.definition(l.Name)
-	isInternal := l.Name == "lo" || (isCreated && len(definition.Parents) == 0)
-	return (l.HasDHCP || len(l.Addresses) > 0) && !isInternal && len(r.missing(l.Name, nil)) == 0
+// isInternal reports whether a link has no connection to a physical network.
+func (r resolver) isInternal(name string) bool {
+	definition, isCreated := r.definition(name)
+	return name == "lo" || (isCreated && len(definition.Parents) == 0)
 }

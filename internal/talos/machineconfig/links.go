@@ -105,12 +105,12 @@ func addressingOf(a addressing) facts.LinkSpec {
 	return l
 }
 
-// addSelector converts a device selector to an alias, and returns its name.
+// addSelector converts a device selector to an alias, and returns its name. As in Talos, a MAC address in upper case matches nothing.
 func (n *networkReader) addSelector(s config.NetworkDeviceSelector) string {
 	terms, values := []string{"true"}, []string{}
 	for _, field := range [][2]string{
-		{"mac(link.hardware_addr)", strings.ToLower(s.HardwareAddress())},
-		{"mac(link.permanent_addr)", strings.ToLower(s.PermanentAddress())},
+		{"mac(link.hardware_addr)", s.HardwareAddress()},
+		{"mac(link.permanent_addr)", s.PermanentAddress()},
 		{"link.pciid", s.PCIID()},
 		{"link.driver", s.KernelDriver()},
 		{"link.bus_path", s.Bus()},
