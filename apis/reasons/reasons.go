@@ -126,6 +126,9 @@ const (
 	// KeyNotEnrolled means that the machine has booted with a change of its disk encryption keys, and that Talos could not add or remove a
 	// key. No other machine is changed.
 	KeyNotEnrolled = "KeyNotEnrolled"
+	// LastKeyFailed means that the machine may not boot again, because an encryption key of its STATE volume has failed after the removal of
+	// another key. The provider does not reboot the machine.
+	LastKeyFailed = "LastKeyFailed"
 	// VersionDiffers means that the machine has the desired configuration, but runs a different Talos version or a newer Kubernetes version.
 	// The message explains how to upgrade the machine or correct the spec.
 	VersionDiffers = "VersionDiffers"

@@ -13,7 +13,7 @@ type KubeletRestarter interface {
 	RestartKubelet(ctx context.Context) error
 }
 
-// moveVirtualIP records the attempt, and makes the target give up its virtual IPs. Talos has no call for that, but it resigns when the
+// moveVirtualIP records the attempt, and makes the target release its virtual IPs. Talos has no call for that, but it resigns when the
 // kubelet stops, and then queues behind the other candidates. The next survey verifies the result.
 func (a *Actor) moveVirtualIP(ctx context.Context, j Job, d step.Act, t Target, m KubeletRestarter) error {
 	if err := a.recordRemoval(ctx, j.Lock, j.Object, d.Record); err != nil {

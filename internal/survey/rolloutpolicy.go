@@ -98,10 +98,13 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 	default:
 		f.Unverified = record.Change != ""
 	}
-	if c := m.GetCondition(v1alpha1.TypeConfigApplied); c.Reason == reasons.CheckUnmet {
+	switch c := m.GetCondition(v1alpha1.TypeConfigApplied); c.Reason {
+	case reasons.CheckUnmet:
 		f.UnmetCheck = c.Message
-	} else if c.Reason == reasons.RolloutStopped {
+	case reasons.RolloutStopped:
 		f.Stopped = c.Message
+	case reasons.LastKeyFailed:
+		f.LastKeyFailed = true
 	}
 	if f.Unverified || f.Reverted || f.Failed != "" {
 		f.Description, f.Origin = record.With(), facts.Origin{Talos: record.TalosVersion(), Revision: record.Revision}

@@ -23,19 +23,22 @@ func (o *objects) readTargetVirtualIP(ctx context.Context, a Access, target fact
 func holdsVirtualIP(ctx context.Context, m Machine) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 	defer cancel()
-	links, err := m.Links(ctx)
-	var candidates []netip.Prefix
+	links, linksErr := m.Links(ctx)
+	var candidates []netip.Addr
 	for _, l := range links {
-		candidates = append(candidates, l.Addresses...)
+		for _, p := range l.Addresses {
+			if p.IsSingleIP() { // Talos assigns a virtual IP with the longest prefix.
+				candidates = append(candidates, p.Addr())
+			}
+		}
 	}
-	// Talos assigns a virtual IP with the longest prefix.
-	if candidates = slices.DeleteFunc(candidates, func(p netip.Prefix) bool { return !p.IsSingleIP() }); err != nil || len(candidates) == 0 {
-		return false, err
+	if linksErr == nil && len(candidates) == 0 {
+		return false, nil
 	}
 	config, err := m.Config(ctx)
 	if err != nil {
 		return false, err
 	}
 	network, err := machineconfig.NetworkOf(config.Active)
-	return slices.ContainsFunc(candidates, func(p netip.Prefix) bool { return slices.Contains(network.VirtualIPs(), p.Addr()) }), err
+	return slices.ContainsFunc(network.VirtualIPs(), func(ip netip.Addr) bool { return linksErr != nil || slices.Contains(candidates, ip) }), err
 }

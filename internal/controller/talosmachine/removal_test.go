@@ -120,10 +120,11 @@ func TestRemoveHolderOfVirtualIP(t *testing.T) {
 		denies     string
 		restarts   int
 	}{
-		"Moved":        {candidates: four, restarts: 1},
-		"NoSuccessor":  {candidates: four[3:], restarts: 3},
-		"Unreadable":   {candidates: four, denies: "Links", restarts: 3},
-		"OtherAddress": {},
+		"Moved":          {candidates: four, restarts: 1},
+		"NoSuccessor":    {candidates: four[3:], restarts: 3},
+		"Unreadable":     {candidates: four, denies: "Links", restarts: 3},
+		"OtherAddress":   {},
+		"NoneConfigured": {denies: "Links"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, 3, four, nil)

@@ -174,7 +174,7 @@ func TestFailingLastKeyStopsReboots(t *testing.T) {
 		for range 20 {
 			b.pass("w-1")
 		}
-		if b.wantMessage("w-1", v1alpha1.TypeConfigApplied, reasons.KeyNotEnrolled, "would not boot again"); x.Boots != boots {
+		if b.wantMessage("w-1", v1alpha1.TypeConfigApplied, reasons.LastKeyFailed, "may not boot again"); x.Boots != boots {
 			t.Fatalf("%d boots, want %d", x.Boots, boots)
 		}
 	}

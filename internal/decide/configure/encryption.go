@@ -51,14 +51,15 @@ func (h change) checkBootable() step.Decision {
 		h.Machine.Name, v.Name, v.Conflict())}
 }
 
-// checkNextBoot prevents a reboot after which Talos could not open STATE. A staged correction cannot help, because STATE contains it.
+// checkNextBoot prevents a reboot after which Talos might not open STATE. A staged correction cannot help, because STATE contains it.
 func (h change) checkNextBoot() step.Decision {
-	i := slices.IndexFunc(h.c.Volumes, volume.Format.FailsInNextBoot)
+	i := slices.IndexFunc(h.c.Volumes, volume.Format.MayFailInNextBoot)
 	if i < 0 {
 		return nil
 	}
-	return step.Refuse{Refusal: guard.Refuse(reasons.KeyNotEnrolled, "Correct the cause before you reboot the machine: talosctl reboot",
-		"%s would not boot again, because all remaining keys of volume STATE have failed: %s. No other machine is changed",
+	return step.Refuse{Refusal: guard.Refuse(reasons.LastKeyFailed, "Correct the cause, and only then reboot the machine with talosctl",
+		"%s may not boot again, because the key that has opened volume STATE is removed and a remaining key has failed: %s. No other "+
+			"machine is changed",
 		h.Machine.Name, h.c.Volumes[i].KeyErrors[0].Message)}
 }
 

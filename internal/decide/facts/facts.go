@@ -255,6 +255,8 @@ type Config struct {
 	Images string
 	// PullFailed is the Kubernetes version or the installer image that the machine has failed to pull, or empty.
 	PullFailed string
+	// LastKeyFailed is true if the machine may not be able to open its STATE volume in its next boot.
+	LastKeyFailed bool
 	// Pending is true if the machine does not run the desired configuration, or has not yet passed its health checks with it.
 	Pending bool
 	// Unknown is true if the status holds no result of a comparison, as for a machine that is unreachable.

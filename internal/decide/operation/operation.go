@@ -164,13 +164,22 @@ func (o Operation) runGuards(f facts.Cluster, t facts.MachineID) *guard.Refusal 
 	case step.Defragment:
 		return guard.Defragment(f, t)
 	case step.Rollback:
-		return o.checkRollback(f, t)
+		return cmp.Or(checkNextBoot(f, t), o.checkRollback(f, t))
 	case step.Reset:
 		m, _ := f.Machine(t)
 		return cmp.Or(guard.Reboot(f, t), volume.CheckReset(m))
 	default:
-		return guard.Reboot(f, t)
+		return cmp.Or(checkNextBoot(f, t), guard.Reboot(f, t))
 	}
+}
+
+// checkNextBoot refuses to stop a machine that may not boot again.
+func checkNextBoot(f facts.Cluster, t facts.MachineID) *guard.Refusal {
+	if m, _ := f.Machine(t); m.Config.LastKeyFailed {
+		return guard.Refuse(reasons.LastKeyFailed, "Follow the ConfigApplied condition of its TalosMachine first",
+			"%s may not boot again, because an encryption key of its volume STATE has failed", m.Name)
+	}
+	return nil
 }
 
 // CheckObjects runs the checks that need only Kubernetes objects, so that the webhook can use them.

@@ -308,8 +308,8 @@ func (r removal) leaveEtcd() step.Decision {
 		return withMember(r.actIrreversibly(step.RemoveMember, "Removing the etcd member of %s (%x) through another control plane%s",
 			r.Machine.Name, uint64(member.ID), r.keptOutMessage(". ")), member.ID)
 	}
-	return withMember(r.actIrreversibly(step.LeaveEtcd, "%s is leaving etcd (member %x). This is the point of no return",
-		r.Machine.Name, uint64(member.ID)), member.ID)
+	return withMember(r.actIrreversibly(step.LeaveEtcd, "%s is leaving etcd (member %x). This is the point of no return%s",
+		r.Machine.Name, uint64(member.ID), r.virtualIPNote()), member.ID)
 }
 
 // ownMember returns the member that the machine runs, and whether it is a healthy voter. Only a healthy voter can remove itself.

@@ -16,3 +16,11 @@ func (r removal) moveVirtualIP() step.Decision {
 	return withRecord(r.Act(step.MoveVirtualIP, "Restarting the kubelet of %s, so that another control plane takes over the virtual IP",
 		r.Machine.Name), record)
 }
+
+// virtualIPNote returns a message suffix for a machine that leaves etcd although all attempts have failed.
+func (r removal) virtualIPNote() string {
+	if !r.Machine.MayHoldVirtualIP {
+		return ""
+	}
+	return ". The machine may still hold the virtual IP, which is then unavailable for up to a minute"
+}

@@ -43,7 +43,7 @@ const (
 	Cordon Step = reasons.Cordon
 	// Drain evicts the pods from the machine's Node.
 	Drain Step = reasons.Drain
-	// MoveVirtualIP persists Act.Record, and makes the machine give up its virtual IPs.
+	// MoveVirtualIP persists Act.Record, and makes the machine release its virtual IPs.
 	MoveVirtualIP Step = reasons.MoveVirtualIP
 	// MoveLeadership transfers etcd leadership to another member.
 	MoveLeadership Step = reasons.MoveLeadership

@@ -90,10 +90,17 @@ func (v Format) KeepsOpeningKey() bool {
 	return v.OpenedBy != nil && slices.ContainsFunc(v.keptKeys(), func(k facts.VolumeKey) bool { return k.Slot == *v.OpenedBy })
 }
 
-// FailsInNextBoot reports whether STATE has opened with a key that is removed by now, and all remaining keys have failed.
-func (v Format) FailsInNextBoot() bool {
-	mayOpen := func(k facts.VolumeKey) bool { return v.mayBeEnrolled(k) || (v.OpenedBy != nil && *v.OpenedBy == k.Slot) }
-	return v.Name == State && len(v.Running.Keys) > 0 && !slices.ContainsFunc(v.Running.Keys, mayOpen)
+// MayFailInNextBoot reports whether STATE has opened with a key that has since been removed, and a remaining key has failed. A key without
+// an error does not help, because it may have been added in the same change and not be enrolled.
+func (v Format) MayFailInNextBoot() bool {
+	failed := slices.DeleteFunc(slices.Clone(v.Running.Keys), v.mayBeEnrolled)
+	if v.Name != State || len(failed) == 0 {
+		return false
+	}
+	if v.OpenedBy == nil {
+		return len(failed) == len(v.Running.Keys)
+	}
+	return !slices.ContainsFunc(v.Running.Keys, func(k facts.VolumeKey) bool { return k.Slot == *v.OpenedBy })
 }
 
 // ChangesKeys reports whether an encrypted volume gets other keys.

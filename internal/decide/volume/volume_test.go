@@ -62,12 +62,21 @@ func TestKeepsOpeningKey(t *testing.T) {
 	}
 }
 
-func TestFailsInNextBoot(t *testing.T) {
-	v := Assume(State, keys(static), keys(static))
-	v.KeyErrors = []KeyError{{Slot: -1}}
-	for slot, want := range map[*int]bool{nil: true, new(0): true, new(1): false} {
-		if v.OpenedBy = slot; v.FailsInNextBoot() != want {
-			t.Errorf("opened by %v: got %t", slot, !want)
+func TestMayFailInNextBoot(t *testing.T) {
+	for name, tc := range map[string]struct {
+		openedBy *int
+		errors   []KeyError
+		want     bool
+	}{
+		"NoError":            {openedBy: new(7)},
+		"OpeningKeyRemains":  {openedBy: new(0), errors: []KeyError{{Slot: 1}}},
+		"OtherKeyIsUntested": {openedBy: new(7), errors: []KeyError{{Slot: 1}}, want: true},
+		"UnknownOpeningKey":  {errors: []KeyError{{Slot: 1}}},
+		"AllKeysFailed":      {errors: []KeyError{{Slot: -1}}, want: true},
+	} {
+		v := Assume(State, keys(nodeID, static), keys(nodeID, static))
+		if v.OpenedBy, v.KeyErrors = tc.openedBy, tc.errors; v.MayFailInNextBoot() != tc.want {
+			t.Errorf("%s: got %t", name, !tc.want)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -66,6 +67,25 @@ func encryptSpareWorker(key string) func(m *topologyv1.Machine) {
 			Inline: "{apiVersion: v1alpha1, kind: VolumeConfig, name: STATE, encryption: {provider: luks2, keys: [" + key + "]}}",
 		}}
 	}
+}
+
+// failLastKey makes the KMS server fail after the removal of the other key of STATE is staged.
+func failLastKey(w *world) {
+	withSpareWorker(func(b *box, m *topologyv1.Machine) {
+		b.FormatVolumes()
+		b.Storage.HasKMS = true
+		encryptSpareWorker(staticKey + "," + brokenKey)(m)
+	})(w)
+	b := w.box("w-2")
+	w.await("the machine is installed", func(w *world) bool { return len(b.Storage.Slots("STATE")) == 2 && applied(cluster+"-w-2")(w) })
+	editSpareWorker(encryptSpareWorker(brokenKey))(w, "")
+	w.await("the removal is staged", func(*world) bool { return !bytes.Equal(b.Active, b.Persistent) })
+	b.Storage.HasKMS = false
+}
+
+func repairLastKey(w *world, _ string) {
+	w.box("w-2").Storage.HasKMS = true
+	w.reboot("w-2")
 }
 
 func useDHCPOn(link string) func(m *topologyv1.Machine) {
@@ -134,25 +154,20 @@ var volumeStories = []story{
 		ways: []follow{{words: "Correct the link in the patch", do: editSpareWorker(useDHCPOn(fakecluster.Link))}},
 	},
 	{
-		name: "LastStateKeyFails",
+		name: "LastKeyFailed", begin: failLastKey, told: configOf(cluster + "-w-2"), ends: applied(cluster + "-w-2"),
+		ways: []follow{{words: "Correct the cause, and only then reboot the machine with talosctl", do: repairLastKey}},
+	},
+	{
+		name: "RebootAfterLastKeyFailed",
 		begin: func(w *world) {
-			withSpareWorker(func(b *box, m *topologyv1.Machine) {
-				b.FormatVolumes()
-				b.Storage.HasKMS = true
-				encryptSpareWorker(staticKey + "," + brokenKey)(m)
-			})(w)
-			b := w.box("w-2")
-			w.await("the machine is installed", func(w *world) bool { return len(b.Storage.Slots("STATE")) == 2 })
-			w.await("the machine is configured", applied(cluster+"-w-2"))
-			editSpareWorker(encryptSpareWorker(brokenKey))(w, "")
-			w.await("the removal is staged", func(*world) bool { return !bytes.Equal(b.Active, b.Persistent) })
-			b.Storage.HasKMS = false
+			failLastKey(w)
+			w.await("the key has failed", func(w *world) bool {
+				return w.machine(cluster+"-w-2").GetCondition(v1alpha1.TypeConfigApplied).Reason == reasons.LastKeyFailed
+			})
+			operationOn(v1alpha1.OperationReboot)(w, cluster+"-w-2")
 		},
-		told: configOf(cluster + "-w-2"), ends: applied(cluster + "-w-2"),
-		ways: []follow{{words: "Correct the cause before you reboot the machine: talosctl reboot", do: func(w *world, _ string) {
-			w.box("w-2").Storage.HasKMS = true
-			w.reboot("w-2")
-		}}},
+		told: saidBy("workflow"), ends: succeeded("workflow"),
+		ways: []follow{{words: "Follow the ConfigApplied condition of its TalosMachine first", do: repairLastKey}},
 	},
 	{
 		name: "VolumeFailsWithNewKey",
