@@ -195,8 +195,8 @@ func (v configWorkflow) waitReason(o step.Outcome) string {
 }
 
 func (v configWorkflow) refusalReason(o step.Outcome) string {
-	if o.Reason == reasons.KeyNotEnrolled {
-		return reasons.KeyNotEnrolled
+	if o.Reason == reasons.KeyNotEnrolled || o.Reason == reasons.LastKeyFailed {
+		return string(o.Reason)
 	}
 	return v.pendingReason()
 }

@@ -176,7 +176,7 @@ func (o Operation) runGuards(f facts.Cluster, t facts.MachineID) *guard.Refusal 
 // checkNextBoot refuses to stop a machine that may not boot again.
 func checkNextBoot(f facts.Cluster, t facts.MachineID) *guard.Refusal {
 	if m, _ := f.Machine(t); m.Config.LastKeyFailed {
-		return guard.Refuse(reasons.LastKeyFailed, "Follow the ConfigApplied condition of its TalosMachine first",
+		return guard.Refuse(reasons.LastKeyFailed, "Correct the cause that the ConfigApplied condition of its TalosMachine names",
 			"%s may not boot again, because an encryption key of its volume STATE has failed", m.Name)
 	}
 	return nil

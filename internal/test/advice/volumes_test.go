@@ -167,7 +167,7 @@ var volumeStories = []story{
 			operationOn(v1alpha1.OperationReboot)(w, cluster+"-w-2")
 		},
 		told: saidBy("workflow"), ends: succeeded("workflow"),
-		ways: []follow{{words: "Follow the ConfigApplied condition of its TalosMachine first", do: repairLastKey}},
+		ways: []follow{{words: "Correct the cause that the ConfigApplied condition of its TalosMachine names", do: repairLastKey}},
 	},
 	{
 		name: "VolumeFailsWithNewKey",
