@@ -98,13 +98,11 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 	default:
 		f.Unverified = record.Change != ""
 	}
-	switch c := m.GetCondition(v1alpha1.TypeConfigApplied); c.Reason {
-	case reasons.CheckUnmet:
-		f.UnmetCheck = c.Message
-	case reasons.RolloutStopped:
-		f.Stopped = c.Message
-	case reasons.LastKeyFailed:
-		f.LastKeyFailed = true
+	applied := m.GetCondition(v1alpha1.TypeConfigApplied)
+	if f.LastKeyFailed = applied.Reason == reasons.LastKeyFailed; applied.Reason == reasons.CheckUnmet {
+		f.UnmetCheck = applied.Message
+	} else if applied.Reason == reasons.RolloutStopped {
+		f.Stopped = applied.Message
 	}
 	if f.Unverified || f.Reverted || f.Failed != "" {
 		f.Description, f.Origin = record.With(), facts.Origin{Talos: record.TalosVersion(), Revision: record.Revision}

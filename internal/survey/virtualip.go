@@ -40,5 +40,6 @@ func holdsVirtualIP(ctx context.Context, m Machine) (bool, error) {
 		return false, err
 	}
 	network, err := machineconfig.NetworkOf(config.Active)
-	return slices.ContainsFunc(network.VirtualIPs(), func(ip netip.Addr) bool { return linksErr != nil || slices.Contains(candidates, ip) }), err
+	mayHold := func(ip netip.Addr) bool { return linksErr != nil || slices.Contains(candidates, ip) }
+	return slices.ContainsFunc(network.VirtualIPs(), mayHold), err
 }

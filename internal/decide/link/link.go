@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -63,7 +62,7 @@ func assignAliases(aliases []facts.LinkAlias, matches map[string][]string) []str
 			names = append(names, a.Name)
 		case strings.Contains(a.Name, "%d") || len(matches[a.Name]) == 1:
 			for i, l := range free {
-				names, taken = append(names, strings.Replace(a.Name, "%d", strconv.Itoa(i), 1)), append(taken, l)
+				names, taken = append(names, strings.Replace(a.Name, "%d", fmt.Sprint(i), 1)), append(taken, l)
 			}
 		}
 	}

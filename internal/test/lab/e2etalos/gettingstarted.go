@@ -163,5 +163,5 @@ func addressesOf(ctx context.Context, c *talosclient.Client) ([]netip.Addr, erro
 	return addresses, err
 }
 
-// hasUEFI reads the word size of the firmware, which the kernel provides only under UEFI.
+// hasUEFI reads a file that the kernel provides only under UEFI.
 var hasUEFI = hasFile("/sys/firmware/efi/fw_platform_size", "64")

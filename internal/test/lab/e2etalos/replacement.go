@@ -92,7 +92,8 @@ func (s *suite) addSpare(ctx context.Context) error {
 	}
 	m := s.newMachine(memberName(g), v1alpha1.RoleControlPlane, g)
 	p := &m.Spec.ForProvider
-	p.MaintenanceAddress, p.HardwareAddress, p.ConfigPatches = g.MaintenanceAddress.String(), g.HardwareAddress, recipe.ControlPlanes.ConfigPatches
+	p.MaintenanceAddress, p.HardwareAddress = g.MaintenanceAddress.String(), g.HardwareAddress
+	p.ConfigPatches = recipe.ControlPlanes.ConfigPatches
 	for i, patch := range p.ConfigPatches {
 		p.ConfigPatches[i].Inline = strings.ReplaceAll(patch.Inline, "192.0.2.", strings.TrimSuffix(guest.Host.String(), "1"))
 	}

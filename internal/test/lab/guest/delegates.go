@@ -1,6 +1,7 @@
 package guest
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -64,7 +65,7 @@ func delegatedPort(guest netip.Addr, program string) int {
 	return 20000 + 10*int(guest.As4()[3]) + slices.Index(delegatedPrograms, program)
 }
 
-func (d *delegates) serve(listener net.Listener) {
+func (d *delegates) serve(ctx context.Context, listener net.Listener) {
 	for {
 		conn, err := listener.Accept()
 		if err != nil {
@@ -72,7 +73,7 @@ func (d *delegates) serve(listener net.Listener) {
 		}
 		go func() {
 			defer conn.Close() //nolint:errcheck // The session is over.
-			if err := d.handle(conn); err != nil {
+			if err := d.handle(ctx, conn); err != nil {
 				fmt.Fprintf(os.Stderr, "cannot run a control plane program for %s: %v\n", conn.RemoteAddr(), err)
 			}
 		}()
@@ -80,7 +81,7 @@ func (d *delegates) serve(listener net.Listener) {
 }
 
 // handle runs the requested program until the connection ends.
-func (d *delegates) handle(conn net.Conn) error {
+func (d *delegates) handle(ctx context.Context, conn net.Conn) error {
 	peer, err := netip.ParseAddrPort(conn.RemoteAddr().String())
 	if err != nil {
 		return err
@@ -102,7 +103,7 @@ func (d *delegates) handle(conn net.Conn) error {
 		return err
 	}
 	if request.Program == apiServer {
-		stop, err := shareEtcdConnection(&request, peer.Addr())
+		stop, err := shareEtcdConnection(ctx, &request, peer.Addr())
 		if err != nil {
 			return err
 		}

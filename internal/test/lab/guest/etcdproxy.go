@@ -21,7 +21,7 @@ import (
 
 // shareEtcdConnection redirects an API server to a proxy that sends all of its calls over one connection to the etcd member of the guest.
 // An API server opens a connection for each resource type, and an emulated CPU does not complete that many TLS handshakes in time.
-func shareEtcdConnection(request *delegation.Request, guest netip.Addr) (stop func() error, err error) {
+func shareEtcdConnection(ctx context.Context, request *delegation.Request, guest netip.Addr) (stop func() error, err error) {
 	files := map[string][]byte{}
 	request.Args = slices.DeleteFunc(request.Args, func(arg string) bool {
 		flag, value, _ := strings.Cut(arg, "=")
@@ -33,7 +33,7 @@ func shareEtcdConnection(request *delegation.Request, guest netip.Addr) (stop fu
 	if err != nil || !roots.AppendCertsFromPEM(files["--etcd-cafile"]) {
 		return nil, errors.Join(errors.New("cannot read the etcd credentials of the API server"), err)
 	}
-	listener, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", "127.0.0.1:0")
+	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
@@ -51,8 +51,8 @@ func shareEtcdConnection(request *delegation.Request, guest netip.Addr) (stop fu
 	return func() error { defer transport.CloseIdleConnections(); return server.Close() }, nil
 }
 
-// moveStatusToTrailer handles a gRPC response that has only headers. The proxy does not end the stream with those, so the client expects the
-// status in a trailer.
+// moveStatusToTrailer handles a gRPC response that has only headers. The proxy does not end the stream with those, so the client expects
+// the status in a trailer.
 func moveStatusToTrailer(r *http.Response) error {
 	if r.Header.Get("Grpc-Status") == "" {
 		return nil

@@ -159,7 +159,7 @@ func (n *Network) serveControlPlane(ctx context.Context) error {
 		return err
 	}
 	n.undo = append(n.undo, sessions.Close)
-	go n.delegates.serve(sessions)
+	go n.delegates.serve(ctx, sessions)
 	endpoint, err := config.Listen(ctx, "tcp", HostPort(EndpointPort))
 	if err != nil {
 		return err
