@@ -114,7 +114,6 @@ spec:
       cni: none
     vars:
       gateway: 192.0.2.1
-      link: eth0
       vip: 192.0.2.50
     versions:
       kubernetes: v1.35.4
@@ -174,8 +173,14 @@ spec:
     configPatches:
     - inline: |
         apiVersion: v1alpha1
+        kind: LinkAliasConfig
+        name: net0
+        selector:
+          match: "true" # The only Ethernet link. With several, select one by its MAC address, as in docs/recipes.md.
+        ---
+        apiVersion: v1alpha1
         kind: LinkConfig
-        name: ${link}
+        name: net0
         addresses:
           - address: ${address}/24
         routes:
@@ -184,7 +189,12 @@ spec:
         apiVersion: v1alpha1
         kind: Layer2VIPConfig
         name: ${vip}
-        link: ${link}
+        link: net0
+        ---
+        apiVersion: v1alpha1
+        kind: ResolverConfig
+        nameservers:
+          - address: ${gateway}
       substitute: true
     install:
       disk: /dev/sda
@@ -217,8 +227,14 @@ spec:
     configPatches:
     - inline: |
         apiVersion: v1alpha1
+        kind: LinkAliasConfig
+        name: net0
+        selector:
+          match: "true" # The only Ethernet link. With several, select one by its MAC address, as in docs/recipes.md.
+        ---
+        apiVersion: v1alpha1
         kind: LinkConfig
-        name: ${link}
+        name: net0
         addresses:
           - address: ${address}/24
         routes:
@@ -227,7 +243,12 @@ spec:
         apiVersion: v1alpha1
         kind: Layer2VIPConfig
         name: ${vip}
-        link: ${link}
+        link: net0
+        ---
+        apiVersion: v1alpha1
+        kind: ResolverConfig
+        nameservers:
+          - address: ${gateway}
       substitute: true
     install:
       disk: /dev/sda
@@ -260,8 +281,14 @@ spec:
     configPatches:
     - inline: |
         apiVersion: v1alpha1
+        kind: LinkAliasConfig
+        name: net0
+        selector:
+          match: "true" # The only Ethernet link. With several, select one by its MAC address, as in docs/recipes.md.
+        ---
+        apiVersion: v1alpha1
         kind: LinkConfig
-        name: ${link}
+        name: net0
         addresses:
           - address: ${address}/24
         routes:
@@ -270,7 +297,12 @@ spec:
         apiVersion: v1alpha1
         kind: Layer2VIPConfig
         name: ${vip}
-        link: ${link}
+        link: net0
+        ---
+        apiVersion: v1alpha1
+        kind: ResolverConfig
+        nameservers:
+          - address: ${gateway}
       substitute: true
     install:
       disk: /dev/sda
