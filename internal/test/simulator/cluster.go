@@ -48,6 +48,8 @@ type workloadCluster struct {
 	upgrade sync.Mutex           // stands for the mutex in etcd that serialises the checks of upgrades
 	flannel atomic.Bool          // a control plane has deployed Flannel
 
+	election election
+
 	// trust has the distinct CA settings of the API servers that ran most recently.
 	trust []apiServerTrust
 }

@@ -29,6 +29,8 @@
 //	Kubernetes      a real API server per control plane, with its own etcd       one controller manager and one scheduler for all control
 //	                member and its static pod flags: package workload            planes; nodes and pods are simulated
 //	discovery       per cluster ID, TTL of 30 minutes, removed on reset          an in-process registry
+//	virtual IP      the election for a Layer2VIPConfig: its order, the causes    the address is only reported, and receives no traffic;
+//	                of a resignation, and the lease of a lost holder             the election continues without quorum
 //	versions        1.13; 1.12's maintenance server and missing services;        the services that are new in 1.14
 //	                1.14's configurations, and the upgrade to it
 //	usage           processes, containers, memory, sockets, mounts and files     constant numbers from a table of programs; pods that

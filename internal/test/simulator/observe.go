@@ -56,6 +56,7 @@ func (s *system) refresh() {
 		return
 	}
 	s.followEtcd()
+	s.campaign()
 	s.publishNetwork()
 	s.publishVolumes()
 	s.publishMeta()

@@ -52,6 +52,8 @@ func (s *system) endWith(kind endKind) func(context.Context) error {
 // cleanup stops the pods. Failures are ignored, but it can take very long.
 func (s *system) cleanup(taskName, hangFault string) phase {
 	return ignoring(single("cleanup", taskName, func(ctx context.Context) error {
+		s.stoppingPods.Store(true)
+		s.campaign()
 		if hangFault != "" && s.m.faults.has(hangFault) {
 			<-ctx.Done()
 			return ctx.Err()

@@ -130,7 +130,7 @@ func (s *system) publishLink() {
 func (s *system) publishAddresses() {
 	addresses := s.linkAddresses(s.activeConfig())
 	ids := []resource.ID{}
-	for _, prefix := range addresses {
+	for _, prefix := range slices.Concat(addresses, s.virtualIPs()) {
 		ids = append(ids, linkName+"/"+prefix.String())
 		modify(s, network.NewAddressStatus(network.NamespaceName, linkName+"/"+prefix.String()), func(r *network.AddressStatus) {
 			spec := r.TypedSpec()

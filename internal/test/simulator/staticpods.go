@@ -81,6 +81,9 @@ func (p *staticPods) lookAfter(ctx context.Context, kubelet string) {
 			}
 			p.publish()
 		case <-ctx.Done():
+			if p.s.ctx.Err() == nil {
+				p.s.resignWithAPIServer()
+			}
 			removeOthers[*k8s.StaticPodStatus](p.s, nil)
 			return
 		}

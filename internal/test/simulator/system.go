@@ -84,6 +84,9 @@ type system struct {
 	denying atomic.Bool // the API does not know its administrators yet
 	proved  sync.Once   // the version that runs has proved itself
 
+	election     atomic.Pointer[election] // nil until the machine is configured for a virtual IP
+	stoppingPods atomic.Bool              // a reboot, shutdown or reset has reached its cleanup phase
+
 	announcing sync.Mutex // held while discovery is told of the machine, or that it is gone
 
 	mu         sync.Mutex
@@ -205,6 +208,9 @@ func (s *system) close(cut bool) {
 		s.m.fleet.discovery.orphan(s, s.scaled(discoveryTTL))
 		s.backends.close()
 		s.workers.Wait()
+		if e := s.election.Load(); e != nil {
+			e.abandon(s)
+		}
 	})
 }
 
