@@ -47,7 +47,7 @@ func (t *talosCommand) run(ctx context.Context) error {
 	if t.stateDir != "" {
 		fmt.Println("--state-dir is ignored, because each scenario installs its own cluster")
 	}
-	artifacts, err := buildTalos(ctx)
+	artifacts, err := buildTalos(ctx, t.scenarios)
 	if err != nil {
 		return err
 	}
@@ -69,11 +69,11 @@ func (t *talosCommand) run(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-func buildTalos(ctx context.Context) (*talosimage.Artifacts, error) {
+func buildTalos(ctx context.Context, scenarios []string) (*talosimage.Artifacts, error) {
 	if err := guest.CheckHost(); err != nil {
 		return nil, err
 	}
-	return talosimage.Build(ctx, os.Stdout, guest.Host)
+	return talosimage.Build(ctx, os.Stdout, e2etalos.ImageOptions(scenarios))
 }
 
 func (t *talosCommand) runScenario(ctx context.Context) error {

@@ -15,6 +15,7 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 
 	"github.com/maesh/provider-ichor/internal/flags"
+	"github.com/maesh/provider-ichor/internal/test/lab/e2etalos"
 	"github.com/maesh/provider-ichor/internal/test/lab/limits"
 	"github.com/maesh/provider-ichor/internal/test/lab/tools"
 	"github.com/maesh/provider-ichor/internal/test/slow"
@@ -101,9 +102,11 @@ func run(ctx context.Context, bin string, args ...string) error {
 func addTools(app *kingpin.Application, _ string) command {
 	c := app.Command("tools", "Build and cache the external programs for the tests and the demo.")
 	talos := c.Flag("talos", "Build the images and programs of the real Talos lab instead. Run it as root.").Bool()
+	scenarios := c.Flag("scenario", "With --talos, build only for this scenario. May be repeated. Default: all scenarios.").
+		Default(e2etalos.Scenarios()...).Enums(e2etalos.Scenarios()...)
 	return command{clause: c, timeout: after(defaultTimeout), run: func(ctx context.Context) (err error) {
 		if *talos {
-			_, err = buildTalos(ctx)
+			_, err = buildTalos(ctx, *scenarios)
 		} else {
 			_, err = tools.Ensure(ctx, os.Stderr, tools.All()...)
 		}

@@ -104,7 +104,7 @@ func e2e(name string) Part {
 func talos(scenario string) Part {
 	p := lab("talos-"+scenario, "TestTalos/"+scenario)
 	p.Commands = append(p.Commands, "./internal/test/lab/guest/agent")
-	p.Prepare = [][]string{build, {"bin/lab", "tools", "--talos"}}
+	p.Prepare = [][]string{build, {"bin/lab", "tools", "--talos", "--scenario=" + scenario}}
 	return p
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/maesh/provider-ichor/internal/test/lab/guest"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
+	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
 )
 
 // A scenario is a named sequence of checks. It has its own lab, so it depends on no other scenario.
@@ -33,6 +34,11 @@ func Scenarios() []string {
 		names = append(names, s.name)
 	}
 	return names
+}
+
+// ImageOptions returns the options for the images that the named scenarios need.
+func ImageOptions(names []string) talosimage.Options {
+	return talosimage.Options{Host: guest.Host, NextMinor: slices.Contains(names, talosUpgrade.name)}
 }
 
 func findScenario(name string) (scenario, error) {

@@ -24,7 +24,8 @@ import (
 type Artifacts struct {
 	// Talos is the pinned Talos version. Images also has its code as the installer of the next patch version.
 	Talos string
-	// NextMinorTalos is a real release of the next minor version. It has an installer image, but no boot files.
+	// NextMinorTalos is a real release of the next minor version. It has no boot files, and an installer image only with
+	// Options.NextMinor.
 	NextMinorTalos string
 	// Kernel, Initramfs and Cmdline boot a machine that has an empty disk.
 	Kernel, Initramfs, Cmdline string
@@ -40,11 +41,19 @@ type Artifacts struct {
 	Copies string
 }
 
+// Options configure Build.
+type Options struct {
+	// Host is the DNS and NTP server of the guests.
+	Host netip.Addr
+	// NextMinor adds the installer of the next minor Talos version, which needs a second compilation of Talos.
+	NextMinor bool
+}
+
 // A builder holds the inputs of one Build.
 type builder struct {
+	Options
 	dir      string
 	progress io.Writer
-	host     netip.Addr
 
 	debian     Sysroot
 	kubernetes map[string]string
@@ -55,14 +64,14 @@ type builder struct {
 	agent []byte
 }
 
-// Build downloads and builds the artifacts that are not cached yet. Guests use host as their DNS and NTP server.
-func Build(ctx context.Context, progress io.Writer, host netip.Addr) (*Artifacts, error) {
+// Build downloads and builds the artifacts that are not cached yet.
+func Build(ctx context.Context, progress io.Writer, o Options) (*Artifacts, error) {
 	dir, unlock, err := tools.LockCache(ctx, "talos-lab", func() { fmt.Fprintln(progress, "waiting for another build of the Talos lab") })
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	b := &builder{dir: dir, progress: progress, host: host}
+	b := &builder{Options: o, dir: dir, progress: progress}
 	for _, step := range []func(context.Context) error{b.fetchConda, b.fetchDebian, b.compile} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -71,7 +80,7 @@ func Build(ctx context.Context, progress io.Writer, host netip.Addr) (*Artifacts
 	a := &Artifacts{
 		Talos: b.current.version, NextMinorTalos: b.nextMinor.version,
 		Debian: b.debian, Kubernetes: b.kubernetes, Etcd: b.programs[tools.Etcd.Name],
-		Cmdline: cmdline(host), Kubectl: b.programs[tools.Kubectl.Name], Copies: filepath.Join(dir, "copies"),
+		Cmdline: cmdline(o.Host), Kubectl: b.programs[tools.Kubectl.Name], Copies: filepath.Join(dir, "copies"),
 	}
 	return a, b.assemble(ctx, a)
 }
@@ -84,7 +93,7 @@ func (b *builder) assemble(ctx context.Context, a *Artifacts) error {
 	}
 	a.Kernel = b.debian.Path("boot/vmlinuz-" + release)
 	layers := b.kubernetesLayers()
-	for _, talos := range []talosBuild{b.current, b.nextPatch, b.nextMinor} {
+	for _, talos := range b.talosBuilds() {
 		initramfs, err := b.initramfs(ctx, release, talos)
 		if err != nil {
 			return err
@@ -102,7 +111,9 @@ func (b *builder) assemble(ctx context.Context, a *Artifacts) error {
 			return err
 		}
 	}
-	a.Images[emptySchematic+":"+a.NextMinorTalos] = a.Images["installer:"+a.NextMinorTalos]
+	if b.NextMinor {
+		a.Images[emptySchematic+":"+a.NextMinorTalos] = a.Images["installer:"+a.NextMinorTalos]
+	}
 	return nil
 }
 

@@ -75,16 +75,26 @@ func (b *builder) compile(ctx context.Context) (err error) {
 	if b.nextMinor, err = newTalosBuild(ctx, fromNextMinor(machined), fromNextMinor(talosInit), fromNextMinor(installer)); err != nil {
 		return err
 	}
-	b.programs, err = tools.Ensure(ctx, b.progress,
-		machined, talosInit, installer, b.nextPatch.machined, b.nextPatch.installer,
-		b.nextMinor.machined, b.nextMinor.init, b.nextMinor.installer, containerd, shim, tools.Etcd, tools.Etcd37, tools.Kubectl, agent)
-	if err != nil {
+	var programs []tools.Tool
+	for _, talos := range b.talosBuilds() {
+		programs = append(programs, talos.machined, talos.init, talos.installer)
+	}
+	programs = append(programs, containerd, shim, tools.Etcd, tools.Etcd37, tools.Kubectl, agent)
+	if b.programs, err = tools.Ensure(ctx, b.progress, programs...); err != nil {
 		return err
 	}
 	if b.agent, err = os.ReadFile(b.programs[agent.Name]); err != nil {
 		return fmt.Errorf("cannot read the guest agent: %w", err)
 	}
 	return nil
+}
+
+// talosBuilds returns the versions that get an installer image.
+func (b *builder) talosBuilds() []talosBuild {
+	if b.NextMinor {
+		return []talosBuild{b.current, b.nextPatch, b.nextMinor}
+	}
+	return []talosBuild{b.current, b.nextPatch}
 }
 
 // newTalosBuild resolves the version and the source directory of the module that provides the programs.
