@@ -51,11 +51,11 @@ func (s *suite) creationChecks() []probe.Check {
 			Run:  steps(failures.start(s), s.applyInitOutput, s.eventually(rolloutLimit, s.onAll(bootedFromDisk, hasUEFI))),
 		},
 		{Name: "etcd has three voters, and one machine holds the virtual IP", Run: s.healthyControlPlanes()},
-		{Name: "the installation has shown no error", Run: failures.stop},
 		{
 			Name: "kubectl lists the Nodes through the virtual IP, with the kubeconfig from ichorctl",
 			Run:  steps(s.pollEndpoint(&polls), s.listNodesAsInManual, polls.stop(s.out, movedEndpointLimit)),
 		},
+		{Name: "the installation has shown no error", Run: failures.stop},
 	}
 }
 
