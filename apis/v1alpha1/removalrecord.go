@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // A RemovalRecord is the persisted state of a removal, stored as JSON in AnnotationRemovalRecord. It holds the facts that cannot be
@@ -26,6 +27,8 @@ type RemovalRecord struct {
 	KeptOut bool `json:"keptOut,omitempty"`
 	// VirtualIPMoves is the number of attempts to move a virtual IP to another control plane node.
 	VirtualIPMoves int `json:"virtualIPMoves,omitempty"`
+	// VirtualIPMoveAt is the time of the last of those attempts.
+	VirtualIPMoveAt metav1.Time `json:"virtualIPMoveAt,omitzero"`
 	// Completed is true once the removal has finished. The machine is no longer part of the cluster, and this object never configures it
 	// again.
 	Completed bool `json:"completed,omitempty"`

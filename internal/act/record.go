@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -23,13 +25,14 @@ func (a *Actor) recordRemoval(ctx context.Context, lock Lock, mg *v1alpha1.Talos
 		return fmt.Errorf("cannot record the removal of %q: %w", mg.GetName(), err)
 	}
 	return a.writeRecord(ctx, mg, v1alpha1.RemovalRecord{
-		UUID:           r.UUID,
-		BootID:         r.BootID,
-		MemberID:       v1alpha1.FormatMemberID(uint64(r.Member)),
-		Reset:          r.Reset,
-		Resets:         r.Resets,
-		KeptOut:        r.KeptOut,
-		VirtualIPMoves: r.VirtualIPMoves,
+		UUID:            r.UUID,
+		BootID:          r.BootID,
+		MemberID:        v1alpha1.FormatMemberID(uint64(r.Member)),
+		Reset:           r.Reset,
+		Resets:          r.Resets,
+		KeptOut:         r.KeptOut,
+		VirtualIPMoves:  r.VirtualIPMoves,
+		VirtualIPMoveAt: metav1.NewTime(r.VirtualIPMoveAt),
 	})
 }
 

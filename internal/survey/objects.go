@@ -299,7 +299,8 @@ func factsOf(m *v1alpha1.TalosMachine) (facts.Machine, error) {
 		}
 		f.Record = &facts.Record{
 			UUID: strings.ToLower(record.UUID), BootID: record.BootID, Member: facts.MemberID(member),
-			Reset: record.Reset, Resets: record.Resets, KeptOut: record.KeptOut, VirtualIPMoves: record.VirtualIPMoves,
+			Reset: record.Reset, Resets: record.Resets, KeptOut: record.KeptOut,
+			VirtualIPMoves: record.VirtualIPMoves, VirtualIPMoveAt: record.VirtualIPMoveAt.Time,
 		}
 		f.Removed = record.Completed
 	}

@@ -118,8 +118,11 @@ func TestRemoveHolderOfVirtualIP(t *testing.T) {
 	for name, tc := range map[string]struct {
 		candidates []string
 		denies     string
-		restarts   int
+		// podStatusDelay must outlast the steps that precede the first restart.
+		podStatusDelay int
+		restarts       int
 	}{
+		"NoPodStatus":    {candidates: four, podStatusDelay: maxPasses, restarts: 2},
 		"Moved":          {candidates: four, restarts: 1},
 		"NoSuccessor":    {candidates: four[3:], restarts: 3},
 		"Unreadable":     {candidates: four, denies: "Links", restarts: 3},
@@ -133,7 +136,7 @@ func TestRemoveHolderOfVirtualIP(t *testing.T) {
 			for _, candidate := range tc.candidates {
 				b.Machine(candidate).Active = []byte(document)
 			}
-			x.VirtualIP, x.Denies = netip.MustParseAddr("192.0.2.10"), tc.denies
+			x.VirtualIP, x.Denies, x.PodStatusDelay = netip.MustParseAddr("192.0.2.10"), tc.denies, tc.podStatusDelay
 			b.remove("cp-4")
 			b.walk("cp-4")
 			b.removed("cp-4")

@@ -310,8 +310,9 @@ type Record struct {
 	// KeptOut is true if the provider has stopped resetting the machine because no reset wiped it. The provider then only keeps the machine
 	// out of etcd.
 	KeptOut bool
-	// VirtualIPMoves is the number of attempts to move a virtual IP to another machine.
-	VirtualIPMoves int
+	// VirtualIPMoves is the number of attempts to move a virtual IP to another machine, and VirtualIPMoveAt is the time of the last one.
+	VirtualIPMoves  int
+	VirtualIPMoveAt time.Time
 }
 
 // A Mode is the mode in which a machine serves the Talos API.

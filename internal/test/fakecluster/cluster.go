@@ -281,6 +281,7 @@ func (c *Cluster) Settle() {
 	defer c.Unlock()
 	for _, m := range c.Machines {
 		m.advance()
+		m.PodStatusDelay = max(m.PodStatusDelay-1, 0)
 	}
 	for _, m := range c.Machines {
 		m.respondsToClients()

@@ -45,6 +45,7 @@ type Machine struct {
 	Disks               []talos.Disk
 	SystemDisk          string            // in maintenance mode
 	VirtualIP           netip.Addr        // the virtual IP that the machine holds
+	PodStatusDelay      int               // the number of Settle calls until Talos has the status of the static pods again
 	Pods                []talos.StaticPod // overrides the static pods
 	Kubelet             talos.Kubelet
 	Member              uint64 // the etcd member whose data is on the disk; zero if none

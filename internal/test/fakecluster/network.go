@@ -24,12 +24,15 @@ func (m *Machine) links() []talos.Link {
 	return []talos.Link{l}
 }
 
-// RestartKubelet moves a virtual IP to the first other voter that is configured for it. Without one, the machine keeps the address.
+// RestartKubelet moves a virtual IP to the first other voter that is configured for it. Without one, the machine keeps the address. Talos
+// resigns when it removes the status of the API server pod, so the restart has no effect while that status is missing.
 func (a API) RestartKubelet(context.Context) error {
 	m := a.m
 	return a.change("RestartKubelet", func() {
+		hadStatus := m.PodStatusDelay == 0
+		m.PodStatusDelay = 2
 		for _, other := range m.cluster.Machines {
-			if other != m && m.cluster.isVoter(other.Member) && other.up() && bytes.Contains(other.Active, []byte(m.VirtualIP.String())) {
+			if hadStatus && other != m && m.cluster.isVoter(other.Member) && other.up() && bytes.Contains(other.Active, []byte(m.VirtualIP.String())) {
 				other.VirtualIP, m.VirtualIP = m.VirtualIP, netip.Addr{}
 				return
 			}

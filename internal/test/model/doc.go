@@ -71,7 +71,7 @@
 // The main cluster model excludes:
 //
 //   - changes and reboots of workers, which the rollout and operation models cover;
-//   - volumes and holds, which are waits before the point of no return, like an unfinished drain;
+//   - volumes, holds and the move of a virtual IP, which precede the point of no return, like an unfinished drain;
 //   - PodDisruptionBudgets that never allow an eviction, and alarms;
 //   - reads within one survey that happen at different times;
 //   - a process that pauses for one to four minutes between the UUID proof and its call;
