@@ -55,7 +55,7 @@ func Parts() []Part {
 		talos("install"), talos("live-change"), talos("network-cut"), talos("reboot"), talos("rotate-ca"), talos("restore"),
 		talos("kubernetes-upgrade"), talos("talos-upgrade"), talos("restore-survivor"), talos("removal"), talos("shared-hardware"),
 		talos("import"), talosEncryption(), talos("contract-changes"), talos("contract-etcd"),
-		talos("getting-started"), talosControlPlanes("rolling-reboot"), talosControlPlanes("firewall"),
+		talosControlPlanes("getting-started"), talosControlPlanes("rolling-reboot"), talosControlPlanes("firewall"),
 		withRecipes(talosControlPlanes("replace-holder")), withRecipes(talosControlPlanes("replace-failed")),
 	}
 }
@@ -115,7 +115,7 @@ func talosEncryption() Part {
 	return p
 }
 
-// talosControlPlanes returns a part that first installs three control plane nodes, unless the lab has a copy of them.
+// talosControlPlanes returns a part that may have to install three control plane nodes.
 func talosControlPlanes(scenario string) Part {
 	p := talos(scenario)
 	p.IsLong = true

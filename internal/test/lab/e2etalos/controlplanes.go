@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
+
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab/guest"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
@@ -62,6 +64,15 @@ var firewall = withThreeControlPlanes("firewall", func(s *suite) []probe.Check {
 		locked = s.guests[i]
 		return nil
 	}
+	lockOut := func(ctx context.Context) error {
+		return s.withConnections(ctx, func(established map[*guest.Machine]*talosclient.Client) error {
+			stillResponds := func(ctx context.Context) error {
+				return errors.Join(before[locked].isSameBoot(ctx, established[locked]), unreachable(locked)(ctx))
+			}
+			return steps(s.setPatch("firewall", v1alpha1.PatchScopeAll, lockoutPatch),
+				s.eventually(bootLimit, findLocked), s.eventually(queryTimeout, stillResponds))(ctx)
+		})
+	}
 	hasReverted := func(ctx context.Context) error {
 		return errors.Join(
 			s.on(locked, lacksDocument("NetworkRuleConfig"), before[locked].isSameBoot)(ctx), s.reportsRevert(memberName(locked))(ctx))
@@ -71,9 +82,8 @@ var firewall = withThreeControlPlanes("firewall", func(s *suite) []probe.Check {
 	}
 	return []probe.Check{
 		{
-			Name: "a firewall that omits the provider's address blocks new connections to one machine",
-			Run: steps(s.eventually(queryTimeout, read...), s.pollEndpoint(&polls), s.setPatch("firewall", v1alpha1.PatchScopeAll, lockoutPatch),
-				s.eventually(bootLimit, findLocked)),
+			Name: "a firewall that omits the provider's address blocks new connections to one machine, and keeps established ones",
+			Run:  steps(s.eventually(queryTimeout, read...), s.pollEndpoint(&polls), lockOut),
 		},
 		{Name: "that machine reverts the patch without a reboot, and the provider reports the revert", Run: s.eventually(bootLimit, hasReverted)},
 		{
@@ -85,6 +95,27 @@ var firewall = withThreeControlPlanes("firewall", func(s *suite) []probe.Check {
 			),
 		},
 		{Name: "the cluster is healthy after the patch is removed", Run: steps(s.setPatch("firewall", "", ""), s.healthyControlPlanes())},
-		{Name: "the Kubernetes API has stayed available", Run: polls.stop(s.out, movedEndpointLimit)},
+		{Name: "the Kubernetes API has stayed available", Run: polls.stop(s.out, quorumLimit)},
 	}
 })
+
+// withConnections calls use with an established connection to each machine.
+func (s *suite) withConnections(ctx context.Context, use func(map[*guest.Machine]*talosclient.Client) error) error {
+	credentials, err := s.talosContext(ctx)
+	if err != nil {
+		return err
+	}
+	clients := map[*guest.Machine]*talosclient.Client{}
+	for _, g := range s.guests {
+		c, err := talosclient.New(ctx, talosclient.WithConfigContext(credentials), talosclient.WithEndpoints(g.Address.String()))
+		if err != nil {
+			return err
+		}
+		defer c.Close() //nolint:errcheck // All calls have returned.
+		if err := s.await(ctx, queryTimeout, func(ctx context.Context) error { return isReady(ctx, c) }); err != nil {
+			return err
+		}
+		clients[g] = c
+	}
+	return use(clients)
+}

@@ -11,6 +11,7 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/watch"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -36,8 +37,9 @@ func (w *failureWatch) start(s *suite) func(context.Context) error {
 			return err
 		}
 		for _, list := range []client.ObjectList{&corev1.EventList{}, &v1alpha1.TalosClusterList{}, &v1alpha1.TalosMachineList{}} {
-			// The watch outlasts the check that starts it.
-			events, err := kube.Watch(context.WithoutCancel(ctx), list, client.InNamespace(s.namespace))
+			// The watch outlasts the check that starts it. Without a timeout, the API server would end it after 30 to 60 minutes.
+			options := &client.ListOptions{Namespace: s.namespace, Raw: &metav1.ListOptions{TimeoutSeconds: new(int64(24 * 60 * 60))}}
+			events, err := kube.Watch(context.WithoutCancel(ctx), list, options)
 			if err != nil {
 				return err
 			}
@@ -61,13 +63,18 @@ func (w *failureWatch) add(failures []string) {
 	w.seen = append(w.seen, failures...)
 }
 
-// stop returns an error that lists the failures.
 func (w *failureWatch) stop(context.Context) error {
 	w.isStopped.Store(true)
 	for _, events := range w.watches {
 		events.Stop()
 	}
-	if w.readers.Wait(); len(w.seen) == 0 {
+	w.readers.Wait()
+	return nil
+}
+
+// check returns an error that lists the failures. It must follow stop.
+func (w *failureWatch) check(context.Context) error {
+	if len(w.seen) == 0 {
 		return nil
 	}
 	slices.Sort(w.seen)

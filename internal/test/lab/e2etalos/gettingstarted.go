@@ -34,12 +34,19 @@ var threeAndSpare = []guest.Spec{{}, {}, {}, {StaticAddress: true}}
 // gettingStarted creates three control plane nodes behind a virtual IP, with the commands of the manual.
 var gettingStarted = scenario{name: "getting-started", guests: threeAndSpare, checks: func(s *suite) []probe.Check {
 	s.guests = s.guests[:controlPlanes]
-	return append(s.creationChecks(), probe.Check{Name: "the machines shut down, and other scenarios get a copy", Run: s.saveCopy})
+	var failures failureWatch
+	var polls outageMeter
+	return slices.Concat([]probe.Check{{Name: "the lab watches for errors", Run: failures.start(s)}}, s.creationChecks(), []probe.Check{
+		{
+			Name: "kubectl lists the Nodes through the virtual IP, with the kubeconfig from ichorctl",
+			Run:  steps(s.pollEndpoint(&polls), s.listNodesAsInManual, polls.stop(s.out, movedEndpointLimit)),
+		},
+		{Name: "the machines shut down, and other scenarios get a copy", Run: steps(failures.stop, s.saveCopy)},
+		{Name: "the installation has shown no error", Run: failures.check},
+	})
 }}
 
 func (s *suite) creationChecks() []probe.Check {
-	var failures failureWatch
-	var polls outageMeter
 	var boots []func(context.Context) error
 	for _, g := range s.guests {
 		boots = append(boots, func(context.Context) error { return g.PowerOn() }, s.eventually(bootLimit, inMaintenance(g)))
@@ -48,14 +55,9 @@ func (s *suite) creationChecks() []probe.Check {
 		{Name: "three machines with empty disks boot into maintenance mode", Run: steps(boots...)},
 		{
 			Name: "the topology from ichorctl init is installed, and each machine boots from its disk with UEFI",
-			Run:  steps(failures.start(s), s.applyInitOutput, s.eventually(rolloutLimit, s.onAll(bootedFromDisk, hasUEFI))),
+			Run:  steps(s.applyInitOutput, s.eventually(rolloutLimit, s.onAll(bootedFromDisk, hasUEFI))),
 		},
 		{Name: "etcd has three voters, and one machine holds the virtual IP", Run: s.healthyControlPlanes()},
-		{
-			Name: "kubectl lists the Nodes through the virtual IP, with the kubeconfig from ichorctl",
-			Run:  steps(s.pollEndpoint(&polls), s.listNodesAsInManual, polls.stop(s.out, movedEndpointLimit)),
-		},
-		{Name: "the installation has shown no error", Run: failures.stop},
 	}
 }
 
@@ -70,6 +72,9 @@ func (s *suite) applyInitOutput(ctx context.Context) error {
 	var t topology.TalosTopology
 	if err := yaml.UnmarshalStrict([]byte(manifest), &t); err != nil {
 		return fmt.Errorf("cannot parse the output of ichorctl init: %w", err)
+	}
+	if err := expect("the number of control plane nodes from ichorctl init", len(t.Spec.ControlPlanes.Machines), controlPlanes); err != nil {
+		return err
 	}
 	cluster := s.newCluster()
 	settings := cluster.Spec.ForProvider

@@ -35,10 +35,11 @@ type outageMeter struct {
 	cancel   context.CancelFunc
 	attempts sync.WaitGroup
 
-	mu          sync.Mutex
-	lastSuccess time.Time
-	longest     time.Duration
-	successes   int
+	mu           sync.Mutex
+	lastSuccess  time.Time
+	longest      time.Duration
+	longestSince time.Time
+	successes    int
 }
 
 func (m *outageMeter) start(ctx context.Context, subject string, interval time.Duration, attempt condition) {
@@ -65,7 +66,14 @@ func (m *outageMeter) start(ctx context.Context, subject string, interval time.D
 func (m *outageMeter) recordSuccess() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.longest, m.lastSuccess, m.successes = max(m.longest, time.Since(m.lastSuccess)), time.Now(), m.successes+1
+	m.measureGap()
+	m.lastSuccess, m.successes = time.Now(), m.successes+1
+}
+
+func (m *outageMeter) measureGap() {
+	if gap := time.Since(m.lastSuccess); gap > m.longest {
+		m.longest, m.longestSince = gap, m.lastSuccess
+	}
 }
 
 // stop returns a step that ends the measurement, and fails if an outage has exceeded the limit. An outage that has not ended counts too.
@@ -73,8 +81,10 @@ func (m *outageMeter) stop(out io.Writer, limit time.Duration) func(context.Cont
 	return func(context.Context) error {
 		m.cancel()
 		m.attempts.Wait()
-		longest := max(m.longest, time.Since(m.lastSuccess)).Round(100 * time.Millisecond)
-		probe.Printf(out, "        %s responded %d times, with a longest gap of %s\n", m.subject, m.successes, longest)
+		m.measureGap()
+		longest := m.longest.Round(100 * time.Millisecond)
+		probe.Printf(out, "        %s responded %d times, with a longest gap of %s from %s\n",
+			m.subject, m.successes, longest, m.longestSince.Format(time.TimeOnly))
 		if longest > limit || m.successes == 0 {
 			return fmt.Errorf("%s was unavailable for %s, want at most %s", m.subject, longest, limit)
 		}

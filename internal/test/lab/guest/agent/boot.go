@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -22,7 +23,12 @@ func boot() error {
 		if err != nil {
 			return err
 		}
-		if err := unix.InitModule(module, ""); err != nil {
+		var parameters string
+		if strings.HasSuffix(file, "-nf_conntrack.ko") {
+			// In a real cluster, the rules of kube-proxy enable connection tracking. A new firewall keeps only tracked connections.
+			parameters = "enable_hooks=1"
+		}
+		if err := unix.InitModule(module, parameters); err != nil {
 			return fmt.Errorf("cannot load %s: %w", file, err)
 		}
 	}
