@@ -21,9 +21,9 @@ func (o *objects) readTargetVirtualIP(ctx context.Context, a Access, target fact
 }
 
 func holdsVirtualIP(ctx context.Context, m Machine) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
+	linksCtx, cancel := context.WithTimeout(ctx, nodeBudget) // A timeout must leave time to read the configuration.
 	defer cancel()
-	links, linksErr := m.Links(ctx)
+	links, linksErr := m.Links(linksCtx)
 	var candidates []netip.Addr
 	for _, l := range links {
 		for _, p := range l.Addresses {
@@ -35,6 +35,8 @@ func holdsVirtualIP(ctx context.Context, m Machine) (bool, error) {
 	if linksErr == nil && len(candidates) == 0 {
 		return false, nil
 	}
+	ctx, cancel = context.WithTimeout(ctx, nodeBudget)
+	defer cancel()
 	config, err := m.Config(ctx)
 	if err != nil {
 		return false, err

@@ -24,8 +24,8 @@ func (r removal) moveVirtualIP() step.Decision {
 	record := *r.Machine.Record
 	switch {
 	case r.Cluster.TakenAt.Sub(record.VirtualIPMoveAt).Abs() < virtualIPMoveInterval: // Another replica may have recorded a later time.
-		return r.Wait(reasons.MoveVirtualIP, "Waiting for %s to release the virtual IP (attempt %d of %d)",
-			r.Machine.Name, record.VirtualIPMoves, maxVirtualIPMoves)
+		return r.Wait(reasons.MoveVirtualIP, "Waiting for %s to release the virtual IP (attempt %d of %d). "+
+			"Resumes automatically within %s", r.Machine.Name, record.VirtualIPMoves, maxVirtualIPMoves, virtualIPMoveInterval)
 	case record.VirtualIPMoves >= maxVirtualIPMoves:
 		return nil
 	}
