@@ -35,6 +35,7 @@ func (s *suite) await(ctx context.Context, limit time.Duration, c condition) err
 		if err := errors.Join(s.lab.Err(), s.network.Err()); err != nil {
 			return err
 		}
+		started := time.Now()
 		err := s.query(ctx, c)
 		if err == nil {
 			return nil
@@ -46,7 +47,8 @@ func (s *suite) await(ctx context.Context, limit time.Duration, c condition) err
 			nextReport = time.Now().Add(time.Minute)
 			probe.Printf(s.out, "        %s waiting: %s\n", time.Now().Format(time.TimeOnly), strings.ReplaceAll(err.Error(), "\n", "; "))
 		}
-		if err := lab.Pause(ctx, pollInterval); err != nil {
+		// A slow query indicates a busy guest.
+		if err := lab.Pause(ctx, pollInterval+min(2*time.Since(started), 2*pollInterval)); err != nil {
 			return err
 		}
 	}

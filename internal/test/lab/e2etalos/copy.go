@@ -42,7 +42,8 @@ func withThreeControlPlanes(name string, checks func(*suite) []probe.Check) scen
 // copyDir returns the directory of the copy that fits the images and the settings of the lab. A copy is used only on the day on which it
 // was made, so its certificates are recent.
 func (s *suite) copyDir() string {
-	key := sha256.Sum256(fmt.Append(nil, s.artifacts.Images, s.newCluster().Spec.ForProvider.ConfigPatches, s.started.Format(time.DateOnly)))
+	patches := s.newCluster().Spec.ForProvider.ConfigPatches
+	key := sha256.Sum256(fmt.Append(nil, s.artifacts.Images, patches, lowLoadPatch, s.started.Format(time.DateOnly)))
 	return filepath.Join(s.artifacts.Copies, fmt.Sprintf("%x", key[:8]))
 }
 

@@ -31,6 +31,19 @@ const controlPlanes = 3
 // threeAndSpare are the guests of that cluster, and a replacement that stays off until a scenario needs it.
 var threeAndSpare = []guest.Spec{{}, {}, {}, {StaticAddress: true}}
 
+// lowLoadPatch reduces the periodic work of a control plane node, so that three emulated machines fit on two cores.
+const lowLoadPatch = `machine:
+  kubelet:
+    extraArgs:
+      housekeeping-interval: 5m
+cluster:
+  etcd:
+    extraArgs:
+      backend-batch-interval: 5s
+      experimental-watch-progress-notify-interval: 10m
+      log-level: error
+`
+
 // gettingStarted creates three control plane nodes behind a virtual IP, with the commands of the manual.
 var gettingStarted = scenario{name: "getting-started", guests: threeAndSpare, checks: func(s *suite) []probe.Check {
 	s.guests = s.guests[:controlPlanes]
@@ -79,6 +92,8 @@ func (s *suite) applyInitOutput(ctx context.Context) error {
 	cluster := s.newCluster()
 	settings := cluster.Spec.ForProvider
 	t.Spec.Network, t.Spec.ConfigPatches = settings.Network, settings.ConfigPatches
+	t.Spec.ConfigPatches = append(t.Spec.ConfigPatches,
+		v1alpha1.ClusterConfigPatch{Scope: v1alpha1.PatchScopeControlPlane, ConfigPatch: v1alpha1.ConfigPatch{Inline: lowLoadPatch}})
 	cluster.Spec.ForProvider = roster.Cluster(t.Spec)
 	objects := []client.Object{s.newProviderConfig(), cluster}
 	for _, listed := range roster.List(t.Spec) {

@@ -15,7 +15,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/maesh/provider-ichor/internal/test/lab/guest/delegation"
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
@@ -24,9 +23,6 @@ import (
 const (
 	apiServer         = "kube-apiserver"
 	controllerManager = "kube-controller-manager"
-
-	// restartDelay replaces the kubelet's crash backoff, which does not apply to a program on the host.
-	restartDelay = 3 * time.Second
 )
 
 // delegatedPrograms are the programs that a static pod may delegate.
@@ -37,9 +33,14 @@ var delegatedPrograms = []string{apiServer, controllerManager}
 var hostFlags = map[string][]string{
 	apiServer: {
 		"--audit-log-path=", "--etcd-healthcheck-timeout=15s", "--etcd-readycheck-timeout=15s",
-		"--etcd-count-metric-poll-period=0", "--etcd-db-metric-poll-interval=0", "--feature-gates=SizeBasedListCostEstimate=false",
+		"--etcd-count-metric-poll-period=0", "--etcd-db-metric-poll-interval=0",
+		"--feature-gates=SizeBasedListCostEstimate=false,APIServerIdentity=false",
 	},
-	controllerManager: {"--leader-elect=false"},
+	// With these flags, a controller manager waits for its API server instead of exiting. Each restart costs seconds of CPU time.
+	controllerManager: {
+		"--authentication-skip-lookup=true",
+		"--leader-elect-lease-duration=60s", "--leader-elect-renew-deadline=50s", "--leader-elect-retry-period=10s",
+	},
 }
 
 // kubeconfigServer matches the server of a kubeconfig that points to the guest's loopback address.
@@ -50,6 +51,8 @@ type delegates struct {
 	dir string
 	// binaries maps a Kubernetes version to the directory of its programs.
 	binaries map[string]string
+	// starting holds a token while an API server starts.
+	starting chan struct{}
 
 	mu sync.Mutex
 	// sessions maps the port of a program to the function that stops the program and waits for it.
@@ -57,7 +60,7 @@ type delegates struct {
 }
 
 func newDelegates(dir string, binaries map[string]string) *delegates {
-	return &delegates{dir: dir, binaries: binaries, sessions: map[int]func(){}}
+	return &delegates{dir: dir, binaries: binaries, starting: make(chan struct{}, 1), sessions: map[int]func(){}}
 }
 
 // delegatedPort returns the host port of a guest's program.
@@ -102,7 +105,11 @@ func (d *delegates) handle(ctx context.Context, conn net.Conn) error {
 	if err := writeFiles(dir, peer.Addr(), request.Files); err != nil {
 		return err
 	}
+	start := func(_ context.Context, c labkube.Command) (*labkube.Process, error) { return labkube.StartProcess(c) }
 	if request.Program == apiServer {
+		if start, err = d.apiServerStarter(request, port); err != nil {
+			return err
+		}
 		stop, err := shareEtcdConnection(ctx, &request, peer.Addr())
 		if err != nil {
 			return err
@@ -112,12 +119,13 @@ func (d *delegates) handle(ctx context.Context, conn net.Conn) error {
 	if err := json.NewEncoder(conn).Encode(delegation.Reply{Address: HostPort(port)}); err != nil {
 		return err
 	}
-	closed := make(chan struct{})
+	session, end := context.WithCancel(context.WithoutCancel(ctx))
+	defer end()
 	go func() {
 		_, _ = io.Copy(io.Discard, conn) // Any result means that the pod is gone.
-		close(closed)
+		end()
 	}()
-	return supervise(closed, labkube.Command{
+	return supervise(session, start, labkube.Command{
 		Name: request.Program, Path: filepath.Join(d.binaries[request.Version], request.Program), Log: dir + ".log",
 		Args: hostArgs(request, peer.Addr(), dir),
 	})
@@ -137,26 +145,6 @@ func (d *delegates) replace(port int, end func()) {
 func (d *delegates) endAll(guest netip.Addr) {
 	for _, program := range delegatedPrograms {
 		d.replace(delegatedPort(guest, program), nil)
-	}
-}
-
-// supervise keeps a program running until stop closes.
-func supervise(stop <-chan struct{}, command labkube.Command) error {
-	for {
-		process, err := labkube.StartProcess(command)
-		if err != nil {
-			return err
-		}
-		select {
-		case <-stop:
-			return process.Kill()
-		case <-process.Died():
-		}
-		select {
-		case <-stop:
-			return nil
-		case <-time.After(restartDelay):
-		}
 	}
 }
 

@@ -22,17 +22,15 @@ import (
 // shareEtcdConnection redirects an API server to a proxy that sends all of its calls over one connection to the etcd member of the guest.
 // An API server opens a connection for each resource type, and an emulated CPU does not complete that many TLS handshakes in time.
 func shareEtcdConnection(ctx context.Context, request *delegation.Request, guest netip.Addr) (stop func() error, err error) {
-	files := map[string][]byte{}
-	request.Args = slices.DeleteFunc(request.Args, func(arg string) bool {
-		flag, value, _ := strings.Cut(arg, "=")
-		files[flag] = request.Files[value]
-		return slices.Contains([]string{"--etcd-servers", "--etcd-cafile", "--etcd-certfile", "--etcd-keyfile"}, flag)
-	})
-	certificate, err := tls.X509KeyPair(files["--etcd-certfile"], files["--etcd-keyfile"])
+	certificate, err := tls.X509KeyPair(fileOf(*request, "--etcd-certfile"), fileOf(*request, "--etcd-keyfile"))
 	roots := x509.NewCertPool()
-	if err != nil || !roots.AppendCertsFromPEM(files["--etcd-cafile"]) {
+	if err != nil || !roots.AppendCertsFromPEM(fileOf(*request, "--etcd-cafile")) {
 		return nil, errors.Join(errors.New("cannot read the etcd credentials of the API server"), err)
 	}
+	request.Args = slices.DeleteFunc(request.Args, func(arg string) bool {
+		flag, _, _ := strings.Cut(arg, "=")
+		return slices.Contains([]string{"--etcd-servers", "--etcd-cafile", "--etcd-certfile", "--etcd-keyfile"}, flag)
+	})
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err

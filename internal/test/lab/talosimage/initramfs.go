@@ -23,6 +23,8 @@ func cmdline(host netip.Addr) string {
 		"talos.platform=metal console=ttyS0 printk.devkmsg=on talos.dashboard.disabled=1 talos.auditd.disabled=1",
 		// Talos requires the first two arguments. The others override them and reduce the cost of emulation.
 		"slab_nomerge pti=on nopti mitigations=off init_on_alloc=0",
+		"psi=0 audit=0 apparmor=0 nowatchdog hardened_usercopy=off randomize_kstack_offset=off",
+		"talos.environment=GOGC=400 talos.environment=GODEBUG=asyncpreemptoff=1",
 		// With high-resolution timers, an emulated guest spends almost half of its time programming the APIC.
 		"highres=off",
 		// On a busy host, the timer checks of the kernel fail and select a clock that is slow to emulate.
