@@ -40,7 +40,6 @@ cluster:
   etcd:
     extraArgs:
       backend-batch-interval: 5s
-      experimental-watch-progress-notify-interval: 10m
       log-level: error
 `
 
