@@ -21,8 +21,9 @@ func (s *system) linkAddresses(cfg config.Config) []netip.Prefix {
 		return []netip.Prefix{own}
 	}
 	addresses, dhcp, configured := s.deviceAddresses(cfg)
+	names := s.linkNames(cfg)
 	for _, link := range cfg.NetworkCommonLinkConfigs() {
-		if link.Name() != linkName {
+		if !slices.Contains(names, link.Name()) {
 			continue
 		}
 		if !link.Up().ValueOr(true) {
@@ -33,7 +34,7 @@ func (s *system) linkAddresses(cfg config.Config) []netip.Prefix {
 		}
 	}
 	for _, client := range cfg.NetworkDHCPv4Configs() {
-		dhcp = dhcp || client.Name() == linkName
+		dhcp = dhcp || slices.Contains(names, client.Name())
 	}
 	// One document about any link, or one interface entry about this one, and Talos no longer runs DHCP by itself.
 	if dhcp || (!configured && cfg.RunDefaultDHCPOperators()) {

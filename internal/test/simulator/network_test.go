@@ -26,6 +26,10 @@ func TestLinkAddresses(t *testing.T) {
 	link := func(text string) string {
 		return "machine:\n  network:\n    interfaces:\n    - interface: eth0\n" + text
 	}
+	alias := func(match string) string {
+		return "{apiVersion: v1alpha1, kind: LinkAliasConfig, name: net0, selector: {match: '" + match + "'}}\n---\n" +
+			"{apiVersion: v1alpha1, kind: DHCPv4Config, name: net0}\n"
+	}
 	for _, tc := range []struct {
 		reason, config string
 		want           []string
@@ -42,6 +46,8 @@ func TestLinkAddresses(t *testing.T) {
 		{"not selected", "machine: {network: {interfaces: [{deviceSelector: {driver: e1000}, mtu: 9000}]}}\n", []string{own}},
 		{"a document about another link turns DHCP off", "apiVersion: v1alpha1\nkind: LinkConfig\nname: eth1\n", nil},
 		{"a document with DHCP", "apiVersion: v1alpha1\nkind: DHCPv4Config\nname: eth0\n", []string{own}},
+		{"an alias", alias(`link.driver == "virtio_net"`), []string{own}},
+		{"an alias of another link", alias(`link.driver == "e1000"`), nil},
 		{
 			"a document that takes the link down",
 			"apiVersion: v1alpha1\nkind: LinkConfig\nname: eth0\nup: false\naddresses: [{address: " + own + "}]\n",

@@ -111,19 +111,8 @@ func (s *system) publishHardware() {
 	modify(s, runtime.NewVersion(), func(r *runtime.Version) {
 		r.TypedSpec().Name, r.TypedSpec().Version = "Talos", s.version
 	})
-	s.publishLink()
-}
-
-// publishLink writes the one network interface.
-func (s *system) publishLink() {
-	mac := s.m.HardwareAddress()
-	modify(s, network.NewLinkStatus(network.NamespaceName, linkName), func(r *network.LinkStatus) {
-		spec := r.TypedSpec()
-		spec.Index, spec.LinkIndex, spec.Type, spec.MTU = 2, 2, nethelpers.LinkEther, 1500
-		spec.HardwareAddr, spec.PermanentAddr = mac, mac
-		spec.OperationalState, spec.LinkState = nethelpers.OperStateUp, true
-		spec.Driver, spec.BusPath = linkDriver, linkBus
-	})
+	link := s.linkStatus()
+	modify(s, link, func(r *network.LinkStatus) { *r.TypedSpec() = *link.TypedSpec() })
 }
 
 // publishAddresses writes the addresses that the interface has now.

@@ -80,8 +80,9 @@ func (e *election) abandon(s *system) {
 func (s *system) campaign() {
 	var addresses []netip.Addr
 	if s.isControlPlane() && !s.stoppingPods.Load() {
-		for _, v := range s.activeConfig().NetworkVirtualIPConfigs() {
-			if v.Link() == linkName {
+		cfg := s.activeConfig()
+		for _, v := range cfg.NetworkVirtualIPConfigs() {
+			if slices.Contains(s.linkNames(cfg), v.Link()) {
 				addresses = append(addresses, v.VIP())
 			}
 		}
