@@ -55,7 +55,8 @@
 //	                not become ready. Any change restarts the pod, and a scheduler change also restarts the API server. MachineStatus
 //	                reflects this up to 15 s later, and an API server responds 15 s after its pod is ready. The real program receives
 //	                the flags, except for file paths, so an invalid value also breaks it.
-//	etcd            cluster.etcd.extraArgs has an unknown flag: there is no effect until the next boot, in which etcd does not start.
+//	etcd            cluster.etcd.extraArgs has an unknown or reserved flag: there is no effect until the next boot, in which etcd
+//	                does not start.
 //	the CNI         without Flannel, every Node is NotReady and Talos is not ready until Fleet.InstallCNI is called.
 //	the Node        a worker has machine.nodeTaints, or a label in machine.nodeLabels that NodeRestriction rejects (such as
 //	                node-role.kubernetes.io/worker). Talos uses one call, so no labels, taints or nodeAnnotations are applied. Taints in

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
@@ -89,6 +90,7 @@ func (f *Fleet) newEtcdMember(s *system) (etcdService, error) {
 		Scale:        f.opts.Scale,
 		OnChange:     func(etcdmember.Status) { s.kick() },
 		Exits:        etcdExits(s.version, cfg.Cluster().Etcd().ExtraArgs()),
+		Refusal:      etcdRefusal(s.version, cfg.Cluster().Etcd().ExtraArgs()),
 		// Peers see no difference between a member that is cut off and one that is stopped.
 		Faults: func(name string) bool { return s.m.faults.has(name) || (name == FaultEtcdStopped && s.isCutOff()) },
 		Log:    f.log,
@@ -130,6 +132,19 @@ func etcdExits(talos string, extra map[string][]string) error {
 		}
 	}
 	return nil
+}
+
+// etcdRefusal returns the error of Talos for an extra argument that it sets itself.
+func etcdRefusal(talos string, extra map[string][]string) error {
+	denied := "name data-dir listen-peer-urls listen-client-urls auto-tls client-cert-auth cert-file key-file trusted-ca-file " +
+		"peer-auto-tls peer-client-cert-auth peer-cert-file peer-key-file peer-trusted-ca-file "
+	if atLeast(talos, "v1.14") {
+		denied += "feature-gates listen-client-http-urls tls-min-version watch-progress-notify-interval"
+	} else {
+		denied += "experimental-initial-corrupt-check experimental-compact-hash-check-enabled experimental-watch-progress-notify-interval"
+	}
+	_, err := mergeArgs(nil, extra, mergePolicy{denied: strings.Fields(denied)})
+	return err
 }
 
 // A member is a real etcd as the rest of a machine sees it.

@@ -1,6 +1,7 @@
 package etcdmember
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -61,7 +62,7 @@ func (s *Service) live(ctx context.Context, boot *bootstrap) {
 	if ctx.Err() != nil {
 		return
 	}
-	if err != nil {
+	if err := cmp.Or(err, s.o.Refusal); err != nil {
 		s.set(func(st *Status) {
 			*st = Status{State: StateFailed, LastMessage: "Failed to run pre stage: " + err.Error()}
 		})

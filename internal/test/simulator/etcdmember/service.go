@@ -62,6 +62,8 @@ type Options struct {
 	OnChange func(Status)
 	// Exits is why etcd ends as soon as it is started; nil if it does not.
 	Exits error
+	// Refusal is the error with which Talos ends a successful preparation, or nil if Talos starts etcd.
+	Refusal error
 	// Faults reports whether a fault is on.
 	Faults func(name string) bool
 	Log    *slog.Logger
