@@ -392,7 +392,7 @@ func TestUpgradeKeepsKernelArgs(t *testing.T) {
 func TestExperimentalEtcdArgsBlockUpgrade(t *testing.T) {
 	b := newConfigured(t, four[:3], nil)
 	patch := v1alpha1.ClusterConfigPatch{
-		ConfigPatch: v1alpha1.ConfigPatch{Inline: "cluster: {etcd: {extraArgs: {experimental-compact-hash-check-enabled: 'true'}}}"},
+		ConfigPatch: v1alpha1.ConfigPatch{Inline: "cluster: {etcd: {extraArgs: {experimental-compaction-batch-limit: 'true'}}}"},
 	}
 	c := b.cluster()
 	c.Spec.ForProvider.ConfigPatches = []v1alpha1.ClusterConfigPatch{patch}

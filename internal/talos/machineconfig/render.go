@@ -40,7 +40,7 @@ func Render(in Input) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := in.checkFirewall(patched); err != nil {
+	if err := cmp.Or(in.checkFirewall(patched), in.checkEtcdArgs(patched)); err != nil {
 		return nil, err
 	}
 	if patched, err = in.retagPatchedImages(generated, patched); err != nil {

@@ -1,0 +1,48 @@
+package machineconfig
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
+
+	"github.com/maesh/provider-ichor/internal/compat"
+)
+
+// reservedEtcdArgs returns the etcd arguments that a Talos version sets and does not allow in extraArgs.
+func reservedEtcdArgs(talos string) []string {
+	always := []string{
+		"name", "data-dir", "listen-peer-urls", "listen-client-urls",
+		"auto-tls", "client-cert-auth", "cert-file", "key-file", "trusted-ca-file",
+		"peer-auto-tls", "peer-client-cert-auth", "peer-cert-file", "peer-key-file", "peer-trusted-ca-file",
+	}
+	if compat.Newer("v1.14.0", talos) {
+		return append(always,
+			"experimental-initial-corrupt-check", "experimental-compact-hash-check-enabled", "experimental-watch-progress-notify-interval")
+	}
+	return append(always, "feature-gates", "listen-client-http-urls", "tls-min-version", "watch-progress-notify-interval")
+}
+
+// checkEtcdArgs returns an error if a control plane node would not start etcd. Talos accepts the configuration, and detects a reserved
+// argument only at the next boot. The error names the last patch that has the argument.
+func (in *Input) checkEtcdArgs(c coreconfig.Provider) error {
+	if in.Role != RoleControlPlane {
+		return nil
+	}
+	extra := c.Cluster().Etcd().ExtraArgs()
+	for _, arg := range reservedEtcdArgs(in.TalosVersion) {
+		if _, isSet := extra[arg]; !isSet {
+			continue
+		}
+		err := &PatchError{Problem: fmt.Sprintf("it must not set %q in cluster.etcd.extraArgs, because Talos %s reserves that argument and "+
+			"would not start etcd", arg, in.TalosVersion)}
+		for _, p := range slices.Backward(in.Patches) {
+			if err.Name = p.Name; bytes.Contains(p.Data, []byte("etcd")) && bytes.Contains(p.Data, []byte(arg)) {
+				break
+			}
+		}
+		return err
+	}
+	return nil
+}
