@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/ichorctl/scaffold"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/address"
@@ -46,7 +47,7 @@ func (c *Call) newInitCommand() *cobra.Command {
 	cmd.Flags().StringVar(&machines, "machines", "", "Machine addresses, ranges or CIDRs, such as 192.0.2.11-192.0.2.13,192.0.2.32/28")
 	cmd.Flags().StringVar(&opts.Endpoint, "endpoint", "", "Kubernetes API URL (default for a single control plane node: its address)")
 	cmd.Flags().StringVar(&opts.VIP, "vip", "", "Virtual IP that the control plane nodes share; it becomes the default endpoint")
-	cmd.Flags().StringVar(&opts.VIPLink, "vip-link", "", "Network interface for the virtual IP (default: the one in its subnet)")
+	cmd.Flags().StringVar(&opts.VIPLink, "vip-link", "", "Network interface for the virtual IP (default: the interface in the subnet of the virtual IP)")
 	cmd.Flags().IntVar(&opts.ControlPlanes, "control-planes", 0,
 		"Number of control plane nodes: 1, 3 or 5 (default 3, or 1 with fewer than three machines)")
 	cmd.Flags().StringVar(&opts.Talos, "talos", "", "Talos version (default: the newest supported version that the machines run)")
@@ -88,16 +89,24 @@ func (c *Call) generateTopology(ctx context.Context, w scaffold.Options, machine
 	if err != nil {
 		return err
 	}
-	if name := scaffold.EndpointOwner(t); name != "" {
-		fmt.Fprintf(c.Err, "warning: the endpoint is the address of %s, so the Kubernetes API is unreachable while that machine is down. "+
-			"Use --vip or a load balancer\n", name)
-	}
+	c.warnAboutEndpoint(t, found[:t.Spec.ControlPlanes.Count], w.VIPLink)
 	data, err := scaffold.Write(t, found)
 	if err != nil {
 		return err
 	}
 	_, err = unfiltered(c.Out).Write(data)
 	return err
+}
+
+func (c *Call) warnAboutEndpoint(t *topology.TalosTopology, controlPlanes []scaffold.Machine, vipLink string) {
+	if name := scaffold.EndpointOwner(t); name != "" {
+		fmt.Fprintf(c.Err, "warning: the endpoint is the address of %s, so the Kubernetes API is unreachable while that machine is down. "+
+			"Use --vip or a load balancer\n", name)
+	}
+	for _, m := range scaffold.WithoutLink(controlPlanes, vipLink) {
+		fmt.Fprintf(c.Err, "warning: the machine at %s has no link %q. Its links are: %s. Correct --vip-link, or create the link in a patch\n",
+			m.Address, vipLink, talos.DescribeLinks(m.Links))
+	}
 }
 
 // reportSkipped prints why addresses were skipped. It summarizes the unused addresses of a large range in one line.

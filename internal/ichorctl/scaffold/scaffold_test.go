@@ -153,7 +153,7 @@ func TestVirtualIPLink(t *testing.T) {
 		"Shared":      {vip: "192.0.2.10", lastLink: "enp1s0", want: "[enp1s0   ]"},
 		"Different":   {vip: "192.0.2.10", lastLink: "eno1", want: "[ enp1s0 enp1s0 eno1]"},
 		"Requested":   {vip: "203.0.113.10", requested: "storage", lastLink: "eno1", want: "[storage   ]"},
-		"Missing":     {vip: "192.0.2.10", requested: "enp1s0", lastLink: "eno1", want: "are: storage (, 198.51.100.1/24), eno1"},
+		"NotCreated":  {vip: "192.0.2.10", requested: "bond0", lastLink: "eno1", want: "[bond0   ]"},
 		"OtherSubnet": {vip: "203.0.113.10", lastLink: "enp1s0", want: "has no link in that subnet"},
 	} {
 		t.Run(name, func(t *testing.T) {

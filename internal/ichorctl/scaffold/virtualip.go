@@ -51,13 +51,17 @@ func announceVIP(group *topology.ControlPlanes, found []Machine, ip netip.Addr, 
 	return nil
 }
 
-// linkFor returns the requested link if the machine has it. Without a request, it returns the link in the subnet of the virtual IP.
+// WithoutLink returns the machines that do not have the named link. A patch may still create it, as a bond or a VLAN.
+func WithoutLink(machines []Machine, name string) []Machine {
+	return slices.DeleteFunc(slices.Clone(machines), func(m Machine) bool {
+		return name == "" || slices.ContainsFunc(m.Links, func(l talos.Link) bool { return slices.Contains(l.Names(), name) })
+	})
+}
+
+// linkFor returns the requested link. Without a request, it returns the link in the subnet of the virtual IP.
 func (m Machine) linkFor(ip netip.Addr, requested string) (string, error) {
 	if requested != "" {
-		if slices.ContainsFunc(m.Links, func(l talos.Link) bool { return slices.Contains(l.Names(), requested) }) {
-			return requested, nil
-		}
-		return "", fmt.Errorf("invalid --vip-link=%q: the links of the machine at %s are: %s", requested, m.Address, talos.DescribeLinks(m.Links))
+		return requested, nil
 	}
 	var found string
 	for _, l := range m.Links {
