@@ -19,6 +19,9 @@ const (
 	EtcdAllHealthy = "AllMembersHealthy"
 	// EtcdDegraded means that etcd has quorum, but at least one member is a learner, is unhealthy or has an alarm.
 	EtcdDegraded = "Degraded"
+	// MemberJoining means that a new control plane node is joining etcd, and that all other members are healthy. It becomes Degraded if the
+	// install of that machine stalls.
+	MemberJoining = "MemberJoining"
 	// QuorumLost means that too few voters are healthy and reachable to form a quorum. It is also a reason of Ready.
 	QuorumLost = "QuorumLost"
 	// EtcdSplit means that the control plane nodes serve two different etcd clusters. The message names the machines with old data. It is

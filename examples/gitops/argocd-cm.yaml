@@ -108,6 +108,9 @@ data:
     if is("RolledOut", "False") then
       return health("Progressing", "RolledOut")
     end
+    if because("EtcdHealthy", { MemberJoining = true }) then
+      return health("Progressing", "EtcdHealthy")
+    end
     if is("EtcdHealthy", "False") then
       return health("Degraded", "EtcdHealthy")
     end

@@ -70,10 +70,32 @@ func healthOf(f facts.Cluster) etcdHealth {
 		h.reason, h.message = reasons.EtcdSplit, splitMessage(etcd.Stale(f))
 	case etcd.Degraded:
 		h.reason, h.message = reasons.EtcdDegraded, joinDetails(count, etcdProblems(f, is))
+		if isOnlyJoining(f, is) {
+			h.reason = reasons.MemberJoining
+		}
 	default:
 		h.reason, h.message = reasons.EtcdAllHealthy, joinDetails(count, nil)
 	}
 	return h
+}
+
+// isOnlyJoining reports whether a normal install explains every problem of a degraded etcd cluster.
+func isOnlyJoining(f facts.Cluster, h etcd.Health) bool {
+	alarms, known := f.Etcd.Alarms.Get()
+	return known && len(alarms) == 0 && !slices.ContainsFunc(h.Members, func(m etcd.Condition) bool {
+		return len(memberProblems(m)) > 0 && !isJoining(f, m)
+	})
+}
+
+// isJoining reports whether a member is a learner of a normal install, or was promoted and awaits its first health check.
+func isJoining(f facts.Cluster, m etcd.Condition) bool {
+	return slices.ContainsFunc(f.Machines, func(o facts.Machine) bool {
+		if o.Name != cmp.Or(m.Machine, m.AddedFor) {
+			return false
+		}
+		r := install.Check(f, o)
+		return r.IsNormal() && (m.Learner || r.Phase == facts.WaitingForEtcd)
+	})
 }
 
 // splitMessage describes two etcd clusters behind one endpoint. stale names the machines with old data, if they are known.
@@ -145,7 +167,7 @@ func etcdProblems(f facts.Cluster, h etcd.Health) []string {
 // while it joins. Talos before 1.14 does not resume an abandoned learner, and etcd allows only one learner at a time. Removing a learner
 // that is still starting breaks its machine, so the decision is left to the user.
 func describeUnstartedLearner(f facts.Cluster, m etcd.Condition) string {
-	if slices.ContainsFunc(f.Machines, func(o facts.Machine) bool { return o.Name == m.AddedFor && install.Check(f, o).IsNormal() }) {
+	if isJoining(f, m) {
 		return m.AddedFor + " is joining as a learner"
 	}
 	by, address := "", "<a control plane that runs etcd>"

@@ -157,7 +157,7 @@ func (e *external) setConditions(c *v1alpha1.TalosCluster, all ...xpv2.Condition
 
 // progressReasons are the reasons of conditions that are false during a normal bring-up or rollout.
 var progressReasons = []xpv2.ConditionReason{
-	reasons.AwaitingControlPlanes, reasons.Bootstrapping, reasons.EtcdNotBootstrapped, reasons.RollingOut,
+	reasons.AwaitingControlPlanes, reasons.Bootstrapping, reasons.EtcdNotBootstrapped, reasons.MemberJoining, reasons.RollingOut,
 }
 
 // eventType returns Warning for a condition that is not true, unless the condition reports progress.

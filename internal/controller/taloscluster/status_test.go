@@ -155,6 +155,24 @@ func TestConditions(t *testing.T) {
 				Message: "2 of 2 voters are healthy; cp-3 is a learner", Voters: 2, Healthy: 2, Leader: "cp-1",
 			},
 		},
+		"Joining": {
+			reason: "Every control plane but the first is a learner during its install.",
+			facts:  controlPlanes(3, joining(time.Minute)),
+			want: want{
+				Ready: xpv2.ReasonAvailable, EtcdHealthy: reasons.MemberJoining, Transitioning: reasons.StableControlPlaneCount,
+				Message: "2 of 2 voters are healthy; cp-3 is joining as a learner", Voters: 2, Healthy: 2, Leader: "cp-1",
+			},
+		},
+		"JoiningStalled": {
+			reason: "A learner is a problem once its install is overdue.",
+			facts:  controlPlanes(3, joining(time.Hour)),
+			want: want{
+				Ready: xpv2.ReasonAvailable, EtcdHealthy: reasons.EtcdDegraded, Transitioning: reasons.StableControlPlaneCount,
+				Message: "2 of 2 voters are healthy; member a3 was added for cp-3 as a learner and has not started yet, which blocks other members " +
+					"from joining. If this lasts longer than ten minutes, remove it with: talosctl -n 192.0.2.11 etcd remove-member a3",
+				Voters: 2, Healthy: 2, Leader: "cp-1",
+			},
+		},
 		"LearnerLeftBehind": {
 			reason: "A member that was added and not started holds up all others, and only a person can say that nobody starts it.",
 			facts: controlPlanes(3, silent(2), func(f *facts.Cluster) {
@@ -354,5 +372,17 @@ func TestClusterMetricsReportUnreachableEtcd(t *testing.T) {
 				t.Errorf("ichor_etcd_unreachable: -want, +got:\n%s", diff)
 			}
 		})
+	}
+}
+
+// joining makes cp-3 a learner that has not started, in an install whose current phase has the given age.
+func joining(age time.Duration) func(*facts.Cluster) {
+	return func(f *facts.Cluster) {
+		silent(2)(f)
+		f.Machines[2].LastMember, f.Machines[2].Install = 0, facts.Install{Phase: facts.Rebooting, Since: f.TakenAt.Add(-age)}
+		for i := range f.Etcd.Views {
+			members, _ := f.Etcd.Views[i].Members.Get()
+			members[2] = facts.Member{ID: 0xa3, Learner: true, PeerHosts: []string{"192.0.2.13"}}
+		}
 	}
 }

@@ -53,7 +53,7 @@ func clusterOf(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, oper
 // clusterState returns the state of a cluster. A cluster that has not been observed is never reported as healthy.
 func clusterState(c *v1alpha1.TalosCluster, v Cluster) State {
 	busy := slices.ContainsFunc(v.Operations, func(o Operation) bool { return !isFinished(o.Phase) }) ||
-		slices.ContainsFunc(v.Machines(), func(m Machine) bool { return m.Doing != "" })
+		slices.ContainsFunc(v.Machines(), func(m Machine) bool { return m.Doing != "" }) || v.Etcd.Says == reasons.MemberJoining
 	switch {
 	case v.Etcd.Says == reasons.QuorumLost:
 		return Down

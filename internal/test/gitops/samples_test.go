@@ -183,6 +183,9 @@ func clusterSamples() map[string]sample {
 			"EvenControlPlaneCount: 4",
 			inProgress,
 		},
+		"ClusterMemberJoining": {
+			kind, object(kind, ready, synced, no("EtcdHealthy", reasons.MemberJoining, "cp-3")), progressing, "MemberJoining: cp-3", current,
+		},
 		"ClusterOneMemberSick": {kind, object(kind, ready, synced, no("EtcdHealthy", "Degraded", "cp-3")), degraded, "Degraded: cp-3", current},
 		"ClusterWithoutQuorum": {kind, object(kind, no("Ready", "QuorumLost", "1 of 3"), synced), degraded, "QuorumLost: 1 of 3", failed},
 		"ClusterGoingDown": {
