@@ -47,7 +47,8 @@ func (c *Call) newInitCommand() *cobra.Command {
 	cmd.Flags().StringVar(&machines, "machines", "", "Machine addresses, ranges or CIDRs, such as 192.0.2.11-192.0.2.13,192.0.2.32/28")
 	cmd.Flags().StringVar(&opts.Endpoint, "endpoint", "", "Kubernetes API URL (default for a single control plane node: its address)")
 	cmd.Flags().StringVar(&opts.VIP, "vip", "", "Virtual IP that the control plane nodes share; it becomes the default endpoint")
-	cmd.Flags().StringVar(&opts.VIPLink, "vip-link", "", "Network interface for the virtual IP (default: the interface in the subnet of the virtual IP)")
+	cmd.Flags().StringVar(&opts.VIPLink, "vip-link", "",
+		"Network interface for the virtual IP (default: the interface in the subnet of the virtual IP)")
 	cmd.Flags().IntVar(&opts.ControlPlanes, "control-planes", 0,
 		"Number of control plane nodes: 1, 3 or 5 (default 3, or 1 with fewer than three machines)")
 	cmd.Flags().StringVar(&opts.Talos, "talos", "", "Talos version (default: the newest supported version that the machines run)")

@@ -32,7 +32,8 @@ func (a API) RestartKubelet(context.Context) error {
 		hadStatus := m.PodStatusDelay == 0
 		m.PodStatusDelay = 2
 		for _, other := range m.cluster.Machines {
-			if hadStatus && other != m && m.cluster.isVoter(other.Member) && other.up() && bytes.Contains(other.Active, []byte(m.VirtualIP.String())) {
+			isCandidate := m.cluster.isVoter(other.Member) && other.up() && bytes.Contains(other.Active, []byte(m.VirtualIP.String()))
+			if hadStatus && other != m && isCandidate {
 				other.VirtualIP, m.VirtualIP = m.VirtualIP, netip.Addr{}
 				return
 			}
