@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -79,9 +80,10 @@ func TestMachines(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("TALOSCONFIG", file)
+	randomMAC := regexp.MustCompile(`\((\w\w:){5}\w\w,`)
 	datadriven.RunTest(t, "testdata/machines/all.txt", func(t *testing.T, d *datadriven.TestData) string {
 		command, types, _ := strings.Cut(d.Input, "\n")
-		return run(t, kube, types, strings.Fields(command)...)
+		return randomMAC.ReplaceAllString(run(t, kube, types, strings.Fields(command)...), "(MAC,")
 	})
 	t.Run("files", func(t *testing.T) { importsFiles(t, kube, bundle) })
 	for _, call := range fleet.Log().Since(0) {
