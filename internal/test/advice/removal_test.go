@@ -1,6 +1,8 @@
 package advice
 
 import (
+	"fmt"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -135,6 +137,18 @@ var removalStories = []story{
 		ways: []follow{{words: "Resumes automatically when the annotation hold.ichor.maesh.dev/", do: func(w *world, _ string) {
 			w.letGo("w-1")
 		}}},
+	},
+	{
+		name: "VirtualIP",
+		begin: func(w *world) {
+			w.grown(3, four...)
+			w.remove("cp-4")
+			holder := w.box("cp-4") // No other machine is configured for the address, so it does not move.
+			const document = "{apiVersion: v1alpha1, kind: Layer2VIPConfig, name: 192.0.2.99, link: enp1s0}"
+			holder.Active, holder.VirtualIP = fmt.Appendf(nil, "%s\n---\n%s", holder.Active, document), netip.MustParseAddr("192.0.2.99")
+		},
+		told: removalOf("cp-4"), ends: gone("cp-4"),
+		ways: []follow{{words: "Resumes automatically within 30s"}},
 	},
 	{
 		name:  "Absence",
