@@ -68,10 +68,6 @@ name: registry
 endpoint: %[2]s
 interval: 5s
 failureThreshold: 3
----
-apiVersion: v1alpha1
-kind: OOMConfig
-sampleInterval: 1m # Each sample is expensive on an emulated CPU.
 `, guest.Host, guest.HostPort(guest.RegistryPort))
 
 // slowEtcdPatch allows for the latency of an emulated CPU.

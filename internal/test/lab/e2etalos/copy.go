@@ -27,7 +27,7 @@ const objectsFile = "objects.yaml"
 // withThreeControlPlanes returns a scenario that starts with the cluster of Getting started. It boots a copy of that cluster, which it
 // first creates if there is none.
 func withThreeControlPlanes(name string, checks func(*suite) []probe.Check) scenario {
-	return scenario{name: name, guests: threeAndSpare, checks: func(s *suite) []probe.Check {
+	return scenario{name: name, guests: threeAndSpare, usesHostEtcd: true, checks: func(s *suite) []probe.Check {
 		s.guests = s.guests[:controlPlanes]
 		boot := probe.Check{Name: "three control plane nodes boot from their disks, and form a healthy cluster"}
 		if _, err := os.Stat(filepath.Join(s.copyDir(), objectsFile)); err == nil {

@@ -95,7 +95,11 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err := os.MkdirAll(s.snapshotDir(), 0o700); err != nil {
 		return err
 	}
-	if s.network, err = private.Start(ctx, s.lab.Dir, scenario.guests); err != nil {
+	network := guest.Options{Dir: s.lab.Dir, Machines: scenario.guests}
+	if scenario.usesHostEtcd {
+		network.HostEtcd = s.lab.ManagementEtcd()
+	}
+	if s.network, err = private.Start(ctx, network); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.network.Stop()) }()

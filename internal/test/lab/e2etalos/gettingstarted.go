@@ -44,7 +44,7 @@ cluster:
 `
 
 // gettingStarted creates three control plane nodes behind a virtual IP, with the commands of the manual.
-var gettingStarted = scenario{name: "getting-started", guests: threeAndSpare, checks: func(s *suite) []probe.Check {
+var gettingStarted = scenario{name: "getting-started", guests: threeAndSpare, usesHostEtcd: true, checks: func(s *suite) []probe.Check {
 	s.guests = s.guests[:controlPlanes]
 	var failures failureWatch
 	var polls outageMeter
@@ -58,24 +58,25 @@ var gettingStarted = scenario{name: "getting-started", guests: threeAndSpare, ch
 	})
 }}
 
+// creationChecks installs all guests under test as control plane nodes behind the virtual IP.
 func (s *suite) creationChecks() []probe.Check {
 	var boots []func(context.Context) error
 	for _, g := range s.guests {
 		boots = append(boots, func(context.Context) error { return g.PowerOn() }, s.eventually(bootLimit, inMaintenance(g)))
 	}
 	return []probe.Check{
-		{Name: "three machines with empty disks boot into maintenance mode", Run: steps(boots...)},
+		{Name: "the machines with empty disks boot into maintenance mode", Run: steps(boots...)},
 		{
 			Name: "the topology from ichorctl init is installed, and each machine boots from its disk with UEFI",
 			Run:  steps(s.applyInitOutput, s.eventually(rolloutLimit, s.onAll(bootedFromDisk, hasUEFI))),
 		},
-		{Name: "etcd has three voters, and one machine holds the virtual IP", Run: s.healthyControlPlanes()},
+		{Name: "all machines are etcd voters, and one holds the virtual IP", Run: s.healthyControlPlanes()},
 	}
 }
 
 // applyInitOutput adds the settings of the lab to the output of ichorctl init, and creates the resources that Crossplane would compose.
 func (s *suite) applyInitOutput(ctx context.Context) error {
-	addresses := s.guests[0].Address.String() + "-" + s.guests[controlPlanes-1].Address.String()
+	addresses := s.guests[0].Address.String() + "-" + s.guests[len(s.guests)-1].Address.String()
 	manifest, err := s.runCommand(ctx, s.lab.Program("ichorctl"), "init", clusterName,
 		"--machines", addresses, "--vip", guest.VirtualIP.String(), "--kubernetes", talosimage.Kubernetes)
 	if err != nil {
@@ -85,7 +86,7 @@ func (s *suite) applyInitOutput(ctx context.Context) error {
 	if err := yaml.UnmarshalStrict([]byte(manifest), &t); err != nil {
 		return fmt.Errorf("cannot parse the output of ichorctl init: %w", err)
 	}
-	if err := expect("the number of control plane nodes from ichorctl init", len(t.Spec.ControlPlanes.Machines), controlPlanes); err != nil {
+	if err := expect("the number of control plane nodes from ichorctl init", len(t.Spec.ControlPlanes.Machines), len(s.guests)); err != nil {
 		return err
 	}
 	cluster := s.newCluster()

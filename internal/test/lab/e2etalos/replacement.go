@@ -15,26 +15,28 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// replaceHolder verifies the replacement of the healthy control plane node that holds the virtual IP.
-var replaceHolder = withThreeControlPlanes("replace-holder", func(s *suite) []probe.Check {
+// replaceHolder verifies the replacement of the healthy control plane node that holds the virtual IP. It uses only two machines, so that
+// the measured outage includes etcd, and no machine waits for a CPU.
+var replaceHolder = scenario{name: "replace-holder", guests: []guest.Spec{{}, {StaticAddress: true}}, checks: func(s *suite) []probe.Check {
+	s.guests = s.guests[:1]
 	var polls outageMeter
 	var holder *guest.Machine
 	removeHolder := func(ctx context.Context) error {
 		return steps(s.remove(s.member(holder)), s.eventually(bootLimit, inMaintenance(holder)))(ctx)
 	}
-	return []probe.Check{
-		{
-			Name: "a fourth machine joins with the static address recipe of the manual, and becomes a voter",
-			Run: steps(s.pollEndpoint(&polls), s.addSpare, s.eventually(rolloutLimit,
-				s.on(s.spare(), lacksDHCPAddress(s.spare()), isReady, hasVoters(controlPlanes+1)))),
+	return append(s.creationChecks(),
+		probe.Check{
+			Name: "a second machine joins with the static address recipe of the manual, and becomes a voter",
+			Run: steps(s.addSpare, s.eventually(rolloutLimit, s.on(s.spare(), lacksDHCPAddress(s.spare()), isReady, hasVoters(2))),
+				s.healthyControlPlanes()),
 		},
-		{
+		probe.Check{
 			Name: "the holder of the virtual IP leaves etcd and returns to maintenance mode",
-			Run:  steps(s.chooseHolder(&holder), removeHolder, s.healthyControlPlanes()),
+			Run:  steps(s.pollEndpoint(&polls), s.chooseHolder(&holder), removeHolder, s.healthyControlPlanes()),
 		},
-		{Name: "the Kubernetes API was unavailable for at most 10 seconds", Run: polls.stop(s.out, movedEndpointLimit)},
-	}
-})
+		probe.Check{Name: "the Kubernetes API was unavailable for at most 10 seconds", Run: polls.stop(s.out, movedEndpointLimit)},
+	)
+}}
 
 // replaceFailed verifies the replacement of a control plane node that loses power while it holds the virtual IP.
 var replaceFailed = withThreeControlPlanes("replace-failed", func(s *suite) []probe.Check {
@@ -67,7 +69,7 @@ var replaceFailed = withThreeControlPlanes("replace-failed", func(s *suite) []pr
 	}
 })
 
-func (s *suite) spare() *guest.Machine { return s.network.Machines[controlPlanes] }
+func (s *suite) spare() *guest.Machine { return s.network.Machines[len(s.network.Machines)-1] }
 
 func (s *suite) member(g *guest.Machine) *v1alpha1.TalosMachine {
 	return &v1alpha1.TalosMachine{ObjectMeta: s.objectMeta(memberName(g))}

@@ -17,6 +17,8 @@ type scenario struct {
 	guests []guest.Spec
 	// bios makes the guests of the standard installation boot with BIOS and GRUB.
 	bios bool
+	// usesHostEtcd keeps the Kubernetes data on the host. Three emulated etcd members on two cores are too slow to start an API server.
+	usesHostEtcd bool
 	// checks returns the checks without running them. They may share state through the closure.
 	checks func(*suite) []probe.Check
 }

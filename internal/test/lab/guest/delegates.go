@@ -51,6 +51,8 @@ type delegates struct {
 	dir string
 	// binaries maps a Kubernetes version to the directory of its programs.
 	binaries map[string]string
+	// hostEtcd is the URL of the etcd that replaces the members of the guests for Kubernetes data. It may be empty.
+	hostEtcd string
 	// starting holds a token while an API server starts.
 	starting chan struct{}
 
@@ -59,8 +61,8 @@ type delegates struct {
 	sessions map[int]func()
 }
 
-func newDelegates(dir string, binaries map[string]string) *delegates {
-	return &delegates{dir: dir, binaries: binaries, starting: make(chan struct{}, 1), sessions: map[int]func(){}}
+func newDelegates(dir string, binaries map[string]string, hostEtcd string) *delegates {
+	return &delegates{dir: dir, binaries: binaries, hostEtcd: hostEtcd, starting: make(chan struct{}, 1), sessions: map[int]func(){}}
 }
 
 // delegatedPort returns the host port of a guest's program.
@@ -110,7 +112,7 @@ func (d *delegates) handle(ctx context.Context, conn net.Conn) error {
 		if start, err = d.apiServerStarter(request, port); err != nil {
 			return err
 		}
-		stop, err := shareEtcdConnection(ctx, &request, peer.Addr())
+		stop, err := d.connectEtcd(ctx, &request, peer.Addr())
 		if err != nil {
 			return err
 		}
@@ -129,6 +131,15 @@ func (d *delegates) handle(ctx context.Context, conn net.Conn) error {
 		Name: request.Program, Path: filepath.Join(d.binaries[request.Version], request.Program), Log: dir + ".log",
 		Args: hostArgs(request, peer.Addr(), dir),
 	})
+}
+
+// connectEtcd redirects an API server to the etcd that stores its data.
+func (d *delegates) connectEtcd(ctx context.Context, request *delegation.Request, guest netip.Addr) (stop func() error, err error) {
+	if d.hostEtcd == "" {
+		return shareEtcdConnection(ctx, request, guest)
+	}
+	request.Args = append(withEtcd(request.Args, d.hostEtcd), "--etcd-prefix=/guests")
+	return func() error { return nil }, nil
 }
 
 // replace ends the session that uses a port, and records the new one.

@@ -27,15 +27,11 @@ func shareEtcdConnection(ctx context.Context, request *delegation.Request, guest
 	if err != nil || !roots.AppendCertsFromPEM(fileOf(*request, "--etcd-cafile")) {
 		return nil, errors.Join(errors.New("cannot read the etcd credentials of the API server"), err)
 	}
-	request.Args = slices.DeleteFunc(request.Args, func(arg string) bool {
-		flag, _, _ := strings.Cut(arg, "=")
-		return slices.Contains([]string{"--etcd-servers", "--etcd-cafile", "--etcd-certfile", "--etcd-keyfile"}, flag)
-	})
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
-	request.Args = append(request.Args, "--etcd-servers=http://"+listener.Addr().String())
+	request.Args = withEtcd(request.Args, "http://"+listener.Addr().String())
 	transport := &http.Transport{
 		TLSClientConfig: &tls.Config{Certificates: []tls.Certificate{certificate}, RootCAs: roots}, ForceAttemptHTTP2: true, MaxConnsPerHost: 1,
 		DialContext: (&net.Dialer{Timeout: 10 * time.Second}).DialContext, TLSHandshakeTimeout: time.Minute,
@@ -47,6 +43,15 @@ func shareEtcdConnection(ctx context.Context, request *delegation.Request, guest
 	server.Protocols.SetUnencryptedHTTP2(true)
 	go server.Serve(listener) //nolint:errcheck // Serve returns when stop closes the server.
 	return func() error { defer transport.CloseIdleConnections(); return server.Close() }, nil
+}
+
+// withEtcd returns the arguments of an API server that uses the etcd at a URL without TLS.
+func withEtcd(args []string, endpoint string) []string {
+	args = slices.DeleteFunc(args, func(arg string) bool {
+		flag, _, _ := strings.Cut(arg, "=")
+		return slices.Contains([]string{"--etcd-servers", "--etcd-cafile", "--etcd-certfile", "--etcd-keyfile"}, flag)
+	})
+	return append(args, "--etcd-servers="+endpoint)
 }
 
 // moveStatusToTrailer handles a gRPC response that has only headers. The proxy does not end the stream with those, so the client expects

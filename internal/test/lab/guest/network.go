@@ -51,11 +51,24 @@ type Network struct {
 	undo      []func() error
 }
 
-// Start creates the network and its machines. dir holds disks and logs.
-func (ns *Namespace) Start(ctx context.Context, dir string, machines []Spec) (*Network, error) {
+// Options configure a Network.
+type Options struct {
+	// Dir holds disks and logs.
+	Dir      string
+	Machines []Spec
+	// HostEtcd is the URL of an etcd on the host. If it is set, the API servers store their data there, below a prefix of their own.
+	// The members on the machines then serve only Talos.
+	HostEtcd string
+}
+
+// Start creates the network and its machines.
+func (ns *Namespace) Start(ctx context.Context, o Options) (*Network, error) {
 	artifacts := ns.artifacts
-	n := &Network{dir: dir, artifacts: artifacts, delegates: newDelegates(dir, artifacts.Kubernetes), registry: newRegistry(artifacts.Images)}
-	for i, spec := range machines {
+	n := &Network{
+		dir: o.Dir, artifacts: artifacts,
+		delegates: newDelegates(o.Dir, artifacts.Kubernetes, o.HostEtcd), registry: newRegistry(artifacts.Images),
+	}
+	for i, spec := range o.Machines {
 		n.Machines = append(n.Machines, newMachine(n, i+1, spec))
 	}
 	for _, step := range []func(context.Context) error{n.createLinks, n.startDnsmasq, n.serveNTP, n.serveRegistry, n.serveControlPlane} {
