@@ -60,6 +60,8 @@ func worker(w *world) {
 		{
 			fault: "a PodDisruptionBudget that never allows", reason: reasons.DrainBlocked, words: "PodDisruptionBudget \"web\"", then: untouched,
 			begin: func(w *world) {
+				// The pod web blocks the drain only while it is Ready and its budget exists. The pod of the next stage covers both gaps.
+				w.runStuckPod("stuck")
 				w.runPod("web", func(p *corev1.Pod) { p.Labels = map[string]string{"app": "web"} })
 				_, err := k.PolicyV1().PodDisruptionBudgets(apps).Create(context.Background(), &policyv1.PodDisruptionBudget{
 					ObjectMeta: metav1.ObjectMeta{Name: "web"},
@@ -79,11 +81,6 @@ func worker(w *world) {
 				w.change("w-1", func(m *v1alpha1.TalosMachine) {
 					m.Spec.ForProvider.Drain.Timeout = &metav1.Duration{Duration: time.Second}
 				})
-				w.runPod("stuck", func(p *corev1.Pod) { p.Annotations = map[string]string{workload.StopAnnotation: workload.StopNever} })
-				// A pod that sets spec.nodeName after the cordon is not evicted. Without managed fields, it looks like a scheduled pod.
-				_, err := k.CoreV1().Pods(apps).Patch(context.Background(), "stuck", types.MergePatchType,
-					[]byte(`{"metadata":{"managedFields":[{}]}}`), metav1.PatchOptions{})
-				must(w.t, err)
 			},
 			end: func(w *world) { w.letGo("stuck") },
 		},
@@ -249,6 +246,16 @@ func (w *world) runPod(name string, change func(*corev1.Pod)) {
 		}
 		return err
 	})
+}
+
+// runStuckPod runs a pod on the worker that a drain evicts, and that never terminates.
+func (w *world) runStuckPod(name string) {
+	w.t.Helper()
+	w.runPod(name, func(p *corev1.Pod) { p.Annotations = map[string]string{workload.StopAnnotation: workload.StopNever} })
+	// A pod that sets spec.nodeName after the cordon is not evicted. Without managed fields, it looks like a scheduled pod.
+	_, err := w.kubernetes().CoreV1().Pods(apps).Patch(context.Background(), name, types.MergePatchType,
+		[]byte(`{"metadata":{"managedFields":[{}]}}`), metav1.PatchOptions{})
+	must(w.t, err)
 }
 
 // endPod deletes a pod and waits until it is gone: what is told next must not tell of it.
