@@ -35,8 +35,8 @@ data:
     -- A removal with one of these reasons resumes automatically. Any other reason needs user action.
     local waits = {
       AwaitingMachines = true, AwaitingOtherMachines = true, AwaitingWorkers = true, ClusterTransitioning = true,
-      DrainBlocked = true, Held = true, MachineBusy = true, OutcomeUnknown = true, WaitingForAbsence = true,
-      WaitingForLock = true, WaitingForReset = true, WaitingForVolumes = true,
+      DrainBlocked = true, Held = true, MachineBusy = true, MoveVirtualIP = true, OutcomeUnknown = true,
+      WaitingForAbsence = true, WaitingForAPIServer = true, WaitingForLock = true, WaitingForReset = true, WaitingForVolumes = true,
     }
     -- During a teardown, machines report a removal although their TalosMachines are not being deleted.
     if conditions.Removal ~= nil then

@@ -59,7 +59,8 @@ spec:
           (c.type == 'ConfigApplied' &&
             c.reason in ['ConfigRejected', 'MachineNotAllowed', 'Reverted', 'RolledBack', 'RolloutStopped', 'VersionDiffers']) ||
           (c.type == 'Removal' && !(c.reason in ['AwaitingOtherMachines', 'AwaitingWorkers', 'ClusterTransitioning', 'DrainBlocked', 'Held',
-            'MachineBusy', 'OutcomeUnknown', 'WaitingForAbsence', 'WaitingForLock', 'WaitingForReset', 'WaitingForVolumes']))))
+            'MachineBusy', 'MoveVirtualIP', 'OutcomeUnknown', 'WaitingForAbsence', 'WaitingForAPIServer', 'WaitingForLock',
+            'WaitingForReset', 'WaitingForVolumes']))))
       current: >-
         !has(metadata.deletionTimestamp) &&
         status.conditions.exists(c, c.type == 'Ready' && c.status == 'True') &&

@@ -17,12 +17,21 @@ import (
 )
 
 // matchControlPlane records why the target is not serving Kubernetes, if it is a running control plane node that is not being deleted.
+// Before the removal of a control plane node starts, it does so for all of them.
 func (o *objects) matchControlPlane(ctx context.Context, a Access, r nodeReader, target facts.MachineID) {
+	precedesRemoval := slices.ContainsFunc(o.machines, func(m facts.Machine) bool {
+		return m.ID == target && m.Role == facts.ControlPlane && m.Deleting && m.Record == nil
+	})
 	for i := range o.machines {
 		m := &o.machines[i]
 		live, _ := m.Live.Get()
-		node, _ := m.Node.Get()
-		if m.ID == target && m.Role == facts.ControlPlane && !m.Deleting && live.Stage == stageRunning && node.Exists {
+		node, isKnown := m.Node.Get()
+		isRunningTarget := m.ID == target && !m.Deleting && live.Stage == stageRunning && node.Exists
+		switch {
+		case m.Role != facts.ControlPlane || !isKnown || live.Mode != facts.Configured:
+		case precedesRemoval && !node.Exists:
+			m.ServingProblem = "its Node is not registered"
+		case precedesRemoval, isRunningTarget:
 			m.ServingProblem = whyNotServing(ctx, a, r.kube, *m, node.Name)
 		}
 	}

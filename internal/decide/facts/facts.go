@@ -232,7 +232,8 @@ type Machine struct {
 	// Live is the state that the machine reports. It is unknown if the machine is unreachable or does not belong to this cluster.
 	Live Known[Live]
 
-	// ServingProblem explains why a control plane cannot serve the Kubernetes API, or is empty. It is only set for the target of a survey.
+	// ServingProblem explains why a control plane cannot serve the Kubernetes API, or is empty. It is set for the target of a survey, and
+	// for all control planes before the removal of one starts.
 	ServingProblem string
 
 	// Node is the Node of the machine, read from the Kubernetes API of the workload cluster.

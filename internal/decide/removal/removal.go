@@ -171,6 +171,7 @@ func (r removal) start() step.Decision {
 		r.checkGuards,
 		r.checkVolumes,
 		r.waitForChecks,
+		r.waitForAPIServer,
 		r.record,
 		r.drainNode,
 		r.waitIfHeld,

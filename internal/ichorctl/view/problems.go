@@ -19,7 +19,8 @@ var transientReasons = []xpv2.ConditionReason{
 	reasons.NeedsReboot, reasons.LastKnown, reasons.VersionDiffers, reasons.Upgrading, reasons.WaitingForSnapshot, reasons.Rebooting,
 	reasons.AwaitingMachines, reasons.ClusterTransitioning, reasons.WaitingForLock, reasons.WaitingForVolumes, reasons.WaitingForAbsence,
 	reasons.MachineBusy, reasons.WaitingForReset, reasons.AwaitingWorkers, reasons.AwaitingOtherMachines, reasons.OutcomeUnknown,
-	reasons.MoveVirtualIP, reasons.MemberJoining, xpv2.ReasonCreating, xpv2.ReasonDeleting, xpv2.ReasonUnavailable,
+	reasons.MoveVirtualIP, reasons.WaitingForAPIServer, reasons.MemberJoining,
+	xpv2.ReasonCreating, xpv2.ReasonDeleting, xpv2.ReasonUnavailable,
 }
 
 // needsIntervention reports whether a condition requires manual action.

@@ -374,7 +374,7 @@ func TestRemovalWaitReasonsMapToHealth(t *testing.T) {
 	goOn := []xpv2.ConditionReason{
 		reasons.ClusterTransitioning, reasons.WaitingForLock, reasons.DrainBlocked, reasons.OutcomeUnknown,
 		reasons.WaitingForVolumes, reasons.Held, reasons.WaitingForAbsence, reasons.MachineBusy,
-		reasons.WaitingForReset, reasons.AwaitingWorkers, reasons.AwaitingOtherMachines,
+		reasons.WaitingForReset, reasons.AwaitingWorkers, reasons.AwaitingOtherMachines, reasons.MoveVirtualIP, reasons.WaitingForAPIServer,
 	}
 	needPeople := []xpv2.ConditionReason{
 		reasons.MachineUnreachable, reasons.DiskNotWiped, reasons.NodeUnknown, reasons.NotAllowed,
