@@ -148,11 +148,14 @@ func leaderOf(f facts.Cluster, id facts.MemberID) string {
 func etcdProblems(f facts.Cluster, h etcd.Health) []string {
 	var problems []string
 	for _, m := range h.Members {
-		if m.Unstarted {
+		switch {
+		case m.AddedFor != "" && isJoining(f, m):
+			problems = append(problems, m.AddedFor+" is joining as a learner")
+		case m.Unstarted:
 			problems = append(problems, describeUnstartedLearner(f, m))
-			continue
+		default:
+			problems = append(problems, memberProblems(m)...)
 		}
-		problems = append(problems, memberProblems(m)...)
 	}
 	switch {
 	case !f.Etcd.Alarms.IsKnown():
@@ -167,9 +170,6 @@ func etcdProblems(f facts.Cluster, h etcd.Health) []string {
 // while it joins. Talos before 1.14 does not resume an abandoned learner, and etcd allows only one learner at a time. Removing a learner
 // that is still starting breaks its machine, so the decision is left to the user.
 func describeUnstartedLearner(f facts.Cluster, m etcd.Condition) string {
-	if isJoining(f, m) {
-		return m.AddedFor + " is joining as a learner"
-	}
 	by, address := "", "<a control plane that runs etcd>"
 	if m.AddedFor != "" {
 		by = " for " + m.AddedFor

@@ -163,6 +163,20 @@ func TestConditions(t *testing.T) {
 				Message: "2 of 2 voters are healthy; cp-3 is joining as a learner", Voters: 2, Healthy: 2, Leader: "cp-1",
 			},
 		},
+		"JoiningStarted": {
+			reason: "A learner can start before its machine reports the member ID.",
+			facts: controlPlanes(3, func(f *facts.Cluster) {
+				joining(time.Minute)(f)
+				for i := range f.Etcd.Views {
+					members, _ := f.Etcd.Views[i].Members.Get()
+					members[2].Name = "cp-3"
+				}
+			}),
+			want: want{
+				Ready: xpv2.ReasonAvailable, EtcdHealthy: reasons.MemberJoining, Transitioning: reasons.StableControlPlaneCount,
+				Message: "2 of 2 voters are healthy; cp-3 is joining as a learner", Voters: 2, Healthy: 2, Leader: "cp-1",
+			},
+		},
 		"JoiningStalled": {
 			reason: "A learner is a problem once its install is overdue.",
 			facts:  controlPlanes(3, joining(time.Hour)),

@@ -46,7 +46,8 @@ type Condition struct {
 	facts.Member
 	// Machine is the name of the machine that runs the member, matched by member ID, or empty.
 	Machine string
-	// Unstarted is true for a learner that was added but never started. AddedFor is the machine that has its peer address.
+	// Unstarted is true for a learner that was added but never started. AddedFor is the machine that has the peer address of a learner
+	// that is unstarted, or that no machine reports as its own yet.
 	Unstarted bool
 	AddedFor  string
 	// Healthy is unknown if the member is unreachable.
@@ -134,7 +135,9 @@ func conditionOf(f facts.Cluster, e facts.Member) Condition {
 	if m, ok := Owner(f, e.ID); ok {
 		c.Machine = m.Name
 	}
-	for _, m := range filterMachines(f, func(m *facts.Machine) bool { return c.Unstarted && hasAddressOf(*m, e) }) {
+	for _, m := range filterMachines(f, func(m *facts.Machine) bool {
+		return (c.Unstarted || (e.Learner && c.Machine == "")) && hasAddressOf(*m, e)
+	}) {
 		c.AddedFor = m.Name
 	}
 	for _, v := range f.Etcd.Views {
