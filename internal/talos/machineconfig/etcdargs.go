@@ -1,8 +1,8 @@
 package machineconfig
 
 import (
-	"bytes"
 	"fmt"
+	"regexp"
 	"slices"
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
@@ -37,8 +37,9 @@ func (in *Input) checkEtcdArgs(c coreconfig.Provider) error {
 		}
 		err := &PatchError{Problem: fmt.Sprintf("it must not set %q in cluster.etcd.extraArgs, because Talos %s reserves that argument and "+
 			"would not start etcd", arg, in.TalosVersion)}
+		mentions := regexp.MustCompile(`(?s)etcd.*extraArgs(.*[^\w-])?` + arg + `[^\w-]`)
 		for _, p := range slices.Backward(in.Patches) {
-			if err.Name = p.Name; bytes.Contains(p.Data, []byte("etcd")) && bytes.Contains(p.Data, []byte(arg)) {
+			if err.Name = p.Name; mentions.Match(p.Data) {
 				break
 			}
 		}

@@ -20,7 +20,8 @@ func TestReservedEtcdArgs(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			_, err := Render(testInput(t, func(in *Input) {
 				in.TalosVersion = tc.talos
-				in.Patches = patches("machine: {}", "cluster: {etcd: {extraArgs: {"+tc.arg+": x}}}", "machine: {}")
+				in.Patches = patches("machine: {}", "cluster: {etcd: {extraArgs: {"+tc.arg+": x}}}",
+					"cluster: {etcd: {extraArgs: {other-"+tc.arg+": x}}}")
 			}))
 			switch pe, ok := errors.AsType[*PatchError](err); {
 			case !tc.isRefused && err == nil:
