@@ -1,11 +1,13 @@
 package simulator
 
 import (
+	"slices"
 	"strings"
 
 	networkpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/network"
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	"github.com/siderolabs/talos/pkg/machinery/config"
+	configconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 	"github.com/siderolabs/talos/pkg/machinery/proto"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
@@ -23,7 +25,8 @@ func (s *system) linkStatus() *network.LinkStatus {
 
 // linkNames returns the name of the link, followed by the first alias that selects it.
 func (s *system) linkNames(cfg config.Config) []string {
-	for _, alias := range cfg.NetworkLinkAliasConfigs() {
+	byName := func(a, b configconfig.NetworkLinkAliasConfig) int { return strings.Compare(a.Name(), b.Name()) }
+	for _, alias := range slices.SortedFunc(slices.Values(cfg.NetworkLinkAliasConfigs()), byName) {
 		link, matches := &networkpb.LinkStatusSpec{}, false
 		err := proto.ResourceSpecToProto(s.linkStatus(), link)
 		if err == nil {
