@@ -30,11 +30,12 @@ func withThreeControlPlanes(name string, checks func(*suite) []probe.Check) scen
 	return scenario{name: name, guests: threeAndSpare, usesHostEtcd: true, checks: func(s *suite) []probe.Check {
 		s.guests = s.guests[:controlPlanes]
 		boot := probe.Check{Name: "three control plane nodes boot from their disks, and form a healthy cluster"}
+		serve := s.eventually(bootLimit, s.allAPIServersAreReady)
 		if _, err := os.Stat(filepath.Join(s.copyDir(), objectsFile)); err == nil {
-			boot.Run = steps(s.loadDisks, s.powerOn, s.loadObjects, s.healthyControlPlanes())
+			boot.Run = steps(s.loadDisks, s.powerOn, s.loadObjects, s.healthyControlPlanes(), serve)
 			return append([]probe.Check{boot}, checks(s)...)
 		}
-		boot.Run = steps(s.saveCopy, s.powerOn, s.lab.StartProvider, s.lab.AwaitProvider, s.healthyControlPlanes())
+		boot.Run = steps(s.saveCopy, s.powerOn, s.lab.StartProvider, s.lab.AwaitProvider, s.healthyControlPlanes(), serve)
 		return append(append(s.creationChecks(), boot), checks(s)...)
 	}}
 }

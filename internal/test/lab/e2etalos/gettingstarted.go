@@ -149,9 +149,13 @@ func (s *suite) healthyControlPlanes() func(context.Context) error {
 		for _, g := range s.guests {
 			names = append(names, memberName(g))
 		}
-		hasHolder := func(ctx context.Context) error { _, err := s.holderOfVirtualIP(ctx); return err }
-		return s.eventually(rolloutLimit, s.onAll(isReady, hasVoters(len(names))), hasHolder, s.hasNodes(names...), s.settled)(ctx)
+		return s.eventually(rolloutLimit, s.onAll(isReady, hasVoters(len(names))), s.hasHolder, s.hasNodes(names...), s.settled)(ctx)
 	}
+}
+
+func (s *suite) hasHolder(ctx context.Context) error {
+	_, err := s.holderOfVirtualIP(ctx)
+	return err
 }
 
 // holderOfVirtualIP returns an error unless exactly one machine has the virtual IP.

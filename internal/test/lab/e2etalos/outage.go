@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/maesh/provider-ichor/internal/test/lab/guest"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
@@ -95,44 +97,65 @@ func (m *outageMeter) stop(out io.Writer, limit time.Duration) func(context.Cont
 // pollEndpoint returns a step that starts to read from the Kubernetes API every second, each time over a new connection.
 func (s *suite) pollEndpoint(m *outageMeter) func(context.Context) error {
 	return func(ctx context.Context) error {
-		kubeconfig, err := s.credential(ctx, "kubeconfig")
-		if err != nil {
-			return err
+		c, host, err := s.apiClient(ctx)
+		if err == nil {
+			m.start(ctx, "the Kubernetes API at "+host, time.Second, respondsOK(c, host+"/api/v1/namespaces/default"))
 		}
-		config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
-		if err != nil {
-			return err
-		}
-		tlsConfig, err := rest.TLSConfigFor(config)
-		if err != nil {
-			return err
-		}
-		c := &http.Client{Transport: &http.Transport{TLSClientConfig: tlsConfig, DisableKeepAlives: true}}
-		m.start(ctx, "the Kubernetes API at "+config.Host, time.Second, func(ctx context.Context) error {
-			request, err := http.NewRequestWithContext(ctx, http.MethodGet, config.Host+"/api/v1/namespaces/default", http.NoBody)
-			if err != nil {
-				return err
-			}
-			response, err := c.Do(request)
-			if err != nil {
-				return err
-			}
-			return errors.Join(expect("the status", response.StatusCode, http.StatusOK), response.Body.Close())
-		})
-		return nil
+		return err
 	}
 }
 
-// pollQuorum returns a step that starts to list the etcd members on each machine in turn. That read needs quorum.
-func (s *suite) pollQuorum(m *outageMeter) func(context.Context) error {
+// allAPIServersAreReady is met when the API server of each machine is ready. A Ready Node does not imply that.
+func (s *suite) allAPIServersAreReady(ctx context.Context) error {
+	c, _, err := s.apiClient(ctx)
+	if err != nil {
+		return err
+	}
+	return forEach(s.guests, func(g *guest.Machine) error {
+		return respondsOK(c, "https://"+netip.AddrPortFrom(g.Address, guest.EndpointPort).String()+"/readyz")(ctx)
+	})
+}
+
+// apiClient returns a client that opens a connection for each request, and the server of the published kubeconfig.
+func (s *suite) apiClient(ctx context.Context) (*http.Client, string, error) {
+	kubeconfig, err := s.credential(ctx, "kubeconfig")
+	if err != nil {
+		return nil, "", err
+	}
+	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
+	if err != nil {
+		return nil, "", err
+	}
+	tlsConfig, err := rest.TLSConfigFor(config)
+	return &http.Client{Transport: &http.Transport{TLSClientConfig: tlsConfig, DisableKeepAlives: true}}, config.Host, err
+}
+
+func respondsOK(c *http.Client, url string) condition {
 	return func(ctx context.Context) error {
-		var turn atomic.Int64
-		m.start(ctx, "the etcd quorum", 3*time.Second, func(ctx context.Context) error {
-			return s.on(s.guests[int(turn.Add(1))%len(s.guests)], func(ctx context.Context, c *talosclient.Client) error {
-				_, err := c.EtcdMemberList(ctx, &machineapi.EtcdMemberListRequest{QueryLocal: true})
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
+		if err != nil {
+			return err
+		}
+		response, err := c.Do(request)
+		if err != nil {
+			return err
+		}
+		return errors.Join(expect("the status of "+url, response.StatusCode, http.StatusOK), response.Body.Close())
+	}
+}
+
+// keepsQuorum returns a step that runs another step, and fails unless etcd keeps quorum meanwhile. It lists the etcd members on each
+// machine in turn, which needs quorum. It keeps its connections, because a TLS handshake takes a busy guest several seconds.
+func (s *suite) keepsQuorum(step func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		return s.withConnections(ctx, func(clients map[*guest.Machine]*talosclient.Client) error {
+			var m outageMeter
+			var turn atomic.Int64
+			m.start(ctx, "the etcd quorum", 3*time.Second, func(ctx context.Context) error {
+				_, err := clients[s.guests[int(turn.Add(1))%len(s.guests)]].EtcdMemberList(ctx, &machineapi.EtcdMemberListRequest{QueryLocal: true})
 				return err
-			})(ctx)
+			})
+			return errors.Join(step(ctx), m.stop(s.out, quorumLimit)(ctx))
 		})
-		return nil
 	}
 }

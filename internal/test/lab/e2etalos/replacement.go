@@ -59,7 +59,8 @@ var replaceFailed = withThreeControlPlanes("replace-failed", func(s *suite) []pr
 		{
 			Name: "the holder of the virtual IP loses power, and the replacement takes its place in etcd",
 			Run: steps(s.pollEndpoint(&polls), s.chooseHolder(&failed), func(context.Context) error { return failed.PowerOff() },
-				s.addSpare, s.eventually(bootLimit, requestRemoval), s.eventually(rolloutLimit, s.onAll(isReady, hasVoters(controlPlanes)))),
+				s.eventually(bootLimit, s.hasHolder), s.addSpare, s.eventually(bootLimit, requestRemoval),
+				s.eventually(rolloutLimit, s.onAll(isReady, hasVoters(controlPlanes)))),
 		},
 		{
 			Name: "the removal ends when the unwiped disk is accepted, and the cluster is healthy",
