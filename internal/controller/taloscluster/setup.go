@@ -70,7 +70,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 }
 
 func newReconciler(mgr ctrl.Manager, o wiring.Options, conn *connector, record event.Recorder) *managed.Reconciler {
-	opts := append(wiring.ManagedOptions(o, managed.ControllerName(v1alpha1.TalosClusterGroupKind.String()), record),
+	opts := append(wiring.ManagedOptions(o, managed.ControllerName(v1alpha1.TalosClusterGroupKind.String()), record, conn.with.uncached),
 		managed.WithTypedExternalConnector[*v1alpha1.TalosCluster](conn),
 		managed.WithFinalizer(resource.NewAPIFinalizer(mgr.GetClient(), v1alpha1.FinalizerCluster)),
 		managed.WithInitializers(),         // The external name is the cluster ID from the PKI.

@@ -59,11 +59,12 @@ func TestClusterPollsAreSpread(t *testing.T) {
 func TestReconcileOutlastsSurveys(t *testing.T) {
 	w := newWorld(t, importedCluster())
 	var allowed time.Duration
-	conn := &connector{usage: resource.ModernTrackerFn(func(ctx context.Context, _ resource.ModernManaged) error {
+	conn := &connector{with: external{uncached: w.api}}
+	conn.usage = resource.ModernTrackerFn(func(ctx context.Context, _ resource.ModernManaged) error {
 		deadline, _ := ctx.Deadline()
 		allowed = time.Until(deadline)
 		return errors.New("the test ends the reconcile here")
-	})}
+	})
 	r := newReconciler(&xpfake.Manager{Client: w.api, Scheme: w.api.Scheme()}, wiring.Options{Options: kit.Controllers(poll)}, conn, &events{})
 	if _, err := w.pass(r); err != nil {
 		t.Fatal(err)

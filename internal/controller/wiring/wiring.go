@@ -73,12 +73,12 @@ func NewRecorder(mgr ctrl.Manager, o Options, name string) event.Recorder {
 }
 
 // ManagedOptions returns the reconciler options that both managed kinds use.
-func ManagedOptions(o Options, name string, record event.Recorder) []managed.ReconcilerOption {
+func ManagedOptions(o Options, name string, record event.Recorder, uncached client.Reader) []managed.ReconcilerOption {
 	opts := []managed.ReconcilerOption{
 		// Both kinds can find their external resource after an interrupted Create: a cluster by its PKI, and a machine by its UUID.
 		managed.WithDeterministicExternalName(true),
 		managed.WithLogger(o.Logger.WithValues("controller", name)),
-		managed.WithRecorder(record),
+		managed.WithRecorder(requeue.OmitStaleWarnings(record, uncached)),
 		managed.WithTimeout(survey.ReconcileTimeout),
 		managed.WithPollInterval(o.PollInterval),
 	}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	testclock "k8s.io/utils/clock/testing"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 )
 
 // heard records the messages of events, with the annotations that they came with.
@@ -62,5 +63,23 @@ func TestRecorder(t *testing.T) {
 	}
 	if n := len(r.history.last); n != 1 {
 		t.Errorf("%d remarks are remembered, want 1: those that hold nothing back must be forgotten", n)
+	}
+}
+
+func TestOmitStaleWarnings(t *testing.T) {
+	object := func(name, version string) *corev1.Secret {
+		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: name, ResourceVersion: version}}
+	}
+	var got []string
+	r := OmitStaleWarnings(heard{messages: &got}, fake.NewClientBuilder().WithObjects(object("cp-1", "2")).Build())
+
+	r.Event(object("cp-1", "2"), event.Warning("Failed", errors.New("current")))
+	r.Event(object("cp-1", "1"), event.Warning("Failed", errors.New("stale")))
+	r.WithAnnotations("k", "v").Event(object("cp-1", "1"), event.Warning("Failed", errors.New("stale")))
+	r.WithAnnotations("k", "v").Event(object("cp-1", "1"), event.Normal("Updated", "normal"))
+	r.Event(object("cp-2", "1"), event.Warning("Failed", errors.New("unreadable")))
+
+	if diff := cmp.Diff([]string{"current", "k=v normal", "unreadable"}, got); diff != "" {
+		t.Errorf("events: -want +got:\n%s", diff)
 	}
 }
