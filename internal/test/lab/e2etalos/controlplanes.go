@@ -16,13 +16,14 @@ import (
 // rollingReboot verifies that three control plane nodes reboot one after another.
 var rollingReboot = withThreeControlPlanes("rolling-reboot", func(s *suite) []probe.Check {
 	patch, hasEffect := newRebootPatch()
-	var polls outageMeter
-	rollOut := steps(s.setPatch("file", v1alpha1.PatchScopeAll, patch), s.eventually(controlPlanes*bootLimit+rolloutLimit, s.settled))
+	var polls, quorum outageMeter
 	return []probe.Check{
 		{
-			Name: "a patch that needs a reboot takes effect on all machines, and etcd keeps quorum throughout",
-			Run:  steps(s.pollEndpoint(&polls), s.keepsQuorum(rollOut), s.eventually(bootLimit, s.onAll(hasEffect)), s.healthyControlPlanes()),
+			Name: "a patch that needs a reboot takes effect on all machines",
+			Run: steps(s.pollEndpoint(&polls), s.pollQuorum(&quorum), s.setPatch("file", v1alpha1.PatchScopeAll, patch),
+				s.eventually(controlPlanes*bootLimit+rolloutLimit, s.settled), s.eventually(bootLimit, s.onAll(hasEffect)), s.healthyControlPlanes()),
 		},
+		{Name: "etcd has kept quorum throughout", Run: quorum.stop(s.out, quorumLimit)},
 		{Name: "the virtual IP has moved without waiting for a lease", Run: polls.stop(s.out, quorumLimit)},
 	}
 })

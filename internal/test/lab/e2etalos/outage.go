@@ -8,11 +8,8 @@ import (
 	"net/http"
 	"net/netip"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
-	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
@@ -140,22 +137,7 @@ func respondsOK(c *http.Client, url string) condition {
 		if err != nil {
 			return err
 		}
-		return errors.Join(expect("the status of "+url, response.StatusCode, http.StatusOK), response.Body.Close())
-	}
-}
-
-// keepsQuorum returns a step that runs another step, and fails unless etcd keeps quorum meanwhile. It lists the etcd members on each
-// machine in turn, which needs quorum. It keeps its connections, because a TLS handshake takes a busy guest several seconds.
-func (s *suite) keepsQuorum(step func(context.Context) error) func(context.Context) error {
-	return func(ctx context.Context) error {
-		return s.withConnections(ctx, func(clients map[*guest.Machine]*talosclient.Client) error {
-			var m outageMeter
-			var turn atomic.Int64
-			m.start(ctx, "the etcd quorum", 3*time.Second, func(ctx context.Context) error {
-				_, err := clients[s.guests[int(turn.Add(1))%len(s.guests)]].EtcdMemberList(ctx, &machineapi.EtcdMemberListRequest{QueryLocal: true})
-				return err
-			})
-			return errors.Join(step(ctx), m.stop(s.out, quorumLimit)(ctx))
-		})
+		_, err = io.Copy(io.Discard, response.Body) // An unread body would prevent the reuse of the connection.
+		return errors.Join(expect("the status of "+url, response.StatusCode, http.StatusOK), err, response.Body.Close())
 	}
 }
