@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -16,25 +17,51 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
+const apiServerPod = "kube-apiserver"
+
 // matchControlPlane records why the target is not serving Kubernetes, if it is a running control plane node that is not being deleted.
-// Before the removal of a control plane node starts, it does so for all of them.
+// Before the removal of a control plane node starts, it records that for the API server of every control plane node.
 func (o *objects) matchControlPlane(ctx context.Context, a Access, r nodeReader, target facts.MachineID) {
 	precedesRemoval := slices.ContainsFunc(o.machines, func(m facts.Machine) bool {
 		return m.ID == target && m.Role == facts.ControlPlane && m.Deleting && m.Record == nil
 	})
+	var queries sync.WaitGroup
 	for i := range o.machines {
 		m := &o.machines[i]
 		live, _ := m.Live.Get()
-		node, isKnown := m.Node.Get()
-		isRunningTarget := m.ID == target && !m.Deleting && live.Stage == stageRunning && node.Exists
+		node, _ := m.Node.Get()
 		switch {
-		case m.Role != facts.ControlPlane || !isKnown || live.Mode != facts.Configured:
-		case precedesRemoval && !node.Exists:
-			m.ServingProblem = "its Node is not registered"
-		case precedesRemoval, isRunningTarget:
+		case m.Role != facts.ControlPlane:
+		case precedesRemoval:
+			queries.Go(func() { m.ServingProblem = whyNoAPIServer(ctx, a, r.kube, *m) })
+		case m.ID == target && !m.Deleting && live.Stage == stageRunning && node.Exists:
 			m.ServingProblem = whyNotServing(ctx, a, r.kube, *m, node.Name)
 		}
 	}
+	queries.Wait()
+}
+
+// whyNoAPIServer returns why a control plane node is not known to run a ready API server, or an empty string.
+func whyNoAPIServer(ctx context.Context, a Access, kube kubernetes.Interface, m facts.Machine) string {
+	live, _ := m.Live.Get()
+	node, _ := m.Node.Get()
+	switch {
+	case live.Mode != facts.Configured:
+		return "it is unreachable or has no configuration"
+	case !node.Exists:
+		return "its Node is missing or unknown"
+	}
+	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
+	defer cancel()
+	wanted, err := a.Machine(m.Address).StaticPods(ctx)
+	if err != nil {
+		return err.Error()
+	}
+	i := slices.IndexFunc(wanted, func(p talos.StaticPod) bool { return p.Name == apiServerPod })
+	if i < 0 { // Talos defines the static pods only after etcd has been healthy.
+		return apiServerPod + " is not defined yet"
+	}
+	return whyNotRunning(ctx, a, kube, m.Address, node.Name, wanted[i:i+1])
 }
 
 // whyNotServing returns why a control plane node is not serving Kubernetes, or an empty string. Talos readiness is not sufficient,
@@ -50,6 +77,11 @@ func whyNotServing(ctx context.Context, a Access, kube kubernetes.Interface, m f
 	if len(wanted) == 0 {
 		return ""
 	}
+	return whyNotRunning(ctx, a, kube, m.Address, node, wanted)
+}
+
+// whyNotRunning returns the problem of the first static pod that has one, or an empty string.
+func whyNotRunning(ctx context.Context, a Access, kube kubernetes.Interface, host, node string, wanted []talos.StaticPod) string {
 	shown, err := kube.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{
 		FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String(),
 	})
@@ -63,7 +95,7 @@ func whyNotServing(ctx context.Context, a Access, kube kubernetes.Interface, m f
 		if w.Port == "" {
 			continue
 		}
-		at := net.JoinHostPort(address.Host(m.Address), w.Port)
+		at := net.JoinHostPort(address.Host(host), w.Port)
 		if ready, answered := a.Ready(ctx, at); answered && !ready {
 			return fmt.Sprintf("its API server is not ready at https://%s/readyz", at)
 		}

@@ -10,6 +10,7 @@ import (
 	kubefake "k8s.io/client-go/kubernetes/fake"
 
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
 func TestWhyNotServing(t *testing.T) {
@@ -67,6 +68,36 @@ func TestWhyNotServing(t *testing.T) {
 			}
 			if f.Machines[1].ServingProblem != "" || len(a.configured["addr-cp-2"].questions()) == 0 {
 				t.Errorf("another machine than the target was asked: %q", f.Machines[1].ServingProblem)
+			}
+		})
+	}
+}
+
+func TestAPIServersBeforeRemoval(t *testing.T) {
+	apiServer, scheduler := kit.APIServer(), talos.StaticPod{Name: "kube-scheduler"}
+	for name, tc := range map[string]struct {
+		pods []talos.StaticPod
+		want string
+	}{
+		"BrokenScheduler": {pods: []talos.StaticPod{scheduler, apiServer}},
+		"NotDefined":      {want: "kube-apiserver is not defined yet"},
+		"Outdated":        {pods: []talos.StaticPod{{Name: apiServer.Name, Version: "2"}}, want: "previous configuration"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			mirror, leaving := kit.MirrorOf("cp-2"), machineObject("cp-1")
+			leaving.Finalizers, leaving.DeletionTimestamp = []string{"test"}, new(metav1.Now())
+			a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset(node("cp-1", "uuid-cp-1"), node("cp-2", "uuid-cp-2"), &mirror)}
+			a.configured["addr-cp-2"].pods = tc.pods
+			s, _ := surveyor(t, a, cluster(), leaving, machineObject("cp-2"), machineObject("cp-3"))
+			f, err := s.Cluster(context.Background(), home, "uid-cp-1")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := f.Machines[1].ServingProblem; (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
+				t.Errorf("cp-2 has the problem %q, want %q", got, tc.want)
+			}
+			if f.Machines[2].ServingProblem == "" {
+				t.Error("cp-3 has no Node, and counts as serving")
 			}
 		})
 	}

@@ -233,7 +233,7 @@ type Machine struct {
 	Live Known[Live]
 
 	// ServingProblem explains why a control plane cannot serve the Kubernetes API, or is empty. It is set for the target of a survey, and
-	// for all control planes before the removal of one starts.
+	// for all control planes before the removal of one starts. In that case, it covers only the API server.
 	ServingProblem string
 
 	// Node is the Node of the machine, read from the Kubernetes API of the workload cluster.

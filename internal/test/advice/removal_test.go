@@ -162,6 +162,8 @@ var removalStories = []story{
 		ways: []follow{
 			{words: "Resumes automatically when it does", do: func(w *world, _ string) { w.box("cp-2").Pods = nil }},
 			{words: "check the logs of its static pods", do: func(w *world, _ string) { w.box("cp-2").Pods = nil }},
+			{words: "repair it with talosctl", do: func(w *world, _ string) { w.box("cp-2").Pods = nil }},
+			{words: "approve another control plane", do: func(w *world, _ string) { w.add("cp-3") }},
 		},
 	},
 	{
