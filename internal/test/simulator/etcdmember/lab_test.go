@@ -64,6 +64,8 @@ type node struct {
 	mu     sync.Mutex
 	faults map[string]bool
 	logged []string
+	// skipsSelf omits the machine from its own endpoints.
+	skipsSelf bool
 }
 
 func newLab(t *testing.T) *lab {
@@ -114,7 +116,7 @@ func (n *node) boot() {
 	service, err := New(Options{
 		DataDir: n.data(), PKIDir: filepath.Join(n.dir, "pki"), SnapshotPath: filepath.Join(n.dir, "etcd.snapshot"),
 		Binary: n.binary, Output: filepath.Join(n.dir, "etcd.log"),
-		Hostname: n.hostname, Address: n.address, CA: n.lab.ca, Endpoints: n.lab.endpoints, Scale: testScale,
+		Hostname: n.hostname, Address: n.address, CA: n.lab.ca, Endpoints: n.endpoints, Scale: testScale,
 		OnChange: func(Status) { n.lab.notify() }, Faults: n.has, Log: slog.New(&recorder{n}),
 	})
 	if err != nil {
@@ -129,6 +131,20 @@ func (n *node) fault(name string, on bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.faults[name] = on
+}
+
+// dialOnlyOthers makes the result of a leave deterministic. A member that handles its own removal may stop before it responds.
+func (n *node) dialOnlyOthers() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.skipsSelf = true
+}
+
+func (n *node) endpoints() []netip.Addr {
+	all := n.lab.endpoints()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.DeleteFunc(all, func(a netip.Addr) bool { return n.skipsSelf && a == n.address })
 }
 
 func (n *node) has(name string) bool {

@@ -15,6 +15,7 @@ func TestLeaveIsNotIdempotent(t *testing.T) {
 	l := newLab(t)
 	a := l.bootstrapped("a")
 	b := l.joined("b")
+	b.dialOnlyOthers()
 	for _, call := range []struct{ code, text string }{
 		{},
 		{"DeadlineExceeded", "failed to leave cluster: failed to get local etcd member ID: context deadline exceeded"},
@@ -64,6 +65,7 @@ func TestLeaveFaults(t *testing.T) {
 			l := newLab(t)
 			a := l.bootstrapped("a")
 			b := l.joined("b")
+			b.dialOnlyOthers()
 			b.fault(fault, true)
 			deadline := patience
 			if fault == FaultLeaveHangs || fault == FaultLeaveLate {
@@ -72,6 +74,8 @@ func TestLeaveFaults(t *testing.T) {
 			_, err := b.EtcdLeaveCluster(l.within(deadline), &machine.EtcdLeaveClusterRequest{})
 			if c.want.code != "" {
 				wantError(t, c.reason, err, c.want.code, c.want.text)
+			} else if err != nil {
+				t.Errorf("%s: %v", c.reason, err)
 			}
 			if left := len(a.members()) == 1; left != c.want.left {
 				t.Errorf("%s: left is %v, want %v", c.reason, left, c.want.left)

@@ -32,6 +32,7 @@ func TestMembershipGrowsAndShrinks(t *testing.T) {
 			t.Errorf("%s tells of %d members, want 4", n.hostname, got)
 		}
 	}
+	d.dialOnlyOthers()
 	if _, err := d.EtcdLeaveCluster(l.within(patience), &machine.EtcdLeaveClusterRequest{}); err != nil {
 		t.Fatalf("cannot leave: %v", err)
 	}

@@ -63,6 +63,7 @@ func TestStrictReconfiguration(t *testing.T) {
 	if b.leads() {
 		leader, other = b, a
 	}
+	leader.dialOnlyOthers()
 	if err := leader.Leave(l.within(patience)); err != nil {
 		t.Fatalf("the leader of two cannot leave: %v", err)
 	}

@@ -64,6 +64,7 @@ func TestMembersOfTwoVersions(t *testing.T) {
 	b.reboot(older)
 	b.awaitVoter()
 	l.await("b has gone back", func() bool { return b.runs("3.6", "3.6") })
+	c.dialOnlyOthers()
 	if _, err := c.EtcdLeaveCluster(l.within(patience), &machine.EtcdLeaveClusterRequest{}); err != nil {
 		t.Fatal(err)
 	}
