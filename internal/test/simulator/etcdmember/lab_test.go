@@ -64,8 +64,9 @@ type node struct {
 	mu     sync.Mutex
 	faults map[string]bool
 	logged []string
-	// skipsSelf omits the machine from its own endpoints.
-	skipsSelf bool
+	// skips, if set, omits addresses from the endpoints of the machine. A member that handles its own removal may stop before it
+	// responds, so the result of a removal is deterministic only if another member handles it.
+	skips func(netip.Addr) bool
 }
 
 func newLab(t *testing.T) *lab {
@@ -133,18 +134,19 @@ func (n *node) fault(name string, on bool) {
 	n.faults[name] = on
 }
 
-// dialOnlyOthers makes the result of a leave deterministic. A member that handles its own removal may stop before it responds.
-func (n *node) dialOnlyOthers() {
+func (n *node) setSkips(skips func(netip.Addr) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.skipsSelf = true
+	n.skips = skips
 }
+
+func (n *node) dialOnlyOthers() { n.setSkips(func(a netip.Addr) bool { return a == n.address }) }
 
 func (n *node) endpoints() []netip.Addr {
 	all := n.lab.endpoints()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return slices.DeleteFunc(all, func(a netip.Addr) bool { return n.skipsSelf && a == n.address })
+	return slices.DeleteFunc(all, func(a netip.Addr) bool { return n.skips != nil && n.skips(a) })
 }
 
 func (n *node) has(name string) bool {
@@ -296,7 +298,10 @@ func (n *node) client() *clientv3.Client {
 	return cli
 }
 
+// remove removes another member through the local one.
 func (n *node) remove(id uint64) error {
+	n.setSkips(func(a netip.Addr) bool { return a != n.address })
+	defer n.setSkips(nil)
 	_, err := n.EtcdRemoveMemberByID(n.lab.within(patience), &machine.EtcdRemoveMemberByIDRequest{MemberId: id})
 	return err
 }

@@ -67,10 +67,10 @@ func TestStrictReconfiguration(t *testing.T) {
 	if err := leader.Leave(l.within(patience)); err != nil {
 		t.Fatalf("the leader of two cannot leave: %v", err)
 	}
+	l.await("the last voter leads", other.leads)
 	if got := other.names(); got != other.hostname {
 		t.Errorf("members: %q", got)
 	}
-	l.await("the last voter leads", other.leads)
 }
 
 func TestRestartKeepsTheMember(t *testing.T) {
