@@ -42,7 +42,18 @@ type marker struct {
 }
 
 func setCondition(mg *v1alpha1.TalosMachine, t xpv2.ConditionType, s corev1.ConditionStatus, r xpv2.ConditionReason, message string) {
+	if mg.GetCondition(t).Reason == reasons.LastKeyFailed && r != reasons.LastKeyFailed {
+		return // Operations depend on this reason, so a failed read must not replace it. See clearKeyFailure.
+	}
 	mg.SetConditions(conditions.Stamp(conditions.New(t, s, r, message), mg, metav1.Now().Time))
+}
+
+// clearKeyFailure lets setCondition replace the reason LastKeyFailed. Call it only if the machine shows that the failure has ended.
+func clearKeyFailure(mg *v1alpha1.TalosMachine) {
+	if c := mg.GetCondition(v1alpha1.TypeConfigApplied); c.Reason == reasons.LastKeyFailed {
+		c.Reason, c.Message = reasons.Verifying, "The volume STATE opens with its keys"
+		mg.SetConditions(c)
+	}
 }
 
 // keepTransitionTimes restores the transition time of unchanged conditions. Observe reports drift and Update then reports the wait. If
@@ -127,6 +138,7 @@ func markPhase(mg *v1alpha1.TalosMachine, p phase, detail string) {
 	}
 	if p == phaseDiskLost {
 		const see = "The machine was a cluster member and is now in maintenance mode; the Ready condition has the next step"
+		clearKeyFailure(mg)
 		setCondition(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reasons.DiskLost, see)
 		setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.DiskLost, see)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/decide/volume"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
@@ -69,6 +70,9 @@ func (e *external) markConfig(mg *v1alpha1.TalosMachine, unfinished bool) {
 		v.state = e.unfinishedState()
 	}
 	mg.Status.AtProvider.Config.State = v.state
+	if s != configure.Unknown && !slices.ContainsFunc(e.observed.drift.Config.Volumes, volume.Format.MayFailInNextBoot) {
+		clearKeyFailure(mg)
+	}
 	if unfinished && s == configure.InSync && mg.GetCondition(v1alpha1.TypeConfigApplied).Status == corev1.ConditionFalse {
 		return
 	}

@@ -86,6 +86,7 @@ func (e *external) setTargetStatus(mg *v1alpha1.TalosMachine, f facts.Cluster) {
 }
 
 func markUnconfigured(mg *v1alpha1.TalosMachine) {
+	clearKeyFailure(mg)
 	setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.NotApplied, "The machine is in maintenance mode and has no "+
 		"configuration")
 	mg.Status.AtProvider.Config = v1alpha1.MachineConfigObservation{}

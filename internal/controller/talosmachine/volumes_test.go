@@ -178,6 +178,12 @@ func TestFailingLastKeyStopsReboots(t *testing.T) {
 			t.Fatalf("%d boots, want %d", x.Boots, boots)
 		}
 	}
+	for _, fault := range []*bool{&x.Unreachable, &x.Secretive} { // Operations read the reason, so a failed read must not clear it.
+		*fault = true
+		b.pass("w-1")
+		b.wantMessage("w-1", v1alpha1.TypeConfigApplied, reasons.LastKeyFailed, "may not boot again")
+		*fault = false
+	}
 }
 
 // TestOldKeyTestIsRepeated has a removal that is withdrawn after its test. The key fails before the next removal.
