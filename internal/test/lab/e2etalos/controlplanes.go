@@ -20,8 +20,8 @@ var rollingReboot = withThreeControlPlanes("rolling-reboot", func(s *suite) []pr
 	return []probe.Check{
 		{
 			Name: "a patch that needs a reboot takes effect on all machines",
-			Run: steps(s.pollEndpoint(&polls), s.pollQuorum(&quorum), s.setPatch("file", v1alpha1.PatchScopeAll, patch),
-				s.eventually(controlPlanes*bootLimit+rolloutLimit, s.settled), s.eventually(bootLimit, s.onAll(hasEffect)), s.healthyControlPlanes()),
+			Run: steps(s.pollEndpoint(&polls), s.pollQuorum(&quorum), s.setPatch("file", v1alpha1.PatchScopeAll, patch), s.throttled(steps(
+				s.eventually(controlPlanes*bootLimit+rolloutLimit, s.settled), s.eventually(bootLimit, s.onAll(hasEffect)), s.healthyControlPlanes()))),
 		},
 		{Name: "etcd has kept quorum throughout", Run: quorum.stop(s.out, quorumLimit)},
 		{Name: "the virtual IP has moved without waiting for a lease", Run: polls.stop(s.out, quorumLimit)},

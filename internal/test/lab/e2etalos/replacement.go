@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab/guest"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
@@ -54,17 +55,25 @@ var replaceFailed = withThreeControlPlanes("replace-failed", func(s *suite) []pr
 	acceptDisk := func(ctx context.Context) error {
 		return patch(ctx, `{"metadata":{"annotations":{%q:%q}}}`, v1alpha1.AnnotationAcceptUnwipedDisk, failed.UUID)
 	}
+	awaitsWipe := func(ctx context.Context) error {
+		m := s.member(failed)
+		if err := s.kube.Get(ctx, client.ObjectKeyFromObject(m), m); err != nil {
+			return err
+		}
+		return expect("the reason of Removal", string(m.GetCondition(v1alpha1.TypeRemoval).Reason), reasons.DiskNotWiped)
+	}
 	isGone := func(ctx context.Context) error { return s.isGone(s.member(failed))(ctx) }
 	return []probe.Check{
 		{
 			Name: "the holder of the virtual IP loses power, and the replacement takes its place in etcd",
 			Run: steps(s.pollEndpoint(&polls), s.chooseHolder(&failed), func(context.Context) error { return failed.PowerOff() },
 				s.eventually(bootLimit, s.hasHolder), s.addSpare, s.eventually(bootLimit, requestRemoval),
-				s.eventually(rolloutLimit, s.onAll(isReady, hasVoters(controlPlanes)))),
+				s.throttled(s.eventually(rolloutLimit, s.onAll(isReady, hasVoters(controlPlanes))))),
 		},
 		{
 			Name: "the removal ends when the unwiped disk is accepted, and the cluster is healthy",
-			Run:  steps(acceptDisk, s.eventually(bootLimit, isGone), s.healthyControlPlanes()),
+			Run: steps(s.eventually(bootLimit, awaitsWipe), acceptDisk,
+				s.throttled(steps(s.eventually(bootLimit, isGone), s.healthyControlPlanes()))),
 		},
 		{Name: "the Kubernetes API was unavailable only until the lease expired", Run: polls.stop(s.out, lostEndpointLimit)},
 	}
