@@ -36,8 +36,8 @@ const (
 	// NamespaceTerminating means that the namespace is being deleted. The cluster lock cannot be created in it, so no machine can be
 	// disrupted.
 	NamespaceTerminating = "NamespaceTerminating"
-	// WaitingForAPIServer means that no other control plane node serves the Kubernetes API yet. The cluster lock is released between
-	// checks.
+	// WaitingForAPIServer means that the other control plane nodes cannot take over the Kubernetes API yet. The cluster lock is released
+	// between checks.
 	WaitingForAPIServer = "WaitingForAPIServer"
 	// DrainBlocked means that a pod cannot be evicted. The message names the pod and the cause.
 	DrainBlocked = "DrainBlocked"

@@ -2,6 +2,7 @@ package survey
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -20,7 +21,8 @@ import (
 const apiServerPod = "kube-apiserver"
 
 // matchControlPlane records why the target is not serving Kubernetes, if it is a running control plane node that is not being deleted.
-// Before the removal of a control plane node starts, it records that for the API server of every control plane node.
+// Before the removal of a control plane node starts, it records that for the API server of every control plane node, and whether the
+// node announces the endpoint.
 func (o *objects) matchControlPlane(ctx context.Context, a Access, r nodeReader, target facts.MachineID) {
 	precedesRemoval := slices.ContainsFunc(o.machines, func(m facts.Machine) bool {
 		return m.ID == target && m.Role == facts.ControlPlane && m.Deleting && m.Record == nil
@@ -33,33 +35,47 @@ func (o *objects) matchControlPlane(ctx context.Context, a Access, r nodeReader,
 		switch {
 		case m.Role != facts.ControlPlane:
 		case precedesRemoval:
-			queries.Go(func() { m.ServingProblem = whyNoAPIServer(ctx, a, r.kube, *m) })
+			queries.Go(func() {
+				m.ServingProblem, m.ServingUnknown = problemOrError(whyNoAPIServer(ctx, a, r.kube, *m))
+				if live.Mode == facts.Configured {
+					m.Endpoint = readAnnouncement(ctx, a.Machine(m.Address), o.cluster.Spec.ForProvider.Endpoint)
+				}
+			})
 		case m.ID == target && !m.Deleting && live.Stage == stageRunning && node.Exists:
-			m.ServingProblem = whyNotServing(ctx, a, r.kube, *m, node.Name)
+			m.ServingProblem, m.ServingUnknown = problemOrError(whyNotServing(ctx, a, r.kube, *m, node.Name))
 		}
 	}
 	queries.Wait()
 }
 
-// whyNoAPIServer returns why a control plane node is not known to run a ready API server, or an empty string.
-func whyNoAPIServer(ctx context.Context, a Access, kube kubernetes.Interface, m facts.Machine) string {
+func problemOrError(problem string, err error) (message string, isError bool) {
+	if err != nil {
+		return err.Error(), true
+	}
+	return problem, false
+}
+
+// whyNoAPIServer returns why a control plane node does not run a ready API server, or an empty string.
+func whyNoAPIServer(ctx context.Context, a Access, kube kubernetes.Interface, m facts.Machine) (string, error) {
 	live, _ := m.Live.Get()
-	node, _ := m.Node.Get()
+	node, known := m.Node.Get()
 	switch {
 	case live.Mode != facts.Configured:
-		return "it is unreachable or has no configuration"
+		return "it is unreachable or has no configuration", nil
+	case !known:
+		return "", errors.New("its Node is unknown")
 	case !node.Exists:
-		return "its Node is missing or unknown"
+		return "its Node is missing", nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 	defer cancel()
 	wanted, err := a.Machine(m.Address).StaticPods(ctx)
 	if err != nil {
-		return err.Error()
+		return "", err
 	}
 	i := slices.IndexFunc(wanted, func(p talos.StaticPod) bool { return p.Name == apiServerPod })
 	if i < 0 { // Talos defines the static pods only after etcd has been healthy.
-		return apiServerPod + " is not defined yet"
+		return apiServerPod + " is not defined yet", nil
 	}
 	return whyNotRunning(ctx, a, kube, m.Address, node.Name, wanted[i:i+1])
 }
@@ -67,40 +83,40 @@ func whyNoAPIServer(ctx context.Context, a Access, kube kubernetes.Interface, m 
 // whyNotServing returns why a control plane node is not serving Kubernetes, or an empty string. Talos readiness is not sufficient,
 // because the static pods have no readiness of their own. Talos reports ready while the API server is still starting, or while the
 // kubelet still runs outdated pods.
-func whyNotServing(ctx context.Context, a Access, kube kubernetes.Interface, m facts.Machine, node string) string {
+func whyNotServing(ctx context.Context, a Access, kube kubernetes.Interface, m facts.Machine, node string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 	defer cancel()
 	wanted, err := a.Machine(m.Address).StaticPods(ctx)
 	if err != nil {
-		return err.Error()
+		return "", err
 	}
 	if len(wanted) == 0 {
-		return ""
+		return "", nil
 	}
 	return whyNotRunning(ctx, a, kube, m.Address, node, wanted)
 }
 
 // whyNotRunning returns the problem of the first static pod that has one, or an empty string.
-func whyNotRunning(ctx context.Context, a Access, kube kubernetes.Interface, host, node string, wanted []talos.StaticPod) string {
+func whyNotRunning(ctx context.Context, a Access, kube kubernetes.Interface, host, node string, wanted []talos.StaticPod) (string, error) {
 	shown, err := kube.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{
 		FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String(),
 	})
 	if err != nil {
-		return fmt.Sprintf("cannot list its static pods: %v", err)
+		return "", fmt.Errorf("cannot list its static pods: %w", err)
 	}
 	for _, w := range wanted {
 		if why := staticPodProblem(w, shown.Items, node); why != "" {
-			return why
+			return why, nil
 		}
 		if w.Port == "" {
 			continue
 		}
 		at := net.JoinHostPort(address.Host(host), w.Port)
 		if ready, answered := a.Ready(ctx, at); answered && !ready {
-			return fmt.Sprintf("its API server is not ready at https://%s/readyz", at)
+			return fmt.Sprintf("its API server is not ready at https://%s/readyz", at), nil
 		}
 	}
-	return ""
+	return "", nil
 }
 
 // staticPodProblem returns why a static pod is missing, outdated or not ready, or an empty string.

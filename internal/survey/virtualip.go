@@ -3,17 +3,18 @@ package survey
 import (
 	"context"
 	"net/netip"
+	"net/url"
 	"slices"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// readTargetVirtualIP determines whether a control plane node whose removal has started holds a virtual IP.
+// readTargetVirtualIP determines whether a control plane node that is being removed holds a virtual IP.
 func (o *objects) readTargetVirtualIP(ctx context.Context, a Access, target facts.MachineID) {
 	for i := range o.machines {
 		m := &o.machines[i]
-		if live, _ := m.Live.Get(); m.ID == target && m.Role == facts.ControlPlane && m.Record != nil && live.Mode == facts.Configured {
+		if live, _ := m.Live.Get(); m.ID == target && m.Role == facts.ControlPlane && isBeingRemoved(*m) && live.Mode == facts.Configured {
 			holds, err := holdsVirtualIP(ctx, a.Machine(m.Address))
 			m.MayHoldVirtualIP = holds || err != nil
 		}
@@ -35,13 +36,32 @@ func holdsVirtualIP(ctx context.Context, m Machine) (bool, error) {
 	if linksErr == nil && len(candidates) == 0 {
 		return false, nil
 	}
-	ctx, cancel = context.WithTimeout(ctx, nodeBudget)
+	configured, err := readVirtualIPs(ctx, m)
+	mayHold := func(ip netip.Addr) bool { return linksErr != nil || slices.Contains(candidates, ip) }
+	return slices.ContainsFunc(configured, mayHold), err
+}
+
+func readAnnouncement(ctx context.Context, m Machine, endpoint string) facts.Announcement {
+	configured, readErr := readVirtualIPs(ctx, m)
+	u, parseErr := url.Parse(endpoint)
+	if readErr != nil || parseErr != nil {
+		return facts.UnknownAnnouncement
+	}
+	host, _ := netip.ParseAddr(u.Hostname()) // A DNS name may resolve to any virtual IP.
+	if slices.ContainsFunc(configured, func(ip netip.Addr) bool { return !host.IsValid() || ip == host }) {
+		return facts.Announced
+	}
+	return facts.NotAnnounced
+}
+
+// readVirtualIPs returns the virtual IPs of the running configuration.
+func readVirtualIPs(ctx context.Context, m Machine) ([]netip.Addr, error) {
+	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 	defer cancel()
 	config, err := m.Config(ctx)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	network, err := machineconfig.NetworkOf(config.Active)
-	mayHold := func(ip netip.Addr) bool { return linksErr != nil || slices.Contains(candidates, ip) }
-	return slices.ContainsFunc(network.VirtualIPs(), mayHold), err
+	return network.VirtualIPs(), err
 }

@@ -191,9 +191,11 @@ type Machine struct {
 	// status otherwise.
 	Volumes Known[[]Volume]
 
-	// MayHoldVirtualIP is true if the machine holds a virtual IP, or if that cannot be read. It is set only for the target of a survey, after
-	// its removal has started.
+	// MayHoldVirtualIP is true if the machine holds a virtual IP, or if that cannot be read. It is set only for a target of a survey that is
+	// being removed.
 	MayHoldVirtualIP bool
+	// Endpoint is set for all configured control planes before the removal of one starts.
+	Endpoint Announcement
 
 	// Disposable is true if the machine and its disks are destroyed after the TalosMachine is deleted.
 	Disposable bool
@@ -235,6 +237,8 @@ type Machine struct {
 	// ServingProblem explains why a control plane cannot serve the Kubernetes API, or is empty. It is set for the target of a survey, and
 	// for all control planes before the removal of one starts. In that case, it covers only the API server.
 	ServingProblem string
+	// ServingUnknown reports whether ServingProblem is a failed read, so that the API server may be serving.
+	ServingUnknown bool
 
 	// Node is the Node of the machine, read from the Kubernetes API of the workload cluster.
 	Node Known[Node]

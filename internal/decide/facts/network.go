@@ -31,6 +31,16 @@ type LinkAlias struct {
 	IsDeviceSelector bool
 }
 
+// An Announcement states whether the running configuration of a machine has a virtual IP that may be the cluster endpoint.
+type Announcement int
+
+// The possible announcements.
+const (
+	NotAnnounced Announcement = iota
+	Announced
+	UnknownAnnouncement
+)
+
 // VirtualIPs returns the addresses that the control plane nodes share.
 func (n Network) VirtualIPs() []netip.Addr {
 	var all []netip.Addr

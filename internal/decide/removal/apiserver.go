@@ -8,20 +8,59 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// waitForAPIServer prevents the removal of the only control plane node that serves the Kubernetes API from starting. A replacement is a
-// voter and Ready before its API server has started, and Talos would pass a virtual IP to it all the same. The wait precedes the record,
-// so the lock is released between checks.
+// waitForAPIServer prevents the removal of a control plane node from starting until another one can take over the Kubernetes API. The wait
+// precedes the record, so the lock is released between checks.
 func (r removal) waitForAPIServer() step.Decision {
-	isServing := r.Reachable && r.Live.Mode == facts.Configured && r.Machine.Role == facts.ControlPlane && r.Machine.ServingProblem == ""
-	if !isServing || r.Machine.Record != nil || r.Cluster.Teardown {
+	if !r.Reachable || r.Live.Mode != facts.Configured || r.Machine.Role != facts.ControlPlane || r.Machine.Record != nil || r.Cluster.Teardown {
 		return nil
 	}
-	others := slices.DeleteFunc(r.Cluster.APIServers(), func(m facts.Machine) bool { return m.ID == r.Machine.ID || m.Deleting })
-	if len(others) == 0 || slices.ContainsFunc(others, func(m facts.Machine) bool { return m.ServingProblem == "" }) {
+	return step.First(r.waitForSecondServer, r.waitForSecondAnnouncer, r.waitForNextHolder)
+}
+
+func (r removal) remainingAPIServers() []facts.Machine {
+	return slices.DeleteFunc(r.Cluster.APIServers(), func(m facts.Machine) bool { return m.ID == r.Machine.ID || m.Deleting })
+}
+
+// waitForSecondServer keeps the only machine that may serve. A replacement is a voter and Ready before its API server has started.
+func (r removal) waitForSecondServer() step.Decision {
+	mayServe := r.Machine.ServingProblem == "" || r.Machine.ServingUnknown
+	others := r.remainingAPIServers()
+	if !mayServe || len(others) == 0 || slices.ContainsFunc(others, func(m facts.Machine) bool { return m.ServingProblem == "" }) {
 		return nil
 	}
-	return r.Wait(reasons.WaitingForAPIServer, "%s is the only control plane that serves the Kubernetes API. %s does not: %s. "+
+	return r.Wait(reasons.WaitingForAPIServer, "%s stays until another control plane serves the Kubernetes API. %s does not: %s. "+
 		"Resumes automatically when it does. If it stays unavailable, check the logs of its static pods. An even number of control planes "+
 		"blocks rollouts, so repair it with talosctl, or approve another control plane",
 		r.Machine.Name, others[0].Name, others[0].ServingProblem)
+}
+
+// waitForSecondAnnouncer keeps the only machine that announces the endpoint. Without the endpoint, the provider could neither finish the
+// removal nor roll out a correction.
+func (r removal) waitForSecondAnnouncer() step.Decision {
+	switch {
+	case r.Machine.Endpoint == facts.NotAnnounced,
+		slices.ContainsFunc(r.remainingAPIServers(), func(m facts.Machine) bool { return m.Endpoint == facts.Announced }):
+		return nil
+	case r.Machine.Endpoint == facts.UnknownAnnouncement:
+		return r.Wait(reasons.WaitingForAPIServer, "Cannot read the configuration of %s, which may have the only virtual IP for the "+
+			"cluster endpoint. Resumes automatically when the read succeeds", r.Machine.Name)
+	}
+	return r.Wait(reasons.WaitingForAPIServer, "%s is the only control plane that is known to announce the virtual IP of the cluster "+
+		"endpoint. Approve another control plane that has the patch for that address", r.Machine.Name)
+}
+
+// waitForNextHolder keeps the holder of the endpoint while any candidate does not serve. Talos elects a holder without checking its API
+// server.
+func (r removal) waitForNextHolder() step.Decision {
+	if !r.Machine.MayHoldVirtualIP || r.Machine.Endpoint == facts.NotAnnounced {
+		return nil
+	}
+	for _, m := range r.remainingAPIServers() {
+		if m.Endpoint != facts.NotAnnounced && m.ServingProblem != "" {
+			return r.Wait(reasons.WaitingForAPIServer, "Talos may pass the virtual IP from %s to %s, which does not serve the Kubernetes "+
+				"API: %s. Resumes automatically when it does. Otherwise, check the logs of its static pods, and repair it with talosctl",
+				r.Machine.Name, m.Name, m.ServingProblem)
+		}
+	}
+	return nil
 }

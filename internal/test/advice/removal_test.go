@@ -18,7 +18,6 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
-	"github.com/maesh/provider-ichor/internal/talos"
 )
 
 var (
@@ -150,21 +149,6 @@ var removalStories = []story{
 		},
 		told: removalOf("cp-4"), ends: gone("cp-4"),
 		ways: []follow{{words: "Resumes automatically within 30s"}},
-	},
-	{
-		name: "OnlyAPIServer",
-		begin: func(w *world) {
-			w.grown(1, "cp-1", "cp-2")
-			w.box("cp-2").Pods = []talos.StaticPod{{Name: "kube-apiserver", Version: "2"}}
-			w.remove("cp-1")
-		},
-		told: removalOf("cp-1"), ends: gone("cp-1"),
-		ways: []follow{
-			{words: "Resumes automatically when it does", do: func(w *world, _ string) { w.box("cp-2").Pods = nil }},
-			{words: "check the logs of its static pods", do: func(w *world, _ string) { w.box("cp-2").Pods = nil }},
-			{words: "repair it with talosctl", do: func(w *world, _ string) { w.box("cp-2").Pods = nil }},
-			{words: "approve another control plane", do: func(w *world, _ string) { w.add("cp-3") }},
-		},
 	},
 	{
 		name:  "Absence",

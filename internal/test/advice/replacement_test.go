@@ -1,7 +1,9 @@
 package advice
 
 import (
+	"bytes"
 	"fmt"
+	"net/netip"
 	"slices"
 	"testing"
 
@@ -12,6 +14,7 @@ import (
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 )
 
 var removeMember = &v1alpha1.MachineUnreachable{Policy: v1alpha1.UnreachableRemoveMember}
@@ -177,7 +180,7 @@ func powerOnCP2(w *world, _ string) {
 func withBlockedCP4(removals ...string) func(*world) {
 	return func(w *world) {
 		withDeadCP2(w)
-		w.topology.Spec.ControlPlanes.Machines = append(w.topology.Spec.ControlPlanes.Machines, w.listed("cp-4"))
+		w.listControlPlane("cp-4")
 		w.removals(removals...)
 	}
 }
@@ -187,8 +190,101 @@ func removeDeadCP2(w *world, _ string) {
 	w.removals(append(slices.DeleteFunc(w.topology.Spec.Removals, func(name string) bool { return name == "cp-2" }), "cp-2")...)
 }
 
-// replacementStories follow the messages about a control plane that cannot join because another one has failed.
+func (w *world) listControlPlane(name string) {
+	w.topology.Spec.ControlPlanes.Machines = append(w.topology.Spec.ControlPlanes.Machines, w.listed(name))
+}
+
+// withoutSecondAPIServer replaces the only control plane with one whose API server does not start.
+func withoutSecondAPIServer(w *world) {
+	composing(1, unchanged, "cp-1")(w)
+	w.listControlPlane("cp-2")
+	w.await("cp-2 has joined", ready(cluster+"-cp-2"))
+	w.box("cp-2").Pods = []talos.StaticPod{{Name: "kube-apiserver", Version: "2"}}
+	w.removals("cp-1")
+}
+
+const (
+	endpointIP    = "192.0.2.100"
+	endpointPatch = "{apiVersion: v1alpha1, kind: Layer2VIPConfig, name: " + endpointIP + ", link: " + fakecluster.Link + "}"
+)
+
+// announceEndpoint gives one control plane its own patch for the virtual IP, as ichorctl init does if the link names differ.
+func (w *world) announceEndpoint(name string) {
+	machines := w.topology.Spec.ControlPlanes.Machines
+	i := slices.IndexFunc(machines, func(m topologyv1.Machine) bool { return m.Name == name })
+	machines[i].ConfigPatches = []v1alpha1.ConfigPatch{{Inline: endpointPatch}}
+}
+
+// withHolder adds cp-4 to a cluster in which cp-1 holds the virtual IP, and only the given machines announce it.
+func withHolder(w *world, announcers ...string) {
+	composing(3, unchanged, three...)(w)
+	for _, name := range announcers {
+		w.announceEndpoint(name)
+		w.await(name+" has the patch", func(w *world) bool {
+			return bytes.Contains(w.box(name).Active, []byte("Layer2VIPConfig")) && applied(cluster+"-"+name)(w)
+		})
+	}
+	w.box("cp-1").VirtualIP = netip.MustParseAddr(endpointIP)
+	w.listControlPlane("cp-4")
+	w.await("cp-4 has joined", ready(cluster+"-cp-4"))
+}
+
+// hasMovedEndpoint reports whether cp-1 is gone, and another machine holds the virtual IP.
+func hasMovedEndpoint(w *world) bool {
+	return gone(cluster+"-cp-1")(w) && !w.box("cp-1").VirtualIP.IsValid()
+}
+
+func startSecondAPIServer(w *world, _ string) { w.box("cp-2").Pods = nil }
+
+// replacementStories follow the messages about a replacement that cannot join or cannot take over.
 var replacementStories = []story{
+	{
+		name: "OnlyAPIServer", begin: withoutSecondAPIServer, told: removalOf(cluster + "-cp-1"), ends: gone(cluster + "-cp-1"),
+		ways: []follow{
+			{words: "Resumes automatically when it does", do: startSecondAPIServer},
+			{words: "check the logs of its static pods", do: startSecondAPIServer},
+			{words: "repair it with talosctl", do: startSecondAPIServer},
+			{words: "approve another control plane", do: func(w *world, _ string) { w.listControlPlane("cp-3") }},
+		},
+	},
+	{
+		name: "UnknownAPIServer",
+		begin: func(w *world) {
+			withoutSecondAPIServer(w)
+			w.box("cp-1").Denies = "StaticPods"
+		},
+		told: removalOf(cluster + "-cp-1"), ends: gone(cluster + "-cp-1"),
+		ways: []follow{{words: "Resumes automatically when it does", do: startSecondAPIServer}},
+	},
+	{
+		name:  "LastAnnouncer",
+		begin: func(w *world) { withHolder(w, "cp-1"); w.removals("cp-1") },
+		told:  removalOf(cluster + "-cp-1"), ends: hasMovedEndpoint,
+		ways: []follow{{words: "Approve another control plane that has the patch", do: func(w *world, _ string) {
+			w.listControlPlane("cp-5")
+			w.announceEndpoint("cp-5")
+		}}},
+	},
+	{
+		name:  "UnknownAnnouncer",
+		begin: func(w *world) { withHolder(w); w.box("cp-1").Secretive = true; w.removals("cp-1") },
+		told:  removalOf(cluster + "-cp-1"), ends: gone(cluster + "-cp-1"),
+		ways: []follow{{words: "Resumes automatically when the read succeeds", do: func(w *world, _ string) { w.box("cp-1").Secretive = false }}},
+	},
+	{
+		name: "NextHolderDoesNotServe",
+		begin: func(w *world) {
+			withHolder(w, "cp-1", "cp-2")
+			w.box("cp-2").Pods = []talos.StaticPod{{Name: "kube-apiserver", Version: "2"}}
+			w.removals("cp-1")
+		},
+		told: removalOf(cluster + "-cp-1"), ends: hasMovedEndpoint,
+		ways: []follow{
+			{words: "Resumes automatically when it does", do: startSecondAPIServer},
+			{words: "check the logs of its static pods", do: startSecondAPIServer},
+			{words: "repair it with talosctl", do: startSecondAPIServer},
+		},
+	},
 	{
 		name: "CannotJoin", begin: withBlockedCP4(), told: condition(cluster+"-cp-4", xpv2.TypeReady), ends: ready(cluster + "-cp-4"),
 		ways: []follow{
