@@ -17,11 +17,12 @@ import (
 var rollingReboot = withThreeControlPlanes("rolling-reboot", func(s *suite) []probe.Check {
 	patch, hasEffect := newRebootPatch()
 	var polls, quorum outageMeter
+	rollOut := s.yielding(s.holdsLock, s.eventually(controlPlanes*bootLimit+rolloutLimit, s.settled))
 	return []probe.Check{
 		{
 			Name: "a patch that needs a reboot takes effect on all machines",
-			Run: steps(s.pollEndpoint(&polls), s.pollQuorum(&quorum), s.setPatch("file", v1alpha1.PatchScopeAll, patch), s.throttled(steps(
-				s.eventually(controlPlanes*bootLimit+rolloutLimit, s.settled), s.eventually(bootLimit, s.onAll(hasEffect)), s.healthyControlPlanes()))),
+			Run: steps(s.pollEndpoint(&polls), s.pollQuorum(&quorum), s.setPatch("file", v1alpha1.PatchScopeAll, patch),
+				s.throttled(steps(rollOut, s.eventually(bootLimit, s.onAll(hasEffect)), s.healthyControlPlanes()))),
 		},
 		{Name: "etcd has kept quorum throughout", Run: quorum.stop(s.out, quorumLimit)},
 		{Name: "the virtual IP has moved without waiting for a lease", Run: polls.stop(s.out, quorumLimit)},

@@ -52,6 +52,8 @@ var replaceFailed = withThreeControlPlanes("replace-failed", func(s *suite) []pr
 				v1alpha1.AnnotationAllowDelete, v1alpha1.UnreachableRemoveMember),
 			s.kube.Delete(ctx, s.member(failed)))
 	}
+	replace := steps(s.addSpare, s.eventually(bootLimit, requestRemoval),
+		s.throttled(s.eventually(rolloutLimit, s.onAll(isReady, hasVoters(controlPlanes)))))
 	acceptDisk := func(ctx context.Context) error {
 		return patch(ctx, `{"metadata":{"annotations":{%q:%q}}}`, v1alpha1.AnnotationAcceptUnwipedDisk, failed.UUID)
 	}
@@ -67,8 +69,7 @@ var replaceFailed = withThreeControlPlanes("replace-failed", func(s *suite) []pr
 		{
 			Name: "the holder of the virtual IP loses power, and the replacement takes its place in etcd",
 			Run: steps(s.pollEndpoint(&polls), s.chooseHolder(&failed), func(context.Context) error { return failed.PowerOff() },
-				s.eventually(bootLimit, s.hasHolder), s.addSpare, s.eventually(bootLimit, requestRemoval),
-				s.throttled(s.eventually(rolloutLimit, s.onAll(isReady, hasVoters(controlPlanes))))),
+				s.eventually(bootLimit, s.hasHolder), s.yielding(s.isSpare, replace)),
 		},
 		{
 			Name: "the removal ends when the unwiped disk is accepted, and the cluster is healthy",

@@ -3,10 +3,17 @@ package e2etalos
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	"github.com/maesh/provider-ichor/internal/test/lab"
+	"github.com/maesh/provider-ichor/internal/test/lab/guest"
 )
 
 // The suspension is shorter than the request timeout of the lab's ProviderConfig, so a call can span it.
@@ -19,10 +26,37 @@ const (
 // queries etcd about ten times a minute, and Talos opens a TLS connection for each call. Three emulated machines on two cores cannot
 // sustain that. The step must not write to the management cluster, because the webhooks are suspended too.
 func (s *suite) throttled(step func(context.Context) error) func(context.Context) error {
+	return alongside(step, func(ctx context.Context) error { return suspendPeriodically(ctx, s.lab.ProviderPID()) })
+}
+
+// yielding returns a step during which the selected machine has a low priority. A booting machine would otherwise take so much CPU time
+// from the two running voters that they lose quorum.
+func (s *suite) yielding(selects func(context.Context, *guest.Machine) bool, step func(context.Context) error) func(context.Context) error {
+	return alongside(step, func(ctx context.Context) (err error) {
+		for err == nil && lab.Pause(ctx, 2*time.Second) == nil {
+			err = forEach(s.network.Machines, func(g *guest.Machine) error { return g.SetYielding(selects(ctx, g)) })
+		}
+		return errors.Join(err, forEach(s.network.Machines, func(g *guest.Machine) error { return g.SetYielding(false) }))
+	})
+}
+
+func (s *suite) isSpare(_ context.Context, g *guest.Machine) bool { return g == s.spare() }
+
+// holdsLock reads the Lease, because the status of the cluster is late while the provider is throttled.
+func (s *suite) holdsLock(ctx context.Context, g *guest.Machine) bool {
+	leases := &coordinationv1.LeaseList{}
+	return s.kube.List(ctx, leases, client.InNamespace(s.namespace)) == nil &&
+		slices.ContainsFunc(leases.Items, func(l coordinationv1.Lease) bool {
+			return strings.Contains(ptr.Deref(l.Spec.HolderIdentity, ""), memberName(g))
+		})
+}
+
+// alongside returns a step that runs background until step has ended.
+func alongside(step, background func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		throttling, cancel := context.WithCancel(ctx)
+		running, cancel := context.WithCancel(ctx)
 		result := make(chan error)
-		go func() { result <- suspendPeriodically(throttling, s.lab.ProviderPID()) }()
+		go func() { result <- background(running) }()
 		err := step(ctx)
 		cancel()
 		return errors.Join(err, <-result)
