@@ -44,11 +44,13 @@ func (s *suite) isSpare(_ context.Context, g *guest.Machine) bool { return g == 
 
 // holdsLock reads the Lease, because the status of the cluster is late while the provider is throttled.
 func (s *suite) holdsLock(ctx context.Context, g *guest.Machine) bool {
-	leases := &coordinationv1.LeaseList{}
-	return s.kube.List(ctx, leases, client.InNamespace(s.namespace)) == nil &&
-		slices.ContainsFunc(leases.Items, func(l coordinationv1.Lease) bool {
-			return strings.Contains(ptr.Deref(l.Spec.HolderIdentity, ""), memberName(g))
-		})
+	m, leases := s.member(g), &coordinationv1.LeaseList{}
+	if s.kube.Get(ctx, client.ObjectKeyFromObject(m), m) != nil || s.kube.List(ctx, leases, client.InNamespace(s.namespace)) != nil {
+		return false
+	}
+	return slices.ContainsFunc(leases.Items, func(l coordinationv1.Lease) bool {
+		return strings.HasSuffix(ptr.Deref(l.Spec.HolderIdentity, ""), "/"+string(m.UID))
+	})
 }
 
 // alongside returns a step that runs background until step has ended.
