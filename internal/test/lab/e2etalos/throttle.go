@@ -3,11 +3,14 @@ package e2etalos
 import (
 	"context"
 	"errors"
+	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -29,15 +32,21 @@ func (s *suite) throttled(step func(context.Context) error) func(context.Context
 	return alongside(step, func(ctx context.Context) error { return suspendPeriodically(ctx, s.lab.ProviderPID()) })
 }
 
-// yielding returns a step during which the selected machine has a low priority. A booting machine would otherwise take so much CPU time
-// from the two running voters that they lose quorum.
+// yielding returns a step during which the selected machine has a low priority while its etcd is down. A booting machine would otherwise
+// take so much CPU time from the two running voters that they lose quorum. Afterward, it needs an equal share to become healthy.
 func (s *suite) yielding(selects func(context.Context, *guest.Machine) bool, step func(context.Context) error) func(context.Context) error {
 	return alongside(step, func(ctx context.Context) (err error) {
-		for err == nil && lab.Pause(ctx, 2*time.Second) == nil {
-			err = forEach(s.network.Machines, func(g *guest.Machine) error { return g.SetYielding(selects(ctx, g)) })
+		for err == nil && lab.Pause(ctx, pollInterval) == nil {
+			err = forEach(s.network.Machines, func(g *guest.Machine) error { return g.SetYielding(selects(ctx, g) && !runsEtcd(ctx, g)) })
 		}
 		return errors.Join(err, forEach(s.network.Machines, func(g *guest.Machine) error { return g.SetYielding(false) }))
 	})
+}
+
+func runsEtcd(ctx context.Context, g *guest.Machine) bool {
+	dialer := net.Dialer{Timeout: 3 * time.Second}
+	conn, err := dialer.DialContext(ctx, "tcp", netip.AddrPortFrom(g.Address, constants.EtcdClientPort).String())
+	return err == nil && conn.Close() == nil
 }
 
 func (s *suite) isSpare(_ context.Context, g *guest.Machine) bool { return g == s.spare() }
