@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/volume"
@@ -22,7 +24,8 @@ const keyTestValidity = 24 * time.Hour
 func (c *comparison) readVolumes(ctx context.Context) error {
 	config, record := &c.result.Config, c.Machine.KeyRecord()
 	verifiesKeys := len(record.Changed) > 0 && config.Last.IsOpen()
-	if configure.Verdict(*config) == configure.InSync && !verifiesKeys {
+	hasKeyFailure := c.Machine.GetCondition(v1alpha1.TypeConfigApplied).Reason == reasons.LastKeyFailed // Only this read can clear it.
+	if configure.Verdict(*config) == configure.InSync && !verifiesKeys && !hasKeyFailure {
 		return nil
 	}
 	statuses, err := c.API.Volumes(ctx)

@@ -256,7 +256,7 @@ var layout = map[string]layer{
 	"internal/kube/optimistic": {never: noTalosAPI},
 	"internal/survey/drift": {
 		imports: []string{
-			"apis/v1alpha1", "internal/connect", "internal/decide/configure", "internal/decide/facts", "internal/decide/upgrade",
+			"apis/reasons", "apis/v1alpha1", "internal/connect", "internal/decide/configure", "internal/decide/facts", "internal/decide/upgrade",
 			"internal/decide/link", "internal/decide/volume", "internal/eviction", "internal/spec", "internal/survey", "internal/talos",
 			"internal/talos/address", "internal/talos/machineconfig",
 		},
