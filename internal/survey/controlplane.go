@@ -21,12 +21,14 @@ import (
 const apiServerPod = "kube-apiserver"
 
 // matchControlPlane records why the target is not serving Kubernetes, if it is a running control plane node that is not being deleted.
-// Before the removal of a control plane node starts, it records that for the API server of every control plane node, and whether the
-// node announces the endpoint.
+// Before the removal of a control plane node starts, it records that for the API server of every control plane node, and which
+// nodes announce the endpoint if a virtual IP must move.
 func (o *objects) matchControlPlane(ctx context.Context, a Access, r nodeReader, target facts.MachineID) {
-	precedesRemoval := slices.ContainsFunc(o.machines, func(m facts.Machine) bool {
+	leaving := slices.IndexFunc(o.machines, func(m facts.Machine) bool {
 		return m.ID == target && m.Role == facts.ControlPlane && m.Deleting && m.Record == nil
 	})
+	precedesRemoval := leaving >= 0
+	movesVirtualIP := precedesRemoval && o.machines[leaving].MayHoldVirtualIP
 	var queries sync.WaitGroup
 	for i := range o.machines {
 		m := &o.machines[i]
@@ -37,7 +39,7 @@ func (o *objects) matchControlPlane(ctx context.Context, a Access, r nodeReader,
 		case precedesRemoval:
 			queries.Go(func() {
 				m.ServingProblem, m.ServingUnknown = problemOrError(whyNoAPIServer(ctx, a, r.kube, *m))
-				if live.Mode == facts.Configured {
+				if movesVirtualIP && live.Mode == facts.Configured {
 					m.Endpoint = readAnnouncement(ctx, a.Machine(m.Address), o.cluster.Spec.ForProvider.Endpoint)
 				}
 			})

@@ -194,7 +194,7 @@ type Machine struct {
 	// MayHoldVirtualIP is true if the machine holds a virtual IP, or if that cannot be read. It is set only for a target of a survey that is
 	// being removed.
 	MayHoldVirtualIP bool
-	// Endpoint is set for all configured control planes before the removal of one starts.
+	// Endpoint is set for all configured control planes before the removal of one that may hold a virtual IP starts.
 	Endpoint Announcement
 
 	// Disposable is true if the machine and its disks are destroyed after the TalosMachine is deleted.

@@ -11,8 +11,12 @@ import (
 // waitForAPIServer prevents the removal of a control plane node from starting until another one can take over the Kubernetes API. The wait
 // precedes the record, so the lock is released between checks.
 func (r removal) waitForAPIServer() step.Decision {
-	if !r.Reachable || r.Live.Mode != facts.Configured || r.Machine.Role != facts.ControlPlane || r.Machine.Record != nil || r.Cluster.Teardown {
+	isControlPlane := r.Reachable && r.Live.Mode == facts.Configured && r.Machine.Role == facts.ControlPlane
+	switch {
+	case !isControlPlane || r.Machine.Record != nil || r.Cluster.Teardown:
 		return nil
+	case !r.Machine.MayHoldVirtualIP || r.Machine.Endpoint == facts.NotAnnounced:
+		return r.waitForSecondServer()
 	}
 	return step.First(r.waitForSecondServer, r.waitForSecondAnnouncer, r.waitForNextHolder)
 }
@@ -38,27 +42,25 @@ func (r removal) waitForSecondServer() step.Decision {
 // removal nor roll out a correction.
 func (r removal) waitForSecondAnnouncer() step.Decision {
 	switch {
-	case r.Machine.Endpoint == facts.NotAnnounced,
-		slices.ContainsFunc(r.remainingAPIServers(), func(m facts.Machine) bool { return m.Endpoint == facts.Announced }):
+	case slices.ContainsFunc(r.remainingAPIServers(), func(m facts.Machine) bool { return m.Endpoint == facts.Announced }):
 		return nil
 	case r.Machine.Endpoint == facts.UnknownAnnouncement:
 		return r.Wait(reasons.WaitingForAPIServer, "Cannot read the configuration of %s, which may have the only virtual IP for the "+
 			"cluster endpoint. Resumes automatically when the read succeeds", r.Machine.Name)
 	}
 	return r.Wait(reasons.WaitingForAPIServer, "%s is the only control plane that is known to announce the virtual IP of the cluster "+
-		"endpoint. Approve another control plane that has the patch for that address", r.Machine.Name)
+		"endpoint. Approve another control plane that has the patch for that address. If the endpoint no longer needs the address, "+
+		"remove it from the machine with talosctl", r.Machine.Name)
 }
 
 // waitForNextHolder keeps the holder of the endpoint while any candidate does not serve. Talos elects a holder without checking its API
-// server.
+// server. A machine that is being deleted is still a candidate.
 func (r removal) waitForNextHolder() step.Decision {
-	if !r.Machine.MayHoldVirtualIP || r.Machine.Endpoint == facts.NotAnnounced {
-		return nil
-	}
-	for _, m := range r.remainingAPIServers() {
-		if m.Endpoint != facts.NotAnnounced && m.ServingProblem != "" {
+	for _, m := range r.Cluster.APIServers() {
+		if m.ID != r.Machine.ID && m.Endpoint != facts.NotAnnounced && m.ServingProblem != "" {
 			return r.Wait(reasons.WaitingForAPIServer, "Talos may pass the virtual IP from %s to %s, which does not serve the Kubernetes "+
-				"API: %s. Resumes automatically when it does. Otherwise, check the logs of its static pods, and repair it with talosctl",
+				"API: %s. Resumes automatically when it does. Otherwise, check the logs of its static pods, and repair it with talosctl. "+
+				"If that fails, run talosctl service kubelet restart on each holder, until a remaining machine that serves has the address",
 				r.Machine.Name, m.Name, m.ServingProblem)
 		}
 	}

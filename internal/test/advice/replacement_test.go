@@ -263,7 +263,7 @@ var replacementStories = []story{
 		ways: []follow{{words: "Approve another control plane that has the patch", do: func(w *world, _ string) {
 			w.listControlPlane("cp-5")
 			w.announceEndpoint("cp-5")
-		}}},
+		}}, {words: "remove it from the machine with talosctl", do: func(w *world, _ string) { w.box("cp-1").VirtualIP = netip.Addr{} }}},
 	},
 	{
 		name:  "UnknownAnnouncer",
@@ -274,7 +274,7 @@ var replacementStories = []story{
 	{
 		name: "NextHolderDoesNotServe",
 		begin: func(w *world) {
-			withHolder(w, "cp-1", "cp-2")
+			withHolder(w, three...)
 			w.box("cp-2").Pods = []talos.StaticPod{{Name: "kube-apiserver", Version: "2"}}
 			w.removals("cp-1")
 		},
@@ -283,6 +283,11 @@ var replacementStories = []story{
 			{words: "Resumes automatically when it does", do: startSecondAPIServer},
 			{words: "check the logs of its static pods", do: startSecondAPIServer},
 			{words: "repair it with talosctl", do: startSecondAPIServer},
+			{words: "run talosctl service kubelet restart on each holder", do: func(w *world, _ string) {
+				for _, name := range three[:2] { // The address passes through cp-2.
+					w.must(w.API(w.box(name).Address, false).RestartKubelet(w.t.Context()))
+				}
+			}},
 		},
 	},
 	{

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"net/netip"
+	"slices"
 
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
@@ -24,16 +25,17 @@ func (m *Machine) links() []talos.Link {
 	return []talos.Link{l}
 }
 
-// RestartKubelet moves a virtual IP to the first other voter that is configured for it. Without one, the machine keeps the address. Talos
+// RestartKubelet moves a virtual IP to the next voter that is configured for it. Without one, the machine keeps the address. Talos
 // resigns when it removes the status of the API server pod, so the restart has no effect while that status is missing.
 func (a API) RestartKubelet(context.Context) error {
 	m := a.m
 	return a.change("RestartKubelet", func() {
 		hadStatus := m.PodStatusDelay == 0
 		m.PodStatusDelay = 2
-		for _, other := range m.cluster.Machines {
+		i := slices.Index(m.cluster.Machines, m) // A machine that resigns joins the end of the election queue.
+		for _, other := range slices.Concat(m.cluster.Machines[i+1:], m.cluster.Machines[:i]) {
 			isCandidate := m.cluster.isVoter(other.Member) && other.up() && bytes.Contains(other.Active, []byte(m.VirtualIP.String()))
-			if hadStatus && other != m && isCandidate {
+			if hadStatus && isCandidate {
 				other.VirtualIP, m.VirtualIP = m.VirtualIP, netip.Addr{}
 				return
 			}
