@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
-	"syscall"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -69,31 +67,6 @@ func (a *Access) Kubernetes() (kubernetes.Interface, error) {
 // Objects returns a dynamic client for the cluster's Kubernetes API.
 func (a *Access) Objects() (dynamic.Interface, error) { return a.objects, a.checkPKI() }
 
-// Ready queries the readiness endpoint of the API server at an address. The second result is false if the address is unreachable, because
-// a firewall may allow only the cluster endpoint. A server that refuses the connection or does not respond is not ready.
-func (a *Access) Ready(ctx context.Context, at string) (ready, reachable bool) {
-	if a.direct == nil {
-		return false, false
-	}
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
-	defer cancel()
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", at)
-	if err != nil {
-		return false, errors.Is(err, syscall.ECONNREFUSED)
-	}
-	_ = conn.Close() // The connection only tests reachability.
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+at+"/readyz", http.NoBody)
-	if err != nil {
-		return false, true
-	}
-	res, err := a.direct.Do(req)
-	if err != nil {
-		return false, true
-	}
-	_ = res.Body.Close() // Only the status code is needed.
-	return res.StatusCode == http.StatusOK, true
-}
-
 // checkPKI returns an error if there is no PKI, and therefore no Kubernetes client.
 func (a *Access) checkPKI() error {
 	if a.kube == nil {
@@ -140,9 +113,6 @@ func (c *Connector) newAccess(cluster *v1alpha1.TalosCluster, s resolvedConfig, 
 
 // apiServerName is a name that the certificate of every API server includes.
 const apiServerName = "kubernetes.default.svc"
-
-// readyTimeout limits the readiness check of one API server.
-const readyTimeout = 5 * time.Second
 
 // These rate limits apply to the Kubernetes API client of each cluster. The client-go default of five requests per second would throttle
 // the evictions when a full Node is drained.

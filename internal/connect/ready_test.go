@@ -22,20 +22,20 @@ func TestReady(t *testing.T) {
 	stopped := answering(http.StatusOK)
 	stopped.Close()
 	for name, tc := range map[string]struct {
-		server          *httptest.Server
-		ready, answered bool
+		server *httptest.Server
+		want   Readiness
 	}{
-		"Ready":    {server: answering(http.StatusOK), ready: true, answered: true},
-		"Starting": {server: answering(http.StatusInternalServerError), answered: true},
-		"Hung":     {server: hung, answered: true},
-		"Stopped":  {server: stopped, answered: true},
+		"Ready":    {server: answering(http.StatusOK), want: Ready},
+		"Starting": {server: answering(http.StatusInternalServerError), want: NotReady},
+		"Hung":     {server: hung, want: Unresponsive},
+		"Stopped":  {server: stopped, want: NotReady},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			a := &Access{direct: tc.server.Client()}
-			if ready, answered := a.Ready(ctx, tc.server.Listener.Addr().String()); ready != tc.ready || answered != tc.answered {
-				t.Errorf("Ready() = %t, %t, want %t, %t", ready, answered, tc.ready, tc.answered)
+			if got := a.Ready(ctx, tc.server.Listener.Addr().String()); got != tc.want {
+				t.Errorf("Ready() = %d, want %d", got, tc.want)
 			}
 		})
 		if tc.server == hung {
@@ -45,7 +45,7 @@ func TestReady(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // As a firewall that drops what it does not like, until the time is up.
-	if ready, answered := (&Access{direct: http.DefaultClient}).Ready(ctx, "192.0.2.1:6443"); ready || answered {
-		t.Errorf("Ready() = %t, %t of an address that nobody can reach", ready, answered)
+	if got := (&Access{direct: http.DefaultClient}).Ready(ctx, stopped.Listener.Addr().String()); got != Unreachable {
+		t.Errorf("Ready() = %d after a connection timeout", got)
 	}
 }

@@ -105,11 +105,12 @@ func (a *Access) apiServerAddress(ctx context.Context, machine string) (string, 
 		return "", err
 	}
 	at := net.JoinHostPort(address.Host(machine), pods[i].Port)
-	switch ready, reachable := a.Ready(ctx, at); {
-	case !reachable:
+	switch a.Ready(ctx, at) {
+	case Unreachable:
 		return "", nil
-	case !ready:
+	case Unresponsive, NotReady:
 		return "", errors.New("its API server is not ready")
+	case Ready:
 	}
 	return at, nil
 }

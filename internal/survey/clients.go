@@ -46,8 +46,6 @@ func (a access) Maintenance(address, fingerprint string) Machine {
 
 func (a access) Kubernetes() (kubernetes.Interface, error) { return a.a.Kubernetes() }
 
-func (a access) Ready(ctx context.Context, at string) (ready, answered bool) {
-	return a.a.Ready(ctx, at)
-}
+func (a access) Ready(ctx context.Context, at string) connect.Readiness { return a.a.Ready(ctx, at) }
 
 func (a access) Objects() (dynamic.Interface, error) { return a.a.Objects() }

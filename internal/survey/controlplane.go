@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/address"
@@ -114,8 +115,12 @@ func whyNotRunning(ctx context.Context, a Access, kube kubernetes.Interface, hos
 			continue
 		}
 		at := net.JoinHostPort(address.Host(host), w.Port)
-		if ready, answered := a.Ready(ctx, at); answered && !ready {
+		switch a.Ready(ctx, at) {
+		case connect.NotReady:
 			return fmt.Sprintf("its API server is not ready at https://%s/readyz", at), nil
+		case connect.Unresponsive:
+			return "", fmt.Errorf("its API server did not respond at https://%s/readyz", at)
+		case connect.Ready, connect.Unreachable:
 		}
 	}
 	return "", nil

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kubefake "k8s.io/client-go/kubernetes/fake"
 
+	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
@@ -19,6 +20,8 @@ func TestWhyNotServing(t *testing.T) {
 		pod    func(p *corev1.Pod)
 		access func(a *fakeAccess)
 		want   string
+		// isUnknown is true if the API server may be serving.
+		isUnknown bool
 	}{
 		"Nothing": {},
 		"OtherVersion": {
@@ -27,13 +30,14 @@ func TestWhyNotServing(t *testing.T) {
 		},
 		"NotReady":   {pod: func(p *corev1.Pod) { p.Status.Conditions = nil }, want: "kube-apiserver is not ready"},
 		"NoPod":      {pod: func(p *corev1.Pod) { p.Name = "kube-apiserver-cp-2" }, want: "kube-apiserver is not running"},
-		"NotServing": {access: func(a *fakeAccess) { a.ready[at] = false }, want: "not ready at https://" + at + "/readyz"},
+		"NotServing": {access: func(a *fakeAccess) { a.ready[at] = connect.NotReady }, want: "not ready at https://" + at + "/readyz"},
 		"Firewall":   {access: func(a *fakeAccess) { delete(a.ready, at) }}, // The endpoint may be all that the provider can reach.
+		"Timeout":    {access: func(a *fakeAccess) { a.ready[at] = connect.Unresponsive }, want: "did not respond", isUnknown: true},
 		"Secretive": {
 			access: func(a *fakeAccess) {
 				a.configured["addr-cp-1"].fail = map[string]error{"StaticPods": failed(talos.Denied)}
 			},
-			want: "because of",
+			want: "because of", isUnknown: true,
 		},
 	}
 	for name, tc := range cases {
@@ -49,7 +53,7 @@ func TestWhyNotServing(t *testing.T) {
 				tc.pod(pod)
 			}
 			a := &fakeAccess{
-				configured: threeMembers(), ready: map[string]bool{at: true},
+				configured: threeMembers(), ready: map[string]connect.Readiness{at: connect.Ready},
 				kube: kubefake.NewClientset(node("cp-1", "uuid-cp-1"), node("cp-2", "uuid-cp-2"), pod),
 			}
 			a.configured["addr-cp-1"].pods = []talos.StaticPod{{
@@ -65,6 +69,9 @@ func TestWhyNotServing(t *testing.T) {
 			}
 			if got := f.Machines[0].ServingProblem; (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
 				t.Errorf("lacks %q, want %q", got, tc.want)
+			}
+			if got := f.Machines[0].ServingUnknown; got != tc.isUnknown {
+				t.Errorf("ServingUnknown is %t, want %t", got, tc.isUnknown)
 			}
 			if f.Machines[1].ServingProblem != "" || len(a.configured["addr-cp-2"].questions()) == 0 {
 				t.Errorf("another machine than the target was asked: %q", f.Machines[1].ServingProblem)

@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -151,7 +152,7 @@ type fakeAccess struct {
 	kube              kubernetes.Interface
 	kubeErr           error
 	objects           dynamic.Interface
-	ready             map[string]bool // by the addresses of API servers; others do not answer
+	ready             map[string]connect.Readiness // by the addresses of API servers
 
 	mu   sync.Mutex
 	pins []string
@@ -179,10 +180,7 @@ func (a *fakeAccess) Maintenance(address, fingerprint string) Machine {
 
 func (a *fakeAccess) Kubernetes() (kubernetes.Interface, error) { return a.kube, a.kubeErr }
 
-func (a *fakeAccess) Ready(_ context.Context, at string) (ready, answered bool) {
-	ready, answered = a.ready[at]
-	return ready, answered
-}
+func (a *fakeAccess) Ready(_ context.Context, at string) connect.Readiness { return a.ready[at] }
 
 func (a *fakeAccess) Drain() v1alpha1.MachineDrain { return v1alpha1.MachineDrain{} }
 

@@ -26,6 +26,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/kube/consistent"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -66,8 +67,8 @@ type Access interface {
 	Objects() (dynamic.Interface, error)
 	// Drain returns the drain defaults of the ProviderConfig.
 	Drain() v1alpha1.MachineDrain
-	// Ready probes one API server directly. The second result is false if the probe could not reach a server.
-	Ready(ctx context.Context, at string) (ready, answered bool)
+	// Ready probes one API server directly.
+	Ready(ctx context.Context, at string) connect.Readiness
 }
 
 // An Opener gives access to a cluster.

@@ -474,7 +474,7 @@ var layout = map[string]layer{
 	"internal/test/fakeetcd": {never: both(noTalosAPI, noKubernetes)},
 	"internal/test/fakecluster": {
 		imports: []string{
-			"apis/v1alpha1", "internal/survey", "internal/talos", "internal/talos/address", "internal/talos/machineconfig",
+			"apis/v1alpha1", "internal/connect", "internal/survey", "internal/talos", "internal/talos/address", "internal/talos/machineconfig",
 			"internal/test/fakeetcd", "internal/test/fakevolumes", "internal/test/kit",
 		},
 		never: noTalosAPI,

@@ -24,6 +24,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/address"
@@ -313,7 +314,7 @@ func (a Access) Maintenance(host, _ string) survey.Machine { return a.c.API(host
 func (a Access) Kubernetes() (kubernetes.Interface, error) { return a.c.Kube, nil }
 
 // Ready is true of every API server.
-func (a Access) Ready(context.Context, string) (ready, answered bool) { return true, true }
+func (a Access) Ready(context.Context, string) connect.Readiness { return connect.Ready }
 
 // Objects of any kind in it: there are none.
 func (a Access) Objects() (dynamic.Interface, error) {
